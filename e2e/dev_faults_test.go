@@ -2,18 +2,19 @@ package e2e
 
 import (
 	"bytes"
+	"crypto/tls"
 	"encoding/json"
 	"io"
 	"net/http"
 	"os"
 	"os/exec"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
@@ -29,6 +30,8 @@ type devCluster struct {
 	Secure  struct {
 		Bootstrap string `json:"bootstrap_servers"`
 		Protocol  string `json:"security_protocol"`
+		User      string `json:"user"`
+		Password  string `json:"password"`
 	} `json:"secure"`
 }
 
@@ -90,6 +93,10 @@ func (s *devCluster) post(path string, want int, headers ...string) {
 
 func (s *devCluster) client(opts ...kgo.Opt) *kgo.Client {
 	s.Helper()
+	if s.Secure.Protocol == "SASL_SSL" {
+		opts = append(opts, kgo.DialTLSConfig(&tls.Config{InsecureSkipVerify: true}),
+			kgo.SASL(scram.Auth{User: s.Secure.User, Pass: s.Secure.Password}.AsSha512Mechanism()))
+	}
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.Brokers...))...)
 	if err != nil {
 		s.Fatal(err)
@@ -155,7 +162,7 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 	if broker := all[1]; err != nil || broker.VersionGuess() != "v3.9" {
 		t.Errorf("got Kafka version %s, want v3.9: %v", broker.VersionGuess(), err)
 	}
-	if s.Secure.Protocol != "SASL_SSL" || strings.Contains(s.Secure.Bootstrap, s.Brokers[0]) {
+	if s.Secure.Protocol != "SASL_SSL" || s.Secure.Bootstrap != s.Brokers[0] {
 		t.Errorf("%+v", s.Secure)
 	}
 }

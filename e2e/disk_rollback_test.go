@@ -1,9 +1,13 @@
 package e2e
 
 import (
+	"context"
+	"errors"
+	"regexp"
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
@@ -32,4 +36,45 @@ func TestDiskRollbackDetectedAfterFullClusterCrash(t *testing.T) {
 	r.waitLogMatch("data directory was rolled back")
 	r.waitRepaired()
 	r.stopAndVerify()
+}
+
+// The two older backups form a quorum and overwrite metadata that the newest backup has applied. That
+// node must replace its metadata without exiting.
+func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
+	longtest.Require(t)
+	c := cluster.Start(t, 3)
+	c.CreateTopic("before", 1, 3)
+	var restores []func()
+	for i, n := range c.Nodes {
+		if i == 2 {
+			c.CreateTopic("between", 1, 3)
+			c.WaitInSync("between")
+		}
+		c.WaitInSync("before")
+		n.Stop()
+		restores = append(restores, n.Backup())
+		n.Start()
+		c.WaitReady()
+	}
+	for i, n := range c.Nodes {
+		n.Kill()
+		restores[i]()
+		if out, err := n.Troupe("storage", "mark-restored", "--dir", n.Data()); err != nil {
+			t.Fatalf("mark node %d as restored: %v\n%s", n.ID, err, out)
+		}
+	}
+	c.Nodes[0].Start()
+	c.Nodes[1].Start()
+	c.WaitReady()
+	c.Nodes[2].Start()
+	cluster.Eventually(t, time.Minute, "the node replaces its metadata", func(context.Context) error {
+		if !c.Nodes[2].LogMatches(regexp.MustCompile("restarting node to replace its metadata")) {
+			return errors.New("no restart was logged")
+		}
+		return nil
+	})
+	c.Nodes[2].WaitReady()
+	c.CreateTopic("after", 3, 3)
+	c.WaitInSync("before")
+	c.WaitInSync("after")
 }

@@ -304,7 +304,7 @@ func readTree(t *testing.T, path string) string {
 // diagnosticPaths lists the HTTP endpoints that expose node state.
 var diagnosticPaths = []string{
 	"/metrics", "/statusz", "/statusz?format=json", "/admin/status", "/admin/connections", "/debug/stages",
-	"/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=2",
+	"/debug/pprof/goroutine?debug=2",
 	"/debug/storage", "/console/", "/console/access", "/console/nodes/1",
 }
 

@@ -1,12 +1,16 @@
 package raft
 
 import (
+	"errors"
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
 )
+
+// ErrDiverged accompanies storage.ErrCorrupt if the leader's log lacks a locally committed entry.
+var ErrDiverged = errors.New("disks were rolled back")
 
 // checkAppendDivergence returns storage.ErrCorrupt if an append conflicts with a locally committed
 // entry. This happens only if a quorum's disks were rolled back, for example by restoring backups
@@ -52,6 +56,6 @@ func (r *Replica) checkCommittedTerm(m *raftpb.Message, p storage.Position) erro
 		return nil
 	}
 	return fmt.Errorf("raft: %w: leader %d has term %d at index %d, but the locally committed entry has "+
-		"term %d: disks were rolled back",
-		storage.ErrCorrupt, m.GetFrom(), p.Term, p.Index, term)
+		"term %d: %w",
+		storage.ErrCorrupt, m.GetFrom(), p.Term, p.Index, term, ErrDiverged)
 }

@@ -85,7 +85,7 @@ func (r *Replica) isLocallyIdle() bool {
 	switch {
 	case r.leader == 0, r.isUninitialized(), r.role == Candidate:
 		return false
-	case r.transfer.to != 0 || r.timeoutNow.Message != nil:
+	case r.transfer.to != 0 || r.timeoutNow.Message != nil || r.isResigning():
 		return false
 	case r.applied.Index != r.last || s.GetCommit() != r.last || s.LeadTransferee != 0:
 		return false

@@ -125,6 +125,9 @@ func (r *Replica) routeMessage(m *raftpb.Message, fx *Effects) error {
 	case raft.LocalApplyThread:
 		return r.applyEntries(m, fx)
 	}
+	if r.isWithheld(m) {
+		return nil
+	}
 	switch m.GetType() {
 	case raftpb.MsgSnap:
 		r.pinForSnapshot(m)

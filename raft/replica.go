@@ -67,6 +67,7 @@ type Replica struct {
 	tracker          followerTracker
 	reconfig         reconfiguration
 	transfer         leaderTransfer
+	resigned         resignation
 	timeoutNow       pendingTimeoutNow
 	membersChanged   bool   // the members changed since the last checkpoint
 	reclaimPending   bool   // the log start can advance

@@ -16,7 +16,7 @@ const (
 	MaxKeys  = 8_000
 	MaxBytes = 768 << 10
 	// MaxEntryBytes bounds the data of one entry. A Write may hold any number of such entries.
-	MaxEntryBytes = 32 << 20
+	MaxEntryBytes = 60 << 20
 )
 
 const (

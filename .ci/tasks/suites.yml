@@ -2,6 +2,17 @@
 version: '3.39'
 
 tasks:
+  test:kafka:
+    summary: Run Apache Kafka's integration tests (requires Java and Maven; -- -tests subset:short, -- -resume)
+    deps: ['test:kafka:binary']
+    dir: '{{.ROOT_DIR}}/e2e/kafkasuite'
+    cmds: ['go test -tags kafka -vet=off -timeout 0 {{.CLI_ARGS}}']
+
+  test:kafka:binary:
+    internal: true
+    status: ['[ -n "$E2E_BIN" ]']
+    cmds: [{task: build}]
+
   e2e:acls:
     summary: Compare ACL decisions and tool output with Apache Kafka (requires Java and Maven)
     deps: [build]

@@ -100,6 +100,8 @@ func (b *Broker) startHTTP() (err error) {
 		Users:       users,
 		HostAliases: b.advertisedHosts(),
 		Audit:       c.Audit,
+
+		RequireAuthentication: b.allListenersAuthenticate(),
 	})
 	b.http.Serve(g.AuditDenials(httpapi.Handler(httpapi.Options{
 		Node:          b.node,
@@ -114,6 +116,16 @@ func (b *Broker) startHTTP() (err error) {
 	})), users.TLS)
 	go b.watchHTTPServer()
 	return nil
+}
+
+// allListenersAuthenticate reports whether no Kafka listener accepts anonymous clients.
+func (b *Broker) allListenersAuthenticate() bool {
+	for _, l := range b.node.Addresses().Listeners {
+		if !b.node.Security().Listener(l.Name).RequiresAuthentication() {
+			return false
+		}
+	}
+	return true
 }
 
 // watchHTTPServer shuts the broker down gracefully if its HTTP server fails.

@@ -28,11 +28,10 @@ type Config struct {
 	// HTTPS enables TLS on the HTTP listener. The certificate comes from the node setting
 	// listener.name.https.ssl.keystore.location or, if that is unset, ssl.keystore.location.
 	HTTPS bool
-	// AdminToken is the bearer token that grants full access to the HTTP API. Without an
-	// authorizer, changes require this token or, if it is empty, a request from the local machine.
+	// AdminToken is the bearer token that grants full access to the HTTP API. If it is set, all
+	// endpoints except the health checks require authentication, even from the local machine.
 	AdminToken string
-	// PublicMetrics allows unauthenticated access to /metrics when an authorizer is configured.
-	// Otherwise access requires the Describe permission on the cluster.
+	// PublicMetrics exempts /metrics from authentication and authorization.
 	PublicMetrics bool
 	// Audit configures the audit log, which is disabled if File is empty. The node ID, version and
 	// logger are copied from Node.

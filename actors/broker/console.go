@@ -23,7 +23,7 @@ const (
 	// ConsoleAuto allows access from the local machine and by users who authenticate over TLS.
 	ConsoleAuto = "auto"
 	// ConsoleOpen also allows anonymous remote access, provided that the node has an externally
-	// reachable PLAINTEXT Kafka listener.
+	// reachable PLAINTEXT Kafka listener and no admin token.
 	ConsoleOpen = "true"
 	ConsoleOff  = "false" // disables the console
 )
@@ -56,13 +56,13 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 			publicAddrs = append(publicAddrs, address)
 		}
 	}
-	open := c.Console == ConsoleOpen && len(publicAddrs) > 0
+	open := c.Console == ConsoleOpen && len(publicAddrs) > 0 && c.AdminToken == ""
 	if open {
 		o.Brokers = publicAddrs // remote users get only the access that public listeners provide
 	} else if c.Console == ConsoleOpen {
 		c.Node.Logger.Warn("remote console access requires authentication over TLS despite console.enabled=true, " +
-			"because no PLAINTEXT listener is externally reachable; set metrics.listen to an " +
-			"https:// address")
+			"because admin.token is set or no PLAINTEXT listener is externally reachable; " +
+			"set metrics.listen to an https:// address")
 	}
 	o.Schemas = b.newSchemaRegistry()
 	b.console = console.New(o)

@@ -148,7 +148,7 @@ func TestConsoleRedriveCommitsProgressBeforeTimeout(t *testing.T) {
 	b, client := startConsoleBroker(t)
 	createTopic(t, client, "jobs", 1, nil)
 	createTopic(t, client, "dlq.jobs", 1, nil)
-	createTopic(t, client, "full", 1, map[string]*string{"min.insync.replicas": new("2")}) // unsatisfiable
+	createTopic(t, client, "full", 1, map[string]*string{"min.insync.replicas": new("2")})
 	configureDeadLetterTopic(t, client)
 	initShareOffsets(t, client, "jobs", "full")
 	for _, to := range []string{"jobs", "jobs", "full", "jobs"} {
@@ -178,6 +178,9 @@ func TestConsoleRedriveCommitsProgressBeforeTimeout(t *testing.T) {
 	form := parseFormFields(page)
 	if len(form["row"]) != 4 {
 		t.Fatal(page)
+	}
+	if err := b.AddUnreachableReplica(t.Context(), "full"); err != nil { // Writes now fail with a retriable error.
+		t.Fatal(err)
 	}
 	// Resubmit the same form, as a browser reload does.
 	for rejected := 0; rejected < 2 || written() < 2; {

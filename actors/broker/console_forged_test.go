@@ -1,12 +1,15 @@
 package broker_test
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
 )
 
 // Any producer to the dead-letter topic can forge its headers. A redrive must not write to a topic
@@ -42,4 +45,32 @@ func TestConsoleRejectsForgedDeadLetter(t *testing.T) {
 		t.Fatal(code)
 	}
 	checkContains(t, payments(), "pay alice")
+}
+
+// With ACLs, a forged copy must not reach even a topic that the group consumes.
+func TestRedriveVerifiesCopiesWithACLs(t *testing.T) {
+	_, options := startSecuredBroker(t)
+	options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client := newSuperUserClient(t, options, "jobs", "dlq.jobs")
+	initShareOffsets(t, client, "jobs")
+	produceRecords(t, client, &kgo.Record{Topic: "jobs", Value: []byte("genuine")})
+	for i, c := range []struct {
+		offset  int64
+		value   string
+		trusted []string
+		written int64
+	}{
+		{0, "genuine", nil, 1}, {0, "forged", nil, 0}, {99, "no source", nil, 0},
+		{99, "no source", []string{"jobs"}, 1},
+	} {
+		produceRecords(t, client, newDeadLetter("jobs", 0, c.offset, []byte(c.value)))
+		out, err := redrive.Client{Kafka: client, Timeout: testTimeout}.Run(t.Context(), redrive.Request{
+			Group: "crew", DeadLetterTopic: "dlq.jobs", TrustedTopics: c.trusted,
+			Spans: []redrive.Span{{From: int64(i), Upto: int64(i) + 1}},
+		}, nil)
+		rejected := len(out.Failures) == 1 && errors.Is(out.Failures[0].Err, redrive.ErrUntrustedTopic)
+		if err != nil || out.Written != c.written || rejected != (c.written == 0) {
+			t.Errorf("%+v: got %+v and error %v", c, out, err)
+		}
+	}
 }

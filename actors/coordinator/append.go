@@ -32,7 +32,9 @@ func buildBatch(writes []*coordination.Write, timestamp int64) batch.Batch {
 	var records []batch.Record
 	for _, w := range writes {
 		for _, r := range w.Records {
-			records = append(records, batch.Record{Timestamp: timestamp, Key: r.Key, Value: r.Value})
+			records = append(records, batch.Record{
+				Timestamp: timestamp, Key: r.Key, Value: r.Value, Headers: encodeOwner(r.Owner),
+			})
 		}
 	}
 	b := batch.Build(records)

@@ -36,7 +36,7 @@ type alarm struct {
 
 func newCounters(b coordination.Budget) *counters {
 	c := &counters{memory: coordination.NewAccount(b), counts: make(map[string]int64), alarms: make(map[string]alarm)}
-	c.writer = coordination.NewWriter(&c.Uncommitted, c.decode, 0)
+	c.writer = coordination.NewWriter(&c.Uncommitted, &c.memory, c.decode, 0)
 	return c
 }
 
@@ -71,7 +71,7 @@ func (c *counterChange) Record() coordination.Record {
 
 func (c *counterChange) Apply() {
 	before := c.in.counts[c.key]
-	c.in.memory.Charge(c.count - before)
+	c.in.memory.Charge(c.key, c.count-before)
 	if c.in.counts[c.key] = c.count; c.count == 0 {
 		delete(c.in.counts, c.key)
 	}

@@ -105,7 +105,7 @@ func (h *Host[C]) applyRetention(now int64, machine C) {
 func (h *Host[C]) CorruptRecords() int64 { return h.corruptRecords.Load() }
 
 // Bytes returns the approximate memory used by all state machines.
-func (h *Host[C]) Bytes() int64 { return h.budget.used.Load() }
+func (h *Host[C]) Bytes() int64 { return h.budget.totalBytes() }
 
 // Command is a function that the coordinator actor runs on its state machine. now is in Unix
 // milliseconds.

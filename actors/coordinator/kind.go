@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"math"
-	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
@@ -32,20 +30,3 @@ type Kind[C coordination.StateMachine] struct {
 
 // defaultBatchBytes is the default for Kind.BatchBytes.
 const defaultBatchBytes = 1 << 20
-
-// budget implements coordination.Budget for all of a node's state machines of one kind.
-type budget struct {
-	limit int64
-	used  atomic.Int64
-}
-
-// Charge implements coordination.Budget.
-func (b *budget) Charge(bytes int64) { b.used.Add(bytes) }
-
-// Available implements coordination.Budget.
-func (b *budget) Available() int64 {
-	if b.limit == 0 {
-		return math.MaxInt64
-	}
-	return b.limit - b.used.Load()
-}

@@ -118,7 +118,7 @@ func replayBatch(machine coordination.StateMachine, b batch.Batch, d *corruptRec
 	producer := producerOf(b)
 	for _, r := range records {
 		if err := machine.Replay(producer, coordination.Record{
-			Key: r.Key, Value: r.Value, Timestamp: r.Timestamp,
+			Key: r.Key, Value: r.Value, Timestamp: r.Timestamp, Owner: decodeOwner(r.Headers),
 		}); err != nil {
 			d.records++
 			if d.first == nil {

@@ -72,7 +72,9 @@ func (j *Writer) reclaimSpace() (more, ok bool) {
 		return false, true
 	}
 	for {
+		j.commitStart.Store(int64(latency.Now())) // new writes wait for this step, as for a commit
 		more, err := t.Reclaim()
+		j.commitStart.Store(0)
 		if err != nil {
 			j.fail(err)
 			return false, false

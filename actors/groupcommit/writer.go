@@ -161,7 +161,7 @@ func (j *Writer) Queued() (writes int, bytes int64) {
 	return len(j.queue), dataBytes(j.queue)
 }
 
-// CommitElapsed returns the elapsed time of the current commit, or 0 if idle.
+// CommitElapsed returns the elapsed time of the current commit or cleanup step, or 0 if idle.
 func (j *Writer) CommitElapsed() time.Duration {
 	if began := latency.Timestamp(j.commitStart.Load()); began != 0 {
 		return time.Duration(began.NanosUntil(latency.Now()))

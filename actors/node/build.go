@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/node/internal/controller"
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
+	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
 	"github.com/troupe-mq/troupe/actors/node/internal/metasync"
@@ -96,8 +97,22 @@ func (n *Node) openStore() error {
 		Unwritten: n.writer.UnwrittenBytes,
 	})
 	n.leaders = leadership.New(n.nodeCtx, n.replicas, n.space)
+	n.liveness = liveness.New(n.nodeCtx, liveness.Options{
+		CommitElapsed:    n.writer.CommitElapsed,
+		ProbeDisk:        n.probeDisk,
+		HasStalledLeader: n.leaders.HasStalledLeader,
+	})
 	n.host = n.env.Host(actors.Options{Logger: n.nodeCtx.Log, Fatal: n.onActorPanic})
 	return nil
+}
+
+// probeDisk performs one small synced write.
+func (n *Node) probeDisk() {
+	if n.env.ProbeDisk != nil {
+		n.env.ProbeDisk()
+		return
+	}
+	n.members.RewriteRecord()
 }
 
 // onActorPanic fails the node, because the actor's state is lost and its pending operations cannot
@@ -120,6 +135,7 @@ func (n *Node) initMembership() error {
 		Describe: n.registration,
 		Serve: func() {
 			n.warnMalformedSettings()
+			n.warnIgnoredSettings()
 			n.server.Start()
 			close(n.ready)
 		},

@@ -53,7 +53,13 @@ func (n *Node) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to
 
 // Drain transfers all leaderships away and declines new ones, so that the node can stop without
 // downtime. It returns when no transferable leadership remains or ctx is done.
-func (n *Node) Drain(ctx context.Context) error { return n.leaders.Drain(ctx) }
+// It does nothing if controlled.shutdown.enable is false.
+func (n *Node) Drain(ctx context.Context) error {
+	if !n.Setting("controlled.shutdown.enable").Bool() {
+		return nil
+	}
+	return n.leaders.Drain(ctx)
+}
 
 // JoinTransaction implements handler.TxnParticipant.
 func (n *Node) JoinTransaction(j txn.JoinRequest, done func(*protocol.Error)) {
@@ -106,7 +112,7 @@ func (n *Node) Setting(name string) configdef.Value {
 
 // localConfig returns the inputs for resolving this node's effective settings.
 func (n *Node) localConfig() metadata.LocalConfig {
-	return metadata.LocalConfig{Node: n.nodeCtx.ID, Static: n.static}
+	return metadata.LocalConfig{Node: n.nodeCtx.ID, Static: n.static, Memory: n.config.Memory}
 }
 
 // Authorizer implements handler.ClientServices.
@@ -115,6 +121,11 @@ func (n *Node) Authorizer() authz.Authorizer {
 		return authz.AllowAll{}
 	}
 	return n.guard.RulesFor(n.nodeCtx.Image().ACLs)
+}
+
+// isSuperUser reports whether an authorizer is configured and p is one of its super users.
+func (n *Node) isSuperUser(p authz.Principal) bool {
+	return n.guard != nil && n.guard.RulesFor(n.nodeCtx.Image().ACLs).IsSuperUser(p)
 }
 
 // Audit implements handler.ClientServices.

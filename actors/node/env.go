@@ -28,6 +28,8 @@ type Env struct {
 	Host            func(actors.Options) Host
 	Transport       func(transport.Options) (transport.Transport, error)
 	Server          func(server.Options) (Server, error)
+	// ProbeDisk, if set, replaces the write that measures disk latency. It blocks for one sync.
+	ProbeDisk func()
 }
 
 // GroupCommitWriter is the interface of the writer in package groupcommit, which the simulator

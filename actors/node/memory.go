@@ -149,3 +149,7 @@ func (n *Node) requestBytes() int64 {
 func (n *Node) isWriteBacklogFull() bool {
 	return n.config.Memory > 0 && n.writer.UnwrittenBytes() > n.config.Memory/backlogMemoryDivisor
 }
+
+// shouldDelayRequests reports whether large requests must wait for the write backlog. An evacuated
+// node admits them: they cannot add to the backlog, and the responses redirect the producers.
+func (n *Node) shouldDelayRequests() bool { return n.isWriteBacklogFull() && !n.leaders.Evacuated() }

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node/internal/controller"
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
+	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
 	"github.com/troupe-mq/troupe/actors/node/internal/metasync"
@@ -63,6 +64,7 @@ type Node struct {
 	controller *controller.Controller
 	logMgr     *logmgr.Manager
 	producers  *replica.ProducerLimiter
+	liveness   *liveness.Monitor
 	metaSync   *metasync.Syncer
 
 	ready chan struct{}
@@ -108,10 +110,12 @@ func (n *Node) run() {
 		n.replicaMgr.ReplaceLost, n.replicaMgr.ReportMembershipChanges, n.replicaMgr.ServeMemberRefreshes,
 		n.members.WatchForRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction,
 		n.observer.WatchStalls, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.RunCoordinators,
+		n.runGroupCoordinators,
 	} {
 		n.nodeCtx.StartTask(f)
 	}
 	n.nodeCtx.StartTask(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })
+	n.nodeCtx.StartTask(n.liveness.Run)
 	n.replicaMgr.Reconcile()
 }
 

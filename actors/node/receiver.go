@@ -23,7 +23,10 @@ var _ transport.Receiver = receiver{}
 // notification or dropped. A heartbeat delivered afterwards would restore the failed leader and
 // force the replica to wait for an election timeout.
 func (r receiver) HandleRaft(from metadata.NodeID, messages []transport.RaftMessage) {
-	r.n.members.RunIfVerified(from, func() { r.n.replicaMgr.DispatchRaftMessages(from, messages) })
+	r.n.members.RunIfVerified(from, func() {
+		r.n.liveness.OnRaftMessages(from, messages)
+		r.n.replicaMgr.DispatchRaftMessages(from, messages)
+	})
 }
 
 // HandleNotification implements transport.Receiver.
@@ -51,6 +54,7 @@ func (r receiver) HandleChunkRequest(from metadata.NodeID, request *raft.ChunkRe
 // HandleChunk implements transport.Receiver. It ignores nodes that are not verified members.
 func (r receiver) HandleChunk(from metadata.NodeID, chunk *raft.Chunk) {
 	if r.n.members.CheckVerified(from) {
+		r.n.liveness.OnBulkReceived(from)
 		r.n.replicaMgr.HandleChunk(chunk)
 	}
 }
@@ -92,6 +96,7 @@ func (n *Node) registerRPCHandlers() {
 	n.observer.RegisterRPCs(t)
 	n.transactions.RegisterRPCs(t)
 	n.shares.RegisterRPCs(t)
+	n.liveness.RegisterRPCs(t)
 	n.metaSync.Register(t)
 	n.members.RegisterRPCs(t)
 }

@@ -52,16 +52,16 @@ func (n *Node) openServer() error {
 		Logger:          n.nodeCtx.Log,
 		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
-		DiskBacklogged:  n.isWriteBacklogFull,
+		IsAdmin:         n.isSuperUser,
+		DiskBacklogged:  n.shouldDelayRequests,
 		AllowConnection: n.admitConnection,
 		ResponseBytes:   n.config.Memory / responseMemoryDivisor,
-		MaxConnections:  int(n.settings().Number("max.connections")),
-		MaxPerAddress:   int(n.settings().Number("max.connections.per.ip")),
 		Counters:        &n.counters,
 		Stages:          &n.stages,
 		Tracer:          n.config.Tracer,
 		IdleTimeout:     n.settings().Millis("connections.max.idle.ms"),
 	}
+	o.ConnectionLimits = n.connectionLimits
 	for _, l := range n.config.Listeners {
 		o.Listeners = append(o.Listeners, server.Listener{Name: l.Name, Listen: l.Listen})
 	}
@@ -129,6 +129,7 @@ func (n *Node) openCoordinators() error {
 // groups.
 func (n *Node) internalClient() sharemgr.Client {
 	return sharemgr.Client{
+		Authorizer: n.Authorizer,
 		Append: func(topic string, partition int32, b batch.Batch, done func(*protocol.Error)) {
 			t := n.Image().Topics[topic]
 			if t == nil {
@@ -182,6 +183,13 @@ func (c coordinators) StopRaftGroup(s storage.RaftGroupID) {
 	c.n.shares.StopRaftGroup(s)
 }
 
+// runGroupCoordinators periodically starts the group coordinators of newly led partitions. A
+// coordinator treats its load time as the time of failover, when sessions restart and the initial
+// rebalance delay is skipped, so loading must not wait for the first request.
+func (n *Node) runGroupCoordinators() {
+	n.nodeCtx.Every(time.Second, func(time.Time) { n.groups.StartCoordinators() })
+}
+
 func (n *Node) groupConfig() group.Config {
 	migration := n.Setting("group.consumer.migration.policy").Text()
 	groupSetting := func(setting string) func(group string) int64 {
@@ -189,6 +197,7 @@ func (n *Node) groupConfig() group.Config {
 	}
 	return group.Config{
 		Offsets: offsets.Config{
+			InitialEpoch:     1,
 			MaxMetadataBytes: int(n.settings().Number("offset.metadata.max.bytes")),
 			RetentionMS:      n.settings().Number("offsets.retention.minutes") * time.Minute.Milliseconds(),
 		},
@@ -211,6 +220,7 @@ func (n *Node) groupConfig() group.Config {
 			SessionTimeoutMS:   groupSetting("share.session.timeout.ms"),
 			MaxSize:            int(n.settings().Number("group.share.max.size")),
 			AssignmentInterval: groupSetting("share.assignment.interval.ms"),
+			Topics:             func(name string) ([16]byte, int) { return coordinator.TopicLookup(n.Image())(name) },
 		},
 		Streams: streams.Config{
 			SessionTimeoutMS:   groupSetting("streams.session.timeout.ms"),

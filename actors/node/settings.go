@@ -3,9 +3,14 @@ package node
 import (
 	"fmt"
 	"maps"
+	"net/netip"
+	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // kafkaSettings returns c.Settings plus the rest of the startup configuration under Kafka's setting
@@ -58,5 +63,38 @@ func (n *Node) warnMalformedSettings() {
 	if found := n.nodeCtx.Image().MalformedSettings(); len(found) > 0 {
 		n.nodeCtx.Log.Warn("ignoring malformed settings in cluster metadata; set valid values or delete them",
 			"count", len(found), "settings", found[:min(len(found), maxLogged)])
+	}
+}
+
+// warnIgnoredSettings logs the names of the static and dynamic settings that are not applicable.
+func (n *Node) warnIgnoredSettings() {
+	image, names := n.nodeCtx.Image(), make(map[string]bool)
+	collect := func(lookup func(string) *configdef.Setting, configs map[string]string) {
+		for name := range configs {
+			if s := lookup(name); s != nil && s.Support == configdef.NotApplicable {
+				names[s.Name] = true
+			}
+		}
+	}
+	collect(configdef.Broker, n.config.Settings)
+	collect(configdef.Broker, image.NodeConfigs[n.nodeCtx.ID])
+	collect(configdef.Broker, image.NodeConfigs[metadata.DefaultNode])
+	for _, t := range image.Topics {
+		collect(configdef.Topic, t.Configs)
+	}
+	for _, configs := range image.GroupConfigs {
+		collect(configdef.Group, configs)
+	}
+	if len(names) > 0 {
+		n.nodeCtx.Log.Warn("ignoring broker, topic or group settings that have no effect in Troupe",
+			"settings", slices.Sorted(maps.Keys(names)))
+	}
+}
+
+// connectionLimits returns the current limits for a new client connection.
+func (n *Node) connectionLimits(from netip.Addr) server.ConnectionLimits {
+	return server.ConnectionLimits{
+		Total:      int(n.Setting("max.connections").Int()),
+		PerAddress: configdef.AddressLimit(n.Setting, from),
 	}
 }

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"fmt"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -78,6 +80,62 @@ func TestBuildRejectsInvalidSettings(t *testing.T) {
 		})
 		if err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s=%s: got %v, want an error that names the setting", name, text, err)
+		}
+	}
+}
+
+// newConfiguredNode returns a node that has static settings and a log, but no components.
+func newConfiguredNode(t *testing.T, settings map[string]string) (*Node, *strings.Builder) {
+	t.Helper()
+	static, err := configdef.ParseBroker(settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := new(strings.Builder)
+	return &Node{static: static, config: Config{Settings: settings}, nodeCtx: nodectx.New(nodectx.Options{
+		ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.NewTextHandler(log, nil)),
+	})}, log
+}
+
+func TestIgnoredSettingsAreReported(t *testing.T) {
+	n, log := newConfiguredNode(t, map[string]string{"num.io.threads": "1", "num.partitions": "2"})
+	n.nodeCtx.SetImage(&metadata.Image{
+		NodeConfigs:  map[metadata.NodeID]map[string]string{1: {"background.threads": "1"}},
+		Topics:       map[string]*metadata.Topic{"t": {Configs: map[string]string{"flush.ms": "1"}}},
+		GroupConfigs: map[string]map[string]string{"g": {"share.assignor.offload.enable": "true"}},
+	})
+	n.warnIgnoredSettings()
+	const want = "[background.threads flush.ms num.io.threads share.assignor.offload.enable]"
+	if !strings.Contains(log.String(), want) {
+		t.Errorf("got log %q, want %s", log, want)
+	}
+}
+
+// The node has no components, so an attempt to transfer leadership panics.
+func TestDrainSkippedWithoutControlledShutdown(t *testing.T) {
+	n, _ := newConfiguredNode(t, map[string]string{"controlled.shutdown.enable": "false"})
+	if err := n.Drain(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestSettingsReachComponents(t *testing.T) {
+	for name, read := range map[string]func(*Node) any{
+		"group.consumer.max.size":        func(n *Node) any { return n.groupConfig().Consumer.MaxSize },
+		"group.max.session.timeout.ms":   func(n *Node) any { return n.groupConfig().Classic.MaxSessionTimeoutMS },
+		"group.max.size":                 func(n *Node) any { return n.groupConfig().Classic.MaxSize },
+		"group.min.session.timeout.ms":   func(n *Node) any { return n.groupConfig().Classic.MinSessionTimeoutMS },
+		"group.share.max.size":           func(n *Node) any { return n.groupConfig().Share.MaxSize },
+		"group.share.session.timeout.ms": func(n *Node) any { return n.groupConfig().Share.SessionTimeoutMS("g") },
+		"group.streams.max.size":         func(n *Node) any { return n.groupConfig().Streams.MaxSize },
+		"max.connections":                func(n *Node) any { return n.connectionLimits(netip.Addr{}).Total },
+		"max.connections.per.ip":         func(n *Node) any { return n.connectionLimits(netip.Addr{}).PerAddress },
+		"offset.metadata.max.bytes":      func(n *Node) any { return n.groupConfig().Offsets.MaxMetadataBytes },
+		"queued.max.request.bytes":       func(n *Node) any { return n.requestBytes() },
+	} {
+		n, _ := newConfiguredNode(t, map[string]string{name: "77"})
+		if got := fmt.Sprint(read(n)); got != "77" {
+			t.Errorf("%s: got %s, want 77", name, got)
 		}
 	}
 }

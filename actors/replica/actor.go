@@ -131,6 +131,7 @@ type Actor struct {
 	inSync             []storage.ReplicaID
 	nextView           View // most recently built view; published only if changed
 	election           fastElection
+	progress           applyProgress
 	ticks              uint64
 	draining           bool // the node is draining, so fast elections are disabled
 	pendingCheckpoints []*Checkpoint
@@ -164,6 +165,7 @@ func (a *Actor) HandleBatch(messages []any) {
 	}
 	a.finishBatch()
 	a.ref.transferring.Store(a.replica.IsTransferring())
+	a.updateStalled()
 	a.maybeEnterIdle()
 	a.node.Flush()
 	a.serveStatusRequests()
@@ -197,6 +199,8 @@ func (a *Actor) handleMessage(message any) error {
 		a.onNodeDown(m.Node)
 	case *TransferLeadership:
 		a.transferLeadership(m.To)
+	case *Resign:
+		a.resignIfStalled()
 	case *Checkpoint:
 		return a.startCheckpoint(m)
 	case *ReadIndex:
@@ -372,6 +376,7 @@ func (a *Actor) notLeaderError() *protocol.Error {
 // or acknowledges entries.
 func (a *Actor) quarantine(err error) {
 	a.fatalErr = err
+	a.updateStalled()
 	view := *a.ref.View()
 	view.Role, view.Leader, view.InSync = Candidate, 0, nil
 	view.DropTail() // the node separately blocks reads from the store
@@ -406,7 +411,7 @@ func isControlMessage(m any) bool {
 	switch m.(type) {
 	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *SnapshotFailed, *CorruptionDetected,
 		*NodeDown, *TransferLeadership, *SetDraining, *MembersChanged, *startMessage,
-		*ReadIndex:
+		*ReadIndex, *Resign:
 		return true
 	}
 	return false

@@ -25,6 +25,14 @@ func (n *singleNode) produceIdempotentAs(from authz.Client, id int64, sequence i
 	return got
 }
 
+// seedLog commits one record, after which unknown producers may start at any sequence.
+func (n *singleNode) seedLog() {
+	n.t.Helper()
+	if a := n.produceIdempotent(999, 0); a.Err != nil {
+		n.t.Fatal(a.Err)
+	}
+}
+
 // No partition can exhaust the node's producer limit, and each has a guaranteed minimum. Capacity
 // is released when producers expire or the replica stops.
 func TestProducersAreBoundedForTheNode(t *testing.T) {
@@ -88,6 +96,7 @@ func TestProducersAreBoundedForTheNode(t *testing.T) {
 // If a full disk rejects a producer's first batch, the pipelined second batch must not overtake it.
 func TestDiskFullPreservesProducerOrder(t *testing.T) {
 	n, full := newSingleNode(t), true
+	n.seedLog()
 	n.actor.handler.(*partitionHandler).hasDiskSpace = func() bool { return !full }
 	first := n.produceIdempotent(1, 0)
 	full = false
@@ -106,6 +115,7 @@ func TestDiskFullPreservesProducerOrder(t *testing.T) {
 // overtaken.
 func TestNotifyRejectedPreservesProducerOrder(t *testing.T) {
 	n := newSingleNode(t)
+	n.seedLog()
 	first := batch.Build([]batch.Record{{Value: []byte("v")}})
 	n.ref.NotifyRejected(first) // not idempotent
 	first.SetProducer(1, 0, 0)
@@ -123,6 +133,7 @@ func TestNotifyRejectedPreservesProducerOrder(t *testing.T) {
 // A rejected batch stops blocking its successors once client retries would have ended.
 func TestRejectedBatchExpires(t *testing.T) {
 	n := newSingleNode(t)
+	n.seedLog()
 	first := batch.Build([]batch.Record{{Value: []byte("v")}})
 	first.SetProducer(1, 0, 0)
 	n.ref.NotifyRejected(first)

@@ -77,6 +77,7 @@ type Ref struct {
 	idle          atomic.Pointer[idleState]
 	lastIdle      *idleState // accessed only by StayedIdle
 	transferring  atomic.Bool
+	stalled       atomic.Bool
 	followerReads followerReadTracker
 	viewPublisher
 }

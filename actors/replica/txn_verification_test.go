@@ -197,6 +197,7 @@ func TestStaleAndRedundantMarkersNotWritten(t *testing.T) {
 // batches cannot overtake them.
 func TestVerificationFailureRejectsQueuedBatches(t *testing.T) {
 	n := newTxnFixture(t)
+	n.seedLog()
 	for _, err := range []*kerr.Error{kerr.ConcurrentTransactions, kerr.CoordinatorLoadInProgress} {
 		n.sendBatch(1, 5, true)
 		n.sendBatch(1, 6, true)
@@ -208,7 +209,7 @@ func TestVerificationFailureRejectsQueuedBatches(t *testing.T) {
 	n.sendBatch(1, 5, true)
 	n.respondAsCoordinator(nil)
 	n.sendBatch(1, 6, true)
-	n.expectResponses("1/5 at 0", "1/6 at 1")
+	n.expectResponses("1/5 at 1", "1/6 at 2")
 	n.sendBatch(2, 0, false)
 	n.respondAsCoordinator(kerr.ProducerFenced)
 	n.expectResponses("2/0 " + kerr.InvalidProducerEpoch.Message)
@@ -233,6 +234,7 @@ func TestNewProducerEpochVerifiedSeparately(t *testing.T) {
 // Only the client that spoofs a producer ID is rejected.
 func TestSpoofedProducerIDDoesNotAffectOwner(t *testing.T) {
 	n := newTxnFixture(t)
+	n.seedLog()
 	n.transactionalID = "impostor"
 	n.sendBatch(1, 0, true)
 	n.transactionalID = "producer"
@@ -240,7 +242,7 @@ func TestSpoofedProducerIDDoesNotAffectOwner(t *testing.T) {
 	n.respondAsCoordinator(kerr.InvalidProducerIDMapping)
 	n.expectResponses("1/0 " + kerr.InvalidProducerIDMapping.Message)
 	n.respondAsCoordinator(nil)
-	n.expectResponses("1/5 at 0")
+	n.expectResponses("1/5 at 1")
 }
 
 // A client that spoofs a producer ID can neither write to nor delay the open transaction.

@@ -200,7 +200,7 @@ func (p *actor) handleRequest(now int64, r request) {
 func (p *actor) sendStateCommand(op sharestate.Op, state sharestate.State) {
 	p.requestID++
 	requestID, send := p.requestID, p.send
-	p.host.options.State(sharestate.Command{Op: op, Key: p.target.Key, State: state},
+	p.host.options.State(sharestate.Command{Op: op, Key: p.target.Key, State: state, Caller: p.target.Tenant},
 		func(state sharestate.State, err *kerr.Error) {
 			send(&stateResponse{requestID, state, err})
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -36,8 +37,9 @@ type Options struct {
 // Target is a share partition and the local replica that serves it.
 type Target struct {
 	sharestate.Key
-	Replica *replica.Ref // local leader replica
-	Name    string       // topic name, for traces
+	Replica *replica.Ref     // local leader replica
+	Name    string           // topic name, for traces
+	Tenant  fairshare.Tenant // requester; the persisted state is charged to the tenant that starts the actor
 }
 
 // Host manages a node's share partition actors. It is safe for concurrent use.

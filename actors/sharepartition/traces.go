@@ -129,7 +129,7 @@ func (t *traceTracker) newSpan(h *tracedRange, name string) tracing.Span {
 		Context: h.parent.NewChild(), Parent: h.parent.Span, Name: name, Begin: h.since, Location: at,
 		Delivery: &tracing.Delivery{
 			Group:   t.target.Group,
-			Member:  h.member,
+			Member:  MemberID(h.member),
 			Last:    h.last,
 			Records: h.last - h.first + 1,
 			Count:   h.count,

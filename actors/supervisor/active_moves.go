@@ -10,6 +10,7 @@ import (
 type activeMoves struct {
 	moves          int
 	remainingBytes int64
+	pinned         bool                    // a pinned partition is moving, so optional moves wait
 	incoming       map[metadata.NodeID]int // pending replicas per node
 	restored       map[metadata.NodeID]int // subset of incoming whose partitions lost a replica
 }
@@ -20,6 +21,7 @@ func (s *Supervisor) countActiveMoves(in Input) *activeMoves {
 		if !p.IsReconfiguring() || s.stallReason(in, p) != "" {
 			continue
 		}
+		active.pinned = active.pinned || p.Pinned
 		var to []metadata.NodeID
 		for _, r := range p.Replicas {
 			if r.Pending {
@@ -49,7 +51,7 @@ func (u *activeMoves) canStart(l Limits, reason Reason, to []metadata.NodeID) bo
 	incoming := u.incoming
 	if reason == ReasonRestore {
 		incoming = u.restored
-	} else if u.moves >= l.Moves || u.remainingBytes > l.Bytes {
+	} else if u.moves >= l.Moves || u.remainingBytes > l.Bytes || u.pinned && reason.isOptional() {
 		return false
 	}
 	return !slices.ContainsFunc(to, func(n metadata.NodeID) bool { return incoming[n] >= l.PerNode })

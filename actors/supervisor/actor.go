@@ -36,6 +36,8 @@ type Node interface {
 	IsMetaLeader() bool
 	// RaftGroupName returns a partition's name for log messages.
 	RaftGroupName(storage.RaftGroupID) string
+	// Alive reports whether a node is reachable.
+	Alive(metadata.NodeID) bool
 	// AcceptsNewPartitions reports whether a node is reachable, may lead partitions and has free disk space.
 	AcceptsNewPartitions(metadata.NodeID) bool
 	// AcceptsMoves reports whether a node has a stable connection and free disk space.
@@ -113,7 +115,19 @@ func (a *Actor) Tick() { a.address.Send(&tickMsg{}) }
 func (a *Actor) Place(r Request, done PlaceFunc) { a.address.Send(&placeMsg{r, done}) }
 
 // Status returns the status from the last round, or nil if the node has not run a round as the current leader.
-func (a *Actor) Status() *Status { return a.status.Load() }
+// Node reachability is evaluated on each call, because the last round may be several seconds old.
+func (a *Actor) Status() *Status {
+	last := a.status.Load()
+	if last == nil {
+		return nil
+	}
+	s := *last
+	s.Nodes = slices.Clone(s.Nodes)
+	for i := range s.Nodes {
+		s.Nodes[i].Up = a.node.Alive(s.Nodes[i].ID)
+	}
+	return &s
+}
 
 // Stop stops the actor after it has processed its queued messages, then calls done.
 func (a *Actor) Stop(done func()) { a.address.Stop(done) }

@@ -39,3 +39,27 @@ func TestTargetAttrsNameRoles(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// reachabilityStub is a Node that can reach exactly one node.
+type reachabilityStub struct {
+	Node
+	reachable metadata.NodeID
+}
+
+func (n *reachabilityStub) Alive(id metadata.NodeID) bool { return id == n.reachable }
+
+// A node that has just restarted or is low on disk space accepts no moves, but it is up.
+func TestStatusReportsCurrentReachability(t *testing.T) {
+	image := *metadata.NewMachine().Image()
+	image.Nodes = map[metadata.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2}}
+	last := New(DefaultLimits).buildStatus(Input{Image: &image, Usable: func(metadata.NodeID) bool { return false }})
+	node := &reachabilityStub{}
+	a := &Actor{node: node}
+	a.status.Store(&last)
+	for id := range image.Nodes {
+		node.reachable = id
+		if nodes := a.Status().Nodes; nodes[0].Up != (id == 1) || nodes[1].Up != (id == 2) {
+			t.Errorf("got %+v, want only node %d up", nodes, id)
+		}
+	}
+}

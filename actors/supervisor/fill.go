@@ -58,9 +58,9 @@ func (s *planState) addMissingVoters(p *planPartition) {
 }
 
 // targetVoterCount returns the voter count requested at creation. Internal topics without one use
-// the configured count, internal.
+// the configured count, internal, unless they are pinned.
 func targetVoterCount(image *metadata.Image, p *metadata.Partition, internal int) int {
-	if t := image.Topics[p.Topic]; p.TargetVoters == 0 && t != nil && t.Internal {
+	if t := image.Topics[p.Topic]; p.TargetVoters == 0 && t != nil && t.Internal && !p.Pinned {
 		return internal
 	}
 	return p.TargetVoters

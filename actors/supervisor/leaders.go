@@ -100,7 +100,7 @@ func (s *planState) moveOneLeader(from *planNode, kind int) bool {
 
 // hasMovableLeaderOn reports whether n is the preferred leader of p and the plan may change it.
 func (p *planPartition) hasMovableLeaderOn(n metadata.NodeID) bool {
-	return (p.stable || p.changed) && len(p.targets) > 0 && p.targets[0].Node == n
+	return p.allowsOptionalMoves() && len(p.targets) > 0 && p.targets[0].Node == n
 }
 
 // applyLeaderPath applies the leader changes on a search path, from end back to from.

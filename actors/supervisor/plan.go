@@ -33,6 +33,9 @@ var reasonNames = [...]string{"restore", "drain", "redirect", "fill", "spread", 
 
 func (r Reason) String() string { return reasonNames[r] }
 
+// isOptional reports whether the move only improves the distribution, as opposed to repairing a partition.
+func (r Reason) isOptional() bool { return r >= ReasonSpread }
+
 // MarshalText implements encoding.TextMarshaler.
 func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
@@ -57,7 +60,8 @@ type Move struct {
 // target voter count in as many racks as possible. Replica and preferred leader counts on usable
 // nodes differ by at most one. Plan is deterministic and minimizes the number of moved replicas.
 //
-// Unusable nodes receive no replicas, and lose replicas only if they are draining.
+// Unusable nodes receive no replicas, and lose replicas only if they are draining. Pinned partitions
+// count toward node load, but are only repaired.
 func Plan(image *metadata.Image, usable func(metadata.NodeID) bool) []Move {
 	return computePlan(planInput{image: image, usable: usable})
 }
@@ -151,7 +155,7 @@ func (h *planNode) addLeaders(p *planPartition, n int) {
 type planPartition struct {
 	current      *metadata.Partition
 	targets      []metadata.Target
-	stable       bool // not reconfiguring, so optional moves are allowed
+	stable       bool // not reconfiguring
 	changed      bool
 	internal     bool // belongs to an internal topic
 	targetVoters int  // 0 retains the current count
@@ -216,6 +220,11 @@ func (p *planPartition) toMove() Move {
 
 func (p *planPartition) hasTargetOn(n metadata.NodeID) bool {
 	return slices.ContainsFunc(p.targets, func(t metadata.Target) bool { return t.Node == n })
+}
+
+// allowsOptionalMoves reports whether the plan may change p to improve the distribution.
+func (p *planPartition) allowsOptionalMoves() bool {
+	return (p.stable || p.changed) && !p.current.Pinned
 }
 
 // markChanged marks p as modified. Only the first reason is recorded.
@@ -290,7 +299,7 @@ func (s *planState) countInRack(p *planPartition, i int, rack string) (n int) {
 
 // spreadAcrossRacks moves replicas that share a rack to unused racks.
 func (s *planState) spreadAcrossRacks(p *planPartition) {
-	if !p.stable && !p.changed {
+	if !p.allowsOptionalMoves() {
 		return
 	}
 	for i, t := range slices.Backward(p.targets) { // Move followers before the leader.

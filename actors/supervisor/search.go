@@ -71,7 +71,7 @@ func (s *planState) canMoveLeader(p *planPartition, from, to *planNode) bool {
 }
 
 func (s *planState) canMoveReplica(p *planPartition, from, to *planNode) bool {
-	return (p.stable || p.changed) && s.canPlaceTarget(p, p.targetIndex(from.id), from, to)
+	return p.allowsOptionalMoves() && s.canPlaceTarget(p, p.targetIndex(from.id), from, to)
 }
 
 // hasNewTargetOn reports whether the plan adds a replica of p to the node.

@@ -30,7 +30,7 @@ type RejectedChange struct {
 type NodeStatus struct {
 	ID       metadata.NodeID `json:"ID"`
 	State    string          `json:"State"`
-	Up       bool            `json:"Up"`
+	Up       bool            `json:"Up"` // reachable from the metadata leader; set by Actor.Status
 	Rack     string          `json:"Rack,omitempty"`
 	Version  string          `json:"Version,omitempty"`
 	Replicas int             `json:"Replicas"` // including incoming and departing replicas
@@ -135,7 +135,6 @@ func newNodeStatus(in Input, n *metadata.Node) *NodeStatus {
 	s := &NodeStatus{
 		ID:      n.ID,
 		State:   n.State.String(),
-		Up:      in.Usable(n.ID),
 		Rack:    n.Rack,
 		Version: n.Version,
 		Meta:    "none",

@@ -85,6 +85,7 @@ type planDependency struct {
 	usable       bool
 	longDown     bool // pending replicas are redirected
 	targetVoters int  // partitions only
+	pinned       bool // partitions only
 }
 
 // New returns a supervisor with no history.
@@ -152,12 +153,12 @@ func planDependencies(in Input, longDown map[metadata.NodeID]bool) (all []planDe
 	for _, id := range slices.Sorted(maps.Keys(in.Image.Nodes)) {
 		n := in.Image.Nodes[id]
 		all = append(all, planDependency{
-			uint64(id), true, n.Incarnation, n.State, n.Rack, in.Usable(id), longDown[id], 0,
+			uint64(id), true, n.Incarnation, n.State, n.Rack, in.Usable(id), longDown[id], 0, false,
 		})
 	}
 	for p := range allPartitions(in.Image) {
 		all = append(all, planDependency{
-			id: uint64(p.RaftGroup), targetVoters: targetVoterCount(in.Image, p, in.Internal),
+			id: uint64(p.RaftGroup), targetVoters: targetVoterCount(in.Image, p, in.Internal), pinned: p.Pinned,
 		})
 	}
 	return all
@@ -167,6 +168,7 @@ func (m *Move) command() metadata.Command {
 	return metadata.Command{
 		AlterReplicas: &metadata.AlterReplicas{
 			RaftGroup: m.RaftGroup, ExpectedReplicas: m.ExpectedReplicas, Targets: m.Targets,
+			UnlessPinned: m.Reason.isOptional(),
 		},
 	}
 }

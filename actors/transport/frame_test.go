@@ -209,3 +209,14 @@ func BenchmarkPack(b *testing.B) {
 		})
 	}
 }
+
+// Liveness probes are empty appends that belong to no Raft group.
+func TestEmptyAppendIsDeliveredAsBulk(t *testing.T) {
+	b, err := appendRaft(nil, RaftMessage{Message: &raftpb.Message{Type: raftpb.MsgApp.Enum()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := parseRaft(nil, b); err != nil || len(got) != 1 || !got[0].IsBulk() {
+		t.Errorf("got %v, %v; want one bulk message", got, err)
+	}
+}

@@ -48,10 +48,10 @@ const (
 	pingAfterIdle = 500 * time.Millisecond
 	peerTimeout   = 1500 * time.Millisecond
 	probeInterval = 10 * time.Second // ping interval while disconnected
-	// dialTimeout limits the time that messages wait for a connection.
-	dialTimeout        = 10 * time.Second
-	dialAttemptTimeout = time.Second
-	dialMaxDelay       = 150 * time.Millisecond
+	// dialTimeout limits connection setup, and the time that messages wait for it.
+	dialTimeout    = 10 * time.Second
+	redialInterval = time.Second // see dialStaggered
+	dialMaxDelay   = 150 * time.Millisecond
 )
 
 // newRemoteConfig returns the protoactor configuration for one traffic class. It overrides all
@@ -76,8 +76,8 @@ func newRemoteConfig(
 	}
 	dial := []grpc.DialOption{
 		grpc.WithTransportCredentials(creds), grpc.WithResolvers(passthroughResolver{}),
-		grpc.WithStreamInterceptor(conns.interceptStream),
-		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: dialAttemptTimeout, Backoff: backoff.Config{
+		grpc.WithStreamInterceptor(conns.interceptStream), grpc.WithContextDialer(dialPeer),
+		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: dialTimeout, Backoff: backoff.Config{
 			BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: dialMaxDelay,
 		}}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),

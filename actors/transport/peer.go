@@ -288,7 +288,7 @@ func (r *GRPCTransport) Send(to metadata.NodeID, m RaftMessage) {
 		}
 		if n := estimateMessageBytes(m.Message); n > maxFrameBytes {
 			r.log.Error("dropping oversized Raft message; replica cannot catch up", "raft_group", m.RaftGroup, "to", to,
-				"type", m.Message.GetType(), "bytes", n, "limit", maxFrameBytes)
+				"type", m.Message.GetType().String(), "bytes", n, "limit", maxFrameBytes)
 		}
 		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 		return

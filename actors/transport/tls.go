@@ -37,8 +37,7 @@ type Security struct {
 	Stage    Stage
 }
 
-// Limits on unauthenticated connections. Legitimate peers abandon a dial after the shorter
-// dialAttemptTimeout.
+// Limits on unauthenticated connections. The handshake takes a legitimate peer two round trips.
 const (
 	handshakeTimeout        = 5 * time.Second
 	maxUnauthenticatedConns = 256

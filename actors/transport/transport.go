@@ -34,6 +34,9 @@ type RaftMessage struct {
 	Arrived latency.Timestamp
 }
 
+// IsBulk reports whether the message travels on the bulk connection.
+func (m RaftMessage) IsBulk() bool { return trafficClassOf(m.Message) == bulk }
+
 // Receiver handles incoming peer messages. Its methods run on transport goroutines. They must not
 // block or, unless noted, retain slice arguments.
 type Receiver interface {

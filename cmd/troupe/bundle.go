@@ -16,13 +16,19 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
-// bundleEndpoints lists the bundle's files and the endpoints that provide them.
-var bundleEndpoints = []struct{ file, path string }{
-	{"status.json", "/admin/status"}, {"moves.json", "/admin/moves"}, {"ready.txt", "/readyz"},
-	{"metrics.txt", "/metrics"},
+// bundleEndpoints lists the bundle's files, the endpoints that provide them and their redaction.
+var bundleEndpoints = []struct {
+	file, path string
+	redact     func(*bundle.Redactor, []byte) []byte
+}{
+	{"status.json", "/admin/status", (*bundle.Redactor).JSON},
+	{"moves.json", "/admin/moves", (*bundle.Redactor).JSON},
+	{"ready.txt", "/readyz", (*bundle.Redactor).Readiness},
+	{"metrics.txt", "/metrics", (*bundle.Redactor).Metrics},
 	// These endpoints accept only local clients.
-	{"stages.json", "/debug/stages"}, {"goroutines.txt", "/debug/pprof/goroutine?debug=1"},
-	{"memory.txt", "/debug/pprof/heap?debug=1"},
+	{"stages.json", "/debug/stages", (*bundle.Redactor).JSON},
+	{"goroutines.txt", "/debug/pprof/goroutine?debug=1", (*bundle.Redactor).Profile},
+	{"memory.txt", "/debug/pprof/heap?debug=1", (*bundle.Redactor).Profile},
 }
 
 // Timeouts for each response header and for all requests to one node. Bundles are often collected
@@ -40,14 +46,18 @@ func bundleCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "bundle", Short: "Collect node diagnostics into a support bundle", Args: cobra.NoArgs,
 		Long: `Collect cluster status, metrics and runtime profiles into an archive. The bundle contains no records or passwords.
-Host, topic, group, user and client names are replaced by consistent pseudonyms unless you pass --keep-names.
+Unless you pass --keep-names, names are replaced by consistent pseudonyms, and addresses and free text are removed.
 Profiles are available only from nodes on this machine. Review the bundle before sharing it: tar xzf FILE.`,
 		Example: "  troupe bundle\n  troupe bundle --node a.example:9094,b.example:9094 --config /etc/troupe/troupe.yaml",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if len(nodes) == 0 {
 				nodes = []string{a.address}
 			}
-			files, err := a.collectDiagnostics(c, nodes)
+			var redactor *bundle.Redactor
+			if !keepNames {
+				redactor = new(bundle.Redactor)
+			}
+			files, err := a.collectDiagnostics(c, nodes, redactor)
 			if err != nil {
 				return err
 			}
@@ -56,10 +66,11 @@ Profiles are available only from nodes on this machine. Review the bundle before
 				if err != nil {
 					return fmt.Errorf("--config: %w", err)
 				}
-				files = append(files, bundle.File{Name: "config.yaml", Text: []byte(set.String())})
-			}
-			if !keepNames {
-				bundle.Redact(files)
+				text := []byte(set.String())
+				if redactor != nil {
+					text = redactor.Config(text)
+				}
+				files = append(files, bundle.File{Name: "config.yaml", Text: text})
 			}
 			return saveBundle(c, output, files)
 		},
@@ -75,8 +86,10 @@ Profiles are available only from nodes on this machine. Review the bundle before
 }
 
 // collectDiagnostics fetches bundleEndpoints from each node. It reports individual failures and
-// returns an error only if nothing was collected.
-func (a *adminClient) collectDiagnostics(c *cobra.Command, nodes []string) (files []bundle.File, err error) {
+// returns an error only if nothing was collected. A nil redactor disables redaction.
+func (a *adminClient) collectDiagnostics(
+	c *cobra.Command, nodes []string, redactor *bundle.Redactor,
+) (files []bundle.File, err error) {
 	about := fmt.Sprintf("troupe %s\ncollected on a machine with %d CPUs and %d MiB of memory at %s\n", versionLine(),
 		runtime.NumCPU(), config.MachineMemory()>>20, time.Now().UTC().Format(time.RFC3339))
 	collected := 0
@@ -88,8 +101,11 @@ func (a *adminClient) collectDiagnostics(c *cobra.Command, nodes []string) (file
 			text, fetchErr := client.requestBytes(ctx, http.MethodGet, x.path, nil)
 			if fetchErr != nil {
 				line := fmt.Sprintf("%d/%s is missing: %v\n", i+1, x.file, fetchErr)
-				about += line
 				fmt.Fprint(c.ErrOrStderr(), line)
+				if redactor != nil { // Errors can contain host, user and topic names.
+					line = fmt.Sprintf("%d/%s is missing\n", i+1, x.file)
+				}
+				about += line
 				err = cmp.Or(err, fetchErr)
 				if errors.Is(fetchErr, errNoResponse) {
 					break // The remaining requests to this node would also fail.
@@ -97,6 +113,9 @@ func (a *adminClient) collectDiagnostics(c *cobra.Command, nodes []string) (file
 				continue
 			}
 			collected++
+			if redactor != nil {
+				text = x.redact(redactor, text)
+			}
 			files = append(files, bundle.File{Name: fmt.Sprintf("%d/%s", i+1, x.file), Text: text})
 		}
 		cancel()

@@ -67,10 +67,10 @@ The cluster stops when the test closes standard input or exits.`,
 	f.StringVar(&l.Dir, "data", filepath.Join("data", "cluster"), "parent directory of the node data directories")
 	f.BoolVar(&l.fresh, "fresh", false, "delete node data from previous runs")
 	f.BoolVar(&l.security.TLS, "tls", false,
-		"add a TLS listener on each node's port +4 and write client configuration files to the data directory")
+		"require TLS for Kafka clients and write client configuration files to the data directory")
 	f.BoolVar(&l.security.SASL, "sasl", false,
-		"add a SASL listener on each node's port +4; combine with --tls for SASL_SSL")
-	f.BoolVar(&l.secure, "secure", false, "enable TLS, SASL and ACLs")
+		"require a password for Kafka clients and HTTP; combine with --tls for SASL_SSL")
+	f.BoolVar(&l.secure, "secure", false, "enable TLS, SASL, ACLs and mutual TLS between nodes")
 	f.StringVar(&l.Release, "as-version", "",
 		"advertise and accept only the API versions of this Kafka release, such as 3.9 (2.1 or later)")
 	f.StringVar(&l.memory, "memory", "",

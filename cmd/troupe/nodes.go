@@ -69,6 +69,32 @@ The empty node is then removed and its process exits. It cannot rejoin with its 
 	return c
 }
 
+func unpinCommand(a *adminClient) *cobra.Command {
+	var topic string
+	var all bool
+	c := &cobra.Command{
+		Use:   "unpin",
+		Short: "Resume automatic balancing of manually assigned partitions",
+		Args:  cobra.NoArgs,
+		Long: `Resume automatic balancing of partitions that were reassigned or created with an explicit assignment.
+Their replicas may start to move immediately. Check progress with "troupe cluster moves".`,
+		Example: "  troupe cluster unpin --topic orders\n  troupe cluster unpin --all",
+		RunE: func(c *cobra.Command, _ []string) error {
+			q := url.Values{"topic": {topic}, "all": {strconv.FormatBool(all)}}
+			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/unpin", q, &struct{}{}); err != nil {
+				return err
+			}
+			fmt.Fprintf(c.OutOrStdout(), "resumed automatic balancing of %s\n", ifElse(all, "all topics", topic))
+			return nil
+		},
+	}
+	c.Flags().StringVar(&topic, "topic", "", "unpin the partitions of this topic")
+	c.Flags().BoolVar(&all, "all", false, "unpin the partitions of all topics")
+	c.MarkFlagsOneRequired("topic", "all")
+	c.MarkFlagsMutuallyExclusive("topic", "all")
+	return c
+}
+
 func movesCommand(a *adminClient) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{

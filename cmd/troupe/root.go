@@ -164,7 +164,7 @@ var catalog = config.Catalog{
 	Unused: func(name string) bool {
 		c := configdef.Broker(name)
 		_, native := config.Find(name)
-		return c != nil && c.Unused && !native
+		return c != nil && c.Support == configdef.NotApplicable && !native
 	},
 	Secret: func(name string) bool {
 		c := configdef.Broker(name)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -20,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/protocol/schema"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -56,9 +58,24 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		defer stop()
 		go filewatch.Watch(watchCtx, actors.Goroutines{}, log, []filewatch.Reloader{identity}, nil)
 	}
+	for {
+		restart, err := runBroker(ctx, c, settings, signals)
+		if !restart {
+			return err
+		}
+		log.Warn("restarting node to replace its metadata, which is from a later backup than the cluster's metadata")
+	}
+}
+
+// runBroker runs a broker until it stops. restart is true if its metadata replica diverged from the
+// cluster after a restore. The replica is then durably quarantined, and the next start replaces it.
+func runBroker(
+	ctx context.Context, c *config.Config, settings broker.Config, signals <-chan os.Signal,
+) (restart bool, err error) {
+	log := settings.Node.Logger
 	b, err := broker.Start(ctx, settings)
 	if err != nil {
-		return runtimeError{err}
+		return false, runtimeError{err}
 	}
 	notifySystemd(log, daemon.SdNotifyReady)
 	announceCtx, cancelAnnounce := context.WithCancel(ctx)
@@ -73,6 +90,9 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	}()
 	select {
 	case <-b.Done():
+		if errors.Is(b.Err(), raft.ErrDiverged) {
+			return true, nil
+		}
 	case s := <-signals:
 		log.Info("stopping", "signal", s.String())
 	case <-b.Removed():
@@ -87,9 +107,9 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	stopCtx, cancel := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancel()
 	if err := b.Stop(stopCtx); err != nil {
-		return runtimeError{err}
+		return false, runtimeError{err}
 	}
-	return nil
+	return false, nil
 }
 
 // notifySystemd reports a state change if the process is a Type=notify systemd service.
@@ -126,7 +146,11 @@ func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) brok
 		Telemetry:      telemetryOptions(c),
 		PublicMetrics:  c.Telemetry.AllowAnonymous,
 		StopTimeout:    c.ShutdownTimeout,
-		OnFatal:        func(error) { os.Exit(1) },
+		OnFatal: func(err error) {
+			if !errors.Is(err, raft.ErrDiverged) { // see runBroker
+				os.Exit(1)
+			}
+		},
 	}
 }
 

@@ -31,3 +31,11 @@ func TestPowerLoss(t *testing.T) {
 	r := Start(t, Config{})
 	r.Episode(t.Context(), plan.PowerLosses(0, 2))
 }
+
+// Writes resume while a fault persists. The limit tolerates an overloaded machine; the simulator and
+// "task chaos -- --liveness 15s" check the actual bound.
+func TestPersistentFaults(t *testing.T) {
+	hosts.Require(t)
+	plan := Plan{Seed: seed(t), Nodes: 3, Kinds: []string{"stuck-disk", "partial"}}
+	Start(t, Config{}).Episode(t.Context(), plan.Persistent(0, recoveryTimeout))
+}

@@ -51,6 +51,7 @@ func (r *Run) Operate(ctx context.Context, ops []opsplan.Operation) bool {
 			r.waitUntilStable("the final operation")
 		}
 		if r.maintenanceNode == 0 {
+			r.runClusterCommand("unpin", "--all")
 			r.waitUntilBalanced()
 		}
 		r.stopAndVerify(l)

@@ -11,11 +11,14 @@ import (
 
 // Fault is a temporary failure injected into a set of nodes.
 type Fault struct {
-	Kind        string
-	Nodes       []int
-	At          time.Duration // time since the start of the round
-	Duration    time.Duration
-	Strength    float64         // severity from 0 to 1, such as the loss rate or delay
+	Kind     string
+	Nodes    []int
+	At       time.Duration // time since the start of the round
+	Duration time.Duration
+	Strength float64 // severity from 0 to 1, such as the loss rate or delay
+	// Persistent holds the fault until writes resume, which must happen within Duration. It must be
+	// the only fault in its round.
+	Persistent  bool
 	toggleTimes []time.Duration // for intermittent faults; relative to At
 	active      bool            // current state of an intermittent fault
 }
@@ -63,6 +66,27 @@ func (p Plan) Mixed(number, n, maxConcurrent int) (rounds []Round) {
 			round = append(round, p.randomFault(r, p.Kinds[r.IntN(len(p.Kinds))], randomDuration(r, 0, 3*time.Second)))
 		}
 		rounds = append(rounds, round)
+	}
+	return rounds
+}
+
+// persistentKinds are the fault types that disable a node or link for as long as they last.
+var persistentKinds = []string{"kill", "pause", "isolate", "split", "partial", "drop-inbound", "drop-outbound",
+	"stuck-disk"}
+
+// Persistent returns one round per suitable fault type. Each affects one node or link, and requires
+// writes to resume within limit while the fault lasts.
+func (p Plan) Persistent(number int, limit time.Duration) (rounds []Round) {
+	r := p.random(number)
+	for _, name := range p.Kinds {
+		if !slices.Contains(persistentKinds, name) {
+			continue
+		}
+		f := Fault{Kind: name, Nodes: oneNode(r, p.Nodes), Duration: limit, Persistent: true}
+		if name == "partial" {
+			f.Nodes = twoNodes(r, p.Nodes)
+		}
+		rounds = append(rounds, Round{f})
 	}
 	return rounds
 }

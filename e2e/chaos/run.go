@@ -114,6 +114,10 @@ func (r *Run) must(operation string, err error) {
 // runRound applies the round's events at their scheduled times.
 func (r *Run) runRound(round Round) {
 	r.t.Helper()
+	if len(round) == 1 && round[0].Persistent {
+		r.runPersistentFault(&round[0])
+		return
+	}
 	start := time.Now()
 	for _, e := range round.timeline() {
 		if wait := time.Until(start.Add(e.at)); wait > 0 {

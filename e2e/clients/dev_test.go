@@ -13,9 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
@@ -66,32 +63,11 @@ func waitForLine(t *testing.T, log, pattern string) (found []string) {
 	return found[1:]
 }
 
-// awaitUsers waits until every node has the initial SCRAM users. They are created shortly after the
-// cluster reports readiness, and clients do not retry failed authentication.
-func awaitUsers(t *testing.T, plain []string) {
-	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(plain...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	for _, node := range client.SeedBrokers() {
-		cluster.Eventually(t, commandTimeout, "initial SCRAM users", func(ctx context.Context) error {
-			all, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, node)
-			if err == nil && len(all.Results) == 0 {
-				err = errors.New("node has no SCRAM users")
-			}
-			return err
-		})
-	}
-}
-
 // TestDevSecure checks that the commands and configuration files from `troupe dev --secure` are
 // sufficient to produce and consume with kcat (librdkafka) and Java.
 func TestDevSecure(t *testing.T) {
 	kcat, j := requireTool(t, "kcat", "apt-get install kcat"), newKafkaJVM(t, nil)
 	log := startSecureDev(t, t.TempDir())
-	awaitUsers(t, strings.Split(waitForLine(t, log, `ready in .* Bootstrap servers: (.*)`)[0], ","))
 	mustRun(t, exec.Command("sh", "-ec", waitForLine(t, log, `(echo hello \| kcat -F .*)`)[0]), "")
 	producer := waitForLine(t, log, `kafka-console-producer.sh (--bootstrap-server (\S+) --producer.config (\S+) .*)`)
 	mustRun(t, j.javaCommand("", kafkaConsoleProducer, strings.Fields(producer[0])...), "hallo\n")

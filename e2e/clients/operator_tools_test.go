@@ -41,11 +41,11 @@ func TestOperatorTools(t *testing.T) {
 
 func testFeatures(t *testing.T, j jvm) {
 	j.expectOutput(t, j.toolCommand(kafkaFeatures, "describe"),
-		"Feature: troupe.version SupportedMinVersion: 1 SupportedMaxVersion: 5 FinalizedVersionLevel: 5")
-	j.expectOutput(t, j.toolCommand(kafkaFeatures, "upgrade", "--feature", "troupe.version=5"),
-		"troupe.version was upgraded to 5.")
+		"Feature: troupe.version SupportedMinVersion: 1 SupportedMaxVersion: 6 FinalizedVersionLevel: 6")
+	j.expectOutput(t, j.toolCommand(kafkaFeatures, "upgrade", "--feature", "troupe.version=6"),
+		"troupe.version was upgraded to 6.")
 	out, err := runCommand(j.toolCommand(kafkaFeatures, "upgrade", "--feature", "troupe.version=9"), "")
-	if err == nil || !strings.Contains(out, "supports troupe.version from 1 to 5, not 9") {
+	if err == nil || !strings.Contains(out, "supports troupe.version from 1 to 6, not 9") {
 		t.Errorf("upgrade to level 9: got %v, want an unsupported level error\n%s", err, out)
 	}
 }
@@ -92,18 +92,9 @@ func testReassignments(t *testing.T, c *cluster.Cluster, j jvm) {
 	j.expectOutput(t, j.toolCommand(kafkaReassign, "--generate", "--topics-to-move-json-file", topics,
 		"--broker-list", "2,3,4"), "Current partition replica assignment",
 		"Proposed partition reassignment configuration")
-	// The target is balanced so that the automatic balancer does not change it.
 	file := writeReassignmentPlan(t, "moved", []int32{4, 2, 3}, []int32{2, 1, 4})
-	// The initial assignment is unbalanced, and the tool fails during an automatic reassignment, so
-	// retry.
-	cluster.Eventually(t, 120*time.Second, "the reassignment is started", func(context.Context) error {
-		out, err := runCommand(j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file,
-			"--throttle", "50000000"), "")
-		if err != nil || !strings.Contains(out, "Successfully started partition reassignments for moved-0,moved-1") {
-			return fmt.Errorf("%v: %s", err, out)
-		}
-		return nil
-	})
+	j.expectOutput(t, j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file,
+		"--throttle", "50000000"), "Successfully started partition reassignments for moved-0,moved-1")
 	cluster.Eventually(t, 120*time.Second, "the reassignment is complete", func(context.Context) error {
 		out, err := runCommand(j.toolCommand(kafkaReassign, "--verify", "--reassignment-json-file", file), "")
 		if err != nil || !strings.Contains(out, "Reassignment of partition moved-0 is completed.") ||

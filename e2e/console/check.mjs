@@ -113,10 +113,8 @@ async function secondPage(open) {
 async function limited(open) {
   const tab = await open({ httpCredentials: alice })
   const others = ['payments', 'undecided', 'scans', 'dlq.orders', 'crew', 'shelf', 'bob']
-  await tab.go('/console/topics')
-  await tab.expectText('payments', 'scans') // still anonymous, with full access
   tab.secrets = others
-  await tab.press('Log in')
+  await tab.go('/console/login')
   await tab.expectText('alice', 'Topics 1 ')
   for (const [path, status, ...texts] of [
     ['topics', 200, 'Topics 1 ', 'orders'], ['topics/orders/messages', 200, 'traced'], ['topics/orders/0', 200, 'replica status is hidden'],
@@ -138,6 +136,14 @@ async function limited(open) {
   await tab.press('Produce', 403)
   await tab.expectText('operation failed')
   await tab.checkPage('alice-writes')
+}
+
+async function anonymous(open) {
+  const tab = await open({ httpCredentials: undefined })
+  for (const path of ['/console/', '/console/topics/orders/messages', '/statusz']) {
+    const status = (await tab.page.request.get(path)).status()
+    if (status !== 401) reportFailure(path, `anonymous request returned ${status}`)
+  }
 }
 
 async function wrongPassword(open) {
@@ -211,18 +217,18 @@ async function reset(open) {
 
 async function redrive(open) {
   const tab = await open(), { page } = tab
-  await tab.go('/console/topics/dlq.orders/0/0')
+  await tab.go('/console/topics/dlq.orders/0/2')
   await tab.press('Redrive')
   await tab.checkPage()
   await tab.press('Redrive to orders')
-  await tab.expectText('letter 0 ', 'troupe.redriven.letter')
+  await tab.expectText('unverified ', 'troupe.redriven.letter')
   await tab.go('/console/group/letters?name=crew')
-  for (const offset of [0, 1]) await page.uncheck(`[aria-label="redrive orders-0 at ${offset}"]`)
+  for (const offset of [0, unsafeInteger]) await page.uncheck(`[aria-label="redrive orders-0 at ${offset}"]`)
   await tab.press('Redrive selected')
   await tab.expectText('1 record redriven')
   await tab.checkPage('letters-written')
   await tab.go('/console/topics/orders/messages?find=letter')
-  await tab.expectText('2 messages', `letter ${unsafeInteger} `)
+  await tab.expectText('2 messages', 'unverified ', unsafeInteger)
 }
 
 async function redriveAll(open) {
@@ -230,7 +236,8 @@ async function redriveAll(open) {
   await tab.go('/console/group/redrive?name=crew&old=1&rate=1')
   await tab.press('Redrive all')
   await tab.expectText('In progress')
-  await until('all records are redriven', async () => (await tab.text()).includes('Done: 3 records redriven'))
+  await until('the verified records are redriven', async () => (await tab.text()).includes('Incomplete: 2 records redriven'))
+  await tab.expectText('may be forged')
   await tab.go(tab.path) // a finished job does not auto-refresh
   await tab.checkPage('redriven')
 }
@@ -259,14 +266,14 @@ async function deadNode(open, cluster) {
 
 // The open transaction expires after 15 minutes, so it is checked first. Mutating scenarios run
 // last.
-const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, wrongPassword,
+const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
   withoutScripts, liveTail, forms, reset, redrive, redriveAll, throttled, deadNode]
-const shortScenarios = [everyPage, attacks, largeValue, limited]
+const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous]
 
 async function runScenario(scenario, browser, cluster) {
   const [begun, pages] = [Date.now(), seen.pages]
   try {
-    await scenario(options => Tab.open(browser, cluster.root, options), cluster)
+    await scenario(options => Tab.open(browser, cluster.root, { httpCredentials: cluster.admin, ...options }), cluster)
   } catch (e) {
     reportFailure(scenario.name, e.stack)
   }

@@ -2,6 +2,8 @@
 // malicious records and names.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { kafkajs, timeoutMs } from './tools.mjs'
 
@@ -16,8 +18,7 @@ export const unsafeInteger = '9007199254740993' // 2^53 + 1
 export const maxInt64 = '9223372036854775807'
 export const alice = { username: 'alice', password: 'wonderland' }
 
-// start returns a three-node cluster. Anonymous clients have full access; ACLs restrict other
-// users.
+// start returns a three-node cluster. The user admin has full access; ACLs restrict other users.
 export async function start() {
   const dev = spawn(binary, ['dev', '--nodes', '3', '--ports', 'auto', '--print', 'json', '--until-stdin-closes',
     '--secure', '--set', 'allow.everyone.if.no.acl.found=false'], { stdio: ['pipe', 'pipe', 'ignore'] })
@@ -28,16 +29,20 @@ export async function start() {
 class Cluster {
   constructor(dev, ready) {
     Object.assign(this, { dev, ready, ended: once(dev, 'exit'), root: ready.nodes[0].http })
+    const [username, password] = readFileSync(join(dirname(ready.secure.ca), 'users'), 'utf8').split(/[:\n]/)
+    this.admin = { username, password }
   }
 
   troupe(input, ...args) {
-    execFileSync(binary, [...args, '--brokers', this.ready.bootstrap_servers], { input, stdio: 'pipe' })
+    const login = ['-X', `tls.ca=${this.ready.secure.ca}`, '-X', `user=${this.admin.username}`, '-X', `pass=${this.admin.password}`]
+    execFileSync(binary, [...args, ...login, '--brokers', this.ready.bootstrap_servers], { input, stdio: 'pipe' })
   }
 
   // client returns a KafkaJS client for operations that the CLI does not support.
   client(clientId) {
     return new kafkajs.Kafka({
       clientId, brokers: this.ready.brokers, logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: timeoutMs, requestTimeout: timeoutMs, retry: { retries: 10 },
+      ssl: { ca: readFileSync(this.ready.secure.ca) }, sasl: { mechanism: 'plain', ...this.admin },
     })
   }
 
@@ -76,9 +81,10 @@ function letters(c) {
   c.troupe('', 'topic', 'create', 'dlq.orders', '--partitions', '1')
   c.troupe('', 'config', 'alter', 'group', 'crew', '--set', 'errors.deadletterqueue.topic.name=dlq.orders', '--set', 'share.auto.offset.reset=earliest')
   c.troupe('', 'consume', 'orders', '--share-group', 'crew', '--num', '1')
-  for (const offset of [0, 1, unsafeInteger]) {
+  // The last record has no source record, so it must be redriven from its own page.
+  for (const [offset, copy] of [[0, attack], [1, `{"id": ${unsafeInteger}}`], [unsafeInteger, `unverified ${hostile}`]]) {
     const headers = Object.entries({ group: 'crew', topic: 'orders', partition: 0, offset, message: hostile })
-    c.troupe('', 'produce', 'dlq.orders', ...headers.flatMap(([name, value]) => ['--header', `__dlq.errors.${name}=${value}`]), `letter ${offset} ${hostile}`)
+    c.troupe('', 'produce', 'dlq.orders', ...headers.flatMap(([name, value]) => ['--header', `__dlq.errors.${name}=${value}`]), '--key', hostile, copy)
   }
 }
 

@@ -295,6 +295,9 @@ func TestFencedMemberCannotCommit(t *testing.T) {
 	client := c.Client()
 	await(t, "the coordinator is available", func() bool { return sendHeartbeat(t, client, "stuck", 0).ErrorCode == 0 })
 	epoch := sendHeartbeat(t, client, "stuck", 0).MemberEpoch
+	if epoch < 2 {
+		t.Errorf("got first member epoch %d, want at least 2", epoch)
+	}
 	if err := commitOffset(t, client, "stuck", epoch); err != nil {
 		t.Fatal(err)
 	}

@@ -159,3 +159,36 @@ func TestGroupProgressDuringRepeatedFailover(t *testing.T) {
 		}
 	}
 }
+
+// The first request to a long-established coordinator must not be treated as a failover.
+func TestInitialRebalanceDelayOnIdleCoordinator(t *testing.T) {
+	r := run(world.Options{Seed: 1, Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
+		w.Settings = map[string]string{
+			"group.initial.rebalance.delay.ms":    "3000",
+			"offsets.retention.check.interval.ms": "600000", // retention also loads coordinators
+		}
+		w.TimeScale = 1
+		w.startCluster()
+		w.Run(world.Instant(15 * time.Second))
+		var joined, delayed bool
+		w.Spawn("member", func(c *clients.Client) {
+			m := &reconnectingMember{Client: c}
+			for !m.findCoordinator() { // creates the offsets topic
+				m.Wait(100 * time.Millisecond)
+			}
+			m.Wait(15 * time.Second)
+			earliest := w.Now.Plus(2500 * time.Millisecond)
+			joined = m.findCoordinator() && m.join()
+			delayed = w.Now >= earliest
+		})
+		w.RunInProcess(w.Clients, func() {}) // start the member
+		w.Run(w.Now.Plus(25 * time.Second))
+		if !joined || !delayed {
+			t.Errorf("got joined=%t and delayed=%t, want both", joined, delayed)
+		}
+		return nil
+	})
+	for _, v := range r.Violations {
+		t.Error(v)
+	}
+}

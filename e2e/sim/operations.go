@@ -90,6 +90,7 @@ func (w *simulation) runOperations(plan []Fault) {
 		if w.maintenanceNode != nil {
 			o.requireSuccess("end maintenance", o.toggleMaintenance(w.maintenanceNode))
 		}
+		o.requireSuccess("unpin reassigned partitions", o.retry(o.unpinAll))
 		o.requireSuccess("wait for balanced cluster", o.retry(o.checkBalanced))
 		done = true
 	})
@@ -149,7 +150,7 @@ func (o *operator) checkBalanced() error {
 func isBalanced(all []int) bool { return slices.Max(all)-slices.Min(all) <= 1 }
 
 // describeImbalance describes an ineligible node, an active reassignment or uneven replica
-// placement, or returns "".
+// placement that pins do not explain, or returns "".
 func describeImbalance(i *metadata.Image) string {
 	replicas := make(map[metadata.NodeID]int)
 	for id, n := range i.Nodes {
@@ -168,12 +169,24 @@ func describeImbalance(i *metadata.Image) string {
 			}
 		}
 	}
-	var all []int
-	for _, n := range replicas {
-		all = append(all, n)
-	}
-	if !isBalanced(all) {
-		return fmt.Sprintf("replicas by node: %v", replicas)
+	for _, t := range i.Topics {
+		for _, p := range t.Partitions {
+			if !p.Pinned && canImproveBalance(p, replicas) {
+				return fmt.Sprintf("replicas by node: %v", replicas)
+			}
+		}
 	}
 	return ""
+}
+
+// canImproveBalance reports whether a replica of p could move to a node with at least two fewer replicas. Some
+// partition satisfies this whenever the counts differ by more than one.
+func canImproveBalance(p *metadata.Partition, replicas map[metadata.NodeID]int) bool {
+	for to, count := range replicas {
+		if !slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return r.Node == to }) &&
+			slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return replicas[r.Node] >= count+2 }) {
+			return true
+		}
+	}
+	return false
 }

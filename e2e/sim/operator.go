@@ -230,6 +230,16 @@ func (o *operator) restart(m *world.Machine) error {
 	return nil
 }
 
+// unpinAll resumes automatic balancing of all manually assigned partitions.
+func (o *operator) unpinAll() error {
+	return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error {
+		if !n.Image().AtLevel6() {
+			return nil
+		}
+		return n.SubmitAdminCommand(ctx, metadata.Command{UnpinReplicas: &metadata.UnpinReplicas{}})
+	})
+}
+
 // toggleMaintenance enables or disables maintenance mode on a node.
 func (o *operator) toggleMaintenance(m *world.Machine) error {
 	w := o.world

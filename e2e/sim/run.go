@@ -113,6 +113,9 @@ func newSimulation(o world.Options) *simulation {
 
 // runPlan injects the planned faults, heals them and runs the final checks.
 func (w *simulation) runPlan() []Fault {
+	if w.scenario.persistentFaults {
+		return w.runPersistentFaults()
+	}
 	plan := w.buildPlan()
 	w.startCluster()
 	w.schedulePlan(plan)

@@ -32,6 +32,7 @@ type Scenario struct {
 	noClockJumps         bool // allows time-based behavior to be verified
 	needsOffsets         bool // the workload requires committed offsets to be retained
 	transactional        bool // the workload includes transactions
+	persistentFaults     bool // inject one fault at a time and check liveness while it lasts
 	workloads            []workload
 }
 
@@ -158,6 +159,12 @@ var Scenarios = []Scenario{
 		workloads: append(repeatWorkload(12, "rush", clients.RunBurstTransactions),
 			workload{"committed", clients.RunReadCommittedConsumer}, workload{"admin", clients.RunAdmin}),
 	},
+	{
+		Name: "liveness", Description: "one persistent fault at a time, during which writes must resume",
+		minNodes: 3, maxNodes: 5, persistentFaults: true, topics: []clients.TopicPlan{clients.ProbePlan},
+		settings:  map[string]string{"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"},
+		workloads: defaultWorkloads,
+	},
 }
 
 // repeatWorkload returns n identical workloads with distinct names.
@@ -175,7 +182,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 1
+	explicitOnlyScenarios = 2
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

@@ -1,12 +1,8 @@
 package batch
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
-	"sync"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Build encodes records as an uncompressed batch without a producer ID. It assigns consecutive
@@ -64,12 +60,15 @@ func appendBytes(b, v []byte) []byte {
 
 // Recompress returns the batch with its records in another codec (0 none, 1 gzip, 2 snappy, 3 lz4,
 // 4 zstd).
-func (b Batch) Recompress(codec int8) (Batch, error) {
+func (b Batch) Recompress(codec int8) (Batch, error) { return b.RecompressLevel(codec, 0) }
+
+// RecompressLevel is like Recompress with a Kafka compression level. Level 0 is the codec's default.
+func (b Batch) RecompressLevel(codec int8, level int) (Batch, error) {
 	records, err := b.decompressPayload()
 	if err != nil {
 		return nil, err
 	}
-	if records, err = compress(codec, records); err != nil {
+	if records, err = compressLevel(codec, level, records); err != nil {
 		return nil, fmt.Errorf("batch: compress: %w", err)
 	}
 	out := append(append(make(Batch, 0, HeaderBytes+len(records)), b[:HeaderBytes]...), records...)
@@ -77,25 +76,4 @@ func (b Batch) Recompress(codec int8) (Batch, error) {
 	binary.BigEndian.PutUint16(out[attributeAt:], uint16(attributes))
 	out.setLengthAndCRC()
 	return out, nil
-}
-
-// compress compresses encoded records with codec.
-func compress(codec int8, records []byte) ([]byte, error) {
-	if codec == 0 {
-		return records, nil
-	}
-	c, err := compressors[codec]()
-	if err != nil {
-		return nil, err
-	}
-	records, _ = c.Compress(new(bytes.Buffer), records)
-	return records, nil
-}
-
-// compressors holds one shared compressor per codec, so their large internal buffers are reused.
-var compressors = [5]func() (kgo.Compressor, error){
-	1: sync.OnceValues(func() (kgo.Compressor, error) { return kgo.DefaultCompressor(kgo.GzipCompression()) }),
-	2: sync.OnceValues(func() (kgo.Compressor, error) { return kgo.DefaultCompressor(kgo.SnappyCompression()) }),
-	3: sync.OnceValues(func() (kgo.Compressor, error) { return kgo.DefaultCompressor(kgo.Lz4Compression()) }),
-	4: sync.OnceValues(func() (kgo.Compressor, error) { return kgo.DefaultCompressor(kgo.ZstdCompression()) }),
 }

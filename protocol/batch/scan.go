@@ -90,6 +90,10 @@ func (s *recordScanner) fillBuffer(n int) {
 		case err == io.EOF:
 			s.finishDecompression()
 			return
+		case err != nil && s.codec == codecZstd && s.decompressedBytes+zstdMaxBlockBytes > maxWindow:
+			// The decoder does not distinguish corruption from a match outside the window. See LimitZstdWindow.
+			s.err = fmt.Errorf("%w: %w of %d bytes for the zstd window (use smaller batches or a level below 20): %w",
+				ErrRecords, ErrTooLarge, maxWindow, err)
 		case err != nil:
 			s.err = fmt.Errorf("%w: %w", ErrRecords, err)
 		}

@@ -42,14 +42,12 @@ func buildBrokerSettings() []Setting {
 			"Replication factor of topics created without an explicit value. Limited to the number of nodes.")),
 		readOnly(boolSetting("delete.topic.enable", "true", "", "Whether clients can delete topics.")),
 		readOnly(intSetting("fetch.max.bytes", "57671680", "", 1024, "Maximum size of a fetch response, in bytes.")),
-		readOnly(longSetting("fetch.purgatory.purge.interval.requests", "1000", "", 0, maxLong,
-			"Accepted for compatibility with Kafka tools; has no effect.")),
 		readOnly(intSetting("group.initial.rebalance.delay.ms", "3000", "", 0,
 			"Time in milliseconds that a new group waits for more members before its first rebalance.")),
 		readOnly(intSetting("group.max.session.timeout.ms", "1800000", "", 1,
 			"Maximum session timeout that a classic group member can request, in milliseconds.")),
 		readOnly(intSetting("group.max.size", "2147483647", "", 1, "Maximum number of members in a classic group.")),
-		readOnly(intSetting("group.min.session.timeout.ms", "6000", "", 1,
+		readOnly(intSetting("group.min.session.timeout.ms", "6000", "", 0,
 			"Minimum session timeout that a classic group member can request, in milliseconds.")),
 		longSetting("log.cleaner.backoff.ms", "15000", "", 0, maxLong,
 			"Interval in milliseconds between checks for partitions that need log compaction. The "+
@@ -61,15 +59,10 @@ func buildBrokerSettings() []Setting {
 			"Comma-separated addresses on which the node accepts client connections.")),
 		readOnly(listSetting("log.dirs", "",
 			"Directory that stores all of the node's data. Set it with data.dir at startup.")),
-		readOnly(intSetting("max.connections", "2147483647", "", 0,
-			"Maximum number of client connections per node. At the limit, the longest-idle "+
-				"connection is closed to admit a new connection.")),
-		readOnly(intSetting("max.connections.per.ip", "2147483647", "", 0,
-			"Maximum number of client connections from one IP address.")),
 		readOnly(intSetting("max.incremental.fetch.session.cache.slots", "1000", "", 0,
 			"Maximum number of cached incremental fetch sessions.")),
-		intSetting("num.io.threads", "8", "", 1, "Accepted for compatibility with Kafka tools; has no effect."),
-		intSetting("num.network.threads", "3", "", 1, "Accepted for compatibility with Kafka tools; has no effect."),
+		readOnly(intSetting("max.request.partition.size.limit", "2000", "", 1,
+			"Maximum number of partitions in a DescribeTopicPartitions response.")),
 		readOnly(intSetting("node.id", "-1", "", -1, "Unique ID of this node.")),
 		readOnly(intSetting("num.partitions", "1", "", 1,
 			"Number of partitions of topics created without an explicit value.")),
@@ -80,21 +73,23 @@ func buildBrokerSettings() []Setting {
 		readOnly(stringSetting("listener.security.protocol.map",
 			"PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", "",
 			"Security protocol of each listener, as comma-separated NAME:PROTOCOL pairs.")),
-		readOnly(intSetting("producer.id.expiration.ms", "86400000", "", 1,
-			"Time in milliseconds after which a partition discards the state of an idle idempotent producer.")),
+		readOnly(intSetting("producer.id.expiration.check.interval.ms", "600000", "", 1,
+			"Maximum interval in milliseconds between checks for idle idempotent producers. "+
+				"Retention checks also expire producers.")),
+		intSetting("producer.id.expiration.ms", "86400000", "", 1,
+			"Time in milliseconds after which a partition discards the state of an idle idempotent producer."),
 		readOnly(longSetting("queued.max.request.bytes", "-1", "", -1, maxLong,
 			"Maximum total size of in-flight requests per node, in bytes. -1 uses 1/8 of the node's memory.")),
-		longSetting("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
-			"Accepted for compatibility with Kafka tools; has no effect."),
-		longSetting("leader.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
-			"Accepted for compatibility with Kafka tools; has no effect."),
+		notApplicable(longSetting("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
+			rebuildRate)),
+		notApplicable(longSetting("leader.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
+			rebuildRate)),
 		enumSetting("replica.selector.class", RackSelector,
 			"", "Replica selector for follower fetching (KIP-392). By default, consumers that set "+
 				"client.rack fetch from a replica in their rack. If empty, consumers fetch from the leader.",
 			RackSelector, ""),
-		longSetting("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "", 0, maxLong,
-			"Accepted for compatibility with Kafka tools; has no effect because a node has only "+
-				"one data directory."),
+		notApplicable(longSetting("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "", 0,
+			maxLong, oneDirectory)),
 		readOnly(boolSetting("replication.factor.clamp.enable", "false", "",
 			"Whether to reduce a new topic's replication factor to the number of nodes instead of "+
 				"rejecting the request. Intended for development. Troupe only.")),
@@ -103,7 +98,7 @@ func buildBrokerSettings() []Setting {
 		readOnly(principalListSetting("super.users", "Semicolon-separated principals that bypass all ACL checks.")),
 	}
 	all = append(all, retentionAndTxnSettings()...)
-	all = append(all, consumerBrokerSettings()...)
+	all = slices.Concat(all, connectionLimitSettings(), rejectedSettings(), consumerBrokerSettings())
 	all = append(all, shareBrokerSettings()...)
 	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()),
 		readOnly(telemetryMaxBytesSetting()))
@@ -145,6 +140,8 @@ func retentionAndTxnSettings() []Setting {
 				"Also delays read_committed consumers and the producer's next transaction. Troupe only.")),
 		readOnly(intSetting("transaction.max.timeout.ms", "900000", "", 1,
 			"Maximum transaction timeout that a producer can request, in milliseconds.")),
+		readOnly(intSetting("transaction.remove.expired.transaction.cleanup.interval.ms", "3600000", "", 1,
+			"Interval in milliseconds between checks for expired transactional IDs.")),
 		readOnly(intSetting("transaction.state.log.num.partitions", "50", "", 1,
 			"Number of partitions of the __transaction_state topic.")),
 		readOnly(intSetting("transaction.state.log.replication.factor", "3", "", 1,

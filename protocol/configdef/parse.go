@@ -98,6 +98,9 @@ func ParseBroker(configs map[string]string) (Values, error) {
 			values[name] = v
 		}
 	}
+	if err := CheckAddressLimits(func(name string) string { return values[name].text }); err != nil {
+		errs = append(errs, err)
+	}
 	return values, errors.Join(errs...)
 }
 

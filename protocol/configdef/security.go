@@ -7,8 +7,7 @@ import (
 )
 
 // securitySettings are the TLS and SASL settings read by actors/security/authn. The names match
-// Kafka's, except for the user files. Each can be set per listener as listener.name.NAME.SETTING,
-// with NAME in lowercase.
+// Kafka's, except for the user files. See lookupListenerSetting for per-listener overrides.
 var securitySettings = []Setting{
 	stringSetting("ssl.keystore.type", "", "",
 		"Keystore format: PEM or PKCS12. If empty, the format is detected from the file. JKS "+
@@ -33,13 +32,14 @@ var securitySettings = []Setting{
 	stringSetting("ssl.truststore.certificates", "", "",
 		"Inline PEM CA certificates, as an alternative to ssl.truststore.location."),
 	ignoreCase(enumSetting("ssl.client.auth", "none", "",
-		"Client certificate authentication (mTLS): required, requested (optional) or none.",
+		"Client certificate authentication (mTLS): required, requested (optional) or none. Applies to a "+
+			"SASL_SSL listener only if set with the listener prefix.",
 		"required", "requested", "none")),
 	listSetting("ssl.enabled.protocols", "TLSv1.2,TLSv1.3",
 		"Enabled TLS versions. Versions before TLS 1.2 are not supported."),
 	listSetting("ssl.cipher.suites", "",
-		"Enabled TLS 1.2 cipher suites. If empty, all secure suites are enabled. TLS 1.3 "+
-			"suites are always enabled."),
+		"Enabled cipher suites. If empty, all secure suites are enabled. A TLS version without a listed "+
+			"suite is disabled. List either all three TLS 1.3 suites or none."),
 	stringSetting("ssl.principal.mapping.rules", "DEFAULT", "",
 		"Comma-separated rules that map a client certificate's distinguished name to a "+
 			"username: RULE:pattern/replacement/[L|U] or DEFAULT. The first matching rule applies."),
@@ -99,10 +99,6 @@ func passwordSetting(name, doc string) Setting {
 // Secret reports whether the setting's value must be omitted from logs and responses.
 func (c *Setting) Secret() bool { return c.Type == kmsg.ConfigTypePassword }
 
-// perListener indexes the settings that allow per-listener overrides. They are read-only, so
-// clients cannot store unused secrets in the metadata.
-var perListener = indexByName(allReadOnly(securitySettings))
-
 func allReadOnly(configs []Setting) (all []Setting) {
 	for _, c := range configs {
 		all = append(all, readOnly(c))
@@ -117,9 +113,26 @@ func lookupListenerSetting(name string) *Setting {
 	if !ok {
 		return nil
 	}
-	_, rest, _ = strings.Cut(rest, ".")
-	for _, mechanism := range []string{"plain.", "scram-sha-256.", "scram-sha-512.", "oauthbearer."} {
-		rest = strings.TrimPrefix(rest, mechanism)
+	listener, rest, _ := strings.Cut(rest, ".")
+	if listener != strings.ToLower(listener) {
+		return nil
 	}
-	return perListener[rest]
+	if mechanism, base, _ := strings.Cut(rest, "."); allowsMechanismPrefix(mechanism, base) {
+		return brokersByName[base]
+	}
+	if rest != "sasl.scram.first.users.file" && hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",
+		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "num.network.threads") {
+		return brokersByName[rest]
+	}
+	return nil
+}
+
+// allowsMechanismPrefix reports whether a setting can be overridden for a SASL mechanism.
+func allowsMechanismPrefix(mechanism, name string) bool {
+	switch mechanism {
+	case "plain", "scram-sha-256", "scram-sha-512", "oauthbearer":
+		return hasAnyPrefix(name, "sasl."+mechanism+".", "sasl.jaas.config", "connections.max.reauth.ms",
+			"sasl.login.", "sasl.client.callback.", "sasl.server.callback.")
+	}
+	return false
 }

@@ -20,8 +20,8 @@ type Setting struct {
 	Broker string
 	// ReadOnly broker settings are given when the node is started and cannot be altered.
 	ReadOnly bool
-	// Unused broker settings are accepted for compatibility and have no effect.
-	Unused bool
+	// Support classifies the setting. Unless it is Implemented, Doc states the reason.
+	Support Support
 
 	// refine optionally completes the conversion of a string setting that has its own syntax.
 	refine func(Value) (Value, *protocol.Error)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // kvStateMachine is a minimal state machine that stores the latest value for each key.
@@ -21,7 +22,7 @@ type kvStateMachine struct {
 
 func newKVStateMachine(limit int) *kvStateMachine {
 	s := &kvStateMachine{values: make(map[string]string)}
-	s.Writer = NewWriter(&s.Uncommitted, s.decode, limit)
+	s.Writer = NewWriter(&s.Uncommitted, new(NewAccount(nil)), s.decode, limit)
 	return s
 }
 
@@ -235,21 +236,21 @@ func TestBatchesSplitByProducer(t *testing.T) {
 
 type fakeBudget struct{ left int64 }
 
-func (p *fakeBudget) Charge(n int64)   { p.left -= n }
-func (p *fakeBudget) Available() int64 { return p.left }
+func (p *fakeBudget) Charge(_ fairshare.ID, n int64)   { p.left -= n }
+func (p *fakeBudget) Available(fairshare.Tenant) int64 { return p.left }
 
 func TestAccountCloseReleasesMemory(t *testing.T) {
 	p := &fakeBudget{100}
 	a := NewAccount(p)
-	a.Charge(60)
-	if !a.HasCapacity(40) || a.HasCapacity(41) || !a.HasCapacity(-1) || a.Used() != 60 {
+	a.Charge("k", 60)
+	if !a.AdmitGrowth("k", 40) || a.AdmitGrowth("k", 41) || !a.AdmitGrowth("k", -1) || a.Used() != 60 {
 		t.Errorf("got account %+v and budget %+v, want 60 bytes used and 40 available", a, p)
 	}
-	a.Charge(-10)
+	a.Charge("k", -10)
 	if a.Close(); p.left != 100 || a.Used() != 0 {
 		t.Errorf("got account %+v and budget %+v, want all memory released", a, p)
 	}
-	if unbounded := NewAccount(nil); !unbounded.HasCapacity(1 << 60) {
+	if unbounded := NewAccount(nil); !unbounded.AdmitGrowth("k", 1<<60) {
 		t.Error("account with a nil budget is not unlimited")
 	}
 }

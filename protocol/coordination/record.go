@@ -1,11 +1,15 @@
 package coordination
 
+import "github.com/troupe-mq/troupe/protocol/fairshare"
+
 // Record is a record in a coordinator's internal topic. A nil Value is a tombstone.
 type Record struct {
 	Key, Value []byte
 	// Timestamp is the write time in Unix milliseconds. It is 0 unless the record was read from the
 	// log.
 	Timestamp int64
+	// Owner is the tenant to which the state is charged. Writer sets it, and the host persists it.
+	Owner fairshare.ID
 }
 
 // Bytes returns the estimated encoded size of the record.

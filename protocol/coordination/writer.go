@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // MaxWriteBytes is the default maximum size of a Write. It is well above typical coordinator writes
@@ -29,24 +31,26 @@ type Decode func(producer Producer, r Record) (Change, error)
 // Writer applies both new and replayed records to a state machine.
 type Writer struct {
 	uncommitted *Uncommitted
+	memory      *Account
 	decode      Decode
 	maxBytes    int
 }
 
-// NewWriter returns a Writer that queues writes in u. limit is the maximum size of a Write in
-// bytes; 0 selects MaxWriteBytes.
-func NewWriter(u *Uncommitted, decode Decode, limit int) Writer {
+// NewWriter returns a Writer that queues writes in u, and persists and restores the owners in memory.
+// limit is the maximum size of a Write in bytes; 0 selects MaxWriteBytes.
+func NewWriter(u *Uncommitted, memory *Account, decode Decode, limit int) Writer {
 	if limit == 0 {
 		limit = MaxWriteBytes
 	}
-	return Writer{u, decode, limit}
+	return Writer{u, memory, decode, limit}
 }
 
 // Replay applies a record from the log. See StateMachine.Replay.
 func (w *Writer) Replay(producer Producer, r Record) error {
 	change, err := w.decode(producer, r)
 	if change != nil {
-		change.Apply()
+		w.memory.setOwner(change.Key(), r.Owner)
+		w.memory.RunAs(fairshare.Tenant{ID: r.Owner}, change.Apply)
 	}
 	return err
 }
@@ -69,13 +73,13 @@ func (w *Writer) WriteAsProducer(producer Producer, key string, records []Record
 	if !w.FitsInWrite(write.Bytes()) {
 		return kerr.RecordListTooLarge
 	}
-	changes := make([]Change, len(records))
+	changes, owner := make([]Change, len(records)), w.memory.Owner(key)
 	for i, r := range records {
 		change, err := w.verifyRoundTrip(producer, key, r)
 		if err != nil {
 			return kerr.UnknownServerError
 		}
-		changes[i] = change
+		changes[i], records[i].Owner = change, owner
 	}
 	for _, change := range changes {
 		change.Apply()

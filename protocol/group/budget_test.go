@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
@@ -132,8 +133,8 @@ func TestZeroRebalanceTimeoutDoesNotSpin(t *testing.T) {
 
 type fakeBudget struct{ available int64 }
 
-func (p *fakeBudget) Charge(n int64)   { p.available -= n }
-func (p *fakeBudget) Available() int64 { return p.available }
+func (p *fakeBudget) Charge(_ fairshare.ID, n int64)   { p.available -= n }
+func (p *fakeBudget) Available(fairshare.Tenant) int64 { return p.available }
 
 // BenchmarkNextBesideAFlood measures the deadline lookup while other groups have many pending
 // member IDs.

@@ -25,6 +25,7 @@ func TestConsumerGroupInvariants(t *testing.T) {
 		w.config.Consumer.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t,
 			"interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
+		w.config.Offsets.InitialEpoch = rapid.Int32Range(0, 1).Draw(t, "initial epoch")
 		w.coordinator = New(w.config, w.newID)
 		for _, topic := range subscribedTopics {
 			w.partitionCounts[topic] = rapid.IntRange(0, 5).Draw(t, "partitions")

@@ -40,6 +40,12 @@ func New(config Config, newID func() string) *Coordinator {
 	return c
 }
 
+// ApplyRetention implements coordination.StateMachine. It requires current topic metadata.
+func (c *Coordinator) ApplyRetention(now int64) {
+	c.Manager.ApplyRetention(now)
+	c.Share.PruneDeletedTopics()
+}
+
 // groupTypes implements offsets.GroupTypes.
 type groupTypes struct{ c *Coordinator }
 

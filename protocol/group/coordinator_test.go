@@ -78,7 +78,7 @@ func TestCheckFetchFencesMembers(t *testing.T) {
 		want     *kerr.Error
 	}{
 		{"g", nil, -1, nil}, {"g", &one, -1, nil}, {"g", &one, 3, nil}, {"g", &one, 2, kerr.IllegalGeneration},
-		{"g", &other, 3, kerr.UnknownMemberID}, {"none", &one, 3, kerr.UnknownMemberID},
+		{"g", &other, 3, kerr.UnknownMemberID}, {"none", &one, 3, nil},
 	} {
 		if got := s.coordinator.CheckFetch(test.group, test.memberID, test.epoch); got != test.want {
 			t.Errorf("%+v: %v", test, got)

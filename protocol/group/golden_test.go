@@ -92,6 +92,7 @@ var goldenDigests = map[string]string{
 	"static_pending_id":        "6a10cdafbe36381c",
 	"static_waiting":           "093dc6ce70953264",
 	"transactions":             "f020215ec1f0f6b8",
+	"txn_owner":                "caecf3e2520b109d",
 	"transactions_late":        "42c5c135206f0735",
 	"transactions_members":     "4d7b78701715e270",
 }

@@ -375,3 +375,24 @@ func TestStreamsTopologyResentAfterFailover(t *testing.T) {
 	s.restart()
 	heartbeat(nil, false)
 }
+
+func TestGroupEpochsOfNewAndEmptyGroups(t *testing.T) {
+	for kind, join := range allJoinFuncs() {
+		s := newScript()
+		s.config.Offsets.InitialEpoch = 1
+		s.restart()
+		join(s, "a", nil)
+		s.restart()
+		if got := s.coordinator.Membership("g").Summary().Epoch; got != 2 {
+			t.Errorf("%s: got first epoch %d, want 2", kind, got)
+		}
+		s.advanceTime(45_000) // session timeout
+		if got := map[string]int32{
+			"consumer": s.coordinator.Consumer.Describe("g", topicNameFromID).AssignmentEpoch,
+			"share":    s.coordinator.Share.Describe("g", topicNameFromID).AssignmentEpoch,
+			"streams":  s.coordinator.Streams.Describe("g").AssignmentEpoch,
+		}[kind]; got != 3 {
+			t.Errorf("%s: got assignment epoch %d for an empty group, want 3", kind, got)
+		}
+	}
+}

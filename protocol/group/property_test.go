@@ -273,7 +273,7 @@ func (w *classicModel) deleteOffset(topic string) {
 	t := kmsg.NewOffsetDeleteRequestTopic()
 	t.Topic, t.Partitions = topic, []kmsg.OffsetDeleteRequestTopicPartition{{}}
 	r.Group, r.Topics = "g", append(r.Topics, t)
-	w.coordinator.DeleteOffsets(r, w.expectOneResponse("an offset's deletion", func(resp kmsg.Response) {
+	w.coordinator.DeleteOffsets(r, w.lookupTopic, w.expectOneResponse("an offset's deletion", func(resp kmsg.Response) {
 		if o := resp.(*kmsg.OffsetDeleteResponse); o.ErrorCode == 0 && o.Topics[0].Partitions[0].ErrorCode == 0 {
 			delete(w.offsets, topic)
 		}

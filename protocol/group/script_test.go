@@ -54,7 +54,7 @@ import (
 //	                               sees= lists the authorized topics
 //	topic   topic=T partitions=N   create or expand a topic; 0 deletes it
 //	awaited                        list the members that are blocking a rebalance
-//	describe | list | delete | delete-offsets topic=T | expire | recreate topic=T
+//	describe | list | delete | delete-offsets topic=T [partition=P] | expire | recreate topic=T
 //
 // Every command accepts group=G, which defaults to "g".
 func TestScripts(t *testing.T) {
@@ -285,10 +285,10 @@ func (s *script) runAdminCommand(a args, group string) {
 	case "delete-offsets":
 		r := kmsg.NewPtrOffsetDeleteRequest()
 		rt, rp := kmsg.NewOffsetDeleteRequestTopic(), kmsg.NewOffsetDeleteRequestTopicPartition()
-		r.Group, rt.Topic = group, topic
+		r.Group, rt.Topic, rp.Partition = group, topic, int32(a.number("partition", 0))
 		rt.Partitions = append(rt.Partitions, rp)
 		r.Topics = append(r.Topics, rt)
-		s.coordinator.DeleteOffsets(r, func(r kmsg.Response) {
+		s.coordinator.DeleteOffsets(r, s.lookupTopic, func(r kmsg.Response) {
 			o := r.(*kmsg.OffsetDeleteResponse)
 			if o.ErrorCode != 0 {
 				s.printf("%s", errorCodeName(o.ErrorCode))

@@ -45,6 +45,7 @@ func (s *script) commitInTransaction(a args, group string) {
 	r.Version, r.Group, r.MemberID, r.Generation =
 		int16(a.number("version", 5)), group, a.text("id", ""), int32(a.number("gen", -1))
 	r.ProducerID, r.ProducerEpoch = a.number("producer", 1), int16(a.number("epoch", 0))
+	r.TransactionalID = a.text("txn", "")
 	t, p := kmsg.NewTxnOffsetCommitRequestTopic(), kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	t.Topic, p.Partition, p.Offset = a.text("topic", "t"), int32(a.number("partition", 0)), a.number("at", 0)
 	t.Partitions = append(t.Partitions, p)

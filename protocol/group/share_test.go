@@ -263,3 +263,33 @@ func TestShareGroupTracksAddedPartitions(t *testing.T) {
 		}
 	}
 }
+
+// Only retention, which runs with current metadata, may remove an initialized topic.
+func TestInitializedTopicsSurviveStaleMetadata(t *testing.T) {
+	s := newScript()
+	s.config.Share.Topics = s.lookupTopic
+	s.restart()
+	original := s.topicID("t")
+	copy(original[2:], "t") // the ID once the partition count is configured
+	for _, step := range []struct {
+		command    string
+		topics     int
+		firstAdded int32
+	}{
+		{"topic partitions=2", 1, 0},
+		{"topic partitions=0", 1, 0}, // stale metadata
+		{"topic partitions=3", 1, 2},
+		{"expire", 1, 2},
+		{"recreate", 2, 2},
+		{"expire", 1, 0},
+		{"topic partitions=0", 1, 0},
+		{"expire", 0, 0},
+	} {
+		s.run(t, step.command)
+		joinShareGroup(s, "a", nil)
+		got, _ := s.coordinator.Share.InitializedTopics("g")
+		if len(got) != step.topics || share.FindTopic(got, original).FirstAdded != step.firstAdded {
+			t.Fatalf("got %+v, want %+v", got, step)
+		}
+	}
+}

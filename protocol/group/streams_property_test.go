@@ -34,6 +34,7 @@ func TestStreamsGroupInvariants(t *testing.T) {
 			"interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
 		w.config.Streams.InitialDelay = member.FixedInterval(rapid.SampledFrom([]int64{0, 3000}).Draw(t, "delay"))
+		w.config.Offsets.InitialEpoch = rapid.Int32Range(0, 1).Draw(t, "initial epoch")
 		w.coordinator = New(w.config, w.newID)
 		w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] =
 			rapid.IntRange(0, 4).Draw(t, "partitions"), 0, 0
@@ -170,8 +171,9 @@ type streamsClient struct {
 	sendFullRequest bool // the next heartbeat includes all fields
 	requestSeq      int  // only the response to the latest heartbeat is processed
 
-	reportsOffsets bool
-	restored       map[int32]int64 // restored offset of each stateful task
+	reportsOffsets  bool
+	omitsEndOffsets bool            // as with an empty changelog
+	restored        map[int32]int64 // restored offset of each stateful task
 }
 
 // changelogEnd is the end offset of every changelog.
@@ -258,6 +260,9 @@ func (w *streamsModel) sendHeartbeat(r *streamsClient, dropResponse bool) {
 	}
 	if r.reportsOffsets {
 		q.TaskOffsets, q.TaskEndOffsets = r.taskOffsets()
+	}
+	if r.omitsEndOffsets {
+		q.TaskEndOffsets = nil
 	}
 	r.requestSeq++
 	id, seq := r.id, r.requestSeq
@@ -486,8 +491,12 @@ func TestStreamsTasksMigrateAfterWarmup(t *testing.T) {
 		if round(two, one); n%2 == 1 {
 			two.restore(changelogEnd / 2)
 		}
-		if done := one.owned.count("active") + two.owned.count("active"); done < 7 {
-			t.Fatalf("round %d: %d of 8 tasks active, want at least 7: %#v, %#v", n, done, one, two)
+		want := 7
+		if n < 2 {
+			want = 6 // two stateless tasks move together, which takes two rounds
+		}
+		if done := one.owned.count("active") + two.owned.count("active"); done < want {
+			t.Fatalf("round %d: %d of 8 tasks active, want at least %d: %#v, %#v", n, done, want, one, two)
 		}
 		for j := range two.owned {
 			if j.role == "active" && j.subtopology == "1" && !before[j] &&
@@ -522,8 +531,8 @@ func TestStreamsTasksMigrateImmediatelyWithoutWarmups(t *testing.T) {
 		}
 	}
 	two := w.clients[1]
-	if two.owned.count("active") != 0 || two.owned.count("warm-up") != 2 {
-		t.Fatalf("got %#v, want 0 active and 2 warm-up tasks", two)
+	if two.owned.count("active") != 2 || two.owned.count("warm-up") != 2 {
+		t.Fatalf("got %#v, want 2 stateless active and 2 warm-up tasks", two)
 	}
 	w.warmups.MaxTasks, w.previousMaxWarmups = 0, 2
 	for range 5 {

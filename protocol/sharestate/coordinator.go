@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
@@ -71,7 +72,7 @@ type Coordinator struct {
 // New returns an empty Coordinator.
 func New(c Config) *Coordinator {
 	s := &Coordinator{config: c, memory: coordination.NewAccount(c.Budget), states: make(map[Key]*State)}
-	s.writer = coordination.NewWriter(&s.Uncommitted, s.decode, 0)
+	s.writer = coordination.NewWriter(&s.Uncommitted, &s.memory, s.decode, 0)
 	return s
 }
 
@@ -107,10 +108,20 @@ type Command struct {
 	State State `json:"Is"`
 	// MustExist prevents Read from creating a state. Older builds ignore it.
 	MustExist bool `json:"There,omitempty"`
+	// Caller is the tenant to which new state is charged. RPCs transmit it separately.
+	Caller fairshare.Tenant `json:"-"`
 }
 
 // Execute runs command and calls done after commit.
 func (c *Coordinator) Execute(now int64, command Command, done Callback) {
+	if command.Caller == (fairshare.Tenant{}) { // possibly sent by an older node, so retain the owner
+		c.execute(now, command, done)
+		return
+	}
+	c.memory.RunAs(command.Caller, func() { c.execute(now, command, done) })
+}
+
+func (c *Coordinator) execute(now int64, command Command, done Callback) {
 	k, state := command.Key, c.states[command.Key]
 	var err *kerr.Error
 	switch command.Op {
@@ -198,7 +209,7 @@ func (c *Coordinator) write(now int64, k Key, next State) *kerr.Error {
 	if state := c.states[k]; state != nil {
 		growth -= max(state.size(k), guaranteedStateBytes)
 	}
-	if !c.memory.HasCapacity(growth) {
+	if !c.memory.AdmitGrowth(k.String(), growth) {
 		return ErrMemoryLimit
 	}
 	next.SnapshotEpoch++
@@ -230,14 +241,16 @@ func (c *change) Record() coordination.Record { return c.key.encodeRecord(c.stat
 
 // Apply implements coordination.Change.
 func (c *change) Apply() {
+	var growth int64
 	if before := c.coordinator.states[c.key]; before != nil {
-		c.coordinator.memory.Charge(-before.size(c.key))
+		growth -= before.size(c.key)
 		delete(c.coordinator.states, c.key)
 	}
 	if c.state != nil {
-		c.coordinator.memory.Charge(c.state.size(c.key))
+		growth += c.state.size(c.key)
 		c.coordinator.states[c.key] = c.state
 	}
+	c.coordinator.memory.Charge(c.Key(), growth)
 }
 
 // Replay implements coordination.StateMachine.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
@@ -134,8 +135,8 @@ func TestWriteFencing(t *testing.T) {
 // fixedBudget is a memory budget that tests set directly.
 type fixedBudget struct{ available int64 }
 
-func (p *fixedBudget) Charge(bytes int64) { p.available -= bytes }
-func (p *fixedBudget) Available() int64   { return p.available }
+func (p *fixedBudget) Charge(_ fairshare.ID, bytes int64) { p.available -= bytes }
+func (p *fixedBudget) Available(fairshare.Tenant) int64   { return p.available }
 
 // A state can grow within the budget or up to guaranteedStateBytes, and can always shrink.
 func TestWriteRespectsMemoryBudget(t *testing.T) {

@@ -40,7 +40,8 @@ var OpenStates = []string{ongoing.String(), prepareCommit.String(), prepareAbort
 type Filter struct {
 	States    []string // Kafka state names
 	Producers map[int64]bool
-	// MinDurationMS, if positive, selects only transactions open for longer than this duration.
+	// MinDurationMS, if positive, excludes IDs whose latest transaction started within this duration. As in Kafka,
+	// completed transactions and IDs without a transaction can match.
 	MinDurationMS int64
 	// MatchID, if non-nil, selects only IDs for which it returns true. It must be fast.
 	MatchID func(id string) bool
@@ -69,7 +70,7 @@ func (f *Filter) matches(now int64, t *transaction) bool {
 		return false
 	case len(f.Producers) > 0 && !f.Producers[t.producerID]:
 		return false
-	case f.MinDurationMS > 0 && (t.isIdle() || now-t.startTime <= f.MinDurationMS):
+	case f.MinDurationMS > 0 && now-t.startTime <= f.MinDurationMS:
 		return false
 	}
 	return f.MatchID == nil || f.MatchID(t.id)

@@ -9,12 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // Config configures a transaction coordinator.
 type Config struct {
 	MaxTimeoutMS int32 // transaction.max.timeout.ms
 	ExpirationMS int64 // transactional.id.expiration.ms
+	// ExpirationIntervalMS is the minimum interval between scans for expired IDs.
+	ExpirationIntervalMS int64
 	// NextProducerID allocates a unique producer ID. It returns false if no ID is currently
 	// available.
 	NextProducerID func() (int64, bool)
@@ -26,15 +29,15 @@ type Config struct {
 // coordination.StateMachine.
 type Coordinator struct {
 	coordination.Uncommitted
-	writer         coordination.Writer
-	memory         coordination.Account
-	config         Config
-	transactions   map[string]*transaction
-	open           map[string]*transaction // incomplete transactions, by transactional ID
-	deadlines      deadlineHeap
-	waiters        waitQueue
-	pendingMarkers []*PendingMarkers
-	evictionLists
+	writer             coordination.Writer
+	memory             coordination.Account
+	config             Config
+	transactions       map[string]*transaction
+	open               map[string]*transaction // incomplete transactions, by transactional ID
+	deadlines          deadlineHeap
+	waiters            waitQueue
+	pendingMarkers     []*PendingMarkers
+	evictable          evictionIndex
 	partitionBytes     int64 // memory used by the partition lists of all transactions
 	lastExpirationScan int64 // time of the last complete scan for expired IDs, or 0
 }
@@ -50,6 +53,7 @@ type transaction struct {
 	// lruList and lruElement locate the ID in evictionLists. They are nil if it is not evictable.
 	lruList    *list.List
 	lruElement *list.Element
+	lruOwner   fairshare.ID // key of lruList in evictionIndex
 	// cause is the reason for ending the transaction. It is lost on coordinator failover.
 	cause EndCause
 	// markers is the latest marker request issued to the host. It is cleared on completion.
@@ -62,11 +66,15 @@ func New(config Config) *Coordinator {
 		config:       config,
 		memory:       coordination.NewAccount(config.Budget),
 		transactions: make(map[string]*transaction),
+		evictable:    make(evictionIndex),
 		open:         make(map[string]*transaction),
 	}
-	c.writer = coordination.NewWriter(&c.Uncommitted, c.decode, 0)
+	c.writer = coordination.NewWriter(&c.Uncommitted, &c.memory, c.decode, 0)
 	return c
 }
+
+// RunAs calls f and attributes the memory that it allocates to caller.
+func (c *Coordinator) RunAs(caller fairshare.Tenant, f func()) { c.memory.RunAs(caller, f) }
 
 // Replay implements coordination.StateMachine.
 func (c *Coordinator) Replay(producer coordination.Producer, r coordination.Record) error {
@@ -104,23 +112,25 @@ func (c *Coordinator) setMetadata(id string, metadata *txnMetadata) {
 	case t == nil:
 		t = &transaction{id: id, txnMetadata: metadata, heapIndex: None}
 		c.transactions[id] = t
+		c.chargeMemory(t, 1)
 	case metadata == nil:
 		c.deadlines.set(t, 0)
-		c.evictionLists.remove(t)
+		c.evictable.remove(t)
 		delete(c.transactions, id)
 		delete(c.open, id)
 		c.chargeMemory(t, -1)
 		return
-	default:
-		c.chargeMemory(t, -1)
 	}
 	keepDeadline := t.heapIndex != None && t.state == ongoing // the deadline may already be adjusted to this clock
+	before := t.partitionBytes()
 	t.txnMetadata = metadata
-	c.chargeMemory(t, 1)
+	growth := t.partitionBytes() - before
+	c.memory.Charge(id, growth)
+	c.partitionBytes += growth
 	if delete(c.open, id); !metadata.isIdle() {
 		c.open[id] = t
 	}
-	c.evictionLists.update(t)
+	c.evictable.update(t, c.memory.Owner(id))
 	switch {
 	case metadata.state != ongoing:
 		c.deadlines.set(t, 0)
@@ -131,7 +141,7 @@ func (c *Coordinator) setMetadata(id string, metadata *txnMetadata) {
 
 // chargeMemory charges the memory of t if sign is 1 and releases it if sign is -1.
 func (c *Coordinator) chargeMemory(t *transaction, sign int64) {
-	c.memory.Charge(sign * t.memoryBytes())
+	c.memory.Charge(t.id, sign*t.memoryBytes())
 	c.partitionBytes += sign * t.partitionBytes()
 }
 
@@ -178,18 +188,15 @@ func (c *Coordinator) Expire(now int64) {
 	c.waiters.expire(now)
 }
 
-const (
-	expirationIntervalMS = 3_600_000 // interval between scans for expired IDs
-	// maxExpirationsPerScan is the maximum number of IDs deleted per ApplyRetention call. The next
-	// call continues the deletion.
-	maxExpirationsPerScan = 10_000
-)
+// maxExpirationsPerScan is the maximum number of IDs deleted per ApplyRetention call. The next
+// call continues the deletion.
+const maxExpirationsPerScan = 10_000
 
 // ApplyRetention implements coordination.StateMachine. It deletes IDs that have no open transaction
 // and have not been updated for Config.ExpirationMS.
 func (c *Coordinator) ApplyRetention(now int64) {
-	if c.lastExpirationScan != 0 && now >= c.lastExpirationScan && now-c.lastExpirationScan < expirationIntervalMS ||
-		!c.Writable() {
+	elapsed := now - c.lastExpirationScan
+	if c.lastExpirationScan != 0 && elapsed >= 0 && elapsed < c.config.ExpirationIntervalMS || !c.Writable() {
 		return
 	}
 	var expired []string

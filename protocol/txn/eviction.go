@@ -1,9 +1,13 @@
 package txn
 
-import "container/list"
+import (
+	"container/list"
 
-// evictionLists holds the evictable transactional IDs in LRU order. Replay reconstructs the same
-// lists.
+	"github.com/troupe-mq/troupe/protocol/fairshare"
+)
+
+// evictionLists holds one owner's evictable transactional IDs in LRU order. Replay reconstructs the
+// same lists.
 type evictionLists struct {
 	// unused holds IDs that never had a transaction, typically from clients that generate random
 	// IDs. Evicting them is always safe.
@@ -17,22 +21,32 @@ type evictionLists struct {
 // transaction as aborted and repeat it.
 const minIdleRetentionMS = 600_000
 
+// evictionIndex holds the evictionLists of each owner that has evictable IDs.
+type evictionIndex map[fairshare.ID]*evictionLists
+
 // update moves t to the appropriate list after a metadata change.
-func (f *evictionLists) update(t *transaction) {
-	f.remove(t)
-	switch {
-	case !t.isIdle():
-	case t.unused:
-		t.lruList, t.lruElement = &f.unused, f.unused.PushBack(t)
-	default:
-		t.lruList, t.lruElement = &f.idle, f.idle.PushBack(t)
+func (x evictionIndex) update(t *transaction, owner fairshare.ID) {
+	if x.remove(t); !t.isIdle() {
+		return
 	}
+	if x[owner] == nil {
+		x[owner] = new(evictionLists)
+	}
+	lru := &x[owner].idle
+	if t.unused {
+		lru = &x[owner].unused
+	}
+	t.lruOwner, t.lruList, t.lruElement = owner, lru, lru.PushBack(t)
 }
 
-func (f *evictionLists) remove(t *transaction) {
-	if t.lruList != nil {
-		t.lruList.Remove(t.lruElement)
-		t.lruList, t.lruElement = nil, nil
+func (x evictionIndex) remove(t *transaction) {
+	if t.lruList == nil {
+		return
+	}
+	t.lruList.Remove(t.lruElement)
+	t.lruList, t.lruElement = nil, nil
+	if f := x[t.lruOwner]; f.unused.Len()+f.idle.Len() == 0 {
+		delete(x, t.lruOwner)
 	}
 }
 
@@ -56,9 +70,30 @@ func oldestExcept(lru *list.List, exclude *transaction) *transaction {
 	return nil
 }
 
-// evictOne deletes the next evictable ID and returns the bytes freed, or 0 if no ID was evicted.
-func (c *Coordinator) evictOne(now int64, exclude *transaction) int64 {
-	t := c.evictionLists.nextVictim(now, exclude)
+// selectVictim returns the ID to evict for the benefit of id, or nil. It prefers the largest owner, and
+// never selects an owner that uses less memory than the owner of id.
+func (c *Coordinator) selectVictim(now int64, id string) (victim *transaction) {
+	requester, exclude := c.memory.Owner(id), c.transactions[id]
+	if own := c.evictable[requester]; own != nil {
+		victim = own.nextVictim(now, exclude)
+	}
+	largest, minAvailable := requester, c.memory.Available(requester)
+	for owner, lists := range c.evictable {
+		t := lists.nextVictim(now, exclude)
+		if t == nil || owner == requester {
+			continue
+		}
+		available := c.memory.Available(owner)
+		if available < minAvailable || available == minAvailable && largest != requester && owner > largest {
+			victim, largest, minAvailable = t, owner, available
+		}
+	}
+	return victim
+}
+
+// evictOne deletes an ID for the benefit of id and returns the bytes freed, or 0 if no ID was evicted.
+func (c *Coordinator) evictOne(now int64, id string) int64 {
+	t := c.selectVictim(now, id)
 	if t == nil || c.writeMetadata(t.id, nil) != nil {
 		return 0
 	}
@@ -69,7 +104,7 @@ func (c *Coordinator) evictOne(now int64, exclude *transaction) int64 {
 // single request.
 const maxEvictionsPerNewID = 4
 
-// ensureMemoryForID reports whether a new ID of the given size can be admitted. A coordinator above
+// ensureMemoryForID reports whether a new ID can be admitted. A coordinator above
 // its fair share first evicts its own IDs, which preserves capacity for other coordinators.
 //
 // Evictions are logged as tombstones. An evicted producer receives INVALID_PRODUCER_ID_MAPPING on
@@ -77,18 +112,18 @@ const maxEvictionsPerNewID = 4
 //
 // The ID is always admitted if eviction freed at least its size. Otherwise a node far over budget
 // after a failover would reject all new IDs.
-func (c *Coordinator) ensureMemoryForID(now, bytes int64) bool {
-	freed := int64(0)
+func (c *Coordinator) ensureMemoryForID(now int64, id string) bool {
+	bytes, freed := int64(len(id))+idOverhead, int64(0)
 	for range maxEvictionsPerNewID {
 		if c.memory.WithinFairShare(bytes) {
 			return true
 		}
-		n := c.evictOne(now, nil)
+		n := c.evictOne(now, id)
 		if freed += n; n == 0 {
 			break
 		}
 	}
-	return freed >= bytes || c.memory.HasCapacity(bytes)
+	return freed >= bytes || c.memory.AdmitGrowth(id, bytes)
 }
 
 // guaranteedPartitionBytes is the memory that a coordinator may use for partition lists even when
@@ -101,8 +136,8 @@ func (c *Coordinator) ensureMemoryForPartitions(now int64, t *transaction, bytes
 	if c.partitionBytes+bytes <= guaranteedPartitionBytes {
 		return true
 	}
-	for freed := int64(0); freed < bytes && !c.memory.HasCapacity(bytes); {
-		n := c.evictOne(now, t)
+	for freed := int64(0); freed < bytes && !c.memory.AdmitGrowth(t.id, bytes); {
+		n := c.evictOne(now, t.id)
 		if freed += n; n == 0 {
 			return false
 		}

@@ -111,7 +111,7 @@ func (c *Coordinator) initProducer(now int64, id string, r *kmsg.InitProducerIDR
 
 // createTransactionalID allocates a producer ID and writes the initial metadata for id.
 func (c *Coordinator) createTransactionalID(now int64, id string, timeout int32) *kerr.Error {
-	if !c.ensureMemoryForID(now, int64(len(id))+idOverhead) {
+	if !c.ensureMemoryForID(now, id) {
 		return kerr.CoordinatorNotAvailable
 	}
 	producer, err := c.allocateProducerID()

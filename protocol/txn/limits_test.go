@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 func TestAddPartitionsEnforcesLimit(t *testing.T) {
@@ -45,8 +47,8 @@ func TestAddPartitionsEnforcesLimit(t *testing.T) {
 // fakeBudget is a coordination.Budget whose value is the available bytes.
 type fakeBudget int64
 
-func (b *fakeBudget) Charge(bytes int64) { *b -= fakeBudget(bytes) }
-func (b *fakeBudget) Available() int64   { return int64(*b) }
+func (b *fakeBudget) Charge(_ fairshare.ID, bytes int64) { *b -= fakeBudget(bytes) }
+func (b *fakeBudget) Available(fairshare.Tenant) int64   { return int64(*b) }
 
 // newScriptWithBudget returns a script whose memory budget fits the given number of 8-byte IDs.
 func newScriptWithBudget(ids int64) (*script, *fakeBudget) {
@@ -204,12 +206,12 @@ func TestEvictionAdmitsRequestsWhenOverBudget(t *testing.T) {
 		s.init(fmt.Sprint("id", i), None, None, 1000, 5)
 		s.flushWrites()
 	}
-	available.Charge(3000 * idOverhead) // state loaded by other coordinators
+	available.Charge(0, 3000*idOverhead) // state loaded by other coordinators
 	before := *available
 	if s.initAndCommit("new"); s.coordinator.transactions["new"] == nil {
 		t.Error("new ID was rejected")
 	}
-	for _, id := range []string{"id899", s.coordinator.evictionLists.nextVictim(s.now, nil).id, "id898"} {
+	for _, id := range []string{"id899", s.coordinator.selectVictim(s.now, "").id, "id898"} {
 		if s.coordinator.transactions[id] == nil {
 			t.Fatalf("%s was evicted unexpectedly", id)
 		}

@@ -72,13 +72,14 @@ func newScript() *script {
 }
 
 func (s *script) newCoordinator() *Coordinator {
-	return New(Config{MaxTimeoutMS: 900_000, ExpirationMS: 10_000_000, NextProducerID: func() (int64, bool) {
-		if s.noProducerIDs {
-			return 0, false
-		}
-		s.lastProducerID++
-		return s.lastProducerID, true
-	}})
+	return New(Config{MaxTimeoutMS: 900_000, ExpirationMS: 10_000_000, ExpirationIntervalMS: 3_600_000,
+		NextProducerID: func() (int64, bool) {
+			if s.noProducerIDs {
+				return 0, false
+			}
+			s.lastProducerID++
+			return s.lastProducerID, true
+		}})
 }
 
 func (s *script) printf(format string, args ...any) {
@@ -319,7 +320,7 @@ func (c *Coordinator) dumpState() string {
 	for _, id := range slices.Sorted(maps.Keys(c.transactions)) {
 		fmt.Fprintf(&out, "%s %+v\n", id, *c.transactions[id].txnMetadata)
 	}
-	for _, l := range []*list.List{&c.unused, &c.idle} {
+	for _, l := range anonymousLists(c) {
 		for e := l.Front(); e != nil; e = e.Next() {
 			fmt.Fprintf(&out, "%s ", e.Value.(*transaction).id)
 		}
@@ -363,7 +364,7 @@ func (c *Coordinator) checkInvariants() error {
 			return fmt.Errorf("%s has an incorrect deadline heap index", id)
 		}
 	}
-	if evictable := c.unused.Len() + c.idle.Len(); evictable != len(c.transactions)-open {
+	if evictable := anonymousLists(c)[0].Len() + anonymousLists(c)[1].Len(); evictable != len(c.transactions)-open {
 		return fmt.Errorf("eviction lists contain %d IDs, but %d of %d IDs have an open transaction",
 			evictable, open, len(c.transactions))
 	}
@@ -381,4 +382,12 @@ func errorName(err *kerr.Error) string {
 		return "ok"
 	}
 	return err.Message
+}
+
+// anonymousLists returns the unused and idle lists of the anonymous principal, which runs all scripts.
+func anonymousLists(c *Coordinator) []*list.List {
+	if f := c.evictable[0]; f != nil {
+		return []*list.List{&f.unused, &f.idle}
+	}
+	return []*list.List{list.New(), list.New()}
 }

@@ -45,6 +45,7 @@ func (c *Command) operation() operation {
 		{c.AlterGroup != nil, c.AlterGroup},
 		{c.AlterTokens != nil, c.AlterTokens},
 		{c.AlterClientMetrics != nil, c.AlterClientMetrics},
+		{c.UnpinReplicas != nil, c.UnpinReplicas},
 	}
 	for _, k := range all {
 		if k.set {
@@ -77,7 +78,7 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidPartitions, "a topic needs at least one partition")
 	}
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal, Configs: maps.Clone(c.Configs)}
-	if err := i.addPartitions(t, c.Placement, c.TargetVoters); err != nil {
+	if err := i.addPartitions(t, c.Placement, c.TargetVoters, c.Pin); err != nil {
 		return err
 	}
 	r.TopicID = c.ID
@@ -100,12 +101,12 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	updated := *t
 	updated.Partitions = slices.Clone(t.Partitions)
-	return i.addPartitions(&updated, c.Placement, c.TargetVoters)
+	return i.addPartitions(&updated, c.Placement, c.TargetVoters, c.Pin)
 }
 
 // addPartitions appends partitions to t, allocating their Raft group and replica IDs, and stores t
 // in the image.
-func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor int) *protocol.Error {
+func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor int, pin bool) *protocol.Error {
 	i.RaftGroups = maps.Clone(i.RaftGroups)
 	for _, nodes := range placement {
 		p := &Partition{
@@ -114,6 +115,7 @@ func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor 
 			Index:     int32(len(t.Partitions)),
 			RaftGroup: i.NextRaftGroup,
 			Version:   i.Index,
+			Pinned:    pin && i.AtLevel6(),
 		}
 		i.NextRaftGroup++
 		for at, n := range nodes {

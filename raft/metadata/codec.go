@@ -6,14 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/storage"
 )
 
 // commandVersion is the first byte of an encoded command; the rest is JSON.
 const commandVersion = 1
 
-// MaxCommandBytes is the maximum size of an encoded command: half the maximum entry size.
-const MaxCommandBytes = storage.MaxEntryBytes / 2
+// MaxCommandBytes is the maximum size of an encoded command. It must fit in a log entry of every version.
+const MaxCommandBytes = 16 << 20
 
 // Encode returns the command's log encoding. It returns a *protocol.Error if the result would
 // exceed MaxCommandBytes.

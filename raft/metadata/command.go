@@ -31,6 +31,7 @@ type Command struct {
 	AlterGroup          *AlterGroup          `json:"AlterGroup,omitempty"`
 	AlterTokens         *AlterTokens         `json:"AlterTokens,omitempty"`
 	AlterClientMetrics  *AlterClientMetrics  `json:"AlterClientMetrics,omitempty"`
+	UnpinReplicas       *UnpinReplicas       `json:"UnpinReplicas,omitempty"`
 
 	// raw is the original encoding of a decoded command, or nil. A decoded command must not be
 	// modified.
@@ -65,6 +66,7 @@ type CreateTopic struct {
 	// means the number of placed replicas.
 	TargetVoters int               `json:"Wanted,omitempty"`
 	Configs      map[string]string `json:"Configs"`
+	Pin          bool              `json:"Pin,omitempty"` // sets Partition.Pinned; ignored below Level6
 }
 
 // DeleteTopic deletes a topic by id.
@@ -78,6 +80,7 @@ type CreatePartitions struct {
 	From         int        `json:"From"`
 	Placement    [][]NodeID `json:"Placement"`
 	TargetVoters int        `json:"Wanted,omitempty"` // as in CreateTopic
+	Pin          bool       `json:"Pin,omitempty"`    // as in CreateTopic
 }
 
 // AlterConfigs changes the configs of one topic or node. The caller must validate the values. A nil
@@ -122,6 +125,16 @@ type AlterReplicas struct {
 	Targets          []Target            `json:"Targets"` // the preferred leader first
 	// TargetVoters is the new replication factor requested by the operator. 0 leaves it unchanged.
 	TargetVoters int `json:"Wanted,omitempty"`
+	// Pin sets Partition.Pinned. It is ignored below Level6.
+	Pin bool `json:"Pin,omitempty"`
+	// UnlessPinned rejects the command if the partition is pinned. ExpectedReplicas does not detect a concurrent
+	// command that pinned the existing assignment.
+	UnlessPinned bool `json:"UnlessPinned,omitempty"`
+}
+
+// UnpinReplicas clears Partition.Pinned, which resumes automatic balancing. It requires Level6.
+type UnpinReplicas struct {
+	Topic string `json:"Topic,omitempty"` // empty selects all topics
 }
 
 // Target is the desired node and role of a replica.

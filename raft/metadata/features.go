@@ -27,7 +27,7 @@ const ClusterVersion = "troupe.version"
 // Features lists the levels that this build supports. A new cluster starts at the highest levels
 // supported by all bootstrap nodes. An upgraded cluster retains its levels until the operator
 // raises them.
-var Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: Level5}}
+var Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: Level6}}
 
 // LevelExtended is the ClusterVersion level that enables transactions, ACLs, credentials, client
 // quotas and the non-classic group protocols. Older versions cannot read their data, so at lower
@@ -43,6 +43,9 @@ const Level4 int16 = 4
 // limit on apply.
 const Level5 int16 = 5
 
+// Level6 is the ClusterVersion level that enables pinned replica assignments and record batches above 32 MiB.
+const Level6 int16 = 6
+
 // AtLevelExtended reports whether the cluster's feature level is at least LevelExtended.
 func (i *Image) AtLevelExtended() bool { return i.Feature(ClusterVersion) >= LevelExtended }
 
@@ -50,6 +53,9 @@ func (i *Image) AtLevelExtended() bool { return i.Feature(ClusterVersion) >= Lev
 func (i *Image) AtLevel4() bool { return i.Feature(ClusterVersion) >= Level4 }
 
 func (i *Image) atLevel5() bool { return i.Feature(ClusterVersion) >= Level5 }
+
+// AtLevel6 reports whether the cluster's feature level is at least Level6.
+func (i *Image) AtLevel6() bool { return i.Feature(ClusterVersion) >= Level6 }
 
 // CheckCommandSupported returns an error if c requires a higher feature level. Call it before
 // proposing: older versions stop on an unknown command type, even if the command would be rejected.
@@ -63,6 +69,9 @@ func (i *Image) CheckCommandSupported(c *Command) *protocol.Error {
 	if c.AlterGroup != nil && configdef.SetsResetByDuration(c.AlterGroup.Set) {
 		// Older versions would start from the latest offset.
 		return i.requireLevel(Level4, "Share groups with a by_duration offset reset")
+	}
+	if c.UnpinReplicas != nil {
+		return i.requireLevel(Level6, "Pinned replica assignments")
 	}
 	if c.AlterClientMetrics != nil {
 		return i.requireLevel(Level4, "Client metrics subscriptions")

@@ -97,6 +97,7 @@ func sampleCommands() map[string]Command {
 			},
 		},
 		"ReplaceReplica": {ReplaceReplica: &ReplaceReplica{300, 7}},
+		"UnpinReplicas":  {UnpinReplicas: &UnpinReplicas{Topic: "t"}},
 		"RestNode":       {SetMaintenance: &SetMaintenance{1, true}},
 		"DrainNode":      {DrainNode: &DrainNode{1, true}},
 		"ReplaceNode":    {ReplaceNode: &ReplaceNode{1, 100}},

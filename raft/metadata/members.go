@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,6 +39,10 @@ func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 			"the replicas of %s-%d were changed concurrently: refresh the assignment and retry",
 			before.Topic, before.Index)
 	}
+	if c.UnlessPinned && before.Pinned {
+		return protocol.Errorf(kerr.InvalidRequest, "cannot rebalance %s-%d: its assignment is pinned",
+			before.Topic, before.Index)
+	}
 	if err := c.validateTargets(i, before); err != nil {
 		return err
 	}
@@ -60,12 +65,41 @@ func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	if c.TargetVoters > 0 {
 		p.TargetVoters = c.TargetVoters
 	}
+	p.Pinned = c.leavesPinned(i, before)
 	moved := !slices.Equal(p.Replicas, before.Replicas) || !slices.Equal(p.Leaving, before.Leaving)
 	if !moved {
 		p.Version = before.Version
 	}
-	if moved || p.TargetVoters != before.TargetVoters {
+	if moved || p.TargetVoters != before.TargetVoters || p.Pinned != before.Pinned {
 		i.setPartition(&p)
+	}
+	return nil
+}
+
+// leavesPinned reports whether p is pinned after the command.
+func (c *AlterReplicas) leavesPinned(i *Image, p *Partition) bool {
+	return p.Pinned || c.Pin && i.AtLevel6()
+}
+
+func (c *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
+	if c.Topic != "" && i.Topics[c.Topic] == nil {
+		return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", c.Topic)
+	}
+	before := i.Topics
+	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
+	for name, t := range before {
+		if c.Topic != "" && c.Topic != name ||
+			!slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.Pinned }) {
+			continue
+		}
+		updated := *t
+		updated.Partitions = make([]*Partition, len(t.Partitions))
+		for n, p := range t.Partitions {
+			unpinned := *p
+			unpinned.Pinned = false
+			updated.Partitions[n] = &unpinned
+		}
+		i.Topics[name], i.ByID[t.ID] = &updated, &updated
 	}
 	return nil
 }

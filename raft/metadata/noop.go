@@ -42,7 +42,8 @@ func (c *AlterConfigs) isNoop(i *Image) bool {
 // if a lost replica must still be replaced or marked as lost.
 func (c *AlterReplicas) isNoop(i *Image) bool {
 	p := i.RaftGroup(c.RaftGroup)
-	if p == nil || len(c.Targets) != len(p.Replicas) || c.TargetVoters > 0 && c.TargetVoters != p.TargetVoters {
+	if p == nil || len(c.Targets) != len(p.Replicas) || c.TargetVoters > 0 && c.TargetVoters != p.TargetVoters ||
+		c.leavesPinned(i, p) != p.Pinned {
 		return false
 	}
 	for at, t := range c.Targets {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/partition"
 )
@@ -17,6 +18,7 @@ type TopicSettings struct {
 	BeforeMS        int64 // message.timestamp.before.max.ms
 	AfterMS         int64 // message.timestamp.after.max.ms
 	Codec           int8  // codec of stored batches; -1 retains the producer's
+	CodecLevel      int   // Kafka compression level for Codec; 0 if the codec has no levels
 	DeadLetters     bool  // share groups may write dead-letter records to the topic
 	Policy          partition.Policy
 }
@@ -28,18 +30,29 @@ type BrokerSettings struct {
 }
 
 // newTopicSettings builds TopicSettings from a topic's effective values.
-func newTopicSettings(value func(name string) configdef.Value) *TopicSettings {
+func newTopicSettings(value func(name string) configdef.Value, maxBatchBytes int64) *TopicSettings {
 	return &TopicSettings{
-		MaxMessageBytes: int(min(value("max.message.bytes").Int(), partition.MaxBatchBytes)),
+		MaxMessageBytes: int(min(value("max.message.bytes").Int(), maxBatchBytes)),
 		MinInSync:       int(value("min.insync.replicas").Int()),
 		AppendTime:      value("message.timestamp.type").Text() == "LogAppendTime",
 		BeforeMS:        value("message.timestamp.before.max.ms").Int(),
 		AfterMS:         value("message.timestamp.after.max.ms").Int(),
 		Codec:           codecNumber(value("compression.type").Text()),
+		CodecLevel:      codecLevel(value),
 		DeadLetters:     value("errors.deadletterqueue.group.enable").Bool(),
 		Policy:          partition.PolicyOf(value),
 	}
 }
+
+func codecLevel(value func(name string) configdef.Value) int {
+	if s := configdef.Topic("compression." + value("compression.type").Text() + ".level"); s != nil {
+		return int(value(s.Name).Int())
+	}
+	return 0
+}
+
+// MinISR returns min.insync.replicas, capped at the partition's replication factor as in Kafka.
+func (t *Topic) MinISR(p *Partition) int { return min(t.Settings().MinInSync, p.ReplicationFactor()) }
 
 // codecNumber returns the codec of compression.type, -1 to keep the producer's.
 func codecNumber(name string) int8 {
@@ -72,6 +85,22 @@ func (i *Image) Broker() *BrokerSettings {
 type LocalConfig struct {
 	Node   NodeID
 	Static configdef.Values // broker settings that the node was started with
+	Memory int64            // the node's memory limit in bytes; 0 means unlimited
+}
+
+// batchMemoryDivisor limits a batch to a fraction of the node's memory. A leader holds several copies of a batch while
+// it receives, stores and replicates it.
+const batchMemoryDivisor = 20
+
+// maxBatchBytes returns the node's upper bound for max.message.bytes.
+func (l LocalConfig) maxBatchBytes(i *Image) int64 {
+	switch {
+	case !i.AtLevel6():
+		return batch.BaseMaxBytes
+	case l.Memory == 0:
+		return batch.MaxBytes
+	}
+	return min(max(l.Memory/batchMemoryDivisor, batch.BaseMaxBytes), batch.MaxBytes)
 }
 
 // ExplicitSetting returns a broker setting's per-node, cluster-wide or static value, in that order
@@ -131,7 +160,7 @@ func (l LocalConfig) legacyTimeSetting(i *Image, c *configdef.Setting) configdef
 }
 
 func (l LocalConfig) topicSettings(i *Image, t *Topic) *TopicSettings {
-	return newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) })
+	return newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) }, l.maxBatchBytes(i))
 }
 
 func (l LocalConfig) brokerSettings(i *Image) *BrokerSettings {

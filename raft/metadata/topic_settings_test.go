@@ -113,11 +113,31 @@ func TestTopicSettingsParsing(t *testing.T) {
 		BeforeMS:        5,
 		AfterMS:         6,
 		Codec:           4,
+		CodecLevel:      3,
 	}
 	if want.Policy = got.Policy; got != want || !got.Policy.Compact || !got.Policy.Delete {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 	if plain := (&Topic{}).Settings(); plain.Codec != -1 || plain.AppendTime || plain.MaxMessageBytes != 1_048_588 {
 		t.Errorf("by default: %+v", plain)
+	}
+}
+
+// Older versions cannot store batches above 32 MiB, and small nodes cannot replicate them.
+func TestMaxMessageBytesDependsOnLevelAndMemory(t *testing.T) {
+	const base, configured = 33_554_408, 52_428_800
+	for memory, want := range map[int64]int{0: configured, 1 << 30: configured, 800 << 20: 40 << 20, 256 << 20: base} {
+		h := newFixtureWithMaxLevel(t, 1, Level6)
+		h.m.image.local.Memory = memory
+		value := "52428800"
+		h.mustApply(Command{
+			AlterConfigs: &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"max.message.bytes": &value}},
+		})
+		if got := h.mustApply(setLevelCommand(Level5)).Topics["t"].Settings().MaxMessageBytes; got != base {
+			t.Errorf("level 5, memory %d: got %d, want %d", memory, got, base)
+		}
+		if got := h.mustApply(setLevelCommand(Level6)).Topics["t"].Settings().MaxMessageBytes; got != want {
+			t.Errorf("level 6, memory %d: got %d, want %d", memory, got, want)
+		}
 	}
 }

@@ -258,7 +258,11 @@ func (s *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
 	if err != nil && !errors.Is(err, batch.ErrRecords) {
 		return nil, err
 	}
-	if err != nil || len(retained) > MaxBatchBytes { // Unreadable, or too large after recompression.
+	limit := batch.BaseMaxBytes
+	if len(b) > limit { // The input shows that all replicas support larger batches.
+		limit = MaxBatchBytes
+	}
+	if err != nil || len(retained) > limit { // Unreadable, or too large after recompression.
 		retained, s.tombstones = b, before
 	}
 	s.trackTxnBatch(b, len(retained) > 0)

@@ -37,6 +37,7 @@ func TestRejectedBatchBlocksLaterSequences(t *testing.T) {
 		},
 	} {
 		s := newSingleReplica(t, Limits{})
+		s.seedLog()
 		reject(s)
 		if _, err := s.p.Stage(second.batch(), StageOptions{AppendTime: -1}); err == nil ||
 			err.Kafka != kerr.OutOfOrderSequenceNumber {
@@ -76,6 +77,7 @@ func TestRejectedBatchAllowsProducerRestart(t *testing.T) {
 // another leader. Each retry renews it.
 func TestRejectedBatchExpires(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
+	s.seedLog()
 	abandoned, retried := batchSpec{producer: 7, seq: 5}, batchSpec{producer: 8, seq: 5}
 	s.p.RecordRejection(abandoned.batch())
 	now := int64(1_700_000_000_000)
@@ -95,6 +97,7 @@ func TestRejectedBatchExpires(t *testing.T) {
 // An expired producer's duplicate is never staged, so its rejection must not block later batches.
 func TestRejectedDuplicateIsNotTracked(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
+	s.seedLog()
 	first, second := batchSpec{producer: 7, seq: 5}, batchSpec{producer: 7, seq: 6}
 	at := s.commit(first)
 	s.advanceClock(1000, 100)
@@ -124,4 +127,26 @@ func TestRejectedBatchesEvictOldest(t *testing.T) {
 	if latest := 1000 - int64(2*maxRejectedBatches-1); s.p.findRejected(latest) < 0 || s.p.findRejected(1000) >= 0 {
 		t.Errorf("got rejections %v, want the most recent", s.p.rejected)
 	}
+}
+
+// seedLog commits a record without a producer ID, after which unknown producers may start at any sequence.
+func (s *singleReplica) seedLog() { s.commit(plainBatch("seed")) }
+
+// The first batch can be rejected before the replica exists, so that no rejection is recorded.
+func TestEmptyLogRequiresSequenceZero(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	expectRejection := func(seq int32) {
+		t.Helper()
+		_, err := s.p.Stage(batchSpec{producer: 7, seq: seq}.batch(), StageOptions{AppendTime: -1})
+		if err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
+			t.Fatalf("sequence %d: got %v, want OUT_OF_ORDER_SEQUENCE_NUMBER", seq, err)
+		}
+	}
+	expectRejection(1)
+	s.seedLog()
+	expectRejection(2)
+	for seq := range int32(3) {
+		s.stage(batchSpec{producer: 7, seq: seq})
+	}
+	s.stage(batchSpec{producer: 8, seq: 5})
 }

@@ -205,6 +205,13 @@ func (p *Partition) validateProducerBatch(known *producer, b batch.Batch, o Stag
 	case o.RequireSequenceZero && b.BaseSequence() > 0:
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d began a transaction with sequence %d",
 			b.ProducerID(), b.BaseSequence())
+	case p.staged.next == 0 && b.BaseSequence() > 0:
+		// No producer state can have expired, so an earlier batch is missing. It may have been rejected before this
+		// replica existed (KAFKA-15591).
+		p.RecordRejection(b)
+		return protocol.Errorf(kerr.OutOfOrderSequenceNumber,
+			"producer %d sent sequence %d to a partition that has never had records: expected sequence 0",
+			b.ProducerID(), b.BaseSequence())
 	case b.BaseSequence() >= 0 && p.atProducerLimit(o.MaxProducers): // Coordinators limit their unsequenced producers.
 		p.RecordRejection(b)
 		return ErrTooManyProducers

@@ -52,8 +52,11 @@ const (
 
 const (
 	minMemTableBytes = 8 << 20
-	minValueLogBytes = 2 * storage.MaxEntryBytes
+	minValueLogBytes = 64 << 20
 	maxValueLogBytes = 1 << 30
+
+	// Badger rejects a value that is larger than a value log file. The margin covers the entry encoding.
+	_ = uint(minValueLogBytes - storage.MaxEntryBytes - 1<<20)
 )
 
 // SizedForMemory returns o with unset sizes chosen for a node with the given memory limit in bytes.

@@ -116,7 +116,7 @@ var problemLabels = map[health.Kind]string{
 	health.Lagging:          "with a lagging replica",
 	health.StoreQuarantined: "store quarantined", health.NotActive: "not active",
 	health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor",
-	health.Moving: "reassigning",
+	health.Moving: "reassigning", health.NodeImpaired: "impaired", health.NodeFenced: "fenced",
 }
 
 func problemLabel(k health.Kind) string { return cmp.Or(problemLabels[k], string(k)) }

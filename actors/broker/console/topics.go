@@ -197,6 +197,9 @@ func convertSettings(configs []kadm.Config, isOverride func(kmsg.ConfigSource) b
 type newTopicForm struct{ Name, Partitions, Replicas, Settings string }
 
 func (c *Console) newTopicPage(_ context.Context, r *http.Request) (*pageData, error) {
+	if _, err := c.authenticate(r); err != nil {
+		return nil, err
+	}
 	return &pageData{Title: "New topic", Section: "topics", Body: newTopicForm{
 		r.FormValue("name"), r.FormValue("partitions"), r.FormValue("replicas"), r.FormValue("settings"),
 	}}, nil

@@ -95,6 +95,14 @@ func registerTopicRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 			}
 			return struct{}{}, n.SetReadOnlyReplicas(ctx, r.FormValue("topic"), count)
 		})))
+	m.HandleFunc("POST /admin/unpin",
+		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			c := &metadata.UnpinReplicas{Topic: r.FormValue("topic")}
+			if (c.Topic == "") != (r.FormValue("all") == "true") {
+				return nil, badRequest("specify either a topic or all=true")
+			}
+			return struct{}{}, n.SubmitAdminCommand(ctx, metadata.Command{UnpinReplicas: c})
+		})))
 	m.HandleFunc("POST /admin/promote",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			partition, err := strconv.ParseInt(r.FormValue("partition"), 10, 32)

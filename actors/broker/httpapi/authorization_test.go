@@ -25,7 +25,7 @@ func (o *recordingNode) SetMaintenance(_ context.Context, node metadata.NodeID, 
 // mutatingRoutes maps the paths that change state to their methods.
 var mutatingRoutes = map[string]string{
 	"/admin/maintenance": "POST", "/admin/recover": "POST", "/admin/read-replicas": "POST", "/admin/promote": "POST",
-	"/admin/decommission": "POST", "/admin/replace": "POST", "/log/level": "PUT",
+	"/admin/decommission": "POST", "/admin/replace": "POST", "/admin/unpin": "POST", "/log/level": "PUT",
 }
 
 // sendLocalRequest sends a request from a loopback address.

@@ -61,7 +61,7 @@ const remoteAccessHelp = `To access the console remotely, use one of these optio
 - Run ssh -L 9094:localhost:9094 HOST (with the port of metrics.listen), then open http://localhost:9094/.
 - Set metrics.listen to an https:// address and log in.
 - Use a reverse proxy on the node's machine and log in at ` + loginPath + `.
-- If Kafka clients do not authenticate, set console.enabled=true to allow anonymous access.
+- If Kafka clients do not authenticate and admin.token is not set, set console.enabled=true to allow anonymous access.
 `
 
 // asLocalRequest is like withAliasAsLocalhost but also sets a loopback source address.

@@ -5,8 +5,8 @@
 // applies three access policies:
 //   - Reading or changing cluster state is authorized by httpauth.Gate. This includes metrics,
 //     which expose topic, group and user names, unless Options.PublicMetrics is set.
-//   - Expensive endpoints and those that expose process internals are local only
-//     (httpauth.RequireLocal). So is fault injection under /dev, which exists only in `troupe dev`.
+//   - Expensive endpoints and those that expose process internals must also be requested locally.
+//     Fault injection under /dev, which exists only in `troupe dev`, is local but unauthenticated.
 //   - Health checks are public.
 //
 // handler.go defines the routes, and admin.go the API for `troupe cluster` and `troupe topic`.

@@ -57,7 +57,7 @@ type Options struct {
 //   - /debug/stages: produce latency by stage since startup
 //   - /debug/pprof: CPU and memory profiles
 //
-// /debug and GET /log/level accept only local requests.
+// /debug and GET /log/level accept only local requests that may describe the cluster.
 func Handler(o Options) http.Handler {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -76,7 +76,7 @@ func Handler(o Options) http.Handler {
 	m.HandleFunc("GET /statusz", g.RequireDescribe(statuszHandler(n, o.Version)))
 	if o.Level != nil {
 		level := logLevelHandler(o.Level, o.Logger)
-		m.HandleFunc("GET /log/level", httpauth.RequireLocal(level))
+		m.HandleFunc("GET /log/level", g.RequireLocalDescribe(level))
 		m.HandleFunc("PUT /log/level", g.RequireAlter(level))
 	}
 	home := "/statusz"
@@ -90,24 +90,24 @@ func Handler(o Options) http.Handler {
 		m.HandleFunc("POST /dev/", httpauth.RequireLocal(http.StripPrefix("/dev", o.Faults).ServeHTTP))
 	}
 	registerAdminRoutes(m, n, g)
-	registerDebugRoutes(m, n)
+	registerDebugRoutes(m, n, g)
 	return m
 }
 
-// registerDebugRoutes adds the local-only diagnostic endpoints.
-func registerDebugRoutes(m *http.ServeMux, n Node) {
-	m.HandleFunc("GET /debug/replica", httpauth.RequireLocal(replicaDigestHandler(n)))
-	m.HandleFunc("GET /debug/storage", httpauth.RequireLocal(func(w http.ResponseWriter, r *http.Request) {
+// registerDebugRoutes adds the local-only diagnostic endpoints. It omits pprof.Cmdline, because
+// flags can contain secrets.
+func registerDebugRoutes(m *http.ServeMux, n Node, g *httpauth.Gate) {
+	m.HandleFunc("GET /debug/replica", g.RequireLocalDescribe(replicaDigestHandler(n)))
+	m.HandleFunc("GET /debug/storage", g.RequireLocalDescribe(func(w http.ResponseWriter, r *http.Request) {
 		ServeVerification(r.Context(), w, n.Store())
 	}))
-	m.HandleFunc("GET /debug/stages", httpauth.RequireLocal(func(w http.ResponseWriter, _ *http.Request) {
+	m.HandleFunc("GET /debug/stages", g.RequireLocalDescribe(func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, n.Stages())
 	}))
-	m.HandleFunc("GET /debug/pprof/", httpauth.RequireLocal(pprof.Index))
-	m.HandleFunc("GET /debug/pprof/profile", httpauth.RequireLocal(pprof.Profile))
-	m.HandleFunc("GET /debug/pprof/trace", httpauth.RequireLocal(pprof.Trace))
-	m.HandleFunc("GET /debug/pprof/symbol", httpauth.RequireLocal(pprof.Symbol))
-	m.HandleFunc("GET /debug/pprof/cmdline", httpauth.RequireLocal(pprof.Cmdline))
+	m.HandleFunc("GET /debug/pprof/", g.RequireLocalDescribe(pprof.Index))
+	m.HandleFunc("GET /debug/pprof/profile", g.RequireLocalDescribe(pprof.Profile))
+	m.HandleFunc("GET /debug/pprof/trace", g.RequireLocalDescribe(pprof.Trace))
+	m.HandleFunc("GET /debug/pprof/symbol", g.RequireLocalDescribe(pprof.Symbol))
 }
 
 // readinessHandler responds with 200 if the node is ready for clients, and otherwise with 503 and

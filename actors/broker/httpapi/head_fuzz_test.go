@@ -97,7 +97,8 @@ func (v fuzzRequest) policyAllows(route string, r *http.Request) bool {
 		}
 		return v.local && !isProxied(r) && !isRebindableHost(r.Host)
 	}
-	return v.local && !isProxied(r) && !isRebindableHost(r.Host) && isSameOrigin(r)
+	return v.local && !isProxied(r) && !isRebindableHost(r.Host) && isSameOrigin(r) &&
+		hasAdminCredentials(authorization)
 }
 
 // hasAdminCredentials reports whether an Authorization header contains the admin token or password.
@@ -105,7 +106,8 @@ func hasAdminCredentials(authorization string) bool {
 	scheme, rest, _ := strings.Cut(authorization, " ")
 	pair, err := base64.StdEncoding.DecodeString(rest)
 	return authorization == "Bearer operators" ||
-		strings.EqualFold(scheme, "Basic") && err == nil && string(pair) == "admin:secret"
+		strings.EqualFold(scheme, "Basic") && err == nil &&
+			(string(pair) == "admin:secret" || string(pair) == "admin.token:operators")
 }
 
 func isSameOrigin(r *http.Request) bool {

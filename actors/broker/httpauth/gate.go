@@ -1,8 +1,9 @@
 // Package httpauth authenticates and authorizes HTTP requests. It uses the same users, certificates
 // and ACLs as the Kafka listeners, and also accepts admin bearer tokens.
 //
-// With an authorizer, reading cluster state requires the Describe permission on the cluster and
-// changing it requires Alter. Without an authorizer, reads are public, as topics are. Changes then
+// If an admin token is configured or Options.RequireAuthentication is set, anonymous requests are
+// rejected, even from the local machine. With an authorizer, reading cluster state requires the
+// Describe permission on the cluster and changing it requires Alter. Without an authorizer, changes
 // require the admin token or, if none is configured, a local request. Cross-site changes and
 // credentials sent over an unencrypted network are always rejected.
 //
@@ -35,6 +36,10 @@ const (
 	changeBurst      = 50
 )
 
+// tokenUser is the Basic authentication user name whose password is an admin token. Browsers cannot
+// send bearer tokens.
+const tokenUser = "admin.token"
+
 // Users authenticates the cluster's users. Implementations must be safe for concurrent use.
 type Users interface {
 	// AuthenticatePassword verifies a user's password and returns the principal. Attempts are rate limited by
@@ -47,6 +52,8 @@ type Users interface {
 // Options configures a Gate. The zero value allows all reads, and changes from the local machine.
 type Options struct {
 	Token string // admin bearer token; empty if not configured
+	// RequireAuthentication rejects anonymous callers regardless of ACLs. A Token implies it.
+	RequireAuthentication bool
 	// LocalToken, if not nil, is an admin token for programs that can read the node's data
 	// directory.
 	LocalToken *LocalToken
@@ -71,6 +78,7 @@ func New(o Options) *Gate {
 	if o.Access == nil {
 		o.Access = func() authz.Authorizer { return authz.AllowAll{} }
 	}
+	o.RequireAuthentication = o.RequireAuthentication || o.Token != ""
 	return &Gate{options: o, now: time.Now, changeLimiter: rate.NewLimiter(changesPerSecond, changeBurst)}
 }
 
@@ -99,7 +107,8 @@ func anonymousCaller(r *http.Request) Caller {
 }
 
 // Authenticate identifies the caller by admin token, password or client certificate. A request
-// without credentials is anonymous. Invalid credentials are denied, never treated as anonymous.
+// without credentials is anonymous, or denied if authentication is required. Invalid credentials
+// are denied, never treated as anonymous.
 func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 	v := anonymousCaller(r)
 	user, password, basic := r.BasicAuth()
@@ -109,7 +118,7 @@ func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 		return v, newDenial(http.StatusForbidden,
 			"credentials were sent unencrypted; remote authentication requires TLS (set "+
 				"metrics.listen to an https:// address)")
-	case basic && g.options.Users != nil:
+	case basic && user != tokenUser && g.options.Users != nil:
 		p, err := g.options.Users.AuthenticatePassword(r.Context(), v.Host, user, password)
 		if err != nil {
 			return v, newDenial(http.StatusUnauthorized, "%v", err)
@@ -126,18 +135,22 @@ func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 			return v, newDenial(http.StatusForbidden, "%v", err)
 		}
 		v.Principal = p
+	case g.options.RequireAuthentication:
+		return v, newDenial(http.StatusUnauthorized,
+			"authentication required: log in as a Kafka user, or pass the admin token with --token or "+
+				"TROUPE_ADMIN_TOKEN, or as the password of the user %s", tokenUser)
 	}
 	return v, nil
 }
 
-// verifyToken checks the request's bearer token. After too many failures from one source it denies
+// verifyToken checks the request's admin token. After too many failures from one source it denies
 // even the correct token, so that further guesses reveal nothing. The local token is exempt,
 // because it is too long to guess.
 func (g *Gate) verifyToken(r *http.Request) *Denial {
 	if g.hasLocalToken(r) {
 		return nil
 	}
-	valid := hasBearerToken(r, g.options.Token)
+	valid := hasToken(r, g.options.Token)
 	switch {
 	case !g.tokenFailures.allowAttempt(r, g.now(), valid):
 		return newDenial(http.StatusTooManyRequests, "too many invalid tokens from this address; retry in one second")
@@ -151,7 +164,7 @@ func (g *Gate) verifyToken(r *http.Request) *Denial {
 // hasLocalToken reports whether r is a direct request from this machine with the local token.
 func (g *Gate) hasLocalToken(r *http.Request) bool {
 	return (isLoopbackRequest(r) || isFromListenerAddress(r)) && !IsForwarded(r) &&
-		hasBearerToken(r, g.options.LocalToken.valueOrEmpty())
+		hasToken(r, g.options.LocalToken.valueOrEmpty())
 }
 
 // isFromListenerAddress reports whether r's source and destination addresses are equal. This
@@ -161,10 +174,13 @@ func isFromListenerAddress(r *http.Request) bool {
 	return ok && to.AddrPort().Addr().Unmap() == remoteAddr(r)
 }
 
-// hasBearerToken compares the request's bearer token with token in constant time. An empty token
+// hasToken compares the request's admin token with token in constant time. An empty token
 // never matches.
-func hasBearerToken(r *http.Request, token string) bool {
+func hasToken(r *http.Request, token string) bool {
 	credentials, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	if user, password, _ := r.BasicAuth(); user == tokenUser {
+		credentials, ok = password, true
+	}
 	got, want := sha256.Sum256([]byte(credentials)), sha256.Sum256([]byte(token))
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && ok && token != ""
 }
@@ -187,7 +203,7 @@ func (g *Gate) hasNoAuthorizer() bool {
 // RequireDescribe wraps next to require the Describe permission on the cluster.
 func (g *Gate) RequireDescribe(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if g.hasNoAuthorizer() {
+		if g.hasNoAuthorizer() && !g.options.RequireAuthentication {
 			g.serveOrDeny(w, r, g.checkDNSRebinding(r), next)
 			return
 		}
@@ -198,9 +214,15 @@ func (g *Gate) RequireDescribe(next http.HandlerFunc) http.HandlerFunc {
 		if denial == nil && r.Header.Get("Authorization") == "" { // ACLs allow anonymous access
 			denial = g.checkDNSRebinding(r)
 		}
-		g.writeAuditEvent(r, v, authz.Describe, denial)
+		g.AuditDecision(r, v, authz.Describe, denial)
 		g.serveOrDeny(w, r, denial, next)
 	}
+}
+
+// RequireLocalDescribe combines RequireLocal and RequireDescribe. A loopback address alone does not
+// identify the caller, which may be any local user or a proxy that adds no headers.
+func (g *Gate) RequireLocalDescribe(next http.HandlerFunc) http.HandlerFunc {
+	return RequireLocal(g.RequireDescribe(next))
 }
 
 // checkDNSRebinding denies a local plaintext request with an unknown Host header. A website that
@@ -309,7 +331,7 @@ func (g *Gate) writeChallenge(w http.ResponseWriter, r *http.Request) {
 		bearer += fmt.Sprintf(" token_file=%q", g.options.LocalToken.File)
 	}
 	w.Header().Add("WWW-Authenticate", bearer)
-	if g.options.Users != nil && !g.hasNoAuthorizer() {
+	if g.options.Users != nil && (g.options.RequireAuthentication || !g.hasNoAuthorizer()) {
 		w.Header().Add("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 	}
 }

@@ -185,6 +185,7 @@ func TestDNSRebindingRejectedWithoutAuthorizer(t *testing.T) {
 // DNS rebinding is rejected even if ACLs allow anonymous reads. Authenticated and remote requests
 // may use any Host.
 func TestDNSRebindingRejectedWithAnonymousAccess(t *testing.T) {
+	localToken := newTestLocalToken(t)
 	everybody := authz.NewRules(authz.Settings{AllowEveryone: true})
 	noop := func(*http.Request) {}
 	for name, c := range map[string]struct {
@@ -203,11 +204,11 @@ func TestDNSRebindingRejectedWithAnonymousAccess(t *testing.T) {
 			func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" }, 200},
 		"a user": {everybody, "proxy.example",
 			func(r *http.Request) { r.SetBasicAuth("guest", "secret") }, 200},
-		"an operator":    {everybody, "proxy.example", withBearerToken("operators"), 200},
+		"an operator":    {everybody, "proxy.example", withBearerToken(localToken.token), 200},
 		"login required": {fakeAuthorizer{}, "proxy.example", noop, 401},
 	} {
 		g := New(Options{
-			Token:       "operators",
+			LocalToken:  localToken,
 			Users:       fakeUsers{},
 			HostAliases: []string{"kafka-1.example"},
 			Access:      func() authz.Authorizer { return c.authorizer },
@@ -358,5 +359,31 @@ func TestProxiedRequestsAreNotLocal(t *testing.T) {
 	both := func(r *http.Request) { withBearerToken("secret")(r); forwarded(r) }
 	if got := sendRequest(New(Options{Token: "secret"}).RequireAlter, both).StatusCode; got != http.StatusOK {
 		t.Errorf("RequireAlter with a token returned %d, want 200", got)
+	}
+}
+
+// Required authentication applies to local requests, even if ACLs allow anonymous access.
+func TestGateRequiresAuthentication(t *testing.T) {
+	permissive := func() authz.Authorizer { return authz.NewRules(authz.Settings{AllowEveryone: true}) }
+	localToken := newTestLocalToken(t)
+	for i, o := range []Options{
+		{Token: "secret"}, {Token: "secret", Access: permissive},
+		{RequireAuthentication: true}, {RequireAuthentication: true, Access: permissive},
+	} {
+		o.LocalToken, o.Users = localToken, fakeUsers{}
+		g := New(o)
+		for name, policy := range map[string]func(http.HandlerFunc) http.HandlerFunc{
+			"describe": g.RequireDescribe, "local": g.RequireLocalDescribe, "alter": g.RequireAlter,
+		} {
+			if resp := sendRequest(policy, func(*http.Request) {}); ReadLocalToken(resp, nodeAddr) == "" {
+				t.Errorf("options %d, %s: got %s, want 401 with the token path", i, name, resp.Status)
+			}
+			for password, want := range map[string]int{"": 401, "guess": 401, localToken.token: 200} {
+				got := sendRequest(policy, func(r *http.Request) { r.SetBasicAuth(tokenUser, password) }).StatusCode
+				if got != want {
+					t.Errorf("options %d, %s, token %q: got %d, want %d", i, name, password, got, want)
+				}
+			}
+		}
 	}
 }

@@ -100,7 +100,7 @@ var requestFamilies = []metricFamily{
 			"max.connections.per.ip or the file descriptor limit.",
 		readScalar(func(o *node.Observation) uint64 { return o.Server.Rejected })},
 	{"troupe_connections_gave_way_total", counter, "{connection}", nil,
-		"Total number of idle client connections evicted for new connections because of " +
+		"Total number of client connections evicted for new connections because of " +
 			"max.connections or the file descriptor limit.",
 		readScalar(func(o *node.Observation) uint64 { return o.Server.Evicted })},
 	{"troupe_logins_total", counter, "{login}", []string{"listener", "mechanism", "result"},

@@ -22,16 +22,16 @@ const (
 // Instances is an LRU cache of telemetry state per client instance. It is not safe for concurrent
 // use.
 type Instances struct {
-	byID map[InstanceID]*list.Element
+	byID map[instanceKey]*list.Element
 	lru  list.List // *instance values, most recently used first
-	// byConnection lists each connection's InstanceIDs, which makes mass disconnects cheap. It uses
+	// byConnection lists each connection's instance keys, which makes mass disconnects cheap. It uses
 	// lists because maps never shrink.
 	byConnection map[<-chan struct{}]*list.List
 }
 
 // NewInstances returns an empty cache.
 func NewInstances() *Instances {
-	return &Instances{byID: make(map[InstanceID]*list.Element), byConnection: make(map[<-chan struct{}]*list.List)}
+	return &Instances{byID: make(map[instanceKey]*list.Element), byConnection: make(map[<-chan struct{}]*list.List)}
 }
 
 // Caller identifies the sender of a telemetry request.
@@ -39,7 +39,17 @@ type Caller struct {
 	Instance  InstanceID
 	Selection Selection       // matching subscriptions
 	Owner     <-chan struct{} // the connection's close channel, which identifies it
+	Principal string
 }
+
+// instanceKey scopes an instance ID to a principal, so that other principals cannot throttle or
+// terminate the instance.
+type instanceKey struct {
+	id        InstanceID
+	principal string
+}
+
+func (c Caller) key() instanceKey { return instanceKey{c.Instance, c.Principal} }
 
 // instance is the state of one client instance. It is deleted when its most recent connection
 // closes.
@@ -57,8 +67,9 @@ func (i *Instances) Len() int { return len(i.byID) }
 
 // CachedSelection returns the instance's Selection, or false if none is cached for the version of
 // s.
-func (i *Instances) CachedSelection(id InstanceID, s *Subscriptions) (Selection, bool) {
-	if e := i.byID[id]; e != nil && e.Value.(*instance).Selection.version == s.version {
+func (i *Instances) CachedSelection(c *Client, s *Subscriptions) (Selection, bool) {
+	e := i.byID[instanceKey{c.Instance, c.Principal}]
+	if e != nil && e.Value.(*instance).Selection.version == s.version {
 		return e.Value.(*instance).Selection, true
 	}
 	return Selection{}, false
@@ -136,11 +147,11 @@ func (o *instance) expired(now time.Time) bool {
 // getOrCreate returns c's instance and attaches it to c's connection. It resets the state if the
 // instance expired or the subscriptions changed.
 func (i *Instances) getOrCreate(now time.Time, c Caller) *instance {
-	e := i.byID[c.Instance]
+	e := i.byID[c.key()]
 	if e == nil {
 		i.evict(now)
 		e = i.lru.PushFront(&instance{Caller: c})
-		i.byID[c.Instance] = e
+		i.byID[c.key()] = e
 	}
 	i.lru.MoveToFront(e)
 	inst := e.Value.(*instance)
@@ -152,7 +163,7 @@ func (i *Instances) getOrCreate(now time.Time, c Caller) *instance {
 	if i.byConnection[c.Owner] == nil {
 		i.byConnection[c.Owner] = list.New()
 	}
-	inst.connElement = i.byConnection[c.Owner].PushBack(c.Instance)
+	inst.connElement = i.byConnection[c.Owner].PushBack(c.key())
 	return inst
 }
 
@@ -178,13 +189,13 @@ func (i *Instances) evict(now time.Time) {
 func (i *Instances) remove(e *list.Element) {
 	inst := e.Value.(*instance)
 	i.detachFromConnection(inst)
-	delete(i.byID, inst.Instance)
+	delete(i.byID, inst.key())
 	i.lru.Remove(e)
 }
 
 // RemoveConnection deletes a closed connection's instances.
 func (i *Instances) RemoveConnection(owner <-chan struct{}) {
 	for i.byConnection[owner] != nil {
-		i.remove(i.byID[i.byConnection[owner].Front().Value.(InstanceID)])
+		i.remove(i.byID[i.byConnection[owner].Front().Value.(instanceKey)])
 	}
 }

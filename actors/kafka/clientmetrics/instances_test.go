@@ -236,3 +236,13 @@ func heapBytes() int64 {
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
+
+func TestInstanceBelongsToPrincipal(t *testing.T) {
+	i, now := NewInstances(), time.Unix(1000, 0)
+	for _, principal := range []string{"User:mallory", "User:alice"} {
+		c := Caller{Instance: InstanceID{1}, Principal: principal}
+		if err := i.Push(now, c, Push{Terminating: true}, 1); err != nil {
+			t.Errorf("terminating push by %s: %v", principal, err)
+		}
+	}
+}

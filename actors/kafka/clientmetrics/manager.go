@@ -85,7 +85,7 @@ func (k *Manager) subscriptionsLocked(image *metadata.Image) *Subscriptions {
 func (k *Manager) selectSubscriptions(image *metadata.Image, c *Client) (*Subscriptions, Selection) {
 	k.mu.Lock()
 	s := k.subscriptionsLocked(image)
-	selection, known := k.instances.CachedSelection(c.Instance, s)
+	selection, known := k.instances.CachedSelection(c, s)
 	k.mu.Unlock()
 	if !known {
 		selection = s.Select(c)
@@ -112,7 +112,7 @@ func (k *Manager) Get(
 ) (ClientSubscription, *protocol.Error) {
 	s, selection := k.selectSubscriptions(image, c)
 	err := k.updateInstances(func(i *Instances) *protocol.Error {
-		return i.Get(now, Caller{c.Instance, selection, owner})
+		return i.Get(now, Caller{c.Instance, selection, owner, c.Principal})
 	})
 	if err != nil {
 		return ClientSubscription{}, err
@@ -126,7 +126,7 @@ func (k *Manager) Push(
 ) *protocol.Error {
 	_, selection := k.selectSubscriptions(image, c)
 	err := k.updateInstances(func(i *Instances) *protocol.Error {
-		return i.Push(now, Caller{c.Instance, selection, owner}, p, maxBytes)
+		return i.Push(now, Caller{c.Instance, selection, owner, c.Principal}, p, maxBytes)
 	})
 	if err != nil || len(p.Metrics) == 0 || k.receiver == nil {
 		return err

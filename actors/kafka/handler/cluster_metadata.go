@@ -109,8 +109,13 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 }
 
 // isInternalTopicName reports whether name is reserved for a topic that Troupe creates itself.
-func isInternalTopicName(name string) bool {
-	return name == metadata.ConsumerOffsets || name == metadata.TransactionState || name == metadata.ShareGroupState
+func isInternalTopicName(name string) bool { return coordinatorsByTopic[name] != nil }
+
+// coordinatorsByTopic maps each internal topic to the coordinators that store their state in it.
+var coordinatorsByTopic = map[string]*coordinatorType{
+	metadata.ConsumerOffsets:  &groupCoordinators,
+	metadata.TransactionState: &transactionCoordinators,
+	metadata.ShareGroupState:  &shareCoordinators,
 }
 
 // isIsolated reports whether this node cannot reach a majority of the nodes. An isolated node lists
@@ -240,9 +245,22 @@ func (c *Call) describeTopic(
 		authz.Resource{Kind: authz.Topic, Name: t.Name})
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for _, p := range t.Partitions {
-		out.Partitions = append(out.Partitions, describePartition(c.Cluster, p))
+		described := describePartition(c.Cluster, p)
+		if request.Version == 0 {
+			omitOfflineReplicas(&described)
+		}
+		out.Partitions = append(out.Partitions, described)
 	}
 	return out
+}
+
+// omitOfflineReplicas adapts p to Metadata version 0, whose clients expect every replica to be in the broker list.
+func omitOfflineReplicas(p *kmsg.MetadataResponseTopicPartition) {
+	isOffline := func(id int32) bool { return slices.Contains(p.OfflineReplicas, id) }
+	p.Replicas, p.ISR = slices.DeleteFunc(p.Replicas, isOffline), slices.DeleteFunc(p.ISR, isOffline)
+	if p.ErrorCode == 0 && len(p.OfflineReplicas) > 0 {
+		p.ErrorCode = kerr.ReplicaNotAvailable.Code
+	}
 }
 
 // brokerIDs converts node IDs to Kafka broker IDs. It preserves nil.

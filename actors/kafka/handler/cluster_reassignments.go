@@ -74,9 +74,26 @@ func (c *Call) reassignPartition(
 	return out
 }
 
-// submitReassignment validates and commits the reassignment of one partition. A nil replica list
-// cancels the reassignment in progress.
+// maxReassignmentAttempts limits the retries after concurrent changes to a partition's replicas.
+const maxReassignmentAttempts = 3
+
+// submitReassignment validates and commits the reassignment of one partition, and pins the result. A nil replica list
+// cancels the reassignment in progress. The request overrides a move that the supervisor started concurrently.
 func submitReassignment(
+	ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
+	allowResize bool,
+) (err error) {
+	for range maxReassignmentAttempts {
+		// INVALID_REQUEST indicates that ExpectedReplicas did not match.
+		if err = tryReassignment(ctx, c, topic, want, allowResize); protocol.Code(err) != kerr.InvalidRequest.Code {
+			break
+		}
+	}
+	return err
+}
+
+// tryReassignment is one attempt of submitReassignment, based on the current image.
+func tryReassignment(
 	ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
 	allowResize bool,
 ) error {
@@ -108,6 +125,7 @@ func submitReassignment(
 			ExpectedReplicas: replicaIDs(p),
 			Targets:          p.TargetsForVoters(nodes),
 			TargetVoters:     len(nodes),
+			Pin:              true,
 		},
 	})
 }
@@ -161,7 +179,8 @@ func replicaIDs(p *metadata.Partition) []storage.ReplicaID {
 }
 
 // listPartitionReassignments returns the reassignments in progress for the requested partitions, or
-// for all partitions if Topics is nil.
+// for all partitions if Topics is nil. The latter omits automatic moves of unpinned partitions, because
+// kafka-reassign-partitions.sh does not execute a plan unless that list is empty.
 func listPartitionReassignments(c *Call) {
 	request := c.Body.(*kmsg.ListPartitionReassignmentsRequest)
 	r := request.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
@@ -184,7 +203,7 @@ func listPartitionReassignments(c *Call) {
 		topic.Topic = t.topic
 		for _, n := range t.partitions {
 			p, unknown := partitionByName(image, t.topic, n)
-			if unknown != nil {
+			if unknown != nil || request.Topics == nil && image.AtLevel6() && !p.Pinned {
 				continue
 			}
 			m := p.Reassignment()

@@ -204,6 +204,8 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 			return err
 		}
 		addCompactionLagPrecondition(a, target.topic.Configs)
+	} else if err := checkAddressLimits(c.Cluster, target.node, a); err != nil {
+		return err
 	}
 	if a.validateOnly {
 		return nil
@@ -248,21 +250,21 @@ func canonicalize(d *configdef.Setting, text *string) *protocol.Error {
 }
 
 // checkBrokerSetting validates and canonicalizes a dynamic broker setting. Like Kafka, it accepts
-// unknown names, because plugins define their own settings.
+// unknown names, because plugins define their own settings. Unknown security settings are errors.
 func checkBrokerSetting(name string, value *string) *protocol.Error {
 	d := configdef.Broker(name)
 	switch {
 	case d == nil && name == "":
 		return protocol.Errorf(kerr.InvalidRequest, "the setting name must not be empty")
-	case d == nil && value != nil:
-		return configdef.CheckResolved(name, *value)
+	case value == nil:
+		return nil // An earlier version may have stored a setting that is now read-only.
+	case d == nil && configdef.IsSecurityName(name):
+		return protocol.Errorf(kerr.InvalidRequest, "unsupported security or listener setting %s", name)
 	case d == nil:
-		return nil
+		return configdef.CheckResolved(name, *value)
 	case d.ReadOnly:
 		return protocol.Errorf(kerr.InvalidRequest,
 			"Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)
-	case value == nil:
-		return nil
 	}
 	if err := canonicalize(d, value); err != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "%s", err.Detail)

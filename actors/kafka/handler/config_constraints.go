@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -55,4 +56,20 @@ func mergeConfigs(before map[string]string, set map[string]*string, replace bool
 		}
 	}
 	return after
+}
+
+// checkAddressLimits validates the per-address connection limits that result from a broker change.
+func checkAddressLimits(c Cluster, node metadata.NodeID, a configChange) *protocol.Error {
+	configs := c.Image().NodeConfigs
+	after := mergeConfigs(configs[node], a.set, a.replace)
+	return configdef.CheckAddressLimits(func(name string) string {
+		text, ok := after[name]
+		if !ok && node != metadata.DefaultNode {
+			text, ok = configs[metadata.DefaultNode][name]
+		}
+		if !ok {
+			text, _ = c.StaticSetting(name)
+		}
+		return text
+	})
 }

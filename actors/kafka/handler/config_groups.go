@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -76,6 +77,9 @@ func (c *Call) alterGroupConfigs(
 			return err
 		}
 	}
+	if err := c.authorizeDeadLetterChange(set); err != nil {
+		return err
+	}
 	change := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: id, Set: set, Replace: replace}}
 	if rejected := c.Cluster.Image().CheckCommandSupported(&change); rejected != nil {
 		return rejected
@@ -84,6 +88,23 @@ func (c *Call) alterGroupConfigs(
 		return nil
 	}
 	return submitCommand(ctx, c.Cluster, change)
+}
+
+// authorizeDeadLetterChange requires Write on a new dead-letter topic, and records the client in set
+// as the owner of the changed dead-letter settings. Source topics are authorized at each write,
+// because the group's subscriptions can change.
+func (c *Call) authorizeDeadLetterChange(set map[string]*string) *protocol.Error {
+	topic := set[configdef.DeadLetterTopic]
+	if topic != nil && *topic != "" && !c.authorize(authz.Write, authz.Topic, *topic) {
+		return protocol.Errorf(kerr.TopicAuthorizationFailed, "setting %s requires Write on topic %q",
+			configdef.DeadLetterTopic, *topic)
+	}
+	owner := &c.From
+	if _, disabled := c.Cluster.Authorizer().(authz.AllowAll); disabled {
+		owner = nil // The client may have no permissions once ACLs are enabled.
+	}
+	deadletter.RecordOwner(set, owner)
+	return nil
 }
 
 // checkGroupConfig validates a group setting against the broker's limits, and replaces *value with

@@ -10,6 +10,7 @@ import (
 
 func TestAlterConfigsStoresCanonicalText(t *testing.T) {
 	const set, subtract = kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpSubtract
+	const add, throttled = kmsg.IncrementalAlterConfigOpAppend, "leader.replication.throttled.replicas"
 	topic, broker :=
 		configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, configResourceKey{kmsg.ConfigResourceTypeBroker, ""}
 	group := configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "g"}
@@ -28,6 +29,14 @@ func TestAlterConfigsStoresCanonicalText(t *testing.T) {
 		{configEdit{metrics, set, "interval.ms", "1000\x00"}, "1000"},
 		{configEdit{topic, set, "leader.replication.throttled.replicas", "${env:X}"}, ""},
 		{configEdit{broker, set, "errors.deadletterqueue.topic.name.prefix", "${env:X}"}, ""},
+		{configEdit{topic, set, throttled, "x"}, ""},
+		{configEdit{topic, add, throttled, "0:1"}, "0:1"},
+		{configEdit{topic, add, throttled, "1:2"}, "0:1,1:2"},
+		{configEdit{group, set, "streams.rack.aware.assignment.tags", "zone,,cluster"}, ""},
+		{configEdit{broker, set, "listener.name.a.ssl.unknown", "1"}, ""},
+		{configEdit{broker, set, "max.connections.per.ip", "0"}, ""},
+		{configEdit{broker, set, "max.connections.per.ip.overrides", "[::1]:5"}, "::1:5"},
+		{configEdit{broker, set, "max.connections.per.ip", "0"}, "0"},
 		{configEdit{broker, set, "plugin.password", "${file:/a:b}"}, ""},
 		{configEdit{group, set, "streams.rack.aware.assignment.tags", "${env:X}"}, ""},
 		{configEdit{metrics, set, "metrics", "${env:X}"}, ""},

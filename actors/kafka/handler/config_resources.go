@@ -128,7 +128,17 @@ func brokerSynonyms(c Cluster, node metadata.NodeID, d *configdef.Setting) (all 
 	if v, ok := c.StaticSetting(d.Name); ok && node == c.Self() {
 		all = append(all, configSynonym{d.Name, v, kmsg.ConfigSourceStaticBrokerConfig})
 	}
-	return append(all, configSynonym{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
+	return append(all, configSynonym{d.Name, reportedDefault(image, d), kmsg.ConfigSourceDefaultConfig})
+}
+
+// reportedDefault returns the default of a broker setting. The default replication factor is capped
+// at the cluster size, because tools pass the reported value to CreateTopics.
+func reportedDefault(image *metadata.Image, d *configdef.Setting) string {
+	if d.Name != "default.replication.factor" {
+		return d.Default
+	}
+	nodes := image.NumEligibleNodes() + len(image.UnregisteredInitialNodes())
+	return strconv.Itoa(min(int(d.DefaultValue().Int()), max(nodes, 1)))
 }
 
 // topicValue returns the effective value of a topic setting and its source.

@@ -68,12 +68,12 @@ func (s *fetchSessions) fetch(c *Call) {
 }
 
 // releaseRequestMemory frees the request's memory before a wait whose duration the client controls.
-// The session retains the partition list.
+// The session retains the partition list, and fetchWaiters accounts for the remainder.
 func (f *fetchState) releaseRequestMemory() {
 	r := f.request
 	r.Topics, r.ForgottenTopics, r.ClusterID, r.UnknownTags, r.ReplicaState.UnknownTags =
 		nil, nil, nil, kmsg.Tags{}, kmsg.Tags{}
-	f.call.releaseRequestMemory()
+	f.call.pending.ShrinkRequest(0)
 }
 
 // openSession resumes or creates the fetch session. A sessionless fetch uses an uncached session
@@ -83,10 +83,11 @@ func (f *fetchState) openSession() *protocol.Error {
 	if f.incremental = r.Version >= 7 && r.SessionEpoch != 0 && r.SessionEpoch != -1; f.incremental {
 		return f.resumeSession()
 	}
-	if r.SessionID != 0 {
+	if r.SessionID != 0 && f.sessions.isCreatedBy(r.SessionID, f.call.Principal()) {
 		f.sessions.close(r.SessionID)
 	}
 	f.session = newFetchSession()
+	f.session.creator = f.call.Principal()
 	if n := countFetchPartitions(r); n > f.sessions.maxPartitionsPerFetch() {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"fetch of %d partitions exceeds the memory-based limit of %d partitions",
@@ -95,6 +96,7 @@ func (f *fetchState) openSession() *protocol.Error {
 	f.session.update(r)
 	if r.Version >= 7 && r.SessionEpoch == 0 {
 		f.sessions.removeOnDisconnect(f.call)
+		f.session.tenant = f.call.Tenant
 		f.sessions.tryInsert(f.session, f.call.Connection.Closed)
 	}
 	f.captureSessionState()
@@ -105,7 +107,7 @@ func (f *fetchState) openSession() *protocol.Error {
 // shared, the caller must hold f.session.mu.
 func (f *fetchState) captureSessionState() {
 	f.epoch, f.cancel, f.partitions = f.session.epoch, f.session.cancel, f.session.order.Len()
-	f.bytes = int64(f.partitions)*watchBytes + f.session.bytes + int64(len(f.request.Rack))
+	f.bytes = int64(f.partitions)*watchBytes + f.session.bytes + int64(len(f.request.Rack)+len(f.call.ClientID))
 }
 
 // countFetchPartitions returns the number of partitions listed in r.
@@ -120,6 +122,9 @@ func countFetchPartitions(r *kmsg.FetchRequest) (n int) {
 // limit, it is deleted and the client must create a new one.
 func (f *fetchState) resumeSession() (err *protocol.Error) {
 	r := f.request
+	if !f.sessions.isCreatedBy(r.SessionID, f.call.Principal()) {
+		return errNoSession(r.SessionID)
+	}
 	f.sessions.removeOnDisconnect(f.call)
 	if f.session, err = f.sessions.find(r.SessionID, f.call.Connection.Closed); err != nil {
 		return err

@@ -68,8 +68,9 @@ func TestFetchWaitersEvictLargestConnection(t *testing.T) {
 	for _, elapsed := range filling[1:] {
 		<-elapsed
 	}
-	if open := s.counters.Read().Outstanding(); open != "" || s.waiters.bytes != 0 || len(s.waiters.byConnection) != 0 {
+	if open := s.counters.Read().Outstanding(); open != "" || s.waiters.usage.Total() != 0 ||
+		len(s.waiters.byConnection) != 0 {
 		t.Errorf("after all fetches completed, %d connections still hold %d bytes; in-flight counters: %s",
-			len(s.waiters.byConnection), s.waiters.bytes, open)
+			len(s.waiters.byConnection), s.waiters.usage.Total(), open)
 	}
 }

@@ -30,6 +30,20 @@ const (
 	pendingUploadOffset = -6
 )
 
+// specialTimestampVersions maps each special timestamp to the request version that introduced it.
+var specialTimestampVersions = map[int64]int16{
+	latestOffset: 0, earliestOffset: 0, maxTimestampOffset: 7, earliestLocalOffset: 8, latestTieredOffset: 9,
+	pendingUploadOffset: 11,
+}
+
+func isTimestampSupported(timestamp int64, version int16) bool {
+	minVersion, special := specialTimestampVersions[timestamp]
+	return timestamp >= 0 || special && version >= minVersion
+}
+
+// debuggingReplicaID is the replica ID with which tools query the offsets of a follower.
+const debuggingReplicaID = -2
+
 // errDuplicateOffsetLookup rejects a repeated partition, as Kafka does. Each timestamp lookup may
 // read from disk.
 var errDuplicateOffsetLookup = protocol.Errorf(kerr.InvalidRequest, "duplicate partition in request")
@@ -40,6 +54,10 @@ func listOffsets(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.ListOffsetsRequest)
 		r, seen := request.ResponseKind().(*kmsg.ListOffsetsResponse), make(partitionSet)
+		lookup := lookupLeaderReplica
+		if request.ReplicaID == debuggingReplicaID {
+			lookup = lookupAnyReplica
+		}
 		for _, t := range request.Topics {
 			out := kmsg.NewListOffsetsResponseTopic()
 			out.Topic = t.Topic
@@ -56,8 +74,10 @@ func listOffsets(c *Call) {
 					err = unknown
 				} else if !seen.insert(t.Topic, p.Partition) {
 					err = errDuplicateOffsetLookup
-				} else if l, rejected := lookupLeaderReplica(c.Cluster, topic, p.Partition,
-					p.CurrentLeaderEpoch); rejected != nil {
+				} else if !isTimestampSupported(p.Timestamp, request.Version) {
+					err = protocol.Errorf(kerr.UnsupportedVersion, "ListOffsets v%d does not support timestamp %d",
+						request.Version, p.Timestamp)
+				} else if l, rejected := lookup(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
 					err = rejected
 				} else {
 					err = lookupOffset(c, l.view, p.Timestamp, request.IsolationLevel == isolationReadCommitted, &part)
@@ -88,9 +108,6 @@ func lookupOffset(
 		return nil
 	case latestTieredOffset, pendingUploadOffset:
 		return nil // Troupe has no tiered storage.
-	}
-	if timestamp < pendingUploadOffset {
-		return protocol.Errorf(kerr.InvalidRequest, "invalid timestamp %d", timestamp)
 	}
 	search := func(closed <-chan struct{}) (logreader.TimestampOffset, bool, error) {
 		return v.OffsetForTime(timestamp, closed)

@@ -12,11 +12,14 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // fetchSessions is the cache of incremental fetch sessions (KIP-227). It is bounded by session
-// count and memory. When it is full, new clients get no session and must send full fetch requests.
+// count and memory. When it is full, the largest tenant loses sessions or gets no new session, and its
+// clients must send full fetch requests.
 type fetchSessions struct {
 	maxSessions func() int   // max.incremental.fetch.session.cache.slots
 	maxBytes    func() int64 // memory limit for all sessions
@@ -25,10 +28,11 @@ type fetchSessions struct {
 
 	waiters *fetchWaiters
 
-	mu    sync.Mutex
-	byID  map[int32]*list.Element
-	lru   *list.List // of *fetchSession, most recently used first
-	bytes int64      // sum of reservedBytes over lru
+	mu     sync.Mutex
+	byID   map[int32]*list.Element
+	lru    *list.List      // of *fetchSession, most recently used first
+	slots  fairshare.Usage // number of sessions
+	memory fairshare.Usage // sum of reservedBytes over lru
 }
 
 // evictAfter is the minimum idle time or age at which a session may be evicted (Kafka's
@@ -78,6 +82,14 @@ func (s *fetchSessions) find(id int32, connClosed <-chan struct{}) (*fetchSessio
 	return session, nil
 }
 
+// isCreatedBy reports whether the session exists and p created it.
+func (s *fetchSessions) isCreatedBy(id int32, p authz.Principal) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e, ok := s.byID[id]
+	return ok && e.Value.(*fetchSession).creator == p
+}
+
 // isClosed reports whether a connection has closed. A request can still be running after the
 // connection's cleanup, and must then not create state, which would leak.
 func isClosed(connection <-chan struct{}) bool {
@@ -110,21 +122,22 @@ func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struc
 	session.id = id
 	s.byID[id] = s.lru.PushFront(session)
 	s.counters.Acquire(inflight.Sessions, 1)
-	s.addBytesLocked(session.reservedBytes)
+	s.slots.Add(session.tenant, 1)
+	s.addBytesLocked(session.tenant, session.reservedBytes)
 }
 
 // addBytesLocked adjusts the cache's memory usage. The caller must hold s.mu.
-func (s *fetchSessions) addBytesLocked(bytes int64) {
-	s.bytes += bytes
+func (s *fetchSessions) addBytesLocked(t fairshare.Tenant, bytes int64) {
+	s.memory.Add(t, bytes)
 	s.counters.Acquire(inflight.SessionBytes, bytes)
 }
 
-// evictForLocked evicts sessions until the new session fits, and reports whether it does. Like
-// Kafka, it evicts idle sessions first, then the smallest old session if that is smaller than the
-// new session. The caller must hold s.mu.
+// evictForLocked evicts sessions until the new session fits, and reports whether it does. It evicts
+// idle sessions first, then the sessions of a larger tenant. Finally, like Kafka, it evicts the tenant's
+// smallest old session if that is smaller than the new session. The caller must hold s.mu.
 func (s *fetchSessions) evictForLocked(session *fetchSession) bool {
 	for {
-		slot, fits := s.lru.Len() < s.maxSessions(), s.bytes+session.reservedBytes <= s.maxBytes()
+		slot, fits := s.lru.Len() < s.maxSessions(), s.memory.Total()+session.reservedBytes <= s.maxBytes()
 		if slot && fits {
 			return true
 		}
@@ -134,8 +147,10 @@ func (s *fetchSessions) evictForLocked(session *fetchSession) bool {
 			return false
 		case s.since(oldest.Value.(*fetchSession).lastUsed) > evictAfter:
 			s.removeLocked(oldest)
+		case !fits && s.evictLargerTenantLocked(&s.memory, session.tenant, session.reservedBytes):
+		case fits && s.evictLargerTenantLocked(&s.slots, session.tenant, 1):
 		default:
-			smaller := s.smallestEvictableLocked()
+			smaller := s.smallestEvictableLocked(session.tenant)
 			if !fits || smaller == nil || smaller.Value.(*fetchSession).reservedBytes >= session.reservedBytes {
 				return false
 			}
@@ -144,14 +159,27 @@ func (s *fetchSessions) evictForLocked(session *fetchSession) bool {
 	}
 }
 
+// evictLargerTenantLocked evicts the least recently used session of the largest tenant in usage. It returns
+// false if t would be the largest tenant after adding n. The caller must hold s.mu.
+func (s *fetchSessions) evictLargerTenantLocked(usage *fairshare.Usage, t fairshare.Tenant, n int64) bool {
+	victim := usage.Victim(t, n)
+	for e := s.lru.Back(); e != nil && victim != t.ID; e = e.Prev() {
+		if e.Value.(*fetchSession).tenant.ID == victim {
+			s.removeLocked(e)
+			return true
+		}
+	}
+	return false
+}
+
 func (s *fetchSessions) since(t time.Time) time.Duration { return s.now().Sub(t) }
 
-// smallestEvictableLocked returns the smallest session older than evictAfter, or nil. The caller
+// smallestEvictableLocked returns t's smallest session older than evictAfter, or nil. The caller
 // must hold s.mu.
-func (s *fetchSessions) smallestEvictableLocked() (smallest *list.Element) {
+func (s *fetchSessions) smallestEvictableLocked(t fairshare.Tenant) (smallest *list.Element) {
 	for e := s.lru.Front(); e != nil; e = e.Next() {
 		session := e.Value.(*fetchSession)
-		if s.since(session.created) > evictAfter &&
+		if session.tenant == t && s.since(session.created) > evictAfter &&
 			(smallest == nil || session.reservedBytes < smallest.Value.(*fetchSession).reservedBytes) {
 			smallest = e
 		}
@@ -160,7 +188,7 @@ func (s *fetchSessions) smallestEvictableLocked() (smallest *list.Element) {
 }
 
 // resizeReservation changes a session's memory reservation by delta bytes. If that would exceed the
-// limit, it deletes the session and returns false.
+// limit and no tenant is larger, it deletes the session and returns false.
 func (s *fetchSessions) resizeReservation(session *fetchSession, delta int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,12 +196,14 @@ func (s *fetchSessions) resizeReservation(session *fetchSession, delta int64) bo
 	if !ok || e.Value != session {
 		return true // The session was evicted concurrently, so this is its last fetch.
 	}
-	if delta > 0 && s.bytes+delta > s.maxBytes() {
-		s.removeLocked(e)
-		return false
+	for delta > 0 && s.memory.Total()+delta > s.maxBytes() {
+		if !s.evictLargerTenantLocked(&s.memory, session.tenant, delta) {
+			s.removeLocked(e)
+			return false
+		}
 	}
 	session.reservedBytes += delta
-	s.addBytesLocked(delta)
+	s.addBytesLocked(session.tenant, delta)
 	return true
 }
 
@@ -183,7 +213,8 @@ func (s *fetchSessions) removeLocked(e *list.Element) {
 	delete(s.byID, session.id)
 	s.lru.Remove(e)
 	s.counters.Release(inflight.Sessions, 1)
-	s.addBytesLocked(-session.reservedBytes)
+	s.slots.Add(session.tenant, -1)
+	s.addBytesLocked(session.tenant, -session.reservedBytes)
 }
 
 // close deletes the session with the given ID, if it exists.
@@ -259,7 +290,8 @@ type cachedPartition struct {
 // fetchSession is one consumer's incremental fetch state. The partition order rotates so that the
 // response size limit starves no partition.
 type fetchSession struct {
-	id int32 // 0 if the session is not cached
+	id      int32           // 0 if the session is not cached
+	creator authz.Principal // the only principal that may use or close the session
 
 	// mu is held while reading the partitions, but never while waiting for records.
 	mu         sync.Mutex
@@ -273,7 +305,8 @@ type fetchSession struct {
 	// Guarded by the mutex of fetchSessions.
 	created, lastUsed time.Time
 	owner             <-chan struct{} // Closed channel of the connection that last used the session
-	reservedBytes     int64           // contribution to fetchSessions.bytes
+	reservedBytes     int64           // contribution to fetchSessions.memory
+	tenant            fairshare.Tenant
 }
 
 // sessionTopic is a reference-counted topic name shared by a session's partitions.

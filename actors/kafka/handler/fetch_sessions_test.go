@@ -80,23 +80,23 @@ func TestFetchSessionMemoryLimit(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	first := newSessionFetchRequest(strings.Repeat("x", 100_000), 0, 1)
 	id := callHandler[*kmsg.FetchResponse](t, c, s.fetch, first).SessionID
-	if id == 0 || s.bytes < 100_000 {
-		t.Fatalf("session %d with a 100,000-byte topic name accounts for only %d bytes", id, s.bytes)
+	if id == 0 || s.memory.Total() < 100_000 {
+		t.Fatalf("session %d with a 100,000-byte topic name accounts for only %d bytes", id, s.memory.Total())
 	}
 	for epoch := int32(1); epoch < 1000; epoch++ {
 		r := newSessionFetchRequest("nope", epoch*500, 500)
 		r.SessionID, r.SessionEpoch = id, epoch
 		code := callHandler[*kmsg.FetchResponse](t, c, s.fetch, r).ErrorCode
-		if s.bytes > limit || s.waiters.bytes != 0 {
+		if s.memory.Total() > limit || s.waiters.usage.Total() != 0 {
 			t.Fatalf("sessions hold %d bytes (limit %d), waiting fetches hold %d (want 0)",
-				s.bytes, limit, s.waiters.bytes)
+				s.memory.Total(), limit, s.waiters.usage.Total())
 		}
 		if code == 0 {
 			continue
 		}
-		if code != kerr.FetchSessionIDNotFound.Code || s.bytes != 0 || len(s.byID) != 0 {
+		if code != kerr.FetchSessionIDNotFound.Code || s.memory.Total() != 0 || len(s.byID) != 0 {
 			t.Fatalf("oversized session: got %v with %d bytes held, want FETCH_SESSION_ID_NOT_FOUND and 0",
-				kerr.ErrorForCode(code), s.bytes)
+				kerr.ErrorForCode(code), s.memory.Total())
 		}
 		// Too large to cache, but within the limit for a single fetch.
 		again := callHandler[*kmsg.FetchResponse](t, c, s.fetch,
@@ -159,16 +159,16 @@ func TestFetchSessionReleasesMemory(t *testing.T) {
 		t.Errorf("empty session has %d bytes and %d topics, want 0", last.bytes, len(last.topics))
 	}
 	s.removeByConnection(owner)
-	if len(s.byID) != 1 || s.bytes != last.reservedBytes {
+	if len(s.byID) != 1 || s.memory.Total() != last.reservedBytes {
 		t.Errorf("after disconnect: got %d sessions with %d bytes, want only the other connection's session",
-			len(s.byID), s.bytes)
+			len(s.byID), s.memory.Total())
 	}
 	s.close(last.id)
 	if open := s.counters.Read().Outstanding(); open != "" {
 		t.Errorf("leaked in-flight counters: %s", open)
 	}
-	if s.bytes != 0 || s.lru.Len() != 0 {
-		t.Errorf("%d bytes are held by %d sessions", s.bytes, s.lru.Len())
+	if s.memory.Total() != 0 || s.lru.Len() != 0 {
+		t.Errorf("%d bytes are held by %d sessions", s.memory.Total(), s.lru.Len())
 	}
 }
 

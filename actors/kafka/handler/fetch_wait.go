@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -115,13 +116,13 @@ func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 }
 
 // fetchWaiters limits the memory of fetches that wait for records or for earlier responses on their
-// connection. Above the limit, it evicts fetches from the connection with the highest usage, so
+// connection. Above the limit, it evicts fetches from the largest connection of the largest tenant, so
 // that one client cannot starve the rest.
 type fetchWaiters struct {
 	limit func() int64 // memory limit in bytes
 
 	mu           sync.Mutex
-	bytes        int64
+	usage        fairshare.Usage                        // bytes
 	byConnection map[<-chan struct{}]*connectionFetches // keyed by Connection.Closed
 	lastSeq      uint64
 }
@@ -129,6 +130,7 @@ type fetchWaiters struct {
 // connectionFetches holds the waiting fetches of one connection.
 type connectionFetches struct {
 	seq     uint64 // arrival order, used to break ties
+	tenant  fairshare.Tenant
 	bytes   int64
 	fetches []*fetchState // oldest first
 }
@@ -146,13 +148,17 @@ func (c *fetchWaiters) register(f *fetchState) {
 	conn := c.byConnection[connClosed]
 	if conn == nil {
 		c.lastSeq++
-		conn = &connectionFetches{seq: c.lastSeq}
+		conn = &connectionFetches{seq: c.lastSeq, tenant: f.call.Tenant}
 		c.byConnection[connClosed] = conn
 	}
 	conn.fetches = append(conn.fetches, f)
 	c.addBytesLocked(conn, f.bytes)
-	for c.bytes > c.limit() {
-		victim := c.largestConnectionLocked().fetches[0]
+	for c.usage.Total() > c.limit() {
+		largest := c.largestConnectionLocked(c.usage.Victim(conn.tenant, 0))
+		if largest == nil {
+			return // only administrative reserves remain
+		}
+		victim := largest.fetches[0]
 		c.removeLocked(victim)
 		victim.evicted.Store(true)
 		victim.cancel.fire()
@@ -185,13 +191,16 @@ func (c *fetchWaiters) removeLocked(f *fetchState) {
 
 func (c *fetchWaiters) addBytesLocked(conn *connectionFetches, bytes int64) {
 	conn.bytes += bytes
-	c.bytes += bytes
+	c.usage.Add(conn.tenant, bytes)
 }
 
-// largestConnectionLocked returns the connection whose waiting fetches use the most memory. The
+// largestConnectionLocked returns the tenant's connection whose waiting fetches use the most memory. The
 // caller must hold c.mu.
-func (c *fetchWaiters) largestConnectionLocked() (largest *connectionFetches) {
+func (c *fetchWaiters) largestConnectionLocked(tenant fairshare.ID) (largest *connectionFetches) {
 	for _, conn := range c.byConnection {
+		if conn.tenant.ID != tenant {
+			continue
+		}
 		if largest == nil || conn.bytes > largest.bytes || conn.bytes == largest.bytes && conn.seq > largest.seq {
 			largest = conn
 		}

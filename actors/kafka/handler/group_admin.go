@@ -24,8 +24,9 @@ func offsetDelete(c *Call) {
 		c.Respond(r) // All topics were denied.
 		return
 	}
-	c.Group(request.Group, authz.Delete).Do(func(_ int64, coord *group.Coordinator) {
-		coord.DeleteOffsets(request, func(r kmsg.Response) {
+	topics := c.authorizedTopicLookup(authz.Read)
+	c.Group(request.Group, authz.Delete).requireID().Do(func(_ int64, coord *group.Coordinator) {
+		coord.DeleteOffsets(request, topics, func(r kmsg.Response) {
 			out := r.(*kmsg.OffsetDeleteResponse)
 			out.Topics = append(out.Topics, denied...)
 			c.Respond(out)
@@ -62,6 +63,7 @@ func describeGroups(c *Call) {
 	request := c.Body.(*kmsg.DescribeGroupsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	describer := groupDescriber[kmsg.DescribeGroupsResponseGroup]{
+		allowEmptyID: true,
 		describe: func(coord *group.Coordinator, id string) (kmsg.DescribeGroupsResponseGroup, *protocol.Error) {
 			out := coord.Classic.Describe(id, request.Version)
 			if out.ErrorCode == 0 {

@@ -12,7 +12,7 @@ import (
 // joinGroup handles JoinGroup. The response may wait for the rebalance.
 func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.JoinGroupRequest)
-	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+	c.Group(request.Group, authz.Read).requireID().Do(func(now int64, coord *group.Coordinator) {
 		if coord.Consumer.ClassicJoin(now, c.groupClient(), request, lazyGroupEnv(c, tracker, request.Group),
 			c.Respond) {
 			c.releaseRequestMemory()
@@ -29,7 +29,7 @@ func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 // member's part.
 func syncGroup(c *Call) {
 	request := c.Body.(*kmsg.SyncGroupRequest)
-	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+	c.Group(request.Group, authz.Read).requireID().Do(func(now int64, coord *group.Coordinator) {
 		if coord.Consumer.ClassicSync(now, request, c.Respond) {
 			c.releaseRequestMemory()
 		}
@@ -48,7 +48,7 @@ func (c *Call) releaseRequestMemory() { c.pending.ShrinkRequest(len(c.ClientID))
 // heartbeat keeps a member's session alive.
 func heartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.HeartbeatRequest)
-	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+	c.Group(request.Group, authz.Read).requireID().Do(func(now int64, coord *group.Coordinator) {
 		coord.Consumer.ClassicHeartbeat(now, request, lazyGroupEnv(c, tracker, request.Group), c.Respond)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.HeartbeatResponse)
@@ -60,7 +60,7 @@ func heartbeat(c *Call, tracker *coordinator.TopicTracker) {
 // leaveGroup handles LeaveGroup, which removes members from a group.
 func leaveGroup(c *Call) {
 	request := c.Body.(*kmsg.LeaveGroupRequest)
-	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+	c.Group(request.Group, authz.Read).requireID().Do(func(now int64, coord *group.Coordinator) {
 		coord.Consumer.ClassicLeave(now, request, c.Respond)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.LeaveGroupResponse)

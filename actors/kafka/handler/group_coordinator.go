@@ -3,8 +3,12 @@ package handler
 import (
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
@@ -23,6 +27,26 @@ type Groups interface {
 	// DoAll calls run or reject once for each local coordinator, and returns the number of
 	// coordinators.
 	DoAll(run Command, reject func(*protocol.Error)) int
+}
+
+// tenantStateMachine is a coordinator that accounts for memory by tenant.
+type tenantStateMachine interface {
+	coordination.StateMachine
+	RunAs(caller fairshare.Tenant, f func())
+}
+
+// runAs wraps a command so that the coordinator memory that it allocates is charged to caller.
+func runAs[C tenantStateMachine](caller fairshare.Tenant, run coordinator.Command[C]) coordinator.Command[C] {
+	return func(now int64, coord C) { coord.RunAs(caller, func() { run(now, coord) }) }
+}
+
+// requireID returns a handle that rejects every command with INVALID_GROUP_ID if the group ID is
+// empty. An authorization error takes precedence.
+func (g GroupHandle) requireID() GroupHandle {
+	if g.err == nil && g.id == "" {
+		g.err = &protocol.Error{Kafka: kerr.InvalidGroupID}
+	}
+	return g
 }
 
 // groupClient returns the client identity that is recorded for a group member.

@@ -15,6 +15,8 @@ type groupDescriber[G any] struct {
 	describe func(coord *group.Coordinator, id string) (G, *protocol.Error)
 	// errorEntry builds the entry for a group that could not be described.
 	errorEntry func(id string, cause *protocol.Error) G
+	// allowEmptyID treats an empty ID as an unknown group instead of an invalid ID.
+	allowEmptyID bool
 }
 
 // describeEachGroup describes each distinct group on its coordinator. It calls done with the
@@ -25,7 +27,11 @@ func describeEachGroup[G any](c *Call, ids []string, describer groupDescriber[G]
 	all := &resultCollector{remaining: len(ids) + 1, done: func() { done(out) }}
 	for i, id := range ids {
 		fail := func(cause *protocol.Error) { all.collect(func() { out[i] = describer.errorEntry(id, cause) }) }
-		c.Group(id, authz.Describe).Do(func(_ int64, coord *group.Coordinator) {
+		handle := c.Group(id, authz.Describe)
+		if !describer.allowEmptyID {
+			handle = handle.requireID()
+		}
+		handle.Do(func(_ int64, coord *group.Coordinator) {
 			g, cause := describer.describe(coord, id)
 			coord.AfterCommit(id, func(err *kerr.Error) {
 				switch {

@@ -73,7 +73,7 @@ func TestOffsetDeleteDeduplicatesPartitions(t *testing.T) {
 	coord, r := newCoordinatorWithOffset(), kmsg.NewPtrOffsetDeleteRequest()
 	entry := kmsg.OffsetDeleteRequestTopic{Topic: "t", Partitions: make([]kmsg.OffsetDeleteRequestTopicPartition, 1000)}
 	r.Group, r.Topics = longGroup, []kmsg.OffsetDeleteRequestTopic{entry, entry}
-	coord.DeleteOffsets(r, func(kmsg.Response) {})
+	coord.DeleteOffsets(r, twoPartitions, func(kmsg.Response) {})
 	records := 0
 	for _, w := range coord.TakeWrites() {
 		records += len(w.Records)

@@ -222,7 +222,7 @@ func (p *produceState) appendPartition(
 		}
 		return err
 	}
-	if minISR := t.Settings().MinInSync; p.acks == -1 && len(l.view.InSync) < minISR {
+	if minISR := t.MinISR(l.partition); p.acks == -1 && len(l.view.InSync) < minISR {
 		l.ref.NotifyRejected(b)
 		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
 			len(l.view.InSync), minISR)

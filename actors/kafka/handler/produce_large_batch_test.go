@@ -21,8 +21,8 @@ func TestProduceMaxBatchSize(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: produces batches of the maximum size")
 	}
-	c := newCluster(t, map[string]string{"max.message.bytes": "33554408"})
-	for _, size := range []string{"33554409", "100000000", "2147483647"} {
+	c := newCluster(t, map[string]string{"max.message.bytes": "62914536"})
+	for _, size := range []string{"62914537", "100000000", "2147483647"} {
 		if got := c.setTopicConfig("max.message.bytes", size); got != kerr.InvalidConfig {
 			t.Errorf("max.message.bytes=%s: got %v, want INVALID_CONFIG", size, got)
 		}

@@ -321,6 +321,7 @@ func TestProduceRejectsInvalidRequests(t *testing.T) {
 		"message.timestamp.after.max.ms": "1000",
 		"min.insync.replicas":            "2",
 	})
+	c.addUnreachableReplica()
 	good := batch.Build(newRecords(1))
 	flipped := append([]byte{}, good...)
 	flipped[len(flipped)-1] ^= 1
@@ -361,6 +362,7 @@ func TestProduceRejectsInvalidRequests(t *testing.T) {
 func TestNotEnoughReplicasPreservesOrder(t *testing.T) {
 	const minISR = "min.insync.replicas"
 	c := newCluster(t, map[string]string{minISR: "2"})
+	c.addUnreachableReplica()
 	send := func(sequence int32) *kerr.Error {
 		b := batch.Build(newRecords(1))
 		b.SetProducer(7, 0, sequence)

@@ -19,7 +19,7 @@ import (
 const codecZstd = 4
 
 // minDecompressionLimit is the decompressed size, in bytes, that is allowed for any batch. The
-// limit is four times the topic's max.message.bytes if that is larger.
+// limit is four times the topic's max.message.bytes if that is larger, up to batch.MaxDecompressed.
 const minDecompressionLimit = 32 << 20
 
 // compressionSlots is a process-wide semaphore for batch decompression and recompression. Each
@@ -63,6 +63,7 @@ func (d *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) 
 		compressionSlots <- struct{}{}
 		defer func() { <-compressionSlots }()
 	}
+	b.LimitZstdWindow()
 	v, err := b.Verify(d.recordConstraints())
 	if err == nil {
 		err = d.rejectInvalidRecords(v.Invalid)
@@ -80,7 +81,12 @@ func (d *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) 
 
 func (d *batchValidator) checkSize(b batch.Batch) *protocol.Error {
 	if limit := d.settings.MaxMessageBytes; len(b) > limit {
-		return protocol.Errorf(kerr.MessageTooLarge, "the batch is %d bytes, max.message.bytes is %d", len(b), limit)
+		hint := ""
+		if limit >= batch.BaseMaxBytes {
+			hint = " (values above 32 MiB need troupe.version 6 and are limited to 1/20 of the node's memory)"
+		}
+		return protocol.Errorf(kerr.MessageTooLarge, "the batch is %d bytes, max.message.bytes is %d%s",
+			len(b), limit, hint)
 	}
 	return nil
 }
@@ -90,7 +96,7 @@ func (d *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *pr
 	if codec == b.Codec() {
 		return b, nil
 	}
-	recompressed, err := b.Recompress(codec)
+	recompressed, err := b.RecompressLevel(codec, d.settings.CodecLevel)
 	if err != nil {
 		return nil, protocol.Errorf(kerr.InvalidRecord, "%v", err)
 	}
@@ -103,7 +109,7 @@ func (d *batchValidator) recordConstraints() batch.VerifyOptions {
 	constraints := batch.VerifyOptions{
 		RequireKey:   d.settings.Policy.Compact,
 		MinTimestamp: math.MinInt64, MaxTimestamp: math.MaxInt64,
-		MaxDecompressedBytes: max(minDecompressionLimit, 4*d.settings.MaxMessageBytes),
+		MaxDecompressedBytes: min(max(minDecompressionLimit, 4*d.settings.MaxMessageBytes), batch.MaxDecompressed),
 	}
 	if s := d.settings; !s.AppendTime {
 		constraints.MinTimestamp = d.now - s.BeforeMS
@@ -166,7 +172,7 @@ func Append(c Cluster, t *metadata.Topic, partition int32, b batch.Batch, done f
 		done(err)
 		return
 	}
-	if minISR := t.Settings().MinInSync; len(l.view.InSync) < minISR {
+	if minISR := t.MinISR(l.partition); len(l.view.InSync) < minISR {
 		done(protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
 			len(l.view.InSync), minISR))
 		return

@@ -109,6 +109,11 @@ func (t *Table) Versions() kmsg.Response {
 func (t *Table) apiVersions(c *Call) {
 	request := c.Body.(*kmsg.ApiVersionsRequest)
 	r := request.ResponseKind().(*kmsg.ApiVersionsResponse)
+	if c.Connection.Session.AbortExchange() {
+		r.ErrorCode = kerr.IllegalSaslState.Code
+		c.Respond(r)
+		return
+	}
 	if request.Version >= 3 &&
 		!(isValidSoftwareName(request.ClientSoftwareName) && isValidSoftwareName(request.ClientSoftwareVersion)) {
 		r.ErrorCode = kerr.InvalidRequest.Code

@@ -266,7 +266,7 @@ func TestBrokerConfigDescribeAndAlter(t *testing.T) {
 		}
 	}
 	if got := all["num.replica.fetchers"]; got.Documentation == nil ||
-		*got.Documentation != "Accepted for compatibility with Kafka tools; has no effect." {
+		*got.Documentation != "Has no effect: partitions replicate through Raft." {
 		t.Errorf("compatibility setting is not documented as having no effect: %+v", got)
 	}
 	for name, test := range map[string]struct {

@@ -39,7 +39,7 @@ func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (loc
 	}
 	l := localPartition{p, t, ref, ref.View()}
 	switch {
-	case epoch >= 0 && epoch < l.view.Epoch && l.view.Role == replica.Leader:
+	case epoch >= 0 && epoch < l.view.Epoch && (l.view.Role == replica.Leader || l.view.Leader != 0):
 		return l, protocol.Errorf(kerr.FencedLeaderEpoch,
 			"the request's leader epoch is older than the current epoch %d", l.view.Epoch)
 	case epoch >= 0 && epoch > l.view.Epoch:
@@ -51,22 +51,24 @@ func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (loc
 	return l, nil
 }
 
-// lookupReadableReplica is like lookupLeaderReplica, but from Fetch version 11 it also accepts a
-// follower or learner that has a known leader (KIP-392).
+// lookupReadableReplica returns the local replica for a Fetch request. Followers serve version 11 and later (KIP-392).
 func lookupReadableReplica(
 	c LocalStorage, t *metadata.Topic, n, epoch int32, version int16,
 ) (localPartition, *protocol.Error) {
+	if version < 11 {
+		return lookupLeaderReplica(c, t, n, epoch)
+	}
+	return lookupAnyReplica(c, t, n, epoch)
+}
+
+// lookupAnyReplica is like lookupLeaderReplica, but also accepts a follower or learner that has a known leader.
+func lookupAnyReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (localPartition, *protocol.Error) {
 	l, err := lookupLeaderReplica(c, t, n, epoch)
-	if err == nil || err.Kafka != kerr.NotLeaderForPartition || l.view == nil || version < 11 {
+	if err == nil || err.Kafka != kerr.NotLeaderForPartition || l.view == nil {
 		return l, err
 	}
-	v := l.view
-	switch {
-	case v.Leader == 0 || v.Role != replica.Follower && v.Role != replica.Learner:
+	if v := l.view; v.Leader == 0 || v.Role != replica.Follower && v.Role != replica.Learner {
 		return l, err // Without a leader, the replica may be stale and receives no updates.
-	case epoch >= 0 && epoch < v.Epoch:
-		return l, protocol.Errorf(kerr.FencedLeaderEpoch,
-			"the request's leader epoch is older than the current epoch %d", v.Epoch)
 	}
 	l.ref.RecordFollowerRead()
 	return l, nil

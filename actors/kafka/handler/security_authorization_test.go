@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/group/classic"
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
@@ -280,7 +281,8 @@ func dispatchWithAudit(
 	table := NewTable(c, groups, transactions, noopShares{}, slog.New(slog.DiscardHandler))
 	switch a.Key {
 	case kmsg.ShareAcknowledge:
-		if _, err := table.shareSessions.create(shareMember{"t", "t"}, closed); err != nil {
+		id := shareMember{"t", sharepartition.MemberKey(authz.Principal{}, "t")}
+		if _, err := table.shareSessions.create(fairshare.Tenant{}, id, closed); err != nil {
 			t.Fatal(err)
 		}
 	case kmsg.DescribeShareGroupOffsets, kmsg.DeleteShareGroupOffsets:

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group/member"
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -156,7 +157,7 @@ func (c *Call) Transaction(id string, o authz.Operation) TxnHandle {
 	if !c.Cluster.Image().AtLevelExtended() {
 		return TxnHandle{err: errNoTransactions}
 	}
-	return TxnHandle{id: id, transactions: c.transactions}
+	return TxnHandle{id: id, transactions: c.transactions, tenant: c.Tenant}
 }
 
 // TxnHandle provides access to the coordinator of one transactional ID. If err is set, it rejects
@@ -164,6 +165,7 @@ func (c *Call) Transaction(id string, o authz.Operation) TxnHandle {
 type TxnHandle struct {
 	id           string
 	transactions Transactions
+	tenant       fairshare.Tenant
 	err          *protocol.Error
 }
 
@@ -173,7 +175,7 @@ func (t TxnHandle) Do(run TransactionCommand, reject func(*protocol.Error)) {
 		reject(t.err)
 		return
 	}
-	t.transactions.Do(t.id, run, reject)
+	t.transactions.Do(t.id, runAs(t.tenant, run), reject)
 }
 
 // DoLinearizable is like Do, but calls Transactions.DoLinearizable.
@@ -182,7 +184,7 @@ func (t TxnHandle) DoLinearizable(run TransactionCommand, reject func(*protocol.
 		reject(t.err)
 		return
 	}
-	t.transactions.DoLinearizable(t.id, run, reject)
+	t.transactions.DoLinearizable(t.id, runAs(t.tenant, run), reject)
 }
 
 // ForEachTxnCoordinator calls Transactions.DoAll. The caller must filter the results by the
@@ -196,7 +198,7 @@ func (c *Call) Group(id string, o authz.Operation) GroupHandle {
 	if !c.authorize(o, authz.Group, id) {
 		return GroupHandle{err: errGroupDenied}
 	}
-	return GroupHandle{id: id, groups: c.groups}
+	return GroupHandle{id: id, groups: c.groups, tenant: c.Tenant}
 }
 
 // GroupHandle provides access to the coordinator of one group. If err is set, it rejects every
@@ -204,6 +206,7 @@ func (c *Call) Group(id string, o authz.Operation) GroupHandle {
 type GroupHandle struct {
 	id     string
 	groups Groups
+	tenant fairshare.Tenant
 	err    *protocol.Error
 }
 
@@ -213,7 +216,7 @@ func (g GroupHandle) Do(run Command, reject func(*protocol.Error)) {
 		reject(g.err)
 		return
 	}
-	g.groups.Do(g.id, run, reject)
+	g.groups.Do(g.id, runAs(g.tenant, run), reject)
 }
 
 // DoLinearizable is like Do, but calls Groups.DoLinearizable.
@@ -222,7 +225,7 @@ func (g GroupHandle) DoLinearizable(run Command, reject func(*protocol.Error)) {
 		reject(g.err)
 		return
 	}
-	g.groups.DoLinearizable(g.id, run, reject)
+	g.groups.DoLinearizable(g.id, runAs(g.tenant, run), reject)
 }
 
 // ForEachGroupCoordinator calls Groups.DoAll. The caller must filter the results by the client's

@@ -150,13 +150,18 @@ func (a *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredentials
 	}
 }
 
-// trackCredential records the credential's user, and rejects that user if the request alters the
-// credential twice.
+// trackCredential records the credential's user, and rejects that user if the key is invalid or the request
+// alters the credential twice.
 func (a *credentialChanges) trackCredential(key metadata.CredentialKey) {
 	if !a.seenUsers[key.User] {
 		a.seenUsers[key.User], a.users = true, append(a.users, key.User)
 	}
-	if a.seen[key] {
+	switch {
+	case key.User == "":
+		a.rejectUser(key.User, protocol.Errorf(kerr.UnacceptableCredential, "Username must not be empty"))
+	case key.Mechanism != sasl.ScramSHA256 && key.Mechanism != sasl.ScramSHA512:
+		a.rejectUser(key.User, protocol.Errorf(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism"))
+	case a.seen[key]:
 		a.rejectUser(key.User,
 			protocol.Errorf(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request"))
 	}

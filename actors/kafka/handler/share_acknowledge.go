@@ -67,14 +67,22 @@ func (r *shareAckState) validate(group, id *string, allowRenew bool) *protocol.E
 	if err := (member.Identity{Group: *group, ID: *id}).Validate(); err != nil {
 		return err
 	}
-	r.member, r.settings = shareMember{*group, *id}, shareGroupSettings(r.call.Cluster, *group)
-	allowRenew = allowRenew && groupValue(r.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
+	r.member = shareMember{*group, sharepartition.MemberKey(r.call.Principal(), *id)}
+	r.settings = shareGroupSettings(r.call.Cluster, *group)
+	renewEnabled := groupValue(r.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
 	for _, ack := range r.acks {
 		if err := sharedelivery.ValidateAcks(ack.batches, allowRenew); err != nil {
 			ack.err = protocol.Errorf(err, "invalid acknowledgement batches")
+		} else if !renewEnabled && slices.ContainsFunc(ack.batches, hasRenewal) {
+			ack.err = protocol.Errorf(kerr.InvalidRecordState,
+				"cannot renew acquisition locks: share.renew.acknowledge.enable is false for this group")
 		}
 	}
 	return nil
+}
+
+func hasRenewal(b sharedelivery.AckBatch) bool {
+	return slices.Contains(b.Types, int8(sharedelivery.Renew))
 }
 
 // applyAcks sends the acknowledgements to their share partitions and blocks until all are persisted

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
 // Version notes
@@ -74,7 +75,7 @@ func (f *shareFetchState) openSession() (err *protocol.Error) {
 		err = protocol.Errorf(kerr.InvalidRequest,
 			"the first request of a share session must not contain acknowledgements")
 	default:
-		f.session, err = f.sessions.create(f.member, f.call.Connection.Closed)
+		f.session, err = f.sessions.create(f.call.Tenant, f.member, f.call.Connection.Closed)
 	}
 	if err == nil {
 		f.partitions, f.superseded, err = f.sessions.updatePartitions(f.session, added, removed)
@@ -263,12 +264,7 @@ func (f *shareFetchState) respond(got []shareFetchResult) {
 			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = f.addLeaderHint(s.key, s.Err, &r.NodeEndpoints)
 			continue
 		}
-		p.Records = s.Records
-		for _, a := range s.Acquired {
-			p.AcquiredRecords = append(p.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
-				FirstOffset: a.First, LastOffset: a.Last, DeliveryCount: a.Count,
-			})
-		}
+		p.Records, p.AcquiredRecords = s.Records, mergeAcquiredRanges(f.request, s.Acquired)
 	}
 	if f.request.ShareSessionEpoch == initialShareEpoch {
 		for _, target := range f.partitions {
@@ -290,6 +286,28 @@ func (f *shareFetchState) respond(got []shareFetchResult) {
 	f.call.Respond(r)
 }
 
+// mergeAcquiredRanges merges adjacent ranges with the same delivery count. As in Kafka, a range stops growing once it
+// has BatchSize records, except in record limit mode.
+func mergeAcquiredRanges(
+	r *kmsg.ShareFetchRequest, acquired []sharedelivery.Batch,
+) (merged []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord) {
+	unlimited := r.BatchSize <= 0 || r.ShareAcquireMode == acquireModeRecordLimit
+	for _, a := range acquired {
+		if len(merged) > 0 {
+			last := &merged[len(merged)-1]
+			if last.LastOffset+1 == a.First && last.DeliveryCount == a.Count &&
+				(unlimited || a.First-last.FirstOffset < int64(r.BatchSize)) {
+				last.LastOffset = a.Last
+				continue
+			}
+		}
+		merged = append(merged, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
+			FirstOffset: a.First, LastOffset: a.Last, DeliveryCount: a.Count,
+		})
+	}
+	return merged
+}
+
 // resolvePartition checks that the client may read p and that this node leads it, and returns the
 // share partition and its replica.
 func (r *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Target, localPartition, *protocol.Error) {
@@ -301,7 +319,7 @@ func (r *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Tar
 	if err != nil {
 		return sharepartition.Target{}, l, err
 	}
-	target := sharepartition.Target{Replica: l.ref, Name: t.Name}
+	target := sharepartition.Target{Replica: l.ref, Name: t.Name, Tenant: r.call.Tenant}
 	target.Group, target.Topic, target.Partition = r.member.group, p.topic, p.partition
 	return target, l, nil
 }

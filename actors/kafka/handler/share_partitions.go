@@ -7,7 +7,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -42,10 +41,7 @@ var errShareGroupsDisabled = protocol.Errorf(kerr.UnsupportedVersion,
 // shareGroupSettings returns the effective delivery settings of a share group.
 func shareGroupSettings(c Cluster, group string) sharepartition.Settings {
 	earliest, ago := groupValue(c, group, "share.auto.offset.reset").ShareStart()
-	deadLetter := deadletter.Destination{
-		Topic: groupValue(c, group, configdef.DeadLetterTopic).Text(),
-		Copy:  groupValue(c, group, "errors.deadletterqueue.copy.record.enable").Bool(),
-	}
+	deadLetter := deadletter.DestinationOf(c.Image(), group)
 	return sharepartition.Settings{
 		Config: sharedelivery.Config{
 			LockMS:          GroupSetting(c, group, "share.record.lock.duration.ms"),

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 )
 
@@ -43,7 +44,7 @@ func newShareSessions(
 	}
 }
 
-// shareMember is a member of a share group.
+// shareMember is a member of a share group. member is a sharepartition.MemberKey.
 type shareMember struct{ group, member string }
 
 func (s shareMember) compare(o shareMember) int {
@@ -64,6 +65,7 @@ type shareSession struct {
 	superseded chan struct{} // closed by the next request or session removal, to cancel a waiting fetch
 	partitions []topicIDPartition
 	owner      <-chan struct{} // Closed channel of the session's connection
+	tenant     fairshare.Tenant
 }
 
 // The request epochs that open and close a share session.
@@ -73,16 +75,18 @@ const (
 )
 
 // create opens a session, replacing the member's existing session.
-func (s *shareSessions) create(id shareMember, connClosed <-chan struct{}) (*shareSession, *protocol.Error) {
+func (s *shareSessions) create(
+	t fairshare.Tenant, id shareMember, connClosed <-chan struct{},
+) (*shareSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.removeLocked(s.byMember[id])
+	session := &shareSession{shareMember: id, epoch: 1, superseded: make(chan struct{}), owner: connClosed, tenant: t}
 	unitCost, fits := func(*shareSession) int { return 1 }, func() bool { return len(s.byMember) < s.maxSessions() }
-	if isClosed(connClosed) || !s.evictForLocked(connClosed, 1, unitCost, fits) {
+	if isClosed(connClosed) || !s.evictForLocked(session, 1, unitCost, fits) {
 		return nil, protocol.Errorf(kerr.ShareSessionLimitReached,
 			"this node has reached its limit of %d share sessions", len(s.byMember))
 	}
-	session := &shareSession{shareMember: id, epoch: 1, superseded: make(chan struct{}), owner: connClosed}
 	s.byMember[id] = session
 	s.counters.Acquire(inflight.Sessions, 1)
 	s.shares.AddMember(id.group, id.member)
@@ -100,7 +104,8 @@ func (s *shareSessions) resume(
 	switch {
 	case session == nil || session.owner != connClosed:
 		return nil, protocol.Errorf(kerr.ShareSessionNotFound,
-			"member %s of share group %s has no session on this connection", id.member, id.group)
+			"member %s of share group %s has no session on this connection", sharepartition.MemberID(id.member),
+			id.group)
 	case epoch != finalShareEpoch && epoch != session.epoch:
 		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "invalid share session epoch: expected %d, got %d",
 			session.epoch, epoch)
@@ -141,7 +146,7 @@ func (s *shareSessions) updatePartitions(
 	partitions, fits := func(other *shareSession) int {
 		return len(other.partitions)
 	}, func() bool { return s.bytes+deltaBytes <= s.maxBytes() }
-	if deltaBytes > 0 && !s.evictForLocked(session.owner, len(next)-len(session.partitions), partitions, fits) {
+	if deltaBytes > 0 && !s.evictForLocked(session, len(next)-len(session.partitions), partitions, fits) {
 		s.removeLocked(session)
 		return nil, nil, protocol.Errorf(kerr.ShareSessionLimitReached,
 			"insufficient memory for a share session with %d partitions", len(next))
@@ -200,26 +205,32 @@ func (s *shareSessions) addBytesLocked(bytes int64) {
 	s.counters.Acquire(inflight.SessionBytes, bytes)
 }
 
-// evictForLocked evicts sessions from the connection with the highest total cost until fits returns
-// true. It returns false if the requesting connection, including the added cost, would itself have
-// the highest total. The caller must hold s.mu.
+// evictForLocked evicts sessions from the largest connection of the largest tenant until fits returns
+// true. It returns false if the requesting connection, including the added cost, would itself be
+// selected. The caller must hold s.mu.
 func (s *shareSessions) evictForLocked(
-	connClosed <-chan struct{}, added int, cost func(*shareSession) int, fits func() bool,
+	requester *shareSession, added int, cost func(*shareSession) int, fits func() bool,
 ) bool {
 	usage := make(map[<-chan struct{}]int)
 	for !fits() {
 		clear(usage)
+		var tenants fairshare.Usage
 		for _, session := range s.byMember {
 			usage[session.owner] += cost(session)
+			tenants.Add(session.tenant, int64(cost(session)))
 		}
+		largest := tenants.Victim(requester.tenant, int64(added))
 		var victim *shareSession
 		for _, session := range s.byMember {
+			if session.tenant.ID != largest {
+				continue
+			}
 			if victim == nil || cmp.Or(usage[session.owner]-usage[victim.owner], cost(session)-cost(victim),
 				session.compare(victim.shareMember)) > 0 {
 				victim = session
 			}
 		}
-		if victim == nil || usage[victim.owner] <= usage[connClosed]+added {
+		if victim == nil || largest == requester.tenant.ID && usage[victim.owner] <= usage[requester.owner]+added {
 			return false
 		}
 		s.removeLocked(victim)

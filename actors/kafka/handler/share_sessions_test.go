@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 )
 
@@ -39,7 +40,7 @@ func TestShareSessionReleasesUnusedPartitions(t *testing.T) {
 	shares := &releaseRecorder{}
 	s := newShareSessions(shares, func() int { return 9 }, func() int64 { return 1 << 20 }, &inflight.Counters{})
 	open := func(member string, partitions ...topicIDPartition) *shareSession {
-		session, err := s.create(shareMember{"g", member}, make(chan struct{}))
+		session, err := s.create(fairshare.Tenant{}, shareMember{"g", member}, make(chan struct{}))
 		if err == nil {
 			_, _, err = s.updatePartitions(session, partitions, nil)
 		}
@@ -89,7 +90,7 @@ func TestSupersededShareFetchAcquiresNothing(t *testing.T) {
 	a, request :=
 		shareMember{"g", "a"}, &sharepartition.FetchRequest{Done: func(sharepartition.FetchResult) { callbacks++ }}
 	open := func() <-chan struct{} {
-		session, err := s.create(a, make(chan struct{}))
+		session, err := s.create(fairshare.Tenant{}, a, make(chan struct{}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -121,7 +122,7 @@ func TestShareSessionEvictionIsFair(t *testing.T) {
 				func() int64 { return int64(bounds.partitions) * partitionBytes }, &inflight.Counters{})
 			greedy, modest, third := make(chan struct{}), make(chan struct{}), make(chan struct{})
 			open := func(member string, by chan struct{}) error {
-				session, err := s.create(shareMember{"g", member}, by)
+				session, err := s.create(fairshare.Tenant{}, shareMember{"g", member}, by)
 				if err == nil {
 					_, _, err = s.updatePartitions(session, []topicIDPartition{{partition: 1}}, nil)
 				}
@@ -171,7 +172,7 @@ func TestShareSessions(t *testing.T) {
 	}
 	_, err := s.resume(a, 1, connection)
 	check("resume unknown session", err, kerr.ShareSessionNotFound)
-	old, err := s.create(a, connection)
+	old, err := s.create(fairshare.Tenant{}, a, connection)
 	check("create session for a", err, nil)
 	_, err = s.resume(a, 1, connection)
 	check("resume", err, nil)
@@ -181,15 +182,15 @@ func TestShareSessions(t *testing.T) {
 	check("resume on another connection", err, kerr.ShareSessionNotFound)
 	_, waits, err := s.updatePartitions(old, nil, nil)
 	check("a waits", err, nil)
-	session, err := s.create(a, other)
+	session, err := s.create(fairshare.Tenant{}, a, other)
 	if check("replace session", err, nil); !isClosed(waits) {
 		t.Error("replacing the session did not cancel its waiting fetch")
 	}
 	_, _, err = s.updatePartitions(old, nil, nil)
 	check("update replaced session", err, kerr.ShareSessionNotFound)
-	_, err = s.create(b, other)
+	_, err = s.create(fairshare.Tenant{}, b, other)
 	check("create session for b", err, nil)
-	_, err = s.create(shareMember{"h", "a"}, other)
+	_, err = s.create(fairshare.Tenant{}, shareMember{"h", "a"}, other)
 	check("exceed session limit", err, kerr.ShareSessionLimitReached)
 
 	one, two, three, four := topicIDPartition{partition: 1}, topicIDPartition{partition: 2},

@@ -108,6 +108,9 @@ func (n *newTopic) planAndCreate(ctx context.Context, c *Call, validateOnly bool
 			return id, err
 		}
 	}
+	if err := n.applyInternalDefaults(c.Cluster); err != nil {
+		return id, err
+	}
 	if err := n.plan(c.Cluster); err != nil || validateOnly {
 		return id, err
 	}
@@ -117,14 +120,35 @@ func (n *newTopic) planAndCreate(ctx context.Context, c *Call, validateOnly bool
 	return n.createWithRetry(ctx, c.Cluster)
 }
 
+// applyInternalDefaults prepares a client's request for an internal topic: omitted values are the same as in automatic
+// creation. It does nothing for other topics.
+func (n *newTopic) applyInternalDefaults(c Cluster) error {
+	kind := coordinatorsByTopic[n.name]
+	if kind == nil {
+		return nil
+	}
+	if kind != &groupCoordinators {
+		if err := c.Image().RequireExtended("transactions and share groups"); err != nil {
+			return err
+		}
+	}
+	n.internal = true
+	if _, set := n.configs["cleanup.policy"]; !set {
+		n.configs["cleanup.policy"] = "compact"
+	}
+	if n.partitions == -1 {
+		n.partitions = int(intSetting(c, kind.partitionsSetting))
+	}
+	if n.replicas == -1 && n.placement == nil {
+		n.useDefaultReplicationFactor(c, kind.replicasSetting)
+	}
+	return nil
+}
+
 // parseNewTopic validates a request entry and converts it to a newTopic.
 func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*newTopic, error) {
 	if duplicate {
 		return nil, errDuplicateTopic
-	}
-	if isInternalTopicName(t.Topic) {
-		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic '%s' is internal and is created automatically",
-			t.Topic)
 	}
 	n := &newTopic{
 		name:       t.Topic,

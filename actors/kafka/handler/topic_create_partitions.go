@@ -101,7 +101,7 @@ func addPartitions(
 		return nil
 	}
 	command := &metadata.CreatePartitions{
-		ID: t.ID, From: current, Placement: placement, TargetVoters: first.TargetVoters,
+		ID: t.ID, From: current, Placement: placement, TargetVoters: first.TargetVoters, Pin: placement != nil,
 	}
 	if placement != nil {
 		err = submitCommand(ctx, c, metadata.Command{CreatePartitions: command})

@@ -228,3 +228,37 @@ func TestTargetReplicationFactorIsRecorded(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+func TestCreateTopicsReservedAndExistingNames(t *testing.T) {
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
+	for _, tc := range []struct {
+		name       string
+		partitions int32
+		replicas   int16
+		policy     string
+		want       *kerr.Error
+	}{
+		{"t", 1, 4, "", kerr.TopicAlreadyExists},
+		{"t", 0, 1, "invalid", kerr.TopicAlreadyExists},
+		{"__cluster_metadata", 1, 1, "", kerr.InvalidRequest},
+		{metadata.ConsumerOffsets, 5, 3, "compact,delete", kerr.InvalidConfig},
+		{metadata.ConsumerOffsets, 5000, 3, "", kerr.PolicyViolation},
+		{metadata.ConsumerOffsets, 5, 3, "compact", nil},
+		{metadata.ConsumerOffsets, 5, 3, "", kerr.TopicAlreadyExists},
+		{metadata.TransactionState, -1, -1, "", nil},
+	} {
+		r := createTopicsRequest([]string{tc.name}, tc.partitions, tc.replicas)
+		r.ValidateOnly = false
+		if tc.policy != "" {
+			r.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: &tc.policy}}
+		}
+		got := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, r).Topics[0]
+		assertKafkaError(t, fmt.Sprint(tc), responseError(got.ErrorCode, got.ErrorMessage), tc.want, "")
+	}
+	for name, partitions := range map[string]int{metadata.ConsumerOffsets: 5, metadata.TransactionState: 50} {
+		topic := c.Image().Topics[name]
+		if topic == nil || !topic.Internal || len(topic.Partitions) != partitions || topic.Settings().Policy.Delete {
+			t.Errorf("%s: got %+v, want a compacted internal topic with %d partitions", name, topic, partitions)
+		}
+	}
+}

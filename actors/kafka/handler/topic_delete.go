@@ -76,7 +76,11 @@ func (c *Call) deleteTopic(
 // with only Describe can still learn whether the topic exists.
 func (c *Call) findDeletableTopic(want kmsg.DeleteTopicsRequestTopic) (*metadata.Topic, error) {
 	if !c.Cluster.Setting("delete.topic.enable").Bool() {
-		return nil, protocol.Errorf(kerr.TopicDeletionDisabled, "topic deletion is disabled (delete.topic.enable)")
+		code := kerr.TopicDeletionDisabled
+		if c.Body.GetVersion() < 3 { // These versions predate the error code.
+			code = kerr.InvalidRequest
+		}
+		return nil, protocol.Errorf(code, "topic deletion is disabled (delete.topic.enable)")
 	}
 	name := ""
 	if want.Topic != nil {

@@ -11,10 +11,6 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// maxPartitionsPerPage is the maximum number of partitions in one response (Kafka's
-// max.request.partition.size.limit).
-const maxPartitionsPerPage = 2000
-
 // describeTopicPartitions returns one page of partition metadata, sorted by topic name (KIP-966).
 func describeTopicPartitions(c *Call) {
 	request := c.Body.(*kmsg.DescribeTopicPartitionsRequest)
@@ -33,7 +29,8 @@ func describeTopicPartitions(c *Call) {
 		c.Respond(r)
 		return
 	}
-	image, remaining := c.Cluster.Image(), min(max(int(request.ResponsePartitionLimit), 1), maxPartitionsPerPage)
+	pageLimit := int(intSetting(c.Cluster, "max.request.partition.size.limit"))
+	image, remaining := c.Cluster.Image(), max(min(int(request.ResponsePartitionLimit), pageLimit), 1)
 	for _, name := range c.pagedTopics(image, request, first.Topic) {
 		from := int32(0)
 		if name == first.Topic {

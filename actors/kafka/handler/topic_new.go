@@ -39,8 +39,12 @@ func (n *newTopic) plan(c Cluster) error {
 	if n.budget == nil {
 		n.budget = new(creationBudget)
 	}
-	if err := metadata.ValidateTopicName(n.name); err != nil {
+	// Clients that create a topic if it is absent rely on TOPIC_ALREADY_EXISTS preceding the other errors.
+	if err := c.Image().CheckNewTopicName(n.name, n.internal); err != nil {
 		return err
+	}
+	if n.name == quorumTopic {
+		return protocol.Errorf(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", n.name)
 	}
 	n.configs = maps.Clone(n.configs) // The caller may share the map.
 	for name, text := range n.configs {
@@ -50,20 +54,21 @@ func (n *newTopic) plan(c Cluster) error {
 		}
 		n.configs[name] = v.Text()
 	}
+	if n.internal && n.configs["cleanup.policy"] != "compact" {
+		return protocol.Errorf(kerr.InvalidConfig,
+			"internal topic %s requires cleanup.policy=compact: retention would delete coordinator state", n.name)
+	}
 	if err := checkCompactionLagRange(c, n.name, n.configs); err != nil {
 		return err
 	}
 	if err := n.resolveCounts(c); err != nil {
 		return err
 	}
-	if err := c.Image().CheckNewTopicName(n.name, n.internal); err != nil {
-		return err
-	}
 	if err := c.Image().ValidatePlacement(n.placement, n.replicas); err != nil {
 		return err
 	}
-	if n.internal {
-		return nil // Internal topics are exempt from the replica limit.
+	if n.internal && n.partitions <= int(intSetting(c, coordinatorsByTopic[n.name].partitionsSetting)) {
+		return nil // Internal topics of up to the configured size are exempt from the replica limit.
 	}
 	if err := n.budget.reserveReplicas(c, n.partitions*n.replicas); err != nil {
 		return err
@@ -116,6 +121,7 @@ func (n *newTopic) command() *metadata.CreateTopic {
 		Placement:    n.placement,
 		Configs:      n.configs,
 		TargetVoters: n.targetReplicas,
+		Pin:          n.placement != nil,
 	}
 }
 

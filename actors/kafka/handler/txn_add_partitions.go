@@ -99,10 +99,16 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 // exist. A marker for a missing partition would block the transaction's completion.
 func (c *Call) addExistingTxnPartitions(a txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
 	image := c.Cluster.Image()
+	rejection := func(topic string, partition int32) *kerr.Error {
+		if _, err := partitionByName(image, topic, partition); err != nil {
+			return err.Kafka
+		}
+		return kerr.OperationNotAttempted
+	}
 	for _, t := range a.Topics {
 		for _, p := range t.Partitions {
 			if _, err := partitionByName(image, t.Name, p); err != nil {
-				done(failAllPartitions(err))
+				done(rejection)
 				return
 			}
 		}

@@ -3,12 +3,14 @@ package server
 import (
 	"encoding/binary"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // A small request can have a response of megabytes, such as all topics or all offsets of a group.
@@ -32,25 +34,39 @@ const (
 // connections.
 type backlogBudget struct {
 	limit     int64
-	bytes     atomic.Int64
+	bytes     atomic.Int64 // copy of usage.Total(), readable without mu
 	lastCheck atomic.Int64 // latency.Timestamp of the last scan for the largest backlogs
 	fullSince atomic.Int64 // latency.Timestamp since which the budget has been continuously full
+
+	mu    sync.Mutex
+	usage fairshare.Usage
 }
 
 // isUnderPressure reports whether more than half of the budget is in use.
 func (s *backlogBudget) isUnderPressure() bool { return s.bytes.Load() > s.limit/2 }
 
-// reserve acquires n bytes and reports whether they fit. For n == 0, it reports whether any
+// reserve acquires n bytes for t and reports whether they fit. For n == 0, it reports whether any
 // capacity remains.
-func (s *backlogBudget) reserve(n int64) bool {
-	if n == 0 {
-		return s.bytes.Load() < s.limit
-	}
-	if s.bytes.Add(n) <= s.limit {
+func (s *backlogBudget) reserve(t fairshare.Tenant, n int64) bool {
+	if n == 0 && s.bytes.Load() < s.limit {
 		return true
 	}
-	s.bytes.Add(-n)
-	return false
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.usage.Load(t, s.limit)+max(n, 1) > s.limit {
+		return false
+	}
+	s.usage.Add(t, n)
+	s.bytes.Add(n)
+	return true
+}
+
+// add charges n bytes to t regardless of the limit. A negative value releases memory.
+func (s *backlogBudget) add(t fairshare.Tenant, n int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.usage.Add(t, n)
+	s.bytes.Add(n)
 }
 
 // connBacklog tracks one connection's use of the backlogBudget.
@@ -99,7 +115,7 @@ func (c *conn) reserveBacklog(grant *requestGrant) error {
 		reservation = maxConnBacklogBytes
 	}
 	for c.waiting.Load() > 0 {
-		if c.server.backlogBudget.reserve(reservation) {
+		if c.server.backlogBudget.reserve(grant.tenant, reservation) {
 			grant.reserved = reservation
 			return nil
 		}
@@ -151,7 +167,7 @@ func (p *Pending) addToBacklog(response kmsg.Response) {
 		p.conn.backlog.bytes.Add(p.backlogBytes)
 	}
 	if n := p.backlogBytes - p.unreserve(); n != 0 {
-		p.conn.server.backlogBudget.bytes.Add(n)
+		p.conn.server.backlogBudget.add(p.requestGrant.tenant, n)
 	}
 	if queued {
 		p.responseGrant.release() // memory from GrowResponse is now charged to the backlog
@@ -163,7 +179,7 @@ func (p *Pending) addToBacklog(response kmsg.Response) {
 func (c *conn) removeFromBacklog(p *Pending) {
 	if p.backlogBytes != 0 {
 		c.backlog.bytes.Add(-p.backlogBytes)
-		c.server.backlogBudget.bytes.Add(-p.backlogBytes)
+		c.server.backlogBudget.add(p.requestGrant.tenant, -p.backlogBytes)
 	}
 	if p.mayBeLarge {
 		c.backlog.largeResponses.Add(-1)

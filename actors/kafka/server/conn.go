@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"container/list"
 	"crypto/tls"
 	"net"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // readBufferBytes is the size of a connection's read buffer, which larger reads bypass. It is small
@@ -40,6 +42,11 @@ type conn struct {
 	queue              chan *Pending                  // from reader to writer, in request order; closed by the reader
 	queued             uint64                         // total requests queued; owned by the reader
 	sequence           responseSequence               // guarded by the server's responseBudget
+
+	// The reader writes these fields with Server.mu held.
+	tenant        fairshare.Tenant
+	authenticated bool          // tenant is a principal, not a source address
+	tenantElement *list.Element // position in tenantConns
 
 	backlog connBacklog
 	head    atomic.Pointer[Pending] // the response that the writer is waiting for, or nil
@@ -95,6 +102,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 		scheduledHandshake: scheduled,
 	}
 	c.lastUsed.Store(int64(latency.Now()))
+	c.resolveTenant()
 	if metered != nil {
 		metered.owner = c
 	}

@@ -18,7 +18,8 @@ import (
 
 const (
 	// defaultMinIdleTime is the minimum idle time before eviction. If all connections are active,
-	// the new connection is rejected, so that clients do not evict each other endlessly.
+	// the new connection is rejected, so that clients do not evict each other endlessly. See
+	// victimForLogin for the exception.
 	defaultMinIdleTime = time.Second
 	// maxEvictionCandidates is the number of candidates collected per scan. A scan per connection
 	// would be too expensive during a connection storm.
@@ -122,16 +123,26 @@ func (s *Server) findIdle(now latency.Timestamp) (all []evictionCandidate) {
 	return all
 }
 
-// evictIfFull closes an idle connection if the server has no capacity for c or the next connection,
+// evictIfFull closes a connection if the server has no capacity for c or the next connection,
 // and reports whether it did. A non-empty reason means that a per-address limit rejects c
 // regardless of capacity.
-func (s *Server) evictIfFull(c *conn) (evicted bool, reason string) {
+func (s *Server) evictIfFull(c *conn, limits ConnectionLimits) (evicted bool, reason string) {
 	last, victim := s.isAtDescriptorLimit(), evictionCandidate{}
+	var active *conn
 	s.mu.Lock()
-	if reason = s.checkAddressLimits(c); reason == "" && (last || len(s.conns) >= s.options.MaxConnections) {
-		victim = s.nextEvictionCandidate()
+	if reason = s.checkAddressLimits(c, limits); reason == "" && (last || len(s.conns) >= limits.Total) {
+		if victim = s.nextEvictionCandidate(); victim.c == nil {
+			active = s.victimForLogin(c)
+		}
 	}
 	s.mu.Unlock()
+	if active != nil {
+		s.metrics.evicted.Add(1)
+		active.close()
+		s.log.warn("evicted client of the principal or address with the most connections: connection limit reached",
+			"client", active.nc.RemoteAddr(), "listener", active.listener)
+		return true, ""
+	}
 	if victim.c != nil {
 		s.metrics.evicted.Add(1)
 		victim.c.close()

@@ -60,7 +60,7 @@ func (c *conn) expedite() time.Duration {
 // reservation, since no response precedes p.
 func (c *conn) setHead(p *Pending) {
 	if n := p.unreserve(); n != 0 {
-		c.server.backlogBudget.bytes.Add(-n)
+		c.server.backlogBudget.add(p.requestGrant.tenant, -n)
 	}
 	c.head.Store(p) // store before loading expedited; expedite uses the opposite order
 	if !c.expedited.Load() {
@@ -114,16 +114,19 @@ func (s *Server) reclaimBacklog() {
 
 // largestBacklogs returns the connections whose backlog exceeds half of the largest backlog and a
 // minimum that decreases with the connection count. It also returns, as slow, the connections that
-// hold a reservation and have missed their receive deadline.
+// hold a reservation and have missed their receive deadline. It ignores the backlogs of tenants with
+// below-average usage.
 func (s *Server) largestBacklogs(now latency.Timestamp) (all, slow []*conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.backlogBudget.mu.Lock()
+	defer s.backlogBudget.mu.Unlock()
 	peak := max(1, s.backlogBudget.limit/int64(max(50, len(s.conns))))
 	for c := range s.conns {
 		if deadline := c.receiveDeadline.Load(); deadline != 0 && deadline < int64(now) {
 			slow = append(slow, c)
 		}
-		if n := c.backlog.totalBytes(); n > peak/2 {
+		if n := c.backlog.totalBytes(); n > peak/2 && !s.backlogBudget.usage.IsBelowAverage(c.tenant) {
 			all, peak = append(all, c), max(peak, n)
 		}
 	}

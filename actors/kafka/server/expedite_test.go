@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // backlogFillingRequests have responses that together exceed maxConnBacklogBytes.
@@ -54,7 +56,7 @@ func fillBacklog(
 	for _, c := range clients {
 		c.send(following)
 	}
-	eventually(t, "backlog budget full", func() bool { return !s.backlogBudget.reserve(0) })
+	eventually(t, "backlog budget full", func() bool { return !s.backlogBudget.reserve(fairshare.Tenant{}, 0) })
 	close(full)
 	return s, address, logged, clients, produced
 }
@@ -233,7 +235,7 @@ func TestBacklogReclaimsReservations(t *testing.T) {
 			s.create(c)
 			s.create(c)
 		}
-		if s.backlogBudget.reserve(0) {
+		if s.backlogBudget.reserve(fairshare.Tenant{}, 0) {
 			t.Fatalf("%d clients did not fill the backlog budget", clients)
 		}
 		requirePipelining(t, s.address, s.pending)

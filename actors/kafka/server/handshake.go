@@ -41,7 +41,9 @@ func (s *handshakeConn) Read(b []byte) (int, error) {
 		return n, err
 	}
 	if s.grant == nil {
-		s.grant = &requestGrant{budget: s.owner.server.preauthBudget, onTooSlow: s.owner.closeSlow}
+		s.grant = &requestGrant{
+			budget: s.owner.server.preauthBudget, tenant: s.owner.tenant, onTooSlow: s.owner.closeSlow,
+		}
 		s.grant.budget.beginReceive(s.grant)
 	}
 	s.grant.received.Add(int64(excess))

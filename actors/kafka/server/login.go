@@ -72,10 +72,14 @@ func (c *conn) beginAuthentication() error {
 }
 
 // leavePreauthIfAuthenticated removes an authenticated connection from the pre-authentication
-// limiter.
+// limiter and charges it to its principal.
 func (c *conn) leavePreauthIfAuthenticated() {
-	if c.state.Session.IsAuthenticated() {
-		c.server.preauthConns.Remove(c)
+	if !c.state.Session.IsAuthenticated() {
+		return
+	}
+	c.server.preauthConns.Remove(c)
+	if !c.authenticated {
+		c.server.assignToPrincipal(c)
 	}
 }
 
@@ -165,7 +169,7 @@ func (c *conn) exchangeRawSASLToken() error {
 	if n < 0 || int(n) > c.maxRequestBytes() {
 		return authError{fmt.Errorf("invalid SASL token size: got %d bytes, maximum is %d", n, c.maxRequestBytes())}
 	}
-	grant := &requestGrant{budget: c.currentBudget(), onTooSlow: c.closeSlow}
+	grant := &requestGrant{budget: c.currentBudget(), tenant: c.tenant, onTooSlow: c.closeSlow}
 	defer grant.release()
 	grant.budget.beginReceive(grant)
 	if err := c.acquireMemory(grant, int(n)); err != nil {

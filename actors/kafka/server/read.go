@@ -133,7 +133,7 @@ func (c *conn) readRequest() error {
 	}
 	h, err := c.readAndDispatch(grant)
 	if err != nil {
-		c.server.backlogBudget.bytes.Add(-grant.reserved)
+		c.server.backlogBudget.add(grant.tenant, -grant.reserved)
 		grant.release()
 		return err
 	}
@@ -169,7 +169,7 @@ func (c *conn) beginRequest() (*requestGrant, error) {
 	if err := c.setReadTimeout(c.server.options.StallTimeout); err != nil {
 		return nil, err
 	}
-	grant, buffered := &requestGrant{budget: c.currentBudget(), onTooSlow: c.closeSlow}, false
+	grant, buffered := &requestGrant{budget: c.currentBudget(), tenant: c.tenant, onTooSlow: c.closeSlow}, false
 	head, err := c.in.Peek(4)
 	if err != nil {
 		return nil, wrapIncomplete(err)
@@ -215,10 +215,22 @@ func wrapIncomplete(err error) error {
 // acquireMemory adds n bytes to grant, blocking until they are available. It returns errStopped if
 // interrupted.
 func (c *conn) acquireMemory(grant *requestGrant, n int) error {
-	if !grant.acquire(int64(n), c.closed, c.server.stopping) {
+	if !grant.acquire(int64(n), c.closed, c.server.stopping, c.onMemoryWait) {
 		return errStopped
 	}
 	return nil
+}
+
+// onMemoryWait is called periodically while the reader waits for request memory. The reader cannot detect
+// a disconnect then, and the connection's earlier requests may hold the memory. Completing a long poll
+// frees memory and probes the socket. If a response stays pending for StallTimeout, the connection is closed.
+func (c *conn) onMemoryWait(waited time.Duration) {
+	if min(c.expedite(), waited) > c.server.options.StallTimeout {
+		c.server.metrics.closedOnError.Add(1)
+		c.server.log.warn("closed client connection: a request stalled while request memory was exhausted",
+			"client", c.nc.RemoteAddr(), "listener", c.listener)
+		c.close()
+	}
 }
 
 // dispatch decodes a request, queues its Pending and calls the handler. On error, nothing is
@@ -227,7 +239,9 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 	grant.budget.endReceive(grant)
 	p := NewPending()
 	p.correlationID, p.requestGrant, p.bytes, p.conn = h.CorrelationID, grant, size, c
-	p.responseGrant = responseGrant{budget: c.server.responseBudget, sequence: &c.sequence, index: c.queued}
+	p.responseGrant = responseGrant{
+		budget: c.server.responseBudget, tenant: grant.tenant, sequence: &c.sequence, index: c.queued,
+	}
 	if c.queued == c.sequence.written.Load() {
 		c.sequence.pacer.onNextRequest()
 	}
@@ -317,6 +331,7 @@ func (c *conn) newRequest(h protocol.Header, body kmsg.Request) *Request {
 		Listener:   c.listener,
 		Host:       local,
 		Connection: c.state,
+		Tenant:     c.tenant,
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // Request is a decoded client request.
@@ -24,6 +25,8 @@ type Request struct {
 	Listener   string       // name of the listener that accepted the connection, e.g. "PLAINTEXT"
 	Host       string       // local address of the socket
 	Connection *Connection  // state that lives as long as the connection
+
+	Tenant fairshare.Tenant // owner of the resources that the request allocates in shared pools
 }
 
 // Connection holds handler state for one client connection. The reader goroutine calls handlers

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // requestBudget limits the memory of requests on all connections. It covers requests that are being
@@ -14,7 +15,7 @@ import (
 // A request acquires memory incrementally as it arrives, so partial requests could deadlock. One
 // request may therefore exceed the limit, and another only after usage is within the limit again.
 // Small requests other than Produce have an additional reserve, so that a saturating load cannot
-// block them.
+// block them. The limit applies to each tenant's load; see fairshare.Usage.Load.
 //
 // A slow sender would hold memory that other requests need. Smaller requests can overtake it (see
 // size_class.go), and its connection is closed if it stays too slow while there are waiters.
@@ -25,13 +26,14 @@ type requestBudget struct {
 	counters          *inflight.Counters
 	diskBacklogged    func() bool // reports disk backpressure, which blocks new records; may be nil
 
-	mu            sync.Mutex
-	used          int64
-	overLimit     *requestGrant              // the request allowed to exceed the limit
-	changed       chan struct{}              // closed when memory is released; nil without waiters
-	arriving      map[*requestGrant]struct{} // partially received requests
-	lastSlowCheck time.Time                  // time of the last check for slow senders
-	classes       [numSizeClasses]sizeClassState
+	mu              sync.Mutex
+	usage           fairshare.Usage
+	overLimit       *requestGrant              // the request allowed to exceed the limit
+	secondOverLimit *requestGrant              // like overLimit, for another tenant
+	changed         chan struct{}              // closed when memory is released; nil without waiters
+	arriving        map[*requestGrant]struct{} // partially received requests
+	lastSlowCheck   time.Time                  // time of the last check for slow senders
+	classes         [numSizeClasses]sizeClassState
 }
 
 // maxSmallRequestBytes is the maximum size of a request that may use the reserve. minReceiveRate is
@@ -47,6 +49,7 @@ const (
 // requestGrant is the memory that one request holds in a requestBudget.
 type requestGrant struct {
 	budget    *requestBudget
+	tenant    fairshare.Tenant
 	size      int    // declared request size; 0 for handshake data
 	small     bool   // may use the reserve
 	onTooSlow func() // closes the connection; called with the budget's mutex held
@@ -68,8 +71,9 @@ type requestGrant struct {
 }
 
 // acquire adds n bytes to the grant, blocking until they are available. It returns false if the
-// connection closes or the server stops first.
-func (c *requestGrant) acquire(n int64, closed, stopping <-chan struct{}) bool {
+// connection closes or the server stops first. It calls onWait with the elapsed time at every slow
+// sender check.
+func (c *requestGrant) acquire(n int64, closed, stopping <-chan struct{}, onWait func(time.Duration)) bool {
 	wait := c.tryAcquire(n)
 	if wait == nil {
 		return true
@@ -80,12 +84,13 @@ func (c *requestGrant) acquire(n int64, closed, stopping <-chan struct{}) bool {
 		defer t.Stop()
 		tick = t.C
 	}
-	for ; wait != nil; wait = c.tryAcquire(n) {
+	for start := time.Now(); wait != nil; wait = c.tryAcquire(n) {
 		select {
 		case <-wait:
 		case <-tick:
 			if !c.blockedOnDisk {
 				c.budget.closeSlow(time.Now())
+				onWait(time.Since(start))
 			}
 		case <-closed:
 			return false
@@ -106,7 +111,8 @@ func (c *requestGrant) tryAcquire(n int64) <-chan struct{} {
 	if c.small {
 		limit += b.reserve
 	}
-	if c.waiting = c.blockedOnDisk || b.used+n > limit && b.used > 0 && !c.mayOvertake(n) && !c.mayExceed(); c.waiting {
+	load := c.tenantLoad()
+	if c.waiting = c.blockedOnDisk || load+n > limit && load > 0 && !c.mayOvertake(n) && !c.mayExceed(); c.waiting {
 		c.waited = true
 		if b.changed == nil {
 			b.changed = make(chan struct{})
@@ -117,13 +123,28 @@ func (c *requestGrant) tryAcquire(n int64) <-chan struct{} {
 	return nil
 }
 
+// tenantLoad returns the usage that counts against the limit for c. The caller must hold the budget's mutex.
+func (c *requestGrant) tenantLoad() int64 { return c.budget.usage.Load(c.tenant, c.budget.limit) }
+
 // mayExceed reports whether c may exceed the limit. One partially received request at a time is
-// allowed to, which guarantees progress.
+// allowed to, which guarantees progress. Its tenant could stall it, so one request of another tenant
+// is also allowed to, if its size is at most half of the limit.
 func (c *requestGrant) mayExceed() bool {
-	if c.bytes > 0 && c.budget.overLimit == nil {
-		c.budget.overLimit = c
+	b := c.budget
+	sameTenant := func(other *requestGrant) bool { return other != nil && other.tenant == c.tenant }
+	switch {
+	case c.bytes == 0 || sameTenant(b.overLimit) || sameTenant(b.secondOverLimit):
+	case b.overLimit == nil:
+		b.overLimit = c
+	case b.secondOverLimit == nil && int64(c.size) <= b.limit/2:
+		b.secondOverLimit = c
 	}
-	return c.budget.overLimit == c
+	return c.isOverLimit()
+}
+
+// isOverLimit reports whether mayExceed has selected c. The caller must hold the budget's mutex.
+func (c *requestGrant) isOverLimit() bool {
+	return c.budget.overLimit == c || c.budget.secondOverLimit == c
 }
 
 // resize sets the grant to n bytes without blocking, because the memory is already allocated.
@@ -151,7 +172,7 @@ func (c *requestGrant) shrink(n int64) {
 // addLocked adjusts the grant by n bytes. The caller must hold the budget's mutex.
 func (c *requestGrant) addLocked(n int64) {
 	c.bytes += n
-	c.budget.used += n
+	c.budget.usage.Add(c.tenant, n)
 	if c.receiving {
 		c.classState().unfinished += n
 	}
@@ -170,8 +191,10 @@ func (c *requestGrant) release() {
 
 // notifyReleased wakes all waiters after c released memory. The caller must hold b.mu.
 func (b *requestBudget) notifyReleased(c *requestGrant) {
-	if b.overLimit == c && c.bytes == 0 || b.used <= b.limit {
-		b.overLimit = nil
+	for _, slot := range [...]**requestGrant{&b.overLimit, &b.secondOverLimit} {
+		if holder := *slot; holder != nil && (holder.bytes == 0 || holder.tenantLoad() <= b.limit) {
+			*slot = nil
+		}
 	}
 	// A parked request retains a few bytes. Overtaking stops if such requests fill the budget.
 	if l := c.classState(); l.overLimit == c && (c.bytes == 0 || !c.receiving && c.bytes < int64(c.size)) {
@@ -202,7 +225,8 @@ func (b *requestBudget) endReceive(c *requestGrant) {
 }
 
 // closeSlow closes connections whose requests fell below minReceiveRate since the last check, or
-// have blocked other requests for more than maxReceiveTime.
+// have blocked other requests for more than maxReceiveTime. Tenants with below-average usage are exempt
+// within their limit, because they did not cause the shortage.
 func (b *requestBudget) closeSlow(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -215,7 +239,7 @@ func (b *requestBudget) closeSlow(now time.Time) {
 	minBytes := int64(since.Seconds() * minReceiveRate)
 	for c := range b.arriving {
 		arrived := c.received.Load()
-		if c.sampled && !c.waited && c.bytes > 0 {
+		if c.sampled && !c.waited && c.bytes > 0 && (c.isOverLimit() || !b.usage.IsBelowAverage(c.tenant)) {
 			if c.blockingTime += since; arrived-c.lastReceived < minBytes || c.blockingTime > maxReceiveTime {
 				c.onTooSlow()
 				delete(b.arriving, c)
@@ -229,5 +253,5 @@ func (b *requestBudget) closeSlow(now time.Time) {
 func (b *requestBudget) inUse() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used
+	return b.usage.Total()
 }

@@ -54,8 +54,8 @@ func TestRequestsOvertakeStalledLargerRequests(t *testing.T) {
 		for moved := true; moved; {
 			moved = false
 			for _, c := range rapid.Permutation(all).Draw(t, "order") {
-				if moved = advanceRequest(c, stopsAt) || moved; b.used > upperBound {
-					t.Fatalf("got %d bytes in use, want at most %d", b.used, upperBound)
+				if moved = advanceRequest(c, stopsAt) || moved; b.inUse() > upperBound {
+					t.Fatalf("got %d bytes in use, want at most %d", b.inUse(), upperBound)
 				}
 			}
 		}
@@ -67,8 +67,8 @@ func TestRequestsOvertakeStalledLargerRequests(t *testing.T) {
 		for _, c := range all {
 			c.release()
 		}
-		if b.used != 0 || b.overLimit != nil || b.classes != [numSizeClasses]sizeClassState{} {
-			t.Fatalf("leaked %d bytes; class state %+v", b.used, b.classes)
+		if b.inUse() != 0 || b.overLimit != nil || b.classes != [numSizeClasses]sizeClassState{} {
+			t.Fatalf("leaked %d bytes; class state %+v", b.inUse(), b.classes)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // responseBudget limits the memory of unsent responses whose size the client controls.
@@ -19,9 +20,10 @@ import (
 type responseBudget struct {
 	limit    int64
 	counters *inflight.Counters
-	used     atomic.Int64 // written with mu held
+	used     atomic.Int64 // copy of usage.Total(), readable without mu
 
 	mu    sync.Mutex
+	usage fairshare.Usage
 	freed chan struct{} // closed when memory is released; nil without waiters
 }
 
@@ -47,6 +49,7 @@ type responseSequence struct {
 // responseGrant is the memory that one response holds in the responseBudget.
 type responseGrant struct {
 	budget   *responseBudget // nil means unlimited
+	tenant   fairshare.Tenant
 	sequence *responseSequence
 	index    uint64 // position of the response in sequence
 	bytes    int64
@@ -64,7 +67,7 @@ func (r *responseGrant) reserve(want int) (granted int, retry <-chan struct{}) {
 	if r.sequence.hasWaiter.Store(true); r.index != r.sequence.written.Load() { // store before load; see advanceSequence
 		return 0, ensureChannel(&r.sequence.advanced)
 	}
-	used := a.used.Load()
+	used := a.usage.Load(r.tenant, a.limit)
 	if used > a.limit/pacingThresholdDivisor {
 		want = int(min(int64(want), r.sequence.pacer.maxResponseBytes(a.limit)))
 	}
@@ -105,7 +108,8 @@ func (r *responseGrant) setUsed(bytes int) {
 }
 
 // grow extends the grant by bytes. It returns false if the response would exceed minResponseBytes
-// while other responses hold more than half of the budget.
+// while other responses hold more than half of the budget, unless they mostly belong to other tenants
+// and this tenant stays within its limit.
 func (r *responseGrant) grow(bytes int) bool {
 	a, n := r.budget, int64(bytes)*responseCopies
 	if a == nil {
@@ -113,7 +117,8 @@ func (r *responseGrant) grow(bytes int) bool {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if n > 0 && r.bytes+n > minResponseBytes*responseCopies && a.used.Load()-r.bytes > a.limit/2 {
+	if n > 0 && r.bytes+n > minResponseBytes*responseCopies && a.used.Load()-r.bytes > a.limit/2 &&
+		(a.usage.Used(r.tenant)-r.bytes > a.limit/2 || a.usage.Load(r.tenant, a.limit)+n > a.limit) {
 		return false
 	}
 	r.add(n)
@@ -149,6 +154,7 @@ func (r *responseGrant) release() {
 func (r *responseGrant) add(n int64) {
 	r.bytes += n
 	r.budget.used.Add(n)
+	r.budget.usage.Add(r.tenant, n)
 	r.budget.counters.Acquire(inflight.ResponseBytes, n)
 	if n < 0 {
 		notifyWaiters(&r.budget.freed)

@@ -150,7 +150,7 @@ func TestResponseNotBuiltAheadUnderPressure(t *testing.T) {
 func TestResponseSizeFollowsReadRate(t *testing.T) {
 	const mib = 1 << 20
 	a := &responseBudget{limit: 512 * mib}
-	a.used.Store(a.limit / 4)
+	(&responseGrant{budget: a}).add(a.limit / 4)
 	sequence := &responseSequence{}
 	granted := func() int {
 		r := responseGrant{budget: a, sequence: sequence, index: sequence.written.Load()}

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 )
 
@@ -45,6 +46,9 @@ type Options struct {
 	MaxConnections     int // default 100,000
 	MaxPerAddress      int // maximum connections per IP address; default MaxConnections
 	MaxUnauthenticated int // maximum unauthenticated connections; default 4,096
+	// ConnectionLimits, if set, replaces MaxConnections and MaxPerAddress. It is called for every new
+	// connection, so the limits can change at run time.
+	ConnectionLimits func(from netip.Addr) ConnectionLimits
 	// Descriptors is the open file limit, part of which is reserved for storage. It defaults to the
 	// OS limit.
 	Descriptors int
@@ -65,6 +69,8 @@ type Options struct {
 	// SlowCheckInterval is the time that a request waits for memory between checks that close slow
 	// senders. The default is 500 ms.
 	SlowCheckInterval time.Duration
+	// IsAdmin, if set, reports whether a principal may use the administrative reserve of shared pools.
+	IsAdmin func(authz.Principal) bool
 	// DiskBacklogged, if set, reports whether too many records await the disk to accept more.
 	DiskBacklogged func() bool
 	// AllowConnection, if set, reports whether an IP address may open another connection, and
@@ -74,6 +80,19 @@ type Options struct {
 	Tracer          *tracing.Tracer    // nil while tracing is off
 	Counters        *inflight.Counters // in-flight counters; may be nil
 	Stages          *latency.Recorder  // records Produce latency by stage; may be nil
+}
+
+// ConnectionLimits contains the limits that apply to a new connection.
+type ConnectionLimits struct {
+	Total      int
+	PerAddress int // 0 blocks the address
+}
+
+func (o *Options) connectionLimits(from netip.Addr) ConnectionLimits {
+	if o.ConnectionLimits != nil {
+		return o.ConnectionLimits(from)
+	}
+	return ConnectionLimits{o.MaxConnections, o.MaxPerAddress}
 }
 
 func (o *Options) setDefaults() {
@@ -165,6 +184,9 @@ type Server struct {
 	connsByAddress map[string]int // connection count per client IP address
 	idle           evictionCandidates
 	closed         bool
+
+	connsByPrincipal tenantConns // authenticated connections; guarded by mu
+	connsBySource    tenantConns // unauthenticated connections; guarded by mu
 }
 
 // keepAlive detects unreachable clients within about two minutes.
@@ -250,13 +272,15 @@ func (s *Server) accept(name string, l net.Listener) {
 // admitConn starts the connection's goroutines, or closes it if a limit is exceeded.
 func (s *Server) admitConn(listener string, nc net.Conn) {
 	c := s.newConn(listener, nc)
-	evicted, reason := s.evictIfFull(c)
+	limits := s.options.connectionLimits(c.state.From.Host)
+	evicted, reason := s.evictIfFull(c, limits)
 	s.mu.Lock()
 	if reason == "" {
-		reason = s.checkCapacity(c, evicted)
+		reason = s.checkCapacity(c, limits, evicted)
 	}
 	if reason == "" && !s.closed {
 		s.conns[c] = struct{}{}
+		s.tenantIndexOf(c).add(c)
 		s.connsByAddress[c.address]++
 		s.metrics.accepted.Add(1)
 		s.running.Go(c.readLoop)
@@ -274,11 +298,11 @@ func (s *Server) admitConn(listener string, nc net.Conn) {
 
 // checkAddressLimits returns the reason why a per-address limit rejects c, or "". The caller must
 // hold s.mu.
-func (s *Server) checkAddressLimits(c *conn) string {
+func (s *Server) checkAddressLimits(c *conn, limits ConnectionLimits) string {
 	o := &s.options
 	switch {
-	case o.MaxPerAddress < o.MaxConnections && s.connsByAddress[c.address] >= o.MaxPerAddress:
-		return fmt.Sprintf("address has reached max.connections.per.ip (%d)", o.MaxPerAddress)
+	case limits.PerAddress < limits.Total && s.connsByAddress[c.address] >= limits.PerAddress:
+		return fmt.Sprintf("address has reached max.connections.per.ip (%d)", limits.PerAddress)
 	case o.AllowConnection != nil && !o.AllowConnection(c.state.From.Host):
 		return "address has exceeded its connection_creation_rate quota"
 	}
@@ -287,15 +311,15 @@ func (s *Server) checkAddressLimits(c *conn) string {
 
 // checkCapacity returns the reason why a node-wide limit rejects c, or "". evicted indicates that a
 // connection was closed to admit c. The caller must hold s.mu.
-func (s *Server) checkCapacity(c *conn, evicted bool) string {
+func (s *Server) checkCapacity(c *conn, limits ConnectionLimits, evicted bool) string {
 	o := &s.options
 	upperBound, last := maxClientDescriptor(o.Descriptors), maxClientDescriptor(o.Descriptors)
 	if evicted { // the connection count is unchanged, regardless of the descriptor number
 		last += descriptorSlack
 	}
 	switch {
-	case len(s.conns) >= o.MaxConnections:
-		return fmt.Sprintf("max.connections (%d) reached and no idle connection can be evicted", o.MaxConnections)
+	case len(s.conns) >= limits.Total:
+		return fmt.Sprintf("max.connections (%d) reached and no idle connection can be evicted", limits.Total)
 	case upperBound > 0 && descriptorOf(c.raw) > last:
 		return fmt.Sprintf("open file limit of %d nearly reached and the last %d descriptors are reserved for "+
 			"storage: raise the limit (ulimit -n, LimitNOFILE), or lower max.connections",
@@ -314,6 +338,7 @@ func (s *Server) removeConn(c *conn) {
 		return
 	}
 	delete(s.conns, c)
+	s.tenantIndexOf(c).remove(c)
 	if s.connsByAddress[c.address]--; s.connsByAddress[c.address] == 0 {
 		delete(s.connsByAddress, c.address)
 	}

@@ -54,14 +54,14 @@ func (c *requestGrant) setReceiving(receiving bool) {
 // received larger requests. The caller must hold the budget's mutex.
 func (c *requestGrant) mayOvertake(n int64) bool {
 	b, l := c.budget, c.classState()
-	rest := b.used
+	rest := b.usage.Total()
 	for _, larger := range b.classes[c.sizeClass()+1:] {
 		rest -= larger.unfinished
 	}
 	switch {
 	case l.overLimit == c:
 		return true
-	case rest == b.used || rest > b.limit:
+	case rest == b.usage.Total() || rest > b.limit:
 		return false
 	case rest == 0 || rest+n <= b.limit/overtakeDivisor:
 		return true

@@ -96,6 +96,8 @@ const (
 	OutOfService     Kind = "quarantined"
 	NodeDown         Kind = "node-down"
 	NodeUnresponsive Kind = "node-silent"
+	NodeImpaired     Kind = "node-impaired"
+	NodeFenced       Kind = "node-fenced"
 	Waiting          Kind = "waiting"
 	UnderReplicated  Kind = "under-replicated"
 	Lagging          Kind = "lagging"
@@ -107,9 +109,12 @@ const (
 )
 
 var kindsBySeverity = []Kind{
-	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, Waiting, UnderReplicated, Lagging,
-	ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
+	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, Waiting,
+	UnderReplicated, Lagging, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
 }
+
+// kindsByPhase lists the stall phases that have their own problem kind.
+var kindsByPhase = map[Phase]Kind{Impaired: NodeImpaired, Fenced: NodeFenced}
 
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving}
@@ -333,15 +338,21 @@ func (p Snapshot) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
 	return up
 }
 
-// notInSync returns the nodes of a partition's voters that are not in sync.
+// notInSync returns the nodes of a partition's voters that are not in sync. It omits pending
+// voters while leaving voters keep the ISR at the replication factor, as in a normal reassignment.
 func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
+	var pending []metadata.NodeID
 	for _, r := range part.Replicas {
-		if r.Role != metadata.Voter {
-			continue
-		}
-		if !slices.Contains(l.InSync, r.Node) && !r.Pending {
+		switch {
+		case r.Role != metadata.Voter || slices.Contains(l.InSync, r.Node):
+		case r.Pending:
+			pending = append(pending, r.Node)
+		default:
 			lagging = append(lagging, r.Node)
 		}
+	}
+	if len(l.InSync)+len(lagging) < part.ReplicationFactor() {
+		lagging = append(lagging, pending...)
 	}
 	return lagging
 }
@@ -457,6 +468,9 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 		}
 		if w.Detail != "" {
 			x.Reason += ": " + w.Detail
+		}
+		if kind, ok := kindsByPhase[w.Phase]; ok {
+			x.Kind, x.Reason = kind, w.Detail
 		}
 		c.Problems = append(c.Problems, x)
 	}

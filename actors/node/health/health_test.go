@@ -243,3 +243,13 @@ func TestProblemsSortedByPartition(t *testing.T) {
 		t.Errorf("got partitions %v, want sorted order", got)
 	}
 }
+
+func TestAssessImpairedAndFencedNode(t *testing.T) {
+	s := newTestCluster(t)
+	before := len(s.StopBlockers(1))
+	s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: Impaired, Detail: "disk"}, {Phase: Fenced, Detail: "stale"}}}
+	checkLines(t, s.problems(), "node-impaired 2 : disk", "node-fenced 2 : stale")
+	if s.Assess().Healthy || len(s.StopBlockers(1)) <= before {
+		t.Error("the cluster is reported as healthy, or stopping another node as safe")
+	}
+}

@@ -108,6 +108,9 @@ const (
 	BecomingLeader Phase = "beginning to lead"
 	Syncing        Phase = "syncing"     // waiting for a disk sync
 	CatchingUp     Phase = "catching up" // a member lacks entries
+	// Impaired and Fenced apply to the whole node. They are phases so that older versions display them.
+	Impaired Phase = "impaired"
+	Fenced   Phase = "fenced"
 )
 
 // StallThresholdMS is the time in milliseconds after which a wait is reported as a stall.

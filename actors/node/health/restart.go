@@ -13,8 +13,15 @@ func (p Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 	if p.Image.Nodes[n] == nil {
 		return []string{fmt.Sprintf("node %d does not exist in the cluster", n)}
 	}
+	// An impaired node remains in the ISR of idle partitions, but may be unable to persist a write.
+	unavailable := []metadata.NodeID{n}
+	for id, r := range p.Reports {
+		if slices.ContainsFunc(r.Stalls, func(s Stall) bool { return s.Phase == Impaired }) {
+			unavailable = append(unavailable, id)
+		}
+	}
 	p.forEachPartition(func(part *metadata.Partition) {
-		if reason := p.stopBlocker(part, n); reason != "" {
+		if reason := p.stopBlocker(part, n, unavailable); reason != "" {
 			reasons = append(reasons, PartitionName(part)+": "+reason)
 		}
 	})
@@ -22,17 +29,17 @@ func (p Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 }
 
 // stopBlocker returns the reason why the partition cannot tolerate stopping node n, or "" if it
-// can.
-func (p Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID) string {
+// can. unavailable lists n and the impaired nodes.
+func (p Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, unavailable []metadata.NodeID) string {
 	sets := p.voterSets(part)
 	if !slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return slices.Contains(voters, n) }) {
 		return ""
 	}
 	l := p.Leader(part.RaftGroup)
-	rest := without(l.InSync, []metadata.NodeID{n})
+	rest := without(l.InSync, unavailable)
 	minISR := 0
 	if t := p.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
-		minISR = t.Settings().MinInSync
+		minISR = t.MinISR(part)
 	}
 	switch {
 	case !l.Known:

@@ -119,3 +119,26 @@ func TestDescribeMoveOmitsEmptyLists(t *testing.T) {
 	p.Leaving, p.Replicas[1].Role = nil, metadata.Reader
 	checkLines(t, []string{describeMove(p)}, "to nodes [1], adding learners [2]")
 }
+
+// The result must not depend on a lag report, because a new leader has not measured any lag yet.
+func TestAssessUnderReplicatedWithPendingVoter(t *testing.T) {
+	for name, tc := range map[string]struct {
+		leaving []metadata.Replica
+		inSync  []metadata.NodeID
+		want    int
+	}{
+		"disk replacement":      {[]metadata.Replica{{Node: 3, Lost: true}}, []metadata.NodeID{1, 2}, 1},
+		"replacement caught up": {[]metadata.Replica{{Node: 3, Lost: true}}, []metadata.NodeID{1, 2, 3}, 0},
+		"lost voter removed":    {nil, []metadata.NodeID{1, 2}, 1},
+		"source out of sync":    {[]metadata.Replica{{Node: 4}}, []metadata.NodeID{1, 2}, 1},
+		"source in sync":        {[]metadata.Replica{{Node: 4}}, []metadata.NodeID{1, 2, 4}, 0},
+	} {
+		s := newTestCluster(t)
+		p := s.Image.Partition("t", 0)
+		p.Replicas[2].Pending, p.Leaving = true, tc.leaving
+		s.leaders[p.RaftGroup] = Leader{Known: true, Node: 1, InSync: tc.inSync}
+		if c := s.Assess(); c.Partitions.UnderReplicated != tc.want || c.Healthy != (tc.want == 0) {
+			t.Errorf("%s: got healthy=%v and %q, want %d under-replicated", name, c.Healthy, s.problems(), tc.want)
+		}
+	}
+}

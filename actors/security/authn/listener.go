@@ -23,19 +23,19 @@ type Listener struct {
 	security           *Security
 	requiresClientCert bool // ssl.client.auth is required
 	rules              rules
-	mechanisms         []mechanism // in the order of the settings
-	maxSessionLifetime time.Duration
+	mechanisms         []mechanism   // in the order of the settings
 	failureDelay       time.Duration // delay before reporting a failed login
 }
 
 // mechanism is an enabled SASL mechanism.
 type mechanism struct {
-	name        string
-	newExchange func() (sasl.Exchange, error)
+	name               string
+	newExchange        func() (sasl.Exchange, error)
+	maxSessionLifetime time.Duration // 0 means unlimited
 }
 
 func (s *Security) newListener(name string) (l *Listener, err error) {
-	in := listenerSettings{s.settings, name}
+	in := s.settingsOf(name)
 	l = &Listener{Name: name, security: s}
 	if l.Protocol, err = ProtocolOf(name, s.settings["listener.security.protocol.map"].Text()); err != nil ||
 		l.Protocol == Plaintext {
@@ -61,15 +61,22 @@ func (l *Listener) configureTLS(in listenerSettings) error {
 	if err != nil {
 		return err
 	}
+	clientAuth := in.text("ssl.client.auth")
+	if _, ok := in.override("ssl.client.auth"); !ok && l.Protocol == SASLSSL && clientAuth != "none" {
+		clientAuth = "none" // KIP-684
+		l.security.options.Logger.Warn("broker-wide ssl.client.auth does not apply to SASL_SSL listeners; "+
+			"use the listener setting to request client certificates",
+			"setting", listenerPrefix(l.Name)+"ssl.client.auth")
+	}
 	l.TLS, err = certs.ServerConfig(source, certs.ServerOptions{
-		ClientAuth: in.text("ssl.client.auth"),
+		ClientAuth: clientAuth,
 		Protocols:  in.list("ssl.enabled.protocols"),
 		Ciphers:    in.list("ssl.cipher.suites"),
 	})
 	if err != nil {
 		return err
 	}
-	l.requiresClientCert = strings.EqualFold(in.text("ssl.client.auth"), "required")
+	l.requiresClientCert = clientAuth == "required"
 	if i := source.Get(); l.security.options.Now().After(i.NotAfter) {
 		l.security.options.Logger.Error("listener certificate has expired; clients cannot connect",
 			"listener", l.Name, "not_after", i.NotAfter)
@@ -87,14 +94,14 @@ func (l *Listener) configureSASL(in listenerSettings) error {
 		return errors.New("sasl.enabled.mechanisms must list at least one mechanism")
 	}
 	for _, name := range names {
-		newExchange, err := l.configureMechanism(in, strings.ToUpper(name))
+		name, in := strings.ToUpper(name), in.forMechanism(name)
+		newExchange, err := l.configureMechanism(in, name)
 		if err != nil {
 			return err
 		}
-		l.mechanisms = append(l.mechanisms, mechanism{strings.ToUpper(name), newExchange})
+		l.mechanisms = append(l.mechanisms, mechanism{name, newExchange, in.millis("connections.max.reauth.ms")})
 	}
 	l.MaxBytes = int(in.value("sasl.server.max.receive.size").Int())
-	l.maxSessionLifetime = in.millis("connections.max.reauth.ms")
 	l.failureDelay = in.millis("connection.failed.authentication.delay.ms")
 	return nil
 }

@@ -46,6 +46,7 @@ func TestMappingRulesMatchKafka(t *testing.T) {
 		{`RULE:^CN=(.*?),OU=(.*?)$/$1$21\$x$9/U`, `CN=a`, ``},
 		{`RULE:CN=(.*?)/$1/`, `CN=abc`, `abc`},
 		{`RULE:^CN=a\/b(.*)$/x\/y$1/`, `CN=a/bc`, `x/yc`},
+		{`RULE:^CN=(?<cn>[^,]+).*$/${cn}1/`, `CN=alice,O=x`, `alice1`},
 		{`DEFAULT, RULE:a/b/`, `a`, `a`},
 		{``, `a`, `a`},
 	} {
@@ -58,10 +59,13 @@ func TestMappingRulesMatchKafka(t *testing.T) {
 		}
 	}
 	for rules, wantErr := range map[string]string{
-		`RULE:a/b`:       "neither",
-		`CN=x`:           "neither",
-		`RULE:(?=a)b/c/`: "look-around",
-		`RULE:(a)\1/c/`:  "look-around",
+		`RULE:a/b`:        "neither",
+		`RULE:(a)/${cn}/`: "group",
+		`RULE:(a)/$cn/`:   "group",
+		`RULE:a/$1/`:      "group",
+		`CN=x`:            "neither",
+		`RULE:(?=a)b/c/`:  "look-around",
+		`RULE:(a)\1/c/`:   "look-around",
 	} {
 		if _, err := parseRules(rules); err == nil || !strings.Contains(err.Error(), wantErr) {
 			t.Errorf("%s: %v", rules, err)

@@ -26,9 +26,9 @@ func (p passwords) add(user, password string) {
 // configurePlain sets up SASL/PLAIN for users from the users file, the JAAS setting and the
 // cluster's SCRAM credentials.
 func (l *Listener) configurePlain(in listenerSettings) (func() (sasl.Exchange, error), error) {
-	text := in.mechanismText(sasl.NamePlain, "sasl.jaas.config")
+	text := in.text("sasl.jaas.config")
 	if configured, err := parseJAAS(text); err == nil && configured == nil && strings.TrimSpace(text) != "" {
-		return nil, errors.New("sasl.jaas.config for PLAIN has no " + plainModule)
+		return nil, errors.New("sasl.jaas.config for PLAIN has no " + jaas.Plain)
 	}
 	check, err := l.newPasswordVerifier(in)
 	return func() (sasl.Exchange, error) { return sasl.NewPlain(check), nil }, err
@@ -36,7 +36,8 @@ func (l *Listener) configurePlain(in listenerSettings) (func() (sasl.Exchange, e
 
 // newPasswordVerifier returns a function that checks a password against all user sources.
 func (l *Listener) newPasswordVerifier(in listenerSettings) (func(user, password string) bool, error) {
-	configured, err := parseJAAS(in.mechanismText(sasl.NamePlain, "sasl.jaas.config"))
+	in = in.forMechanism(sasl.NamePlain)
+	configured, err := parseJAAS(in.text("sasl.jaas.config"))
 	if err != nil {
 		return nil, err
 	}
@@ -129,21 +130,15 @@ func ReadUsers(text []byte) (all []User, err error) {
 	return all, nil
 }
 
-// plainModule is the JAAS login module that defines PLAIN users.
-const plainModule = "PlainLoginModule"
-
 // parseJAAS returns the users defined by user_NAME="PASSWORD" options, or nil if text has no
-// plainModule.
+// jaas.Plain.
 func parseJAAS(text string) (all passwords, err error) {
-	if !strings.Contains(text, plainModule) {
-		return nil, nil // other modules are neither used nor validated
-	}
 	modules, err := jaas.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
 	for _, m := range modules {
-		if !strings.HasSuffix(m.Class, plainModule) {
+		if !m.Is(jaas.Plain) {
 			continue
 		}
 		if all == nil {

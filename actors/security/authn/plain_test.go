@@ -19,7 +19,7 @@ func TestJAASUsers(t *testing.T) {
 		user_alice="a//b/*c" /* user_fired="old" */ user_bob='b'
 		// user_gone="old"
 		note='user_quoted="old"' user_carol="old" user_carol="new" user_empty="";
-		org.example.OtherModule optional user_other="old";`)
+		ScramLoginModule optional user_other="old";`)
 	if err == nil {
 		err = s.configureWeb(false)
 	}
@@ -42,10 +42,15 @@ func TestJAASUsers(t *testing.T) {
 	}
 }
 
-// JAAS text that Kafka rejects is an error, and the error omits the text.
+// Malformed or unsupported JAAS text is an error, and the error omits the text.
 func TestJAASInvalidConfigRejected(t *testing.T) {
 	for _, text := range []string{
 		`PlainLoginModule required user_alice="hunter2" // user_gone="old" user_bob="b";`,
+		`org.example.LdapPlainLoginModule required user_alice="hunter2";`,
+		`PlainLoginModule required user_alice="hunter2"; org.example.OtpModule required;`,
+		`PlainLoginModule required; OAuthBearerLoginModule required unsecuredValidatorRequiredScope="hunter2";`,
+		`PlainLoginModule required; OAuthBearerLoginModule required ssl.truststore.password="hunter2";`,
+		`PlainLoginModule required; OAuthBearerLoginModule required hunter2="x";`,
 		`/* PlainLoginModule */ OtherModule required user_alice="hunter2";`,
 	} {
 		if _, err := withJAAS(text); err == nil || strings.Contains(err.Error(), "hunter2") {

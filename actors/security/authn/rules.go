@@ -46,39 +46,43 @@ func parseRules(setting string) (all rules, err error) {
 			return nil, fmt.Errorf("ssl.principal.mapping.rules: invalid pattern %q (%w): Java's look-around and "+
 				"back-references are not supported", m[2], err)
 		}
-		r.replacement = convertJavaReplacement(m[3], r.pattern.NumSubexp())
+		if r.replacement, err = convertJavaReplacement(m[3], r.pattern); err != nil {
+			return nil, fmt.Errorf("ssl.principal.mapping.rules: invalid replacement %q: %w", m[3], err)
+		}
 		all = append(all, r)
 	}
 	return all, nil
 }
 
-// convertJavaReplacement converts a Java replacement string, with $1 and \$, to regexp.Expand
-// syntax. A reference consumes the longest digit sequence that names a group.
-func convertJavaReplacement(java string, groups int) string {
-	var b strings.Builder
-	for i := 0; i < len(java); i++ {
-		switch c := java[i]; {
-		case c == '\\' && i+1 < len(java):
-			i++
-			b.WriteString(strings.ReplaceAll(java[i:i+1], "$", "$$"))
-		case c == '$':
-			n, end := 0, i+1
-			for end < len(java) && java[end] >= '0' && java[end] <= '9' &&
-				(end == i+1 || n*10+int(java[end]-'0') <= groups) {
-				n = n*10 + int(java[end]-'0')
-				end++
+// javaReplacementToken matches an escape or a group reference in a Java replacement string.
+var javaReplacementToken = regexp.MustCompile(`\\.|\$(\{\w+\}|\d*)`)
+
+// convertJavaReplacement converts a Java replacement string, with $1, ${name} and \$, to
+// regexp.Expand syntax. References that Java rejects are errors: as literal text, they would map
+// all certificates to the same principal.
+func convertJavaReplacement(java string, pattern *regexp.Regexp) (converted string, err error) {
+	converted = javaReplacementToken.ReplaceAllStringFunc(java, func(token string) string {
+		switch ref := token[1:]; {
+		case token[0] == '\\':
+			return strings.ReplaceAll(ref, "$", "$$")
+		case strings.HasPrefix(ref, "{"):
+			if n := pattern.SubexpIndex(strings.Trim(ref, "{}")); n >= 0 {
+				return fmt.Sprintf("${%d}", n)
 			}
-			if end == i+1 || n > groups {
-				b.WriteString("$$") // as in Kafka, an invalid group reference is literal text
-				continue
+		case ref != "":
+			for end := len(ref); end > 0; end-- { // Use the longest number that identifies a group.
+				if n, err := strconv.Atoi(ref[:end]); err == nil && n <= pattern.NumSubexp() {
+					return fmt.Sprintf("${%d}%s", n, ref[end:])
+				}
 			}
-			b.WriteString("${" + strconv.Itoa(n) + "}")
-			i = end - 1
-		default:
-			b.WriteByte(c)
+			if pattern.NumSubexp() > 0 {
+				return "$" + token // Kafka treats this reference as literal text.
+			}
 		}
-	}
-	return b.String()
+		err = fmt.Errorf(`%s does not refer to a group: use $1, ${name}, or \$ for a dollar sign`, token)
+		return ""
+	})
+	return converted, err
 }
 
 var errNoRule = errors.New("no rule in ssl.principal.mapping.rules matches the certificate subject")

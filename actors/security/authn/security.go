@@ -89,6 +89,9 @@ func New(o Options) (*Security, error) {
 	if s.settings, err = configdef.ParseBroker(o.Settings); err != nil {
 		return nil, err
 	}
+	if err := s.checkSettings(); err != nil {
+		return nil, err
+	}
 	s.delegationTokens = &delegationTokens{
 		users:  o.Users,
 		key:    s.settings[configdef.TokenSecret].Text(),

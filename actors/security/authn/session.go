@@ -50,6 +50,16 @@ func (s *Session) IsAuthenticated() bool { return s == nil || s.authenticated }
 // Listener.MaxBytes limits its input in that state.
 func (s *Session) IsAuthenticating() bool { return s != nil && (!s.authenticated || s.exchange != nil) }
 
+// AbortExchange fails a SASL exchange that another request interrupted, so that the connection closes after the
+// response. It returns false if no exchange is in progress. s may be nil.
+func (s *Session) AbortExchange() bool {
+	if s == nil || s.exchange == nil {
+		return false
+	}
+	s.err = errors.New("unexpected request after SaslHandshake: expected SaslAuthenticate")
+	return true
+}
+
 // CanManageTokens reports whether the client may create or modify delegation tokens. It must have
 // authenticated without a delegation token. A user deleted since login is denied, because a token
 // would restore access.
@@ -213,7 +223,8 @@ func (s *Session) completeLogin(o *sasl.Identity, now time.Time) error {
 	s.principal.Name, s.authenticated, s.token = o.User, true, o.Token
 	s.hadScramCredential = s.listener.security.hasScramUser(o.User)
 	s.expires = o.Expires
-	if life := s.listener.maxSessionLifetime; life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
+	life := s.listener.findMechanism(s.mechanism).maxSessionLifetime
+	if life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
 		s.expires = now.Add(life)
 	}
 	return nil

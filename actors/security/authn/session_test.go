@@ -33,7 +33,7 @@ func TestExpiredSessionAllowsOnlyReauthentication(t *testing.T) {
 		"delegation token removed": func(s *Session, _ func(time.Duration)) { s.token = "of which nobody knows" },
 	} {
 		l, advanceClock := newPasswordListener(t)
-		l.maxSessionLifetime = time.Minute
+		l.findMechanism(sasl.NamePlain).maxSessionLifetime = time.Minute
 		s := l.NewSession(netip.MustParseAddr("192.0.2.1"), nil)
 		s.mustLogIn(t)
 		end(s, advanceClock)
@@ -92,4 +92,21 @@ func allocatedBytes(f func()) int {
 	f()
 	runtime.ReadMemStats(&after)
 	return int(after.TotalAlloc - before.TotalAlloc)
+}
+
+func TestAbortExchangeFailsOnlyIncompleteExchange(t *testing.T) {
+	l, _ := newPasswordListener(t)
+	s := l.NewSession(netip.MustParseAddr("192.0.2.1"), nil)
+	if s.AbortExchange() {
+		t.Error("aborted an exchange before the handshake")
+	}
+	if s.mustLogIn(t); s.AbortExchange() {
+		t.Error("aborted a completed exchange")
+	}
+	if _, err := s.Handshake(sasl.NamePlain, 1); err != nil {
+		t.Fatal(err)
+	}
+	if !s.AbortExchange() || s.Err() == nil {
+		t.Error("the session survived an interrupted exchange")
+	}
 }

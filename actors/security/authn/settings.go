@@ -1,22 +1,51 @@
 package authn
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/jaas"
 )
 
 // listenerSettings resolves Kafka broker settings with one listener's overrides.
 type listenerSettings struct {
 	all      configdef.Values
-	listener string
+	prefixes []string // in order of precedence
 }
 
-// value returns a setting: listener.name.LISTENER.NAME, else NAME, else Kafka's default.
+func listenerPrefix(listener string) string {
+	return "listener.name." + strings.ToLower(listener) + "."
+}
+
+// settingsOf returns the settings of a listener.
+func (s *Security) settingsOf(listener string) listenerSettings {
+	return listenerSettings{s.settings, []string{listenerPrefix(listener)}}
+}
+
+// forMechanism returns settings that prefer listener.name.LISTENER.MECHANISM.NAME.
+func (s listenerSettings) forMechanism(mechanism string) listenerSettings {
+	listener := s.prefixes[len(s.prefixes)-1]
+	return listenerSettings{s.all, []string{listener + strings.ToLower(mechanism) + ".", listener}}
+}
+
+// override returns the most specific prefixed value of a setting, if any.
+func (s listenerSettings) override(name string) (configdef.Value, bool) {
+	for _, prefix := range s.prefixes {
+		if v, ok := s.all[prefix+name]; ok {
+			return v, true
+		}
+	}
+	return configdef.Value{}, false
+}
+
+// value returns a setting's override, else its broker-wide value, else its default.
 func (s listenerSettings) value(name string) configdef.Value {
-	if v, ok := s.all["listener.name."+strings.ToLower(s.listener)+"."+name]; ok {
+	if v, ok := s.override(name); ok {
 		return v
 	}
 	if v, ok := s.all[name]; ok {
@@ -27,14 +56,6 @@ func (s listenerSettings) value(name string) configdef.Value {
 
 // text returns the value of a string or password setting.
 func (s listenerSettings) text(name string) string { return s.value(name).Text() }
-
-// mechanismText is like text but prefers listener.name.LISTENER.MECHANISM.NAME.
-func (s listenerSettings) mechanismText(mechanism, name string) string {
-	if v, ok := s.all["listener.name."+strings.ToLower(s.listener)+"."+strings.ToLower(mechanism)+"."+name]; ok {
-		return v.Text()
-	}
-	return s.text(name)
-}
 
 func (s listenerSettings) list(name string) []string { return s.value(name).List() }
 
@@ -61,4 +82,25 @@ func (s listenerSettings) stores() certs.Stores {
 			Text:     s.text("ssl.truststore.certificates"),
 		},
 	}
+}
+
+// checkSettings rejects unsupported JAAS configurations. It logs ignored JAAS options and the
+// overrides of nonexistent listeners, such as a KRaft controller listener.
+func (s *Security) checkSettings() error {
+	for _, name := range slices.Sorted(maps.Keys(s.settings)) {
+		appliesTo := func(listener string) bool { return strings.HasPrefix(name, listenerPrefix(listener)) }
+		if strings.HasPrefix(name, "listener.name.") && !appliesTo(WebListener) &&
+			!slices.ContainsFunc(s.options.Listeners, appliesTo) {
+			s.options.Logger.Warn("ignoring setting for a listener that does not exist", "setting", name)
+		} else if strings.HasSuffix(name, "sasl.jaas.config") {
+			_, ignored, err := jaas.ParseBroker(s.settings[name].Text())
+			if err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			if len(ignored) > 0 {
+				s.options.Logger.Warn("ignoring JAAS options that have no effect", "setting", name, "options", ignored)
+			}
+		}
+	}
+	return nil
 }

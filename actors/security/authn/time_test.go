@@ -13,7 +13,7 @@ import (
 func TestLoginTimingHidesUserExistence(t *testing.T) {
 	l := newScramListener(t)
 	s := l.security
-	verify, err := l.newPasswordVerifier(listenerSettings{s.settings, l.Name})
+	verify, err := l.newPasswordVerifier(s.settingsOf(l.Name))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -126,7 +127,7 @@ func parseKeys(text []byte) (*jose.JSONWebKeySet, error) {
 	set := &jose.JSONWebKeySet{}
 	for _, r := range raw.Keys {
 		var k jose.JSONWebKey
-		if k.UnmarshalJSON(r) == nil && k.IsPublic() {
+		if k.UnmarshalJSON(normalizeJWK(r)) == nil && k.IsPublic() {
 			set.Keys = append(set.Keys, k)
 		}
 	}
@@ -134,6 +135,26 @@ func parseKeys(text []byte) (*jose.JSONWebKeySet, error) {
 		return nil, errors.New("JSON Web Key Set contains no public key")
 	}
 	return set, nil
+}
+
+// toBase64URL converts any base64 variant to unpadded base64url.
+var toBase64URL = strings.NewReplacer("+", "-", "/", "_", "=", "")
+
+// normalizeJWK corrects deviations from RFC 7517 that Kafka tolerates. It removes the X.509 members,
+// which token verification does not use. It returns nil if raw is not a JSON object.
+func normalizeJWK(raw []byte) []byte {
+	var members map[string]any
+	if json.Unmarshal(raw, &members) != nil {
+		return nil
+	}
+	maps.DeleteFunc(members, func(name string, _ any) bool { return strings.HasPrefix(name, "x5") })
+	for _, name := range []string{"n", "e", "x", "y"} {
+		if text, ok := members[name].(string); ok {
+			members[name] = toBase64URL.Replace(text)
+		}
+	}
+	normalized, _ := json.Marshal(members) // cannot fail for decoded values
+	return normalized
 }
 
 // keysByID returns the keys with ID kid, or all keys if kid is blank.

@@ -29,7 +29,7 @@ func (s *Security) Web() *Web { return s.web }
 
 // configureWeb creates the HTTP authenticator, with TLS if encrypted is set.
 func (s *Security) configureWeb(encrypted bool) error {
-	in := listenerSettings{s.settings, WebListener}
+	in := s.settingsOf(WebListener)
 	l := &Listener{Name: WebListener, security: s}
 	if encrypted {
 		if err := l.configureTLS(in); err != nil {

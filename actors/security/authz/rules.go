@@ -82,6 +82,12 @@ func (r *Rules) Version(p Principal) Version {
 	return e
 }
 
+// IsSuperUser reports whether p is listed in super.users.
+func (r *Rules) IsSuperUser(p Principal) bool {
+	own := r.byPrincipal[p]
+	return own != nil && own.super
+}
+
 // Allows implements Authorizer.
 func (r *Rules) Allows(c Client, o Operation, resource Resource) bool {
 	own := r.byPrincipal[c.Principal]

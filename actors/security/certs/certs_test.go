@@ -353,7 +353,8 @@ func TestServerOptions(t *testing.T) {
 		}
 	}
 	if _, err := ServerConfig(source, ServerOptions{
-		Ciphers: []string{"TLS_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"},
+		Protocols: []string{"TLSv1.2"},
+		Ciphers:   []string{"TLS_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"},
 	}); err != nil {
 		t.Error(err)
 	}

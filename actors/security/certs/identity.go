@@ -98,9 +98,7 @@ func validateKeyAndChain(key crypto.PrivateKey, chain []*x509.Certificate) error
 	if len(chain) == 0 {
 		return errors.New("found a private key but no certificate")
 	}
-	private, _ := key.(keyWithPublic)
-	public, _ := chain[0].PublicKey.(comparableKey)
-	if private == nil || public == nil || !public.Equal(private.Public()) {
+	if !matchesKey(chain[0], key) {
 		return fmt.Errorf("private key does not match the first certificate (%s)", chain[0].Subject)
 	}
 	for at, c := range chain[1:] {
@@ -111,4 +109,11 @@ func validateKeyAndChain(key crypto.PrivateKey, chain []*x509.Certificate) error
 		}
 	}
 	return nil
+}
+
+// matchesKey reports whether c certifies the public part of key.
+func matchesKey(c *x509.Certificate, key crypto.PrivateKey) bool {
+	private, _ := key.(keyWithPublic)
+	public, _ := c.PublicKey.(comparableKey)
+	return private != nil && public != nil && public.Equal(private.Public())
 }

@@ -77,8 +77,7 @@ func (o ServerOptions) config() (*tls.Config, error) {
 	if c.MinVersion, c.MaxVersion, err = parseVersionRange(o.Protocols); err != nil {
 		return nil, err
 	}
-	c.CipherSuites, err = parseCipherSuites(o.Ciphers)
-	return c, err
+	return c, restrictCipherSuites(c, o.Ciphers)
 }
 
 // parseVersionRange returns the lowest and highest TLS versions in names, by default 1.2 and 1.3.
@@ -100,22 +99,45 @@ func parseVersionRange(names []string) (oldest, newest uint16, err error) {
 	return oldest, newest, nil
 }
 
-// parseCipherSuites returns the IDs of the named TLS 1.2 suites. TLS 1.3 suites may be listed but
-// are always enabled.
-func parseCipherSuites(names []string) (ids []uint16, err error) {
-	for _, name := range names {
-		at := slices.IndexFunc(tls.CipherSuites(), func(c *tls.CipherSuite) bool { return c.Name == name })
-		if at < 0 {
-			var known []string
-			for _, c := range tls.CipherSuites() {
-				known = append(known, c.Name)
-			}
-			return nil, fmt.Errorf("ssl.cipher.suites: %q is unknown or insecure; supported suites are %s",
-				name, strings.Join(known, ", "))
-		}
-		if c := tls.CipherSuites()[at]; slices.Contains(c.SupportedVersions, tls.VersionTLS12) {
-			ids = append(ids, c.ID)
+// restrictCipherSuites limits c to the named suites, if any. As in Java, a TLS version without a
+// listed suite is disabled. A subset of the TLS 1.3 suites is an error, because Go cannot enforce it.
+func restrictCipherSuites(c *tls.Config, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	var known, omittedTLS13 []string
+	hasTLS13 := false
+	for _, suite := range tls.CipherSuites() {
+		known = append(known, suite.Name)
+		listed := slices.Contains(names, suite.Name)
+		isTLS13 := slices.Contains(suite.SupportedVersions, tls.VersionTLS13)
+		switch {
+		case listed && isTLS13:
+			hasTLS13 = true
+		case listed:
+			c.CipherSuites = append(c.CipherSuites, suite.ID)
+		case isTLS13:
+			omittedTLS13 = append(omittedTLS13, suite.Name)
 		}
 	}
-	return ids, nil
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("ssl.cipher.suites: %q is unknown or insecure; supported suites are %s",
+				name, strings.Join(known, ", "))
+		}
+	}
+	if len(c.CipherSuites) == 0 {
+		c.MinVersion = tls.VersionTLS13
+	}
+	if !hasTLS13 {
+		c.MaxVersion = tls.VersionTLS12
+	}
+	switch {
+	case c.MinVersion > c.MaxVersion:
+		return errors.New("ssl.cipher.suites lists no suite for the versions in ssl.enabled.protocols")
+	case c.MaxVersion == tls.VersionTLS13 && len(omittedTLS13) > 0:
+		return fmt.Errorf("ssl.cipher.suites: TLS 1.3 suites cannot be disabled individually: add %s, or list "+
+			"only TLS 1.2 suites", strings.Join(omittedTLS13, ","))
+	}
+	return nil
 }

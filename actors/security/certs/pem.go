@@ -3,6 +3,7 @@ package certs
 import (
 	"crypto"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -71,10 +72,14 @@ func parseKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 	return nil, errors.New("failed to parse private key")
 }
 
-// decryptKey reads an encrypted private key (PKCS#8, PBES2).
+// decryptKey reads an encrypted private key (PKCS#8 with PBES2 or PBE-SHA1-3DES).
 func decryptKey(der []byte, password string) (key crypto.PrivateKey, err error) {
 	if password == "" {
 		return nil, errMissingKeyPassword
+	}
+	var info encryptedKeyInfo
+	if _, err := asn1.Unmarshal(der, &info); err == nil && info.Algorithm.Algorithm.Equal(oidPBEWithSHA1And3DES) {
+		return info.decrypt3DES(password)
 	}
 	defer func() {
 		if recover() != nil { // pkcs8 panics on a partial cipher block

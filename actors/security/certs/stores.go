@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"software.sslmate.com/src/go-pkcs12"
-
 	"github.com/troupe-mq/troupe/actors/security/filewatch"
 )
 
@@ -39,11 +37,11 @@ func Open(name string, s Stores) (*Source, error) {
 	}
 	keyFiles, trustFiles := filewatch.Files(s.Keys.Location), filewatch.Files(s.Trust.Location)
 	source, err := filewatch.New(name, append(keyFiles, trustFiles...), func(contents [][]byte) (*Identity, error) {
-		keys, err := s.Keys.load(contents[:len(keyFiles)])
+		keys, err := s.Keys.load(contents[:len(keyFiles)], false)
 		if err != nil {
 			return nil, fmt.Errorf("key store: %w", err)
 		}
-		trust, err := s.Trust.load(contents[len(keyFiles):])
+		trust, err := s.Trust.load(contents[len(keyFiles):], true)
 		if err != nil {
 			return nil, fmt.Errorf("trust store: %w", err)
 		}
@@ -84,7 +82,8 @@ type storeContents struct {
 	chain []*x509.Certificate
 }
 
-func (s Store) load(files [][]byte) (storeContents, error) {
+// load parses a key store or, if asTrustStore is set, the trust anchors of a trust store.
+func (s Store) load(files [][]byte, asTrustStore bool) (storeContents, error) {
 	if s.Text != "" {
 		return parsePEM([]byte(s.Text), s.KeyPassword)
 	}
@@ -95,26 +94,7 @@ func (s Store) load(files [][]byte) (storeContents, error) {
 	case bytes.HasPrefix(files[0], []byte{0xFE, 0xED, 0xFE, 0xED}):
 		return storeContents{}, errors.New(jksUnsupportedMessage)
 	case strings.EqualFold(s.Type, "PKCS12"), s.Type == "" && !bytes.Contains(files[0], []byte("-----BEGIN")):
-		return parsePKCS12(files, s.Password)
+		return parsePKCS12(files, s.Password, asTrustStore)
 	}
 	return parsePEM(bytes.Join(files, []byte("\n")), s.KeyPassword)
-}
-
-// parsePKCS12 parses a key with its chain, or a trust store with only certificates.
-func parsePKCS12(files [][]byte, password string) (storeContents, error) {
-	if len(files) > 1 {
-		return storeContents{}, errors.New("a PKCS12 store must be a single file")
-	}
-	key, leaf, chain, err := pkcs12.DecodeChain(files[0], password)
-	if err == nil {
-		return storeContents{key, append([]*x509.Certificate{leaf}, chain...)}, nil
-	}
-	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
-		return storeContents{}, errors.New("incorrect PKCS12 password")
-	}
-	trusted, trustErr := pkcs12.DecodeTrustStore(files[0], password)
-	if trustErr != nil {
-		return storeContents{}, fmt.Errorf("parse PKCS12 store: %w", err)
-	}
-	return storeContents{nil, trusted}, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -21,11 +22,12 @@ const (
 type Destination struct {
 	Topic string
 	Copy  bool // copy the source record in addition to the context headers
+
+	topicOwner, copyOwner *authz.Client // clients that set Topic and Copy; nil if unknown
 }
 
 // validateDestination checks that a topic may receive dead-letter records. t is nil if the topic
-// does not exist. Configuring a group requires no write permission on the topic, so the name prefix
-// and the topic's setting serve as the opt-in.
+// does not exist. As in Kafka, the name prefix and the topic's setting serve as the opt-in.
 func validateDestination(name string, t *metadata.Topic, setting func(string) configdef.Value) *protocol.Error {
 	prefix := setting(prefixSetting).Text()
 	switch {

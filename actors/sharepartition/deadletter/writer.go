@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -30,6 +31,8 @@ type Options struct {
 	Do      func(f func()) bool // runs f on a node goroutine; returns false after shutdown
 	Image   func() *metadata.Image
 	Setting func(name string) configdef.Value // returns a broker setting
+	// Authorizer returns the current authorizer.
+	Authorizer func() authz.Authorizer
 	// Create creates a topic with the default partition count and replication factor. The topic may
 	// already exist.
 	Create func(ctx context.Context, topic string, settings map[string]string) error
@@ -188,7 +191,17 @@ func (w *Writer) sourceTopicName(t *task) string {
 func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 	ctx, cancel := w.options.Runtime.Timeout(w.options.Context, attemptTimeout)
 	defer cancel()
-	to, err := w.ensureTopic(ctx, t.To.Topic)
+	source := w.sourceTopicName(t)
+	allowed, err := t.To.authorize(w.options.Authorizer(), source)
+	if err != nil {
+		return 0, err
+	}
+	if t.To.Copy && !allowed.copyRecords {
+		w.options.Logger.Warn("omitting record contents from dead-letter records: copying is not authorized; "+
+			"set the group's dead-letter settings again as a user with Read on the source topic",
+			"group", t.Group, "topic", source, "dead_letter_topic", t.To.Topic)
+	}
+	to, err := w.ensureTopic(ctx, t.To.Topic, allowed.createTopic)
 	if err != nil {
 		return 0, err
 	}
@@ -196,12 +209,12 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 	sourceTopic := w.options.Image().ByID[t.Topic]
 	s := batchBuilder{
 		group:       t.Group,
-		topic:       w.sourceTopicName(t),
+		topic:       source,
 		partition:   t.Partition,
 		now:         w.options.Runtime.Now().UnixMilli(),
 		targetBytes: min(targetBatchBytes, maxBytes),
 		maxBytes:    maxBytes,
-		copyRecords: t.To.Copy,
+		copyRecords: t.To.Copy && allowed.copyRecords,
 		countHops:   sourceTopic != nil && sourceTopic.Settings().DeadLetters,
 	}
 	if s.topic == to.Name {
@@ -227,7 +240,7 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 }
 
 // ensureTopic validates and returns the dead-letter topic, creating it if necessary.
-func (w *Writer) ensureTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+func (w *Writer) ensureTopic(ctx context.Context, name string, mayCreate bool) (*metadata.Topic, error) {
 	for created := false; ; created = true {
 		t := w.options.Image().Topics[name]
 		if err := validateDestination(name, t, w.options.Setting); err != nil {
@@ -236,6 +249,10 @@ func (w *Writer) ensureTopic(ctx context.Context, name string) (*metadata.Topic,
 		switch {
 		case t != nil:
 			return t, nil
+		case !mayCreate:
+			return nil, protocol.Errorf(kerr.TopicAuthorizationFailed,
+				"dead-letter topic %q does not exist: create it, or set %s as a user with Create on it",
+				name, configdef.DeadLetterTopic)
 		case created:
 			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition,
 				"topic %q was created but is not yet in the local metadata", name)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -71,6 +72,7 @@ func newWriterFixture(t *testing.T) *writerFixture {
 			return metadata.LocalConfig{Static: configdef.StoredValues(configdef.Broker, d.settings)}.Setting(d.image,
 				name)
 		},
+		Authorizer: func() authz.Authorizer { return authz.AllowAll{} },
 		Create: func(_ context.Context, name string, configs map[string]string) error {
 			d.image.Topics[name] = newTopic(name, 3, configs)
 			return nil
@@ -146,7 +148,7 @@ func (d *writerFixture) written() (all []string) {
 func TestWriterBuildsRecords(t *testing.T) {
 	d := newWriterFixture(t)
 	all := []sharedelivery.DeadLetter{rejectedRange(1, 1), rejectedRange(3, 6), rejectedRange(9, 9)}
-	if upto := d.write(Destination{target, true}, all...); upto != 10 || d.partition != 1 {
+	if upto := d.write(Destination{Topic: target, Copy: true}, all...); upto != 10 || d.partition != 1 {
 		t.Errorf("got end offset %d in partition %d, want 10 in 1", upto, d.partition)
 	}
 	if got, want :=
@@ -222,7 +224,8 @@ func TestWriterRetriesAndDrops(t *testing.T) {
 			if c.change != nil {
 				c.change(d)
 			}
-			if upto := d.write(Destination{c.to, true}, rejectedRange(0, 0)); upto != c.upto || d.w.Stats() != c.want {
+			upto := d.write(Destination{Topic: c.to, Copy: true}, rejectedRange(0, 0))
+			if upto != c.upto || d.w.Stats() != c.want {
 				t.Errorf("unexpected end offset %d or stats %+v", upto, d.w.Stats())
 			}
 			if (d.dropErr != nil) != (c.want.Failed > 0) {

@@ -16,5 +16,6 @@
 //     that starts at that record writes none of them.
 //   - Regardless of header contents, records are read and written only in topics where the group
 //     has offsets or that the request names.
+//   - With ACLs, a topic that the request does not name receives only records that it already contains.
 //   - A request buffers a bounded number of records, regardless of their contents.
 package redrive

@@ -20,6 +20,7 @@ type Request struct {
 	CommitProgress bool
 
 	// TrustedTopics lists permitted source topics in addition to those where the group has offsets.
+	// Their copies are republished without comparing them with the source records.
 	TrustedTopics []string
 
 	To     string // destination topic; empty selects each record's source topic

@@ -29,6 +29,7 @@ type execution struct {
 	topics                       map[string]topicMetadata
 	deadLetterCache, sourceCache fetchCache
 	groupOffsets                 *kadm.ShareOffsets // loaded on first use
+	enforcesACLs                 *bool              // loaded on first use
 
 	buffered []pendingRecord // all from one dead-letter partition and for one topic
 	nextSend time.Time       // when the rate allows the next record
@@ -195,11 +196,14 @@ func (r *execution) buildRecord(ctx context.Context, l deadletter.Origin, deadLe
 		return nil, err
 	}
 	var original *kgo.Record
+	var err error
 	if l.HeadersOnly {
-		var err error
-		if original, err = r.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset}); original == nil {
-			return nil, err
-		}
+		original, err = r.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset})
+	} else {
+		original, err = r.verifyCopy(ctx, l, deadLetter)
+	}
+	if original == nil {
+		return nil, err
 	}
 	record := deadletter.NewRedriveRecord(deadLetter, original)
 	record.Topic, record.Partition = cmp.Or(r.To, l.Topic), l.Partition

@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 )
 
 const defaultBrokers = "127.0.0.1:9092"
@@ -79,6 +81,10 @@ func (s setting) envVar() string {
 
 // add sets a value by setting name or alias.
 func (s settings) add(name, value string) error {
+	if configprovider.IsSetting(name) {
+		s[name] = value
+		return nil
+	}
 	i := slices.IndexFunc(knownSettings, func(k setting) bool {
 		return name == k.name || name == k.alias && name != ""
 	})
@@ -108,6 +114,7 @@ func (s settings) addPairs(all []string) error {
 }
 
 // resolveSettings merges flags, environment variables and the profile, in that order of precedence.
+// It then resolves config provider placeholders.
 func (t *Tool) resolveSettings() (settings, error) {
 	s := settings{"bootstrap.servers": defaultBrokers}
 	if err := s.applyProfile(cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))); err != nil {
@@ -126,6 +133,9 @@ func (t *Tool) resolveSettings() (settings, error) {
 	}
 	if t.brokers != "" {
 		s["bootstrap.servers"] = t.brokers
+	}
+	if err := configprovider.ResolveAll(s, os.Environ()); err != nil {
+		return nil, fmt.Errorf("connection settings: %w", err)
 	}
 	return s, nil
 }

@@ -52,8 +52,9 @@ nodeSelector: {}
 tolerations: []
 # Topology keys across which pods are spread when possible, in addition to hosts.
 topologyKeys: [topology.kubernetes.io/zone]
-# If an authorizer is configured, Prometheus must authenticate, which requires httpTLS. Alternatively,
-# set "metrics.allow.anonymous": "true" (docs/guides/security.md, Admin API).
+# With SASL, required client certificates, an authorizer or admin.token, Prometheus must authenticate,
+# which requires httpTLS. Alternatively, set "metrics.allow.anonymous": "true". Probes need no
+# credentials (docs/guides/security.md, Admin API).
 podAnnotations:
   prometheus.io/scrape: "true"
   prometheus.io/port: "9094"

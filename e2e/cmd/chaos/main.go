@@ -28,6 +28,9 @@ The run verifies that:
   - replicas are identical and no process panics
   - the cluster recovers after every round
 
+With --liveness, hold one fault at a time. Writes must resume within the given time, and /readyz,
+the ISR and the cluster status must reflect the fault.
+
 With --operations, run a sequence of cluster operations instead. The cluster must stabilize after
 each operation and end balanced.
 
@@ -45,6 +48,7 @@ type options struct {
 	MaxFaults   int
 	PowerLosses int
 	Operations  int
+	Liveness    time.Duration
 	Plan        bool
 	chaos.Config
 }
@@ -78,6 +82,7 @@ func command() *cobra.Command {
 	f.IntVar(&o.MaxFaults, "max-faults", 3, "maximum number of faults per round")
 	f.IntVar(&o.PowerLosses, "power-losses", 0, "run this many cluster-wide power failures instead of other faults")
 	f.IntVar(&o.Operations, "operations", 0, "run this many cluster operations instead of fault rounds")
+	f.DurationVar(&o.Liveness, "liveness", 0, "hold each fault, and require writes to resume within this time")
 	f.BoolVar(&o.Plan, "plan", false, "print the schedule of the first episodes and exit")
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	f.StringVar(&o.FS, "fs", "ext4", "file system of the nodes' disks: ext4 or xfs")
@@ -112,6 +117,8 @@ func (o *options) validate() error {
 		return fmt.Errorf("invalid --nodes %d: --operations requires 3", o.Nodes)
 	case o.PowerLosses < 0:
 		return fmt.Errorf("invalid --power-losses %d: cannot be negative", o.PowerLosses)
+	case o.Liveness > 0 && (o.Operations+o.PowerLosses > 0 || len(o.plan().Persistent(0, o.Liveness)) == 0):
+		return fmt.Errorf("--liveness requires a fault that can persist, and excludes --operations and --power-losses")
 	case len(o.Faults) == 0:
 		return fmt.Errorf("--faults: name at least one of %s", strings.Join(chaos.Names(), ", "))
 	case o.FS != "ext4" && o.FS != "xfs":
@@ -142,6 +149,8 @@ func (o *options) episode(number, remaining int) []chaos.Round {
 	switch {
 	case o.PowerLosses > 0:
 		return o.plan().PowerLosses(number, min(remaining, powerLossesPerEpisode))
+	case o.Liveness > 0:
+		return o.plan().Persistent(number, o.Liveness)
 	case number == 0:
 		return o.plan().SingleFaultRounds(number)
 	default:

@@ -7,12 +7,15 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 )
 
 // Troupe is the Flavor that runs the troupe binary.
@@ -129,6 +132,11 @@ func (n *Node) getWithTimeout(ctx context.Context, path string, timeout time.Dur
 		return nil, err
 	}
 	resp, err := n.httpClient().Do(req)
+	if err == nil && resp.StatusCode == http.StatusUnauthorized { // authenticate like the CLI
+		resp.Body.Close()
+		req.Header.Set("Authorization", "Bearer "+httpauth.ReadLocalToken(resp, netip.MustParseAddrPort(req.URL.Host)))
+		resp, err = n.httpClient().Do(req)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("node %d: %w", n.ID, err)
 	}

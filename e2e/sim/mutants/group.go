@@ -50,10 +50,10 @@ var groupMutants = []Mutant{
 		Patches: []Patch{{
 			File: "protocol/group/offsets/commit.go",
 			Old: `
-				if !c.memory.HasCapacity(memoryDelta) {
+				if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
 					reply(`,
 			New: `
-				if !c.memory.HasCapacity(memoryDelta) {
+				if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
 					if mutant.Enabled("rejected-commit-acked") {
 						reply(out)
 						return
@@ -115,7 +115,7 @@ var groupMutants = []Mutant{
 				switch {
 				case m == nil:
 					return kerr.UnknownMemberID
-				case r.Generation ==`,
+				case m.Classic == nil`,
 			New: `
 				m := g.members[r.MemberID]
 				switch {
@@ -123,7 +123,7 @@ var groupMutants = []Mutant{
 					return nil
 				case m == nil:
 					return kerr.UnknownMemberID
-				case r.Generation ==`,
+				case m.Classic == nil`,
 		}},
 	},
 	{

@@ -23,4 +23,5 @@ type Mutant struct {
 }
 
 // All lists every mutant.
-var All = slices.Concat(replicationMutants, partitionMutants, groupMutants, shareMutants, transactionMutants)
+var All = slices.Concat(replicationMutants, partitionMutants, groupMutants, shareMutants, transactionMutants,
+	livenessMutants)

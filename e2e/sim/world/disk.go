@@ -13,6 +13,8 @@ import (
 type Disk struct {
 	Store        *memory.Store
 	Slow         bool
+	Latency      time.Duration // added to every sync
+	Hung         bool          // no sync completes
 	full         bool
 	CrashOnWrite bool      // cut the power during the next write
 	CrashMode    CrashMode // applies to that power failure
@@ -49,6 +51,7 @@ type simWriter struct {
 	queue         []groupcommit.Write
 	unsyncedBytes int64 // bytes of entry data that are not durable
 	busy          bool
+	commitStart   Instant // valid while busy
 	closed        bool
 }
 
@@ -78,7 +81,12 @@ func (j *simWriter) UnwrittenBytes() int64 { return j.unsyncedBytes }
 func (j *simWriter) Queued() (writes int, bytes int64) { return 0, 0 }
 
 // CommitElapsed implements node.GroupCommitWriter.
-func (j *simWriter) CommitElapsed() time.Duration { return 0 }
+func (j *simWriter) CommitElapsed() time.Duration {
+	if !j.busy {
+		return 0
+	}
+	return time.Duration(j.p.world.Now - j.commitStart)
+}
 
 // Close implements node.GroupCommitWriter.
 func (j *simWriter) Close() { j.closed = true }
@@ -87,7 +95,7 @@ func (j *simWriter) scheduleWrite() {
 	if j.busy {
 		return
 	}
-	j.busy = true
+	j.busy, j.commitStart = true, j.p.world.Now
 	j.p.After(j.p.world.RandDuration(50*time.Microsecond), j.writeGroup)
 }
 
@@ -116,6 +124,10 @@ func (j *simWriter) writeGroup() {
 
 // completeGroup syncs the group and invokes its callbacks.
 func (j *simWriter) completeGroup(group []groupcommit.Write) {
+	if j.disk.Hung {
+		j.p.After(hungPollInterval, func() { j.completeGroup(group) })
+		return
+	}
 	j.disk.Store.Sync(j.disk.Store.Pending())
 	for _, w := range group {
 		j.unsyncedBytes -= w.Append.DataBytes()
@@ -126,5 +138,16 @@ func (j *simWriter) completeGroup(group []groupcommit.Write) {
 	j.busy = false
 	if len(j.queue) > 0 {
 		j.scheduleWrite()
+	}
+}
+
+// hungPollInterval is the interval at which a blocked write checks whether its disk has resumed.
+const hungPollInterval = 100 * time.Millisecond
+
+// probeDisk blocks the calling task for one sync.
+func (p *Process) probeDisk() {
+	Runtime{p}.Wait(p.world.syncTime(p.Machine.Disk))
+	for p.Machine.Disk.Hung {
+		Runtime{p}.Wait(hungPollInterval)
 	}
 }

@@ -41,6 +41,9 @@ var (
 	ExclusiveOwnership = Invariant{0, "ExclusiveOwnership",
 		"a partition, share-group record or streams task has one owner at a time, and a " +
 			"record is not delivered early or after completion"}
+	Available        = Invariant{15, "Available", "a healthy majority accepts writes while one fault persists"}
+	AccurateStatus   = Invariant{0, "AccurateStatus", "readiness, the ISR and cluster health reflect a fault"}
+	StableLeaders    = Invariant{0, "StableLeaders", "leadership changes only if a fault requires it"}
 	NoUnexpectedExit = Invariant{0, "NoUnexpectedExit", "no process panics or exits unless a disk fault was injected"}
 	Converges        = Invariant{0, "Converges", "the cluster recovers after all faults are healed"}
 )
@@ -49,7 +52,7 @@ var (
 var Invariants = []Invariant{
 	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, OneLeader, NoVoteAfterStateLoss, UniqueIDs,
 	OneCluster, Retriable, RequestsComplete, NoResourceLeak, AtomicTransactions, ExclusiveOwnership,
-	NoUnexpectedExit, Converges,
+	NoUnexpectedExit, Converges, Available, AccurateStatus, StableLeaders,
 }
 
 // historyInvariants depend on earlier state. They are disabled after every disk is restored from

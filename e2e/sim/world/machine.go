@@ -82,7 +82,8 @@ func (w *World) nodeEnv(p *Process) node.Env {
 			p.writer = &simWriter{p: p, disk: p.Machine.Disk, fatal: o.Fatal}
 			return p.writer
 		},
-		Host: func(actors.Options) node.Host { return simHost{p} },
+		ProbeDisk: p.probeDisk,
+		Host:      func(actors.Options) node.Host { return simHost{p} },
 		Transport: func(transport.Options) (transport.Transport, error) {
 			p.transport = &simTransport{p: p, peers: make(map[metadata.NodeID]*peerConn)}
 			return p.transport, nil

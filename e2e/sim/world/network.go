@@ -18,8 +18,12 @@ type Noise struct {
 
 // network is the state of the simulated network.
 type network struct {
-	Blocked      map[route]int // number of active faults blocking each route
-	Noise        []Noise       // from active faults
+	Blocked map[route]int // number of active faults blocking each route
+	Noise   []Noise       // from active faults
+	// BulkBlocked, if set, selects the routes that lose all appends and snapshots, as if a firewall
+	// blocked the bulk port.
+	BulkBlocked  func(from, to metadata.NodeID) bool
+	Latency      time.Duration // added to every message
 	lastDelivery map[stream]Instant
 }
 
@@ -64,7 +68,7 @@ func (w *World) sendPacket(from, to *Process, bulk bool, deliver func()) {
 		return
 	}
 	copies := 1
-	delay := MinLatency + w.RandDuration(MaxJitter)
+	delay := w.Network.Latency + MinLatency + w.RandDuration(MaxJitter)
 	ordered := true
 	for _, n := range w.Network.Noise {
 		switch {

@@ -27,8 +27,9 @@ type simTransport struct {
 }
 
 type peerConn struct {
-	up  bool
-	out [2][]transport.RaftMessage // buffered until Flush, by traffic class
+	up   bool
+	lost chan struct{}              // closed when the connection goes down, which fails its RPCs
+	out  [2][]transport.RaftMessage // buffered until Flush, by traffic class
 }
 
 var _ transport.Transport = (*simTransport)(nil)
@@ -70,7 +71,11 @@ func (l *simTransport) setPeerState(n metadata.NodeID, up bool) {
 	if k == nil || k.up == up || l.receiver == nil {
 		return
 	}
-	k.up = up
+	if k.up = up; up {
+		k.lost = make(chan struct{})
+	} else {
+		close(k.lost)
+	}
 	l.p.world.Tracef(l.p, "connection to n%d up: %t", n, up)
 	l.receiver.OnPeerStateChange(n, up)
 	l.p.world.SchedulePeerCheck(l.p.Machine.ID, n) // reachability may have changed again
@@ -84,10 +89,15 @@ const bulkThresholdBytes = 4 << 10
 // Send implements transport.Transport.
 func (l *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 	w := l.p.world
-	w.checkOutgoingMessage(l.p, m)
+	if m.RaftGroup != 0 { // liveness probes belong to no Raft group
+		w.checkOutgoingMessage(l.p, m)
+	}
 	k := l.peers[to]
 	if k == nil || !k.up {
 		l.p.After(0, func() { l.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo())) })
+		return
+	}
+	if m.IsBulk() && l.isBulkBlocked(to) {
 		return
 	}
 	class := 0
@@ -96,6 +106,11 @@ func (l *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 	}
 	k.out[class] = append(k.out[class], m)
 	l.needsFlush = true
+}
+
+func (l *simTransport) isBulkBlocked(to metadata.NodeID) bool {
+	blocked := l.p.world.Network.BulkBlocked
+	return blocked != nil && blocked(l.p.Machine.ID, to)
 }
 
 func isBulk(m *raftpb.Message) bool {
@@ -185,20 +200,22 @@ func (l *simTransport) Call(ctx context.Context, to metadata.NodeID, kind string
 	if k == nil || !k.up || l.p.world.Machines[to].Process == nil {
 		return nil, errNotConnected
 	}
-	return l.callProcess(ctx, l.p.world.Machines[to].Process, kind, body)
+	return l.callProcess(ctx, l.p.world.Machines[to].Process, k.lost, kind, body)
 }
 
 // CallAddress implements transport.Transport.
 func (l *simTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
 	for _, id := range l.p.world.NodeIDs {
 		if m := l.p.world.Machines[id]; m.controlAddr() == address && m.Process != nil {
-			return l.callProcess(ctx, m.Process, kind, body)
+			return l.callProcess(ctx, m.Process, nil, kind, body)
 		}
 	}
 	return nil, errNotConnected
 }
 
-func (l *simTransport) callProcess(ctx context.Context, other *Process, kind string, body []byte) ([]byte, error) {
+func (l *simTransport) callProcess(
+	ctx context.Context, other *Process, lost <-chan struct{}, kind string, body []byte,
+) ([]byte, error) {
 	w := l.p.world
 	done := make(chan struct{})
 	var response []byte
@@ -227,8 +244,11 @@ func (l *simTransport) callProcess(ctx context.Context, other *Process, kind str
 			})
 		})
 	})
-	if (Runtime{l.p}).Wait(actors.Forever, done, ctx.Done()) == 1 {
+	switch (Runtime{l.p}).Wait(actors.Forever, done, ctx.Done(), lost) {
+	case 1:
 		return nil, ctx.Err()
+	case 2:
+		return nil, errNotConnected
 	}
 	return response, callErr
 }
@@ -247,7 +267,7 @@ func (l *simTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequ
 // SendChunk implements transport.Transport.
 func (l *simTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	m := snapshotpb.NewChunk(chunk)
-	return l.deliver(to, true, func(r transport.Receiver) {
+	return l.isBulkBlocked(to) || l.deliver(to, true, func(r transport.Receiver) {
 		received, err := proto.CloneOf(m).ToRaft()
 		if err != nil {
 			panic(err) // The simulated network never corrupts messages, so the sender has a bug.

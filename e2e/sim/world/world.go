@@ -128,7 +128,7 @@ func (w *World) RandDuration(d time.Duration) time.Duration {
 }
 
 func (w *World) syncTime(d *Disk) time.Duration {
-	t := 200*time.Microsecond + w.RandDuration(1500*time.Microsecond)
+	t := d.Latency + 200*time.Microsecond + w.RandDuration(1500*time.Microsecond)
 	if d.Slow {
 		t += w.RandDuration(2 * time.Second)
 	}

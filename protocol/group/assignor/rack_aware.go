@@ -13,11 +13,7 @@ const maxTagComparisons = 5_000_000
 // task's holders. Ties prefer existing local state, then the lowest load.
 func (s *taskAssigner) assignStandbysByTags() {
 	tasks := s.listTasks(true)
-	total := len(tasks) * s.Standbys
-	for _, n := range s.loads {
-		total += n
-	}
-	fairLoad := newTaskQuota(total, len(s.Workers)).perWorker
+	fairLoad := s.quotaWith(len(tasks) * s.Standbys).perWorker
 	for _, t := range tasks {
 		for range s.Standbys {
 			if w := s.mostDiverseWorker(t, fairLoad); w >= 0 {

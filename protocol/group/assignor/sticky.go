@@ -38,14 +38,16 @@ type Worker struct {
 type Tasks struct{ Active, Standby []Partition }
 
 // Sticky assigns each task to one worker and its standbys to other processes, if enough exist.
-// Active task counts differ by at most one. Within that constraint, it prefers the previous owner,
-// then workers with local state. Balancing standbys may take another run.
+// Active task counts differ by at most one, as do the counts of stateful active tasks. Within those
+// constraints, it prefers the previous owner, then workers with local state. Balancing standbys may
+// take another run.
 func Sticky(a Application) []Tasks {
 	if len(a.Workers) == 0 {
 		return nil
 	}
 	s := newTaskAssigner(&a)
-	s.assignActive()
+	s.assignActive(s.listTasks(true))
+	s.assignActive(s.listTasks(false))
 	s.assignStandbys()
 	for i := range s.assignments {
 		slices.SortFunc(s.assignments[i].Active, comparePartitions)
@@ -109,11 +111,11 @@ func (s *taskAssigner) canHoldTask(w int, t Partition) bool {
 	return !slices.Contains(s.holderProcesses[s.taskIndex(t)], s.processes[w])
 }
 
-// listTasks returns all tasks, or only the stateful tasks.
-func (s *taskAssigner) listTasks(statefulOnly bool) (all []Partition) {
+// listTasks returns either the stateful or the stateless tasks.
+func (s *taskAssigner) listTasks(stateful bool) (all []Partition) {
 	for i, sub := range s.Subtopologies {
 		for t := range sub.Tasks {
-			if sub.Stateful || !statefulOnly {
+			if sub.Stateful == stateful {
 				all = append(all, Partition{i, t})
 			}
 		}
@@ -132,9 +134,13 @@ func (s *taskAssigner) assignTask(w int, t Partition, active bool) {
 
 // assignActive assigns tasks to their previous owners, then to workers with local state, then to
 // the least loaded workers.
-func (s *taskAssigner) assignActive() {
-	all := s.listTasks(false)
-	limit := newTaskQuota(len(all), len(s.Workers))
+func (s *taskAssigner) assignActive(all []Partition) {
+	limit := s.quotaWith(len(all))
+	for _, n := range s.loads {
+		limit.recordLoad(n)
+	}
+	// Interleave the subtopologies, so that a worker above its quota releases tasks of each.
+	slices.SortStableFunc(all, func(a, b Partition) int { return cmp.Compare(a.Index, b.Index) })
 	tryAssign := func(t Partition, candidates ...int) bool {
 		w, ok := s.leastLoadedCandidate(t, candidates, limit.perWorker)
 		if ok {
@@ -145,6 +151,7 @@ func (s *taskAssigner) assignActive() {
 	}
 	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, s.previousOwner[s.taskIndex(t)]...) })
 	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, s.stateHolders[s.taskIndex(t)]...) })
+	slices.SortFunc(all, comparePartitions) // distribute each subtopology round-robin
 	s.buildProcessHeap()
 	for _, t := range all {
 		s.assignToLeastLoaded(t, true)
@@ -162,11 +169,7 @@ func (s *taskAssigner) assignStandbys() {
 		s.assignStandbysByTags()
 		return
 	}
-	total := len(all) * s.Standbys
-	for _, n := range s.loads {
-		total += n
-	}
-	limit := newTaskQuota(total, len(s.Workers))
+	limit := s.quotaWith(len(all) * s.Standbys)
 	var rest []Partition
 	for _, t := range all {
 		candidates := slices.Concat(s.previousOwner[s.taskIndex(t)], s.stateHolders[s.taskIndex(t)])
@@ -257,8 +260,12 @@ func (h *minHeap[T]) Pop() any {
 // workers. Workers that fill first receive the remainder.
 type taskQuota struct{ tasks, workers, perWorker int }
 
-func newTaskQuota(tasks, workers int) *taskQuota {
-	p := &taskQuota{tasks: tasks, workers: workers}
+// quotaWith returns the quota for the tasks assigned so far plus the given number.
+func (s *taskAssigner) quotaWith(tasks int) *taskQuota {
+	for _, n := range s.loads {
+		tasks += n
+	}
+	p := &taskQuota{tasks: tasks, workers: len(s.Workers)}
 	p.recompute()
 	return p
 }

@@ -55,6 +55,7 @@ func checkTaskAssignment(t *rapid.T, a Application, got []Tasks) {
 	active, standby := make(map[Partition]int), make(map[Partition]int)
 	processes := make(map[string]map[Partition]bool)
 	minLoad, maxLoad := 1<<30, 0
+	stateful := make([]int, len(got))
 	for i, assigned := range got {
 		p := a.Workers[i].Process
 		if processes[p] == nil {
@@ -68,11 +69,17 @@ func checkTaskAssignment(t *rapid.T, a Application, got []Tasks) {
 		}
 		for _, task := range assigned.Active {
 			active[task]++
+			if a.Subtopologies[task.Topic].Stateful {
+				stateful[i]++
+			}
 		}
 		for _, task := range assigned.Standby {
 			standby[task]++
 		}
 		minLoad, maxLoad = min(minLoad, len(assigned.Active)), max(maxLoad, len(assigned.Active))
+	}
+	if slices.Max(stateful)-slices.Min(stateful) > 1 {
+		t.Fatalf("unbalanced stateful task counts %v: %v", stateful, got)
 	}
 	if maxLoad-minLoad > 1 {
 		t.Fatalf("unbalanced active tasks: maximum %d, minimum %d: %v", maxLoad, minLoad, got)
@@ -157,5 +164,13 @@ func TestStickyRetainsRackAwareStandbys(t *testing.T) {
 		if p := a.Workers[i].Process; !slices.Equal(again.Standby, previous[p]) {
 			t.Errorf("standbys of process %s changed from %v to %v", p, previous[p], again.Standby)
 		}
+	}
+}
+
+func TestStickyScaleOutSplitsEverySubtopology(t *testing.T) {
+	a := Application{Subtopologies: []Subtopology{{2, false}, {2, true}, {2, true}}, Workers: []Worker{{Process: "a"}}}
+	a.Workers = []Worker{{Process: "a", Active: Sticky(a)[0].Active}, {Process: "b"}}
+	if got, want := Sticky(a)[1].Active, []Partition{{0, 1}, {1, 1}, {2, 1}}; !slices.Equal(got, want) {
+		t.Errorf("the new worker received %v, want %v", got, want)
 	}
 }

@@ -143,6 +143,8 @@ func (g *Group) ValidateOffsetCommit(now int64, r *kmsg.OffsetCommitRequest) *ke
 // ValidateOffsetFetch implements offsets.Membership.
 func (g *Group) ValidateOffsetFetch(member string, epoch int32) *kerr.Error {
 	switch {
+	case member == "" || epoch < 0:
+		return nil
 	case g.members[member] == nil:
 		return kerr.UnknownMemberID
 	case g.generation != epoch:

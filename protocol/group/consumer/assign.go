@@ -46,7 +46,8 @@ func (g *group) updateSubscription(
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
 	if found != nil || g.needsEpochBump(m, updated, joinRecords, regexes, hash) {
-		records = append(records, g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}))
+		records = append(records,
+			g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.NextEpoch(g.Epoch), Hash: hash}))
 	}
 	if err := g.WriteUpdate(ctx.Version, hasUpdates, append(records, g.unusedRegexTombstones(all)...)); err != nil {
 		return err
@@ -79,8 +80,8 @@ func (g *group) memberMetadataRecords(
 	return append(joinRecords, g.Key(memberType, m.id).Record(updated))
 }
 
-// needsEpochBump reports whether an update changes the members, subscriptions or topics. Replacing
-// a static member with the same subscription does not, unless the replacement was already a member.
+// needsEpochBump reports whether an update changes the members, subscriptions, topics or preferred
+// assignor. Replacing a static member does not by itself, unless the replacement was already a member.
 func (g *group) needsEpochBump(
 	m *groupMember, updated *member.Metadata, joinRecords []coordination.Record,
 	regexes map[string]*member.ResolvedRegex, hash int64,
@@ -88,7 +89,8 @@ func (g *group) needsEpochBump(
 	if joinRecords != nil && (len(joinRecords) == 0 || g.members[m.id] != nil) {
 		return true
 	}
-	return hash != g.Hash || !slices.Equal(m.SubscribedTopics(regexes), updated.SubscribedTopics(regexes))
+	return hash != g.Hash || g.changesPreferredAssignor(m.Assignor, updated.Assignor) ||
+		!slices.Equal(m.SubscribedTopics(regexes), updated.SubscribedTopics(regexes))
 }
 
 // unusedRegexTombstones returns tombstones for the regular expressions that no member in all uses.
@@ -193,13 +195,35 @@ func (r topicIndex) previousAssignment(target *member.TargetAssignment) (all []a
 
 // preferredAssignor returns the assignor requested by the most members. The default is the first
 // configured assignor.
-func (g *group) preferredAssignor() string {
+func (g *group) preferredAssignor() string { return g.electAssignor(g.assignorVotes()) }
+
+// changesPreferredAssignor reports whether the preferred assignor changes when one member replaces
+// its requested assignor. Either name may be nil.
+func (g *group) changesPreferredAssignor(from, to *string) bool {
+	votes := g.assignorVotes()
+	before := g.electAssignor(votes)
+	if from != nil {
+		votes[*from]--
+	}
+	if to != nil {
+		votes[*to]++
+	}
+	return g.electAssignor(votes) != before
+}
+
+// assignorVotes returns the number of members that request each assignor.
+func (g *group) assignorVotes() map[string]int {
 	votes := make(map[string]int)
 	for _, m := range g.members {
 		if m.Metadata.Assignor != nil {
 			votes[*m.Metadata.Assignor]++
 		}
 	}
+	return votes
+}
+
+// electAssignor returns the assignor with the most votes, breaking ties in configuration order.
+func (g *group) electAssignor(votes map[string]int) string {
 	all := g.service.config.Assignors
 	best := all[0]
 	for _, name := range all {

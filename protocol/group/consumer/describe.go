@@ -10,7 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Describe returns the ConsumerGroupDescribe result for id. Assignments omit deleted topics.
+// Describe returns the ConsumerGroupDescribe result for id. Assignments include partitions that
+// await revocation and omit deleted topics.
 func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ConsumerGroupDescribeResponseGroup {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group, out.AuthorizedOperations = id, math.MinInt32
@@ -26,12 +27,16 @@ func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Con
 	}
 	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName =
 		g.state(), g.Epoch, g.targetEpoch.Epoch, g.preferredAssignor()
+	if g.IsEmpty() { // no assignment is pending
+		out.AssignmentEpoch = g.Epoch
+	}
 	for _, m := range g.sortedMembers() {
 		d := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
 		d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex =
 			m.ClientID, m.ClientHost, m.Topics, m.Regex
-		d.Assignment = member.DescribeAssignment(m.Assigned, topicName)
+		owned := member.NewPartitions(append(m.Assigned.All(), m.Revoking.All()...), nil)
+		d.Assignment = member.DescribeAssignment(owned, topicName)
 		if t := g.targets[m.id]; t != nil {
 			d.TargetAssignment = member.DescribeAssignment(t.Partitions, topicName)
 		}

@@ -146,9 +146,11 @@ func (g *group) ValidateOffsetCommit(_ int64, r *kmsg.OffsetCommitRequest) *kerr
 	switch {
 	case m == nil:
 		return kerr.UnknownMemberID
+	case m.Classic == nil && r.Version < offsets.MemberEpochCommitVersion:
+		return kerr.UnsupportedVersion
 	case r.Generation == m.Epoch, m.Classic == nil && r.Generation < m.Epoch && g.ownedSinceEpoch(m, r):
 		return nil
-	case m.Classic != nil || r.Version < 9: // the client does not support member epochs
+	case m.Classic != nil: // the client does not support member epochs
 		return kerr.IllegalGeneration
 	}
 	return kerr.StaleMemberEpoch

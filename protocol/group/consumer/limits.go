@@ -38,8 +38,9 @@ type Config struct {
 const (
 	maxRegexBytes      = 1024
 	maxOwnedPartitions = 1_000_000 // per heartbeat, including duplicates
-	// maxRegexInstructions limits the compiled program, which runs against every topic name.
-	maxRegexInstructions = 500
+	// maxRegexInstructions limits the compiled program, which runs against every topic name. A
+	// repetition up to the maximum name length, such as `[a-z]{1,249}`, takes about 500 instructions.
+	maxRegexInstructions = 1024
 )
 
 // validateHeartbeat checks the fields of r independently of group state.

@@ -31,6 +31,12 @@ func (c *Service) getOrCreateGroup(
 		if !isClassic {
 			return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", r.Group)
 		}
+		if hasAssignmentUserData(old) {
+			return nil, protocol.Errorf(kerr.GroupIDNotFound,
+				"Cannot upgrade classic group %s to consumer group because an unsupported custom assignor is in use. "+
+					"Please refer to the documentation or switch to a default assignor before re-attempting the "+
+					"upgrade.", r.Group)
+		}
 		if err := c.upgradeClassicGroup(now, old, topics); err != nil {
 			return nil, protocol.Errorf(err,
 				"Cannot upgrade classic group %s while it has its current members. Stop them before "+

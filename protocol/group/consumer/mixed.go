@@ -301,8 +301,8 @@ func (c *Service) ClassicLeave(now int64, r *kmsg.LeaveGroupRequest, reply coord
 	reply(out)
 }
 
-// leaveClassic removes a classic member. Administrators may identify a static member by instance ID
-// alone.
+// leaveClassic handles one LeaveGroup entry. Administrators use it to remove members of either
+// protocol, and may identify a static member by instance ID alone.
 func (g *group) leaveClassic(now int64, id string, instance *string) *kerr.Error {
 	if instance != nil {
 		switch ownerID := g.static[*instance]; {
@@ -315,7 +315,7 @@ func (g *group) leaveClassic(now int64, id string, instance *string) *kerr.Error
 		}
 	}
 	m := g.members[id]
-	if m == nil || m.Classic == nil {
+	if m == nil {
 		return kerr.UnknownMemberID
 	}
 	return g.removeMembers(now, m)

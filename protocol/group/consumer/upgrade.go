@@ -1,6 +1,8 @@
 package consumer
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -62,6 +64,17 @@ func (c *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 	}
 	c.lookupGroup(old.ID).OnLoaded(max(now, c.manager.LoadedAt())) // do not shorten sessions
 	return nil
+}
+
+// hasAssignmentUserData reports whether any consumer's assignment contains user data. Custom
+// assignors depend on that data, and an upgrade would discard it.
+func hasAssignmentUserData(g *classic.Group) bool {
+	generation := g.Generation()
+	return generation.ProtocolType == classic.ConsumerType &&
+		slices.ContainsFunc(generation.Members, func(m classic.Member) bool {
+			var assignment kmsg.ConsumerMemberAssignment
+			return assignment.ReadFrom(m.Assignment) == nil && len(assignment.UserData) > 0
+		})
 }
 
 // fromClassicMember returns the metadata and owned partitions of m. The partitions come from its

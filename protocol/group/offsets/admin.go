@@ -60,8 +60,6 @@ func (c *Manager) Delete(id string, done func(*kerr.Error)) {
 func (c *Manager) deleteGroup(id string) *kerr.Error {
 	g := c.groups[id]
 	switch {
-	case id == "":
-		return kerr.InvalidGroupID
 	case g == nil:
 		return kerr.GroupIDNotFound
 	case !g.membership.IsEmpty():
@@ -80,7 +78,7 @@ func (g *Group) offsetTombstones(keys []offsetKey) (records []coordination.Recor
 
 // DeleteOffsets handles an OffsetDelete request (KIP-496). Offsets of subscribed topics cannot be
 // deleted.
-func (c *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, reply coordination.Reply) {
+func (c *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, topics TopicLookup, reply coordination.Reply) {
 	reject := func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		out.ErrorCode = err.Code
@@ -97,7 +95,7 @@ func (c *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, reply coordination.
 		reply(reject(err))
 		return
 	}
-	out, keys := g.planOffsetDeletion(r, consumed)
+	out, keys := g.planOffsetDeletion(r, topics, consumed)
 	if err := c.writer.WriteAll(r.Group, g.offsetTombstones(keys)); err != nil {
 		reply(reject(err))
 		return
@@ -108,20 +106,24 @@ func (c *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, reply coordination.
 // planOffsetDeletion returns the deduplicated keys to delete and the response to send if the
 // deletion succeeds.
 func (g *Group) planOffsetDeletion(
-	r *kmsg.OffsetDeleteRequest, consumed func(topic string) bool,
+	r *kmsg.OffsetDeleteRequest, topics TopicLookup, consumed func(topic string) bool,
 ) (out *kmsg.OffsetDeleteResponse, keys []offsetKey) {
 	out = r.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	seen := make(map[offsetKey]bool)
 	for _, t := range r.Topics {
 		topic := kmsg.NewOffsetDeleteResponseTopic()
 		topic.Topic = t.Topic
+		_, partitions := topics(t.Topic)
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetDeleteResponseTopicPartition()
 			part.Partition = p.Partition
 			k := offsetKey{t.Topic, p.Partition}
-			if _, has := g.offsets[k]; consumed(t.Topic) {
+			switch _, has := g.offsets[k]; {
+			case p.Partition < 0 || int(p.Partition) >= partitions:
+				part.ErrorCode = kerr.UnknownTopicOrPartition.Code
+			case consumed(t.Topic):
 				part.ErrorCode = kerr.GroupSubscribedToTopic.Code
-			} else if (has || g.hasPendingOffset(k)) && !seen[k] {
+			case (has || g.hasPendingOffset(k)) && !seen[k]:
 				keys, seen[k] = append(keys, k), true
 			}
 			topic.Partitions = append(topic.Partitions, part)

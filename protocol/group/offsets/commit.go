@@ -13,6 +13,9 @@ import (
 // records.
 const MaxGroupIDBytes = 1024
 
+// MemberEpochCommitVersion is the first OffsetCommit version that supports member epochs (KIP-848).
+const MemberEpochCommitVersion = 9
+
 // offsetKey identifies the topic partition of an offset.
 type offsetKey struct {
 	topic     string
@@ -80,7 +83,7 @@ func (c *Manager) commitOffsets(
 			}
 			return nil
 		})
-	if !c.memory.HasCapacity(memoryDelta) {
+	if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
 		reply(reject(kerr.CoordinatorNotAvailable))
 		return
 	}
@@ -179,13 +182,13 @@ func validateCommit(g *Group, now int64, producer coordination.Producer, r *kmsg
 	switch {
 	case producer.Transactional:
 		return validateTxnCommit(g, now, r)
-	case r.Group == "" || len(r.Group) > MaxGroupIDBytes:
+	case r.Group == "" && r.Generation < 0, len(r.Group) > MaxGroupIDBytes:
 		return kerr.InvalidGroupID
 	case g != nil:
 		return g.membership.ValidateOffsetCommit(now, r)
 	case r.Generation < 0:
 		return nil
-	case r.Version >= 9:
+	case r.Version >= MemberEpochCommitVersion:
 		return kerr.GroupIDNotFound
 	}
 	return kerr.IllegalGeneration
@@ -258,13 +261,14 @@ func (c *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 }
 
 // CheckFetch validates the member ID and epoch of an OffsetFetch request (KIP-447; version 9). It
-// returns nil if the request specifies no member.
+// returns nil if the request specifies neither, or if the group does not exist.
 func (c *Manager) CheckFetch(group string, member *string, epoch int32) *kerr.Error {
-	if member == nil || *member == "" || epoch < 0 {
+	g, id := c.groups[group], ""
+	if member != nil {
+		id = *member
+	}
+	if g == nil || id == "" && epoch < 0 {
 		return nil
 	}
-	if g := c.groups[group]; g != nil {
-		return g.membership.ValidateOffsetFetch(*member, epoch)
-	}
-	return kerr.UnknownMemberID
+	return g.membership.ValidateOffsetFetch(id, epoch)
 }

@@ -46,6 +46,11 @@ func (g *Group) MarkTombstoned() {
 	g.manager.groupTypes.ResetMembership(g, 0)
 }
 
+// NextEpoch returns the group epoch that follows current, which is 0 if no epoch has been persisted.
+func (g *Group) NextEpoch(current int32) int32 {
+	return max(current, g.manager.config.InitialEpoch) + 1
+}
+
 // Writable reports whether the log accepts writes.
 func (g *Group) Writable() bool { return g.manager.Writable() }
 
@@ -85,7 +90,7 @@ func (g *Group) OnSessionRenewed(deadline int64) {
 }
 
 // Charge adds bytes to the memory usage. A negative value releases memory.
-func (g *Group) Charge(bytes int64) { g.manager.memory.Charge(bytes) }
+func (g *Group) Charge(bytes int64) { g.manager.memory.Charge(g.ID, bytes) }
 
-// HasCapacity reports whether the memory budget has at least bytes available.
-func (g *Group) HasCapacity(bytes int64) bool { return g.manager.memory.HasCapacity(bytes) }
+// HasCapacity reports whether the group may grow by bytes. See coordination.Account.AdmitGrowth.
+func (g *Group) HasCapacity(bytes int64) bool { return g.manager.memory.AdmitGrowth(g.ID, bytes) }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // Config holds the limits common to all group types.
@@ -18,6 +19,9 @@ type Config struct {
 	// MaxWriteBytes limits the total record size of one request. Zero selects
 	// coordination.MaxWriteBytes.
 	MaxWriteBytes int
+	// InitialEpoch is the epoch of a new consumer, share or streams group before its first member
+	// joins. Kafka uses 1. Logs written with any value are compatible.
+	InitialEpoch int32
 	// Budget limits the memory used by groups. Nil means unlimited.
 	Budget coordination.Budget
 }
@@ -47,9 +51,12 @@ func New(config Config, groupTypes GroupTypes) *Manager {
 		active:     make(map[string]*Group),
 		loadTime:   math.MinInt64 / 2,
 	}
-	c.writer = coordination.NewWriter(&c.Uncommitted, c.decode, config.MaxWriteBytes)
+	c.writer = coordination.NewWriter(&c.Uncommitted, &c.memory, c.decode, config.MaxWriteBytes)
 	return c
 }
+
+// RunAs calls f and attributes the memory that it allocates to caller.
+func (c *Manager) RunAs(caller fairshare.Tenant, f func()) { c.memory.RunAs(caller, f) }
 
 // Replay implements coordination.StateMachine. Like Kafka, it skips unknown record types. Malformed
 // records are handled conservatively:
@@ -128,7 +135,7 @@ func (c *Manager) HandleRequest(
 
 // CreateGroup creates an empty group. It returns nil if the memory budget is exhausted.
 func (c *Manager) CreateGroup(now int64, id string) *Group {
-	if !c.memory.HasCapacity(groupOverhead) {
+	if !c.memory.AdmitGrowth(id, groupOverhead) {
 		return nil
 	}
 	return c.addGroup(now, id)
@@ -140,7 +147,7 @@ func (c *Manager) addGroup(now int64, id string) *Group {
 	c.groupTypes.ResetMembership(g, now)
 	c.groups[id] = g
 	g.markActive()
-	c.memory.Charge(int64(2*len(id)) + groupOverhead)
+	g.Charge(int64(2*len(id)) + groupOverhead)
 	return g
 }
 
@@ -174,16 +181,16 @@ func (c *Manager) DeleteMembership(id string) *kerr.Error {
 
 // removeGroup removes g and releases all of its memory.
 func (c *Manager) removeGroup(g *Group) {
-	c.memory.Charge(-g.membership.MemoryBytes())
+	g.Charge(-g.membership.MemoryBytes())
 	for k, o := range g.offsets {
-		c.memory.Charge(-offsetBytes(k, o))
+		g.Charge(-offsetBytes(k, o))
 	}
 	for k := range g.pendingOffsets {
 		g.clearPendingOffsets(k)
 	}
 	delete(c.groups, g.ID)
 	delete(c.active, g.ID)
-	c.memory.Charge(-int64(2*len(g.ID)) - groupOverhead)
+	g.Charge(-int64(2*len(g.ID)) - groupOverhead)
 }
 
 // FinishRequest cleans up a group left empty by a request. It removes a group that was never

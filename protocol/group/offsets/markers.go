@@ -67,7 +67,7 @@ func (c *Manager) needsFencingMarker(p *producerState, m batch.Marker, version i
 	case version >= 2:
 		return false
 	case p == nil:
-		return len(c.producers) < maxProducers && c.memory.HasCapacity(producerOverhead)
+		return len(c.producers) < maxProducers && c.memory.AdmitGrowth(markersKey, producerOverhead)
 	}
 	return m.CoordinatorEpoch > p.coordinatorEpoch
 }

@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"crypto/sha256"
 	"maps"
 	"slices"
 
@@ -24,6 +25,9 @@ type producerState struct {
 	coordinatorEpoch int32
 	groups           map[string]struct{} // groups in the open transaction; nil without a transaction
 	idleSince        int64               // time at which retention first saw no open transaction, or 0
+	// verifiedID is the hash of the transactional ID that the transaction coordinator confirmed for
+	// this producer. It is not persisted, so a new group coordinator verifies the producer again.
+	verifiedID [sha256.Size]byte
 }
 
 // offsetsByProducer holds the pending offsets of one topic partition by producer ID.
@@ -47,7 +51,7 @@ func (c *Manager) getOrCreateProducer(id int64) *producerState {
 		}
 		p = &producerState{coordinatorEpoch: -1}
 		c.producers[id] = p
-		c.memory.Charge(producerOverhead)
+		c.memory.Charge(producerAccountKey(id), producerOverhead)
 	}
 	return p
 }
@@ -72,7 +76,7 @@ func (c *Manager) expireProducers(now int64) {
 		case p.groups != nil:
 		case overLimit || p.idleSince > 0 && now-p.idleSince >= producerRetentionMS:
 			delete(c.producers, id)
-			c.memory.Charge(-producerOverhead)
+			c.memory.Charge(producerAccountKey(id), -producerOverhead)
 		case p.idleSince == 0 || p.idleSince > now:
 			p.idleSince = now
 		}

@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"crypto/sha256"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,7 +21,8 @@ type VerificationGuard struct {
 	invalidated bool // a marker may have ended the transaction
 }
 
-// Joined reports whether the partition is known to be part of the transaction.
+// Joined reports whether the partition is known to be part of the transaction, and the producer ID
+// is known to belong to the request's transactional ID.
 func (guard *VerificationGuard) Joined() bool { return guard.joined }
 
 // BeginTxnCommit validates a TxnOffsetCommit request. The caller must pass the guard to
@@ -39,7 +41,8 @@ func (c *Manager) BeginTxnCommit(r *kmsg.TxnOffsetCommitRequest) (*VerificationG
 	guard := &VerificationGuard{
 		producer: r.ProducerID,
 		epoch:    r.ProducerEpoch,
-		joined:   p != nil && p.groups != nil && p.epoch == r.ProducerEpoch,
+		joined: p != nil && p.groups != nil && p.epoch == r.ProducerEpoch &&
+			p.verifiedID == sha256.Sum256([]byte(r.TransactionalID)),
 	}
 	if c.guards == nil {
 		c.guards = make(map[int64][]*VerificationGuard)
@@ -93,6 +96,9 @@ func (c *Manager) CommitInTransaction(
 	c.commitOffsets(now, producer, toOffsetCommitRequest(r), topics, func(out kmsg.Response) {
 		reply(toTxnCommitResponse(r, out.(*kmsg.OffsetCommitResponse)))
 	})
+	if p := c.producers[r.ProducerID]; p != nil {
+		p.verifiedID = sha256.Sum256([]byte(r.TransactionalID))
+	}
 }
 
 // invalidatedGuardError returns the error for a request whose verification raced with a marker.
@@ -158,9 +164,19 @@ func validateTxnCommit(g *Group, now int64, r *kmsg.OffsetCommitRequest) *kerr.E
 	if r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil && !isShareGroup {
 		return nil
 	}
-	err := validateCommit(g, now, coordination.NoProducer, r)
-	if err == kerr.RebalanceInProgress {
+	if g == nil {
+		return validateCommit(nil, now, coordination.NoProducer, r)
+	}
+	// Every TxnOffsetCommit version can carry a member epoch, but older clients do not recognize
+	// STALE_MEMBER_EPOCH.
+	withEpoch := *r
+	withEpoch.Version = MemberEpochCommitVersion
+	err := g.membership.ValidateOffsetCommit(now, &withEpoch)
+	switch {
+	case err == kerr.RebalanceInProgress:
 		return nil
+	case err == kerr.StaleMemberEpoch && r.Version < MemberEpochCommitVersion:
+		return kerr.IllegalGeneration
 	}
 	return err
 }

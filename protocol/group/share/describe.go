@@ -24,6 +24,9 @@ func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Sha
 		return out
 	}
 	out.GroupState, out.GroupEpoch, out.AssignmentEpoch = g.state(), g.Epoch, g.targetEpoch.Epoch
+	if g.IsEmpty() { // no assignment is pending
+		out.AssignmentEpoch = g.Epoch
+	}
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m, d := g.members[id], kmsg.NewShareGroupDescribeResponseGroupMember()
 		d.MemberID, d.RackID, d.MemberEpoch, d.ClientID, d.ClientHost, d.SubscribedTopicNames =

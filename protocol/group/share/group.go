@@ -45,6 +45,8 @@ type Config struct {
 	MaxSize          int
 	// AssignmentInterval is the minimum time between assignments.
 	AssignmentInterval member.Interval
+	// Topics resolves names in the latest metadata for PruneDeletedTopics. Nil disables pruning.
+	Topics offsets.TopicLookup
 }
 
 // Service handles share group requests for one coordinator partition.

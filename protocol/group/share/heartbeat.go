@@ -169,7 +169,7 @@ func (g *group) updateSubscription(
 	}
 	if isNew || hash != g.Hash || !slices.Equal(m.Topics, updated.Topics) {
 		records = append(records,
-			g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}}))
+			g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.NextEpoch(g.Epoch), Hash: hash}}))
 	}
 	if err := g.WriteUpdate(ctx.Version, changed, records); err != nil {
 		return err
@@ -217,7 +217,7 @@ func (g *group) updateTargetAssignment(now int64, topics offsets.TopicLookup) *k
 			records = append(records, g.Key(targetType, members[i]).Record(next))
 		}
 	}
-	if initialized := g.initialized.mergeTopics(all, topics); !slices.EqualFunc(initialized, g.initialized,
+	if initialized := g.initialized.mergeTopics(all); !slices.EqualFunc(initialized, g.initialized,
 		InitializedTopic.equal) {
 		records = append(records, g.Key(initializedType, "").Record(&initialized))
 	}
@@ -274,12 +274,12 @@ func (t InitializedTopic) equal(o InitializedTopic) bool {
 	return t.ID == o.ID && t.Name == o.Name && t.FirstAdded == o.FirstAdded && slices.Equal(t.Partitions, o.Partitions)
 }
 
-// mergeTopics returns the union of v and added, omitting deleted topics.
-func (v initializedTopics) mergeTopics(added []InitializedTopic, topics offsets.TopicLookup) initializedTopics {
+// mergeTopics returns the union of v and added. It retains topics that appear to be deleted, because
+// heartbeats may use stale metadata; see Service.PruneDeletedTopics.
+func (v initializedTopics) mergeTopics(added []InitializedTopic) initializedTopics {
 	var all initializedTopics
 	for _, t := range v {
-		id, n := topics(t.Name)
-		if n > 0 && id == t.ID && !slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID }) {
+		if !slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID }) {
 			all = append(all, t)
 		}
 	}

@@ -62,6 +62,25 @@ func (c *Service) updateInitializedTopics(
 	})
 }
 
+// PruneDeletedTopics removes deleted topics from the initialized topics of all share groups. The
+// caller must first confirm that Config.Topics is current. A wrongly removed topic would skip the
+// records of added partitions, and its state would survive the deletion of the group.
+func (c *Service) PruneDeletedTopics() {
+	if c.config.Topics == nil {
+		return
+	}
+	for _, listed := range c.manager.List(nil, offsets.NameFilter{offsets.Share: true}) {
+		g := c.lookupGroup(listed.Group)
+		next := slices.DeleteFunc(slices.Clone(g.initialized), func(t InitializedTopic) bool {
+			id, n := c.config.Topics(t.Name)
+			return n == 0 || id != t.ID
+		})
+		if len(next) < len(g.initialized) {
+			_ = g.Write([]coordination.Record{g.Key(initializedType, "").Record(&next)}) // the next call retries
+		}
+	}
+}
+
 // FindTopic returns the entry for a topic ID, or the zero value if it is not found. topics must be
 // sorted by ID, as returned by Service.InitializedTopics.
 func FindTopic(topics []InitializedTopic, id [16]byte) InitializedTopic {

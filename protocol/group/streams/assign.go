@@ -44,7 +44,7 @@ func (g *group) updateMemberAndTopology(
 	}
 	if changed || next != g.groupEpoch || plan.Ready() && g.initialDelayEnd == 0 && g.epoch == g.targetEpoch.Epoch &&
 		g.hasNoActiveTargets() {
-		next.epoch++
+		next.epoch = g.NextEpoch(next.epoch)
 		records = append(records, g.Key(epochType, "").Record(&next))
 	}
 	if err := g.WriteUpdate(ctx.Version, changed, records); err != nil {

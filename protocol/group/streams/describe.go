@@ -25,6 +25,9 @@ func (c *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 	}
 	assignor := "sticky"
 	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state(), g.epoch, g.targetEpoch.Epoch, &assignor
+	if g.IsEmpty() { // no assignment is pending
+		out.AssignmentEpoch = g.epoch
+	}
 	out.Topology = g.describeTopology()
 	for _, m := range g.sortedMembers() {
 		d := kmsg.NewStreamsGroupDescribeResponseGroupMember()

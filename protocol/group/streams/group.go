@@ -56,6 +56,7 @@ type groupMember struct {
 	senderDigest   digest // last group topology sent and its sender; see digestWithSender
 	taskOffsets    []taskOffset
 	reporting      offsetReporting
+	progress       map[task]restoreProgress // migrating tasks whose lag is unknown
 }
 
 // Config holds the Kafka settings for streams groups.
@@ -148,10 +149,10 @@ func (g *group) ValidateOffsetCommit(_ int64, r *kmsg.OffsetCommitRequest) *kerr
 	switch {
 	case m == nil:
 		return kerr.UnknownMemberID
+	case r.Version < offsets.MemberEpochCommitVersion:
+		return kerr.UnsupportedVersion
 	case r.Generation == m.epoch, r.Generation < m.epoch && g.ownedSinceEpoch(m, r):
 		return nil
-	case r.Version < 9:
-		return kerr.IllegalGeneration
 	}
 	return kerr.StaleMemberEpoch
 }

@@ -94,6 +94,7 @@ func (c *Service) handleHeartbeat(
 		return nil, false, err
 	}
 	g.updateTaskOffsets(m, r)
+	g.sampleRestoreProgress(now, m, ctx)
 	if err := g.reconcileMember(now, m, reported, ctx); err != nil {
 		return nil, false, &protocol.Error{Kafka: err}
 	}
@@ -102,12 +103,27 @@ func (c *Service) handleHeartbeat(
 	if r.ShutdownApplication {
 		g.shutdownRequester = m.id
 	}
-	// A mismatch with the reported tasks indicates a lost response.
-	full := r.MemberEpoch != m.epoch || !m.assigned.equal(previous.assigned) ||
-		reported != nil && !reported.equal(m.assigned)
+	full := r.MemberEpoch != m.epoch || !m.assigned.equal(previous.assigned) || g.shouldResendTasks(m, reported)
 	out = g.heartbeatResponse(r, m, ctx, full)
 	out.TopologyDescriptionRequired = r.Version >= 1 && g.maybeRequestDescription(now, m)
 	return out, createTopics, nil
+}
+
+// shouldResendTasks reports whether to repeat an unchanged assignment. A mismatch with the reported
+// tasks indicates a lost response. The assignment is not repeated if a pending target assignment is
+// about to replace it, unless m must revoke tasks first.
+func (g *group) shouldResendTasks(m *groupMember, reported *tasksByRole) bool {
+	return reported != nil && !reported.equal(m.assigned) &&
+		(g.epoch == g.targetEpoch.Epoch || m.memberState == member.Unrevoked)
+}
+
+// shouldExpediteHeartbeat reports whether m awaits an assignment and needs a short heartbeat interval.
+func (g *group) shouldExpediteHeartbeat(m *groupMember) bool {
+	if g.plan.Status == topology.MissingSourceTopics {
+		return false // Kafka Streams fails if the topics are still missing after two intervals
+	}
+	return g.initialDelayEnd != 0 || len(g.plan.Missing) > 0 || m.memberState == member.Unreleased ||
+		m.epoch < g.epoch && m.memberState == member.Stable
 }
 
 // updateInitialDelay starts the initial rebalance delay when the first member joins and clears it
@@ -158,8 +174,7 @@ func (g *group) heartbeatResponse(
 ) *kmsg.StreamsGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = m.id, m.epoch, int32(ctx.HeartbeatIntervalMS)
-	if g.initialDelayEnd != 0 || len(g.plan.Missing) > 0 || m.memberState == member.Unreleased ||
-		m.epoch < g.epoch && m.memberState == member.Stable {
+	if g.shouldExpediteHeartbeat(m) {
 		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS,
 			max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
@@ -178,8 +193,10 @@ func (g *group) heartbeatResponse(
 	return out
 }
 
-// buildStatuses returns the non-error conditions to report to m.
-func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) (all []kmsg.StreamsGroupHeartbeatResponseStatus) {
+// buildStatuses returns the non-error conditions to report to m. The result is never nil, because
+// clients retain their previous statuses if the list is null.
+func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) []kmsg.StreamsGroupHeartbeatResponseStatus {
+	all := []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	addStatus := func(s topology.Status, detail string, args ...any) {
 		all = append(all, kmsg.StreamsGroupHeartbeatResponseStatus{
 			StatusCode: int8(s), StatusDetail: fmt.Sprintf(detail, args...),

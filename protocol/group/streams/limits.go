@@ -75,8 +75,6 @@ func validateJoinHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error
 	case owned == nil || owned.len() > 0:
 		return protocol.Errorf(kerr.InvalidRequest,
 			"ActiveTasks, StandbyTasks and WarmupTasks must be empty when (re-)joining.")
-	case r.ProcessID == nil:
-		return protocol.Errorf(kerr.InvalidRequest, "ProcessId must be non-null when (re-)joining.")
 	case r.Topology == nil:
 		return protocol.Errorf(kerr.InvalidRequest, "Topology must be non-null when (re-)joining.")
 	}

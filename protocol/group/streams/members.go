@@ -138,6 +138,9 @@ func (g *group) handleLeave(
 	if err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
+	if r.ShutdownApplication && !g.IsEmpty() {
+		g.shutdownRequester = m.id
+	}
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 	out.MemberID, out.MemberEpoch = r.MemberID, r.MemberEpoch
 	return out, nil

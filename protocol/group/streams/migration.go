@@ -81,7 +81,7 @@ func (g *group) interimOwner(t task, to *groupMember, lag int64) *groupMember {
 	var ready *groupMember
 	for _, id := range g.taskHolders[t] {
 		m := g.members[id]
-		if m.assigned.withoutActive().roleOf(t) == numRoles || !m.offsetFor(t).isCaughtUp(lag) {
+		if m.assigned.withoutActive().roleOf(t) == numRoles || !m.isReplicaCaughtUp(t, lag) {
 			continue
 		}
 		if m.process == to.process {

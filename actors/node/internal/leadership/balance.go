@@ -25,10 +25,11 @@ func (l *Manager) RunBalancer() {
 // balanceOnce runs one balancing round and reports whether this node is ineligible to lead.
 func (l *Manager) balanceOnce(now time.Time, wasIneligible bool) (ineligible bool) {
 	l.uptimes.update(now, l.nodeCtx.Peers(), l.nodeCtx.Transport.Up)
+	l.evacuated.Store(l.nodeCtx.Impairment() != "" && !l.hasLeader())
 	if l.draining.Load() {
 		return wasIneligible
 	}
-	l.announceFencing()
+	l.announceHealth()
 	if ineligible = l.transferIfIneligible(wasIneligible); !ineligible {
 		l.transferToPreferredLeaders(now)
 	}

@@ -3,8 +3,8 @@
 // on disk space, and before shutdown.
 //
 // An announcement is a leader's report of its Raft group, epoch and ISR. The leader cache holds the
-// latest announcement per group. A node is ineligible to lead while it is stopping, fenced, in
-// maintenance or low on space.
+// latest announcement per group. A node is ineligible to lead while it is stopping, fenced,
+// impaired, in maintenance or low on space.
 //
 // Manager owns the cache, the set of stopping peers, peer uptimes and the draining flag. Other
 // components use LeaderOf, WaitUntil and Updates.

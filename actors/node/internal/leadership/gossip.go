@@ -51,21 +51,21 @@ func (l *Manager) SendFullState(peer metadata.NodeID) {
 	l.sendEligibility(peer)
 }
 
-// sendEligibility notifies a peer whether it may transfer leadership to this node. A fenced node
+// sendEligibility notifies a peer whether it may transfer leadership to this node. An unhealthy node
 // reports itself as stopping, which older builds also honor.
 func (l *Manager) sendEligibility(peer metadata.NodeID) {
-	rpc.Notify(l.nodeCtx, peer, stoppingRPC, l.draining.Load() || l.nodeCtx.Fenced())
+	rpc.Notify(l.nodeCtx, peer, stoppingRPC, l.draining.Load() || l.isUnhealthy())
 }
 
-// fencingAnnouncements is the number of rounds in which a node announces the end of its fencing,
+// recoveryAnnouncements is the number of rounds in which a node announces its recovery,
 // because a notification can be lost. SendFullState covers peers that are disconnected for longer.
-const fencingAnnouncements = 30
+const recoveryAnnouncements = 30
 
-// announceFencing notifies the connected peers while this node is fenced, and shortly afterward.
-func (l *Manager) announceFencing() {
+// announceHealth notifies the connected peers while this node is unhealthy, and shortly afterward.
+func (l *Manager) announceHealth() {
 	switch {
-	case l.nodeCtx.Fenced():
-		l.announcementsLeft = fencingAnnouncements
+	case l.isUnhealthy():
+		l.announcementsLeft = recoveryAnnouncements
 	case l.announcementsLeft == 0:
 		return
 	default:

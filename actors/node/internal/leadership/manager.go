@@ -30,14 +30,15 @@ type SpaceMonitor interface {
 
 // Manager tracks Raft group leaders and transfers local leaderships. It is safe for concurrent use.
 type Manager struct {
-	nodeCtx  *nodectx.Node
-	replicas Replicas
-	space    SpaceMonitor
-	cache    *leaderCache
-	stopping nodectx.NodeSet // peers that are stopping or fenced
-	uptimes  uptimeTracker
-	draining atomic.Bool // set by Drain and never cleared
-	// announcementsLeft counts the remaining rounds of announceFencing. Only RunBalancer accesses it.
+	nodeCtx   *nodectx.Node
+	replicas  Replicas
+	space     SpaceMonitor
+	cache     *leaderCache
+	stopping  nodectx.NodeSet // peers that are stopping, fenced or impaired
+	uptimes   uptimeTracker
+	draining  atomic.Bool // set by Drain and never cleared
+	evacuated atomic.Bool
+	// announcementsLeft counts the remaining rounds of announceHealth. Only RunBalancer accesses it.
 	announcementsLeft int
 }
 

@@ -12,31 +12,39 @@ import (
 func (u *Manager) RunRetention() {
 	interval := u.Settings.Millis("log.retention.check.interval.ms")
 	u.refreshClusterTime() // initializes the offset used by ToClusterTime
-	u.nodeCtx.Every(interval, func(time.Time) {
-		expiration := u.Settings.Number("producer.id.expiration.ms")
-		now := u.refreshClusterTime()
-		if !u.metadataCurrent("retention") {
-			return
-		}
-		if !now.ok {
-			now.ms = 0 // disables time-based retention; size-based retention still applies
-		}
-		if !now.confirmed {
-			expiration = 0 // prevents writing a timestamp to the log
-		}
-		u.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
-			ref.Send(&replica.Maintain{
-				Policy:           t.Settings().Policy,
-				Now:              now.ms,
-				EnforceRetention: true,
-				Expiration:       expiration,
-				Done: func(t replica.MaintenanceResult) {
-					if t.NewLogStart >= 0 {
-						u.nodeCtx.Log.Info("retention deleted records",
-							"topic", p.Topic, "partition", p.Index, "log_start", t.NewLogStart)
-					}
-				},
-			})
+	if d := u.Settings.Millis("producer.id.expiration.check.interval.ms"); d < interval {
+		u.nodeCtx.StartTask(func() { u.nodeCtx.Every(d, func(time.Time) { u.expireState(false) }) })
+	}
+	u.nodeCtx.Every(interval, func(time.Time) { u.expireState(true) })
+}
+
+// expireState instructs local leaders to expire idle producers and, if deleteRecords is set, to apply retention.
+func (u *Manager) expireState(deleteRecords bool) {
+	now := u.refreshClusterTime()
+	if !u.metadataCurrent("retention") {
+		return
+	}
+	expiration := u.Settings.Number("producer.id.expiration.ms")
+	if !now.ok {
+		now.ms = 0 // disables time-based retention; size-based retention still applies
+	}
+	if !now.confirmed {
+		expiration = 0 // prevents writing a timestamp to the log
+	}
+	u.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
+		policy := t.Settings().Policy
+		policy.Delete = policy.Delete && deleteRecords
+		ref.Send(&replica.Maintain{
+			Policy:           policy,
+			Now:              now.ms,
+			EnforceRetention: true,
+			Expiration:       expiration,
+			Done: func(t replica.MaintenanceResult) {
+				if t.NewLogStart >= 0 {
+					u.nodeCtx.Log.Info("retention deleted records",
+						"topic", p.Topic, "partition", p.Index, "log_start", t.NewLogStart)
+				}
+			},
 		})
 	})
 }

@@ -42,7 +42,7 @@ type joinResponse struct {
 }
 
 const (
-	joinTimeout       = 3 * time.Second // timeout of one joinRPC call
+	joinTimeout       = 3 * time.Second // base timeout of one joinRPC call
 	joinRetryInterval = 200 * time.Millisecond
 )
 
@@ -75,7 +75,7 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 		return joinResponse{RetryReason: retryReason}, nil
 	}
 	for _, c := range commands {
-		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout/2)
+		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 		r, err := m.Submit(ctx, c)
 		cancel()
 		switch {
@@ -192,10 +192,22 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 
 // requestJoin tries each seed once, until one accepts or permanently rejects the request.
 func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
-	for _, seed := range m.seeds() {
-		resp, err = m.requestJoinFrom(seed, req)
+	responded := false
+	var failed []int
+	for i, send := range m.seeds() {
+		ctx, end := m.joinTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, i, joinTimeout)
+		resp, err = joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
+		end()
+		if responded = responded || err == nil; err != nil {
+			failed = append(failed, i)
+		}
 		if err == nil && resp.RetryReason == "" || errors.As(err, new(*transport.RemoteError)) {
 			break
+		}
+	}
+	if responded { // connection setup works, so a seed that is down must not delay later rounds further
+		for _, i := range failed {
+			m.joinTimeouts.reset(i)
 		}
 	}
 	return resp, err
@@ -217,12 +229,6 @@ func (m *Manager) seeds() (all []seedCallFunc) {
 		})
 	}
 	return all
-}
-
-func (m *Manager) requestJoinFrom(send seedCallFunc, req joinRequest) (joinResponse, error) {
-	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout)
-	defer cancel()
-	return joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
 }
 
 // applyJoinResponse connects to the listed nodes, creates the metadata replica if needed, and

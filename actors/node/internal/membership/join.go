@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	handshakeTimeout       = 500 * time.Millisecond // timeout of one handshakeRPC call
+	handshakeTimeout       = 500 * time.Millisecond // base timeout of one handshakeRPC call
 	handshakeRetryInterval = 50 * time.Millisecond  // delay between handshake rounds
 	waitLogInterval        = 5 * time.Second        // interval between log messages about a continuing wait
 )
@@ -143,8 +143,8 @@ func (m *Manager) PeerClocks(nodes []metadata.NodeID) map[metadata.NodeID]int64 
 var handshakeRPC = rpc.Method[handshake, handshake]{Name: "hello", AllowUnverified: true}
 
 func (m *Manager) handshakePeer(peer metadata.NodeID, self handshake) (handshake, bool) {
-	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, handshakeTimeout)
-	defer cancel()
+	ctx, end := m.handshakeTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
+	defer end()
 	h, err := handshakeRPC.Call(ctx, m.nodeCtx.Transport, peer, self)
 	return h, err == nil
 }

@@ -48,6 +48,9 @@ type Manager struct {
 	peerRuns            peerRuns
 	rollbackChecked     atomic.Bool // the startup rollback check has finished
 
+	handshakeTimeouts adaptiveTimeouts[metadata.NodeID]
+	joinTimeouts      adaptiveTimeouts[int] // by index in seeds
+
 	recordMu      sync.Mutex // serializes updates of the node record
 	recordVersion uint64     // store version after the last record update; guarded by recordMu
 

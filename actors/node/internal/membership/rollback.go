@@ -159,6 +159,11 @@ func (m *Manager) PreventDowngrade() {
 		m.nodeCtx.Identity().Extended {
 		return
 	}
+	m.RewriteRecord()
+}
+
+// RewriteRecord persists the node record with the peers' latest runs. A failure is fatal.
+func (m *Manager) RewriteRecord() {
 	if err := m.updateRecord(func(*storage.Node) {}); err != nil {
 		m.nodeCtx.FatalUnlessStopping(err)
 	}
@@ -194,8 +199,8 @@ var runCheckRPC = rpc.Method[runReport, runCheckResponse]{Name: "run", AllowUnve
 // checkRun performs a mutual rollback check with a peer. rollback is the peer's evidence, if any,
 // that the local disk was rolled back. On error, the nodes must not exchange Raft messages yet.
 func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
-	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, handshakeTimeout)
-	defer cancel()
+	ctx, end := m.handshakeTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
+	defer end()
 	resp, err := runCheckRPC.Call(ctx, m.nodeCtx.Transport, peer, m.newRunReport())
 	if err != nil {
 		return "", err
@@ -349,9 +354,7 @@ func (m *Manager) SendRunReports() {
 			m.nodeCtx.Transport.Notify(peer, RunReportKind, body)
 		}
 		if m.shouldPersistPeerRuns() {
-			if err := m.updateRecord(func(*storage.Node) {}); err != nil {
-				m.nodeCtx.FatalUnlessStopping(err)
-			}
+			m.RewriteRecord()
 		}
 	})
 }

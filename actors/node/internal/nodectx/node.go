@@ -53,6 +53,7 @@ type Node struct {
 	identity   atomic.Pointer[storage.Node]   // nil until loaded from disk
 	meta       atomic.Pointer[replica.Ref]    // metadata replica; nil until opened
 	fenced     atomic.Bool
+	impairment atomic.Value // string
 	fatal      func(error)
 	stop       func()
 	markFailed func() // closes Failed and stops the node
@@ -99,6 +100,15 @@ func (n *Node) Fenced() bool { return n.fenced.Load() }
 
 // SetFenced fences or unfences the node.
 func (n *Node) SetFenced(fenced bool) { n.fenced.Store(fenced) }
+
+// Impairment describes the partial failure because of which the node must not lead, or returns "".
+func (n *Node) Impairment() string {
+	cause, _ := n.impairment.Load().(string)
+	return cause
+}
+
+// SetImpairment sets the result of Impairment.
+func (n *Node) SetImpairment(cause string) { n.impairment.Store(cause) }
 
 // Identity returns the persisted node record. The caller must not modify it.
 func (n *Node) Identity() *storage.Node { return n.identity.Load() }

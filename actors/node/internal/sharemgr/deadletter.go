@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -24,6 +25,8 @@ type Client struct {
 	// exists.
 	Create  func(ctx context.Context, topic string, settings map[string]string) error
 	Setting func(name string) configdef.Value // returns a broker setting
+	// Authorizer returns the current authorizer. Append and Create do not check ACLs.
+	Authorizer func() authz.Authorizer
 }
 
 // appendRequest carries a batch of dead-letter records for a partition.
@@ -44,14 +47,15 @@ var deadLetterRPC = rpc.Method[appendRequest, appendResponse]{Name: "dead-letter
 
 func (s *Manager) newDeadLetterWriter() *deadletter.Writer {
 	return deadletter.New(deadletter.Options{
-		Runtime: s.nodeCtx,
-		Logger:  s.nodeCtx.Log,
-		Context: s.nodeCtx.Context,
-		Do:      s.nodeCtx.StartTask,
-		Image:   s.nodeCtx.Image,
-		Setting: s.options.Client.Setting,
-		Create:  s.options.Client.Create,
-		Append:  s.appendToLeader,
+		Runtime:    s.nodeCtx,
+		Logger:     s.nodeCtx.Log,
+		Context:    s.nodeCtx.Context,
+		Do:         s.nodeCtx.StartTask,
+		Image:      s.nodeCtx.Image,
+		Setting:    s.options.Client.Setting,
+		Authorizer: s.options.Client.Authorizer,
+		Create:     s.options.Client.Create,
+		Append:     s.appendToLeader,
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -98,6 +99,14 @@ type stateResponse struct {
 // shareStateRPC executes a command on the receiver's share coordinator.
 var shareStateRPC = rpc.Method[sharestate.Command, stateResponse]{Name: "share-state"}
 
+// tenantStateRPC is shareStateRPC for a command with a Caller.
+var tenantStateRPC = rpc.Method[tenantStateRequest, stateResponse]{Name: "share-state-tenant"}
+
+type tenantStateRequest struct {
+	Command sharestate.Command `json:"Command"`
+	Caller  fairshare.Tenant   `json:"Caller"`
+}
+
 // RegisterRPCs registers the share group RPC handlers.
 func (s *Manager) RegisterRPCs(table *rpc.Registry) {
 	deadLetterRPC.HandleAsync(table, s.handleDeadLetterAppend)
@@ -111,14 +120,20 @@ func (s *Manager) RegisterRPCs(table *rpc.Registry) {
 		})
 	})
 	partitionInitRPC.HandleAsync(table, s.handlePartitionInit)
-	shareStateRPC.HandleAsync(table, func(_ metadata.NodeID, c sharestate.Command, reply func(stateResponse, error)) {
-		s.executeLocal(c, func(state sharestate.State, err *kerr.Error) {
-			if err != nil {
-				reply(stateResponse{Code: err.Code}, nil)
-				return
-			}
-			reply(stateResponse{State: state}, nil)
-		})
+	shareStateRPC.HandleAsync(table, s.handleStateCommand)
+	tenantStateRPC.HandleAsync(table, func(n metadata.NodeID, r tenantStateRequest, reply func(stateResponse, error)) {
+		r.Command.Caller = r.Caller
+		s.handleStateCommand(n, r.Command, reply)
+	})
+}
+
+func (s *Manager) handleStateCommand(_ metadata.NodeID, c sharestate.Command, reply func(stateResponse, error)) {
+	s.executeLocal(c, func(state sharestate.State, err *kerr.Error) {
+		if err != nil {
+			reply(stateResponse{Code: err.Code}, nil)
+			return
+		}
+		reply(stateResponse{State: state}, nil)
 	})
 }
 

@@ -166,7 +166,7 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 		Draining: o.Leaders.Draining(),
 		DiskUsed: usage.Disk,
 		DiskFree: usage.Free,
-		Stalls:   o.stalls.list(),
+		Stalls:   append(o.stalls.list(), o.nodeConditions()...),
 	}
 	for _, e := range storage.QuarantinedStores(o.Disk) {
 		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{
@@ -191,6 +191,20 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 	r.Members, r.Blockers, r.OverdueTxns = o.reconfiguringVoterSets(image), o.blockingTxns(ctx), o.overdueTxns(ctx)
 	r.Blockers = append(r.Blockers, o.blockingMembers(ctx)...)
 	return r
+}
+
+// nodeConditions reports whether this node is impaired or fenced.
+func (o *Observer) nodeConditions() (all []health.Stall) {
+	if cause := o.nodeCtx.Impairment(); cause != "" {
+		all = append(all, health.Stall{Phase: health.Impaired, Detail: cause})
+	}
+	if o.nodeCtx.Fenced() {
+		all = append(all, health.Stall{
+			Phase:  health.Fenced,
+			Detail: "its metadata is stale, so it rejects clients; check its disk and its link to the metadata leader",
+		})
+	}
+	return all
 }
 
 // laggingFollowers returns the followers that are unreachable or have lagged for at least the stall

@@ -88,7 +88,7 @@ func (o *Observer) isCatchingUp(r *replica.Ref, v *replica.View) bool {
 // CheckReady returns nil if the node can accept new clients, and the reason otherwise. A partition
 // without quorum does not affect readiness, because no other node can serve it either.
 func (o *Observer) CheckReady() error {
-	s := o.Status()
+	s, impairment := o.Status(), o.nodeCtx.Impairment()
 	switch {
 	case s.Draining:
 		return errors.New("draining: transferring leaderships")
@@ -98,6 +98,8 @@ func (o *Observer) CheckReady() error {
 		return errors.New("not a member of the cluster yet")
 	case o.nodeCtx.Fenced():
 		return nodectx.ErrFenced
+	case impairment != "":
+		return fmt.Errorf("node is impaired: %s", impairment)
 	case s.MetaLeader < 0:
 		return errors.New("the metadata has no leader")
 	case s.LeaderlessWithQuorum > 0:

@@ -66,23 +66,26 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 	}
 	t.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
 		Name: "transactions", Topic: metadata.TransactionState, Partition: coordination.PartitionOf,
-		New: t.newCoordinator, Retention: retentionInterval, Memory: o.Memory, AfterBatch: t.afterBatch,
+		New: t.newCoordinator, Memory: o.Memory, AfterBatch: t.afterBatch,
+		Retention: min(retentionInterval, o.Settings.Millis(expirationIntervalSetting)),
 	}, o.Coordinator)
 	return t
 }
 
 func (t *Manager) newCoordinator(b coordination.Budget) *txn.Coordinator {
 	return txn.New(txn.Config{
-		MaxTimeoutMS:   int32(t.Settings.Number("transaction.max.timeout.ms")),
-		ExpirationMS:   t.Settings.Number("transactional.id.expiration.ms"),
-		NextProducerID: t.producers.next,
-		Budget:         b,
+		MaxTimeoutMS:         int32(t.Settings.Number("transaction.max.timeout.ms")),
+		ExpirationMS:         t.Settings.Number("transactional.id.expiration.ms"),
+		ExpirationIntervalMS: t.Settings.Number(expirationIntervalSetting),
+		NextProducerID:       t.producers.next,
+		Budget:               b,
 	})
 }
 
 const (
-	// retentionInterval is the interval at which coordinators may expire transactional IDs. They
-	// scan less often.
+	expirationIntervalSetting = "transaction.remove.expired.transaction.cleanup.interval.ms"
+	// retentionInterval is the maximum interval at which coordinators may expire transactional IDs, so that an
+	// incomplete scan resumes before the next scan is due.
 	retentionInterval = time.Minute
 	// coordinatorStartInterval bounds the delay before a first-time leader resumes its
 	// predecessor's transactions.

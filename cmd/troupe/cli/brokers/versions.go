@@ -105,7 +105,7 @@ func featuresCommand(t *cli.Tool) *cobra.Command {
 		Use: "features", Short: "Show or change cluster feature levels", Args: cobra.NoArgs,
 		Long: "Show the finalized and supported feature levels. After upgrading all nodes, use " +
 			"--set to finalize the upgrade.",
-		Example: "  troupe broker features\n  troupe broker features --set troupe.version=5",
+		Example: "  troupe broker features\n  troupe broker features --set troupe.version=6",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			if len(set) > 0 {
 				return setFeatures(ctx, s, set, downgrade, dryRun)

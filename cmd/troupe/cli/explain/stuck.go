@@ -127,7 +127,7 @@ func checkISR(ctx context.Context, s *cli.Session, e *Explanation, p kadm.Partit
 			"start nodes " + cli.FormatCell(offline), fmt.Sprintf("troupe explain node %d", offline[0]),
 		}
 	}
-	if len(p.ISR) < minISR {
+	if len(p.ISR) < min(minISR, len(p.Replicas)) {
 		e.AddCause("writes with acks=all are rejected: too few replicas are in sync", evidence, remedies)
 	} else {
 		e.AddCause("a replica is out of sync: writes succeed, but another failure may block them", evidence, remedies)

@@ -50,7 +50,8 @@ it republishes the selected records even if they were redriven before.
 Each republished record has the header ` + deadletter.HeaderRedriven + `, which identifies its dead-letter record.
 
 Any client with write access to the dead-letter topic can forge a record. A record is therefore rejected if the group has
-no offsets for its source topic, unless you allow that topic with --topic.`,
+no offsets for its source topic. If the cluster enforces ACLs, a copy is also rejected if its source record differs or
+was deleted. To skip both checks for a source topic, pass --topic.`,
 		Example: `  troupe group redrive orders                         # count the pending records
   troupe group redrive orders --yes --rate 50         # redrive new records at 50 per second
   troupe group redrive orders --partition 0 --offset 17:18 --yes        # redrive a single record
@@ -62,7 +63,7 @@ no offsets for its source topic, unless you allow that topic with --topic.`,
 		"dead-letter-topic", "", "dead-letter topic to read (default: from the group configuration)")
 	f.StringVar(&r.to, "to", "", "write all records to this topic instead of their source topics")
 	f.StringSliceVar(&r.allowedTopics, "topic", nil,
-		"also allow these source topics, even if the group has no offsets for them")
+		"source topics whose dead-letter records are trusted without verification")
 	f.IntVar(&r.rate, "rate", 100, "maximum number of records per second")
 	f.StringVar(&r.offset, "offset", "", "start position in the dead-letter topic, or a range as FROM:TO")
 	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "partitions of the dead-letter topic to read (default: all)")

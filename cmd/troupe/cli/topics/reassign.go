@@ -29,7 +29,8 @@ func moveCommand(t *cli.Tool) *cobra.Command {
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: t.CompleteTopics,
 		Long: "Reassign partition replicas. The old replicas remain until the new replicas have caught up.\n" +
-			"Check progress with `troupe topic moves`. Use --cancel to restore the previous assignment.",
+			"Check progress with `troupe topic moves`. Use --cancel to restore the previous assignment.\n" +
+			"The partitions are excluded from automatic balancing until you run `troupe cluster unpin`.",
 		Example: `  troupe topic move orders --replicas 3           # use three replicas, placed by rack and load
   troupe topic move orders --partition 0 --to 2,3,1   # broker 2 becomes the preferred leader
   troupe topic move orders --cancel`,

@@ -30,15 +30,3 @@ func Write(to io.Writer, dir string, files []File, modTime time.Time) error {
 	}
 	return errors.Join(t.Close(), compressed.Close())
 }
-
-// Redact replaces sensitive names with pseudonyms, in place. A name found in any file is replaced
-// in all files.
-func Redact(files []File) {
-	var n Redactor
-	for _, f := range files {
-		n.CollectNames(string(f.Text))
-	}
-	for i := range files {
-		files[i].Text = []byte(n.Redact(string(files[i].Text)))
-	}
-}

@@ -1,63 +1,70 @@
 package bundle
 
 import (
-	"strings"
+	"bytes"
+	"context"
+	"runtime/pprof"
 	"testing"
 )
 
-// Redact removes all sensitive names and uses the same pseudonyms in every file.
-func TestRedactReplacesNamesConsistently(t *testing.T) {
-	files := []File{
-		{"metrics", []byte(`end_offset{topic="orders",partition="3"} 7
-lag{group="bill \"ing\"",topic="orders.eu",partition="0"} 1
-used{user="alice",client_id="shop",ip=""} 2
-internal{topic="__meta",partition="0"} 0
-`)},
-		{"status", []byte(
-			`{"kafka": "b1.example.com:9092", "problems": [{"partition": "orders-12", "reason": "node 2 at b1.example.com has no replica of orders-12; 10.1.2.3:9095 is unreachable, 127.0.0.1 is not"}]}`)},
+// checkRedacted fails if text contains the word "private" or lacks any of want.
+func checkRedacted(t *testing.T, text []byte, want ...string) {
+	t.Helper()
+	if bytes.Contains(text, []byte("private")) {
+		t.Errorf("output contains a name:\n%s", text)
 	}
-	Redact(files)
-	all := string(files[0].Text) + string(files[1].Text)
-	for _, name := range []string{"orders", "ing", "alice", "shop", "example", "10.1.2.3"} {
-		if strings.Contains(strings.NewReplacer("partition", "", "missing", "").Replace(all), name) {
-			t.Errorf("%s was not redacted:\n%s", name, all)
-		}
-	}
-	for _, want := range []string{
-		`topic="topic1",partition="3"`, `"partition": "topic1-12"`, "replica of topic1-12", `"kafka": "host1:9092"`,
-		"at host1 has", `__meta`, "127.0.0.1",
-	} {
-		if !strings.Contains(all, want) {
-			t.Errorf("output does not contain %s:\n%s", want, all)
+	for _, part := range want {
+		if !bytes.Contains(text, []byte(part)) {
+			t.Errorf("output does not contain %s:\n%s", part, text)
 		}
 	}
 }
 
-// Redact also removes the host and user names in the node configuration.
+func TestRedactReplacesNamesConsistently(t *testing.T) {
+	var r Redactor
+	checkRedacted(t, r.Metrics([]byte(`# TYPE end_offset gauge
+end_offset{topic="private",partition="3"} 7
+lag{group="a\",state=\"private",topic="__private"} 1e+06
+used{user="12345",new_label="private",ip=""} 2
+internal{topic="__meta",le="+Inf"} 0
+private text
+`)), "# TYPE", `{topic="topic1",partition="3"} 7`, `{group="group1",topic="topic2"} 1e+06`,
+		`{user="user1",new_label="new_label1",ip=""}`, `{topic="__meta",le="+Inf"}`)
+	checkRedacted(t, r.JSON([]byte(`{"kafka": "private:9092", "Rack": "private", "new_field": [["private"]],
+		"problems": [{"kind": "stall", "partition": "private-12", "replica": 9007199254740993,
+		"reason": "transaction private-txn is open"}]}`)),
+		`"partition": "topic1-12"`, `"kind": "stall"`, "9007199254740993", "rack1")
+}
+
 func TestRedactConfig(t *testing.T) {
-	files := []File{
-		{"status.json",
-			[]byte(`{"reason": "b3 and 2001:db8::7 are unreachable since 14:27:18, as boss reported", "Rack": "cellar"}`)},
-		{"config.yaml", []byte(`advertised.listeners: "PLAINTEXT://127.0.0.1:9092,SASL://b1.shop.corp:9093"
-join: "b2.shop.corp:9093,b3:9093"
-control.listen: "[2001:db8::7]:9093"
-sasl.oauthbearer.jwks.endpoint.url: "https://idp.shop.corp/keys"
-super.users: "User:boss;User:CN=chief,O=Corp"
-`)},
-	}
-	Redact(files)
-	all := string(files[0].Text) + string(files[1].Text)
-	for _, name := range []string{"corp", "b3", "2001", "boss", "chief", "Corp", "cellar"} {
-		if strings.Contains(all, name) {
-			t.Errorf("%s was not redacted:\n%s", name, all)
+	checkRedacted(t, new(Redactor).Config([]byte(`advertised.listeners: "SASL://private:9093"
+data.dir: "/home/private"
+broker.rack: "private"
+sasl.oauthbearer.jwks.endpoint.url: "https://localhost/private"
+super.users: "User:private"
+# listener.name.private.ssl.key.password is set
+log.retention.ms: "${file:/private:key}"
+num.partitions: "3"
+memory: "1GiB"
+`)), `num.partitions: "3"`, `memory: "1GiB"`, `listener.name.name1.ssl.key.password: "[redacted]"`)
+}
+
+func TestRedactProfile(t *testing.T) {
+	var text bytes.Buffer
+	pprof.Do(t.Context(), pprof.Labels("topic", "private"), func(context.Context) {
+		for _, name := range []string{"goroutine", "heap"} {
+			if err := pprof.Lookup(name).WriteTo(&text, 1); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	for _, want := range []string{
-		`"PLAINTEXT://127.0.0.1:9092,SASL://host`, `:9093"`, "14:27:18", "/keys", `super.users: "user1;user2"`,
-		"as user1 reported",
-	} {
-		if !strings.Contains(all, want) {
-			t.Errorf("output does not contain %s:\n%s", want, all)
-		}
+	})
+	checkRedacted(t, new(Redactor).Profile(text.Bytes()),
+		"goroutine profile", "1 @ 0x", "TestRedactProfile", "\tbundle_test.go:", "heap profile", "# HeapAlloc = ")
+}
+
+func TestRedactMalformedInput(t *testing.T) {
+	var r Redactor
+	for _, redact := range []func([]byte) []byte{r.JSON, r.Metrics, r.Profile, r.Readiness, r.Config} {
+		checkRedacted(t, redact([]byte("<p>Log in to private</p>")), redacted)
 	}
 }

@@ -1,129 +1,212 @@
 package bundle
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
-	"net/netip"
+	"maps"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Redactor consistently replaces sensitive names with pseudonyms. The zero value is ready to use.
+// redacted replaces text that is not on an allowlist.
+const redacted = "[redacted]"
+
+// The allowlists contain only fields whose values are numbers or constants of the build, and the
+// random cluster ID.
+var (
+	allowedJSONFields = []string{"cluster_id", "ClusterID", "kind", "Meta", "state", "State", "version", "Version"}
+	allowedLabels     = []string{
+		"account", "again", "api", "cluster_id", "delivery", "direction", "error", "follower_id", "goversion", "kind",
+		"lane", "le", "mechanism", "node_id", "outcome", "partition", "peer", "quantile", "quota", "result",
+		"rpc_type", "source", "stage", "state", "target_node", "type", "version",
+	}
+	// allowedSettings extends the numeric and boolean Kafka settings, which are always allowed.
+	allowedSettings = []string{
+		"audit.allowed.operations", "authorizer.class.name", "compression.type", "console.enabled",
+		"disk.ballast.bytes", "disk.free.min.bytes", "disk.free.min.percent", "disk.scrub.bytes.per.second",
+		"disk.scrub.interval", "disk.slow.sync.threshold", "log.cleanup.policy", "log.format", "log.level", "memory",
+		"metrics.allow.anonymous", "metrics.partitions", "node.id", "otlp.metrics.interval", "otlp.protocol",
+		"peer.tls.stage", "rebuild.bytes.per.second", "sasl.enabled.mechanisms", "security.insecure",
+		"shutdown.timeout", "ssl.client.auth", "trace.ratio",
+	}
+	internalTopics = []string{"__meta", metadata.ConsumerOffsets, metadata.TransactionState, metadata.ShareGroupState}
+)
+
+// Redactor removes names from the files of one bundle. The zero value is ready to use.
 type Redactor struct {
-	pseudonyms map[string]string
-	count      map[string]int
+	pseudonyms map[string]map[string]string // by kind and name
 }
 
-// labeledName matches a metric label or JSON field that contains a sensitive name.
-var labeledName = regexp.MustCompile(
-	`\b(topic|group|client_id|user|ip|rack|partition|kafka|certificate|Topic|Partition|Rack)"?\s*[=:]\s*"((?:[^"\\]|\\.)*)"`)
+// pseudonym returns the replacement for a name of the given kind, allocating it on first use.
+func (r *Redactor) pseudonym(kind, name string) string {
+	if name == "" || kind == "topic" && slices.Contains(internalTopics, name) {
+		return name
+	}
+	if r.pseudonyms == nil {
+		r.pseudonyms = map[string]map[string]string{}
+	}
+	if r.pseudonyms[kind] == nil {
+		r.pseudonyms[kind] = map[string]string{}
+	}
+	known := r.pseudonyms[kind]
+	if known[name] == "" {
+		known[name] = kind + strconv.Itoa(len(known)+1)
+	}
+	return known[name]
+}
 
-// pseudonymPrefixes maps labels to pseudonym prefixes. The default prefix is the label itself.
-var pseudonymPrefixes = map[string]string{
-	"client_id": "client",
-	"Topic":     "topic",
-	"Partition": "topic",
-	"Rack":      "rack",
-	"partition": "topic",
-	"kafka":     "host",
+// JSON redacts the string values of an admin API response. Object keys are retained, so the response
+// must not contain maps that are keyed by name.
+func (r *Redactor) JSON(text []byte) []byte {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	var v any
+	if d.Decode(&v) != nil {
+		v = redacted
+	}
+	out, _ := json.MarshalIndent(r.redactValue("", v), "", "  ") // decoded JSON is always encodable
+	return append(out, '\n')
+}
+
+func (r *Redactor) redactValue(field string, value any) any {
+	switch v := value.(type) {
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			v[key] = r.redactValue(key, v[key])
+		}
+	case []any:
+		for i := range v {
+			v[i] = r.redactValue(field, v[i])
+		}
+	case string:
+		return r.redactString(field, v)
+	}
+	return value
 }
 
 // partitionSuffix matches the partition number in a name such as "orders-12".
 var partitionSuffix = regexp.MustCompile(`-\d+$`)
 
-// These patterns match host names and super users in troupe.yaml.
+func (r *Redactor) redactString(field, value string) string {
+	switch field {
+	case "Topic", "Rack", "rack":
+		return r.pseudonym(strings.ToLower(field), value)
+	case "partition":
+		suffix := partitionSuffix.FindString(value)
+		return r.pseudonym("topic", strings.TrimSuffix(value, suffix)) + suffix
+	}
+	if value == "" || slices.Contains(allowedJSONFields, field) {
+		return value
+	}
+	return redacted
+}
+
+// redactLines applies redact to each non-empty line.
+func redactLines(text []byte, redact func(line string) string) []byte {
+	lines := strings.Split(string(text), "\n")
+	for i, line := range lines {
+		if line != "" {
+			lines[i] = redact(line)
+		}
+	}
+	return []byte(strings.Join(lines, "\n"))
+}
+
+// Syntax of the Prometheus text format.
 var (
-	urlHost           = regexp.MustCompile(`://(?:[^/@\s"]*@)?([A-Za-z0-9_.\-]+)`)
-	addressSetting    = regexp.MustCompile(`(?m)^\S*(?:join|peers|listen|advertised|voters|servers): ".*"$`)
-	hostPort          = regexp.MustCompile(`([A-Za-z0-9_.\-]+):\d`)
-	superUsersSetting = regexp.MustCompile(`(?m)^super\.users: "(.*)"$`)
+	metricLabel   = regexp.MustCompile(`(\w+)="((?:[^"\\]|\\.)*)"`)
+	metricSample  = regexp.MustCompile(`^\w+(\{(` + metricLabel.String() + `,?)*\})? ([-+.e\d]+|[-+]Inf|NaN)$`)
+	metricComment = regexp.MustCompile(`^# (HELP|TYPE) `)
 )
 
-// isLocalHost reports whether host is a loopback or wildcard address.
-func isLocalHost(host string) bool {
-	at, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && (at.IsLoopback() || at.IsUnspecified())
-}
-
-// pseudonymFor returns the pseudonym for name, allocating it on first use. A partition number or
-// port is preserved.
-func (n *Redactor) pseudonymFor(label, name string) string {
-	kind, rest := label, ""
-	if pseudonymPrefixes[label] != "" {
-		kind = pseudonymPrefixes[label]
-	}
-	if strings.EqualFold(label, "partition") {
-		rest = partitionSuffix.FindString(name)
-	} else if label == "kafka" {
-		rest = name[max(strings.LastIndexByte(name, ':'), 0):]
-	}
-	name = strings.TrimSuffix(name, rest)
-	if name == "" || strings.HasPrefix(name, "__") || strings.Trim(name, "0123456789") == "" ||
-		isLocalHost(strings.Trim(name, "[]")) {
-		return name + rest // Internal, numeric and local names are not sensitive.
-	}
-	if n.pseudonyms == nil {
-		n.pseudonyms, n.count = map[string]string{}, map[string]int{}
-	}
-	if n.pseudonyms[name] == "" {
-		n.count[kind]++
-		n.pseudonyms[name] = fmt.Sprintf("%s%d", kind, n.count[kind])
-	}
-	return n.pseudonyms[name] + rest
-}
-
-// CollectNames allocates pseudonyms for the names in the labels, URLs and settings in text.
-func (n *Redactor) CollectNames(text string) {
-	for _, m := range labeledName.FindAllStringSubmatch(text, -1) {
-		n.pseudonymFor(m[1], m[2])
-	}
-	for _, m := range urlHost.FindAllStringSubmatch(text, -1) {
-		n.pseudonymFor("host", m[1])
-	}
-	for _, line := range addressSetting.FindAllString(text, -1) {
-		for _, m := range hostPort.FindAllStringSubmatch(line, -1) {
-			n.pseudonymFor("host", m[1])
+// Metrics redacts a Prometheus scrape. Label values become pseudonyms, so series remain distinct.
+func (r *Redactor) Metrics(text []byte) []byte {
+	return redactLines(text, func(line string) string {
+		if metricComment.MatchString(line) {
+			return line
 		}
-	}
-	n.redactSuperUsers(text)
-}
-
-// nameToken matches a possible topic name, host name or IPv4 address.
-var nameToken = regexp.MustCompile(`[A-Za-z0-9_.\-]+`)
-
-// ipv6 matches a possible IPv6 address, which nameToken would split at the colons.
-var ipv6 = regexp.MustCompile(`[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*`)
-
-// Redact replaces all collected names and non-local IP addresses in text with pseudonyms.
-func (n *Redactor) Redact(text string) string {
-	text = labeledName.ReplaceAllStringFunc(text, func(found string) string {
-		m := labeledName.FindStringSubmatch(found)
-		return strings.TrimSuffix(found, m[2]+`"`) + n.pseudonymFor(m[1], m[2]) + `"`
-	})
-	text = ipv6.ReplaceAllStringFunc(n.redactSuperUsers(text), n.redactIP)
-	return nameToken.ReplaceAllStringFunc(text, func(w string) string {
-		end := partitionSuffix.FindString(w)
-		for _, of := range []string{w, strings.TrimSuffix(w, end)} {
-			if other := n.pseudonyms[of]; other != "" {
-				return other + w[len(of):]
+		if !metricSample.MatchString(line) {
+			return "# " + redacted
+		}
+		return metricLabel.ReplaceAllStringFunc(line, func(label string) string {
+			name, quoted, _ := strings.Cut(label, "=")
+			if slices.Contains(allowedLabels, name) {
+				return label
 			}
-		}
-		return n.redactIP(w)
+			return fmt.Sprintf("%s=%q", name, r.pseudonym(name, quoted[1:len(quoted)-1]))
+		})
 	})
 }
 
-func (n *Redactor) redactIP(w string) string {
-	if _, err := netip.ParseAddr(w); err != nil {
-		return w
+// Syntax of runtime profiles with debug=1. profileData matches headers, samples and memory statistics.
+var (
+	profileData = regexp.MustCompile(
+		`^(goroutine profile: total \d+|(heap profile: )?[\d :\[\]]+@( heap/\d+|( 0x[\da-f]+)*)|` +
+			`# runtime\.MemStats|# \w+ = ([-+.e\d /\[\]]+|true|false))$`)
+	profileFrame = regexp.MustCompile(`^(#\t0x[\da-f]+\t+[^\t]+\t+)(?:.*/)?([^/]+:\d+)$`)
+)
+
+// Profile redacts a goroutine or heap profile. It removes goroutine labels and source directories.
+func (*Redactor) Profile(text []byte) []byte {
+	return redactLines(text, func(line string) string {
+		if m := profileFrame.FindStringSubmatch(line); m != nil {
+			return m[1] + m[2]
+		}
+		if profileData.MatchString(line) {
+			return line
+		}
+		return "# " + redacted
+	})
+}
+
+// Readiness redacts a /readyz response.
+func (*Redactor) Readiness(text []byte) []byte {
+	if string(text) == "ready\n" {
+		return text
 	}
-	return n.pseudonymFor("ip", w)
+	return []byte(redacted + "\n")
 }
 
-func (n *Redactor) redactSuperUsers(text string) string {
-	return superUsersSetting.ReplaceAllStringFunc(text, func(line string) string {
-		var pseudonyms []string
-		for user := range strings.SplitSeq(superUsersSetting.FindStringSubmatch(line)[1], ";") {
-			pseudonyms = append(pseudonyms, n.pseudonymFor("user", strings.TrimPrefix(user, "User:")))
+// Syntax of config.Config.String.
+var (
+	settingLine = regexp.MustCompile(`^([\w.-]+): (".*")$|^# ([\w.-]+) is set$`)
+	plainValue  = regexp.MustCompile(`^"[\w.,% -]*"$`) // excludes placeholders
+	namedPrefix = regexp.MustCompile(`^(?:listener\.name|config\.providers)\.([^.]+)`)
+)
+
+// Config redacts a node configuration.
+func (r *Redactor) Config(text []byte) []byte {
+	return redactLines(text, func(line string) string {
+		m := settingLine.FindStringSubmatch(line)
+		if m == nil {
+			return "# " + redacted
 		}
-		return fmt.Sprintf("super.users: %q", strings.Join(pseudonyms, ";"))
+		name, value := m[1]+m[3], m[2]
+		if value != `""` && (!isAllowedSetting(name) || !plainValue.MatchString(value)) {
+			value = strconv.Quote(redacted)
+		}
+		if at := namedPrefix.FindStringSubmatchIndex(name); at != nil {
+			name = name[:at[2]] + r.pseudonym("name", name[at[2]:at[3]]) + name[at[3]:]
+		}
+		return name + ": " + value
 	})
+}
+
+func isAllowedSetting(name string) bool {
+	if s := configdef.Broker(name); s != nil {
+		switch s.Type {
+		case kmsg.ConfigTypeBoolean, kmsg.ConfigTypeShort, kmsg.ConfigTypeInt, kmsg.ConfigTypeLong,
+			kmsg.ConfigTypeDouble:
+			return true
+		}
+	}
+	return slices.Contains(allowedSettings, name)
 }

@@ -44,7 +44,6 @@ func TestConfigReferenceUpToDate(t *testing.T) {
 
 func renderReference() string {
 	var b strings.Builder
-	var unused []string
 	b.WriteString(`# Configuration
 
 Generated from the schema (` + "`cmd/troupe/internal/config`, `protocol/configdef`" + `) by ` +
@@ -78,14 +77,11 @@ You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings 
 		"| Setting | Default | Description |\n" +
 		"|---|---|---|\n")
 	for _, c := range configdef.BrokerSettings {
-		if c.Unused {
-			unused = append(unused, "`"+c.Name+"`")
-		} else if _, ok := config.Find(c.Name); !ok {
+		if _, ok := config.Find(c.Name); !ok && c.Support == configdef.Implemented {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Name, inlineCode(c.Default), escapeCell(c.Doc))
 		}
 	}
-	fmt.Fprintf(&b, "\nThe following settings are accepted for Kafka compatibility but have no effect: %s.\n",
-		strings.Join(unused, ", "))
+	b.WriteString("\nSee [kafka-settings.md](kafka-settings.md) for the settings that are ignored or rejected.\n")
 	b.WriteString("\n" +
 		"## Topics\n" +
 		"Configure topics with CreateTopics and IncrementalAlterConfigs (`kafka-configs.sh`). " +

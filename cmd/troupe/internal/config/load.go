@@ -94,8 +94,15 @@ func (r *resolver) warnUnused() {
 	for _, name := range sortedKeys(r.sources) {
 		if r.catalog.Unused != nil && r.catalog.Unused(name) {
 			r.warnf("%s: %s has no effect in Troupe", r.sources[name], name)
+		} else if name == "log.dirs" || name == "process.roles" {
+			r.warnf("%s: %s has no effect outside a server.properties file", r.sources[name], name)
 		}
 	}
+}
+
+func (r *resolver) rejectSecuritySetting(name, source string) {
+	r.addErrorf("%s: unsupported security or listener setting %q: correct or remove it; see "+
+		"docs/reference/kafka-settings.md", source, name)
 }
 
 // resolver merges settings from all sources and collects errors and warnings.
@@ -210,6 +217,8 @@ func (r *resolver) loadEnviron(environ []string) {
 		}
 		switch {
 		case name == "":
+		case !r.isKnown(name) && strings.HasPrefix(name, "listener.name."):
+			r.rejectSecuritySetting(name, "variable "+variable)
 		case !r.isKnown(name):
 			r.warnf("ignoring environment variable %s because it matches no setting%s", variable, suggestSetting(name))
 		default:

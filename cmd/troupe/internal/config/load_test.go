@@ -111,7 +111,9 @@ func TestLoadReportsAllErrors(t *testing.T) {
 
 // testCatalog defines broker.id and log.retention.ms, which only accepts the value 1.
 var testCatalog = Catalog{
-	Known: func(name string) bool { return name == "log.retention.ms" || name == "broker.id" },
+	Known: func(name string) bool {
+		return name == "log.retention.ms" || name == "broker.id" || name == "listener.security.protocol.map"
+	},
 	Validate: func(name, value string) error {
 		if name == "log.retention.ms" && value != "1" {
 			return errors.New("must be 1")

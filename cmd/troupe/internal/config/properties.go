@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/magiconair/properties"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // isProperties reports whether path has the extension of a Kafka server.properties file.
@@ -14,7 +16,7 @@ func isProperties(path string) bool { return strings.HasSuffix(path, ".propertie
 
 // loadProperties loads a Kafka server.properties file, translating settings that have a different
 // name in Troupe. Unknown settings only cause a warning, so that Troupe can start with an existing
-// Kafka configuration.
+// Kafka configuration. Unknown security settings are errors.
 func (r *resolver) loadProperties(path string) {
 	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadFile(path)
 	if err != nil {
@@ -28,6 +30,8 @@ func (r *resolver) loadProperties(path string) {
 	for _, name := range sortedKeys(values) {
 		if r.isKnown(name) {
 			r.setFromFile(name, values[name], path)
+		} else if configdef.IsSecurityName(name) {
+			r.rejectSecuritySetting(name, path)
 		} else {
 			unused = append(unused, name)
 		}

@@ -119,3 +119,16 @@ func TestPropertiesPreserveSecurityProtocolMap(t *testing.T) {
 		t.Errorf("%+v, %v", c, err)
 	}
 }
+
+func TestUnknownSecuritySettingsPreventStartup(t *testing.T) {
+	for _, name := range []string{"ssl.client.authentication", "listener.name.a.gssapi.sasl.jaas.config"} {
+		if _, err := loadProperties(t, name+"=hunter2\n"); err == nil || !strings.Contains(err.Error(), name) ||
+			strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want an error with the name and without the value", name, err)
+		}
+	}
+	environ := []string{"TROUPE_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required"}
+	if _, err := Load(Sources{Environ: environ}); err == nil {
+		t.Error("an unknown listener variable was ignored")
+	}
+}

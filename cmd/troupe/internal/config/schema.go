@@ -101,7 +101,7 @@ var Settings = []Setting{
 	{Name: "console.enabled", Group: "Network", Default: "auto",
 		Doc: "Access to the web console at metrics.listen. auto allows local browsers and users " +
 			"who log in over TLS. true also allows anonymous remote access if remote Kafka " +
-			"clients can connect without authentication. false disables the console.",
+			"clients can connect without authentication and admin.token is empty. false disables the console.",
 		validate: oneOf("auto", "true", "false"), ignoreCase: true},
 	{Name: "schema.registry.url", Group: "Network",
 		Doc: "Schema registry URL, such as http://localhost:8081. Used only by the console, to " +
@@ -116,8 +116,8 @@ var Settings = []Setting{
 	},
 	{Name: "admin.token", Group: "Network", Secret: true,
 		Doc: "Bearer token that grants full access to the HTTP admin API. Pass it to the CLI with " +
-			"--token or TROUPE_ADMIN_TOKEN. Without an authorizer, changes require this token or, " +
-			"if it is empty, a local connection. On the node's machine, the CLI uses a separate " +
+			"--token or TROUPE_ADMIN_TOKEN. If set, all HTTP endpoints except the health checks " +
+			"require authentication, including the console. On the node's machine, the CLI uses a separate " +
 			"token from data.dir if that file is readable."},
 	{Name: "audit.log", Group: "Network",
 		Doc: "Path of the audit log, which records each denied client request as a JSON line in " +
@@ -177,8 +177,8 @@ var Settings = []Setting{
 		validate: validatePositiveDuration,
 	},
 	{Name: "metrics.allow.anonymous", Group: "Telemetry", Default: "false",
-		Doc: "Allow anonymous access to /metrics when an authorizer is configured. If false, " +
-			"access requires Describe on the cluster. Metrics expose topic, group and user names.",
+		Doc: "Allow anonymous access to /metrics even if HTTP requests require authentication " +
+			"or Describe on the cluster. Metrics expose topic, group and user names.",
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "metrics.partitions", Group: "Telemetry", Default: "auto",
 		Doc: "Granularity of partition metrics: partitions, topics, off (one series per node) or " +
@@ -236,7 +236,7 @@ var Settings = []Setting{
 		Name:  "message.max.bytes",
 		Group: "Kafka",
 		Kafka: true,
-		Doc:   "Maximum record batch size in bytes. Must not exceed 33554408.",
+		Doc:   "Maximum record batch size in bytes. Must not exceed 62914536.",
 	},
 	{Name: "socket.request.max.bytes", Group: "Kafka", Kafka: true, Doc: "Maximum request size in bytes."},
 	{Name: "authorizer.class.name", Group: "Kafka", Kafka: true,

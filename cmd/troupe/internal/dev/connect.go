@@ -1,9 +1,14 @@
 package dev
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 // SecureEndpoint describes how clients connect to the TLS or SASL listeners.
@@ -35,17 +40,52 @@ func (s *Credentials) endpoint(addresses []string) SecureEndpoint {
 	return d
 }
 
-// WriteClientConfigs writes client configuration files for the node with the given plaintext port,
+// WriteClientConfigs writes client configuration files for the node with the given Kafka port,
 // and returns connection instructions.
 func (s *Credentials) WriteClientConfigs(port int) (string, error) {
-	d := s.endpoint([]string{fmt.Sprintf("127.0.0.1:%d", port+securePortOffset)})
+	d := s.endpoint([]string{fmt.Sprintf("127.0.0.1:%d", port)})
 	java, rdkafka := d.clientConfigs()
-	for name, text := range map[string]string{javaFile: java, rdkafkaFile: rdkafka} {
+	for name, text := range map[string]string{javaFile: java, rdkafkaFile: rdkafka, cliFile: s.cliEnvironment(d)} {
 		if err := os.WriteFile(s.path(name), []byte(text), 0o600); err != nil {
 			return "", err
 		}
 	}
 	return s.connectionHelp(d), nil
+}
+
+// cliEnvironment returns a shell script that configures the CLI for the first user, the administrator.
+func (s *Credentials) cliEnvironment(d SecureEndpoint) string {
+	export := func(name, value string) string { return "export TROUPE_X_" + name + "=" + shellQuote(value) + "\n" }
+	text := export("BOOTSTRAP_SERVERS", d.Bootstrap) + export("SECURITY_PROTOCOL", d.Protocol)
+	if s.options.TLS {
+		text += export("SSL_CA_LOCATION", d.CAFile)
+	}
+	if s.options.SASL {
+		text += export("SASL_USERNAME", s.users[0].Name) + export("SASL_PASSWORD", s.users[0].Password)
+	}
+	return text
+}
+
+func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+
+// adminOptions returns the client options for the administrator. s is nil for a plaintext cluster.
+func (s *Credentials) adminOptions() (opts []kgo.Opt, err error) {
+	if s == nil {
+		return nil, nil
+	}
+	if s.options.TLS {
+		ca, err := os.ReadFile(s.path(caFile))
+		if err != nil {
+			return nil, err
+		}
+		pool := x509.NewCertPool()
+		pool.AppendCertsFromPEM(ca)
+		opts = append(opts, kgo.DialTLSConfig(&tls.Config{RootCAs: pool}))
+	}
+	if s.options.SASL {
+		opts = append(opts, kgo.SASL(scram.Auth{User: s.users[0].Name, Pass: s.users[0].Password}.AsSha512Mechanism()))
+	}
+	return opts, nil
 }
 
 // clientConfigs returns the contents of the Java and librdkafka configuration files.
@@ -70,7 +110,7 @@ func (d SecureEndpoint) clientConfigs() (java, rdkafka string) {
 func (s *Credentials) connectionHelp(d SecureEndpoint) string {
 	with, users := "TLS", ""
 	if s.options.SASL {
-		users = fmt.Sprintf("; users and passwords in %s", s.path(usersFile))
+		users = fmt.Sprintf(" (users and passwords in %s)", s.path(usersFile))
 		if with = "a password"; s.options.TLS {
 			with = "TLS and a password"
 		}
@@ -84,15 +124,15 @@ func (s *Credentials) connectionHelp(d SecureEndpoint) string {
 			d.User)
 	}
 	text := fmt.Sprintf(`
-Connect with %s at %s (each node's port +%d%s):
-  kafka-console-producer.sh --bootstrap-server %[2]s --producer.config %[5]s --topic greetings
-  echo hello | kcat -F %[6]s -t greetings -P
-  librdkafka: use the settings in %[6]s
-  franz-go:   %[7]s
-`, with, d.Bootstrap, securePortOffset, users, d.Java, d.Librdkafka, franz)
+Connect with %s at %s%s:
+  kafka-console-producer.sh --bootstrap-server %[2]s --producer.config %[4]s --topic greetings
+  echo hello | kcat -F %[5]s -t greetings -P
+  librdkafka: use the settings in %[5]s
+  franz-go:   %[6]s
+`, with, d.Bootstrap, users, d.Java, d.Librdkafka, franz)
 	if s.options.ACLs {
 		text += fmt.Sprintf(
-			`The plaintext listeners accept only local connections and have full access. To restrict a resource to a user, create an ACL:
+			`Authenticated users can access every resource that has no ACL. To restrict a resource, create an ACL:
   troupe acl create --allow %s --operation all --topic greetings
 `, d.User)
 	}

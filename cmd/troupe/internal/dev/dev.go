@@ -35,7 +35,7 @@ type Options struct {
 	// welcome message is written to Out instead.
 	Ready  io.Writer
 	Topics []Topic      // created before readiness is reported
-	Secure *Credentials // nil for plaintext listeners only
+	Secure *Credentials // nil for plaintext listeners
 	// Release is the Kafka release whose API versions the nodes advertise. Empty means the latest.
 	Release string
 	// Color enables a different log prefix color for each node.

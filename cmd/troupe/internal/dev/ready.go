@@ -1,10 +1,13 @@
 package dev
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // ClusterInfo is the machine-readable description of a ready cluster.
@@ -34,17 +37,61 @@ func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {
 	}
 	l.Faults = "http://" + c.options.faultAPIAddress()
 	if s := c.options.Secure; s != nil {
-		var secure []string
-		for _, n := range nodes {
-			secure = append(secure, fmt.Sprintf("127.0.0.1:%d", n.Port+securePortOffset))
-		}
-		l.Secure = new(s.endpoint(secure))
+		l.Secure = new(s.endpoint(l.Brokers))
 	}
 	l.Bootstrap = strings.Join(l.Brokers, ",")
 	return l
 }
 
 func (n Node) kafkaAddress() string { return fmt.Sprintf("127.0.0.1:%d", n.Port) }
+
+// prepare waits until clients can connect to all nodes, and creates the initial topics.
+func (c *cluster) prepare(nodes []Node) error {
+	opts, err := c.options.Secure.adminOptions()
+	if err != nil {
+		return err
+	}
+	if err := awaitReady(c.context, nodes); err != nil {
+		return err
+	}
+	if s := c.options.Secure; s != nil && s.options.SASL {
+		// This is not fatal, because the password may have been changed in an earlier run.
+		if err := awaitLogin(c.context, nodes, opts); err != nil {
+			c.out.print(fmt.Sprintf("cannot log in as the first user in %s: %v\n", s.path(usersFile), err))
+		}
+	}
+	return createTopics(c.context, nodes[0].kafkaAddress(), c.options.Topics, opts...)
+}
+
+const (
+	loginTimeout      = 20 * time.Second
+	loginPollInterval = 250 * time.Millisecond
+)
+
+// awaitLogin waits until every node accepts the credentials. The initial users are created shortly
+// after the nodes become ready, and most clients do not retry a failed login.
+func awaitLogin(ctx context.Context, nodes []Node, opts []kgo.Opt) error {
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	for len(nodes) > 0 {
+		client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(nodes[0].kafkaAddress()))...)
+		if err != nil {
+			return err
+		}
+		err = client.Ping(ctx)
+		client.Close()
+		if err == nil {
+			nodes = nodes[1:]
+			continue
+		}
+		select {
+		case <-time.After(loginPollInterval):
+		case <-ctx.Done():
+			return err
+		}
+	}
+	return nil
+}
 
 // announceReady writes ClusterInfo to Options.Ready if it is set, and prints the welcome message
 // otherwise.
@@ -67,15 +114,20 @@ func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 	if c.options.FirstMessage != nil {
 		quickStart = c.options.FirstMessage(first) + "\n"
 	}
+	if s := c.options.Secure; s != nil {
+		quickStart = fmt.Sprintf("  . %s    # configure the CLI\n", shellQuote(s.path(cliFile))) + quickStart
+	} else {
+		quickStart += fmt.Sprintf(`Or use any Kafka client:
+  echo hello | kcat -b %s -t greetings -P
+  kafka-console-consumer.sh --bootstrap-server %[1]s --topic greetings --from-beginning
+
+`, first)
+	}
 	return fmt.Sprintf(`
 ready in %.1f s. Bootstrap servers: %s
 %s
 
-%sOr use any Kafka client:
-  echo hello | kcat -b %s -t greetings -P
-  kafka-console-consumer.sh --bootstrap-server %s --topic greetings --from-beginning
-
-To test failover, kill -9 a node; it restarts automatically. To list other faults: curl %s
+%sTo test failover, kill -9 a node; it restarts automatically. To list other faults: curl %s
 Ctrl-C stops the cluster and preserves its data.
-`, elapsed.Seconds(), l.Bootstrap, strings.Join(table, "\n"), quickStart, first, first, l.Faults)
+`, elapsed.Seconds(), l.Bootstrap, strings.Join(table, "\n"), quickStart, l.Faults)
 }

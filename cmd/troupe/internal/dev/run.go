@@ -99,13 +99,7 @@ func (c *cluster) run(nodes []Node, signals <-chan os.Signal) error {
 	}
 	defer closeServer()
 	ready := make(chan error, 1)
-	go func() {
-		err := awaitReady(c.context, nodes)
-		if err == nil {
-			err = createTopics(c.context, nodes[0].kafkaAddress(), c.options.Topics)
-		}
-		ready <- err
-	}()
+	go func() { ready <- c.prepare(nodes) }()
 	for {
 		var err error
 		select {

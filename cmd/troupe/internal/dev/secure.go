@@ -13,12 +13,11 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 )
 
-// SecurityOptions configures the additional listener that each node opens if TLS or SASL is
-// enabled.
+// SecurityOptions configures each node's only client listener.
 type SecurityOptions struct {
 	TLS  bool
 	SASL bool
-	ACLs bool // enforce ACLs on all listeners
+	ACLs bool // enforce ACLs and mutual TLS between nodes
 }
 
 // Protocol returns the Kafka security protocol of the listener.
@@ -40,13 +39,13 @@ type Credentials struct {
 	users   []authn.User
 }
 
-// securePortOffset is the offset of the secure listener from the node's Kafka port.
-const securePortOffset = 4
-
 // File names in the credentials directory.
 const (
 	caFile      = "ca.crt"
 	nodeFile    = "node.pem"
+	peerFile    = "peer.pem"
+	peerCAFile  = "peer-ca.crt"
+	cliFile     = "admin.env"
 	usersFile   = "users"
 	javaFile    = "java.properties"
 	rdkafkaFile = "librdkafka.conf"
@@ -72,7 +71,33 @@ func LoadOrCreateCredentials(dir string, options SecurityOptions) (*Credentials,
 	if err == nil && len(s.users) == 0 {
 		err = fmt.Errorf("no users in %s: delete the directory to regenerate the credentials", s.path(usersFile))
 	}
+	if err == nil && options.ACLs {
+		err = s.ensurePeerCertificate()
+	}
 	return s, err
+}
+
+// ensurePeerCertificate generates the certificate that the nodes share for mutual TLS, unless it
+// exists.
+func (s *Credentials) ensurePeerCertificate() error {
+	if _, err := os.Stat(s.path(peerFile)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	authority, err := certs.NewAuthority("troupe dev peers")
+	if err != nil {
+		return err
+	}
+	certificate, key, err := authority.Issue(certs.Request{
+		Name: "peer", URI: certs.Member{Cluster: "dev", Node: certs.AnyNode}.URI().String(),
+	})
+	if err != nil {
+		return err
+	}
+	ca, _ := authority.PEM()
+	if err := os.WriteFile(s.path(peerCAFile), ca, 0o600); err != nil {
+		return err
+	}
+	return os.WriteFile(s.path(peerFile), append(key, certificate...), 0o600)
 }
 
 func (s *Credentials) path(file string) string { return filepath.Join(s.dir, file) }
@@ -111,8 +136,7 @@ func (s *Credentials) generate() error {
 
 // nodeSettings returns the name=value security settings for the node with the given Kafka port.
 func (s *Credentials) nodeSettings(port int) []string {
-	listeners := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,%s://127.0.0.1:%d", port, s.options.Protocol(),
-		port+securePortOffset)
+	listeners := fmt.Sprintf("%s://127.0.0.1:%d", s.options.Protocol(), port)
 	all := []string{"listeners=" + listeners, "advertised.listeners=" + listeners}
 	if s.options.TLS {
 		all = append(all, "ssl.keystore.location="+s.path(nodeFile))
@@ -123,7 +147,8 @@ func (s *Credentials) nodeSettings(port int) []string {
 	}
 	if s.options.ACLs {
 		all = append(all, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users=User:admin;User:ANONYMOUS", "allow.everyone.if.no.acl.found=true")
+			"super.users=User:admin", "allow.everyone.if.no.acl.found=true",
+			"peer.tls.certificate="+s.path(peerFile), "peer.tls.ca="+s.path(peerCAFile))
 	}
 	return all
 }

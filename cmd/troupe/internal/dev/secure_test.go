@@ -24,13 +24,19 @@ func TestCredentialsPersistedAndPrivate(t *testing.T) {
 		name, value, _ := strings.Cut(set, "=")
 		settings[name] = value
 	}
+	if settings["listeners"] != "SASL_SSL://127.0.0.1:9092" || settings["super.users"] != "User:admin" ||
+		settings["peer.tls.certificate"] == "" {
+		t.Errorf("settings allow unauthenticated access: %v", settings)
+	}
+	delete(settings, "peer.tls.certificate") // authn accepts only Kafka settings
+	delete(settings, "peer.tls.ca")
 	if _, err := authn.New(authn.Options{
-		Listeners: []string{"PLAINTEXT", "SASL_SSL"}, Settings: settings,
+		Listeners: []string{"SASL_SSL"}, Settings: settings,
 	}); err != nil {
 		t.Error(err)
 	}
 	help, err := s.WriteClientConfigs(9092)
-	if err != nil || !strings.Contains(help, "127.0.0.1:9096") || strings.Contains(help, s.users[1].Password) {
+	if err != nil || !strings.Contains(help, "127.0.0.1:9092") || strings.Contains(help, s.users[1].Password) {
 		t.Errorf("%s, %v", help, err)
 	}
 	for _, name := range []string{javaFile, rdkafkaFile} {
@@ -67,7 +73,7 @@ func TestClientConfigMatchesSecurityOptions(t *testing.T) {
 			t.Fatal(err, readErr)
 		}
 		settings := strings.Join(s.nodeSettings(9092), "\n")
-		if !strings.Contains(settings, c.protocol+"://127.0.0.1:9096") || strings.Contains(settings, "authorizer") {
+		if !strings.Contains(settings, c.protocol+"://127.0.0.1:9092") || strings.Contains(settings, "authorizer") {
 			t.Errorf("%+v: %s", c.options, settings)
 		}
 		text := string(file) + strings.ReplaceAll(help, dir, "")

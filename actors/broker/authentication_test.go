@@ -1,0 +1,46 @@
+package broker_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+func TestHTTPRequiresConfiguredAuthentication(t *testing.T) {
+	check := func(t *testing.T, b *broker.Broker, user string) {
+		for _, path := range []string{
+			"/metrics", "/statusz", "/admin/status", "/admin/connections", "/debug/stages", "/debug/pprof/",
+			"/console/", "/console/nodes/1", "/console/topics", "/console/new-topic", "/console/groups",
+			"/console/transactions", "/console/access", "/console/quotas",
+		} {
+			anonymous, _ := getAsUser(t, b, "", "", path)
+			authenticated, _ := getAsUser(t, b, user, "secret", path)
+			if anonymous != http.StatusUnauthorized || authenticated != http.StatusOK {
+				t.Errorf("%s: got %d anonymously and %d as %s, want 401 and 200", path, anonymous, authenticated, user)
+			}
+		}
+		for _, path := range []string{"/healthz", "/readyz"} {
+			if code, _ := getAsUser(t, b, "", "", path); code/100 == 4 {
+				t.Errorf("%s: got %d, want public access", path, code)
+			}
+		}
+		if code, _ := getAsUser(t, b, user, "secret", "/debug/pprof/cmdline"); code != http.StatusNotFound {
+			t.Errorf("command line: got %d, want 404", code)
+		}
+	}
+	t.Run("admin token", func(t *testing.T) {
+		b := startSingleBroker(t, memory.New(), func(c *broker.Config) { c.AdminToken = "secret" })
+		defer stopBrokers(t, b)
+		check(t, b, "admin.token")
+	})
+	t.Run("SASL without an authorizer", func(t *testing.T) {
+		b, options := startSecuredBroker(t, func(c *broker.Config) {
+			delete(c.Node.Settings, "authorizer.class.name")
+			delete(c.Node.Settings, "super.users")
+		})
+		newSuperUserClient(t, options, "t") // waits for the initial users
+		check(t, b, "alice")
+	})
+}

@@ -1,0 +1,43 @@
+package broker_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+)
+
+func TestIdleTimeoutSettingClosesConnection(t *testing.T) {
+	b, _ := startConsoleBrokerWith(t, func(c *broker.Config) {
+		c.Node.Settings = map[string]string{"connections.max.idle.ms": "100"}
+	})
+	conn, err := net.Dial("tcp", b.Addresses().Kafka[0].Advertised)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(testTimeout))
+	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("got %v, want EOF", err)
+	}
+}
+
+func TestTransactionMaxTimeoutSettingRejectsProducer(t *testing.T) {
+	_, client := startConsoleBrokerWith(t, func(c *broker.Config) {
+		c.Node.Settings = map[string]string{
+			"transaction.max.timeout.ms": "5000", "transaction.state.log.num.partitions": "1",
+		}
+	}, kgo.TransactionalID("a"), kgo.TransactionTimeout(6*time.Second))
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	if _, _, err := client.ProducerID(ctx); !errors.Is(err, kerr.InvalidTransactionTimeout) {
+		t.Errorf("got %v, want INVALID_TRANSACTION_TIMEOUT", err)
+	}
+}

@@ -1,0 +1,3 @@
+// Package kafkasuite runs Apache Kafka's compiled integration tests against Troupe processes. It
+// requires Java, Maven and the kafka build tag; run it with `./task test:kafka`. See README.md.
+package kafkasuite

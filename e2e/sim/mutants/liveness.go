@@ -1,0 +1,104 @@
+package mutants
+
+// livenessMutants affect availability during a persistent fault.
+var livenessMutants = []Mutant{
+	{
+		Name:        "hung-disk-retains-leadership",
+		Description: "a node with a hung disk remains the leader",
+		Scenario:    "liveness",
+		MaxSeeds:    48,
+		KnownSeed:   0,
+		Patches: []Patch{{
+			File: "actors/node/internal/liveness/detector.go",
+			Old:  `d.disk.observe(d.isDiskSlow(s))`,
+			New:  `d.disk.observe(!mutant.Enabled("hung-disk-retains-leadership") && d.isDiskSlow(s))`,
+		}},
+	},
+	{
+		Name:        "slow-disk-retains-leadership",
+		Description: "a very slow disk counts as healthy if its writes complete",
+		Scenario:    "liveness",
+		MaxSeeds:    48,
+		KnownSeed:   1,
+		Patches: []Patch{{
+			File: "actors/node/internal/liveness/monitor.go",
+			Old:  `max(m.writeLatency, now.Sub(m.writeStart))`,
+			New: `max(m.writeLatency, now.Sub(m.writeStart))
+				if mutant.Enabled("slow-disk-retains-leadership") {
+					r.DiskLatency = now.Sub(m.writeStart)
+				}`,
+		}},
+	},
+	{
+		Name:        "stalled-leader-never-resigns",
+		Description: "a leader that cannot replicate continues to send heartbeats",
+		Scenario:    "liveness",
+		MaxSeeds:    48,
+		KnownSeed:   2,
+		Patches: []Patch{{
+			File: "actors/replica/stall.go",
+			Old:  `if a.ref.IsStalled() {`,
+			New:  `if !mutant.Enabled("stalled-leader-never-resigns") && a.ref.IsStalled() {`,
+		}},
+	},
+	{
+		Name:        "leadership-returns-to-impaired",
+		Description: "the balancer returns leadership to an impaired node",
+		Scenario:    "liveness",
+		MaxSeeds:    48,
+		KnownSeed:   2,
+		Patches: []Patch{{
+			File: "actors/node/internal/leadership/balance.go",
+			Old:  `l.IsIneligible(first.Node)`,
+			New:  `!mutant.Enabled("leadership-returns-to-impaired") && l.IsIneligible(first.Node)`,
+		}},
+	},
+	{
+		Name:        "broken-link-ignored",
+		Description: "both ends of a broken link continue to lead",
+		Scenario:    "liveness",
+		MaxSeeds:    48,
+		KnownSeed:   3,
+		Patches: []Patch{{
+			File: "actors/node/internal/liveness/detector.go",
+			Old:  `d.link.observe(d.mustYieldForLink(s))`,
+			New:  `d.link.observe(!mutant.Enabled("broken-link-ignored") && d.mustYieldForLink(s))`,
+		}},
+	},
+	{
+		Name:        "absolute-disk-threshold",
+		Description: "a node fails over although all disks are equally slow",
+		Scenario:    "liveness",
+		MaxSeeds:    48,
+		KnownSeed:   4,
+		Patches: []Patch{{
+			File: "actors/node/internal/liveness/detector.go",
+			Old:  `s.isMajority(faster)`,
+			New:  `(mutant.Enabled("absolute-disk-threshold") || s.isMajority(faster))`,
+		}},
+	},
+	{
+		Name:        "fixed-handshake-timeout",
+		Description: "peer verification never allows more time for a slow network",
+		Scenario:    "liveness",
+		MaxSeeds:    48,
+		KnownSeed:   5,
+		Patches: []Patch{{
+			File: "actors/node/internal/membership/timeout.go",
+			Old:  `if 2*elapsed <= base {`,
+			New:  `if mutant.Enabled("fixed-handshake-timeout") || 2*elapsed <= base {`,
+		}},
+	},
+	{
+		Name:        "impaired-node-ready",
+		Description: "an impaired node passes its readiness check",
+		Scenario:    "liveness",
+		MaxSeeds:    48,
+		KnownSeed:   2,
+		Patches: []Patch{{
+			File: "actors/node/internal/status/status.go",
+			Old:  `case impairment != "":`,
+			New:  `case !mutant.Enabled("impaired-node-ready") && impairment != "":`,
+		}},
+	},
+}

@@ -1,0 +1,79 @@
+package configdef
+
+import (
+	"fmt"
+	"math"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+)
+
+const (
+	perAddressLimit     = "max.connections.per.ip"
+	perAddressOverrides = "max.connections.per.ip.overrides"
+)
+
+func connectionLimitSettings() []Setting {
+	overrides := stringSetting(perAddressOverrides, "", "",
+		"Comma-separated ADDRESS:LIMIT pairs that override max.connections.per.ip. A limit of 0 blocks the "+
+			"address. Host names are not supported.")
+	overrides.refine = refineAddressOverrides
+	return []Setting{
+		// Kafka allows 0, but exempts its inter-broker listener. Here, no client could revert the change.
+		intSetting("max.connections", "2147483647", "", 1,
+			"Maximum number of client connections per node. At the limit, the longest-idle "+
+				"connection is closed to admit a new connection."),
+		intSetting(perAddressLimit, "2147483647", "", 0,
+			"Maximum number of client connections from one IP address. 0 requires "+perAddressOverrides+"."),
+		overrides,
+	}
+}
+
+// refineAddressOverrides normalizes the addresses, so that AddressLimit can match them as text.
+func refineAddressOverrides(v Value) (Value, *protocol.Error) {
+	items := v.List()
+	for i, item := range items {
+		colon := strings.LastIndexByte(item, ':')
+		address, addressErr := netip.ParseAddr(strings.Trim(item[:max(colon, 0)], " []"))
+		limit, limitErr := strconv.ParseUint(Trim(item[colon+1:]), 10, 31)
+		if addressErr != nil || limitErr != nil {
+			return Value{}, v.invalid("Expected IP_ADDRESS:LIMIT pairs; host names are not supported")
+		}
+		items[i] = fmt.Sprintf("%s:%d", address.Unmap().WithZone(""), limit)
+	}
+	v.text = strings.Join(items, ",")
+	return v, nil
+}
+
+// AddressLimit returns the maximum number of connections from an address. The setting function
+// returns the effective value of a broker setting.
+func AddressLimit(setting func(name string) Value, from netip.Addr) int {
+	limit, overrides := int(setting(perAddressLimit).Int()), setting(perAddressOverrides).text
+	if limit == 0 && overrides == "" {
+		// Concurrent or cluster-wide changes can bypass CheckAddressLimits. Do not block every client.
+		return math.MaxInt32
+	}
+	prefix := from.Unmap().WithZone("").String() + ":"
+	for item := range strings.SplitSeq(overrides, ",") {
+		if rest, ok := strings.CutPrefix(item, prefix); ok {
+			if n, err := strconv.Atoi(rest); err == nil { // Otherwise the item is a longer IPv6 address.
+				limit = n
+			}
+		}
+	}
+	return limit
+}
+
+// CheckAddressLimits rejects a per-address limit of 0 without overrides, as Kafka does. The text
+// function returns the canonical text of a broker setting.
+func CheckAddressLimits(text func(name string) string) *protocol.Error {
+	if text(perAddressLimit) == "0" && text(perAddressOverrides) == "" {
+		return protocol.Errorf(kerr.InvalidRequest, "%s can be 0 only if %s is set",
+			perAddressLimit, perAddressOverrides)
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package streams
+
+import "slices"
+
+// maxUnknownLagMS limits the duration of a warm-up whose lag is unknown. It equals the default
+// probing.rebalance.interval.ms of Kafka Streams.
+const maxUnknownLagMS = 10 * 60 * 1000
+
+// restoreProgress estimates whether a warm-up without a reported end offset has caught up. Kafka
+// Streams reports that offset only after restoring a record from each of the task's changelogs. This
+// never happens if a changelog is empty, or if it is idle and the local state is current.
+type restoreProgress struct {
+	offset    int64 // restored offset at sampledAt
+	sampledAt int64
+	elapsedMS int64 // total length of the completed sampling periods
+	caughtUp  bool
+}
+
+// sampleRestoreProgress updates the estimates for the tasks that are migrating to m. A task counts
+// as caught up if it advances by no more than the acceptable lag in one sampling period, or after
+// maxUnknownLagMS.
+func (g *group) sampleRestoreProgress(now int64, m *groupMember, ctx HeartbeatContext) {
+	previous := m.progress
+	m.progress = nil
+	if m.reporting != reportingEnabled {
+		return
+	}
+	lag := ctx.Warmups.AcceptableLag
+	periodMS := int64(ctx.TaskOffsetIntervalMS) + 2*ctx.HeartbeatIntervalMS // includes at least one report
+	// Clients pause warm-ups while they restore active tasks.
+	paused := slices.ContainsFunc(m.assigned[active], func(t assignedTask) bool {
+		return !m.isTaskRestored(t.task, lag)
+	})
+	for _, t := range g.targets[m.id][active] {
+		reported := m.offsetFor(t.task)
+		if reported.end != unknownOffset || m.assigned.withoutActive().roleOf(t.task) == numRoles {
+			continue
+		}
+		p, sampled := previous[t.task]
+		switch {
+		case !sampled, now < p.sampledAt: // the clock may have been set back
+			p.offset, p.sampledAt = reported.offset, now
+		case !p.caughtUp && now-p.sampledAt >= periodMS:
+			idle := !paused && reported.offset >= p.offset && reported.offset-p.offset <= lag
+			p.offset, p.sampledAt, p.elapsedMS = reported.offset, now, p.elapsedMS+periodMS
+			p.caughtUp = idle || p.elapsedMS >= maxUnknownLagMS
+			g.interimStale = g.interimStale || p.caughtUp
+		}
+		if m.progress == nil {
+			m.progress = make(map[task]restoreProgress)
+		}
+		m.progress[t.task] = p
+	}
+}
+
+// isReplicaCaughtUp reports whether standby or warm-up task t is ready to become active on m.
+func (m *groupMember) isReplicaCaughtUp(t task, lag int64) bool {
+	return m.offsetFor(t).isCaughtUp(lag) || m.progress[t].caughtUp
+}
