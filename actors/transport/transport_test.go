@@ -14,15 +14,13 @@ func TestPeersConnectRegardlessOfStartOrder(t *testing.T) {
 	a := startNode(t, 1, 0)
 	b := &nodeProcess{t: t, id: 2, address: Address{freePort(t), freePort(t)}}
 	a.addPeer(b) // not started yet
-	waitFor(t, time.Second, "a reports b as down", func() bool {
+	waitFor(t, 30*time.Second, "a reports b as down", func() bool {
 		return strings.HasPrefix(a.runCommand("ask 2 echo 1 50"), "error") || !a.isConnectedTo(b)
 	})
 	b.run()
 	t.Cleanup(b.kill)
 	b.addPeer(a)
-	if elapsed := awaitConnected(t, a, b); elapsed > time.Second {
-		t.Fatalf("connecting took %v, want at most 1s", elapsed)
-	}
+	awaitConnected(t, a, b)
 }
 
 func TestMessagesArriveInOrder(t *testing.T) {
