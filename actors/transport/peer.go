@@ -339,6 +339,12 @@ func (r *GRPCTransport) maybePing(p *peer) {
 	p.out[control].Send(append(f.newBuffer(len(r.advertised.Control)), r.advertised.Control...))
 }
 
+// isResponsive reports whether a frame arrived from the peer within peerTimeout before now.
+func (p *peer) isResponsive(now int64) bool {
+	lastReceived := p.lastReceived.Load()
+	return lastReceived != 0 && time.Duration(now-lastReceived) < peerTimeout
+}
+
 // updatePeerState marks a peer up or down based on its last activity. On a change it resets the
 // windows and notifies the Receiver.
 func (r *GRPCTransport) updatePeerState(p *peer, now int64) {
@@ -346,8 +352,7 @@ func (r *GRPCTransport) updatePeerState(p *peer, now int64) {
 	if lost {
 		p.lastReceived.Store(0)
 	}
-	lastReceived := p.lastReceived.Load()
-	up := lastReceived != 0 && time.Duration(now-lastReceived) < peerTimeout
+	up := p.isResponsive(now)
 	if p.up.Swap(up) == up {
 		return
 	}

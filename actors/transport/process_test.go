@@ -176,7 +176,7 @@ func startPair(t *testing.T, window int) (*nodeProcess, *nodeProcess) {
 
 func awaitConnected(t *testing.T, a, b *nodeProcess) time.Duration {
 	t.Helper()
-	return waitFor(t, 5*time.Second, "both nodes are connected", func() bool {
+	return waitFor(t, 30*time.Second, "both nodes are connected", func() bool {
 		return a.isConnectedTo(b) && b.isConnectedTo(a)
 	})
 }

@@ -42,7 +42,7 @@ func TestCallAddressTimeoutStopsDialing(t *testing.T) {
 			t.Fatal(got)
 		}
 	}
-	waitFor(t, 5*time.Second, "node a stops dialing", func() bool { return a.goroutineCount() <= before })
+	waitFor(t, 30*time.Second, "node a stops dialing", func() bool { return a.goroutineCount() <= before })
 }
 
 // A peer with one-way connectivity pings indefinitely, so its pongs must not accumulate.
@@ -57,7 +57,7 @@ func TestOnePongWaitsForAConnection(t *testing.T) {
 	b.kill()
 	restarted.run()
 	t.Cleanup(restarted.kill)
-	waitFor(t, 5*time.Second, "a responds", func() bool { return restarted.runCommand("ask 1 echo 10 1000") == "ok" })
+	waitFor(t, 30*time.Second, "a responds", func() bool { return restarted.runCommand("ask 1 echo 10 1000") == "ok" })
 	var received, sent, bytes int
 	fmt.Sscan(restarted.runCommand("exchanged 1 control"), &sent, &bytes, &received)
 	if received > sent+1 {

@@ -1,9 +1,9 @@
 package delayproxy
 
 import (
+	"bytes"
 	"io"
 	"net"
-	"slices"
 	"testing"
 	"time"
 )
@@ -40,67 +40,55 @@ func dialThroughRelay(t *testing.T, delay time.Duration) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
+	if err := c.SetDeadline(time.Now().Add(2 * time.Minute)); err != nil {
+		t.Fatal(err)
+	}
 	return c
 }
 
-// The relay must add little overhead, because benchmarks would attribute it to the broker.
+// The relay must add little overhead, because benchmarks would attribute it to the broker. Host load
+// only lengthens round trips, so the test continues until it has seen an undisturbed one.
 func TestRelayDelayAccuracy(t *testing.T) {
 	const delay, tolerance = 5 * time.Millisecond, 300 * time.Microsecond
 	c := dialThroughRelay(t, delay)
-	var trips []time.Duration
-	for range 50 {
+	fastest := time.Hour
+	for i := 0; i < 50 || fastest > 2*(delay+tolerance); i++ {
 		begin := time.Now()
 		if _, err := c.Write([]byte{1}); err != nil {
-			t.Fatal(err)
+			t.Fatalf("fastest of %d round trips took %v: %v", i, fastest, err)
 		}
 		if _, err := io.ReadFull(c, make([]byte, 1)); err != nil {
-			t.Fatal(err)
+			t.Fatalf("fastest of %d round trips took %v: %v", i, fastest, err)
 		}
-		trips = append(trips, time.Since(begin))
+		fastest = min(fastest, time.Since(begin))
 	}
-	slices.Sort(trips)
-	t.Logf("round-trip time: min %v, median %v, max %v", trips[0], trips[len(trips)/2], trips[len(trips)-1])
-	if trips[0] < 2*delay {
-		t.Errorf("got round-trip time %v, want at least %v", trips[0], 2*delay)
-	}
-	// Use the minimum, which is least affected by host load.
-	if trips[0] > 2*delay+2*tolerance {
-		t.Errorf("no round-trip time was within %v of %v", 2*tolerance, 2*delay)
+	if fastest < 2*delay {
+		t.Errorf("got round-trip time %v, want at least %v", fastest, 2*delay)
 	}
 }
 
-// The relay keeps far more than a socket buffer in flight and preserves order.
+// The relay keeps more data in flight than the socket buffers hold, and preserves its order. The
+// client writes everything before it reads, so a relay with a small window would block it.
 func TestRelayDoesNotThrottle(t *testing.T) {
-	const delay, bytes = 100 * time.Millisecond, 64 << 20
-	c := dialThroughRelay(t, delay)
-	begin := time.Now()
-	go func() {
-		b := make([]byte, 1<<20)
-		for at := range bytes / len(b) {
-			for i := range b {
-				b[i] = byte(at + i)
-			}
-			if _, err := c.Write(b); err != nil {
-				return // the reader reports the failure
-			}
-		}
-	}()
-	b := make([]byte, 1<<20)
-	for at := range bytes / len(b) {
-		if _, err := io.ReadFull(c, b); err != nil {
-			t.Fatal(err)
-		}
-		for i := range b {
-			if b[i] != byte(at+i) {
-				t.Fatalf("mismatch at byte %d of MiB %d", i, at)
-			}
+	const mebibytes = 64
+	c := dialThroughRelay(t, 100*time.Millisecond)
+	pattern := make([]byte, 1<<20+mebibytes)
+	for i := range pattern {
+		pattern[i] = byte(i % 251)
+	}
+	for at := range mebibytes {
+		if _, err := c.Write(pattern[at:][:1<<20]); err != nil {
+			t.Fatalf("write MiB %d: %v", at, err)
 		}
 	}
-	// A 1 MiB window would need 64 round trips (12.8 s).
-	elapsed := time.Since(begin)
-	t.Logf("echoed %d MiB in %v", bytes>>20, elapsed)
-	if elapsed > 6*time.Second {
-		t.Errorf("%d MiB took %v over a round trip of %v", bytes>>20, elapsed, 2*delay)
+	got := make([]byte, 1<<20)
+	for at := range mebibytes {
+		if _, err := io.ReadFull(c, got); err != nil {
+			t.Fatalf("read MiB %d: %v", at, err)
+		}
+		if !bytes.Equal(got, pattern[at:][:1<<20]) {
+			t.Fatalf("MiB %d differs from the data written", at)
+		}
 	}
 }
 
