@@ -31,8 +31,9 @@ type Options struct {
 
 // System runs actors. It is safe for concurrent use.
 type System struct {
-	options Options
-	system  *actor.ActorSystem
+	options    Options
+	system     *actor.ActorSystem
+	dispatcher *dispatcher
 	// guardian supervises all actors. It stops an actor that panics and never restarts it.
 	guardian actor.SupervisorStrategy
 }
@@ -46,9 +47,10 @@ func NewSystem(o Options) *System {
 	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return logger }))
 	shrinkRegistry(system.ProcessRegistry.LocalPIDs)
 	return &System{
-		options:  o,
-		system:   system,
-		guardian: actor.NewOneForOneStrategy(0, 0, func(any) actor.Directive { return actor.StopDirective }),
+		options:    o,
+		system:     system,
+		dispatcher: newDispatcher(),
+		guardian:   actor.NewOneForOneStrategy(0, 0, func(any) actor.Directive { return actor.StopDirective }),
 	}
 }
 
@@ -108,6 +110,7 @@ func (s *System) Spawn(name string, a Actor) (Address, error) {
 			return &actorAdapter{system: s, name: name, actor: a, mailbox: address.mailbox, done: address.done}
 		},
 		actor.WithMailbox(func() actor.Mailbox { return address.mailbox }),
+		actor.WithDispatcher(s.dispatcher),
 		actor.WithGuardian(s.guardian),
 	)
 	pid, err := s.system.Root.SpawnNamed(props, name)

@@ -1,0 +1,101 @@
+package actors
+
+import (
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+)
+
+// slotLease is the maximum time for which a running mailbox can keep a waiting mailbox from starting.
+const slotLease = 5 * time.Millisecond
+
+// dispatcher gives each running mailbox its own goroutine, and paces their start during bursts (ADR 21).
+//
+// A node failure activates thousands of mailboxes together. If all became runnable, the transport and disk goroutines
+// would wait behind them, and peers would time out. A mailbox therefore needs a slot to start. While mailboxes wait,
+// all slots are revoked and reissued once per slotLease, so a blocked mailbox retains its goroutine but not its slot.
+type dispatcher struct {
+	slots int
+
+	mu          sync.Mutex
+	free        int      // unused slots; zero if waiting is not empty
+	epoch       uint64   // number of revocations; a slot is valid only in the epoch that issued it
+	waiting     []func() // in activation order
+	timerActive bool     // revokeSlots is scheduled; true if waiting is not empty
+}
+
+var _ actor.Dispatcher = (*dispatcher)(nil)
+
+// newDispatcher allows several slots per CPU, because mailboxes also wait briefly for locks and reads.
+func newDispatcher() *dispatcher {
+	slots := max(16, 4*runtime.GOMAXPROCS(0))
+	return &dispatcher{slots: slots, free: slots}
+}
+
+// Throughput implements actor.Dispatcher.
+func (d *dispatcher) Throughput() int { return batchesPerYield }
+
+// Schedule implements actor.Dispatcher. It does not block.
+func (d *dispatcher) Schedule(runMailbox func()) {
+	d.mu.Lock()
+	if d.free > 0 {
+		d.free--
+		epoch := d.epoch
+		d.mu.Unlock()
+		go d.run(runMailbox, epoch)
+		return
+	}
+	d.waiting = append(d.waiting, runMailbox)
+	if !d.timerActive {
+		d.timerActive = true
+		time.AfterFunc(slotLease, d.revokeSlots)
+	}
+	d.mu.Unlock()
+}
+
+// run processes a mailbox until it is empty. The slot and the goroutine then pass to the next waiting mailbox.
+func (d *dispatcher) run(runMailbox func(), epoch uint64) {
+	for count := 1; runMailbox != nil; count++ {
+		if count%batchesPerYield == 0 {
+			runtime.Gosched()
+		}
+		runMailbox()
+		runMailbox = d.releaseSlot(epoch)
+	}
+}
+
+// releaseSlot returns the mailbox that takes over a slot, or nil if the slot was revoked or no mailbox is waiting.
+func (d *dispatcher) releaseSlot(epoch uint64) func() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case epoch != d.epoch:
+		return nil
+	case len(d.waiting) == 0:
+		d.free++
+		return nil
+	}
+	return d.dequeueLocked()
+}
+
+// revokeSlots reissues all slots, and repeats while mailboxes are waiting.
+func (d *dispatcher) revokeSlots() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.epoch++
+	for d.free = d.slots; d.free > 0 && len(d.waiting) > 0; d.free-- {
+		go d.run(d.dequeueLocked(), d.epoch)
+	}
+	if d.timerActive = len(d.waiting) > 0; d.timerActive {
+		time.AfterFunc(slotLease, d.revokeSlots)
+	}
+}
+
+func (d *dispatcher) dequeueLocked() func() {
+	runMailbox := d.waiting[0]
+	d.waiting[0] = nil
+	d.waiting = d.waiting[1:]
+	return runMailbox
+}
