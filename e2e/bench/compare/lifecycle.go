@@ -222,6 +222,18 @@ func (w partitionLatencies) all() (all []time.Duration) {
 
 const killAfter = 2 * time.Second
 
+// allPartitionsRoundRobin differs from kgo.RoundRobinPartitioner in that it does not skip leaderless
+// partitions, whose delay is the subject of the measurement.
+func allPartitionsRoundRobin() kgo.Partitioner {
+	return kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
+		last := -1
+		return func(_ *kgo.Record, partitions int) int {
+			last = (last + 1) % partitions
+			return last
+		}
+	})
+}
+
 // produceAtRate produces round-robin at rate records per second with fast leader discovery. It
 // calls event once, after killAfter.
 func produceAtRate(
@@ -229,6 +241,7 @@ func produceAtRate(
 ) (partitionLatencies, error) {
 	cl, err := b.NewClient(append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.DefaultProduceTopic(topic),
 		kgo.MaxBufferedRecords(1<<20),
+		kgo.RecordPartitioner(allPartitionsRoundRobin()),
 		kgo.RecordRetries(1000))...)
 	if err != nil {
 		return nil, err
