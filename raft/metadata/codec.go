@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // commandVersion is the first byte of an encoded command; the rest is JSON.
@@ -73,6 +74,7 @@ type snapshot struct {
 	UserSecret          []byte                       `json:"UserSecret,omitempty"`
 
 	GroupConfigs  map[string]map[string]string `json:"GroupConfigs,omitempty"`
+	GroupOwners   map[string]fairshare.ID      `json:"GroupOwners,omitempty"`
 	Tokens        []Token                      `json:"Tokens,omitempty"`
 	ClientMetrics map[string]map[string]string `json:"ClientMetrics,omitempty"`
 

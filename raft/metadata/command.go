@@ -2,10 +2,11 @@ package metadata
 
 import (
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Command is one metadata change. Exactly one field is set. It is encoded as a version byte
+// Command is one metadata change. Exactly one pointer is set. It is encoded as a version byte
 // followed by JSON (see Encode), so older versions can read commands with additional fields.
 type Command struct {
 	FormCluster         *FormCluster         `json:"FormCluster,omitempty"`
@@ -32,6 +33,9 @@ type Command struct {
 	AlterTokens         *AlterTokens         `json:"AlterTokens,omitempty"`
 	AlterClientMetrics  *AlterClientMetrics  `json:"AlterClientMetrics,omitempty"`
 	UnpinReplicas       *UnpinReplicas       `json:"UnpinReplicas,omitempty"`
+
+	// Caller is the tenant that requested the change. It is zero for anonymous clients and for nodes.
+	Caller fairshare.Tenant `json:"Caller,omitzero"`
 
 	// raw is the original encoding of a decoded command, or nil. A decoded command must not be
 	// modified.

@@ -1,6 +1,9 @@
 package metadata
 
-import "github.com/troupe-mq/troupe/storage"
+import (
+	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage"
+)
 
 // NodeID is a broker ID. Package storage defines it because it is recorded in the data directory.
 type NodeID = storage.NodeID
@@ -69,6 +72,9 @@ type Image struct {
 	Tokens map[string]Token `json:"Tokens"`
 	// GroupConfigs contains the config overrides by group ID, or is nil if empty.
 	GroupConfigs map[string]map[string]string `json:"GroupConfigs"`
+	// GroupOwners contains the tenant that last changed each entry of GroupConfigs. It omits zero IDs, and is nil if
+	// empty.
+	GroupOwners map[string]fairshare.ID `json:"GroupOwners,omitempty"`
 	// ClientMetrics contains the configs of client metrics subscriptions by name, or is nil if
 	// empty.
 	ClientMetrics map[string]map[string]string `json:"ClientMetrics"`
@@ -130,6 +136,10 @@ type Topic struct {
 	Internal   bool              `json:"Internal"`
 	Partitions []*Partition      `json:"Partitions"`
 	Configs    map[string]string `json:"Configs"` // overrides only; see configdef for defaults
+	// Owner is the tenant that created the topic or last changed Configs.
+	Owner fairshare.ID `json:"Owner,omitempty"`
+	// PartitionOwners lists the tenant that created each partition, without trailing zero IDs. See PartitionOwner.
+	PartitionOwners []fairshare.ID `json:"PartitionOwners,omitempty"`
 
 	Unknown Unknown `json:"-"`
 

@@ -61,7 +61,11 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 	}
 	next := m.image.cloneAt(index)
 	result := Result{Index: index}
-	if rejection := c.operation().apply(next, &result); rejection != nil {
+	rejection := c.operation().apply(next, &result)
+	if rejection == nil {
+		rejection = c.chargeCaller(m.image, next)
+	}
+	if rejection != nil {
 		next = m.image.cloneAt(index)
 		result = Result{Index: index, Err: rejection}
 	}
@@ -102,6 +106,7 @@ func (m *Machine) Snapshot() []byte {
 		Credentials:         i.sortedCredentials(),
 		UserSecret:          i.UserSecret,
 		GroupConfigs:        i.GroupConfigs,
+		GroupOwners:         i.GroupOwners,
 		Tokens:              i.sortedTokens(),
 		ClientMetrics:       i.ClientMetrics,
 		Unknown:             i.Unknown,
@@ -154,7 +159,7 @@ func (s *snapshot) toImage(l LocalConfig) *Image {
 		i.Credentials[CredentialKey{c.User, c.Mechanism}] = c
 	}
 	i.GroupConfigs, i.ClientMetrics, i.UserSecret = s.GroupConfigs, s.ClientMetrics, s.UserSecret
-	i.Tokens = indexTokens(s.Tokens)
+	i.GroupOwners, i.Tokens = s.GroupOwners, indexTokens(s.Tokens)
 	if s.RetiredIncarnations != nil {
 		i.RetiredIncarnations = s.RetiredIncarnations
 	}

@@ -68,11 +68,6 @@ func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidRequest, "group ID must be 1 to %d bytes", maxGroupBytes)
 	}
 	all := withAlteredConfigs(i.GroupConfigs, c.Group, &AlterConfigs{Set: c.Set, Replace: c.Replace})
-	if len(all) > maxGroupsWithConfigs {
-		return protocol.Errorf(kerr.PolicyViolation,
-			"the maximum of %d groups with config overrides is reached: use the broker "+
-				"group.consumer.* settings instead", len(i.GroupConfigs))
-	}
 	i.GroupConfigs = all
 	i.groupValues = i.groupValues.with(c.Group, configdef.Group, all[c.Group])
 	return nil

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
@@ -82,4 +84,25 @@ func TestTenantIsolationWaitingFetches(t *testing.T) {
 		s.waiters.register(f)
 		return func() bool { return !f.evicted.Load() }
 	})
+}
+
+func TestTenantIsolationReplicas(t *testing.T) {
+	c := &limitedCluster{newFakeCluster(t, 4), 16}
+	for i, tenant := range []fairshare.Tenant{{ID: 1}, {ID: 2}, {ID: 3, Admin: true}} {
+		handle := func(call *Call) {
+			call.Tenant = tenant
+			createTopics(call)
+		}
+		created := 0
+		for ; created < 100; created++ {
+			r := createTopicsRequest([]string{fmt.Sprint(i, "-", created)}, 1, 1)
+			r.ValidateOnly, r.TimeoutMillis = false, 60_000
+			if callHandler[*kmsg.CreateTopicsResponse](t, c, handle, r).Topics[0].ErrorCode != 0 {
+				break
+			}
+		}
+		if want := []int{61, 8, 4}[i]; created != want { // The fixture uses 3 of 64 replicas.
+			t.Errorf("tenant %v created %d replicas, want %d", tenant, created, want)
+		}
+	}
 }

@@ -117,7 +117,8 @@ func (o *fakeCluster) TransferLeadership(_ context.Context, _ storage.RaftGroupI
 	return nil
 }
 
-func (o *fakeCluster) Submit(_ context.Context, c metadata.Command) (metadata.Result, error) {
+func (o *fakeCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	c.Caller = metadata.CallerOf(ctx)
 	data, err := c.Encode()
 	if err != nil {
 		return metadata.Result{}, err

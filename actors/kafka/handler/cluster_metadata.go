@@ -46,7 +46,8 @@ func clusterMetadata(c *Call) {
 		defer cancel()
 		rejected := denied
 		for _, name := range missing {
-			if err := c.autoCreateTopic(ctx, &newTopic{name: name, partitions: -1, replicas: -1}); err != nil {
+			n := &newTopic{name: name, partitions: -1, replicas: -1, budget: &creationBudget{caller: c.Tenant}}
+			if err := c.autoCreateTopic(ctx, n); err != nil {
 				rejected[name] = err
 			}
 		}

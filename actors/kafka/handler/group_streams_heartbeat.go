@@ -114,7 +114,7 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 	anyTopic := c.AuthorizeCluster(authz.Create) == nil
 	failed := make([]string, len(topics))
 	var denied []string
-	pending := new(creationBudget)
+	pending := &creationBudget{caller: c.Tenant}
 	forEachConcurrently(c.Cluster.Runtime(), len(topics), func(i int) {
 		t := &topics[i]
 		if !anyTopic && !c.isAllowed(authz.Create, authz.Topic, t.Topic) {

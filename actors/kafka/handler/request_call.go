@@ -52,7 +52,7 @@ func (c *Call) logMalformedBatch(topic string, partition int32, err error) {
 func (c *Call) Go(f func()) { c.Cluster.Runtime().Go(f) }
 
 // contextWithTimeout returns a context that is canceled after ms milliseconds or when the
-// connection closes. The caller must call the cancel function.
+// connection closes. It charges metadata changes to the client. The caller must call the cancel function.
 func (c *Call) contextWithTimeout(ms int32) (context.Context, context.CancelFunc) {
 	ctx, cancel := c.Cluster.Runtime().Timeout(context.Background(), time.Duration(max(ms, 0))*time.Millisecond)
 	c.Cluster.InFlight().Acquire(inflight.Waits, 1)
@@ -61,7 +61,7 @@ func (c *Call) contextWithTimeout(ms int32) (context.Context, context.CancelFunc
 		cancel()
 		c.Cluster.InFlight().Release(inflight.Waits, 1)
 	})
-	return ctx, cancel
+	return metadata.WithCaller(ctx, c.Tenant), cancel
 }
 
 // wakeReason is the reason that awaitRecords returned.

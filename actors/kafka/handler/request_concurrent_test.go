@@ -43,7 +43,8 @@ func TestReplicaCapacityReservedOncePerRequest(t *testing.T) {
 	const limit = 40
 	c := &limitedCluster{newFakeCluster(t, 3), limit}
 	grow := setupCreatePartitions(t, c, 1)
-	capacity := int32(3*limit - countReplicas(c.Image()))
+	existing := countReplicas(c.Image())
+	capacity := int32(3*limit - int(existing.Total()))
 	for i := range grow.Topics {
 		grow.Topics[i].Count = 1 + capacity
 	}

@@ -33,7 +33,7 @@ func createTopics(c *Call) {
 		if requestErr == nil {
 			requestErr = c.syncMetadataForTopics(ctx, authz.Create)
 		}
-		budget := new(creationBudget)
+		budget := &creationBudget{caller: c.Tenant}
 		forEachConcurrently(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t := &request.Topics[i]
 			r.Topics[i] = createTopic(ctx, c, request, t, budget, counts[t.Topic] > 1, requestErr)

@@ -22,7 +22,7 @@ func createPartitions(c *Call) {
 		defer cancel()
 		counts := countByKey(request.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 		r.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(request.Topics))
-		budget, syncErr := new(creationBudget), c.syncMetadataForTopics(ctx, authz.Alter)
+		budget, syncErr := &creationBudget{caller: c.Tenant}, c.syncMetadataForTopics(ctx, authz.Alter)
 		forEachConcurrently(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t, err := request.Topics[i], error(errDuplicateTopic)
 			if syncErr != nil {

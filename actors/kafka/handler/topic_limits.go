@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -27,11 +28,13 @@ var errTooManyPartitions = protocol.Errorf(kerr.PolicyViolation,
 // validated concurrently, before any of them appears in the metadata image. The zero value is ready
 // to use.
 type creationBudget struct {
+	caller fairshare.Tenant
+
 	mu         sync.Mutex
 	partitions int // partitions reserved so far
 	// replicas is the cluster's replica count at the first reservation, plus all reservations. It
 	// is valid once counted is set.
-	replicas int
+	replicas fairshare.Usage
 	counted  bool
 }
 
@@ -48,7 +51,7 @@ func (s *creationBudget) reservePartitions(partitions int) bool {
 }
 
 // reserveReplicas reserves cluster capacity for new replicas. It returns POLICY_VIOLATION if the
-// average per node would exceed MaxReplicasPerNode.
+// average per node would exceed the caller's share of MaxReplicasPerNode.
 func (s *creationBudget) reserveReplicas(c Cluster, added int) *protocol.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,13 +60,14 @@ func (s *creationBudget) reserveReplicas(c Cluster, added int) *protocol.Error {
 		s.replicas, s.counted = countReplicas(image), true
 	}
 	nodes, limit := countEligibleNodes(image), c.MaxReplicasPerNode()
-	if s.replicas+added > limit*max(nodes, 1) {
+	tenant, capacity := image.ChargedTenant(s.caller), int64(limit*max(nodes, 1))
+	if s.replicas.Load(tenant, capacity)+int64(added) > capacity {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"The cluster's %d nodes hold %d replicas; adding %d would exceed the memory-based "+
 				"limit of %d replicas per node.",
-			nodes, s.replicas, added, limit)
+			nodes, s.replicas.Total(), added, limit)
 	}
-	s.replicas += added
+	s.replicas.Add(tenant, int64(added))
 	return nil
 }
 
@@ -76,13 +80,17 @@ func countEligibleNodes(image *metadata.Image) (n int) {
 	return n
 }
 
-func countReplicas(image *metadata.Image) (n int) {
+func countReplicas(image *metadata.Image) (byOwner fairshare.Usage) {
 	for t := range eachTopic(image) {
-		for _, p := range t.Partitions {
-			n += len(p.Replicas)
+		n := 0
+		for i, p := range t.Partitions { // Consecutive partitions usually have the same owner.
+			if n += len(p.Replicas); i+1 == len(t.Partitions) || t.PartitionOwner(i+1) != t.PartitionOwner(i) {
+				byOwner.Add(fairshare.Tenant{ID: t.PartitionOwner(i)}, int64(n))
+				n = 0
+			}
 		}
 	}
-	return n
+	return byOwner
 }
 
 // forEachConcurrently calls do for 0 through n-1 in concurrent batches of maxRequestConcurrency,

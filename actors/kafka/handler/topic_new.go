@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -169,6 +170,7 @@ func awaitLeaders(ctx context.Context, c Cluster, topic string) {
 // ensureInternalTopic creates a compacted internal topic if it does not exist, after waiting for
 // cluster bootstrap. partitions and replicas are setting names.
 func ensureInternalTopic(ctx context.Context, c Cluster, name string, partitions, replicas string) error {
+	ctx = metadata.WithCaller(ctx, fairshare.Tenant{}) // The topic serves all tenants.
 	if err := c.AwaitBootstrap(ctx); err != nil {
 		return err
 	}

@@ -80,6 +80,7 @@ func New(nodeCtx *nodectx.Node, o Options) *Controller {
 func (o *Controller) RegisterRPCs(t *rpc.Registry) {
 	submitRPC.HandleAsync(t, o.handleSubmit)
 	placeRPC.HandleAsync(t, o.handlePlace)
+	tenantPlaceRPC.HandleAsync(t, o.handleTenantPlace)
 	movesRPC.Handle(t, o.handleMoves)
 	planRPC.Handle(t, o.handlePlan)
 }

@@ -9,12 +9,21 @@ import (
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // placeRPC forwards a placement request to the metadata leader. The handler reports every failure in the outcome, so
 // a transport.RemoteError means that the request did not reach the handler and had no effect.
 var placeRPC = rpc.Method[supervisor.Request, outcome]{Name: "place"}
+
+// tenantPlaceRPC is placeRPC for a request of an authenticated client.
+var tenantPlaceRPC = rpc.Method[tenantPlaceRequest, outcome]{Name: "place-tenant"}
+
+type tenantPlaceRequest struct {
+	Request supervisor.Request `json:"Request"`
+	Caller  fairshare.Tenant   `json:"Caller"`
+}
 
 // Place sends r to the supervisor on the metadata leader, which selects the nodes and commits the resulting command.
 // Results, errors and retries are the same as for Submit.
@@ -34,12 +43,23 @@ func (o *Controller) placeOnce(ctx context.Context, r supervisor.Request) (outco
 		if _, err := (&metadata.Command{CreateTopic: r.CreateTopic}).Encode(); err != nil {
 			return failedOutcome(err), nil
 		}
-		got, err := placeRPC.Call(ctx, o.nodeCtx.Transport, leader, r)
+		got, err := o.callPlace(ctx, leader, r)
 		if errors.As(err, new(*transport.RemoteError)) {
 			return o.placeAndForward(ctx, r)
 		}
 		return got, err
 	}
+}
+
+func (o *Controller) callPlace(ctx context.Context, leader metadata.NodeID, r supervisor.Request) (outcome, error) {
+	if caller := metadata.CallerOf(ctx); caller != (fairshare.Tenant{}) {
+		return tenantPlaceRPC.Call(ctx, o.nodeCtx.Transport, leader, tenantPlaceRequest{r, caller})
+	}
+	return placeRPC.Call(ctx, o.nodeCtx.Transport, leader, r)
+}
+
+func (o *Controller) handleTenantPlace(_ metadata.NodeID, r tenantPlaceRequest, reply func(outcome, error)) {
+	o.placeAsLeader(metadata.WithCaller(o.nodeCtx.Context, r.Caller), r.Request, func(got outcome) { reply(got, nil) })
 }
 
 func (o *Controller) handlePlace(_ metadata.NodeID, r supervisor.Request, reply func(outcome, error)) {
@@ -59,6 +79,7 @@ func (o *Controller) placeAsLeader(ctx context.Context, r supervisor.Request, do
 			return
 		}
 		finish := func(got outcome) { release(); done(got) }
+		c.Caller = metadata.CallerOf(ctx)
 		switch body, err := c.Encode(); {
 		case err != nil:
 			finish(failedOutcome(err))

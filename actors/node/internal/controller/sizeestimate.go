@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"unicode/utf8"
 
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -18,13 +19,37 @@ const (
 	initialMemberBytes = 16
 )
 
-// imageSizeDelta returns the estimated size of after minus that of before, in bytes. It skips
+// chargeImageChanges adds the estimated size of after minus that of before to the owners' usage, in bytes. It skips
 // structures that the images share.
-func imageSizeDelta(before, after *metadata.Image) int {
-	return mapSizeDelta(before.Topics, after.Topics, func(a, b *metadata.Topic) bool { return a == b }, topicSize) +
-		mapSizeDelta(before.NodeConfigs, after.NodeConfigs, isSameMap,
-			func(_ metadata.NodeID, s map[string]string) int { return settingsSize("", s) }) +
-		mapSizeDelta(before.GroupConfigs, after.GroupConfigs, isSameMap, settingsSize) +
+func chargeImageChanges(usage *fairshare.Usage, before, after *metadata.Image) {
+	charge := func(owner fairshare.ID, n int) { usage.Add(fairshare.Tenant{ID: owner}, int64(n)) }
+	isSameTopic := func(a, b *metadata.Topic) bool { return a == b }
+	forEachChange(before.Topics, after.Topics, isSameTopic, func(name string, t *metadata.Topic, sign int) {
+		charge(t.Owner, sign*topicSize(name, t.Configs))
+		for i, p := range t.Partitions {
+			charge(t.PartitionOwner(i), sign*partitionSize(name, len(p.InitialReplicas), len(p.Replicas)+len(p.Leaving)))
+		}
+	})
+	forEachChange(before.GroupConfigs, after.GroupConfigs, isSameMap, func(id string, s map[string]string, sign int) {
+		owners := after.GroupOwners
+		if sign < 0 {
+			owners = before.GroupOwners
+		}
+		charge(owners[id], sign*settingsSize(id, s))
+		if owners[id] != 0 {
+			charge(owners[id], sign*jsonStringSize(id)) // the key in GroupOwners
+		}
+	})
+	forEachChange(before.Tokens, after.Tokens, hasConstantSize, func(_ string, t metadata.Token, sign int) {
+		charge(fairshare.IDOf(t.Requester), sign*tokenSize(t))
+	})
+	charge(0, unownedSizeDelta(before, after))
+}
+
+// unownedSizeDelta returns the estimated growth of the objects that have no owner, in bytes.
+func unownedSizeDelta(before, after *metadata.Image) int {
+	return mapSizeDelta(before.NodeConfigs, after.NodeConfigs, isSameMap,
+		func(_ metadata.NodeID, s map[string]string) int { return settingsSize("", s) }) +
 		mapSizeDelta(before.ClientMetrics, after.ClientMetrics, isSameMap, settingsSize) +
 		mapSizeDelta(aclsOf(before), aclsOf(after), isSameSlice, func(_ string, list []metadata.ACL) int {
 			return sum(list, aclSize)
@@ -32,34 +57,38 @@ func imageSizeDelta(before, after *metadata.Image) int {
 		mapSizeDelta(quotasOf(before), quotasOf(after), hasConstantSize,
 			func(e metadata.QuotaEntity, _ metadata.Quota) int { return quotaSize(e) }) +
 		mapSizeDelta(before.Credentials, after.Credentials, hasSameSaltLength,
-			func(_ metadata.CredentialKey, c metadata.Credential) int { return credentialSize(c) }) +
-		mapSizeDelta(before.Tokens, after.Tokens, hasConstantSize,
-			func(_ string, t metadata.Token) int { return tokenSize(t) })
+			func(_ metadata.CredentialKey, c metadata.Credential) int { return credentialSize(c) })
 }
 
 // mapSizeDelta returns the estimated size of after minus that of before. same reports whether two
 // values of a key are known to have equal size.
 func mapSizeDelta[K comparable, V any](before, after map[K]V, same func(a, b V) bool, sizeOf func(K, V) int) (n int) {
+	forEachChange(before, after, same, func(key K, value V, sign int) { n += sign * sizeOf(key, value) })
+	return n
+}
+
+// forEachChange calls visit with sign -1 for each removed or replaced value, and with sign 1 for each new value.
+func forEachChange[K comparable, V any](before, after map[K]V, same func(a, b V) bool, visit func(K, V, int)) {
 	if isSameMap(before, after) {
-		return 0
+		return
 	}
 	common := 0
 	for key, value := range after {
 		if old, had := before[key]; !had {
-			n += sizeOf(key, value)
+			visit(key, value, 1)
 		} else if common++; !same(old, value) {
-			n += sizeOf(key, value) - sizeOf(key, old)
+			visit(key, old, -1)
+			visit(key, value, 1)
 		}
 	}
 	if common == len(before) {
-		return n
+		return
 	}
 	for key, old := range before {
 		if _, stays := after[key]; !stays {
-			n -= sizeOf(key, old)
+			visit(key, old, -1)
 		}
 	}
-	return n
 }
 
 // isSameMap reports whether a and b are the same map. Images are immutable, so this implies equal
@@ -89,10 +118,9 @@ func quotasOf(i *metadata.Image) map[metadata.QuotaEntity]metadata.Quota {
 	return i.Quotas.ByEntity
 }
 
-func topicSize(name string, t *metadata.Topic) int {
-	return entityBytes + settingsSize(name, t.Configs) + len(name) + sum(t.Partitions, func(p *metadata.Partition) int {
-		return partitionSize(name, len(p.InitialReplicas), len(p.Replicas)+len(p.Leaving))
-	})
+// topicSize estimates a topic's size in bytes, excluding its partitions.
+func topicSize(name string, configs map[string]string) int {
+	return entityBytes + settingsSize(name, configs) + len(name)
 }
 
 // partitionSize estimates a partition's size in bytes. Topic names never need JSON escaping.

@@ -8,13 +8,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// maxMetadataBytes limits the total size of client-created metadata, because a snapshot must fit in
-// one 192 MiB transport frame. The remainder is reserved for changes that are never rejected:
-// nodes, internal topics, replica moves and fields added by newer versions.
-const maxMetadataBytes = 128 << 20
+const (
+	// maxMetadataBytes is the capacity for client-created metadata, which is divided among tenants.
+	maxMetadataBytes = 128 << 20
+	// maxTotalMetadataBytes limits all tenants together, including any number of administrators, because a snapshot
+	// must fit in one 192 MiB transport frame. The remainder is reserved for changes that are never rejected: nodes,
+	// internal topics, replica moves and fields added by newer versions.
+	maxTotalMetadataBytes = 156 << 20
+)
 
 // sizeLimiter enforces maxMetadataBytes on the metadata leader before a command is proposed.
 // Applying entries does not depend on it, so it needs no feature level, and a log that already
@@ -22,8 +27,7 @@ const maxMetadataBytes = 128 << 20
 type sizeLimiter struct {
 	mu                   sync.Mutex
 	measured             *metadata.Image // last image measured; nil until a command grows the metadata
-	imageBytes           int             // estimated size of measured
-	pendingBytes         int             // growth reserved by pending proposals
+	usage                fairshare.Usage // estimated size of measured, plus the growth of pending proposals
 	pendingConfigChanges map[any]int     // pending proposals per configResource
 }
 
@@ -32,18 +36,29 @@ type sizeLimiter struct {
 func (s *sizeLimiter) admit(c *metadata.Command, image func() *metadata.Image) (release func(), _ *protocol.Error) {
 	resource := configResource(c)
 	changing, before := s.trackConfigChange(resource, 1) > 1, image()
+	tenant := chargedTenant(before, c)
 	if changing { // a pending change may delete the current settings, so count every value as new
 		before = &metadata.Image{}
 	}
 	growth := commandGrowth(before, c)
-	if err := s.reserve(growth, image); err != nil {
+	if err := s.reserve(tenant, growth, image); err != nil {
 		s.trackConfigChange(resource, -1)
 		return nil, err
 	}
 	return func() {
-		s.release(growth)
+		s.release(tenant, growth)
 		s.trackConfigChange(resource, -1)
 	}, nil
+}
+
+// chargedTenant returns the tenant whose limit applies to c. Changes that require a cluster permission record no owner,
+// so they share the limit of the zero tenant unless the caller is an administrator.
+func chargedTenant(i *metadata.Image, c *metadata.Command) fairshare.Tenant {
+	if c.Caller.Admin || c.CreateTopic != nil || c.CreatePartitions != nil || c.AlterGroup != nil ||
+		c.AlterTokens != nil || c.AlterConfigs != nil && c.AlterConfigs.Topic != nil {
+		return i.ChargedTenant(c.Caller)
+	}
+	return fairshare.Tenant{}
 }
 
 // configResource returns a map key for the resource whose settings c changes, or nil if c changes
@@ -83,32 +98,33 @@ func (s *sizeLimiter) trackConfigChange(resource any, n int) int {
 
 // reserve reserves growth bytes or returns POLICY_VIOLATION. It reads the image under the lock, so
 // the image includes all commands whose reservations were released.
-func (s *sizeLimiter) reserve(growth int, image func() *metadata.Image) *protocol.Error {
+func (s *sizeLimiter) reserve(t fairshare.Tenant, growth int, image func() *metadata.Image) *protocol.Error {
 	if growth == 0 {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	current := image()
-	s.imageBytes += imageSizeDelta(cmp.Or(s.measured, &metadata.Image{}), current)
+	chargeImageChanges(&s.usage, cmp.Or(s.measured, &metadata.Image{}), current)
 	s.measured = current
-	if n := s.imageBytes + s.pendingBytes + growth; n > maxMetadataBytes {
+	n := s.usage.Total() + int64(growth)
+	if n > maxTotalMetadataBytes || s.usage.Load(t, maxMetadataBytes)+int64(growth) > maxMetadataBytes {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"The cluster metadata would grow to %d bytes, exceeding the limit of %d bytes: delete "+
 				"topics, settings, ACLs, quotas, users or tokens first", n, maxMetadataBytes)
 	}
-	s.pendingBytes += growth
+	s.usage.Add(t, int64(growth))
 	return nil
 }
 
 // release frees the reservation of a completed command.
-func (s *sizeLimiter) release(growth int) {
+func (s *sizeLimiter) release(t fairshare.Tenant, growth int) {
 	if growth == 0 {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pendingBytes -= growth
+	s.usage.Add(t, -int64(growth))
 }
 
 // commandGrowth estimates the bytes that c adds to the image. It returns 0 for commands that must
@@ -117,7 +133,7 @@ func commandGrowth(i *metadata.Image, c *metadata.Command) int {
 	switch {
 	case c.CreateTopic != nil && !c.CreateTopic.Internal:
 		t := c.CreateTopic
-		return topicSize(t.Name, &metadata.Topic{Configs: t.Configs}) + placementSize(t.Name, t.Placement)
+		return topicSize(t.Name, t.Configs) + placementSize(t.Name, t.Placement)
 	case c.CreatePartitions != nil:
 		return placementSize(topicOf(i, c.CreatePartitions.ID).Name, c.CreatePartitions.Placement)
 	case c.AlterReplicas != nil:

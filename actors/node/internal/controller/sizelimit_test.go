@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -272,14 +273,14 @@ func TestSizeLimiterCountsPendingProposals(t *testing.T) {
 	nodeCtx.SetImage(m.Image())
 	o := New(nodeCtx, Options{})
 	o.propose(samples("name")[0].add, 0, func(outcome) {})
-	if err := o.sizeLimiter.reserve(maxMetadataBytes, m.Image); err != nil {
+	if err := o.sizeLimiter.reserve(mallory, maxMetadataBytes, m.Image); err != nil {
 		t.Fatal(err)
 	}
-	if o.sizeLimiter.reserve(1, m.Image) == nil {
+	if o.sizeLimiter.reserve(mallory, 1, m.Image) == nil {
 		t.Error("reserve succeeded although a pending proposal holds all capacity")
 	}
-	o.sizeLimiter.release(maxMetadataBytes)
-	if err := o.sizeLimiter.reserve(1, m.Image); err != nil {
+	o.sizeLimiter.release(mallory, maxMetadataBytes)
+	if err := o.sizeLimiter.reserve(mallory, 1, m.Image); err != nil {
 		t.Error(err)
 	}
 }
@@ -296,7 +297,7 @@ func TestSizeLimiterConcurrentConfigChanges(t *testing.T) {
 	apply(*again)
 	apply(*other)
 	var s sizeLimiter
-	s.pendingBytes = maxMetadataBytes // no capacity left
+	s.usage.Add(fairshare.Tenant{}, maxMetadataBytes) // no capacity left
 	fits := func(c *metadata.Command) bool {
 		release, err := s.admit(c, m.Image)
 		if err == nil {
@@ -316,5 +317,52 @@ func TestSizeLimiterConcurrentConfigChanges(t *testing.T) {
 	}
 	if release(); !fits(again) {
 		t.Error("completed change is still counted as pending")
+	}
+}
+
+func imageSizeDelta(before, after *metadata.Image) int {
+	var usage fairshare.Usage
+	chargeImageChanges(&usage, before, after)
+	return int(usage.Total())
+}
+
+func TestTenantIsolationMetadataSize(t *testing.T) {
+	m, apply := newBootstrappedMachine(t)
+	var s sizeLimiter
+	s.usage.Add(mallory, maxMetadataBytes-4096)
+	submit := func(as fairshare.Tenant, c metadata.Command) bool {
+		c.Caller = as
+		release, err := s.admit(&c, m.Image)
+		if err == nil {
+			apply(c)
+			release()
+		}
+		return err == nil
+	}
+	create := func(as fairshare.Tenant) bool {
+		n := byte(len(m.Image().Topics) + 1)
+		return submit(as, metadata.Command{CreateTopic: &metadata.CreateTopic{
+			Name: fmt.Sprint("t", n), ID: metadata.TopicID{n}, Placement: [][]metadata.NodeID{{1}},
+		}})
+	}
+	for create(mallory) {
+		if len(m.Image().Topics) > 10 {
+			t.Fatal("tenant exceeded its limit")
+		}
+	}
+	if s.usage.Used(mallory) != s.usage.Total() {
+		t.Errorf("creator is charged %d of %d bytes", s.usage.Used(mallory), s.usage.Total())
+	}
+	if !create(alice) {
+		t.Error("second tenant cannot create a topic")
+	}
+	s.usage.Add(alice, maxMetadataBytes/7)
+	for _, sample := range samples("name") {
+		if submit(alice, sample.add) || !submit(admin, sample.add) {
+			t.Errorf("adding %s to full metadata must succeed only for the administrator", sample.name)
+		}
+	}
+	if s.usage.Add(alice, maxTotalMetadataBytes-s.usage.Total()); create(admin) {
+		t.Error("administrator exceeded the snapshot size limit")
 	}
 }

@@ -63,7 +63,7 @@ var errExpiredBeforeSubmit = protocol.Errorf(kerr.RequestTimedOut, "timed out be
 const submitRetryInterval = 50 * time.Millisecond
 
 // Submit commits a command to the metadata Raft group, forwarding it to the leader if necessary. It
-// returns once the local image includes the result.
+// returns once the local image includes the result. The change is charged to metadata.CallerOf(ctx).
 func (o *Controller) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	return o.retryOnLeader(ctx, func() (outcome, error) { return o.submitOnce(ctx, c) })
 }
@@ -115,6 +115,7 @@ func (o *Controller) submitOnce(ctx context.Context, c metadata.Command) (outcom
 	if leader == -1 {
 		return outcome{}, errNoMetaLeader
 	}
+	c.Caller = metadata.CallerOf(ctx)
 	body, err := c.Encode()
 	if err != nil {
 		return outcome{Code: protocol.Code(err), Detail: err.Error()}, nil
@@ -160,18 +161,18 @@ func (o *Controller) propose(c metadata.Command, size int, done func(outcome)) {
 
 // proposeAdmitted proposes a command that has passed the metadata size check.
 func (o *Controller) proposeAdmitted(c metadata.Command, size int, done func(outcome)) {
-	if !o.proposals.tryAcquire(size) {
+	if !o.proposals.tryAcquire(c.Caller, size) {
 		done(outcome{NotLeader: true, Full: true})
 		return
 	}
 	meta := o.nodeCtx.MetaReplica()
 	if meta == nil {
-		o.proposals.release(size)
+		o.proposals.release(c.Caller, size)
 		done(outcome{NotLeader: true})
 		return
 	}
 	finish := func(r replica.CommandResult) {
-		o.proposals.release(size)
+		o.proposals.release(c.Caller, size)
 		done(outcomeOf(r))
 	}
 	o.ensureIDsSkipped(meta.Command, func(r replica.CommandResult) {

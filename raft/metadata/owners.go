@@ -1,0 +1,111 @@
+package metadata
+
+import (
+	"context"
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
+)
+
+type callerKey struct{}
+
+// WithCaller returns a context whose metadata changes are charged to caller (ADR 78).
+func WithCaller(ctx context.Context, caller fairshare.Tenant) context.Context {
+	return context.WithValue(ctx, callerKey{}, caller)
+}
+
+// CallerOf returns the tenant set by WithCaller, or the zero tenant.
+func CallerOf(ctx context.Context) fairshare.Tenant {
+	caller, _ := ctx.Value(callerKey{}).(fairshare.Tenant)
+	return caller
+}
+
+// ChargedTenant returns the tenant whose limits apply to caller's changes. Below Level6, owners are not recorded,
+// so all callers share the limits of the zero tenant.
+func (i *Image) ChargedTenant(caller fairshare.Tenant) fairshare.Tenant {
+	if !i.AtLevel6() {
+		return fairshare.Tenant{}
+	}
+	return caller
+}
+
+// chargeCaller records the caller as the owner of the objects that c created or reconfigured. after is the
+// unpublished result of applying c to before.
+func (c *Command) chargeCaller(before, after *Image) *protocol.Error {
+	caller := before.ChargedTenant(c.Caller)
+	switch op := c.operation().(type) {
+	case *CreateTopic:
+		if t := after.ByID[op.ID]; before.ByID[op.ID] == nil { // not a retry
+			t.Owner = caller.ID
+			t.setPartitionOwners(0, caller.ID)
+		}
+	case *CreatePartitions:
+		after.ByID[op.ID].setPartitionOwners(op.From, caller.ID)
+	case *AlterConfigs:
+		if op.Topic != nil {
+			after.ByID[*op.Topic].Owner = caller.ID
+		}
+	case *AlterGroup:
+		if len(after.GroupConfigs) > len(before.GroupConfigs) && !before.admitsGroupConfig(caller) {
+			return protocol.Errorf(kerr.PolicyViolation,
+				"the maximum of %d groups with config overrides is reached: use the broker "+
+					"group.consumer.* settings instead", maxGroupsWithConfigs)
+		}
+		after.setGroupOwner(op.Group, caller.ID)
+	}
+	return nil
+}
+
+// PartitionOwner returns the tenant to which a partition and its replicas are charged.
+func (t *Topic) PartitionOwner(index int) fairshare.ID {
+	if index >= len(t.PartitionOwners) {
+		return 0
+	}
+	return t.PartitionOwners[index]
+}
+
+// setPartitionOwners records the owner of the new partitions, which start at index from.
+func (t *Topic) setPartitionOwners(from int, owner fairshare.ID) {
+	if owner == 0 {
+		return
+	}
+	owners := make([]fairshare.ID, len(t.Partitions))
+	copy(owners, t.PartitionOwners)
+	for i := from; i < len(owners); i++ {
+		owners[i] = owner
+	}
+	t.PartitionOwners = owners
+}
+
+// admitsGroupConfig reports whether t may configure another group. Replicas must agree on the result, so a change to
+// fairshare.Usage.Load requires a new feature level.
+func (i *Image) admitsGroupConfig(t fairshare.Tenant) bool {
+	if len(i.GroupConfigs) < maxGroupsWithConfigs {
+		return true
+	}
+	var usage fairshare.Usage
+	for group := range i.GroupConfigs {
+		usage.Add(fairshare.Tenant{ID: i.GroupOwners[group]}, 1)
+	}
+	return usage.Load(t, maxGroupsWithConfigs) < maxGroupsWithConfigs
+}
+
+func (i *Image) setGroupOwner(group string, owner fairshare.ID) {
+	if i.GroupConfigs[group] == nil {
+		owner = 0
+	}
+	if i.GroupOwners[group] == owner {
+		return
+	}
+	owners := make(map[string]fairshare.ID, len(i.GroupOwners)+1)
+	maps.Copy(owners, i.GroupOwners)
+	if owners[group] = owner; owner == 0 {
+		delete(owners, group)
+	}
+	if i.GroupOwners = owners; len(owners) == 0 {
+		i.GroupOwners = nil
+	}
+}
