@@ -37,6 +37,13 @@ const (
 	maxOwners           = 10_000     // additional owners share one counter
 )
 
+// A full partition still admits a further 1/adminReserveDivisor of its limit from administrators in each decay
+// interval. Other clients stop at maxUserProducers, so that this reserve fits below the hard limit.
+const (
+	adminReserveDivisor = 16
+	maxUserProducers    = partition.MaxProducers - partition.MaxProducers/adminReserveDivisor
+)
+
 // producerOwner identifies a client by principal, or by source network if it is anonymous.
 type producerOwner struct {
 	principal authz.Principal
@@ -86,6 +93,12 @@ func (p *ProducerLimiter) stageRecords(
 			s.reserveUsed++
 		}
 	}
+	if err == partition.ErrTooManyProducers && m.Admin && s.hasAdminReserve(p.partitionLimit(), now()) {
+		o.MaxProducers = partition.MaxProducers
+		if at, err = to.Stage(m.Batches, o); at.NewProducer {
+			s.adminReserveUsed++
+		}
+	}
 	if at.NewProducer {
 		p.recordCreation(m.From, now())
 	}
@@ -97,20 +110,32 @@ type producerUsage struct {
 	counted int // contribution to ProducerLimiter.count
 	// reserveUsed counts the producers admitted from the reserve since windowStart. It matters if
 	// the partition filled up while the limit was higher.
-	reserveUsed int
-	windowStart int64 // Unix milliseconds
+	reserveUsed      int
+	adminReserveUsed int   // like reserveUsed, for the administrators' reserve
+	windowStart      int64 // Unix milliseconds
 }
 
 // limitWithReserve returns the limit for clients that may use the reserve, given the partition's
 // producer count. Even a partition over its limit admits some producers in each decay interval.
 func (s *producerUsage) limitWithReserve(count, limit int, now int64) int {
+	s.advanceWindow(now)
+	if count > limit {
+		limit = max(count-s.reserveUsed+limit/reserveDivisor, limit)
+	}
+	return min(limit, maxUserProducers)
+}
+
+// hasAdminReserve reports whether an administrator may add a producer to a full partition.
+func (s *producerUsage) hasAdminReserve(limit int, now int64) bool {
+	s.advanceWindow(now)
+	return s.adminReserveUsed < limit/adminReserveDivisor
+}
+
+// advanceWindow replenishes the reserves after each decay interval.
+func (s *producerUsage) advanceWindow(now int64) {
 	if elapsed := now - s.windowStart; elapsed <= -decayIntervalMillis || elapsed >= decayIntervalMillis {
-		s.reserveUsed, s.windowStart = 0, now
+		s.reserveUsed, s.adminReserveUsed, s.windowStart = 0, 0, now
 	}
-	if count <= limit {
-		return limit
-	}
-	return min(max(count-s.reserveUsed+limit/reserveDivisor, limit), partition.MaxProducers)
 }
 
 // isHeavyCreator reports whether c recently created producers for at least one eighth of the

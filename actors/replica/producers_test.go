@@ -21,7 +21,10 @@ func (n *singleNode) produceIdempotentAs(from authz.Client, id int64, sequence i
 	n.t.Helper()
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(id, 0, sequence)
-	n.ref.Append(&AppendRequest{Batches: b, Epoch: -1, From: from, Done: func(a AppendResult) { got = a }})
+	n.ref.Append(&AppendRequest{
+		Batches: b, Epoch: -1, From: from, Admin: from.Principal.Name == "admin",
+		Done: func(a AppendResult) { got = a },
+	})
 	return got
 }
 
@@ -212,5 +215,21 @@ func TestProducerLimiterDecayAndOwnerLimit(t *testing.T) {
 	}
 	if !p.isHeavyCreator(from(3*maxOwners), decayIntervalMillis) {
 		t.Error("rotating addresses bypassed the limit")
+	}
+}
+
+func TestTenantIsolationProducerState(t *testing.T) {
+	n := newSingleNode(t)
+	n.producers = NewProducerLimiter(minProducersPerPartition)
+	n.restart()
+	id := int64(0)
+	for i, user := range []string{"mallory", "alice", "bob", "admin"} {
+		from, start := authz.Client{Principal: authz.Principal{Type: "User", Name: user}}, id
+		for id < 1000 && n.produceIdempotentAs(from, id, 0).Err == nil {
+			id++
+		}
+		if want := []int64{112, 16, 0, 8}[i]; id-start != want {
+			t.Errorf("%s created %d producers, want %d", user, id-start, want)
+		}
 	}
 }

@@ -42,6 +42,8 @@ type AppendRequest struct {
 	Transaction *txn.JoinRequest
 	// From identifies the client. The zero value represents the node itself.
 	From authz.Client
+	// Admin is set if the client is a super user, which has a reserve of producer state.
+	Admin bool
 	// Done is called exactly once by the actor, on commit or failure. It must not block.
 	Done func(AppendResult)
 

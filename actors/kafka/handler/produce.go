@@ -239,6 +239,7 @@ func (p *produceState) appendPartition(
 		UseLogAppendTime: validator.settings.AppendTime,
 		Transaction:      join,
 		From:             p.call.From,
+		Admin:            p.call.Tenant.Admin,
 		Trace:            p.call.startProduceTrace(l.partition, b),
 		Done: func(a replica.AppendResult) {
 			p.counters.Release(inflight.Records, 1)
