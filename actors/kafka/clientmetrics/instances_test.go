@@ -246,3 +246,27 @@ func TestInstanceBelongsToPrincipal(t *testing.T) {
 		}
 	}
 }
+
+// An evicted instance can push without subscribing again.
+func TestTenantIsolationTelemetryInstances(t *testing.T) {
+	i, now, selection := NewInstances(), time.Unix(1000, 0), oneSecondSubscriptions(1).Select(javaClient())
+	callers := []Caller{
+		{Principal: "User:alice", Selection: selection}, {Principal: "User:admin", Selection: selection},
+	}
+	for n := range maxInstances {
+		callers = append(callers, Caller{Principal: "User:mallory", Instance: InstanceID{byte(n), byte(n >> 8)}})
+	}
+	for _, c := range callers {
+		if err := i.Get(now, c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range callers[:2] {
+		if err := i.Push(now, c, Push{SubscriptionID: selection.subscriptionID}, 1); err != nil {
+			t.Errorf("push by %s: %v", c.Principal, err)
+		}
+	}
+	if i.Len() != maxInstances {
+		t.Errorf("got %d instances, want %d", i.Len(), maxInstances)
+	}
+}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group/consumer"
 )
 
@@ -38,6 +39,7 @@ type Client struct {
 	SoftwareName, SoftwareVersion string
 	Address, Port                 string
 	Principal                     string
+	Tenant                        fairshare.Tenant
 }
 
 // Attribute is a named client property.

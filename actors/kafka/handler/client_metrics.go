@@ -80,6 +80,7 @@ func (c *Call) telemetryClient(id clientmetrics.InstanceID) *clientmetrics.Clien
 		Address:         host,
 		Port:            port,
 		Principal:       c.From.Principal.String(),
+		Tenant:          c.Tenant,
 	}
 }
 

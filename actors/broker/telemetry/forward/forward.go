@@ -13,10 +13,11 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 const (
-	// maxQueuedBytes limits the client metrics that await export.
+	// maxQueuedBytes limits the client metrics that await export. It is divided among tenants.
 	maxQueuedBytes = 16 << 20
 	// maxExportBytes limits a combined export. Collectors accept 4 MiB over gRPC by default.
 	maxExportBytes = 2 << 20
@@ -47,9 +48,14 @@ type Forwarder struct {
 	dropped, failed atomic.Uint64
 
 	mu          sync.Mutex
-	queue       [][]byte
-	queuedBytes int
+	queue       []queuedPush
+	queuedBytes fairshare.Usage
 	wakeup      chan struct{} // signaled when a push is queued
+}
+
+type queuedPush struct {
+	tenant  fairshare.Tenant
+	metrics []byte
 }
 
 var _ clientmetrics.Receiver = (*Forwarder)(nil)
@@ -93,11 +99,12 @@ func (f *Forwarder) Receive(from *clientmetrics.Client, metrics []byte) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.queuedBytes+len(annotated) > maxQueuedBytes {
+	if f.queuedBytes.Load(from.Tenant, maxQueuedBytes)+int64(len(annotated)) > maxQueuedBytes {
 		f.dropped.Add(1)
 		return nil
 	}
-	f.queue, f.queuedBytes = append(f.queue, annotated), f.queuedBytes+len(annotated)
+	f.queue = append(f.queue, queuedPush{from.Tenant, annotated})
+	f.queuedBytes.Add(from.Tenant, int64(len(annotated)))
 	select {
 	case f.wakeup <- struct{}{}:
 	default:
@@ -110,12 +117,14 @@ func (f *Forwarder) Receive(from *clientmetrics.Client, metrics []byte) error {
 func (f *Forwarder) dequeueBatch() (metrics []byte, pushes int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for pushes < len(f.queue) && (pushes == 0 || len(metrics)+len(f.queue[pushes]) <= maxExportBytes) {
-		metrics = append(metrics, f.queue[pushes]...)
-		f.queue[pushes] = nil
+	for pushes < len(f.queue) && (pushes == 0 || len(metrics)+len(f.queue[pushes].metrics) <= maxExportBytes) {
+		push := f.queue[pushes]
+		metrics = append(metrics, push.metrics...)
+		f.queuedBytes.Add(push.tenant, -int64(len(push.metrics)))
+		f.queue[pushes] = queuedPush{}
 		pushes++
 	}
-	f.queue, f.queuedBytes = f.queue[pushes:], f.queuedBytes-len(metrics)
+	f.queue = f.queue[pushes:]
 	return metrics, pushes
 }
 

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // receivedExport is one request that a test collector received.
@@ -153,5 +154,26 @@ func TestForwarderRetriesTransientFailure(t *testing.T) {
 	shutdownForwarder(t, f)
 	if dropped, failed := f.LostPushes(); dropped+failed != 0 {
 		t.Errorf("got %d dropped and %d failed pushes, want none", dropped, failed)
+	}
+}
+
+func TestTenantIsolationTelemetryQueue(t *testing.T) {
+	f, metrics := &Forwarder{}, javaClientMetrics(t, string(make([]byte, 128<<10)))
+	for _, tenant := range []fairshare.Tenant{{ID: 1}, {ID: 2}, {ID: 3, Admin: true}} {
+		queued := len(f.queue)
+		for dropped := f.dropped.Load(); f.dropped.Load() == dropped; {
+			if err := f.Receive(&clientmetrics.Client{Tenant: tenant}, metrics); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(f.queue) == queued {
+			t.Errorf("all pushes of tenant %v were dropped", tenant)
+		}
+	}
+	for len(f.queue) > 0 {
+		f.dequeueBatch()
+	}
+	if n := f.queuedBytes.Total(); n != 0 {
+		t.Errorf("empty queue accounts for %d bytes", n)
 	}
 }
