@@ -3,10 +3,13 @@ package coordinator
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group"
@@ -150,3 +153,34 @@ func TestTenantIsolationSharedKey(t *testing.T) {
 		t.Error("a key grew although neither tenant has capacity for it")
 	}
 }
+
+// A full load queue does not extend the outage: other clients get Kafka's retriable error until the load completes.
+func TestTenantIsolationLoadQueue(t *testing.T) {
+	o, load := newGroupFixture(t), make(chan struct{})
+	options := o.options()
+	options.Runtime = gatedRuntime{options.Runtime, load}
+	host := New(o.newHost().kind, options)
+	defer host.Close()
+	ran := make(chan struct{}, maxQueued)
+	for range maxQueued {
+		host.Do("mallory", func(int64, *group.Coordinator) { ran <- struct{}{} }, func(*protocol.Error) {})
+	}
+	if err := runCommand(t, host, func(int64, *group.Coordinator) {}); err != errLoading {
+		t.Errorf("got %v with a full queue, want COORDINATOR_LOAD_IN_PROGRESS", err)
+	}
+	close(load)
+	select {
+	case <-ran:
+	case <-time.After(time.Minute):
+		t.Fatal("timed out waiting for the load")
+	}
+	commitOffset(t, host, 1)
+}
+
+// gatedRuntime delays background tasks until gate is closed.
+type gatedRuntime struct {
+	actors.Runtime
+	gate chan struct{}
+}
+
+func (r gatedRuntime) Go(f func()) { r.Runtime.Go(func() { <-r.gate; f() }) }

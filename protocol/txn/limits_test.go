@@ -226,3 +226,32 @@ func TestEvictionAdmitsRequestsWhenOverBudget(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A request that cannot be queued gets Kafka's retriable error, and succeeds once its own markers are written.
+func TestTenantIsolationTransactionWaitQueue(t *testing.T) {
+	s := newScript()
+	commit := func(id string) {
+		s.initAndCommit(id)
+		if err := s.addPartitions(id, 1); err != nil {
+			t.Fatal(err)
+		}
+		producer, epoch := s.coordinator.transactions[id].clientIDAndEpoch()
+		s.end(id, producer, epoch, true, 4)
+		s.flushWrites()
+	}
+	commit("mallory")
+	s.markers = nil // The transaction never completes.
+	for range maxWaiters {
+		s.coordinator.AddPartitions(s.now, AddPartitionsRequest{TransactionalID: "mallory"}, func(*kerr.Error) {})
+	}
+	for _, id := range []string{"alice", "admin"} {
+		commit(id)
+		if err := s.addPartitions(id, 1); err != kerr.ConcurrentTransactions {
+			t.Errorf("%s: got %v with a full queue, want CONCURRENT_TRANSACTIONS", id, err)
+		}
+		s.completeMarkers()
+		if err := s.addPartitions(id, 1); err != nil || s.coordinator.transactions[id].state != ongoing {
+			t.Errorf("%s: retry did not start a transaction: %v", id, err)
+		}
+	}
+}

@@ -154,3 +154,41 @@ func TestTenantIsolationConnections(t *testing.T) {
 		c.roundTripApiVersions()
 	}
 }
+
+// A Produce request retains its memory until it commits, so the tenant's limit bounds its pending writes. Disk
+// backpressure delays all producers, but not administration, and the largest tenant resumes last.
+func TestTenantIsolationPendingWrites(t *testing.T) {
+	backlogged := false
+	b := &requestBudget{limit: 6400, diskBacklogged: func() bool { return backlogged }}
+	admit := func(tenant fairshare.Tenant, small bool) bool {
+		return (&requestGrant{budget: b, tenant: tenant, size: 100, small: small}).tryAcquire(100) == nil
+	}
+	for admit(testTenants[0], false) {
+		backlogged = b.inUse() >= b.limit
+	}
+	for _, tenant := range testTenants[1:] {
+		if admit(tenant, false) || !admit(tenant, true) {
+			t.Errorf("tenant %v: backpressure must delay only records and large requests", tenant)
+		}
+	}
+	backlogged = false
+	for i, tenant := range testTenants {
+		if got := admit(tenant, false); got != (i > 0) {
+			t.Errorf("tenant %v: write admitted = %t after backpressure ended", tenant, got)
+		}
+	}
+}
+
+func TestTenantIsolationPreauthMemory(t *testing.T) {
+	s, connect := startTenantServer(t, Options{SlowCheckInterval: time.Hour})
+	source := fairshare.Tenant{ID: fairshare.IDOf("192.0.2.1/32")}
+	for size := s.preauthBudget.limit; size > 0; {
+		if g := (&requestGrant{budget: s.preauthBudget, tenant: source, small: true}); g.tryAcquire(size) == nil {
+			t.Cleanup(g.release)
+		} else {
+			size /= 2
+		}
+	}
+	connect("alice")
+	connect("admin")
+}
