@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -136,6 +137,24 @@ func TestSettingsReachComponents(t *testing.T) {
 		n, _ := newConfiguredNode(t, map[string]string{name: "77"})
 		if got := fmt.Sprint(read(n)); got != "77" {
 			t.Errorf("%s: got %s, want 77", name, got)
+		}
+	}
+}
+
+func TestGroupTimingSettingsReachCoordinator(t *testing.T) {
+	for name, read := range map[string]func(group.Config) int64{
+		"consumer.assignment.interval.ms":    func(c group.Config) int64 { return c.Consumer.AssignmentInterval("g") },
+		"consumer.session.timeout.ms":        func(c group.Config) int64 { return c.Consumer.SessionTimeoutMS("g") },
+		"share.assignment.interval.ms":       func(c group.Config) int64 { return c.Share.AssignmentInterval("g") },
+		"share.session.timeout.ms":           func(c group.Config) int64 { return c.Share.SessionTimeoutMS("g") },
+		"streams.assignment.interval.ms":     func(c group.Config) int64 { return c.Streams.AssignmentInterval("g") },
+		"streams.initial.rebalance.delay.ms": func(c group.Config) int64 { return c.Streams.InitialDelay("g") },
+	} {
+		n, _ := newConfiguredNode(t, map[string]string{"group." + name: "77"})
+		byDefault := read(n.groupConfig())
+		n.nodeCtx.SetImage(&metadata.Image{GroupConfigs: map[string]map[string]string{"g": {name: "78"}}})
+		if override := read(n.groupConfig()); byDefault != 77 || override != 78 {
+			t.Errorf("%s: got default %d and override %d, want 77 and 78", name, byDefault, override)
 		}
 	}
 }

@@ -141,3 +141,29 @@ func TestMaxMessageBytesDependsOnLevelAndMemory(t *testing.T) {
 		}
 	}
 }
+
+// Each broker default changes the effective settings in the same way as the topic override.
+func TestBrokerDefaultsApplyToTopics(t *testing.T) {
+	for _, tc := range []struct{ broker, topic, value string }{
+		{"compression.type", "compression.type", "lz4"},
+		{"log.cleaner.delete.retention.ms", "delete.retention.ms", "7"},
+		{"log.cleaner.max.compaction.lag.ms", "max.compaction.lag.ms", "7"},
+		{"log.cleaner.min.cleanable.ratio", "min.cleanable.dirty.ratio", "0.7"},
+		{"log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms", "7"},
+		{"log.cleanup.policy", "cleanup.policy", "compact"},
+		{"log.message.timestamp.after.max.ms", "message.timestamp.after.max.ms", "7"},
+		{"log.message.timestamp.before.max.ms", "message.timestamp.before.max.ms", "7"},
+		{"log.message.timestamp.type", "message.timestamp.type", "LogAppendTime"},
+		{"log.retention.bytes", "retention.bytes", "7"},
+		{"log.roll.ms", "segment.ms", "7"},
+		{"log.segment.bytes", "segment.bytes", "7000000"},
+		{"min.insync.replicas", "min.insync.replicas", "7"},
+	} {
+		l := LocalConfig{Static: configdef.StoredValues(configdef.Broker, map[string]string{tc.broker: tc.value})}
+		got := *l.topicSettings(&Image{}, &Topic{})
+		want := *(&Topic{Configs: map[string]string{tc.topic: tc.value}}).Settings()
+		if got != want || got == *(&Topic{}).Settings() {
+			t.Errorf("%s=%s: got %+v, want the non-default settings %+v", tc.broker, tc.value, got, want)
+		}
+	}
+}

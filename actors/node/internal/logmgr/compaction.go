@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -15,13 +16,17 @@ import (
 // separate workers, because one user log can take half an hour and coordinators load their state
 // from the internal logs.
 func (u *Manager) RunCompaction() {
-	rate := u.Settings("log.cleaner.io.max.bytes.per.second").Float()
-	var limiter *replica.RateLimiter
-	if rate > 0 && rate < unlimitedRate {
-		limiter = &replica.RateLimiter{BytesPerSecond: rate}
-	}
+	limiter := newCompactionLimiter(u.Settings)
 	actors.RunConcurrently(u.nodeCtx, u.newCompactionWorker(true, limiter).run,
 		u.newCompactionWorker(false, limiter).run)
+}
+
+// newCompactionLimiter returns the rate limiter that the workers share, or nil if the rate is unlimited.
+func newCompactionLimiter(settings nodectx.Settings) *replica.RateLimiter {
+	if rate := settings("log.cleaner.io.max.bytes.per.second").Float(); rate > 0 && rate < unlimitedRate {
+		return &replica.RateLimiter{BytesPerSecond: rate}
+	}
+	return nil
 }
 
 // unlimitedRate is the rate in bytes per second at or above which throttling is disabled.

@@ -333,3 +333,11 @@ func TestCompactionHeadroom(t *testing.T) {
 		}
 	}
 }
+
+func TestCompactionLimiterFollowsSetting(t *testing.T) {
+	values := configdef.StoredValues(configdef.Broker, map[string]string{"log.cleaner.io.max.bytes.per.second": "77"})
+	l := newCompactionLimiter(func(name string) configdef.Value { return values[name] })
+	if l == nil || l.BytesPerSecond != 77 {
+		t.Errorf("got limiter %+v, want 77 bytes per second", l)
+	}
+}
