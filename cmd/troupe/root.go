@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -135,15 +136,19 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		cfg, err := config.Load(config.Sources{
 			File: file, Environ: os.Environ(), Flags: flags, Set: set, Catalog: catalog,
 		})
+		warnings := io.Discard // A starting node logs the same warnings.
+		if check {
+			warnings = c.ErrOrStderr()
+		}
 		if err == nil {
-			err = checkSecurity(cfg)
+			err = checkSecurity(cfg, warnings)
 		}
 		if err != nil {
 			return fmt.Errorf("invalid configuration:\n%w", err)
 		}
 		if check {
 			for _, w := range cfg.Warnings {
-				fmt.Fprintln(c.ErrOrStderr(), "warning:", w)
+				fmt.Fprintln(warnings, "warning:", w)
 			}
 			fmt.Fprint(c.OutOrStdout(), cfg)
 			return nil

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -17,19 +20,41 @@ import (
 )
 
 // checkSecurity validates the client authentication, peer TLS and audit settings, including the
-// files they refer to.
-func checkSecurity(c *config.Config) error {
+// files they refer to. It writes authentication warnings, such as ignored JAAS options, to warnings.
+func checkSecurity(c *config.Config, warnings io.Writer) error {
 	var names []string
 	for _, l := range c.Listeners {
 		names = append(names, l.Name)
 	}
-	s, err := authn.New(authn.Options{Listeners: names, Settings: c.Kafka, HTTPS: c.HTTPS})
+	s, err := authn.New(authn.Options{
+		Listeners: names, Settings: c.Kafka, HTTPS: c.HTTPS,
+		Logger: slog.New(warningHandler{warnings, nil}),
+	})
 	if err == nil {
 		err = checkInsecureListeners(c, s)
 	}
 	_, peerErr := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	_, auditErr := auditOptions(c)
 	return errors.Join(err, peerErr, auditErr)
+}
+
+// warningHandler is a slog.Handler that prints warnings in the format of --check-config.
+type warningHandler struct {
+	out   io.Writer
+	attrs []slog.Attr
+}
+
+func (warningHandler) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
+
+func (h warningHandler) WithGroup(string) slog.Handler { return h }
+
+func (h warningHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return warningHandler{h.out, slices.Concat(h.attrs, attrs)}
+}
+
+func (h warningHandler) Handle(_ context.Context, r slog.Record) error {
+	_, err := fmt.Fprintln(h.out, "warning:", r.Message, slices.AppendSeq(slices.Clone(h.attrs), r.Attrs))
+	return err
 }
 
 // auditOptions parses the audit log settings.

@@ -156,3 +156,13 @@ func TestTLSNodePrintsSecureConfig(t *testing.T) {
 		t.Error("a TLS listener without client authentication was accepted")
 	}
 }
+
+func TestCheckConfigReportsIgnoredJAASOptions(t *testing.T) {
+	output, err := runCheckConfig(t, "--security.insecure=true", "--data.dir="+t.TempDir(),
+		"--set=sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "+
+			`user_a="hunter2" debug="true";`)
+	if err != nil || !strings.Contains(output, "warning: ignoring JAAS options") ||
+		strings.Contains(output, "hunter2") {
+		t.Errorf("got %q, %v, want a warning without the password", output, err)
+	}
+}
