@@ -23,7 +23,7 @@ To make changes, run the command on the node's machine or provide admin credenti
 	}
 	a.addFlags(c)
 	c.AddCommand(statusCommand(a), readyCommand(a), maintenanceCommand(a), canRestartCommand(a), recoverCommand(a),
-		joinCommand(), decommissionCommand(a), replaceCommand(a), movesCommand(a), unpinCommand(a),
+		joinCommand(), decommissionCommand(a), replaceCommand(a), movesCommand(a), pinsCommand(a), unpinCommand(a),
 		connectionsCommand(a))
 	return c
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -66,6 +67,30 @@ The empty node is then removed and its process exits. It cannot rejoin with its 
 	}
 	c.Flags().BoolVar(&cancel, "cancel", false, "cancel decommissioning and keep the node")
 	c.Flags().BoolVar(&wait, "wait", false, "show progress until the node is removed")
+	return c
+}
+
+func pinsCommand(a *adminClient) *cobra.Command {
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "pins", Short: "List the manually assigned partitions that automatic balancing skips", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var pins []httpapi.PinnedPartition
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/pins", nil, &pins); err != nil {
+				return err
+			}
+			if asJSON {
+				return printJSON(c, pins)
+			}
+			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
+			fmt.Fprintln(w, "TOPIC\tPARTITION\tREPLICAS")
+			for _, p := range pins {
+				fmt.Fprintf(w, "%s\t%d\t%v\n", p.Topic, p.Partition, p.Replicas)
+			}
+			return w.Flush()
+		},
+	}
+	addFormatFlags(c, &asJSON)
 	return c
 }
 

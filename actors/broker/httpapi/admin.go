@@ -3,7 +3,9 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +20,7 @@ import (
 
 // ClusterAdmin is the cluster administration interface that every node provides.
 type ClusterAdmin interface {
+	Image() *metadata.Image
 	Health(context.Context) health.Cluster
 	StopBlockers(context.Context, metadata.NodeID) []string
 	SetMaintenance(ctx context.Context, node metadata.NodeID, on bool) error
@@ -95,6 +98,10 @@ func registerTopicRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 			}
 			return struct{}{}, n.SetReadOnlyReplicas(ctx, r.FormValue("topic"), count)
 		})))
+	m.HandleFunc("GET /admin/pins",
+		g.RequireDescribe(jsonHandler(func(context.Context, *http.Request) (any, error) {
+			return pinnedPartitions(n.Image()), nil
+		})))
 	m.HandleFunc("POST /admin/unpin",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			c := &metadata.UnpinReplicas{Topic: r.FormValue("topic")}
@@ -115,6 +122,30 @@ func registerTopicRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 			}
 			return struct{}{}, n.Promote(ctx, r.FormValue("topic"), int32(partition), id)
 		})))
+}
+
+// PinnedPartition is an element of the /admin/pins response.
+type PinnedPartition struct {
+	Topic     string            `json:"topic"`
+	Partition int32             `json:"partition"`
+	Replicas  []metadata.NodeID `json:"replicas"` // preferred leader first
+}
+
+// pinnedPartitions returns the pinned partitions, sorted by topic and index.
+func pinnedPartitions(image *metadata.Image) []PinnedPartition {
+	pins := []PinnedPartition{}
+	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
+		for _, p := range image.Topics[name].Partitions {
+			if p.Pinned {
+				pin := PinnedPartition{Topic: name, Partition: p.Index}
+				for _, r := range p.Replicas {
+					pin.Replicas = append(pin.Replicas, r.Node)
+				}
+				pins = append(pins, pin)
+			}
+		}
+	}
+	return pins
 }
 
 // registerMembershipRoutes adds the endpoints that decommission and replace nodes and report
