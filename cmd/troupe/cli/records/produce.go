@@ -76,7 +76,7 @@ var codecs = map[string]kgo.CompressionCodec{
 }
 
 // maxRecordBytes is the maximum record size. It covers the largest allowed max.message.bytes.
-const maxRecordBytes = 32 << 20
+const maxRecordBytes = 60 << 20
 
 func (p *produceOptions) clientOptions() ([]kgo.Opt, error) {
 	codec, ok := codecs[p.compression]

@@ -125,16 +125,20 @@ func newRecordSource(in io.Reader, format string) (func() (*kgo.Record, error), 
 func newLineSource(in io.Reader) func() (*kgo.Record, error) {
 	s := bufio.NewScanner(in)
 	s.Buffer(make([]byte, 64<<10), maxRecordBytes)
+	scanned := 0 // Searching a long line from its start after each read would take quadratic time.
 	s.Split(func(data []byte, atEOF bool) (int, []byte, error) {
-		if i := bytes.IndexByte(data, '\n'); i >= 0 {
+		if i := bytes.IndexByte(data[scanned:], '\n'); i >= 0 {
+			i, scanned = i+scanned, 0
 			if runtime.GOOS == "windows" {
 				return i + 1, bytes.TrimSuffix(data[:i], []byte("\r")), nil
 			}
 			return i + 1, data[:i], nil
 		}
 		if atEOF && len(data) > 0 {
+			scanned = 0
 			return len(data), data, nil
 		}
+		scanned = len(data)
 		return 0, nil, nil
 	})
 	return func() (*kgo.Record, error) {

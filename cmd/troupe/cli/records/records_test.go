@@ -71,7 +71,7 @@ func TestLineSource(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := newLineSource(strings.NewReader(strings.Repeat("x", maxRecordBytes+1)))(); err == nil ||
-		!strings.Contains(err.Error(), "32 MiB") {
+		!strings.Contains(err.Error(), "60 MiB") {
 		t.Error(err)
 	}
 }
