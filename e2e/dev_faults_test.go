@@ -26,6 +26,7 @@ type devCluster struct {
 	stop    func()   // closes standard input and waits for exit; also runs during cleanup
 	Brokers []string `json:"brokers"`
 	Faults  string   `json:"faults"`
+	Token   string   `json:"faults_token"`
 	Nodes   []struct{ HTTP string }
 	Secure  struct {
 		Bootstrap string `json:"bootstrap_servers"`
@@ -78,6 +79,9 @@ func (s *devCluster) post(path string, want int, headers ...string) {
 	if err != nil {
 		s.Fatal(err)
 	}
+	if s.Token != "" {
+		r.Header.Set("Authorization", "Bearer "+s.Token)
+	}
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
@@ -116,7 +120,7 @@ func (s *devCluster) produceOne(timeout time.Duration) (time.Duration, error) {
 	return time.Since(from), err
 }
 
-// The HTTP fault API injects node faults and rejects cross-site requests.
+// The HTTP fault API injects node faults and rejects unauthenticated and cross-site requests.
 func TestLocalClusterFaultInjection(t *testing.T) {
 	const long, delay = time.Minute, 200 * time.Millisecond
 	s := startDevCluster(t, "--nodes", "1", "--topic", "orders:1", "--as-version", "3.9", "--tls", "--sasl")
@@ -125,6 +129,11 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 		if _, err := s.produceOne(long); err != nil {
 			t.Fatal(err)
 		}
+	}
+	for _, url := range []string{s.Faults, s.Nodes[0].HTTP + "/dev"} {
+		anonymous := &devCluster{T: t, Faults: url}
+		anonymous.post("/disk?node=1&full=true", 401)
+		anonymous.post("/disk?node=1&full=true", 401, "Authorization", "Bearer "+s.Secure.Password)
 	}
 	mustProduce()
 	s.post("/slow?node=1&by="+delay.String(), 204)

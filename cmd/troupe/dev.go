@@ -86,7 +86,7 @@ func devNodeCommand() *cobra.Command {
 	var release string
 	var blocked []string
 	c := nodeCommand(func() (f *faultinject.Faults, err error) {
-		f = &faultinject.Faults{Drops: &faultinject.Drops{}}
+		f = &faultinject.Faults{Drops: &faultinject.Drops{}, Token: os.Getenv(dev.FaultTokenEnv)}
 		peers, err := faultinject.ParseNodeIDs(blocked)
 		if err != nil {
 			return nil, fmt.Errorf("--blocked-peer: %w", err)

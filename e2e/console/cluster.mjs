@@ -53,7 +53,8 @@ class Cluster {
   }
 
   async kill(node) {
-    const response = await fetch(`${this.ready.faults}/kill?node=${node}`, { method: 'POST' })
+    const headers = { Authorization: `Bearer ${this.ready.faults_token}` }
+    const response = await fetch(`${this.ready.faults}/kill?node=${node}`, { method: 'POST', headers })
     if (!response.ok) throw new Error(await response.text())
   }
 

@@ -23,6 +23,8 @@ type Faults struct {
 	ExemptClientID string
 	// Release, if not nil, is the Kafka release whose API versions the node advertises.
 	Release *Release
+	// Token, if not empty, is the bearer token that Handler requires.
+	Token string
 
 	responseDelay atomic.Int64
 	diskFull      atomic.Bool

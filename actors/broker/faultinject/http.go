@@ -1,6 +1,7 @@
 package faultinject
 
 import (
+	"crypto/subtle"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -31,7 +32,21 @@ func (f *Faults) Handler() http.Handler {
 			w.WriteHeader(http.StatusNoContent)
 		})
 	}
-	return m
+	return RequireToken(f.Token, m)
+}
+
+// RequireToken rejects requests that lack the given bearer token. An empty token allows all requests.
+func RequireToken(token string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		got, want := []byte(r.Header.Get("Authorization")), []byte("Bearer "+token)
+		if token != "" && subtle.ConstantTimeCompare(got, want) != 1 {
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			http.Error(w, "fault injection requires the header 'Authorization: Bearer PASSWORD' with the "+
+				"generated password of the user admin", http.StatusUnauthorized)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 func (f *Faults) handleDelay(r *http.Request) error {

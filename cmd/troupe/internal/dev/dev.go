@@ -53,6 +53,8 @@ type Node struct {
 	Memory       int64
 	Release      string
 	BlockedPeers []int // IDs of the peers that are unreachable at startup
+
+	faultToken string // see Credentials.faultToken
 }
 
 // Each node uses portsPerNode consecutive ports. The ranges start portStride apart.
@@ -122,6 +124,7 @@ func (o *Options) nodeConfigs() []Node {
 		}
 		if o.Secure != nil {
 			all[i].Set = append(o.Secure.nodeSettings(port), o.Set...)
+			all[i].faultToken = o.Secure.faultToken()
 		}
 		peers = append(peers, fmt.Sprintf("%d@127.0.0.1:%d", i+1, port+1))
 	}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 )
 
@@ -22,6 +23,19 @@ const faultAPIPortOffset = 5
 
 func (o *Options) faultAPIAddress() string {
 	return fmt.Sprintf("127.0.0.1:%d", o.BasePort+faultAPIPortOffset)
+}
+
+// FaultTokenEnv passes the fault API's token to the nodes. A flag would be visible to other local users, and the
+// prefix TROUPE_ is reserved for settings.
+const FaultTokenEnv = "_TROUPE_FAULT_TOKEN"
+
+// faultToken returns the administrator's generated password, or an empty string if clients need no password. The
+// fault API cannot use the cluster's authentication, because it must work while the nodes are down.
+func (s *Credentials) faultToken() string {
+	if s == nil || !s.options.SASL {
+		return ""
+	}
+	return s.users[0].Password
 }
 
 // faultHandlers maps URL paths to fault injection handlers.
@@ -78,7 +92,8 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 			w.WriteHeader(http.StatusNoContent)
 		}))
 	}
-	s := &http.Server{Handler: m, ReadHeaderTimeout: 5 * time.Second}
+	handler := faultinject.RequireToken(c.options.Secure.faultToken(), m)
+	s := &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second}
 	go func() { _ = s.Serve(l) }() // Serve returns when the server is closed.
 	return func() { _ = s.Close() }, nil
 }
@@ -217,6 +232,9 @@ func (n Node) postFault(ctx context.Context, name string, q url.Values) error {
 		fmt.Sprintf("http://127.0.0.1:%d/dev/%s?%s", n.Port+httpPortOffset, name, q.Encode()), nil)
 	if err != nil {
 		return err
+	}
+	if n.faultToken != "" {
+		r.Header.Set("Authorization", "Bearer "+n.faultToken)
 	}
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {

@@ -31,6 +31,7 @@ const maxRecentLines = 10
 // startProcess starts a node. If it exits unexpectedly, the process is sent on died.
 func startProcess(o Options, n Node, out *logMux, died chan<- *nodeProcess) (*nodeProcess, error) {
 	c := &nodeProcess{node: n, cmd: exec.Command(o.Binary, o.Args(n)...), exited: make(chan struct{})}
+	c.cmd.Env = append(c.cmd.Environ(), FaultTokenEnv+"="+n.faultToken)
 	c.cmd.SysProcAttr = childAttributes()
 	r, w := io.Pipe()
 	c.cmd.Stdout, c.cmd.Stderr = w, w

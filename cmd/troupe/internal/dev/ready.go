@@ -17,6 +17,8 @@ type ClusterInfo struct {
 	Nodes     []NodeInfo      `json:"nodes"`
 	Faults    string          `json:"faults"` // URL of the fault injection API
 	Secure    *SecureEndpoint `json:"secure,omitempty"`
+	// FaultsToken is the bearer token for the fault injection API. It is empty without SASL.
+	FaultsToken string `json:"faults_token,omitempty"`
 }
 
 // NodeInfo describes one node in ClusterInfo.
@@ -37,7 +39,7 @@ func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {
 	}
 	l.Faults = "http://" + c.options.faultAPIAddress()
 	if s := c.options.Secure; s != nil {
-		l.Secure = new(s.endpoint(l.Brokers))
+		l.Secure, l.FaultsToken = new(s.endpoint(l.Brokers)), s.faultToken()
 	}
 	l.Bootstrap = strings.Join(l.Brokers, ",")
 	return l
