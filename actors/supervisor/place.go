@@ -37,7 +37,28 @@ func (l *clusterLoad) placePartitions(n, replicationFactor int) ([][]metadata.No
 	for i := range placement {
 		placement[i] = l.placePartition(replicationFactor)
 	}
+	for _, nodes := range slices.Backward(placement) {
+		l.balanceFollowers(nodes)
+	}
 	return placement, nil
+}
+
+// balanceFollowers replaces each follower of a new partition if a usable node in the same rack has at least two fewer
+// replicas. Placement can leave such a difference, because it selects leaders by their leader counts.
+func (l *clusterLoad) balanceFollowers(nodes []metadata.NodeID) {
+	for i := 1; i < len(nodes); i++ {
+		for _, to := range l.nodes {
+			from := l.byNode[nodes[i]]
+			if to.replicas+2 > from.replicas || to.rack != from.rack || !to.usable || slices.Contains(nodes, to.node) {
+				continue
+			}
+			l.countFollowers(nodes, -1)
+			nodes[i] = to.node
+			l.countFollowers(nodes, 1)
+			from.replicas--
+			to.replicas++
+		}
+	}
 }
 
 // clusterLoad holds per-node replica counts and is updated during placement.
@@ -74,7 +95,7 @@ func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *c
 	}
 	for _, t := range image.Topics {
 		for _, p := range t.Partitions {
-			l.countFollowers(p.Nodes())
+			l.countFollowers(p.Nodes(), 1)
 			for i, r := range p.Replicas {
 				if b := byNode[r.Node]; b != nil {
 					b.replicas++
@@ -129,18 +150,18 @@ func (l *clusterLoad) orderFollowers(nodes []*nodeLoad) []metadata.NodeID {
 	for i, b := range nodes {
 		ids[i] = b.node
 	}
-	l.countFollowers(ids)
+	l.countFollowers(ids, 1)
 	return ids
 }
 
-// countFollowers adds one partition to the failover and follower counts.
-func (l *clusterLoad) countFollowers(nodes []metadata.NodeID) {
+// countFollowers adds delta to the failover and follower counts of one partition's nodes.
+func (l *clusterLoad) countFollowers(nodes []metadata.NodeID, delta int) {
 	for i, n := range nodes {
 		if i == 1 {
-			l.failoverCounts[nodePair{nodes[0], n}]++
+			l.failoverCounts[nodePair{nodes[0], n}] += delta
 		}
 		if i > 0 {
-			l.followerCounts[nodePair{nodes[0], n}]++
+			l.followerCounts[nodePair{nodes[0], n}] += delta
 		}
 	}
 }

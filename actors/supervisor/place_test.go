@@ -40,3 +40,19 @@ func TestPlacementOrdersUnusableNodeLast(t *testing.T) {
 		}
 	}
 }
+
+func TestPlacementBalancesReplicasWithinRacks(t *testing.T) {
+	nodes := testNodes(6, 0)
+	for i, rack := range []string{"a", "b", "b", "a", "c", "c"} {
+		nodes[i].Rack = rack
+	}
+	h := newTestCluster(t, nodes...)
+	for i, topic := range []string{"one", "two"} {
+		h.placeTopic(topic, 18, 3)
+		for _, n := range newClusterLoad(h.image(), func(metadata.NodeID) bool { return true }).nodes {
+			if n.replicas != 9*(i+1) || n.leaders != 3*(i+1) {
+				t.Errorf("after topic %s: got %+v, want 9 replicas and 3 leaders per topic", topic, *n)
+			}
+		}
+	}
+}

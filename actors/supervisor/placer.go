@@ -191,7 +191,7 @@ func (l *clusterLoad) addCommand(image *metadata.Image, c *metadata.Command) {
 // addPartitions adds partitions to l. Each slice lists the nodes of one partition, preferred leader first.
 func (l *clusterLoad) addPartitions(placement [][]metadata.NodeID) {
 	for _, nodes := range placement {
-		l.countFollowers(nodes)
+		l.countFollowers(nodes, 1)
 		for i, id := range nodes {
 			if b := l.byNode[id]; b != nil {
 				b.replicas++
