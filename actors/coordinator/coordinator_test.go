@@ -270,7 +270,7 @@ func TestUnavailableCoordinatorErrors(t *testing.T) {
 	o.ref = ref
 	image := o.image
 	o.image = &metadata.Image{}
-	expectError("missing topic", kerr.CoordinatorNotAvailable)
+	expectError("missing topic", kerr.NotCoordinator)
 	o.image = image
 	c.Close()
 	expectError("closed host", kerr.CoordinatorNotAvailable)

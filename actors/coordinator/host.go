@@ -141,7 +141,7 @@ func (h *Host[C]) DoLinearizable(key string, run Command[C], reject func(*protoc
 func (h *Host[C]) routeByKey(key string, r *request[C]) {
 	t := h.options.Image().Topics[h.kind.Topic]
 	if t == nil {
-		r.reject(protocol.Errorf(kerr.CoordinatorNotAvailable, "topic %s does not exist yet", h.kind.Topic))
+		r.reject(&protocol.Error{Kafka: kerr.NotCoordinator}) // The client's FindCoordinator request creates the topic.
 		return
 	}
 	h.routeToPartition(t.Partitions[h.kind.Partition(key, len(t.Partitions))], r)

@@ -18,10 +18,22 @@ var assignorSettings = []Setting{
 		"Comma-separated client tags for rack-aware assignment in a streams group. Where "+
 			"possible, the active and standby replicas of a task are assigned to members with "+
 			"different tag values."),
-	enumSetting("streams.assignor.name", "sticky", "", "Task assignor used by the streams group.", "sticky"),
+	taskAssignorSetting(),
 	notApplicable(boolSetting("consumer.assignor.offload.enable", "true", "", inlineAssignment)),
 	notApplicable(boolSetting("share.assignor.offload.enable", "true", "", inlineAssignment)),
 	notApplicable(boolSetting("streams.assignor.offload.enable", "true", "", inlineAssignment)),
+}
+
+// taskAssignorSetting defines streams.assignor.name. Its error message matches Kafka's.
+func taskAssignorSetting() Setting {
+	s := stringSetting("streams.assignor.name", "sticky", "", "Task assignor used by the streams group.")
+	s.validate = func(v Value) *protocol.Error {
+		if v.text != s.Default {
+			return v.invalid("'%s' is not a registered task assignor. Use %s.", v.text, s.Default)
+		}
+		return nil
+	}
+	return s
 }
 
 // assignorBrokerSettings returns the broker settings that configure assignors.

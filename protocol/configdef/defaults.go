@@ -12,3 +12,14 @@ var implicitDefaults = map[string]bool{
 
 // HasImplicitDefault reports whether a setting has no default to report to Kafka tools.
 func HasImplicitDefault(name string) bool { return implicitDefaults[name] }
+
+// unlisted contains the settings that Kafka defines as internal or only as dynamic settings.
+var unlisted = map[string]bool{
+	"follower.replication.throttled.rate": true, "leader.replication.throttled.rate": true,
+	"replica.alter.log.dirs.io.max.bytes.per.second": true,
+
+	numWarmups: true, recoveryLag: true, taskOffsets: true,
+}
+
+// IsUnlisted reports whether a list of all broker or group settings omits the setting while it is unset.
+func IsUnlisted(name string) bool { return unlisted[name] }

@@ -63,8 +63,11 @@ func oneOf(choices ...string) validator {
 }
 
 func validateRatio(v Value) *protocol.Error {
-	if v.Float() < 0 || v.Float() > 1 {
-		return v.invalid("Value must be between 0 and 1")
+	switch {
+	case v.Float() < 0:
+		return v.invalid("Value must be at least 0")
+	case v.Float() > 1:
+		return v.invalid("Value must be no more than 1")
 	}
 	return nil
 }

@@ -80,3 +80,12 @@ func TestRegexRepetitionLimit(t *testing.T) {
 	s.expect(t, "consume as=a regex=[a-z0-9._-]{1,249}", "has t[0]")
 	s.expect(t, "consume as=b regex=[a-z]{1,1000}", "INVALID_REGULAR_EXPRESSION")
 }
+
+func TestDescribeReportsMissingRegexAsEmpty(t *testing.T) {
+	s := newScript()
+	s.run(t, "consume as=a")
+	g := s.coordinator.Consumer.Describe("g", func([16]byte) string { return "t" })
+	if got := g.Members[0].SubscribedTopicRegex; got == nil || *got != "" {
+		t.Errorf("got regex %v, want an empty string", got)
+	}
+}

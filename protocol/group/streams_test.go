@@ -122,3 +122,14 @@ func TestStreamsStatusClearedByEmptyList(t *testing.T) {
 		t.Errorf("got status %#v, want an empty list", got)
 	}
 }
+
+func TestStreamsHeartbeatErrorMatchesKafka(t *testing.T) {
+	s := newScript()
+	var got *kmsg.StreamsGroupHeartbeatResponse
+	s.coordinator.Streams.Heartbeat(s.now, member.Client{}, &kmsg.StreamsGroupHeartbeatRequest{},
+		streams.HeartbeatContext{}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { got = r })
+	s.flushWrites()
+	if got.Status == nil || *got.ErrorMessage != "GroupId can't be empty." {
+		t.Errorf("got status %#v and message %q", got.Status, *got.ErrorMessage)
+	}
+}

@@ -255,7 +255,7 @@ func (i *Image) validateFeatureUpdate(u FeatureUpdate) *protocol.Error {
 	current := i.Feature(u.Name)
 	if _, known := Features[u.Name]; !known && current == 0 {
 		return protocol.Errorf(kerr.InvalidUpdateVersion,
-			"Invalid update version %d for feature %s: no such feature; supported features are %v",
+			"Invalid update version %d for feature %s. The cluster supports %v, but does not support this feature.",
 			u.Level, u.Name, slices.Sorted(maps.Keys(Features)))
 	}
 	if u.Level < current && !u.Downgrade {

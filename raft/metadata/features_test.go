@@ -49,7 +49,7 @@ func TestUpdateFeaturesRequiresSupportOnAllNodes(t *testing.T) {
 		}
 	}
 	set("node 2 (version v2) supports troupe.version from 1 to 2, not 3", FeatureUpdate{Name: ClusterVersion, Level: 3})
-	set("no such feature", FeatureUpdate{Name: "nonsense", Level: 1})
+	set("does not support this feature", FeatureUpdate{Name: "nonsense", Level: 1})
 	set("listed twice", FeatureUpdate{Name: ClusterVersion, Level: 2}, FeatureUpdate{Name: ClusterVersion, Level: 1})
 	set("", FeatureUpdate{Name: ClusterVersion, Level: 2})
 	if at := m.Image().LevelsAt; at != m.Image().Index {

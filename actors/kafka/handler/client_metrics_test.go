@@ -51,7 +51,7 @@ func TestClientMetricsIncrementalAlter(t *testing.T) {
 		{"s", "match", "color=red", add, kerr.InvalidConfig, "Illegal client matching pattern: color=red",
 			"match=client_id=x metrics=c."},
 		{"s", "match", "", remove, nil, "", "metrics=c."},
-		{"s", "interval.ms", "5", add, kerr.InvalidConfig, "append or subtract", "metrics=c."},
+		{"s", "interval.ms", "5", add, kerr.InvalidConfig, "Can't APPEND", "metrics=c."},
 		{"s", "interval.ms", "5", set, kerr.InvalidRequest, "interval must be between", "metrics=c."},
 		{"s", "x", "5", set, kerr.InvalidRequest, "Unknown client metrics configuration: x", "metrics=c."},
 		{"", "metrics", "a.", set, kerr.InvalidRequest, "Subscription name can't be empty", ""},

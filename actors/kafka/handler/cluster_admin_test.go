@@ -199,7 +199,7 @@ func TestReassign(t *testing.T) {
 	assertKafkaError(t, "duplicate node", move(true, 1, 2, 2), kerr.InvalidReplicaAssignment, "listed twice")
 	assertKafkaError(t, "negative node ID", move(true, 1, 2, -3), kerr.InvalidReplicaAssignment, "negative node ID")
 	assertKafkaError(t, "disallowed replication factor change",
-		move(false, 1, 2), kerr.InvalidReplicationFactor, "disallows")
+		move(false, 1, 2), kerr.InvalidReplicationFactor, "from 3 to 2")
 	assertKafkaError(t, "an unknown topic", submitReassignment(context.Background(), o,
 		"nope", kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, true), kerr.UnknownTopicOrPartition, "")
 	assertKafkaError(t, "an unknown partition", submitReassignment(context.Background(), o,

@@ -18,6 +18,8 @@ func describeCluster(c *Call) {
 	r.EndpointType = 1
 	if request.Version >= 1 && request.EndpointType != 1 {
 		r.ErrorCode = kerr.MismatchedEndpointType.Code
+		r.ErrorMessage = kmsg.StringPtr(
+			"The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		c.Respond(r)
 		return
 	}

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -133,19 +134,20 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 				"they are permanently lost", topic, n)
 	}
 	preferred := p.Replicas[0].Node
+	unavailable := func(reason string) error {
+		return protocol.Errorf(kerr.PreferredLeaderNotAvailable,
+			"The preferred leader was not available. Node %d, the preferred leader of %s-%d, %s.",
+			preferred, topic, n, reason)
+	}
 	switch {
 	case l.Known && l.Node == preferred:
 		return protocol.Errorf(kerr.ElectionNotNeeded, "the preferred replica of %s-%d is already the leader", topic, n)
 	case !l.Known || !c.Alive(preferred):
-		return protocol.Errorf(kerr.PreferredLeaderNotAvailable,
-			"node %d, the preferred leader of %s-%d, is down or the partition has no leader", preferred, topic, n)
+		return unavailable("is down or the partition has no leader")
 	case c.Image().Nodes[preferred].State != metadata.Active:
-		return protocol.Errorf(kerr.PreferredLeaderNotAvailable,
-			"node %d, the preferred leader of %s-%d, is in state %s",
-			preferred, topic, n, c.Image().Nodes[preferred].State)
+		return unavailable(fmt.Sprintf("is in state %s", c.Image().Nodes[preferred].State))
 	case !slices.Contains(l.InSync, preferred):
-		return protocol.Errorf(kerr.PreferredLeaderNotAvailable,
-			"node %d, the preferred leader of %s-%d, is not in sync", preferred, topic, n)
+		return unavailable("is not in sync")
 	}
 	return c.TransferLeadership(ctx, p.RaftGroup, preferred)
 }

@@ -86,6 +86,11 @@ func finalizedFeature(name string, level int16) kmsg.ApiVersionsResponseFinalize
 func (c *Call) submitFeatureUpdates(
 	ctx context.Context, command *metadata.UpdateFeatures, request *kmsg.UpdateFeaturesRequest,
 ) error {
+	// As in Kafka, disabling an unsupported feature, such as eligible leader replicas, has no effect.
+	command.Updates = slices.DeleteFunc(command.Updates, func(u metadata.FeatureUpdate) bool {
+		_, supported := metadata.Features[u.Name]
+		return !supported && u.Level == 0 && c.Cluster.Image().Feature(u.Name) == 0
+	})
 	if len(command.Updates) == 0 {
 		return nil
 	}

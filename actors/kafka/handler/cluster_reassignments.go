@@ -163,8 +163,7 @@ func validateReassignment(p *metadata.Partition, nodes []metadata.NodeID, allowR
 	case slices.ContainsFunc(nodes, func(n metadata.NodeID) bool { return n < 0 }):
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "replica list %v contains a negative node ID", nodes)
 	case !allowResize && len(nodes) != len(current):
-		return protocol.Errorf(kerr.InvalidReplicationFactor,
-			"cannot change the replication factor from %d to %d: the request disallows replication factor changes",
+		return protocol.Errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
 			len(current), len(nodes))
 	}
 	return nil

@@ -361,7 +361,7 @@ func evaluateConfigOps(
 	set := make(map[string]*string)
 	for _, config := range configs {
 		if _, duplicate := set[config.Name]; duplicate {
-			return nil, protocol.Errorf(kerr.InvalidRequest, "Error due to duplicate config keys: %s", config.Name)
+			return nil, protocol.Errorf(kerr.InvalidRequest, "Error due to duplicate config keys")
 		}
 		value, err := evaluateConfigOp(config, current)
 		if err != nil {
@@ -386,8 +386,8 @@ func evaluateConfigOp(
 	}
 	d, value := current(config.Name)
 	if d == nil || d.Type != kmsg.ConfigTypeList || config.Op > kmsg.IncrementalAlterConfigOpSubtract {
-		return nil, protocol.Errorf(kerr.InvalidConfig,
-			"Config value append or subtract is not allowed for config key: %s", config.Name)
+		return nil, protocol.Errorf(kerr.InvalidConfig, "Can't %s to key %s because its type is not LIST.",
+			config.Op, config.Name)
 	}
 	after := changeList(value, *config.Value, config.Op == kmsg.IncrementalAlterConfigOpAppend)
 	return &after, nil

@@ -74,6 +74,11 @@ func isSettingRequested(names []string, name string) bool {
 	return len(names) == 0 || slices.Contains(names, name)
 }
 
+// isOmittedWhenUnset reports whether a request for names lists the setting only if it is configured.
+func isOmittedWhenUnset(names []string, name string) bool {
+	return len(names) == 0 && configdef.IsUnlisted(name)
+}
+
 func describeTopicOrBrokerConfigs(
 	c *Call, request *kmsg.DescribeConfigsRequest, names []string, target configResource,
 ) []kmsg.DescribeConfigsResponseResourceConfig {
@@ -90,9 +95,10 @@ func describeTopicOrBrokerConfigs(
 			continue
 		}
 		synonyms := values(d)
-		if target.topic == nil && target.node == metadata.DefaultNode &&
-			synonyms[0].source == kmsg.ConfigSourceDefaultConfig {
-			continue // The cluster-wide default resource lists only explicitly configured values.
+		// The cluster-wide default resource lists only explicitly configured values.
+		omitDefault := target.topic == nil && target.node == metadata.DefaultNode || isOmittedWhenUnset(names, d.Name)
+		if omitDefault && synonyms[0].source == kmsg.ConfigSourceDefaultConfig {
+			continue
 		}
 		out = append(out, describeConfig(request, d, synonyms))
 	}

@@ -2,7 +2,6 @@ package handler
 
 import (
 	"context"
-	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,8 +53,13 @@ func (c *Call) describeGroupConfigs(
 		return nil, errNoGroupName
 	}
 	for i := range configdef.GroupSettings {
-		if d := &configdef.GroupSettings[i]; isSettingRequested(want.ConfigNames, d.Name) {
-			out = append(out, describeConfig(request, d, groupSynonyms(c.Cluster, want.ResourceName, d)))
+		d := &configdef.GroupSettings[i]
+		if !isSettingRequested(want.ConfigNames, d.Name) {
+			continue
+		}
+		synonyms := groupSynonyms(c.Cluster, want.ResourceName, d)
+		if synonyms[0].source == kmsg.ConfigSourceGroupConfig || !isOmittedWhenUnset(want.ConfigNames, d.Name) {
+			out = append(out, describeConfig(request, d, synonyms))
 		}
 	}
 	return out, nil
@@ -76,6 +80,9 @@ func (c *Call) alterGroupConfigs(
 		if err := checkGroupConfig(c.Cluster, name, value); err != nil {
 			return err
 		}
+	}
+	if err := checkSessionTimeouts(c.Cluster, id, set, replace); err != nil {
+		return err
 	}
 	if err := c.authorizeDeadLetterChange(set); err != nil {
 		return err
@@ -127,20 +134,42 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 			return protocol.Errorf(kerr.InvalidConfig, "%s: %s", name, err.Detail)
 		}
 	}
-	low, high := configdef.BoundsOf(name)
-	if d.Broker == "" || low == "" && high == "" {
+	return checkGroupBounds(c, d, v)
+}
+
+// checkGroupBounds returns INVALID_CONFIG, with Kafka's message, if v is outside the broker's limits for setting d.
+func checkGroupBounds(c BrokerConfig, d *configdef.Setting, v configdef.Value) *protocol.Error {
+	low, high := configdef.BoundsOf(d.Name)
+	switch {
+	case d.Broker == "", (low == "" || v.Int() >= intSetting(c, low)) && (high == "" || v.Int() <= intSetting(c, high)):
 		return nil
+	case low == "":
+		return protocol.Errorf(kerr.InvalidConfig, "%s must be less than or equal to %d", d.Name, intSetting(c, high))
+	case high == "":
+		return protocol.Errorf(kerr.InvalidConfig, "%s must be greater than or equal to %d", d.Name, intSetting(c, low))
 	}
-	minValue, maxValue := int64(0), int64(math.MaxInt64)
-	if low != "" {
-		minValue = intSetting(c, low)
+	return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive.",
+		d.Name, intSetting(c, low), intSetting(c, high))
+}
+
+// checkSessionTimeouts rejects a change after which sessions would expire between heartbeats. It uses the local
+// metadata image, so it does not detect a concurrent change to the other setting.
+func checkSessionTimeouts(c Cluster, id string, set map[string]*string, replace bool) *protocol.Error {
+	after := mergeConfigs(c.Image().GroupConfigs[id], set, replace)
+	effective := func(name string) int64 {
+		d := configdef.Group(name)
+		if v, ok := d.Stored(after); ok {
+			return v.Int()
+		}
+		return intSetting(c, d.Broker)
 	}
-	if high != "" {
-		maxValue = intSetting(c, high)
-	}
-	if n := v.Int(); n < minValue || n > maxValue {
-		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)",
-			name, minValue, maxValue, low, high)
+	for _, kind := range []string{"consumer", "share", "streams"} {
+		session, interval := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
+		_, changesSession := set[session]
+		_, changesInterval := set[interval]
+		if (changesSession || changesInterval) && effective(session) <= effective(interval) {
+			return protocol.Errorf(kerr.InvalidConfig, "%s must be greater than %s", session, interval)
+		}
 	}
 	return nil
 }

@@ -27,6 +27,9 @@ func (c *Call) resolveConfigResource(
 	case kmsg.ConfigResourceTypeTopic:
 		t, err := c.Topic(name, [16]byte{}, false, o)
 		if invalid := metadata.ValidateTopicName(name); invalid != nil && err != errTopicDenied {
+			if name == "" && o == authz.AlterConfigs {
+				invalid = protocol.Errorf(kerr.InvalidRequest, "Default topic resources are not allowed.")
+			}
 			return configResource{}, invalid
 		}
 		return configResource{topic: t}, err

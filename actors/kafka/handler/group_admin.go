@@ -140,7 +140,7 @@ func deleteGroups(c *Call) {
 			coord.Delete(id, func(err *kerr.Error) {
 				all.collect(func() {
 					if err != nil {
-						out.ErrorCode, out.ErrorMessage = err.Code, &err.Description
+						out.ErrorCode = err.Code
 					}
 				})
 			})

@@ -147,6 +147,7 @@ func fetchGroupOffsets(
 		fetchAllOffsets(coord, topics, want.Group, requireStable, out)
 		return
 	}
+	var failed []kmsg.OffsetFetchResponseGroupTopic // listed last, as in Kafka
 	for _, t := range want.Topics {
 		topic := kmsg.NewOffsetFetchResponseGroupTopic()
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
@@ -158,19 +159,21 @@ func fetchGroupOffsets(
 		}
 		if (version < 10 || name != "") && !c.authorize(authz.Describe, authz.Topic, name) {
 			topic.Partitions = offsetFetchErrors(t.Partitions, errTopicDenied.Kafka.Code)
-			out.Topics = append(out.Topics, topic)
+			failed = append(failed, topic)
 			continue
 		}
 		id, partitions := topics(name)
+		if version >= 10 && partitions == 0 {
+			topic.Partitions = offsetFetchErrors(t.Partitions, kerr.UnknownTopicID.Code)
+			failed = append(failed, topic)
+			continue
+		}
 		for _, f := range coord.Fetch(want.Group, name, id, t.Partitions) {
-			part := offsetFetchEntry(f, requireStable)
-			if version >= 10 && partitions == 0 {
-				part.ErrorCode = kerr.UnknownTopicID.Code
-			}
-			topic.Partitions = append(topic.Partitions, part)
+			topic.Partitions = append(topic.Partitions, offsetFetchEntry(f, requireStable))
 		}
 		out.Topics = append(out.Topics, topic)
 	}
+	out.Topics = append(out.Topics, failed...)
 }
 
 // offsetFetchErrors returns a response entry with the error code for each partition.

@@ -28,11 +28,7 @@ import (
 // before the response is sent.
 func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.StreamsGroupHeartbeatRequest)
-	reject := func(err *protocol.Error) {
-		r := request.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Respond(r)
-	}
+	reject := func(err *protocol.Error) { c.Respond(streams.HeartbeatErrorResponse(request, err)) }
 	if !c.Cluster.Image().AtLevelExtended() {
 		reject(errClassicOnly)
 		return
@@ -53,15 +49,20 @@ func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 				}
 				c.Go(func() {
 					streams.FilterEndpoints(request, r, env.IsUnauthorized)
-					if detail := c.createStreamsInternalTopics(missing); detail != "" {
-						r.Status = append(r.Status, kmsg.StreamsGroupHeartbeatResponseStatus{
-							StatusCode: int8(topology.MissingInternalTopics), StatusDetail: detail,
-						})
-					}
+					reportCreationFailure(r, c.createStreamsInternalTopics(missing))
 					c.Respond(r)
 				})
 			})
 	}, reject)
+}
+
+// reportCreationFailure appends a non-empty detail to the MISSING_INTERNAL_TOPICS status of r.
+func reportCreationFailure(r *kmsg.StreamsGroupHeartbeatResponse, detail string) {
+	for i := range r.Status {
+		if s := &r.Status[i]; detail != "" && s.StatusCode == int8(topology.MissingInternalTopics) {
+			s.StatusDetail += "; " + detail
+		}
+	}
 }
 
 // checkTopologyTopics returns an error if a topic name is invalid or reserved, or the client may

@@ -47,6 +47,9 @@ func (c *Call) authorizeAndAddPartitions(
 ) error {
 	t, unknown := c.Topic(want.Topic, [16]byte{}, false, authz.Alter)
 	if unknown != nil {
+		if unknown.Kafka == kerr.UnknownTopicOrPartition {
+			return protocol.Errorf(unknown.Kafka, "%s", unknown.Kafka.Description) // Kafka's message
+		}
 		return unknown
 	}
 	added := int(want.Count) - len(t.Partitions)

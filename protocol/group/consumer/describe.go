@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,7 +35,7 @@ func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Con
 		d := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
 		d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex =
-			m.ClientID, m.ClientHost, m.Topics, m.Regex
+			m.ClientID, m.ClientHost, m.Topics, cmp.Or(m.Regex, new(string))
 		owned := member.NewPartitions(append(m.Assigned.All(), m.Revoking.All()...), nil)
 		d.Assignment = member.DescribeAssignment(owned, topicName)
 		if t := g.targets[m.id]; t != nil {

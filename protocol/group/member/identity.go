@@ -20,8 +20,10 @@ func (s Identity) Validate() *protocol.Error {
 	invalid := func(s *string, limit int) bool { return s != nil && (*s == "" || len(*s) > limit) }
 	reason := ""
 	switch {
-	case s.Group == "" || len(s.Group) > offsets.MaxGroupIDBytes:
-		reason = "GroupId can't be empty, or longer than 1024 bytes."
+	case s.Group == "":
+		reason = "GroupId can't be empty."
+	case len(s.Group) > offsets.MaxGroupIDBytes:
+		reason = "GroupId can't be longer than 1024 bytes."
 	case invalid(s.Instance, MaxInstanceBytes):
 		reason = "InstanceId can't be empty, or longer than 255 bytes."
 	case invalid(s.Rack, MaxRackBytes):

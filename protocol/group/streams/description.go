@@ -51,14 +51,19 @@ func (c *Service) UpdateDescription(r *kmsg.StreamsGroupTopologyDescriptionUpdat
 	c.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) {
 		g := c.lookupGroup(r.Group)
 		switch {
-		case r.Group == "" || r.MemberID == "":
-			return nil, protocol.Errorf(kerr.InvalidRequest, "GroupId and MemberId can't be empty.")
+		case r.Group == "":
+			return nil, protocol.Errorf(kerr.InvalidRequest, "GroupId can't be empty.")
+		case r.MemberID == "":
+			return nil, protocol.Errorf(kerr.InvalidRequest, "MemberId can't be empty.")
 		case g == nil:
 			return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a streams group.", r.Group)
 		case g.members[r.MemberID] == nil:
 			return nil, protocol.Errorf(kerr.UnknownMemberID, "The member does not belong to group %s.", g.ID)
-		case g.topology == nil || r.TopologyEpoch != g.topology.Epoch ||
-			r.TopologyEpoch != g.members[r.MemberID].topologyEpoch:
+		case g.topology != nil && r.TopologyEpoch != g.topology.Epoch:
+			return nil, protocol.Errorf(kerr.InvalidRequest,
+				"Topology epoch %d does not match the group's current topology epoch %d.",
+				r.TopologyEpoch, g.topology.Epoch)
+		case g.topology == nil || r.TopologyEpoch != g.members[r.MemberID].topologyEpoch:
 			return nil, protocol.Errorf(kerr.InvalidRequest,
 				"Topology epoch %d must match the topology epoch of both the group and the member.", r.TopologyEpoch)
 		}

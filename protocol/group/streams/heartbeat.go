@@ -44,11 +44,7 @@ type Reply func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo)
 func (c *Service) Heartbeat(
 	now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx HeartbeatContext, reply Reply,
 ) {
-	reject := func(err *protocol.Error) kmsg.Response {
-		out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
-		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		return out
-	}
+	reject := func(err *protocol.Error) kmsg.Response { return HeartbeatErrorResponse(r, err) }
 	var missing []kmsg.TopicInfo
 	respond := func(out kmsg.Response) { reply(out.(*kmsg.StreamsGroupHeartbeatResponse), missing) }
 	c.manager.HandleRequest(r.Group, respond, reject, func() (kmsg.Response, *protocol.Error) {
@@ -58,6 +54,16 @@ func (c *Service) Heartbeat(
 		}
 		return out, err
 	})
+}
+
+// HeartbeatErrorResponse returns the response that rejects r. As in Kafka, its status list is empty instead of null.
+func HeartbeatErrorResponse(r *kmsg.StreamsGroupHeartbeatRequest, err *protocol.Error) kmsg.Response {
+	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
+	out.ErrorCode, out.Status = err.Kafka.Code, []kmsg.StreamsGroupHeartbeatResponseStatus{}
+	if err.Detail != "" {
+		out.ErrorMessage = protocol.Detail(err)
+	}
+	return out
 }
 
 // handleHeartbeat processes r and reports whether missing topics should be created on behalf of its
@@ -206,6 +212,9 @@ func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) []kmsg.Strea
 		addStatus(topology.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.",
 			m.topologyEpoch, g.topology.Epoch)
 	}
+	if g.initialDelayEnd != 0 {
+		addStatus(topology.AssignmentDelayed, "Assignment delayed due to the configured initial rebalance delay.")
+	}
 	if !g.plan.Ready() {
 		addStatus(g.plan.Status, "%s", g.notReadyDetail(ctx.IsUnauthorized))
 	}
@@ -217,9 +226,6 @@ func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) []kmsg.Strea
 	if missing := m.missingTags(ctx.Tags); len(missing) > 0 {
 		addStatus(topology.MissingClientTags, "Missing required client tags for rack-aware standby assignment: %s. "+
 			"Configure them via 'client.tag.<tagKey>' in your Streams config.", strings.Join(missing, ", "))
-	}
-	if g.initialDelayEnd != 0 {
-		addStatus(topology.AssignmentDelayed, "Assignment delayed due to the configured initial rebalance delay.")
 	}
 	return all
 }

@@ -54,9 +54,13 @@ func (g *group) getOrCreateMember(
 			reportedTasks(r).isSubsetOf(m.assigned):
 		return m, nil, nil
 	}
-	return nil, nil, protocol.Errorf(kerr.FencedMemberEpoch,
-		"Streams group member epoch %d does not match the current epoch %d. The member must "+
-			"abandon all its tasks and rejoin.", r.MemberEpoch, m.epoch)
+	relation := "smaller"
+	if r.MemberEpoch > m.epoch {
+		relation = "greater"
+	}
+	return nil, nil, protocol.Errorf(kerr.FencedMemberEpoch, // Kafka's message
+		"The streams group member has a %s member epoch (%d) than the one known by the group coordinator (%d). "+
+			"The member must abandon all its partitions and rejoin.", relation, r.MemberEpoch, m.epoch)
 }
 
 // maybeReplaceStaticMember validates the instance ID in r. If the sender replaces a departed static
