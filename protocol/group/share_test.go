@@ -116,7 +116,7 @@ func TestShareGroupLifecycle(t *testing.T) {
 	s.size = 4
 	s.expectResponse(s.sendHeartbeat("a", 3), "4 2")
 	s.expectResponse(s.sendHeartbeat("c", -1), "-1 -1")
-	s.expectResponse(s.sendHeartbeat("a", 4), "5 2")
+	s.expectResponse(s.sendHeartbeat("a", 4), "5 -1") // The assignment is unchanged.
 
 	used, next := largeBudget-budget.available, &fakeBudget{available: largeBudget}
 	config.Offsets.Budget = next
@@ -292,4 +292,18 @@ func TestInitializedTopicsSurviveStaleMetadata(t *testing.T) {
 			t.Fatalf("got %+v, want %+v", got, step)
 		}
 	}
+}
+
+func TestShareAssignmentSentOnlyIfChangedOrMissed(t *testing.T) {
+	config := share.Config{
+		SessionTimeoutMS: fixedSessionTimeout(1000), MaxSize: 1, AssignmentInterval: member.FixedInterval(100),
+	}
+	s := &shareHarness{T: t, coordinator: New(Config{Share: config}, nil), now: 1, size: 2}
+	s.expectResponse(s.sendHeartbeat("a", 0), "1 2")
+	s.size = 0 // A deleted topic is removed before the next target assignment.
+	s.expectResponse(s.sendHeartbeat("a", 1), "1 0")
+	s.expectResponse(s.sendHeartbeat("a", 1), "1 -1")
+	s.now += 100
+	s.expectResponse(s.sendHeartbeat("a", 1), "2 -1")
+	s.expectResponse(s.sendHeartbeat("a", 1), "2 0") // The previous response was lost.
 }

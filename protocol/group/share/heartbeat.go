@@ -54,13 +54,13 @@ func (c *Service) handleHeartbeat(
 	}
 	m = g.members[r.MemberID]
 	m.Touch(now, ctx.SessionTimeoutMS)
-	previous := m.Assigned
+	previous, missedResponse := m.Assigned, r.MemberEpoch != m.Epoch
 	if err := g.reconcileMember(now, m, ctx); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
 	m.RenewThroughCommit(now, g.Group, nil)
 	g.OnSessionRenewed(m.ExpiresAt)
-	full := r.MemberEpoch != m.Epoch || r.SubscribedTopicNames != nil || !m.Assigned.Equal(previous)
+	full := missedResponse || r.SubscribedTopicNames != nil || !m.Assigned.Equal(previous)
 	return g.heartbeatResponse(r, m, ctx, full), nil
 }
 
@@ -179,7 +179,7 @@ func (g *group) updateSubscription(
 }
 
 // reconcileMember recomputes an outdated target assignment once the assignment interval has
-// elapsed, then gives m its target.
+// elapsed, then gives m its target. Deleted and unsubscribed topics are removed without waiting for the interval.
 func (g *group) reconcileMember(now int64, m *groupMember, ctx member.RequestContext) *kerr.Error {
 	last := g.targetEpoch
 	if g.Epoch > last.Epoch &&
@@ -188,14 +188,38 @@ func (g *group) reconcileMember(now int64, m *groupMember, ctx member.RequestCon
 			return err
 		}
 	}
-	if m.Epoch == g.targetEpoch.Epoch {
+	if m.Epoch == g.Epoch {
 		return nil
 	}
-	next := currentAssignment{m.WithEpoch(g.targetEpoch.Epoch)}
-	if next.Assigned = nil; g.targets[m.id] != nil {
-		next.Assigned = g.targets[m.id].Partitions
+	next := currentAssignment{m.CurrentAssignment}
+	if m.Epoch != g.targetEpoch.Epoch {
+		next = currentAssignment{m.WithEpoch(g.targetEpoch.Epoch)}
+		if next.Assigned = nil; g.targets[m.id] != nil {
+			next.Assigned = g.targets[m.id].Partitions
+		}
+	}
+	if g.Epoch > g.targetEpoch.Epoch {
+		next.Assigned = m.filterSubscribed(next.Assigned, ctx.Topics)
+	}
+	if next.Epoch == m.Epoch && next.Assigned.Equal(m.Assigned) {
+		return nil
 	}
 	return g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)})
+}
+
+// filterSubscribed returns the partitions of the existing topics that m subscribes to.
+func (m *groupMember) filterSubscribed(all member.Partitions, topics offsets.TopicLookup) (kept member.Partitions) {
+	subscribed := make(map[[16]byte]bool, len(m.Topics))
+	for _, name := range m.Topics {
+		id, n := topics(name)
+		subscribed[id] = n > 0
+	}
+	for _, t := range all {
+		if subscribed[t.Topic] {
+			kept = append(kept, t)
+		}
+	}
+	return kept
 }
 
 // updateTargetAssignment runs the assignor and persists the changed targets and initialized
