@@ -260,6 +260,24 @@ func useHTTP(t *testing.T, n *cluster.Node, output *capturedOutput) string {
 	return basic
 }
 
+// getWithAdminToken returns the body of a page. It sends Basic credentials, which the console also accepts.
+func getWithAdminToken(ctx context.Context, n *cluster.Node, path string) ([]byte, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.MetricsAddr()+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	r.SetBasicAuth("admin.token", secretMarker+"-token")
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET %s: %s", path, resp.Status)
+	}
+	return io.ReadAll(resp.Body)
+}
+
 // useAdminAPIs sets a password, produces a record and returns the broker's DescribeConfigs output.
 func useAdminAPIs(t *testing.T, n *cluster.Node) string {
 	t.Helper()
@@ -336,7 +354,7 @@ func TestSecretsNeverExposed(t *testing.T) {
 	output.add("DescribeConfigs", useAdminAPIs(t, n))
 	for _, path := range diagnosticPaths {
 		cluster.Eventually(t, time.Minute, path, func(ctx context.Context) error {
-			body, err := n.Get(ctx, path)
+			body, err := getWithAdminToken(ctx, n, path)
 			output.add(path, string(body))
 			return err
 		})
