@@ -70,7 +70,8 @@ The cluster stops when the test closes standard input or exits.`,
 		"require TLS for Kafka clients and write client configuration files to the data directory")
 	f.BoolVar(&l.security.SASL, "sasl", false,
 		"require a password for Kafka clients and HTTP; combine with --tls for SASL_SSL")
-	f.BoolVar(&l.secure, "secure", false, "enable TLS, SASL, ACLs and mutual TLS between nodes")
+	f.BoolVar(&l.secure, "secure", false,
+		"enable TLS, SASL, ACLs and mutual TLS between nodes; resources without ACLs are open to all users")
 	f.StringVar(&l.Release, "as-version", "",
 		"advertise and accept only the API versions of this Kafka release, such as 3.9 (2.1 or later)")
 	f.StringVar(&l.memory, "memory", "",

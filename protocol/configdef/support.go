@@ -96,8 +96,8 @@ func rejectedSettings() []Setting {
 // IsSecurityName reports whether name is in a namespace of security settings. An unknown name in
 // these namespaces must be rejected, because ignoring it could leave the node unprotected.
 func IsSecurityName(name string) bool {
-	return hasAnyPrefix(name, "allow.everyone.", "authorizer.", "delegation.token.", "listener.", "peer.tls.",
-		"principal.", "sasl.", "security.", "ssl.", "super.")
+	return hasAnyPrefix(name, "admin.", "allow.everyone.", "audit.", "authorizer.", "delegation.token.", "listener.",
+		"peer.tls.", "principal.", "sasl.", "security.", "ssl.", "super.")
 }
 
 func hasAnyPrefix(name string, prefixes ...string) bool {

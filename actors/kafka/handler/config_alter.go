@@ -258,13 +258,13 @@ func checkBrokerSetting(name string, value *string) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidRequest, "the setting name must not be empty")
 	case value == nil:
 		return nil // An earlier version may have stored a setting that is now read-only.
+	case configdef.IsStartupOnly(name):
+		return protocol.Errorf(kerr.InvalidRequest,
+			"Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)
 	case d == nil && configdef.IsSecurityName(name):
 		return protocol.Errorf(kerr.InvalidRequest, "unsupported security or listener setting %s", name)
 	case d == nil:
 		return configdef.CheckResolved(name, *value)
-	case d.ReadOnly:
-		return protocol.Errorf(kerr.InvalidRequest,
-			"Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)
 	}
 	if err := canonicalize(d, value); err != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "%s", err.Detail)

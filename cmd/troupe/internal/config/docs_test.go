@@ -52,6 +52,7 @@ Generated from the schema (` + "`cmd/troupe/internal/config`, `protocol/configde
 You can specify each setting as a troupe.yaml key (dotted or nested), a flag of the same name, or an environment variable. The order of precedence is flag, environment variable, file, default.
 ` + "`troupe server --check-config`" + ` reports all configuration errors, or prints the effective configuration.
 Unknown TROUPE_* variables are ignored with a warning, because Kubernetes injects variables for every Service.
+Unknown security settings are errors.
 See [config-values.md](config-values.md) for value syntax and for loading secrets with config providers.
 
 You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings apply unchanged, ` + "`log.dirs`" +

@@ -64,6 +64,8 @@ func Load(s Sources) (*Config, error) {
 	}
 	r.expandAll(s.KeepPlaceholders)
 	c := r.resolve()
+	r.checkAdminToken(s.File)
+	r.checkListenerPrefixes()
 	r.warnUnused()
 	c.Warnings = r.warnings
 	if len(r.errs) > 0 {
@@ -98,11 +100,6 @@ func (r *resolver) warnUnused() {
 			r.warnf("%s: %s has no effect outside a server.properties file", r.sources[name], name)
 		}
 	}
-}
-
-func (r *resolver) rejectSecuritySetting(name, source string) {
-	r.addErrorf("%s: unsupported security or listener setting %q: correct or remove it; see "+
-		"docs/reference/kafka-settings.md", source, name)
 }
 
 // resolver merges settings from all sources and collects errors and warnings.
@@ -192,7 +189,7 @@ func flatten(out map[string]string, prefix string, v any) {
 
 // loadEnviron loads the TROUPE_* variables. An unknown variable only causes a warning, because
 // Kubernetes injects TROUPE_SERVICE_HOST, TROUPE_PORT_9092_TCP and similar variables if the
-// namespace has a Service named troupe.
+// namespace has a Service named troupe. Unknown security settings are errors.
 func (r *resolver) loadEnviron(environ []string) {
 	// These variables configure CLI commands and are not node settings.
 	names := map[string]string{
@@ -217,7 +214,7 @@ func (r *resolver) loadEnviron(environ []string) {
 		}
 		switch {
 		case name == "":
-		case !r.isKnown(name) && strings.HasPrefix(name, "listener.name."):
+		case !r.isKnown(name) && resemblesSecuritySetting(name) && !serviceVariable.MatchString(variable):
 			r.rejectSecuritySetting(name, "variable "+variable)
 		case !r.isKnown(name):
 			r.warnf("ignoring environment variable %s because it matches no setting%s", variable, suggestSetting(name))

@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/magiconair/properties"
-
-	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // isProperties reports whether path has the extension of a Kafka server.properties file.
@@ -30,7 +28,7 @@ func (r *resolver) loadProperties(path string) {
 	for _, name := range sortedKeys(values) {
 		if r.isKnown(name) {
 			r.setFromFile(name, values[name], path)
-		} else if configdef.IsSecurityName(name) {
+		} else if resemblesSecuritySetting(name) {
 			r.rejectSecuritySetting(name, path)
 		} else {
 			unused = append(unused, name)

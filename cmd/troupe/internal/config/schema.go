@@ -236,7 +236,8 @@ var Settings = []Setting{
 		Name:  "message.max.bytes",
 		Group: "Kafka",
 		Kafka: true,
-		Doc:   "Maximum record batch size in bytes. Must not exceed 62914536.",
+		Doc: "Maximum record batch size in bytes. Must not exceed 62914536. A batch above 32 MiB also " +
+			"needs a memory setting of 20 times its size.",
 	},
 	{Name: "socket.request.max.bytes", Group: "Kafka", Kafka: true, Doc: "Maximum request size in bytes."},
 	{Name: "authorizer.class.name", Group: "Kafka", Kafka: true,

@@ -1,0 +1,14 @@
+package handler
+
+import "testing"
+
+func TestStartupSettingsRejectDynamicChanges(t *testing.T) {
+	for _, name := range []string{"admin.token", "audit.log", "memory", "ssl.client.auth"} {
+		if checkBrokerSetting(name, new("none")) == nil {
+			t.Errorf("setting %s succeeded, want an error", name)
+		}
+		if err := checkBrokerSetting(name, nil); err != nil {
+			t.Errorf("deleting a stored value of %s: %v", name, err)
+		}
+	}
+}

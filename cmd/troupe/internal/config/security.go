@@ -1,0 +1,61 @@
+package config
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+// serviceVariable matches the variables that Kubernetes injects for a Service such as troupe-admin.
+var serviceVariable = regexp.MustCompile(`_(SERVICE_HOST|PORT)(_|$)`)
+
+// resemblesSecuritySetting reports whether an unknown name is in a security namespace or is a misspelling of a
+// security setting. Ignoring such a name could leave the node unprotected.
+func resemblesSecuritySetting(name string) bool {
+	const maxTypos = 2
+	name = strings.ToLower(name)
+	near := func(known string) bool {
+		return configdef.IsSecurityName(known) && editDistance(name, known) <= maxTypos
+	}
+	return configdef.IsSecurityName(name) ||
+		slices.ContainsFunc(Settings, func(s Setting) bool { return near(s.Name) }) ||
+		slices.ContainsFunc(configdef.BrokerSettings, func(s configdef.Setting) bool { return near(s.Name) })
+}
+
+func (r *resolver) rejectSecuritySetting(name, source string) {
+	r.addErrorf("%s: unsupported security or listener setting %q: correct or remove it; see "+
+		"docs/reference/kafka-settings.md", source, name)
+}
+
+// checkAdminToken rejects a token that is set but empty. The usual cause is a missing secret, and the node would
+// serve HTTP without authentication. A literal empty value in file is allowed, because --check-config prints it.
+func (r *resolver) checkAdminToken(file string) {
+	const name = "admin.token"
+	literal := r.sources[name] == file && r.templates[name] == ""
+	if r.sources[name] != "" && !literal && r.values[name] == "" && !r.unresolved[name] {
+		r.addErrorf("%s: %s is empty: provide a token or remove the setting", r.sources[name], name)
+	}
+}
+
+// checkListenerPrefixes rejects settings for a listener name that the configuration does not declare. A declared
+// listener can be absent from this node, because nodes often share a file.
+func (r *resolver) checkListenerPrefixes() {
+	const protocolMap = "listener.security.protocol.map"
+	if r.unresolved["listeners"] || r.unresolved[protocolMap] {
+		return
+	}
+	declared := slices.Concat(splitList(r.values["listeners"]), splitList(r.values[protocolMap]),
+		[]string{"plaintext", "ssl", "sasl_plaintext", "sasl_ssl", "controller", "https"})
+	for _, name := range sortedKeys(r.sources) {
+		rest, prefixed := strings.CutPrefix(name, "listener.name.")
+		if prefixed && !slices.ContainsFunc(declared, func(item string) bool {
+			listener, _, _ := strings.Cut(strings.ToLower(item), ":")
+			return strings.HasPrefix(rest, strings.TrimSpace(listener)+".")
+		}) {
+			r.addErrorf("%s: %s names a listener that is in neither listeners nor %s: correct or remove it",
+				r.sources[name], name, protocolMap)
+		}
+	}
+}

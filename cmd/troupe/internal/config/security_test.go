@@ -1,0 +1,44 @@
+package config
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+func TestSecuritySettingsFailClosed(t *testing.T) {
+	for _, c := range []struct{ line, variable, wantError string }{
+		{line: "authoriser.class.name=x", wantError: "unsupported security"},
+		{line: "Authorizer.class.name=x", wantError: "unsupported security"},
+		{line: "admin.tokn=x", wantError: "unsupported security"},
+		{variable: "TROUPE_SSL_CLIENT_AUHT=required", wantError: "unsupported security"},
+		{line: "admin.token=${env:X}", variable: "X= ", wantError: "admin.token is empty"},
+		{variable: "TROUPE_ADMIN_TOKEN=", wantError: "admin.token is empty"},
+		{line: "listener.name.extrenal.ssl.client.auth=required", wantError: "names a listener"},
+		{line: "listener.name.external.ssl.client.auth=required"},
+		{line: "admin.token="},
+		{line: "vendor.plugin.threads=3"},
+		{variable: "TROUPE_ADMIN_SERVICE_HOST=10.0.0.1"},
+		{variable: "TROUPE_SSL_PORT_9093_TCP=tcp://10.0.0.1:9093"},
+	} {
+		_, err := Load(Sources{
+			File: writeConfig(t, "server.properties", c.line,
+				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,EXTERNAL:SSL"),
+			Environ: []string{c.variable}, Set: declareEnv,
+			Catalog: Catalog{Known: func(name string) bool { return configdef.Broker(name) != nil }},
+		})
+		if (err != nil) != (c.wantError != "") || err != nil && !strings.Contains(err.Error(), c.wantError) {
+			t.Errorf("%+v: got error %v", c, err)
+		}
+	}
+}
+
+// The admin API stores unknown names, so it would accept a change to an unlisted setting without applying it.
+func TestNodeSettingsAreNotDynamic(t *testing.T) {
+	for _, s := range Settings {
+		if !s.Kafka && !configdef.IsStartupOnly(s.Name) {
+			t.Errorf("%s is missing from protocol/configdef/node.go", s.Name)
+		}
+	}
+}
