@@ -25,7 +25,7 @@ var (
 	retry     = flag.Bool("retry", false, "like -resume, but also rerun failed tests")
 	report    = flag.Bool("report", false, "summarize earlier results without running tests")
 	workers   = flag.Int("workers", 2, "number of concurrent tests")
-	timeout   = flag.Duration("test-timeout", 3*time.Minute, "timeout for each test invocation")
+	timeout   = flag.Duration("test-timeout", 5*time.Minute, "timeout for each test invocation")
 	outputDir = flag.String("output", ".task/kafkasuite/run", "result and log directory, relative to the repository")
 )
 

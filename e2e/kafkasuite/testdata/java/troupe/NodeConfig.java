@@ -45,7 +45,7 @@ final class NodeConfig {
         // Java security providers.
         ".*ssl\\.(key|trust)manager\\.algorithm", ".*ssl\\.protocol",
         // Built into Troupe.
-        "group\\.streams\\.topology\\.description\\.plugin\\.class",
+        "group\\.streams\\.topology\\.description\\.plugin\\.class", "group\\.share\\.persister\\.class\\.name",
         // Troupe rejects it. Tests that depend on unclean elections are excluded by name.
         "unclean\\.leader\\.election\\.enable"));
 
@@ -56,7 +56,8 @@ final class NodeConfig {
 
     NodeConfig(TroupeNode node, KafkaConfig controller, KafkaConfig broker) throws Exception {
         this.node = node;
-        settings.put("default.replication.factor", "1"); // Kafka's default
+        // Kafka's defaults, where those of Troupe differ.
+        settings.putAll(Map.of("default.replication.factor", "1", "group.streams.task.offset.interval.ms", "60000"));
         controller.originals().forEach(this::copy);
         broker.originals().forEach(this::copy);
         configureAuthorizer();
