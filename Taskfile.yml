@@ -57,6 +57,7 @@ tasks:
       - .ci/system-packages install
       - task: site:tools
       - task: console:tools
+      - task: test:kafka:tools
 
   test:full:
     desc: Run the remaining checks (lint, race detector, long tests, disk faults, clients, browser; requires root)

@@ -15,6 +15,7 @@ tasks:
       - task: site
       - task: vulncheck
       - task: e2e:examples
+      - task: test:kafka:short
       - task: console:short
       - task: bench:smoke
 
@@ -56,6 +57,16 @@ tasks:
       - >-
         go test -tags clients -count=1 -vet=off -timeout 20m
         -run 'TestClients/readme|TestExamples/(pytest|node|junit)|TestClientTableUpToDate' ./e2e/clients
+
+  # One worker, because starting a JVM costs as much CPU time as ten tests.
+  test:kafka:short:
+    summary: Run the short subset of Apache Kafka's integration tests
+    deps: ['test:kafka:binary']
+    dir: '{{.ROOT_DIR}}/e2e/kafkasuite'
+    cmds:
+      - >-
+        go test -tags kafka -vet=off -timeout 20m
+        -tests subset:short -workers 1 -output .task/kafkasuite/short
 
   console:short:
     summary: Check each console page once in Chromium and save screenshots in .task/console/shots

@@ -24,6 +24,11 @@ tasks:
       - npm install --prefix .task/console --no-audit --no-fund --ignore-scripts
       - cp e2e/console/package.json .task/console/installed
 
+  test:kafka:tools:
+    summary: Download Apache Kafka's test jars and compile the adapter in .task/kafkasuite (requires Java and Maven)
+    dir: '{{.ROOT_DIR}}/e2e/kafkasuite'
+    cmds: ['go test -tags kafka -vet=off -timeout 20m -run TestKafkaSuite -dry-run -tests subset:short']
+
   site:tools:
     summary: Install Sphinx in .task/sphinx (requires Python 3.11 or later)
     status: ['cmp -s deploy/site/requirements.txt .task/sphinx/requirements.txt']

@@ -26,6 +26,7 @@ jobs:
           - {task: chaos, args: -- --duration 1h, setup: true}
           - {task: fuzz}
           - {task: "e2e:clients", setup: true}
+          - {task: "test:kafka", args: -- -workers 4, setup: true}
           - {task: bench}
           - {task: release}
     steps:
@@ -44,3 +45,10 @@ jobs:
         with:
           name: fuzz-inputs
           path: "**/testdata/fuzz/"
+      - name: Upload the results and logs of Kafka's tests
+        if: failure() && matrix.task == 'test:kafka'
+        uses: actions/upload-artifact@v7
+        with:
+          name: kafka-tests
+          path: .task/kafkasuite/run/
+          include-hidden-files: true
