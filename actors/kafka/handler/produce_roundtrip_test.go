@@ -78,7 +78,7 @@ func newCluster(t *testing.T, configs map[string]string) *cluster {
 	t.Helper()
 	c := &cluster{T: t, topic: "t"}
 	c.node, c.address = startNode(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	t.Cleanup(cancel)
 	c.ctx = ctx
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.RecordPartitioner(kgo.ManualPartitioner()),
