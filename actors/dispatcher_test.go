@@ -20,7 +20,7 @@ func TestDispatcherPacesBursts(t *testing.T) {
 			if got, want := int(started.Load()), leases*d.slots; got != want {
 				t.Errorf("%d mailboxes started in %d leases, want %d", got, leases, want)
 			}
-			time.Sleep(slotLease)
+			time.Sleep(slotLease) //nolint:forbidigo // advances the synctest clock
 		}
 		close(unblock)
 		synctest.Wait()
@@ -37,7 +37,7 @@ func TestDispatcherDoesNotCountBlockedMailboxes(t *testing.T) {
 		for range 4 * d.slots {
 			d.Schedule(func() { <-unblock })
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // advances the synctest clock
 		start, done := time.Now(), make(chan struct{})
 		for range 1000 {
 			d.Schedule(func() { done <- struct{}{} })
