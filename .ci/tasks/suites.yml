@@ -13,6 +13,11 @@ tasks:
     status: ['[ -n "$E2E_BIN" ]']
     cmds: [{task: build}]
 
+  e2e:diagnosis:
+    summary: Inject faults and measure the accuracy of explain, cluster status and the console
+    deps: [build]
+    cmds: ['go test -tags diagnosis -count=1 -timeout 15m -v ./e2e/diagnosis {{.CLI_ARGS}}']
+
   e2e:acls:
     summary: Compare ACL decisions and tool output with Apache Kafka (requires Java and Maven)
     deps: [build]
@@ -36,6 +41,10 @@ tasks:
     summary: Compare the output of Kafka's topic and config tools with Apache Kafka (requires Java and Maven)
     cmds: ['go test -tags kafka -count=1 -timeout 15m -v ./e2e/topics {{.CLI_ARGS}}']
 
+  e2e:guides:
+    summary: Run the commands of the getting started, deployment, security, scaling and upgrade guides (Linux)
+    cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/guides {{.CLI_ARGS}}']
+
   e2e:quickstart:
     summary: Run and time the README quick start in empty home directories with the latest clients
     cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']
@@ -43,7 +52,15 @@ tasks:
   e2e:observe:
     summary: Check dashboards, alerts and traces with Prometheus and a collector (SCREENSHOTS=dir saves screenshots)
     deps: [build, 'observe:tools']
-    cmds: ['go test -tags observe -count=1 -timeout 15m -v -run TestObserve ./e2e']
+    cmds:
+      - mkdir -p .task/dashboards && go run -C .ci/dashboards . ../../.task/dashboards
+      - diff -r .task/dashboards deploy/observability/dashboards
+      - .task/bin/promtool test rules deploy/observability/rules_test.yml
+      - go test -tags observe -count=1 -timeout 15m -v -run TestObserve ./e2e
+
+  observe:dashboards:
+    summary: Regenerate the Grafana dashboards from .ci/dashboards
+    cmds: ['go run -C .ci/dashboards . ../../deploy/observability/dashboards']
 
   e2e:windows:
     summary: Test the Windows CLI and in-process cluster under Wine (requires setup:wine; amd64)
@@ -77,9 +94,18 @@ tasks:
         "TestSyscallFailureLosesNoAckedWrites|TestSyscallFailureDuringOpen|TestNodeDurableAfterSyscallFailure" ./storage/wal ./e2e/disks
 
   soak:
-    summary: Measure disk usage and write amplification under sustained load with retention (-- --duration 1h)
+    summary: Check throughput, memory and disk usage for trends over 30 minutes (-- --duration 1h)
     deps: [build]
-    cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/soak {{.CLI_ARGS}}']
+    cmds: ['go run ./e2e/cmd/soak {{.CLI_ARGS}}']
+
+  e2e:helm:
+    summary: Install, scale and upgrade the Helm chart on a real kube-apiserver (requires root and micromamba)
+    deps: ['require:root', 'console:binary', 'helm:tools']
+    cmds:
+      - deploy/helm/check.sh .task/kubernetes/bin/helm
+      - >-
+        PATH="$PWD/.task/kubernetes/bin:$PATH" E2E_BIN="${E2E_BIN:-$PWD/bin/troupe}"
+        go test -tags helm -count=1 -vet=off -timeout 30m -v ./e2e/helm
 
   release:chart:
     summary: Lint and render the Helm chart

@@ -25,9 +25,13 @@ jobs:
           - {task: sim, args: "-- --hours 20 --seed ${{ github.run_id }}"} # New seeds on every run.
           - {task: chaos, args: -- --duration 1h, setup: true}
           - {task: fuzz}
+          - {task: "e2e:observe"}
+          - {task: "e2e:guides"}
+          - {task: "e2e:diagnosis"}
           - {task: "e2e:clients", setup: true}
           - {task: bench}
           - {task: release}
+          - {task: "e2e:helm", micromamba: true}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -37,6 +41,8 @@ jobs:
         run: chown -R root:root .
       - if: matrix.setup
         run: ./task setup
+      - if: matrix.micromamba
+        uses: mamba-org/setup-micromamba@v2
       - run: ./task ${{ matrix.task }} ${{ matrix.args }}
       - name: Upload failing fuzz inputs
         if: failure() && matrix.task == 'fuzz'

@@ -23,6 +23,8 @@ type Broker struct {
 	http      *httpapi.Server  // nil if HTTP is disabled
 	console   *console.Console // nil if the console is disabled
 
+	stopSampler func() // nil if the console is disabled
+
 	started       chan struct{}         // closed when the fields above are set or Start has failed
 	stopping      atomic.Bool           // set by the goroutine that performs the shutdown
 	fatalReported atomic.Bool           // ensures that Config.OnFatal is called only once
@@ -41,6 +43,7 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	b := &Broker{config: c, started: make(chan struct{}), done: make(chan struct{})}
 	defer close(b.started)
 	b.config.Node.Fatal = b.handleFatalError
+	b.captureEvents()
 	for _, step := range []func() error{b.startTelemetry, b.startNode, b.startHTTP} {
 		if err := step(); err != nil {
 			b.stopping.Store(true)
@@ -53,7 +56,7 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 
 // startTelemetry creates the telemetry exporters if HTTP or an OTLP endpoint is configured.
 func (b *Broker) startTelemetry() (err error) {
-	if b.config.HTTP == "" && b.config.Telemetry.Endpoint == "" {
+	if b.config.HTTP == "" && !b.config.Telemetry.ExportEnabled() {
 		return nil
 	}
 	if b.telemetry, err = telemetry.New(b.config.Telemetry); err != nil {
@@ -100,6 +103,7 @@ func (b *Broker) startHTTP() (err error) {
 		Users:       users,
 		HostAliases: b.advertisedHosts(),
 		Audit:       c.Audit,
+		Logger:      c.Logger,
 
 		RequireAuthentication: b.allListenersAuthenticate(),
 	})
@@ -144,7 +148,7 @@ func (b *Broker) watchHTTPServer() {
 // handleFatalError reports an unrecoverable node error and starts an asynchronous shutdown. It runs
 // on the goroutine that detected the error.
 func (b *Broker) handleFatalError(err error) {
-	b.config.Node.Logger.Error("stopping node after fatal error", "error", err)
+	b.config.Node.Logger.Error("stopping node after fatal error", "error", err, "event", "node.failed")
 	b.cause.CompareAndSwap(nil, &err) // keep the first failure as the cause
 	if !b.fatalReported.CompareAndSwap(false, true) {
 		return

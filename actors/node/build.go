@@ -136,6 +136,8 @@ func (n *Node) initMembership() error {
 		Serve: func() {
 			n.warnMalformedSettings()
 			n.warnIgnoredSettings()
+			n.nodeCtx.Log.Info("node started", "event", "node.started", "version", n.config.Version,
+				"cluster_id", n.Image().ClusterID, "elapsed", n.nodeCtx.Now().Sub(n.nodeCtx.StartTime))
 			n.server.Start()
 			close(n.ready)
 		},
@@ -208,6 +210,7 @@ func (n *Node) initManagers() (err error) {
 		Store:             n.replicaMgr.RetryingStore(),
 		Dir:               n.config.Dir,
 		Settings:          n.Setting,
+		ScratchDir:        n.scratchDir(),
 		Scrub:             n.config.Scrub,
 		MaxCompactionKeys: n.config.maxCompactionKeys(),
 		PeerClocks:        n.members.PeerClocks,
@@ -234,6 +237,7 @@ func (n *Node) initManagers() (err error) {
 		Stages:          &n.stages,
 		Ready:           n.ready,
 		LastJoinError:   n.members.LastJoinError,
+		HistoryStore:    n.config.History,
 	})
 	return nil
 }

@@ -35,15 +35,22 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
-	log, level := newLogger(c)
+	logs, err := telemetry.NewLogExporter(telemetryOptions(c))
+	if err != nil {
+		return runtimeError{err}
+	}
+	defer logs.Close()
+	log, level := newLogger(c, logs)
+	log.Info("starting node", "event", "node.starting", "version", version(), "settings", c.NonDefaultSettings())
 	for _, w := range c.Warnings {
 		log.Warn("configuration warning", "warning", w)
 	}
 	limitMemory(c.Memory, log)
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
-		log.Warn("failed to export telemetry", "error", err)
+		log.WarnContext(telemetry.WithoutLogExport(ctx), "failed to export telemetry", "error", err)
 	}))
 	settings := brokerConfig(c, log, level)
+	attachLogExporter(&settings, logs)
 	if f != nil {
 		w := f.WrapEnv(node.DefaultEnv())
 		settings.Environment, settings.FaultHandler = &w, f.Handler()
@@ -83,8 +90,10 @@ func runBroker(
 	go func() {
 		select {
 		case <-b.Ready():
-			announceReady(c, b.Addresses(), log)
 			debug.FreeOSMemory() // An idle node would not collect its startup garbage promptly.
+			if awaitReadiness(announceCtx, b.CheckReady) {
+				announceReady(c, b.Addresses(), log)
+			}
 		case <-announceCtx.Done():
 		}
 	}()
@@ -94,9 +103,9 @@ func runBroker(
 			return true, nil
 		}
 	case s := <-signals:
-		log.Info("stopping", "signal", s.String())
+		log.Info("stopping", "signal", s.String(), "event", "node.stopping")
 	case <-b.Removed():
-		log.Info("stopping: node was removed from the cluster")
+		log.Info("stopping: node was removed from the cluster", "event", "node.stopping")
 	}
 	notifySystemd(log, daemon.SdNotifyStopping)
 	go func() {
@@ -154,6 +163,16 @@ func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) brok
 	}
 }
 
+// attachLogExporter adds the cluster ID to exported logs and flushes them before a fatal exit.
+func attachLogExporter(c *broker.Config, logs *telemetry.LogExporter) {
+	c.Telemetry.Logs = logs
+	exit := c.OnFatal
+	c.OnFatal = func(err error) {
+		logs.Flush()
+		exit(err)
+	}
+}
+
 func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 	peers := map[metadata.NodeID]transport.Address{}
 	for id, p := range c.Peers {
@@ -187,6 +206,7 @@ func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 
 func telemetryOptions(c *config.Config) telemetry.Options {
 	return telemetry.Options{
+		NodeID: c.NodeID, Version: version(), UseEnvironment: true,
 		Partitions: telemetry.Scope(c.Telemetry.Partitions),
 		Endpoint:   c.Telemetry.Endpoint, Protocol: c.Telemetry.OTLPProtocol, PushInterval: c.Telemetry.MetricsInterval,
 		SampleRatio: c.Telemetry.TraceRatio,
@@ -194,14 +214,14 @@ func telemetryOptions(c *config.Config) telemetry.Options {
 }
 
 // newLogger returns the process logger and the variable that controls its level.
-func newLogger(c *config.Config) (*slog.Logger, *slog.LevelVar) {
+func newLogger(c *config.Config, logs *telemetry.LogExporter) (*slog.Logger, *slog.LevelVar) {
 	level := &slog.LevelVar{}
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated by config.Load
-	o := &slog.HandlerOptions{Level: level}
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: formatDurationAttr}
 	text := c.LogFormat == "text" || c.LogFormat == "auto" && isTerminal(os.Stderr)
 	var h slog.Handler = slog.NewJSONHandler(os.Stderr, o)
 	if text {
 		h = slog.NewTextHandler(os.Stderr, o)
 	}
-	return slog.New(telemetry.NewLogHandler(h)).With("node", c.NodeID), level
+	return slog.New(telemetry.NewLogHandler(logs.Wrap(h))).With("node", c.NodeID), level
 }

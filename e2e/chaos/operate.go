@@ -133,7 +133,8 @@ func (r *Run) join(number int) {
 func (r *Run) decommission(number int) {
 	r.t.Helper()
 	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
-		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number))
+		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number),
+			"--yes")
 		return err
 	})
 	if code, out := r.node(number).WaitExit(stabilizeTimeout); code != 0 {
@@ -191,7 +192,7 @@ func (r *Run) waitUntilStable(after string) {
 	r.t.Helper()
 	r.Cluster.WaitReady()
 	r.waitForHealth("wait for stable cluster after "+after, func(h health.Cluster) error {
-		if !h.Healthy || h.Partitions.Moving > 0 || h.Partitions.UnderReplicated > 0 {
+		if !h.Healthy || h.IsReassigning() || h.Partitions.UnderReplicated > 0 {
 			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v",
 				h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 )
 
@@ -23,6 +24,7 @@ type clusterView struct {
 	BytesLeft int64 // remaining in running reassignments
 	Rate      int64 // bytes per second
 	Nodes     []nodeRow
+	History   historyView
 }
 
 type nodeRow struct {
@@ -78,8 +80,16 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 	h := c.options.Node.Health(ctx)
 	p := &clusterView{Cluster: h}
 	v := &pageData{Title: "Cluster", Body: p, RefreshSeconds: 5}
-	status, err := c.options.Node.Cluster(ctx)
+	statusCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if h.MetaLeader < 0 {
+		cancel() // waiting for a leader would delay the diagnosis until the page times out
+	}
+	status, err := c.options.Node.Cluster(statusCtx)
 	v.addWarning("cannot load reassignments", err)
+	p.History, err = c.loadHistory(ctx, r, history.Query{Samples: true, Events: overviewEventsFetched})
+	v.addWarning("cannot load history", err)
+	p.History.Events = p.History.Events[:min(len(p.History.Events), overviewEventsShown)]
 	for _, n := range h.Nodes {
 		row := nodeRow{Node: n, IsLocal: n.ID == c.options.Node.Self()}
 		if n.Up {
@@ -117,6 +127,7 @@ var problemLabels = map[health.Kind]string{
 	health.StoreQuarantined: "store quarantined", health.NotActive: "not active",
 	health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor",
 	health.Moving: "reassigning", health.NodeImpaired: "impaired", health.NodeFenced: "fenced",
+	health.DiskLow: "low on disk space",
 }
 
 func problemLabel(k health.Kind) string { return cmp.Or(problemLabels[k], string(k)) }

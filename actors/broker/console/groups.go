@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -141,8 +142,8 @@ func loadOffsetLag(ctx context.Context, client *userClient, all []*group) error 
 	return errors.Join(errs...)
 }
 
-// loadLagHistory records the groups' current lag and fills in their history. For a newly viewed
-// group it fetches earlier samples from the coordinator.
+// loadLagHistory records the groups' current lag and fills in their history. For a group that was
+// not viewed recently, it fetches earlier samples from the coordinator.
 func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 	uncached, keys := map[int32][]*group{}, map[int32][]lagtrend.Group{}
 	for _, g := range all {
@@ -151,7 +152,8 @@ func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 			continue
 		}
 		key, isNew := lagtrend.NewGroup(g.Name, measured), false
-		if g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag); isNew {
+		g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag)
+		if n := len(g.Trend); isNew || n < 2 || g.Trend[n-1].At-g.Trend[n-2].At > time.Minute.Milliseconds() {
 			uncached[g.Coordinator], keys[g.Coordinator] =
 				append(uncached[g.Coordinator], g), append(keys[g.Coordinator], key)
 		}
@@ -183,6 +185,7 @@ type groupView struct {
 	Rows    []groupPartition
 	TimeLag time.Duration // maximum over this page's partitions, or -1 if unknown
 	pager
+	Findings []diagnosis.Finding
 }
 
 func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -205,6 +208,8 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 	for _, part := range p.Rows {
 		p.TimeLag = max(p.TimeLag, part.TimeLag)
 	}
+	p.Findings, err = c.diagnoseGroup(ctx, client, g)
+	v.addWarning("cannot diagnose the group", err)
 	return v, nil
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
@@ -34,6 +36,8 @@ type LeaderTracker interface {
 	InSync(storage.RaftGroupID, storage.ReplicaID) bool
 	// Draining reports whether this node is transferring its leaderships before shutdown.
 	Draining() bool
+	// Updates fires when a leadership or a peer connection changes.
+	Updates() *nodectx.Signal
 }
 
 // ReplicaManager provides the state of the local replicas.
@@ -97,6 +101,7 @@ type Options struct {
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
 	// LastJoinError returns the error of the last failed join attempt, or "".
 	LastJoinError func() string
+	HistoryStore  *history.Store // nil if the console is disabled
 }
 
 // Observer monitors the local node and, through peer reports, the cluster. It is safe for
@@ -105,6 +110,7 @@ type Observer struct {
 	Options
 	nodeCtx      *nodectx.Node
 	stalls       stallTracker
+	peerEvents   eventlog.Peers
 	timestamps   timestampCache
 	trends       lagtrend.History // lag history of locally coordinated groups
 	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started
@@ -132,6 +138,7 @@ func (o *Observer) RegisterRPCs(t *rpc.Registry) {
 	quarantinedRPC.HandleInGoroutine(t, o.handleQuarantined)
 	blockedGroupsRPC.HandleInGoroutine(t, o.handleBlockedGroups)
 	knownProducersRPC.HandleInGoroutine(t, o.handleKnownProducers)
+	historyRPC.HandleInGoroutine(t, o.handleHistory)
 	throttledRPC.HandleInGoroutine(t, o.handleThrottled)
 	trendsRPC.HandleInGoroutine(t, o.handleTrends)
 }

@@ -47,7 +47,8 @@ func (c *Config) InsecurePeerListeners() (open []string) {
 	return open
 }
 
-// Telemetry configures metrics and tracing.
+// Telemetry configures metrics and tracing. OTLP settings are zero unless set explicitly, so that
+// OTEL_* variables take precedence over the defaults.
 type Telemetry struct {
 	Partitions             string // a telemetry.Scope
 	AllowAnonymous         bool   // serve /metrics without authorization
@@ -108,6 +109,23 @@ func (c *Config) String() string {
 	return b.String()
 }
 
+// NonDefaultSettings returns the settings that differ from Troupe's defaults and all configured Kafka
+// settings, as name=value pairs. Secret values are omitted as in String.
+func (c *Config) NonDefaultSettings() string {
+	var pairs []string
+	for _, name := range sortedKeys(c.effective) {
+		value := c.effective[name]
+		switch s, native := Find(name); {
+		case native && !s.Kafka && value == s.Default:
+		case c.catalog.isSecret(name):
+			pairs = append(pairs, name+"=[redacted]")
+		default:
+			pairs = append(pairs, name+"="+configdef.RedactURL(name, cmp.Or(c.templates[name], value)))
+		}
+	}
+	return strings.Join(pairs, " ")
+}
+
 // resolve builds a Config from the merged values and records validation errors in r.errs.
 func (r *resolver) resolve() *Config {
 	c := &Config{Kafka: map[string]string{}, effective: r.values, templates: r.templates, catalog: r.catalog}
@@ -139,10 +157,10 @@ func (r *resolver) resolve() *Config {
 		AllowAnonymous: v["metrics.allow.anonymous"] == "true",
 		Partitions:     v["metrics.partitions"],
 		Endpoint:       strings.TrimSuffix(v["otlp.endpoint"], "/"),
-		OTLPProtocol:   v["otlp.protocol"],
 	}
 	c.Telemetry.TraceRatio, _ = strconv.ParseFloat(v["trace.ratio"], 64)
-	c.Telemetry.MetricsInterval, _ = time.ParseDuration(v["otlp.metrics.interval"])
+	c.Telemetry.OTLPProtocol = r.explicitValue("otlp.protocol")
+	c.Telemetry.MetricsInterval, _ = time.ParseDuration(r.explicitValue("otlp.metrics.interval"))
 	r.resolvePeers(c)
 	r.resolveJoin(c)
 	r.checkPeersConfigured(c)
