@@ -43,7 +43,8 @@ const Level4 int16 = 4
 // limit on apply.
 const Level5 int16 = 5
 
-// Level6 is the ClusterVersion level that enables pinned replica assignments and record batches above 32 MiB.
+// Level6 is the ClusterVersion level that enables pinned replica assignments, record batches above
+// 32 MiB and extent files in the store.
 const Level6 int16 = 6
 
 // AtLevelExtended reports whether the cluster's feature level is at least LevelExtended.
