@@ -347,7 +347,13 @@ func TestGroupConfigOverridesHeartbeatInterval(t *testing.T) {
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group},
 	}
 	got, err := r.RequestWith(context.Background(), client)
-	if err != nil || len(got.Resources[0].Configs) != len(configdef.GroupSettings) {
+	listed := 0
+	for _, s := range configdef.GroupSettings {
+		if !configdef.IsUnlisted(s.Name) {
+			listed++
+		}
+	}
+	if err != nil || len(got.Resources[0].Configs) != listed {
 		t.Fatal(err, got)
 	}
 	if interval := got.Resources[0].Configs[0]; *interval.Value != "7000" ||

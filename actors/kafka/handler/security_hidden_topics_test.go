@@ -120,13 +120,14 @@ func TestStreamsStandbysHideUnauthorizedTopics(t *testing.T) {
 	}
 }
 
-// A topic remains in a share group member's assignment for some time after the member unsubscribes.
+// An unauthorized topic stays hidden while a member subscribes to it, and after the member unsubscribes.
 func TestShareGroupDescribeHidesUnauthorizedTopics(t *testing.T) {
 	a, request := newClusterWithSecretTopic(t), kmsg.NewPtrShareGroupHeartbeatRequest()
-	for _, topic := range []string{"secret", "t"} {
+	subscribe := func(topic string) {
 		request.GroupID, request.MemberID, request.SubscribedTopicNames = "g", "m", []string{topic}
 		request.MemberEpoch = a.sendAs(owner, request).(*kmsg.ShareGroupHeartbeatResponse).MemberEpoch
 	}
+	subscribe("secret")
 	describe := &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"g"}}
 	if out := a.sendAs(owner, describe); !containsSecret(out) {
 		t.Fatalf("owner got %+v, want the secret topic", out)
@@ -134,5 +135,9 @@ func TestShareGroupDescribeHidesUnauthorizedTopics(t *testing.T) {
 	out := a.sendAs(intruder, describe).(*kmsg.ShareGroupDescribeResponse)
 	if containsSecret(out) || out.Groups[0].ErrorCode != kerr.TopicAuthorizationFailed.Code {
 		t.Errorf("intruder got %+v, want TOPIC_AUTHORIZATION_FAILED without the secret topic", out.Groups)
+	}
+	subscribe("t")
+	if out := a.sendAs(intruder, describe); containsSecret(out) {
+		t.Errorf("intruder got %+v after the member unsubscribed, want no secret topic", out)
 	}
 }
