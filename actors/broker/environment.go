@@ -18,6 +18,7 @@ func NewNetwork() *Network { return transport.NewNetwork() }
 // outlives the broker, so a broker restarted with the same store recovers its data.
 func InMemory(s *memory.Store) *node.Env {
 	env := node.DefaultEnv()
+	env.ScratchFiles = false
 	env.Store = func(node.Config) (storage.Store, error) {
 		s.Reopen()
 		return s, nil

@@ -208,6 +208,7 @@ func (n *Node) initManagers() (err error) {
 		Store:             n.replicaMgr.RetryingStore(),
 		Dir:               n.config.Dir,
 		Settings:          n.Setting,
+		ScratchDir:        n.scratchDir(),
 		Scrub:             n.config.Scrub,
 		MaxCompactionKeys: n.config.maxCompactionKeys(),
 		PeerClocks:        n.members.PeerClocks,

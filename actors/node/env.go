@@ -30,6 +30,8 @@ type Env struct {
 	Server          func(server.Options) (Server, error)
 	// ProbeDisk, if set, replaces the write that measures disk latency. It blocks for one sync.
 	ProbeDisk func()
+	// ScratchFiles allows temporary files in the data directory. Otherwise, their data stays in memory.
+	ScratchFiles bool
 }
 
 // GroupCommitWriter is the interface of the writer in package groupcommit, which the simulator
@@ -77,6 +79,8 @@ func DefaultEnv() Env {
 		Host:      func(o actors.Options) Host { return actors.NewSystem(o) },
 		Transport: newTransport,
 		Server:    listen,
+
+		ScratchFiles: true,
 	}
 }
 
@@ -94,6 +98,14 @@ func listen(o server.Options) (Server, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// scratchDir returns the directory for temporary files, or "" if the node cannot use any.
+func (n *Node) scratchDir() string {
+	if !n.env.ScratchFiles {
+		return ""
+	}
+	return n.config.Dir
 }
 
 func storeDir(c Config) string { return filepath.Join(c.Dir, "store") }

@@ -52,8 +52,8 @@ func maxProducers(memory int64) int64 {
 	return memory / producerMemoryDivisor / replica.ProducerBytes
 }
 
-// compactionKeyBytes is the approximate size of an entry in the log compaction key map.
-const compactionKeyBytes = 40
+// compactionKeyBytes is the approximate memory per key in the log compaction key map and sort buffer.
+const compactionKeyBytes = 64
 
 // maxCompactionKeys returns the capacity of the log compaction key map. Zero selects the
 // partition's own limit.

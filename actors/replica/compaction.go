@@ -30,6 +30,11 @@ type Compactor struct {
 	// HasSpace, if set, reports whether the remaining output (an upper bound, in bytes) fits on
 	// disk. It is called before the first write and, with started set, before each later entry.
 	HasSpace func(remaining int64, started bool) bool
+	// ScratchDir is the directory for keys that exceed the memory limit. If it is empty, all keys
+	// remain in memory.
+	ScratchDir string
+	// HasScratchSpace, if set, reports whether a scratch file of the given size fits on disk.
+	HasScratchSpace func(bytes int64) bool
 }
 
 // ErrCompactionAborted indicates that a log compaction did not finish. Its progress is discarded,
@@ -41,7 +46,7 @@ var ErrCompactionAborted = errors.New("replica: log compaction aborted")
 type InsufficientSpaceError struct{ Bytes int64 } // Bytes is the required space
 
 func (e *InsufficientSpaceError) Error() string {
-	return fmt.Sprintf("insufficient disk space for %d bytes of compacted output", e.Bytes)
+	return fmt.Sprintf("insufficient disk space for %d bytes of compaction data", e.Bytes)
 }
 
 // Compact compacts the log of r, which must be the leader in t.Epoch. It returns the number of
@@ -78,7 +83,7 @@ type compactionRun struct {
 }
 
 func (p *compactionRun) run() error {
-	if err := p.compaction.Scan(p.forEachBatch); err != nil {
+	if err := p.scan(); err != nil {
 		return err
 	}
 	if err := p.checkSpace(); err != nil {
@@ -86,6 +91,16 @@ func (p *compactionRun) run() error {
 	}
 	p.readBeforeWrite = p.read
 	return p.compaction.Write(p.forEachBatch, p.appendEntry)
+}
+
+// scan finds the records to drop. It frees the scratch file before any output needs disk space.
+func (p *compactionRun) scan() error {
+	if p.ScratchDir != "" {
+		scratch := &scratchFile{run: p}
+		defer scratch.close()
+		p.compaction.Scratch = scratch
+	}
+	return p.compaction.Scan(p.forEachBatch)
 }
 
 // checkSpace verifies that the output fits on disk. It computes the output size only if the entire

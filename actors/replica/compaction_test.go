@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"strconv"
 	"testing"
@@ -287,8 +288,8 @@ func TestCompactedLogReads(t *testing.T) {
 	}
 }
 
-// A small key limit forces multiple passes over the log but does not change the result.
-func TestCompactionWithMultiplePasses(t *testing.T) {
+// A small key limit requires a scratch file but does not change the result.
+func TestCompactionWithScratchFile(t *testing.T) {
 	const keys = 40
 	n := newSingleNode(t)
 	for round := range 3 {
@@ -299,9 +300,21 @@ func TestCompactionWithMultiplePasses(t *testing.T) {
 		}
 		due := n.runMaintenance(compactPolicy, 1)
 		due.Compaction.Keys = 4
-		if _, _, err := (&Compactor{Runtime: actors.Goroutines{}}).Compact(n.ref, due); err != nil ||
-			!due.CompactionDue {
+		hasSpace := false
+		c := &Compactor{
+			Runtime: actors.Goroutines{}, ScratchDir: t.TempDir(),
+			HasScratchSpace: func(int64) bool { return hasSpace },
+		}
+		var spaceErr *InsufficientSpaceError
+		if _, retained, err := c.Compact(n.ref, due); !errors.As(err, &spaceErr) || retained != 0 {
+			t.Fatalf("without scratch space: wrote %d bytes, error %v", retained, err)
+		}
+		hasSpace = true
+		if _, _, err := c.Compact(n.ref, due); err != nil || !due.CompactionDue {
 			t.Fatalf("due: %v, %v", due.CompactionDue, err)
+		}
+		if files, err := os.ReadDir(c.ScratchDir); err != nil || len(files) > 0 {
+			t.Fatalf("scratch directory contains %v, error %v", files, err)
 		}
 		seen := map[string]bool{}
 		for _, r := range n.read(0) {
@@ -331,7 +344,7 @@ func (r hookRuntime) Wait(d time.Duration, signals ...<-chan struct{}) int {
 	return -1
 }
 
-// Compaction stops promptly after leadership is lost, even in the first of many passes.
+// Compaction stops promptly after leadership is lost, even in the scan phase.
 func TestCompactionAbortsOnLeadershipLoss(t *testing.T) {
 	n := newSingleNode(t)
 	for i := range 100 {

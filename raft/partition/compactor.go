@@ -20,13 +20,16 @@ import (
 // consumers can reach the log end.
 type Compactor struct {
 	CompactionPlan
+	// Scratch stores the keys that exceed the memory limit during Scan. The default uses memory.
+	Scratch Scratch
+
 	limit   int // target entry size in bytes
 	offsets offsetMap
+	sorter  *keySorter // nil unless offsets has overflowed
 	// superseded contains the bitPosition of records known to have a later record with the same
 	// key.
 	superseded     sparseBitset
-	recordsScanned int64          // records between Start and the current batch
-	unreadable     map[int64]bool // base offsets of undecodable dirty batches
+	recordsScanned int64 // records between Start and the current batch
 	trackedAborts  abortedIndex
 	scannedAborts  sparseBitset // aborted batches found by scanAborted, as offset - Dirty
 	// txnRetained contains the producers with a transaction open at the current position. The value
@@ -49,9 +52,9 @@ func NewCompactor(c CompactionPlan, entryBytes int) *Compactor {
 	return &Compactor{
 		CompactionPlan: c,
 		limit:          entryBytes,
-		offsets:        newOffsetMap(c.Keys),
+		offsets:        offsetMap{},
+		Scratch:        &memoryScratch{},
 		superseded:     sparseBitset{},
-		unreadable:     map[int64]bool{},
 		trackedAborts:  newAbortedIndex(c.aborted),
 		scannedAborts:  sparseBitset{},
 		txnRetained:    make(map[int64]bool),
@@ -67,24 +70,23 @@ type BatchIterator func(from, to int64, f func(batch.Batch) error) error
 
 // Scan finds aborted and superseded records.
 //
-// If the keys exceed the memory limit, it processes them in rounds. Each round indexes the dirty
-// range and then marks superseded records in the clean range. Write performs that second step for
-// the final round.
+// If the dirty range's keys fit in memory, Write looks up the clean records in the offset map.
+// Otherwise, Scan sorts the keys of both ranges in Scratch.
 func (s *Compactor) Scan(iterate BatchIterator) error {
 	if err := s.scanAborted(iterate); err != nil {
 		return err
 	}
-	for {
-		if err := iterate(s.Dirty, s.Upto, s.indexDirtyBatch); err != nil || s.offsets.isLastRound() {
+	if err := iterate(s.Dirty, s.Upto, s.indexDirtyBatch); err != nil || s.sorter == nil {
+		return err
+	}
+	s.spillOffsets()
+	s.offsets = nil
+	if s.Start < s.Dirty {
+		if err := iterate(s.Start, s.Dirty, s.spillCleanBatch); err != nil {
 			return err
 		}
-		if s.recordsScanned = 0; s.Start < s.Dirty {
-			if err := iterate(s.Start, s.Dirty, s.markSupersededClean); err != nil {
-				return err
-			}
-		}
-		s.offsets.nextRound()
 	}
+	return s.markSpilledDuplicates()
 }
 
 // OutputSize returns the number of bytes that Write will produce. Call it after Scan; it reads all
@@ -175,50 +177,86 @@ func (s *Compactor) wasAborted(b batch.Batch) bool {
 // indexDirtyBatch adds the keys of an uncompacted batch to the offset map and marks their earlier
 // records as superseded.
 func (s *Compactor) indexDirtyBatch(b batch.Batch) error {
-	if b.Control() || s.wasAborted(b) || !s.isReadable(b) {
+	if b.Control() || s.wasAborted(b) || !isReadable(b) {
 		return nil
 	}
-	return b.EachRecordInfo(func(r batch.RecordInfo) bool {
+	err := b.EachRecordInfo(func(r batch.RecordInfo) bool {
 		if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto {
-			if before, found := s.offsets.put(digestKey(r.Key), r.Offset); found {
-				s.superseded.add(before - s.Dirty)
-			}
+			s.indexKey(digestKey(r.Key), r.Offset)
 		}
 		return true
 	})
+	if err == nil && s.sorter != nil {
+		return s.sorter.err
+	}
+	return err
+}
+
+func (s *Compactor) indexKey(k keyDigest, offset int64) {
+	if before, found := s.offsets.lookup(k); found {
+		s.superseded.add(before - s.Dirty)
+	} else if s.Keys > 0 && len(s.offsets) == s.Keys {
+		s.spillOffsets()
+	}
+	s.offsets[k] = offset
 }
 
 // isReadable reports whether b's records can be decoded. Older versions accepted batches without
 // decoding them. An unreadable batch is retained unchanged and supersedes nothing.
-func (s *Compactor) isReadable(b batch.Batch) bool {
-	if s.offsets.from == 0 && b.EachRecordInfo(func(batch.RecordInfo) bool { return true }) != nil {
-		s.unreadable[b.BaseOffset()] = true
-	}
-	return !s.unreadable[b.BaseOffset()]
+func isReadable(b batch.Batch) bool {
+	return b.EachRecordInfo(func(batch.RecordInfo) bool { return true }) == nil
 }
 
-// markSupersededClean marks the records of a previously compacted batch whose keys are in the
-// offset map. Marks in unreadable batches have no effect.
-func (s *Compactor) markSupersededClean(b batch.Batch) error {
+// spillOffsets moves the contents of the offset map to the sorter.
+func (s *Compactor) spillOffsets() {
+	if s.sorter == nil {
+		s.sorter = &keySorter{scratch: s.Scratch, limit: s.Keys}
+	}
+	for k, offset := range s.offsets {
+		s.sorter.add(keyRef{k, offset - s.Dirty})
+	}
+	clear(s.offsets)
+}
+
+// spillCleanBatch adds the keys of a previously compacted batch to the sorter. It ignores decoding
+// errors, because marks in unreadable batches have no effect.
+func (s *Compactor) spillCleanBatch(b batch.Batch) error {
 	n := int64(0)
-	b.EachRecordInfo(func(r batch.RecordInfo) bool {
-		if _, found := s.offsets.lookup(digestKey(r.Key)); found {
-			s.superseded.add(s.bitPosition(r.Offset, n))
+	_ = b.EachRecordInfo(func(r batch.RecordInfo) bool {
+		if r.Offset < s.Dirty && n < int64(b.Count()) {
+			s.sorter.add(keyRef{digestKey(r.Key), s.bitPosition(r.Offset, n)})
 		}
 		n++
 		return true
 	})
 	s.countRecords(b)
-	return nil
+	return s.sorter.err
+}
+
+// markSpilledDuplicates marks each spilled record whose key has a later record in the dirty range.
+func (s *Compactor) markSpilledDuplicates() error {
+	latest := keyRef{position: -1}
+	return s.sorter.merge(func(ref keyRef) error {
+		switch {
+		case ref.position < -s.recordsScanned || ref.position >= s.Upto-s.Dirty:
+			return errScratchCorrupt // would allocate unbounded memory before the checksum fails
+		case ref.digest == latest.digest && latest.position >= 0:
+			s.superseded.add(ref.position)
+		default:
+			latest = ref
+		}
+		return nil
+	})
 }
 
 // bitPosition returns the position in superseded of the current batch's nth record. Dirty records
-// have dense offsets and are indexed by offset. Clean records are sparse and are indexed by count.
+// have dense offsets and are indexed by offset, from 0. Clean records are sparse and are counted
+// down from -1.
 func (s *Compactor) bitPosition(offset, n int64) int64 {
 	if offset >= s.Dirty {
 		return offset - s.Dirty
 	}
-	return s.Upto - s.Dirty + s.recordsScanned + n
+	return -1 - s.recordsScanned - n
 }
 
 func (s *Compactor) countRecords(b batch.Batch) { s.recordsScanned += int64(max(b.Count(), 0)) }

@@ -3,71 +3,26 @@ package partition
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"maps"
-	"math"
 )
 
 // keyDigest is the truncated SHA-256 of a record key.
-type keyDigest [16]byte
+type keyDigest [2]uint64
 
 func digestKey(k []byte) keyDigest {
 	sum := sha256.Sum256(k)
-	return keyDigest(sum[:16])
+	return parseDigest(sum[:])
 }
 
-// offsetMap maps keys to their latest offsets during one round of log compaction. To bound memory,
-// it covers only digests whose 64-bit prefix is in [from, to]. A round starts with the entire
-// remaining range and lowers to when it exceeds the limit. The next round continues from there.
-type offsetMap struct {
-	limit    int // maximum keys; 0 is unlimited
-	from, to uint64
-	latest   map[keyDigest]int64
+func parseDigest(b []byte) keyDigest {
+	return keyDigest{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }
 
-func newOffsetMap(limit int) offsetMap {
-	return offsetMap{limit: limit, to: math.MaxUint64, latest: make(map[keyDigest]int64)}
-}
+// offsetMap maps keys to their latest offsets during log compaction.
+type offsetMap map[keyDigest]int64
 
-// isLastRound reports whether this round covers all remaining digests.
-func (r *offsetMap) isLastRound() bool { return r.to == math.MaxUint64 }
-
-// nextRound clears the map and advances to the remaining digest range.
-func (r *offsetMap) nextRound() {
-	r.from, r.to = r.to+1, math.MaxUint64
-	clear(r.latest)
-}
-
-// inRange reports whether k belongs to the current round.
-func (r *offsetMap) inRange(k keyDigest) bool {
-	at := binary.BigEndian.Uint64(k[:])
-	return r.from <= at && at <= r.to
-}
-
-// lookup returns the latest offset of k, or false if k is absent or out of range.
-func (r *offsetMap) lookup(k keyDigest) (offset int64, ok bool) {
-	if r.inRange(k) {
-		offset, ok = r.latest[k]
-	}
+func (m offsetMap) lookup(k keyDigest) (offset int64, ok bool) {
+	offset, ok = m[k]
 	return offset, ok
-}
-
-// put records k at offset and returns its previous offset, if any. It ignores keys out of range.
-func (r *offsetMap) put(k keyDigest, offset int64) (previous int64, found bool) {
-	if !r.inRange(k) {
-		return 0, false
-	}
-	previous, found = r.latest[k]
-	r.latest[k] = offset
-	for r.limit > 0 && len(r.latest) > r.limit && r.from < r.to {
-		r.shrinkRange()
-	}
-	return previous, found
-}
-
-// shrinkRange defers the top eighth of the digest range to a later round.
-func (r *offsetMap) shrinkRange() {
-	r.to -= (r.to-r.from)/8 + 1
-	maps.DeleteFunc(r.latest, func(k keyDigest, _ int64) bool { return !r.inRange(k) })
 }
 
 // sparseBitset is a set of integers stored in lazily allocated pages of 65,536 bits.

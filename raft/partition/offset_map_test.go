@@ -1,7 +1,7 @@
 package partition
 
 import (
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand"
 	"testing"
@@ -53,39 +53,101 @@ func TestCompactionWithMoreKeysThanLimit(t *testing.T) {
 	}
 }
 
-// Every key is in exactly one round, and no round exceeds the limit.
-func TestOffsetMapRoundsCoverAllKeys(t *testing.T) {
-	const keys, limit = 1000, 64
-	r := newOffsetMap(limit)
-	seen := map[keyDigest]int{}
-	for rounds := 1; ; rounds++ {
-		for pass := range 2 {
-			for i := range int64(keys) {
-				k := digestKey(binary.AppendVarint(nil, i))
-				if before, known := r.put(k, int64(pass)*keys+i); known && before != i {
-					t.Fatalf("key %d: want previous offset %d, got %d", i, i, before)
-				}
-				if len(r.latest) > limit {
-					t.Fatalf("map has %d keys, exceeding the limit", len(r.latest))
-				}
-			}
-		}
-		for k, at := range r.latest {
-			if seen[k]++; at < keys {
-				t.Fatalf("got stale latest offset %d", at)
-			}
-		}
-		if r.isLastRound() {
-			if len(seen) != keys || rounds > 2*keys/limit {
-				t.Fatalf("missing keys or too many rounds: %d keys in %d rounds", len(seen), rounds)
-			}
-			break
-		}
-		r.nextRound()
+// keyedLog returns a log with a clean and a dirty record for each key, and a plan that holds 64 keys
+// in memory.
+func keyedLog(keys int64) (plan CompactionPlan, iterate BatchIterator, bytesRead *int64) {
+	plan = CompactionPlan{Dirty: keys, Upto: 2 * keys, Keys: 64}
+	log := make([]batch.Batch, plan.Upto)
+	for offset := range plan.Upto {
+		log[offset] = batch.Build([]batch.Record{{Key: fmt.Append(nil, offset%keys), Value: []byte("v")}})
+		log[offset].SetBaseOffset(offset)
+		plan.Bytes += int64(len(log[offset]))
 	}
-	for k, n := range seen {
-		if n != 1 {
-			t.Fatalf("key %x was in %d rounds", k, n)
+	bytesRead = new(int64)
+	return plan, func(from, to int64, f func(batch.Batch) error) error {
+		for _, b := range log[from:to] {
+			*bytesRead += int64(len(b))
+			if err := f(b); err != nil {
+				return err
+			}
 		}
+		return nil
+	}, bytesRead
+}
+
+// testScratch counts reads and injects faults.
+type testScratch struct {
+	memoryScratch
+	bytesRead int64
+	onWrite   func(written []byte) error
+}
+
+func (s *testScratch) Write(b []byte) (int, error) {
+	n, _ := s.memoryScratch.Write(b)
+	return n, s.onWrite(s.Bytes()[s.Len()-n:])
+}
+
+func (s *testScratch) ReadAt(b []byte, offset int64) (int, error) {
+	s.bytesRead += int64(len(b))
+	return s.memoryScratch.ReadAt(b, offset)
+}
+
+func TestCompactionCostIsLinear(t *testing.T) {
+	for _, keys := range []int64{64, 65, 640, 1920} {
+		plan, iterate, bytesRead := keyedLog(keys)
+		c := NewCompactor(plan, 1<<20)
+		scratch := &testScratch{onWrite: func([]byte) error {
+			if n := max(len(c.offsets), cap(c.sorter.buffer)); n > plan.Keys {
+				t.Fatalf("%d keys are in memory, want at most %d", n, plan.Keys)
+			}
+			return nil
+		}}
+		c.Scratch = scratch
+		if err := c.Scan(iterate); err != nil {
+			t.Fatal(err)
+		}
+		next := plan.Dirty
+		err := c.Write(iterate, func(entry []byte) error {
+			h, _, _ := ParseHeader(entry)
+			for rest := Payload(entry); h.Kind == KindRetained && len(rest) > 0; next++ {
+				var b batch.Batch
+				if b, rest, _ = batch.Next(rest); b.BaseOffset() != next {
+					t.Fatalf("%d keys: retained offset %d, want %d", keys, b.BaseOffset(), next)
+				}
+			}
+			return nil
+		})
+		if err != nil || next != plan.Upto {
+			t.Fatalf("%d keys: output ends at offset %d, want %d: %v", keys, next, plan.Upto, err)
+		}
+		if *bytesRead > 2*plan.Bytes {
+			t.Errorf("%d keys: read %d bytes of a %d-byte log, want at most two passes", keys, *bytesRead, plan.Bytes)
+		}
+		want := plan.Upto * keyRefBytes
+		if keys <= int64(plan.Keys) {
+			want = 0
+		}
+		if int64(scratch.Len()) != want || scratch.bytesRead != want {
+			t.Errorf("%d keys: wrote %d and read %d scratch bytes, want %d",
+				keys, scratch.Len(), scratch.bytesRead, want)
+		}
+	}
+}
+
+func TestCompactionFailsOnScratchFaults(t *testing.T) {
+	plan, iterate, _ := keyedLog(100)
+	scan := func(onWrite func([]byte) error) error {
+		c := NewCompactor(plan, 1<<20)
+		c.Scratch = &testScratch{onWrite: onWrite}
+		return c.Scan(iterate)
+	}
+	for i := range keyRefBytes {
+		if err := scan(func(b []byte) error { b[i] ^= 1; return nil }); !errors.Is(err, errScratchCorrupt) {
+			t.Errorf("bit flip in byte %d: got error %v, want %v", i, err, errScratchCorrupt)
+		}
+	}
+	full := errors.New("disk full")
+	if err := scan(func([]byte) error { return full }); !errors.Is(err, full) {
+		t.Errorf("got error %v, want %v", err, full)
 	}
 }

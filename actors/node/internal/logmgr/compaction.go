@@ -12,7 +12,7 @@ import (
 )
 
 // RunCompaction compacts locally led partitions until the node stops. Internal and user topics have
-// separate workers, because one user log can take half an hour and coordinators load their state
+// separate workers, because one user log can take many minutes and coordinators load their state
 // from the internal logs.
 func (u *Manager) RunCompaction() {
 	rate := u.Settings("log.cleaner.io.max.bytes.per.second").Float()
@@ -108,6 +108,9 @@ func (c *compactionWorker) compactPartition(
 		Runtime: c.nodeCtx, Stop: c.nodeCtx.Stopping, Limiter: c.limiter, SyncMetadata: c.SyncMetadata,
 		ShouldContinue: func() bool { return c.mayCompact(ref.RaftGroup, policy) },
 		HasSpace:       func(remaining int64, started bool) bool { return c.reserveSpace(ref, remaining, started) },
+
+		ScratchDir:      c.ScratchDir,
+		HasScratchSpace: func(bytes int64) bool { return c.hasSpaceFor(ref, bytes, false) },
 	}).Compact(ref, t)
 	c.releaseSpace(ref.RaftGroup)
 	elapsed := c.nodeCtx.Now().Sub(begin)

@@ -22,6 +22,7 @@ type Options struct {
 	Disk              storage.Store // the underlying store
 	Store             storage.Store // wraps Disk; quarantines a replica when a read finds corruption
 	Dir               string        // data directory
+	ScratchDir        string        // directory for temporary files; empty without a disk
 	Settings          nodectx.Settings
 	Scrub             ScrubConfig
 	MaxCompactionKeys int // capacity of the compaction key map; 0 selects the partition's limit
