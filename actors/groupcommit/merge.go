@@ -2,21 +2,6 @@ package groupcommit
 
 import "github.com/troupe-mq/troupe/storage"
 
-// NextGroupSize returns the number of leading writes that fit in one transaction and in maxBytes of
-// entry data. The first write is always included.
-func NextGroupSize(writes []Write, maxBytes int64) int {
-	var bytes int64
-	var cost storage.Cost
-	for i, w := range writes {
-		bytes += w.Append.DataBytes()
-		cost = cost.Plus(w.Append.Cost())
-		if i > 0 && (bytes > maxBytes || !cost.Fits()) {
-			return i
-		}
-	}
-	return len(writes)
-}
-
 // Merge converts a group of writes to transactions, merging each replica's appends where possible
 // and omitting barriers. The result is at most one transaction, unless a single oversized write is
 // split into several, which must be written in order.

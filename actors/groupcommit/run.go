@@ -11,18 +11,15 @@ import (
 // Close or a store failure.
 func (j *Writer) run() {
 	defer close(j.done)
-	var queued []Write
+	var pending Queue
 	for needsReclaim := true; ; {
-		var closed bool
-		queued, closed = j.drainQueue(queued)
+		closed := j.drainQueue(&pending)
 		switch {
-		case len(queued) > 0:
-			n := NextGroupSize(queued, j.options.MaxGroupBytes)
-			if !j.commit(queued[:n]) {
+		case pending.Len() > 0:
+			if !j.commit(pending.NextGroup(j.options.MaxGroupBytes)) {
 				return
 			}
-			clear(queued[:n]) // allow written entries to be garbage collected
-			queued, needsReclaim = queued[n:], true
+			needsReclaim = true
 		case closed:
 			return
 		case j.waitForWork(needsReclaim):
@@ -35,16 +32,15 @@ func (j *Writer) run() {
 }
 
 // drainQueue appends newly queued writes to pending and reports whether the Writer is closed.
-func (j *Writer) drainQueue(pending []Write) ([]Write, bool) {
+func (j *Writer) drainQueue(pending *Queue) (closed bool) {
 	j.mu.Lock()
-	defer j.mu.Unlock()
-	if len(pending) == 0 {
-		pending = j.queue
-	} else {
-		pending = append(pending, j.queue...)
-	}
+	writes, closed := j.queue, j.closed
 	j.queue = nil
-	return pending, j.closed
+	j.mu.Unlock()
+	for _, w := range writes {
+		pending.Push(w)
+	}
+	return closed
 }
 
 // waitForWork blocks until it is signaled and returns false. If needsReclaim is set, it returns

@@ -14,8 +14,8 @@ import (
 // it writes nothing, and its Done is called when all earlier writes are durable.
 type Write struct {
 	Append storage.Append
-	// Done, if non-nil, is called once the append is durable. Calls run on the writer goroutine in
-	// submission order and must not block.
+	// Done, if non-nil, is called once the append is durable. Calls run on the writer goroutine, in
+	// submission order within a Raft group, and must not block.
 	Done func()
 	// OnRejected is called instead of Done if the store rejects the append. It runs on the writer
 	// goroutine and must not block. The Writer then accepts only removal or quarantine for that
@@ -25,6 +25,7 @@ type Write struct {
 	Times *Timing
 
 	queuedAt latency.Timestamp // set by the Writer
+	ordered  bool              // must not be reordered with any other write
 }
 
 // Times holds the start and completion times of a write's transaction.
@@ -46,6 +47,8 @@ func (t *Timing) Get() (Times, bool) {
 }
 
 func (w Write) isBarrier() bool { return w.Append.State.Replica == 0 }
+
+func (w Write) isFence() bool { return w.ordered || w.isBarrier() }
 
 // CommitStats describes one group commit, for metrics.
 type CommitStats struct {
@@ -131,13 +134,14 @@ func (j *Writer) Write(w Write) {
 	j.signal()
 }
 
-// WriteAll queues the writes consecutively. It does not retain the slice.
+// WriteAll queues the writes consecutively. They become durable in order, after all earlier writes
+// and before all later writes of any Raft group. It does not retain the slice.
 func (j *Writer) WriteAll(all []Write) {
 	j.mu.Lock()
 	if !j.closed {
 		now := latency.Now()
 		for _, w := range all {
-			w.queuedAt = now
+			w.queuedAt, w.ordered = now, true
 			j.unwritten.Add(w.Append.DataBytes())
 			j.queue = append(j.queue, w)
 		}

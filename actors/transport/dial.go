@@ -8,7 +8,7 @@ import (
 
 func dialPeer(ctx context.Context, address string) (net.Conn, error) {
 	return dialStaggered(ctx, redialInterval, func(ctx context.Context) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+		return peerDialer.DialContext(ctx, "tcp", address)
 	})
 }
 

@@ -257,12 +257,15 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 	p.windows[control].init(r.options.Window / 4)
 	p.windows[bulk].init(r.options.Window)
 	for l := range numClasses {
-		o := &outbound{
+		var o actors.Actor = &outbound{
 			transport: r,
 			peer:      p,
 			class:     l,
 			pid:       actor.NewPID(p.addressFor(l), frameActorName),
 			batch:     newSingleFrameBatch(),
+		}
+		if l == bulk {
+			o = &bulkScheduler{Actor: o, sendToSelf: func(m any) { p.out[bulk].Send(m) }}
 		}
 		address, err := r.systems[l].Spawn(fmt.Sprintf("to-%d@%s-%d", n, p.addressFor(l), r.spawned.Add(1)), o)
 		if err != nil {

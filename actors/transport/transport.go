@@ -40,9 +40,9 @@ func (m RaftMessage) IsBulk() bool { return trafficClassOf(m.Message) == bulk }
 // Receiver handles incoming peer messages. Its methods run on transport goroutines. They must not
 // block or, unless noted, retain slice arguments.
 type Receiver interface {
-	// HandleRaft delivers one peer's Raft messages, in send order per traffic class, except that
-	// later messages can overtake a MsgSnap. Messages from or to etcd/raft's local storage threads
-	// are dropped beforehand or rejected by Decode.
+	// HandleRaft delivers one peer's Raft messages, in send order per Raft group and traffic class,
+	// except that later messages can overtake a MsgSnap. Messages from or to etcd/raft's local
+	// storage threads are dropped beforehand or rejected by Decode.
 	HandleRaft(from metadata.NodeID, messages []RaftMessage)
 	// HandleRPC handles a request. It must call reply exactly once, possibly later and from another
 	// goroutine.

@@ -12,6 +12,10 @@ const creditIntervalBytes = 256 << 10
 // minWindow is the minimum window size at which credit arrives before the sender stalls.
 const minWindow = 4 * creditIntervalBytes
 
+// windowReserveDivisor sets the additional capacity for messages below largeMessage, as a fraction of
+// the window. It admits low-rate Raft groups while large appends fill the window.
+const windowReserveDivisor = 16
+
 // maxFrameBytes limits a single frame. The rest of a gRPC message is reserved for envelopes and up
 // to half a window of other frames.
 const maxFrameBytes = maxMessage - 64<<20
@@ -44,7 +48,11 @@ func (w *sendWindow) tryAcquire(n int) bool {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if inFlight := w.sent - w.acked; inFlight > int64(w.limit)/2 && inFlight+int64(n) > int64(w.limit) {
+	limit := int64(w.limit)
+	if n < largeMessage {
+		limit += limit / windowReserveDivisor
+	}
+	if inFlight := w.sent - w.acked; inFlight > limit/2 && inFlight+int64(n) > limit {
 		return false
 	}
 	w.sent += int64(n)

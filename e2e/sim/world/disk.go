@@ -42,13 +42,13 @@ func (d *Disk) SetFull(full bool) {
 // maxGroupBytes limits the size of a group commit, as in production.
 const maxGroupBytes = 4 << 20
 
-// simWriter is an event-driven group commit writer. It uses the production merge logic, simulates
-// sync latency and completes writes in order.
+// simWriter is an event-driven group commit writer. It uses the production scheduling and merge
+// logic, and simulates sync latency.
 type simWriter struct {
 	p             *Process
 	disk          *Disk
 	fatal         func(error)
-	queue         []groupcommit.Write
+	queue         groupcommit.Queue
 	unsyncedBytes int64 // bytes of entry data that are not durable
 	busy          bool
 	commitStart   Instant // valid while busy
@@ -58,19 +58,21 @@ type simWriter struct {
 var _ node.GroupCommitWriter = (*simWriter)(nil)
 
 // Write implements node.GroupCommitWriter.
-func (j *simWriter) Write(w groupcommit.Write) {
+func (j *simWriter) Write(w groupcommit.Write) { j.submit(w, j.queue.Push) }
+
+func (j *simWriter) submit(w groupcommit.Write, push func(groupcommit.Write)) {
 	if j.closed {
 		return
 	}
 	j.unsyncedBytes += w.Append.DataBytes()
-	j.queue = append(j.queue, w)
+	push(w)
 	j.scheduleWrite()
 }
 
 // WriteAll implements node.GroupCommitWriter.
 func (j *simWriter) WriteAll(all []groupcommit.Write) {
 	for _, w := range all {
-		j.Write(w)
+		j.submit(w, j.queue.PushOrdered)
 	}
 }
 
@@ -102,9 +104,7 @@ func (j *simWriter) scheduleWrite() {
 // writeGroup writes the next group. Its data is readable immediately but not durable until
 // completeGroup.
 func (j *simWriter) writeGroup() {
-	n := groupcommit.NextGroupSize(j.queue, maxGroupBytes)
-	group := j.queue[:n:n]
-	j.queue = j.queue[n:]
+	group := j.queue.NextGroup(maxGroupBytes)
 	for _, appends := range groupcommit.Merge(group) {
 		if err := j.disk.Store.Write(appends); err != nil {
 			j.fatal(err)
@@ -136,7 +136,7 @@ func (j *simWriter) completeGroup(group []groupcommit.Write) {
 		}
 	}
 	j.busy = false
-	if len(j.queue) > 0 {
+	if j.queue.Len() > 0 {
 		j.scheduleWrite()
 	}
 }

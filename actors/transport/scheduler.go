@@ -1,0 +1,55 @@
+package transport
+
+import (
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/drr"
+	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// bulkScheduler wraps a peer's bulk outbound actor. It forwards messages by deficit round robin among
+// Raft groups (ADR 80). Sending blocks on a saturated connection, so it returns to the mailbox after
+// each frameTarget bytes to admit new messages. The send window bounds its queue.
+type bulkScheduler struct {
+	actors.Actor
+	sendToSelf func(any)
+	queue      drr.Queue[any]
+	batch      []any // empty slice reused between frames
+}
+
+// resumeSending reactivates a bulkScheduler that has queued messages.
+type resumeSending struct{}
+
+// HandleBatch implements actors.Actor.
+func (s *bulkScheduler) HandleBatch(messages []any) {
+	for _, m := range messages {
+		if _, resume := m.(resumeSending); !resume {
+			group, bytes := classifyBulk(m)
+			s.queue.Push(group, m, int64(bytes))
+		}
+	}
+	for before := s.queue.Bytes(); s.queue.Len() > 0 && before-s.queue.Bytes() < frameTarget; {
+		s.batch = append(s.batch, s.queue.Pop())
+	}
+	s.Actor.HandleBatch(s.batch)
+	clear(s.batch)
+	if s.batch = s.batch[:0]; s.queue.Len() > 0 {
+		s.sendToSelf(resumeSending{})
+	}
+}
+
+// classifyBulk returns the flow and size of a bulk message. Snapshot chunks for older peers are
+// already encoded and share flow 0.
+func classifyBulk(m any) (storage.RaftGroupID, int) {
+	switch m := m.(type) {
+	case RaftMessage:
+		return m.RaftGroup, m.windowBytes()
+	case *snapshotpb.Offer:
+		return storage.RaftGroupID(m.Group), snapshotWeight(m)
+	case *snapshotpb.Chunk:
+		return storage.RaftGroupID(m.Group), snapshotWeight(m)
+	case notification:
+		return 0, m.windowBytes()
+	}
+	return 0, estimateMessageBytes(nil)
+}

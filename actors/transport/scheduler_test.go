@@ -1,0 +1,73 @@
+package transport
+
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// sendFunc replaces the outbound actor.
+type sendFunc func(RaftMessage)
+
+func (f sendFunc) HandleBatch(messages []any) {
+	for _, m := range messages {
+		f(m.(RaftMessage))
+	}
+}
+
+func (sendFunc) Stopped() {}
+
+// A small append that arrives while a backlog is being sent waits only for the current frames.
+func TestSmallAppendOvertakesBulkBacklog(t *testing.T) {
+	const groups, perGroup, lowRate = 16, 8, 99
+	data := make([]byte, 128<<10)
+	var mailbox []any
+	post := func(group storage.RaftGroupID, index uint64, bytes int) {
+		mailbox = append(mailbox, RaftMessage{RaftGroup: group, Message: &raftpb.Message{
+			Index: &index, Entries: []*raftpb.Entry{{Data: data[:bytes]}},
+		}})
+	}
+	for i := range uint64(groups * perGroup) {
+		post(storage.RaftGroupID(i/perGroup), i%perGroup, len(data))
+	}
+	next, sent := map[storage.RaftGroupID]uint64{}, 0
+	s := &bulkScheduler{sendToSelf: func(m any) { mailbox = append(mailbox, m) }}
+	s.Actor = sendFunc(func(m RaftMessage) {
+		if got := m.Message.GetIndex(); got != next[m.RaftGroup] {
+			t.Fatalf("Raft group %d: sent index %d, want %d", m.RaftGroup, got, next[m.RaftGroup])
+		}
+		if ahead := sent * len(data); m.RaftGroup == lowRate && ahead > frameTarget {
+			t.Errorf("%d bytes were sent before the small append, want at most %d", ahead, frameTarget)
+		}
+		if sent == 0 {
+			post(lowRate, 0, 16<<10)
+		}
+		next[m.RaftGroup]++
+		sent++
+	})
+	for len(mailbox) > 0 {
+		batch := mailbox
+		mailbox = nil
+		s.HandleBatch(batch)
+	}
+	if want := groups*perGroup + 1; sent != want {
+		t.Errorf("sent %d messages, want %d", sent, want)
+	}
+}
+
+func TestWindowReservesSpaceForSmallMessages(t *testing.T) {
+	const limit = 16 << 20
+	var w sendWindow
+	w.init(limit)
+	for _, step := range []struct{ size, want int }{{128 << 10, limit}, {16 << 10, limit / windowReserveDivisor}} {
+		admitted := 0
+		for w.tryAcquire(step.size) {
+			admitted += step.size
+		}
+		if admitted != step.want {
+			t.Errorf("admitted %d bytes of %d-byte messages, want %d", admitted, step.size, step.want)
+		}
+	}
+}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package transport
+
+import "net"
+
+var peerDialer net.Dialer
