@@ -3,9 +3,19 @@ version: '3.39'
 
 tasks:
   bench:kafka:
-    summary: Compare Troupe with Apache Kafka on the same workloads (requires Java and Maven)
+    summary: Compare Troupe with Apache Kafka in steady state (resumable; requires Java and Maven)
     deps: [build]
     cmds: ['go run ./e2e/bench kafka {{.CLI_ARGS}}']
+
+  bench:growth:
+    summary: Measure startup, memory, read latency and scrub time with up to 40 GB (-- --gb 1,2,4)
+    deps: [build]
+    cmds: ['go run ./e2e/bench growth {{.CLI_ARGS}}']
+
+  bench:compaction:
+    summary: Measure log compaction with 1, 10 and 30 million keys (-- --million-keys 1,2)
+    deps: [build]
+    cmds: ['go run ./e2e/bench compaction {{.CLI_ARGS}}']
 
   bench:core:
     summary: Compare the microbenchmarks with docs/bench/core.txt (RECORD=1 updates that baseline)

@@ -77,9 +77,9 @@ tasks:
         "TestSyscallFailureLosesNoAckedWrites|TestSyscallFailureDuringOpen|TestNodeDurableAfterSyscallFailure" ./storage/wal ./e2e/disks
 
   soak:
-    summary: Measure disk usage and write amplification under sustained load with retention (-- --duration 1h)
+    summary: Check throughput, memory and disk usage for trends over 30 minutes (-- --duration 1h)
     deps: [build]
-    cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/soak {{.CLI_ARGS}}']
+    cmds: ['go run ./e2e/cmd/soak {{.CLI_ARGS}}']
 
   release:chart:
     summary: Lint and render the Helm chart

@@ -36,7 +36,7 @@ menus = {
             'installation', 'deployment', 'sizing', 'security', 'monitoring', 'console', 'upgrades',
             'scaling', 'backup', 'troubleshooting', 'migration', '*')],
         'Concepts': ['docs/concepts/*'],
-        'Reference': ['docs/reference/*', 'docs/bench/README'],
+        'Reference': ['docs/reference/*', 'docs/bench/*'],
         'Internals': ['ARCHITECTURE', 'docs/internals/README', 'docs/adr/README'],
         'Project': ['CONTRIBUTING', 'SECURITY', 'CHANGELOG'],
     },

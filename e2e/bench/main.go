@@ -2,7 +2,7 @@
 // replication factor 3, acks=all and fsync before acknowledgement. It reports results without
 // enforcing thresholds.
 //
-// Package measure implements the default workloads, compare runs comparisons with Apache Kafka, and
+// Package measure implements the default workloads, steady the Kafka comparison and growth runs, and
 // cases contains the specialized subcommands.
 package main
 
@@ -10,13 +10,14 @@ import (
 	"os"
 
 	"github.com/troupe-mq/troupe/e2e/bench/cases"
-	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
+	"github.com/troupe-mq/troupe/e2e/bench/steady"
 )
 
 func main() {
 	c := measure.Command()
-	c.AddCommand(compare.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.SecurityCommand(),
+	c.AddCommand(steady.CompareCommand(), steady.GrowthCommand(), steady.CompactionCommand(),
+		cases.ScaleCommand(), cases.RestartCommand(), cases.SecurityCommand(),
 		cases.InterfereCommand(), cases.RebalanceCommand(), cases.ProbeCommand(), cases.NetworkDelayCommand(),
 		cases.EnduranceCommand(), cases.FootprintCommand())
 	if err := c.Execute(); err != nil {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
@@ -75,7 +74,7 @@ func runNetworkDelay(ctx context.Context, o *measure.Options, trips []time.Durat
 		all = append(all, &delayResults{t, make(map[string][]*measure.Sample)})
 	}
 	for round := range o.Runs {
-		for _, a := range compare.RunOrder(all, round) {
+		for _, a := range runOrder(all, round) {
 			if err := errors.Join(a.measure(ctx, o), ctx.Err()); err != nil {
 				return fmt.Errorf("RTT %v: %w", a.rtt, err)
 			}
@@ -115,10 +114,10 @@ func (a *delayResults) measure(ctx context.Context, o *measure.Options) error {
 	a.runs["echo"] = append(a.runs["echo"], &measure.Sample{Latency: &trips})
 	return measure.WithHost(func(h *measure.Host) error {
 		b := measure.NewBench(o, cluster.New(h, 3, cluster.NoVerify()))
-		if err := compare.WithPeerDelay(a.rtt)(h, b.Cluster); err != nil {
+		if err := delayPeers(h, b.Cluster, a.rtt); err != nil {
 			return err
 		}
-		compare.StartCluster(b)
+		startCluster(b)
 		if err := b.WarmUp(ctx); err != nil {
 			return err
 		}
@@ -147,7 +146,7 @@ func (a *delayResults) run(
 
 // measureEchoLatency measures round trips to an echo server through a delay proxy.
 func measureEchoLatency(ctx context.Context, rtt time.Duration) (measure.Latency, error) {
-	var between compare.Relays
+	var between relays
 	defer between.Close()
 	return measure.MeasureRoundTrips(ctx, func(to string) (string, error) { return between.DelayedAddress(to, rtt) })
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/rebalance"
@@ -116,7 +115,7 @@ func (c *groupFleet) runPhases(ctx context.Context, out io.Writer) error {
 func (c *groupFleet) runPhase(
 	ctx context.Context, out io.Writer, name string, requireResponse bool, do func(context.Context),
 ) error {
-	before, err := compare.ReadUsages(c.Bench)
+	before, err := readUsages(c.Bench)
 	if err != nil {
 		return err
 	}
@@ -134,7 +133,7 @@ func (c *groupFleet) runPhase(
 	if err != nil {
 		return err
 	}
-	after, err := compare.ReadUsages(c.Bench)
+	after, err := readUsages(c.Bench)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
@@ -120,7 +119,7 @@ func runRestart(ctx context.Context, o *measure.Options, nodes int, bytes int64)
 }
 
 func (r *RestartReport) measure(ctx context.Context, b *measure.Bench, bytes int64) error {
-	compare.StartCluster(b)
+	startCluster(b)
 	measure.Logf("writing %.1f GiB to %d partitions", float64(bytes)/measure.GiB, b.Partitions)
 	s, err := measure.RunThroughput(ctx, b, 1, restartLinger, func(_ time.Duration, sent int) bool {
 		return int64(sent)*int64(b.RecordBytes) < bytes
@@ -203,7 +202,7 @@ func restartAll(ctx context.Context, b *measure.Bench, dropCache bool) (*restart
 			return nil, err
 		}
 	}
-	usages, err := compare.ReadUsages(b)
+	usages, err := readUsages(b)
 	for _, u := range usages {
 		s.Resident = max(s.Resident, float64(u.Resident)/measure.MiB)
 	}

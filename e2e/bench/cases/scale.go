@@ -7,12 +7,10 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"strconv"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
@@ -76,11 +74,11 @@ func runScale(ctx context.Context, o *measure.Options, sizes []int) (*ScaleRepor
 		measure.Logf("%d partitions", n)
 		err := measure.WithHost(func(h *measure.Host) error {
 			b := measure.NewBench(o, cluster.New(h, 3, cluster.NoVerify()))
-			formed, err := compare.MeasureBootstrap(ctx, b)
+			formed, err := measureBootstrap(ctx, b)
 			if err != nil {
 				return err
 			}
-			scaleSample, err := compare.PartitionScaleWorkload(int32(n))(ctx, b)
+			scaleSample, err := partitionScaleWorkload(int32(n))(ctx, b)
 			if err != nil {
 				return err
 			}
@@ -108,14 +106,12 @@ func (s *ScaleReport) print(w io.Writer) {
 		fmt.Fprintf(t, "%d\t", size.Partitions)
 	}
 	fmt.Fprintln(t)
-	for _, r := range compare.LifecycleCases {
-		for _, f := range r.Metrics {
-			fmt.Fprintf(t, "%s, %s\t", f.Title, f.Unit)
-			for _, size := range s.Sizes {
-				fmt.Fprintf(t, "%s\t", strconv.FormatFloat(f.Value(&measure.Sample{Metrics: size.Figures}), 'f', 2, 64))
-			}
-			fmt.Fprintln(t)
+	for _, r := range scaleRows {
+		fmt.Fprintf(t, "%s, %s\t", r.title, r.unit)
+		for _, size := range s.Sizes {
+			fmt.Fprintf(t, "%.2f\t", size.Figures[r.key])
 		}
+		fmt.Fprintln(t)
 	}
 	t.Flush()
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
-	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -29,14 +28,13 @@ import (
 // securityProfile is a cluster security configuration and its throughput goal.
 type securityProfile struct {
 	name      string
-	kafka     bool // run Apache Kafka instead of Troupe
 	settings  map[string]string
 	tlsConfig *tls.Config // client configuration; nil for plaintext
 	// caFile is the path of the CA certificate that clients trust.
 	caFile   string
 	acls     int
 	baseline string  // name of the profile to compare with
-	goal     float64 // minimum throughput relative to the baseline
+	goal     float64 // minimum throughput relative to the baseline; 0 if none
 }
 
 // unrelatedACLs is the number of ACLs that do not match the benchmark client.
@@ -48,7 +46,6 @@ const (
 	profileTLS       = "TLS"
 	profileACLs      = "ACLs"
 	profilePeerTLS   = "TLS-nodes"
-	profileKafkaTLS  = "Kafka-TLS"
 )
 
 // newSecurityProfiles returns all profiles and writes their certificates to dir.
@@ -85,15 +82,7 @@ func newSecurityProfiles(dir string) ([]securityProfile, error) {
 		{name: profileACLs, baseline: profilePlaintext, goal: 0.99, acls: unrelatedACLs, settings: map[string]string{
 			"authorizer.class.name": configdef.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
 		}},
-		{name: profilePeerTLS, baseline: profileKafkaTLS, goal: 1.5, tlsConfig: tlsConfig, settings: peerTLS},
-		{name: profileKafkaTLS, baseline: profileKafkaTLS, goal: 1, tlsConfig: tlsConfig, kafka: true,
-			settings: map[string]string{
-				"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT",
-				"inter.broker.listener.name":     "PLAINTEXT",
-				"ssl.keystore.type":              "PEM", "ssl.keystore.location": certFile,
-				"ssl.truststore.type":     "PEM",
-				"ssl.truststore.location": caFile,
-			}},
+		{name: profilePeerTLS, baseline: profilePlaintext, tlsConfig: tlsConfig, settings: peerTLS},
 	}, errors.Join(os.WriteFile(certFile, append(key, certificate...), 0o600), os.WriteFile(caFile, public, 0o600))
 }
 
@@ -103,7 +92,6 @@ const securityHelp = `Measure the median throughput of three-node clusters with 
   TLS        TLS 1.3 for clients
   ACLs       authorizer with 1,000 ACLs
   TLS-nodes  TLS for clients and between nodes
-  Kafka-TLS  Apache Kafka with client and inter-broker TLS (downloaded from Maven Central on first use)
 
 Each cluster starts empty and receives the same warm-up. The order rotates between rounds.
 
@@ -131,7 +119,7 @@ func SecurityCommand() *cobra.Command {
 		Args:         cobra.NoArgs,
 		SilenceUsage: true,
 		Example: "  go run ./e2e/bench security --duration 4s --runs 4\n" +
-			"  go run ./e2e/bench security --only TLS-nodes,Kafka-TLS\n" +
+			"  go run ./e2e/bench security --only TLS-nodes,plaintext\n" +
 			"  go run ./e2e/bench security --only none,handshakes,tenant --duration 1s --runs 25",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -176,8 +164,8 @@ func runSecurity(ctx context.Context, o *measure.Options, probeRate int, out io.
 func compareThroughput(ctx context.Context, o *measure.Options, all []securityProfile, out io.Writer) error {
 	runs := make(map[string][]*measure.Sample)
 	for round := range o.Runs {
-		for _, d := range compare.RunOrder(all, round) {
-			compare.SyncDisks()
+		for _, d := range runOrder(all, round) {
+			measure.SyncDisks()
 			s, err := d.measureThroughput(ctx, o)
 			if err = errors.Join(err, ctx.Err()); err != nil {
 				return fmt.Errorf("%s: %w", d.name, err)
@@ -191,8 +179,10 @@ func compareThroughput(ctx context.Context, o *measure.Options, all []securityPr
 		fmt.Fprintf(out, "%-9s %6.1f MiB/s  %5.1f s/GiB",
 			d.name, speed, measure.Median(runs[d.name], (*measure.Sample).CPUPerGiB))
 		if of := runs[d.baseline]; d.baseline != d.name && of != nil {
-			fmt.Fprintf(out, "  %.2f× %s (goal %.2f×)",
-				speed/measure.Median(of, (*measure.Sample).MiBPerSec), d.baseline, d.goal)
+			fmt.Fprintf(out, "  %.2f× %s", speed/measure.Median(of, (*measure.Sample).MiBPerSec), d.baseline)
+			if d.goal > 0 {
+				fmt.Fprintf(out, " (goal %.2f×)", d.goal)
+			}
 		}
 		fmt.Fprintln(out)
 	}
@@ -201,23 +191,12 @@ func compareThroughput(ctx context.Context, o *measure.Options, all []securityPr
 
 // withCluster starts and warms up a new cluster with this profile, calls f, and stops the cluster.
 func (d *securityProfile) withCluster(ctx context.Context, o *measure.Options, f func(*measure.Bench) error) error {
-	flavor, warm := cluster.Flavor(cluster.Troupe{}), (*measure.Bench).WarmUp
-	if d.kafka {
-		jars, err := cluster.KafkaJars(ctx, kafkaVersion)
-		if err != nil {
-			return err
-		}
-		flavor = cluster.Kafka{Jars: jars, Stock: true}
-	}
-	if o.IsSelected(profileKafkaTLS) {
-		warm = (*measure.Bench).WarmUpLong // required for JIT compilation
-	}
 	var login []kgo.Opt
 	if d.tlsConfig != nil {
 		login = []kgo.Opt{kgo.DialTLSConfig(d.tlsConfig)}
 	}
 	return measure.WithHost(func(h *measure.Host) error {
-		settings := []cluster.Option{cluster.NoVerify(), cluster.WithFlavor(flavor), cluster.Login(login...)}
+		settings := []cluster.Option{cluster.NoVerify(), cluster.Login(login...)}
 		for name, value := range d.settings {
 			settings = append(settings, cluster.Set(name, value))
 		}
@@ -225,7 +204,7 @@ func (d *securityProfile) withCluster(ctx context.Context, o *measure.Options, f
 		b.Login = login
 		err := d.createACLs(ctx, b.Cluster.Admin())
 		if err == nil {
-			err = warm(b, ctx)
+			err = b.WarmUp(ctx)
 		}
 		if err == nil {
 			err = f(b)
@@ -233,9 +212,6 @@ func (d *securityProfile) withCluster(ctx context.Context, o *measure.Options, f
 		return err
 	})
 }
-
-// kafkaVersion is the Apache Kafka release used for comparison.
-const kafkaVersion = "4.4.0"
 
 // measureThroughput measures maximum produce throughput on a new cluster.
 func (d *securityProfile) measureThroughput(ctx context.Context, o *measure.Options) (s *measure.Sample, err error) {

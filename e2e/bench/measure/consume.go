@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,37 +22,6 @@ func Consume(ctx context.Context, b *Bench) (*Sample, error) {
 	}
 	return consumeExactly(ctx, b, b.Dataset.Records, kgo.ConsumeTopics(b.Dataset.Topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-}
-
-// ConsumeEach is like Consume but uses one client per partition.
-func ConsumeEach(ctx context.Context, b *Bench) (*Sample, error) {
-	if b.Dataset.Topic == "" {
-		return nil, errNoDataset
-	}
-	ends, err := b.Cluster.Admin().ListEndOffsets(ctx, b.Dataset.Topic)
-	if err = errors.Join(err, ends.Error()); err != nil {
-		return nil, err
-	}
-	var all sync.WaitGroup
-	var records, bytes atomic.Int64
-	first, begin := FirstError{}, time.Now()
-	for p, end := range ends[b.Dataset.Topic] {
-		all.Go(func() {
-			s, err := consumeExactly(ctx, b, end.Offset,
-				kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.Dataset.Topic: {p: kgo.NewOffset().AtStart()}}))
-			if err != nil {
-				first.Set(err)
-				return
-			}
-			records.Add(s.Records)
-			bytes.Add(s.Bytes)
-		})
-	}
-	all.Wait()
-	if records.Load() != b.Dataset.Records {
-		first.Set(fmt.Errorf("consumed %d records, want %d acknowledged records", records.Load(), b.Dataset.Records))
-	}
-	return &Sample{Records: records.Load(), Bytes: bytes.Load(), Seconds: time.Since(begin).Seconds()}, first.Get()
 }
 
 // consumeExactly consumes with a new client and fails unless it receives exactly the given record

@@ -48,10 +48,10 @@ func (b *Bench) Measure(ctx context.Context, p Workload, profiled bool) (*Sample
 
 // setUsageDelta stores the difference between two snapshots in s.
 func (s *Sample) setUsageDelta(before, after *usageSnapshot) {
-	s.Client = after.client.since(before.client)
+	s.Client = after.client.Since(before.client)
 	s.Stages, s.Stolen = latency.Snapshot{}, after.ticks.StolenSince(before.ticks)
 	for i := range after.nodes {
-		s.Nodes = append(s.Nodes, after.nodes[i].since(before.nodes[i]))
+		s.Nodes = append(s.Nodes, after.nodes[i].Since(before.nodes[i]))
 		s.Stages = s.Stages.Plus(after.stages[i].Since(before.stages[i]))
 	}
 }
@@ -64,10 +64,6 @@ func (b *Bench) snapshotUsage(ctx context.Context) (*usageSnapshot, error) {
 			return nil, err
 		}
 		m.nodes = append(m.nodes, u)
-		if b.Cluster.Flavor() != "troupe" {
-			m.stages = append(m.stages, latency.Snapshot{})
-			continue
-		}
 		body, err := getDebugEndpoint(ctx, n, "/debug/stages")
 		if err != nil {
 			return nil, err

@@ -131,11 +131,7 @@ func (b *Bench) runRepeatedly(ctx context.Context, p Workload) (*Result, error) 
 }
 
 // Warm-up uses a fixed volume instead of a duration so that faster systems do not use more memory.
-const (
-	warmUpBytes   = 256 << 20
-	warmUpRecords = 400_000
-	warmUpRate    = 50_000
-)
+const warmUpBytes = 256 << 20
 
 // WarmUp produces unmeasured load to open connections, create files and page in code.
 func (b *Bench) WarmUp(ctx context.Context) error {
@@ -143,18 +139,6 @@ func (b *Bench) WarmUp(ctx context.Context) error {
 	_, err := RunThroughput(ctx, b, 1, 0, func(_ time.Duration, sent int) bool {
 		return sent*b.RecordBytes < warmUpBytes
 	})
-	return err
-}
-
-// WarmUpLong extends WarmUp to trigger JIT compilation in Kafka, using many small records at a rate
-// that all systems sustain.
-func (b *Bench) WarmUpLong(ctx context.Context) error {
-	if err := b.WarmUp(ctx); err != nil {
-		return err
-	}
-	_, err := OpenLoop(ctx,
-		b.With(func(o *Options) { o.RecordBytes, o.Duration = 256, warmUpRecords*time.Second/warmUpRate }), warmUpRate,
-		5*time.Millisecond)
 	return err
 }
 

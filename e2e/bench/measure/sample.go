@@ -2,7 +2,6 @@ package measure
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -62,18 +61,6 @@ func (s *Sample) gib() float64       { return float64(s.Bytes) / GiB }
 // CPUPerGiB returns total node CPU seconds per GiB of values.
 func (s *Sample) CPUPerGiB() float64 { return s.cpu() / s.gib() }
 
-// CPUPerRequest returns total node CPU milliseconds per request, or NaN if requests were not
-// counted.
-func (s *Sample) CPUPerRequest() float64 {
-	if s.Requests == 0 {
-		return math.NaN()
-	}
-	return 1000 * s.cpu() / float64(s.Requests)
-}
-
-// CPUPerRecord returns total node CPU milliseconds per record.
-func (s *Sample) CPUPerRecord() float64 { return 1000 * s.cpu() / float64(s.Records) }
-
 func (s *Sample) cpu() (seconds float64) {
 	for _, n := range s.Nodes {
 		seconds += n.CPU
@@ -91,15 +78,6 @@ func (s *Sample) WriteAmplification() float64 {
 		written += n.Written
 	}
 	return float64(written) / float64(len(s.Nodes)) / float64(s.Bytes)
-}
-
-// MaxResidentMiB returns the highest node RSS at the end of the run.
-func (s *Sample) MaxResidentMiB() float64 {
-	var maxBytes int64
-	for _, n := range s.Nodes {
-		maxBytes = max(maxBytes, n.Resident)
-	}
-	return float64(maxBytes) / MiB
 }
 
 // MaxAnonymousMiB returns the highest node anonymous memory at the end of the run.

@@ -9,10 +9,11 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// Usage is a process's resource use. CPU and Written cover one run in a Sample, and the process
+// Usage is a process's resource use. CPU, Read and Written cover one run in a Sample, and the process
 // lifetime when returned by ReadUsage. Memory values are instantaneous.
 type Usage struct {
 	CPU       float64 `json:"cpu_seconds"`   // user and system
+	Read      int64   `json:"read_bytes"`    // excludes page cache hits
 	Written   int64   `json:"written_bytes"` // includes pages dirtied through mmap
 	Anonymous int64   `json:"anonymous_bytes"`
 	Resident  int64   `json:"resident_bytes"` // includes mapped files
@@ -25,6 +26,9 @@ func ReadUsage(pid int) (u Usage, err error) {
 		return u, err
 	}
 	u.CPU = used.Seconds()
+	if u.Read, err = procNumber(pid, "io", "read_bytes:"); err != nil {
+		return u, err
+	}
 	if u.Written, err = procNumber(pid, "io", "write_bytes:"); err != nil {
 		return u, err
 	}
@@ -52,9 +56,10 @@ func procNumber(pid int, file, name string) (int64, error) {
 	return 0, fmt.Errorf("/proc/%d/%s has no %s", pid, file, name)
 }
 
-// since returns u with the CPU and write counters relative to before.
-func (u Usage) since(before Usage) Usage {
+// Since returns u with the CPU and I/O counters relative to before.
+func (u Usage) Since(before Usage) Usage {
 	u.CPU -= before.CPU
+	u.Read -= before.Read
 	u.Written -= before.Written
 	return u
 }

@@ -95,13 +95,6 @@ func (g *Group) Leave(ctx context.Context) error {
 	return err
 }
 
-// Kill simulates a crash of the oldest member by closing its connection without leaving.
-func (g *Group) Kill() {
-	m := g.removeOldest()
-	m.stopAndWait()
-	m.cl.Close()
-}
-
 // removeOldest removes the oldest member and marks its partitions as unconsumed.
 func (g *Group) removeOldest() *member {
 	g.mu.Lock()

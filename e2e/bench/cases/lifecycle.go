@@ -1,4 +1,4 @@
-package compare
+package cases
 
 import (
 	"context"
@@ -13,57 +13,35 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// customMetric returns an accessor for a workload-specific value in a sample.
-func customMetric(name string) func(*measure.Sample) float64 {
-	return func(s *measure.Sample) float64 { return s.Metrics[name] }
+// scaleRows lists the metrics of the scale report.
+var scaleRows = []struct{ title, unit, key string }{
+	{"three empty directories → first acknowledged write", "s", "form"},
+	{"resident memory of an idle node", "MiB", "idle_resident"},
+	{"CPU time of an idle node, 16 replicas", "%", "idle_cpu"},
+	{"topic created and in sync", "s", "create"},
+	{"  resident memory of a node", "MiB", "resident"},
+	{"  anonymous memory", "MiB", "anonymous"},
+	{"  CPU time of an idle node", "%", "cpu"},
+	{"  1,000 records/s: p50", "ms", "p50"},
+	{"  p99", "ms", "p99"},
+	{"  kill -9 of a leader: partition unavailability p50", "ms", "gap_p50"},
+	{"  p99", "ms", "gap_p99"},
+	{"  max", "ms", "gap_max"},
+	{"  stalled partitions on other leaders", "", "gap_others"},
+	{"  restart → ready", "s", "restart"},
 }
 
-// LifecycleCases measure bootstrap, idle cost, failover and restart. The first case starts the
-// cluster.
-var LifecycleCases = []benchCase{
-	{"bootstrap", MeasureBootstrap, []metric{
-		{"three empty directories → first acknowledged write", "s", customMetric("form"), false, []goal{{"", 1.5}}},
-		{"resident memory of an idle node", "MiB", customMetric("idle_resident"), false, []goal{{"", 60}}},
-		{"CPU time of an idle node, 16 replicas", "%", customMetric("idle_cpu"), false, []goal{{"", 1}}},
-	}},
-	{"partitions", PartitionScaleWorkload(1000), []metric{
-		{"topic created and in sync (default: 1,000 partitions)", "s", customMetric("create"), false, nil},
-		{"  resident memory of a node", "MiB", customMetric("resident"), false, []goal{{"", 200}}},
-		{"  anonymous memory", "MiB", customMetric("anonymous"), false, nil},
-		{"  CPU time of an idle node", "%", customMetric("cpu"), false, []goal{{"", 3}}},
-		{"  1,000 records/s: p50", "ms", customMetric("p50"), false, nil},
-		{"  p99", "ms", customMetric("p99"), false, nil},
-		{"  kill -9 of a leader: partition unavailability p50", "ms", customMetric("gap_p50"), false, nil},
-		{"  p99", "ms", customMetric("gap_p99"), false, []goal{{"", 1000}}},
-		{"  max", "ms", customMetric("gap_max"), false, nil},
-		{"  stalled partitions on other leaders", "", customMetric("gap_others"), false, []goal{{"", 0}}},
-		{"  restart → ready", "s", customMetric("restart"), false, nil},
-	}},
-}
-
-// tenThousandPartitions measures failover near the partition capacity of two CPUs.
-var tenThousandPartitions = caseGroup{"ten-thousand", []benchCase{
-	{"partitions-10000", withClusterStart(PartitionScaleWorkload(10_000)), []metric{
-		{"10,000 partitions: created and in sync", "s", customMetric("create"), false, nil},
-		{"  CPU time of an idle node", "%", customMetric("cpu"), false, []goal{{"", 5}}},
-		{"  kill -9 of a leader: partition unavailability p99", "ms", customMetric("gap_p99"), false,
-			[]goal{{"", 1000}}},
-		{"  stalled partitions on other leaders", "", customMetric("gap_others"), false, []goal{{"", 0}}},
-		{"  restart → ready", "s", customMetric("restart"), false, nil},
-	}},
-}}
-
-// withClusterStart returns a workload that starts the cluster before running r.
-func withClusterStart(r workload) workload {
-	return func(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-		StartCluster(b)
-		return r(ctx, b)
+// startCluster starts all nodes and waits until they are ready.
+func startCluster(b *measure.Bench) {
+	for _, n := range b.Cluster.Nodes {
+		n.Start()
 	}
+	b.Cluster.WaitReady()
 }
 
-// MeasureBootstrap measures the time from starting empty nodes to the first acknowledged write,
+// measureBootstrap measures the time from starting empty nodes to the first acknowledged write,
 // then samples idle resource use.
-func MeasureBootstrap(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
+func measureBootstrap(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	for _, n := range b.Cluster.Nodes {
 		n.Prepare()
 	}
@@ -107,12 +85,12 @@ const (
 // measureIdle waits for background work to subside, then samples resource use.
 func measureIdle(ctx context.Context, b *measure.Bench) (i idleUsage, err error) {
 	sleepContext(ctx, quiesceDelay)
-	before, err := ReadUsages(b)
+	before, err := readUsages(b)
 	if err != nil {
 		return i, err
 	}
 	sleepContext(ctx, idleSampleDuration)
-	after, err := ReadUsages(b)
+	after, err := readUsages(b)
 	for k := range after {
 		i.resident = max(i.resident, float64(after[k].Resident)/measure.MiB)
 		i.anonymous = max(i.anonymous, float64(after[k].Anonymous)/measure.MiB)
@@ -121,8 +99,8 @@ func measureIdle(ctx context.Context, b *measure.Bench) (i idleUsage, err error)
 	return i, err
 }
 
-// ReadUsages returns the resource use of each running node.
-func ReadUsages(b *measure.Bench) (all []measure.Usage, err error) {
+// readUsages returns the resource use of each running node.
+func readUsages(b *measure.Bench) (all []measure.Usage, err error) {
 	for _, n := range b.Cluster.Running() {
 		u, err := measure.ReadUsage(n.Pid())
 		if err != nil {
@@ -133,16 +111,9 @@ func ReadUsages(b *measure.Bench) (all []measure.Usage, err error) {
 	return all, nil
 }
 
-func sleepContext(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
-// PartitionScaleWorkload creates a topic with n partitions and measures idle cost, latency,
+// partitionScaleWorkload creates a topic with n partitions and measures idle cost, latency,
 // failover and restart.
-func PartitionScaleWorkload(n int32) workload {
+func partitionScaleWorkload(n int32) func(context.Context, *measure.Bench) (*measure.Sample, error) {
 	return func(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 		f := map[string]float64{}
 		b = b.With(func(o *measure.Options) { o.Partitions = n })

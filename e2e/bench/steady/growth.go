@@ -1,0 +1,246 @@
+package steady
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+)
+
+const (
+	growthPartitions = 500
+	growthTimeout    = time.Hour // for one startup, scrub or compaction
+)
+
+// scaling holds measurements against a size, which is the first column.
+type scaling struct {
+	environment
+	Title   string      `json:"title"`
+	Columns []string    `json:"columns"`
+	Rows    [][]float64 `json:"rows"`
+
+	extrapolateTo float64 // 0 omits the extrapolation
+}
+
+func (s *scaling) points(column int) (points []point) {
+	for _, r := range s.Rows {
+		points = append(points, point{r[0], r[column]})
+	}
+	return points
+}
+
+func (s *scaling) markdown() string {
+	table := [][]string{s.Columns}
+	for _, r := range s.Rows {
+		var cells []string
+		for _, v := range r {
+			cells = append(cells, formatNumber(v))
+		}
+		table = append(table, cells)
+	}
+	if s.extrapolateTo > 0 && len(s.Rows) > 2 {
+		cells := []string{formatNumber(s.extrapolateTo) + " (linear extrapolation, not measured)"}
+		for i := range s.Columns[1:] {
+			mean, slope := fitLine(s.points(i + 1))
+			cells = append(cells, formatNumber(mean.y+max(slope, 0)*(s.extrapolateTo-mean.x)))
+		}
+		table = append(table, cells)
+	}
+	return s.heading(s.Title) + formatTable(table)
+}
+
+func (s *scaling) charts() (charts []chart) {
+	for i, title := range s.Columns[1:] {
+		charts = append(charts, chart{title: title, xLabel: s.Columns[0], lines: []line{{troupe, s.points(i + 1)}}})
+	}
+	return charts
+}
+
+// GrowthCommand returns the command that measures a node's costs against its stored data.
+func GrowthCommand() *cobra.Command {
+	o, sizes, entryBytes := &options{}, []float64(nil), 0
+	c := o.newCommand("growth", "Measure startup, memory, read latency and scrub time against stored data",
+		func(ctx context.Context) error {
+			if len(sizes) == 0 || sizes[0] <= 0 || !slices.IsSorted(sizes) || entryBytes < 1 || entryBytes > 100_000 {
+				return errors.New("--gb must be positive and ascending, and --entry-bytes between 1 and 100000")
+			}
+			s := &scaling{environment: o.describe(), Title: "Growth", extrapolateTo: 4000, Columns: []string{
+				"Stored values, GB", "Entries, millions", "Disk usage, GB", "Startup, s", "Anonymous memory, MiB",
+				"Resident memory, MiB", "Read p50, ms", "Read p99, ms", "Scrub, s",
+			}}
+			defer func() { fmt.Print(s.markdown()) }()
+			return o.withTarget(ctx, 1, nil, func(t *target) {
+				t.check(measure.DropPageCache(), "check privileges")
+				topic, entries := t.createTopic("growth", growthPartitions), int64(0)
+				for _, gb := range sizes {
+					t.Logf("filling to %g GB", gb)
+					want := max(int64(gb*1e9)/int64(entryBytes)/growthPartitions, 1)
+					t.appendEntries(topic, want-entries, entryBytes)
+					entries = want
+					s.Rows = append(s.Rows, append([]float64{gb}, t.measureStored(topic, entries)...))
+					t.check(o.save("growth", s), "save results")
+				}
+			})
+		})
+	c.Flags().Float64SliceVar(&sizes, "gb", []float64{1, 5, 10, 20, 40}, "stored sizes to measure, in GB")
+	c.Flags().IntVar(&entryBytes, "entry-bytes", 800, "value bytes per log entry")
+	return c
+}
+
+// appendEntries appends n log entries to each partition. Each partition has one record in flight, so
+// that neither the client nor the replica can merge records into one entry.
+func (t *target) appendEntries(topic string, n int64, bytes int) {
+	cl := t.newClient(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ManualFlushing())
+	defer cl.Close()
+	for range n {
+		t.produceAll(cl, growthPartitions, func(i int) *kgo.Record {
+			r := newRecord(bytes)
+			r.Partition = int32(i)
+			return r
+		})
+	}
+}
+
+// produceAll produces n records and waits for their acknowledgements.
+func (t *target) produceAll(cl *kgo.Client, n int, next func(i int) *kgo.Record) {
+	ctx, cancel := context.WithTimeout(t.ctx, growthTimeout)
+	defer cancel()
+	var first measure.FirstError
+	done := func(_ *kgo.Record, err error) { first.Set(err) }
+	for i := 0; i < n && first.Get() == nil; i++ {
+		cl.Produce(ctx, next(i), done)
+	}
+	t.check(errors.Join(cl.Flush(ctx), first.Get()), "produce")
+}
+
+// restartCold kills the only node, drops the page cache and returns the seconds until it is ready.
+func (t *target) restartCold(scrubInterval string) float64 {
+	n := t.nodes()[0]
+	n.Kill()
+	t.check(measure.DropPageCache(), "restart node")
+	n.Args("--disk.scrub.interval="+scrubInterval, "--disk.scrub.bytes.per.second=0")
+	start := time.Now()
+	n.Start()
+	t.awaitNode("restart node", n.Ready)
+	return time.Since(start).Seconds()
+}
+
+// awaitNode polls until done succeeds, and aborts the run if the only node exits.
+func (t *target) awaitNode(operation string, done func(context.Context) error) {
+	t.eventually(growthTimeout, operation, func(ctx context.Context) error {
+		if n := t.nodes()[0]; !n.Running() {
+			t.Fatalf("%s: node exited:\n%s", operation, n.Tail(20))
+		}
+		return done(ctx)
+	})
+}
+
+// measureStored returns a row of the growth table without its size, given the entries per partition.
+func (t *target) measureStored(topic string, entries int64) []float64 {
+	n := t.nodes()[0]
+	startup := t.restartCold("0s")
+	t.cluster.WaitInSync(topic)
+	t.eventually(requestTimeout, "reconnect", func(ctx context.Context) error {
+		_, err := n.Fetch(ctx, topic, growthPartitions-1, entries)
+		return err
+	})
+	usage, latencies := t.usage(), make([]time.Duration, 200)
+	for i := range latencies {
+		start := time.Now()
+		_, err := n.Fetch(t.ctx, topic, int32(i), rand.Int64N(entries))
+		t.check(err, "fetch")
+		latencies[i] = time.Since(start)
+	}
+	reads := measure.SummarizeLatencies(latencies)
+
+	t.restartCold("1ms")
+	start := time.Now()
+	t.awaitNode("scrub", func(ctx context.Context) error {
+		t.pause(time.Since(start) / 20) // frequent scrapes would slow the scrub
+		m, err := n.Metrics(ctx)
+		if err == nil && m.Value("troupe_scrub_passes_total") == 0 {
+			return errPending
+		}
+		return err
+	})
+	scrub := time.Since(start).Seconds()
+	t.restartCold("0s")
+	return []float64{
+		float64(entries*growthPartitions) / 1e6, float64(t.diskBytes()) / 1e9, startup,
+		mib(usage.Anonymous), mib(usage.Resident), reads.P50, reads.P99, scrub,
+	}
+}
+
+// CompactionCommand returns the command that measures log compaction against the key count.
+func CompactionCommand() *cobra.Command {
+	o, sizes := &options{}, []float64(nil)
+	c := o.newCommand("compaction", "Measure log compaction against the key count", func(ctx context.Context) error {
+		s := &scaling{environment: o.describe(), Title: "Log compaction", Columns: []string{
+			"Keys, millions", "Elapsed time, s", "CPU time, s", "Peak anonymous memory, MiB", "Log bytes read per key",
+		}}
+		defer func() { fmt.Print(s.markdown()) }()
+		for _, millions := range sizes {
+			measure.Logf("compacting %g million keys", millions)
+			err := o.withTarget(ctx, 1, []cluster.Option{cluster.Set("log.cleaner.backoff.ms", "100")},
+				func(t *target) {
+					s.Rows = append(s.Rows, t.measureCompaction(max(int(millions*1e6), 1)))
+					t.check(o.save("compaction", s), "save results")
+				})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	c.Flags().Float64SliceVar(&sizes, "million-keys", []float64{1, 10, 30}, "key counts to measure, in millions")
+	return c
+}
+
+var compactionFinished = regexp.MustCompile(`log compaction finished.* upto=(\d+) bytes_read=(\d+)`)
+
+// measureCompaction writes each key twice, enables compaction and waits until it reaches the log end.
+// It returns a row of the compaction table.
+func (t *target) measureCompaction(keys int) []float64 {
+	topic := t.createTopic("keys", 1, "max.compaction.lag.ms=1")
+	cl := t.newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(20*time.Millisecond))
+	defer cl.Close()
+	t.produceAll(cl, 2*keys, func(i int) *kgo.Record {
+		r := newRecord(16)
+		r.Key = strconv.AppendInt(nil, int64(i%keys)+1e11, 10)
+		return r
+	})
+	before, start := t.usage(), time.Now()
+	altered, err := t.admin.AlterTopicConfigs(t.ctx,
+		[]kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, topic)
+	t.check(err, "enable compaction")
+	t.check(altered[0].Err, "enable compaction")
+	var peak, bytesRead float64
+	t.awaitNode("compact", func(context.Context) error {
+		peak, bytesRead = max(peak, mib(t.usage().Anonymous)), 0
+		log, err := os.ReadFile(t.nodes()[0].Log())
+		t.check(err, "read node log")
+		for _, pass := range compactionFinished.FindAllStringSubmatch(string(log), -1) {
+			n, _ := strconv.ParseFloat(pass[2], 64) // the pattern matches only digits
+			if bytesRead += n; pass[1] == strconv.Itoa(2*keys) {
+				return nil
+			}
+		}
+		return errPending
+	})
+	return []float64{
+		float64(keys) / 1e6, time.Since(start).Seconds(), t.usage().CPU - before.CPU, peak, bytesRead / float64(keys),
+	}
+}

@@ -1,0 +1,142 @@
+package steady
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
+)
+
+const (
+	partitions   = 16
+	recordBytes  = 1 << 10
+	lowRateBytes = 4 << 10
+)
+
+var randomBytes = sync.OnceValue(func() []byte {
+	b := make([]byte, 16<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
+	return b
+})
+
+// newRecord returns a record with an incompressible, read-only value.
+func newRecord(bytes int) *kgo.Record {
+	b := randomBytes()
+	return &kgo.Record{Value: b[rand.IntN(len(b)-bytes):][:bytes]}
+}
+
+// load is a set of clients that run until stop is called or an operation fails.
+type load struct {
+	name string
+	ctx  context.Context
+	fail context.CancelCauseFunc
+	stop func()
+
+	mu         sync.Mutex
+	operations int
+	latencies  []time.Duration
+}
+
+// record counts a completed operation. A zero start time omits its latency.
+func (l *load) record(start time.Time, err error) {
+	if err != nil {
+		l.fail(err)
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.operations++; !start.IsZero() {
+		l.latencies = append(l.latencies, time.Since(start))
+	}
+}
+
+// drain returns and resets the recorded operations.
+func (l *load) drain() (operations int, latencies []time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	operations, latencies = l.operations, l.latencies
+	l.operations, l.latencies = 0, nil
+	return operations, latencies
+}
+
+// startLoad calls step repeatedly on one goroutine per client. The load owns the clients.
+func (t *target) startLoad(name string, step func(*load, *kgo.Client), clients ...*kgo.Client) *load {
+	l := &load{name: name}
+	l.ctx, l.fail = context.WithCancelCause(t.ctx)
+	var running sync.WaitGroup
+	for _, cl := range clients {
+		running.Go(func() {
+			for l.ctx.Err() == nil {
+				step(l, cl)
+			}
+		})
+	}
+	l.stop = sync.OnceFunc(func() {
+		l.fail(nil)
+		for _, cl := range clients {
+			running.Go(cl.Close) // also fails in-flight records, which ignore cancellation
+		}
+		running.Wait()
+	})
+	t.Cleanup(l.stop)
+	return l
+}
+
+// startOpenLoop produces rate records per second. Latency starts at the scheduled send time.
+func (t *target) startOpenLoop(name, topic string, rate int, linger time.Duration, next func() *kgo.Record) *load {
+	return t.startLoad(name, func(l *load, cl *kgo.Client) {
+		_ = measure.Pace(l.ctx, rate, 24*time.Hour, func(due time.Time) { // fails only when the load stops
+			cl.Produce(l.ctx, next(), func(_ *kgo.Record, err error) { l.record(due, err) })
+		})
+	}, t.newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger)))
+}
+
+func (t *target) startLowRate(topic string) *load {
+	return t.startOpenLoop("low-rate", topic, 200, 20*time.Millisecond,
+		func() *kgo.Record { return newRecord(lowRateBytes) })
+}
+
+// startBulk saturates a new topic with size-based retention.
+func (t *target) startBulk() (topic string, _ *load) {
+	topic = t.createTopic("bulk", partitions,
+		fmt.Sprint("retention.bytes=", t.RetentionMiB<<20), fmt.Sprint("segment.bytes=", t.RetentionMiB<<20/2))
+	clients := make([]*kgo.Client, t.Producers)
+	for i := range clients {
+		clients[i] = t.newClient(kgo.DefaultProduceTopic(topic))
+	}
+	return topic, t.startLoad("bulk", func(l *load, cl *kgo.Client) {
+		done := func(_ *kgo.Record, err error) { l.record(time.Time{}, err) }
+		for range 256 {
+			cl.Produce(l.ctx, newRecord(recordBytes), done)
+		}
+	}, clients...)
+}
+
+// startTransactions commits transactions of ten records back to back and records the commit latency.
+func (t *target) startTransactions(producers int) *load {
+	name := fmt.Sprint("txn-", producers)
+	topic, clients := t.createTopic(name, partitions), make([]*kgo.Client, producers)
+	for i := range clients {
+		clients[i] = t.newClient(kgo.DefaultProduceTopic(topic), kgo.TransactionalID(fmt.Sprint(topic, "-", i)))
+	}
+	return t.startLoad(name, func(l *load, cl *kgo.Client) {
+		records := make([]*kgo.Record, 10)
+		for i := range records {
+			records[i] = newRecord(recordBytes)
+		}
+		err := cl.BeginTransaction()
+		if err == nil {
+			err = cl.ProduceSync(l.ctx, records...).FirstErr()
+		}
+		start := time.Now()
+		if err == nil {
+			err = cl.EndTransaction(l.ctx, kgo.TryCommit)
+		}
+		l.record(start, err)
+	}, clients...)
+}

@@ -1,0 +1,98 @@
+package steady
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// chart is a line chart. Its labels must not contain XML markup.
+type chart struct {
+	title, xLabel string
+	lines         []line
+	logY          bool // the y axis spans logDecades below its maximum
+}
+
+type line struct {
+	system string
+	points []point
+}
+
+func (c chart) logarithmic() chart {
+	c.logY = true
+	return c
+}
+
+// Sizes in pixels, and the number of axis divisions.
+const (
+	chartWidth, chartHeight = 480, 290
+	plotWidth, plotHeight   = 380, 190
+	divisions, logDecades   = 5, 5
+)
+
+var colors = map[string]string{troupe: "#0072b2", kafka: "#d55e00", kafkaFsync: "#009e73", existing: "#000000"}
+
+// renderCharts returns an SVG image of the non-empty charts, in two columns.
+func renderCharts(charts []chart) string {
+	charts = slices.DeleteFunc(charts, func(c chart) bool { return c.maxPoint().y == 0 })
+	var b strings.Builder
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" `+
+		`font-size="12"><rect width="100%%" height="100%%" fill="white"/>`,
+		2*chartWidth, (len(charts)+1)/2*chartHeight)
+	for i, c := range charts {
+		fmt.Fprintf(&b, "\n"+`<g transform="translate(%d,%d)">`, i%2*chartWidth+65, i/2*chartHeight+50)
+		c.render(&b)
+		b.WriteString("</g>")
+	}
+	return b.String() + "\n</svg>\n"
+}
+
+func (c chart) maxPoint() (m point) {
+	for _, l := range c.lines {
+		for _, p := range l.points {
+			m = point{max(m.x, p.x), max(m.y, p.y)}
+		}
+	}
+	return m
+}
+
+// axisLimit rounds v up so that each division is a round number.
+func axisLimit(v float64) float64 {
+	unit := divisions * math.Pow(10, math.Floor(math.Log10(v/divisions)))
+	return math.Ceil(v/unit) * unit
+}
+
+func (c chart) render(b *strings.Builder) {
+	m := c.maxPoint()
+	limit, topDecade := point{axisLimit(m.x), axisLimit(m.y)}, math.Ceil(math.Log10(m.y))
+	toFraction := func(y float64) float64 { return y / limit.y }
+	toValue := func(fraction float64) float64 { return fraction * limit.y }
+	if c.logY {
+		toFraction = func(y float64) float64 { return max(0, 1+(math.Log10(y)-topDecade)/logDecades) }
+		toValue = func(fraction float64) float64 { return math.Pow(10, topDecade+(fraction-1)*logDecades) }
+	}
+	label := func(x, y float64, attributes, text string) {
+		fmt.Fprintf(b, `<text x="%.0f" y="%.0f" %s>%s</text>`, x, y, attributes, text)
+	}
+	label(0, -28, `font-weight="bold"`, c.title)
+	label(plotWidth/2, plotHeight+34, `text-anchor="middle"`, c.xLabel)
+	for i := range divisions + 1 {
+		f := float64(i) / divisions
+		fmt.Fprintf(b, `<path d="M0 %.0fh%d" stroke="#ddd"/>`, plotHeight*(1-f), plotWidth)
+		label(-6, plotHeight*(1-f)+4, `text-anchor="end"`, formatNumber(toValue(f)))
+		label(plotWidth*f, plotHeight+17, `text-anchor="middle"`, formatNumber(limit.x*f))
+	}
+	var legend []string
+	for _, l := range c.lines {
+		if !slices.Contains(legend, l.system) {
+			label(float64(120*len(legend)), -10, fmt.Sprintf("fill=%q", colors[l.system]), systemTitles[l.system])
+			legend = append(legend, l.system)
+		}
+		fmt.Fprintf(b, `<polyline fill="none" stroke=%q stroke-width="1.5" points="`, colors[l.system])
+		for _, p := range l.points {
+			fmt.Fprintf(b, "%.1f,%.1f ", plotWidth*p.x/limit.x, plotHeight*(1-toFraction(p.y)))
+		}
+		b.WriteString(`"/>`)
+	}
+}

@@ -1,0 +1,86 @@
+package steady
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
+)
+
+// report is a result that can be saved as JSON and rendered.
+type report interface {
+	markdown() string
+	charts() []chart
+}
+
+// save writes name.json, name.md and name.svg to the output directory.
+func (o *options) save(name string, r report) error {
+	path := filepath.Join(o.out, name)
+	page := fmt.Sprintf("%s\n\n![Plots](%s.svg)\n", strings.TrimSpace(r.markdown()), name)
+	return errors.Join(
+		measure.Save(path+".json", r),
+		os.WriteFile(path+".md", []byte(page), 0o644),
+		os.WriteFile(path+".svg", []byte(renderCharts(r.charts())), 0o644),
+	)
+}
+
+// environment records the conditions of a measurement.
+type environment struct {
+	Machine  measure.Machine  `json:"machine"`
+	Versions measure.Versions `json:"versions"`
+	Options  options          `json:"options"`
+}
+
+func (o *options) describe() environment {
+	e := environment{Machine: measure.DescribeMachine(o.dir), Options: *o}
+	if len(o.Brokers) == 0 {
+		e.Versions, _ = measure.ReadVersions(o.binary) // an invalid binary fails when the cluster starts
+	}
+	return e
+}
+
+func (e environment) heading(title string) string {
+	m, subject := e.Machine, "Troupe "+cmp.Or(e.Versions.Troupe, "(unknown version)")
+	if len(e.Options.Brokers) > 0 {
+		subject = "Load generator"
+	}
+	text := fmt.Sprintf("# %s\n\n%s on %s, %d cores, %s, Linux %s, %s.\n",
+		title, subject, m.CPU, m.Cores, m.Memory, m.Kernel, m.FileSystem)
+	if e.Options.Window > 0 {
+		text += fmt.Sprintf("Window: %s. Retention: %d MiB per partition.\n", e.Options.Window, e.Options.RetentionMiB)
+	}
+	return text + "\n"
+}
+
+func median(values []float64) float64 {
+	return measure.Median(values, func(v float64) float64 { return v })
+}
+
+func formatNumber(v float64) string {
+	if math.Abs(v) >= 100 {
+		return fmt.Sprintf("%.0f", v)
+	}
+	return fmt.Sprintf("%.3g", v)
+}
+
+func formatVerdict(met bool) string {
+	if met {
+		return "met"
+	}
+	return "**missed**"
+}
+
+// formatTable returns a Markdown table. The first row is the header.
+func formatTable(rows [][]string) (text string) {
+	for i, cells := range rows {
+		if text += "| " + strings.Join(cells, " | ") + " |\n"; i == 0 {
+			text += strings.Repeat("|---", len(cells)) + "|\n"
+		}
+	}
+	return text + "\n"
+}

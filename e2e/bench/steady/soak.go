@@ -1,0 +1,151 @@
+package steady
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
+)
+
+const (
+	soakKeys              = 50_000
+	soakValueBytes        = 256
+	maxSpaceAmplification = 1.3
+)
+
+// soak is the content of soak.json.
+type soak struct {
+	environment
+	OverheadMiB float64   `json:"allowed_overhead_mib"`
+	Series      series    `json:"series"`
+	LiveMiB     []float64 `json:"live_mib"`  // retained values per node, after each window
+	Retention   bool      `json:"retention"` // both delete policies were active at the end of warm-up
+}
+
+// SoakCommand returns the command that checks a long mixed workload for trends.
+func SoakCommand() *cobra.Command {
+	o, s, duration := &options{}, &soak{Series: series{}}, time.Duration(0)
+	c := o.newCommand("soak", "Check throughput, memory and disk usage for trends under mixed retention",
+		func(ctx context.Context) error {
+			windows := int(duration / o.Window)
+			if windows < 6 {
+				return errors.New("--duration must be at least six times --window")
+			}
+			s.environment = o.describe()
+			err := o.withTarget(ctx, 3, nil, func(t *target) { s.run(t, windows) })
+			if len(s.LiveMiB) < 6 {
+				return err
+			}
+			fmt.Print(s.markdown())
+			if slices.ContainsFunc(s.checks(), func(c soakCheck) bool { return !c.met }) {
+				err = errors.Join(err, errors.New("the soak test missed a limit"))
+			}
+			return errors.Join(err, o.save("soak", s))
+		})
+	o.addLoadFlags(c)
+	c.Flags().DurationVar(&duration, "duration", 30*time.Minute, "duration of the run; the first third is warm-up")
+	c.Flags().Float64Var(&s.OverheadMiB, "overhead-mib", 512, "allowed disk usage above 1.3 times the live data")
+	return c
+}
+
+func (s *soak) run(t *target, windows int) {
+	// With the defaults, this topic retains about five minutes of data and the bulk topic a few seconds.
+	lowTopic := t.createTopic("low-rate", 1, fmt.Sprint("retention.bytes=", 4*t.RetentionMiB<<20))
+	compacted := t.createTopic("compacted", 1, "cleanup.policy=compact", fmt.Sprint("segment.bytes=", 8<<20))
+	bulkTopic, bulk := t.startBulk()
+	loads := []*load{
+		bulk, t.startLowRate(lowTopic), t.startLaggingConsumer(bulkTopic),
+		t.startOpenLoop("compacted", compacted, 2000, 20*time.Millisecond, func() *kgo.Record {
+			r := newRecord(soakValueBytes)
+			r.Key = fmt.Append(nil, rand.IntN(soakKeys))
+			return r
+		}),
+	}
+	for i := range windows {
+		w := t.sample(s.Series, 1, loads...)
+		s.LiveMiB = append(s.LiveMiB, mib(t.retainedRecords(bulkTopic)*recordBytes+
+			t.retainedRecords(lowTopic)*lowRateBytes+soakKeys*soakValueBytes))
+		t.Logf("window %d of %d: %.1f MiB/s, %.0f MiB live, %.0f MiB on disk, %.0f MiB anonymous memory",
+			i+1, windows, w.mibPerSecond(), s.LiveMiB[i], w.diskMiB(), w.anonymousMiB())
+		if i == windows/3 {
+			s.Retention = t.isRetentionActive(bulkTopic) && t.isRetentionActive(lowTopic)
+		}
+	}
+}
+
+// startLaggingConsumer reads 5,000 records per second. It cannot keep up with a saturating producer,
+// so it reads the oldest retained records.
+func (t *target) startLaggingConsumer(topic string) *load {
+	return t.startLoad("consumer", func(l *load, cl *kgo.Client) {
+		_ = measure.Pace(l.ctx, 10, time.Second, func(time.Time) { // fails only when the load stops
+			fetches := cl.PollRecords(l.ctx, 500)
+			if err := fetches.Err(); err != nil {
+				l.fail(err)
+			}
+			fetches.EachRecord(func(*kgo.Record) { l.record(time.Time{}, nil) })
+		})
+	}, t.newClient(kgo.ConsumeTopics(topic)))
+}
+
+type soakCheck struct {
+	title, value, limit string
+	met                 bool
+}
+
+// checks evaluates the last two thirds of the run.
+func (s *soak) checks() []soakCheck {
+	from := len(s.LiveMiB) / 3
+	windows := s.Series["bulk"][from:len(s.LiveMiB)]
+	checkTrend := func(title string, value func(window) float64, limit float64) soakCheck {
+		change := trend(overTime(windows, value))
+		return soakCheck{title, fmt.Sprintf("%+.1f%%", 100*change), fmt.Sprintf("%+g%%", 100*limit), change/limit <= 1}
+	}
+	overhead := 0.0
+	for i, w := range windows {
+		overhead = max(overhead, w.diskMiB()-maxSpaceAmplification*s.LiveMiB[from+i])
+	}
+	consumed := combine(s.Series["consumer"][from:]).rate()
+	return []soakCheck{
+		{"Retention active after warm-up", fmt.Sprint(s.Retention), "true", s.Retention},
+		{"Lagging consumer, records/s", formatNumber(consumed), "above 0", consumed > 0},
+		checkTrend("Throughput trend", window.mibPerSecond, -tolerance),
+		checkTrend("Anonymous memory trend", window.anonymousMiB, tolerance),
+		checkTrend("Disk usage trend", window.diskMiB, tolerance),
+		{
+			"Peak disk usage above 1.3 × live data, MiB",
+			formatNumber(overhead), formatNumber(s.OverheadMiB), overhead <= s.OverheadMiB,
+		},
+	}
+}
+
+func (s *soak) markdown() string {
+	table := [][]string{{"Check", "Value", "Limit", "Result"}}
+	for _, c := range s.checks() {
+		table = append(table, []string{c.title, c.value, c.limit, formatVerdict(c.met)})
+	}
+	total := combine(s.Series["bulk"])
+	return s.heading("Soak test") + formatTable(table) + fmt.Sprintf(
+		"The run produced %.1f MiB/s for %.0f s. The three nodes wrote %.0f MiB to disk and read %.0f MiB.\n",
+		total.mibPerSecond(), total.Seconds, mib(total.Usage.Written), mib(total.Usage.Read))
+}
+
+func (s *soak) charts() []chart {
+	plot := func(title, load string, value func(window) float64) chart {
+		return chart{title: title, xLabel: "seconds", lines: []line{{troupe, overTime(s.Series[load], value)}}}
+	}
+	return []chart{
+		plot("Saturating produce, MiB/s", "bulk", window.mibPerSecond),
+		plot("Low-rate topic, p50, ms", "low-rate", window.p50),
+		plot("Anonymous memory of three nodes, MiB", "bulk", window.anonymousMiB),
+		plot("Resident memory of three nodes, MiB", "bulk", window.residentMiB),
+		plot("Disk usage of the largest node, MiB", "bulk", window.diskMiB),
+		plot("Lagging consumer, MiB/s", "consumer", window.mibPerSecond),
+	}
+}

@@ -1,0 +1,103 @@
+package steady
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
+)
+
+func TestWarmUpRequiresAgreeingWindows(t *testing.T) {
+	sample := func(operations int, latency time.Duration, cpu float64) window {
+		return window{
+			Seconds: 1, Operations: operations, Usage: measure.Usage{CPU: cpu}, latencies: []time.Duration{latency},
+		}
+	}
+	for name, c := range map[string]struct {
+		earlier, later window
+		want           bool
+	}{
+		"noise":             {sample(100, 100, 1), sample(95, 105, 1.05), true},
+		"rising throughput": {sample(100, 100, 1), sample(120, 100, 1), false},
+		"falling latency":   {sample(100, 100, 1), sample(100, 80, 1), false},
+		"falling CPU time":  {sample(100, 100, 1), sample(100, 100, 0.8), false},
+		"stalled":           {sample(0, 0, 1), sample(0, 0, 1), false},
+	} {
+		if got := isSteady([]window{c.earlier, c.earlier, c.later, c.later}); got != c.want {
+			t.Errorf("%s: isSteady = %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestComparisonResumesMissingRuns(t *testing.T) {
+	o := &compareOptions{
+		options: options{out: t.TempDir(), binary: "doc.go"}, rounds: 3, systems: []string{kafka, troupe},
+	}
+	var order []string
+	execute := func(_ context.Context, r *run) error {
+		if order = append(order, r.System); len(order) == 3 {
+			return errors.New("broker crashed")
+		}
+		r.Values["bulk.steady"] = map[string][]float64{kafka: {10, 90, 20}, troupe: {5, 10, 11}}[r.System][r.Round-1]
+		if r.System == troupe {
+			r.Values["rate.p50"] = 0.5
+		}
+		return nil
+	}
+	if o.runRounds(t.Context(), execute) == nil {
+		t.Fatal("the failed run was not reported")
+	}
+	if err := o.runRounds(t.Context(), execute); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{kafka, troupe, troupe, kafka, kafka, troupe, troupe}; !slices.Equal(order, want) {
+		t.Errorf("ran %v, want %v", order, want)
+	}
+	c, err := o.loadComparison()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"| 20 (10–90) | 10 (5–11) | 0.5× | ≥ 1.5×: **missed** |",
+		"|  | 0.5 (0.5–0.5) |  |  |", // no verdict without a baseline
+	} {
+		if !strings.Contains(c.markdown(), want) {
+			t.Errorf("table lacks %q:\n%s", want, c.markdown())
+		}
+	}
+	if o.binary = "plot.go"; o.runRounds(t.Context(), execute) == nil {
+		t.Error("results of different binaries were combined")
+	}
+}
+
+func TestSoakDetectsTrends(t *testing.T) {
+	for want, change := range map[string]func(w *window, i int){
+		"":                       func(w *window, i int) { w.DiskBytes += int64(i%5) * 100 },
+		"Throughput trend":       func(w *window, i int) { w.Operations -= 3 * i },
+		"Anonymous memory trend": func(w *window, i int) { w.Usage.Anonymous += int64(3 * i) },
+		"Disk usage trend":       func(w *window, i int) { w.DiskBytes += int64(3 * i) },
+
+		"Peak disk usage above 1.3 × live data, MiB": func(w *window, _ int) { w.DiskBytes = 2 << 20 },
+	} {
+		s := &soak{Series: series{}, Retention: true}
+		for i := range 90 {
+			w := window{Seconds: 1, Operations: 1000, DiskBytes: 1000, Usage: measure.Usage{Anonymous: 1000}}
+			change(&w, i)
+			s.Series["bulk"], s.LiveMiB = append(s.Series["bulk"], w), append(s.LiveMiB, 1)
+		}
+		s.Series["consumer"] = s.Series["bulk"]
+		missed := ""
+		for _, c := range s.checks() {
+			if !c.met {
+				missed += c.title
+			}
+		}
+		if missed != want {
+			t.Errorf("missed %q, want %q", missed, want)
+		}
+	}
+}

@@ -1,0 +1,238 @@
+package steady
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+)
+
+// options holds the flags of all commands. Exported fields affect the results and are saved with them.
+type options struct {
+	binary, dir, out string
+
+	Window       time.Duration `json:"window_ns,omitempty"`
+	RetentionMiB int64         `json:"retention_mib,omitempty"`
+	Producers    int           `json:"producers,omitempty"`
+	Brokers      []string      `json:"brokers,omitempty"`
+}
+
+// newCommand returns a command with the common flags. SIGINT and SIGTERM cancel run's context.
+func (o *options) newCommand(name, summary string, run func(context.Context) error) *cobra.Command {
+	c := &cobra.Command{
+		Use: name, Short: summary, Long: summary + ".\nSee docs/bench/README.md for the method.",
+		Args: cobra.NoArgs, SilenceUsage: true,
+		RunE: func(c *cobra.Command, _ []string) error {
+			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
+			defer stop()
+			err := errors.Join(os.Setenv("E2E_BIN", o.binary), os.Setenv("TMPDIR", o.dir), os.MkdirAll(o.out, 0o755))
+			if err != nil {
+				return err
+			}
+			return run(ctx)
+		},
+	}
+	c.Flags().StringVar(&o.binary, "binary", "bin/troupe", "path of the troupe binary to measure")
+	c.Flags().StringVar(&o.dir, "dir", os.TempDir(), "parent directory for temporary data, on the disk to measure")
+	c.Flags().StringVar(&o.out, "out", ".task/bench", "directory for the JSON results, tables and plots")
+	return c
+}
+
+// addLoadFlags registers the flags of commands that sample a saturating load.
+func (o *options) addLoadFlags(c *cobra.Command) {
+	c.Flags().DurationVar(&o.Window, "window", 5*time.Second, "duration of a sampling window")
+	c.Flags().Int64Var(&o.RetentionMiB, "retention-mib", 64, "retention of each saturated partition in MiB")
+	c.Flags().IntVar(&o.Producers, "producers", 1, "number of saturating producers")
+	c.PreRunE = func(*cobra.Command, []string) error {
+		if o.Window <= 0 || o.RetentionMiB < 2 || o.Producers < 1 {
+			return errors.New("--window and --producers must be positive, and --retention-mib at least 2")
+		}
+		return nil
+	}
+}
+
+// requestTimeout limits waits that do not depend on the amount of data.
+const requestTimeout = 2 * time.Minute
+
+// target is a cluster under test.
+type target struct {
+	*measure.Host
+	*options
+	ctx     context.Context
+	cluster *cluster.Cluster // nil for an existing cluster
+	seeds   []string
+	admin   *kadm.Client
+	started time.Time
+}
+
+// withTarget calls f with the cluster at o.Brokers, or else with a new local cluster.
+func (o *options) withTarget(ctx context.Context, nodes int, settings []cluster.Option, f func(*target)) error {
+	return measure.WithHost(func(h *measure.Host) error {
+		t := &target{Host: h, options: o, ctx: ctx, seeds: o.Brokers, started: time.Now()}
+		if len(o.Brokers) == 0 {
+			measure.SyncDisks()
+			h.Cleanup(func() { // A failed cluster retains its logs, but its data would fill the disk.
+				for _, n := range t.nodes() {
+					t.check(os.RemoveAll(n.Data()), "delete node data")
+				}
+			})
+			t.cluster = cluster.Start(h, nodes, append(settings, cluster.NoVerify(),
+				cluster.Set("log.retention.check.interval.ms", "5000"))...)
+			t.seeds = t.cluster.Seeds()
+		}
+		t.admin = kadm.NewClient(t.newClient())
+		h.Cleanup(t.admin.Close)
+		f(t)
+		return nil
+	})
+}
+
+// check aborts the run if an operation failed.
+func (t *target) check(err error, operation string) {
+	if err != nil {
+		t.Fatalf("%s: %v", operation, err)
+	}
+}
+
+var errPending = errors.New("still in progress")
+
+// eventually polls until f succeeds.
+func (t *target) eventually(timeout time.Duration, operation string, f func(context.Context) error) {
+	cluster.Eventually(t, timeout, operation, func(ctx context.Context) error {
+		t.check(t.ctx.Err(), operation)
+		return f(ctx)
+	})
+}
+
+func (t *target) pause(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-t.ctx.Done():
+		t.check(t.ctx.Err(), "run interrupted")
+	}
+}
+
+// nodes returns the local broker processes.
+func (t *target) nodes() []*cluster.Node {
+	if t.cluster == nil {
+		return nil
+	}
+	return t.cluster.Nodes
+}
+
+func (t *target) isLocalTroupe() bool {
+	return t.cluster != nil && t.cluster.Flavor() == cluster.Troupe{}.Name()
+}
+
+// newClient returns an idempotent client with acks=all. The caller must close it.
+func (t *target) newClient(overrides ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(t.seeds...),
+		kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerBatchMaxBytes(128 << 10),
+		kgo.ProducerLinger(0),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+		kgo.MaxBufferedRecords(32 << 10),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	}, overrides...)...)
+	t.check(err, "create client")
+	return cl
+}
+
+// createTopic creates a uniquely named topic with name=value settings, and waits for its leaders. On
+// an existing cluster, the topic and any group of the same name are deleted after the run.
+func (t *target) createTopic(name string, partitions int32, settings ...string) string {
+	topic, configs := fmt.Sprintf("bench-%d-%s", t.started.UnixMilli(), name), map[string]*string{}
+	for _, s := range settings {
+		key, value, _ := strings.Cut(s, "=")
+		configs[key] = &value
+	}
+	replicas := 3
+	if t.cluster != nil {
+		replicas = min(replicas, len(t.nodes()))
+	}
+	_, err := t.admin.CreateTopic(t.ctx, partitions, int16(replicas), configs, topic)
+	t.check(err, "create topic "+topic)
+	if t.cluster != nil {
+		t.cluster.WaitInSync(topic)
+	} else {
+		t.Cleanup(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+			defer cancel()
+			_, _ = t.admin.DeleteGroup(ctx, topic) // fails if it is missing or has members; it then expires
+			_, err := t.admin.DeleteTopic(ctx, topic)
+			t.check(err, "delete topic "+topic)
+		})
+	}
+	t.listOffsets(topic, t.admin.ListEndOffsets)
+	return topic
+}
+
+// listOffsets returns one offset per partition, in no particular order.
+func (t *target) listOffsets(
+	topic string, list func(context.Context, ...string) (kadm.ListedOffsets, error),
+) (offsets []int64) {
+	t.eventually(requestTimeout, "list offsets of "+topic, func(ctx context.Context) error {
+		listed, err := list(ctx, topic)
+		if err = errors.Join(err, listed.Error()); err == nil {
+			listed.Each(func(o kadm.ListedOffset) { offsets = append(offsets, o.Offset) })
+		}
+		return err
+	})
+	return offsets
+}
+
+// retainedRecords returns the number of offsets between the log starts and ends of a topic.
+func (t *target) retainedRecords(topic string) (n int64) {
+	for _, start := range t.listOffsets(topic, t.admin.ListStartOffsets) {
+		n -= start
+	}
+	for _, end := range t.listOffsets(topic, t.admin.ListEndOffsets) {
+		n += end
+	}
+	return n
+}
+
+// usage returns the total resource usage of the local brokers.
+func (t *target) usage() (total measure.Usage) {
+	for _, n := range t.nodes() {
+		u, err := measure.ReadUsage(n.Pid())
+		t.check(err, "read broker resource usage")
+		total.CPU += u.CPU
+		total.Read += u.Read
+		total.Written += u.Written
+		total.Resident += u.Resident
+		total.Anonymous += u.Anonymous
+	}
+	return total
+}
+
+// diskBytes returns the size of the largest data directory. It counts allocated blocks, because both
+// systems use sparse files, and ignores concurrently deleted files.
+func (t *target) diskBytes() (largest int64) {
+	for _, n := range t.nodes() {
+		var bytes int64
+		_ = filepath.Walk(n.Data(), func(_ string, info fs.FileInfo, err error) error {
+			if err == nil {
+				bytes += info.Sys().(*syscall.Stat_t).Blocks * 512
+			}
+			return nil
+		})
+		largest = max(largest, bytes)
+	}
+	return largest
+}

@@ -1,0 +1,129 @@
+package steady
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
+)
+
+// window is a sample of one load. Usage is the total of the local brokers.
+type window struct {
+	Seconds    float64       `json:"seconds"`
+	Operations int           `json:"operations"`
+	P50        float64       `json:"p50_ms,omitempty"`
+	P99        float64       `json:"p99_ms,omitempty"`
+	Usage      measure.Usage `json:"usage"`
+	DiskBytes  int64         `json:"disk_bytes,omitempty"` // of the largest node
+
+	latencies []time.Duration
+}
+
+func (w window) rate() float64         { return float64(w.Operations) / w.Seconds }
+func (w window) mibPerSecond() float64 { return w.rate() * recordBytes / measure.MiB }
+func (w window) residentMiB() float64  { return mib(w.Usage.Resident) }
+func (w window) anonymousMiB() float64 { return mib(w.Usage.Anonymous) }
+func (w window) diskMiB() float64      { return mib(w.DiskBytes) }
+
+// p50 returns the latency to plot, in ms. For a stalled window, its duration is a lower bound.
+func (w window) p50() float64 {
+	if w.Operations == 0 {
+		return 1000 * w.Seconds
+	}
+	return w.P50
+}
+
+func mib(bytes int64) float64 { return float64(bytes) / measure.MiB }
+
+// combine merges consecutive windows. Counters are added, and sizes are averaged.
+func combine(windows []window) (total window) {
+	n := int64(len(windows))
+	for _, w := range windows {
+		total.Seconds += w.Seconds
+		total.Operations += w.Operations
+		total.Usage.CPU += w.Usage.CPU
+		total.Usage.Read += w.Usage.Read
+		total.Usage.Written += w.Usage.Written
+		total.Usage.Resident += w.Usage.Resident / n
+		total.Usage.Anonymous += w.Usage.Anonymous / n
+		total.DiskBytes += w.DiskBytes / n
+		total.latencies = append(total.latencies, w.latencies...)
+	}
+	l := measure.SummarizeLatencies(total.latencies)
+	total.P50, total.P99 = l.P50, l.P99
+	return total
+}
+
+// series holds the windows of each load by name, including warm-up.
+type series map[string][]window
+
+// last combines the n most recent windows of l.
+func (s series) last(n int, l *load) window { return combine(s[l.name][len(s[l.name])-n:]) }
+
+// sample appends n consecutive windows of each load to s, and returns the total of the first load.
+func (t *target) sample(s series, n int, loads ...*load) window {
+	before, start := t.usage(), time.Now()
+	for _, l := range loads {
+		l.drain()
+	}
+	for range n {
+		t.pause(t.Window)
+		disk, after, end := t.diskBytes(), t.usage(), time.Now()
+		for _, l := range loads {
+			t.check(context.Cause(l.ctx), l.name+" workload")
+			w := window{Seconds: end.Sub(start).Seconds(), Usage: after.Since(before), DiskBytes: disk}
+			w.Operations, w.latencies = l.drain()
+			s[l.name] = append(s[l.name], combine([]window{w}))
+		}
+		before, start = after, end
+	}
+	return s.last(n, loads[0])
+}
+
+// tolerance is the largest relative change that counts as steady.
+const tolerance = 0.1
+
+// isSteady reports whether the last two windows agree with the two before them in throughput, median
+// latency and broker CPU time. The CPU time includes JIT compilation.
+func isSteady(windows []window) bool {
+	n := len(windows)
+	if n < 4 {
+		return false
+	}
+	a, b := combine(windows[n-4:n-2]), combine(windows[n-2:])
+	agree := func(x, y float64) bool { return math.Abs(x-y) <= tolerance*max(x, y) }
+	return b.Operations > 0 && agree(a.rate(), b.rate()) && agree(a.P50, b.P50) && agree(a.Usage.CPU, b.Usage.CPU)
+}
+
+type point struct{ x, y float64 }
+
+// overTime returns a value of each window by its end time in seconds.
+func overTime(windows []window, value func(window) float64) (points []point) {
+	elapsed := 0.0
+	for _, w := range windows {
+		elapsed += w.Seconds
+		points = append(points, point{elapsed, value(w)})
+	}
+	return points
+}
+
+// fitLine returns the least-squares line through at least two points, as its mean point and slope.
+func fitLine(points []point) (mean point, slope float64) {
+	for _, p := range points {
+		mean.x += p.x / float64(len(points))
+		mean.y += p.y / float64(len(points))
+	}
+	var covariance, variance float64
+	for _, p := range points {
+		covariance += (p.x - mean.x) * (p.y - mean.y)
+		variance += (p.x - mean.x) * (p.x - mean.x)
+	}
+	return mean, covariance / variance
+}
+
+// trend returns the change of the fitted line from the first point to the last, relative to the mean.
+func trend(points []point) float64 {
+	mean, slope := fitLine(points)
+	return slope * (points[len(points)-1].x - points[0].x) / mean.y
+}
