@@ -58,7 +58,9 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	}
 	open := c.Console == ConsoleOpen && len(publicAddrs) > 0 && c.AdminToken == ""
 	if open {
-		o.Brokers = publicAddrs // remote users get only the access that public listeners provide
+		// Remote users get only the access that a public listener provides. Use the first, because
+		// later listeners can advertise addresses that this node cannot reach, as in a container.
+		o.Brokers = publicAddrs[:1]
 	} else if c.Console == ConsoleOpen {
 		c.Node.Logger.Warn("remote console access requires authentication over TLS despite console.enabled=true, " +
 			"because admin.token is set or no PLAINTEXT listener is externally reachable; " +
