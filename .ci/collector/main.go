@@ -1,13 +1,16 @@
 // Command collector is a minimal OpenTelemetry Collector for deploy/observability, with the OTLP
-// receiver, the batch processor, and the debug and OTLP exporters. Upstream publishes complete
-// collectors only as binaries, not as Go modules.
+// receiver, the batch processor, and the debug, OTLP and Prometheus exporters. Upstream publishes
+// complete collectors only as binaries, not as Go modules.
 package main
 
 import (
+	"context"
 	"log"
 
+	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/prometheusexporter"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/confmap"
+	"go.opentelemetry.io/collector/confmap/provider/envprovider"
 	"go.opentelemetry.io/collector/confmap/provider/fileprovider"
 	"go.opentelemetry.io/collector/exporter"
 	"go.opentelemetry.io/collector/exporter/debugexporter"
@@ -17,7 +20,8 @@ import (
 	"go.opentelemetry.io/collector/processor/batchprocessor"
 	"go.opentelemetry.io/collector/receiver"
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
-	"go.opentelemetry.io/collector/service/telemetry/otelconftelemetry"
+	"go.opentelemetry.io/collector/service/telemetry"
+	"go.uber.org/zap"
 )
 
 func main() {
@@ -29,7 +33,8 @@ func main() {
 		},
 		Factories: factories,
 		ConfigProviderSettings: otelcol.ConfigProviderSettings{ResolverSettings: confmap.ResolverSettings{
-			ProviderFactories: []confmap.ProviderFactory{fileprovider.NewFactory()}, DefaultScheme: "file",
+			ProviderFactories: []confmap.ProviderFactory{fileprovider.NewFactory(), envprovider.NewFactory()},
+			DefaultScheme:     "env",
 		}},
 	}
 	if err := otelcol.NewCommand(settings).Execute(); err != nil {
@@ -37,14 +42,26 @@ func main() {
 	}
 }
 
+func newLogger(
+	context.Context, telemetry.LoggerSettings, component.Config,
+) (*zap.Logger, component.ShutdownFunc, error) {
+	c := zap.NewDevelopmentConfig()
+	c.Level.SetLevel(zap.InfoLevel)
+	logger, err := c.Build()
+	return logger, nil, err
+}
+
 func factories() (f otelcol.Factories, err error) {
-	f.Telemetry = otelconftelemetry.NewFactory()
+	// The standard telemetry factory depends on the Kubernetes client, which is slow to compile.
+	f.Telemetry = telemetry.NewFactory(func() component.Config { return &struct{}{} },
+		telemetry.WithCreateLogger(newLogger))
 	if f.Receivers, err = otelcol.MakeFactoryMap[receiver.Factory](otlpreceiver.NewFactory()); err != nil {
 		return f, err
 	}
 	if f.Processors, err = otelcol.MakeFactoryMap[processor.Factory](batchprocessor.NewFactory()); err != nil {
 		return f, err
 	}
-	f.Exporters, err = otelcol.MakeFactoryMap[exporter.Factory](debugexporter.NewFactory(), otlpexporter.NewFactory())
+	f.Exporters, err = otelcol.MakeFactoryMap[exporter.Factory](debugexporter.NewFactory(), otlpexporter.NewFactory(),
+		prometheusexporter.NewFactory())
 	return f, err
 }
