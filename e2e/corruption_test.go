@@ -70,9 +70,9 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	r.waitStorageVerified()
 	c.WaitInSync(rejoinTopic)
 	m, err := r.victim.Metrics(timeoutContext(t, 20*time.Second))
-	if err != nil || m.Value("troupe_scrub_damage_total") < 1 || m.Value("troupe_scrub_bytes_total") < 300_000 {
+	if err != nil || m.Value("troupe_scrub_corruptions_total") < 1 || m.Value("troupe_scrub_bytes_total") < 300_000 {
 		t.Errorf("unexpected scrub metrics: %v corrupt replicas, %v bytes read, error %v",
-			m.Value("troupe_scrub_damage_total"), m.Value("troupe_scrub_bytes_total"), err)
+			m.Value("troupe_scrub_corruptions_total"), m.Value("troupe_scrub_bytes_total"), err)
 	}
 
 	r.victim.Stop() // Shutdown flushes an SSTable.
@@ -91,8 +91,8 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	c.WaitInSync(rejoinTopic)
 	cluster.Eventually(t, 20*time.Second, "metrics report the quarantined store", func(ctx context.Context) error {
 		m, err := r.victim.Metrics(ctx)
-		if err == nil && m.Value("troupe_storage_set_aside") != 1 {
-			err = fmt.Errorf("%v stores", m.Value("troupe_storage_set_aside"))
+		if err == nil && m.Value("troupe_storage_quarantined_stores") != 1 {
+			err = fmt.Errorf("%v stores", m.Value("troupe_storage_quarantined_stores"))
 		}
 		return err
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -47,7 +48,8 @@ func (s *devCluster) waitReachable(node int, want ...int32) {
 		})
 }
 
-// waitMetricLines waits until the node's metrics contain all of the given lines.
+// waitMetricLines waits until the node's metrics contain all of the given lines, ignoring the
+// cluster ID.
 func (s *devCluster) waitMetricLines(node int, lines ...string) {
 	s.Helper()
 	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d exports %q", node, lines),
@@ -62,6 +64,7 @@ func (s *devCluster) waitMetricLines(node int, lines ...string) {
 			}
 			defer resp.Body.Close()
 			text, err := io.ReadAll(resp.Body)
+			text = regexp.MustCompile(`cluster_id="[^"]*",`).ReplaceAll(text, nil)
 			if i := slices.IndexFunc(lines,
 				func(l string) bool { return !strings.Contains(string(text), l+"\n") }); err == nil && i >= 0 {
 				err = fmt.Errorf("missing metric line %s", lines[i])

@@ -36,8 +36,8 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 		}
 	}
 	stageCount := func(m cluster.Metrics, stage string) float64 {
-		return float64(m.Count("troupe_produce_stage_ms", "stage", stage) - before.Count("troupe_produce_stage_ms",
-			"stage", stage))
+		return float64(m.Count("troupe_produce_stage_duration_seconds", "stage", stage) -
+			before.Count("troupe_produce_stage_duration_seconds", "stage", stage))
 	}
 	for _, stage := range []string{"check", "response", "request"} {
 		w.waitEqual(leader, "produce requests in the stage "+stage, func(m cluster.Metrics) (got, want float64) {
@@ -92,12 +92,14 @@ func (w *partitionMetrics) checkGroupCommitMetrics(
 ) {
 	m := w.scrape(n)
 	groups, writes := m.Value("troupe_journal_groups_total"), m.Value("troupe_journal_group_writes")
-	if groups <= baseline.Value("troupe_journal_groups_total") || float64(m.Count("troupe_journal_sync_ms")) < groups ||
-		m.Value("troupe_journal_sync_ms") <= 0 {
-		t.Errorf("inconsistent metrics: %g group commits, %d sync samples totaling %g ms",
-			groups, m.Count("troupe_journal_sync_ms"), m.Value("troupe_journal_sync_ms"))
+	if groups <= baseline.Value("troupe_journal_groups_total") ||
+		float64(m.Count("troupe_journal_sync_duration_seconds")) < groups ||
+		m.Value("troupe_journal_sync_duration_seconds") <= 0 {
+		t.Errorf("inconsistent metrics: %g group commits, %d sync samples totaling %g s",
+			groups, m.Count("troupe_journal_sync_duration_seconds"), m.Value("troupe_journal_sync_duration_seconds"))
 	}
-	if waited := w.scrape(n).Count("troupe_journal_wait_ms"); writes < groups-1 || float64(waited) < writes {
+	if waited := w.scrape(n).Count("troupe_journal_wait_duration_seconds"); writes < groups-1 ||
+		float64(waited) < writes {
 		t.Errorf("inconsistent metrics: %g writes, %g group commits, %d wait samples", writes, groups, waited)
 	}
 	if bytes := m.Value("troupe_journal_group_bytes") - baseline.Value("troupe_journal_group_bytes"); bytes < batch ||
@@ -115,8 +117,8 @@ func (w *partitionMetrics) checkGroupCommitMetrics(
 func (w *partitionMetrics) checkPeerMetrics(
 	t *testing.T, n *cluster.Node, baseline, before cluster.Metrics, batch float64,
 ) {
-	from := []string{"peer", "1", "lane", ""}
-	to := []string{"peer", nodeLabel(n), "lane", ""}
+	from := []string{"peer", "1", "traffic_class", ""}
+	to := []string{"peer", nodeLabel(n), "traffic_class", ""}
 	for class, minimum := range map[string]float64{"control": 1, "bulk": batch} {
 		from[3], to[3] = class, class
 		for unit, minimum := range map[string]float64{"frames": 1, "bytes": minimum} {
@@ -160,8 +162,8 @@ func (w *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
 			t.Errorf("%s on node %d has unexpected value %g", name, n.ID, m.Value(name))
 		}
 	}
-	if heap, total := m.Value("troupe_process_memory_bytes", "kind", "heap"),
-		m.Value("troupe_process_memory_bytes", "kind", "total"); heap <= 0 || heap > total {
+	if heap, total := m.Value("troupe_process_memory_bytes", "type", "heap"),
+		m.Value("troupe_process_memory_bytes", "type", "total"); heap <= 0 || heap > total {
 		t.Errorf("the heap of node %d has %g bytes of %g", n.ID, heap, total)
 	}
 }
@@ -187,10 +189,11 @@ func (w *partitionMetrics) checkConnectionMetrics(t *testing.T, n *cluster.Node)
 		if err != nil {
 			return err
 		}
-		accepted, rejected := m.Value("troupe_connections_total")-before.Value("troupe_connections_total"),
-			m.Value("troupe_connections_refused_total")-before.Value("troupe_connections_refused_total")
+		accepted, rejected :=
+			m.Value("troupe_connections_accepted_total")-before.Value("troupe_connections_accepted_total"),
+			m.Value("troupe_connection_errors_total")-before.Value("troupe_connection_errors_total")
 		if open := m.Value("troupe_connections"); accepted < 3 || rejected != 1 || open < 2 ||
-			open > m.Value("troupe_connections_total") {
+			open > m.Value("troupe_connections_accepted_total") {
 			return fmt.Errorf(
 				"got %g accepted, %g rejected and %g open connections, want at least 3, exactly 1 and at least 2",
 				accepted, rejected, open)

@@ -118,16 +118,16 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 	}
 	checkEqual(t, "records", delta("troupe_produce_records_total", w.labels...), 10)
 	checkEqual(t, "commits", delta("troupe_raft_commits_total", w.labels...), 10)
-	samples := w.scrape(leader).Count("troupe_raft_commit_latency_ms") - before[leader.ID].Count(
-		"troupe_raft_commit_latency_ms")
-	ms := delta("troupe_raft_commit_latency_ms")
+	samples := w.scrape(leader).Count("troupe_raft_commit_duration_seconds") - before[leader.ID].Count(
+		"troupe_raft_commit_duration_seconds")
+	seconds := delta("troupe_raft_commit_duration_seconds")
 	if metadataCommits := delta("troupe_raft_commits_total", "topic", "__meta"); samples < 10 ||
 		float64(samples) > 10+metadataCommits {
 		t.Errorf("got %d commit latency samples, want 10 plus at most %g for metadata commands",
 			samples, metadataCommits)
 	}
-	if ms <= 0 || samples == 10 && ms > float64(took.Microseconds())/1000 {
-		t.Errorf("ten commits took %g ms, the client waited for them %s", ms, took)
+	if seconds <= 0 || samples == 10 && seconds > took.Seconds() {
+		t.Errorf("ten commits took %g s, the client waited for them %s", seconds, took)
 	}
 	// A request is counted after its response is sent.
 	w.waitEqual(leader, "produce requests", func(m cluster.Metrics) (got, want float64) {
@@ -135,9 +135,9 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 		return m.Value("troupe_requests_total", successLabels...),
 			before[leader.ID].Value("troupe_requests_total", successLabels...) + 10
 	})
-	if all := delta("troupe_request_latency_ms", "api", "Produce"); samples == 10 && all <= ms ||
-		all > float64(took.Microseconds())/1000 {
-		t.Errorf("ten requests took %g ms with their commits, the client waited %s", all, took)
+	if all := delta("troupe_request_duration_seconds", "api", "Produce"); samples == 10 && all <= seconds ||
+		all > took.Seconds() {
+		t.Errorf("ten requests took %g s with their commits, the client waited %s", all, took)
 	}
 	// Both metrics are totals over all Raft groups since startup.
 	w.waitEqual(leader, "sum of commit batch sizes", func(m cluster.Metrics) (got, want float64) {
@@ -206,7 +206,7 @@ func (w *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 	w.waitValue(leader, 3, "troupe_raft_isr_size") // A follower may lag by one heartbeat.
 	for _, n := range w.c.Nodes[1:] {
 		w.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", nodeLabel(n))
-		w.waitValue(leader, 0, "troupe_raft_follower_lag_ms", "follower_id", nodeLabel(n))
+		w.waitValue(leader, 0, "troupe_raft_follower_lag_seconds", "follower_id", nodeLabel(n))
 		if w.scrape(n).Has("troupe_raft_isr_size", w.labels...) {
 			t.Errorf("follower node %d exports the ISR size", n.ID)
 		}
@@ -223,7 +223,7 @@ func (w *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 		increase := func(name string) float64 { return after.Value(name, labels...) - before.Value(name, labels...) }
 		checkEqual(t, rpc+" calls", increase("troupe_raft_rpc_calls_total"), 1)
 		checkEqual(t, rpc+" errors", increase("troupe_raft_rpc_errors_total"), 0)
-		const latency = "troupe_raft_rpc_latency_ms"
+		const latency = "troupe_raft_rpc_duration_seconds"
 		checkEqual(t, rpc+" latencies", after.Count(latency, labels...)-before.Count(latency, labels...), 1)
 	}
 }
@@ -275,7 +275,7 @@ func (w *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 	}
 	for _, n := range w.c.Nodes {
 		cluster.Eventually(t, 20*time.Second, "a snapshot is taken at node "+nodeLabel(n), func(context.Context) error {
-			taken := w.value(n, "troupe_raft_snapshot_count")
+			taken := w.value(n, "troupe_raft_snapshots_total")
 			// A snapshot is persisted with the next write. A follower that received all entries in
 			// one batch needs another record.
 			if taken == 0 {
@@ -283,8 +283,8 @@ func (w *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 				return fmt.Errorf("no snapshot yet")
 			}
 			m := w.scrape(n)
-			if created := m.Count("troupe_raft_snapshot_create_latency_ms"); float64(created) < taken ||
-				m.Value("troupe_raft_snapshot_create_latency_ms") <= 0 {
+			if created := m.Count("troupe_raft_snapshot_create_duration_seconds"); float64(created) < taken ||
+				m.Value("troupe_raft_snapshot_create_duration_seconds") <= 0 {
 				return fmt.Errorf("%g taken, %d durable", taken, created)
 			}
 			last, applied := w.value(n, "troupe_raft_snapshot_last_index"), w.value(n, "troupe_raft_last_applied")
@@ -315,28 +315,29 @@ func (w *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	maxLag := time.Since(begin)
 	labels := append([]string{"follower_id", nodeLabel(follower)}, w.labels...)
 	checkEqual(t, "lag in entries", m.Value("troupe_raft_follower_lag_entries", labels...), 7)
-	if lag := m.Value("troupe_raft_follower_lag_ms", labels...); lag < float64(minLag.Milliseconds()) ||
-		lag > float64(maxLag.Milliseconds())+15 {
-		t.Errorf("the lag is %g ms, the oldest entry was appended between %s and %s ago", lag, minLag, maxLag)
+	if lag := m.Value("troupe_raft_follower_lag_seconds",
+		labels...); lag < minLag.Truncate(time.Millisecond).Seconds() ||
+		lag > maxLag.Seconds()+0.015 {
+		t.Errorf("the lag is %g s, the oldest entry was appended between %s and %s ago", lag, minLag, maxLag)
 	}
 	checkEqual(t, "under-replicated partitions", m.Value("troupe_partitions_under_replicated") >= 1, true)
 
 	term := w.value(successor, "troupe_raft_current_term")
-	won := w.value(successor, "troupe_raft_election_count", "result", "won")
-	elected := w.scrape(successor).Count("troupe_raft_election_latency_ms")
+	won := w.value(successor, "troupe_raft_elections_total", "result", "won")
+	elected := w.scrape(successor).Count("troupe_raft_election_duration_seconds")
 	leader.Kill()
 	follower.Resume()
 	w.waitValue(successor, 1, "troupe_raft_node_state", "node_id", nodeLabel(successor))
 	w.waitValue(successor, 2, "troupe_raft_isr_size")
 	checkEqual(t, "elections won by the successor",
-		w.value(successor, "troupe_raft_election_count", "result", "won"), won+1)
-	checkEqual(t, "elections won by the follower", w.value(follower, "troupe_raft_election_count", "result", "won"), 0)
+		w.value(successor, "troupe_raft_elections_total", "result", "won"), won+1)
+	checkEqual(t, "elections won by the follower", w.value(follower, "troupe_raft_elections_total", "result", "won"), 0)
 	checkEqual(t, "votes", w.value(successor, "troupe_raft_votes_received"), 2)
 	if now := w.value(successor, "troupe_raft_current_term"); now <= term {
 		t.Errorf("the term is %g after the election, it was %g", now, term)
 	}
 	m = w.scrape(successor)
-	if n := m.Count("troupe_raft_election_latency_ms"); n <= elected {
+	if n := m.Count("troupe_raft_election_duration_seconds"); n <= elected {
 		t.Errorf("got %d election latency samples, want more than %d", n, elected)
 	}
 	if n := w.value(successor, "troupe_raft_append_entries_rejected_total"); n < 1 {
@@ -392,7 +393,8 @@ func (w *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 		t.Error("no node sent a snapshot")
 	}
 	m := meta.scrape(offline)
-	if m.Count("troupe_raft_snapshot_apply_latency_ms") < 1 || m.Value("troupe_raft_snapshot_apply_latency_ms") <= 0 {
+	if m.Count("troupe_raft_snapshot_apply_duration_seconds") < 1 ||
+		m.Value("troupe_raft_snapshot_apply_duration_seconds") <= 0 {
 		t.Error("snapshot apply latency was not recorded")
 	}
 	if last := meta.value(offline, "troupe_raft_snapshot_last_index"); last <= bootstrapIndex || last > commit {

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.yaml.in/yaml/v3"
 
@@ -91,16 +92,13 @@ type prometheus struct{ address string }
 
 // startPrometheus starts Prometheus with the shipped configuration and rules, scraping every
 // second.
-func startPrometheus(t *testing.T, c *cluster.Cluster, dir string) *prometheus {
+func startPrometheus(t *testing.T, configName string, targets ...string) *prometheus {
 	t.Helper()
-	var targets []string
-	for _, n := range c.Nodes {
-		targets = append(targets, "'"+n.MetricsAddr()+"'")
-	}
-	_, config := readDeployFile(t, "prometheus.yml")
+	dir := t.TempDir()
+	_, config := readDeployFile(t, configName)
 	rules, _ := readDeployFile(t, "rules.yml")
 	config = regexp.MustCompile(`targets: \[.*\]`).ReplaceAllString(config,
-		"targets: ["+strings.Join(targets, ", ")+"]")
+		"targets: ['"+strings.Join(targets, "', '")+"']")
 	config = strings.NewReplacer("5s", "1s", "rules.yml", rules).Replace(config)
 	file := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
@@ -119,7 +117,7 @@ func startPrometheus(t *testing.T, c *cluster.Cluster, dir string) *prometheus {
 	return p
 }
 
-// query returns the number of series that expr currently yields.
+// query returns the number of series that expr currently yields, excluding NaN values.
 func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
 		"http://"+p.address+"/api/v1/query?"+url.Values{"query": {expr}}.Encode(), nil)
@@ -133,7 +131,7 @@ func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
 	defer resp.Body.Close()
 	var body struct {
 		Status, Error string
-		Data          struct{ Result []json.RawMessage }
+		Data          struct{ Result []struct{ Value [2]any } }
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&body); err != nil {
 		return 0, err
@@ -141,20 +139,28 @@ func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
 	if body.Status != "success" {
 		return 0, fmt.Errorf("%s: %s", expr, body.Error)
 	}
-	return len(body.Data.Result), nil
+	n := 0
+	for _, series := range body.Data.Result {
+		if series.Value[1] != "NaN" {
+			n++
+		}
+	}
+	return n, nil
 }
 
 // shippedQueries returns the expressions of all panels, variables, rules and alerts, with alert
-// thresholds removed.
-func shippedQueries(t *testing.T) map[string]string {
+// conditions removed.
+func shippedQueries(t *testing.T, clusterID string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	dir, _ := readDeployFile(t, "rules.yml")
 	files, _ := filepath.Glob(filepath.Join(filepath.Dir(dir), "dashboards", "*.json"))
-	if len(files) != 6 {
-		t.Fatalf("%d dashboards, want 6", len(files))
+	if len(files) != 9 {
+		t.Fatalf("%d dashboards, want 9", len(files))
 	}
-	values := regexp.MustCompile(`label_values\((\w+), (\w+)\)`)
+	values := regexp.MustCompile(`label_values\((.+), (\w+)\)`)
+	variables := strings.NewReplacer("$__rate_interval", "2m", "$cluster", clusterID,
+		"$topic", ".+", "$group", "observers", "$share_group", "workers", "$node", ".+", "$quota", ".+")
 	for _, f := range files {
 		_, text := readDeployFile(t, "dashboards/"+filepath.Base(f))
 		var board struct {
@@ -175,14 +181,13 @@ func shippedQueries(t *testing.T) map[string]string {
 		}
 		for _, v := range board.Templating.List {
 			if m := values.FindStringSubmatch(fmt.Sprint(v.Query)); m != nil {
-				all[board.Title+" / variable "+v.Name] = fmt.Sprintf("count by (%[2]s) (%[1]s{%[2]s!=''})", m[1], m[2])
+				all[board.Title+" / variable "+v.Name] = fmt.Sprintf("%s unless on (%s) vector(1)",
+					variables.Replace(m[1]), m[2])
 			}
 		}
 		for _, p := range board.Panels {
 			for i, q := range p.Targets {
-				all[fmt.Sprintf("%s / %s / %d", board.Title, p.Title,
-					i)] = strings.NewReplacer("$__rate_interval", "20s", "$topic", ".*", "$group", ".*", "$node",
-					".*").Replace(q.Expr)
+				all[fmt.Sprintf("%s / %s / %d", board.Title, p.Title, i)] = variables.Replace(q.Expr)
 			}
 		}
 	}
@@ -195,7 +200,7 @@ func shippedQueries(t *testing.T) map[string]string {
 	if err := yaml.Unmarshal([]byte(text), &rules); err != nil {
 		t.Fatal(err)
 	}
-	compared := regexp.MustCompile(` (==|<|>) [0-9.]+$`)
+	compared := regexp.MustCompile(` (==|<|>) [0-9.]+$| unless .*|^absent`)
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
 			all["rule "+r.Record+r.Alert] = compared.ReplaceAllString(r.Expr, "")
@@ -205,26 +210,50 @@ func shippedQueries(t *testing.T) map[string]string {
 }
 
 // TestObserve runs Prometheus and an OpenTelemetry Collector against a loaded cluster, and checks
-// queries, traces and the node-down alert.
+// traces and logs. It checks queries and the node-down alert with scraped and with pushed metrics.
 func TestObserve(t *testing.T) {
 	dir := t.TempDir()
-	receiver := freeAddress(t)
+	receiver, exporter := freeAddress(t), freeAddress(t)
 	_, config := readDeployFile(t, "collector.yaml")
-	config = strings.NewReplacer("127.0.0.1:4317", receiver, "127.0.0.1:4318", freeAddress(t)).Replace(config)
+	const host = "${env:LISTEN_HOST:-127.0.0.1}"
+	config = strings.NewReplacer(host+":4317", freeAddress(t), host+":4318", receiver, host+":8889", exporter).
+		Replace(config)
 	file := filepath.Join(dir, "collector.yaml")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	collected := startBackground(t, dir, toolPath(t, "collector"), "--config", file)
-	c := cluster.New(t, 3)
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+receiver)
+	t.Setenv("OTEL_METRIC_EXPORT_INTERVAL", "2000")
+	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
+		cluster.Set("transaction.state.log.num.partitions", "3"), cluster.Set("offsets.topic.num.partitions", "3"))
+	var targets []string
 	certFile, caFile := writePeerCertificates(t, dir)
 	for _, n := range c.Nodes {
-		n.Args("--otlp.endpoint", "http://"+receiver,
-			"--otlp.metrics.interval", "2s", "--peer.tls.certificate", certFile, "--peer.tls.ca", caFile)
+		targets = append(targets, n.MetricsAddr())
+		n.Args("--peer.tls.certificate", certFile, "--peer.tls.ca", caFile)
 		n.Start()
 	}
 	c.WaitReady()
-	p := startPrometheus(t, c, dir)
+	servers := map[string]*prometheus{
+		"scraped": startPrometheus(t, "prometheus.yml", targets...),
+		"pushed":  startPrometheus(t, "compose/prometheus.yml", exporter),
+	}
+	waitSeries := func(name, expr string, ok func(series int) bool) {
+		t.Helper()
+		for path, p := range servers {
+			cluster.Eventually(t, 90*time.Second, path+": "+name, func(ctx context.Context) error {
+				n, err := p.query(ctx, expr)
+				if err == nil && !ok(n) {
+					err = fmt.Errorf("got %d series for %s", n, expr)
+				}
+				return err
+			})
+		}
+	}
+	// Rates need a sample from before the load starts.
+	waitSeries("all nodes report", `count by (instance) (troupe_build_info{cluster_id!=""})`,
+		func(n int) bool { return n == 3 })
 	c.CreateTopic("observed", 3, 3)
 	cluster.Eventually(t, 30*time.Second, "the cluster is healthy", func(ctx context.Context) error {
 		status, err := c.Node(1).Get(ctx, "/admin/status")
@@ -235,36 +264,31 @@ func TestObserve(t *testing.T) {
 	})
 	screenshot(t, c.Node(1), "statusz-healthy.png")
 	rec := history.NewRecorder()
-	producers := load.Start(t, c, rec, load.Config{Topic: "observed", Partitions: 3})
+	producers := load.Start(t, c, rec, load.Config{Topic: "observed", Partitions: 3, Interval: 100 * time.Millisecond})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "observers", Topic: "observed", Members: 2})
 	group.Wait(50, 60*time.Second)
 	for range 4 { // Write enough to trigger a snapshot.
 		produce(t, c.Client(kgo.ProducerBatchCompression(kgo.NoCompression())),
 			&kgo.Record{Topic: "observed", Value: make([]byte, 900<<10)})
 	}
-	all := shippedQueries(t)
-	for name, q := range all {
-		cluster.Eventually(t, 60*time.Second, name, func(ctx context.Context) error {
-			n, err := p.query(ctx, q)
-			if err == nil && n == 0 {
-				err = fmt.Errorf("no data: %s", q)
-			}
-			return err
-		})
+	exerciseOptionalFeatures(t, c)
+	brokers, err := kadm.NewClient(c.Client()).BrokerMetadata(timeoutContext(t, time.Minute))
+	if err != nil {
+		t.Fatal(err)
 	}
+	all := shippedQueries(t, brokers.Cluster)
+	for name, q := range all {
+		waitSeries(name, q, func(n int) bool { return n > 0 })
+	}
+	waitSeries("no alert fires", `ALERTS{alertstate="firing"}`, func(n int) bool { return n == 0 })
+	checkCollectedLogs(t, collected, brokers.Cluster)
 	t.Logf("all %d queries of panels, rules and alerts return data", len(all))
 	checkCollectedTrace(t, c, collected)
 
-	alert := `ALERTS{alertname="TroupeNodeDown", alertstate="firing"}`
+	alert := `ALERTS{alertname="TroupeNodeDown", alertstate="firing", peer="3"}`
 	waitFiring := func(want int) {
 		t.Helper()
-		cluster.Eventually(t, 90*time.Second, alert, func(ctx context.Context) error {
-			n, err := p.query(ctx, alert)
-			if err == nil && n != want {
-				err = fmt.Errorf("%d alerts, want %d", n, want)
-			}
-			return err
-		})
+		waitSeries("node-down alert", alert, func(n int) bool { return n == want })
 	}
 	waitFiring(0)
 	c.Node(3).Kill()
@@ -279,6 +303,49 @@ func TestObserve(t *testing.T) {
 	producers.StopClean(60 * time.Second)
 	group.WaitAll(rec, 60*time.Second)
 	group.Stop()
+}
+
+// exerciseOptionalFeatures commits a transaction under a quota and consumes it in a share group.
+func exerciseOptionalFeatures(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	ctx := timeoutContext(t, time.Minute)
+	altered, err := kadm.NewClient(c.Client()).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("limited")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1 << 20}},
+	}})
+	if err != nil || altered[0].Err != nil {
+		t.Fatalf("set quota: %v, %v", altered, err)
+	}
+	c.CreateTopic("jobs", 1, 3)
+	configureGroup(t, c, "workers", "share.auto.offset.reset", "earliest")
+	producer := c.Client(kgo.ClientID("limited"), kgo.TransactionalID("observed"))
+	if err := producer.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	produce(t, producer, &kgo.Record{Topic: "jobs", Value: []byte("job")})
+	if err := producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
+		t.Fatal(err)
+	}
+	member := c.Client(kgo.ConsumeTopics("jobs"), kgo.ShareGroup("workers"))
+	cluster.Eventually(t, time.Minute, "the share group receives a record", func(ctx context.Context) error {
+		if fetches := member.PollFetches(ctx); fetches.NumRecords() == 0 {
+			return fmt.Errorf("no records: %v", fetches.Err())
+		}
+		return nil
+	})
+}
+
+// checkCollectedLogs checks that the collector printed log records, including the cluster ID.
+func checkCollectedLogs(t *testing.T, log, clusterID string) {
+	t.Helper()
+	pattern := regexp.MustCompile(`troupe.cluster.id: Str\(` + clusterID + `\)\n( +-> .*\n)*ScopeLogs`)
+	cluster.Eventually(t, 30*time.Second, "the collector wrote logs", func(context.Context) error {
+		text, err := os.ReadFile(log)
+		if err == nil && !pattern.Match(text) {
+			err = fmt.Errorf("no match for %s", pattern)
+		}
+		return err
+	})
 }
 
 // writePeerCertificates writes a shared peer certificate with its key, and the CA certificate. It

@@ -105,10 +105,10 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 		t.Errorf("the nodes counted %g spans and %g that were dropped, %d arrived", counted, dropped, len(got))
 	}
 	for name, want := range map[string]int{
-		"troupe_raft_commit_latency_ms": 3,
-		"troupe_raft_current_term":      3,
-		"troupe_requests_total":         3,
-		"troupe_build_info":             3,
+		"troupe.raft.commit.duration": 3,
+		"troupe.raft.current_term":    3,
+		"troupe.requests":             3,
+		"troupe.build.info":           3,
 	} {
 		cluster.Eventually(t, 10*time.Second, name+" is pushed by all nodes", func(context.Context) error {
 			if n := receiver.NodesReporting(name); n != want {
@@ -117,6 +117,12 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 			return nil
 		})
 	}
+	cluster.Eventually(t, 30*time.Second, "all nodes export logs", func(context.Context) error {
+		if n := receiver.NodesLogging(); n != 3 {
+			return fmt.Errorf("%d nodes export logs", n)
+		}
+		return nil
+	})
 }
 
 // checkParents verifies each span's parent, node, timing and entry attributes.

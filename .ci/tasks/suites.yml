@@ -43,7 +43,15 @@ tasks:
   e2e:observe:
     summary: Check dashboards, alerts and traces with Prometheus and a collector (SCREENSHOTS=dir saves screenshots)
     deps: [build, 'observe:tools']
-    cmds: ['go test -tags observe -count=1 -timeout 15m -v -run TestObserve ./e2e']
+    cmds:
+      - mkdir -p .task/dashboards && go run -C .ci/dashboards . ../../.task/dashboards
+      - diff -r .task/dashboards deploy/observability/dashboards
+      - .task/bin/promtool test rules deploy/observability/rules_test.yml
+      - go test -tags observe -count=1 -timeout 15m -v -run TestObserve ./e2e
+
+  observe:dashboards:
+    summary: Regenerate the Grafana dashboards from .ci/dashboards
+    cmds: ['go run -C .ci/dashboards . ../../deploy/observability/dashboards']
 
   e2e:windows:
     summary: Test the Windows CLI and in-process cluster under Wine (requires setup:wine; amd64)

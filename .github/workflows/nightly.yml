@@ -25,6 +25,7 @@ jobs:
           - {task: sim, args: "-- --hours 20 --seed ${{ github.run_id }}"} # New seeds on every run.
           - {task: chaos, args: -- --duration 1h, setup: true}
           - {task: fuzz}
+          - {task: "e2e:observe"}
           - {task: "e2e:clients", setup: true}
           - {task: bench}
           - {task: release}

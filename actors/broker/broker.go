@@ -53,7 +53,7 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 
 // startTelemetry creates the telemetry exporters if HTTP or an OTLP endpoint is configured.
 func (b *Broker) startTelemetry() (err error) {
-	if b.config.HTTP == "" && b.config.Telemetry.Endpoint == "" {
+	if b.config.HTTP == "" && !b.config.Telemetry.ExportEnabled() {
 		return nil
 	}
 	if b.telemetry, err = telemetry.New(b.config.Telemetry); err != nil {

@@ -44,7 +44,7 @@ func TestMetricsCountLogins(t *testing.T) {
 		getAsUser(t, b, "mallory", "guess", "/statusz")
 	}
 	rejected := regexp.MustCompile(
-		`troupe_logins_total\{.*listener="HTTPS",mechanism="BASIC",.*result="refused".*\} 3\n`)
+		`troupe_logins_total\{.*listener="HTTPS",mechanism="BASIC",.*result="failure".*\} 3\n`)
 	if text := getPage(t, b, "/metrics"); !rejected.MatchString(text) {
 		t.Errorf("metrics do not report 3 rejected logins:\n%s", text)
 	}

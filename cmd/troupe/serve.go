@@ -35,15 +35,21 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
-	log, level := newLogger(c)
+	logs, err := telemetry.NewLogExporter(telemetryOptions(c))
+	if err != nil {
+		return runtimeError{err}
+	}
+	defer logs.Close()
+	log, level := newLogger(c, logs)
 	for _, w := range c.Warnings {
 		log.Warn("configuration warning", "warning", w)
 	}
 	limitMemory(c.Memory, log)
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
-		log.Warn("failed to export telemetry", "error", err)
+		log.WarnContext(telemetry.WithoutLogExport(ctx), "failed to export telemetry", "error", err)
 	}))
 	settings := brokerConfig(c, log, level)
+	attachLogExporter(&settings, logs)
 	if f != nil {
 		w := f.WrapEnv(node.DefaultEnv())
 		settings.Environment, settings.FaultHandler = &w, f.Handler()
@@ -154,6 +160,16 @@ func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) brok
 	}
 }
 
+// attachLogExporter adds the cluster ID to exported logs and flushes them before a fatal exit.
+func attachLogExporter(c *broker.Config, logs *telemetry.LogExporter) {
+	c.Telemetry.Logs = logs
+	exit := c.OnFatal
+	c.OnFatal = func(err error) {
+		logs.Flush()
+		exit(err)
+	}
+}
+
 func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 	peers := map[metadata.NodeID]transport.Address{}
 	for id, p := range c.Peers {
@@ -187,6 +203,7 @@ func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 
 func telemetryOptions(c *config.Config) telemetry.Options {
 	return telemetry.Options{
+		NodeID: c.NodeID, Version: version(), UseEnvironment: true,
 		Partitions: telemetry.Scope(c.Telemetry.Partitions),
 		Endpoint:   c.Telemetry.Endpoint, Protocol: c.Telemetry.OTLPProtocol, PushInterval: c.Telemetry.MetricsInterval,
 		SampleRatio: c.Telemetry.TraceRatio,
@@ -194,7 +211,7 @@ func telemetryOptions(c *config.Config) telemetry.Options {
 }
 
 // newLogger returns the process logger and the variable that controls its level.
-func newLogger(c *config.Config) (*slog.Logger, *slog.LevelVar) {
+func newLogger(c *config.Config, logs *telemetry.LogExporter) (*slog.Logger, *slog.LevelVar) {
 	level := &slog.LevelVar{}
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated by config.Load
 	o := &slog.HandlerOptions{Level: level}
@@ -203,5 +220,5 @@ func newLogger(c *config.Config) (*slog.Logger, *slog.LevelVar) {
 	if text {
 		h = slog.NewTextHandler(os.Stderr, o)
 	}
-	return slog.New(telemetry.NewLogHandler(h)).With("node", c.NodeID), level
+	return slog.New(telemetry.NewLogHandler(logs.Wrap(h))).With("node", c.NodeID), level
 }

@@ -1,18 +1,20 @@
-# OpenTelemetry Collector configuration that receives and logs Troupe metrics and traces
-# (otlp.endpoint=http://HOST:4317). To forward them, add an otlp exporter to the pipelines.
+# OpenTelemetry Collector (contrib distribution) configuration. It serves Troupe's metrics to Prometheus on port 8889
+# and prints traces and logs. To store them, add an exporter, as in compose/collector.yaml.
 receivers:
   otlp:
     protocols:
-      grpc: {endpoint: 127.0.0.1:4317}
-      http: {endpoint: 127.0.0.1:4318}
+      grpc: {endpoint: '${env:LISTEN_HOST:-127.0.0.1}:4317'}
+      http: {endpoint: '${env:LISTEN_HOST:-127.0.0.1}:4318'}
 processors:
   batch: {timeout: 1s}
 exporters:
   debug: {verbosity: detailed}
-  debug/brief: {verbosity: basic}
+  prometheus:
+    endpoint: '${env:LISTEN_HOST:-127.0.0.1}:8889'
+    # Series of stopped nodes and former leaders remain for this duration. It must exceed the export interval.
+    metric_expiration: 45s
 service:
-  telemetry:
-    metrics: {level: none}
   pipelines:
+    metrics: {receivers: [otlp], processors: [batch], exporters: [prometheus]}
     traces: {receivers: [otlp], processors: [batch], exporters: [debug]}
-    metrics: {receivers: [otlp], processors: [batch], exporters: [debug/brief]}
+    logs: {receivers: [otlp], processors: [batch], exporters: [debug]}

@@ -1,85 +1,161 @@
+# These rules work with any job name, and with scraped or pushed metrics. They evaluate each cluster separately.
+# Every alert needs a test in rules_test.yml and a section in docs/guides/runbooks.md.
 groups:
   - name: troupe-recorded
     rules:
       - record: troupe:produce_records:rate1m
-        expr: sum(rate(troupe_produce_records_total[1m]))
-      - record: troupe:produce_latency_ms:p99
-        expr: histogram_quantile(0.99, sum by (le) (rate(troupe_request_latency_ms_bucket{api="Produce"}[1m])))
-      - record: troupe:commit_latency_ms:p99
-        expr: histogram_quantile(0.99, sum by (le) (rate(troupe_raft_commit_latency_ms_bucket[1m])))
+        expr: sum by (cluster_id) (rate(troupe_produce_records_total[1m]))
+      - record: troupe:produce_duration_seconds:p99
+        expr: >-
+          histogram_quantile(0.99,
+          sum by (le, cluster_id) (rate(troupe_request_duration_seconds_bucket{api="Produce"}[1m])))
+      - record: troupe:commit_duration_seconds:p99
+        expr: histogram_quantile(0.99, sum by (le, cluster_id) (rate(troupe_raft_commit_duration_seconds_bucket[1m])))
       - record: troupe:group_lag_records:sum
-        expr: sum by (group, topic) (troupe_group_lag_records)
+        expr: sum by (cluster_id, group, topic) (troupe_group_lag_records)
       - record: troupe:request_errors:ratio1m
-        expr: sum by (api) (rate(troupe_requests_total{error!="NONE"}[1m])) / sum by (api) (rate(troupe_requests_total[1m]))
+        expr: >-
+          sum by (cluster_id, api) (rate(troupe_requests_total{error!="NONE"}[1m]))
+          / sum by (cluster_id, api) (rate(troupe_requests_total[1m]))
   - name: troupe-alerts
     rules:
       - alert: TroupeNodeDown
-        expr: up{job="troupe"} == 0
+        expr: max by (cluster_id, peer) (troupe_remote_up) == 0
         for: 30s
         labels: {severity: critical}
-        annotations: {summary: 'Node {{ $labels.instance }} is unreachable. Another failure may cause partitions to lose quorum.'}
+        annotations:
+          summary: 'Node {{ $labels.peer }} is unreachable. Another failure may cause quorum loss.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupenodedown
+      - alert: TroupeClusterUnreachable
+        expr: >-
+          group by (cluster_id) (last_over_time(troupe_build_info{cluster_id!=""}[1d]))
+          unless group by (cluster_id) (troupe_build_info)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'No node of the cluster is reporting metrics.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeclusterunreachable
+      - alert: TroupeNodeMetricsMissing
+        expr: max by (cluster_id) (troupe_nodes_up) - count by (cluster_id) (troupe_build_info) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} running nodes are not reporting metrics.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupenodemetricsmissing
+      - alert: TroupeMetricsAbsent
+        expr: absent(troupe_build_info)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Prometheus has no metrics from any Troupe cluster.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemetricsabsent
       - alert: TroupePartitionWithoutLeader
-        expr: max(troupe_partitions_leaderless) > 0
+        expr: max by (cluster_id) (troupe_partitions_leaderless) > 0
         for: 30s
         labels: {severity: critical}
-        annotations: {summary: '{{ $value }} partitions have no leader and cannot accept writes.'}
+        annotations:
+          summary: '{{ $value }} partitions have no known leader and may be unavailable.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepartitionwithoutleader
       - alert: TroupeMetadataWithoutLeader
-        expr: sum(troupe_metadata_leader) < 1
+        expr: sum by (cluster_id) (troupe_metadata_leader) < 1
         for: 30s
         labels: {severity: critical}
-        annotations: {summary: 'The metadata Raft group has no leader. Topics and cluster configuration cannot be changed.'}
+        annotations:
+          summary: 'The metadata Raft group has no leader. Topics and configuration cannot be changed.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemetadatawithoutleader
       - alert: TroupeReplicaQuarantined
         expr: troupe_replicas_quarantined > 0
         labels: {severity: critical}
-        annotations: {summary: 'A replica on {{ $labels.instance }} is quarantined because its log is corrupt or cannot be verified.'}
+        annotations:
+          summary: 'A replica on {{ $labels.instance }} is quarantined because it is corrupt or cannot be verified.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupereplicaquarantined
       - alert: TroupeStoreQuarantined
-        expr: troupe_storage_set_aside > 0
+        expr: troupe_storage_quarantined_stores > 0
         labels: {severity: warning}
-        annotations: {summary: 'The store on {{ $labels.instance }} was corrupt and has been replaced. Check the disk, then delete the quarantined store.'}
+        annotations:
+          summary: 'The store on {{ $labels.instance }} was corrupt and has been replaced.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupestorequarantined
       - alert: TroupeDataCorruption
-        expr: increase(troupe_scrub_damage_total[1h]) > 0
+        expr: increase(troupe_scrub_corruptions_total[1h]) > 0
         labels: {severity: warning}
-        annotations: {summary: 'The storage scrub found corrupt data on {{ $labels.instance }}. Check the disk.'}
+        annotations:
+          summary: 'The storage scrub found corrupt data on {{ $labels.instance }}.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedatacorruption
       - alert: TroupeUnderReplicated
-        expr: sum(troupe_partitions_under_replicated) > 0
+        expr: sum by (cluster_id) (troupe_partitions_under_replicated) > 0
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: '{{ $value }} partitions are under-replicated.'}
+        annotations:
+          summary: '{{ $value }} partitions are under-replicated.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeunderreplicated
       - alert: TroupeDiskAlmostFull
         expr: troupe_storage_free_bytes / (troupe_storage_free_bytes + troupe_storage_disk_bytes) < 0.1
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: 'Less than 10% of the disk space on {{ $labels.instance }} is free.'}
+        annotations:
+          summary: 'Less than 10% of the disk space on {{ $labels.instance }} is free.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupediskalmostfull
       - alert: TroupeCertificateExpiringSoon
         expr: troupe_certificate_not_after_seconds - time() < 1209600
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. Replace its files; the node reloads them automatically.'}
+        annotations:
+          summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} expires within 14 days.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecertificateexpiringsoon
       - alert: TroupeCertificateExpiryCritical
         expr: troupe_certificate_not_after_seconds - time() < 86400
         labels: {severity: critical}
-        annotations: {summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} has expired or expires within a day. Clients or peers cannot connect after it expires.'}
+        annotations:
+          summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} has less than a day of validity.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecertificateexpirycritical
       - alert: TroupeSlowSync
-        expr: histogram_quantile(0.99, sum by (le, instance) (rate(troupe_journal_sync_ms_bucket[5m]))) > 250
+        expr: >-
+          histogram_quantile(0.99,
+          sum by (le, cluster_id, instance) (rate(troupe_journal_sync_duration_seconds_bucket[5m]))) > 0.25
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: 'The p99 write and fsync latency on {{ $labels.instance }} is {{ $value }} ms.'}
+        annotations:
+          summary: 'The p99 write and fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeslowsync
       - alert: TroupeFrequentElections
-        expr: sum(increase(troupe_raft_election_count{result="won"}[10m])) / sum(troupe_raft_leader_count) > 3
+        expr: >-
+          sum by (cluster_id) (increase(troupe_raft_elections_total{result="won"}[10m]))
+          / sum by (cluster_id) (troupe_raft_leader_count) > 3
         labels: {severity: warning}
-        annotations: {summary: 'Leader elections are unusually frequent. Check for an overloaded node or network.'}
+        annotations:
+          summary: 'Leader elections are unusually frequent.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupefrequentelections
       - alert: TroupeReplicationLagHigh
-        expr: max by (follower_id) (troupe_raft_follower_lag_ms) > 60000
+        expr: max by (cluster_id, follower_id) (troupe_raft_follower_lag_seconds) > 60
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: 'Replication lag on node {{ $labels.follower_id }} is {{ $value }} ms.'}
+        annotations:
+          summary: 'Replication lag on node {{ $labels.follower_id }} is {{ $value | humanizeDuration }}.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupereplicationlaghigh
       - alert: TroupeConsumerLagHigh
-        expr: max by (group, topic) (troupe_group_lag_seconds) > 600
+        expr: max by (cluster_id, group, topic) (troupe_group_lag_seconds) > 600
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: 'Consumer lag of group {{ $labels.group }} on topic {{ $labels.topic }} is {{ $value }} s.'}
+        annotations:
+          summary: 'Consumer lag of group {{ $labels.group }} is {{ $value | humanizeDuration }}.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlaghigh
       - alert: TroupeRequestErrorRateHigh
         expr: troupe:request_errors:ratio1m > 0.05
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: '{{ $value | humanizePercentage }} of {{ $labels.api }} requests are failing.'}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of {{ $labels.api }} requests are failing.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperequesterrorratehigh
+      - alert: TroupeLongRunningTransaction
+        expr: max by (cluster_id) (troupe_transactions_oldest_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A transaction has been open for {{ $value | humanizeDuration }}.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelongrunningtransaction
+      - alert: TroupeDeadLetterRecordsLost
+        expr: sum by (cluster_id, instance) (increase(troupe_share_dead_letters_total{outcome="lost"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'Node {{ $labels.instance }} could not write records to a dead-letter topic.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeadletterrecordslost

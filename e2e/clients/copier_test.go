@@ -3,7 +3,6 @@
 package clients
 
 import (
-	"bytes"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -66,8 +65,8 @@ func TestMessageCopierTransactionsV1(t *testing.T) {
 	c := cluster.Start(t, 3, cluster.WithFlavor(kafkaVersionFlavor{release: "3.9"}))
 	testMessageCopier(t, c)
 	for _, n := range c.Nodes {
-		if all, err := n.Get(t.Context(), "/metrics"); err == nil &&
-			bytes.Contains(all, []byte(`{api="AddPartitionsToTxn",error="NONE"}`)) {
+		if all, err := n.Metrics(t.Context()); err == nil &&
+			all.Has("troupe_requests_total", "api", "AddPartitionsToTxn", "error", "NONE") {
 			return
 		}
 	}

@@ -1,48 +1,51 @@
 package telemetry
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 )
 
-const observabilityDir = "../../../deploy/observability"
+const (
+	observabilityDir = "../../../deploy/observability"
+	runbooksPage     = "../../../docs/guides/runbooks.md"
+)
 
 var (
 	// Patterns that extract metric and label names from PromQL.
 	selectorPattern     = regexp.MustCompile(`\b(troupe_[a-z0-9_]+)(?:\{([^}]*)\})?`)
 	labelMatcherPattern = regexp.MustCompile(`([a-z_]+)(?:!=|=~|=)`)
 	groupByPattern      = regexp.MustCompile(`\bby \(([^)]*)\)`)
-	labelValuesPattern  = regexp.MustCompile(`label_values\((troupe_[a-z0-9_]+), (\w+)\)`)
+	labelValuesPattern  = regexp.MustCompile(`label_values\((troupe_[a-z0-9_]+)(?:\{[^}]*\})?, (\w+)\)`)
 )
 
 // prometheusLabels are added by Prometheus and its text format.
 var prometheusLabels = []string{"instance", "job", "le"}
 
-// Dashboards and rules refer only to existing metrics and labels.
+// Dashboards, rules, runbooks and the JMX table refer only to existing metrics and labels.
 func TestDashboardsAndRulesUseExistingMetrics(t *testing.T) {
 	all := make(map[string][]string)
 	var labels []string
 	for _, f := range allFamilies(nil, nil) {
-		all[f.name] = slices.Concat(f.labels, prometheusLabels)
-		labels = append(labels, all[f.name]...)
+		name := prometheusName(f)
+		all[name] = slices.Concat(f.labels, prometheusLabels, []string{clusterLabel})
+		labels = append(labels, all[name]...)
 		if f.kind == histogram {
 			for _, suffix := range []string{"_bucket", "_sum", "_count"} {
-				all[f.name+suffix] = all[f.name]
+				all[name+suffix] = all[name]
 			}
 		}
 	}
 	files, _ := filepath.Glob(observabilityDir + "/dashboards/*.json")
 	references := 0
-	for _, file := range append(files, observabilityDir+"/rules.yml") {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text := strings.ReplaceAll(string(b), `\"`, `"`)
+	for _, file := range append(files, observabilityDir+"/rules.yml", runbooksPage, page) {
+		text, _, _ := strings.Cut(strings.ReplaceAll(readText(t, file), `\"`, `"`), "## Renamed metrics")
 		for _, m := range selectorPattern.FindAllStringSubmatch(text, -1) {
 			references++
 			metricLabels, ok := all[m[1]]
@@ -68,7 +71,77 @@ func TestDashboardsAndRulesUseExistingMetrics(t *testing.T) {
 			}
 		}
 	}
-	if len(files) != 6 || references < 90 {
-		t.Errorf("found %d dashboards and %d metric references, want 6 and at least 90", len(files), references)
+	if len(files) != 9 || references < 90 {
+		t.Errorf("found %d dashboards and %d metric references, want 9 and at least 90", len(files), references)
 	}
+}
+
+func TestDashboardPanelsSelectOneCluster(t *testing.T) {
+	files, _ := filepath.Glob(observabilityDir + "/dashboards/*.json")
+	for _, file := range files {
+		var dashboard struct {
+			Panels []struct {
+				Type, Title, Description string
+				FieldConfig              struct{ Defaults struct{ Unit string } }
+				Targets                  []struct {
+					Expr    string
+					Instant bool
+				}
+			}
+		}
+		if err := json.Unmarshal([]byte(readText(t, file)), &dashboard); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range dashboard.Panels {
+			if p.Description == "" || p.FieldConfig.Defaults.Unit == "" || len(p.Targets) == 0 {
+				t.Errorf("panel %q needs a description, a unit and a query", p.Title)
+			}
+			for _, q := range p.Targets {
+				if strings.Count(q.Expr, "troupe_") != strings.Count(q.Expr, `cluster_id="$cluster"`) {
+					t.Errorf("panel %q mixes clusters: %s", p.Title, q.Expr)
+				}
+				if p.Type == "stat" && !q.Instant {
+					t.Errorf("panel %q shows stale values; use an instant query", p.Title)
+				}
+			}
+		}
+	}
+}
+
+func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
+	var rules struct {
+		Groups []struct {
+			Rules []struct {
+				Alert       string
+				Annotations map[string]string
+			}
+		}
+	}
+	if err := yaml.Unmarshal([]byte(readText(t, observabilityDir+"/rules.yml")), &rules); err != nil {
+		t.Fatal(err)
+	}
+	tests, runbooks := readText(t, observabilityDir+"/rules_test.yml"), readText(t, runbooksPage)
+	for _, g := range rules.Groups {
+		for _, r := range g.Rules {
+			if r.Alert == "" {
+				continue
+			}
+			if !strings.Contains(tests, "alertname: "+r.Alert+"\n") {
+				t.Errorf("%s has no test in rules_test.yml", r.Alert)
+			}
+			if !strings.Contains(runbooks, "## "+r.Alert+"\n") ||
+				!strings.HasSuffix(r.Annotations["runbook_url"], "/runbooks.md#"+strings.ToLower(r.Alert)) {
+				t.Errorf("%s needs a runbook and a link to it", r.Alert)
+			}
+		}
+	}
+}
+
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	b, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
 }

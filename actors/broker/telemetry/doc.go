@@ -1,5 +1,5 @@
-// Package telemetry exports a node's metrics, at /metrics and over OTLP, and its sampled traces,
-// over OTLP. It isolates the rest of the broker from OpenTelemetry.
+// Package telemetry exports a node's metrics, at /metrics and over OTLP, and its logs and sampled
+// traces, over OTLP. It isolates the rest of the broker from OpenTelemetry.
 //
 // Each metric is a metricFamily with a name, unit, labels, help text and a function that reads it
 // from a node.Observation. Observations are collected on each scrape or push; hot paths update only

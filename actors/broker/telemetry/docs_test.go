@@ -4,8 +4,11 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/prometheus/otlptranslator"
 )
 
 var update = flag.Bool("update", false, "regenerate the metrics table in the documentation")
@@ -42,41 +45,54 @@ func TestMetricsDocumentationUpToDate(t *testing.T) {
 
 func renderMetricsTable() string {
 	var b strings.Builder
-	b.WriteString("| Metric | Type | Unit | Labels | Description |\n|---|---|---|---|---|\n")
+	b.WriteString("| Prometheus name | OTLP name | Type | Unit | Labels | Description |\n|---|---|---|---|---|---|\n")
 	for _, f := range allFamilies(nil, nil) {
 		labels := ""
 		if len(f.labels) > 0 {
 			labels = "`" + strings.Join(f.labels, "`, `") + "`"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", f.name, f.kind, f.unit, labels, f.help)
+		fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s | %s | %s |\n",
+			prometheusName(f), f.name, f.kind, f.unit, labels, f.help)
 	}
 	return b.String()
 }
 
-// Metric names are unique, and their suffixes match their types and units.
+// prometheusName returns the name that the Prometheus exporter and collectors derive for f.
+func prometheusName(f metricFamily) string {
+	types := map[metricKind]otlptranslator.MetricType{
+		gauge:     otlptranslator.MetricTypeGauge,
+		counter:   otlptranslator.MetricTypeMonotonicCounter,
+		histogram: otlptranslator.MetricTypeHistogram,
+	}
+	namer := otlptranslator.NewMetricNamer("", otlptranslator.UnderscoreEscapingWithSuffixes)
+	name, err := namer.Build(otlptranslator.Metric{Name: f.name, Unit: f.unit, Type: types[f.kind]})
+	if err != nil {
+		panic(err)
+	}
+	return name
+}
+
+// Metrics have unique OpenTelemetry names and base units.
 func TestMetricNamingConventions(t *testing.T) {
+	validName := regexp.MustCompile(`^troupe(\.[a-z_]+)+$`)
+	suffix := regexp.MustCompile(`[._](total|ms|seconds)$`)
+	validUnit := regexp.MustCompile(`^(s|By|\{[a-z]+\})$`) // The unit 1 would add the suffix _ratio.
 	seen := map[string]bool{}
 	for _, f := range allFamilies(nil, nil) {
-		if seen[f.name] {
-			t.Errorf("duplicate metric %s", f.name)
-		}
-		seen[f.name] = true
-		if !strings.HasPrefix(f.name, "troupe_") || f.unit == "" || f.help == "" || !strings.HasSuffix(f.help, ".") {
-			t.Errorf("%s: want the troupe_ prefix, a unit and help text that ends with a period", f.name)
-		}
-		if strings.HasSuffix(f.name, "_total") && f.kind != counter {
-			t.Errorf("%s is a %s, want a counter", f.name, f.kind)
-		}
-		for suffix, unit := range map[string]string{
-			"_bytes":         "By",
-			"_bytes_total":   "By",
-			"_ms":            "ms",
-			"_seconds":       "s",
-			"_seconds_total": "s",
-		} {
-			if strings.HasSuffix(f.name, suffix) && f.unit != unit {
-				t.Errorf("%s has unit %s, want %s", f.name, f.unit, unit)
+		for _, name := range []string{f.name, prometheusName(f)} {
+			if seen[name] {
+				t.Errorf("duplicate metric %s", name)
 			}
+			seen[name] = true
+		}
+		if !validName.MatchString(f.name) || suffix.MatchString(f.name) {
+			t.Errorf("%s: want a dotted name without a Prometheus suffix", f.name)
+		}
+		if !validUnit.MatchString(f.unit) || strings.Contains(f.name, "bytes") && f.unit != "By" {
+			t.Errorf("%s: invalid unit %q", f.name, f.unit)
+		}
+		if !strings.HasSuffix(f.help, ".") {
+			t.Errorf("%s: want help text that ends with a period", f.name)
 		}
 	}
 }

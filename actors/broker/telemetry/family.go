@@ -18,9 +18,9 @@ const (
 
 // metricFamily defines a metric and how to collect its points.
 type metricFamily struct {
-	name   string
+	name   string // OpenTelemetry name; the exporter derives the Prometheus name
 	kind   metricKind
-	unit   string // in OpenTelemetry's UCUM notation
+	unit   string // s, By or an annotation in braces
 	labels []string
 	help   string
 	read   func(*scrapeData, *pointSet)
@@ -99,8 +99,8 @@ type bucketLayout struct {
 
 var (
 	// Raw latencies are in nanoseconds.
-	millisBuckets = bucketLayout{
-		1e6, []float64{0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000},
+	secondBuckets = bucketLayout{
+		1e9, []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10},
 	}
 	byteBuckets = bucketLayout{
 		1, []float64{256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20},

@@ -41,7 +41,7 @@ func TestGroupLabelsSanitized(t *testing.T) {
 		t.Errorf("got merged lag %g s, want 3", got)
 	}
 	for _, m := range f["troupe_group_members"].GetMetric() {
-		if v := m.Label[0].GetValue(); len(v) > protocol.MaxLabelBytes {
+		if v := m.Label[1].GetValue(); len(v) > protocol.MaxLabelBytes {
 			t.Errorf("label of %d bytes exceeds the maximum length", len(v))
 		}
 	}
@@ -136,12 +136,12 @@ func TestGroupMetricsByType(t *testing.T) {
 		want   float64
 	}{
 		{"troupe_groups", []string{"state", "Reconciling"}, 1},
-		{"troupe_groups_by_kind", []string{"kind", "share"}, 1},
-		{"troupe_groups_by_kind", []string{"kind", "streams"}, 0},
-		{"troupe_group_members_by_kind", []string{"kind", "share"}, 3},
+		{"troupe_groups_by_type", []string{"type", "share"}, 1},
+		{"troupe_groups_by_type", []string{"type", "streams"}, 0},
+		{"troupe_group_members_by_type", []string{"type", "share"}, 3},
 		{"troupe_group_epoch", []string{"group", "a"}, 7},
 		{"troupe_group_assignment_age_seconds", []string{"group", "b"}, 60},
-		{"troupe_share_deliveries_total", []string{"again", "true"}, 3},
+		{"troupe_share_deliveries_total", []string{"redelivery", "true"}, 3},
 		{"troupe_share_locked_records", []string{"group", "b"}, 8},
 		{"troupe_share_locked_records", []string{"group", otherGroups}, maxGroupLabels + 1},
 		{"troupe_share_oldest_seconds", []string{"group", "b"}, 9},

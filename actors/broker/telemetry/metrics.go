@@ -16,34 +16,34 @@ import (
 )
 
 var partitionFamilies = []metricFamily{
-	{"troupe_produce_records_total", counter, "{record}", partitionLabels,
+	{"troupe.produce.records", counter, "{record}", partitionLabels,
 		"Total number of records committed while this node led the partition.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.Records })},
-	{"troupe_produce_bytes_total", counter, "By", partitionLabels,
+	{"troupe.produce.bytes", counter, "By", partitionLabels,
 		"Total size of the record batches committed while this node led the partition, in bytes.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.Bytes })},
-	{"troupe_fetch_bytes_total", counter, "By", partitionLabels,
+	{"troupe.fetch.bytes", counter, "By", partitionLabels,
 		"Total size of the record batches returned to consumers, in bytes.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.FetchedBytes })},
-	{"troupe_partition_high_watermark", gauge, "{offset}", partitionLabels,
+	{"troupe.partition.high_watermark", gauge, "{offset}", partitionLabels,
 		"High watermark: the offset after this replica's last committed record. Aggregation: sum.",
 		readPerReplica(aggregateSum, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(r.View.HighWatermark), r.Topic != node.MetaTopic
 		})},
-	{"troupe_partition_log_start_offset", gauge, "{offset}", partitionLabels,
+	{"troupe.partition.log_start_offset", gauge, "{offset}", partitionLabels,
 		"Log start offset: the oldest retained offset. Aggregation: sum.",
 		readPerReplica(aggregateSum, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(r.View.LogStart), r.Topic != node.MetaTopic
 		})},
-	{"troupe_partition_requests_waiting", gauge, "{request}", partitionLabels,
+	{"troupe.partition.requests_waiting", gauge, "{request}", partitionLabels,
 		"Number of requests that the replica has accepted but not completed. Aggregation: sum.",
 		readReplicaStatus(aggregateSum, func(s *replica.Status) float64 { return float64(s.Waiting) })},
-	{"troupe_partitions_under_replicated", gauge, "{partition}", nil,
+	{"troupe.partitions.under_replicated", gauge, "{partition}", nil,
 		"Number of partitions led by this node with fewer in-sync replicas than assigned.", underReplicated},
-	{"troupe_partitions_leaderless", gauge, "{partition}", nil,
+	{"troupe.partitions.leaderless", gauge, "{partition}", nil,
 		"Number of partitions whose replica on this node has no known leader.",
 		readScalar(func(o *node.Observation) int { return o.Leaderless })},
-	{"troupe_replicas_quarantined", gauge, "{replica}", nil,
+	{"troupe.replicas.quarantined", gauge, "{replica}", nil,
 		"Number of replicas on this node that are out of service because their stored state " +
 			"is corrupt or cannot be verified.",
 		readScalar(func(o *node.Observation) int64 { return o.Quarantined })},
@@ -60,71 +60,76 @@ func underReplicated(r *scrapeData, p *pointSet) {
 }
 
 var requestFamilies = []metricFamily{
-	{"troupe_requests_total", counter, "{request}", []string{"api", "error"},
+	{"troupe.requests", counter, "{request}", []string{"api", "error"},
 		"Total number of completed Kafka requests, by API and the first error code in the response.",
 		func(r *scrapeData, p *pointSet) {
 			for _, a := range r.Server.Requests {
 				p.addValue(float64(a.Latency.Count), kmsg.NameForKey(a.Key), errorName(a.Code))
 			}
 		}},
-	{"troupe_request_latency_ms", histogram, "ms", []string{"api", "error"},
-		"Time from reading a Kafka request to writing its response, in milliseconds, by API " +
+	{"troupe.request.duration", histogram, "s", []string{"api", "error"},
+		"Time from reading a Kafka request to writing its response, in seconds, by API " +
 			"and error code. Includes intentional waits in Fetch and JoinGroup.", func(r *scrapeData, p *pointSet) {
 			for _, a := range r.Server.Requests {
-				p.addHistogram(a.Latency, millisBuckets, kmsg.NameForKey(a.Key), errorName(a.Code))
+				p.addHistogram(a.Latency, secondBuckets, kmsg.NameForKey(a.Key), errorName(a.Code))
 			}
 		}},
-	{"troupe_request_bytes_total", counter, "By", nil, "Total size of Kafka requests received, in bytes.",
+	{"troupe.request.bytes", counter, "By", nil, "Total size of Kafka requests received, in bytes.",
 		readScalar(func(o *node.Observation) uint64 { return o.Server.BytesIn })},
-	{"troupe_response_bytes_total", counter, "By", nil, "Total size of Kafka responses sent, in bytes.",
+	{"troupe.response.bytes", counter, "By", nil, "Total size of Kafka responses sent, in bytes.",
 		readScalar(func(o *node.Observation) uint64 { return o.Server.BytesOut })},
-	{"troupe_request_bytes_in_flight", gauge, "By", nil,
+	{"troupe.request.bytes_in_flight", gauge, "By", nil,
 		"Size of the Kafka requests being read or processed, in bytes. Limited by queued.max.request.bytes.",
 		readScalar(func(o *node.Observation) int64 { return o.Server.InFlightBytes })},
-	{"troupe_in_flight", gauge, "1", []string{"account"},
+	{"troupe.in_flight", gauge, "{resource}", []string{"resource"},
 		"Resources currently held for clients, by resource type. All values are zero on a " +
 			"node without clients.", func(r *scrapeData, p *pointSet) {
 			for name, n := range r.InFlight {
 				p.addValue(float64(n), name)
 			}
 		}},
-	{"troupe_connections", gauge, "{connection}", nil, "Number of open Kafka client connections.",
+	{"troupe.connections", gauge, "{connection}", nil, "Number of open Kafka client connections.",
 		readScalar(func(o *node.Observation) int { return o.Server.Connections })},
-	{"troupe_connections_total", counter, "{connection}", nil, "Total number of accepted Kafka client connections.",
+	{"troupe.connections.accepted", counter, "{connection}", nil, "Total number of accepted Kafka client connections.",
 		readScalar(func(o *node.Observation) uint64 { return o.Server.Accepted })},
-	{"troupe_connections_refused_total", counter, "{connection}", nil,
+	{"troupe.connection.errors", counter, "{connection}", nil,
 		"Total number of client connections closed because of an invalid request or an " +
 			"authentication timeout.", readScalar(func(o *node.Observation) uint64 { return o.Server.ClosedOnError })},
-	{"troupe_connections_turned_away_total", counter, "{connection}", nil,
+	{"troupe.connections.rejected", counter, "{connection}", nil,
 		"Total number of client connections rejected because of max.connections, " +
 			"max.connections.per.ip or the file descriptor limit.",
 		readScalar(func(o *node.Observation) uint64 { return o.Server.Rejected })},
-	{"troupe_connections_gave_way_total", counter, "{connection}", nil,
+	{"troupe.connections.evicted", counter, "{connection}", nil,
 		"Total number of client connections evicted for new connections because of " +
 			"max.connections or the file descriptor limit.",
 		readScalar(func(o *node.Observation) uint64 { return o.Server.Evicted })},
-	{"troupe_logins_total", counter, "{login}", []string{"listener", "mechanism", "result"},
-		"Total number of authentication attempts, by listener, mechanism and result. The " +
+	{"troupe.logins", counter, "{login}", []string{"listener", "mechanism", "result"},
+		"Total number of authentication attempts, by listener, mechanism and result (success, failure). The " +
 			"mechanism TLS counts handshakes.", func(r *scrapeData, p *pointSet) {
 			for o, n := range r.Server.Security.Outcomes {
-				p.addValue(float64(n), o.Listener, o.Mechanism, o.Result)
+				result := "failure"
+				if o.Result == "ok" {
+					result = "success"
+				}
+				p.addValue(float64(n), o.Listener, o.Mechanism, result)
 			}
 		}},
-	{"troupe_certificate_not_after_seconds", gauge, "s", []string{"certificate"},
+	{"troupe.certificate.not_after", gauge, "s", []string{"certificate"},
 		"Earliest expiry time in each of this node's certificate chains, in seconds since the Unix epoch.",
 		func(r *scrapeData, p *pointSet) {
 			for _, c := range r.Server.Security.Certificates {
 				p.addValue(float64(c.NotAfter.Unix()), c.Name)
 			}
 		}},
-	{"troupe_produce_stage_ms", histogram, "ms", []string{"stage"},
-		"Produce latency by stage, in milliseconds. In order, the stages are check, queue, " +
-			"stage, wait, sync, replicate, apply and response; request is the total.", func(r *scrapeData, p *pointSet) {
+	{"troupe.produce.stage.duration", histogram, "s", []string{"stage"},
+		"Produce latency by stage, in seconds. In order, the stages are check, queue, " +
+			"stage, wait, sync, replicate, apply and response; request is the total.",
+		func(r *scrapeData, p *pointSet) {
 			c := r.Stages.Read()
 			for _, stage := range []string{
 				"check", "queue", "stage", "wait", "sync", "replicate", "apply", "response", "request",
 			} {
-				p.addHistogram(c[stage], millisBuckets, stage)
+				p.addHistogram(c[stage], secondBuckets, stage)
 			}
 		}},
 }
@@ -141,27 +146,27 @@ func errorName(code int16) string {
 }
 
 var groupFamilies = []metricFamily{
-	{"troupe_share_dead_letters_total", counter, "{record}", []string{"outcome"},
+	{"troupe.share.dead_letters", counter, "{record}", []string{"outcome"},
 		"Total number of share group dead-letter records from partitions led by this node, by " +
 			"outcome (written, lost). The node's log identifies lost records.", func(r *scrapeData, p *pointSet) {
 			p.addValue(float64(r.DeadLetters.Written), "written")
 			p.addValue(float64(r.DeadLetters.Failed), "lost")
 		}},
-	{"troupe_share_deliveries_total", counter, "{record}", []string{"again"},
-		"Total number of records delivered to share group members. The label again is true for redeliveries.",
+	{"troupe.share.deliveries", counter, "{record}", []string{"redelivery"},
+		"Total number of records delivered to share group members, as first deliveries or redeliveries.",
 		func(r *scrapeData, p *pointSet) {
 			p.addValue(float64(r.Shares.FirstDeliveries), "false")
 			p.addValue(float64(r.Shares.Redeliveries), "true")
 		}},
-	{"troupe_share_locked_records", gauge, "{record}", []string{"group"},
+	{"troupe.share.locked_records", gauge, "{record}", []string{"group"},
 		"Number of records currently acquired by share group members in partitions led by " +
 			"this node. Groups beyond the first 1,000 are combined as (others).",
 		readPerShareGroup(func(g *sharepartition.GroupStats) float64 { return float64(g.Locked) })},
-	{"troupe_share_oldest_seconds", gauge, "s", []string{"group"},
+	{"troupe.share.oldest", gauge, "s", []string{"group"},
 		"Age of the share group's oldest unfinished record in partitions led by this node, in " +
 			"seconds since the record timestamp. Excludes records scheduled for later delivery.",
 		readPerShareGroup(func(g *sharepartition.GroupStats) float64 { return g.Oldest.Seconds() })},
-	{"troupe_groups", gauge, "{group}", []string{"state"}, "Number of groups that this node coordinates, by state.",
+	{"troupe.groups", gauge, "{group}", []string{"state"}, "Number of groups that this node coordinates, by state.",
 		func(r *scrapeData, p *pointSet) {
 			totals := make(map[string]int)
 			for _, g := range r.Groups {
@@ -173,20 +178,20 @@ var groupFamilies = []metricFamily{
 				p.addValue(float64(totals[state]), state)
 			}
 		}},
-	{"troupe_groups_by_kind", gauge, "{group}", []string{"kind"},
+	{"troupe.groups.by_type", gauge, "{group}", []string{"type"},
 		"Number of groups that this node coordinates, by group type.",
 		sumByGroupType(func(*node.GroupStats) int { return 1 })},
-	{"troupe_group_members_by_kind", gauge, "{member}", []string{"kind"},
+	{"troupe.group.members_by_type", gauge, "{member}", []string{"type"},
 		"Number of members in the groups that this node coordinates, by group type.",
 		sumByGroupType(func(g *node.GroupStats) int { return g.Members })},
-	{"troupe_group_epoch", gauge, "1", []string{"group"},
+	{"troupe.group.epoch", gauge, "{epoch}", []string{"group"},
 		"Group epoch, or generation for a classic group, which increases with each rebalance. " +
 			"The (others) series is the maximum.", func(r *scrapeData, p *pointSet) {
 			for _, g := range r.reportedGroups {
 				p.addValue(float64(g.Epoch), g.Group)
 			}
 		}},
-	{"troupe_group_assignment_age_seconds", gauge, "s", []string{"group"},
+	{"troupe.group.assignment_age", gauge, "s", []string{"group"},
 		"Age of the group's current assignment, in seconds. Not reported for classic groups " +
 			"or before the first assignment. The (others) series is the maximum.", func(r *scrapeData, p *pointSet) {
 			for _, g := range r.reportedGroups {
@@ -195,25 +200,25 @@ var groupFamilies = []metricFamily{
 				}
 			}
 		}},
-	{"troupe_group_bytes", gauge, "By", nil,
+	{"troupe.group.bytes", gauge, "By", nil,
 		"Estimated memory used by group state and committed offsets, in bytes. Limited to " +
 			"1/16 of the node's memory.",
 		readScalar(func(o *node.Observation) int64 { return o.GroupBytes })},
-	{"troupe_group_unreadable_records_total", counter, "{record}", nil,
+	{"troupe.group.unreadable_records", counter, "{record}", nil,
 		"Total number of __consumer_offsets records that could not be decoded while loading groups.",
 		readScalar(func(o *node.Observation) int64 { return o.GroupsUnreadable })},
-	{"troupe_group_members", gauge, "{member}", []string{"group"},
+	{"troupe.group.members", gauge, "{member}", []string{"group"},
 		"Number of group members, reported by the coordinator. Groups beyond the first 1,000 " +
 			"on a node are combined as (others).", func(r *scrapeData, p *pointSet) {
 			for _, g := range r.reportedGroups {
 				p.addValue(float64(g.Members), g.Group)
 			}
 		}},
-	{"troupe_group_lag_records", gauge, "{record}", []string{"group", "topic", "partition"},
+	{"troupe.group.lag_records", gauge, "{record}", []string{"group", "topic", "partition"},
 		"Consumer lag in records: the high watermark minus the group's committed offset, " +
 			"reported by the coordinator. Aggregation: sum.",
 		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) { return float64(l.Records), true })},
-	{"troupe_group_lag_seconds", gauge, "s", []string{"group", "topic", "partition"},
+	{"troupe.group.lag", gauge, "s", []string{"group", "topic", "partition"},
 		"Consumer lag in seconds: the age of the record at the group's committed offset, or 0 " +
 			"if the group has caught up. Aggregation: maximum.",
 		readConsumerLag(aggregateMax, func(l *node.PartitionLag) (float64, bool) {
@@ -265,65 +270,65 @@ func readConsumerLag(f aggregateFunc, get func(*node.PartitionLag) (v float64, o
 }
 
 var groupCommitFamilies = []metricFamily{
-	{"troupe_journal_groups_total", counter, "{transaction}", nil,
+	{"troupe.journal.groups", counter, "{commit}", nil,
 		"Total number of storage group commits, each with one fsync.", readScalar(func(o *node.Observation) uint64 {
 			return o.Stages.Sync.Read().Count
 		})},
-	{"troupe_journal_sync_ms", histogram, "ms", nil,
-		"Time to write and fsync one storage group commit, in milliseconds.",
-		readHistogram(millisBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.Sync })},
-	{"troupe_journal_wait_ms", histogram, "ms", nil,
-		"Time that a storage write waits for its group commit to start, in milliseconds.",
-		readHistogram(millisBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.Wait })},
-	{"troupe_journal_group_writes", histogram, "{write}", nil, "Number of storage writes per group commit.",
+	{"troupe.journal.sync.duration", histogram, "s", nil,
+		"Time to write and fsync one storage group commit, in seconds.",
+		readHistogram(secondBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.Sync })},
+	{"troupe.journal.wait.duration", histogram, "s", nil,
+		"Time that a storage write waits for its group commit to start, in seconds.",
+		readHistogram(secondBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.Wait })},
+	{"troupe.journal.group.writes", histogram, "{write}", nil, "Number of storage writes per group commit.",
 		readHistogram(countBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.GroupWrites })},
-	{"troupe_journal_group_bytes", histogram, "By", nil, "Size of the Raft entry data per group commit, in bytes.",
+	{"troupe.journal.group.bytes", histogram, "By", nil, "Size of the Raft entry data per group commit, in bytes.",
 		readHistogram(byteBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.GroupBytes })},
-	{"troupe_journal_queue_writes", gauge, "{write}", nil, "Number of storage writes queued for group commit.",
+	{"troupe.journal.queue.writes", gauge, "{write}", nil, "Number of storage writes queued for group commit.",
 		readScalar(func(o *node.Observation) int { return o.QueuedWrites })},
-	{"troupe_journal_queue_bytes", gauge, "By", nil, "Size of the Raft entry data queued for group commit, in bytes.",
+	{"troupe.journal.queue.bytes", gauge, "By", nil, "Size of the Raft entry data queued for group commit, in bytes.",
 		readScalar(func(o *node.Observation) int64 { return o.QueuedWriteBytes })},
 }
 
-var trafficClassLabels = []string{"peer", "lane"}
+var trafficClassLabels = []string{"peer", "traffic_class"}
 
 var remoteFamilies = []metricFamily{
-	{"troupe_remote_up", gauge, "1", []string{"peer"}, "1 if the connection to the peer is up, otherwise 0.",
+	{"troupe.remote.up", gauge, "{status}", []string{"peer"}, "1 if the connection to the peer is up, otherwise 0.",
 		func(r *scrapeData, p *pointSet) {
 			for _, peer := range r.Peers {
 				p.addValue(boolToFloat(peer.Up), strconv.Itoa(int(peer.Peer)))
 			}
 		}},
-	{"troupe_remote_refused_total", counter, "{connection}", nil,
+	{"troupe.remote.authentication_failures", counter, "{connection}", nil,
 		"Total number of inbound and outbound peer connections rejected because the peer " +
 			"failed mutual TLS authentication (peer.tls).",
 		readScalar(func(o *node.Observation) uint64 { return o.RejectedPeerConns })},
-	{"troupe_remote_frames_sent_total", counter, "{frame}", trafficClassLabels,
+	{"troupe.remote.frames_sent", counter, "{frame}", trafficClassLabels,
 		"Total number of frames sent to the peer, by traffic class (control: votes, " +
 			"heartbeats and RPCs; bulk: entries and snapshots).", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.FramesSent)
 		})},
-	{"troupe_remote_frames_received_total", counter, "{frame}", trafficClassLabels,
+	{"troupe.remote.frames_received", counter, "{frame}", trafficClassLabels,
 		"Total number of frames received from the peer, by traffic class.",
 		readPerTrafficClass(func(l *classStats) float64 { return float64(l.FramesReceived) })},
-	{"troupe_remote_bytes_sent_total", counter, "By", trafficClassLabels,
+	{"troupe.remote.bytes_sent", counter, "By", trafficClassLabels,
 		"Total size of the frames sent to the peer, in bytes.", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.BytesSent)
 		})},
-	{"troupe_remote_bytes_received_total", counter, "By", trafficClassLabels,
+	{"troupe.remote.bytes_received", counter, "By", trafficClassLabels,
 		"Total size of the frames received from the peer, in bytes.", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.BytesReceived)
 		})},
-	{"troupe_remote_dropped_total", counter, "{message}", trafficClassLabels,
+	{"troupe.remote.dropped", counter, "{message}", trafficClassLabels,
 		"Total number of Raft messages dropped because the peer connection was down or its " +
 			"flow control window was full.", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.Dropped)
 		})},
-	{"troupe_remote_bytes_under_way", gauge, "By", trafficClassLabels,
+	{"troupe.remote.bytes_in_flight", gauge, "By", trafficClassLabels,
 		"Number of bytes sent to the peer but not yet acknowledged.", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.InFlightBytes)
 		})},
-	{"troupe_remote_snapshot_messages_received_total", counter, "{message}", []string{"peer", "type", "delivery"},
+	{"troupe.remote.snapshot_messages_received", counter, "{message}", []string{"peer", "type", "delivery"},
 		"Total number of snapshot messages received from the peer, by type (offer, chunk_request, chunk) and " +
 			"delivery method (actor: protoactor remoting; frame: the fallback for older versions).",
 		func(r *scrapeData, p *pointSet) {
@@ -336,18 +341,18 @@ var remoteFamilies = []metricFamily{
 }
 
 var storageFamilies = []metricFamily{
-	{"troupe_storage_disk_bytes", gauge, "By", nil, "Disk space used by the store, in bytes.",
+	{"troupe.storage.disk", gauge, "By", nil, "Disk space used by the store, in bytes.",
 		readScalar(func(o *node.Observation) int64 { return o.Store.Disk })},
-	{"troupe_storage_free_bytes", gauge, "By", nil, "Free space on the store's file system, in bytes.",
+	{"troupe.storage.free", gauge, "By", nil, "Free space on the store's file system, in bytes.",
 		readScalar(func(o *node.Observation) int64 { return o.Store.Free })},
-	{"troupe_storage_live_bytes", gauge, "By", nil,
+	{"troupe.storage.live", gauge, "By", nil,
 		"Size of the retained entries and snapshots on this node, in bytes. Excludes storage " +
 			"overhead and deleted data that is not yet reclaimed.",
 		readScalar(func(o *node.Observation) int64 { return o.Store.Live })},
-	{"troupe_storage_reclaimed_bytes_total", counter, "By", nil,
+	{"troupe.storage.reclaimed", counter, "By", nil,
 		"Total disk space reclaimed from trimmed or deleted data, in bytes.",
 		readScalar(func(o *node.Observation) uint64 { return o.Store.Reclaimed })},
-	{"troupe_storage_cache_bytes", gauge, "By", nil,
+	{"troupe.storage.cache", gauge, "By", nil,
 		"Size of the recently committed entries cached in memory for consumers, in bytes.",
 		func(r *scrapeData, p *pointSet) {
 			n := 0
@@ -356,18 +361,18 @@ var storageFamilies = []metricFamily{
 			}
 			p.addValue(float64(n))
 		}},
-	{"troupe_storage_set_aside", gauge, "{store}", nil,
+	{"troupe.storage.quarantined_stores", gauge, "{store}", nil,
 		"Number of corrupt stores that this node quarantined and still retains for diagnosis.",
 		readScalar(func(o *node.Observation) int { return len(o.QuarantinedStores) })},
-	{"troupe_scrub_bytes_total", counter, "By", nil,
+	{"troupe.scrub.bytes", counter, "By", nil,
 		"Total number of stored bytes whose length and checksum the background scrub verified.",
 		readScalar(func(o *node.Observation) int64 { return o.Scrub.Bytes })},
-	{"troupe_scrub_passes_total", counter, "{pass}", nil, "Total number of completed storage scrub passes.",
+	{"troupe.scrub.passes", counter, "{pass}", nil, "Total number of completed storage scrub passes.",
 		readScalar(func(o *node.Observation) int64 { return o.Scrub.Passes })},
-	{"troupe_scrub_damage_total", counter, "{replica}", nil,
+	{"troupe.scrub.corruptions", counter, "{replica}", nil,
 		"Total number of corrupt replicas and storage tables that the scrub found.",
 		readScalar(func(o *node.Observation) int64 { return o.Scrub.Corruptions })},
-	{"troupe_storage_reads_total", counter, "{read}", []string{"source"},
+	{"troupe.storage.reads", counter, "{read}", []string{"source"},
 		"Total number of log reads for consumers, by source: memory (cache hit) or store (cache miss).",
 		func(r *scrapeData, p *pointSet) {
 			p.addValue(float64(r.Meters.TailReads.Load()), "memory")
@@ -376,38 +381,39 @@ var storageFamilies = []metricFamily{
 }
 
 var nodeFamilies = []metricFamily{
-	{"troupe_build_info", gauge, "1", []string{"version", "goversion", "node_id", "cluster_id"},
+	{"troupe.build.info", gauge, "{info}", []string{"version", "goversion", "node_id"},
 		"Build version and node identity, as labels. The value is always 1.", func(r *scrapeData, p *pointSet) {
-			p.addValue(1, r.Version, runtime.Version(), strconv.Itoa(int(r.Node)), r.ClusterID)
+			p.addValue(1, r.Version, runtime.Version(), strconv.Itoa(int(r.Node)))
 		}},
-	{"troupe_node_joined", gauge, "1", nil, "1 if the node has joined the cluster and serves clients, otherwise 0.",
+	{"troupe.node.joined", gauge, "{status}", nil,
+		"1 if the node has joined the cluster and serves clients, otherwise 0.",
 		func(r *scrapeData, p *pointSet) { p.addValue(boolToFloat(r.Joined)) }},
-	{"troupe_node_draining", gauge, "1", nil,
+	{"troupe.node.draining", gauge, "{status}", nil,
 		"1 while the node transfers its partition leaderships to other nodes, otherwise 0.",
 		func(r *scrapeData, p *pointSet) { p.addValue(boolToFloat(r.Draining)) }},
-	{"troupe_nodes", gauge, "{node}", nil, "Number of registered nodes in this node's cluster metadata.",
+	{"troupe.nodes", gauge, "{node}", nil, "Number of registered nodes in this node's cluster metadata.",
 		readScalar(func(o *node.Observation) int { return len(o.Image.Nodes) })},
-	{"troupe_nodes_up", gauge, "{node}", nil,
+	{"troupe.nodes.up", gauge, "{node}", nil,
 		"Number of registered nodes that this node is connected to, including itself.",
 		readScalar(func(o *node.Observation) int { return o.NodesUp })},
-	{"troupe_topics", gauge, "{topic}", nil, "Number of topics in the cluster, including internal topics.",
+	{"troupe.topics", gauge, "{topic}", nil, "Number of topics in the cluster, including internal topics.",
 		readScalar(func(o *node.Observation) int { return len(o.Image.Topics) })},
-	{"troupe_metadata_index", gauge, "{entry}", nil, "Index of the last metadata log entry applied on this node.",
+	{"troupe.metadata.index", gauge, "{entry}", nil, "Index of the last metadata log entry applied on this node.",
 		readScalar(func(o *node.Observation) uint64 { return o.Image.Index })},
-	{"troupe_metadata_leader", gauge, "1", nil, "1 if this node leads the metadata Raft group, otherwise 0.",
+	{"troupe.metadata.leader", gauge, "{status}", nil, "1 if this node leads the metadata Raft group, otherwise 0.",
 		func(r *scrapeData, p *pointSet) { p.addValue(boolToFloat(r.MetaLeader == r.Node)) }},
-	{"troupe_process_cpu_seconds_total", counter, "s", nil, "Total CPU time used by the process, in seconds.",
+	{"troupe.process.cpu", counter, "s", nil, "Total CPU time used by the process, in seconds.",
 		func(_ *scrapeData, p *pointSet) { p.addValue(cpuSeconds()) }},
-	{"troupe_process_goroutines", gauge, "{goroutine}", nil, "Number of goroutines in the process.",
+	{"troupe.process.goroutines", gauge, "{goroutine}", nil, "Number of goroutines in the process.",
 		func(_ *scrapeData, p *pointSet) { p.addValue(float64(runtime.NumGoroutine())) }},
-	{"troupe_process_memory_bytes", gauge, "By", []string{"kind"},
-		"Go runtime memory in bytes, by kind: total (mapped from the operating system) or " +
+	{"troupe.process.memory", gauge, "By", []string{"type"},
+		"Go runtime memory in bytes, by type: total (mapped from the operating system) or " +
 			"heap (heap objects).", func(_ *scrapeData, p *pointSet) {
 			m := memoryByKind()
 			for _, k := range slices.Sorted(mapKeys(m)) {
 				p.addValue(m[k], k)
 			}
 		}},
-	{"troupe_process_gc_cycles_total", counter, "{cycle}", nil, "Total number of completed garbage collection cycles.",
+	{"troupe.process.gc_cycles", counter, "{cycle}", nil, "Total number of completed garbage collection cycles.",
 		func(_ *scrapeData, p *pointSet) { p.addValue(gcCycles()) }},
 }

@@ -12,11 +12,13 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // Source provides node observations. node.Node implements it.
 type Source interface {
 	Observe(context.Context) *node.Observation
+	Image() *metadata.Image
 }
 
 // metricProducer collects all metrics on demand for the OpenTelemetry SDK's readers.
@@ -37,28 +39,34 @@ func (p *metricProducer) Produce(ctx context.Context) ([]metricdata.ScopeMetrics
 	}
 	o := (*source).Observe(ctx)
 	r := newScrapeData(o, p.scope)
-	window := timeRange{p.started, time.Now()}
+	c := collection{p.started, time.Now(), o.ClusterID}
 	out := metricdata.ScopeMetrics{Scope: instrumentation.Scope{Name: "troupe", Version: o.Version}}
 	for _, f := range p.families {
 		points := pointSet{labels: f.labels}
 		f.read(r, &points)
-		if m, ok := f.toOTelMetrics(&points, window); ok {
+		if m, ok := f.toOTelMetrics(&points, c); ok {
 			out.Metrics = append(out.Metrics, m)
 		}
 	}
 	return []metricdata.ScopeMetrics{out}, nil
 }
 
-// timeRange is the interval that cumulative values cover.
-type timeRange struct{ from, to time.Time }
+// collection holds the values that all points of one scrape or push share.
+type collection struct {
+	from, to  time.Time // the interval that cumulative values cover
+	clusterID string    // empty until the node has joined a cluster
+}
+
+// clusterLabel is on every point, because Prometheus does not copy resource attributes to series.
+const clusterLabel = "cluster_id"
 
 // toOTelMetrics converts points to the SDK's representation. It returns false if points is empty.
-func (f *metricFamily) toOTelMetrics(points *pointSet, w timeRange) (metricdata.Metrics, bool) {
+func (f *metricFamily) toOTelMetrics(points *pointSet, c collection) (metricdata.Metrics, bool) {
 	m := metricdata.Metrics{Name: f.name, Description: f.help, Unit: f.unit}
 	if f.kind == histogram {
 		h := metricdata.Histogram[float64]{Temporality: metricdata.CumulativeTemporality}
 		for _, s := range points.histograms {
-			h.DataPoints = append(h.DataPoints, s.toDataPoint(f.labels, w))
+			h.DataPoints = append(h.DataPoints, s.toDataPoint(f.labels, c))
 		}
 		m.Data = h
 		return m, len(h.DataPoints) > 0
@@ -66,9 +74,9 @@ func (f *metricFamily) toOTelMetrics(points *pointSet, w timeRange) (metricdata.
 	all := make([]metricdata.DataPoint[float64], len(points.values))
 	for i, v := range points.values {
 		all[i] = metricdata.DataPoint[float64]{
-			Attributes: toAttributeSet(f.labels, v.labels),
-			StartTime:  w.from,
-			Time:       w.to,
+			Attributes: c.toAttributeSet(f.labels, v.labels),
+			StartTime:  c.from,
+			Time:       c.to,
 			Value:      v.value,
 		}
 	}
@@ -84,9 +92,9 @@ func (f *metricFamily) toOTelMetrics(points *pointSet, w timeRange) (metricdata.
 
 // toDataPoint maps internal histogram buckets to the exported bounds. An internal bucket that
 // straddles a bound is counted above it.
-func (s *histogramPoint) toDataPoint(labels []string, w timeRange) metricdata.HistogramDataPoint[float64] {
+func (s *histogramPoint) toDataPoint(labels []string, c collection) metricdata.HistogramDataPoint[float64] {
 	p := metricdata.HistogramDataPoint[float64]{
-		Attributes: toAttributeSet(labels, s.labels), StartTime: w.from, Time: w.to,
+		Attributes: c.toAttributeSet(labels, s.labels), StartTime: c.from, Time: c.to,
 		Count: s.counts.Count, Sum: float64(s.counts.Sum) / s.layout.divisor,
 		Bounds: s.layout.bounds, BucketCounts: make([]uint64, len(s.layout.bounds)+1),
 	}
@@ -101,8 +109,11 @@ func (s *histogramPoint) toDataPoint(labels []string, w timeRange) metricdata.Hi
 }
 
 // toAttributeSet pairs label names with sanitized values and omits empty values.
-func toAttributeSet(names, values []string) attribute.Set {
-	pairs := make([]attribute.KeyValue, 0, len(values))
+func (c collection) toAttributeSet(names, values []string) attribute.Set {
+	pairs := make([]attribute.KeyValue, 0, len(values)+1)
+	if c.clusterID != "" {
+		pairs = append(pairs, attribute.String(clusterLabel, c.clusterID))
+	}
 	for i, v := range values {
 		if v != "" {
 			pairs = append(pairs, attribute.String(names[i], protocol.SanitizeLabel(v)))

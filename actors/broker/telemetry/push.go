@@ -7,21 +7,18 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetricgrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetrichttp"
 	"go.opentelemetry.io/otel/sdk/metric"
-
-	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // newMetricExporter creates the OTLP metric exporter.
 func (t *Telemetry) newMetricExporter() (e metric.Exporter, err error) {
-	if t.options.Protocol == "http" {
-		e, err = otlpmetrichttp.New(context.Background(),
-			otlpmetrichttp.WithEndpointURL(t.options.Endpoint+"/v1/metrics"))
+	to := t.export.metrics
+	if to.protocol == "http" {
+		e, err = otlpmetrichttp.New(context.Background(), otlpmetrichttp.WithEndpointURL(to.url))
 	} else {
-		e, err = otlpmetricgrpc.New(context.Background(), otlpmetricgrpc.WithEndpointURL(t.options.Endpoint))
+		e, err = otlpmetricgrpc.New(context.Background(), otlpmetricgrpc.WithEndpointURL(to.url))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("create OTLP metric exporter for %s: %w",
-			configdef.RedactURL("otlp.endpoint", t.options.Endpoint), err)
+		return nil, fmt.Errorf("create OTLP metric exporter for %s: %w", to, err)
 	}
-	return e, nil
+	return resourceMetricExporter{e, t.resource}, nil
 }

@@ -8,13 +8,13 @@ import (
 var quotaLabels = []string{"quota", "user", "client_id", "ip"}
 
 var quotaFamilies = []metricFamily{
-	{"troupe_quota_used_total", counter, "1", quotaLabels,
+	{"troupe.quota.used", counter, "{unit}", quotaLabels,
 		"Total quota usage on this node, in the quota's unit: bytes, CPU percent-seconds, " +
 			"partitions or connections. Reported for the 50 most throttled entities of each quota.",
 		readPerQuota(func(u quota.Usage) float64 { return u.Used })},
-	{"troupe_quota_limit", gauge, "1", quotaLabels, "Configured quota limit per second, in the quota's unit.",
+	{"troupe.quota.limit", gauge, "{unit}", quotaLabels, "Configured quota limit per second, in the quota's unit.",
 		readPerQuota(func(u quota.Usage) float64 { return u.Limit })},
-	{"troupe_quota_throttled_seconds_total", counter, "s", quotaLabels,
+	{"troupe.quota.throttled", counter, "s", quotaLabels,
 		"Total throttle time imposed on the quota entity, in seconds.", readPerQuota(func(u quota.Usage) float64 {
 			return u.Throttled.Seconds()
 		})},

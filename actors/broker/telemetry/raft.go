@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
@@ -14,127 +15,127 @@ var partitionLabels = []string{"topic", "partition"}
 // partitionLabelsWith returns the topic and partition labels followed by label.
 func partitionLabelsWith(label string) []string { return []string{"topic", "partition", label} }
 
-// raftFamilies are the consensus metrics. Their names follow Chronik Stream.
+// raftFamilies are the consensus metrics.
 var raftFamilies = []metricFamily{
-	{"troupe_raft_leader_count", gauge, "{replica}", nil,
+	{"troupe.raft.leader.count", gauge, "{replica}", nil,
 		"Number of leader replicas on this node, including the metadata replica.",
 		countReplicas(func(s *replica.Status) bool { return s.Role == raft.Leader })},
-	{"troupe_raft_follower_count", gauge, "{replica}", nil,
+	{"troupe.raft.follower.count", gauge, "{replica}", nil,
 		"Number of non-leader replicas on this node, including candidates and learners.",
 		countReplicas(func(s *replica.Status) bool { return s.Role != raft.Leader })},
-	{"troupe_raft_isr_size", gauge, "{replica}", partitionLabels,
+	{"troupe.raft.isr.size", gauge, "{replica}", partitionLabels,
 		"Number of in-sync replicas, reported by the partition leader. Aggregation: minimum.",
 		readPerReplica(aggregateMin, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(r.Status.InSync), r.Status.Established
 		})},
-	{"troupe_raft_current_term", gauge, "1", partitionLabels,
+	{"troupe.raft.current_term", gauge, "{term}", partitionLabels,
 		"Current Raft term, which is also the Kafka leader epoch. Aggregation: maximum.",
 		readReplicaStatus(aggregateMax, func(s *replica.Status) float64 { return float64(s.Term) })},
-	{"troupe_raft_node_state", gauge, "1", partitionLabelsWith("node_id"),
+	{"troupe.raft.node_state", gauge, "{state}", partitionLabelsWith("node_id"),
 		"Replica role: 1 leader, 2 candidate, 3 follower, 4 learner, 0 quarantined. Exported " +
 			"only with per-partition metrics.", readReplicaRoles},
-	{"troupe_raft_commit_index", gauge, "{entry}", partitionLabels,
+	{"troupe.raft.commit.index", gauge, "{entry}", partitionLabels,
 		"Index of the replica's last committed Raft entry. Aggregation: sum.",
 		readReplicaStatus(aggregateSum, func(s *replica.Status) float64 { return float64(s.Commit) })},
-	{"troupe_raft_last_applied", gauge, "{entry}", partitionLabels,
+	{"troupe.raft.last_applied", gauge, "{entry}", partitionLabels,
 		"Index of the replica's last applied Raft entry. Aggregation: sum.",
 		readReplicaStatus(aggregateSum, func(s *replica.Status) float64 { return float64(s.Applied) })},
-	{"troupe_raft_commits_total", counter, "{entry}", partitionLabels,
+	{"troupe.raft.commits", counter, "{entry}", partitionLabels,
 		"Total number of Raft entries committed on the replica since it started.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.Commits })},
-	{"troupe_raft_commit_latency_ms", histogram, "ms", nil,
+	{"troupe.raft.commit.duration", histogram, "s", nil,
 		"Time on the leader from a Raft proposal until it is durable on a quorum and " +
-			"acknowledged, in milliseconds.",
-		readHistogram(millisBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.CommitLatency })},
-	{"troupe_raft_commit_batch_size", histogram, "{entry}", nil, "Number of Raft entries committed per batch.",
+			"acknowledged, in seconds.",
+		readHistogram(secondBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.CommitLatency })},
+	{"troupe.raft.commit.batch_size", histogram, "{entry}", nil, "Number of Raft entries committed per batch.",
 		readHistogram(countBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.CommitEntries })},
-	{"troupe_raft_follower_lag_entries", gauge, "{entry}", partitionLabelsWith("follower_id"),
+	{"troupe.raft.follower.lag_entries", gauge, "{entry}", partitionLabelsWith("follower_id"),
 		"Number of leader log entries that the follower has not acknowledged. Aggregation: maximum.",
 		readPerFollower(func(f *replica.FollowerStatus) float64 { return float64(f.Lag) })},
-	{"troupe_raft_follower_lag_ms", gauge, "ms", partitionLabelsWith("follower_id"),
+	{"troupe.raft.follower.lag", gauge, "s", partitionLabelsWith("follower_id"),
 		"Age of the oldest leader log entry that the follower has not acknowledged, in " +
-			"milliseconds. Aggregation: maximum.",
-		readPerFollower(func(f *replica.FollowerStatus) float64 { return float64(f.LagTime.Microseconds()) / 1000 })},
-	{"troupe_raft_election_count", counter, "{election}", partitionLabelsWith("result"),
+			"seconds. Aggregation: maximum.",
+		readPerFollower(func(f *replica.FollowerStatus) float64 { return f.LagTime.Seconds() })},
+	{"troupe.raft.elections", counter, "{election}", partitionLabelsWith("result"),
 		"Total number of elections in which the replica was a candidate, by result (won, " +
 			"lost). Sum the won series over all nodes to count a partition's leader elections.",
 		readReplicaCountersLabeled(func(c replica.Counters, emit func(uint64, string)) {
 			emit(c.ElectionsLost, "lost")
 			emit(c.ElectionsWon, "won")
 		})},
-	{"troupe_raft_election_latency_ms", histogram, "ms", nil,
-		"Time from starting a campaign to becoming leader, for elections won on this node, in milliseconds.",
-		readHistogram(millisBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.Election })},
-	{"troupe_raft_votes_received", gauge, "{vote}", partitionLabels,
+	{"troupe.raft.election.duration", histogram, "s", nil,
+		"Time from starting a campaign to becoming leader, for elections won on this node, in seconds.",
+		readHistogram(secondBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.Election })},
+	{"troupe.raft.votes_received", gauge, "{vote}", partitionLabels,
 		"Number of votes received in the replica's latest campaign, including its own. Aggregation: minimum.",
 		readPerReplica(aggregateMin, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(r.Status.Votes), r.Status.Votes > 0
 		})},
-	{"troupe_raft_snapshot_count", counter, "{snapshot}", partitionLabels,
+	{"troupe.raft.snapshots", counter, "{snapshot}", partitionLabels,
 		"Total number of snapshots that the replica created.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.Snapshots })},
-	{"troupe_raft_snapshot_size_bytes", gauge, "By", partitionLabels,
+	{"troupe.raft.snapshot.size", gauge, "By", partitionLabels,
 		"Size of the latest snapshot created or received since the replica started, in bytes. " +
 			"Aggregation: sum.",
 		readPerReplica(aggregateSum, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(r.Status.SnapshotBytes), r.Status.SnapshotIndex > 0
 		})},
-	{"troupe_raft_snapshot_last_index", gauge, "{entry}", partitionLabels,
+	{"troupe.raft.snapshot.last_index", gauge, "{entry}", partitionLabels,
 		"Last Raft index in the replica's latest snapshot. Aggregation: sum.",
 		readPerReplica(aggregateSum, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(r.Status.SnapshotIndex), r.Status.SnapshotIndex > 0
 		})},
-	{"troupe_raft_snapshot_create_latency_ms", histogram, "ms", nil,
-		"Time to create and persist a snapshot, in milliseconds.",
-		readHistogram(millisBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.SnapshotCreate })},
-	{"troupe_raft_snapshot_apply_latency_ms", histogram, "ms", nil,
+	{"troupe.raft.snapshot.create.duration", histogram, "s", nil,
+		"Time to create and persist a snapshot, in seconds.",
+		readHistogram(secondBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.SnapshotCreate })},
+	{"troupe.raft.snapshot.apply.duration", histogram, "s", nil,
 		"Time from receiving a snapshot offer until the snapshot and its log are durable and " +
-			"installed, in milliseconds.",
-		readHistogram(millisBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.SnapshotApply })},
-	{"troupe_raft_snapshot_transfers_total", counter, "{snapshot}", partitionLabelsWith("direction"),
+			"installed, in seconds.",
+		readHistogram(secondBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.SnapshotApply })},
+	{"troupe.raft.snapshot.transfers", counter, "{snapshot}", partitionLabelsWith("direction"),
 		"Total number of snapshots transferred, by direction (sent, received).",
 		readReplicaCountersLabeled(func(c replica.Counters, emit func(uint64, string)) {
 			emit(c.SnapshotsReceived, "received")
 			emit(c.SnapshotsSent, "sent")
 		})},
-	{"troupe_raft_append_entries_sent_total", counter, "{message}", partitionLabels,
+	{"troupe.raft.append_entries.sent", counter, "{message}", partitionLabels,
 		"Total number of Raft append messages sent to followers, including commit index updates.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.AppendsSent })},
-	{"troupe_raft_append_entries_received_total", counter, "{message}", partitionLabels,
+	{"troupe.raft.append_entries.received", counter, "{message}", partitionLabels,
 		"Total number of Raft append messages received from leaders, including commit index updates.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.AppendsReceived })},
-	{"troupe_raft_append_entries_rejected_total", counter, "{message}", partitionLabels,
+	{"troupe.raft.append_entries.rejected", counter, "{message}", partitionLabels,
 		"Total number of Raft append messages that followers rejected because of a log mismatch.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.AppendsRejected })},
-	{"troupe_raft_append_entries_size_bytes", histogram, "By", nil,
+	{"troupe.raft.append_entries.size", histogram, "By", nil,
 		"Size of the entry data in each non-empty Raft append message, in bytes.",
 		readHistogram(byteBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.AppendBytes })},
-	{"troupe_raft_log_size_entries", gauge, "{entry}", partitionLabels,
+	{"troupe.raft.log.size_entries", gauge, "{entry}", partitionLabels,
 		"Number of entries in the replica's Raft log. Aggregation: sum.",
 		readReplicaStatus(aggregateSum, func(s *replica.Status) float64 { return float64(s.Last - s.Start) })},
-	{"troupe_raft_log_size_bytes", gauge, "By", partitionLabels,
+	{"troupe.raft.log.size", gauge, "By", partitionLabels,
 		"Estimated size of the record batches in the log, in bytes, accurate to 2 MiB or " +
 			"about 1%. Excludes the metadata log. Aggregation: sum.",
 		readPerReplica(aggregateSum, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(r.Status.LogBytes), r.Status.LogBytes >= 0
 		})},
-	{"troupe_raft_log_compactions_total", counter, "{compaction}", partitionLabels,
+	{"troupe.raft.log.compactions", counter, "{compaction}", partitionLabels,
 		"Total number of times that the start of the Raft log was trimmed.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.Compactions })},
-	{"troupe_raft_cluster_size", gauge, "{replica}", partitionLabels,
+	{"troupe.raft.cluster_size", gauge, "{replica}", partitionLabels,
 		"Number of replicas in the partition's Raft group, including learners. Aggregation: maximum.",
 		readReplicaStatus(aggregateMax, func(s *replica.Status) float64 { return float64(s.Members) })},
-	{"troupe_raft_quorum_size", gauge, "{replica}", partitionLabels,
+	{"troupe.raft.quorum_size", gauge, "{replica}", partitionLabels,
 		"Number of voters required for a quorum of the partition. Aggregation: maximum.",
 		readReplicaStatus(aggregateMax, func(s *replica.Status) float64 { return float64(s.Voters/2 + 1) })},
-	{"troupe_raft_config_changes_total", counter, "{change}", partitionLabels,
+	{"troupe.raft.config_changes", counter, "{change}", partitionLabels,
 		"Total number of Raft membership changes applied.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.ConfigChanges })},
-	{"troupe_raft_rpc_latency_ms", histogram, "ms", []string{"rpc_type", "target_node"},
-		"Duration of RPCs to other nodes, including failed calls, in milliseconds.", rpcLatency},
-	{"troupe_raft_rpc_calls_total", counter, "{call}", []string{"rpc_type", "target_node"},
+	{"troupe.raft.rpc.duration", histogram, "s", []string{"rpc_type", "target_node"},
+		"Duration of RPCs to other nodes, including failed calls, in seconds.", rpcLatency},
+	{"troupe.raft.rpc.calls", counter, "{call}", []string{"rpc_type", "target_node"},
 		"Total number of RPCs to other nodes.", rpcCalls},
-	{"troupe_raft_rpc_errors_total", counter, "{call}", []string{"rpc_type", "target_node"},
+	{"troupe.raft.rpc.errors", counter, "{call}", []string{"rpc_type", "target_node"},
 		"Total number of RPCs to other nodes that were rejected or received no response.", rpcErrors},
 }
 
@@ -184,10 +185,21 @@ func readPerFollower(get func(*replica.FollowerStatus) float64) func(*scrapeData
 	})
 }
 
+// rpcLabels gives descriptive label values to RPCs, whose wire names cannot change.
+var rpcLabels = map[string]string{
+	"ends": "log-ends", "enter": "join-cluster", "force": "force-recovery", "group": "durable-membership",
+	"heldup": "blocked-groups", "hello": "handshake", "join": "txn-add-partition", "joins": "txn-add-partitions",
+	"lead": "announce-leaders", "left": "surviving-replicas", "rest": "stopping", "run": "rollback-check",
+	"share-begun": "share-partition-init-legacy", "space": "disk-space", "spared": "expendable-replicas",
+	"standing": "quorum-status",
+}
+
+func rpcLabel(wireName string) string { return cmp.Or(rpcLabels[wireName], wireName) }
+
 func rpcLatency(r *scrapeData, p *pointSet) {
 	for _, peer := range r.Peers {
 		for _, a := range peer.RPCs {
-			p.addHistogram(a.Latency, millisBuckets, a.Kind, strconv.Itoa(int(peer.Peer)))
+			p.addHistogram(a.Latency, secondBuckets, rpcLabel(a.Kind), strconv.Itoa(int(peer.Peer)))
 		}
 	}
 }
@@ -195,7 +207,7 @@ func rpcLatency(r *scrapeData, p *pointSet) {
 func rpcCalls(r *scrapeData, p *pointSet) {
 	for _, peer := range r.Peers {
 		for _, a := range peer.RPCs {
-			p.addValue(float64(a.Latency.Count), a.Kind, strconv.Itoa(int(peer.Peer)))
+			p.addValue(float64(a.Latency.Count), rpcLabel(a.Kind), strconv.Itoa(int(peer.Peer)))
 		}
 	}
 }
@@ -203,7 +215,7 @@ func rpcCalls(r *scrapeData, p *pointSet) {
 func rpcErrors(r *scrapeData, p *pointSet) {
 	for _, peer := range r.Peers {
 		for _, a := range peer.RPCs {
-			p.addValue(float64(a.Failed), a.Kind, strconv.Itoa(int(peer.Peer)))
+			p.addValue(float64(a.Failed), rpcLabel(a.Kind), strconv.Itoa(int(peer.Peer)))
 		}
 	}
 }

@@ -6,40 +6,42 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/prometheus/otlptranslator"
-	"go.opentelemetry.io/otel/attribute"
 	exporter "go.opentelemetry.io/otel/exporters/prometheus"
 	"go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/resource"
 
 	"github.com/troupe-mq/troupe/actors/broker/telemetry/forward"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 )
 
-// Options configures a node's metrics and traces.
+// Options configures a node's metrics, traces and log export.
 type Options struct {
 	NodeID     int32
 	Version    string
 	Partitions Scope // granularity of per-partition metrics
-	// Endpoint is the URL of an OTLP collector, such as http://localhost:4317. An empty value
-	// disables OTLP export. The standard OpenTelemetry environment variables configure headers and
-	// certificates.
+	// Endpoint is the base URL of an OTLP collector, such as http://localhost:4317.
 	Endpoint     string
 	Protocol     string        // grpc or http
 	PushInterval time.Duration // between OTLP metric exports
 	SampleRatio  float64       // fraction (0 to 1) of batches without a trace context to trace
-	Logger       *slog.Logger
+	// UseEnvironment lets the standard OTEL_* variables enable export and supply the four fields
+	// above if they are zero. Otherwise, only Endpoint enables export. Variables that the SDK reads,
+	// such as those for headers, certificates and the resource, always apply.
+	UseEnvironment bool
+	Logs           *LogExporter // optional; SetSource gives it the cluster ID
+	Logger         *slog.Logger
 }
 
 // Telemetry exports one node's metrics and traces.
 type Telemetry struct {
 	options  Options
+	export   exportConfig
+	resource *nodeResource
 	producer *metricProducer
 	metrics  *metric.MeterProvider
 	handler  http.Handler
@@ -54,7 +56,8 @@ const maxConcurrentScrapes = 16
 
 // New creates the exporters. Call SetSource to attach a node and Shutdown to release them.
 func New(o Options) (*Telemetry, error) {
-	t := &Telemetry{options: o}
+	t := &Telemetry{options: o, export: resolveExport(o), resource: newNodeResource(o)}
+	t.export.logSummary(o.Logger)
 	if err := errors.Join(t.startTracing(), t.startClientForwarder()); err != nil {
 		return nil, err
 	}
@@ -62,10 +65,9 @@ func New(o Options) (*Telemetry, error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	// Export names verbatim, because they already include their unit and _total suffixes.
 	scrape, err := exporter.New(exporter.WithRegisterer(registry), exporter.WithProducer(t.producer),
-		exporter.WithoutScopeInfo(),
-		exporter.WithoutTargetInfo(), exporter.WithTranslationStrategy(otlptranslator.NoTranslation))
+		exporter.WithoutScopeInfo(), exporter.WithoutTargetInfo(),
+		exporter.WithTranslationStrategy(otlptranslator.UnderscoreEscapingWithSuffixes))
 	if err != nil {
 		return nil, fmt.Errorf("create Prometheus exporter: %w", err)
 	}
@@ -75,14 +77,14 @@ func New(o Options) (*Telemetry, error) {
 		MaxRequestsInFlight: maxConcurrentScrapes,
 	})
 	t.handler = ignoreScraperDisconnect(promHandler, o.Logger)
-	options := []metric.Option{metric.WithReader(scrape), metric.WithResource(t.newResource())}
-	if o.Endpoint != "" {
+	options := []metric.Option{metric.WithReader(scrape)}
+	if t.export.metrics.enabled() {
 		push, err := t.newMetricExporter()
 		if err != nil {
 			return nil, err
 		}
 		options = append(options,
-			metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(o.PushInterval),
+			metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(t.export.pushInterval),
 				metric.WithProducer(t.producer))))
 	}
 	t.metrics = metric.NewMeterProvider(options...)
@@ -91,15 +93,15 @@ func New(o Options) (*Telemetry, error) {
 
 // startTracing starts span export if an OTLP endpoint is configured.
 func (t *Telemetry) startTracing() error {
-	if t.options.Endpoint == "" {
+	if !t.export.traces.enabled() {
 		return nil
 	}
 	e, err := t.newSpanExporter()
 	if err != nil {
 		return err
 	}
-	t.spans = newSpanPipeline(e, t.newResource())
-	t.tracer = tracing.NewTracer(t.options.SampleRatio, t.spans.enqueueSpan)
+	t.spans = newSpanPipeline(e, t.resource)
+	t.tracer = tracing.NewTracer(t.export.sampleRatio, t.spans.enqueueSpan)
 	return nil
 }
 
@@ -114,17 +116,14 @@ func (c scrapeErrorLogger) Println(v ...any) {
 	c.log.Error("metrics scrape incomplete", "error", fmt.Sprint(v...))
 }
 
-// newResource returns the OpenTelemetry resource that identifies this node.
-func (t *Telemetry) newResource() *resource.Resource {
-	id := strconv.Itoa(int(t.options.NodeID))
-	return resource.NewSchemaless(
-		attribute.String("service.name", "troupe"), attribute.String("service.version", t.options.Version),
-		attribute.String("service.instance.id", id), attribute.String("troupe.node.id", id),
-	)
-}
-
 // SetSource sets the node whose metrics are exported.
-func (t *Telemetry) SetSource(s Source) { t.producer.source.Store(&s) }
+func (t *Telemetry) SetSource(s Source) {
+	t.producer.source.Store(&s)
+	t.resource.source.Store(&s)
+	if logs := t.options.Logs; logs != nil {
+		logs.resource.source.Store(&s)
+	}
+}
 
 // MetricsHandler returns the Prometheus scrape handler.
 func (t *Telemetry) MetricsHandler() http.Handler { return t.handler }

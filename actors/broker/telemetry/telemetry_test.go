@@ -31,6 +31,7 @@ import (
 type staticSource struct{ o *node.Observation }
 
 func (s staticSource) Observe(context.Context) *node.Observation { return s.o }
+func (s staticSource) Image() *metadata.Image                    { return &metadata.Image{ClusterID: s.o.ClusterID} }
 
 // newObservation describes a node with the given number of partitions, ten per topic. It leads
 // every third partition.
@@ -109,9 +110,10 @@ func scrapeMetrics(
 	return families, len(text), took
 }
 
-// seriesValue returns the value of the series with exactly the given label name and value pairs.
+// seriesValue returns the value of the series with exactly the cluster ID and the given label pairs.
 func seriesValue(t testing.TB, families map[string]*dto.MetricFamily, name string, labels ...string) float64 {
 	t.Helper()
+	labels = append([]string{clusterLabel, "c"}, labels...)
 	for _, m := range families[name].GetMetric() {
 		if len(m.Label) == len(labels)/2 && hasLabels(m, labels) {
 			switch {
@@ -197,16 +199,17 @@ func TestPartitionScopeSeries(t *testing.T) {
 		"troupe_raft_follower_lag_entries", "topic", "topic-002", "partition", "7", "follower_id", "2"); got != 27 {
 		t.Errorf("the lag is %g, want 27", got)
 	}
-	if got := seriesValue(t, f, "troupe_raft_follower_lag_ms", "topic", "topic-002", "partition", "7", "follower_id",
-		"2"); got != 1000 {
-		t.Errorf("the lag is %g ms, want 1000", got)
+	if got := seriesValue(t, f, "troupe_raft_follower_lag_seconds", "topic", "topic-002", "partition", "7",
+		"follower_id",
+		"2"); got != 1 {
+		t.Errorf("the lag is %g s, want 1", got)
 	}
 	if got := seriesValue(t, f,
 		"troupe_raft_node_state", "topic", "topic-000", "partition", "0", "node_id", "1"); got != 1 {
 		t.Errorf("a leader's state is %g, want 1", got)
 	}
 	if got := seriesValue(t, f,
-		"troupe_raft_election_count", "topic", "topic-000", "partition", "0", "result", "won"); got != 1 {
+		"troupe_raft_elections_total", "topic", "topic-000", "partition", "0", "result", "won"); got != 1 {
 		t.Errorf("%g elections won, want 1", got)
 	}
 	if got := seriesValue(t, f,
@@ -228,14 +231,14 @@ func TestPartitionScopeSeries(t *testing.T) {
 		seriesValue(t, f, "troupe_storage_reads_total", "source", "store"); memory != 7 || store != 0 {
 		t.Errorf("got %g memory reads and %g store reads, want 7 and 0", memory, store)
 	}
-	h := f["troupe_request_latency_ms"].GetMetric()[0].GetHistogram()
-	if h.GetSampleCount() != 2 || h.GetSampleSum() != 3 {
+	h := f["troupe_request_duration_seconds"].GetMetric()[0].GetHistogram()
+	if h.GetSampleCount() != 2 || h.GetSampleSum() != 0.003 {
 		t.Errorf("got %v, want two samples with a sum of 3 ms", h)
 	}
 	for _, b := range h.Bucket {
-		if want := map[bool]uint64{true: 1, false: 2}[b.GetUpperBound() < 2]; b.GetUpperBound() >= 1 &&
+		if want := map[bool]uint64{true: 1, false: 2}[b.GetUpperBound() < 0.002]; b.GetUpperBound() >= 0.001 &&
 			b.GetCumulativeCount() != want {
-			t.Errorf("%d requests within %g ms, want %d", b.GetCumulativeCount(), b.GetUpperBound(), want)
+			t.Errorf("%d requests within %g s, want %d", b.GetCumulativeCount(), b.GetUpperBound(), want)
 		}
 	}
 }
@@ -251,7 +254,7 @@ func TestAggregatedScopeSeries(t *testing.T) {
 	if f["troupe_raft_node_state"] != nil {
 		t.Error("replica roles must not be exported in topic scope")
 	}
-	if got := seriesValue(t, f, "troupe_raft_election_count", "topic", "topic-001", "result", "won"); got != 50 {
+	if got := seriesValue(t, f, "troupe_raft_elections_total", "topic", "topic-001", "result", "won"); got != 50 {
 		t.Errorf("got %g elections won, want 10 plus 40 from removed replicas", got)
 	}
 	f, _, _ = scrapeMetrics(t, Off, newObservation(30))
@@ -261,10 +264,10 @@ func TestAggregatedScopeSeries(t *testing.T) {
 	if got := seriesValue(t, f, "troupe_raft_follower_lag_entries", "follower_id", "2"); got != 27 {
 		t.Errorf("the largest lag of node 2 is %g, want 27", got)
 	}
-	if got := seriesValue(t, f, "troupe_raft_election_count", "result", "won"); got != 130 {
+	if got := seriesValue(t, f, "troupe_raft_elections_total", "result", "won"); got != 130 {
 		t.Errorf("got %g elections won, want 30 plus 100 from removed replicas", got)
 	}
-	if got := seriesValue(t, f, "troupe_raft_election_count", "result", "lost"); got != 0 {
+	if got := seriesValue(t, f, "troupe_raft_elections_total", "result", "lost"); got != 0 {
 		t.Errorf("%g elections lost, want 0", got)
 	}
 	if got := seriesValue(t, f, "troupe_raft_commits_total"); got != 1300 {
@@ -276,7 +279,7 @@ func TestRejectedPeerConnectionsMetric(t *testing.T) {
 	o := newObservation(0)
 	o.RejectedPeerConns = 3
 	f, _, _ := scrapeMetrics(t, Off, o)
-	if got := seriesValue(t, f, "troupe_remote_refused_total"); got != 3 {
+	if got := seriesValue(t, f, "troupe_remote_authentication_failures_total"); got != 3 {
 		t.Errorf("got %g rejected connections, want 3", got)
 	}
 }

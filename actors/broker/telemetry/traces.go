@@ -3,6 +3,7 @@ package telemetry
 import (
 	"context"
 	"fmt"
+	"os"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -12,13 +13,11 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
-	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // spanPipeline passes spans to the SDK on its own goroutine, so that actors never block. If its
@@ -37,11 +36,15 @@ type spanPipeline struct {
 
 const maxQueuedSpans = 8192
 
-func newSpanPipeline(e sdk.SpanExporter, r *resource.Resource) *spanPipeline {
+func newSpanPipeline(e sdk.SpanExporter, r *nodeResource) *spanPipeline {
 	d := &spanPipeline{queue: make(chan tracing.Span, maxQueuedSpans), done: make(chan struct{})}
 	d.abortCtx, d.abort = context.WithCancel(context.Background())
-	d.provider = sdk.NewTracerProvider(sdk.WithBatcher(dropCountingExporter{e, d}, sdk.WithBatchTimeout(time.Second),
-		sdk.WithBlocking()), sdk.WithResource(r), sdk.WithSampler(sdk.AlwaysSample()),
+	batching := []sdk.BatchSpanProcessorOption{sdk.WithBlocking()}
+	if os.Getenv("OTEL_BSP_SCHEDULE_DELAY") == "" {
+		batching = append(batching, sdk.WithBatchTimeout(time.Second))
+	}
+	e = dropCountingExporter{resourceSpanExporter{e, r}, d}
+	d.provider = sdk.NewTracerProvider(sdk.WithBatcher(e, batching...), sdk.WithSampler(sdk.AlwaysSample()),
 		sdk.WithIDGenerator(presetIDGenerator{}))
 	d.tracer = d.provider.Tracer("troupe")
 	go d.run()
@@ -193,15 +196,15 @@ func (presetIDGenerator) NewSpanID(ctx context.Context, _ trace.TraceID) trace.S
 // newSpanExporter creates the OTLP trace exporter.
 func (t *Telemetry) newSpanExporter() (sdk.SpanExporter, error) {
 	var client otlptrace.Client
-	if t.options.Protocol == "http" {
-		client = otlptracehttp.NewClient(otlptracehttp.WithEndpointURL(t.options.Endpoint + "/v1/traces"))
+	to := t.export.traces
+	if to.protocol == "http" {
+		client = otlptracehttp.NewClient(otlptracehttp.WithEndpointURL(to.url))
 	} else {
-		client = otlptracegrpc.NewClient(otlptracegrpc.WithEndpointURL(t.options.Endpoint))
+		client = otlptracegrpc.NewClient(otlptracegrpc.WithEndpointURL(to.url))
 	}
 	e, err := otlptrace.New(context.Background(), client)
 	if err != nil {
-		return nil, fmt.Errorf("create OTLP trace exporter for %s: %w",
-			configdef.RedactURL("otlp.endpoint", t.options.Endpoint), err)
+		return nil, fmt.Errorf("create OTLP trace exporter for %s: %w", to, err)
 	}
 	return e, nil
 }
@@ -217,11 +220,11 @@ func traceFamilies(d *spanPipeline) []metricFamily {
 		})
 	}
 	return []metricFamily{
-		{"troupe_spans_total", counter, "{span}", nil,
+		{"troupe.spans", counter, "{span}", nil,
 			"Total number of trace spans recorded for sampled batches and fetches.", get(func(d *spanPipeline) uint64 {
 				return d.recorded.Load()
 			})},
-		{"troupe_spans_dropped_total", counter, "{span}", nil,
+		{"troupe.spans.dropped", counter, "{span}", nil,
 			"Total number of trace spans dropped because the export failed or the queue was full.",
 			get(func(d *spanPipeline) uint64 { return d.dropped.Load() })},
 	}

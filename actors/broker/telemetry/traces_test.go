@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
@@ -31,7 +30,7 @@ func (failingExporter) Shutdown(context.Context) error { return nil }
 func TestSpanPipelineCountsDrops(t *testing.T) {
 	const many = 20_000
 	for _, hangs := range []bool{false, true} {
-		d := newSpanPipeline(failingExporter{hangs}, resource.Empty())
+		d := newSpanPipeline(failingExporter{hangs}, newNodeResource(Options{}))
 		for range many {
 			d.enqueueSpan(tracing.Span{
 				Name:    "produce",

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	logscol "go.opentelemetry.io/proto/otlp/collector/logs/v1"
 	metricscol "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
 	tracecol "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	common "go.opentelemetry.io/proto/otlp/common/v1"
@@ -30,16 +31,17 @@ type Span struct {
 	StatusMessage     string
 }
 
-// Receiver is an OTLP gRPC server for traces and metrics.
+// Receiver is an OTLP gRPC server for traces, metrics and logs.
 type Receiver struct {
 	metricscol.UnimplementedMetricsServiceServer
 	tracecol.UnimplementedTraceServiceServer
 	address string
 
-	mu      sync.Mutex
-	spans   []Span
-	metrics map[string]map[string]bool // name → nodes
-	clients []ClientMetric
+	mu          sync.Mutex
+	spans       []Span
+	metrics     map[string]map[string]bool // name → nodes
+	clients     []ClientMetric
+	logClusters map[string]string // node → cluster ID of its latest log records
 }
 
 // ClientMetric is a client metric forwarded by a node.
@@ -59,6 +61,8 @@ func Listen(t testing.TB) *Receiver {
 	s := grpc.NewServer()
 	tracecol.RegisterTraceServiceServer(s, r)
 	metricscol.RegisterMetricsServiceServer(s, metricsService{r: r})
+	r.logClusters = make(map[string]string)
+	logscol.RegisterLogsServiceServer(s, logsService{r: r})
 	go s.Serve(l)
 	t.Cleanup(s.Stop)
 	return r
@@ -94,7 +98,33 @@ func (r *Receiver) Export(
 	return &tracecol.ExportTraceServiceResponse{}, nil
 }
 
-// metricsService is a separate type because both OTLP services have an Export method.
+type logsService struct {
+	logscol.UnimplementedLogsServiceServer
+	r *Receiver
+}
+
+// Export implements the logs service.
+func (l logsService) Export(
+	_ context.Context, request *logscol.ExportLogsServiceRequest,
+) (*logscol.ExportLogsServiceResponse, error) {
+	l.r.mu.Lock()
+	defer l.r.mu.Unlock()
+	for _, from := range request.ResourceLogs {
+		if of := attributes(from.GetResource().GetAttributes()); of["troupe.cluster.id"] != "" {
+			l.r.logClusters[of["troupe.node.id"]] = of["troupe.cluster.id"]
+		}
+	}
+	return &logscol.ExportLogsServiceResponse{}, nil
+}
+
+// NodesLogging returns the number of nodes that have exported a log record with a cluster ID.
+func (r *Receiver) NodesLogging() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.logClusters)
+}
+
+// metricsService is a separate type because all OTLP services have an Export method.
 type metricsService struct {
 	metricscol.UnimplementedMetricsServiceServer
 	r *Receiver

@@ -93,8 +93,7 @@ func newCollectorClient(o Options) (*collectorClient, error) {
 func newHTTPClient(endpoint *url.URL, tlsConfig *tls.Config) *collectorClient {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = tlsConfig
-	client, exportURL, extraHeaders :=
-		&http.Client{Transport: transport}, endpoint.JoinPath("v1", "metrics").String(), headersFromEnv()
+	client, exportURL, extraHeaders := &http.Client{Transport: transport}, endpoint.String(), headersFromEnv()
 	send := func(ctx context.Context, body []byte) (bool, error) {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, exportURL, bytes.NewReader(body))
 		if err != nil {

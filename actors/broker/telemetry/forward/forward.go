@@ -28,7 +28,7 @@ const (
 
 // Options configures a Forwarder.
 type Options struct {
-	Endpoint string // collector URL
+	Endpoint string // collector URL; for HTTP, includes the path, such as /v1/metrics
 	Protocol string // grpc or http
 	Node     int32
 	Logger   *slog.Logger

@@ -62,7 +62,7 @@ func startCollectors(t *testing.T) (received chan receivedExport, endpoints map[
 		received <- got
 	}))
 	t.Cleanup(h.Close)
-	return received, map[string]string{"grpc": "http://" + l.Addr().String(), "http": h.URL}
+	return received, map[string]string{"grpc": "http://" + l.Addr().String(), "http": h.URL + "/v1/metrics"}
 }
 
 func shutdownForwarder(t *testing.T, f *Forwarder) {

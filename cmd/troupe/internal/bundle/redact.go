@@ -24,9 +24,11 @@ const redacted = "[redacted]"
 var (
 	allowedJSONFields = []string{"cluster_id", "ClusterID", "kind", "Meta", "state", "State", "version", "Version"}
 	allowedLabels     = []string{
-		"account", "again", "api", "cluster_id", "delivery", "direction", "error", "follower_id", "goversion", "kind",
-		"lane", "le", "mechanism", "node_id", "outcome", "partition", "peer", "quantile", "quota", "result",
-		"rpc_type", "source", "stage", "state", "target_node", "type", "version",
+		"api", "cluster_id", "delivery", "direction", "error", "follower_id", "goversion",
+		"le", "mechanism", "node_id", "outcome", "partition", "peer", "quantile", "quota", "result",
+		"redelivery", "resource", "rpc_type", "source", "stage", "state", "target_node", "traffic_class", "type",
+		"version",
+		"account", "again", "kind", "lane", // exported by older nodes
 	}
 	// allowedSettings extends the numeric and boolean Kafka settings, which are always allowed.
 	allowedSettings = []string{

@@ -47,7 +47,8 @@ func (c *Config) InsecurePeerListeners() (open []string) {
 	return open
 }
 
-// Telemetry configures metrics and tracing.
+// Telemetry configures metrics and tracing. OTLP settings are zero unless set explicitly, so that
+// OTEL_* variables take precedence over the defaults.
 type Telemetry struct {
 	Partitions             string // a telemetry.Scope
 	AllowAnonymous         bool   // serve /metrics without authorization
@@ -139,10 +140,10 @@ func (r *resolver) resolve() *Config {
 		AllowAnonymous: v["metrics.allow.anonymous"] == "true",
 		Partitions:     v["metrics.partitions"],
 		Endpoint:       strings.TrimSuffix(v["otlp.endpoint"], "/"),
-		OTLPProtocol:   v["otlp.protocol"],
 	}
 	c.Telemetry.TraceRatio, _ = strconv.ParseFloat(v["trace.ratio"], 64)
-	c.Telemetry.MetricsInterval, _ = time.ParseDuration(v["otlp.metrics.interval"])
+	c.Telemetry.OTLPProtocol = r.explicitValue("otlp.protocol")
+	c.Telemetry.MetricsInterval, _ = time.ParseDuration(r.explicitValue("otlp.metrics.interval"))
 	r.resolvePeers(c)
 	r.resolveJoin(c)
 	r.checkPeersConfigured(c)

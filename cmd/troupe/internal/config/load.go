@@ -145,6 +145,14 @@ func (r *resolver) set(name, value, source string) {
 	r.values[name], r.sources[name] = value, source
 }
 
+// explicitValue returns the value of a setting, or "" if no source sets it.
+func (r *resolver) explicitValue(name string) string {
+	if r.sources[name] == "" {
+		return ""
+	}
+	return r.values[name]
+}
+
 // setFromFile sets a value unless a flag or variable has already set it.
 func (r *resolver) setFromFile(name, value, path string) {
 	if r.sources[canonicalName(name)] == "" {

@@ -185,28 +185,29 @@ var Settings = []Setting{
 			"auto (partitions for up to 1,000 replicas on the node, otherwise off).",
 		validate: oneOf("auto", "partitions", "topics", "off")},
 	{Name: "otlp.endpoint", Group: "Telemetry",
-		Doc: "URL of the OpenTelemetry collector that receives metrics and traces, such as " +
-			"http://localhost:4317. If empty, export is disabled. The standard variables for " +
-			"headers and certificates, such as OTEL_EXPORTER_OTLP_HEADERS, are supported.",
+		Doc: "URL of the OpenTelemetry collector that receives metrics, traces and logs, such as " +
+			"http://localhost:4317. If empty, OTEL_EXPORTER_OTLP_ENDPOINT and the other standard " +
+			"variables apply. Without them, export is disabled.",
 		validate: httpURLValidator("http://localhost:4317 or https://collector:4317")},
 	{
-		Name:     "otlp.protocol",
-		Group:    "Telemetry",
-		Default:  "grpc",
-		Doc:      "OTLP export protocol: grpc or http (protobuf).",
+		Name:    "otlp.protocol",
+		Group:   "Telemetry",
+		Default: "grpc",
+		Doc: "OTLP export protocol: grpc or http (protobuf). If set, overrides OTEL_EXPORTER_OTLP_PROTOCOL. " +
+			"For an endpoint from an OTEL_* variable, the default is http.",
 		validate: oneOf("grpc", "http"),
 	},
 	{
 		Name:     "otlp.metrics.interval",
 		Group:    "Telemetry",
 		Default:  "15s",
-		Doc:      "Interval between OTLP metric exports.",
+		Doc:      "Interval between OTLP metric exports. If set, overrides OTEL_METRIC_EXPORT_INTERVAL.",
 		validate: validatePositiveDuration,
 	},
 	{Name: "trace.ratio", Group: "Telemetry", Default: "0",
 		Doc: "Fraction of record batches without a trace context to sample for tracing, from 0 to " +
 			"1. A traceparent header in the first record of a batch always takes precedence. " +
-			"Requires otlp.endpoint.", validate: validateRatio},
+			"If 0, OTEL_TRACES_SAMPLER applies. Requires OTLP export.", validate: validateRatio},
 	{
 		Name:  "auto.create.topics.enable",
 		Group: "Kafka",
