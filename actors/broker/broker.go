@@ -23,6 +23,8 @@ type Broker struct {
 	http      *httpapi.Server  // nil if HTTP is disabled
 	console   *console.Console // nil if the console is disabled
 
+	stopSampler func() // nil if the console is disabled
+
 	started       chan struct{}         // closed when the fields above are set or Start has failed
 	stopping      atomic.Bool           // set by the goroutine that performs the shutdown
 	fatalReported atomic.Bool           // ensures that Config.OnFatal is called only once
@@ -41,6 +43,7 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	b := &Broker{config: c, started: make(chan struct{}), done: make(chan struct{})}
 	defer close(b.started)
 	b.config.Node.Fatal = b.handleFatalError
+	b.captureEvents()
 	for _, step := range []func() error{b.startTelemetry, b.startNode, b.startHTTP} {
 		if err := step(); err != nil {
 			b.stopping.Store(true)

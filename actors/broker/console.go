@@ -67,7 +67,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 			"set metrics.listen to an https:// address")
 	}
 	o.Schemas = b.newSchemaRegistry()
-	b.console = console.New(o)
+	b.console, b.stopSampler = console.New(o), b.startSampler()
 	return httpapi.GuardConsole(b.console, open, b.advertisedHosts())
 }
 

@@ -95,6 +95,9 @@ func (b *Broker) flushTelemetry(ctx context.Context) {
 // closeComponents closes every component that was started.
 func (b *Broker) closeComponents() error {
 	var errs []error
+	if b.stopSampler != nil {
+		b.stopSampler()
+	}
 	if b.node != nil {
 		errs = append(errs, b.node.Stop())
 	}

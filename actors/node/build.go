@@ -235,6 +235,7 @@ func (n *Node) initManagers() (err error) {
 		Stages:          &n.stages,
 		Ready:           n.ready,
 		LastJoinError:   n.members.LastJoinError,
+		HistoryStore:    n.config.History,
 	})
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -62,6 +63,7 @@ type Config struct {
 	Level                 *slog.LevelVar  // Logger's level, adjustable by clients; nil if fixed
 	Tracer                *tracing.Tracer // nil while tracing is off
 	Audit                 *audit.Log      // records authorization decisions; nil disables auditing
+	History               *history.Store  // console history served to peers; nil if disabled
 	// ClientMetrics receives metrics pushed by clients (KIP-714). If nil, no metrics are requested.
 	ClientMetrics clientmetrics.Receiver
 	// Fatal is called on an unrecoverable error, from any goroutine and possibly more than once. It

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
@@ -49,6 +50,16 @@ func (n *Node) Throttled(ctx context.Context) ([]Throttled, error) { return n.ob
 // is unavailable.
 func (n *Node) Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series {
 	return n.observer.Trends(ctx, coordinator, groups)
+}
+
+// History returns the recent samples and events of all nodes, and the nodes that provided no report.
+func (n *Node) History(ctx context.Context, q history.Query) ([]history.Report, []metadata.NodeID) {
+	return n.observer.History(ctx, q)
+}
+
+// HistoryReading returns the inputs of a history sample and extends each group's lag history.
+func (n *Node) HistoryReading(ctx context.Context) history.Reading {
+	return n.observer.HistoryReading(ctx)
 }
 
 // StopBlockers returns the reasons why stopping the node is currently unsafe. An empty result means

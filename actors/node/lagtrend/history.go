@@ -25,7 +25,11 @@ func NewGroup(name string, partitions []string) Group {
 	return Group{name, sum[:]}
 }
 
-func (g Group) key() string { return string(g.PartitionsHash) + g.Name }
+// key returns a fixed-size map key, because clients control the length of group names.
+func (g Group) key() string {
+	sum := sha256.Sum256([]byte(string(g.PartitionsHash) + g.Name))
+	return string(sum[:])
+}
 
 // History stores the lag series of many groups. The zero value is empty. It is safe for concurrent
 // use.
@@ -104,7 +108,7 @@ func (k *History) Read(g Group) Series {
 	return nil
 }
 
-// Prepend inserts earlier points from another source before a group's series and returns the
+// Prepend replaces the start of a group's series with points from another source and returns the
 // result. If the group is not stored, it returns earlier.
 func (k *History) Prepend(g Group, earlier Series) Series {
 	k.mu.Lock()

@@ -1,15 +1,16 @@
 // Package lagtrend records the history of consumer lag and reports whether it is growing.
 //
 // A Point is a group's lag at one time, a Series is the points of one group and partition set, and
-// a History stores many series. The package measures nothing; console pages and metric scrapes add
-// their measurements.
+// a History stores many series. The package measures nothing; the history sampler, console pages
+// and metric scrapes add their measurements.
 //
-// A series has a bounded size for any time span. When it is full, every second point is dropped and
+// A series covers at most the most recent hour. When it is full, every second point is dropped and
 // the spacing doubles.
 package lagtrend
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -25,6 +26,8 @@ type Series []Point
 const (
 	// maxPoints is the maximum length of a series.
 	maxPoints = 120
+	// maxAgeMS is the maximum age of a point relative to the latest point.
+	maxAgeMS = 60 * 60 * 1000
 	// initialSpacingMS is the initial minimum interval between points.
 	initialSpacingMS = 4000
 )
@@ -35,6 +38,7 @@ func (s Series) add(p Point, spacing int64) (Series, int64) {
 	if n := len(s); n > 0 && p.At <= s[n-1].At {
 		return s, spacing // the clock moved backward
 	}
+	s = slices.DeleteFunc(s, func(old Point) bool { return p.At-old.At > maxAgeMS })
 	if n := len(s); n > 1 && s[n-1].At-s[n-2].At < spacing {
 		s = s[:n-1]
 	}

@@ -51,12 +51,16 @@ func TestTrend(t *testing.T) {
 	}
 }
 
-// A series stays bounded and retains its first and latest points. The number of series is bounded
+// A series stays bounded and covers the most recent hour. The number of series is bounded
 // too.
 func TestHistoryIsBounded(t *testing.T) {
 	for _, n := range []int{1, 2, 100, maxPoints, 1000, 20_000} {
 		s := sampleSeries(n, func(i int) int64 { return int64(i) })
-		if len(s) > maxPoints || s[0].Records != 0 || s[len(s)-1].Records != int64(n-1) ||
+		first := int64(max(n-1-maxAgeMS/5000, 0))
+		if s[0].Records < first || s[0].Records > min(2*first, first+12) { // within a minute, or exact if first is 0
+			t.Errorf("%d measurements: series starts at measurement %d, want %d", n, s[0].Records, first)
+		}
+		if len(s) > maxPoints || s[len(s)-1].Records != int64(n-1) ||
 			n >= maxPoints && len(s) < maxPoints/2 {
 			t.Errorf("%d measurements: unexpected series of %d points from %+v to %+v", n, len(s), s[0], s[len(s)-1])
 		}
@@ -103,7 +107,7 @@ func TestSeriesKeyedByPartitionSet(t *testing.T) {
 	all := NewGroup("g", []string{"a-0", "a-1"})
 	remote.Add(NewGroup("g", []string{"a-1", "a-0"}), startTime, 5)
 	remote.Add(all, startTime.Add(time.Minute), 6)
-	if s, isNew := local.Add(all, startTime.Add(time.Hour), 7); !isNew || len(s) != 1 {
+	if s, isNew := local.Add(all, startTime.Add(10*time.Minute), 7); !isNew || len(s) != 1 {
 		t.Errorf("%v %v", s, isNew)
 	}
 	if remote.Read(NewGroup("g", []string{"a-0"})) != nil || remote.Read(NewGroup("g", []string{"a-0,a-1"})) != nil ||
@@ -111,7 +115,7 @@ func TestSeriesKeyedByPartitionSet(t *testing.T) {
 		t.Error("Read returned the series of a different group or partition set")
 	}
 	local.Prepend(all, remote.Read(all))
-	s, isNew := local.Add(all, startTime.Add(2*time.Hour), 8)
+	s, isNew := local.Add(all, startTime.Add(20*time.Minute), 8)
 	if isNew || len(s) != 4 || s[0].Records != 5 || s[3].Records != 8 {
 		t.Errorf("%v %v", s, isNew)
 	}

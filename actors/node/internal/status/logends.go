@@ -46,6 +46,17 @@ func (o *Observer) collectLogEnds(ctx context.Context, groups []offsets.GroupSta
 
 // Ends implements handler.LeaderClient.
 func (o *Observer) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+	ends := make(map[storage.RaftGroupID]int64)
+	for p, e := range o.logBounds(ctx, raftGroups) {
+		if e.Known { // false if the node lost leadership
+			ends[p.RaftGroup] = e.End
+		}
+	}
+	return ends
+}
+
+// logBounds queries the leaders of the Raft groups at boundsOnlyOffset.
+func (o *Observer) logBounds(ctx context.Context, raftGroups []storage.RaftGroupID) map[logPosition]logEnd {
 	requests, seen := make(map[metadata.NodeID][]logPosition), make(map[storage.RaftGroupID]bool)
 	for _, s := range raftGroups {
 		if l := o.Leaders.LeaderOf(s); l.Known && !seen[s] {
@@ -57,13 +68,7 @@ func (o *Observer) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) m
 	o.queryNodes(requests, func(node metadata.NodeID, positions []logPosition) {
 		o.queryInBatches(ctx, node, positions, all.put)
 	})
-	ends := make(map[storage.RaftGroupID]int64, len(all.ends))
-	for p, e := range all.ends {
-		if e.Known { // false if the node lost leadership
-			ends[p.RaftGroup] = e.End
-		}
-	}
-	return ends
+	return all.ends
 }
 
 // queryNodes calls query concurrently for each node and waits for all calls.

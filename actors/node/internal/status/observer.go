@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
@@ -97,6 +98,7 @@ type Options struct {
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
 	// LastJoinError returns the error of the last failed join attempt, or "".
 	LastJoinError func() string
+	HistoryStore  *history.Store // nil if the console is disabled
 }
 
 // Observer monitors the local node and, through peer reports, the cluster. It is safe for
@@ -132,6 +134,7 @@ func (o *Observer) RegisterRPCs(t *rpc.Registry) {
 	quarantinedRPC.HandleInGoroutine(t, o.handleQuarantined)
 	blockedGroupsRPC.HandleInGoroutine(t, o.handleBlockedGroups)
 	knownProducersRPC.HandleInGoroutine(t, o.handleKnownProducers)
+	historyRPC.HandleInGoroutine(t, o.handleHistory)
 	throttledRPC.HandleInGoroutine(t, o.handleThrottled)
 	trendsRPC.HandleInGoroutine(t, o.handleTrends)
 }

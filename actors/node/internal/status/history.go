@@ -1,0 +1,106 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// historyRPC returns the receiver's recent samples and events. Older versions reject it.
+var historyRPC = rpc.Method[history.Query, history.Report]{Name: "history"}
+
+func (o *Observer) handleHistory(_ metadata.NodeID, q history.Query) (history.Report, error) {
+	if o.HistoryStore == nil {
+		return history.Report{}, errors.New("history is not recorded because the console is disabled")
+	}
+	r := o.HistoryStore.Read(q)
+	r.Node = int32(o.nodeCtx.ID)
+	return r, nil
+}
+
+// History returns the reports of all nodes in ID order, and the nodes that provided no report.
+func (o *Observer) History(ctx context.Context, q history.Query) (all []history.Report, missing []metadata.NodeID) {
+	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
+	defer cancel()
+	ids := slices.Sorted(maps.Keys(o.nodeCtx.Image().Nodes))
+	reports, errs := make([]history.Report, len(ids)), make([]error, len(ids))
+	var calls []func()
+	for i, id := range ids {
+		calls = append(calls, func() { reports[i], errs[i] = o.fetchHistory(ctx, id, q) })
+	}
+	actors.RunConcurrently(o.nodeCtx, calls...)
+	for i, id := range ids {
+		if errs[i] != nil {
+			missing = append(missing, id)
+		} else {
+			all = append(all, reports[i])
+		}
+	}
+	return all, missing
+}
+
+func (o *Observer) fetchHistory(ctx context.Context, id metadata.NodeID, q history.Query) (history.Report, error) {
+	if id == o.nodeCtx.ID {
+		return o.handleHistory(id, q)
+	}
+	if !o.nodeCtx.Alive(id) {
+		return history.Report{}, errors.New("node is down")
+	}
+	return historyRPC.Call(ctx, o.nodeCtx.Transport, id, q)
+}
+
+// HistoryReading returns the inputs of a history sample and extends each group's lag history.
+// Unlike Observe, it sends no messages to replicas and does not read the disk.
+func (o *Observer) HistoryReading(ctx context.Context) history.Reading {
+	stats := o.Server.Stats()
+	return history.Reading{
+		At: o.nodeCtx.Now(), BytesIn: stats.BytesIn, BytesOut: stats.BytesOut,
+		ProduceLatency: o.Stages.Request.Read(), Lag: o.sampleLag(ctx),
+	}
+}
+
+// sampleLag returns the total offset lag of the locally coordinated groups. It returns -1 if a
+// partition leader did not respond, because a partial sum would look like a recovery.
+func (o *Observer) sampleLag(ctx context.Context) (total int64) {
+	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
+	defer cancel()
+	groups, image := o.listGroups(ctx), o.nodeCtx.Image()
+	var raftGroups []storage.RaftGroupID
+	for _, g := range groups {
+		for _, c := range g.Offsets {
+			if p := image.Partition(c.Topic, c.Partition); p != nil {
+				raftGroups = append(raftGroups, p.RaftGroup)
+			}
+		}
+	}
+	bounds, complete := o.logBounds(ctx, raftGroups), true
+	for _, g := range groups {
+		stats := GroupStats{Group: g.Group, CommittedOffsets: len(g.Offsets)}
+		for _, c := range g.Offsets {
+			p := image.Partition(c.Topic, c.Partition)
+			if p == nil {
+				continue
+			}
+			e := bounds[logPosition{p.RaftGroup, boundsOnlyOffset}]
+			if !e.Known {
+				complete = false
+				continue
+			}
+			lag := e.lag(c.Offset)
+			total += lag
+			stats.Lags = append(stats.Lags, PartitionLag{Topic: c.Topic, Partition: c.Partition, Records: lag})
+		}
+		o.recordLag([]GroupStats{stats})
+	}
+	if !complete {
+		return -1
+	}
+	return total
+}
