@@ -18,11 +18,16 @@ func TestConsoleShowsLagHistory(t *testing.T) {
 	var committed kadm.Offsets
 	committed.AddOffset("t", 0, 0, -1)
 	admin := kadm.NewClient(client)
-	if err := admin.CommitAllOffsets(t.Context(), "billing", committed); err != nil {
-		t.Fatal(err)
-	}
-	if page := getPage(t, b, "/console/group?name=billing"); strings.Contains(page, "<svg") {
-		t.Errorf("page shows a chart for a single sample:\n%s", page)
+	// Retry with a new group if the history sampler adds a second sample.
+	for group := "g"; ; group += "g" {
+		if err := admin.CommitAllOffsets(t.Context(), group, committed); err != nil {
+			t.Fatal(err)
+		}
+		if page := getPage(t, b, "/console/group?name="+group); !strings.Contains(page, "<svg") {
+			break
+		} else if len(group) == 10 {
+			t.Fatalf("page shows a chart for a single sample:\n%s", page)
+		}
 	}
 	if err := admin.CommitAllOffsets(t.Context(), "shipping", committed); err != nil {
 		t.Fatal(err)
@@ -34,7 +39,8 @@ func TestConsoleShowsLagHistory(t *testing.T) {
 		}
 	}
 	checkContains(t, getPage(t, b, "/console/groups"), `<a href="/console/group?name=shipping">shipping</a>`,
-		`aria-label="consumer lag in the last `, `peak 2"><polyline points="0.0,1.0 120.0,1.0"/>`)
+		`aria-label="consumer lag in the last `, `peak 2"><polyline points="0.0,1.0 `, ` 120.0,1.0"/>`)
+	checkContains(t, getPage(t, b, "/console/group?name=shipping"), "peak 2\u00a0offsets")
 }
 
 // Throttled clients are listed with their client IDs escaped.

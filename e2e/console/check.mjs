@@ -3,6 +3,7 @@
 // screenshots, and arguments select scenarios by name. --short runs fewer scenarios with one
 // display mode per page.
 import { readFileSync } from 'node:fs'
+import { adminForms, charts, events, logout } from './admin.mjs'
 import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, start } from './cluster.mjs'
 import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
 import { browserPath, chromium, only, short, until } from './tools.mjs'
@@ -19,6 +20,7 @@ async function links(open, cluster) {
     if (!response.headers()['content-type'].startsWith('text/html')) continue // not a page
     for (const href of await tab.page.$$eval('a[href]', all => all.map(a => a.href))) {
       const url = new URL(href)
+      if (/\/(settings|add-partitions|delete)$/.test(url.pathname)) continue // covered by adminForms
       const kind = url.pathname.replace(/\/\d+/g, '/N') + [...url.searchParams.keys()].sort()
       const page = url.origin === cluster.root && /^\/(console\/|statusz)(?!login)/.test(url.pathname) && !/\/(key|value)$/.test(url.pathname)
       if (page && !kinds.has(kind)) kinds.set(kind, url.pathname + url.search)
@@ -32,11 +34,12 @@ async function everyPage(open) {
   const tab = await open()
   for (const [path, ...texts] of [
     ['', 'nodes up 3 of 3'], ['nodes/1', 'orders-0'], ['topics', 'payments', 'retention.ms = 3600000'], ['new-topic'],
-    ['topics/orders', 'retention.ms'], ['topics/payments/0', 'open since offset 2'], ['topics/orders/new'],
+    ['topics/orders', 'retention.ms', 'billing'], ['topics/payments/0', 'open since offset 2'], ['topics/orders/new'],
     ['topics/payments/messages', 'aborted taken back', 'open undecided'], ['topics/orders/2/0', 'traced'], ['topics/dlq.orders/0/0/redrive'],
     ['groups', 'billing', 'crew', shown], ['group?name=billing', 'orders-0 3 6 3'], ['group/reset?name=billing'],
     ['group/letters?name=crew', `orders-0 at ${unsafeInteger}`], ['group/redrive?name=crew'],
     ['transactions', `${shown} Ongoing`], ['access', 'alice', 'shelf-0'], ['quotas', 'alice'],
+    ['events'], ['access/new-acl'],
   ]) {
     await tab.go('/console/' + path)
     await tab.expectText(...texts)
@@ -119,7 +122,7 @@ async function limited(open) {
   for (const [path, status, ...texts] of [
     ['topics', 200, 'Topics 1 ', 'orders'], ['topics/orders/messages', 200, 'traced'], ['topics/orders/0', 200, 'replica status is hidden'],
     ['groups', 200, 'Groups 1 ', 'billing'], ['group?name=billing', 200, 'orders-0'], ['transactions', 200, 'Transactions 0 '],
-    ['access', 200, 'cannot list ACLs'], ['quotas', 403], ['', 403], ['nodes/1', 403],
+    ['access', 200, 'cannot list ACLs'], ['quotas', 403], ['', 403], ['nodes/1', 403], ['events', 403],
   ]) {
     await tab.go('/console/' + path, status)
     await tab.expectText('alice', ...texts)
@@ -267,7 +270,7 @@ async function deadNode(open, cluster) {
 // The open transaction expires after 15 minutes, so it is checked first. Mutating scenarios run
 // last.
 const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
-  withoutScripts, liveTail, forms, reset, redrive, redriveAll, throttled, deadNode]
+  withoutScripts, liveTail, forms, reset, redrive, redriveAll, throttled, adminForms, logout, charts, deadNode, events]
 const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous]
 
 async function runScenario(scenario, browser, cluster) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 )
 
@@ -23,6 +24,7 @@ type clusterView struct {
 	BytesLeft int64 // remaining in running reassignments
 	Rate      int64 // bytes per second
 	Nodes     []nodeRow
+	History   historyView
 }
 
 type nodeRow struct {
@@ -80,6 +82,9 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 	v := &pageData{Title: "Cluster", Body: p, RefreshSeconds: 5}
 	status, err := c.options.Node.Cluster(ctx)
 	v.addWarning("cannot load reassignments", err)
+	p.History, err = c.loadHistory(ctx, r, history.Query{Samples: true, Events: overviewEventsFetched})
+	v.addWarning("cannot load history", err)
+	p.History.Events = p.History.Events[:min(len(p.History.Events), overviewEventsShown)]
 	for _, n := range h.Nodes {
 		row := nodeRow{Node: n, IsLocal: n.ID == c.options.Node.Self()}
 		if n.Up {

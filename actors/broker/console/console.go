@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
@@ -26,6 +27,7 @@ type Node interface {
 	Health(context.Context) health.Cluster
 	Cluster(context.Context) (node.ClusterStatus, error)
 	Topic(ctx context.Context, topic string) ([]node.ReplicaStatus, error)
+	History(context.Context, history.Query) (reports []history.Report, missing []metadata.NodeID)
 	Throttled(context.Context) ([]node.Throttled, error)
 	Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series
 }
@@ -118,6 +120,12 @@ func (c *Console) registerRoutes() {
 	c.mux.HandleFunc("GET "+Path+"quotas", c.pageHandler("quotas", c.quotasPage))
 	c.mux.HandleFunc("GET "+Path+"nodes/{node}", c.pageHandler("node", c.nodePage))
 	c.mux.HandleFunc("GET "+Path+"login", c.handleLogin)
+	c.mux.HandleFunc("GET "+Path+"logout", c.pageHandler("form", c.logoutPage))
+	c.mux.HandleFunc("POST "+Path+"logout", c.handleLogout)
+	c.mux.HandleFunc("GET "+Path+"events", c.pageHandler("events", c.eventsPage))
+	for _, a := range adminActions {
+		c.registerAdminAction(a)
+	}
 	for _, form := range []struct {
 		path, name string
 		page       func(context.Context, *http.Request) (*pageData, error)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
 	"github.com/troupe-mq/troupe/actors/supervisor"
@@ -28,6 +29,7 @@ type fakeNode struct {
 
 	throttled []node.Throttled
 	trends    []lagtrend.Series
+	reports   []history.Report
 }
 
 func (t fakeNode) Self() metadata.NodeID                                       { return 1 }
@@ -37,6 +39,10 @@ func (t fakeNode) Topic(context.Context, string) ([]node.ReplicaStatus, error) {
 func (t fakeNode) Throttled(context.Context) ([]node.Throttled, error)         { return t.throttled, t.err }
 func (t fakeNode) Trends(context.Context, metadata.NodeID, []lagtrend.Group) []lagtrend.Series {
 	return t.trends
+}
+
+func (t fakeNode) History(context.Context, history.Query) ([]history.Report, []metadata.NodeID) {
+	return t.reports, nil
 }
 
 func getPage(t *testing.T, h http.Handler, path string) (int, string) {

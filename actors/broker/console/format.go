@@ -20,6 +20,7 @@ var templateFuncs = template.FuncMap{
 	"offsets": hasLogStats.offsetCount, "unstableOffsets": hasLogStats.unstableOffsets,
 	"preview": content.oneLinePreview, "isDeadLetter": (*messageView).isDeadLetter,
 	"countOrDash": formatCountOrDash, "rate": formatRate, "role": formatRole, "kind": problemLabel,
+	"lagChart": lagChart, "topicsOf": topicsOf, "editQuotaURL": editQuotaURL,
 	"sections": func() []section { return sections },
 	"bytes":    formatBytes, "count": formatCount, "since": formatAge, "ms": func(ms int64) string {
 		return formatDuration(time.Duration(ms) * time.Millisecond)
@@ -38,6 +39,7 @@ var sections = []section{
 	{"topics", "topics", "Topics"},
 	{"groups", "groups", "Groups"},
 	{"transactions", "transactions", "Transactions"},
+	{"events", "events", "Events"},
 	{"access", "access", "Access"},
 	{"quotas", "quotas", "Quotas"},
 }

@@ -141,8 +141,8 @@ func loadOffsetLag(ctx context.Context, client *userClient, all []*group) error 
 	return errors.Join(errs...)
 }
 
-// loadLagHistory records the groups' current lag and fills in their history. For a newly viewed
-// group it fetches earlier samples from the coordinator.
+// loadLagHistory records the groups' current lag and fills in their history. For a group that was
+// not viewed recently, it fetches earlier samples from the coordinator.
 func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 	uncached, keys := map[int32][]*group{}, map[int32][]lagtrend.Group{}
 	for _, g := range all {
@@ -151,7 +151,8 @@ func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 			continue
 		}
 		key, isNew := lagtrend.NewGroup(g.Name, measured), false
-		if g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag); isNew {
+		g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag)
+		if n := len(g.Trend); isNew || n < 2 || g.Trend[n-1].At-g.Trend[n-2].At > time.Minute.Milliseconds() {
 			uncached[g.Coordinator], keys[g.Coordinator] =
 				append(uncached[g.Coordinator], g), append(keys[g.Coordinator], key)
 		}

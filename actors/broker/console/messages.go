@@ -44,6 +44,8 @@ type messageQuery struct {
 	From      string // newest, start, time or offset
 	At        string // the time or the offset
 	Key, Find string
+	Header    string // condition for hasHeader
+	Field     string // condition for hasJSONField
 	Count     int
 	Format    string
 	Live      bool
@@ -78,6 +80,8 @@ func parseMessageQuery(r *http.Request) messageQuery {
 		At:        strings.TrimSpace(r.FormValue("at")),
 		Key:       r.FormValue("key"),
 		Find:      r.FormValue("find"),
+		Header:    formText(r, "header"),
+		Field:     formText(r, "field"),
 		Format:    r.FormValue("as"),
 		Live:      r.FormValue("live") != "",
 		query:     r.URL.Query(),
@@ -90,12 +94,13 @@ func parseMessageQuery(r *http.Request) messageQuery {
 
 // recordFilter returns the query's record predicate, or nil if all records match.
 func (a *messageQuery) recordFilter() func(batch.Record) bool {
-	if a.Key == "" && a.Find == "" {
+	if a.Key == "" && a.Find == "" && a.Header == "" && a.Field == "" {
 		return nil
 	}
 	key, find := []byte(a.Key), []byte(a.Find)
 	return func(r batch.Record) bool {
-		if a.Key != "" && !bytes.Equal(r.Key, key) {
+		if a.Key != "" && !bytes.Equal(r.Key, key) || a.Header != "" && !hasHeader(r.Headers, a.Header) ||
+			a.Field != "" && !hasJSONField(r.Value, a.Field) {
 			return false
 		}
 		return a.Find == "" || bytes.Contains(r.Value, find) || bytes.Contains(r.Key, find) ||

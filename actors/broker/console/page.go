@@ -132,11 +132,13 @@ func httpStatusOf(err error) int {
 	return http.StatusBadGateway
 }
 
+const basicChallenge = `Basic realm="troupe", charset="UTF-8"`
+
 // renderError responds with an error page.
 func (c *Console) renderError(w http.ResponseWriter, r *http.Request, err error) {
 	status := httpStatusOf(err)
 	if status == http.StatusUnauthorized {
-		w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
+		w.Header().Set("WWW-Authenticate", basicChallenge)
 	}
 	c.renderPage(w, r, status, "error", &pageData{Title: http.StatusText(status), Body: formatError(err)})
 }

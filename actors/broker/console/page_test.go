@@ -11,6 +11,7 @@ import (
 var pageBodies = map[string]any{
 	"access": &accessView{}, "cluster": &clusterView{}, "error": "", "group": &groupView{}, "groups": &groupsView{},
 	"dead-letters": &deadLettersView{}, "message": &messageView{}, "messages": &messagesView{},
+	"events": &eventsView{}, "form": &adminForm{},
 	"new-message": produceForm{},
 	"new-topic":   newTopicForm{}, "node": &nodeView{}, "partition": &partitionView{}, "quotas": &quotasView{},
 	"redrive": &redriveView{}, "redrive-job": &redriveJobView{}, "reset": &resetView{}, "topic": &topicView{},

@@ -26,6 +26,9 @@ type topicView struct {
 	Settings []setting // topic-level overrides
 	Defaults []setting // settings without an override
 	pager
+
+	Groups            []*group
+	GroupsNotSearched int // groups beyond maxGroupsSearched
 }
 
 type partitionRow struct {
@@ -101,6 +104,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 		rows = append(rows, partitionRowOf(part, e))
 	}
 	p.pager, p.Rows = paginate(r, rows)
+	v.addWarning("cannot list all consumer groups", p.loadGroups(ctx, client, &all))
 	return v, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -229,5 +228,5 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 	if err != nil && resp.ErrMessage != "" {
 		err = httpError{httpStatusOf(err), resp.ErrMessage}
 	}
-	return Path + "topics/" + url.PathEscape(name), err
+	return topicURL(name), err
 }

@@ -1,0 +1,138 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const quotasURL = Path + "quotas"
+
+// defaultEntityName is Kafka's notation for the default entity of a type.
+const defaultEntityName = "<default>"
+
+var quotaEntityTypes = []string{"user", "client-id", "ip"}
+
+// quotaFields returns an input for each quota, and a hidden field with each current value.
+func quotaFields(current kadm.ClientQuotaValues) (fields []formField) {
+	for _, key := range slices.Sorted(maps.Keys(quotaFormats)) {
+		f := formField{Name: key, Label: key}
+		for _, v := range current {
+			if v.Key == key {
+				f.Value = strconv.FormatFloat(v.Value, 'f', -1, 64)
+			}
+		}
+		fields = append(fields, f, formField{Name: "original_" + key, Type: "hidden", Value: f.Value})
+	}
+	return fields
+}
+
+func setQuotaForm(context.Context, *userClient, *http.Request) (*adminForm, error) {
+	form := &adminForm{
+		Title: "Set quota", Back: quotasURL,
+		Help: "Specify a user, a client ID, both, or an IP address. Enter " + defaultEntityName + " for the default " +
+			"entity. Rates are per second and per node. An IP address supports only connection_creation_rate.",
+	}
+	for _, t := range quotaEntityTypes {
+		form.Fields = append(form.Fields, formField{Name: t, Label: t})
+	}
+	form.Fields = append(form.Fields, quotaFields(nil)...)
+	return form, nil
+}
+
+func setQuota(ctx context.Context, client *userClient, r *http.Request) (string, error) {
+	var entity kadm.ClientQuotaEntity
+	for _, t := range quotaEntityTypes {
+		if name := formText(r, t); name == defaultEntityName {
+			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: t})
+		} else if name != "" {
+			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: t, Name: &name})
+		}
+	}
+	return alterQuota(ctx, client, r, entity)
+}
+
+// editQuotaURL encodes an entity for parseQuotaEntity. Any name is valid, including an empty name.
+func editQuotaURL(entity []kadm.ClientQuotaEntityComponent) string {
+	q := url.Values{}
+	for _, c := range entity {
+		if c.Name == nil {
+			q.Add("default", c.Type)
+		} else {
+			q.Set(c.Type, *c.Name)
+		}
+	}
+	return quotasURL + "/edit?" + q.Encode()
+}
+
+func parseQuotaEntity(q url.Values) (entity kadm.ClientQuotaEntity) {
+	for _, t := range quotaEntityTypes {
+		if q.Has(t) {
+			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: t, Name: new(q.Get(t))})
+		} else if slices.Contains(q["default"], t) {
+			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: t})
+		}
+	}
+	return entity
+}
+
+func editQuotaForm(ctx context.Context, client *userClient, r *http.Request) (*adminForm, error) {
+	entity := parseQuotaEntity(r.URL.Query())
+	var filter []kadm.DescribeClientQuotaComponent
+	for _, c := range entity {
+		match := kmsg.QuotasMatchTypeExact
+		if c.Name == nil {
+			match = kmsg.QuotasMatchTypeDefault
+		}
+		filter = append(filter, kadm.DescribeClientQuotaComponent{Type: c.Type, MatchName: c.Name, MatchType: match})
+	}
+	found, err := client.DescribeClientQuotas(ctx, true, filter)
+	if err != nil || len(found) != 1 {
+		return nil, cmp.Or(err, notFound("no quota is configured for "+entity.String()))
+	}
+	return &adminForm{
+		Title: "Change quota", Subject: entity.String(), Back: quotasURL,
+		Help:   "Rates are per second and per node. Clear a value to remove the limit.",
+		Fields: append(quotaFields(found[0].Values), confirmCheckbox("Allow the removal of limits")),
+	}, nil
+}
+
+func editQuota(ctx context.Context, client *userClient, r *http.Request) (string, error) {
+	return alterQuota(ctx, client, r, parseQuotaEntity(r.URL.Query()))
+}
+
+// alterQuota applies the limits that the user changed.
+func alterQuota(ctx context.Context, client *userClient, r *http.Request, e kadm.ClientQuotaEntity) (string, error) {
+	entry := kadm.AlterClientQuotaEntry{Entity: e}
+	for _, key := range slices.Sorted(maps.Keys(quotaFormats)) {
+		text := formText(r, key)
+		if text == r.PostFormValue("original_"+key) {
+			continue
+		}
+		value, err := strconv.ParseFloat(text, 64)
+		if text == "" {
+			err = requireCheckbox(r, "this removes the limit "+key)
+		} else if err != nil {
+			err = badInput(key + " must be a number, got " + strconv.Quote(text))
+		}
+		if err != nil {
+			return "", err
+		}
+		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: key, Value: value, Remove: text == ""})
+	}
+	if len(e) == 0 || len(entry.Ops) == 0 {
+		return "", badInput("specify an entity and change at least one limit")
+	}
+	results, err := client.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
+	for _, result := range results {
+		err = cmp.Or(err, withBrokerMessage(result.Err, result.ErrMessage))
+	}
+	return quotasURL, err
+}

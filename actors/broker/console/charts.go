@@ -1,0 +1,160 @@
+package console
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/node/lagtrend"
+)
+
+// Dimensions of a chart's SVG view box.
+const chartWidth, chartHeight = 720, 100
+
+// minChartSpan is the initial length of the time axis, which grows to history.Window.
+const minChartSpan = 2 * time.Minute
+
+// chart is the template data for a line chart whose vertical axis starts at zero.
+type chart struct {
+	Title, Scope string
+	Peak         string // top of the vertical axis; empty if the chart has no data
+	From, To     string
+	Lines        []chartLine
+}
+
+type chartLine struct {
+	Label, Latest string
+	Path          string // SVG path data
+}
+
+// chartSeries holds one value per timestamp of its chart. A negative value is unknown.
+type chartSeries struct {
+	label  string
+	values []int64
+}
+
+// timeAxis holds the ascending timestamps of a chart. All fields are in milliseconds.
+type timeAxis struct {
+	times  []int64
+	now    int64
+	maxGap int64 // points that are further apart are not connected
+}
+
+func (a timeAxis) plot(title, scope string, format func(int64) string, series ...chartSeries) chart {
+	from := a.now - minChartSpan.Milliseconds()
+	if len(a.times) > 0 {
+		from = min(from, a.times[0])
+	}
+	clock := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("15:04") }
+	c := chart{Title: title, Scope: scope, From: clock(from), To: clock(a.now) + " UTC"}
+	peak := int64(-1)
+	for _, s := range series {
+		for _, v := range s.values {
+			peak = max(peak, v)
+		}
+	}
+	if peak >= 0 {
+		c.Peak = format(peak)
+	}
+	for _, s := range series {
+		var path strings.Builder
+		for i, v := range s.values {
+			if v < 0 {
+				continue
+			}
+			x := chartWidth * float64(a.times[i]-from) / float64(a.now-from)
+			y := chartHeight * (1 - float64(v)/float64(max(peak, 1)))
+			if i > 0 && s.values[i-1] >= 0 && a.times[i]-a.times[i-1] <= a.maxGap {
+				fmt.Fprintf(&path, "L%.0f %.1f", x, y)
+			} else {
+				fmt.Fprintf(&path, "M%.0f %.1fh0", x, y) // h0 draws an isolated point as a dot
+			}
+		}
+		line := chartLine{Label: s.label, Latest: "–", Path: path.String()}
+		if n := len(s.values); n > 0 && s.values[n-1] >= 0 {
+			line.Latest = format(s.values[n-1])
+		}
+		c.Lines = append(c.Lines, line)
+	}
+	return c
+}
+
+// sampleDelay hides the newest interval until every node has had time to record it.
+const sampleDelay = 3 * time.Second
+
+// mergeSamples combines the nodes' samples by time. Percentiles cannot be added, so it uses the
+// highest value.
+func mergeSamples(reports []history.Report, now time.Time) map[int64]history.Sample {
+	merged := map[int64]history.Sample{}
+	for _, r := range reports {
+		for _, s := range r.Samples {
+			if age := now.Sub(time.UnixMilli(s.At)); age < sampleDelay || age > history.Window {
+				continue
+			}
+			if other, ok := merged[s.At]; ok {
+				s.BytesIn, s.BytesOut = s.BytesIn+other.BytesIn, s.BytesOut+other.BytesOut
+				s.P50, s.P99 = max(s.P50, other.P50), max(s.P99, other.P99)
+				if s.Lag < 0 || other.Lag < 0 {
+					s.Lag = -1
+				} else {
+					s.Lag += other.Lag
+				}
+			}
+			merged[s.At] = s
+		}
+	}
+	return merged
+}
+
+// clusterCharts returns the throughput, latency and lag charts.
+func clusterCharts(reports []history.Report, now time.Time) []chart {
+	samples := mergeSamples(reports, now)
+	axis := timeAxis{slices.Sorted(maps.Keys(samples)), now.UnixMilli(), history.Interval.Milliseconds()}
+	var in, out, p50, p99, lag []int64
+	for _, at := range axis.times {
+		s := samples[at]
+		in, out, lag = append(in, s.BytesIn), append(out, s.BytesOut), append(lag, s.Lag)
+		p50, p99 = append(p50, s.P50), append(p99, s.P99)
+	}
+	return []chart{
+		axis.plot("Throughput", "Kafka clients", func(n int64) string { return formatBytes(n) + "/s" },
+			chartSeries{"in", in}, chartSeries{"out", out}),
+		axis.plot("Produce latency", "slowest node", formatLatency, chartSeries{"p99", p99}, chartSeries{"p50", p50}),
+		axis.plot("Consumer lag", "all groups", formatOffsets, chartSeries{"lag", lag}),
+	}
+}
+
+// partialHistories describes the nodes that started later than the charts, which therefore
+// understate the earlier totals.
+func partialHistories(reports []history.Report, now time.Time) (notes []string) {
+	starts := make([]int64, len(reports))
+	for i, r := range reports {
+		if starts[i] = now.UnixMilli(); len(r.Samples) > 0 {
+			starts[i] = r.Samples[0].At
+		}
+	}
+	for i, start := range starts {
+		if start-slices.Min(starts) > 2*history.Interval.Milliseconds() {
+			notes = append(notes, fmt.Sprintf("Node %d is not included before %s UTC.",
+				reports[i].Node, time.UnixMilli(start).UTC().Format(time.TimeOnly)))
+		}
+	}
+	return notes
+}
+
+// lagChart returns the chart of one group's lag history.
+func lagChart(s lagtrend.Series) chart {
+	axis := timeAxis{now: time.Now().UnixMilli(), maxGap: (2 * time.Minute).Milliseconds()}
+	var lag []int64
+	for _, p := range s {
+		axis.times, lag = append(axis.times, p.At), append(lag, p.Records)
+	}
+	return axis.plot("Consumer lag", "up to one hour", formatOffsets, chartSeries{"lag", lag})
+}
+
+func formatLatency(ns int64) string { return formatRate(float64(ns)/1e6) + " ms" }
+
+func formatOffsets(n int64) string { return pluralize(n, "offset") }

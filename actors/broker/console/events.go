@@ -1,0 +1,128 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+)
+
+// historyView is the template data for the charts and the event timeline.
+type historyView struct {
+	Charts []chart
+	Events []eventRow // newest first
+	Notes  []string   // describe missing data
+}
+
+// eventsView is the template data for one page of the timeline.
+type eventsView struct {
+	historyView
+	Find         string
+	ProblemsOnly bool
+	pager
+}
+
+type eventRow struct {
+	At                   time.Time
+	Node                 int32
+	Level, Kind, Message string
+	Details              []string // as "name: value"
+}
+
+// Number of events that the overview requests from each node, and the number that it displays.
+const overviewEventsFetched, overviewEventsShown = 25, 5
+
+// loadHistory returns the history that the caller may view. The request must already have passed
+// authorizeClusterPage.
+func (c *Console) loadHistory(ctx context.Context, r *http.Request, q history.Query) (v historyView, err error) {
+	caller, err := c.authenticate(r)
+	if err != nil {
+		return v, err
+	}
+	allows := func(o authz.Operation, r authz.Resource) bool { return c.options.Gate.Allows(caller, o, r) }
+	reports, missing := c.options.Node.History(ctx, q)
+	if q.Samples {
+		v.Charts, v.Notes = clusterCharts(reports, time.Now()), partialHistories(reports, time.Now())
+	}
+	for _, id := range missing {
+		v.Notes = append(v.Notes, fmt.Sprintf("Node %d is not included because its history is unavailable.", id))
+	}
+	for _, report := range reports {
+		for _, e := range slices.Backward(report.Events) {
+			if attrs, visible := visibleAttrs(e, allows); visible {
+				v.Events = append(v.Events, eventRow{
+					time.UnixMilli(e.At), report.Node, slog.Level(e.Level).String(), e.Kind, e.Message,
+					formatAttrs(attrs),
+				})
+			}
+		}
+	}
+	slices.SortStableFunc(v.Events, func(a, b eventRow) int { return b.At.Compare(a.At) })
+	return v, nil
+}
+
+// resourceAttrs lists the event attributes that contain a resource name.
+var resourceAttrs = map[string]authz.Kind{
+	"topic": authz.Topic, "topics": authz.Topic, "group": authz.Group, "transactional_id": authz.TransactionalID,
+}
+
+// visibleAttrs returns the attributes that a user may view, or false if the event concerns a
+// resource that the user may not describe. Free text can contain any name or setting, so it
+// requires Alter on the cluster, which already allows a user to obtain every permission.
+func visibleAttrs(e history.Event, allows func(authz.Operation, authz.Resource) bool) (attrs []history.Attr, ok bool) {
+	if allows(authz.Alter, authz.ClusterResource) {
+		return e.Attrs, true
+	}
+	for _, a := range e.Attrs {
+		kind, isResource := resourceAttrs[a.Key]
+		switch {
+		case !isResource:
+			if a.Numeric || a.Key == "principal" {
+				attrs = append(attrs, a)
+			}
+		case kind == authz.Topic && strings.ContainsAny(a.Value, ", "): // formatted text cannot be authorized
+		case !a.Truncated && allows(authz.Describe, authz.Resource{Kind: kind, Name: a.Value}):
+			attrs = append(attrs, a)
+		case a.Key != "topics":
+			return nil, false
+		}
+	}
+	return attrs, true
+}
+
+// formatAttrs returns one "name: value" string per attribute, with list elements joined.
+func formatAttrs(attrs []history.Attr) (details []string) {
+	for i, a := range attrs {
+		if a.Truncated {
+			a.Value += "…"
+		}
+		if i > 0 && attrs[i-1].Key == a.Key {
+			details[len(details)-1] += ", " + a.Value
+		} else {
+			details = append(details, a.Key+": "+a.Value)
+		}
+	}
+	return details
+}
+
+func (c *Console) eventsPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	if err := c.authorizeClusterPage(r); err != nil {
+		return nil, err
+	}
+	h, err := c.loadHistory(ctx, r, history.Query{Events: history.MaxEvents})
+	if err != nil {
+		return nil, err
+	}
+	p := &eventsView{historyView: h, Find: formText(r, "find"), ProblemsOnly: r.FormValue("problems") != ""}
+	p.pager, p.Events = paginate(r, slices.DeleteFunc(h.Events, func(e eventRow) bool {
+		text := strings.ToLower(e.Kind + " " + e.Message + " " + strings.Join(e.Details, " "))
+		return p.ProblemsOnly && e.Level == slog.LevelInfo.String() || !strings.Contains(text, strings.ToLower(p.Find))
+	}))
+	return &pageData{Title: "Events", Body: p, RefreshSeconds: 10}, nil
+}

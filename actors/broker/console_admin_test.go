@@ -1,0 +1,69 @@
+package broker_test
+
+import (
+	"net/http"
+	"net/url"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Administrative forms require confirmation and the user's own permissions. e2e/console checks their effects.
+func TestConsoleAdminFormsRequireConfirmationAndACLs(t *testing.T) {
+	b, options := startSecuredBroker(t)
+	newSuperUserClient(t, options, "orders")
+	const acl = "principal=User:alice&host=*&permission=allow&resource=topic&name=orders&pattern=literal&operation="
+	expect := func(user, path, form string, want int) {
+		t.Helper()
+		fields, err := url.ParseQuery(form)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// Take the CSRF token from a page that every user can load.
+		got, _ := submitForm(t, b, user, "/console/logout", fields, func(r *http.Request) {
+			r.URL, _ = r.URL.Parse(path)
+		})
+		if got != want {
+			t.Errorf("%s submitted %q to %s: got status %d, want %d", user, form, path, got, want)
+		}
+	}
+	for _, c := range []struct{ path, form, confirm string }{
+		{"access/new-acl", acl + "read", ""},
+		{"topics/orders/settings", "settings=retention.ms=1", "on"},
+		{"topics/orders/settings", "original=retention.ms=1", "on"},
+		{"topics/orders/add-partitions", "total=5", "on"},
+		{"topics/orders/delete", "", "orders"},
+		{"access/delete-acl?" + acl + "read", "", "on"},
+		{"access/new-user", "name=bob&password=a&repeat=a", ""},
+		{"access/password?name=bob", "password=b&repeat=b", "on"},
+		{"access/delete-user?name=bob", "", "bob"},
+		{"quotas/new", "user=<default>&producer_byte_rate=1000", ""},
+		{"quotas/edit?default=user", "original_producer_byte_rate=1000", "on"},
+	} {
+		expect("alice", c.path, c.form+"&confirm="+c.confirm, http.StatusForbidden)
+		if c.confirm != "" {
+			expect("admin", c.path, c.form, http.StatusBadRequest)
+		}
+		expect("admin", c.path, c.form+"&confirm="+c.confirm, http.StatusSeeOther)
+	}
+	expect("admin", "access/new-user", "name=alice&password=a&repeat=a", http.StatusBadRequest)
+	expect("admin", "access/delete-acl?"+acl+"any", "confirm=on", http.StatusBadRequest)
+	expect("alice", "group/delete?name=g", "confirm=g", http.StatusForbidden)
+	expect("alice", "logout", "", http.StatusUnauthorized)
+}
+
+func TestConsoleLinksTopicsAndGroups(t *testing.T) {
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "orders", 1, nil)
+	createTopic(t, client, "unread", 1, nil)
+	produceRecords(t, client, &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders"})
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 1, -1)
+	if err := kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets); err != nil {
+		t.Fatal(err)
+	}
+	checkContains(t, getPage(t, b, "/console/topics/orders"), `/console/group?name=billing`, `<td class="n">2</tr>`)
+	checkContains(t, getPage(t, b, "/console/topics/unread"), "No groups found")
+	checkContains(t, getPage(t, b, "/console/group?name=billing"), `href="/console/topics/orders"`)
+}
