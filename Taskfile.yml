@@ -31,7 +31,7 @@ tasks:
     cmds: ['CGO_ENABLED=0 .ci/go-build bin/troupe -o bin/troupe ./cmd/troupe']
 
   run-cluster:
-    desc: Run a local three-node cluster (-- --fresh deletes its data, -- --nodes 5 sets its size)
+    desc: Run a local three-node cluster (-- --demo adds sample traffic, -- --fresh deletes its data)
     deps: [build]
     interactive: true
     cmds: ['bin/troupe dev {{.CLI_ARGS}}']

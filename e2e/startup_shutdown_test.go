@@ -299,7 +299,7 @@ func TestLocalCluster(t *testing.T) {
 	local := func(args ...string) *process {
 		return startProcess(t, dir, append([]string{"dev", "--base-port", fmt.Sprint(base)}, args...)...)
 	}
-	r := local()
+	r := local("--verbose")
 	r.waitOutput("ready in", 30*time.Second)
 	r.waitOutput(fmt.Sprintf("kcat -b 127.0.0.1:%d", base), time.Second)
 	r.waitOutput("node-3 ", time.Second)
@@ -319,8 +319,11 @@ func TestLocalCluster(t *testing.T) {
 			transfers)
 	}
 
-	r = local()
-	r.waitOutput("ready in", 30*time.Second)
+	r = local("--demo")
+	r.waitOutput(fmt.Sprintf("Web console: http://127.0.0.1:%d/console/", base+2), 30*time.Second)
+	if got := consumeValues(t, base, "demo-orders", 1); len(got) == 0 || strings.Contains(r.output(), "node-1 ") {
+		t.Errorf("got %d sample records, want at least one and no node logs in the output:\n%s", len(got), r.output())
+	}
 	if got := consumeValues(t, base, "local", 3); !slices.Equal(got, want) {
 		t.Errorf("after a restart %q, want %q", got, want)
 	}

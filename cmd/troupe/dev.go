@@ -21,7 +21,7 @@ import (
 type devFlags struct {
 	dev.Options
 	fresh, untilStdin    bool
-	secure               bool
+	secure, verbose      bool
 	security             dev.SecurityOptions
 	memory, ports, print string
 	topics               []string
@@ -47,6 +47,7 @@ For usage, run curl http://127.0.0.1:9097 (the first node's port +5).
 In tests, pass --ports auto --print json --until-stdin-closes and read the addresses from the first output line.
 The cluster stops when the test closes standard input or exits.`,
 		Example: `  troupe dev
+  troupe dev --demo
   troupe dev --nodes 5 --fresh
   troupe dev --nodes 1 --sasl --as-version 3.9
   troupe dev --nodes 1 --ports auto --print json --until-stdin-closes --topic orders:6`,
@@ -65,6 +66,9 @@ The cluster stops when the test closes standard input or exits.`,
 		"stop when standard input closes, for example because the parent process exited")
 	f.StringArrayVar(&l.topics, "topic", nil, "topic to create at startup, as NAME or NAME:PARTITIONS")
 	f.StringVar(&l.Dir, "data", filepath.Join("data", "cluster"), "parent directory of the node data directories")
+	f.BoolVar(&l.Demo, "demo", false, "generate sample traffic in the topic demo-orders, with two consumer groups")
+	f.BoolVar(&l.verbose, "verbose", false,
+		"print node logs instead of writing them to nodes.log in the data directory")
 	f.BoolVar(&l.fresh, "fresh", false, "delete node data from previous runs")
 	f.BoolVar(&l.security.TLS, "tls", false,
 		"require TLS for Kafka clients and write client configuration files to the data directory")
@@ -153,6 +157,9 @@ func (l *devFlags) run(c *cobra.Command) error {
 			}
 			defer os.RemoveAll(l.Dir)
 		}
+	}
+	if !l.verbose && l.Ready == nil {
+		l.LogFile = filepath.Join(l.Dir, "nodes.log")
 	}
 	if l.fresh {
 		if err := deleteNodeData(l.Dir, l.Out); err != nil {

@@ -40,6 +40,9 @@ type Options struct {
 	Release string
 	// Color enables a different log prefix color for each node.
 	Color bool
+	// LogFile receives the output of all nodes. If it is empty, the output is written to Out.
+	LogFile string
+	Demo    bool // generate sample traffic
 }
 
 // Node is the configuration of one node.

@@ -147,6 +147,7 @@ type logMux struct {
 	mu    sync.Mutex
 	w     io.Writer
 	color bool
+	file  string // if set and writable, receives node output instead of w
 }
 
 // colors are the ANSI foreground colors assigned to nodes in round-robin order.
@@ -156,6 +157,9 @@ func (l *logMux) printNodeLine(id int, line string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	name := fmt.Sprintf("node-%d", id)
+	if l.file != "" && appendLog(l.file, name+" "+line) == nil {
+		return
+	}
 	if l.color {
 		name = fmt.Sprintf("\x1b[%dm%s\x1b[0m", colors[(id-1)%len(colors)], name)
 	}

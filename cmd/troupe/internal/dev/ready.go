@@ -110,6 +110,13 @@ func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 		table = append(table,
 			fmt.Sprintf("  node %d: Kafka %s, health %s/readyz, process %d", n.ID, n.Kafka, n.HTTP, n.PID))
 	}
+	table = append(table, "", "Web console: "+l.Nodes[0].HTTP+"/console/")
+	if c.options.LogFile != "" {
+		table = append(table, "Node logs:   "+c.options.LogFile+" (--verbose prints them here)")
+	}
+	if c.options.Demo {
+		table = append(table, "Demo:        one producer and two consumer groups use the topic "+demoTopic)
+	}
 	first, quickStart := l.Brokers[0], ""
 	if c.options.FirstMessage != nil {
 		quickStart = c.options.FirstMessage(first) + "\n"

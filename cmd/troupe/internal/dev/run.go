@@ -26,6 +26,7 @@ type cluster struct {
 	restartDue chan Node
 	children   map[int]*nodeProcess // by node ID
 	ready      bool
+	stopDemo   func()
 	backoffs   map[int]restartBackoff // by node ID
 	down       map[int]bool           // nodes that must not restart automatically
 	blocked    blockedPeers
@@ -70,18 +71,20 @@ func Run(ctx context.Context, o Options, signals <-chan os.Signal) error {
 		options:    o,
 		nodes:      nodes,
 		blocked:    blockedPeers{},
-		out:        &logMux{w: o.Out, color: o.Color},
+		out:        &logMux{w: o.Out, color: o.Color, file: o.LogFile},
 		died:       make(chan *nodeProcess, len(nodes)),
 		restartDue: make(chan Node, len(nodes)),
 		children:   map[int]*nodeProcess{},
 		backoffs:   map[int]restartBackoff{},
 		down:       map[int]bool{},
+		stopDemo:   func() {},
 		context:    ctx,
 		requests:   make(chan func()),
 		done:       make(chan struct{}),
 	}
 	defer c.killAll()
 	defer close(c.done)
+	defer func() { c.stopDemo() }()
 	return c.run(nodes, signals)
 }
 
@@ -106,6 +109,9 @@ func (c *cluster) run(nodes []Node, signals <-chan os.Signal) error {
 		case err = <-ready:
 			if err == nil {
 				c.ready = true
+				if c.options.Demo {
+					c.stopDemo = c.startDemo()
+				}
 				err = c.announceReady(nodes, time.Since(begin))
 			}
 		case dead := <-c.died:
@@ -169,6 +175,7 @@ func (c *cluster) scheduleRestart(n Node, reason string) {
 // which Run kills them.
 func (c *cluster) stopAll(signals <-chan os.Signal) error {
 	c.out.print("stopping: transferring partition leadership\n")
+	c.stopDemo()
 	var stopped sync.WaitGroup
 	for _, child := range c.children {
 		child.terminate()
