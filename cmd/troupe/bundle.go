@@ -51,7 +51,11 @@ Profiles are available only from nodes on this machine. Review the bundle before
 		Example: "  troupe bundle\n  troupe bundle --node a.example:9094,b.example:9094 --config /etc/troupe/troupe.yaml",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if len(nodes) == 0 {
-				nodes = []string{a.address}
+				s, err := a.settings()
+				if err != nil {
+					return err
+				}
+				nodes = s.Addresses
 			}
 			var redactor *bundle.Redactor
 			if !keepNames {
@@ -76,6 +80,7 @@ Profiles are available only from nodes on this machine. Review the bundle before
 		},
 	}
 	a.addFlags(c)
+	a.addConnectionFlags(c)
 	c.Flags().StringSliceVar(&nodes, "node", nil,
 		"HTTP addresses (metrics.listen) of the nodes to collect from; overrides --address")
 	c.Flags().StringVarP(&output,

@@ -19,9 +19,11 @@ func clusterCommand() *cobra.Command {
 		Use:   "cluster",
 		Short: "Inspect and manage a running cluster",
 		Long: `Inspect and manage a running cluster through the HTTP admin API of any node.
-To make changes, run the command on the node's machine or provide admin credentials.`,
+The commands use the addresses and credentials of your profile (see "troupe profile --help"). Remote logins require
+an https:// address in metrics.listen. On a node's machine, root and the node's user need no credentials.`,
 	}
 	a.addFlags(c)
+	a.addConnectionFlags(c)
 	c.AddCommand(statusCommand(a), readyCommand(a), maintenanceCommand(a), canRestartCommand(a), recoverCommand(a),
 		joinCommand(), decommissionCommand(a), replaceCommand(a), movesCommand(a), unpinCommand(a),
 		connectionsCommand(a))

@@ -1,13 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
-
 	"github.com/spf13/pflag"
+
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 )
 
 // addFormatFlags adds --format, which matches the client commands, and the older --json shorthand.
@@ -62,4 +64,29 @@ func normalizeFlagHelp(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		normalizeFlagHelp(sub)
 	}
+}
+
+// suggestFlag adds a correction to an unknown flag error.
+func suggestFlag(c *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok || unknown.GetSpecifiedShortnames() != "" {
+		return err
+	}
+	name := unknown.GetSpecifiedName()
+	if equivalent := suggest.FlagEquivalents[name]; equivalent != "" && c.Flag(strings.Fields(equivalent)[0]) != nil {
+		return fmt.Errorf("%w: use --%s", err, equivalent)
+	}
+	if strings.Contains(c.Use, " "+strings.ToUpper(name)) {
+		return fmt.Errorf("%w: pass it as an argument: %s", err, c.UseLine())
+	}
+	var names []string
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			names = append(names, f.Name)
+		}
+	})
+	if closest := suggest.Closest(name, names); closest != "" {
+		return fmt.Errorf("%w (did you mean --%s?)", err, closest)
+	}
+	return err
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// startSecureBroker starts a broker with HTTPS and authorization, and returns its URL and CA file.
+// startSecureBroker starts a broker with HTTPS and authorization, and returns it with its CA file.
 // The user root is a super user and guest has no permissions.
-func startSecureBroker(t *testing.T, auditFile string) (url, ca string) {
+func startSecureBroker(t *testing.T, auditFile string) (b *broker.Broker, ca string) {
 	t.Helper()
 	dir := t.TempDir()
 	write := func(name string, text []byte) string {
@@ -38,18 +38,21 @@ func startSecureBroker(t *testing.T, auditFile string) (url, ca string) {
 		t.Fatal(err)
 	}
 	authority, _ := a.PEM()
-	b, err := broker.Start(t.Context(), broker.Config{
+	b, err = broker.Start(t.Context(), broker.Config{
 		Node: node.Config{
-			ID:        1,
-			Dir:       dir,
-			Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
-			Control:   node.Endpoint{Listen: "127.0.0.1:0"},
-			Bulk:      node.Endpoint{Listen: "127.0.0.1:0"},
+			ID:  1,
+			Dir: dir,
+			Listeners: []node.Listener{
+				{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}, {Name: "SASL_SSL", Listen: "127.0.0.1:0"},
+			},
+			Control: node.Endpoint{Listen: "127.0.0.1:0"},
+			Bulk:    node.Endpoint{Listen: "127.0.0.1:0"},
 			Settings: map[string]string{
-				"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-				"super.users":           "User:root",
-				"ssl.keystore.location": write("broker.pem", slices.Concat(chain, key)),
-				"sasl.plain.users.file": write("users", []byte("root:secret\nguest:secret")),
+				"authorizer.class.name":   "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+				"sasl.enabled.mechanisms": "PLAIN",
+				"super.users":             "User:root",
+				"ssl.keystore.location":   write("broker.pem", slices.Concat(chain, key)),
+				"sasl.plain.users.file":   write("users", []byte("root:secret\nguest:secret")),
 			},
 		},
 		Environment: broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1),
@@ -66,14 +69,15 @@ func startSecureBroker(t *testing.T, auditFile string) (url, ca string) {
 	case <-time.After(2 * time.Minute):
 		t.Fatal("timed out waiting for broker readiness")
 	}
-	return "https://" + b.Addresses().HTTP, write("ca.pem", authority)
+	return b, write("ca.pem", authority)
 }
 
 // The admin API accepts authorized users and the local token. Denied requests return an error and
 // appear in the audit log.
 func TestAdminAPIAuthorizationOverHTTPS(t *testing.T) {
 	auditFile := filepath.Join(t.TempDir(), "audit")
-	url, ca := startSecureBroker(t, auditFile)
+	b, ca := startSecureBroker(t, auditFile)
+	url := "https://" + b.Addresses().HTTP
 	as := func(user string) string { return strings.Replace(url, "//", "//"+user+"@", 1) }
 	for _, c := range []struct{ address, args, want string }{
 		{as("root:secret"), "cluster maintenance on 1", ""},
@@ -93,8 +97,8 @@ func TestAdminAPIAuthorizationOverHTTPS(t *testing.T) {
 		}
 	}
 	a := adminClient{caFile: ca}
-	if client, err := a.newHTTPClient(); err != nil || !a.checkClock(t.Context(), client, url).Passed() {
-		t.Errorf("clock self-test over HTTPS failed: %v", err)
+	if result := a.checkClock(t.Context(), url); !result.Passed() {
+		t.Errorf("clock self-test over HTTPS failed: %+v", result)
 	}
 	for end := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {
 		text, err := os.ReadFile(auditFile)

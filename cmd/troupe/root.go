@@ -58,6 +58,7 @@ func rootCommand() *cobra.Command {
 		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), version()) },
 	})
 	c.AddCommand(docgen.TreeCommand(), docgen.ManCommand(version()))
+	c.SetFlagErrorFunc(suggestFlag)
 	normalizeFlagHelp(c)
 	return c
 }

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -23,39 +25,35 @@ const (
 
 func selfTestCommand() *cobra.Command {
 	var a adminClient
-	var dir, brokers string
-	var nodes, set []string
+	var dir string
+	var nodes []string
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "self-test", Short: "Measure disk performance, network latency and clock skew", Args: cobra.NoArgs,
 		Long: `Measure disk sync latency and write throughput with a temporary file, the round-trip time to each broker, and the clock
-skew between this machine and each node. Exit with code 1 if a test fails. Slow results are reported but do not fail.`,
+skew between this machine and each node. Exit with code 1 if a test fails. Slow results are reported but do not fail.
+The network test requires --brokers or --profile, and the clock test requires --address.`,
 		Example: "  troupe self-test --dir /var/lib/troupe\n  troupe self-test --brokers a.example:9092 --address a.example:9094,b.example:9094",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cli.SignalContext(c), selfTestTimeout)
 			defer cancel()
-			client, err := a.newHTTPClient()
-			if err != nil {
-				return err
-			}
 			all := selftest.CheckDisk(ctx, dir)
-			if brokers != "" {
-				network, err := checkNetwork(ctx, brokers, set)
+			if target := cmp.Or(c.Flag("brokers").Value.String(), c.Flag("profile").Value.String()); target != "" {
+				network, err := checkNetwork(ctx, cli.ToolFromFlags(c), target)
 				if err != nil {
 					return err
 				}
 				all = append(all, network...)
 			}
 			for _, node := range nodes {
-				all = append(all, a.checkClock(ctx, client, node))
+				all = append(all, a.checkClock(ctx, node))
 			}
 			return printSelfTest(c, all, asJSON)
 		},
 	}
 	f := c.Flags()
 	f.StringVar(&dir, "dir", ".", "directory on the disk to test")
-	f.StringVarP(&brokers, "brokers", "b", "", "bootstrap servers (host:port) for the network test")
-	f.StringArrayVarP(&set, "config-opt", "X", nil, "connection setting, as name=value (see troupe profile --help)")
+	a.addConnectionFlags(c)
 	f.StringSliceVar(&nodes, "address", nil, "HTTP addresses (metrics.listen) of the nodes for the clock skew test")
 	a.addCAFlag(f)
 	addFormatFlags(c, &asJSON)
@@ -64,12 +62,12 @@ skew between this machine and each node. Exit with code 1 if a test fails. Slow 
 
 // checkNetwork measures the latency to each broker. A connection failure is returned as a failed
 // result, not as an error.
-func checkNetwork(ctx context.Context, brokers string, set []string) ([]selftest.Result, error) {
-	k, err := cli.Connect(ctx, version(), brokers, set)
+func checkNetwork(ctx context.Context, t *cli.Tool, target string) ([]selftest.Result, error) {
+	t.Version = version()
+	k, err := t.Dial(ctx)
 	if errors.As(err, new(cli.Failure)) {
-		return []selftest.Result{
-			{Test: "network", Subject: brokers, Result: "failed", Measured: "cannot connect to any broker"},
-		}, nil
+		cause, _, _ := strings.Cut(err.Error(), "\n")
+		return []selftest.Result{{Test: "network", Subject: target, Result: "failed", Measured: cause}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -78,18 +76,18 @@ func checkNetwork(ctx context.Context, brokers string, set []string) ([]selftest
 	return selftest.CheckNetwork(ctx, k), nil
 }
 
-func (a adminClient) checkClock(ctx context.Context, client *http.Client, node string) selftest.Result {
+func (a adminClient) checkClock(ctx context.Context, node string) selftest.Result {
 	a.address = node
 	ctx, cancel := context.WithTimeout(ctx, clockCheckTimeout)
 	defer cancel()
 	sent := time.Now()
-	resp, err := a.sendRequest(ctx, client, http.MethodGet, "/healthz", "")
+	resp, err := a.request(ctx, http.MethodGet, "/healthz", nil)
 	if err != nil {
 		return selftest.Result{
 			Test:     "clock",
 			Subject:  a.redactedURL(),
 			Result:   "failed",
-			Measured: errors.Unwrap(err).Error(),
+			Measured: err.Error(),
 		}
 	}
 	_ = resp.Body.Close() // Only the Date header is needed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -34,13 +35,17 @@ Offline verification copies a few MiB to TMPDIR.`,
 	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
 	c.Flags().StringVar(&node.address, "address", "", "HTTP address (metrics.listen) of a running node")
 	node.addCAFlag(c.Flags())
-	c.MarkFlagsMutuallyExclusive("dir", "address")
+	node.addConnectionFlags(c)
+	onlineFlags := []string{"address", "profile", "brokers", "bootstrap-server"}
+	for _, name := range onlineFlags {
+		c.MarkFlagsMutuallyExclusive("dir", name)
+	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 		defer stop()
 		r := &storagecmd.Report{Out: c.OutOrStdout(), Progress: c.ErrOrStderr()}
 		err := error(nil)
-		if node.address != "" {
+		if slices.ContainsFunc(onlineFlags, c.Flags().Changed) {
 			err = verifyOnline(ctx, &node, r)
 		} else {
 			err = storagecmd.VerifyOffline(ctx, dir, r)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -33,10 +34,12 @@ func TestSelfTestUnreachableBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Close()
-	if all, err := checkNetwork(t.Context(), l.Addr().String(), nil); err != nil || len(all) != 1 || all[0].Passed() {
+	t.Setenv("TROUPE_BROKERS", l.Addr().String())
+	if all, err := checkNetwork(t.Context(), &cli.Tool{}, ""); err != nil || len(all) != 1 || all[0].Passed() {
 		t.Errorf("%+v, %v", all, err)
 	}
-	if _, err := checkNetwork(t.Context(), l.Addr().String(), []string{"nonsense"}); err == nil {
+	t.Setenv("TROUPE_X_SECURITY_PROTOCOL", "nonsense")
+	if _, err := checkNetwork(t.Context(), &cli.Tool{}, ""); err == nil {
 		t.Error("an invalid setting was accepted")
 	}
 }
@@ -101,6 +104,22 @@ func TestSuggestedEquivalentsExist(t *testing.T) {
 		}
 		if found, rest, err := c.Find(strings.Fields(foreign)); err == nil && len(rest) == 0 {
 			t.Errorf("%s needs no suggestion: it resolves to %s", foreign, found.CommandPath())
+		}
+	}
+}
+
+func TestUnknownFlagSuggestions(t *testing.T) {
+	for line, want := range map[string]string{
+		"topic create t --partitons 3":          "(did you mean --partitions?)",
+		"cluster status --profle p":             "(did you mean --profile?)",
+		"topic list --bootstrap-servers a:1":    "(did you mean --bootstrap-server?)",
+		"consume t --from-beginning":            "use --offset start",
+		"topic create t --replication-factor 3": "use --replicas",
+		"produce --topic t":                     "troupe produce TOPIC [VALUE…] [flags]",
+		"topic list --from-beginning":           "unknown flag: --from-beginning",
+	} {
+		if _, err := runLine(line); err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("troupe %s: got %v, want suffix %q", line, err, want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
@@ -65,4 +66,27 @@ func TestProduceTimesOutWithoutQuorum(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Error("produce is still waiting for input after its timeout")
 	}
+}
+
+// The client retries these errors internally, so this test depends on the format of its debug log.
+func TestTimeoutReportsLastBrokerError(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Topic("t", 1))}
+	s.cluster.Control(func(request kmsg.Request) (kmsg.Response, error, bool) {
+		s.cluster.KeepControl()
+		switch resp := request.ResponseKind().(type) {
+		case *kmsg.ProduceResponse:
+			topic, p := request.(*kmsg.ProduceRequest).Topics[0], kmsg.NewProduceResponseTopicPartition()
+			p.ErrorCode = kerr.NotEnoughReplicas.Code
+			resp.Topics = []kmsg.ProduceResponseTopic{
+				{Topic: topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{p}},
+			}
+			return resp, nil, true
+		case *kmsg.CreateTopicsResponse:
+			resp.Topics = []kmsg.CreateTopicsResponseTopic{{Topic: "u", ErrorCode: kerr.NotController.Code}}
+			return resp, nil, true
+		}
+		return nil, nil, false
+	})
+	s.awaitOutput(expect{line: "produce t x --timeout 1s", err: "last broker error: NOT_ENOUGH_REPLICAS", code: 1})
+	s.awaitOutput(expect{line: "topic create u --timeout 1s", err: "NOT_CONTROLLER", code: 1})
 }

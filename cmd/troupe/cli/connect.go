@@ -14,7 +14,7 @@ import (
 // list of host:port; if empty, the environment and profile apply. The name=value pairs in set
 // override both.
 func Connect(ctx context.Context, version, brokers string, set []string, extraOpts ...kgo.Opt) (*kgo.Client, error) {
-	return (&Tool{Version: version, brokers: brokers, set: set}).dial(ctx, extraOpts...)
+	return (&Tool{Version: version, brokers: brokers, set: set}).Dial(ctx, extraOpts...)
 }
 
 // SanitizeRecord applies SanitizeForTerminal if out is a terminal, and returns text unchanged

@@ -48,12 +48,16 @@ var errorHints = map[*kerr.Error]string{
 	kerr.ResourceNotFound:            "use the corresponding list command to see existing resources",
 	kerr.DelegationTokenAuthDisabled: "start every node with the same delegation.token.secret.key",
 
+	kerr.TransactionalIDAuthorizationFailed: "an administrator must grant an ACL: `troupe acl create --help`",
 	kerr.DelegationTokenRequestNotAllowed:   "authenticate with SASL or a certificate instead of a delegation token",
 	kerr.DelegationTokenAuthorizationFailed: "creating a token for another user requires create_tokens on that user",
 }
 
 // ErrorHint returns a remedy for a Kafka error, or "" if none is defined.
 func ErrorHint(err *kerr.Error) string { return errorHints[err] }
+
+const timeoutMessage = "timed out waiting for the cluster (increase --timeout, or check a node with `troupe " +
+	"explain node ID`)"
 
 // DescribeError formats err for users, including the broker's message and a remedy if available.
 func DescribeError(err error, message string) string {
@@ -73,8 +77,7 @@ func DescribeError(err error, message string) string {
 	case text == "unknown broker":
 		text = "broker not found (run `troupe broker list` to list brokers)"
 	case errors.Is(err, context.DeadlineExceeded):
-		text = "timed out waiting for the cluster (increase --timeout, or check a node with `troupe " +
-			"explain node ID`)"
+		text = timeoutMessage
 	}
 	return text
 }

@@ -101,7 +101,9 @@ func (t *Tool) ProfileCommand() *cobra.Command {
 			"Settings:\n" + settingsHelp(),
 		Example: `  troupe profile set prod bootstrap.servers=a.example:9092 security.protocol=SASL_SSL sasl.username=alice
   troupe profile use prod
-  TROUPE_X_SASL_PASSWORD=… troupe topic list`,
+  TROUPE_X_SASL_PASSWORD=… troupe topic list
+  troupe profile set prod sasl.password.file=alice.password
+  troupe cluster status`,
 	}
 	c.AddCommand(profileListCommand(), profileSetCommand(), profileUseCommand(), profileRenameCommand(),
 		profileDeleteCommand())
@@ -157,14 +159,38 @@ func profileSetCommand() *cobra.Command {
 					s = settings{}
 					all.Profiles[args[0]] = s
 				}
-				if err := s.addPairs(args[1:]); err != nil {
+				changes := settings{}
+				if err := changes.addPairs(args[1:]); err != nil {
 					return err
+				}
+				if err := changes.resolvePaths(); err != nil {
+					return err
+				}
+				if changes["sasl.password.file"] != "" {
+					delete(s, "sasl.password") // It would take precedence over the file.
+				}
+				maps.Copy(s, changes)
+				if all.Current != args[0] {
+					c.PrintErrf("to select this profile, run `troupe profile use %s`\n", args[0])
 				}
 				maps.DeleteFunc(s, func(_, v string) bool { return v == "" })
 				return nil
 			})
 		},
 	}
+}
+
+// resolvePaths converts file paths to absolute paths, so that a profile works in any directory.
+func (s settings) resolvePaths() (err error) {
+	for _, name := range pathSettings {
+		if s[name] == "" || strings.HasPrefix(s[name], "${") { // a config provider placeholder
+			continue
+		}
+		if s[name], err = filepath.Abs(s[name]); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
 }
 
 func profileUseCommand() *cobra.Command {

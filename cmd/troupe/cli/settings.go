@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -39,9 +40,13 @@ var knownSettings = []setting{
 	{"sasl.mechanism", "sasl.mechanisms", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (default) or OAUTHBEARER"},
 	{"sasl.username", "user", "SASL user name"},
 	{"sasl.password", "pass",
-		"SASL password; prefer TROUPE_X_SASL_PASSWORD or a profile, because other users can see command lines"},
+		"SASL password; prefer TROUPE_X_SASL_PASSWORD or a file, because other users can see command lines"},
+	{"sasl.password.file", "", "file that contains the SASL password"},
 	{"sasl.tokenauth", "", "true to use a delegation token ID and secret as the user name and password"},
 	{"sasl.oauthbearer.token", "", "bearer token for OAUTHBEARER"},
+	{"admin.url", "admin.hosts",
+		"comma-separated admin API addresses (metrics.listen); default: bootstrap.servers with port + 2"},
+	{"admin.token", "", "admin API bearer token; default: log in with the SASL password or client certificate"},
 	{"schema.registry.url", "registry.hosts",
 		"schema registry URL for consume, produce and registry, such as http://localhost:8081"},
 	{"schema.registry.basic.auth.user.info", "basic.auth.user.info", "schema registry credentials, as name:password"},
@@ -53,8 +58,11 @@ var knownSettings = []setting{
 // secretSettings lists the settings whose values are always redacted.
 var secretSettings = []string{
 	"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info",
-	"schema.registry.bearer.auth.token",
+	"schema.registry.bearer.auth.token", "admin.token",
 }
+
+// pathSettings lists the settings whose values are file paths.
+var pathSettings = []string{"ssl.ca.location", "ssl.certificate.location", "ssl.key.location", "sasl.password.file"}
 
 // redactValue returns a setting's value with secrets removed. In an address it redacts everything
 // before the last @ without parsing, because a password may make the URL invalid.
@@ -66,7 +74,7 @@ func redactValue(name, value string) string {
 		return "(secret)"
 	}
 	at := strings.LastIndex(value, "@")
-	if at < 0 || name != "schema.registry.url" && name != "bootstrap.servers" && !strings.Contains(value, "://") {
+	if at < 0 || !strings.HasSuffix(name, ".url") && name != "bootstrap.servers" && !strings.Contains(value, "://") {
 		return value
 	}
 	return webScheme.FindString(value) + "(secret)" + value[at:]
@@ -120,34 +128,79 @@ func (t *Tool) resolveSettings() (settings, error) {
 	if err := s.applyProfile(cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))); err != nil {
 		return nil, err
 	}
-	for _, k := range knownSettings {
-		if v, ok := os.LookupEnv(k.envVar()); ok {
-			s[k.name] = v
-		}
-	}
-	if v := os.Getenv("TROUPE_BROKERS"); v != "" {
-		s["bootstrap.servers"] = v
-	}
-	if err := s.addPairs(t.set); err != nil {
+	s.override(environmentSettings())
+	flags := settings{}
+	if err := flags.addPairs(t.set); err != nil {
 		return nil, fmt.Errorf("-X: %w", err)
 	}
 	if t.brokers != "" {
-		s["bootstrap.servers"] = t.brokers
+		flags["bootstrap.servers"] = t.brokers
 	}
+	s.override(flags)
 	if err := configprovider.ResolveAll(s, os.Environ()); err != nil {
 		return nil, fmt.Errorf("connection settings: %w", err)
 	}
 	return s, nil
 }
 
-// clientOptions converts the settings to franz-go client options.
-func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
-	var seeds []string
-	for _, b := range strings.Split(s["bootstrap.servers"], ",") {
-		if b = strings.TrimSpace(b); b != "" {
-			seeds = append(seeds, b)
+func environmentSettings() settings {
+	s := settings{}
+	for _, k := range knownSettings {
+		if v, ok := os.LookupEnv(k.envVar()); ok {
+			s[k.name] = v
 		}
 	}
+	for name, variable := range map[string]string{
+		"bootstrap.servers": "TROUPE_BROKERS", "admin.url": "TROUPE_ADMIN_ADDRESS", "admin.token": "TROUPE_ADMIN_TOKEN",
+	} {
+		if v := os.Getenv(variable); v != "" {
+			s[name] = v
+		}
+	}
+	return s
+}
+
+// override applies a source with higher precedence. New bootstrap servers discard the inherited
+// admin.url, which may belong to a different cluster.
+func (s settings) override(source settings) {
+	if servers := source["bootstrap.servers"]; servers != "" && servers != s["bootstrap.servers"] {
+		delete(s, "admin.url")
+	}
+	if source["sasl.password.file"] != "" {
+		delete(s, "sasl.password")
+	}
+	maps.Copy(s, source)
+}
+
+// password returns sasl.password or the content of sasl.password.file, or "" if neither is set.
+func (s settings) password() (string, error) {
+	if s["sasl.password"] != "" || s["sasl.password.file"] == "" {
+		return s["sasl.password"], nil
+	}
+	text, err := os.ReadFile(s["sasl.password.file"])
+	if err != nil {
+		return "", fmt.Errorf("sasl.password.file: %w", err)
+	}
+	return strings.TrimRight(string(text), "\r\n"), nil
+}
+
+func (s settings) usesTLS() bool {
+	protocol := strings.ToUpper(s["security.protocol"])
+	return strings.HasSuffix(protocol, "SSL") ||
+		protocol == "" && s["ssl.ca.location"]+s["ssl.certificate.location"] != ""
+}
+
+func (s settings) usesSASL() bool {
+	protocol := strings.ToUpper(s["security.protocol"])
+	return strings.HasPrefix(protocol, "SASL") || protocol == "" && s["sasl.username"]+s["sasl.oauthbearer.token"] != ""
+}
+
+// splitAddresses splits a comma-separated list and omits empty items.
+func splitAddresses(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+
+// clientOptions converts the settings to franz-go client options.
+func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
+	seeds := splitAddresses(s["bootstrap.servers"])
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(seeds...), kgo.ClientID(cmp.Or(s["client.id"], "troupe/"+version)),
 		kgo.MetadataMinAge(100 * time.Millisecond), // detect leader changes quickly
@@ -156,15 +209,14 @@ func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
 	if protocol != "" && !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
 		return nil, fmt.Errorf("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, got %q", protocol)
 	}
-	if strings.HasSuffix(protocol, "SSL") ||
-		protocol == "" && (s["ssl.ca.location"] != "" || s["ssl.certificate.location"] != "") {
+	if s.usesTLS() {
 		c, err := s.tlsConfig()
 		if err != nil {
 			return nil, err
 		}
 		opts = append(opts, kgo.DialTLSConfig(c))
 	}
-	if strings.HasPrefix(protocol, "SASL") || protocol == "" && s["sasl.username"]+s["sasl.oauthbearer.token"] != "" {
+	if s.usesSASL() {
 		m, err := s.saslMechanism()
 		if err != nil {
 			return nil, err
@@ -200,7 +252,7 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 }
 
 func (s settings) saslMechanism() (sasl.Mechanism, error) {
-	user, pass := s["sasl.username"], s["sasl.password"]
+	user := s["sasl.username"]
 	mechanism := strings.ToUpper(cmp.Or(s["sasl.mechanism"], "SCRAM-SHA-512"))
 	if token := s["sasl.oauthbearer.token"]; token != "" {
 		return oauth.Auth{Token: token}.AsMechanism(), nil
@@ -211,6 +263,13 @@ func (s settings) saslMechanism() (sasl.Mechanism, error) {
 	token := strings.EqualFold(s["sasl.tokenauth"], "true")
 	if token && mechanism == "PLAIN" {
 		return nil, errors.New("sasl.tokenauth: delegation tokens require SCRAM-SHA-256 or SCRAM-SHA-512")
+	}
+	pass, err := s.password()
+	if err != nil {
+		return nil, err
+	}
+	if pass == "" {
+		return nil, fmt.Errorf("no password for user %q: set TROUPE_X_SASL_PASSWORD or sasl.password.file", user)
 	}
 	switch mechanism {
 	case "PLAIN":

@@ -3,8 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -26,15 +24,22 @@ type Tool struct {
 	Timeout time.Duration
 }
 
-// AddFlags adds the shared flags to c and its subcommands.
-func (t *Tool) AddFlags(c *cobra.Command) {
+// AddConnectionFlags adds the flags that select a cluster to c and its subcommands.
+func (t *Tool) AddConnectionFlags(c *cobra.Command) {
 	f := c.PersistentFlags()
 	f.StringVarP(&t.brokers, "brokers", "b", "",
 		"comma-separated bootstrap servers, as host:port (env TROUPE_BROKERS; default "+defaultBrokers+")")
+	f.StringVar(&t.brokers, "bootstrap-server", "", "alias for --brokers")
 	f.StringVar(&t.profile, "profile", "", "connection profile to use (env TROUPE_PROFILE; see troupe profile --help)")
 	f.StringArrayVarP(&t.set, "config-opt", "X", nil,
 		"connection setting as name=value, using librdkafka names such as sasl.username (see "+
 			"troupe profile --help)")
+}
+
+// AddFlags adds the shared flags to c and its subcommands.
+func (t *Tool) AddFlags(c *cobra.Command) {
+	t.AddConnectionFlags(c)
+	f := c.PersistentFlags()
 	f.DurationVar(&t.Timeout, "timeout", 30*time.Second, "maximum time to wait for the cluster")
 	if f.Lookup("format") == nil {
 		f.StringVarP(&t.format, "format", "o", "text", "output format: text, json or awk (tab-separated, no header)")
@@ -48,6 +53,8 @@ type Session struct {
 	Tool   *Tool
 	Client *kgo.Client
 	Admin  adminclient.Client
+
+	recorder errorRecorder
 }
 
 // WithSession returns a cobra RunE function that connects to the cluster and calls do. The context
@@ -66,21 +73,24 @@ func (t *Tool) WithSession(
 			return err
 		}
 		defer s.Client.Close()
-		return CommandError(do(ctx, s, args))
+		return s.CommandError(do(ctx, s, args))
 	}
 }
 
 // Connect returns a session after at least one broker has responded. The caller must close its
 // Client.
 func (t *Tool) Connect(ctx context.Context, c *cobra.Command, extraOpts ...kgo.Opt) (*Session, error) {
-	client, err := t.dial(ctx, extraOpts...)
+	s := &Session{Printer: NewPrinter(c, t.format), Tool: t}
+	client, err := t.Dial(ctx, append([]kgo.Opt{kgo.WithLogger(&s.recorder)}, extraOpts...)...)
 	if err != nil {
 		return nil, err
 	}
-	return &Session{Printer: NewPrinter(c, t.format), Tool: t, Client: client, Admin: adminclient.New(client)}, nil
+	s.Client, s.Admin = client, adminclient.New(client)
+	return s, nil
 }
 
-func (t *Tool) dial(ctx context.Context, extraOpts ...kgo.Opt) (*kgo.Client, error) {
+// Dial returns a client after at least one broker has responded. The caller must close it.
+func (t *Tool) Dial(ctx context.Context, extraOpts ...kgo.Opt) (*kgo.Client, error) {
 	set, err := t.resolveSettings()
 	if err != nil {
 		return nil, err
@@ -95,10 +105,7 @@ func (t *Tool) dial(ctx context.Context, extraOpts ...kgo.Opt) (*kgo.Client, err
 	}
 	if err := pingBrokers(ctx, client); err != nil {
 		client.Close()
-		return nil, Failure{fmt.Errorf("cannot connect to any broker at %s: %w\n"+
-			"specify brokers with --brokers host:port (--bootstrap-server in Kafka's scripts), "+
-			"TROUPE_BROKERS or --profile, or run `troupe dev` to start a local cluster",
-			Sanitize(set["bootstrap.servers"]), errors.New(DescribeError(err, "")))}
+		return nil, set.connectError(err)
 	}
 	return client, nil
 }

@@ -78,7 +78,7 @@ func (o *requestOptions) run(t *cli.Tool, c *cobra.Command, args []string) error
 		return err
 	}
 	defer s.Client.Close()
-	return cli.CommandError(o.send(ctx, s, request))
+	return s.CommandError(o.send(ctx, s, request))
 }
 
 // parseRequest builds the request named by args[0] from the JSON in args[1] or in.

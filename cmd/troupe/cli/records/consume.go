@@ -197,12 +197,12 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	}
 	p, err := newRangeReader(ctx, s, o, from, to, topics)
 	if err != nil {
-		return cli.CommandError(err)
+		return s.CommandError(err)
 	}
 	if err = p.run(ctx, out.printRecord); errors.Is(err, errLimitReached) || ctx.Err() != nil {
 		return nil
 	}
-	return cli.CommandError(err)
+	return s.CommandError(err)
 }
 
 // consumeInGroup consumes as a consumer group member. It commits only records that were printed or
@@ -254,5 +254,5 @@ func consumeInGroup(
 	if errors.Is(err, errLimitReached) {
 		err = nil
 	}
-	return cli.CommandError(errors.Join(err, commitErr))
+	return s.CommandError(errors.Join(err, commitErr))
 }

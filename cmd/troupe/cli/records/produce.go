@@ -245,7 +245,7 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 	}
 	failed := cmp.Or(r.err, flushErr)
 	if timeoutErr := new(ackTimeoutError); failed != nil && errors.As(context.Cause(ctx), timeoutErr) {
-		failed = *timeoutErr
+		failed = s.WithLastBrokerError(*timeoutErr)
 	}
 	if failed = cmp.Or(failed, sourceErr); failed != nil {
 		return cli.Failf("%s: after %d records: %s", cli.Sanitize(r.topic), r.n, cli.DescribeError(failed, ""))

@@ -97,7 +97,7 @@ func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 	r.Session, r.group = s, group
 	if r.deadLetterTopic == "" {
 		if r.deadLetterTopic, err = r.lookupDeadLetterTopic(ctx); err != nil {
-			return cli.CommandError(err)
+			return s.CommandError(err)
 		}
 	}
 	if to == nil {
@@ -105,9 +105,9 @@ func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 	}
 	p, err := newRangeReader(ctx, s, &r.consumeOptions, from, to, []string{r.deadLetterTopic})
 	if err != nil {
-		return cli.CommandError(err)
+		return s.CommandError(err)
 	}
-	return cli.CommandError(r.execute(ctx, p))
+	return s.CommandError(r.execute(ctx, p))
 }
 
 // lookupDeadLetterTopic returns the dead-letter topic from the group configuration.

@@ -52,7 +52,7 @@ func consumeInShareGroup(
 	if errors.Is(err, errLimitReached) {
 		err = nil
 	}
-	return errors.Join(cli.CommandError(errors.Join(err, flushErr)), ackErr.takeError())
+	return errors.Join(s.CommandError(errors.Join(err, flushErr)), ackErr.takeError())
 }
 
 // firstAckError stores the first acknowledgement failure. It is safe for concurrent use.

@@ -43,7 +43,7 @@ by ID. If the registry supports contexts, select one with --context NAME.`,
 	}
 	t.AddFlags(c)
 	f := c.PersistentFlags()
-	_ = f.MarkHidden("brokers") // The flag is defined by AddFlags.
+	f.Lookup("brokers").Hidden, f.Lookup("bootstrap-server").Hidden = true, true
 	f.Lookup("timeout").Usage = "total timeout for all registry requests"
 	f.StringVarP(&r.url, "registry", "R", "", "schema registry URL (overrides schema.registry.url)")
 	f.StringVar(&r.context, "context", "", "registry context, such as .staging")

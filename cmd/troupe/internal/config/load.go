@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 )
 
 // Catalog describes Kafka's broker settings, which are defined in protocol/configdef. With the zero
@@ -258,34 +259,13 @@ func sortedKeys(m map[string]string) []string {
 // suggestSetting returns an error message suffix that suggests a similarly spelled setting or
 // refers to the help text.
 func suggestSetting(name string) string {
-	best, minDistance := "", len(name)/3+1
+	var names []string
 	for _, s := range Settings {
-		if d := editDistance(name, s.Name); d < minDistance {
-			best, minDistance = s.Name, d
-		}
+		names = append(names, s.Name)
 	}
+	best := suggest.Closest(name, names)
 	if best == "" {
 		return "; run troupe server --help to list the settings"
 	}
 	return fmt.Sprintf("; did you mean %q?", best)
-}
-
-// editDistance returns the bytewise Levenshtein distance between a and b.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost = 1 + min(diagonal, row[j], row[j+1])
-			}
-			diagonal, row[j+1] = row[j+1], cost
-		}
-	}
-	return row[len(b)]
 }

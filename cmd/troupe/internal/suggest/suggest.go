@@ -1,4 +1,4 @@
-// Package suggest maps the commands of other Kafka tools to Troupe commands for use in error hints.
+// Package suggest provides error hints for misspelled names and for the commands of other Kafka tools.
 package suggest
 
 import "strings"

@@ -1,0 +1,189 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+)
+
+// These timeouts detect unreachable or hung nodes. Admin operations can legitimately take 30
+// seconds.
+const (
+	dialTimeout            = 5 * time.Second
+	defaultResponseTimeout = 35 * time.Second
+)
+
+// maxErrorBodyBytes limits the size of an error response that the client reads.
+const maxErrorBodyBytes = 1 << 20
+
+var (
+	// errNoResponse indicates that the node returned no HTTP response.
+	errNoResponse = errors.New("no response from node")
+	// errUnsupported indicates that the node serves the path, but not the method.
+	errUnsupported   = errors.New("the node does not support this request; it may be running an older version")
+	errHTTPSRequired = errors.New("the node requires TLS: use an https:// address")
+)
+
+// adminEndpoint performs one admin API request on one node. It does not follow redirects, which could
+// disclose credentials. ADR 86 explains the choice of scheme and credentials.
+type adminEndpoint struct {
+	settings       cli.AdminSettings
+	url            *url.URL
+	explicitScheme bool
+	transport      *http.Transport
+}
+
+func newAdminEndpoint(s cli.AdminSettings, address string, responseTimeout time.Duration) (*adminEndpoint, error) {
+	e := &adminEndpoint{settings: s, explicitScheme: strings.Contains(address, "://")}
+	if !e.explicitScheme {
+		address = cli.IfElse(s.ExpectTLS, "https://", "http://") + address
+	}
+	var err error
+	if e.url, err = url.Parse(strings.TrimSuffix(address, "/")); err != nil { // The error can contain a password.
+		return nil, errors.New("invalid admin API address: expected host:port or a URL such as https://host:9094")
+	}
+	e.transport = &http.Transport{
+		Proxy:                 http.ProxyFromEnvironment,
+		DialContext:           (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSClientConfig:       s.TLS,
+		TLSHandshakeTimeout:   responseTimeout,
+		ResponseHeaderTimeout: responseTimeout,
+		DisableKeepAlives:     true,
+	}
+	return e, nil
+}
+
+func (e *adminEndpoint) isLoopback() bool {
+	host := e.url.Hostname()
+	return host == "" || host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+// request returns a 200 response or an error. If the address has no scheme, it retries with the scheme
+// that the node uses, but never downgrades a remote connection.
+func (e *adminEndpoint) request(ctx context.Context, method, path string) (*http.Response, error) {
+	resp, err := e.attempt(ctx, method, path)
+	switch {
+	case !e.explicitScheme && errors.Is(err, errHTTPSRequired):
+		e.url.Scheme = "https"
+		if e.isLoopback() && !e.settings.ExpectTLS {
+			// The plaintext attempt already trusted this local port with the same request.
+			e.transport = e.transport.Clone()
+			e.transport.TLSClientConfig.InsecureSkipVerify = true
+		}
+	case !e.explicitScheme && errors.Is(err, http.ErrSchemeMismatch) && e.isLoopback():
+		e.url.Scheme = "http"
+	default:
+		return resp, err
+	}
+	return e.attempt(ctx, method, path)
+}
+
+// attempt sends the request. If the node requires credentials and none were sent, it retries with the
+// node's local token file when that is readable.
+func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http.Response, error) {
+	var peer netip.AddrPort // remote address, possibly of a proxy
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
+		// An unparsable address leaves peer invalid.
+		peer, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
+	}})
+	r, err := http.NewRequestWithContext(traced, method, e.url.String()+path, nil)
+	if err != nil {
+		return nil, cmp.Or(errors.Unwrap(err), err) // The outer error contains the URL.
+	}
+	e.addCredentials(r)
+	resp, err := sendOnce(e.transport, r)
+	if err == nil && resp.StatusCode == http.StatusUnauthorized && resp.Request.Header.Get("Authorization") == "" {
+		if token := httpauth.ReadLocalToken(resp, peer); token != "" {
+			_ = resp.Body.Close() // The body is not needed.
+			r = r.Clone(ctx)
+			r.Header.Set("Authorization", "Bearer "+token)
+			resp, err = sendOnce(pinnedTransport(peer, e.transport), r)
+		}
+	}
+	if err != nil {
+		return nil, e.transportError(errors.Unwrap(err))
+	}
+	if resp.StatusCode != http.StatusOK {
+		defer resp.Body.Close()
+		return nil, e.statusError(resp)
+	}
+	return resp, nil
+}
+
+// addCredentials adds the token or password, unless the connection could expose it.
+func (e *adminEndpoint) addCredentials(r *http.Request) {
+	s, encrypted := e.settings, e.url.Scheme == "https"
+	switch {
+	case s.Token != "" && (encrypted || e.isLoopback() || e.explicitScheme):
+		r.Header.Set("Authorization", "Bearer "+s.Token)
+	case e.url.User != nil: // http.Client sends the credentials in the URL.
+	case s.Password != "" && (encrypted || e.isLoopback() && !s.ExpectTLS):
+		r.SetBasicAuth(s.User, s.Password)
+	}
+}
+
+func sendOnce(transport *http.Transport, r *http.Request) (*http.Response, error) {
+	client := http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {
+		return http.ErrUseLastResponse
+	}}
+	return client.Do(r)
+}
+
+// pinnedTransport returns a copy of base that connects only to peer. It bypasses DNS and proxies.
+func pinnedTransport(peer netip.AddrPort, base *http.Transport) *http.Transport {
+	transport := base.Clone()
+	transport.Proxy = nil
+	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return base.DialContext(ctx, network, peer.String())
+	}
+	return transport
+}
+
+func (e *adminEndpoint) transportError(err error) error {
+	remedy := cli.TLSRemedy(err)
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		remedy = "set metrics.listen to an https:// address on the node, or use an http:// address without a login"
+	}
+	if remedy != "" {
+		return fmt.Errorf("TLS handshake with %s failed: %w (%s)", e.url.Redacted(), err, remedy)
+	}
+	return fmt.Errorf("network error: %w at %s (set --address or admin.url to a node's metrics.listen address): %w",
+		errNoResponse, e.url.Redacted(), err)
+}
+
+func (e *adminEndpoint) statusError(resp *http.Response) error {
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBodyBytes)) // The status suffices if the read fails.
+	message := cmp.Or(strings.TrimSpace(string(cli.EscapeControlChars(body))), resp.Status)
+	switch resp.StatusCode {
+	case http.StatusBadRequest:
+		if strings.HasPrefix(message, "Client sent an HTTP request to an HTTPS server") { // sent by net/http
+			return errHTTPSRequired
+		}
+	case http.StatusMethodNotAllowed:
+		return errUnsupported
+	case http.StatusUnauthorized:
+		switch {
+		case resp.Request.Header.Get("Authorization") != "":
+		case e.settings.Token+e.settings.Password != "":
+			message += " (credentials were not sent, because the node's metrics.listen does not use https://)"
+		case e.settings.User != "":
+			message += " (no password is configured: set TROUPE_X_SASL_PASSWORD or sasl.password.file)"
+		}
+		return fmt.Errorf("authentication failed at %s: %s", e.url.Redacted(), message)
+	case http.StatusForbidden:
+		return fmt.Errorf("authorization failed at %s: %s", e.url.Redacted(), message)
+	}
+	return errors.New(message)
+}

@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// AdminSettings holds the connection settings for the HTTP admin API.
+type AdminSettings struct {
+	Addresses      []string // URLs or host:port; never empty
+	TLS            *tls.Config
+	ExpectTLS      bool // addresses without a scheme default to HTTPS
+	Token          string
+	User, Password string // Password is empty if no password login is configured
+}
+
+// adminPortOffset is the default distance from a node's first Kafka port to its HTTP port.
+const adminPortOffset = 2
+
+// ToolFromFlags returns a Tool with the parsed connection flags that c defines or inherits. If c is
+// nil, only the environment and the profile apply.
+func ToolFromFlags(c *cobra.Command) *Tool {
+	if c == nil || c.Flag("config-opt") == nil {
+		return &Tool{}
+	}
+	return &Tool{
+		brokers: c.Flag("brokers").Value.String(),
+		profile: c.Flag("profile").Value.String(),
+		set:     c.Flag("config-opt").Value.(pflag.SliceValue).GetSlice(),
+	}
+}
+
+// AdminSettings resolves the admin API settings. Non-empty arguments override all other sources.
+func (t *Tool) AdminSettings(address, token, caFile string) (AdminSettings, error) {
+	s, err := t.resolveSettings()
+	if err != nil {
+		return AdminSettings{}, err
+	}
+	a := AdminSettings{ExpectTLS: s.usesTLS() || caFile != "", Token: cmp.Or(token, s["admin.token"])}
+	s["ssl.ca.location"] = cmp.Or(caFile, s["ssl.ca.location"])
+	if a.TLS, err = s.tlsConfig(); err != nil {
+		return a, err
+	}
+	// The admin API does not accept delegation tokens.
+	if a.Token == "" && s.usesSASL() && !strings.EqualFold(s["sasl.tokenauth"], "true") {
+		a.User = s["sasl.username"]
+		if a.Password, err = s.password(); err != nil {
+			return a, err
+		}
+	}
+	s["admin.url"] = cmp.Or(address, s["admin.url"])
+	a.Addresses, err = s.adminAddresses()
+	return a, err
+}
+
+// adminAddresses returns admin.url or, by default, addresses derived from the bootstrap servers.
+func (s settings) adminAddresses() ([]string, error) {
+	if strings.Contains(s["admin.url"], "@") { // An embedded password can contain commas.
+		return []string{s["admin.url"]}, nil
+	}
+	all := splitAddresses(s["admin.url"])
+	if len(all) > 0 {
+		return all, nil
+	}
+	for _, server := range splitAddresses(s["bootstrap.servers"]) {
+		host, port, err := net.SplitHostPort(server)
+		if err != nil {
+			host, port = strings.Trim(server, "[]"), "9092"
+		}
+		if n, err := strconv.Atoi(port); err == nil {
+			all = append(all, net.JoinHostPort(host, strconv.Itoa(n+adminPortOffset)))
+		}
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("cannot derive the admin API address from bootstrap.servers %q: set admin.url",
+			redactValue("bootstrap.servers", s["bootstrap.servers"]))
+	}
+	return all, nil
+}

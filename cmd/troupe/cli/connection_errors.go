@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TLSRemedy returns the remedy for a failed TLS handshake, or "" if err is not a TLS error.
+func TLSRemedy(err error) string {
+	var op *net.OpError
+	switch {
+	case errors.As(err, new(x509.HostnameError)):
+		return "connect with a host name that the certificate lists, or reissue the certificate"
+	case errors.As(err, new(x509.CertificateInvalidError)):
+		return "renew the node's certificate, or correct this machine's clock"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return "set ssl.ca.location to the cluster's CA certificate (see `troupe profile --help`)"
+	case errors.As(err, new(tls.RecordHeaderError)):
+		return "this port does not use TLS: check the address and security.protocol"
+	case errors.As(err, &op) && op.Op == "remote error": // crypto/tls does not export received alerts.
+		return "the node rejected the handshake: check the client certificate (ssl.certificate.location)"
+	}
+	return ""
+}
+
+// connectError classifies a failure of the first request and adds the remedy.
+func (s settings) connectError(err error) error {
+	servers, cause := Sanitize(redactValue("bootstrap.servers", s["bootstrap.servers"])), DescribeError(err, "")
+	var op *net.OpError
+	switch {
+	case errors.Is(err, context.Canceled):
+		return Failure{err}
+	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
+		return Failf("authentication failed at %s: %s", servers, cause)
+	case errors.Is(err, kerr.IllegalSaslState):
+		return Failf("authentication failed at %s: %s\nthis listener may not use SASL: check security.protocol",
+			servers, cause)
+	case TLSRemedy(err) != "":
+		return Failf("TLS handshake with %s failed: %s\n%s", servers, cause, TLSRemedy(err))
+	case errors.As(err, &op) && op.Op == "dial", errors.Is(err, context.DeadlineExceeded):
+		remedy := "check the addresses and firewall rules, and that the nodes are running"
+		if servers == defaultBrokers {
+			remedy = "specify brokers with --bootstrap-server host:port, TROUPE_BROKERS or a profile, or run " +
+				"`troupe dev` to start a local cluster"
+		}
+		return Failf("network error: cannot connect to any broker at %s: %v\n%s", servers, err, remedy)
+	case !s.usesSASL() && strings.Contains(cause, "SASL"): // kgo.ErrFirstReadEOF has no accessor for its kind.
+		return Failf("authentication required at %s: %s\nset sasl.username and its password, or select a profile",
+			servers, cause)
+	}
+	return Failf("protocol mismatch with %s: %s\nthe client connected %s TLS: check the port and security.protocol",
+		servers, cause, IfElse(s.usesTLS(), "with", "without"))
+}
+
+// errorRecorder is a kgo.Logger that retains the most recent broker or network error. franz-go has
+// no hook for the errors that it retries, and returns only the context's error after a timeout.
+type errorRecorder struct{ last atomic.Pointer[string] }
+
+// retriedBatch matches the error of a batch in franz-go's summary of a Produce response.
+var retriedBatch = regexp.MustCompile(`retrying@-?\d+,\d+\((.*?)\)}`)
+
+// Level implements kgo.Logger.
+func (*errorRecorder) Level() kgo.LogLevel { return kgo.LogLevelDebug }
+
+// Log implements kgo.Logger. It is safe for concurrent use.
+func (r *errorRecorder) Log(_ kgo.LogLevel, _ string, keyvals ...any) {
+	for _, value := range keyvals {
+		switch value := value.(type) {
+		case error:
+			if isBrokerError(value) {
+				r.last.Store(new(value.Error()))
+			}
+		case string:
+			if m := retriedBatch.FindStringSubmatch(value); m != nil {
+				r.last.Store(&m[1])
+			}
+		}
+	}
+}
+
+// isBrokerError reports whether err is an error response or a failed connection attempt. It excludes
+// errors that result from the command's own cancellation, and the routine first JoinGroup response.
+func isBrokerError(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return !errors.Is(err, context.Canceled)
+	}
+	return errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.MemberIDRequired) || TLSRemedy(err) != ""
+}
+
+// WithLastBrokerError appends the client's most recent broker error, if any, to a timeout error.
+func (s *Session) WithLastBrokerError(err error) error {
+	if last := s.recorder.last.Load(); last != nil && err != nil {
+		return fmt.Errorf("%w; last broker error: %s", err, Sanitize(*last))
+	}
+	return err
+}
+
+// CommandError is like the CommandError function, but adds the last broker error to a timeout.
+func (s *Session) CommandError(err error) error {
+	// Per-item results contain only the text of their errors.
+	if err = CommandError(err); err != nil && strings.Contains(err.Error(), timeoutMessage) {
+		return s.WithLastBrokerError(err)
+	}
+	return err
+}

@@ -1,0 +1,48 @@
+package suggest
+
+// FlagEquivalents maps flags of Kafka's scripts and rpk to a Troupe flag, optionally with its value.
+var FlagEquivalents = map[string]string{
+	"add-config":         "set",
+	"broker-list":        "brokers",
+	"command-config":     "profile",
+	"delete-config":      "unset",
+	"execute":            "yes",
+	"force":              "yes",
+	"from-beginning":     "offset start",
+	"isolation-level":    "read-committed",
+	"max-messages":       "num",
+	"no-confirm":         "yes",
+	"replication-factor": "replicas",
+}
+
+// Closest returns the candidate that is most similar to name, or "" if all of them differ in more than
+// a third of its characters.
+func Closest(name string, candidates []string) string {
+	best, minDistance := "", len(name)/3+1
+	for _, candidate := range candidates {
+		if d := editDistance(name, candidate); d < minDistance {
+			best, minDistance = candidate, d
+		}
+	}
+	return best
+}
+
+// editDistance returns the bytewise Levenshtein distance between a and b.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0] = i + 1
+		for j := range len(b) {
+			cost := diagonal
+			if a[i] != b[j] {
+				cost = 1 + min(diagonal, row[j], row[j+1])
+			}
+			diagonal, row[j+1] = row[j+1], cost
+		}
+	}
+	return row[len(b)]
+}
