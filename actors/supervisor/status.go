@@ -44,7 +44,7 @@ type NodeStatus struct {
 type DrainStatus struct {
 	Partitions int     `json:"Partitions"` // partitions still on the node
 	Bytes      int64   `json:"Bytes"`      // approximate data left to copy
-	Seconds    float64 `json:"Seconds"`    // estimated time remaining; -1 if the rate is zero
+	Seconds    float64 `json:"Seconds"`    // estimated time remaining; -1 if unknown
 }
 
 // MoveStatus is the progress of a running reassignment.
@@ -111,13 +111,7 @@ func (s *Supervisor) buildStatus(in Input) Status {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
-		node := nodes[id]
-		if d := node.Drain; d != nil && d.Bytes > 0 {
-			if d.Seconds = -1; s.transfers.rate > 0 {
-				d.Seconds = float64(d.Bytes) / s.transfers.rate
-			}
-		}
-		out.Nodes = append(out.Nodes, *node)
+		out.Nodes = append(out.Nodes, *nodes[id])
 	}
 	return out
 }

@@ -70,6 +70,7 @@ type Supervisor struct {
 	planned      []Move           // moves not yet started
 	transfers    transferTracker
 	stalls       stallTracker
+	drains       drainEstimator
 	backoffs     map[string]commandBackoff
 	cooldowns    map[metadata.NodeID]cooldown
 	clock        float64 // sum of Input.Seconds
@@ -129,6 +130,7 @@ func (s *Supervisor) RunRound(in Input) Output {
 		}
 	}
 	out.Status = s.buildStatus(in)
+	s.drains.estimate(out.Status.Nodes, s.clock)
 	return out
 }
 
