@@ -71,7 +71,7 @@ func TestDecommissionDeadNode(t *testing.T) {
 	dead.Kill()
 	// Retry, because the dead node may have been the metadata leader.
 	cluster.Eventually(t, 30*time.Second, "decommission of node 4 is accepted", func(context.Context) error {
-		if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "4"); code != 0 {
+		if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "4", "--yes"); code != 0 {
 			return fmt.Errorf("exit code %d: %s", code, out)
 		}
 		return nil
@@ -106,7 +106,7 @@ func TestDecommissionCancelled(t *testing.T) {
 	}
 
 	before := c.Node(2).Pid()
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--yes"); code != 0 {
 		t.Fatalf("decommission: %s", out)
 	}
 	remaining, initial := waitPartlyDrained(t, c.Node(1), 2)

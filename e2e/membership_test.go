@@ -74,7 +74,7 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
 
 	leaving := c.Node(2)
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--yes"); code != 0 {
 		t.Fatalf("decommission: %s", out)
 	}
 	seen := watchDecommission(t, c.Node(1), 2)
@@ -133,7 +133,7 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 	producers := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Producers: 2})
 	producers.Wait(200, 30*time.Second)
 
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "3"); code != 1 ||
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "3", "--yes"); code != 1 ||
 		!strings.Contains(out, "add a node first") {
 		t.Errorf("decommission below the replication factor: got exit code %d, want 1: %s", code, out)
 	}
@@ -154,7 +154,7 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 	if code, out := third.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "troupe cluster replace 3") {
 		t.Fatalf("node with an empty disk: got exit code %d, want 1:\n%s", code, out)
 	}
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "replace", "3"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "replace", "3", "--yes"); code != 0 {
 		t.Fatalf("replace: %s", out)
 	}
 	third.Start()

@@ -207,7 +207,7 @@ func TestRejoinWithEmptyDisk(t *testing.T) {
 	r.startLoad()
 	r.startWatch()
 	r.killVictimAndRun(r.victim.Wipe)
-	if out, code := runAdminCommand(t, r.c.Node(1), "cluster", "replace", fmt.Sprint(r.victim.ID)); code != 0 {
+	if out, code := runAdminCommand(t, r.c.Node(1), "cluster", "replace", fmt.Sprint(r.victim.ID), "--yes"); code != 0 {
 		t.Fatalf("troupe cluster replace: exit code %d\n%s", code, out)
 	}
 	r.victim.Restart()

@@ -158,7 +158,7 @@ func TestReplaceRequiresConfirmation(t *testing.T) {
 	if _, err := runAdmin(t, s, "cluster", "replace", "7", "--accept-data-loss"); err != nil || len(s.requests) != 2 {
 		t.Fatalf("%v, got requests %v", err, s.requests)
 	}
-	if out, err := runAdmin(t, s, "cluster", "replace", "6"); err != nil ||
+	if out, err := runAdmin(t, s, "cluster", "replace", "6", "--yes"); err != nil ||
 		!strings.Contains(out, "still being decommissioned") {
 		t.Fatalf("%q, %v", out, err)
 	}
@@ -179,7 +179,8 @@ func TestConfirmTimesOutOnIdlePipe(t *testing.T) {
 func TestNodesAreDecommissionedAndReplaced(t *testing.T) {
 	s := &fakeCluster{}
 	for _, args := range [][]string{
-		{"decommission", "7"}, {"decommission", "7", "--cancel"}, {"replace", "8"}, {"replace", "5"},
+		{"decommission", "7", "--yes"}, {"decommission", "7", "--cancel"},
+		{"replace", "8", "--yes"}, {"replace", "5", "--yes"},
 	} {
 		if out, err := runAdmin(t, s, append([]string{"cluster"}, args...)...); err != nil || out == "" {
 			t.Fatalf("%v: %q, %v", args, out, err)
@@ -189,11 +190,11 @@ func TestNodesAreDecommissionedAndReplaced(t *testing.T) {
 	if got := fmt.Sprint(s.requests); got != want {
 		t.Fatalf("got requests %s, want %s", got, want)
 	}
-	if _, err := runAdmin(t, s, "cluster", "decommission", "9"); err == nil ||
+	if _, err := runAdmin(t, s, "cluster", "decommission", "9", "--yes"); err == nil ||
 		!strings.Contains(err.Error(), "the last one") {
 		t.Fatalf("got %v, want the server's rejection", err)
 	}
-	if _, err := runAdmin(t, s, "cluster", "decommission", "nine"); err == nil ||
+	if _, err := runAdmin(t, s, "cluster", "decommission", "nine", "--yes"); err == nil ||
 		!strings.Contains(err.Error(), "invalid node ID") {
 		t.Fatalf("got %v, want an invalid node ID error", err)
 	}
@@ -214,7 +215,8 @@ func TestDecommissionWait(t *testing.T) {
 		{[]supervisor.NodeStatus{during, before, gone}, "node 7: 3 partitions",
 			"node 7 is no longer being decommissioned"},
 	} {
-		out, err := runAdmin(t, &fakeCluster{statuses: test.statuses}, "cluster", "decommission", "07", "--wait")
+		out, err := runAdmin(t, &fakeCluster{statuses: test.statuses},
+			"cluster", "decommission", "07", "--wait", "--yes")
 		if !strings.HasPrefix(out, test.wantOutput) || (err != nil) != (test.err != "") ||
 			err != nil && !strings.Contains(err.Error(), test.err) {
 			t.Errorf("%q, %v", out, err)

@@ -48,3 +48,31 @@ func confirmDataLoss(c *cobra.Command, prompt string) error {
 		return runtimeError{errors.New("aborted: the confirmation did not match")}
 	}
 }
+
+// dataLossApproval guards operations that can lose acknowledged records. --yes alone never accepts
+// such a loss, because a script cannot know in advance whether the plan will include it.
+type dataLossApproval struct {
+	cli.Approval
+	accepted bool
+}
+
+func (a *dataLossApproval) addFlags(c *cobra.Command) {
+	a.AddFlags(c)
+	c.Flags().Lookup("yes").Usage = "apply the plan; possible data loss still requires confirmation"
+	c.Flags().BoolVar(&a.accepted, "accept-data-loss", false,
+		"apply the plan and accept possible data loss without a confirmation prompt")
+}
+
+// confirm reports whether to apply the printed plan. If not, err is the command's result.
+func (a *dataLossApproval) confirm(c *cobra.Command, mayLoseData bool, prompt string) (apply bool, err error) {
+	switch {
+	case a.DryRun():
+		return false, nil
+	case a.accepted:
+	case mayLoseData:
+		err = confirmDataLoss(c, prompt)
+	case a.PlanOnly():
+		err = a.FinishPlan()
+	}
+	return err == nil, err
+}

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,8 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -38,6 +42,7 @@ Replicas are rebalanced onto the new node automatically. Check progress with "tr
 
 func decommissionCommand(a *adminClient) *cobra.Command {
 	var cancel, wait bool
+	var approval cli.Approval
 	c := &cobra.Command{
 		Use:   "decommission NODE",
 		Short: "Drain a node and permanently remove it from the cluster",
@@ -45,6 +50,9 @@ func decommissionCommand(a *adminClient) *cobra.Command {
 		Long: `Drain a running or failed node. Leadership is transferred immediately, and replicas move gradually to other nodes.
 The empty node is then removed and its process exits. It cannot rejoin with its old data directory.`,
 		RunE: func(c *cobra.Command, args []string) error {
+			if !cancel && approval.PlanOnly() {
+				return cmp.Or(a.printDecommissionPlan(c, args[0]), approval.FinishPlan())
+			}
 			q := url.Values{"node": {args[0]}, "cancel": {strconv.FormatBool(cancel)}}
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/decommission", q, &struct{}{}); err != nil {
 				return err
@@ -66,7 +74,23 @@ The empty node is then removed and its process exits. It cannot rejoin with its 
 	}
 	c.Flags().BoolVar(&cancel, "cancel", false, "cancel decommissioning and keep the node")
 	c.Flags().BoolVar(&wait, "wait", false, "show progress until the node is removed")
+	approval.AddFlags(c)
+	c.MarkFlagsMutuallyExclusive("cancel", "dry-run")
 	return c
+}
+
+func (a *adminClient) printDecommissionPlan(c *cobra.Command, id string) error {
+	var p httpapi.DecommissionPlan
+	switch err := a.requestJSON(c.Context(), http.MethodGet, "/admin/decommission", url.Values{"node": {id}}, &p); {
+	case errors.Is(err, errUnsupported):
+		fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed; older nodes cannot validate this plan\n", id)
+	case err != nil:
+		return err
+	default:
+		fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed from cluster %s; replicas to move: %d\n",
+			id, p.ClusterID, p.Replicas)
+	}
+	return nil
 }
 
 func unpinCommand(a *adminClient) *cobra.Command {

@@ -16,7 +16,7 @@ import (
 
 func recoverCommand(a *adminClient) *cobra.Command {
 	var lost string
-	var accepted bool
+	var approval dataLossApproval
 	c := &cobra.Command{
 		Use:   "recover --lost NODE,NODE",
 		Short: "Force recovery after permanent quorum loss (may lose acknowledged records)",
@@ -44,10 +44,8 @@ to recover the partitions.`,
 			if len(p.Steps) == 0 {
 				return runtimeError{errors.New("nothing to recover: every surviving Raft group has a quorum")}
 			}
-			if !accepted {
-				if err := confirmDataLoss(c, "Type %q to continue"); err != nil {
-					return err
-				}
+			if apply, err := approval.confirm(c, true, "Type %q to continue"); !apply {
+				return err
 			}
 			q.Set("plan", p.ID)
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/recover", q, &p); err != nil {
@@ -59,7 +57,7 @@ to recover the partitions.`,
 		},
 	}
 	c.Flags().StringVar(&lost, "lost", "", "comma-separated IDs of permanently lost nodes, or \"\" if all nodes are up")
-	c.Flags().BoolVar(&accepted, "accept-data-loss", false, "accept possible data loss without a confirmation prompt")
+	approval.addFlags(c)
 	_ = c.MarkFlagRequired("lost") // The flag is defined above.
 	return c
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func replaceCommand(a *adminClient) *cobra.Command {
-	accepted := false
+	var approval dataLossApproval
 	c := &cobra.Command{
 		Use:   "replace NODE",
 		Short: "Mark a node's disk as lost so that the node can rejoin with an empty disk",
@@ -29,7 +29,7 @@ Partitions whose only replica is on this node lose all data. Partitions with two
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/replace", q, &r); err != nil {
 				return err
 			}
-			if err := confirmReplace(c, args[0], r, accepted); err != nil {
+			if apply, err := confirmReplace(c, args[0], r, &approval); !apply {
 				return err
 			}
 			// Replace only the incarnation that the operator reviewed, not a newer disk.
@@ -47,22 +47,19 @@ Partitions whose only replica is on this node lose all data. Partitions with two
 			return nil
 		},
 	}
-	c.Flags().BoolVar(&accepted, "accept-data-loss", false, "accept possible data loss without a confirmation prompt")
+	approval.addFlags(c)
 	return c
 }
 
-// confirmReplace prints the consequences of replacing a disk, if any, and prompts for confirmation
-// unless accepted is set.
-func confirmReplace(c *cobra.Command, id string, r node.Replacement, accepted bool) error {
-	if len(r.Consequences) == 0 {
-		return nil
+// confirmReplace prints the consequences of replacing a disk and reports whether to proceed.
+func confirmReplace(c *cobra.Command, id string, r node.Replacement, approval *dataLossApproval) (bool, error) {
+	if len(r.Consequences) > 0 {
+		fmt.Fprintf(c.OutOrStdout(), "consequences of replacing the disk of node %s:\n", id)
+	} else if approval.PlanOnly() {
+		fmt.Fprintf(c.OutOrStdout(), "the replicas of node %s would be discarded and rebuilt from other nodes\n", id)
 	}
-	fmt.Fprintf(c.OutOrStdout(), "consequences of replacing the disk of node %s:\n", id)
 	for _, line := range r.Consequences {
 		fmt.Fprintf(c.OutOrStdout(), "  %s\n", line)
 	}
-	if accepted {
-		return nil
-	}
-	return confirmDataLoss(c, "Recover the disk instead if possible. Type %q to continue")
+	return approval.confirm(c, len(r.Consequences) > 0, "Recover the disk instead if possible. Type %q to continue")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -47,7 +48,7 @@ node-N.crt and node-N.key (peer.tls.certificate). Nodes reload these files when 
 To rotate the CA without a restart:
  1. Run 'troupe tls rotate-ca' and copy ca.crt to all nodes.
  2. Run 'troupe tls node N' for each node and install its new files.
- 3. Run 'troupe tls remove-old-ca' and copy ca.crt to all nodes again.`
+ 3. Run 'troupe tls remove-old-ca --yes' and copy ca.crt to all nodes again.`
 
 func tlsInitCommand(getDir func() caDir) *cobra.Command {
 	var cluster string
@@ -172,26 +173,34 @@ func rotateCACommand(getDir func() caDir) *cobra.Command {
 			fmt.Fprintf(c.OutOrStdout(), "Complete each step on all nodes before starting the next:\n"+
 				" 1. Install %s\n"+
 				" 2. Run 'troupe tls node N' and install the node's new files\n"+
-				" 3. Run 'troupe tls remove-old-ca' and install %[1]s again\n", d.path(caCertFile))
+				" 3. Run 'troupe tls remove-old-ca --yes' and install %[1]s again\n", d.path(caCertFile))
 			return nil
 		},
 	}
 }
 
 func removeOldCACommand(getDir func() caDir) *cobra.Command {
-	return &cobra.Command{
+	var approval cli.Approval
+	c := &cobra.Command{
 		Use:     "remove-old-ca",
 		Aliases: []string{"forget-old-authority"},
 		Short:   "Remove all but the newest CA from ca.crt",
 		Args:    cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(c *cobra.Command, _ []string) error {
 			a, err := getDir().loadCA()
 			if err != nil {
 				return err
 			}
+			if approval.PlanOnly() {
+				fmt.Fprintf(c.OutOrStdout(), "%s would no longer trust certificates from previous CAs\n",
+					getDir().path(caCertFile))
+				return approval.FinishPlan()
+			}
 			return getDir().saveCA(a, nil)
 		},
 	}
+	approval.AddFlags(c)
+	return c
 }
 
 func daysToDuration(days int) time.Duration { return time.Duration(days) * 24 * time.Hour }

@@ -81,7 +81,7 @@ func TestCARotation(t *testing.T) {
 	if !trusts(both, old) || !trusts(both, next) || trusts(old, next) {
 		t.Error("want the rotation bundle to trust both CAs and the old bundle to reject the new CA")
 	}
-	mustTLS(t, dir, "remove-old-ca")
+	mustTLS(t, dir, "remove-old-ca", "--yes")
 	if last, _ := loadTestIdentity(t, dir, "node-3"); trusts(last, old) || !trusts(last, next) {
 		t.Error("the old authority is still trusted")
 	}
@@ -135,7 +135,7 @@ func TestPeerIdentityRejectsInvalidReload(t *testing.T) {
 	install(otherDir, "node-1", caCertFile)
 	expectRejected(`belongs to cluster "bills"`)
 	mustTLS(t, dir, "rotate-ca")
-	mustTLS(t, dir, "remove-old-ca")
+	mustTLS(t, dir, "remove-old-ca", "--yes")
 	install(dir, "node-1", caCertFile)
 	expectRejected("unknown authority")
 	mustTLS(t, dir, "node", "1")

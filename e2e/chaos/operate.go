@@ -133,7 +133,8 @@ func (r *Run) join(number int) {
 func (r *Run) decommission(number int) {
 	r.t.Helper()
 	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
-		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number))
+		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number),
+			"--yes")
 		return err
 	})
 	if code, out := r.node(number).WaitExit(stabilizeTimeout); code != 0 {

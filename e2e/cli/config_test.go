@@ -9,16 +9,16 @@ func inheritedConfig(s shell) string {
 func testConfigs(s shell) {
 	s.checkCommands(
 		expect{line: "topic create settled -p 1", out: "settled created"},
-		expect{line: "config alter topic settled --set retention.ms=5000", out: "settled altered"},
+		expect{line: "config alter topic settled --set retention.ms=5000 --yes", out: "settled altered"},
 		expect{
 			line: "config describe topic settled",
 			out:  "NAME VALUE SOURCE " + inheritedConfig(s) + "retention.ms 5000 dynamic_topic",
 		},
 		expect{line: "config describe topic settled --defaults", out: "cleanup.policy delete"},
 		expect{line: "config describe topic settled --format json", out: `"name": "retention.ms", "value": "5000"`},
-		expect{line: "config alter broker all --set log.retention.ms=777000", out: "all altered"},
+		expect{line: "config alter broker all --set log.retention.ms=777000 --yes", out: "all altered"},
 		expect{line: "config describe broker 1", out: "log.retention.ms 777000 dynamic_default_broker"},
-		expect{line: "config alter broker all --unset log.retention.ms", out: "all altered"},
+		expect{line: "config alter broker all --unset log.retention.ms --yes", out: "all altered"},
 		expect{line: "config alter broker 1 --set log.retention.ms=never", err: "1:", code: 1},
 		expect{
 			line: "config alter group sharers --set errors.deadletterqueue.topic.name=dlq.x",

@@ -59,7 +59,7 @@ func testBrokers(s shell) {
 			line: "broker features --set " + feature + "=" + levels[:1] + " --dry-run",
 			out:  feature + " would be set",
 		},
-		expect{line: "broker features --set " + feature + "=99", err: feature + ": ", code: 1},
+		expect{line: "broker features --set " + feature + "=99 --yes", err: feature + ": ", code: 1},
 		expect{line: "broker features --set troupe.version", err: "not name=level", code: 2},
 		expect{
 			line: "explain error 16",

@@ -55,7 +55,7 @@ func TestTokens(t *testing.T) {
 func testTokensOfOtherUsers(s shell) {
 	s.t.Helper()
 	s.checkCommands(
-		expect{line: "user create frank", in: "secret\n"},
+		expect{line: "user set-password frank", in: "secret\n"},
 		expect{line: "token create --owner frank"},
 		expect{line: "token create --owner robot --renewer frank"},
 		expect{line: "user delete frank", out: "would be expired", err: "rerun with --yes", code: 1},
@@ -69,7 +69,7 @@ func testTokensOfOtherUsers(s shell) {
 	)
 	anonymous := shell{t: s.t, cluster: s.cluster}
 	anonymous.checkCommands(
-		expect{line: "user create frank", in: "secret\n"},
+		expect{line: "user set-password frank", in: "secret\n"},
 		expect{line: "user delete frank --yes", out: "frank deleted", err: "troupe token expire --owner"},
 	)
 }

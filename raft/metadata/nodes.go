@@ -137,15 +137,15 @@ func (c *DrainNode) apply(i *Image, _ *Result) *protocol.Error {
 		i.setState(c.Node, Active)
 		return nil
 	}
-	if err := i.checkCapacityWithout(c.Node); err != nil {
+	if err := i.CheckCapacityWithout(c.Node); err != nil {
 		return err
 	}
 	i.setState(c.Node, Draining)
 	return nil
 }
 
-// checkCapacityWithout returns an error if too few eligible nodes would remain without n.
-func (i *Image) checkCapacityWithout(n NodeID) *protocol.Error {
+// CheckCapacityWithout returns an error if too few eligible nodes would remain without n.
+func (i *Image) CheckCapacityWithout(n NodeID) *protocol.Error {
 	eligible := 0
 	for id, node := range i.Nodes {
 		if id != n && node.AcceptsReplicas() {

@@ -3,7 +3,9 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,6 +31,7 @@ type ClusterAdmin interface {
 	Cluster(context.Context) (node.ClusterStatus, error)
 	SubmitAdminCommand(context.Context, metadata.Command) error
 	PlanReplacement(node metadata.NodeID) (node.Replacement, error)
+	Image() *metadata.Image
 }
 
 // adminTimeout is the maximum duration of an admin request.
@@ -80,6 +83,7 @@ func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 	registerTopicRoutes(m, n, g)
 	registerMembershipRoutes(m, n, g)
 	registerReplacementPlanRoute(m, n, g)
+	registerDecommissionPlanRoute(m, n, g)
 }
 
 func registerTopicRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
@@ -123,8 +127,8 @@ func registerMembershipRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate
 	m.HandleFunc("GET /admin/moves",
 		g.RequireDescribe(
 			jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) { return n.Cluster(ctx) })))
-	registerCommand := func(path string, command func(id metadata.NodeID, r *http.Request) (metadata.Command, error)) {
-		m.HandleFunc("POST "+path, g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+	registerCommand := func(route string, command func(id metadata.NodeID, r *http.Request) (metadata.Command, error)) {
+		m.HandleFunc(route, g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)
 			if err != nil {
 				return nil, err
@@ -136,10 +140,10 @@ func registerMembershipRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate
 			return struct{}{}, n.SubmitAdminCommand(ctx, c)
 		})))
 	}
-	registerCommand("/admin/decommission", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
+	registerCommand("POST /admin/decommission", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
 		return metadata.Command{DrainNode: &metadata.DrainNode{Node: id, Cancel: r.FormValue("cancel") == "true"}}, nil
 	})
-	registerCommand("/admin/replace", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
+	registerCommand("POST /admin/replace", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
 		c := &metadata.ReplaceNode{Node: id}
 		if param := r.FormValue("incarnation"); param != "" { // if omitted, any incarnation matches
 			var err error
@@ -162,6 +166,42 @@ func registerReplacementPlanRoute(m *http.ServeMux, n ClusterAdmin, g *httpauth.
 			}
 			return n.PlanReplacement(id)
 		})))
+}
+
+// DecommissionPlan is the response body of GET /admin/decommission.
+type DecommissionPlan struct {
+	ClusterID string `json:"cluster_id"`
+	Replicas  int    `json:"replicas"` // partition replicas that must leave the node
+}
+
+// registerDecommissionPlanRoute adds the endpoint that validates a decommission without starting it.
+func registerDecommissionPlanRoute(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+	m.HandleFunc("GET /admin/decommission",
+		g.RequireDescribe(jsonHandler(func(_ context.Context, r *http.Request) (any, error) {
+			id, err := parseNodeParam(r)
+			if err != nil {
+				return nil, err
+			}
+			return planDecommission(n.Image(), id)
+		})))
+}
+
+func planDecommission(image *metadata.Image, id metadata.NodeID) (DecommissionPlan, error) {
+	plan := DecommissionPlan{ClusterID: image.ClusterID}
+	if image.Nodes[id] == nil {
+		return plan, badRequest(fmt.Sprintf("node %d does not exist in the cluster", id))
+	}
+	if err := image.CheckCapacityWithout(id); err != nil {
+		return plan, err
+	}
+	for _, topic := range image.Topics {
+		for _, p := range topic.Partitions {
+			if slices.Contains(p.Nodes(), id) {
+				plan.Replicas++
+			}
+		}
+	}
+	return plan, nil
 }
 
 // CanRestartResponse is the response body of /admin/can-restart.

@@ -28,6 +28,9 @@ func (a *Approval) AddConditionalFlags(c *cobra.Command, condition string) {
 // AutoApprove lets a non-destructive invocation proceed without --yes.
 func (a *Approval) AutoApprove() { a.yes = true }
 
+// DryRun reports whether --dry-run is set.
+func (a *Approval) DryRun() bool { return a.dryRun }
+
 // PlanOnly reports whether the command must print its plan without applying it.
 func (a *Approval) PlanOnly() bool { return a.dryRun || !a.yes }
 

@@ -235,12 +235,17 @@ func (p *profiles) rename(name, to string) error {
 }
 
 func profileDeleteCommand() *cobra.Command {
-	return &cobra.Command{
+	var a Approval
+	c := &cobra.Command{
 		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a profile", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return updateProfiles(func(all *profiles) error {
 				if _, ok := all.Profiles[args[0]]; !ok {
 					return fmt.Errorf("profile %q not found: see `troupe profile list`", args[0])
+				}
+				if a.PlanOnly() {
+					fmt.Fprintf(c.OutOrStdout(), "profile %s would be deleted with its credentials\n", args[0])
+					return a.FinishPlan()
 				}
 				delete(all.Profiles, args[0])
 				if all.Current == args[0] {
@@ -250,6 +255,8 @@ func profileDeleteCommand() *cobra.Command {
 			})
 		},
 	}
+	a.AddFlags(c)
+	return c
 }
 
 // updateProfiles loads the profiles, applies change and saves the result if change succeeds.

@@ -1,5 +1,5 @@
 # Number of nodes. Increase it to scale out. To remove the last node, N:
-#   1. kubectl exec NAME-0 -- /troupe cluster decommission N --wait
+#   1. kubectl exec NAME-0 -- /troupe cluster decommission N --yes --wait
 #   2. Decrease replicas.
 #   3. kubectl delete pvc data-NAME-N (a removed node cannot restart with its old data)
 replicas: 3

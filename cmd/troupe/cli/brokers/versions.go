@@ -100,15 +100,19 @@ type featureRow struct {
 
 func featuresCommand(t *cli.Tool) *cobra.Command {
 	var set []string
-	var downgrade, dryRun bool
+	var downgrade bool
+	var a cli.Approval
 	c := &cobra.Command{
 		Use: "features", Short: "Show or change cluster feature levels", Args: cobra.NoArgs,
 		Long: "Show the finalized and supported feature levels. After upgrading all nodes, use " +
-			"--set to finalize the upgrade.",
-		Example: "  troupe broker features\n  troupe broker features --set troupe.version=6",
+			"--set to finalize the upgrade.\nYou cannot roll back to a build that does not support the new level.",
+		Example: "  troupe broker features\n  troupe broker features --set troupe.version=6 --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			if len(set) > 0 {
-				return setFeatures(ctx, s, set, downgrade, dryRun)
+				if err := setFeatures(ctx, s, set, downgrade, a.PlanOnly()); err != nil || !a.PlanOnly() {
+					return err
+				}
+				return a.FinishPlan()
 			}
 			all, err := s.Admin.ApiVersions(ctx)
 			if err != nil {
@@ -125,7 +129,7 @@ func featuresCommand(t *cli.Tool) *cobra.Command {
 	}
 	c.Flags().StringArrayVarP(&set, "set", "s", nil, "feature level to finalize, as name=level")
 	c.Flags().BoolVar(&downgrade, "downgrade", false, "allow lowering a feature level if no data would be lost")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
+	a.AddConditionalFlags(c, "with --set")
 	return c
 }
 

@@ -20,12 +20,19 @@ type passwordChange struct {
 }
 
 // run sets the password and warns about mechanisms for which the old password remains valid.
-func (r passwordChange) run(ctx context.Context, s *cli.Session) error {
+func (r passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval) error {
 	users, err := s.Admin.DescribeUserSCRAMs(ctx, r.upsert.User)
 	if err = cmp.Or(err, users[r.upsert.User].Err); err != nil && !errors.Is(err, kerr.ResourceNotFound) {
 		return err
 	}
 	old := users[r.upsert.User].CredInfos
+	if len(old) == 0 {
+		a.AutoApprove()
+	}
+	if a.PlanOnly() {
+		plan := cli.IfElse(len(old) == 0, "would be created", "already exists; the password would be replaced")
+		return errors.Join(s.PrintResults([]cli.Result{{Name: r.upsert.User, Result: plan}}), a.FinishPlan())
+	}
 	var results kadm.AlteredUserSCRAMs
 	for _, upsert := range r.planUpserts(old) { // Kafka allows one change per user in a request.
 		if results, err = s.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert}); err != nil || !results.Ok() {

@@ -103,6 +103,7 @@ func quotaListCommand(t *cli.Tool) *cobra.Command {
 
 func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 	e, f := &entityFlags{}, topics.ConfigFlags{}
+	var dryRun bool
 	c := &cobra.Command{
 		Use: "alter", Aliases: []string{"set"}, Short: "Set or remove client quotas", Args: cobra.NoArgs,
 		Long: "Set or remove producer_byte_rate and consumer_byte_rate (bytes per second per node), " +
@@ -129,7 +130,7 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 				entry.Ops = append(entry.Ops, op)
 			}
 			alter := s.Admin.AlterClientQuotas
-			if f.DryRun {
+			if dryRun {
 				alter = s.Admin.ValidateAlterClientQuotas
 			}
 			all, err := alter(ctx, []kadm.AlterClientQuotaEntry{entry})
@@ -139,12 +140,13 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 			var results []cli.Result
 			for _, a := range all {
 				results = append(results, cli.NewResult(cmp.Or(entityName(a.Entity), "quota"),
-					cli.IfElse(f.DryRun, "would be altered", "altered"), a.Err, a.ErrMessage))
+					cli.IfElse(dryRun, "would be altered", "altered"), a.Err, a.ErrMessage))
 			}
 			return s.PrintResults(results)
 		}),
 	}
 	e.addFlags(c)
 	f.AddFlags(c)
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the changes without applying them")
 	return c
 }

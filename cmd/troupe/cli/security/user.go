@@ -66,6 +66,7 @@ const defaultIterations = 8192
 func userCreateCommand(t *cli.Tool) *cobra.Command {
 	var mechanism string
 	var iterations int32
+	var a cli.Approval
 	c := &cobra.Command{
 		Use:     "create NAME",
 		Aliases: []string{"set-password"},
@@ -75,7 +76,8 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 			"standard input and is never sent to the\n" +
 			"cluster. It applies to SCRAM-SHA-512 and all of the user's existing mechanisms, " +
 			"which invalidates the old password.\n" +
-			"Use --mechanism to update only one mechanism and migrate clients gradually.",
+			"Use --mechanism to update only one mechanism and migrate clients gradually.\n" +
+			"To change an existing user's password, use `troupe user set-password` or pass --yes.",
 		RunE: func(c *cobra.Command, args []string) error {
 			m, ok := mechanisms[strings.ToUpper(mechanism)]
 			if !ok {
@@ -85,16 +87,21 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 				return fmt.Errorf("--iterations must be %d to %d, got %d",
 					sasl.MinIterations, sasl.MaxIterations, iterations)
 			}
-			password, err := readPassword(c.InOrStdin(), c.ErrOrStderr())
+			password, err := readPassword(c.InOrStdin(), c.ErrOrStderr(), args[0])
 			if err != nil {
 				return err
 			}
 			return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 				to := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password}
-				return passwordChange{to, c.Flags().Changed("mechanism"), c.Flags().Changed("iterations")}.run(ctx, s)
+				if c.CalledAs() == "set-password" {
+					a.AutoApprove()
+				}
+				change := passwordChange{to, c.Flags().Changed("mechanism"), c.Flags().Changed("iterations")}
+				return change.run(ctx, s, a)
 			})(c, args)
 		},
 	}
+	a.AddConditionalFlags(c, "if the user exists")
 	c.Flags().StringVar(&mechanism,
 		"mechanism", "SCRAM-SHA-512", "set the password only for this mechanism: SCRAM-SHA-256 or SCRAM-SHA-512")
 	c.Flags().Int32Var(&iterations, "iterations", defaultIterations,
@@ -111,10 +118,10 @@ func userResults(all kadm.AlteredUserSCRAMs, action string) (results []cli.Resul
 }
 
 // readPassword reads one line. On a terminal, it prompts and disables echo.
-func readPassword(in io.Reader, prompt io.Writer) (string, error) {
+func readPassword(in io.Reader, prompt io.Writer, user string) (string, error) {
 	line := ""
 	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		fmt.Fprint(prompt, "password: ")
+		fmt.Fprintf(prompt, "new password for %s: ", user)
 		typed, err := term.ReadPassword(int(f.Fd()))
 		fmt.Fprintln(prompt)
 		if err != nil {

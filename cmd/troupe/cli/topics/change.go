@@ -128,18 +128,18 @@ func createResult(m kadm.CreateTopicResponse, ifNotExists, dryRun bool) cli.Resu
 }
 
 func alterCommand(t *cli.Tool) *cobra.Command {
-	var f ConfigFlags
+	var f alterFlags
 	c := &cobra.Command{
 		Use:               "alter TOPIC…",
 		Short:             "Update the specified topic settings",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: t.CompleteTopics,
-		Example:           "  troupe topic alter orders --set retention.ms=3600000 --unset segment.bytes",
+		Example:           "  troupe topic alter orders --set retention.ms=3600000 --unset segment.bytes --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			return alterConfigs(ctx, s, f, args, s.Admin.AlterTopicConfigs, s.Admin.ValidateAlterTopicConfigs)
+			return f.run(ctx, s, "topic", args)
 		}),
 	}
-	f.AddFlags(c)
+	f.addFlags(c)
 	return c
 }
 

@@ -25,7 +25,7 @@ func ConfigCommand(t *cli.Tool) *cobra.Command {
 			"To see a node's static configuration, run `troupe server --check-config`.",
 		Example: `  troupe config describe topic orders
   troupe config describe broker 1 --defaults
-  troupe config alter broker all --set log.retention.ms=86400000
+  troupe config alter broker all --set log.retention.ms=86400000 --yes
   troupe config alter group orders --set share.delivery.count.limit=3
   troupe config alter client-metrics producers --set metrics=org.apache.kafka.producer. --set interval.ms=60000`,
 	}
@@ -166,48 +166,33 @@ func describeConfigs(ctx context.Context, s *cli.Session, kind string, names []s
 }
 
 func configAlterCommand(t *cli.Tool) *cobra.Command {
-	var f ConfigFlags
+	var f alterFlags
 	c := &cobra.Command{
 		Use:       "alter topic|broker|group|client-metrics NAME…",
 		Aliases:   []string{"set"},
 		Short:     "Update the specified settings of a resource",
 		Args:      cobra.MinimumNArgs(2),
 		ValidArgs: resourceTypeNames,
-		Example:   "  troupe config alter topic orders --set retention.ms=3600000\n  troupe config alter broker all --unset log.retention.ms",
+		Example: "  troupe config alter topic orders --set retention.ms=3600000 --yes\n" +
+			"  troupe config alter broker all --unset log.retention.ms --dry-run",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			switch args[0] {
-			case "topic":
-				return alterConfigs(ctx, s, f, args[1:], s.Admin.AlterTopicConfigs, s.Admin.ValidateAlterTopicConfigs)
-			case "broker":
-				ids, err := parseBrokerIDs(args[1:])
-				if err != nil {
-					return cli.UsageError(err)
-				}
-				return alterConfigs(ctx, s, f, ids, s.Admin.AlterBrokerConfigs, s.Admin.ValidateAlterBrokerConfigs)
-			}
-			if resourceType, known := namedResourceTypes[args[0]]; known {
-				return alterConfigs(ctx, s, f, args[1:], newAlterFunc(s, resourceType, false),
-					newAlterFunc(s, resourceType, true))
-			}
-			return unknownResourceTypeError(args[0])
+			return f.run(ctx, s, args[0], args[1:])
 		}),
 	}
-	f.AddFlags(c)
+	f.addFlags(c)
 	return c
 }
 
 // ConfigFlags holds the flags that describe incremental configuration changes.
 type ConfigFlags struct {
 	Set, Unset []string
-	DryRun     bool
 }
 
-// AddFlags adds --set, --unset and --dry-run to c.
+// AddFlags adds --set and --unset to c.
 func (f *ConfigFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringArrayVarP(&f.Set, "set", "s", nil,
 		"setting to change, as name=value; name+=value and name-=value add or remove a list item")
 	c.Flags().StringArrayVar(&f.Unset, "unset", nil, "setting to reset to its default")
-	c.Flags().BoolVar(&f.DryRun, "dry-run", false, "validate the changes without applying them")
 }
 
 // ParseConfigChanges converts --set and --unset values to incremental operations.
@@ -234,19 +219,68 @@ func ParseConfigChanges(set, unset []string) (all []kadm.AlterConfig, err error)
 // alterFunc applies or validates configuration changes, like the methods of kadm.Client.
 type alterFunc[N any] func(context.Context, []kadm.AlterConfig, ...N) (kadm.AlterConfigsResponses, error)
 
-// alterConfigs applies changes incrementally, preserving all other settings, and prints the
-// results.
-func alterConfigs[N any](
-	ctx context.Context, s *cli.Session, changes ConfigFlags, names []N, alter, validate alterFunc[N],
-) error {
-	all, err := ParseConfigChanges(changes.Set, changes.Unset)
+// alterFlags holds the flags of `topic alter` and `config alter`.
+type alterFlags struct {
+	changes  ConfigFlags
+	approval cli.Approval
+}
+
+func (f *alterFlags) addFlags(c *cobra.Command) {
+	f.changes.AddFlags(c)
+	f.approval.AddConditionalFlags(c, "if records could be deleted")
+}
+
+// run alters the named resources. Changes that can delete records require approval.
+func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names []string) error {
+	all, err := ParseConfigChanges(f.changes.Set, f.changes.Unset)
 	if err != nil {
 		return err
 	}
 	if len(all) == 0 {
 		return cli.Usagef("nothing to alter: specify --set name=value or --unset name")
 	}
-	if changes.DryRun {
+	a := f.approval
+	if a.PlanOnly() {
+		destructive, err := warnAboutRetention(ctx, s, kind, names, all)
+		if err != nil {
+			return err
+		}
+		if !destructive {
+			a.AutoApprove()
+		}
+	}
+	if err := alterResources(ctx, s, kind, names, all, a.PlanOnly()); err != nil || !a.PlanOnly() {
+		return err
+	}
+	return a.FinishPlan()
+}
+
+func alterResources(
+	ctx context.Context, s *cli.Session, kind string, names []string, all []kadm.AlterConfig, dryRun bool,
+) error {
+	switch kind {
+	case "topic":
+		return alterConfigs(ctx, s, all, dryRun, names, s.Admin.AlterTopicConfigs, s.Admin.ValidateAlterTopicConfigs)
+	case "broker":
+		ids, err := parseBrokerIDs(names)
+		if err != nil {
+			return cli.UsageError(err)
+		}
+		return alterConfigs(ctx, s, all, dryRun, ids, s.Admin.AlterBrokerConfigs, s.Admin.ValidateAlterBrokerConfigs)
+	}
+	if resourceType, known := namedResourceTypes[kind]; known {
+		return alterConfigs(ctx, s, all, dryRun, names, newAlterFunc(s, resourceType, false),
+			newAlterFunc(s, resourceType, true))
+	}
+	return unknownResourceTypeError(kind)
+}
+
+// alterConfigs applies changes incrementally, preserving all other settings, and prints the
+// results.
+func alterConfigs[N any](
+	ctx context.Context, s *cli.Session, all []kadm.AlterConfig, dryRun bool, names []N, alter, validate alterFunc[N],
+) error {
+	if dryRun {
 		alter = validate
 	}
 	altered, err := alter(ctx, all, names...)
@@ -256,7 +290,7 @@ func alterConfigs[N any](
 	var results []cli.Result
 	for _, r := range altered {
 		results = append(results, cli.NewResult(cmp.Or(r.Name, "all"),
-			cli.IfElse(changes.DryRun, "would be altered", "altered"), r.Err, r.ErrMessage))
+			cli.IfElse(dryRun, "would be altered", "altered"), r.Err, r.ErrMessage))
 	}
 	return s.PrintResults(results)
 }

@@ -1,0 +1,57 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+// warnAboutRetention prints a warning for each change that can delete existing records, and reports
+// whether it found any.
+func warnAboutRetention(
+	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig,
+) (found bool, err error) {
+	if !slices.ContainsFunc(changes, func(c kadm.AlterConfig) bool { return canDeleteRecords(c, "") }) {
+		return false, nil
+	}
+	resources, err := describeConfigs(ctx, s, kind, names)
+	for _, r := range resources {
+		current := map[string]string{}
+		for _, c := range r.Configs {
+			current[c.Key] = c.MaybeValue()
+		}
+		for _, c := range changes {
+			if canDeleteRecords(c, current[c.Name]) {
+				found = true
+				s.Notef("%s: this change of %s (currently %s) can delete existing records",
+					cli.Sanitize(cmp.Or(r.Name, "all")), c.Name, cli.Sanitize(cmp.Or(current[c.Name], "not set")))
+			}
+		}
+	}
+	return found, err
+}
+
+// canDeleteRecords reports whether a change can lower a retention limit or add a cleanup policy. It
+// assumes so if the change restores a default, or if current is empty because the value is unknown.
+func canDeleteRecords(c kadm.AlterConfig, current string) bool {
+	switch strings.TrimPrefix(c.Name, "log.") {
+	case "retention.ms", "retention.bytes":
+		if c.Value == nil {
+			return true
+		}
+		before, unknown := strconv.ParseInt(current, 10, 64)
+		after, _ := strconv.ParseInt(configdef.Trim(*c.Value), 10, 64) // The broker rejects invalid values.
+		return after >= 0 && (unknown != nil || before < 0 || after < before)
+	case "cleanup.policy":
+		isNew := func(policy string) bool { return !slices.Contains(configdef.List(current), policy) }
+		return c.Value == nil || c.Op != kadm.SubtractConfig && slices.ContainsFunc(configdef.List(*c.Value), isNew)
+	}
+	return false
+}

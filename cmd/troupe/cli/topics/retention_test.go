@@ -1,0 +1,20 @@
+package topics
+
+import "testing"
+
+func TestCanDeleteRecords(t *testing.T) {
+	for _, test := range []struct {
+		change, current string
+		want            bool
+	}{
+		{"retention.ms=1", "2", true}, {"retention.ms=2", "2", false}, {"retention.ms=-1", "2", false},
+		{"retention.bytes=9", "-1", true}, {"log.retention.ms=9", "", true}, {"max.message.bytes=1", "2", false},
+		{"cleanup.policy=compact", "delete", true}, {"cleanup.policy=compact", "compact,delete", false},
+		{"cleanup.policy+=delete", "compact", true}, {"cleanup.policy-=delete", "", false},
+	} {
+		changes, err := ParseConfigChanges([]string{test.change}, nil)
+		if err != nil || canDeleteRecords(changes[0], test.current) != test.want {
+			t.Errorf("wrong result for %+v (error %v)", test, err)
+		}
+	}
+}
