@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/actors/node/health"
 )
 
@@ -83,29 +82,6 @@ replicas continue to replicate and vote. The mode persists across restarts. Chec
 					args[1])
 			}
 			return nil
-		},
-	}
-}
-
-func canRestartCommand(a *adminClient) *cobra.Command {
-	return &cobra.Command{
-		Use: "can-restart NODE", Short: "Check whether a node can be stopped safely", Args: cobra.ExactArgs(1),
-		Long: `Check that stopping a node would not cause any partition to lose quorum or reject acks=all writes.
-Exit with code 0 if it is safe. Otherwise, list the affected partitions and exit with code 1.`,
-		RunE: func(c *cobra.Command, args []string) error {
-			var resp httpapi.CanRestartResponse
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/can-restart", url.Values{"node": {args[0]}},
-				&resp); err != nil {
-				return err
-			}
-			if resp.Safe {
-				fmt.Fprintf(c.OutOrStdout(), "node %s can be stopped\n", args[0])
-				return nil
-			}
-			for _, r := range resp.Reasons {
-				fmt.Fprintln(c.OutOrStdout(), r)
-			}
-			return runtimeError{fmt.Errorf("node %s should not be stopped now", args[0])}
 		},
 	}
 }
