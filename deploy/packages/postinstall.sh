@@ -7,5 +7,9 @@ config=/etc/troupe/troupe.yaml
 [ "$(stat -c %G $config)" != root ] || chgrp troupe $config
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
-	systemctl try-restart troupe.service # restart a running service after an upgrade
+	# Do not restart automatically: concurrent package upgrades would stop a majority of the nodes.
+	if systemctl is-active --quiet troupe.service; then
+		echo "troupe: the previous version is still running. On one node at a time, run:"
+		echo "  troupe cluster can-restart NODE --wait && systemctl restart troupe"
+	fi
 fi
