@@ -28,7 +28,10 @@ tasks:
   build:
     desc: Build bin/troupe
     silent: true
-    cmds: ['CGO_ENABLED=0 .ci/go-build bin/troupe -o bin/troupe ./cmd/troupe']
+    cmds:
+      - >-
+        CGO_ENABLED=0 .ci/go-build bin/troupe -o bin/troupe
+        -ldflags "-X main.sourceRevision=$(git describe --always --dirty 2>/dev/null || true)" ./cmd/troupe
 
   run-cluster:
     desc: Run a local three-node cluster (-- --demo adds sample traffic, -- --fresh deletes its data)

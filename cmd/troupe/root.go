@@ -3,9 +3,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"runtime"
-	"runtime/debug"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -55,7 +52,7 @@ func rootCommand() *cobra.Command {
 	addToGroup(c, "scripts", kafkatools.Commands(version())...)
 	c.AddCommand(&cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
-		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), version()) },
+		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), versionLine()) },
 	})
 	c.AddCommand(docgen.TreeCommand(), docgen.ManCommand(version()))
 	c.SetFlagErrorFunc(suggestFlag)
@@ -69,33 +66,6 @@ func addToGroup(root *cobra.Command, id string, all ...*cobra.Command) {
 		c.GroupID = id
 		root.AddCommand(c)
 	}
-}
-
-func version() string {
-	if b, ok := debug.ReadBuildInfo(); ok && b.Main.Version != "" {
-		return b.Main.Version
-	}
-	return "(devel)"
-}
-
-// versionLine returns the version with toolchain, platform and VCS details.
-func versionLine() string {
-	details := []string{runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH}
-	if b, ok := debug.ReadBuildInfo(); ok {
-		for _, s := range b.Settings {
-			switch s.Key {
-			case "vcs.revision":
-				details = append(details, "commit "+s.Value[:min(len(s.Value), 12)])
-			case "vcs.time":
-				details = append(details, "dated "+s.Value)
-			case "vcs.modified":
-				if s.Value == "true" {
-					details = append(details, "modified")
-				}
-			}
-		}
-	}
-	return version() + " (" + strings.Join(details, ", ") + ")"
 }
 
 func serverCommand() *cobra.Command {
