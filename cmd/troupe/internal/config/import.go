@@ -3,22 +3,118 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// Import converts a Kafka server.properties file to an equivalent troupe.yaml, including passwords.
-// The warnings list ignored settings, and err joins all validation errors.
-func Import(file string, known Catalog) (text string, warnings []string, err error) {
+// Import converts a Kafka server.properties file to troupe.yaml, including passwords. It fails only if
+// it cannot read the file. Points that the operator must resolve are returned in todos and included as
+// comments. Invalid settings are preserved, so a node rejects an unedited file instead of starting with
+// weaker security or as a separate cluster.
+func Import(file string, known Catalog) (text string, todos []string, err error) {
 	r := newResolver(Sources{Catalog: known, KeepPlaceholders: true})
-	r.loadProperties(file)
+	if r.loadProperties(file); r.properties == nil {
+		return "", nil, errors.Join(r.errs...)
+	}
 	r.expandAll(true)
-	r.resolve()
+	r.moveHTTPPort(file)
+	needsPeers := r.discardControllers()
+	c := r.resolve()
+	r.checkImportedSecurity(c, needsPeers)
 	r.warnUnused()
+	if r.sources["data.dir"] != "" {
+		r.warnf("data.dir must be an empty directory, because Troupe cannot read Kafka's data files")
+	}
+	values := r.importedValues()
+	if needsPeers {
+		values["peers"] = "TODO"
+	}
+
 	var b strings.Builder
-	for _, name := range sortedKeys(r.sources) {
-		if name != "broker.id" && (known.Unused == nil || !known.Unused(name)) {
-			fmt.Fprintf(&b, "%s: %q\n", name, r.values[name])
+	b.WriteString("# Resolve each TODO, then run: troupe server --config FILE --check-config\n")
+	oneLine := func(s string) string { return strings.Join(strings.Fields(strings.TrimPrefix(s, file+": ")), " ") }
+	for _, err := range r.errs {
+		todo := oneLine(err.Error())
+		todos = append(todos, todo)
+		fmt.Fprintf(&b, "# TODO: %s\n", todo)
+	}
+	for _, warning := range r.warnings {
+		fmt.Fprintf(&b, "# NOTE: %s\n", oneLine(warning))
+	}
+	b.WriteString("\n")
+	for _, name := range sortedKeys(values) {
+		fmt.Fprintf(&b, "%s: %q\n", name, values[name])
+	}
+	return b.String(), todos, nil
+}
+
+// importedValues returns the explicit settings that have an effect, and unsupported security settings.
+func (r *resolver) importedValues() map[string]string {
+	values := map[string]string{}
+	for name, value := range r.properties {
+		if !r.isKnown(name) && configdef.IsSecurityName(name) {
+			values[name] = value
 		}
 	}
-	return b.String(), r.warnings, errors.Join(r.errs...)
+	for name := range r.sources {
+		if name != "broker.id" && (r.catalog.Unused == nil || !r.catalog.Unused(name)) {
+			values[name] = r.values[name]
+		}
+	}
+	return values
+}
+
+// discardControllers reports whether the file describes a cluster without identifying its brokers. In
+// that case, it removes any dedicated controllers from peers.
+func (r *resolver) discardControllers() bool {
+	unresolved := r.unresolved["controller.quorum.voters"] || r.unresolved["controller.quorum.bootstrap.servers"]
+	if r.properties["peers"]+r.properties["join"] != "" ||
+		r.controllers == "" && r.properties["zookeeper.connect"] == "" && !unresolved {
+		return false
+	}
+	r.values["peers"], r.controllers = "", ""
+	r.warnings = slices.DeleteFunc(r.warnings, func(w string) bool { return strings.HasSuffix(w, votersAsPeers) })
+	r.addErrorf("peers: list the initial brokers, including this one, as ID@HOST:CONTROL_PORT,… Troupe has no " +
+		"dedicated controllers or ZooKeeper. For a single node, remove the setting")
+	return true
+}
+
+// moveHTTPPort sets metrics.listen if a Kafka listener uses its default port.
+func (r *resolver) moveHTTPPort(source string) {
+	var hosts []string
+	var ports []int
+	for _, item := range splitList(r.values["listeners"]) {
+		if _, host, port, err := parseListener(item); err == nil {
+			hosts, ports = append(hosts, host), append(ports, port)
+		}
+	}
+	if len(ports) == 0 || r.values["metrics.listen"] != "" || !slices.Contains(ports, ports[0]+2) {
+		return
+	}
+	port := ports[0] + 4 // after the default bulk port
+	for slices.Contains(ports, port) {
+		port++
+	}
+	r.set("metrics.listen", joinHostPort(hosts[0], port), source)
+	r.warnf("metrics.listen uses port %d because a listener uses %d; set admin.url in CLI profiles", port, ports[0]+2)
+}
+
+// checkImportedSecurity records the security problems that are evident without the node's key files.
+func (r *resolver) checkImportedSecurity(c *Config, needsPeers bool) {
+	for _, name := range sortedKeys(r.sources) {
+		value := strings.ToLower(r.values[name])
+		if strings.HasSuffix(name, "store.location") && strings.HasSuffix(value, ".jks") {
+			r.addErrorf("%s: JKS is not supported; convert it: keytool -importkeystore -srckeystore %s "+
+				"-destkeystore NEW.p12 -deststoretype PKCS12", name, r.values[name])
+		} else if strings.HasSuffix(name, "store.type") && value == "jks" {
+			r.addErrorf("%s: set it to PKCS12 after converting the file", name)
+		}
+	}
+	if r.values["peer.tls.certificate"] == "" && r.values["security.insecure"] != "true" &&
+		(needsPeers || r.values["peers"] != "" && len(c.InsecurePeerListeners()) > 0) {
+		r.addErrorf("set peer.tls.certificate and peer.tls.ca (see troupe tls --help); Kafka's inter-broker " +
+			"security settings do not apply to connections between nodes")
+	}
 }

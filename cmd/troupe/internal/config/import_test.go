@@ -16,9 +16,9 @@ func TestImportPreservesConfig(t *testing.T) {
 	if err := os.WriteFile(old, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	yaml, warnings, err := Import(old, testCatalog)
-	if err != nil || !strings.Contains(strings.Join(warnings, "\n"), "num.network.threads") {
-		t.Fatal(warnings, err)
+	yaml, _, err := Import(old, testCatalog)
+	if err != nil || !strings.Contains(yaml, "num.network.threads") {
+		t.Fatal(yaml, err)
 	}
 	if err := os.WriteFile(new, []byte(yaml), 0o600); err != nil {
 		t.Fatal(err)

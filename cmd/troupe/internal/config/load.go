@@ -122,6 +122,8 @@ type resolver struct {
 	warnings []string
 	// controllers lists the KRaft controllers if server.properties describes a multi-node cluster.
 	controllers string
+	// properties holds the untranslated content of server.properties; nil if none was read.
+	properties map[string]string
 }
 
 func (r *resolver) addErrorf(format string, a ...any) {

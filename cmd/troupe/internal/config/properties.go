@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -25,6 +26,7 @@ func (r *resolver) loadProperties(path string) {
 	}
 	values := p.Map()
 	r.expandTranslated(values, path)
+	r.properties = maps.Clone(values)
 	r.translateKafkaSettings(values, path)
 	var unused []string
 	for _, name := range sortedKeys(values) {
@@ -76,13 +78,15 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 	}
 }
 
+const votersAsPeers = "using controller.quorum.voters as peers (the initial cluster members and their control " +
+	"addresses)"
+
 // translateQuorumVoters uses the KRaft voters as the initial members. Both settings have the format
 // id@host:port, and the controller port becomes the control port.
 func (r *resolver) translateQuorumVoters(values map[string]string, voters, path string) {
 	if all := splitList(voters); len(all) > 1 && values["peers"] == "" && values["join"] == "" {
 		values["peers"] = voters
-		r.warnf("%s: using controller.quorum.voters as peers (the initial cluster members and their "+
-			"control addresses)", path)
+		r.warnf("%s: %s", path, votersAsPeers)
 	}
 }
 
