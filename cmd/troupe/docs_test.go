@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var update = flag.Bool("update", false, "write docs/reference/cli.md")
+var update = flag.Bool("update", false, "update cli.md and openapi.yaml in docs/reference")
 
 const referencePath = "../../docs/reference/cli.md"
 
@@ -26,6 +26,22 @@ func TestCommandsAreDocumented(t *testing.T) {
 	}
 	if got, err := os.ReadFile(referencePath); err != nil || string(got) != want {
 		t.Errorf("cli.md is out of date (%v): run go test ./cmd/troupe -run TestCommandsAreDocumented -update", err)
+	}
+}
+
+// TestAdminAPISchemasAreDocumented compares the OpenAPI schemas with the response types. With -update, it
+// regenerates them.
+func TestAdminAPISchemasAreDocumented(t *testing.T) {
+	const command = "go test ./cmd/troupe -run TestAdminAPISchemasAreDocumented -update\n"
+	got := readText(t, openAPIPath)
+	handwritten, _, _ := strings.Cut(got, command)
+	want := handwritten + command + renderSchemas()
+	if *update {
+		if err := os.WriteFile(openAPIPath, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if got != want {
+		t.Errorf("openapi.yaml is out of date: run %s", command)
 	}
 }
 
@@ -94,7 +110,9 @@ const clientConventions = "- **Exit codes**: 0 for success, 1 for failure (inclu
 	"changes nothing and exits with code 1. `--dry-run` prints the plan and exits with code 0.\n" +
 	"- **Bootstrap servers**, in order of precedence: `--brokers`, `TROUPE_BROKERS`, the " +
 	"profile (`troupe profile --help`), `127.0.0.1:9092`. Set TLS, SASL and other options " +
-	"with `-X name=value`.\n" +
+	"with `-X name=value`. `--bootstrap-server` is an alias for `--brokers`.\n" +
+	"- **Admin API** commands such as `troupe cluster` use the same profile and credentials. Their address is " +
+	"`--address` or `admin.url`, by default the bootstrap servers with port + 2.\n" +
 	"- **Shell completion** includes topic and group names: see `troupe completion " +
 	"bash|zsh|fish --help`. `troupe man DIR` generates man pages, and `troupe commands` " +
 	"prints this reference as JSON.\n"

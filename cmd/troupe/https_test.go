@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -57,6 +58,7 @@ func startSecureBroker(t *testing.T, auditFile string) (b *broker.Broker, ca str
 		},
 		Environment: broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1),
 		HTTP:        "127.0.0.1:0",
+		Level:       new(slog.LevelVar),
 		HTTPS:       true,
 		Audit:       audit.Options{File: auditFile},
 	})

@@ -1,0 +1,408 @@
+openapi: 3.1.0
+info:
+  title: Troupe admin API
+  version: unreleased
+  description: |
+    Every node serves this API at `metrics.listen`. Use the Kafka protocol to manage topics, groups, users and ACLs.
+
+    With an authorizer, GET requests require Describe on the cluster, and changes require Alter. Remote requests with
+    credentials require HTTPS. The security guide describes when anonymous requests are allowed. Changes take effect
+    without confirmation. Clients must ignore unknown response fields.
+
+    The `/console/`, `/debug/` and `/dev/` paths are not part of this API.
+servers:
+  - url: http://localhost:9094
+security:
+  - password: []
+  - token: []
+  - certificate: []
+paths:
+  /admin/status:
+    get:
+      operationId: getClusterStatus
+      summary: Get cluster health, nodes and current problems
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/health.Cluster"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/moves:
+    get:
+      operationId: listMoves
+      summary: List active and planned replica moves
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/controller.ClusterStatus"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/can-restart:
+    get:
+      operationId: checkRestart
+      summary: Check whether a node can be stopped safely
+      parameters:
+        - name: node
+          in: query
+          description: Node ID.
+          required: true
+          schema: {type: integer}
+          example: 2
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/httpapi.CanRestartResponse"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/maintenance:
+    post:
+      operationId: setMaintenance
+      summary: Enable or disable maintenance mode
+      parameters:
+        - name: node
+          in: query
+          description: Node ID.
+          required: true
+          schema: {type: integer}
+          example: 2
+        - name: "on"
+          in: query
+          description: Whether to move leadership off the node.
+          required: true
+          schema: {type: boolean}
+          example: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/decommission:
+    get:
+      operationId: planDecommission
+      summary: Validate the removal of a node without starting it
+      parameters:
+        - name: node
+          in: query
+          description: Node ID.
+          required: true
+          schema: {type: integer}
+          example: 2
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/httpapi.DecommissionPlan"}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: decommission
+      summary: Start draining a node and permanently remove it
+      parameters:
+        - name: node
+          in: query
+          description: Node ID.
+          required: true
+          schema: {type: integer}
+          example: 2
+        - name: cancel
+          in: query
+          description: Cancel decommissioning instead.
+          schema: {type: boolean}
+          example: false
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/replace:
+    get:
+      operationId: planReplacement
+      summary: Preview the consequences of declaring a node's disk lost
+      parameters:
+        - name: node
+          in: query
+          description: Node ID.
+          required: true
+          schema: {type: integer}
+          example: 2
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/controller.Replacement"}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: replace
+      summary: Declare a node's disk permanently lost
+      parameters:
+        - name: node
+          in: query
+          description: Node ID.
+          required: true
+          schema: {type: integer}
+          example: 2
+        - name: incarnation
+          in: query
+          description: The disk identity from the preview. If omitted, any disk matches.
+          schema: {type: string}
+          example: "1"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/recover:
+    get:
+      operationId: planRecovery
+      summary: Plan recovery from permanent quorum loss
+      parameters:
+        - name: lost
+          in: query
+          description: Comma-separated IDs of permanently lost nodes. Omit it if all nodes are up.
+          schema: {type: string}
+          example: ""
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/recovery.Plan"}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: recover
+      summary: Execute a recovery plan, which may lose acknowledged records
+      parameters:
+        - name: lost
+          in: query
+          description: Comma-separated IDs of permanently lost nodes. Omit it if all nodes are up.
+          schema: {type: string}
+          example: ""
+        - name: plan
+          in: query
+          description: ID of the reviewed plan. The request fails if the plan has changed.
+          required: true
+          schema: {type: string}
+          example: a1b2c3
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/recovery.Plan"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/topic:
+    get:
+      operationId: listReplicas
+      summary: List the role and lag of every replica of a topic
+      parameters:
+        - name: topic
+          in: query
+          description: Topic name.
+          required: true
+          schema: {type: string}
+          example: orders
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: [array, "null"], items: {$ref: "#/components/schemas/controller.ReplicaStatus"}}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/read-replicas:
+    post:
+      operationId: setReadReplicas
+      summary: Set the number of read-only replicas per partition
+      parameters:
+        - name: topic
+          in: query
+          description: Topic name.
+          required: true
+          schema: {type: string}
+          example: orders
+        - name: count
+          in: query
+          description: Number of read-only replicas.
+          required: true
+          schema: {type: integer}
+          example: 0
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/promote:
+    post:
+      operationId: promoteReplica
+      summary: Promote a read-only replica to a voter
+      parameters:
+        - name: topic
+          in: query
+          description: Topic name.
+          required: true
+          schema: {type: string}
+          example: orders
+        - name: partition
+          in: query
+          description: Partition index.
+          required: true
+          schema: {type: integer}
+          example: 0
+        - name: node
+          in: query
+          description: Node ID.
+          required: true
+          schema: {type: integer}
+          example: 2
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/unpin:
+    post:
+      operationId: unpin
+      summary: Resume automatic balancing of manually assigned partitions
+      parameters:
+        - name: topic
+          in: query
+          description: Topic name. Required unless all is true.
+          schema: {type: string}
+          example: orders
+        - name: all
+          in: query
+          description: Unpin every topic.
+          schema: {type: boolean}
+          example: false
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/connections:
+    get:
+      operationId: listConnections
+      summary: List this node's Kafka client connections
+      parameters:
+        - name: find
+          in: query
+          description: Return only connections that match this text.
+          schema: {type: string}
+          example: troupe
+        - name: count
+          in: query
+          description: Maximum number of connections. The default is 1,000 and the limit is 10,000.
+          schema: {type: integer}
+          example: 10
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: [array, "null"], items: {$ref: "#/components/schemas/server.Client"}}
+        default: {$ref: "#/components/responses/Error"}
+  /healthz:
+    get:
+      operationId: checkLiveness
+      summary: Check that the process is running
+      security: []
+      responses:
+        "200":
+          description: Success.
+          content:
+            text/plain: {schema: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+  /readyz:
+    get:
+      operationId: checkReadiness
+      summary: Check that this node is ready for clients (status 503 if not)
+      security: []
+      responses:
+        "200":
+          description: Success.
+          content:
+            text/plain: {schema: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+  /statusz:
+    get:
+      operationId: getNodeStatus
+      summary: Get this node's status
+      parameters:
+        - name: format
+          in: query
+          description: Set it to json to receive JSON even if the Accept header includes text/html.
+          schema: {type: string}
+          example: json
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/status.Status"}
+        default: {$ref: "#/components/responses/Error"}
+  /metrics:
+    get:
+      operationId: getMetrics
+      summary: Get Prometheus metrics (public if metrics.allow.anonymous is set)
+      responses:
+        "200":
+          description: Success.
+          content:
+            text/plain: {schema: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+  /log/level:
+    get:
+      operationId: getLogLevel
+      summary: Get this node's log level (local requests only)
+      responses:
+        "200":
+          description: Success.
+          content:
+            text/plain: {schema: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: setLogLevel
+      summary: Set this node's log level until it restarts
+      requestBody:
+        required: true
+        content:
+          text/plain: {schema: {type: string, enum: [debug, info, warn, error]}}
+      responses:
+        "200":
+          description: Success.
+          content:
+            text/plain: {schema: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+components:
+  securitySchemes:
+    password: {type: http, scheme: basic, description: A SCRAM or PLAIN user.}
+    token: {type: http, scheme: bearer, description: The admin.token setting or the node's local token.}
+    certificate: {type: mutualTLS, description: Requires listener.name.https.ssl.client.auth.}
+  responses:
+    Error:
+      description: |
+        The body states the cause.
+
+        - 400: A parameter is invalid, or the cluster rejected the change.
+        - 401: Credentials are missing or invalid.
+        - 403: A permission is missing, or the request is cross-site or has unencrypted credentials.
+        - 429: The rate limit is exceeded. Retry after the time in the Retry-After header.
+        - 503: The operation failed or timed out. A change may still take effect.
+      content:
+        text/plain: {schema: {type: string}}
+  # Generated from here by: go test ./cmd/troupe -run TestAdminAPISchemasAreDocumented -update
