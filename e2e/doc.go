@@ -55,6 +55,7 @@
 //	bench, cmd                    benchmarks and test programs
 //	chaos                         seeded process, network and disk faults
 //	cli, console, quickstart      client commands, web console and first-run instructions
+//	guides                        commands of the user guides
 //	clients                       unmodified clients in several languages
 //	disks                         I/O errors and power loss
 //	fetch                         integrity of reused fetch buffers

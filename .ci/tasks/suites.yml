@@ -36,6 +36,10 @@ tasks:
     summary: Compare the output of Kafka's topic and config tools with Apache Kafka (requires Java and Maven)
     cmds: ['go test -tags kafka -count=1 -timeout 15m -v ./e2e/topics {{.CLI_ARGS}}']
 
+  e2e:guides:
+    summary: Run the commands of the getting started, deployment, security, scaling and upgrade guides (Linux)
+    cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/guides {{.CLI_ARGS}}']
+
   e2e:quickstart:
     summary: Run and time the README quick start in empty home directories with the latest clients
     cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']

@@ -26,6 +26,7 @@ jobs:
           - {task: chaos, args: -- --duration 1h, setup: true}
           - {task: fuzz}
           - {task: "e2e:observe"}
+          - {task: "e2e:guides"}
           - {task: "e2e:clients", setup: true}
           - {task: bench}
           - {task: release}

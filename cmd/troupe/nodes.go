@@ -83,7 +83,7 @@ func (a *adminClient) printDecommissionPlan(c *cobra.Command, id string) error {
 	var p httpapi.DecommissionPlan
 	switch err := a.requestJSON(c.Context(), http.MethodGet, "/admin/decommission", url.Values{"node": {id}}, &p); {
 	case errors.Is(err, errUnsupported):
-		fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed; older nodes cannot validate this plan\n", id)
+		fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed; older nodes cannot validate this\n", id)
 	case err != nil:
 		return err
 	default:

@@ -60,7 +60,7 @@ func TestProfileAppliesToBothProtocols(t *testing.T) {
 		"acl list --profile p -X security.protocol=SASL_PLAINTEXT": "connected without TLS",
 		"acl list --profile p -b " + plaintext:                     "connected with TLS",
 		"cluster ready --profile p":                                "network error", // must not check another node
-		"cluster maintenance off 1 --address " + admin:             "",              // detects HTTPS and uses the local token
+		"cluster maintenance off 1 --address " + admin:             "",              // uses HTTPS and the local token
 		"cluster moves --address http://" + admin:                  "requires TLS",
 	} {
 		checkLine(t, line, want)

@@ -170,7 +170,7 @@ func profileSetCommand() *cobra.Command {
 					delete(s, "sasl.password") // It would take precedence over the file.
 				}
 				maps.Copy(s, changes)
-				if all.Current != args[0] {
+				if all.Current != args[0] && os.Getenv("TROUPE_PROFILE") != args[0] {
 					c.PrintErrf("to select this profile, run `troupe profile use %s`\n", args[0])
 				}
 				maps.DeleteFunc(s, func(_, v string) bool { return v == "" })

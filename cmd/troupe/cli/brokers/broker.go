@@ -22,7 +22,8 @@ func Command(t *cli.Tool) *cobra.Command {
 		Long: "Inspect brokers through the Kafka protocol. Use `troupe cluster` for Troupe-specific " +
 			"node details and\n" +
 			"`troupe config describe broker` for broker settings.",
-		Example: "  troupe broker list\n  troupe broker storage orders\n  troupe broker features --set troupe.version=6 --yes   # finalize an upgrade",
+		Example: "  troupe broker list\n  troupe broker storage orders\n" +
+			"  troupe broker features --set troupe.version=6 --yes   # finalize an upgrade",
 	}
 	c.AddCommand(listCommand(t), storageCommand(t), apisCommand(t), featuresCommand(t), quorumCommand(t),
 		requestCommand(t))

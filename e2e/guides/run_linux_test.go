@@ -1,0 +1,73 @@
+//go:build quickstart
+
+package guides
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+)
+
+// TestMain lets a scenario run the test binary to enable its loopback interface without iproute2.
+func TestMain(m *testing.M) {
+	if os.Getenv("GUIDES_ENABLE_LOOPBACK") == "" {
+		m.Run()
+	} else if err := enableLoopback(); err != nil {
+		fmt.Fprintln(os.Stderr, "enable the loopback interface:", err)
+		os.Exit(1)
+	}
+}
+
+func enableLoopback() error {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	request, err := unix.NewIfreq("lo")
+	if err != nil {
+		return err
+	}
+	request.SetUint16(unix.IFF_UP)
+	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, request)
+}
+
+// Each scenario has its own network namespace, so it can use the documented ports, and its own PID
+// namespace, so its nodes cannot outlive it.
+func TestGuides(t *testing.T) {
+	binary, err := cluster.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range scenarios {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
+			defer cancel()
+			script := readFile(t, "testdata/prelude.sh") + expandScenario(t, name, loadGuides(t))
+			c := exec.CommandContext(ctx, "bash", "-ec", script, name, binary, self)
+			c.Dir, c.Stdout = t.TempDir(), t.Output()
+			c.Stderr, c.Env = c.Stdout, []string{"HOME=" + c.Dir, "TMPDIR=" + c.Dir, "PATH=" + os.Getenv("PATH")}
+			c.SysProcAttr = &syscall.SysProcAttr{
+				Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
+				UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
+				GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
+				Pdeathsig:   syscall.SIGKILL,
+			}
+			if err := c.Run(); err != nil {
+				t.Fatalf("%v; output of the last step:\n%s", err, readFile(t, c.Dir+"/output"))
+			}
+		})
+	}
+}
