@@ -41,8 +41,9 @@ func startSecureBroker(t *testing.T, auditFile string) (b *broker.Broker, ca str
 	authority, _ := a.PEM()
 	b, err = broker.Start(t.Context(), broker.Config{
 		Node: node.Config{
-			ID:  1,
-			Dir: dir,
+			ID:    1,
+			Dir:   dir,
+			Level: new(slog.LevelVar),
 			Listeners: []node.Listener{
 				{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}, {Name: "SASL_SSL", Listen: "127.0.0.1:0"},
 			},
@@ -58,7 +59,6 @@ func startSecureBroker(t *testing.T, auditFile string) (b *broker.Broker, ca str
 		},
 		Environment: broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1),
 		HTTP:        "127.0.0.1:0",
-		Level:       new(slog.LevelVar),
 		HTTPS:       true,
 		Audit:       audit.Options{File: auditFile},
 	})

@@ -406,3 +406,214 @@ components:
       content:
         text/plain: {schema: {type: string}}
   # Generated from here by: go test ./cmd/troupe -run TestAdminAPISchemasAreDocumented -update
+  schemas:
+    controller.ClusterStatus:
+      type: object
+      properties:
+        ClusterID: {type: string}
+        MetaLeader: {type: integer, format: int32}
+        Nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/supervisor.NodeStatus"}}
+        Moving: {type: [array, "null"], items: {$ref: "#/components/schemas/supervisor.MoveStatus"}}
+        Planned: {type: [array, "null"], items: {$ref: "#/components/schemas/supervisor.Move"}}
+        BytesLeft: {type: integer, format: int64}
+        BytesPerSec: {type: number}
+        Refused: {type: [array, "null"], items: {$ref: "#/components/schemas/supervisor.RejectedChange"}}
+        Lost: {type: [array, "null"], items: {$ref: "#/components/schemas/replicamgr.Loss"}}
+    controller.Replacement:
+      type: object
+      properties:
+        consequences: {type: [array, "null"], items: {type: string}}
+        incarnation: {type: string}
+        draining: {type: boolean}
+    controller.ReplicaStatus:
+      type: object
+      properties:
+        partition: {type: integer, format: int32}
+        node: {type: integer, format: int32}
+        replica: {type: integer, format: uint64}
+        role: {type: string}
+        up: {type: boolean}
+        in_sync: {type: boolean}
+        coming: {type: boolean}
+        lag_entries: {type: integer, format: int64}
+        behind_ms: {type: integer, format: int64}
+    health.Cluster:
+      type: object
+      properties:
+        cluster_id: {type: string}
+        healthy: {type: boolean}
+        metadata_leader: {type: integer, format: int32}
+        features: {type: [object, "null"], additionalProperties: {type: integer, format: int16}}
+        nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/health.Node"}}
+        partitions: {$ref: "#/components/schemas/health.Partitions"}
+        problems: {type: [array, "null"], items: {$ref: "#/components/schemas/health.Problem"}}
+        recoveries: {type: [array, "null"], items: {$ref: "#/components/schemas/metadata.Recovery"}}
+    health.Node:
+      type: object
+      properties:
+        id: {type: integer, format: int32}
+        up: {type: boolean}
+        state: {type: string}
+        version: {type: string}
+        rack: {type: string}
+        kafka: {type: string}
+        metadata_voter: {type: boolean}
+        replicas: {type: integer, format: int64}
+        preferred_leaders: {type: integer, format: int64}
+        leaders: {type: integer, format: int64}
+        disk_used_bytes: {type: integer, format: int64}
+        disk_free_bytes: {type: integer, format: int64}
+    health.Partitions:
+      type: object
+      properties:
+        total: {type: integer, format: int64}
+        leaderless: {type: integer, format: int64}
+        under_replicated: {type: integer, format: int64}
+        moving: {type: integer, format: int64}
+        quarantined: {type: integer, format: int64}
+        lagging: {type: integer, format: int64}
+        read_replicas: {type: integer, format: int64}
+    health.Problem:
+      type: object
+      properties:
+        kind: {type: string}
+        node: {type: integer, format: int32}
+        partition: {type: string}
+        replica: {type: integer, format: uint64}
+        since_ms: {type: integer, format: int64}
+        reason: {type: string}
+        because: {type: [array, "null"], items: {type: integer, format: int32}}
+    httpapi.CanRestartResponse:
+      type: object
+      properties:
+        safe: {type: boolean}
+        reasons: {type: [array, "null"], items: {type: string}}
+    httpapi.DecommissionPlan:
+      type: object
+      properties:
+        cluster_id: {type: string}
+        replicas: {type: integer, format: int64}
+    metadata.RecoveredRaftGroup:
+      type: object
+      properties:
+        Shard: {type: integer, format: uint64}
+        Name: {type: string}
+        Node: {type: integer, format: int32}
+        HighWatermark: {type: integer, format: int64}
+    metadata.Recovery:
+      type: object
+      properties:
+        At: {type: integer, format: int64}
+        Lost: {type: [array, "null"], items: {type: integer, format: int32}}
+        Shards: {type: [array, "null"], items: {$ref: "#/components/schemas/metadata.RecoveredRaftGroup"}}
+        Gone: {type: [array, "null"], items: {type: string}}
+    metadata.Target:
+      type: object
+      properties:
+        Node: {type: integer, format: int32}
+        Role: {type: integer, format: uint8}
+    recovery.Plan:
+      type: object
+      properties:
+        id: {type: string}
+        lost_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
+        shards: {type: [array, "null"], items: {$ref: "#/components/schemas/recovery.Step"}}
+        gone: {type: [array, "null"], items: {type: string}}
+        untouched: {type: integer, format: int64}
+    recovery.Step:
+      type: object
+      properties:
+        shard: {type: integer, format: uint64}
+        partition: {type: string}
+        node: {type: integer, format: int32}
+        replica: {type: integer, format: uint64}
+        lost_replicas: {type: [array, "null"], items: {type: integer, format: uint64}}
+        replicas_left: {type: integer, format: int64}
+        voters: {type: integer, format: int64}
+        high_watermark: {type: integer, format: int64}
+        uncommitted_entries: {type: integer, format: uint64}
+        term: {type: integer, format: uint64}
+        then: {type: [array, "null"], items: {}}
+    replicamgr.Loss:
+      type: object
+      properties:
+        Shard: {type: integer, format: uint64}
+        Replica: {type: integer, format: uint64}
+        Topic: {type: string}
+        Partition: {type: integer, format: int32}
+        Cause: {type: string}
+        Refused: {type: string}
+    server.Client:
+      type: object
+      properties:
+        listener: {type: string}
+        address: {type: string}
+        principal: {type: string}
+        client_id: {type: string}
+        software: {type: string}
+        since: {type: string}
+        waiting: {type: integer, format: int64}
+    status.Status:
+      type: object
+      properties:
+        Node: {type: integer, format: int32}
+        ClusterID: {type: string}
+        MetaLeader: {type: integer, format: int32}
+        Replicas: {type: integer, format: int64}
+        Leaders: {type: integer, format: int64}
+        Leaderless: {type: integer, format: int64}
+        Astray: {type: integer, format: int64}
+        Behind: {type: integer, format: int64}
+        Quarantined: {type: integer, format: int64}
+        Restored: {type: integer, format: int64}
+        Draining: {type: boolean}
+        Disk: {type: string}
+        DiskFree: {type: integer, format: int64}
+        InFlight: {type: [object, "null"], additionalProperties: {type: integer, format: int64}}
+        Joined: {type: boolean}
+    supervisor.DrainStatus:
+      type: object
+      properties:
+        Partitions: {type: integer, format: int64}
+        Bytes: {type: integer, format: int64}
+        Seconds: {type: number}
+    supervisor.Move:
+      type: object
+      properties:
+        Topic: {type: string}
+        Partition: {type: integer, format: int32}
+        Shard: {type: integer, format: uint64}
+        Why: {type: string}
+        Seen: {type: [array, "null"], items: {type: integer, format: uint64}}
+        Targets: {type: [array, "null"], items: {$ref: "#/components/schemas/metadata.Target"}}
+    supervisor.MoveStatus:
+      type: object
+      properties:
+        Topic: {type: string}
+        Partition: {type: integer, format: int32}
+        To: {type: [array, "null"], items: {type: integer, format: int32}}
+        From: {type: [array, "null"], items: {type: integer, format: int32}}
+        Done: {type: number}
+        BytesLeft: {type: integer, format: int64}
+        Waits: {type: string}
+        Refused: {type: integer, format: int64}
+        Stalled: {type: string}
+    supervisor.NodeStatus:
+      type: object
+      properties:
+        ID: {type: integer, format: int32}
+        State: {type: string}
+        Up: {type: boolean}
+        Rack: {type: string}
+        Version: {type: string}
+        Replicas: {type: integer, format: int64}
+        Leaders: {type: integer, format: int64}
+        Bytes: {type: integer, format: int64}
+        Meta: {type: string}
+        Drain: {anyOf: [{$ref: "#/components/schemas/supervisor.DrainStatus"}, {type: "null"}]}
+    supervisor.RejectedChange:
+      type: object
+      properties:
+        What: {type: string}
+        Why: {type: string}
+        Seconds: {type: number}
