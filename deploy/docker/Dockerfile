@@ -1,18 +1,24 @@
 # The image contains the binary, CA certificates and a /tmp directory for `troupe storage`. Build it
 # from the repository root:
 #   docker build -f deploy/docker/Dockerfile -t troupe .
-FROM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.26 AS base
+RUN mkdir -p /out/data /out/tmp
+
+FROM base AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w" -o /out/troupe ./cmd/troupe && mkdir -p /out/data /out/tmp
+ARG TARGETARCH
+RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -ldflags="-s -w" -o /$TARGETARCH/troupe ./cmd/troupe
 
 FROM scratch
-COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
-COPY --from=build /out/troupe /troupe
-COPY --from=build --chown=65532:65532 /out/tmp /tmp
-COPY --from=build --chown=65532:65532 /out/data /var/lib/troupe
+ARG TARGETARCH
+COPY --from=base /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+# The release workflow replaces the build stage with the released binaries (--build-context).
+COPY --from=build /$TARGETARCH/troupe /troupe
+COPY --from=base --chown=65532:65532 /out/tmp /tmp
+COPY --from=base --chown=65532:65532 /out/data /var/lib/troupe
 USER 65532:65532
 ENV TROUPE_DATA_DIR=/var/lib/troupe
 VOLUME /var/lib/troupe
