@@ -93,6 +93,15 @@ tasks:
     deps: [build]
     cmds: ['go run ./e2e/cmd/soak {{.CLI_ARGS}}']
 
+  e2e:helm:
+    summary: Install, scale and upgrade the Helm chart on a real kube-apiserver (requires root and micromamba)
+    deps: ['require:root', 'console:binary', 'helm:tools']
+    cmds:
+      - deploy/helm/check.sh .task/kubernetes/bin/helm
+      - >-
+        PATH="$PWD/.task/kubernetes/bin:$PATH" E2E_BIN="${E2E_BIN:-$PWD/bin/troupe}"
+        go test -tags helm -count=1 -vet=off -timeout 30m -v ./e2e/helm
+
   release:chart:
     summary: Lint and render the Helm chart
     cmds:

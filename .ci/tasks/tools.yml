@@ -24,6 +24,14 @@ tasks:
       - npm install --prefix .task/console --no-audit --no-fund --ignore-scripts
       - cp e2e/console/package.json .task/console/installed
 
+  helm:tools:
+    summary: Install Helm, etcd and the Kubernetes control plane in .task/kubernetes (requires micromamba)
+    vars: {PACKAGES: etcd=3.4.16 kubernetes-server=1.34.3 kubernetes-helm=4.2.0}
+    status: ['grep -qsxF "{{.PACKAGES}}" .task/kubernetes/installed']
+    cmds:
+      - micromamba create -qy -p "$PWD/.task/kubernetes" -c conda-forge {{.PACKAGES}}
+      - echo "{{.PACKAGES}}" > .task/kubernetes/installed
+
   site:tools:
     summary: Install Sphinx in .task/sphinx (requires Python 3.11 or later)
     status: ['cmp -s deploy/site/requirements.txt .task/sphinx/requirements.txt']

@@ -30,6 +30,7 @@ jobs:
           - {task: "e2e:clients", setup: true}
           - {task: bench}
           - {task: release}
+          - {task: "e2e:helm", micromamba: true}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -39,6 +40,8 @@ jobs:
         run: chown -R root:root .
       - if: matrix.setup
         run: ./task setup
+      - if: matrix.micromamba
+        uses: mamba-org/setup-micromamba@v2
       - run: ./task ${{ matrix.task }} ${{ matrix.args }}
       - name: Upload failing fuzz inputs
         if: failure() && matrix.task == 'fuzz'

@@ -4,33 +4,40 @@
 set -euo pipefail
 helm=$1
 chart=$(dirname "${BASH_SOURCE[0]}")/troupe
-"$helm" lint --strict "$chart"
-render() { "$helm" template orders "$chart" --namespace shop "$@"; }
+"$helm" lint --strict "$chart" --set insecure=true
+# Helm warns about the symbolic link to the alert rules on every run.
+render() {
+	"$helm" template orders "$chart" --namespace shop --kube-version 1.35.0 --set insecure=true "$@" 2>&1 |
+		grep -v 'found symbolic link'
+}
 has() { grep -qF -- "$1" <<<"$2" || { echo "rendered chart is missing: $1" >&2; exit 1; }; }
-expect_rejected() { if render "$@" >/dev/null 2>&1; then echo "chart accepted invalid values: $*" >&2; exit 1; fi; }
+# expect_rejected MESSAGE FLAGS...
+expect_rejected() {
+	local output
+	if output=$(render "${@:2}"); then echo "chart accepted invalid values: ${*:2}" >&2; exit 1; fi
+	has "$1" "$output"
+}
+secure=insecure=false,security=SASL_SSL,tls.secretName=kafka,peerTLS.secretName=peers,sasl.secretName=users
 
-out=$(render)
-has 'value: "0@orders-troupe-0.orders-troupe-peers.shop.svc.cluster.local:9093/9095,1@' "$out"
-has 'maxUnavailable: 1' "$out"
-grep -q TROUPE_SECURITY_INSECURE <<<"$out" && { echo "chart enables insecure mode by default" >&2; exit 1; }
-has '{name: TROUPE_SECURITY_INSECURE, value: "true"}' "$(render --set insecure=true)"
-out=$(render --set replicas=5 --set security=SASL_SSL --set peerTLS.secretName=peers --set 'secrets={users}' --set settings.memory=1GiB)
-has 'name: TROUPE_JOIN' "$out"
-has 'value: "SASL_SSL://:9092"' "$out"
-has 'mountPath: /etc/troupe/secrets/users' "$out"
-has 'name: TROUPE_PEER_TLS_CERTIFICATE' "$out"
+out=$(render --set "$secure" --set 'secrets={extra}',settings.memory=1GiB,rackAwareness.enabled=true)
+has 'security.insecure: "false"' "$out"
+has 'listeners: "SASL_SSL://:9092"' "$out"
+has 'mountPath: /etc/troupe/secrets/extra' "$out"
+has 'peer.tls.certificate:' "$out"
 has 'memory: "1GiB"' "$out"
 out=$(render)
-has 'value: ":9094"' "$out"
+has 'peers: "0@orders-troupe-0.orders-troupe-peers.shop.svc.cluster.local:9093/9095,1@' "$out"
+has 'maxUnavailable: 1' "$out"
+has 'security.insecure: "true"' "$out"
+has 'metrics.listen: ":9094"' "$out"
 has 'path: /healthz, port: http, scheme: HTTP}' "$out"
 out=$(render --set httpTLS.secretName=web --set settings.'ssl\.client\.auth'=required)
-has 'value: "https://:9094"' "$out"
+has 'metrics.listen: "https://:9094"' "$out"
 has 'path: /readyz, port: http, scheme: HTTPS}' "$out"
 has 'prometheus.io/scheme: https' "$out"
 has 'mountPath: /etc/troupe/https}' "$out"
 has 'listener.name.https.ssl.keystore.location: "/etc/troupe/https/tls.crt,/etc/troupe/https/tls.key"' "$out"
 has 'listener.name.https.ssl.client.auth: "requested"' "$out"
-expect_rejected --set settings.'metrics\.listen'=:80
 # Helm parses numbers in values files differently from --set.
 out=$(render -f <(printf 'settings: {whole: 1048576, part: 0.25, word: 1GiB, switch: true, text: "9223372036854775807"}'))
 has 'whole: "1048576"' "$out"
@@ -38,8 +45,32 @@ has 'part: "0.25"' "$out"
 has 'word: "1GiB"' "$out"
 has 'switch: "true"' "$out"
 has 'text: "9223372036854775807"' "$out"
-expect_rejected -f <(printf 'settings: {inexact: 9223372036854775807}')
-expect_rejected --set replicas=2
-expect_rejected --set initialMembers=2
-expect_rejected --set nonsense=1
+expect_rejected 'quote integers' -f <(printf 'settings: {inexact: 9223372036854775807}')
+while IFS='|' read -r message values; do
+	expect_rejected "$message" --set "$values"
+done <<END
+at least initialMembers|replicas=2
+initialMembers|initialMembers=2
+nonsense|nonsense=1
+tag|image.tag=latest
+superUsers|superUsers={admin}
+managed by the chart|settings.metrics\.listen=:80
+managed by the chart|settings.advertised\.listeners=x
+managed by the chart|env[0].name=TROUPE_ADVERTISED_LISTENERS
+managed by the chart|podLabels.app\.kubernetes\.io/name=x
+clients are not authenticated|insecure=false
+clients are not authenticated|$secure,security=SSL
+peers are not authenticated|$secure,peerTLS.secretName=
+requires a certificate|$secure,tls.secretName=
+requires users|$secure,sasl.secretName=
+requires security|sasl.secretName=users
+probes cannot present|settings.listener\.name\.https\.ssl\.client\.auth=required
+issuerRef.name|certManager.enabled=true
+requires external.host|external.enabled=true
+must contain {id}|external.enabled=true,external.host=example.com
+metrics require authentication|$secure,serviceMonitor.enabled=true
+requires HTTPS|serviceMonitor.enabled=true,serviceMonitor.basicAuthSecretName=login
+END
+expect_rejected 'Kubernetes 1.35' --set rackAwareness.enabled=true --kube-version 1.34.0
+has 'clients are not authenticated' "$("$helm" template "$chart" --kube-version 1.35.0 2>&1 || true)"
 echo "chart checks passed"

@@ -33,7 +33,7 @@ menus = {
     'README': {
         'Overview': ['docs/README', 'docs/getting-started'],
         'Guides': ['docs/guides/' + page for page in (
-            'installation', 'deployment', 'sizing', 'security', 'monitoring', 'console', 'upgrades',
+            'installation', 'deployment', 'kubernetes', 'sizing', 'security', 'monitoring', 'console', 'upgrades',
             'scaling', 'backup', 'troubleshooting', 'migration', '*')],
         'Concepts': ['docs/concepts/*'],
         'Reference': ['docs/reference/*', 'docs/bench/*'],

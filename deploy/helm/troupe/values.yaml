@@ -1,14 +1,16 @@
-# Number of nodes. Increase it to scale out. To remove the last node, N:
-#   1. kubectl exec NAME-0 -- /troupe cluster decommission N --yes --wait
-#   2. Decrease replicas.
-#   3. kubectl delete pvc data-NAME-N (a removed node cannot restart with its old data)
+# See docs/guides/kubernetes.md. You must configure authentication or set insecure: true.
+
+# Number of brokers. Increasing it does not restart existing brokers. Decommission brokers before decreasing it.
 replicas: 3
+# Helm revision that may decrease replicas. A rejected upgrade prints the number.
+confirmScaleDownAtRevision: 0
 # Number of nodes that bootstrap the cluster: 1, 3 or 5. Do not change it after installation.
 initialMembers: 3
 
 image:
-  repository: ghcr.io/troupe-mq/troupe # not published; set this to an image that you built
-  tag: ""            # defaults to the chart's appVersion
+  repository: ghcr.io/troupe-mq/troupe # until the first release, set this to an image that you built
+  tag: ""            # defaults to the chart's appVersion; "latest" is rejected
+  digest: ""         # sha256:...
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -24,12 +26,24 @@ resources:
 #   default.replication.factor: "3"
 settings: {}
 
-# Client security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. Configure certificates and
-# SASL mechanisms in settings and env.
+# Security protocol of the internal and external listeners: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.
 security: PLAINTEXT
-# Allow unauthenticated clients (PLAINTEXT, or SSL without ssl.client.auth: required) and peers (no
-# peerTLS). If false, new nodes fail to start without authentication.
+# Allow unauthenticated clients (PLAINTEXT, or SSL without ssl.client.auth: required) and peers (no peerTLS).
 insecure: false
+# Certificate of the Kafka listeners: a Secret with tls.crt, tls.key and ca.crt.
+tls:
+  secretName: ""
+# Initial SCRAM users: a Secret whose key "users" has one NAME:PASSWORD per line. It is ignored once users exist.
+sasl:
+  secretName: ""
+# Principals that bypass ACLs, such as User:admin. A non-empty list enables ACL enforcement.
+superUsers: []
+# Request the tls and peerTLS certificates from cert-manager, unless their secretName is set. The issuer must be a
+# private CA that provides ca.crt.
+certManager:
+  enabled: false
+  issuerRef: {name: "", kind: Issuer}
+  extraDNSNames: []
 # Names of Secrets to mount at /etc/troupe/secrets/NAME for use in settings.
 secrets: []
 # Additional environment variables, such as passwords from Secrets.
@@ -42,16 +56,68 @@ peerTLS:
 
 # TLS for the metrics, status and admin endpoints, required for HTTP user authentication. The Secret
 # must contain tls.crt, tls.key and ca.crt (cert-manager format). The certificate must include
-# localhost for CLI commands in the pod (docs/guides/security.md, Admin API).
+# localhost for CLI commands in the pod (docs/guides/security.md, Admin API). Defaults to the tls certificate.
 httpTLS:
   secretName: ""
 
+# Bootstrap Service for clients inside Kubernetes and for HTTP. Kafka clients outside Kubernetes need external.
+service:
+  type: ClusterIP
+  annotations: {}
+
+# One Service per broker and a bootstrap Service. In host and annotations, {id} is the broker ID or "bootstrap".
+external:
+  enabled: false
+  type: LoadBalancer       # or NodePort
+  host: ""                 # advertised host, such as kafka-{id}.example.com
+  port: 9092               # LoadBalancer port
+  baseNodePort: 31090      # NodePort of the bootstrap Service; broker N uses baseNodePort + 1 + N
+  trafficPolicy: Cluster   # Local preserves client addresses for ACLs and quotas
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# Set broker.rack from a pod label. Kubernetes 1.35 and later copy the node's zone and region labels to its pods.
+rackAwareness:
+  enabled: false
+  podLabel: topology.kubernetes.io/zone
+  customLabeling: false    # skip the version check because a feature gate or webhook provides the label
+
+# Resources for the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+  basicAuthSecretName: ""  # Secret with the username and password of a user who has Describe on the cluster
+prometheusRule:
+  enabled: false           # the rules cover all clusters, so enable it for one release per Prometheus
+  labels: {}
+
 clusterDomain: cluster.local
 serviceAccountName: ""
+priorityClassName: ""
+terminationGracePeriodSeconds: 30  # must exceed shutdown.timeout (10s) to allow leadership transfer
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+initContainers: []
+extraContainers: []
+extraVolumes: []
+extraVolumeMounts: []
+affinity: {}  # unless you set podAntiAffinity, brokers prefer separate hosts
 nodeSelector: {}
 tolerations: []
 # Topology keys across which pods are spread when possible, in addition to hosts.
 topologyKeys: [topology.kubernetes.io/zone]
+topologyWhenUnsatisfiable: ScheduleAnyway  # or DoNotSchedule
+podLabels: {}
 # With SASL, required client certificates, an authorizer or admin.token, Prometheus must authenticate,
 # which requires httpTLS. Alternatively, set "metrics.allow.anonymous": "true". Probes need no
 # credentials (docs/guides/security.md, Admin API).

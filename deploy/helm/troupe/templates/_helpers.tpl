@@ -19,41 +19,43 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "troupe.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{- /* Initial cluster members in the format of the peers setting. */ -}}
-{{- define "troupe.peers" -}}
-{{- $all := list }}
-{{- range $i := until (int .Values.initialMembers) }}
-{{- $all = append $all (printf "%d@%s-%d.%s:9093/9095" $i (include "troupe.name" $) $i (include "troupe.domain" $)) }}
+{{- /* The next three templates take (list $ ID). The ID of the bootstrap Service is "bootstrap". */ -}}
+{{- define "troupe.podHost" -}}
+{{ include "troupe.name" (first .) }}-{{ last . }}.{{ include "troupe.domain" (first .) }}
 {{- end }}
-{{- join "," $all }}
+
+{{- define "troupe.externalHost" -}}
+{{ (first .).Values.external.host | replace "{id}" (last . | toString) }}
+{{- end }}
+
+{{- define "troupe.externalPort" -}}
+{{- $e := (first .).Values.external }}
+{{- if ne $e.type "NodePort" }}{{ int $e.port }}
+{{- else if kindIs "string" (last .) }}{{ int $e.baseNodePort }}
+{{- else }}{{ add $e.baseNodePort 1 (last .) }}
+{{- end }}
+{{- end }}
+
+{{- /* Names of the certificate Secrets. An empty name disables TLS. */ -}}
+{{- define "troupe.clientSecret" -}}
+{{ .Values.tls.secretName | default (ternary (print (include "troupe.name" .) "-tls") "" .Values.certManager.enabled) }}
+{{- end }}
+
+{{- define "troupe.peerSecret" -}}
+{{- $generated := ternary (print (include "troupe.name" .) "-peer-tls") "" .Values.certManager.enabled }}
+{{- .Values.peerTLS.secretName | default $generated }}
+{{- end }}
+
+{{- define "troupe.httpSecret" -}}
+{{ .Values.httpTLS.secretName | default (include "troupe.clientSecret" .) }}
 {{- end }}
 
 {{- define "troupe.scheme" -}}
-{{ if .Values.httpTLS.secretName }}HTTPS{{ else }}HTTP{{ end }}
+{{ if include "troupe.httpSecret" . }}HTTPS{{ else }}HTTP{{ end }}
 {{- end }}
 
-{{- /* Contents of troupe.yaml: user settings merged with the HTTPS listener settings. */ -}}
-{{- define "troupe.settings" -}}
-{{- if hasKey .Values.settings "metrics.listen" }}
-{{- fail "settings.metrics.listen is managed by the chart; set httpTLS.secretName to enable HTTPS" }}
-{{- end }}
-{{- $https := dict }}
-{{- if .Values.httpTLS.secretName }}
-{{- $_ := set $https "listener.name.https.ssl.keystore.type" "PEM" }}
-{{- $_ := set $https "listener.name.https.ssl.keystore.location" "/etc/troupe/https/tls.crt,/etc/troupe/https/tls.key" }}
-{{- /* Kubernetes probes cannot present a client certificate. */ -}}
-{{- if eq (get .Values.settings "ssl.client.auth" | toString) "required" }}
-{{- $_ := set $https "listener.name.https.ssl.client.auth" "requested" }}
-{{- end }}
-{{- end }}
-{{- range $name, $value := merge (deepCopy .Values.settings) $https }}
-{{- /* Helm parses numbers in files as float64, so toString would format 1048576 as 1.048576e+06. */}}
-{{- if and (kindIs "float64" $value) (eq $value (floor $value)) }}
-{{- if gt $value 9007199254740991.0 }}
-{{- fail (printf "settings.%s: quote integers of 2^53 or more to preserve their precision" $name) }}
-{{- end }}
-{{- $value = int64 $value }}
-{{- end }}
-{{ $name }}: {{ $value | toString | quote }}
+{{- define "troupe.image" -}}
+{{- with .Values.image }}
+{{- .repository }}:{{ .tag | default $.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}
 {{- end }}
 {{- end }}

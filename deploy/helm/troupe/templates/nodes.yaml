@@ -1,28 +1,32 @@
-{{- if lt (int .Values.replicas) (int .Values.initialMembers) }}
-{{- fail "replicas must be at least initialMembers" }}
-{{- end }}
+{{- /* Secret names by directory in /etc/troupe. */ -}}
+{{- $secrets := dict "tls" (include "troupe.peerSecret" .) "https" (include "troupe.httpSecret" .)
+  "client" (include "troupe.clientSecret" .) "sasl" .Values.sasl.secretName -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "troupe.name" . }}
   labels: {{- include "troupe.labels" . | nindent 4 }}
+  annotations: # compared with the values during upgrades
+    troupe-mq/initial-members: {{ quote .Values.initialMembers }}
+    troupe-mq/storage-size: {{ quote .Values.storage.size }}
 spec:
   serviceName: {{ include "troupe.name" . }}-peers
   replicas: {{ .Values.replicas }}
   podManagementPolicy: Parallel # the initial members must start together to bootstrap
   selector:
     matchLabels: {{- include "troupe.selector" . | nindent 6 }}
-  template:
+  template: # must not depend on replicas, or scaling would restart every broker
     metadata:
       labels: {{- include "troupe.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
-        checksum/settings: {{ include "troupe.settings" . | sha256sum }}
+        checksum/settings: {{ include "troupe.brokerConfig" (list . 0) | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
-        {{- if and .Values.httpTLS.secretName (not (hasKey .Values.podAnnotations "prometheus.io/scheme")) }}
+        {{- if and $secrets.https (not (hasKey .Values.podAnnotations "prometheus.io/scheme")) }}
         prometheus.io/scheme: https
         {{- end }}
     spec:
-      terminationGracePeriodSeconds: 30 # exceeds shutdown.timeout (10s) to allow leadership transfer
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- with .Values.serviceAccountName }}
       serviceAccountName: {{ . }}
       {{- end }}
@@ -31,14 +35,13 @@ spec:
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       affinity:
+        {{- with .Values.affinity }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- if not (hasKey .Values.affinity "podAntiAffinity") }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
@@ -46,12 +49,13 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {{- include "troupe.selector" . | nindent 20 }}
+        {{- end }}
       {{- with .Values.topologyKeys }}
       topologySpreadConstraints:
         {{- range . }}
         - maxSkew: 1
           topologyKey: {{ . }}
-          whenUnsatisfiable: ScheduleAnyway
+          whenUnsatisfiable: {{ $.Values.topologyWhenUnsatisfiable }}
           labelSelector:
             matchLabels: {{- include "troupe.selector" $ | nindent 14 }}
         {{- end }}
@@ -64,38 +68,20 @@ spec:
       {{- end }}
       containers:
         - name: troupe
-          image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+          image: {{ include "troupe.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [server, --config, /etc/troupe/troupe.yaml]
+          args: [server, --config, /etc/troupe/config/$(POD).yaml]
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: TROUPE_NODE_ID # Kubernetes 1.28 and later
-              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
-            - {name: TROUPE_DATA_DIR, value: /var/lib/troupe/data}
-            - {name: TROUPE_LISTENERS, value: "{{ .Values.security }}://:9092"}
-            - {name: TROUPE_ADVERTISED_LISTENERS, value: "{{ .Values.security }}://$(POD).{{ include "troupe.domain" . }}:9092"}
-            {{- if .Values.insecure }}
-            - {name: TROUPE_SECURITY_INSECURE, value: "true"}
+            - {name: TROUPE_DATA_DIR, value: /var/lib/troupe/data} # overrides the image's variable
+            {{- if .Values.rackAwareness.enabled }}
+            - name: TROUPE_BROKER_RACK
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ .Values.rackAwareness.podLabel }}']"}}
             {{- end }}
-            - {name: TROUPE_CONTROL_LISTEN, value: ":9093"}
-            - {name: TROUPE_CONTROL_ADVERTISED, value: "$(POD).{{ include "troupe.domain" . }}:9093"}
-            - {name: TROUPE_BULK_LISTEN, value: ":9095"}
-            - {name: TROUPE_BULK_ADVERTISED, value: "$(POD).{{ include "troupe.domain" . }}:9095"}
-            {{- if .Values.httpTLS.secretName }}
-            - {name: TROUPE_METRICS_LISTEN, value: "https://:9094"}
+            {{- if $secrets.https }}
             - {name: TROUPE_ADMIN_ADDRESS, value: "https://localhost:9094"} # for commands in the pod
             - {name: TROUPE_ADMIN_CA, value: /etc/troupe/https/ca.crt}
-            {{- else }}
-            - {name: TROUPE_METRICS_LISTEN, value: ":9094"}
-            {{- end }}
-            - {name: TROUPE_PEERS, value: "{{ include "troupe.peers" . }}"}
-            {{- if gt (int .Values.replicas) (int .Values.initialMembers) }}
-            - {name: TROUPE_JOIN, value: "{{ include "troupe.name" . }}-0.{{ include "troupe.domain" . }}:9093"}
-            {{- end }}
-            {{- if .Values.peerTLS.secretName }}
-            - {name: TROUPE_PEER_TLS_CERTIFICATE, value: "/etc/troupe/tls/tls.crt,/etc/troupe/tls/tls.key"}
-            - {name: TROUPE_PEER_TLS_CA, value: /etc/troupe/tls/ca.crt}
             {{- end }}
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
@@ -103,6 +89,10 @@ spec:
             - {name: control, containerPort: 9093}
             - {name: http, containerPort: 9094}
             - {name: bulk, containerPort: 9095}
+            {{- if .Values.external.enabled }}
+            - {name: external, containerPort: 9096}
+            {{- end }}
+          # The health checks are the only HTTP endpoints that never require authentication.
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ include "troupe.scheme" . }}}
             periodSeconds: 2
@@ -115,37 +105,39 @@ spec:
             httpGet: {path: /readyz, port: http, scheme: {{ include "troupe.scheme" . }}}
             periodSeconds: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/troupe}
-            - {name: settings, mountPath: /etc/troupe/troupe.yaml, subPath: troupe.yaml}
-            {{- if .Values.peerTLS.secretName }}
-            - {name: peer-tls, mountPath: /etc/troupe/tls}
+            - {name: tmp, mountPath: /tmp}
+            - {name: settings, mountPath: /etc/troupe/config}
+            {{- range $dir, $secret := $secrets }}
+            {{- if $secret }}
+            - {name: {{ $dir }}, mountPath: /etc/troupe/{{ $dir }}}
             {{- end }}
-            {{- if .Values.httpTLS.secretName }}
-            - {name: http-tls, mountPath: /etc/troupe/https}
             {{- end }}
-            {{- range .Values.secrets }}
-            - {name: secret-{{ . }}, mountPath: /etc/troupe/secrets/{{ . }}}
+            {{- range $i, $secret := .Values.secrets }}
+            - {name: secret-{{ $i }}, mountPath: /etc/troupe/secrets/{{ $secret }}}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+        {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- with .Values.initContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
+      {{- end }}
       volumes:
+        - {name: tmp, emptyDir: {}}
         - name: settings
           configMap: {name: {{ include "troupe.name" . }}}
-        {{- if .Values.peerTLS.secretName }}
-        - name: peer-tls
-          secret: {secretName: {{ .Values.peerTLS.secretName }}}
+        {{- range $dir, $secret := $secrets }}
+        {{- if $secret }}
+        - name: {{ $dir }}
+          secret: {secretName: {{ quote $secret }}}
         {{- end }}
-        {{- with .Values.httpTLS.secretName }}
-        - name: http-tls
-          secret: {secretName: {{ . }}}
         {{- end }}
-        {{- range .Values.secrets }}
-        - name: secret-{{ . }}
-          secret: {secretName: {{ . }}}
+        {{- range $i, $secret := .Values.secrets }}
+        - name: secret-{{ $i }}
+          secret: {secretName: {{ quote $secret }}}
         {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata:
         name: data

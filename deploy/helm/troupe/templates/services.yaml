@@ -4,7 +4,9 @@ kind: Service
 metadata:
   name: {{ include "troupe.name" . }}
   labels: {{- include "troupe.labels" . | nindent 4 }}
+  annotations: {{ toJson .Values.service.annotations }}
 spec:
+  type: {{ .Values.service.type }}
   selector: {{- include "troupe.selector" . | nindent 4 }}
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
@@ -16,6 +18,7 @@ kind: Service
 metadata:
   name: {{ include "troupe.name" . }}-peers
   labels: {{- include "troupe.labels" . | nindent 4 }}
+    app.kubernetes.io/component: peers
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -4,5 +4,7 @@ metadata:
   name: {{ include "troupe.name" . }}
   labels: {{- include "troupe.labels" . | nindent 4 }}
 data:
-  troupe.yaml: |
-{{ include "troupe.settings" . | trim | indent 4 }}
+  {{- range until (int .Values.replicas) }}
+  {{ include "troupe.name" $ }}-{{ . }}.yaml: |
+    {{- include "troupe.brokerConfig" (list $ .) | nindent 4 }}
+  {{- end }}

@@ -1,0 +1,34 @@
+{{- if .Values.external.enabled }}
+{{- $e := .Values.external }}
+{{- range $id := concat (list "bootstrap") (until (int .Values.replicas)) }}
+{{- $annotations := deepCopy $e.annotations }}
+{{- if contains "{id}" $e.host }}
+{{- $annotations = merge $annotations (dict "external-dns.alpha.kubernetes.io/hostname" $e.host) }}
+{{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "troupe.name" $ }}-external{{ if kindIs "int" $id }}-{{ $id }}{{ end }}
+  labels: {{- include "troupe.labels" $ | nindent 4 }}
+  annotations: {{ toJson $annotations | replace "{id}" (toString $id) }}
+spec:
+  type: {{ $e.type }}
+  externalTrafficPolicy: {{ $e.trafficPolicy }}
+  {{- with $e.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  selector: {{- include "troupe.selector" $ | nindent 4 }}
+  {{- if kindIs "int" $id }}
+    statefulset.kubernetes.io/pod-name: {{ include "troupe.name" $ }}-{{ $id }}
+  publishNotReadyAddresses: true # a broker can lead partitions while it is not ready
+  {{- end }}
+  ports:
+    - name: kafka
+      port: {{ $e.port }}
+      targetPort: external
+      {{- if eq $e.type "NodePort" }}
+      nodePort: {{ include "troupe.externalPort" (list $ $id) }}
+      {{- end }}
+{{- end }}
+{{- end }}

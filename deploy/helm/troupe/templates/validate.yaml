@@ -1,0 +1,92 @@
+{{- /* Rules that involve several values. values.schema.json validates individual values. */ -}}
+{{- $v := .Values }}
+{{- $names := include "troupe.userSettingNames" . }}
+{{- $replicas := int $v.replicas }}
+
+{{- if lt $replicas (int $v.initialMembers) }}
+{{- fail "replicas must be at least initialMembers" }}
+{{- end }}
+
+{{- $managed := list "node.id" "broker.id" "data.dir" "peers" "join" "listeners" "advertised.listeners"
+  "listener.security.protocol.map" "control.listen" "control.advertised" "bulk.listen" "bulk.advertised"
+  "metrics.listen" "security.insecure" }}
+{{- if $v.rackAwareness.enabled }}{{ $managed = append $managed "broker.rack" }}{{ end }}
+{{- if $v.superUsers }}{{ $managed = concat $managed (list "super.users" "authorizer.class.name") }}{{ end }}
+{{- if $v.sasl.secretName }}{{ $managed = append $managed "sasl.scram.first.users.file" }}{{ end }}
+{{- if include "troupe.clientSecret" . }}{{ $managed = append $managed "ssl.keystore.location" }}{{ end }}
+{{- if include "troupe.peerSecret" . }}
+{{- $managed = concat $managed (list "peer.tls.certificate" "peer.tls.ca") }}
+{{- end }}
+{{- range splitList " " $names }}
+{{- if has . $managed }}
+{{- fail (print . " is managed by the chart: remove it from settings and env, and see values.yaml") }}
+{{- end }}
+{{- end }}
+{{- range keys (include "troupe.labels" . | fromYaml) }}
+{{- if hasKey $v.podLabels . }}{{ fail (print "podLabels: " . " is managed by the chart") }}{{ end }}
+{{- end }}
+
+{{- $sasl := hasPrefix "SASL" $v.security }}
+{{- $mtls := and (eq $v.security "SSL") (eq (get $v.settings "ssl.client.auth" | toString | lower) "required") }}
+{{- if not (or $v.insecure $sasl $mtls) }}
+{{- fail (print "clients are not authenticated: set security to SASL_SSL, or to SSL with ssl.client.auth: required "
+  "in settings, or set insecure=true") }}
+{{- end }}
+{{- if not (or $v.insecure (include "troupe.peerSecret" .) (contains "peer.tls.certificate" $names)) }}
+{{- fail "peers are not authenticated: set peerTLS.secretName, certManager.enabled=true or insecure=true" }}
+{{- end }}
+{{- if and (hasSuffix "SSL" $v.security) (not (include "troupe.clientSecret" .))
+  (not (contains "ssl.keystore." $names)) }}
+{{- fail (print $v.security " requires a certificate: set tls.secretName or certManager.enabled=true") }}
+{{- end }}
+{{- if and $sasl (not $v.sasl.secretName) (not (regexMatch "users\\.file|jaas\\.config|jwks" $names)) }}
+{{- fail (print $v.security " requires users: set sasl.secretName, or configure PLAIN or OAUTHBEARER in settings") }}
+{{- end }}
+{{- if and $v.sasl.secretName (not $sasl) }}
+{{- fail "sasl.secretName requires security to be SASL_SSL or SASL_PLAINTEXT" }}
+{{- end }}
+{{- if eq (get $v.settings "listener.name.https.ssl.client.auth" | toString | lower) "required" }}
+{{- fail "probes cannot present a certificate: set listener.name.https.ssl.client.auth to requested" }}
+{{- end }}
+{{- if and $v.certManager.enabled (not $v.certManager.issuerRef.name) }}
+{{- fail "certManager.enabled requires certManager.issuerRef.name" }}
+{{- end }}
+
+{{- if $v.external.enabled }}
+{{- if not $v.external.host }}{{ fail "external.enabled requires external.host" }}{{ end }}
+{{- if and (ne $v.external.type "NodePort") (not (contains "{id}" $v.external.host)) }}
+{{- fail "external.host must contain {id}, because each broker has its own load balancer" }}
+{{- end }}
+{{- end }}
+
+{{- $hasZoneLabels := or $v.rackAwareness.customLabeling (semverCompare ">=1.35-0" .Capabilities.KubeVersion.Version) }}
+{{- if and $v.rackAwareness.enabled (not $hasZoneLabels) }}
+{{- fail "rackAwareness requires Kubernetes 1.35 or later, or rackAwareness.customLabeling=true" }}
+{{- end }}
+
+{{- if $v.serviceMonitor.enabled }}
+{{- $protected := or $sasl $mtls $v.superUsers (regexMatch "admin\\.token|authorizer\\.class" $names) }}
+{{- $anonymous := eq (get $v.settings "metrics.allow.anonymous" | toString | lower) "true" }}
+{{- if and $protected (not $anonymous) (not $v.serviceMonitor.basicAuthSecretName) }}
+{{- fail (print "metrics require authentication: set serviceMonitor.basicAuthSecretName, "
+  "or metrics.allow.anonymous in settings") }}
+{{- end }}
+{{- if and $v.serviceMonitor.basicAuthSecretName (not (include "troupe.httpSecret" .)) }}
+{{- fail "serviceMonitor.basicAuthSecretName requires HTTPS: set tls.secretName or httpTLS.secretName" }}
+{{- end }}
+{{- end }}
+
+{{- /* lookup returns nothing in helm template, so these checks apply only to helm install and upgrade. */ -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "troupe.name" .) }}
+{{- $members := dig "annotations" "troupe-mq/initial-members" $v.initialMembers .metadata | int }}
+{{- if ne $members (int $v.initialMembers) }}
+{{- fail (printf "initialMembers cannot change after installation: set it to %d" $members) }}
+{{- end }}
+{{- if ne (dig "annotations" "troupe-mq/storage-size" $v.storage.size .metadata) $v.storage.size }}
+{{- fail "storage.size cannot change in place: see \"Expand the volumes\" in docs/guides/kubernetes.md" }}
+{{- end }}
+{{- if and (lt $replicas (int .spec.replicas)) (ne (int $v.confirmScaleDownAtRevision) $.Release.Revision) }}
+{{- fail (printf "decommission the brokers with ID %d and above first, then set confirmScaleDownAtRevision=%d"
+  $replicas $.Release.Revision) }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,16 @@
+# Applied after the YAML examples in docs/guides/kubernetes.md.
+rackAwareness: {customLabeling: true} # the test enables the feature gate
+settings:
+  memory: 256MiB
+  disk.free.min.percent: 0
+  disk.free.min.bytes: 1048576
+  disk.ballast.bytes: 0
+podLabels: {team: orders}
+priorityClassName: system-cluster-critical
+affinity:
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      nodeSelectorTerms: [{matchExpressions: [{key: topology.kubernetes.io/zone, operator: Exists}]}]
+extraVolumes: [{name: audit, emptyDir: {}}]
+extraVolumeMounts: [{name: audit, mountPath: /audit}]
+env: [{name: TROUPE_AUDIT_LOG, value: /audit/log}]
