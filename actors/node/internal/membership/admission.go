@@ -175,6 +175,7 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 		case errors.As(err, &rejected):
 			return joinResponse{}, fmt.Errorf("the cluster rejected the join request: %s", rejected.Text)
 		case err == nil && resp.RetryReason == "":
+			m.lastJoinError.Store(nil)
 			return resp, nil
 		case err == nil:
 			err = errors.New(resp.RetryReason)
@@ -260,7 +261,7 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 		}); err != nil {
 			return placed, err
 		}
-		m.nodeCtx.Log.Info("joined the cluster", "nodes", len(resp.Nodes))
+		m.nodeCtx.Log.Info("joined the cluster", "nodes", len(resp.Nodes), "event", "node.joined")
 	}
 	return placed, nil
 }

@@ -241,3 +241,14 @@ func TestJoinResumesAfterCrash(t *testing.T) {
 			placed.Replica, err, bad)
 	}
 }
+
+func TestJoinClearsLastError(t *testing.T) {
+	tr := &seedTransport{responses: map[string]any{"a": joinResponse{}}}
+	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: tr})
+	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
+	m := New(nodeCtx, Options{Join: []string{"a"}, Describe: emptyRegistration, Disk: memory.New()})
+	m.lastJoinError.Store(new("connection failed"))
+	if _, err := m.requestJoinWithRetry(0); err != nil || m.LastJoinError() != "" {
+		t.Errorf("got %v and last error %q, want neither", err, m.LastJoinError())
+	}
+}

@@ -65,7 +65,7 @@ type Manager struct {
 	// servingSince is set before the first client is served.
 	servingSince      time.Time
 	missingMembersLog logThrottle // throttles logMissingMembers
-	// lastJoinError is the error of the last failed join attempt.
+	// lastJoinError is the error of the last join attempt, or nil if it succeeded.
 	lastJoinError atomic.Pointer[string]
 	sawMetaLeader atomic.Bool   // a metadata leader was known at some point in this run
 	commitBound   atomic.Uint64 // see TakeCommitBound
