@@ -211,7 +211,7 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 			return p.Kind == health.Waiting && p.Partition == "nine-4" &&
 				p.Reason == "waiting for quorum: nodes [2 3], which are down" && p.MS >= health.StallThresholdMS
 		})
-		if !reported || h.Healthy || h.Partitions.Leaderless != 10 {
+		if !reported || h.Healthy || h.Partitions.Leaderless != 9 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil

@@ -45,13 +45,13 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 		}
 	}
 	cluster.Eventually(t, 20*time.Second, "surviving node has no leader", func(context.Context) error {
-		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 5 {
+		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 4 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
 	})
 	cluster.Consistently(t, 4*time.Second, "recovery does not start automatically", func(context.Context) error {
-		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 5 ||
+		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 4 ||
 			len(h.Recoveries) > 0 {
 			return errors.New("cluster state changed without operator action")
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 )
 
 // printStatus prints a summary of cluster health.
@@ -45,6 +46,7 @@ func printStatus(out io.Writer, c health.Cluster) {
 			"partitions unrecoverable\n",
 			time.UnixMilli(r.At).UTC().Format(time.DateTime), r.Lost, len(r.RaftGroups), len(r.Gone))
 	}
+	explain.PrintCauses(out, c.Findings)
 	if len(c.Problems) == 0 {
 		return
 	}

@@ -437,6 +437,15 @@ components:
         coming: {type: boolean}
         lag_entries: {type: integer, format: int64}
         behind_ms: {type: integer, format: int64}
+    diagnosis.Finding:
+      type: object
+      properties:
+        code: {type: string}
+        fault: {type: boolean}
+        cause: {type: string}
+        evidence: {type: [array, "null"], items: {type: string}}
+        remedies: {type: [array, "null"], items: {type: string}}
+        nodes: {type: [array, "null"], items: {type: integer, format: int32}}
     health.Cluster:
       type: object
       properties:
@@ -447,6 +456,7 @@ components:
         nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/health.Node"}}
         partitions: {$ref: "#/components/schemas/health.Partitions"}
         problems: {type: [array, "null"], items: {$ref: "#/components/schemas/health.Problem"}}
+        findings: {type: [array, "null"], items: {$ref: "#/components/schemas/diagnosis.Finding"}}
         recoveries: {type: [array, "null"], items: {$ref: "#/components/schemas/metadata.Recovery"}}
     health.Node:
       type: object

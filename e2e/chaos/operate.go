@@ -192,7 +192,7 @@ func (r *Run) waitUntilStable(after string) {
 	r.t.Helper()
 	r.Cluster.WaitReady()
 	r.waitForHealth("wait for stable cluster after "+after, func(h health.Cluster) error {
-		if !h.Healthy || h.Partitions.Moving > 0 || h.Partitions.UnderReplicated > 0 {
+		if !h.Healthy || h.IsReassigning() || h.Partitions.UnderReplicated > 0 {
 			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v",
 				h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}

@@ -26,7 +26,7 @@ func testTransactions(s shell) {
 		expect{line: "txn producers paid", out: "OPEN-SINCE-OFFSET paid 0"},
 		expect{
 			line: "explain stuck paid/0",
-			out:  "cause an open transaction in paid-0 is blocking read_committed consumers",
+			out:  "an open transaction in paid-0 is blocking read_committed consumers",
 		},
 		expect{line: "explain stuck paid/0", out: "troupe txn abort till-1"},
 		expect{line: "explain txn till-1", out: "transaction till-1 has been open for", err: ""},

@@ -120,7 +120,7 @@ func (o *operator) checkStable() error {
 		}
 	}
 	return o.checkHealth(func(h health.Cluster) error {
-		if !h.Healthy || h.Partitions.Moving > 0 || h.Partitions.UnderReplicated > 0 {
+		if !h.Healthy || h.IsReassigning() || h.Partitions.UnderReplicated > 0 {
 			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v",
 				h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}

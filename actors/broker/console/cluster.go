@@ -80,7 +80,12 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 	h := c.options.Node.Health(ctx)
 	p := &clusterView{Cluster: h}
 	v := &pageData{Title: "Cluster", Body: p, RefreshSeconds: 5}
-	status, err := c.options.Node.Cluster(ctx)
+	statusCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if h.MetaLeader < 0 {
+		cancel() // waiting for a leader would delay the diagnosis until the page times out
+	}
+	status, err := c.options.Node.Cluster(statusCtx)
 	v.addWarning("cannot load reassignments", err)
 	p.History, err = c.loadHistory(ctx, r, history.Query{Samples: true, Events: overviewEventsFetched})
 	v.addWarning("cannot load history", err)
@@ -122,6 +127,7 @@ var problemLabels = map[health.Kind]string{
 	health.StoreQuarantined: "store quarantined", health.NotActive: "not active",
 	health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor",
 	health.Moving: "reassigning", health.NodeImpaired: "impaired", health.NodeFenced: "fenced",
+	health.DiskLow: "low on disk space",
 }
 
 func problemLabel(k health.Kind) string { return cmp.Or(problemLabels[k], string(k)) }

@@ -57,8 +57,10 @@ type Console struct {
 	readSlots       chan struct{} // semaphore for requests that read records
 	decompressSlots chan struct{} // semaphore for batch decompression
 
-	trends   lagtrend.History // lag history of recently viewed groups
-	redrives redrive.Jobs
+	trends lagtrend.History // lag history of recently viewed groups
+
+	groupSamples groupSampleCache
+	redrives     redrive.Jobs
 
 	secret [32]byte // random HMAC key for CSRF tokens and session keys
 

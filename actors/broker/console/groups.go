@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -184,6 +185,7 @@ type groupView struct {
 	Rows    []groupPartition
 	TimeLag time.Duration // maximum over this page's partitions, or -1 if unknown
 	pager
+	Findings []diagnosis.Finding
 }
 
 func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -206,6 +208,8 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 	for _, part := range p.Rows {
 		p.TimeLag = max(p.TimeLag, part.TimeLag)
 	}
+	p.Findings, err = c.diagnoseGroup(ctx, client, g)
+	v.addWarning("cannot diagnose the group", err)
 	return v, nil
 }
 

@@ -7,13 +7,17 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
+	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
 // Snapshot is one node's view of the cluster, and the input of a health assessment.
 type Snapshot struct {
+	Self          metadata.NodeID
+	Outages       map[metadata.NodeID]Outage // peers that disconnected since this node started
 	Image         *metadata.Image
 	MetaLeader    metadata.NodeID // -1 if unknown
 	Alive         func(metadata.NodeID) bool
@@ -23,6 +27,12 @@ type Snapshot struct {
 	// CoordinatedProducers contains the producers of overdue transactions that a coordinator
 	// reports as open. It is nil unless all nodes responded.
 	CoordinatedProducers map[int64]bool
+}
+
+// Outage describes the loss of a peer connection.
+type Outage struct {
+	Duration time.Duration
+	Graceful bool // the peer announced its shutdown
 }
 
 // Leader is the last known leadership of a Raft group.
@@ -42,6 +52,8 @@ type Cluster struct {
 	Nodes      []Node           `json:"nodes"`
 	Partitions Partitions       `json:"partitions"`
 	Problems   []Problem        `json:"problems"`
+	// Findings are the causes of the problems, with evidence and remedies.
+	Findings []diagnosis.Finding `json:"findings"`
 	// Recoveries lists past forced recoveries from quorum loss.
 	Recoveries []metadata.Recovery `json:"recoveries,omitempty"`
 }
@@ -62,7 +74,8 @@ type Node struct {
 	DiskFree         int64           `json:"disk_free_bytes"`
 }
 
-// Partitions holds partition counts, including the metadata Raft group.
+// Partitions holds partition counts. The metadata Raft group is not a partition, but its replicas are
+// included in the replica counts.
 type Partitions struct {
 	Total           int `json:"total"`
 	Leaderless      int `json:"leaderless"`
@@ -98,6 +111,7 @@ const (
 	NodeUnresponsive Kind = "node-silent"
 	NodeImpaired     Kind = "node-impaired"
 	NodeFenced       Kind = "node-fenced"
+	DiskLow          Kind = "disk-low"
 	Waiting          Kind = "waiting"
 	UnderReplicated  Kind = "under-replicated"
 	Lagging          Kind = "lagging"
@@ -109,12 +123,12 @@ const (
 )
 
 var kindsBySeverity = []Kind{
-	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, Waiting,
+	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
 	UnderReplicated, Lagging, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
-var kindsByPhase = map[Phase]Kind{Impaired: NodeImpaired, Fenced: NodeFenced}
+var kindsByPhase = map[Phase]Kind{Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow}
 
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving}
@@ -155,6 +169,7 @@ func (p Snapshot) Assess() Cluster {
 	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool {
 		return !slices.Contains(informationalKinds, x.Kind)
 	})
+	c.Findings = p.diagnose(&c)
 	return c
 }
 
@@ -172,6 +187,7 @@ func (c *Cluster) HasOnlyTransientProblems() bool {
 func (p Snapshot) assessPartitions(c *Cluster) {
 	if p.Image.Meta != nil {
 		p.assessPartition(p.Image.Meta, c)
+		c.Partitions = Partitions{} // report its problems, but do not count it
 	}
 	all := c.Problems
 	problemsByTopic := make(map[string][]Problem)
@@ -231,7 +247,10 @@ func (p Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 	}
 	switch {
 	case !out.Up:
-		problem(NodeDown, "unreachable from this node")
+		c.Problems = append(c.Problems, Problem{
+			Kind: NodeDown, Node: n.ID, MS: p.Outages[n.ID].Duration.Milliseconds(),
+			Reason: "unreachable from this node",
+		})
 	case !responded:
 		problem(NodeUnresponsive, "connected, but its health report timed out")
 	case r.Draining:

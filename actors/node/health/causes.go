@@ -14,7 +14,8 @@ type Cause struct {
 
 // Causes groups the problems by root cause, preserving their order. Problems caused by an
 // unreachable node, and stalls in the affected partitions, become effects of that node's NodeDown
-// problem. A problem caused by several nodes is attributed to the first.
+// problem. A problem caused by several nodes is attributed to the first. An open transaction is
+// always a separate cause, because restarting a node does not end it.
 func (c *Cluster) Causes() []Cause {
 	causeOf := make([]int, len(c.Problems)) // index of each problem's cause; its own index for a root cause
 	partitionCause := map[string]int{}      // by partition
@@ -29,8 +30,7 @@ func (c *Cluster) Causes() []Cause {
 	}
 	all, position := []Cause{}, map[int]int{}
 	for i, x := range c.Problems {
-		if idx, ok := partitionCause[x.Partition]; ok && x.Partition != "" &&
-			(x.Kind == Waiting || x.Kind == ConsumersBlocked) {
+		if idx, ok := partitionCause[x.Partition]; ok && x.Partition != "" && x.Kind == Waiting {
 			causeOf[i] = idx
 		}
 		if causeOf[i] == i {
@@ -80,4 +80,9 @@ func (p Snapshot) downNodesBlockingQuorum(part *metadata.Partition, up []metadat
 		}
 	}
 	return nil
+}
+
+// IsReassigning reports whether any partition or the metadata Raft group is changing its replicas.
+func (c *Cluster) IsReassigning() bool {
+	return slices.ContainsFunc(c.Problems, func(x Problem) bool { return x.Kind == Moving })
 }

@@ -99,7 +99,7 @@ func TestAssessHealthyCluster(t *testing.T) {
 	s := newTestCluster(t)
 	c := s.Assess()
 	checkLines(t, s.problems())
-	if !c.Healthy || c.Partitions != (Partitions{Total: 4}) || c.MetaLeader != 1 ||
+	if !c.Healthy || c.Partitions != (Partitions{Total: 3}) || c.MetaLeader != 1 ||
 		c.Features[metadata.ClusterVersion] != 1 {
 		t.Errorf("%+v", c)
 	}
@@ -119,7 +119,7 @@ func TestAssessReportsProblems(t *testing.T) {
 		"node-down 3 : unreachable from this node",
 		"under-replicated -1 __meta: not in sync: node 3 (down)", "under-replicated -1 t-0: not in sync: node 3 (down)",
 		"under-replicated -1 t-1: not in sync: node 3 (down)")
-	if c := s.Assess(); c.Healthy || c.Partitions.Leaderless != 1 || c.Partitions.UnderReplicated != 3 {
+	if c := s.Assess(); c.Healthy || c.Partitions.Leaderless != 1 || c.Partitions.UnderReplicated != 2 {
 		t.Errorf("%+v", c.Partitions)
 	}
 

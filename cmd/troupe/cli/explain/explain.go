@@ -3,10 +3,11 @@ package explain
 import (
 	"context"
 	"fmt"
-	"strings"
+	"io"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -16,7 +17,7 @@ func Command(t *cli.Tool) *cobra.Command {
 		Use: "explain", Short: "Diagnose consumer lag, unavailable partitions and other problems",
 		Long: "Find the likely causes of a problem, show the evidence and suggest remedies.",
 		Example: `  troupe explain lag billing        # diagnose consumer lag
-  troupe explain stuck orders/3     # diagnose an unavailable partition
+  troupe explain stuck orders-3     # diagnose an unavailable partition
   troupe explain txn till-1         # diagnose a long-running transaction
   troupe explain slow               # diagnose produce latency
   troupe explain node 2             # check a node and its partitions
@@ -34,15 +35,11 @@ type Explanation struct {
 }
 
 // Cause is one diagnosed cause of a problem.
-type Cause struct {
-	Cause    string   `json:"cause"`
-	Evidence []string `json:"evidence"`
-	Remedies []string `json:"remedies"` // suggested commands or actions
-}
+type Cause = diagnosis.Finding
 
 // AddCause appends a cause with its evidence and remedies.
 func (e *Explanation) AddCause(cause string, evidence, remedies []string) {
-	e.Causes = append(e.Causes, Cause{cause, evidence, remedies})
+	e.Causes = append(e.Causes, Cause{Fault: true, Cause: cause, Evidence: evidence, Remedies: remedies})
 }
 
 // runExplainer returns a cobra RunE function that diagnoses the first argument and prints the
@@ -62,26 +59,27 @@ func runExplainer(
 // Print writes the explanation as text or JSON.
 func (e *Explanation) Print(p *cli.Printer) error {
 	if p.JSON {
+		if e.Causes == nil {
+			e.Causes = []Cause{}
+		}
 		return p.PrintJSON(e)
 	}
 	fmt.Fprintln(p.Out, cli.Sanitize(e.Subject)+" "+e.Summary)
-	for _, f := range e.Causes {
-		fmt.Fprintln(p.Out, "\ncause     "+f.Cause)
-		for i, line := range f.Evidence {
-			fmt.Fprintf(p.Out, "%-9s %s\n", cli.IfElse(i == 0, "evidence", ""), line)
-		}
-		for i, line := range f.Remedies {
-			fmt.Fprintf(p.Out, "%-9s %s\n", cli.IfElse(i == 0, "remedy", ""), line)
-		}
-	}
+	PrintCauses(p.Out, e.Causes)
 	return nil
 }
 
-// abbreviateList joins up to six names and appends the number omitted.
-func abbreviateList(all []string) string {
-	const maxNames = 6
-	if len(all) <= maxNames {
-		return strings.Join(all, ", ")
+// PrintCauses writes each finding as a paragraph, escaping non-printable characters.
+func PrintCauses(out io.Writer, causes []Cause) {
+	printLines := func(label string, lines ...string) {
+		for i, line := range lines {
+			fmt.Fprintf(out, "%-9s %s\n", cli.IfElse(i == 0, label, ""), cli.EscapeNonPrintable(line))
+		}
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxNames], ", "), len(all)-maxNames)
+	for _, f := range causes {
+		fmt.Fprintln(out)
+		printLines(cli.IfElse(f.Fault, "cause", "note"), f.Cause)
+		printLines("evidence", f.Evidence...)
+		printLines("remedy", f.Remedies...)
+	}
 }

@@ -3,134 +3,76 @@ package explain
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/diagnosis"
+	"github.com/troupe-mq/troupe/actors/diagnosis/evidence"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
-	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
 
 func stuckCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use:     "stuck TOPIC/PARTITION",
+		Use:     "stuck TOPIC-PARTITION",
 		Short:   "Diagnose a partition that cannot be produced to or consumed",
 		Args:    cobra.ExactArgs(1),
-		Example: "  troupe explain stuck orders/3",
-		RunE: runExplainer(t, func(ctx context.Context, s *cli.Session, arg string) (*Explanation, error) {
-			return explainStuck(ctx, s, arg)
-		}),
+		Example: "  troupe explain stuck orders-3\n  troupe explain stuck orders/3",
+		RunE:    runExplainer(t, withSurvey(explainStuck)),
 	}
 }
 
-// explainStuck checks a partition for a missing leader, out-of-sync replicas and open transactions.
-func explainStuck(ctx context.Context, s *cli.Session, arg string) (*Explanation, error) {
+// parsePartition parses "orders-3" or "orders/3".
+func parsePartition(arg string) (diagnosis.TopicPartition, error) {
 	i := strings.LastIndexByte(arg, '/')
-	partition, err := strconv.ParseInt(arg[i+1:], 10, 32)
-	if i <= 0 || err != nil {
-		return nil, cli.Usagef("expected TOPIC/PARTITION, such as orders/3")
+	if i < 0 {
+		i = strings.LastIndexByte(arg, '-')
 	}
-	cluster, err := s.Admin.Metadata(ctx, arg[:i])
+	partition, err := strconv.ParseUint(arg[i+1:], 10, 31)
+	if i <= 0 || err != nil {
+		return diagnosis.TopicPartition{}, cli.Usagef("expected TOPIC-PARTITION, such as orders-3")
+	}
+	return diagnosis.TopicPartition{Topic: arg[:i], Partition: int32(partition)}, nil
+}
+
+// explainStuck checks a partition's nodes, replication and open transactions.
+func explainStuck(ctx context.Context, s *cli.Session, survey *evidence.Survey, arg string) (*Explanation, error) {
+	name, err := parsePartition(arg)
 	if err != nil {
 		return nil, err
 	}
-	topic := cluster.Topics[arg[:i]]
-	if topic.Err != nil {
-		return nil, cli.JoinFailures([]cli.Result{cli.NewResult(topic.Topic, "", topic.Err, "")})
+	var count int32
+	findings, err := diagnosePartitions(ctx, survey, []string{name.Topic}, func(p diagnosis.Partition) bool {
+		count = max(count, p.Partition+1)
+		return p.TopicPartition == name
+	})
+	if err != nil {
+		return nil, cli.JoinFailures([]cli.Result{cli.NewResult(name.Topic, "", err, "")})
 	}
-	p, ok := topic.Partitions[int32(partition)]
-	if !ok {
+	if len(survey.Partitions) == 0 {
 		return nil, cli.Failf("%s has no partition %d (partition count: %d)",
-			cli.Sanitize(topic.Topic), partition, len(topic.Partitions))
+			cli.Sanitize(name.Topic), name.Partition, count)
 	}
-	e := &Explanation{Subject: cli.PartitionName(p.Topic, p.Partition), Causes: []Cause{}}
-	up := cluster.Brokers.NodeIDs()
+	p := survey.Partitions[0]
+	e := &Explanation{Subject: name.String(), Causes: relevantTo(findings, p.Voters...)}
 	if p.Leader < 0 {
 		e.Summary = "has no leader and is unavailable for reads and writes"
-		explainLeaderless(e, p, up)
 		return e, nil
 	}
-	if err := checkISR(ctx, s, e, p, up); err != nil {
-		return nil, err
+	e.Summary = fmt.Sprintf("is led by node %d, with %d of %d replicas in sync", p.Leader, p.InSync, len(p.Voters))
+	offsets := []diagnosis.PartitionOffsets{{TopicPartition: name}}
+	if err := evidence.LoadOffsets(ctx, s.Client, offsets); err != nil || offsets[0].End < 0 {
+		e.Summary += ". Insufficient evidence about transactions: the leader did not return the log offsets"
+		return e, nil
 	}
-	if err := addOpenTransactions(ctx, s, e, p.Topic, p.Partition); err != nil {
-		s.Notef("skipping the transaction check: %s", cli.DescribeError(err, ""))
-	}
-	b, err := records.ListBounds(ctx, s, false, p.Topic)
-	if err != nil {
-		return nil, err
-	}
-	e.Summary = fmt.Sprintf("is led by node %d, with ISR %s and replicas %s",
-		p.Leader, cli.FormatCell(p.ISR), cli.FormatCell(p.Replicas))
-	if start, end := cli.LookupOffset(b.Starts, p.Topic, p.Partition),
-		cli.LookupOffset(b.Ends, p.Topic, p.Partition); start != nil && end != nil {
-		e.Summary += fmt.Sprintf("; its log has offsets %d to %d", *start, *end)
+	e.Summary += fmt.Sprintf("; its log has offsets %d to %d", offsets[0].Start, offsets[0].End)
+	if offsets[0].HasOpenTransaction() {
+		e.Causes = append(e.Causes, diagnosis.DiagnoseTransaction(offsets[0]))
 	}
 	if len(e.Causes) == 0 {
-		e.Summary += ". No broker-side problem found; check the clients (`troupe explain lag GROUP`)"
+		e.Summary += ". No replication or transaction problem found; check the disks (`troupe cluster status`) " +
+			"and the clients (`troupe explain lag GROUP`)"
 	}
 	return e, nil
-}
-
-// offlineReplicas returns the IDs of the nodes whose replica of p is down or offline.
-func offlineReplicas(p kadm.PartitionDetail, up []int32) (ids []int32) {
-	for _, r := range p.Replicas {
-		if !slices.Contains(up, r) || slices.Contains(p.OfflineReplicas, r) {
-			ids = append(ids, r)
-		}
-	}
-	return ids
-}
-
-func explainLeaderless(e *Explanation, p kadm.PartitionDetail, up []int32) {
-	offline := offlineReplicas(p, up)
-	if 2*len(offline) < len(p.Replicas) {
-		e.AddCause("a leader is being elected", []string{
-			fmt.Sprintf("replicas are on nodes %s, and a majority is up", cli.FormatCell(p.Replicas)),
-		}, []string{"check again in a few seconds", "troupe cluster status"})
-		return
-	}
-	e.AddCause(fmt.Sprintf("too many of its replicas are down: %s of %s",
-		cli.FormatCell(offline), cli.FormatCell(p.Replicas)),
-		[]string{"nodes that are up: " + cli.FormatCell(up)},
-		[]string{
-			"start nodes " + cli.FormatCell(offline), "troupe cluster recover --lost " + cli.FormatCell(offline) +
-				"   # only if their disks are permanently lost; may lose acknowledged records",
-		})
-}
-
-// checkISR adds a cause if replicas are out of sync, stating whether acks=all writes are rejected.
-func checkISR(ctx context.Context, s *cli.Session, e *Explanation, p kadm.PartitionDetail, up []int32) error {
-	if len(p.ISR) == len(p.Replicas) {
-		return nil
-	}
-	configs, err := s.Admin.DescribeTopicConfigs(ctx, p.Topic)
-	if err != nil {
-		return err
-	}
-	minISR := 1
-	for _, c := range configs[0].Configs {
-		if c.Key == "min.insync.replicas" && c.Value != nil {
-			minISR, _ = strconv.Atoi(*c.Value)
-		}
-	}
-	evidence := []string{
-		fmt.Sprintf("in sync: %s of %s, min.insync.replicas is %d",
-			cli.FormatCell(p.ISR), cli.FormatCell(p.Replicas), minISR),
-	}
-	remedies := []string{"troupe cluster status   # which nodes lag, and why"}
-	if offline := offlineReplicas(p, up); len(offline) > 0 {
-		evidence, remedies = append(evidence, "nodes that are down: "+cli.FormatCell(offline)), []string{
-			"start nodes " + cli.FormatCell(offline), fmt.Sprintf("troupe explain node %d", offline[0]),
-		}
-	}
-	if len(p.ISR) < min(minISR, len(p.Replicas)) {
-		e.AddCause("writes with acks=all are rejected: too few replicas are in sync", evidence, remedies)
-	} else {
-		e.AddCause("a replica is out of sync: writes succeed, but another failure may block them", evidence, remedies)
-	}
-	return nil
 }

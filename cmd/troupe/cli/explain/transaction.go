@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -86,7 +87,7 @@ func (e *Explanation) addPendingMarkerCauses(ctx context.Context, s *cli.Session
 		for _, p := range t.Partitions {
 			if found, ok := topics[t.Topic].Partitions[p]; ok && found.Leader < 0 {
 				e.AddCause(cli.Sanitize(cli.PartitionName(t.Topic, p))+" has no leader to write the transaction marker",
-					nil, []string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Sanitize(t.Topic), p)})
+					nil, []string{fmt.Sprintf("troupe explain stuck %s-%d", cli.Sanitize(t.Topic), p)})
 			}
 		}
 	}
@@ -124,7 +125,7 @@ func summarizeBlockedOffsets(ctx context.Context, s *cli.Session, e *Explanation
 	}
 	if len(blocked) > 0 {
 		e.Summary += fmt.Sprintf("; read_committed consumers are waiting for %d offsets in %s",
-			records, abbreviateList(blocked))
+			records, diagnosis.List(blocked))
 	}
 	return nil
 }

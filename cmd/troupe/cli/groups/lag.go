@@ -3,7 +3,6 @@ package groups
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -33,37 +32,50 @@ const maxTimeLagPartitions = 256
 // AddLag adds to g the lag of each partition that has a committed offset or is assigned to a
 // member.
 func AddLag(ctx context.Context, s *cli.Session, g *GroupDescription, withTimeLag bool) error {
+	if err := AddPositions(ctx, s, g); err != nil {
+		return err
+	}
+	b, err := records.ListBounds(ctx, s, false, topicsOfRows(g.Partitions)...)
+	if err != nil {
+		return err
+	}
+	for i := range g.Partitions {
+		r := &g.Partitions[i]
+		r.Start = cli.LookupOffset(b.Starts, r.Topic, r.Partition)
+		r.End = cli.LookupOffset(b.Ends, r.Topic, r.Partition)
+		if from := cmp.Or(r.Committed, r.Start); from != nil && r.End != nil {
+			lag := g.partitionLag(r.Topic, r.Partition, *from, *r.End)
+			r.Lag, g.Lag = &lag, g.Lag+lag
+		}
+	}
+	if withTimeLag {
+		return AddTimeLag(ctx, s, g.Partitions)
+	}
+	return nil
+}
+
+// topicsOfRows returns the distinct topics of rows, which must be sorted.
+func topicsOfRows(rows []LagRow) (topics []string) {
+	for _, r := range rows {
+		topics = append(topics, r.Topic)
+	}
+	return slices.Compact(topics)
+}
+
+// AddPositions is like AddLag, but sets only the committed offsets and members. It does not contact
+// the partition leaders.
+func AddPositions(ctx context.Context, s *cli.Session, g *GroupDescription) error {
 	committed, err := fetchCommitted(ctx, s, g)
 	if err != nil {
 		return err
 	}
-	topics := slices.Sorted(maps.Keys(committed))
-	for topic := range g.assigned {
-		if !slices.Contains(topics, topic) {
-			topics = append(topics, topic)
-		}
-	}
-	b, err := records.ListBounds(ctx, s, false, topics...)
-	if err != nil {
-		return err
-	}
 	add := func(topic string, partition int32) {
-		row := LagRow{
-			Topic:     topic,
-			Partition: partition,
-			Start:     cli.LookupOffset(b.Starts, topic, partition),
-			End:       cli.LookupOffset(b.Ends, topic, partition),
-			Member:    g.assigned[topic][partition],
-		}
+		row := LagRow{Topic: topic, Partition: partition, Member: g.assigned[topic][partition]}
 		if c, ok := committed.Lookup(topic, partition); ok && c.Err == nil && c.At >= 0 {
 			row.Committed = &c.At
 			if c.LeaderEpoch >= 0 {
 				row.Epoch = &c.LeaderEpoch
 			}
-		}
-		if from := cmp.Or(row.Committed, row.Start); from != nil && row.End != nil {
-			lag := g.partitionLag(topic, partition, *from, *row.End)
-			row.Lag, g.Lag = &lag, g.Lag+lag
 		}
 		g.Partitions = append(g.Partitions, row)
 	}
@@ -78,15 +90,12 @@ func AddLag(ctx context.Context, s *cli.Session, g *GroupDescription, withTimeLa
 	slices.SortFunc(g.Partitions, func(a, b LagRow) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	if withTimeLag {
-		return addTimeLag(ctx, s, g.Partitions, topics)
-	}
 	return nil
 }
 
-// addTimeLag sets each row's time lag to the age of the first unconsumed record. It leaves the
+// AddTimeLag sets each row's time lag to the age of the first unconsumed record. It leaves the
 // field nil if that record cannot be read.
-func addTimeLag(ctx context.Context, s *cli.Session, rows []LagRow, topics []string) error {
+func AddTimeLag(ctx context.Context, s *cli.Session, rows []LagRow) error {
 	var details kadm.TopicDetails
 	remaining := maxTimeLagPartitions
 	for i := range rows {
@@ -99,7 +108,7 @@ func addTimeLag(ctx context.Context, s *cli.Session, rows []LagRow, topics []str
 		}
 		if details == nil {
 			var err error
-			if details, err = s.DescribeTopics(ctx, topics...); err != nil {
+			if details, err = s.DescribeTopics(ctx, topicsOfRows(rows)...); err != nil {
 				return err
 			}
 		}

@@ -22,8 +22,10 @@ const redacted = "[redacted]"
 // The allowlists contain only fields whose values are numbers or constants of the build, and the
 // random cluster ID.
 var (
-	allowedJSONFields = []string{"cluster_id", "ClusterID", "kind", "Meta", "state", "State", "version", "Version"}
-	allowedLabels     = []string{
+	allowedJSONFields = []string{
+		"cluster_id", "ClusterID", "code", "kind", "Meta", "state", "State", "version", "Version",
+	}
+	allowedLabels = []string{
 		"api", "cluster_id", "delivery", "direction", "error", "follower_id", "goversion",
 		"le", "mechanism", "node_id", "outcome", "partition", "peer", "quantile", "quota", "result",
 		"redelivery", "resource", "rpc_type", "source", "stage", "state", "target_node", "traffic_class", "type",

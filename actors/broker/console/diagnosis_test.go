@@ -1,0 +1,23 @@
+package console
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/diagnosis"
+)
+
+func TestGroupSampleCacheIsBounded(t *testing.T) {
+	var c groupSampleCache
+	for second := range int64(100) {
+		for user := range 2 * maxSampledGroups {
+			c.add(groupViewer{fmt.Sprint(user), "g"}, diagnosis.Sample{Time: time.Unix(second, 0)})
+		}
+	}
+	history := c.add(groupViewer{"0", "g"}, diagnosis.Sample{Time: time.Unix(100, 0)})
+	want := int(groupSampleRetention / minGroupSampleInterval)
+	if len(history) != want || len(c.samples) != maxSampledGroups {
+		t.Errorf("got %d samples and %d groups, want %d and %d", len(history), len(c.samples), want, maxSampledGroups)
+	}
+}

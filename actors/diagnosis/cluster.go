@@ -1,0 +1,252 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Cluster is the evidence about nodes and replication, as seen by one node.
+type Cluster struct {
+	Observer int32
+	Nodes    []Node
+	// Voters are the metadata voters. If they are unknown, all nodes are assumed to vote.
+	Voters           []int32
+	NoMetadataLeader bool
+	Partitions       []Partition // healthy partitions may be omitted
+}
+
+// Node is the evidence about one node. Zero values other than Connected mean "not observed".
+type Node struct {
+	ID        int32
+	Connected bool          // the observer has a peer connection to the node
+	Downtime  time.Duration // time since the observer lost that connection
+	Stopped   bool          // the node announced a graceful shutdown
+
+	// Results of a request from outside the cluster to the node's Kafka listener.
+	Responds     bool
+	ProbeError   string
+	Refused      bool    // the host refused the connection; unlike a timeout, this indicates a stopped process
+	Disconnected []int32 // peers that the node reports as unreachable
+
+	DiskLow, DiskError string // descriptions of the condition
+}
+
+// Partition is the replication state of one partition.
+type Partition struct {
+	TopicPartition
+	Leader    int32   // -1 if the partition has no leader
+	Voters    []int32 // -1 represents a lost replica
+	OutOfSync []int32
+	InSync    int
+	MinISR    int // 0 if unknown
+}
+
+// Diagnose returns the findings, root causes first. A healthy cluster has no findings.
+func (c Cluster) Diagnose() (all []Finding) {
+	// List application topics before internal topics, because lists are truncated.
+	isInternal := func(p Partition) bool { return strings.HasPrefix(p.Topic, "__") }
+	c.Partitions = append(slices.DeleteFunc(slices.Clone(c.Partitions), isInternal),
+		filter(c.Partitions, isInternal)...)
+	if c.Voters == nil {
+		for _, n := range c.Nodes {
+			c.Voters = append(c.Voters, n.ID)
+		}
+	}
+	switch {
+	case len(c.Nodes) == 0:
+		return nil
+	case !c.hasQuorum(c.Voters):
+		// A minority cannot observe the rest of the cluster, so the other rules would be unreliable.
+		return []Finding{c.diagnoseQuorum()}
+	case c.NoMetadataLeader:
+		all = append(all, fault(NoLeader, "the cluster metadata has no leader, so administrative changes fail").
+			withEvidence("node %d knows no metadata leader; an election may be in progress", c.Observer).
+			withRemedy("check again in a few seconds; if it persists, check the nodes that are metadata voters"))
+	}
+	for _, n := range c.Nodes {
+		all = append(all, c.diagnoseNode(n)...)
+	}
+	return append(all, c.diagnosePartitions()...)
+}
+
+// Node returns the evidence about a node, and whether the node is a cluster member.
+func (c Cluster) Node(id int32) (Node, bool) {
+	if i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+		return c.Nodes[i], true
+	}
+	return Node{ID: id}, false
+}
+
+func (c Cluster) isConnected(id int32) bool {
+	n, _ := c.Node(id)
+	return n.Connected
+}
+
+func (c Cluster) hasQuorum(voters []int32) bool {
+	return len(filter(voters, c.isConnected)) > len(voters)/2
+}
+
+// disconnected returns the given nodes that the observer cannot reach, sorted and without duplicates.
+func (c Cluster) disconnected(ids []int32) []int32 {
+	down := filter(ids, func(id int32) bool { return id >= 0 && !c.isConnected(id) })
+	slices.Sort(down)
+	return slices.Compact(down)
+}
+
+func (c Cluster) diagnoseQuorum() Finding {
+	missing := c.disconnected(c.Voters)
+	unverified := filter(missing, func(id int32) bool {
+		n, _ := c.Node(id)
+		return !n.Stopped && !n.Responds && !n.Refused
+	})
+	f := fault(QuorumLost, "the cluster has lost quorum")
+	if len(unverified) > len(c.Voters)/2 { // these voters could form a quorum without the observer
+		f = fault(QuorumUnreachable, "the cluster has lost quorum, or node %d is isolated from it", c.Observer).
+			withEvidence("the available evidence cannot distinguish failed nodes from a network partition").
+			withRemedy("troupe explain node %d   # run it on a machine that can reach the other nodes", c.Observer)
+	}
+	f = f.withEvidence("node %d reaches %d of %d metadata voters, and %d are required",
+		c.Observer, len(filter(c.Voters, c.isConnected)), len(c.Voters), len(c.Voters)/2+1)
+	running := false
+	for _, n := range filter(c.Nodes, func(n Node) bool { return !n.Connected }) {
+		f = f.withEvidence("%s", c.describeOutage(n))
+		running = running || n.Responds
+	}
+	if offline := filter(c.Partitions, func(p Partition) bool { return !c.hasQuorum(p.Voters) }); offline != nil {
+		f = f.withEvidence("partitions without a reachable quorum: %s", List(offline))
+	}
+	if len(missing) > 0 {
+		f = f.withRemedy("start %s, or restore the network between the nodes", nodeList(missing))
+	}
+	if f.Code == QuorumLost && !running {
+		f = f.withRemedy("%s", recoverCommand(missing))
+	}
+	return f
+}
+
+func recoverCommand(lost []int32) string {
+	return fmt.Sprintf("troupe cluster recover --lost %q   # only after permanent disk loss; "+
+		"may lose acknowledged records", strings.ReplaceAll(strings.Trim(fmt.Sprint(lost), "[]"), " ", ","))
+}
+
+func (c Cluster) describeOutage(n Node) string {
+	text := fmt.Sprintf("node %d is disconnected from node %d", n.ID, c.Observer)
+	if n.Downtime > 0 {
+		text += fmt.Sprintf(" (for %s)", n.Downtime.Round(time.Second))
+	}
+	switch {
+	case n.Responds:
+		text += ", but responds to clients"
+	case n.Stopped:
+		text += " after a graceful shutdown"
+	case n.ProbeError != "":
+		text += " and does not respond to this client: " + n.ProbeError
+	}
+	return text
+}
+
+func (c Cluster) diagnoseNode(n Node) (all []Finding) {
+	if !n.Connected {
+		return []Finding{c.diagnoseOutage(n)}
+	}
+	if n.ProbeError != "" {
+		all = append(all, fault(ListenerUnreachable, "node %d is running but does not serve this client", n.ID).
+			withEvidence("node %d is connected to it, but a client request failed: %s", c.Observer, n.ProbeError).
+			withRemedy("check the node's load, its advertised.listeners and the network path to it").
+			withRemedy("troupe cluster status   # shows whether the node is fenced").withNodes(n.ID))
+	}
+	for _, id := range n.Disconnected {
+		peer, _ := c.Node(id)
+		if duplicate := id < n.ID && slices.Contains(peer.Disconnected, n.ID); peer.Connected && !duplicate {
+			all = append(all, fault(PeerLinkDown, "node %d cannot reach node %d", n.ID, id).
+				withEvidence("both nodes are connected to node %d", c.Observer).
+				withRemedy("check the network between their control and bulk ports").withNodes(n.ID, id))
+		}
+	}
+	if n.DiskError != "" {
+		all = append(all, fault(DiskFailed, "the disk of node %d has failed", n.ID).withEvidence("%s", n.DiskError).
+			withRemedy("troupe cluster replace %d   # after replacing the disk", n.ID).withNodes(n.ID))
+	}
+	if n.DiskLow != "" {
+		all = append(all, fault(DiskLow, "the disk of node %d is nearly full", n.ID).withEvidence("%s", n.DiskLow).
+			withRemedy("troupe topic alter TOPIC --set retention.bytes=LESS").
+			withRemedy("or increase the disk size").withNodes(n.ID))
+	}
+	return all
+}
+
+func (c Cluster) diagnoseOutage(n Node) (f Finding) {
+	switch {
+	case n.Responds:
+		f = fault(NodeIsolated, "node %d is running but isolated; the other nodes have a quorum", n.ID).
+			withRemedy("check the network path to its control and bulk ports, and its peer certificate")
+	case n.Stopped:
+		f = fault(NodeDown, "node %d was shut down", n.ID).withRemedy("start node %d", n.ID)
+	default:
+		f = fault(NodeDown, "node %d is down or unreachable", n.ID).
+			withRemedy("start node %d, or restore its network connection", n.ID).
+			withRemedy("troupe cluster replace %d   # only if its disk is lost", n.ID)
+	}
+	f = f.withEvidence("%s", c.describeOutage(n)).withNodes(n.ID)
+	degraded := filter(c.Partitions, func(p Partition) bool { return p.Leader >= 0 && slices.Contains(p.Voters, n.ID) })
+	if degraded != nil {
+		f = f.withEvidence("under-replicated partitions: %s", List(degraded))
+	}
+	return f
+}
+
+func (c Cluster) diagnosePartitions() (all []Finding) {
+	var offline, leaderless, belowMinISR, lagging []Partition
+	var offlineVoters, laggingNodes []int32
+	for _, p := range c.Partitions {
+		switch {
+		case p.Leader < 0 && !c.hasQuorum(p.Voters):
+			offline, offlineVoters = append(offline, p), append(offlineVoters, p.Voters...)
+		case p.Leader < 0:
+			leaderless = append(leaderless, p)
+		case p.InSync < min(p.MinISR, len(p.Voters)): // as in Kafka, the replication factor caps the minimum
+			belowMinISR = append(belowMinISR, p)
+		}
+		if nodes := filter(p.OutOfSync, c.isConnected); p.Leader >= 0 && nodes != nil {
+			lagging, laggingNodes = append(lagging, p), append(laggingNodes, nodes...)
+		}
+	}
+	if offline != nil {
+		all = append(all, c.diagnoseOffline(offline, c.disconnected(offlineVoters)))
+	}
+	if leaderless != nil {
+		all = append(all, fault(NoLeader, "no leader is elected for %s", List(leaderless)).
+			withEvidence("a majority of the replicas is on connected nodes; an election may be in progress").
+			withRemedy("check again in a few seconds; if it persists, check for quarantined replicas and slow disks"))
+	}
+	if belowMinISR != nil {
+		p := belowMinISR[0]
+		all = append(all, fault(BelowMinISR, "writes with acks=all are rejected in %s", List(belowMinISR)).
+			withEvidence("%s has %d of %d replicas in sync, and min.insync.replicas is %d",
+				p, p.InSync, len(p.Voters), p.MinISR).
+			withRemedy("restore the out-of-sync replicas").
+			withRemedy("troupe topic alter %s --set min.insync.replicas=%d   # reduces redundancy", p.Topic, p.InSync))
+	}
+	if lagging != nil {
+		slices.Sort(laggingNodes)
+		nodes := slices.Compact(laggingNodes)
+		all = append(all, fault(ReplicaLagging, "replicas on %s are out of sync", nodeList(nodes)).
+			withEvidence("connected, but not in the ISR of %s", List(lagging)).
+			withRemedy("after a restart or reassignment, wait; otherwise check the disk and network load").
+			withNodes(nodes...))
+	}
+	return all
+}
+
+func (c Cluster) diagnoseOffline(offline []Partition, down []int32) Finding {
+	p := offline[0]
+	f := fault(PartitionOffline, "partitions have lost quorum and are unavailable: %s", List(offline)).
+		withEvidence("%s has %d of %d replicas on connected nodes, and %d are required",
+			p, len(filter(p.Voters, c.isConnected)), len(p.Voters), len(p.Voters)/2+1)
+	if down != nil {
+		f = f.withRemedy("restore %s", nodeList(down))
+	}
+	return f.withRemedy("%s", recoverCommand(down))
+}

@@ -1,0 +1,205 @@
+package evidence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/diagnosis"
+)
+
+// Survey is the result of contacting every node. Its observer is the node with the most peer
+// connections, so an isolated bootstrap server does not distort the evidence.
+type Survey struct {
+	diagnosis.Cluster
+	// Client uses the observer as its only bootstrap server. The caller must close it.
+	Client *kgo.Client
+}
+
+// SurveyCluster probes all registered nodes concurrently, with the connection settings of client.
+func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
+	brokers, err := describeBrokers(ctx, client)
+	if err != nil {
+		return nil, fmt.Errorf("list cluster nodes: %w", err)
+	}
+	s := &Survey{Cluster: diagnosis.Cluster{Nodes: make([]diagnosis.Node, len(brokers))}}
+	connect := func(i int) (*kgo.Client, error) {
+		address := net.JoinHostPort(brokers[i].Host, strconv.Itoa(int(brokers[i].Port)))
+		return kgo.NewClient(append(slices.Clone(client.Opts()), kgo.SeedBrokers(address))...)
+	}
+	var wg sync.WaitGroup
+	for i, b := range brokers {
+		wg.Go(func() {
+			s.Nodes[i].ID = b.NodeID
+			direct, err := connect(i)
+			if err == nil {
+				defer direct.Close()
+				err = probe(ctx, direct.SeedBrokers()[0], &s.Nodes[i])
+			}
+			if err != nil {
+				s.Nodes[i].ProbeError, s.Nodes[i].Refused = err.Error(), errors.Is(err, syscall.ECONNREFUSED)
+			}
+		})
+	}
+	wg.Wait()
+	best := -1
+	var failures []string
+	for i, n := range s.Nodes {
+		if !n.Responds {
+			failures = append(failures, n.ProbeError)
+		} else if best < 0 || len(n.Disconnected) < len(s.Nodes[best].Disconnected) {
+			best = i
+		}
+	}
+	if best < 0 {
+		return nil, fmt.Errorf(
+			"no node responds at its advertised address; check node load and advertised.listeners: %s",
+			diagnosis.List(failures))
+	}
+	observer := s.Nodes[best]
+	s.Observer = observer.ID
+	for i, n := range s.Nodes {
+		s.Nodes[i].Connected = !slices.Contains(observer.Disconnected, n.ID)
+	}
+	if s.Client, err = connect(best); err != nil {
+		return nil, err
+	}
+	if len(observer.Disconnected) > 0 {
+		s.loadVoters(ctx)
+	}
+	return s, nil
+}
+
+// describeBrokers returns the registered nodes. A node marks the peers that it cannot reach as fenced.
+// Metadata responses are unsuitable, because a node without a quorum lists all brokers.
+func describeBrokers(ctx context.Context, to kmsg.Requestor) ([]kmsg.DescribeClusterResponseBroker, error) {
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.IncludeFencedBrokers = true
+	response, err := request.RequestWith(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	return response.Brokers, kerr.ErrorForCode(response.ErrorCode)
+}
+
+// diskWarningPercent is the usage at which a disk is reported as nearly full.
+const diskWarningPercent = 85
+
+// probe records a node's peer connections and, if the caller may describe it, its disk state.
+func probe(ctx context.Context, broker *kgo.Broker, n *diagnosis.Node) error {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	peers, err := describeBrokers(ctx, broker)
+	if err != nil {
+		return err
+	}
+	n.Responds = true
+	for _, peer := range peers {
+		if peer.IsFenced {
+			n.Disconnected = append(n.Disconnected, peer.NodeID)
+		}
+	}
+	request := kmsg.NewPtrDescribeLogDirsRequest()
+	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would list all replicas
+	if response, err := request.RequestWith(ctx, broker); err == nil {
+		for _, d := range response.Dirs {
+			if err := kerr.ErrorForCode(d.ErrorCode); err != nil {
+				n.DiskError = fmt.Sprintf("%s: %v", d.Dir, err)
+			} else if d.TotalBytes > 0 && d.UsableBytes <= d.TotalBytes/100*(100-diskWarningPercent) {
+				n.DiskLow = fmt.Sprintf("%s: %d of %d MiB free", d.Dir, d.UsableBytes>>20, d.TotalBytes>>20)
+			}
+		}
+	}
+	return nil
+}
+
+// loadVoters records the metadata voters. They remain unknown without a metadata leader or the
+// Describe permission on the cluster.
+func (s *Survey) loadVoters(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	request := kmsg.NewPtrDescribeQuorumRequest()
+	request.Topics = []kmsg.DescribeQuorumRequestTopic{
+		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
+	}
+	response, err := request.RequestWith(ctx, s.Client.SeedBrokers()[0])
+	if err != nil || len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 {
+		return
+	}
+	quorum := response.Topics[0].Partitions[0]
+	s.NoMetadataLeader = quorum.ErrorCode == kerr.LeaderNotAvailable.Code
+	for _, voter := range quorum.CurrentVoters {
+		s.Voters = append(s.Voters, voter.ReplicaID)
+		if _, ok := s.Node(voter.ReplicaID); !ok { // a dedicated Kafka controller
+			s.Nodes = append(s.Nodes, diagnosis.Node{ID: voter.ReplicaID, Connected: true})
+		}
+	}
+}
+
+// LoadPartitions sets s.Partitions to the partitions of the topics, or of all topics if none is given.
+func (s *Survey) LoadPartitions(ctx context.Context, topics ...string) error {
+	metadata, err := metadataRequest(topics).RequestWith(ctx, s.Client.SeedBrokers()[0])
+	if err != nil {
+		return fmt.Errorf("describe partitions: %w", err)
+	}
+	s.Partitions = nil
+	degraded := map[string]bool{}
+	for _, t := range metadata.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && len(t.Partitions) == 0 {
+			return err
+		}
+		for _, p := range t.Partitions {
+			inSync := func(id int32) bool { return slices.Contains(p.ISR, id) }
+			s.Partitions = append(s.Partitions, diagnosis.Partition{
+				TopicPartition: diagnosis.TopicPartition{Topic: *t.Topic, Partition: p.Partition},
+				Leader:         p.Leader,
+				Voters:         p.Replicas,
+				OutOfSync:      slices.DeleteFunc(slices.Clone(p.Replicas), inSync),
+				InSync:         len(p.ISR),
+			})
+			if p.Leader >= 0 && len(p.ISR) < len(p.Replicas) {
+				degraded[*t.Topic] = true
+			}
+		}
+	}
+	minISR := s.describeMinISR(ctx, degraded)
+	for i, p := range s.Partitions {
+		s.Partitions[i].MinISR = minISR[p.Topic]
+	}
+	return nil
+}
+
+// describeMinISR returns min.insync.replicas for the topics whose configuration is readable.
+func (s *Survey) describeMinISR(ctx context.Context, topics map[string]bool) map[string]int {
+	if len(topics) == 0 {
+		return nil
+	}
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	for topic := range topics {
+		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic,
+			ResourceName: topic,
+			ConfigNames:  []string{"min.insync.replicas"},
+		})
+	}
+	response, err := request.RequestWith(ctx, s.Client.SeedBrokers()[0])
+	if err != nil {
+		return nil
+	}
+	values := map[string]int{}
+	for _, r := range response.Resources {
+		if len(r.Configs) == 1 && r.Configs[0].Value != nil {
+			values[r.ResourceName], _ = strconv.Atoi(*r.Configs[0].Value)
+		}
+	}
+	return values
+}

@@ -1,0 +1,279 @@
+package diagnosis
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// Window is the minimum observation time before a group is reported as stalled or slow. It covers
+// three commits at the default auto.commit.interval.ms.
+const Window = 15 * time.Second
+
+// maxMarkers is the largest gap between offsets that is attributed to transaction markers. Many
+// clients never commit past trailing markers.
+const maxMarkers = 16
+
+// Group is the evidence about a consumer group.
+type Group struct {
+	Name       string
+	State      string
+	Members    int
+	Waiting    []string // members that have not completed the current rebalance, if known
+	Partitions []PartitionOffsets
+	Time       time.Time // time of collection
+	History    []Sample  // earlier observations, oldest first
+}
+
+// Offsets holds the offsets of a partition. A missing or unknown offset is -1.
+type Offsets struct{ Committed, Start, Stable, End int64 }
+
+// position returns the first offset that the group has not committed.
+func (o Offsets) position() int64 { return max(o.Committed, o.Start) }
+
+// Lag returns the number of uncommitted offsets, or 0 if the end offset is unknown.
+func (o Offsets) Lag() int64 { return max(o.End-o.position(), 0) }
+
+// HasOpenTransaction reports whether records are hidden from read_committed consumers.
+func (o Offsets) HasOpenTransaction() bool { return o.Stable >= 0 && o.Stable < o.End }
+
+// PartitionOffsets is the evidence about the consumption of one partition.
+type PartitionOffsets struct {
+	TopicPartition
+	Offsets
+	Member      string // the assigned member, or ""
+	Leaderless  bool
+	HasRecord   bool         // a data record was read at or after the committed offset
+	Transaction *Transaction // nil if no open transaction was identified
+}
+
+// Sample is one observation of a group's progress.
+type Sample struct {
+	Time        time.Time
+	Rebalancing bool
+	Offsets     map[TopicPartition]Offsets
+}
+
+// Sample returns the current observation, for the History of a later diagnosis.
+func (g Group) Sample() Sample {
+	s := Sample{g.Time, g.isRebalancing(), make(map[TopicPartition]Offsets, len(g.Partitions))}
+	for _, p := range g.Partitions {
+		if p.End >= 0 {
+			s.Offsets[p.TopicPartition] = p.Offsets
+		}
+	}
+	return s
+}
+
+func (g Group) isRebalancing() bool { return g.Members > 0 && g.State != "Stable" }
+
+// baseline returns the latest observation of p that is at least Window old.
+func (g Group) baseline(p PartitionOffsets) (Offsets, bool) {
+	for _, s := range slices.Backward(g.History) {
+		if o, ok := s.Offsets[p.TopicPartition]; ok && g.Time.Sub(s.Time) >= Window {
+			return o, true
+		}
+	}
+	return Offsets{}, false
+}
+
+func (g Group) observedFor() time.Duration {
+	if len(g.History) == 0 {
+		return 0
+	}
+	return g.Time.Sub(g.History[0].Time).Truncate(time.Second)
+}
+
+// Diagnose returns the causes of the group's lag, or no findings if it has no lag. final is false if
+// further samples could change the result.
+func (g Group) Diagnose() (all []Finding, final bool) {
+	all, lagging := g.diagnoseLogs()
+	behind := slices.DeleteFunc(slices.Clone(lagging), g.isKeepingUp)
+	switch {
+	case len(behind) > 0 || len(g.Partitions) == 0 && g.isRebalancing():
+		all = append(all, g.diagnoseMembers(behind)...)
+		return all, g.observedFor() >= Window && !Has(all, Inconclusive)
+	case len(lagging) > 0 && all == nil:
+		all = append(all, note(KeepingUp, "the group is keeping up").
+			withEvidence("it has committed the end offsets of a recent sample, so the lag consists of newer records"))
+	}
+	return all, !Has(all, Inconclusive, NoLeader)
+}
+
+// diagnoseLogs returns the causes in the partitions themselves, and the lagging partitions that
+// these causes do not explain.
+func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
+	var leaderless, unknown, blocked []PartitionOffsets
+	for _, p := range g.Partitions {
+		switch {
+		case p.Leaderless:
+			leaderless = append(leaderless, p)
+		case p.End < 0:
+			unknown = append(unknown, p)
+		case g.isBlocked(p):
+			blocked = append(blocked, p)
+		case p.Lag() > 0:
+			lagging = append(lagging, p)
+		}
+	}
+	if leaderless != nil {
+		all = append(all, fault(NoLeader, "partitions have no leader and cannot be consumed").
+			withEvidence("no leader: %s", List(leaderless)).withRemedy("troupe explain stuck %s", leaderless[0]))
+	}
+	if unknown != nil {
+		all = append(all, note(Inconclusive, "insufficient evidence: the lag of some partitions is unknown").
+			withEvidence("cannot list the offsets of %s", List(unknown)).
+			withRemedy("troupe explain stuck %s", unknown[0]))
+	}
+	for _, p := range blocked[:min(len(blocked), maxListed)] {
+		all = append(all, describeTransaction(p))
+	}
+	if g.Members == 0 {
+		lagging = append(lagging, blocked...) // ending the transaction would not be sufficient
+	}
+	return append(all, g.diagnoseDeletedRecords()...), lagging
+}
+
+func (g Group) diagnoseDeletedRecords() []Finding {
+	deleted := filter(g.Partitions, func(p PartitionOffsets) bool {
+		return p.Committed >= 0 && p.Committed < p.Start && (p.Lag() > 0 || p.Start-p.Committed > maxMarkers)
+	})
+	if deleted == nil {
+		return nil
+	}
+	p := deleted[0]
+	return []Finding{fault(RecordsDeleted, "records in %s were deleted before the group committed them", List(deleted)).
+		withEvidence("%s has committed offset %d and log start offset %d", p, p.Committed, p.Start).
+		withRemedy("troupe topic alter %s --set retention.ms=MORE", p.Topic).
+		withRemedy("consumers resume according to auto.offset.reset")}
+}
+
+// isBlocked reports whether the group waits at a transaction that has been open for at least Window.
+// A group that is blocked at its first record has no committed offset.
+func (g Group) isBlocked(p PartitionOffsets) bool {
+	if !p.HasOpenTransaction() || p.Committed > p.Stable || p.Committed >= 0 && p.Stable-p.position() > maxMarkers {
+		return false
+	}
+	before, ok := g.baseline(p)
+	return ok && before.HasOpenTransaction() && before.Stable == p.Stable ||
+		p.Transaction != nil && p.Transaction.Age >= Window
+}
+
+// isKeepingUp reports whether the group has committed an end offset from the baseline or later.
+func (g Group) isKeepingUp(p PartitionOffsets) bool {
+	if before, ok := g.baseline(p); ok && before.End <= p.Committed {
+		return true
+	}
+	return slices.ContainsFunc(g.History, func(s Sample) bool {
+		o, ok := s.Offsets[p.TopicPartition]
+		return ok && g.Time.Sub(s.Time) <= Window && o.End <= max(p.Committed, o.Start)
+	})
+}
+
+// diagnoseMembers explains why the group has not caught up in the given partitions.
+func (g Group) diagnoseMembers(behind []PartitionOffsets) (all []Finding) {
+	samples := append(slices.Clone(g.History), g.Sample())
+	rebalances := len(filter(samples, func(s Sample) bool { return s.Rebalancing }))
+	switch {
+	case g.Members == 0 && len(commitIndexes(totals(samples, g.Partitions))) == 0:
+		return []Finding{fault(NoConsumers, "the group has no running consumers").
+			withEvidence("the group is %s, and no commit was observed in %s", g.State, g.observedFor()).
+			withRemedy("start its consumers; consumers that assign partitions manually are visible only by commits").
+			withRemedy("troupe group delete %s   # if the group is no longer needed", shellQuote(g.Name))}
+	case g.observedFor() >= Window && 2*rebalances > len(samples):
+		f := fault(Rebalancing, "the group is rebalancing, which slows or pauses consumption").
+			withEvidence("it was rebalancing in %d of %d samples over %s", rebalances, len(samples), g.observedFor()).
+			withRemedy("troupe cluster status   # names members that block a rebalance").
+			withRemedy("check for members that exceed max.poll.interval.ms or restart repeatedly")
+		if len(g.Waiting) > 0 {
+			f = f.withEvidence("waiting for members %s", List(g.Waiting))
+		}
+		return []Finding{f}
+	case g.isRebalancing():
+		return []Finding{g.needsMoreSamples().withEvidence("the group is in state %s", g.State)}
+	}
+	byMember := map[string][]PartitionOffsets{}
+	for _, p := range behind {
+		if _, ok := g.baseline(p); !ok {
+			return []Finding{g.needsMoreSamples()}
+		}
+		byMember[p.Member] = append(byMember[p.Member], p)
+	}
+	if unassigned := byMember[""]; g.Members > 0 && unassigned != nil {
+		delete(byMember, "")
+		all = append(all, fault(Unassigned, "no member is assigned to %s", List(unassigned)).
+			withEvidence("the group has committed offsets for these partitions, but no member subscribes to them").
+			withRemedy("subscribe the consumers to the topic again if it is still needed"))
+	}
+	return append(all, g.diagnoseProgress(samples, byMember)...)
+}
+
+func (g Group) needsMoreSamples() Finding {
+	return note(Inconclusive, "insufficient evidence: the group has not been observed for long enough").
+		withEvidence("observed for %s; a diagnosis needs at least %s and several commits", g.observedFor(), Window).
+		withRemedy("troupe explain lag %s --watch 1m", shellQuote(g.Name))
+}
+
+// diagnoseProgress evaluates each member separately, because a busy member can process one partition
+// at a time, and a fast member must not hide a slow member.
+func (g Group) diagnoseProgress(samples []Sample, byMember map[string][]PartitionOffsets) (all []Finding) {
+	var idle []PartitionOffsets
+	trends := map[Code]trend{}
+	for _, member := range slices.Sorted(maps.Keys(byMember)) {
+		partitions := byMember[member]
+		if !slices.ContainsFunc(partitions, g.hasCommitted) {
+			idle = append(idle, partitions...)
+			continue
+		}
+		code, t := measureTrend(samples, partitions)
+		trends[code] = trends[code].plus(t)
+	}
+	if idle != nil {
+		all = append(all, g.diagnoseIdle(idle))
+	}
+	for _, code := range []Code{SlowConsumers, SteadyBacklog, CatchingUp, Inconclusive} {
+		if t, ok := trends[code]; ok {
+			all = append(all, g.describeTrend(code, t))
+		}
+	}
+	return all
+}
+
+func (g Group) hasCommitted(p PartitionOffsets) bool {
+	before, _ := g.baseline(p)
+	return before.Committed != p.Committed
+}
+
+// diagnoseIdle explains lagging partitions without a commit during Window.
+func (g Group) diagnoseIdle(idle []PartitionOffsets) Finding {
+	stalled := filter(idle, g.hasOverdueRecords)
+	if stalled == nil {
+		return note(Inconclusive, "insufficient evidence: the group may have no records to process").
+			withEvidence("no commit in %s, but the lag may consist of new records, transaction markers or "+
+				"records skipped by auto.offset.reset=latest", List(idle)).
+			withRemedy("check again while records are being produced")
+	}
+	p := stalled[0]
+	f := fault(NotCommitting, "the group is not committing offsets in %s", List(stalled)).
+		withEvidence("records have been available for at least %s without a commit", Window)
+	if p.Member != "" {
+		f = f.withEvidence("%s is assigned to member %s", p, p.Member)
+	}
+	return f.withRemedy("check whether the consumer is hung, retries a record, or commits less often than every %s",
+		Window).
+		withRemedy("troupe consume %s --partition %d --offset %d --num 1 --format json   # inspect the next record",
+			p.Topic, p.Partition, p.position())
+}
+
+// hasOverdueRecords reports whether a working consumer must have had records to commit.
+func (g Group) hasOverdueRecords(p PartitionOffsets) bool {
+	before, _ := g.baseline(p)
+	if p.Committed >= 0 {
+		return before.Lag() > maxMarkers || before.Lag() > 0 && p.HasRecord
+	}
+	// The consumer may have started at the log end, so only records that arrived during the
+	// observation count, after two commit intervals.
+	return slices.ContainsFunc(g.History, func(s Sample) bool {
+		return g.Time.Sub(s.Time) >= Window*2/3 && s.Offsets[p.TopicPartition].End > before.End
+	})
+}

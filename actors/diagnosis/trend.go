@@ -1,0 +1,100 @@
+package diagnosis
+
+import "time"
+
+// total is the sum of the offsets of several partitions in one sample.
+type total struct {
+	time                     time.Time
+	committed, position, end int64
+}
+
+// totals sums the partitions' offsets in each sample that contains all of them.
+func totals(samples []Sample, partitions []PartitionOffsets) (all []total) {
+	for _, s := range samples {
+		t, complete := total{time: s.Time}, true
+		for _, p := range partitions {
+			o, ok := s.Offsets[p.TopicPartition]
+			complete = complete && ok
+			t.committed += o.Committed
+			t.position += o.position()
+			t.end += o.End
+		}
+		if complete {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// commitIndexes returns the indexes of the totals that directly follow a commit.
+func commitIndexes(all []total) (indexes []int) {
+	for i := 1; i < len(all); i++ {
+		if all[i].committed != all[i-1].committed {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// trend holds the rates of a set of partitions, in offsets per second.
+type trend struct {
+	partitions         []PartitionOffsets
+	consumed, produced float64
+}
+
+func (t trend) plus(u trend) trend {
+	return trend{append(t.partitions, u.partitions...), t.consumed + u.consumed, t.produced + u.produced}
+}
+
+// measureTrend compares consumption with production between the first and last observed commits.
+// Any other interval would depend on the phase of the commit timer. Each commit occurred at an
+// unknown time between two samples, which gives lower and upper bounds for the production.
+func measureTrend(samples []Sample, partitions []PartitionOffsets) (Code, trend) {
+	all := totals(samples, partitions)
+	commits := commitIndexes(all)
+	if len(commits) < 2 {
+		return Inconclusive, trend{}
+	}
+	first, last := commits[0], commits[len(commits)-1]
+	consumed, seconds := all[last].position-all[first].position, all[last].time.Sub(all[first].time).Seconds()
+	t := trend{partitions, float64(consumed) / seconds, float64(all[last].end-all[first].end) / seconds}
+	switch {
+	case consumed <= 0: // the offsets were reset
+		return Inconclusive, trend{}
+	case consumed > all[last].end-all[first-1].end:
+		return CatchingUp, t
+	case consumed < all[last-1].end-all[first].end:
+		return SlowConsumers, t
+	}
+	return SteadyBacklog, t
+}
+
+func (g Group) describeTrend(code Code, t trend) (f Finding) {
+	switch code {
+	case CatchingUp:
+		f = note(code, "the group is catching up")
+	case SlowConsumers:
+		f = fault(code, "consumers are slower than producers")
+	case SteadyBacklog:
+		f = fault(code, "the group has a backlog that is not measurably shrinking")
+	default:
+		return g.needsMoreSamples()
+	}
+	f = f.withEvidence("the group commits %.0f offsets/s and producers write %.0f offsets/s in %s",
+		t.consumed, t.produced, List(t.partitions))
+	switch {
+	case code == CatchingUp:
+		var lag int64
+		for _, p := range t.partitions {
+			lag += p.Lag()
+		}
+		const maxSeconds = 1e9 // fits in a Duration
+		seconds := min(float64(lag)/(t.consumed-t.produced), maxSeconds)
+		return f.withEvidence("estimated catch-up time: %s", time.Duration(seconds)*time.Second)
+	case g.Members < len(g.Partitions):
+		return f.withRemedy("start more consumers: %d members read %d partitions", g.Members, len(g.Partitions))
+	}
+	return f.withRemedy("increase the throughput of each consumer; every partition already has its own").
+		withRemedy("troupe topic add-partitions %s --to N   # changes the key-to-partition mapping",
+			t.partitions[0].Topic)
+}
