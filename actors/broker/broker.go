@@ -103,6 +103,7 @@ func (b *Broker) startHTTP() (err error) {
 		Users:       users,
 		HostAliases: b.advertisedHosts(),
 		Audit:       c.Audit,
+		Logger:      c.Logger,
 
 		RequireAuthentication: b.allListenersAuthenticate(),
 	})
@@ -147,7 +148,7 @@ func (b *Broker) watchHTTPServer() {
 // handleFatalError reports an unrecoverable node error and starts an asynchronous shutdown. It runs
 // on the goroutine that detected the error.
 func (b *Broker) handleFatalError(err error) {
-	b.config.Node.Logger.Error("stopping node after fatal error", "error", err)
+	b.config.Node.Logger.Error("stopping node after fatal error", "error", err, "event", "node.failed")
 	b.cause.CompareAndSwap(nil, &err) // keep the first failure as the cause
 	if !b.fatalReported.CompareAndSwap(false, true) {
 		return

@@ -136,6 +136,8 @@ func (n *Node) initMembership() error {
 		Serve: func() {
 			n.warnMalformedSettings()
 			n.warnIgnoredSettings()
+			n.nodeCtx.Log.Info("node started", "event", "node.started", "version", n.config.Version,
+				"cluster_id", n.Image().ClusterID, "elapsed", n.nodeCtx.Now().Sub(n.nodeCtx.StartTime))
 			n.server.Start()
 			close(n.ready)
 		},

@@ -71,7 +71,7 @@ func (r receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {
 
 // OnPeerStateChange implements transport.Receiver.
 func (r receiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
-	r.n.nodeCtx.Log.Info("peer connection state changed", "peer", peer, "up", up)
+	r.n.observer.LogPeerState(peer, up, r.n.leaders.AnnouncedShutdown(peer))
 	if up {
 		r.n.nodeCtx.StartTask(func() {
 			r.n.leaders.SendFullState(peer)

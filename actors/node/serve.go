@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
 	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/sharemgr"
@@ -94,6 +95,7 @@ func (h fencingHandler) Handle(r *server.Request, p *server.Pending) {
 func (n *Node) openCoordinators() error {
 	kind := coordinator.GroupKind(n.groupConfig, n.settings().Millis("offsets.retention.check.interval.ms"),
 		n.config.Memory/groupMemoryDivisor)
+	kind.AfterBatch = func(c *group.Coordinator, _ int32) { eventlog.Groups(n.nodeCtx.Log, c.TakeEvents()) }
 	options := coordinator.Options{
 		Host:         n.host,
 		Runtime:      n.nodeCtx,

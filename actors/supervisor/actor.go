@@ -259,14 +259,15 @@ func (a *Actor) logResult(r commandResult, reasons map[storage.RaftGroupID]Reaso
 	case r.rejection != nil:
 		a.log.Warn("planned metadata change rejected; will retry", "error", r.rejection)
 	case c.RemoveNode != nil:
-		a.log.Info("removed drained node from the cluster", "removed", c.RemoveNode.Node)
+		a.log.Info("removed drained node from the cluster", "removed", c.RemoveNode.Node, "event", "node.removed")
 	case c.AlterReplicas != nil:
 		attrs := []any{"partition", a.node.RaftGroupName(c.AlterReplicas.RaftGroup)}
 		attrs = append(attrs, targetAttrs(c.AlterReplicas.Targets)...)
 		if reason, ok := reasons[c.AlterReplicas.RaftGroup]; ok { // the metadata partition has no reason
 			attrs = append(attrs, "reason", reason)
 		}
-		a.log.Info("reassigning partition", attrs...)
+		a.log.Info("reassigning partition",
+			append(attrs, "event", "partition.moving")...)
 	}
 }
 

@@ -1,14 +1,35 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
+
+// awaitReadiness polls check, which also serves /readyz, until it succeeds. It returns false if ctx
+// is done first.
+func awaitReadiness(ctx context.Context, check func() error) bool {
+	for delay := 10 * time.Millisecond; check() != nil; delay = min(2*delay, time.Second) {
+		if sleepContext(ctx, delay) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// formatDurationAttr adds the unit to durations, which the JSON handler would log as nanoseconds.
+func formatDurationAttr(_ []string, a slog.Attr) slog.Attr {
+	if a.Value.Kind() == slog.KindDuration {
+		a.Value = slog.StringValue(a.Value.Duration().Round(time.Microsecond).String())
+	}
+	return a
+}
 
 // announceReady reports the addresses of a ready node. On a terminal it also prints example
 // commands.
@@ -18,7 +39,7 @@ func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
 		kafka[i] = l.Advertised
 	}
 	if !isTerminal(os.Stderr) || c.LogFormat == "json" {
-		log.Info("ready for clients", "kafka", strings.Join(kafka, ","), "http", addrs.HTTP)
+		log.Info("ready for clients", "kafka", strings.Join(kafka, ","), "http", addrs.HTTP, "event", "node.ready")
 		return
 	}
 	status := ""

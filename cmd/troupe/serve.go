@@ -41,6 +41,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	}
 	defer logs.Close()
 	log, level := newLogger(c, logs)
+	log.Info("starting node", "event", "node.starting", "version", version(), "settings", c.NonDefaultSettings())
 	for _, w := range c.Warnings {
 		log.Warn("configuration warning", "warning", w)
 	}
@@ -89,8 +90,10 @@ func runBroker(
 	go func() {
 		select {
 		case <-b.Ready():
-			announceReady(c, b.Addresses(), log)
 			debug.FreeOSMemory() // An idle node would not collect its startup garbage promptly.
+			if awaitReadiness(announceCtx, b.CheckReady) {
+				announceReady(c, b.Addresses(), log)
+			}
 		case <-announceCtx.Done():
 		}
 	}()
@@ -100,9 +103,9 @@ func runBroker(
 			return true, nil
 		}
 	case s := <-signals:
-		log.Info("stopping", "signal", s.String())
+		log.Info("stopping", "signal", s.String(), "event", "node.stopping")
 	case <-b.Removed():
-		log.Info("stopping: node was removed from the cluster")
+		log.Info("stopping: node was removed from the cluster", "event", "node.stopping")
 	}
 	notifySystemd(log, daemon.SdNotifyStopping)
 	go func() {
@@ -214,7 +217,7 @@ func telemetryOptions(c *config.Config) telemetry.Options {
 func newLogger(c *config.Config, logs *telemetry.LogExporter) (*slog.Logger, *slog.LevelVar) {
 	level := &slog.LevelVar{}
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated by config.Load
-	o := &slog.HandlerOptions{Level: level}
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: formatDurationAttr}
 	text := c.LogFormat == "text" || c.LogFormat == "auto" && isTerminal(os.Stderr)
 	var h slog.Handler = slog.NewJSONHandler(os.Stderr, o)
 	if text {

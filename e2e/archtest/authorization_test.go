@@ -24,7 +24,7 @@ var (
 	// uncheckedLookups are the handler functions that return topics without checking ACLs.
 	uncheckedLookups = []string{
 		"topicByName", "partitionByName", "allTopics", "eachTopic", "topicNames", "topicByNameOrID", "uncheckedTopic",
-		"uncheckedTopicLookup", "topicNameLookup",
+		"uncheckedTopicLookup", "topicNameLookup", "partitionByRaftGroup",
 	}
 )
 
@@ -34,6 +34,7 @@ var uncheckedLookupAllowlist = map[string]string{
 	"cluster_log_dirs.go":              "authorized on the cluster resource",
 	"cluster_reassignments.go":         "authorized on the cluster resource",
 	"config_list_resources.go":         "authorized on the cluster resource",
+	"event_commands.go":                "writes topic names only to the node log",
 	"fetch_follower.go":                "ClusterAction permission covers all topics",
 	"fetch_offset_for_leader_epoch.go": "ClusterAction permission covers all topics",
 	"group_consumer_describe.go":       "authorizes the topics in the response",

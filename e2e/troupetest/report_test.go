@@ -40,7 +40,7 @@ func TestArtifactsWrittenOnFailure(t *testing.T) {
 		"node-1.json": {`"Running": true`, `"Node": 1`},
 		"node-2.json": {`"Running": false`},
 		"node-3.json": {`"Paused": true`},
-		"node-2.log":  {"peer connection state changed"},
+		"node-2.log":  {"event=node.connected"},
 	} {
 		text, err := os.ReadFile(filepath.Join(dirs[0], name))
 		for _, want := range wanted {

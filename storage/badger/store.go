@@ -128,6 +128,10 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 	if err != nil {
 		return nil, recorded, err
 	}
+	if recorded.known && !recorded.closed {
+		o.Logger.Warn("previous shutdown was unclean; recovering the store", "event", "node.unclean_shutdown",
+			"dir", o.Dir)
+	}
 	if !recorded.closed {
 		if err := errors.Join(f.file.Close(),
 			files.DiscardUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {

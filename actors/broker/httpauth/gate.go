@@ -17,6 +17,7 @@ import (
 	"crypto/subtle"
 	"crypto/x509"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -63,6 +64,7 @@ type Options struct {
 	// HostAliases lists the node's host names other than the machine's own.
 	HostAliases []string
 	Audit       *audit.Log
+	Logger      *slog.Logger // receives administrative changes; nil disables logging
 }
 
 // Gate enforces access control for HTTP requests. Its methods are safe for concurrent use.
@@ -245,7 +247,9 @@ func (g *Gate) RequireAlter(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, denial := g.authorizeChange(r)
 		g.writeAuditEvent(r, v, authz.Alter, denial)
-		g.serveOrDeny(w, r, denial, next)
+		recorder := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
+		g.serveOrDeny(recorder, r, denial, next)
+		g.logChange(r, v, denial, recorder.status)
 	}
 }
 

@@ -15,7 +15,7 @@ const maxLinesPerSecond = 20
 
 // NewLogHandler wraps next with rate limiting and adds the IDs of sampled traces. It allows
 // maxLinesPerSecond lines per level and message, and the next allowed line reports the number
-// suppressed. Errors are never suppressed.
+// suppressed. Errors and administrative changes are never suppressed.
 func NewLogHandler(next slog.Handler) slog.Handler {
 	return &logHandler{next: next, limiter: &logRateLimiter{now: time.Now, events: make(map[eventKey]*eventCounter)}}
 }
@@ -30,7 +30,10 @@ func (h *logHandler) Enabled(ctx context.Context, l slog.Level) bool { return h.
 
 // Handle implements slog.Handler.
 func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
-	allowed, suppressed := h.limiter.allowLine(eventKey{r.Level, r.Message})
+	allowed, suppressed := true, 0
+	if !isAdminChange(r) {
+		allowed, suppressed = h.limiter.allowLine(eventKey{r.Level, r.Message})
+	}
 	if !allowed {
 		return nil
 	}
@@ -54,6 +57,17 @@ func (h *logHandler) WithAttrs(a []slog.Attr) slog.Handler {
 // WithGroup implements slog.Handler.
 func (h *logHandler) WithGroup(name string) slog.Handler {
 	return &logHandler{h.next.WithGroup(name), h.limiter}
+}
+
+// isAdminChange reports whether r is an INFO event with a principal. Denials are warnings, so
+// unauthorized clients cannot bypass the rate limit.
+func isAdminChange(r slog.Record) bool {
+	var event, principal bool
+	r.Attrs(func(a slog.Attr) bool {
+		event, principal = event || a.Key == "event", principal || a.Key == "principal"
+		return true
+	})
+	return r.Level == slog.LevelInfo && event && principal
 }
 
 // eventKey identifies log lines that share a rate limit.

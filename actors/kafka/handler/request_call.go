@@ -24,6 +24,7 @@ type Call struct {
 	transactions Transactions
 	shares       Shares
 	log          *slog.Logger
+	repeats      *repeatFilter // nil disables event logging
 	pending      *server.Pending
 	usage        *quotaUsage // nil if no quotas apply
 }
@@ -31,6 +32,7 @@ type Call struct {
 // Respond completes the call with r, or without a response if r is nil. It must be called exactly
 // once, and may be called from any goroutine.
 func (c *Call) Respond(r kmsg.Response) {
+	c.logResponse(r)
 	if c.usage != nil {
 		c.applyThrottle(r)
 	}

@@ -16,6 +16,7 @@ import (
 type Table struct {
 	cluster       Cluster
 	log           *slog.Logger
+	repeats       repeatFilter
 	ids           *producerIDAllocator
 	sessions      *fetchSessions
 	groups        Groups
@@ -85,8 +86,10 @@ func (t *Table) Handle(r *server.Request, p *server.Pending) {
 		transactions: t.txns,
 		shares:       t.shares,
 		log:          t.log,
+		repeats:      &t.repeats,
 		pending:      p,
 	}, t.handlers[r.Body.Key()].handle
+	c.logMetadataChanges()
 	// Quotas do not apply before authentication. Otherwise all connecting clients would share one
 	// user's quota and throttle each other.
 	if q := t.cluster.Image().Quotas; q != nil && r.Connection.Session.IsAuthenticated() {

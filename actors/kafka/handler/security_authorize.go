@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // Handlers must access topics and groups through this file, which checks ACLs and returns Kafka's
@@ -37,6 +38,9 @@ func (c *Call) Principal() authz.Principal { return c.From.Principal }
 // audit log. Use it when a denial fails the operation.
 func (c *Call) authorize(o authz.Operation, k authz.Kind, name string) bool {
 	ok := c.isAllowed(o, k, name)
+	if !ok {
+		c.logDenial(o, k, name)
+	}
 	if log := c.Cluster.Audit(); log.ShouldRecord(o, ok) {
 		log.Record(audit.Decision{
 			Client: c.From, ClientID: c.ClientID, Service: "Kafka", API: kmsg.NameForKey(c.Body.Key()),
@@ -263,6 +267,11 @@ func partitionByName(image *metadata.Image, topic string, n int32) (*metadata.Pa
 		return nil, err
 	}
 	return partitionOf(t, n)
+}
+
+// partitionByRaftGroup looks up a partition without checking ACLs, or returns nil. See topicByName.
+func partitionByRaftGroup(image *metadata.Image, id storage.RaftGroupID) *metadata.Partition {
+	return image.RaftGroup(id)
 }
 
 // allTopics returns all topics sorted by name, without checking ACLs. See topicByName.

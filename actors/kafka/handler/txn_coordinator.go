@@ -31,7 +31,12 @@ type Transactions interface {
 func (c *Call) initTransactionalProducer(request *kmsg.InitProducerIDRequest) {
 	c.transactions.WaitForProducerIDs()
 	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
+		id, from := logLabel(*request.TransactionalID), c.requester()
+		before := coord.Describe(*request.TransactionalID)
 		coord.InitProducerID(now, request, c.Respond)
+		if before.State == "Ongoing" && coord.Describe(before.TransactionalID).State != before.State {
+			from.logChange(transactionAborted(id, before))
+		}
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)
 		r.ErrorCode, r.ProducerID, r.ProducerEpoch = err.Kafka.Code, -1, -1

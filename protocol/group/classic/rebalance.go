@@ -85,6 +85,7 @@ func (g *Group) completeJoin(now int64) {
 	g.joinDeadline, g.inInitialDelay = 0, false
 	g.generation++
 	g.generationFromLog = false
+	g.RecordRebalance()
 	if len(g.members) == 0 {
 		g.becomeEmpty(now)
 		return

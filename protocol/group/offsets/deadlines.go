@@ -23,7 +23,11 @@ func (c *Manager) Expire(now int64) {
 	}
 	for _, id := range matchingGroupIDs(c.active, due) {
 		g := c.groups[id]
+		members := g.membership.Summary().Members
 		g.membership.Expire(now)
+		if expired := members - g.membership.Summary().Members; expired > 0 {
+			g.pendingEvent().ExpiredMembers += expired
+		}
 		g.InvalidateDeadline()
 		c.FinishRequest(id)
 	}

@@ -62,13 +62,21 @@ func (g *Group) Write(records []coordination.Record) *kerr.Error {
 // WriteTargetAssignments writes the target assignments, splitting the write if necessary. The
 // assignment epoch is written last, so a new coordinator recomputes a partially written assignment.
 func (g *Group) WriteTargetAssignments(targets []coordination.Record, epoch coordination.Record) *kerr.Error {
-	return g.manager.writer.WriteAll(g.ID, append(targets, epoch))
+	err := g.manager.writer.WriteAll(g.ID, append(targets, epoch))
+	if err == nil {
+		g.RecordRebalance()
+	}
+	return err
 }
 
 // WriteMemberRemovals writes member tombstones, splitting the write if necessary. Each write
 // includes the new group epoch, so a new coordinator rebalances even after a partial removal.
 func (g *Group) WriteMemberRemovals(members []coordination.Record, epoch coordination.Record) *kerr.Error {
-	return g.manager.writer.WriteAll(g.ID, members, epoch)
+	err := g.manager.writer.WriteAll(g.ID, members, epoch)
+	if err == nil && g.membership.IsEmpty() { // no assignment follows
+		g.RecordRebalance()
+	}
+	return err
 }
 
 // OnCommit schedules callback for when the group's pending writes commit, and returns false if no

@@ -39,6 +39,8 @@ type Manager struct {
 	transactions
 	loadTime        int64  // time of the OnLoaded call
 	retentionCursor string // group ID at which ApplyRetention resumes
+
+	events map[string]*Event // by group ID; see TakeEvents
 }
 
 // New returns a Manager without groups.
@@ -190,6 +192,7 @@ func (c *Manager) removeGroup(g *Group) {
 	}
 	delete(c.groups, g.ID)
 	delete(c.active, g.ID)
+	delete(c.events, g.ID)
 	g.Charge(-int64(2*len(g.ID)) - groupOverhead)
 }
 

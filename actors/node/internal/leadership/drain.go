@@ -43,7 +43,7 @@ func (l *Manager) announceStopping() {
 	var calls []func()
 	for _, peer := range l.nodeCtx.Peers() {
 		if l.nodeCtx.Transport.Up(peer) {
-			calls = append(calls, func() { rpc.Notify(l.nodeCtx, peer, stoppingRPC, true) })
+			calls = append(calls, func() { rpc.Notify(l.nodeCtx, peer, stoppingRPC, peerStopping) })
 		}
 	}
 	done := make(chan struct{})

@@ -51,10 +51,15 @@ func (l *Manager) SendFullState(peer metadata.NodeID) {
 	l.sendEligibility(peer)
 }
 
-// sendEligibility notifies a peer whether it may transfer leadership to this node. An unhealthy node
-// reports itself as stopping, which older builds also honor.
+// sendEligibility notifies a peer whether it may transfer leadership to this node.
 func (l *Manager) sendEligibility(peer metadata.NodeID) {
-	rpc.Notify(l.nodeCtx, peer, stoppingRPC, l.draining.Load() || l.isUnhealthy())
+	state := peerEligible
+	if l.draining.Load() {
+		state = peerStopping
+	} else if l.isUnhealthy() {
+		state = peerUnhealthy
+	}
+	rpc.Notify(l.nodeCtx, peer, stoppingRPC, state)
 }
 
 // recoveryAnnouncements is the number of rounds in which a node announces its recovery,
@@ -88,21 +93,30 @@ func (l *Manager) handleAnnounce(from metadata.NodeID, announcements []announcem
 	return empty, nil
 }
 
-// stoppingRPC reports whether the sender is stopping, encoded as one byte (1 or 0).
-var stoppingRPC = rpc.Method[bool, rpc.Empty]{
+// peerState is the encoded body of a stoppingRPC. Older builds read only the first byte, so they treat
+// an unhealthy node as stopping.
+type peerState string
+
+const (
+	peerEligible  peerState = "\x00"
+	peerStopping  peerState = "\x01"
+	peerUnhealthy peerState = "\x01\x01"
+)
+
+// stoppingRPC reports whether the sender accepts leadership.
+var stoppingRPC = rpc.Method[peerState, rpc.Empty]{
 	Name: "rest",
-	Request: rpc.Codec[bool]{
-		Encode: func(stopping bool) ([]byte, error) {
-			if stopping {
-				return []byte{1}, nil
-			}
-			return []byte{0}, nil
-		},
-		Decode: func(b []byte) (bool, error) { return len(b) > 0 && b[0] == 1, nil },
+	Request: rpc.Codec[peerState]{
+		Encode: func(s peerState) ([]byte, error) { return []byte(s), nil },
+		Decode: func(b []byte) (peerState, error) { return peerState(b), nil },
 	},
 }
 
-func (l *Manager) handleStopping(from metadata.NodeID, stopping bool) (empty rpc.Empty, err error) {
-	l.stopping.Set(from, stopping)
+func (l *Manager) handleStopping(from metadata.NodeID, s peerState) (empty rpc.Empty, err error) {
+	l.stopping.Set(from, len(s) > 0 && s[0] == 1)
+	l.shuttingDown.Set(from, s == peerStopping)
 	return empty, nil
 }
+
+// AnnouncedShutdown reports whether the peer's latest announcement was a graceful shutdown.
+func (l *Manager) AnnouncedShutdown(peer metadata.NodeID) bool { return l.shuttingDown.Has(peer) }

@@ -40,6 +40,7 @@ type Manager struct {
 	evacuated atomic.Bool
 	// announcementsLeft counts the remaining rounds of announceHealth. Only RunBalancer accesses it.
 	announcementsLeft int
+	shuttingDown      nodectx.NodeSet // the subset of stopping that announced a shutdown
 }
 
 // New returns a Manager for the node.

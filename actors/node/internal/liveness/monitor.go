@@ -99,9 +99,9 @@ func (m *Monitor) Run() {
 		m.node.SetImpairment(cause)
 		m.node.StartTask(func() { // the log may be on the hung disk
 			if cause == "" {
-				m.node.Log.Info("node is no longer impaired: accepting leadership")
+				m.node.Log.Info("node is no longer impaired: accepting leadership", "event", "node.unimpaired")
 			} else {
-				m.node.Log.Warn("node impaired: transferring leadership", "cause", cause)
+				m.node.Log.Warn("node impaired: transferring leadership", "cause", cause, "event", "node.impaired")
 			}
 		})
 	})

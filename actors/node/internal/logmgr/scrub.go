@@ -60,6 +60,7 @@ func (u *Manager) scrubLogs() {
 		if p := v.Report; p != nil && !p.IsIntact() && p.RaftGroup != 0 {
 			u.scrubbed.corruptions.Add(1)
 			u.nodeCtx.Log.Error("scrub detected corruption",
+				"partition", u.nodeCtx.RaftGroupName(p.RaftGroup),
 				"raft_group", p.RaftGroup, "replica", p.Replica, "corruptions", p.Corruptions)
 		}
 		for u.Scrub.BytesPerSecond > 0 {

@@ -115,7 +115,8 @@ func LogStall(log *slog.Logger, st groupcommit.Stall) {
 		log.Warn("slow disk sync completed", attributes...)
 		return
 	}
-	log.Warn("slow disk sync in progress; all acknowledgements from this node are delayed", attributes...)
+	log.Warn("slow disk sync in progress; all acknowledgements from this node are delayed",
+		append(attributes, "event", "disk.slow")...)
 }
 
 // refreshLevel recomputes the level from the free space minus the queued writes.
@@ -147,12 +148,14 @@ func (s *SpaceMonitor) logLevelChange(level diskspace.Level) {
 	}
 	switch level {
 	case diskspace.Ample:
-		s.nodeCtx.Log.Info("disk space recovered; accepting writes", attributes...)
+		s.nodeCtx.Log.Info("disk space recovered; accepting writes",
+			append(attributes, "event", "disk.recovered")...)
 	case diskspace.Low:
 		s.nodeCtx.Log.Warn("disk is nearly full; rejecting writes and transferring leaderships until space is freed",
-			attributes...)
+			append(attributes, "event", "disk.low")...)
 	case diskspace.Full:
-		s.nodeCtx.Log.Error("disk is full; replication to this node is paused until space is freed", attributes...)
+		s.nodeCtx.Log.Error("disk is full; replication to this node is paused until space is freed",
+			append(attributes, "event", "disk.full")...)
 	}
 }
 

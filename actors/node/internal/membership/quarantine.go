@@ -54,7 +54,7 @@ func QuarantineStore(
 		return fmt.Errorf("%w; failed to quarantine the store: %w", u, err)
 	}
 	nodeCtx.Log.Error("quarantined corrupt store; rejoining the cluster with an empty disk",
-		"dir", dir, "moved_to", path, "error", u.Cause)
+		"dir", dir, "moved_to", path, "error", u.Cause, "event", "store.quarantined")
 	return nil
 }
 

@@ -39,9 +39,10 @@ func (s *Syncer) Monitor(takeCommitBound func() uint64) {
 		s.node.SetFenced(d.stale())
 		if d.stale() {
 			s.node.Log.Error("node fenced because its metadata is stale: rejecting clients and transferring leadership",
-				"applied", applied, "committed", committed)
+				"applied", applied, "committed", committed, "event", "node.fenced")
 		} else {
-			s.node.Log.Info("node unfenced because its metadata is current: serving clients", "applied", applied)
+			s.node.Log.Info("node unfenced because its metadata is current: serving clients", "applied", applied,
+				"event", "node.unfenced")
 		}
 	})
 }

@@ -41,7 +41,7 @@ func (mgr *Manager) forceReplica(s recovery.Step) error {
 	if err == nil {
 		mgr.nodeCtx.Log.Warn("forcing replica recovery without quorum at operator request",
 			"partition", s.Name, "raft_group", s.RaftGroup, "replica", s.Replica,
-			"lost", s.Lost, "commit_index", a.State.Commit, "term", a.State.Term)
+			"lost", s.Lost, "commit_index", a.State.Commit, "term", a.State.Term, "event", "replica.force_recovered")
 		mgr.Write([]storage.Append{a})
 	}
 	if s.RaftGroup != metadata.MetaRaftGroup {

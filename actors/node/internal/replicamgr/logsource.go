@@ -99,6 +99,7 @@ func (l *logSource) sendNextChunk() {
 	l.rate.Consume(bytes)
 	if err != nil {
 		l.mgr.nodeCtx.Log.Error("failed to read log chunk for a rebuilding replica",
+			"partition", l.mgr.nodeCtx.RaftGroupName(c.RaftGroup),
 			"raft_group", c.RaftGroup, "error", err)
 	}
 	if ref := l.mgr.replicas.Get(c.RaftGroup); c.Unavailable && ref != nil {

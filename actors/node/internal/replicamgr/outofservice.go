@@ -136,7 +136,7 @@ func (mgr *Manager) markLost(p metadata.PlacedReplica, cause error) {
 	if mgr.lost.add(loss) {
 		mgr.nodeCtx.Log.Error("replica is out of service and will be replaced",
 			"topic", loss.Topic, "partition", loss.Partition,
-			"raft_group", loss.RaftGroup, "replica", loss.Replica, "error", cause)
+			"raft_group", loss.RaftGroup, "replica", loss.Replica, "error", cause, "event", "replica.lost")
 	}
 }
 

@@ -110,6 +110,7 @@ func (mgr *Manager) retryRead(r storage.ReplicaID, read func() error) {
 // the replica if the retry succeeds, and quarantines it otherwise.
 func (mgr *Manager) handleTransientReadError(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
 	mgr.nodeCtx.Log.Warn("replica suspended after a log read error; waiting for retry",
+		"partition", mgr.nodeCtx.RaftGroupName(s),
 		"raft_group", s, "replica", r, "error", cause)
 	m := mgr.readRetries.get(r)
 	mgr.nodeCtx.StartTask(func() {

@@ -51,7 +51,8 @@ func (h replicaHost) OnViewChanged(v *replica.View) { h.mgr.Leaders.OnViewChange
 
 // OnSnapshotRestored implements replica.Node.
 func (h replicaHost) OnSnapshotRestored(s storage.RaftGroupID, r storage.ReplicaID, index uint64) {
-	h.mgr.nodeCtx.Log.Info("replica caught up from a snapshot", "raft_group", s, "replica", r, "index", index)
+	h.mgr.nodeCtx.Log.Info("replica caught up from a snapshot", "partition", h.mgr.nodeCtx.RaftGroupName(s),
+		"raft_group", s, "replica", r, "index", index)
 	h.mgr.snapshotsRestored.Add(1)
 }
 
@@ -68,7 +69,8 @@ func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		return
 	}
 	h.mgr.nodeCtx.Log.Error("replica quarantined; it no longer votes or serves requests",
-		"raft_group", s, "replica", r, "error", cause)
+		"partition", h.mgr.nodeCtx.RaftGroupName(s),
+		"raft_group", s, "replica", r, "error", cause, "event", "replica.quarantined")
 	h.mgr.Writer.Write(groupcommit.Write{
 		// quarantine must survive a restart
 		Append: storage.Append{State: storage.State{RaftGroup: s, Replica: r}, Quarantine: true},

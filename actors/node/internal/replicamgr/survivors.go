@@ -65,6 +65,7 @@ func (mgr *Manager) survivorsNewerThanImage(
 			return nil, fmt.Errorf("replica %d of Raft group %d: %w", r, states[r].RaftGroup, err)
 		case err != nil:
 			mgr.nodeCtx.Log.Error("omitting corrupt replica from the recovery report",
+				"partition", mgr.nodeCtx.RaftGroupName(states[r].RaftGroup),
 				"raft_group", states[r].RaftGroup, "replica", r, "error", err)
 		default:
 			all = append(all, survivor)

@@ -47,17 +47,21 @@ func (o *Observer) StopBlockers(_ context.Context, id metadata.NodeID) []string 
 	return o.freshSnapshot().StopBlockers(id)
 }
 
-// buildSnapshot combines local state with the reports that arrive in time.
-func (o *Observer) buildSnapshot(ctx context.Context) health.Snapshot {
-	image := o.nodeCtx.Image()
-	p := health.Snapshot{
-		Image: image, MetaLeader: o.nodeCtx.MetaLeader(), Alive: o.nodeCtx.Alive,
+// localSnapshot returns this node's view of the cluster, without reports.
+func (o *Observer) localSnapshot() health.Snapshot {
+	return health.Snapshot{
+		Self: o.nodeCtx.ID, Image: o.nodeCtx.Image(), MetaLeader: o.nodeCtx.MetaLeader(), Alive: o.nodeCtx.Alive,
 		Leader: func(s storage.RaftGroupID) health.Leader {
 			l := o.Leaders.LeaderOf(s)
 			return health.Leader{Known: l.Known, Node: l.Node, InSync: l.InSync}
 		},
-		Reports: o.collectReports(ctx, image),
 	}
+}
+
+// buildSnapshot combines local state with the reports that arrive in time.
+func (o *Observer) buildSnapshot(ctx context.Context) health.Snapshot {
+	p := o.localSnapshot()
+	p.Reports, p.Outages = o.collectReports(ctx, p.Image), o.peerEvents.Outages(o.nodeCtx.Now())
 	// Use a new timeout, because an unresponsive node exhausts the first.
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()

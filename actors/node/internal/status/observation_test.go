@@ -176,3 +176,5 @@ func TestExpectedISRSizeCountsOnlyVoters(t *testing.T) {
 		}
 	}
 }
+
+func (stubDeps) Updates() *nodectx.Signal { return &nodectx.Signal{} }

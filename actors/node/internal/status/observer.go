@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
@@ -35,6 +36,8 @@ type LeaderTracker interface {
 	InSync(storage.RaftGroupID, storage.ReplicaID) bool
 	// Draining reports whether this node is transferring its leaderships before shutdown.
 	Draining() bool
+	// Updates fires when a leadership or a peer connection changes.
+	Updates() *nodectx.Signal
 }
 
 // ReplicaManager provides the state of the local replicas.
@@ -107,6 +110,7 @@ type Observer struct {
 	Options
 	nodeCtx      *nodectx.Node
 	stalls       stallTracker
+	peerEvents   eventlog.Peers
 	timestamps   timestampCache
 	trends       lagtrend.History // lag history of locally coordinated groups
 	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
 // activeWait is an operation that is currently waiting.
@@ -83,33 +85,16 @@ func (w *stallTracker) list() []health.Stall {
 	return slices.Clone(w.stalls)
 }
 
-const (
-	stallCheckInterval = time.Second
-	maxLoggedStalls    = 10 // per check; a node failure can stall every partition
-)
+const stallCheckInterval = time.Second
 
-// WatchStalls detects and logs stalls and records them for health reports, until the node stops.
+// WatchStalls records stalls for health reports, and logs stalls and changes in partition
+// availability, until the node stops.
 func (o *Observer) WatchStalls() {
+	logPartitionEvents := o.newPartitionLogger()
 	o.nodeCtx.Every(stallCheckInterval, func(now time.Time) {
 		started, ended := o.stalls.update(now, o.activeWaits())
-		for i, w := range started {
-			if i == maxLoggedStalls {
-				o.nodeCtx.Log.Warn("additional stalled operations omitted; see troupe cluster status",
-					"count", len(started)-i)
-				break
-			}
-			o.nodeCtx.Log.Warn("replica operation stalled", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup),
-				"replica", w.Replica, "phase", string(w.Phase), "detail", w.Detail,
-				"duration", time.Duration(w.MS)*time.Millisecond)
-		}
-		for i, w := range ended {
-			if i == maxLoggedStalls {
-				o.nodeCtx.Log.Info("additional resumed operations omitted", "count", len(ended)-i)
-				break
-			}
-			o.nodeCtx.Log.Info("stalled replica operation resumed", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup),
-				"replica", w.Replica, "phase", string(w.Phase), "duration", time.Duration(w.MS)*time.Millisecond)
-		}
+		eventlog.Stalls(o.nodeCtx.Log, o.nodeCtx.Image(), started, ended)
+		logPartitionEvents(now)
 	})
 }
 
@@ -193,10 +178,16 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 	return r
 }
 
-// nodeConditions reports whether this node is impaired or fenced.
+// nodeConditions reports whether this node is impaired, out of disk space or fenced.
 func (o *Observer) nodeConditions() (all []health.Stall) {
 	if cause := o.nodeCtx.Impairment(); cause != "" {
 		all = append(all, health.Stall{Phase: health.Impaired, Detail: cause})
+	}
+	if o.Space.LocalLevel() != diskspace.Ample {
+		all = append(all, health.Stall{
+			Phase:  health.OutOfSpace,
+			Detail: fmt.Sprintf("%d MiB free is below the reserve, so the node rejects writes", o.Space.Free()>>20),
+		})
 	}
 	if o.nodeCtx.Fenced() {
 		all = append(all, health.Stall{

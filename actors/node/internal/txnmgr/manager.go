@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -116,6 +117,9 @@ func (t *Manager) coordinatorOf(id string) *metadata.Partition {
 func (t *Manager) afterBatch(c *txn.Coordinator, epoch int32) {
 	for _, e := range c.TakePendingMarkers() {
 		t.counts.recordDecision(e)
+		if e.Cause == txn.CauseTimeout {
+			eventlog.TransactionTimeout(t.nodeCtx.Log, e)
+		}
 		t.sender.sendMarkers(&pendingTxn{
 			PendingMarkers: e, epoch: epoch, statePartition: t.coordinatorOf(e.TransactionalID),
 		})

@@ -109,6 +109,23 @@ func (c *Config) String() string {
 	return b.String()
 }
 
+// NonDefaultSettings returns the settings that differ from Troupe's defaults and all configured Kafka
+// settings, as name=value pairs. Secret values are omitted as in String.
+func (c *Config) NonDefaultSettings() string {
+	var pairs []string
+	for _, name := range sortedKeys(c.effective) {
+		value := c.effective[name]
+		switch s, native := Find(name); {
+		case native && !s.Kafka && value == s.Default:
+		case c.catalog.isSecret(name):
+			pairs = append(pairs, name+"=[redacted]")
+		default:
+			pairs = append(pairs, name+"="+configdef.RedactURL(name, cmp.Or(c.templates[name], value)))
+		}
+	}
+	return strings.Join(pairs, " ")
+}
+
 // resolve builds a Config from the merged values and records validation errors in r.errs.
 func (r *resolver) resolve() *Config {
 	c := &Config{Kafka: map[string]string{}, effective: r.values, templates: r.templates, catalog: r.catalog}

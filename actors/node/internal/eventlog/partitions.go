@@ -1,0 +1,200 @@
+package eventlog
+
+import (
+	"cmp"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// A condition must persist for these durations before it is logged. ISRs change briefly under load,
+// and partitions have no leader just after creation or startup.
+const (
+	degradedDelay = 1500 * time.Millisecond
+	initialDelay  = 10 * time.Second
+)
+
+// condition is the availability of a partition, in order of severity.
+type condition uint8
+
+const (
+	healthy condition = iota
+	underReplicated
+	belowMinISR
+	leaderless
+	noQuorum
+)
+
+var (
+	conditionEvents = map[condition]event{
+		healthy:         {slog.LevelInfo, "isr.restored", "partitions are fully replicated again"},
+		underReplicated: {slog.LevelWarn, "isr.shrunk", "partitions are under-replicated but accept writes"},
+		belowMinISR: {
+			slog.LevelError, "isr.below_minimum", "partitions are below min.insync.replicas and reject acks=all writes",
+		},
+		leaderless: {slog.LevelWarn, "partition.leaderless", "partitions have a quorum but no leader"},
+		noQuorum: {
+			slog.LevelError, "partition.offline", "partitions are unavailable: this node cannot reach their quorum",
+		},
+	}
+	partitionOnline = event{slog.LevelInfo, "partition.online", "partitions are available again"}
+	leaderChanged   = event{slog.LevelInfo, "leader.changed", "partition leaders changed"}
+
+	quorumLost = event{slog.LevelError, "quorum.lost",
+		"metadata quorum lost: a majority of the voters is down, or this node is isolated from them"}
+	quorumRestored    = event{slog.LevelInfo, "quorum.restored", "metadata quorum restored"}
+	metaLeaderless    = event{slog.LevelWarn, "quorum.leaderless", "metadata has a quorum but no leader"}
+	metaLeaderChanged = event{slog.LevelInfo, "quorum.leader_changed", "metadata leader changed"}
+)
+
+// Partitions logs changes in the availability and leadership of all partitions. The zero value is
+// ready. It is not safe for concurrent use.
+type Partitions struct {
+	states map[storage.RaftGroupID]*partitionState
+}
+
+type partitionState struct {
+	leader          int32 // last known leader, or -1
+	current, logged condition
+	wasHealthy      bool      // the partition has been healthy since it was first observed
+	changedAt       time.Time // when current began to differ from logged
+	degradedAt      time.Time // start of the logged degradation
+}
+
+// summary accumulates the partitions of one record.
+type summary struct {
+	partitions []*metadata.Partition
+	duration   time.Duration
+	nodes      map[string][]int32 // by attribute name
+}
+
+type summaries map[event]*summary
+
+func (all summaries) add(e event, p *metadata.Partition, duration time.Duration) *summary {
+	if all[e] == nil {
+		all[e] = &summary{nodes: map[string][]int32{}}
+	}
+	s := all[e]
+	if p.RaftGroup != metadata.MetaRaftGroup {
+		s.partitions = append(s.partitions, p)
+	}
+	s.duration = max(s.duration, duration)
+	return s
+}
+
+func (s *summary) addNodes(attr string, ids ...int32) *summary {
+	for _, id := range ids {
+		if i, found := slices.BinarySearch(s.nodes[attr], id); !found && id >= 0 {
+			s.nodes[attr] = slices.Insert(s.nodes[attr], i, id)
+		}
+	}
+	return s
+}
+
+// Observe logs the changes since the previous call, and reports whether all partitions are healthy.
+func (t *Partitions) Observe(log *slog.Logger, now time.Time, view health.Snapshot) (allHealthy bool) {
+	if t.states == nil {
+		t.states = map[storage.RaftGroupID]*partitionState{}
+	}
+	maps.DeleteFunc(t.states, func(id storage.RaftGroupID, _ *partitionState) bool {
+		return view.Image.RaftGroup(id) == nil
+	})
+	changes, allHealthy := summaries{}, true
+	health.ForEachPartition(view.Image, func(p *metadata.Partition) {
+		s := t.states[p.RaftGroup]
+		if s == nil {
+			s = &partitionState{leader: -1}
+			t.states[p.RaftGroup] = s
+		}
+		c, leader, missing := classify(view, p)
+		s.updateLeader(changes, p, leader)
+		s.updateCondition(changes, p, now, c, missing)
+		allHealthy = allHealthy && c == healthy
+	})
+	bySeverity := func(a, b event) int { return cmp.Or(cmp.Compare(b.level, a.level), cmp.Compare(b.name, a.name)) }
+	for _, e := range slices.SortedFunc(maps.Keys(changes), bySeverity) {
+		s := changes[e]
+		var attrs []any
+		for _, name := range slices.Sorted(maps.Keys(s.nodes)) {
+			attrs = append(attrs, name, s.nodes[name])
+		}
+		if s.duration > 0 {
+			attrs = append(attrs, "duration", s.duration.Round(time.Second))
+		}
+		e.log(log, s.partitions, attrs...)
+	}
+	return allHealthy
+}
+
+// classify returns a partition's condition, its leader or -1, and the nodes that cause the condition.
+func classify(view health.Snapshot, p *metadata.Partition) (_ condition, leader int32, missing []int32) {
+	e := view.PartitionEvidence(p)
+	if e.Leader >= 0 && len(e.OutOfSync) == 0 {
+		return healthy, e.Leader, nil
+	}
+	down := slices.DeleteFunc(slices.Clone(e.Voters), func(id int32) bool {
+		return id >= 0 && view.Alive(metadata.NodeID(id))
+	})
+	switch {
+	case 2*len(down) >= len(e.Voters):
+		return noQuorum, e.Leader, down
+	case e.Leader < 0:
+		return leaderless, e.Leader, down
+	case p.RaftGroup == metadata.MetaRaftGroup:
+		return healthy, e.Leader, nil
+	case e.InSync < e.MinISR:
+		return belowMinISR, e.Leader, e.OutOfSync
+	}
+	return underReplicated, e.Leader, e.OutOfSync
+}
+
+func (s *partitionState) updateLeader(changes summaries, p *metadata.Partition, leader int32) {
+	if leader < 0 || leader == s.leader {
+		return
+	}
+	if s.leader >= 0 {
+		e := leaderChanged
+		if p.RaftGroup == metadata.MetaRaftGroup {
+			e = metaLeaderChanged
+		}
+		changes.add(e, p, 0).addNodes("from_nodes", s.leader).addNodes("to_nodes", leader)
+	}
+	s.leader = leader
+}
+
+func (s *partitionState) updateCondition(
+	changes summaries, p *metadata.Partition, now time.Time, c condition, missing []int32,
+) {
+	if s.current == s.logged {
+		s.changedAt = now
+	}
+	s.current, s.wasHealthy = c, s.wasHealthy || c == healthy
+	delay := degradedDelay
+	if !s.wasHealthy && s.logged == healthy {
+		delay = initialDelay
+	}
+	if c == s.logged || c != healthy && now.Sub(s.changedAt) < delay {
+		return
+	}
+	if s.logged == healthy {
+		s.degradedAt = s.changedAt
+	}
+	recovered := s.logged >= leaderless && c < leaderless
+	duration := now.Sub(s.changedAt)
+	if c == healthy {
+		duration = now.Sub(s.degradedAt)
+	}
+	e := conditionEvents[c]
+	if p.RaftGroup == metadata.MetaRaftGroup {
+		e = map[condition]event{healthy: quorumRestored, leaderless: metaLeaderless, noQuorum: quorumLost}[c]
+	} else if recovered {
+		changes.add(partitionOnline, p, 0)
+	}
+	changes.add(e, p, duration).addNodes("missing_nodes", missing...)
+	s.logged = c
+}

@@ -1,0 +1,52 @@
+package offsets
+
+import (
+	"maps"
+	"slices"
+)
+
+// Event summarizes the membership changes of one group, for logging.
+type Event struct {
+	Group string
+	Type  string
+	Summary
+	Topics         []string // topics with committed offsets, sorted
+	Rebalanced     bool     // a new generation or target assignment was created
+	ExpiredMembers int      // members removed by a session or rebalance timeout
+}
+
+// RecordRebalance adds a rebalance to the next result of TakeEvents.
+func (g *Group) RecordRebalance() { g.pendingEvent().Rebalanced = true }
+
+func (g *Group) pendingEvent() *Event {
+	c := g.manager
+	if c.events == nil {
+		c.events = map[string]*Event{}
+	}
+	if c.events[g.ID] == nil {
+		c.events[g.ID] = &Event{Group: g.ID}
+	}
+	return c.events[g.ID]
+}
+
+// TakeEvents returns the changes since the last call, with at most one event per group.
+func (c *Manager) TakeEvents() []Event {
+	if len(c.events) == 0 {
+		return nil
+	}
+	var all []Event
+	for _, id := range slices.Sorted(maps.Keys(c.events)) {
+		g, e := c.groups[id], *c.events[id]
+		if g == nil {
+			continue
+		}
+		topics := map[string]bool{}
+		for k := range g.offsets {
+			topics[k.topic] = true
+		}
+		e.Type, e.Summary, e.Topics = g.membership.Type(), g.membership.Summary(), slices.Sorted(maps.Keys(topics))
+		all = append(all, e)
+	}
+	c.events = nil
+	return all
+}
