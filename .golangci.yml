@@ -5,7 +5,7 @@ version: "2"
 run:
   timeout: 30m
   # Include the test suites that plain `go test` skips.
-  build-tags: [clients, helm, kafka, long, observe, quickstart, root]
+  build-tags: [clients, diagnosis, helm, kafka, long, observe, quickstart, root]
 
 formatters:
   enable: [gofmt]

@@ -13,6 +13,11 @@ tasks:
     status: ['[ -n "$E2E_BIN" ]']
     cmds: [{task: build}]
 
+  e2e:diagnosis:
+    summary: Inject faults and measure the accuracy of explain, cluster status and the console
+    deps: [build]
+    cmds: ['go test -tags diagnosis -count=1 -timeout 15m -v ./e2e/diagnosis {{.CLI_ARGS}}']
+
   e2e:acls:
     summary: Compare ACL decisions and tool output with Apache Kafka (requires Java and Maven)
     deps: [build]

@@ -27,6 +27,7 @@ jobs:
           - {task: fuzz}
           - {task: "e2e:observe"}
           - {task: "e2e:guides"}
+          - {task: "e2e:diagnosis"}
           - {task: "e2e:clients", setup: true}
           - {task: bench}
           - {task: release}
