@@ -29,6 +29,14 @@ tasks:
     dir: '{{.ROOT_DIR}}/e2e/kafkasuite'
     cmds: ['go test -tags kafka -vet=off -timeout 20m -run TestKafkaSuite -dry-run -tests subset:short']
 
+  helm:tools:
+    summary: Install Helm, etcd and the Kubernetes control plane in .task/kubernetes (requires micromamba)
+    vars: {PACKAGES: etcd=3.4.16 kubernetes-server=1.34.3 kubernetes-helm=4.2.0}
+    status: ['grep -qsxF "{{.PACKAGES}}" .task/kubernetes/installed']
+    cmds:
+      - micromamba create -qy -p "$PWD/.task/kubernetes" -c conda-forge {{.PACKAGES}}
+      - echo "{{.PACKAGES}}" > .task/kubernetes/installed
+
   site:tools:
     summary: Install Sphinx in .task/sphinx (requires Python 3.11 or later)
     status: ['cmp -s deploy/site/requirements.txt .task/sphinx/requirements.txt']
