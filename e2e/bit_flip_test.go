@@ -22,8 +22,8 @@ const longFlips = 100
 // for a total of 100.
 func TestBitFlipsHeal(t *testing.T) {
 	longtest.Require(t)
-	rounds := [][]string{{"*.sst", "MANIFEST"}, {"*.vlog", "KEYREGISTRY", "*"}}
-	flips := 5
+	rounds := [][]string{{"*.sst", "MANIFEST"}, {"*.vlog", "extents/*", "KEYREGISTRY", "*"}}
+	flips := 6
 	if os.Getenv("E2E_LONG") != "" {
 		for ; flips < longFlips; flips++ {
 			rounds = append(rounds, []string{"*"})

@@ -222,8 +222,8 @@ func (r *rejoinFixture) flushWAL() {
 	r.c.CreateTopic("settling", 1, 3) // CreateTopic waits for a full ISR.
 }
 
-// A node restarts with a corrupt byte in its newest log file. Replicas that fail verification are
-// replaced.
+// A node restarts with a corrupt byte in a log. The replica is replaced when the corruption is
+// detected, at the latest by online verification.
 func TestRejoinWithFlippedByte(t *testing.T) {
 	t.Parallel()
 	r := startRejoin(t)
@@ -231,7 +231,7 @@ func TestRejoinWithFlippedByte(t *testing.T) {
 	r.startWatch()
 	r.flushWAL()
 	r.killVictimAndRun(func() {
-		where := r.victim.FlipNewest()
+		where := r.victim.FlipExtent()
 		out, err := r.victim.Troupe("storage", "verify", "--dir", r.victim.Data())
 		t.Logf("flipped %s; troupe storage verify: %v\n%s", where, err, out)
 		if err == nil || !strings.Contains(out, "CORRUPT") {
@@ -239,7 +239,8 @@ func TestRejoinWithFlippedByte(t *testing.T) {
 		}
 	})
 	r.victim.Restart()
-	r.waitLogMatch("failed its integrity check")
+	r.waitStorageVerified()
+	r.waitLogMatch("failed its integrity check|replica quarantined;")
 	r.waitRepaired()
 	r.stopAndVerify()
 	r.waitStorageVerified()

@@ -3,6 +3,8 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -57,7 +59,8 @@ func TestRollingUpgradeWithNewRegistrationField(t *testing.T) {
 }
 
 // A cluster running the previous build is upgraded and rolled back under load. Both builds must
-// interoperate and read each other's data without loss.
+// interoperate and read each other's data without loss. Raising the feature level then converts the
+// stores and locks the previous build out.
 func TestRollingUpgradeAndRollback(t *testing.T) {
 	longtest.Require(t)
 	before, err := cluster.PreviousBinary()
@@ -81,6 +84,21 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 			waitHealthy(t, n)
 		}
 	}
+	upgrade := kmsg.NewPtrUpdateFeaturesRequest()
+	upgrade.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "troupe.version", MaxVersionLevel: 7, UpgradeType: 1},
+	}
+	n := c.Node(1)
+	if resp, err := upgrade.RequestWith(timeoutContext(t, 30*time.Second), n.Client()); err != nil ||
+		resp.ErrorCode != 0 {
+		t.Fatalf("raise the feature level: %+v, %v", resp, err)
+	}
+	cluster.Eventually(t, time.Minute, "the store uses extent files", func(context.Context) error {
+		_, err := os.Stat(filepath.Join(n.Data(), "store", "extents"))
+		return err
+	})
+	n.Kill()
+	checkOldBuildRejectsData(t, n, before)
 	p.StopClean(60 * time.Second)
 	load.Check(t, c, rec, "kept")
 	c.Verify()

@@ -32,8 +32,8 @@ type Position struct {
 // LogRange is the range of entries (Start, Last]. The zero value means no range.
 type LogRange struct{ Start, Last Position }
 
-// State is a replica's durable metadata. It is written in the same transaction as the entries that
-// it describes, so it never refers to a missing entry.
+// State is a replica's durable metadata. It is committed atomically with the entries that it
+// describes, so it never refers to a missing entry.
 type State struct {
 	RaftGroup RaftGroupID
 	Replica   ReplicaID
@@ -116,6 +116,9 @@ type Node struct {
 	// Extended is true once the cluster has reached a feature level that stores data unreadable by
 	// older builds (metadata.LevelExtended). Those builds must not open the store.
 	Extended bool `json:"Extended,omitempty"`
+	// Extents is true once the cluster has reached the feature level that allows extent files
+	// (metadata.Level7). Writing it permanently locks older builds out of the store.
+	Extents bool `json:"Extents,omitempty"`
 }
 
 // Restored returns the node record to use after a cluster-wide restore from backups. It clears the
@@ -178,7 +181,7 @@ type Store interface {
 	// separately and survives the loss of recent writes. Errors are fatal to the process.
 	SetMaxCreatedReplica(ReplicaID) error
 
-	// Write persists the appends with one transaction and one sync. On success they survive power
+	// Write persists the appends with one synced transaction. On success they survive power
 	// loss. If the error wraps ErrInvalidAppend or ErrRemoved, nothing was written and the appends
 	// of other replicas may be retried. After any other error the process must stop acknowledging
 	// writes and exit.

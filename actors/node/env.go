@@ -116,6 +116,7 @@ func openBadger(c Config) (storage.Store, error) {
 		Logger:       c.Logger,
 		Fatal:        c.Fatal,
 		BallastBytes: c.Disk.BallastBytes,
+		Watermarks:   c.Disk.Watermarks,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open the data directory %s: %w", c.Dir, err)

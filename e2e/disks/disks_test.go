@@ -44,6 +44,9 @@ func TestWriter(t *testing.T) {
 		fmt.Fprintln(os.Stderr, "fatal:", err)
 		os.Exit(1)
 	}))
+	if err == nil {
+		err = s.WriteNode(storage.Node{NodeID: 1, Extents: size == mixedSizes || size == extentSize})
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "open:", err)
 		os.Exit(1)
@@ -88,6 +91,10 @@ func nextAppend(state *storage.State, size int) storage.Append {
 // mixedSizes selects mostly small writes, with every eleventh write large. Some large writes are
 // appended to the WAL, and the largest bypass it (ADR 51).
 const mixedSizes = 0
+
+// extentSize selects writes that reach extent files through the WAL. Sizes other than extentSize and
+// mixedSizes are tested without extent files.
+const extentSize = 9000
 
 // sizeAt is the size of an entry.
 func sizeAt(index uint64, size int) int {
@@ -188,9 +195,9 @@ func openAndVerify(t *testing.T, dir string, size int) (*wal.Store, storage.Stat
 // power loss.
 func TestRecoveredEntriesDurableAfterFailedSync(t *testing.T) {
 	for _, fs := range filesystems {
-		// The sizes cover the value log and the LSM tree, which flushes and compacts during the
-		// failure.
-		for size, writes := range map[int]int{300: 4000, 5000: 1500, mixedSizes: 300} {
+		// The sizes cover extent files, the value log and the LSM tree, which flushes and compacts
+		// during the failure.
+		for size, writes := range map[int]int{300: 4000, 5000: 1500, extentSize: 300, mixedSizes: 300} {
 			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) { testFailedSync(t, fs, size, writes) })
 		}
 	}
@@ -261,7 +268,7 @@ func checkDurable(t *testing.T, dir string, size int, durableIndex uint64) {
 func TestAcknowledgedEntriesSurvivePowerLoss(t *testing.T) {
 	hosts.Require(t)
 	for _, fs := range filesystems {
-		for _, size := range []int{300, 5000, mixedSizes} {
+		for _, size := range []int{300, 5000, extentSize, mixedSizes} {
 			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) {
 				if _, err := exec.LookPath("mkfs." + fs); err != nil {
 					t.Fatalf("mkfs.%s is not installed: run ./task setup", fs)

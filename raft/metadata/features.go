@@ -27,7 +27,7 @@ const ClusterVersion = "troupe.version"
 // Features lists the levels that this build supports. A new cluster starts at the highest levels
 // supported by all bootstrap nodes. An upgraded cluster retains its levels until the operator
 // raises them.
-var Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: Level6}}
+var Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: Level7}}
 
 // LevelExtended is the ClusterVersion level that enables transactions, ACLs, credentials, client
 // quotas and the non-classic group protocols. Older versions cannot read their data, so at lower
@@ -47,6 +47,9 @@ const Level5 int16 = 5
 // above 32 MiB.
 const Level6 int16 = 6
 
+// Level7 is the ClusterVersion level that enables extent files in the store.
+const Level7 int16 = 7
+
 // AtLevelExtended reports whether the cluster's feature level is at least LevelExtended.
 func (i *Image) AtLevelExtended() bool { return i.Feature(ClusterVersion) >= LevelExtended }
 
@@ -57,6 +60,9 @@ func (i *Image) atLevel5() bool { return i.Feature(ClusterVersion) >= Level5 }
 
 // AtLevel6 reports whether the cluster's feature level is at least Level6.
 func (i *Image) AtLevel6() bool { return i.Feature(ClusterVersion) >= Level6 }
+
+// AtLevel7 reports whether the cluster's feature level is at least Level7.
+func (i *Image) AtLevel7() bool { return i.Feature(ClusterVersion) >= Level7 }
 
 // CheckCommandSupported returns an error if c requires a higher feature level. Call it before
 // proposing: older versions stop on an unknown command type, even if the command would be rejected.

@@ -445,7 +445,7 @@ func TestIdentityFileTracksNodeRecord(t *testing.T) {
 // A NODE file from a newer build must not cause the store to be quarantined.
 func TestNewerFormatIsNotCorruption(t *testing.T) {
 	dir := closedStore(t)
-	body := fmt.Appendf(nil, `{"NodeID":3,"Format":%d}`, walFormat+1)
+	body := fmt.Appendf(nil, `{"NodeID":3,"Format":%d}`, extentWALFormat+1)
 	if err := errors.Join(
 		os.WriteFile(filepath.Join(dir, identityName), sealValue(append(newValueBuffer(len(body)), body...)), 0o600),
 		os.WriteFile(filepath.Join(dir, "MANIFEST"), []byte("written in another way"), 0o600),

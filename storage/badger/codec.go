@@ -109,7 +109,13 @@ const (
 type replicaRecord struct {
 	storage.ReplicaStatus
 	chunks uint32 // number of checkpoint chunks
+	layout
+	looseBytes int64 // estimated encoded size of the loose entries; not persisted
 }
+
+// maxInlineRecordBytes is the largest replica record that storage.Cost accounts for. Larger records
+// are padded to valueThreshold, because the value log does not count toward the transaction limit.
+const maxInlineRecordBytes = 296
 
 func (h *replicaRecord) words() [recordWords]uint64 {
 	s := &h.State
@@ -133,6 +139,9 @@ func encodeRecord(h replicaRecord) []byte {
 	for _, v := range h.words() {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
+	if b = appendLayout(b, h.layout); len(b) > maxInlineRecordBytes && len(b) < valueThreshold {
+		b = append(b, make([]byte, valueThreshold-len(b))...)
+	}
 	return sealValue(b)
 }
 
@@ -144,7 +153,7 @@ func decodeRecord(value []byte) (h replicaRecord, err error) {
 	if len(body) >= 8*oldRecordWords && len(body) < 8*recordWords {
 		body = append(body[:len(body):len(body)], make([]byte, 8*recordWords-len(body))...)
 	}
-	if len(body) != 8*recordWords {
+	if len(body) < 8*recordWords {
 		return h, fmt.Errorf("%w: replica record has unexpected length %d; it may have been written by a newer version",
 			storage.ErrCorrupt, len(body))
 	}
@@ -163,5 +172,6 @@ func decodeRecord(value []byte) (h replicaRecord, err error) {
 	h.Checkpoint = storage.Position{Index: v(10), Term: v(11)}
 	h.chunks = uint32(v(12))
 	h.Suspect = v(17) != 0
-	return h, nil
+	h.layout, err = decodeLayout(body[8*recordWords:])
+	return h, err
 }

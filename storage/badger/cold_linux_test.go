@@ -3,7 +3,6 @@ package badger
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"testing"
 	"unsafe"
 
@@ -12,7 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
-	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
+	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 )
 
 // writeSmallEntries interleaves 1,000 entries of 4 KiB for each of two replicas, then fills the
@@ -132,21 +131,14 @@ func TestOpenReadsOnlyLogTails(t *testing.T) {
 // cachedFraction returns the resident fraction of the pages of large entries [lo, hi).
 func cachedFraction(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) float64 {
 	resident, all := 0, 0
-	err := s.readReplica(r, func(txn *badger.Txn, _ replicaRecord) error {
-		for i := lo; i < hi; i++ {
-			item, err := txn.Get(entryKey(r, 0, i))
-			if err != nil {
-				return err
-			}
-			p, _ := compat.ValuePointerOf(item)
-			resident += cachedPagesInRange(t, filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", p.File)),
-				int64(p.Offset), int(p.Length))
-			all += int(p.Offset&4095+p.Length+4095) >> 12
+	for _, x := range indexedExtents(t, s, r) {
+		if lo <= x.from && x.to <= hi {
+			resident += cachedPagesInRange(t, extentPath(s.options.Dir, x), int64(x.at.Block)<<12, int(x.at.Bytes))
+			all += int(x.at.Bytes+4095) >> 12
 		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
+	}
+	if all == 0 {
+		t.Fatalf("replica %d has no extents in [%d, %d)", r, lo, hi)
 	}
 	return float64(resident) / float64(all)
 }
@@ -154,14 +146,14 @@ func cachedFraction(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) 
 // All but the newest follower entries are evicted. Leader entries in the same transactions remain
 // cached, and all entries remain readable.
 func TestColdEntriesEvictedFromPageCache(t *testing.T) {
-	s := mustOpen(t, t.TempDir())
+	s := openWithExtents(t, t.TempDir())
 	defer mustClose(t, s)
 	const size, each = 100_001, 3
 	leader, follower, other :=
 		newLogGenerator(1, 1<<40, size), newLogGenerator(2, 1<<40, size), newLogGenerator(4, 1<<40, size)
 	fillRandom(leader.data, 1)
 	fillRandom(follower.data, 2)
-	const early, writes = 20, 20 + files.MaxCachedColdBytes/(2*each*size) + 5
+	const early, writes = 20, 20 + extent.MaxCachedColdBytes/(2*each*size) + 5
 	for range writes {
 		mustWrite(t, s, follower.nextAppend(each), leader.nextAppend(each), other.nextAppend(each))
 	}

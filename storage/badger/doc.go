@@ -1,9 +1,10 @@
 // Package badger implements storage.Store with one Badger database per node.
 //
-// Each Write is one transaction and one sync. Values of 1 KiB or more go to Badger's value log, so
-// record bytes are written once; smaller values go to the LSM tree. Badger silently discards
-// unreadable data, so every value carries its own length and checksum, and every log is checked
-// for gaps on open. See ADR 3 for the rationale and measurements.
+// Each Write commits with one synced Badger transaction. An entry is either loose, stored under its
+// own key, or packed with its neighbors into an extent. Extents are stored in append-only files and
+// indexed in Badger. Large appends are packed immediately and smaller appends in the background,
+// once storage.Node.Extents is set. Badger silently discards unreadable data, so every value carries
+// its own length and checksum, and every log is checked for gaps on open. See ADRs 3 and 79.
 //
 // Keys (integers big-endian):
 //
@@ -11,7 +12,8 @@
 //	'N'                                      → the node record, JSON
 //	'H' replica:8                            → record of a replica
 //	'C' replica:8 chunk:4                    → checkpoint, in chunks of 4 MiB
-//	'L' replica:8 generation:4 index:8       → entry
+//	'L' replica:8 generation:4 index:8       → loose entry
+//	'E' replica:8 generation:4 epoch:4 last:8 → extent: entries:4 file:4 block:4 bytes:4
 //	'X' replica:8                            → tombstone of a removed replica, no body
 //	'Q'                                      → suspect replicas: history was lost; 8 bytes each
 //	'V'                                      → 1 byte, set by every transaction to record its version
@@ -36,6 +38,13 @@
 //	Raft group, replica, generation, term, vote, commit, start index, start term, last index, last term,
 //	checkpoint index, checkpoint term, checkpoint chunks,
 //	start and last of the next generation (index and term of each), 1 if quarantined
+//
+// A record's layout follows as varints, unless it is zero: the epoch, the number of spans, and the
+// generation, epoch, first index and entry count of each span. Zeros may follow as padding.
+//
+// An extent starts at a 4 KiB block of a file in the extents directory. It consists of sealed
+// values: a header, then each entry. The body of the header is the 'E' key, followed by the data
+// size of each entry in 4 bytes.
 //
 // The body of a checkpoint, after concatenating its chunks:
 //

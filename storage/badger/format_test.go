@@ -29,7 +29,7 @@ func TestOpenRejectsNewerFormat(t *testing.T) {
 	set(maxFormat + 1)
 	for range 2 {
 		if _, err := Open(testOptions(t, dir)); err == nil ||
-			!strings.Contains(err.Error(), "has format 3, written by a newer build") {
+			!strings.Contains(err.Error(), "has format 5, written by a newer build") {
 			t.Fatalf("open store with unsupported format %d: got error %v", maxFormat+1, err)
 		}
 	}

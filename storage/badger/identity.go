@@ -56,7 +56,7 @@ func readIdentityFile(dir string) (i identity, err error) {
 	if err := json.Unmarshal(body, &i); err != nil {
 		return identity{}, err
 	}
-	if i.Format > walFormat {
+	if i.Format > extentWALFormat {
 		return identity{}, errNewerFormat
 	}
 	return i, nil
@@ -130,7 +130,7 @@ func (s *Store) updateIdentityFile(n storage.Node) error {
 func (s *Store) repairIdentityFile() error {
 	n, err := s.nodeRecord()
 	stored, fileErr := readIdentityFile(s.options.Dir)
-	s.walActive = fileErr != nil || stored.Format == walFormat // until SetWALActive
+	s.walActive = fileErr != nil || isWALFormat(stored.Format) // until SetWALActive
 	switch {
 	case errors.Is(err, storage.ErrCorrupt) && fileErr == nil:
 		s.repairs = append(s.repairs,

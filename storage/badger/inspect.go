@@ -116,6 +116,8 @@ func linkOrCopyFile(path, dst string) error {
 		return copyValidMemtableLog(path, dst)
 	}
 	switch filepath.Base(path) {
+	case extentDirName:
+		return os.Symlink(path, dst)
 	case "MANIFEST", discardName, keyRegistryName, identityName:
 		content, err := os.ReadFile(path)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // loader reads all replica records and verifies each log's keys, value pointers and last entries.
-// It makes four ordered key scans, regardless of the number of replicas.
+// It makes five ordered key scans, regardless of the number of replicas.
 type loader struct {
 	*Store
 	txn        *badger.Txn
@@ -22,7 +23,9 @@ type loader struct {
 	versions   map[storage.ReplicaID]uint64 // version of each replica record
 	next       map[storage.ReplicaID]uint64 // next expected index in the current log
 	nextStaged map[storage.ReplicaID]uint64 // next expected index in the next generation
-	liveBytes  int64                        // referenced bytes in the value log
+	looseBytes map[storage.ReplicaID]int64
+	spans      map[spanID]*loadedSpan
+	liveBytes  int64 // referenced bytes in the value log
 }
 
 // load builds the in-memory state of a newly opened store. Errors affect the whole store;
@@ -32,18 +35,27 @@ func (s *Store) load() error {
 	s.suspect = make(map[storage.ReplicaID]error)
 	s.garbage.quarantined = make(map[storage.ReplicaID][]keyRange)
 	s.sizes.replicas = make(map[storage.ReplicaID]*replicaSize)
+	s.maintenance = maintenanceState{
+		toPack:    make(map[storage.ReplicaID]struct{}),
+		toRelease: make(map[storage.ReplicaID]keyBounds),
+		retryAt:   make(map[storage.ReplicaID]time.Time),
+	}
 	logs, err := files.ListValueLogs(s.options.Dir)
 	if err != nil {
 		return err
 	}
 	return s.view(s.version, func(txn *badger.Txn) error {
-		if err := checkFormat(txn); err != nil {
+		format, err := readFormat(txn)
+		if err != nil {
 			return err
 		}
+		s.extents.enabled = format >= extentFormat
 		l := &loader{
 			Store:      s,
 			txn:        txn,
 			files:      logs,
+			looseBytes: make(map[storage.ReplicaID]int64),
+			spans:      make(map[spanID]*loadedSpan),
 			versions:   make(map[storage.ReplicaID]uint64),
 			next:       make(map[storage.ReplicaID]uint64),
 			nextStaged: make(map[storage.ReplicaID]uint64),
@@ -51,9 +63,13 @@ func (s *Store) load() error {
 		l.scanPrefix('X', l.loadTombstone)
 		l.scanPrefix('H', l.loadRecord)
 		l.prefetchTails()
+		l.scanPrefix('E', l.loadExtent)
 		l.scanPrefix('L', l.loadEntry)
 		l.scanPrefix('C', l.countCheckpointChunk)
 		l.finish()
+		if err := l.checkPackedTails(); err != nil {
+			return err
+		}
 		return l.readLost()
 	})
 }
@@ -84,7 +100,7 @@ func (l *loader) prefetchTails() {
 		for i := s.Last.Index; h.Known && i > s.Start.Index && i+storage.TailEntries > s.Last.Index; i-- {
 			item, err := l.txn.Get(entryKey(s.Replica, s.Generation, i))
 			if err != nil {
-				break // the scan reports the error
+				continue // packed, or reported by the scan
 			}
 			if p, ok := compat.ValuePointerOf(item); ok && checkPointer(p, l.files) == nil {
 				all = append(all, p)
@@ -161,19 +177,31 @@ func (l *loader) loadRecord(item *badger.Item) {
 	l.next[r], l.nextStaged[r] = h.State.Start.Index+1, h.State.Next.Start.Index+1
 }
 
-// loadEntry classifies an entry key as live, obsolete or a sign of corruption.
-func (l *loader) loadEntry(item *badger.Item) {
-	r, generation, index := parseEntryKey(item.Key())
+// recordOfEntries returns the record of a replica that has stored entries. It marks the replica
+// suspect if it has neither a record nor a tombstone.
+func (l *loader) recordOfEntries(r storage.ReplicaID) replicaRecord {
 	h, ok := l.records[r]
 	if !ok && !l.lookupRecord(r).Removed {
 		l.markSuspect(r, fmt.Errorf("%w: entries exist but the replica record is missing", storage.ErrCorrupt))
 		h = l.records[r]
 	}
+	return h
+}
+
+// loadEntry classifies an entry key as live, obsolete or a sign of corruption.
+func (l *loader) loadEntry(item *badger.Item) {
+	r, generation, index := parseEntryKey(item.Key())
+	h := l.recordOfEntries(r)
 	if h.Known && item.Version() > l.versions[r] {
 		l.markSuspect(r, fmt.Errorf("%w: entry %d is newer than the replica record: recent writes were lost",
 			storage.ErrCorrupt, index))
 	}
-	switch live := l.Store.isLiveEntry(r, generation, index, nil); {
+	live := h.isLoose(generation, index)
+	if live {
+		l.skipPacked(&h, generation)
+		l.looseBytes[r] += item.ValueSize()
+	}
+	switch {
 	case live && generation == h.State.Generation:
 		l.checkLiveEntry(item, h.State, index)
 	case live:
@@ -182,7 +210,7 @@ func (l *loader) loadEntry(item *badger.Item) {
 	case l.records[r].Suspect:
 		l.garbage.quarantined[r] = appendRange(l.garbage.quarantined[r],
 			keyRange{r, generation, index, index + 1, dataBytes(item)})
-	default: // trimmed or truncated, and not deleted yet
+	default: // trimmed, truncated or packed, and not deleted yet
 		l.garbage.add(keyRange{r, generation, index, index + 1, dataBytes(item)})
 	}
 }
@@ -200,7 +228,6 @@ func (l *loader) checkSequence(next map[storage.ReplicaID]uint64, r storage.Repl
 func (l *loader) checkLiveEntry(item *badger.Item, s storage.State, index uint64) {
 	l.checkSequence(l.next, s.Replica, index)
 	l.sizes.forReplica(s.Replica, s.Generation).log.add(index, dataBytes(item))
-	l.reclaim.observeEntrySize(int(item.EstimatedSize()))
 	if index+storage.TailEntries <= s.Last.Index {
 		return
 	}
@@ -233,6 +260,11 @@ func (l *loader) countCheckpointChunk(item *badger.Item) {
 // finish checks the ends of the logs and the checkpoints.
 func (l *loader) finish() {
 	for r, h := range l.records {
+		h.looseBytes = l.looseBytes[r]
+		l.records[r] = h
+		l.sizes.loose += h.looseBytes
+		l.skipPacked(&h, h.State.Generation)
+		l.skipPacked(&h, h.State.Generation+1)
 		l.sizes.updateTotal(r, h)
 		if !h.Known {
 			continue

@@ -9,6 +9,7 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
 // Options configures Open. Dir and Fatal are required. The other defaults suit a laptop or a node
@@ -23,12 +24,15 @@ type Options struct {
 	// reclaim space sooner, because deletions take effect in the value log only after flush and
 	// compaction.
 	MemTableBytes int64
-	// ValueLogBytes is the value log file size, and thus the unit of space reclamation. It ranges
-	// from 64 MiB to 1 GiB and defaults to 128 MiB.
+	// ValueLogBytes is the size of value log files and extent files. It ranges from 64 MiB to 1 GiB
+	// and defaults to 128 MiB.
 	ValueLogBytes int64
 	// BallastBytes is the size of the ballast file, which is deleted if the disk is too full to
 	// open the store. Zero disables it. See RestoreBallast.
 	BallastBytes int64
+	// Watermarks are the node's free-space limits. Below twice the limit, the store frees all
+	// obsolete extents immediately and stops packing entries.
+	Watermarks diskspace.Watermarks
 	// Advise controls whether active log files get random-access memory advice, so that the kernel
 	// writes back pages instead of large folios (Linux only). It is on by default, which measured
 	// faster.
@@ -109,11 +113,14 @@ const (
 	maxBadgerTxnBytes = 15 * minMemTableBytes / 100
 	maxBadgerTxnKeys  = maxBadgerTxnBytes / 96
 	deleteBytes       = 48 // per deletion
+	// A packed extent adds an index record and a replica record.
+	packedKeys  = 2 * maxJobExtents
+	packedBytes = (2*deleteBytes + maxInlineRecordBytes) * maxJobExtents
 
-	_ = uint(maxBadgerTxnKeys - storage.MaxKeys - maxDeletesPerTxn - maxTruncateKeys - padWriteKeys - 100)
-	_ = uint(maxBadgerTxnBytes - storage.MaxBytes - (maxDeletesPerTxn+
-		maxTruncateKeys)*deleteBytes - padWriteKeys*padBytes - 10_000)
-	_ = uint(maxBadgerTxnBytes - maxDeletesPerTxn*deleteBytes - padReclaimKeys*padBytes - 10_000)
+	_ = uint(maxBadgerTxnKeys - storage.MaxKeys - maxDeletesPerTxn - packedKeys - padWriteKeys - 100)
+	_ = uint(maxBadgerTxnBytes - storage.MaxBytes - maxDeletesPerTxn*deleteBytes - packedBytes -
+		padWriteKeys*padBytes - 10_000)
+	_ = uint(maxBadgerTxnBytes - maxDeletesPerTxn*deleteBytes - packedBytes - padReclaimKeys*padBytes - 10_000)
 )
 
 // maxImmutableMemtables is the maximum number of full memtables queued for flushing.

@@ -90,7 +90,7 @@ func checkManifest(dir string, o badger.Options) (tables []uint64, err error) {
 		if err := errors.Join(err, err2); err != nil {
 			return nil, err
 		}
-		if len(tables)+len(logs) > 0 {
+		if len(tables)+len(logs) > 0 || files.Newest(filepath.Join(dir, extentDirName), "*") != "" {
 			return nil, corruptFileErrorf(badger.ManifestFilename, "file is missing")
 		}
 		return nil, nil

@@ -93,6 +93,7 @@ func ListQuarantined(dir string) []storage.QuarantinedStore {
 	var all []storage.QuarantinedStore
 	for _, d := range quarantinedDirs(dir) {
 		e := storage.QuarantinedStore{Dir: d, Bytes: files.SizeOf(d, "*"), Cause: "unknown cause"}
+		e.Bytes += files.SizeOf(filepath.Join(d, extentDirName), "*")
 		if cause, err := os.ReadFile(filepath.Join(d, causeFileName)); err == nil {
 			e.Cause = strings.TrimSpace(string(cause))
 		}

@@ -19,8 +19,8 @@ const maxReadAttempts = 8
 // maxIOErrorAttempts limits the attempts after EIO, because each can take seconds.
 const maxIOErrorAttempts = 2
 
-// readReplica calls f with the replica's record and a transaction at the same version. Badger may
-// drop data that a concurrent write replaces or trims, so ErrCorrupt is retried at the latest
+// readReplica calls f with the replica's record and a transaction at the same version. Data that a
+// concurrent write replaces, packs or trims may be deleted, so ErrCorrupt is retried at the latest
 // version. It is returned only if the version is unchanged or the attempts are exhausted.
 func (s *Store) readReplica(r storage.ReplicaID, f func(*badger.Txn, replicaRecord) error) error {
 	if err := s.acquireDB(); err != nil {
@@ -78,7 +78,7 @@ func (s *Store) IsRemoved(r storage.ReplicaID) bool {
 
 // Entries implements storage.Store.
 func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	return s.EntriesWithAlloc(r, lo, hi, maxBytes, func(bytes int) []byte { return make([]byte, bytes) })
+	return s.EntriesWithAlloc(r, lo, hi, maxBytes, nil)
 }
 
 // EntriesWithAlloc implements storage.AllocReader.
@@ -91,17 +91,9 @@ func (s *Store) EntriesWithAlloc(
 			return fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w",
 				lo, hi, r, start, last, storage.ErrOutOfRange)
 		}
-		l := files.NewValueLogReader(s.options.Dir)
-		defer l.Close()
-		reads := &entryReader{
-			txn:   txn,
-			state: h.State,
-			log:   l,
-			maps:  files.NewMmapReader(s.db, &s.residency),
-			alloc: alloc,
-		}
+		reader := logReader{store: s, txn: txn, record: h, alloc: alloc}
 		var err error
-		entries, err = reads.readRange(lo, hi, maxBytes)
+		entries, err = reader.read(lo, hi, maxBytes)
 		return err
 	})
 	if err != nil {
@@ -114,13 +106,13 @@ func (s *Store) EntriesWithAlloc(
 // memory map.
 const minLargeValueBytes = 32 << 10
 
-// entryReader reads entries with point lookups, because any open iterator prevents Badger from
+// entryReader reads loose entries with point lookups, because any open iterator prevents Badger from
 // deleting obsolete value log files.
 type entryReader struct {
 	txn   *badger.Txn
 	state storage.State
 	log   *files.ValueLogReader // reads large values
-	maps  *files.MmapReader     // reads small values
+	maps  *files.MmapReader     // reads small values; if nil, they are treated as large
 	alloc func(bytes int) []byte
 }
 
@@ -170,7 +162,9 @@ func (r *entryReader) locateRange(lo, hi, maxBytes uint64) (found []entryLocatio
 		}
 		found = append(found, e)
 	}
-	r.maps.Read()
+	if r.maps != nil {
+		r.maps.Read()
+	}
 	return found, nil
 }
 
@@ -211,7 +205,7 @@ func (r *entryReader) locateEntry(index uint64) (entryLocation, error) {
 
 // scheduleRead records the value's location in e, and prefetches or queues the read.
 func (r *entryReader) scheduleRead(e *entryLocation, v files.ValueLocation, p compat.ValuePointer) {
-	if p.Length >= minLargeValueBytes {
+	if p.Length >= minLargeValueBytes || r.maps == nil {
 		e.large = v
 		r.log.Prefetch(v)
 		return
@@ -228,7 +222,11 @@ func (r *entryReader) readEntry(f entryLocation) (*raftpb.Entry, error) {
 	value := f.value
 	switch {
 	case f.large.Bytes > 0:
-		value = r.alloc(f.large.Bytes)
+		if r.maps == nil && f.large.Bytes < minLargeValueBytes {
+			value = make([]byte, f.large.Bytes)
+		} else {
+			value = r.alloc(f.large.Bytes)
+		}
 		if err := r.log.Read(f.large, value); err != nil {
 			value = nil
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// Space is reclaimed in three steps. First, writes delete obsolete keys. Badger counts their values
+// Value log space is reclaimed in three steps. First, writes delete obsolete keys. Badger counts their values
 // as dead only after flush and compaction, so once enough is deleted, the writer pads the memtable
 // to force a flush. Finally, a goroutine waits for the compaction and runs value log GC. The
 // writer's only extra cost is one memtable of padding per one or two value log files deleted; see
@@ -32,10 +32,9 @@ const (
 // reclaimState tracks dead bytes and reclamation progress. Fields that are not shared with the GC
 // goroutine are owned by the writer.
 type reclaimState struct {
-	entries, bytes uint64 // totals for the average entry size
-	dead           uint64 // bytes deleted since the last reclaim
-	padding        bool   // the memtable is being filled
-	flushing       string // the memtable's file when padding began
+	dead     uint64 // bytes deleted since the last reclaim
+	padding  bool   // the memtable is being filled
+	flushing string // the memtable's file when padding began
 
 	reclaimedBytes atomic.Uint64 // value log bytes freed
 	// retryNeeded is set if the last GC ran before the deletions were compacted.
@@ -48,16 +47,8 @@ type reclaimState struct {
 	wg      sync.WaitGroup
 }
 
-func (c *reclaimState) observeEntrySize(n int) {
-	c.entries++
-	c.bytes += uint64(n)
-}
-
-// averageEntrySize returns the mean entry size in bytes.
-func (c *reclaimState) averageEntrySize() int64 { return int64(c.bytes / max(c.entries, 1)) }
-
 // reclaimThreshold returns the dead bytes that trigger reclamation on a busy store: a quarter of
-// the live bytes, clamped to between one and two value log files.
+// the loose entries, clamped to between one and two value log files.
 func reclaimThreshold(live, file int64) uint64 { return uint64(min(max(live/4, file), 2*file)) }
 
 // deletionBudget returns the number of keys to delete in a transaction that covers the given
@@ -68,13 +59,13 @@ func deletionBudget(writes, replicas int, cost storage.Cost) int {
 	return min(200*writes+4*replicas+cost.Keys, maxDeletesPerTxn+spare)
 }
 
-// addWriteCleanup adds deletions and padding to a Write's transaction.
-func (s *Store) addWriteCleanup(txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, deletions int) error {
-	return s.addCleanup(txn, after, deletions, padWriteKeys)
-}
-
-func (s *Store) addCleanup(txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, deletions, pads int) error {
-	bytes, err := s.deleteGarbage(txn, after, deletions)
+// addCleanup adds deletions and padding to a transaction.
+func (s *Store) addCleanup(txn *badger.Txn, updates replicaUpdates, deletions, pads int) error {
+	deleted, err := s.maintenance.deleteReleasedKeys(txn, deletions)
+	if err != nil {
+		return err
+	}
+	bytes, err := s.deleteGarbage(txn, updates, deletions-deleted)
 	if err != nil {
 		return err
 	}
@@ -106,16 +97,22 @@ func (s *Store) Reclaim() (more bool, err error) {
 	if s.idleReclaimDue() {
 		s.startPadding()
 	}
+	s.startMaintenance()
 	if !s.hasPendingCleanup() {
-		return false, s.floor.sync()
+		if s.maintenance.job == nil {
+			return false, s.floor.sync()
+		}
+		select {
+		case <-s.maintenance.job.done:
+		case <-time.After(jobWaitTimeout):
+		}
+		return true, nil
 	}
-	err = s.commit(func(txn *badger.Txn) error { return s.addCleanup(txn, nil, maxDeletesPerTxn, padReclaimKeys) },
-		func() {})
-	if err != nil {
-		return false, err
-	}
-	s.reclaim.afterCommit(s)
-	return true, nil
+	updates := replicaUpdates{}
+	err = s.commitUpdates(s.version+1, updates, func(txn *badger.Txn) error {
+		return s.addCleanup(txn, updates, maxDeletesPerTxn, padReclaimKeys)
+	})
+	return err == nil, err
 }
 
 // idleReclaimDue reports whether an idle store should start reclaiming space.
@@ -124,8 +121,14 @@ func (s *Store) idleReclaimDue() bool {
 	return len(s.garbage.list) == 0 && (c.dead >= uint64(s.options.ValueLogBytes)/2 || c.retryNeeded.Load())
 }
 
-// hasPendingCleanup reports whether deletions are queued or padding is in progress.
-func (s *Store) hasPendingCleanup() bool { return len(s.garbage.list) > 0 || s.reclaim.padding }
+// hasPendingCleanup reports whether deletions, padding or a maintenance result await a transaction.
+func (s *Store) hasPendingCleanup() bool { return s.hasUrgentCleanup() || s.maintenance.job.isDone() }
+
+// hasUrgentCleanup reports whether cleanup justifies an early WAL flush. A small maintenance result
+// does not, because an early flush creates more loose entries.
+func (s *Store) hasUrgentCleanup() bool {
+	return len(s.garbage.list) > 0 || s.reclaim.padding || len(s.maintenance.releasedKeys) > 0
+}
 
 // afterCommit starts padding or GC, if due, after a transaction.
 func (c *reclaimState) afterCommit(s *Store) {
@@ -133,10 +136,12 @@ func (c *reclaimState) afterCommit(s *Store) {
 	case c.padding && files.IsMemtableSealed(c.flushing):
 		c.padding, c.dead = false, 0
 		c.startGC(s, c.flushing)
-	case !c.padding && (c.dead >= reclaimThreshold(s.sizes.total, s.options.ValueLogBytes) || c.retryNeeded.Load()):
+	case !c.padding && (c.dead >= reclaimThreshold(s.sizes.loose, s.options.ValueLogBytes) || c.retryNeeded.Load()):
 		s.startPadding()
 	}
-	s.cleanupPending.Store(s.hasPendingCleanup())
+	m := &s.maintenance
+	blocked := m.job != nil && len(m.toRelease) > 0 || m.job.isDone() && m.job.hasBacklog
+	s.cleanupPending.Store(s.hasUrgentCleanup() || blocked)
 }
 
 func (s *Store) startPadding() {
@@ -265,7 +270,17 @@ func (c *reclaimState) waitForQuit(wait time.Duration) bool {
 	}
 }
 
-// stop disables GC and waits for a running GC to finish.
+// goUnlessClosing runs f in a goroutine that stop waits for. It returns false after stop.
+func (c *reclaimState) goUnlessClosing(f func()) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closing {
+		c.wg.Go(f)
+	}
+	return !c.closing
+}
+
+// stop disables GC and maintenance jobs, and waits for those that are running.
 func (c *reclaimState) stop() {
 	c.mu.Lock()
 	if !c.closing {

@@ -13,6 +13,7 @@ import (
 type sizeTracker struct {
 	replicas map[storage.ReplicaID]*replicaSize
 	total    int64
+	loose    int64 // sum of replicaRecord.looseBytes
 }
 
 // replicaSize holds the sizes of one replica's logs and checkpoint.
@@ -78,13 +79,24 @@ func (s *sizeIndex) addEntries(entries []*raftpb.Entry) {
 	}
 }
 
-func (s *sizeIndex) add(index uint64, bytes int64) {
+func (s *sizeIndex) add(index uint64, bytes int64) { s.addRange(index, index, bytes) }
+
+// addIndex appends the entries that other describes.
+func (s *sizeIndex) addIndex(other *sizeIndex) {
+	for i := 1; i < len(other.samples); i++ {
+		a, b := other.samples[i-1], other.samples[i]
+		s.addRange(a.index+1, b.index, b.bytes-a.bytes)
+	}
+}
+
+// addRange appends the entries [index, last] with the given total size.
+func (s *sizeIndex) addRange(index, last uint64, bytes int64) {
 	s.truncate(index - 1)
 	n := len(s.samples)
 	if n == 0 || s.samples[n-1].index < index-1 { // a gap means that the log was reset
 		s.samples, n = append(s.samples[:0], sizeSample{index: index - 1}), 1
 	}
-	end := sizeSample{index, s.samples[n-1].bytes + bytes}
+	end := sizeSample{last, s.samples[n-1].bytes + bytes}
 	if n > 1 && s.samples[n-1].bytes-s.samples[n-2].bytes < s.sampleSpacing() {
 		s.samples[n-1] = end
 		return

@@ -3,6 +3,7 @@ package badger
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -74,17 +75,32 @@ func writeBallast(path string, n int64) error {
 func (s *Store) Usage() (u storage.Usage) {
 	u.Disk = files.SizeOf(s.options.Dir, "*") - files.SizeOf(s.options.Dir, ballastName)
 	u.Free = s.DiskSpace().Free
-	u.Reclaimed = s.reclaim.reclaimedBytes.Load()
+	extents := s.extents.dir.Usage()
+	u.Disk += extents.Live + extents.Dead
+	u.Reclaimed = s.reclaim.reclaimedBytes.Load() + uint64(extents.Reclaimed)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	u.Live = s.sizes.total
 	return u
 }
 
+// spareBytes returns the free space above twice the low watermark, which may be negative.
+func (s *Store) spareBytes() int64 { return s.options.spareBytes(files.DiskSpace(s.options.Dir)) }
+
+func (o *Options) spareBytes(space storage.DiskSpace) int64 {
+	if space.Total == 0 {
+		return math.MaxInt64
+	}
+	return space.Free - 2*o.Watermarks.LowThreshold(space.Total)
+}
+
 // DiskSpace implements storage.Store. It reports no free space while file descriptors are nearly
 // exhausted.
 func (s *Store) DiskSpace() storage.DiskSpace {
 	r := files.DiskSpace(s.options.Dir)
+	if s.options.spareBytes(r) <= 0 && s.extents.dir.Usage().Dead > 0 {
+		s.extents.dir.WakeReclaimer()
+	}
 	low := files.DescriptorsLow()
 	if low {
 		r.Free = 0

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
+	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
 )
 
@@ -44,7 +46,8 @@ type Store struct {
 	reclaim     reclaimState
 	advisor     *files.Advisor
 	prefill     *files.Prefiller
-	evictor     *files.Evictor
+	extents     extentState
+	maintenance maintenanceState
 	floor       *floorFile
 	floorAtOpen uint64 // see Floor
 	// identityNode and identityFormat cache the NODE file, without durable versions.
@@ -53,7 +56,7 @@ type Store struct {
 	walActive      bool          // the WAL may hold unflushed writes
 	scratch        scratchBuffer // holds the values of the current Write
 
-	cleanupPending atomic.Bool            // hasPendingCleanup after the last transaction
+	cleanupPending atomic.Bool            // see HasPendingCleanup
 	residency      files.ResidencySampler // predicts whether reads hit the page cache
 	descriptorsLow atomic.Bool            // as of the last DiskSpace call
 	repairs        []string               // performed by Open
@@ -174,15 +177,28 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 		floor:             f,
 		maxCreatedReplica: recorded.maxCreatedReplica,
 	}
+	// List the files only now that Badger holds the directory lock.
+	extents, err := extent.Open(filepath.Join(o.Dir, extentDirName))
+	if err != nil {
+		return nil, errors.Join(err, s.closeDB())
+	}
 	log.beforeRewrite = s.abortUnsafeRewrite
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
-	s.prefill, s.evictor = files.NewPrefiller(s.advisor), files.NewEvictor(o.Dir, db)
+	s.prefill = files.NewPrefiller(s.advisor)
+	s.extents = extentState{
+		dir:    extents,
+		direct: extents.NewAppender(o.ValueLogBytes),
+		packed: extents.NewAppender(o.ValueLogBytes),
+	}
 	if err := s.loadAll(recorded); err != nil {
 		return nil, errors.Join(err, s.closeDB())
 	}
 	for _, m := range s.repairs {
 		o.Logger.Warn("repaired corrupt store metadata", "dir", o.Dir, "repair", m)
+	}
+	if f != nil {
+		s.startExtents()
 	}
 	db.SetDiscardTs(s.version)
 	s.cleanupPending.Store(s.hasPendingCleanup())
@@ -239,13 +255,18 @@ func (s *Store) commit(f func(*badger.Txn) error, publish func()) error {
 	return s.commitAtVersion(s.version+1, f, publish) // only the writer changes it
 }
 
-// commitAtVersion is like commit, but the transaction covers all versions up to next.
-func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish func()) error {
-	if err := s.log.err(); err != nil {
-		return err
-	}
+// checkWritable returns an error if the store has failed or is read-only.
+func (s *Store) checkWritable() error {
 	if s.floor == nil {
 		return errors.New("storage/badger: store was opened read-only by Inspect")
+	}
+	return s.log.err()
+}
+
+// commitAtVersion is like commit, but the transaction covers all versions up to next.
+func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish func()) error {
+	if err := s.checkWritable(); err != nil {
+		return err
 	}
 	txn := s.db.NewTransactionAt(s.version, true)
 	defer txn.Discard()
@@ -334,18 +355,31 @@ func (s *Store) WriteNode(n storage.Node) error {
 	defer s.releaseDB()
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	if err := s.commit(func(txn *badger.Txn) error { return putNode(txn, n) }, func() {}); err != nil {
+	if err := s.commit(func(txn *badger.Txn) error { return s.putNode(txn, n) }, func() {}); err != nil {
 		return err
 	}
-	return s.updateIdentityFile(n)
+	return s.afterNodeCommit(n)
 }
 
-func putNode(txn *badger.Txn, n storage.Node) error {
+// afterNodeCommit updates the NODE file. It enables extents only after both copies of the format
+// lock out older builds.
+func (s *Store) afterNodeCommit(n storage.Node) error {
+	if err := s.updateIdentityFile(n); err != nil {
+		return err
+	}
+	if n.Extents && !s.extents.enabled {
+		s.enableExtents()
+	}
+	return nil
+}
+
+func (s *Store) putNode(txn *badger.Txn, n storage.Node) error {
 	body, err := json.Marshal(n)
 	if err != nil {
 		return err
 	}
-	return errors.Join(writeFormat(txn, n), txn.Set(nodeKey, sealValue(append(newValueBuffer(len(body)), body...))))
+	return errors.Join(writeFormat(txn, s.requiredFormat(n)),
+		txn.Set(nodeKey, sealValue(append(newValueBuffer(len(body)), body...))))
 }
 
 // Replicas implements storage.Store.
@@ -401,7 +435,7 @@ func (s *Store) DurableVersion() uint64 {
 // Floor implements storage.FloorReporter.
 func (s *Store) Floor() uint64 { return s.floorAtOpen }
 
-// Close implements storage.Store. It waits for active reads and value log GC.
+// Close implements storage.Store. It waits for active reads and background work.
 func (s *Store) Close() error {
 	s.reclaim.stop()
 	s.closeMu.Lock()
@@ -411,6 +445,9 @@ func (s *Store) Close() error {
 	}
 	s.closed = true
 	s.prefill.Close()
+	s.extents.direct.Close()
+	s.extents.packed.Close()
+	s.extents.dir.Close()
 	if err := s.closeFiles(); err != nil {
 		return fmt.Errorf("storage/badger: close: %w", err)
 	}

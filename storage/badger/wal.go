@@ -26,6 +26,11 @@ type WAL interface {
 // It is recorded only in the NODE file, which every build reads first.
 const walFormat = 3
 
+// extentWALFormat replaces walFormat in a store that has extentFormat.
+const extentWALFormat = 5
+
+func isWALFormat(format int) bool { return format == walFormat || format == extentWALFormat }
+
 func (o *Options) walFiles() []string {
 	if o.WAL == nil {
 		return nil
@@ -57,7 +62,7 @@ func (s *Store) checkRecoveredVersion(recorded floorState) error {
 // The FLOOR file loses this information if a startup is interrupted.
 func (s *Store) walWasEmpty() bool {
 	stored, err := readIdentityFile(s.options.Dir)
-	return err == nil && stored.Format != walFormat
+	return err == nil && !isWALFormat(stored.Format)
 }
 
 // SetWALActive durably records whether the WAL may hold unflushed writes. It is called once, after
@@ -78,15 +83,18 @@ func (s *Store) SetWALActive(active bool) error {
 
 // currentFormat returns the format to record in the NODE file.
 func (s *Store) currentFormat(n storage.Node) int {
-	if s.walActive && s.options.WAL != nil && !s.closed {
-		return walFormat
+	switch format := s.requiredFormat(n); {
+	case !s.walActive || s.options.WAL == nil || s.closed:
+		return format
+	case format == extentFormat:
+		return extentWALFormat
 	}
-	return formatOf(n)
+	return walFormat
 }
 
 // clearWALFormat restores the regular format on close, if the WAL is fully flushed.
 func (s *Store) clearWALFormat() error {
-	if s.identityFormat != walFormat || s.floor.number > s.version {
+	if !isWALFormat(s.identityFormat) || s.floor.number > s.version {
 		return nil
 	}
 	n, err := readIdentity(s.options.Dir)
@@ -141,7 +149,7 @@ func (s *Store) WriteAtVersion(number uint64, appends []storage.Append, n *stora
 	if err := s.write(number, appends, n); err != nil || n == nil {
 		return err
 	}
-	return s.updateIdentityFile(*n)
+	return s.afterNodeCommit(*n)
 }
 
 // RaiseFloor records that all versions up to number are durable in the WAL.
@@ -165,9 +173,10 @@ func EqualExceptVersions(a, b storage.Node) bool {
 	return reflect.DeepEqual(withoutVersions(a), withoutVersions(b))
 }
 
-// NeedsReclaim reports whether Reclaim would write a transaction.
+// NeedsReclaim reports whether Reclaim has work to do. It starts a maintenance job if one is due.
 func (s *Store) NeedsReclaim() bool {
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	return s.hasPendingCleanup() || s.idleReclaimDue() && !s.reclaim.isGCRunning()
+	s.startMaintenance()
+	return s.hasPendingCleanup() || s.maintenance.job != nil || s.idleReclaimDue() && !s.reclaim.isGCRunning()
 }

@@ -8,8 +8,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/badger/files"
-	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // plannedAppend is a validated append with the replica record before and after it.
@@ -33,60 +31,90 @@ func (s *Store) Write(appends []storage.Append) error {
 // write commits appends and the optional node record n as version number. The caller must have
 // called acquireDB and hold s.writer.
 func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) error {
-	steps, after, cost, err := s.planAppends(appends)
+	steps, updates, cost, err := s.planAppends(appends)
 	if err != nil {
 		return err
 	}
-	s.scratch.reset()
-	coldKeys, coldBytes := coldEntries(steps)
-	var cold files.PageRange
-	if !s.reclaim.isGCRunning() { // GC also writes to the value log, and cannot start until this write ends
-		cold = s.prefill.Prepare(valueLogBytes(steps), coldBytes)
-	}
-	deleteBudget := maxTruncateKeys
-	err = s.commitAtVersion(number, func(txn *badger.Txn) error {
+	return s.commitUpdates(number, updates, func(txn *badger.Txn) error {
 		if n != nil {
-			if err := putNode(txn, *n); err != nil {
+			if err := s.putNode(txn, *n); err != nil {
 				return err
 			}
 		}
 		for i := range steps {
-			if err := s.putAppend(txn, &steps[i], &deleteBudget); err != nil {
+			if err := s.putAppend(txn, &steps[i]); err != nil {
 				a := steps[i].State
 				return fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", a.Replica, a.RaftGroup, err)
 			}
 		}
-		defer compat.WriteLast(txn, coldKeys)
-		return s.addWriteCleanup(txn, after, deletionBudget(int(number-s.version), len(steps), cost))
-	}, func() { s.publish(after) })
+		return s.addCleanup(txn, updates, deletionBudget(int(number-s.version), len(steps), cost), padWriteKeys)
+	})
+}
+
+// commitUpdates commits the updates, the result of a finished maintenance job and the changes made
+// by f as version number. New extents are synced first, so the index never refers to missing data.
+func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*badger.Txn) error) error {
+	if err := s.checkWritable(); err != nil {
+		return err
+	}
+	var batch extentBatch
+	if s.extents.enabled {
+		minBytes := directThreshold(updates)
+		for r, u := range updates {
+			s.placeEntries(r, u, minBytes, &batch)
+		}
+	}
+	refs, err := batch.write(s.extents.direct)
+	if err != nil {
+		return fmt.Errorf("storage/badger: %w", err)
+	}
+	refs = append(refs, s.applyMaintenance(updates)...)
+	s.scratch.reset()
+	if !s.reclaim.isGCRunning() { // GC also writes to the value log, and cannot start until this write ends
+		s.prefill.Prepare(valueLogBytes(updates))
+	}
+	err = s.commitAtVersion(number, func(txn *badger.Txn) error {
+		for _, x := range refs {
+			if err := txn.Set(x.key(), x.value()); err != nil {
+				return fmt.Errorf("storage/badger: index extent of replica %d: %w", x.replica, err)
+			}
+		}
+		for r, u := range updates {
+			if err := s.putUpdate(txn, r, u); err != nil {
+				return fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", r, u.after.State.RaftGroup, err)
+			}
+		}
+		return f(txn)
+	}, func() { s.publish(updates) })
 	if err != nil {
 		return err
 	}
-	s.evictor.Add(cold)
+	for r, u := range updates {
+		s.queuePacking(r, u.after)
+	}
 	s.reclaim.afterCommit(s)
+	s.startMaintenance()
 	return nil
 }
 
-// planAppends validates all appends before any is applied. It also returns the resulting records
-// and the total cost.
+// planAppends validates all appends before any is applied. It also returns their net effect and
+// total cost.
 func (s *Store) planAppends(
 	appends []storage.Append,
-) (_ []plannedAppend, _ map[storage.ReplicaID]replicaRecord, cost storage.Cost, _ error) {
+) (_ []plannedAppend, _ replicaUpdates, cost storage.Cost, _ error) {
 	steps := make([]plannedAppend, len(appends))
-	after := make(map[storage.ReplicaID]replicaRecord, len(appends))
+	updates := make(replicaUpdates, len(appends))
 	for i := range appends {
 		a := &appends[i]
 		r := a.State.Replica
-		before, ok := after[r]
-		if !ok {
-			before = s.lookupRecord(r) // no lock needed: only the writer modifies records
-		}
-		p, err := planAppend(a, before)
+		u := s.updateFor(updates, r)
+		p, err := planAppend(a, u.after)
 		if err != nil {
 			return nil, nil, cost, fmt.Errorf("storage/badger: replica %d of Raft group %d: %w",
 				r, a.State.RaftGroup, err)
 		}
-		steps[i], after[r] = p, p.after
+		steps[i] = p
+		u.merge(&p)
 		cost = cost.Plus(a.Cost())
 	}
 	if !cost.Fits() {
@@ -95,11 +123,11 @@ func (s *Store) planAppends(
 				"limits of %d keys and %d bytes",
 				storage.ErrInvalidAppend, cost.Keys, cost.Bytes, storage.MaxKeys, storage.MaxBytes)
 	}
-	return steps, after, cost, nil
+	return steps, updates, cost, nil
 }
 
 func planAppend(a *storage.Append, before replicaRecord) (p plannedAppend, err error) {
-	p = plannedAppend{Append: a, before: before, after: replicaRecord{chunks: before.chunks}}
+	p = plannedAppend{Append: a, before: before, after: before}
 	if p.after.ReplicaStatus, err = before.AfterAppend(a); err != nil {
 		return p, err
 	}
@@ -114,72 +142,42 @@ func planAppend(a *storage.Append, before replicaRecord) (p plannedAppend, err e
 	return p, err
 }
 
-// putAppend adds p to txn. deleteBudget is the remaining number of truncated keys that txn may
-// delete.
-func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend, deleteBudget *int) error {
-	r := p.State.Replica
+// putUpdate adds a replica's record and new loose entries to txn.
+func (s *Store) putUpdate(txn *badger.Txn, r storage.ReplicaID, u *replicaUpdate) error {
+	s.queueObsoleteEntries(r, u)
+	if !u.after.Known { // removed, or suspect because its record is missing
+		return nil
+	}
+	g := u.after.State.Generation
+	return errors.Join(s.putEntries(txn, r, g, u.added[0]), s.putEntries(txn, r, g+1, u.added[1]),
+		txn.Set(replicaKey('H', r), encodeRecord(u.after)))
+}
+
+// putAppend adds the checkpoint or removal in p to txn, and updates the replica's size.
+func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend) error {
 	switch {
 	case p.after.Removed:
 		return s.putRemoval(txn, p)
-	case p.Quarantine && !p.before.Known: // the missing record already makes the replica suspect
-		return nil
 	case p.Quarantine:
-		return txn.Set(replicaKey('H', r), encodeRecord(p.after))
+		return nil
 	}
-	g := p.State.Generation
-	w := s.sizes.forReplica(r, g)
+	w := s.sizes.forReplica(p.State.Replica, p.State.Generation)
 	w.log.addEntries(p.Entries)
 	w.next.addEntries(p.NextEntries)
-	if err := errors.Join(s.putEntries(txn, r, g, p.Entries), s.putEntries(txn, r, g+1, p.NextEntries)); err != nil {
-		return err
+	if p.chunks == nil {
+		return nil
 	}
-	if err := s.truncate(txn, p, deleteBudget); err != nil {
-		return err
-	}
-	trimmed := trimmedRange(p.before, p.after)
-	if trimmed.generation == w.generation {
-		trimmed.bytes = w.log.bytesBetween(trimmed.from-1, trimmed.to-1)
-	}
-	s.queueDeletion(trimmed)
-	s.queueDeletion(abandonedRanges(p.before, p.after)...)
-	if p.chunks != nil {
-		w.checkpoint = sizeOfChunks(p.chunks)
-		if err := putChunks(txn, r, p.chunks, p.before.chunks); err != nil {
-			return err
-		}
-	}
-	return txn.Set(replicaKey('H', r), encodeRecord(p.after))
+	w.checkpoint = sizeOfChunks(p.chunks)
+	return putChunks(txn, p.State.Replica, p.chunks, p.before.chunks)
 }
 
 func (s *Store) putEntries(txn *badger.Txn, r storage.ReplicaID, generation uint32, entries []*raftpb.Entry) error {
 	for _, e := range entries {
 		value := encodeEntry(s.scratch.alloc(sealBytes+entryHeaderBytes+len(e.Data)), e)
-		s.reclaim.observeEntrySize(len(value))
 		if err := txn.Set(entryKey(r, generation, e.GetIndex()), value); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// maxTruncateKeys is the maximum number of truncated keys that one Write deletes immediately. The
-// rest are unreadable and are deleted later, unless the log reuses them.
-const maxTruncateKeys = 2000
-
-// truncate deletes the entries above the replica's new last index.
-func (s *Store) truncate(txn *badger.Txn, p *plannedAppend, deleteBudget *int) error {
-	before, after := p.before.State, p.State
-	if !p.before.Known || before.Generation != after.Generation {
-		return nil
-	}
-	from, to := max(after.Last.Index, before.Start.Index)+1, before.Last.Index+1
-	for ; from < to && *deleteBudget > 0; from++ {
-		if err := txn.Delete(entryKey(after.Replica, after.Generation, from)); err != nil {
-			return err
-		}
-		*deleteBudget--
-	}
-	s.queueDeletion(keyRange{replica: after.Replica, generation: after.Generation, from: from, to: to})
 	return nil
 }
 
@@ -196,15 +194,18 @@ func (s *Store) putRemoval(txn *badger.Txn, p *plannedAppend) error {
 	if err := deleteChunks(txn, r, 0, p.before.chunks); err != nil {
 		return err
 	}
-	s.queueDeletion(trimmedRange(p.before, p.after))
-	s.queueDeletion(abandonedRanges(p.before, p.after)...)
+	if s.extents.enabled {
+		s.queueReleaseAll(r)
+	}
 	s.releaseQuarantined(r)
 	return txn.Set(replicaKey('X', r), sealValue(newValueBuffer(0)))
 }
 
 // publish installs durable records in memory. The caller must hold s.mu.
-func (s *Store) publish(after map[storage.ReplicaID]replicaRecord) {
-	for r, h := range after {
+func (s *Store) publish(updates replicaUpdates) {
+	for r, u := range updates {
+		h := u.after
+		s.sizes.loose += h.looseBytes - u.before.looseBytes
 		s.records[r] = h
 		s.sizes.updateTotal(r, h)
 		switch _, known := s.suspect[r]; {
@@ -219,9 +220,9 @@ func (s *Store) publish(after map[storage.ReplicaID]replicaRecord) {
 }
 
 // valueLogBytes returns a lower bound on the bytes that a Write adds to the value log.
-func valueLogBytes(steps []plannedAppend) (bytes int64) {
-	for i := range steps {
-		for _, entries := range [...][]*raftpb.Entry{steps[i].Entries, steps[i].NextEntries} {
+func valueLogBytes(updates replicaUpdates) (bytes int64) {
+	for _, u := range updates {
+		for _, entries := range u.added {
 			for _, e := range entries {
 				if n := sealBytes + entryHeaderBytes + len(e.Data); n >= valueThreshold {
 					bytes += int64(n)
@@ -230,25 +231,6 @@ func valueLogBytes(steps []plannedAppend) (bytes int64) {
 		}
 	}
 	return bytes
-}
-
-// minColdEntryBytes is the minimum size of an entry that is evicted from the page cache. Smaller
-// entries are slow to read from disk, and coordinators load them on failover.
-const minColdEntryBytes = 8 << 10
-
-// coldEntries returns the keys and total size of the entries that may be evicted from the page
-// cache.
-func coldEntries(steps []plannedAppend) (keys [][]byte, bytes int64) {
-	for i := range steps {
-		a := steps[i].Append
-		for _, e := range a.Entries {
-			if a.Cold && len(e.Data) >= minColdEntryBytes {
-				keys = append(keys, entryKey(a.State.Replica, a.State.Generation, e.GetIndex()))
-				bytes += int64(sealBytes + entryHeaderBytes + len(e.Data))
-			}
-		}
-	}
-	return keys, bytes
 }
 
 // maxScratchBytes is the maximum scratch buffer size retained between writes.

@@ -91,6 +91,12 @@ func copyDir(t *testing.T, from string) (dir string) {
 		t.Fatal(err)
 	}
 	for _, f := range all {
+		if f.IsDir() {
+			if err := os.Rename(copyDir(t, filepath.Join(from, f.Name())), filepath.Join(dir, f.Name())); err != nil {
+				t.Fatal(err)
+			}
+			continue
+		}
 		src, err := os.Open(filepath.Join(from, f.Name()))
 		if err != nil {
 			t.Fatal(err)

@@ -162,11 +162,16 @@ func applyStep(t *testing.T, model *memory.Store, step uint64) {
 	}
 }
 
+// upgradeStep enables extents. The earlier steps leave more than one value log file to be packed
+// and reclaimed during fault injection.
+const upgradeStep = 62
+
 // randomStep returns an operation that is determined by the step number and the model's state.
 func randomStep(model *memory.Store, step uint64) func(storage.Store) error {
 	random := rand.New(rand.NewPCG(step, 7))
-	if step == 1 || random.IntN(12) == 0 {
+	if step == 1 || step == upgradeStep || random.IntN(12) == 0 {
 		n := storage.Node{NodeID: 3, Incarnation: 7 + step/1000, Peers: map[storage.NodeID]storage.Run{}}
+		n.Extents = step >= upgradeStep
 		for id := range storage.NodeID(4 + step/500%4*40) {
 			n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63, Number: 3, DurableVersion: step << 40}
 		}

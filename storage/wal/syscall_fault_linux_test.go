@@ -328,6 +328,8 @@ var regressionFaults = []fault{
 	{kind: "munmap N.mem", number: 2, errno: unix.ENOMEM},
 	{kind: "pwrite commit-N.log", number: 9, errno: unix.EIO},
 	{kind: "ftruncate N.mem", number: 2, errno: unix.ENOSPC},
+	{kind: "pwrite N.ext", number: 2, always: true, errno: unix.ENOSPC},
+	{kind: "fsync N.ext", number: 2, errno: unix.EIO},
 }
 
 // A second fault occurs while opening and closing the store left by a first fault.

@@ -60,20 +60,11 @@ func (n *Node) requireStopped(action string) {
 	}
 }
 
-// FlipNewest flips one bit of a log entry in the newest value log file that contains an entry. It
-// selects the middle of the file, because a kill may have left the tail incomplete. The node must
-// be stopped.
-func (n *Node) FlipNewest() BitFlip {
+// FlipExtent flips one bit in the first extent of the oldest extent file. The node must be stopped.
+func (n *Node) FlipExtent() BitFlip {
 	n.t.Helper()
 	n.requireStopped("damaged")
-	files := n.storeFiles("*.vlog")
-	for i := len(files) - 1; i >= 0; i-- {
-		if at, ok := findLiveEntryOffset(files[i]); ok {
-			return n.flipBit(files[i], at, 3)
-		}
-	}
-	n.t.Fatalf("node %d has no entry in %v", n.ID, files)
-	return BitFlip{}
+	return n.flipBit(n.storeFiles("extents/*.ext")[0], 1000, 3)
 }
 
 // BitFlip is the location of a flipped bit.
@@ -92,8 +83,13 @@ func (f BitFlip) String() string {
 func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 	n.t.Helper()
 	var files []string
-	for _, f := range n.storeFiles(pattern) {
-		if name := filepath.Base(f); name != "BALLAST" && name != "LOCK" && writtenSize(n, f) > 0 {
+	candidates := n.storeFiles(pattern)
+	if pattern == "*" {
+		candidates = append(candidates, n.extentFiles()...)
+	}
+	for _, f := range candidates {
+		if name := filepath.Base(f); name != "BALLAST" && name != "LOCK" && name != "extents" &&
+			writtenSize(n, f) > 0 {
 			files = append(files, f)
 		}
 	}
@@ -104,10 +100,11 @@ func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 	return n.flipBit(f, random.Int64N(writtenSize(n, f)), random.IntN(8))
 }
 
-// FlipAt flips one bit in the first occurrence of text in the value log.
+// FlipAt flips one bit in the first occurrence of text in the extent files, or else in the value
+// log.
 func (n *Node) FlipAt(text string) BitFlip {
 	n.t.Helper()
-	for _, f := range n.storeFiles("*.vlog") {
+	for _, f := range append(n.extentFiles(), n.storeFiles("*.vlog")...) {
 		content, err := os.ReadFile(f)
 		if err != nil {
 			n.t.Fatal(err)
@@ -116,7 +113,7 @@ func (n *Node) FlipAt(text string) BitFlip {
 			return n.flipBit(f, int64(at+len(text)/2), 3)
 		}
 	}
-	n.t.Fatalf("value log of node %d does not contain %q", n.ID, text)
+	n.t.Fatalf("store of node %d does not contain %q", n.ID, text)
 	return BitFlip{}
 }
 
@@ -139,6 +136,12 @@ func (n *Node) QuarantinedStores() []string {
 		n.t.Fatal(err)
 	}
 	return found
+}
+
+// extentFiles returns the node's extent files, oldest first.
+func (n *Node) extentFiles() []string {
+	files, _ := filepath.Glob(filepath.Join(n.Data(), "store", "extents", "*.ext")) // fails only for a bad pattern
+	return files
 }
 
 func (n *Node) storeFiles(pattern string) []string {

@@ -84,14 +84,14 @@ func mapsOf(path string) (found []mapping) {
 // prefetchChunkBytes is the size of one readahead request. The kernel truncates larger requests.
 const prefetchChunkBytes = 512 << 10
 
-// prefetchRange starts reading a file range into the page cache.
-func prefetchRange(f *os.File, offset, n int64) {
+// PrefetchRange starts reading a file range into the page cache.
+func PrefetchRange(f *os.File, offset, n int64) {
 	for ; n > 0; offset, n = offset+prefetchChunkBytes, n-prefetchChunkBytes {
 		_ = unix.Fadvise(int(f.Fd()), offset, min(n, prefetchChunkBytes), unix.FADV_WILLNEED)
 	}
 }
 
-// evictRange drops the clean, unmapped pages of a file range from the page cache.
-func evictRange(f *os.File, offset, n int64) {
+// EvictRange drops the clean, unmapped pages of a file range from the page cache.
+func EvictRange(f *os.File, offset, n int64) {
 	_ = unix.Fadvise(int(f.Fd()), offset, n, unix.FADV_DONTNEED)
 }

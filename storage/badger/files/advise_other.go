@@ -8,7 +8,8 @@ const canAdvise = false
 
 func setRandomAccess(string, bool) {}
 
-func prefetchRange(*os.File, int64, int64) {}
+// PrefetchRange is a no-op on this platform.
+func PrefetchRange(*os.File, int64, int64) {}
 
 // releasePages is a no-op on this platform.
 func releasePages([]byte) {}
@@ -18,4 +19,5 @@ func mincore(_, _ []byte) bool { return false }
 
 func populatePages([]byte) bool { return false }
 
-func evictRange(*os.File, int64, int64) {}
+// EvictRange is a no-op on this platform.
+func EvictRange(*os.File, int64, int64) {}

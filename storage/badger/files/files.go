@@ -52,7 +52,7 @@ func IsMemtableSealed(memtable string) bool {
 func SizeOf(dir, pattern string) (n int64) {
 	files, _ := List(dir, pattern)
 	for _, f := range files {
-		n += allocatedBytes(f)
+		n += AllocatedBytes(f)
 	}
 	return n
 }

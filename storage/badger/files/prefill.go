@@ -27,34 +27,22 @@ const (
 
 var zeros [1 << 20]byte
 
-// Prepare allocates pages for a Write that adds at least bytes to the value log. It returns the
-// approximate range of the last cold bytes. All earlier writes must be synced. Errors are ignored,
-// because Badger will encounter and report them.
-func (p *Prefiller) Prepare(bytes, cold int64) PageRange {
+// Prepare allocates pages for a Write that adds at least bytes to the value log. All earlier writes
+// must be synced. Errors are ignored, because Badger will encounter and report them.
+func (p *Prefiller) Prepare(bytes int64) {
 	if bytes < minPrefillBytes || !p.advisor.enabled || !p.openActiveFile() {
-		return PageRange{}
+		return
 	}
 	hole, size := p.nextHole()
 	// The write starts in the page before the hole. Its last page may be partial and is left to a
 	// page fault.
 	end := min((hole-pageBytes+1+bytes)/pageBytes*pageBytes, size/pageBytes*pageBytes)
-	coldStart := min((hole+bytes-cold+pageBytes-1)/pageBytes*pageBytes, end)
-	// Fill the hot and cold parts separately, because the kernel evicts only whole folios.
-	if p.hole = hole; !p.writeZeros(coldStart) || !p.writeZeros(end) {
-		return PageRange{}
-	}
-	return PageRange{File: uint32(p.advisor.newest[valueLog]), From: coldStart, To: end}
-}
-
-// writeZeros fills the hole up to end and reports whether it succeeded.
-func (p *Prefiller) writeZeros(end int64) bool {
-	for p.hole < end {
+	for p.hole = hole; p.hole < end; {
 		n, err := p.file.WriteAt(zeros[:min(end-p.hole, int64(len(zeros)))], p.hole)
 		if p.hole += int64(n); err != nil {
-			return false
+			return
 		}
 	}
-	return true
 }
 
 // openActiveFile opens the active value log file if necessary and reports whether it succeeded.

@@ -56,7 +56,7 @@ func TestPrefillAllocatesWithoutChangingData(t *testing.T) {
 				}
 				p, path := newSparsePrefiller(t, prefix, size)
 				before, _ := p.nextHole()
-				p.Prepare(bytes, bytes/3)
+				p.Prepare(bytes)
 				checkFileUnchanged(t, path, prefix, size)
 				p.hole = 0
 				after, _ := p.nextHole()
@@ -73,18 +73,18 @@ func TestPrefillAllocatesWithoutChangingData(t *testing.T) {
 
 func TestPrefillFollowsTheValueLog(t *testing.T) {
 	p, first := newSparsePrefiller(t, nil, 1<<20)
-	p.Prepare(512<<10, 0)
+	p.Prepare(512 << 10)
 	q, second := newSparsePrefiller(t, []byte("x"), 1<<20)
 	q.Close()
 	p.advisor.current[valueLog] = second
-	p.Prepare(512<<10, 0)
+	p.Prepare(512 << 10)
 	if hole, _ := p.nextHole(); p.file.Name() != second || hole < 500<<10 {
 		t.Errorf("%s is prepared to %d, want %s", p.file.Name(), hole, second)
 	}
 	checkFileUnchanged(t, first, nil, 1<<20)
 	checkFileUnchanged(t, second, []byte("x"), 1<<20)
 	p.advisor.current[valueLog] = filepath.Join(t.TempDir(), "none")
-	if p.Prepare(512<<10, 0); p.file != nil {
+	if p.Prepare(512 << 10); p.file != nil {
 		t.Error("Prefiller has an open file for a nonexistent path")
 	}
 }

@@ -60,8 +60,8 @@ func nextDescriptor() (int, error) {
 	return d, err
 }
 
-// allocatedBytes returns the disk space used by a file, or 0 if it does not exist.
-func allocatedBytes(path string) int64 {
+// AllocatedBytes returns the disk space used by a file, or 0 if it does not exist.
+func AllocatedBytes(path string) int64 {
 	var stat unix.Stat_t
 	if unix.Stat(path, &stat) != nil {
 		return 0

@@ -26,6 +26,7 @@ func DescriptorLimit() int { return 0 }
 
 func nextDescriptor() (int, error) { return 0, errWindows }
 
-func allocatedBytes(string) int64 { return 0 }
+// AllocatedBytes returns 0 on Windows.
+func AllocatedBytes(string) int64 { return 0 }
 
 func nextData(*os.File, int64) (int64, error) { return 0, errWindows }

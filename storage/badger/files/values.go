@@ -61,7 +61,7 @@ func (l *ValueLogReader) Read(v ValueLocation, b []byte) error {
 // Prefetch starts reading v into the page cache.
 func (l *ValueLogReader) Prefetch(v ValueLocation) {
 	if canAdvise && l.open(v.File) == nil {
-		prefetchRange(l.file, v.Offset, int64(v.Bytes))
+		PrefetchRange(l.file, v.Offset, int64(v.Bytes))
 	}
 }
 

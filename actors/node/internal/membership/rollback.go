@@ -134,6 +134,7 @@ func (m *Manager) updateRecord(change func(*storage.Node)) error {
 	change(&id)
 	id.Peers = m.peerRuns.snapshot()
 	id.Extended = id.Extended || m.nodeCtx.Image().AtLevelExtended()
+	id.Extents = id.Extents || m.nodeCtx.Image().AtLevel7()
 	version := m.Disk.DurableVersion()
 	if err := m.Disk.WriteNode(id); err != nil {
 		return fmt.Errorf("write the node's record: %w", err)
@@ -150,16 +151,22 @@ func (m *Manager) MarkIDsSkipped() {
 	}
 }
 
-// PreventDowngrade waits until the cluster reaches the extended feature level and then marks the
-// disk, so that older versions do not open it. They would treat the metadata as corrupt and discard
-// it.
+// PreventDowngrade marks the disk when the cluster reaches a feature level that changes the stored
+// data, so that older versions do not open it. They would treat the data as corrupt and discard it.
 func (m *Manager) PreventDowngrade() {
-	extended := func() bool { return m.nodeCtx.Image().AtLevelExtended() }
-	if m.nodeCtx.WaitUntil(m.nodeCtx.Context, &m.nodeCtx.ImageChanged, extended) != nil ||
-		m.nodeCtx.Identity().Extended {
-		return
+	outdated := func() bool {
+		id, image := m.nodeCtx.Identity(), m.nodeCtx.Image()
+		return !id.Extended && image.AtLevelExtended() || !id.Extents && image.AtLevel7()
 	}
-	m.RewriteRecord()
+	for !m.nodeCtx.Identity().Extents {
+		if m.nodeCtx.WaitUntil(m.nodeCtx.Context, &m.nodeCtx.ImageChanged, outdated) != nil {
+			return
+		}
+		if err := m.updateRecord(func(*storage.Node) {}); err != nil {
+			m.nodeCtx.FatalUnlessStopping(err)
+			return
+		}
+	}
 }
 
 // RewriteRecord persists the node record with the peers' latest runs. A failure is fatal.

@@ -34,9 +34,7 @@ type layout struct {
 	lock     field[sync.RWMutex]
 	mmapFile field[*z.MmapFile]
 	// Txn
-	db              field[*badger.DB]
-	pendingWrites   field[map[string]*badger.Entry]
-	duplicateWrites field[[]*badger.Entry]
+	db field[*badger.DB]
 	// Item
 	meta field[byte]
 	vptr field[[]byte]
@@ -54,8 +52,6 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 		l.manifest.resolve(db, "manifest", "*badger.manifestFile"),
 		l.vlog.resolve(db, "vlog", "badger.valueLog"),
 		l.db.resolve(txn, "db"),
-		l.pendingWrites.resolve(txn, "pendingWrites"),
-		l.duplicateWrites.resolve(txn, "duplicateWrites"),
 		l.meta.resolve(item, "meta"),
 		l.vptr.resolve(item, "vptr"),
 		l.txn.resolve(item, "txn"),

@@ -86,19 +86,3 @@ func ForEachSealedMapping(db *badger.DB, f func(mapping []byte)) {
 		}
 	}
 }
-
-// WriteLast places the values of keys after the transaction's other values in the value log, in the
-// given order. Unknown keys are ignored. The caller must not access the keys in txn afterwards.
-//
-// Badger commits the pendingWrites map in random order, followed by the duplicateWrites slice. At
-// least one key remains in the map, because Badger skips the commit if the map is empty.
-func WriteLast(txn *badger.Txn, keys [][]byte) {
-	v := reflect.ValueOf(txn)
-	unordered, last := *fields.pendingWrites.addr(v), fields.duplicateWrites.addr(v)
-	for _, key := range keys {
-		if e, ok := unordered[string(key)]; ok && len(unordered) > 1 {
-			delete(unordered, string(key))
-			*last = append(*last, e)
-		}
-	}
-}

@@ -1,0 +1,347 @@
+package badger
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dgraph-io/badger/v4"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
+	"github.com/troupe-mq/troupe/storage/storagetest"
+)
+
+func openWithExtents(t *testing.T, dir string) *Store {
+	t.Helper()
+	s := mustOpen(t, dir)
+	if err := s.WriteNode(storage.Node{NodeID: 1, Extents: true}); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// indexedExtents returns the index records of replica r, or of all replicas if r is 0.
+func indexedExtents(t *testing.T, s *Store, r storage.ReplicaID) (refs []extentRef) {
+	t.Helper()
+	err := s.view(s.DurableVersion(), func(txn *badger.Txn) error {
+		return scanKeys(txn, []byte{'E'}, nil, func(item *badger.Item) bool {
+			x, err := decodeExtentRef(item)
+			if err != nil {
+				t.Error(err)
+			} else if r == 0 || x.replica == r {
+				refs = append(refs, x)
+			}
+			return true
+		})
+	})
+	if err != nil {
+		t.Error(err)
+	}
+	return refs
+}
+
+func extentPath(dir string, x extentRef) string {
+	return filepath.Join(dir, extentDirName, extent.FileName(x.at.File))
+}
+
+// checkNoLeaks finishes all cleanup, and checks that the keys and retained extents match the logs.
+func checkNoLeaks(t *testing.T, s *Store) (err error) {
+	for more := true; more && err == nil; {
+		more, err = s.Reclaim()
+	}
+	var indexed int64
+	for _, x := range indexedExtents(t, s, 0) {
+		indexed += int64(x.at.Bytes+4095) &^ 4095
+		if _, live := s.records[x.replica].spanOf(x.span); !live && s.suspect[x.replica] == nil {
+			err = errors.Join(err, fmt.Errorf("obsolete extent %+v is indexed", x))
+		}
+	}
+	if retained := s.extents.dir.Usage().Live; retained != indexed {
+		err = errors.Join(err, fmt.Errorf("%d bytes are retained, but %d are indexed", retained, indexed))
+	}
+	for r, h := range s.records {
+		want := 0
+		for _, loose := range h.looseRanges() {
+			want += int(loose.count())
+		}
+		if got := countEntryKeys(t, s, r); got != want && !h.Suspect {
+			err = errors.Join(err, fmt.Errorf("replica %d has %d entry keys, want %d", r, got, want))
+		}
+	}
+	return err
+}
+
+// auditedStore checks for leaks on about half of the calls to Close. The other calls interrupt the
+// cleanup.
+type auditedStore struct {
+	*Store
+	t *testing.T
+}
+
+func (s auditedStore) Close() error {
+	if !s.closed && s.DurableVersion()%2 == 0 {
+		if err := checkNoLeaks(s.t, s.Store); err != nil {
+			s.t.Error(err)
+		}
+	}
+	return s.Store.Close()
+}
+
+func TestContractWithExtents(t *testing.T) {
+	storagetest.Run(t, func(dir string) (storage.Store, error) {
+		s, err := Open(testOptions(t, dir))
+		if err != nil {
+			return nil, err
+		}
+		s.enableExtents() // the contract requires a store without a node record
+		return auditedStore{s, t}, nil
+	})
+}
+
+// readLog returns all entries of a replica, using reads of maxBytes.
+func readLog(t *testing.T, s *Store, r storage.ReplicaID, maxBytes uint64) (all []*raftpb.Entry) {
+	t.Helper()
+	state := s.ReplicaStatus(r).State
+	for next := state.Start.Index + 1; next <= state.Last.Index; {
+		entries, err := s.Entries(r, next, state.Last.Index+1, maxBytes)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all, next = append(all, entries...), next+uint64(len(entries))
+	}
+	return all
+}
+
+func checkLog(t *testing.T, s *Store, r storage.ReplicaID, want []*raftpb.Entry) {
+	t.Helper()
+	got := readLog(t, s, r, 100_000)
+	if len(s.SuspectReplicas()) > 0 || !slices.EqualFunc(got, want, func(a, b *raftpb.Entry) bool {
+		return a.GetIndex() == b.GetIndex() && bytes.Equal(a.Data, b.Data)
+	}) {
+		t.Fatalf("replica %d: %d entries differ from the %d written; suspect: %v",
+			r, len(got), len(want), s.SuspectReplicas())
+	}
+}
+
+// writeDistinct writes n entries whose data differs from that of other writes.
+func writeDistinct(t *testing.T, s *Store, l *logGenerator, n, size int) []*raftpb.Entry {
+	t.Helper()
+	l.data = bytes.Repeat([]byte{byte(s.DurableVersion() + 1)}, size)
+	a := l.nextAppend(n)
+	mustWrite(t, s, a)
+	return a.Entries
+}
+
+// The upgrade is repeatedly interrupted between writing extents and indexing them.
+func TestUpgradePacksExistingEntries(t *testing.T) {
+	dir := t.TempDir()
+	s, l := mustOpen(t, dir), newLogGenerator(1, 1<<40, 0)
+	var want []*raftpb.Entry
+	for i := range 10 {
+		want = append(want, writeDistinct(t, s, l, 500, []int{100, 8000}[i%2])...)
+	}
+	reclaimAll(t, s)
+	if _, err := os.Stat(filepath.Join(dir, extentDirName)); err == nil ||
+		len(encodeRecord(s.records[1])) != sealBytes+8*recordWords {
+		t.Fatal("the format changed before the upgrade")
+	}
+	for range 2 {
+		mustClose(t, s)
+		s = openWithExtents(t, dir)
+		for range 2 {
+			want = append(want, writeDistinct(t, s, l, 1, minDirectBytes)...)
+			checkLog(t, s, 1, want)
+			<-s.maintenance.job.done
+		}
+	}
+	defer mustClose(t, s)
+	if err := checkNoLeaks(t, s); err != nil || countEntryKeys(t, s, 1) != 0 || len(s.records[1].spans) != 1 {
+		t.Errorf("got layout %v and error %v, want one span and no entry keys", s.records[1].layout, err)
+	}
+	checkLog(t, s, 1, want)
+}
+
+// Both copies of the format must exceed 3, the highest format of builds without extents.
+func TestExtentFormatIsPermanent(t *testing.T) {
+	dir := t.TempDir()
+	mustClose(t, openWithExtents(t, dir))
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
+	var stored uint32
+	err := errors.Join(s.WriteNode(storage.Node{NodeID: 1}),
+		s.view(s.DurableVersion(), func(txn *badger.Txn) (err error) {
+			stored, err = readFormat(txn)
+			return err
+		}))
+	if file, _ := readIdentityFile(dir); err != nil || stored != 4 || file.Format != 4 {
+		t.Errorf("got formats %d and %d, %v, want 4", stored, file.Format, err)
+	}
+}
+
+func TestPackingDiscardsReplacedEntries(t *testing.T) {
+	s, l := openWithExtents(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+	defer mustClose(t, s)
+	want := writeDistinct(t, s, l, packEntries, 10)
+	<-s.maintenance.job.done
+	l.state.Last.Index -= 5
+	want = append(want[:packEntries-5], writeDistinct(t, s, l, 5, 10)...)
+	checkLog(t, s, 1, want)
+	if err := checkNoLeaks(t, s); err != nil {
+		t.Error(err)
+	}
+	checkLog(t, s, 1, want)
+}
+
+// Packing is paused, so the log alternates between packed and loose entries.
+func TestLayoutIsBoundedAndReadableOnLowDisk(t *testing.T) {
+	o := testOptions(t, t.TempDir())
+	mustClose(t, openWithExtents(t, o.Dir))
+	o.Watermarks.FreePercent = 100
+	s, err := Open(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mustClose(t, s)
+	l := newLogGenerator(1, 1<<40, 0)
+	var want []*raftpb.Entry
+	for i := range 3 * maxLooseRanges {
+		want = append(want, writeDistinct(t, s, l, 2, []int{2000, 20_000}[i%2])...)
+	}
+	reclaimAll(t, s)
+	if n := len(s.records[1].spans); n != maxLooseRanges {
+		t.Errorf("got %d spans, want %d", n, maxLooseRanges)
+	}
+	for lo := range 4 {
+		var size uint64
+		for n := 1; n < 10; n++ {
+			size += uint64(len(want[lo+n-1].Data))
+			for limit, count := range map[uint64]int{size: n, size - 1: max(n-1, 1)} {
+				if got, err := s.Entries(1, 11+uint64(lo), l.state.Last.Index, limit); len(got) != count {
+					t.Fatalf("read %d bytes at %d: got %d entries, %v, want %d", limit, lo, len(got), err, count)
+				}
+			}
+		}
+	}
+	checkLog(t, s, 1, want)
+}
+
+// Each truncation adds a span, until the replica record moves to the value log.
+func TestLayoutSurvivesManyTruncations(t *testing.T) {
+	dir := t.TempDir()
+	s, l := openWithExtents(t, dir), newLogGenerator(1, 1<<40, 0)
+	var want []*raftpb.Entry
+	for range 50 {
+		want = append(want, writeDistinct(t, s, l, 2, minDirectBytes/2)[0])
+		l.state.Last.Index--
+	}
+	want = append(want, writeDistinct(t, s, l, 1, 10)...)
+	mustClose(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
+	checkLog(t, s, 1, want)
+	if n := len(encodeRecord(s.records[1])); n < valueThreshold {
+		t.Errorf("record has %d bytes, want at least %d", n, valueThreshold)
+	}
+}
+
+// dirWithExtents returns a store of three replicas and the three extents of replica 2. Each replica
+// has its own file.
+func dirWithExtents(t *testing.T) (string, []extentRef) {
+	s := openWithExtents(t, t.TempDir())
+	defer mustClose(t, s)
+	for r := range storage.ReplicaID(3) {
+		l := newLogGenerator(r+1, 1<<40, 0)
+		for range 3 {
+			writeDistinct(t, s, l, 10, 4000)
+		}
+		s.extents.direct.Close()
+	}
+	return s.options.Dir, indexedExtents(t, s, 2)
+}
+
+func flipExtentBit(dir string, x extentRef, offset int) error {
+	content, err := os.ReadFile(extentPath(dir, x))
+	if err != nil {
+		return err
+	}
+	content[int(x.at.Block)<<12+offset] ^= 1
+	return os.WriteFile(extentPath(dir, x), content, 0o600)
+}
+
+func TestExtentLossMakesOnlyAffectedReplicaSuspect(t *testing.T) {
+	deleteKey := func(t *testing.T, dir string, key []byte) error {
+		updateRawDB(t, dir, func(txn *badger.Txn) error { return txn.Delete(key) })
+		return nil
+	}
+	for reason, corrupt := range map[string]func(*testing.T, string, []extentRef) error{
+		".ext is missing": func(_ *testing.T, dir string, x []extentRef) error {
+			return os.Remove(extentPath(dir, x[0]))
+		},
+		"expected at least": func(_ *testing.T, dir string, x []extentRef) error {
+			return os.Truncate(extentPath(dir, x[0]), 50_000)
+		},
+		"checksum mismatch": func(_ *testing.T, dir string, x []extentRef) error {
+			return flipExtentBit(dir, x[2], int(x[2].at.Bytes)-1)
+		},
+		"another extent": func(_ *testing.T, dir string, x []extentRef) error {
+			path := extentPath(dir, x[0])
+			return errors.Join(os.Remove(path), os.Symlink(extent.FileName(1), path))
+		},
+		"entry 21 is missing": func(t *testing.T, dir string, x []extentRef) error {
+			return deleteKey(t, dir, x[1].key())
+		},
+		"record is missing": func(t *testing.T, dir string, _ []extentRef) error {
+			return deleteKey(t, dir, replicaKey('H', 2))
+		},
+	} {
+		t.Run(reason, func(t *testing.T) {
+			dir, refs := dirWithExtents(t)
+			if err := corrupt(t, dir, refs); err != nil {
+				t.Fatal(err)
+			}
+			checkOnlyReplica2Suspect(t, dir, reason)
+		})
+	}
+}
+
+// The flips cover the extent header, the first entry header and entry data.
+func TestExtentBitFlipIsReportedOnRead(t *testing.T) {
+	dir, refs := dirWithExtents(t)
+	s, err := Inspect(dir, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mustClose(t, s)
+	for offset := 0; offset < refs[0].headerBytes()+entryOverheadBytes+3; offset += 3 {
+		flipErr := flipExtentBit(dir, refs[0], offset)
+		_, err := s.Entries(2, 11, 41, 1<<20)
+		if !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "entry 11 of replica 2") {
+			t.Errorf("flip at byte %d: got error %v", offset, err)
+		}
+		_, err = s.Entries(2, 21, 41, 1<<20)
+		if err := errors.Join(flipErr, err, flipExtentBit(dir, refs[0], offset)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestExtentWriteFailurePreservesLog(t *testing.T) {
+	s, l := openWithExtents(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+	defer mustClose(t, s)
+	if err := os.WriteFile(filepath.Join(s.options.Dir, extentDirName), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want := writeDistinct(t, s, l, packEntries, 10)
+	reclaimAll(t, s) // must not retry indefinitely
+	if err := s.Write([]storage.Append{l.nextAppend(2000)}); err == nil || errors.Is(err, storage.ErrCorrupt) {
+		t.Errorf("got error %v, want a write failure", err)
+	}
+	checkLog(t, s, 1, want)
+}

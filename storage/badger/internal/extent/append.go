@@ -1,0 +1,130 @@
+package extent
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/troupe-mq/troupe/storage/badger/files"
+)
+
+const (
+	// MaxCachedColdBytes is the amount of recent cold data that stays in the page cache, for
+	// followers that lag in applying entries and for newly elected leaders. See ADR 60.
+	MaxCachedColdBytes = 32 << 20
+	// maxBufferBytes is the maximum size of the buffer retained between appends.
+	maxBufferBytes = 4 << 20
+)
+
+// Source provides the contents of a new extent.
+type Source struct {
+	Encode func(buf []byte) []byte // appends at least one byte to the empty buffer
+	Cold   bool                    // the extent need not stay in the page cache
+}
+
+// Appender writes extents to its own sequence of files. It never extends a file after a failure or
+// a restart, because the page cache may then differ from the disk (ADR 31). It is not safe for
+// concurrent use.
+type Appender struct {
+	dir       *Dir
+	fileBytes int64
+
+	file   *os.File // nil until the next append
+	number uint32
+	end    uint32 // first unused block
+	buf    []byte
+
+	cold      []Location // cached cold extents, oldest first
+	coldBytes int64
+}
+
+// NewAppender returns an Appender that starts a new file after fileBytes. The caller must close it.
+func (d *Dir) NewAppender(fileBytes int64) *Appender { return &Appender{dir: d, fileBytes: fileBytes} }
+
+// Append writes one extent per source with a single sync, and returns their locations in order.
+// The extents are live until they are released.
+func (a *Appender) Append(sources []Source) (locations []Location, err error) {
+	if len(sources) == 0 {
+		return nil, nil
+	}
+	if a.file == nil {
+		if a.file, a.number, err = a.dir.createFile(); err != nil {
+			return nil, fmt.Errorf("create extent file: %w", err)
+		}
+		a.end = 0
+	}
+	from := a.end
+	locations, err = a.writeAndSync(sources)
+	a.dir.recordAppend(a.number, blockRange{from, a.end}, err == nil)
+	if err != nil || int64(a.end)*blockBytes >= a.fileBytes {
+		a.Close()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("append to extent file: %w", err)
+	}
+	for i, l := range locations {
+		if sources[i].Cold {
+			a.cold, a.coldBytes = append(a.cold, l), a.coldBytes+int64(l.Bytes)
+		}
+	}
+	a.evictCold()
+	return locations, nil
+}
+
+// writeAndSync uses one system call per extent, so that extents do not share a page cache folio and
+// can be evicted individually.
+func (a *Appender) writeAndSync(sources []Source) ([]Location, error) {
+	locations := make([]Location, len(sources))
+	for i, source := range sources {
+		b := source.Encode(a.buf[:0])
+		l := Location{File: a.number, Block: a.end, Bytes: uint32(len(b))}
+		b = append(b, make([]byte, int(l.blocks().bytes())-len(b))...)
+		if cap(b) <= maxBufferBytes {
+			a.buf = b
+		}
+		locations[i], a.end = l, l.blocks().to
+		if _, err := a.file.WriteAt(b, l.offset()); err != nil {
+			return nil, err
+		}
+	}
+	return locations, a.file.Sync()
+}
+
+// recordAppend updates the size and live blocks together, so that the reclaimer never mistakes new
+// blocks for a gap.
+func (d *Dir) recordAppend(number uint32, written blockRange, durable bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f := d.files[number]
+	f.size = int64(written.to) * blockBytes
+	if durable {
+		d.usage.Live += f.live.add(written)
+	} else {
+		d.addDeadLocked(number, written.bytes())
+	}
+}
+
+// evictCold drops the oldest cold extents from the page cache, ignoring errors.
+func (a *Appender) evictCold() {
+	r := a.dir.NewReader()
+	defer r.Close()
+	for a.coldBytes > MaxCachedColdBytes {
+		l := a.cold[0]
+		a.cold, a.coldBytes = a.cold[1:], a.coldBytes-int64(l.Bytes)
+		if r.open(l.File) == nil {
+			files.EvictRange(r.file, l.offset(), l.blocks().bytes())
+		}
+	}
+}
+
+// Close seals the current file. A later append starts a new file.
+func (a *Appender) Close() {
+	if a.file == nil {
+		return
+	}
+	_ = a.file.Close() // all returned extents are synced
+	a.file = nil
+	a.dir.mu.Lock()
+	defer a.dir.mu.Unlock()
+	a.dir.files[a.number].active = false
+	a.dir.WakeReclaimer()
+}

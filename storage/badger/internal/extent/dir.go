@@ -1,0 +1,190 @@
+// Package extent stores immutable byte strings, called extents, in append-only files, and frees
+// their space without reading or moving any data. See ADR 79.
+//
+// The package persists no metadata. The caller stores each [Location] in its own index, and reports
+// the indexed locations with [Dir.Retain] after a restart. It relies on three invariants:
+//
+//   - An extent is durable before [Appender.Append] returns its location.
+//   - Extents never share a block, so writing or freeing an extent cannot affect another.
+//   - A location is never reused, so releasing it repeatedly is harmless.
+package extent
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/troupe-mq/troupe/storage/badger/files"
+)
+
+// blockBytes is the alignment of extents. It is part of the stored format.
+const blockBytes = 4 << 10
+
+// Location identifies an extent.
+type Location struct {
+	File  uint32
+	Block uint32 // file offset in units of 4 KiB
+	Bytes uint32 // excluding padding
+}
+
+func (l Location) offset() int64 { return int64(l.Block) * blockBytes }
+
+func (l Location) blocks() blockRange {
+	return blockRange{l.Block, l.Block + blocksFor(int64(l.Bytes))}
+}
+
+func blocksFor(bytes int64) uint32 { return uint32((bytes + blockBytes - 1) / blockBytes) }
+
+// Dir is a directory of extent files. It is safe for concurrent use.
+type Dir struct {
+	path string
+
+	createMu sync.Mutex // serializes file creation; acquired before mu
+
+	mu         sync.Mutex
+	files      map[uint32]*file
+	candidates map[uint32]*file // files that may have space to free
+	lastNumber uint32           // highest file number in use or referenced
+	// newest is the highest-numbered durable file. It is never deleted, so that file numbers
+	// increase across restarts.
+	newest uint32
+	usage  Usage
+
+	wake, quit chan struct{}
+	reclaimer  sync.WaitGroup
+}
+
+// file is the state of an extent file, guarded by Dir.mu.
+type file struct {
+	size   int64 // excludes an append in progress
+	live   blockSet
+	dead   int64 // allocated bytes outside live
+	active bool  // an Appender may extend the file
+}
+
+// Usage is the disk usage of a Dir in bytes.
+type Usage struct {
+	Live      int64 // retained extents, including padding
+	Dead      int64 // released but not yet freed
+	Reclaimed int64 // freed since Open
+}
+
+// Open lists the files in path, which need not exist. It modifies nothing.
+func Open(path string) (*Dir, error) {
+	d := &Dir{
+		path:       path,
+		files:      make(map[uint32]*file),
+		candidates: make(map[uint32]*file),
+		wake:       make(chan struct{}, 1),
+		quit:       make(chan struct{}),
+	}
+	paths, err := files.List(path, "*.ext")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, p := range paths {
+		number := files.Number(p)
+		if p != d.filePath(number) {
+			continue
+		}
+		info, err := os.Stat(p)
+		if err != nil {
+			return nil, err
+		}
+		d.files[number] = &file{size: info.Size()}
+		d.newest, d.lastNumber = number, number
+	}
+	return d, nil
+}
+
+func (d *Dir) filePath(number uint32) string { return filepath.Join(d.path, FileName(number)) }
+
+// FileName returns the base name of an extent file.
+func FileName(number uint32) string { return fmt.Sprintf("%08d.ext", number) }
+
+// Retain marks an extent from an earlier run as live. It returns an error if the file is missing
+// or too short. All calls must precede the first append and StartReclaimer.
+func (d *Dir) Retain(l Location) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.lastNumber = max(d.lastNumber, l.File)
+	f := d.files[l.File]
+	if f == nil {
+		return fmt.Errorf("extent file %s is missing", FileName(l.File))
+	}
+	d.usage.Live += f.live.add(l.blocks())
+	if end := l.offset() + int64(l.Bytes); end > f.size {
+		return fmt.Errorf("extent file %s has %d bytes, expected at least %d", FileName(l.File), f.size, end)
+	}
+	return nil
+}
+
+// ReleaseUnreferenced releases all space that was not retained, such as the appends of uncommitted
+// transactions. It may be called once, directly after the last call to Retain.
+func (d *Dir) ReleaseUnreferenced() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for number, f := range d.files {
+		allocated := min(f.size, files.AllocatedBytes(d.filePath(number)))
+		d.addDeadLocked(number, max(0, allocated-f.live.bytes()))
+	}
+}
+
+// Release allows the space of the extents to be freed. Later reads of them may fail or return
+// zeros.
+func (d *Dir) Release(extents []Location) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, l := range extents {
+		if f := d.files[l.File]; f != nil {
+			bytes := f.live.remove(l.blocks())
+			d.usage.Live -= bytes
+			d.addDeadLocked(l.File, bytes)
+		}
+	}
+}
+
+func (d *Dir) addDeadLocked(number uint32, bytes int64) {
+	f := d.files[number]
+	f.dead += bytes
+	d.usage.Dead += bytes
+	if f.dead > 0 || len(f.live) == 0 {
+		d.candidates[number] = f
+		d.WakeReclaimer()
+	}
+}
+
+// Usage returns the current disk usage without performing I/O.
+func (d *Dir) Usage() Usage {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.usage
+}
+
+// createFile durably creates the next file and marks it active.
+func (d *Dir) createFile() (*os.File, uint32, error) {
+	d.createMu.Lock()
+	defer d.createMu.Unlock()
+	if err := os.MkdirAll(d.path, 0o750); err != nil {
+		return nil, 0, err
+	}
+	d.mu.Lock()
+	d.lastNumber++
+	number := d.lastNumber
+	d.mu.Unlock()
+	f, err := os.OpenFile(d.filePath(number), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return nil, 0, err
+	}
+	if err := errors.Join(files.SyncDir(d.path), files.SyncDir(filepath.Dir(d.path))); err != nil {
+		return nil, 0, errors.Join(err, f.Close(), os.Remove(f.Name()))
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.files[number], d.newest = &file{active: true}, number
+	d.WakeReclaimer() // the previous file may now be deleted
+	return f, number, nil
+}

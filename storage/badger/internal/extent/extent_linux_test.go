@@ -1,0 +1,143 @@
+package extent
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"os"
+	"testing"
+
+	"github.com/troupe-mq/troupe/storage/badger/files"
+)
+
+func TestBlockSetMatchesBitmap(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var set blockSet
+	var want [64]bool
+	var total int64
+	for range 5000 {
+		from, add := random.Uint32N(56), random.IntN(2) == 0
+		r := blockRange{from, from + 1 + random.Uint32N(8)}
+		if add {
+			total += set.add(r)
+		} else {
+			total -= set.remove(r)
+		}
+		for i := r.from; i < r.to; i++ {
+			want[i] = add
+		}
+		var got [64]bool
+		for _, r := range set.complement(64).complement(64) {
+			for i := r.from; i < r.to; i++ {
+				got[i] = true
+			}
+		}
+		if got != want || total != set.bytes() {
+			t.Fatalf("after add=%v of %v: got %v and %d bytes, want %v", add, r, set, total, want)
+		}
+	}
+}
+
+// reclaimNow runs all due tasks synchronously.
+func reclaimNow(t *testing.T, d *Dir, lowSpace bool) {
+	t.Helper()
+	for task, ok := d.nextTask(lowSpace, nil); ok; task, ok = d.nextTask(lowSpace, nil) {
+		if err := d.runTask(task); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func mustOpen(t *testing.T, path string) *Dir {
+	t.Helper()
+	d, err := Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+var content = bytes.Repeat([]byte("x"), 100_001)
+
+// writeFile writes a file of n extents.
+func writeFile(t *testing.T, d *Dir, n int) []Location {
+	t.Helper()
+	sources := make([]Source, n)
+	for i := range sources {
+		sources[i].Encode = func(b []byte) []byte { return append(b, content...) }
+	}
+	locations, err := d.NewAppender(1).Append(sources)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return locations
+}
+
+// checkOnlyExtent checks that l is intact and that no other extent occupies space.
+func checkOnlyExtent(t *testing.T, d *Dir, l Location) {
+	t.Helper()
+	r, got := d.NewReader(), make([]byte, l.Bytes)
+	defer r.Close()
+	if err := r.ReadAt(l, got, 0); err != nil || !bytes.Equal(got, content) {
+		t.Errorf("live extent was modified: %v", err)
+	}
+	if disk, u := files.SizeOf(d.path, "*"), d.Usage(); disk > 150_000 || u.Live != l.blocks().bytes() || u.Dead != 0 {
+		t.Errorf("got %d bytes on disk and usage %+v, want one extent", disk, u)
+	}
+}
+
+func TestReleaseFreesOnlyReleasedExtents(t *testing.T) {
+	d := mustOpen(t, t.TempDir())
+	first, second := writeFile(t, d, 2), writeFile(t, d, 3)
+	for range 2 {
+		d.Release(append(first, second[0], second[2]))
+	}
+	reclaimNow(t, d, false)
+	if _, err := os.Stat(d.filePath(first[0].File)); !os.IsNotExist(err) || d.Usage().Dead == 0 {
+		t.Errorf("got %v and %+v, want the first file deleted and no holes in the second", err, d.Usage())
+	}
+	reclaimNow(t, d, true)
+	checkOnlyExtent(t, d, second[1])
+}
+
+func TestReopenFreesUnreferencedExtentsAndNeverReusesLocations(t *testing.T) {
+	d := mustOpen(t, t.TempDir())
+	live, newest := writeFile(t, d, 3)[1], writeFile(t, d, 1)[0]
+	for range 2 {
+		d = mustOpen(t, d.path)
+		if err := d.Retain(live); err != nil {
+			t.Fatal(err)
+		}
+		d.ReleaseUnreferenced()
+		reclaimNow(t, d, true)
+		checkOnlyExtent(t, d, live)
+	}
+	if next := writeFile(t, d, 1)[0]; next.File <= newest.File {
+		t.Errorf("got file %d after file %d", next.File, newest.File)
+	}
+	reclaimNow(t, d, false)
+	if _, err := os.Stat(d.filePath(newest.File)); !os.IsNotExist(err) {
+		t.Errorf("empty file was not deleted: %v", err)
+	}
+}
+
+func TestAppendStartsNewFileAfterFailure(t *testing.T) {
+	d := mustOpen(t, t.TempDir())
+	a := d.NewAppender(1 << 30)
+	defer a.Close()
+	sources := []Source{{Encode: func(b []byte) []byte { return append(b, content...) }}}
+	before, err := a.Append(sources)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.file.Close()
+	if _, err := a.Append(sources); err == nil {
+		t.Fatal("append to a closed file succeeded")
+	}
+	after, err := a.Append(sources)
+	if err != nil || after[0].File == before[0].File {
+		t.Fatalf("got %v, %v, want a new file", after, err)
+	}
+	d.Release(after)
+	reclaimNow(t, d, true)
+	checkOnlyExtent(t, d, before[0])
+}

@@ -1,0 +1,32 @@
+package extent
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// Supported reports whether the file system of dir can punch holes. An inconclusive probe, for
+// example on a full disk, counts as support.
+func Supported(dir string) bool {
+	f, err := os.OpenFile(filepath.Join(dir, "PROBE"), os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return true
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	return !errors.Is(punchHole(f, blockRange{0, 1}), errors.ErrUnsupported)
+}
+
+func punchHole(f *os.File, r blockRange) error {
+	const mode = unix.FALLOC_FL_KEEP_SIZE | unix.FALLOC_FL_PUNCH_HOLE
+	for {
+		if err := unix.Fallocate(int(f.Fd()), mode, int64(r.from)*blockBytes, r.bytes()); err != unix.EINTR {
+			return err
+		}
+	}
+}
+
+func disableReadahead(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) }

@@ -1,0 +1,15 @@
+//go:build !linux
+
+package extent
+
+import (
+	"errors"
+	"os"
+)
+
+// Supported returns false, because hole punching is implemented only on Linux.
+func Supported(string) bool { return false }
+
+func punchHole(*os.File, blockRange) error { return errors.ErrUnsupported }
+
+func disableReadahead(*os.File) {}
