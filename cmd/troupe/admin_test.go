@@ -372,12 +372,6 @@ func TestAdminUnreachableNode(t *testing.T) {
 	}
 }
 
-func (s *fakeCluster) Image() *metadata.Image {
-	return &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{
-		{Index: 0}, {Index: 1, Pinned: true, Replicas: []metadata.Replica{{Node: 3}, {Node: 2}}},
-	}}}}
-}
-
 func TestClusterPinsListsOnlyPinnedPartitions(t *testing.T) {
 	out, err := runAdmin(t, &fakeCluster{}, "cluster", "pins")
 	if want := "TOPIC PARTITION REPLICAS t 1 [3 2]"; err != nil || strings.Join(strings.Fields(out), " ") != want {

@@ -10,11 +10,13 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Image returns a cluster in which only node 7 can host replicas.
+// Image returns a cluster in which only node 7 can host replicas and partition t-1 is pinned.
 func (s *fakeCluster) Image() *metadata.Image {
 	return &metadata.Image{ClusterID: "theid", Nodes: map[metadata.NodeID]*metadata.Node{
 		7: {ID: 7}, 8: {ID: 8, State: metadata.Draining},
-	}}
+	}, Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{
+		{Index: 0}, {Index: 1, Pinned: true, Replicas: []metadata.Replica{{Node: 3}, {Node: 2}}},
+	}}}}
 }
 
 func TestDestructiveCommandsHaveApprovalFlags(t *testing.T) {

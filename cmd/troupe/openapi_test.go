@@ -34,6 +34,7 @@ const openAPIPath = "../../docs/reference/openapi.yaml"
 var responseTypes = []any{
 	health.Cluster{}, httpapi.CanRestartResponse{}, httpapi.DecommissionPlan{}, node.ClusterStatus{},
 	node.Replacement{}, node.ReplicaStatus{}, node.Status{}, recovery.Plan{}, server.Client{},
+	httpapi.PinnedPartition{},
 }
 
 type apiOperation struct {

@@ -272,6 +272,19 @@ paths:
             application/json:
               schema: {type: object}
         default: {$ref: "#/components/responses/Error"}
+  /admin/pins:
+    get:
+      operationId: listPins
+      summary: List the manually assigned partitions that automatic balancing skips
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: "#/components/schemas/httpapi.PinnedPartition"}
+        default: {$ref: "#/components/responses/Error"}
   /admin/unpin:
     post:
       operationId: unpin

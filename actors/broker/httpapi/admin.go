@@ -33,7 +33,6 @@ type ClusterAdmin interface {
 	Cluster(context.Context) (node.ClusterStatus, error)
 	SubmitAdminCommand(context.Context, metadata.Command) error
 	PlanReplacement(node metadata.NodeID) (node.Replacement, error)
-	Image() *metadata.Image
 }
 
 // adminTimeout is the maximum duration of an admin request.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -17,7 +18,7 @@ func resemblesSecuritySetting(name string) bool {
 	const maxTypos = 2
 	name = strings.ToLower(name)
 	near := func(known string) bool {
-		return configdef.IsSecurityName(known) && editDistance(name, known) <= maxTypos
+		return configdef.IsSecurityName(known) && suggest.EditDistance(name, known) <= maxTypos
 	}
 	return configdef.IsSecurityName(name) ||
 		slices.ContainsFunc(Settings, func(s Setting) bool { return near(s.Name) }) ||

@@ -20,15 +20,15 @@ var FlagEquivalents = map[string]string{
 func Closest(name string, candidates []string) string {
 	best, minDistance := "", len(name)/3+1
 	for _, candidate := range candidates {
-		if d := editDistance(name, candidate); d < minDistance {
+		if d := EditDistance(name, candidate); d < minDistance {
 			best, minDistance = candidate, d
 		}
 	}
 	return best
 }
 
-// editDistance returns the bytewise Levenshtein distance between a and b.
-func editDistance(a, b string) int {
+// EditDistance returns the bytewise Levenshtein distance between a and b.
+func EditDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
