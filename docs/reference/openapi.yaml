@@ -516,6 +516,12 @@ components:
       properties:
         cluster_id: {type: string}
         replicas: {type: integer, format: int64}
+    httpapi.PinnedPartition:
+      type: object
+      properties:
+        topic: {type: string}
+        partition: {type: integer, format: int32}
+        replicas: {type: [array, "null"], items: {type: integer, format: int32}}
     metadata.RecoveredRaftGroup:
       type: object
       properties:
