@@ -22,6 +22,9 @@ import (
 const (
 	growthPartitions = 500
 	growthTimeout    = time.Hour // for one startup, scrub or compaction
+	// growthProducedEntries is the number of entries per partition that a client writes after preloading, so that
+	// startup has loose entries and a log tail to replay.
+	growthProducedEntries = 256
 )
 
 // scaling holds measurements against a size, which is the first column.
@@ -87,7 +90,9 @@ func GrowthCommand() *cobra.Command {
 				for _, gb := range sizes {
 					t.Logf("filling to %g GB", gb)
 					want := max(int64(gb*1e9)/int64(entryBytes)/growthPartitions, 1)
-					t.appendEntries(topic, want-entries, entryBytes)
+					produced := min(want-entries, growthProducedEntries)
+					t.preload(want-entries-produced, entryBytes)
+					t.appendEntries(topic, produced, entryBytes)
 					entries = want
 					s.Rows = append(s.Rows, append([]float64{gb}, t.measureStored(topic, entries)...))
 					t.check(o.save("growth", s), "save results")
