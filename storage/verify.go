@@ -62,7 +62,18 @@ type verifier struct {
 	store      Store
 	onProgress func(VerifyProgress)
 	progress   VerifyProgress
-	pendingErr error // corruption in the current replica that is not yet in its report
+	pendingErr error  // corruption in the current replica that is not yet in its report
+	buf        []byte // holds the entries of the current batch
+}
+
+// alloc returns unused space in v.buf, which it replaces if it is too small.
+func (v *verifier) alloc(bytes int) []byte {
+	if cap(v.buf)-len(v.buf) < bytes {
+		v.buf = make([]byte, 0, max(bytes, 2*verifyBatchBytes))
+	}
+	from, to := len(v.buf), len(v.buf)+bytes
+	v.buf = v.buf[:to]
+	return v.buf[from:to:to]
 }
 
 // reportReplica reports a completed replica. p is nil if an intact replica was removed during
@@ -119,7 +130,8 @@ func (v *verifier) finishRemoved(p *ReplicaReport) *ReplicaReport {
 // verifyBatch verifies entries starting at next. It returns the number processed, or 0 if the range
 // is no longer in the log.
 func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
-	entries, err := v.store.Entries(p.Replica, next, p.Last+1, verifyBatchBytes)
+	v.buf = v.buf[:0]
+	entries, err := EntriesWithAlloc(v.store, p.Replica, next, p.Last+1, verifyBatchBytes, v.alloc)
 	if err == nil {
 		v.pendingErr = nil // the retry succeeded
 	}

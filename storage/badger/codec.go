@@ -87,11 +87,14 @@ func decodeEntry(value []byte, index uint64) (*raftpb.Entry, error) {
 	if len(body) < entryHeaderBytes || binary.BigEndian.Uint64(body[9:]) != index {
 		return nil, fmt.Errorf("%w: value does not contain entry %d", storage.ErrCorrupt, index)
 	}
-	e := &raftpb.Entry{
-		Type:  raftpb.EntryType(body[0]).Enum(),
-		Term:  new(binary.BigEndian.Uint64(body[1:])),
-		Index: new(index),
-	}
+	// One allocation holds the entry and the targets of its pointer fields.
+	decoded := &struct {
+		entry       raftpb.Entry
+		entryType   raftpb.EntryType
+		term, index uint64
+	}{entryType: raftpb.EntryType(body[0]), term: binary.BigEndian.Uint64(body[1:]), index: index}
+	e := &decoded.entry
+	e.Type, e.Term, e.Index = &decoded.entryType, &decoded.term, &decoded.index
 	if len(body) > entryHeaderBytes {
 		e.Data = body[entryHeaderBytes:]
 	}
