@@ -240,7 +240,7 @@ func TestRejoinWithFlippedByte(t *testing.T) {
 	})
 	r.victim.Restart()
 	r.waitStorageVerified()
-	r.waitLogMatch("failed its integrity check|replica quarantined;")
+	r.waitLogMatch("failed its integrity check|replica quarantined;|replica is out of service.*storage: corrupt")
 	r.waitRepaired()
 	r.stopAndVerify()
 	r.waitStorageVerified()

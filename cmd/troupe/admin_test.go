@@ -374,7 +374,7 @@ func TestAdminUnreachableNode(t *testing.T) {
 
 func TestClusterPinsListsOnlyPinnedPartitions(t *testing.T) {
 	out, err := runAdmin(t, &fakeCluster{}, "cluster", "pins")
-	if want := "TOPIC PARTITION REPLICAS t 1 [3 2]"; err != nil || strings.Join(strings.Fields(out), " ") != want {
+	if want := "TOPIC PARTITION REPLICAS t 1 [7]"; err != nil || strings.Join(strings.Fields(out), " ") != want {
 		t.Errorf("got %q, %v, want %q", out, err, want)
 	}
 }

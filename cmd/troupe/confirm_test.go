@@ -15,7 +15,7 @@ func (s *fakeCluster) Image() *metadata.Image {
 	return &metadata.Image{ClusterID: "theid", Nodes: map[metadata.NodeID]*metadata.Node{
 		7: {ID: 7}, 8: {ID: 8, State: metadata.Draining},
 	}, Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{
-		{Index: 0}, {Index: 1, Pinned: true, Replicas: []metadata.Replica{{Node: 3}, {Node: 2}}},
+		{Index: 0}, {Index: 1, Pinned: true, Replicas: []metadata.Replica{{Node: 7}}},
 	}}}}
 }
 
