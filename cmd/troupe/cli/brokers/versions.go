@@ -166,7 +166,7 @@ func setFeatures(ctx context.Context, s *cli.Session, set []string, downgrade, d
 	}
 	var all []cli.Result
 	for _, f := range updated.Sorted() {
-		all = append(all, cli.NewResult(f.Feature, cli.IfElse(dryRun, "would be set", "set"), f.Err, f.ErrMessage))
+		all = append(all, cli.NewResult(f.Feature, cli.IfElse(dryRun, "would be set", "set"), f.Err, ""))
 	}
 	return s.PrintResults(all)
 }
