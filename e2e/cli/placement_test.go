@@ -59,7 +59,10 @@ func testBrokers(s shell) {
 			line: "broker features --set " + feature + "=" + levels[:1] + " --dry-run",
 			out:  feature + " would be set",
 		},
-		expect{line: "broker features --set " + feature + "=99 --yes", err: feature + ": ", code: 1},
+		expect{
+			line: "broker features --set " + feature + "=99 --yes",
+			err:  troupeOrKafka(s, "not 99: upgrade every node first", feature+": "), code: 1,
+		},
 		expect{line: "broker features --set troupe.version", err: "not name=level", code: 2},
 		expect{
 			line: "explain error 16",

@@ -1,6 +1,7 @@
 package brokers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
@@ -147,26 +149,34 @@ func featureRows(r *kmsg.ApiVersionsResponse) (rows []featureRow) {
 }
 
 func setFeatures(ctx context.Context, s *cli.Session, set []string, downgrade, dryRun bool) error {
-	var updates []kadm.FeatureUpdate
+	request := kmsg.NewPtrUpdateFeaturesRequest() // kadm discards the error messages
+	request.ValidateOnly = dryRun
 	for _, pair := range set {
 		name, text, _ := strings.Cut(pair, "=")
 		level, err := strconv.ParseInt(text, 10, 16)
 		if name == "" || err != nil || level < 0 {
 			return cli.Usagef("%q is not name=level", pair)
 		}
-		u := kadm.FeatureUpdate{Feature: name, MaxVersionLevel: int16(level), UpgradeType: upgradeOnly}
+		u := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: int16(level), UpgradeType: upgradeOnly}
 		if downgrade {
-			u.UpgradeType = safeDowngrade
+			u.UpgradeType, u.AllowDowngrade = safeDowngrade, true
 		}
-		updates = append(updates, u)
+		request.FeatureUpdates = append(request.FeatureUpdates, u)
 	}
-	updated, err := s.Admin.UpdateFeatures(ctx, dryRun, updates...)
+	resp, err := request.RequestWith(ctx, s.Client)
 	if err != nil {
 		return err
 	}
 	var all []cli.Result
-	for _, f := range updated.Sorted() {
-		all = append(all, cli.NewResult(f.Feature, cli.IfElse(dryRun, "would be set", "set"), f.Err, ""))
+	for _, u := range request.FeatureUpdates {
+		code, message := resp.ErrorCode, resp.ErrorMessage
+		for _, r := range resp.Results { // empty from version 2
+			if r.Feature == u.Feature && r.ErrorCode != 0 {
+				code, message = r.ErrorCode, r.ErrorMessage
+			}
+		}
+		all = append(all, cli.NewResult(u.Feature, cli.IfElse(dryRun, "would be set", "set"),
+			kerr.ErrorForCode(code), *cmp.Or(message, new(""))))
 	}
 	return s.PrintResults(all)
 }
