@@ -2,9 +2,11 @@ package broker_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
@@ -43,4 +45,24 @@ func TestHTTPRequiresConfiguredAuthentication(t *testing.T) {
 		newSuperUserClient(t, options, "t") // waits for the initial users
 		check(t, b, "alice")
 	})
+}
+
+func TestConsolePrefersFirstEncryptedSASLListener(t *testing.T) {
+	for protocols, want := range map[string]int{
+		"INTERNAL:SASL_SSL,EXTERNAL:SASL_SSL":       0,
+		"INTERNAL:SASL_SSL,EXTERNAL:SASL_PLAINTEXT": 0,
+		"INTERNAL:SASL_PLAINTEXT,EXTERNAL:SASL_SSL": 1,
+	} {
+		t.Run(strings.ReplaceAll(protocols, ",", " "), func(t *testing.T) { // key store paths cannot contain commas
+			b, _ := startSecuredBroker(t, func(c *broker.Config) {
+				c.Node.Listeners = []node.Listener{
+					{Name: "INTERNAL", Listen: "127.0.0.1:0"}, {Name: "EXTERNAL", Listen: "127.0.0.1:0"},
+				}
+				c.Node.Settings["listener.security.protocol.map"] = protocols
+			})
+			if got, listeners := b.ConsoleLoginAddress(), b.Addresses().Kafka; got != listeners[want].Advertised {
+				t.Errorf("got %s, want listener %d of %v", got, want, listeners)
+			}
+		})
+	}
 }

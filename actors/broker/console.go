@@ -42,12 +42,10 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 		Logger:  c.Node.Logger,
 		Version: c.Node.Version,
 	}
+	o.SASLListener = b.selectSASLListener()
 	var publicAddrs []string
-	for i, l := range b.node.Addresses().Listeners {
+	for _, l := range b.node.Addresses().Listeners {
 		p, err := authn.ProtocolOf(l.Name, c.Node.Settings["listener.security.protocol.map"])
-		if err == nil && p.SASL() && (o.SASLListener == nil || p.TLS()) {
-			o.SASLListener = b.newSASLListener(l, b.Addresses().Kafka[i].Advertised)
-		}
 		if err != nil || p != authn.Plaintext {
 			continue
 		}
@@ -105,6 +103,23 @@ func localDialAddress(l node.Listener) (address string, loopbackOnly bool) {
 		return net.JoinHostPort("localhost", port), false
 	}
 	return l.Listen, err == nil && ip.IsLoopback()
+}
+
+// selectSASLListener returns the listener for console logins, or nil if no listener uses SASL. It
+// prefers TLS, then password support, then the first listener, because later listeners often
+// advertise external addresses that this node cannot reach.
+func (b *Broker) selectSASLListener() (best *console.SASLListener) {
+	var bestTLS bool
+	for i, l := range b.node.Addresses().Listeners {
+		p, err := authn.ProtocolOf(l.Name, b.config.Node.Settings["listener.security.protocol.map"])
+		if err != nil || !p.SASL() || bestTLS && !p.TLS() {
+			continue
+		}
+		if best == nil || p.TLS() && !bestTLS || !best.AcceptsPasswords() {
+			best, bestTLS = b.newSASLListener(l, b.Addresses().Kafka[i].Advertised), p.TLS()
+		}
+	}
+	return best
 }
 
 // newSASLListener describes how the console connects to the SASL listener l on any node. The

@@ -13,6 +13,9 @@ func (b *Broker) DialAsPeer(ctx context.Context, address string) (net.Conn, erro
 	return b.newSASLListener(b.node.Addresses().Listeners[0], "itself:9092").Dial(ctx, "tcp", address)
 }
 
+// ConsoleLoginAddress returns the advertised address of the listener for console logins.
+func (b *Broker) ConsoleLoginAddress() string { return b.selectSASLListener().Brokers[0] }
+
 // AddUnreachableReplica gives a topic on a single-node cluster a second replica that never joins the ISR.
 func (b *Broker) AddUnreachableReplica(ctx context.Context, topic string) error {
 	p := b.node.Image().Partition(topic, 0)

@@ -31,6 +31,11 @@ type SASLListener struct {
 	Mechanisms []string // enabled SASL mechanisms
 }
 
+// AcceptsPasswords reports whether l enables a mechanism that the console can use.
+func (l *SASLListener) AcceptsPasswords() bool {
+	return slices.ContainsFunc(l.Mechanisms, func(name string) bool { return newSASLMechanism(name, "", "") != nil })
+}
+
 // userClient is a Kafka client that acts on behalf of a console user.
 type userClient struct {
 	*kadm.Client
