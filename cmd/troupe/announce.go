@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -23,10 +24,13 @@ func awaitReadiness(ctx context.Context, check func() error) bool {
 	return true
 }
 
-// formatDurationAttr adds the unit to durations, which the JSON handler would log as nanoseconds.
-func formatDurationAttr(_ []string, a slog.Attr) slog.Attr {
+// formatLogAttr converts durations and network addresses to text. The JSON handler would log them as
+// nanoseconds and objects.
+func formatLogAttr(_ []string, a slog.Attr) slog.Attr {
 	if a.Value.Kind() == slog.KindDuration {
 		a.Value = slog.StringValue(a.Value.Duration().Round(time.Microsecond).String())
+	} else if addr, ok := a.Value.Any().(net.Addr); ok {
+		a.Value = slog.StringValue(addr.String())
 	}
 	return a
 }

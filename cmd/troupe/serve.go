@@ -217,7 +217,7 @@ func telemetryOptions(c *config.Config) telemetry.Options {
 func newLogger(c *config.Config, logs *telemetry.LogExporter) (*slog.Logger, *slog.LevelVar) {
 	level := &slog.LevelVar{}
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated by config.Load
-	o := &slog.HandlerOptions{Level: level, ReplaceAttr: formatDurationAttr}
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: formatLogAttr}
 	text := c.LogFormat == "text" || c.LogFormat == "auto" && isTerminal(os.Stderr)
 	var h slog.Handler = slog.NewJSONHandler(os.Stderr, o)
 	if text {
