@@ -277,9 +277,7 @@ func TestObserve(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := shippedQueries(t, brokers.Cluster)
-	for name, q := range all {
-		waitSeries(name, q, func(n int) bool { return n > 0 })
-	}
+	awaitData(t, servers, all)
 	waitSeries("no alert fires", `ALERTS{alertstate="firing"}`, func(n int) bool { return n == 0 })
 	checkCollectedLogs(t, collected, brokers.Cluster)
 	t.Logf("all %d queries of panels, rules and alerts return data", len(all))
@@ -303,6 +301,30 @@ func TestObserve(t *testing.T) {
 	producers.StopClean(60 * time.Second)
 	group.WaitAll(rec, 60*time.Second)
 	group.Stop()
+}
+
+// awaitData waits until every query has returned data from every server. It polls the queries
+// together, so that a slow metric does not delay the others until their rate window has passed.
+func awaitData(t *testing.T, servers map[string]*prometheus, queries map[string]string) {
+	t.Helper()
+	passed := map[string]bool{}
+	cluster.Eventually(t, 90*time.Second, "all queries return data", func(ctx context.Context) error {
+		var errs []error
+		for path, p := range servers {
+			for name, expr := range queries {
+				key := path + ": " + name
+				if passed[key] {
+					continue
+				}
+				if n, err := p.query(ctx, expr); err != nil {
+					errs = append(errs, fmt.Errorf("%s: %w", key, err))
+				} else if passed[key] = n > 0; n == 0 {
+					errs = append(errs, fmt.Errorf("%s: no data for %s", key, expr))
+				}
+			}
+		}
+		return errors.Join(errs...)
+	})
 }
 
 // exerciseOptionalFeatures commits a transaction under a quota and consumes it in a share group.

@@ -75,6 +75,7 @@ current-context: test`, c.url, c.token),
 		"--tls-cert-file=tls.crt", "--tls-private-key-file=tls.key", "--token-auth-file=tokens.csv",
 		"--service-account-key-file=tls.crt", "--service-account-signing-key-file=tls.key",
 		"--service-account-issuer=https://localhost", "--service-cluster-ip-range=10.0.0.0/24",
+		"--service-node-port-range=31090-32767", // random ports avoid the start of the range, which the chart uses
 		"--authorization-mode=RBAC", "--watch-cache=false", "--feature-gates=PodTopologyLabelsAdmission=true")
 	c.eventually("API server is ready", func() error { return c.request("GET", "/readyz", nil, nil) })
 	c.eventually("namespace enforces the restricted pod security standard", func() error {
@@ -85,6 +86,7 @@ current-context: test`, c.url, c.token),
 	c.defineResource("monitoring.coreos.com", "ServiceMonitor")
 	c.defineResource("monitoring.coreos.com", "PrometheusRule")
 	c.startDaemon("kube-controller-manager", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0",
+		"--feature-gates=WatchListClient=false", // streaming lists require a newer etcd
 		"--controllers=statefulset,serviceaccount,garbagecollector")
 	return c
 }
