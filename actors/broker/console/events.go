@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
 )
 
 // historyView is the template data for the charts and the event timeline.
@@ -87,13 +89,21 @@ func visibleAttrs(e history.Event, allows func(authz.Operation, authz.Resource) 
 				attrs = append(attrs, a)
 			}
 		case kind == authz.Topic && strings.ContainsAny(a.Value, ", "): // formatted text cannot be authorized
-		case !a.Truncated && allows(authz.Describe, authz.Resource{Kind: kind, Name: a.Value}):
+		case isExactName(a) && allows(authz.Describe, authz.Resource{Kind: kind, Name: a.Value}):
 			attrs = append(attrs, a)
 		case a.Key != "topics":
 			return nil, false
 		}
 	}
 	return attrs, true
+}
+
+// isExactName reports whether neither protocol.SanitizeLabel, the history store nor JSON encoding
+// can have changed a name. A changed name cannot be authorized, because it could miss a deny ACL or
+// match another resource's allow ACL. Truncation at a character boundary can end before the limit.
+func isExactName(a history.Attr) bool {
+	return !a.Truncated && len(a.Value)+utf8.UTFMax <= protocol.MaxLabelBytes &&
+		!strings.ContainsRune(a.Value, utf8.RuneError)
 }
 
 // formatAttrs returns one "name: value" string per attribute, with list elements joined.

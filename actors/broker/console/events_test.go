@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
 )
 
 func TestEventsHideUnauthorizedNames(t *testing.T) {
@@ -33,6 +34,21 @@ func TestEventsHideUnauthorizedNames(t *testing.T) {
 		}
 		if attrs, _ := visibleAttrs(e, admin); len(attrs) != len(e.Attrs) {
 			t.Errorf("%v: got %v for an administrator, want all attributes", c.attrs, attrs)
+		}
+	}
+}
+
+func TestEventsHideSanitizedNames(t *testing.T) {
+	longest := strings.Repeat("x", 251)
+	for _, denied := range []string{"secret\xff", longest + "12345", longest + "x\U0001F600"} {
+		allows := func(o authz.Operation, r authz.Resource) bool { return o == authz.Describe && r.Name != denied }
+		for key := range resourceAttrs {
+			for name, want := range map[string]int{denied: 0, longest: 1, "café": 1} {
+				e := history.Event{Attrs: []history.Attr{{Key: key, Value: protocol.SanitizeLabel(name)}}}
+				if attrs, _ := visibleAttrs(e, allows); len(attrs) != want {
+					t.Errorf("%s %q: got %d visible attributes, want %d", key, name, len(attrs), want)
+				}
+			}
 		}
 	}
 }
