@@ -259,6 +259,7 @@ async function deadNode(open, cluster) {
   const tab = await open()
   await cluster.kill(3)
   await until('the node is reported as down', async () => await tab.go('/console/') && /node 3 down.*impact:/.test(await tab.text()))
+  await tab.expectText('Diagnosis', 'Evidence:', 'Remedy:', 'Node 3 is not included')
   await tab.checkPage('dead-node')
   for (const [path, text] of [['/console/nodes/3', 'Problems'], ['/console/topics/orders/0', 'node is down'], ['/statusz', 'not healthy']]) {
     await tab.go(path)

@@ -28,6 +28,7 @@ type chart struct {
 type chartLine struct {
 	Label, Latest string
 	Path          string // SVG path data
+	Dots          string // SVG path data for the points that no line connects
 }
 
 // chartSeries holds one value per timestamp of its chart. A negative value is unknown.
@@ -41,6 +42,11 @@ type timeAxis struct {
 	times  []int64
 	now    int64
 	maxGap int64 // points that are further apart are not connected
+}
+
+// connectsToPrevious reports whether a line joins points i-1 and i.
+func (a timeAxis) connectsToPrevious(s chartSeries, i int) bool {
+	return i > 0 && i < len(s.values) && min(s.values[i-1], s.values[i]) >= 0 && a.times[i]-a.times[i-1] <= a.maxGap
 }
 
 func (a timeAxis) plot(title, scope string, format func(int64) string, series ...chartSeries) chart {
@@ -60,20 +66,23 @@ func (a timeAxis) plot(title, scope string, format func(int64) string, series ..
 		c.Peak = format(peak)
 	}
 	for _, s := range series {
-		var path strings.Builder
+		var path, dots strings.Builder
 		for i, v := range s.values {
 			if v < 0 {
 				continue
 			}
 			x := chartWidth * float64(a.times[i]-from) / float64(a.now-from)
 			y := chartHeight * (1 - float64(v)/float64(max(peak, 1)))
-			if i > 0 && s.values[i-1] >= 0 && a.times[i]-a.times[i-1] <= a.maxGap {
+			switch {
+			case a.connectsToPrevious(s, i):
 				fmt.Fprintf(&path, "L%.0f %.1f", x, y)
-			} else {
-				fmt.Fprintf(&path, "M%.0f %.1fh0", x, y) // h0 draws an isolated point as a dot
+			case a.connectsToPrevious(s, i+1):
+				fmt.Fprintf(&path, "M%.0f %.1f", x, y)
+			default:
+				fmt.Fprintf(&dots, "M%.0f %.1fh0", x, y)
 			}
 		}
-		line := chartLine{Label: s.label, Latest: "–", Path: path.String()}
+		line := chartLine{Label: s.label, Latest: "–", Path: path.String(), Dots: dots.String()}
 		if n := len(s.values); n > 0 && s.values[n-1] >= 0 {
 			line.Latest = format(s.values[n-1])
 		}

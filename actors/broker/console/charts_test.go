@@ -24,8 +24,11 @@ func TestClusterChartsCombineNodesAndShowGaps(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", charts[i].Title, got, want)
 		}
 	}
-	if got, want := charts[2].Lines[0].Path, "M360 0.0h0L420 50.0M540 100.0h0M660 75.0h0"; got != want {
+	if got, want := charts[2].Lines[0].Path, "M360 0.0L420 50.0"; got != want {
 		t.Errorf("got lag path %q, want %q", got, want)
+	}
+	if got, want := charts[2].Lines[0].Dots, "M540 100.0h0M660 75.0h0"; got != want {
+		t.Errorf("got isolated points %q, want %q", got, want)
 	}
 	want := []string{"Node 2 is not included before 00:01:40 UTC."}
 	if got := partialHistories(reports, now); !slices.Equal(got, want) {

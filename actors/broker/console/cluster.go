@@ -43,20 +43,29 @@ type rootCause struct {
 
 // rootCauseList holds the displayed root causes and their total count.
 type rootCauseList struct {
-	Shown   []rootCause
-	Count   int
-	Omitted int // Count minus len(Shown)
+	Name      string // identifies the list across page refreshes
+	Shown     []rootCause
+	Collapsed []rootCause // hidden until the user expands them
+	Count     int
+	Omitted   int // causes beyond maxCausesShown
 }
 
 // maxCausesShown limits the root causes on a page. In a major outage every partition can be a
 // separate cause.
 const maxCausesShown = 100
 
+// maxCausesExpanded limits the initially visible root causes, which precede the charts and nodes.
+const maxCausesExpanded = 5
+
 func (c *rootCauseList) add(cause health.Cause) {
-	if c.Count++; c.Count <= maxCausesShown {
+	switch c.Count++; {
+	case c.Count <= maxCausesExpanded:
 		c.Shown = append(c.Shown, newRootCause(cause))
+	case c.Count <= maxCausesShown:
+		c.Collapsed = append(c.Collapsed, newRootCause(cause))
+	default:
+		c.Omitted++
 	}
-	c.Omitted = c.Count - len(c.Shown)
 }
 
 // effectGroup holds a root cause's effects of one kind.
@@ -78,7 +87,7 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 		return nil, err
 	}
 	h := c.options.Node.Health(ctx)
-	p := &clusterView{Cluster: h}
+	p := &clusterView{Cluster: h, Issues: rootCauseList{Name: "problems"}, Notices: rootCauseList{Name: "notices"}}
 	v := &pageData{Title: "Cluster", Body: p, RefreshSeconds: 5}
 	statusCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -100,7 +109,7 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 		}
 		p.Nodes = append(p.Nodes, row)
 	}
-	for _, cause := range h.Causes() {
+	for _, cause := range causesByImpact(h) {
 		if cause.Kind == health.Moving {
 			continue // listed separately, with progress
 		}
@@ -116,6 +125,14 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 		p.Moving, p.Omitted = p.Moving[:maxMovesShown], len(p.Moving)-maxMovesShown
 	}
 	return v, nil
+}
+
+// causesByImpact returns the causes with the most effects first, so that the elections after a node
+// failure cannot displace the failure itself.
+func causesByImpact(h health.Cluster) []health.Cause {
+	causes := h.Causes()
+	slices.SortStableFunc(causes, func(a, b health.Cause) int { return cmp.Compare(len(b.Effects), len(a.Effects)) })
+	return causes
 }
 
 // problemLabels maps problem kinds to display text.

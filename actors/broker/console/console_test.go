@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -145,6 +146,19 @@ func TestClusterPageTruncatesProblems(t *testing.T) {
 	}
 	if len(page) > 100<<10 {
 		t.Errorf("page has %d bytes, want at most 100 KiB", len(page))
+	}
+}
+
+func TestClusterPageListsFailedNodeBeforeElections(t *testing.T) {
+	election := health.Problem{Kind: health.Leaderless, Node: -1, Partition: "t-0"}
+	problems := append(slices.Repeat([]health.Problem{election}, maxCausesShown),
+		health.Problem{Kind: health.NodeDown, Node: 3},
+		health.Problem{Kind: health.UnderReplicated, Node: -1, Partition: "t-1", CausedBy: []metadata.NodeID{3}})
+	c := New(Options{Node: fakeNode{health: health.Cluster{MetaLeader: 1, Problems: problems}}})
+	defer c.Close()
+	_, page := getPage(t, c, Path)
+	if expanded, _, ok := strings.Cut(page, "Show 95 more"); !ok || !strings.Contains(expanded, "<b>node 3</b>") {
+		t.Errorf("want node 3 before the collapsed problems: %s", page)
 	}
 }
 

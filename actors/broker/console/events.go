@@ -109,6 +109,9 @@ func isExactName(a history.Attr) bool {
 // formatAttrs returns one "name: value" string per attribute, with list elements joined.
 func formatAttrs(attrs []history.Attr) (details []string) {
 	for i, a := range attrs {
+		if a.Key == "partitions" {
+			a.Value = strings.ReplaceAll(a.Value, ",", ", ") // allows line breaks between names
+		}
 		if a.Truncated {
 			a.Value += "…"
 		}

@@ -27,6 +27,7 @@ var templateFuncs = template.FuncMap{
 	},
 	"join": func(all []string) string { return strings.Join(all, ", ") }, "plural": pluralize,
 	"percent":   func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) },
+	"isCommand": func(s string) bool { return strings.HasPrefix(s, "troupe ") },
 	"timestamp": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") },
 	"seconds":   func(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) },
 }
