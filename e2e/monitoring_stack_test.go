@@ -90,8 +90,8 @@ func freeAddress(t *testing.T) string {
 // prometheus is a running Prometheus.
 type prometheus struct{ address string }
 
-// startPrometheus starts Prometheus with the shipped configuration and rules, scraping every
-// second.
+// startPrometheus starts Prometheus with the shipped configuration and rules. It lengthens the
+// scrape interval, which limits the scrape timeout, so that scrapes succeed on a loaded machine.
 func startPrometheus(t *testing.T, configName string, targets ...string) *prometheus {
 	t.Helper()
 	dir := t.TempDir()
@@ -99,7 +99,7 @@ func startPrometheus(t *testing.T, configName string, targets ...string) *promet
 	rules, _ := readDeployFile(t, "rules.yml")
 	config = regexp.MustCompile(`targets: \[.*\]`).ReplaceAllString(config,
 		"targets: ['"+strings.Join(targets, "', '")+"']")
-	config = strings.NewReplacer("5s", "1s", "rules.yml", rules).Replace(config)
+	config = strings.NewReplacer("scrape_interval: 5s", "scrape_interval: 10s", "rules.yml", rules).Replace(config)
 	file := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
@@ -114,6 +114,13 @@ func startPrometheus(t *testing.T, configName string, targets ...string) *promet
 	p := &prometheus{freeAddress(t)}
 	startBackground(t, dir, toolPath(t, "prometheus"), "--config.file="+file,
 		"--storage.tsdb.path="+filepath.Join(dir, "tsdb"), "--web.listen-address="+p.address)
+	t.Cleanup(func() {
+		if t.Failed() {
+			out, err := exec.Command(toolPath(t, "promtool"), "query", "instant", "http://"+p.address,
+				`{__name__=~"up|scrape_duration_seconds|scrape_samples_scraped"}`).CombinedOutput()
+			t.Logf("last scrapes with %s (error %v):\n%s", configName, err, out)
+		}
+	})
 	return p
 }
 
@@ -224,7 +231,7 @@ func TestObserve(t *testing.T) {
 	}
 	collected := startBackground(t, dir, toolPath(t, "collector"), "--config", file)
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+receiver)
-	t.Setenv("OTEL_METRIC_EXPORT_INTERVAL", "2000")
+	t.Setenv("OTEL_METRIC_EXPORT_INTERVAL", "10000")
 	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
 		cluster.Set("transaction.state.log.num.partitions", "3"), cluster.Set("offsets.topic.num.partitions", "3"))
 	var targets []string
@@ -307,8 +314,9 @@ func TestObserve(t *testing.T) {
 // together, so that a slow metric does not delay the others until their rate window has passed.
 func awaitData(t *testing.T, servers map[string]*prometheus, queries map[string]string) {
 	t.Helper()
-	passed := map[string]bool{}
+	passed, tick := map[string]bool{}, time.Tick(2*time.Second)
 	cluster.Eventually(t, 90*time.Second, "all queries return data", func(ctx context.Context) error {
+		<-tick // each round sends hundreds of queries
 		var errs []error
 		for path, p := range servers {
 			for name, expr := range queries {
