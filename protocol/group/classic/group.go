@@ -216,6 +216,7 @@ func (g *Group) Expire(now int64) {
 	g.maybeCompleteJoin(now)
 	for _, m := range g.sortedMembers() {
 		if m.canSessionExpire() && m.sessionDeadline <= now && g.members[m.ID] == m {
+			g.recordMemberExpiry(now, m)
 			g.removeMemberAndRebalance(now, m, kerr.UnknownMemberID)
 		}
 	}
@@ -225,6 +226,13 @@ func (g *Group) Expire(now int64) {
 	if g.state == completingRebalance && g.syncDeadline != 0 && g.syncDeadline <= now {
 		g.onSyncTimeout(now)
 	}
+}
+
+func (g *Group) recordMemberExpiry(now int64, m *groupMember) {
+	g.RecordExpiry(offsets.ExpiredMember{
+		ID: m.ID, ClientID: m.ClientID, ClientHost: m.ClientHost,
+		SessionExpired: m.sessionDeadline <= now, SessionMS: int64(m.SessionMS),
+	})
 }
 
 // ShiftDeadlines implements offsets.Membership.

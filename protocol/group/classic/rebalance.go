@@ -74,6 +74,7 @@ const minJoinRetryMS = 1000
 func (g *Group) completeJoin(now int64) {
 	for _, m := range g.sortedMembers() {
 		if m.pendingJoin == nil && m.Instance == nil {
+			g.recordMemberExpiry(now, m)
 			g.removeMember(m)
 		}
 	}
@@ -162,6 +163,7 @@ func (g *Group) onSyncTimeout(now int64) {
 	g.syncDeadline = 0
 	for _, m := range g.sortedMembers() {
 		if m.pendingSync == nil {
+			g.recordMemberExpiry(now, m)
 			g.removeMember(m)
 		}
 	}

@@ -34,6 +34,7 @@ func (g *group) Expire(now int64) {
 	for _, m := range g.sortedMembers() {
 		if m.isExpired(now) {
 			removed = append(removed, m)
+			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.ClientID, m.ClientHost))
 		}
 	}
 	if len(removed) == 0 || g.removeMembers(now, removed...) == nil {

@@ -60,6 +60,13 @@ func (s *Session) Touch(now, sessionMS int64) {
 // coordinator must have stopped responding, which may be later than now.
 func (s *Session) renew(now int64) { s.ExpiresAt = max(s.ExpiresAt, now+s.SessionMS) }
 
+// DescribeExpiry returns the log details of the session's member, which is being removed at now.
+func (s *Session) DescribeExpiry(now int64, id, clientID, clientHost string) offsets.ExpiredMember {
+	return offsets.ExpiredMember{
+		ID: id, ClientID: clientID, ClientHost: clientHost, SessionExpired: s.ExpiresAt <= now, SessionMS: s.SessionMS,
+	}
+}
+
 // PostponeExpired moves each expired deadline to now plus RemovalRetryMS after a failed member
 // removal.
 func PostponeExpired(now int64, deadlines ...*int64) {

@@ -10,10 +10,21 @@ type Event struct {
 	Group string
 	Type  string
 	Summary
-	Topics         []string // topics with committed offsets, sorted
-	Rebalanced     bool     // a new generation or target assignment was created
-	ExpiredMembers int      // members removed by a session or rebalance timeout
+	Topics         []string      // topics with committed offsets, sorted
+	Rebalanced     bool          // a new generation or target assignment was created
+	ExpiredMembers int           // members removed by a session or rebalance timeout
+	LastExpired    ExpiredMember // one of those members
 }
+
+// ExpiredMember identifies a member that exceeded a timeout.
+type ExpiredMember struct {
+	ID, ClientID, ClientHost string
+	SessionExpired           bool // false if the member exceeded the rebalance timeout
+	SessionMS                int64
+}
+
+// RecordExpiry names m in the next result of TakeEvents. Call it from Membership.Expire.
+func (g *Group) RecordExpiry(m ExpiredMember) { g.pendingEvent().LastExpired = m }
 
 // RecordRebalance adds a rebalance to the next result of TakeEvents.
 func (g *Group) RecordRebalance() { g.pendingEvent().Rebalanced = true }

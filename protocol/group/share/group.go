@@ -152,6 +152,7 @@ func (g *group) Expire(now int64) {
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		if m := g.members[id]; m.PendingResponses == 0 && m.ExpiresAt <= now {
 			removed = append(removed, m)
+			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.ClientID, m.ClientHost))
 		}
 	}
 	if len(removed) == 0 || g.removeMembers(removed...) == nil {

@@ -23,6 +23,7 @@ func (g *group) Expire(now int64) {
 	for _, m := range g.sortedMembers() {
 		if m.revokeDeadline != 0 && m.revokeDeadline <= now || m.PendingResponses == 0 && m.ExpiresAt <= now {
 			removed = append(removed, m)
+			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.clientID, m.clientHost))
 		}
 	}
 	if len(removed) == 0 || g.removeMembers(now, removed...) == nil {

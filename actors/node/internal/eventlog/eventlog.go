@@ -97,8 +97,14 @@ func Groups(log *slog.Logger, events []offsets.Event) {
 	for _, e := range events {
 		group, topics := protocol.SanitizeLabel(e.Group), joinNames(e.Topics, maxTopics)
 		if e.ExpiredMembers > 0 {
-			log.Warn("removed group members after a session or rebalance timeout", "event", "group.members_expired",
-				"group", group, "expired", e.ExpiredMembers, "members", e.Members, "topics", topics)
+			m, message := e.LastExpired, "removed group members that exceeded the rebalance timeout"
+			if m.SessionExpired {
+				message = "removed group members that sent no heartbeat within the session timeout"
+			}
+			log.Warn(message, "event", "group.members_expired",
+				"group", group, "expired", e.ExpiredMembers, "members", e.Members, "topics", topics,
+				"member_id", protocol.SanitizeLabel(m.ID), "client_id", protocol.SanitizeLabel(m.ClientID),
+				"client_host", m.ClientHost, "session_timeout", time.Duration(m.SessionMS)*time.Millisecond)
 		}
 		if e.Rebalanced {
 			log.Info("group rebalanced", "event", "group.rebalanced", "group", group, "type", e.Type,
