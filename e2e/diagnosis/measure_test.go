@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -81,9 +82,9 @@ func (s *score) measure(t *testing.T, conditions ...condition) {
 	failed := make([][runs]atomic.Bool, len(conditions))
 	for run := range runs {
 		for i, c := range conditions {
-			for _, check := range c.checks {
+			for n, check := range c.checks {
 				wg.Go(func() {
-					if !check.run(t, c.name) {
+					if !check.run(t, fmt.Sprintf("%s (query %d, run %d)", c.name, n+1, run+1)) {
 						failed[i][run].Store(true)
 					}
 				})

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -11,25 +12,22 @@ import (
 )
 
 // diagnoseGroup returns the causes of a group's lag. Each page refresh contributes one sample.
-func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *group) ([]diagnosis.Finding, error) {
-	if g.err != nil { // the members are unknown
-		return nil, nil
+func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *group) []diagnosis.Finding {
+	if err := cmp.Or(g.err, g.offsetsErr); err != nil {
+		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
 	e := diagnosis.Group{Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now()}
 	for _, row := range g.Partitions {
-		if row.Lag < 0 && row.Start >= 0 && row.End >= 0 { // the committed offsets are unknown
-			return nil, nil
-		}
 		p := diagnosis.PartitionOffsets{Member: row.Owner, HasRecord: row.Lag > 0 && row.TimeLag >= 0}
 		p.Topic, p.Partition, p.Committed = row.Topic, row.Partition, row.Committed
 		e.Partitions = append(e.Partitions, p)
 	}
 	if err := evidence.LoadOffsets(ctx, client.raw, e.Partitions); err != nil {
-		return nil, err
+		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
 	e.History = c.groupSamples.add(groupViewer{client.owner, g.Name}, e.Sample())
 	findings, _ := e.Diagnose()
-	return findings, nil
+	return findings
 }
 
 // Limits of a groupSampleCache, which uses at most about 2 MiB.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -19,5 +20,15 @@ func TestGroupSampleCacheIsBounded(t *testing.T) {
 	want := int(groupSampleRetention / minGroupSampleInterval)
 	if len(history) != want || len(c.samples) != maxSampledGroups {
 		t.Errorf("got %d samples and %d groups, want %d and %d", len(history), len(c.samples), want, maxSampledGroups)
+	}
+}
+
+// A page without findings would suggest that the group is healthy.
+func TestDiagnoseGroupReportsMissingEvidence(t *testing.T) {
+	for _, g := range []*group{{err: context.DeadlineExceeded}, {offsetsErr: context.DeadlineExceeded}} {
+		got := new(Console).diagnoseGroup(t.Context(), &userClient{}, g)
+		if !diagnosis.Has(got, diagnosis.Inconclusive) {
+			t.Errorf("%+v: got %+v, want an inconclusive finding", g, got)
+		}
 	}
 }

@@ -36,6 +36,7 @@ type group struct {
 	Partitions  []groupPartition
 	Trend       lagtrend.Series // history of Lag
 	err         error
+	offsetsErr  error // failure to fetch the committed offsets
 
 	owners map[topicPartition]string
 }
@@ -93,7 +94,7 @@ func loadOffsetLag(ctx context.Context, client *userClient, all []*group) error 
 	committed := fetchCommittedOffsets(ctx, client, all)
 	for _, g := range all {
 		c := committed[g.Name]
-		if c.Err != nil {
+		if g.offsetsErr = c.Err; c.Err != nil {
 			errs = append(errs, c.Err)
 		}
 		offsets := map[topicPartition]int64{}
@@ -208,8 +209,7 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 	for _, part := range p.Rows {
 		p.TimeLag = max(p.TimeLag, part.TimeLag)
 	}
-	p.Findings, err = c.diagnoseGroup(ctx, client, g)
-	v.addWarning("cannot diagnose the group", err)
+	p.Findings = c.diagnoseGroup(ctx, client, g)
 	return v, nil
 }
 
