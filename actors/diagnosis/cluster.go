@@ -41,6 +41,8 @@ type Partition struct {
 	OutOfSync []int32
 	InSync    int
 	MinISR    int // 0 if unknown
+
+	ReadReplicas []int32 // optional; they affect neither the quorum nor the ISR
 }
 
 // Diagnose returns the findings, root causes first. A healthy cluster has no findings.

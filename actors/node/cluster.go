@@ -152,4 +152,8 @@ func (n *Node) TopicSetting(t *metadata.Topic, name string) configdef.Value {
 }
 
 // Disk implements handler.LocalStorage.
-func (n *Node) Disk(context.Context) clusterinfo.DiskUsage { return n.logMgr.DiskUsage() }
+func (n *Node) Disk(context.Context) clusterinfo.DiskUsage {
+	usage := n.logMgr.DiskUsage()
+	usage.Low = !n.space.HasSpace()
+	return usage
+}

@@ -35,6 +35,7 @@ func TestDiagnosisAccuracy(t *testing.T) {
 			w.c.CreateTopic(topic, 1, 3)
 		}
 		w.c.CreateTopicAt("single", []int32{3})
+		w.addReadReplicas("mirrored")
 		w.measureHealthy(&s)
 		w.measureClientFaults(&s)
 		w.measureNodeFailures(&s)
@@ -62,6 +63,19 @@ func (w workload) overview() []query { return []query{status(w.c.Node(1)), conso
 func (w workload) setMinISR(topic, value string) {
 	w.must(w.c.Admin().AlterTopicConfigs(w.t.Context(),
 		[]kadm.AlterConfig{{Name: "min.insync.replicas", Value: &value}}, topic))
+}
+
+// addReadReplicas creates a topic with its only voter on node 3 and read replicas on the other nodes.
+func (w workload) addReadReplicas(topic string) {
+	w.c.CreateTopicAt(topic, []int32{3})
+	w.must(w.c.Node(1).RunAdminCommand(w.t.Context(), "topic", "alter", topic, "--read-replicas", "2"))
+	cluster.Eventually(w.t, time.Minute, "the read replicas are added", func(ctx context.Context) error {
+		h, err := w.c.Node(1).Health(ctx)
+		if h.Partitions.Readers != 2 || h.Partitions.Moving > 0 {
+			return fmt.Errorf("%+v (%v)", h.Partitions, err)
+		}
+		return nil
+	})
 }
 
 func (w workload) measureHealthy(s *score) {
@@ -137,6 +151,7 @@ func (w workload) measureNodeFailures(s *score) {
 		expect("node down and below min.insync.replicas", "below-min-isr node-down", w.explain("stuck strict-0")),
 		expect("node down with the only replica", "node-down partition-offline", w.explain("stuck single-0")).
 			and("no-leader", w.group("offline")...),
+		expect("node down with the only voter", "node-down partition-offline", w.explain("stuck mirrored-0")),
 		expect("node down and open transaction", "node-down open-transaction", w.explain("stuck blocked-0")).
 			and("below-min-isr node-down open-transaction partition-offline", w.overview()...),
 		expect("node down and slow consumer", "slow-consumers", w.explain("lag slow")))
@@ -167,6 +182,7 @@ func measureInProcessFaults(t *testing.T, s *score) {
 	s.measure(t,
 		expect("hanging transaction", "hanging-transaction", explain(c.Address(1), "stuck orders-0"), statusOf(1)))
 	c.FillDisk(2)
-	s.measure(t, expect("full disk and hanging transaction", "disk-low hanging-transaction", statusOf(1)))
+	s.measure(t, expect("full disk and hanging transaction", "disk-low hanging-transaction", statusOf(1)).
+		and("disk-low", explain(c.Address(1), "node 2")))
 	c.RestoreDiskSpace(2)
 }

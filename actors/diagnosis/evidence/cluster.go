@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/diagnosis"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 )
 
 // Survey is the result of contacting every node. Its observer is the node with the most peer
@@ -91,8 +93,21 @@ func describeBrokers(ctx context.Context, to kmsg.Requestor) ([]kmsg.DescribeClu
 	return response.Brokers, kerr.ErrorForCode(response.ErrorCode)
 }
 
-// diskWarningPercent is the usage at which a disk is reported as nearly full.
+// diskWarningPercent is the usage at which a disk is reported as nearly full, if the broker does not
+// report the state of its reserve.
 const diskWarningPercent = 85
+
+// describeLowDisk returns the evidence that a directory is low on space, or "".
+func describeLowDisk(d kmsg.DescribeLogDirsResponseDir) string {
+	switch low, known := clusterinfo.FindDiagnosisTag(&d.UnknownTags); {
+	case slices.Equal(low, []byte{1}):
+		return fmt.Sprintf("%s: %d MiB free is below the reserve, so the node rejects writes",
+			d.Dir, max(d.UsableBytes, 0)>>20)
+	case !known && d.TotalBytes > 0 && d.UsableBytes <= d.TotalBytes/100*(100-diskWarningPercent):
+		return fmt.Sprintf("%s: %d of %d MiB free", d.Dir, d.UsableBytes>>20, d.TotalBytes>>20)
+	}
+	return ""
+}
 
 // probe records a node's peer connections and, if the caller may describe it, its disk state.
 func probe(ctx context.Context, broker *kgo.Broker, n *diagnosis.Node) error {
@@ -110,12 +125,13 @@ func probe(ctx context.Context, broker *kgo.Broker, n *diagnosis.Node) error {
 	}
 	request := kmsg.NewPtrDescribeLogDirsRequest()
 	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would list all replicas
+	request.UnknownTags.Set(clusterinfo.DiagnosisTag, nil)
 	if response, err := request.RequestWith(ctx, broker); err == nil {
 		for _, d := range response.Dirs {
 			if err := kerr.ErrorForCode(d.ErrorCode); err != nil {
 				n.DiskError = fmt.Sprintf("%s: %v", d.Dir, err)
-			} else if d.TotalBytes > 0 && d.UsableBytes <= d.TotalBytes/100*(100-diskWarningPercent) {
-				n.DiskLow = fmt.Sprintf("%s: %d of %d MiB free", d.Dir, d.UsableBytes>>20, d.TotalBytes>>20)
+			} else if low := describeLowDisk(d); low != "" {
+				n.DiskLow = low
 			}
 		}
 	}
@@ -147,7 +163,9 @@ func (s *Survey) loadVoters(ctx context.Context) {
 
 // LoadPartitions sets s.Partitions to the partitions of the topics, or of all topics if none is given.
 func (s *Survey) LoadPartitions(ctx context.Context, topics ...string) error {
-	metadata, err := metadataRequest(topics).RequestWith(ctx, s.Client.SeedBrokers()[0])
+	request := metadataRequest(topics)
+	request.UnknownTags.Set(clusterinfo.DiagnosisTag, nil)
+	metadata, err := request.RequestWith(ctx, s.Client.SeedBrokers()[0])
 	if err != nil {
 		return fmt.Errorf("describe partitions: %w", err)
 	}
@@ -158,15 +176,9 @@ func (s *Survey) LoadPartitions(ctx context.Context, topics ...string) error {
 			return err
 		}
 		for _, p := range t.Partitions {
-			inSync := func(id int32) bool { return slices.Contains(p.ISR, id) }
-			s.Partitions = append(s.Partitions, diagnosis.Partition{
-				TopicPartition: diagnosis.TopicPartition{Topic: *t.Topic, Partition: p.Partition},
-				Leader:         p.Leader,
-				Voters:         p.Replicas,
-				OutOfSync:      slices.DeleteFunc(slices.Clone(p.Replicas), inSync),
-				InSync:         len(p.ISR),
-			})
-			if p.Leader >= 0 && len(p.ISR) < len(p.Replicas) {
+			e := partitionEvidence(*t.Topic, p)
+			s.Partitions = append(s.Partitions, e)
+			if e.Leader >= 0 && len(e.OutOfSync) > 0 {
 				degraded[*t.Topic] = true
 			}
 		}
@@ -176,6 +188,18 @@ func (s *Survey) LoadPartitions(ctx context.Context, topics ...string) error {
 		s.Partitions[i].MinISR = minISR[p.Topic]
 	}
 	return nil
+}
+
+// partitionEvidence separates the voters from the read replicas, which do not affect availability.
+func partitionEvidence(topic string, p kmsg.MetadataResponseTopicPartition) diagnosis.Partition {
+	tag, _ := clusterinfo.FindDiagnosisTag(&p.UnknownTags)
+	readers, _ := binary.Uvarint(tag) // 0 without the tag
+	voters := len(p.Replicas) - int(min(readers, uint64(len(p.Replicas))))
+	e := diagnosis.Partition{Leader: p.Leader, Voters: p.Replicas[:voters], ReadReplicas: p.Replicas[voters:]}
+	e.Topic, e.Partition = topic, p.Partition
+	e.OutOfSync = slices.DeleteFunc(slices.Clone(e.Voters), func(id int32) bool { return slices.Contains(p.ISR, id) })
+	e.InSync = voters - len(e.OutOfSync)
+	return e
 }
 
 // describeMinISR returns min.insync.replicas for the topics whose configuration is readable.

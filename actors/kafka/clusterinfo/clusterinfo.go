@@ -6,6 +6,8 @@ package clusterinfo
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -43,4 +45,22 @@ type ReplicaProgress struct {
 type DiskUsage struct {
 	Dir         string // path of the data directory
 	Total, Free int64  // in bytes; -1 if unknown
+	Low         bool   // free space is below the reserve, so the node rejects writes
+}
+
+// DiagnosisTag is a private tagged field for state that the Kafka protocol cannot express (ADR 82).
+// A response contains it only if the request does. Kafka and older nodes ignore it.
+//
+//   - Metadata partition: the number of read replicas at the end of the replica list, as an unsigned varint.
+//   - DescribeLogDirs directory: one byte, which is 1 if DiskUsage.Low is set and 0 otherwise.
+const DiagnosisTag = 29299
+
+// FindDiagnosisTag returns the value of DiagnosisTag, and whether the tag is present.
+func FindDiagnosisTag(tags *kmsg.Tags) (value []byte, found bool) {
+	tags.Each(func(tag uint32, v []byte) {
+		if tag == DiagnosisTag {
+			value, found = v, true
+		}
+	})
+	return value, found
 }

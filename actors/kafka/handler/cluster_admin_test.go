@@ -286,6 +286,20 @@ func TestMetadataListsReadOnlyReplicas(t *testing.T) {
 	}
 }
 
+func TestMetadataTagsReadReplicasOnlyOnRequest(t *testing.T) {
+	o := &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}
+	o.addReadOnlyReplica(t)
+	request := kmsg.NewPtrMetadataRequest()
+	request.Version, request.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: new("t")}, {TopicID: [16]byte{99}}}
+	for _, want := range [][]byte{nil, {1}} {
+		p := callHandler[*kmsg.MetadataResponse](t, o, clusterMetadata, request).Topics[0].Partitions[0]
+		if got, _ := clusterinfo.FindDiagnosisTag(&p.UnknownTags); !slices.Equal(got, want) {
+			t.Errorf("got tag %v, want %v", got, want)
+		}
+		request.UnknownTags.Set(clusterinfo.DiagnosisTag, nil)
+	}
+}
+
 // Resubmitting the replica list from Metadata does not promote a read-only replica to a voter.
 func TestReassignPreservesReadOnlyReplicas(t *testing.T) {
 	for _, test := range []struct {

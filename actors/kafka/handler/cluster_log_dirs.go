@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -36,6 +37,13 @@ func describeLogDirs(c *Call) {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		dir.Dir, dir.TotalBytes, dir.UsableBytes = disk.Dir, disk.Total, disk.Free
 		dir.Topics = localReplicaSizes(c.Cluster, request)
+		if _, ok := clusterinfo.FindDiagnosisTag(&request.UnknownTags); ok {
+			var low byte
+			if disk.Low {
+				low = 1
+			}
+			dir.UnknownTags.Set(clusterinfo.DiagnosisTag, []byte{low})
+		}
 		r.Dirs = append(r.Dirs, dir)
 		c.Respond(r)
 	})

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"context"
+	"encoding/binary"
 	"maps"
 	"math"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -152,8 +154,9 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 	}
 	wanted := c.requestedMetadataTopics(image, request)
 	r.Topics = slices.Grow(r.Topics, len(wanted))
+	_, diagnostic := clusterinfo.FindDiagnosisTag(&request.UnknownTags)
 	for _, t := range wanted {
-		r.Topics = append(r.Topics, c.describeTopic(image, t, request, rejected))
+		r.Topics = append(r.Topics, c.describeTopic(image, t, request, rejected, diagnostic))
 	}
 	return r
 }
@@ -214,6 +217,7 @@ func metadataTopicName(t kmsg.MetadataRequestTopic) string {
 
 func (c *Call) describeTopic(
 	image *metadata.Image, want kmsg.MetadataRequestTopic, request *kmsg.MetadataRequest, rejected map[string]error,
+	diagnostic bool,
 ) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID, out.AuthorizedOperations = want.Topic, want.TopicID, operationsOmitted
@@ -250,9 +254,19 @@ func (c *Call) describeTopic(
 		if request.Version == 0 {
 			omitOfflineReplicas(&described)
 		}
+		if diagnostic {
+			tagReadReplicas(&described, p)
+		}
 		out.Partitions = append(out.Partitions, described)
 	}
 	return out
+}
+
+// tagReadReplicas adds clusterinfo.DiagnosisTag to out if p has read replicas.
+func tagReadReplicas(out *kmsg.MetadataResponseTopicPartition, p *metadata.Partition) {
+	if n := len(readOnlyNodes(p, p.Reassignment().Replicas)); n > 0 {
+		out.UnknownTags.Set(clusterinfo.DiagnosisTag, binary.AppendUvarint(nil, uint64(n)))
+	}
 }
 
 // omitOfflineReplicas adapts p to Metadata version 0, whose clients expect every replica to be in the broker list.

@@ -47,7 +47,7 @@ func TestMetadataV0OmitsOfflineReplicas(t *testing.T) {
 	call := &Call{Request: &server.Request{}, Cluster: c}
 	for version, want := range []string{"9 [1 2] [1 2]", "0 [1 2 3] [1 2 3]"} {
 		p := call.describeTopic(c.Image(), kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr("t")},
-			&kmsg.MetadataRequest{Version: int16(version)}, nil).Partitions[0]
+			&kmsg.MetadataRequest{Version: int16(version)}, nil, false).Partitions[0]
 		if got := fmt.Sprint(p.ErrorCode, p.Replicas, p.ISR); got != want {
 			t.Errorf("version %d: got error code, replicas and ISR %s, want %s", version, got, want)
 		}

@@ -30,7 +30,7 @@ func explainNode(ctx context.Context, _ *cli.Session, survey *evidence.Survey, a
 		return nil, cli.Failf("node %d not found; list the nodes with `troupe broker list`", n.ID)
 	}
 	findings, err := diagnosePartitions(ctx, survey, nil, func(p diagnosis.Partition) bool {
-		return slices.Contains(p.Voters, n.ID)
+		return slices.Contains(p.Voters, n.ID) || slices.Contains(p.ReadReplicas, n.ID)
 	})
 	if err != nil {
 		return nil, err
