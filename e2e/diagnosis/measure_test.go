@@ -137,11 +137,17 @@ func status(n *cluster.Node) query {
 
 var findingElement = regexp.MustCompile(`class="(\w+)" data-finding="([\w-]+)"`)
 
+// loadFailure matches an inconclusive result that counts as incorrect, even if a refresh would resolve it.
+var loadFailure = regexp.MustCompile(`could not be loaded.*\n.*`)
+
 // console loads a page and refreshes it as a browser would, for up to 20 s while it is inconclusive.
 func console(n *cluster.Node, path string) query {
 	return func(ctx context.Context) ([]diagnosis.Finding, error) {
 		for refreshes := 0; ; refreshes++ {
 			page, err := n.Get(ctx, "/console/"+path)
+			if failure := loadFailure.Find(page); failure != nil {
+				return nil, fmt.Errorf("console: %s", failure)
+			}
 			var findings []diagnosis.Finding
 			for _, m := range findingElement.FindAllStringSubmatch(string(page), -1) {
 				findings = append(findings, diagnosis.Finding{Code: diagnosis.Code(m[2]), Fault: m[1] == "wrong"})
