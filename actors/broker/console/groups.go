@@ -237,7 +237,7 @@ func (c *Console) loadTimeLag(ctx context.Context, client *userClient, all []gro
 	defer release()
 	for topic := range laggingTopics {
 		r := c.newRecordReader(client, topics[topic])
-		r.firstBatchOnly = true
+		r.firstRecordOnly = true
 		var cursors []*cursor
 		var targets []*groupPartition
 		for i := range all {

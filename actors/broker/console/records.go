@@ -38,7 +38,7 @@ type recordReader struct {
 	backward        bool                    // newest first
 	matches         func(batch.Record) bool // nil matches all records
 	display         displayOptions          // format and truncation of each record
-	firstBatchOnly  bool                    // fetch only one batch per partition
+	firstRecordOnly bool                    // fetch one batch per partition and decode one record
 	decompressSlots chan struct{}           // semaphore for batch decompression
 
 	deadline       time.Time
@@ -199,7 +199,7 @@ func (r *recordReader) fetchRange(
 	if r.backward {
 		from, maxSize = 0, min(2*c.bytesPerOffset*(to-offset)+1, 2*targetStepBytes)
 	}
-	if r.firstBatchOnly {
+	if r.firstRecordOnly {
 		maxSize = 1
 	}
 	partition.PartitionMaxBytes = int32(maxSize)
@@ -283,7 +283,7 @@ func (r *recordReader) decodeBatch(
 			}
 			messages = append(messages, m)
 		}
-		return true
+		return !r.firstRecordOnly || len(messages) == 0
 	})
 	if err != nil {
 		messages = append(messages, &message{
