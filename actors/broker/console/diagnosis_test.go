@@ -3,8 +3,13 @@ package console
 import (
 	"context"
 	"fmt"
+	"io"
+	"net"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/diagnosis"
 )
@@ -29,6 +34,14 @@ func TestDiagnoseGroupReportsMissingEvidence(t *testing.T) {
 		got := new(Console).diagnoseGroup(t.Context(), &userClient{}, g)
 		if !diagnosis.Has(got, diagnosis.Inconclusive) {
 			t.Errorf("%+v: got %+v, want an inconclusive finding", g, got)
+		}
+	}
+}
+
+func TestIsConnectionFailure(t *testing.T) {
+	for cause, want := range map[error]bool{io.EOF: true, net.ErrClosed: true, kerr.CoordinatorNotAvailable: false} {
+		if got := isConnectionFailure(&kadm.ShardErrors{Errs: []kadm.ShardError{{Err: cause}}}); got != want {
+			t.Errorf("%v: got %t, want %t", cause, got, want)
 		}
 	}
 }

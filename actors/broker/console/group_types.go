@@ -3,9 +3,12 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/group/topology"
@@ -16,6 +19,28 @@ const shareKind = "share"
 // describeGroups fills in the state and members of the groups. Each group type has its own API,
 // which does not find other types, so it tries the APIs in sequence.
 func describeGroups(ctx context.Context, client *userClient, all []*group) {
+	describeGroupsOnce(ctx, client, all)
+	// The client's broker list can include a node that has stopped since the previous page, and franz-go
+	// does not retry a failed connection to find or reach a coordinator. Metadata refreshes the list.
+	failed := slices.DeleteFunc(slices.Clone(all), func(g *group) bool { return !isConnectionFailure(g.err) })
+	if len(failed) == 0 {
+		return
+	}
+	refresh := kmsg.NewPtrMetadataRequest()
+	refresh.Topics = []kmsg.MetadataRequestTopic{} // nil would list all topics
+	if _, err := refresh.RequestWith(ctx, client.raw); err == nil {
+		describeGroupsOnce(ctx, client, failed)
+	}
+}
+
+func isConnectionFailure(err error) bool {
+	shards, ok := errors.AsType[*kadm.ShardErrors](err)
+	return ok && slices.ContainsFunc(shards.Errs, func(s kadm.ShardError) bool {
+		return !errors.As(s.Err, new(*kerr.Error))
+	})
+}
+
+func describeGroupsOnce(ctx context.Context, client *userClient, all []*group) {
 	for _, describeType := range []func(context.Context, *userClient, []*group) []*group{
 		describeClassicGroups, describeConsumerGroups, describeShareGroups, describeStreamsGroups,
 	} {

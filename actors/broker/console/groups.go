@@ -94,7 +94,8 @@ func loadOffsetLag(ctx context.Context, client *userClient, all []*group) error 
 	committed := fetchCommittedOffsets(ctx, client, all)
 	for _, g := range all {
 		c := committed[g.Name]
-		if g.offsetsErr = c.Err; c.Err != nil {
+		g.offsetsErr = cmp.Or(c.Err, c.Fetched.Error())
+		if c.Err != nil {
 			errs = append(errs, c.Err)
 		}
 		offsets := map[topicPartition]int64{}
