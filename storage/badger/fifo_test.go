@@ -15,8 +15,7 @@ import (
 )
 
 // TestFIFOStaysSmall writes four times the retention size through a log. In steady state, space
-// amplification must not exceed 1.8. Write amplification is only logged. e2e/cmd/soak runs the same
-// workload on a cluster for hours.
+// amplification must not exceed 1.8. Write amplification is only logged.
 func TestFIFOStaysSmall(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: writes 1.5 GiB")
