@@ -2,8 +2,12 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -96,4 +100,38 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 		}
 		return err
 	})
+}
+
+// A partition's only replica cannot be rebuilt, so it returns to service once its files are restored.
+func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	skipUnlessTroupe(t, c)
+	c.CreateTopic(rejoinTopic, 3, 1)
+	n := c.Node(1)
+	r := &rejoinFixture{t: t, c: c, victim: n}
+	r.prefill(300)
+	c.CreateTopic("flush", 1, 1) // Creating a replica flushes the WAL.
+	extents := filepath.Join(n.Data(), "store", "extents")
+	if files, _ := os.ReadDir(extents); len(files) == 0 {
+		t.Skip("the file system does not support extents")
+	}
+	if err := os.Rename(extents, extents+".moved"); err != nil {
+		t.Fatal(err)
+	}
+	runAdminCommand(t, n, "storage", "verify")
+	r.waitLogMatch("replica quarantined;")
+	cluster.Eventually(t, repairTimeout, "the status names the cause", func(context.Context) error {
+		if out, _ := runAdminCommand(t, n, "cluster", "status"); !strings.Contains(out, "1 of 1 voters are quarantined") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	if err := os.Rename(extents+".moved", extents); err != nil {
+		t.Fatal(err)
+	}
+	n.Stop()
+	n.Restart()
+	c.WaitInSync(rejoinTopic)
+	r.waitStorageVerified()
 }

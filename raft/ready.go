@@ -46,6 +46,9 @@ func (r *Replica) Ready() (Effects, error) {
 func (r *Replica) drainReady(fx *Effects) error {
 	for r.node.HasReady() {
 		ready := r.node.Ready()
+		if r.log.readErr != nil {
+			return r.log.readErr
+		}
 		if ready.SoftState != nil {
 			r.onSoftStateChange(ready.SoftState)
 		}

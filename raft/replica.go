@@ -23,7 +23,7 @@ type Replica struct {
 	limits  Limits
 	compact bool
 
-	node    *raft.RawNode
+	node    guardedNode
 	machine Machine
 
 	// log is the durable log, which excludes in-flight writes. The submitted log (state, last,
@@ -102,7 +102,7 @@ func Open(c Config) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.node = node
+	r.node = guardedNode{node, r.log}
 	r.role = r.roleForState(raft.StateFollower)
 	return r, nil
 }

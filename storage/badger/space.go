@@ -80,7 +80,7 @@ func (s *Store) Usage() (u storage.Usage) {
 	u.Reclaimed = s.reclaim.reclaimedBytes.Load() + uint64(extents.Reclaimed)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	u.Live = s.sizes.total
+	u.Live, u.Unpacked = s.sizes.total, s.sizes.loose
 	return u
 }
 

@@ -349,6 +349,9 @@ var storageFamilies = []metricFamily{
 		"Size of the retained entries and snapshots on this node, in bytes. Excludes storage " +
 			"overhead and deleted data that is not yet reclaimed.",
 		readScalar(func(o *node.Observation) int64 { return o.Store.Live })},
+	{"troupe.storage.unpacked", gauge, "By", nil,
+		"Estimated size of the retained entries that are not yet packed into extent files, in bytes.",
+		readScalar(func(o *node.Observation) int64 { return o.Store.Unpacked })},
 	{"troupe.storage.reclaimed", counter, "By", nil,
 		"Total disk space reclaimed from trimmed or deleted data, in bytes.",
 		readScalar(func(o *node.Observation) uint64 { return o.Store.Reclaimed })},

@@ -387,8 +387,23 @@ func (p Snapshot) leaderlessReason(part *metadata.Partition, up []metadata.NodeI
 			}
 			return reason
 		}
+		reachable := intersect(voters, up)
+		if n := p.countQuarantined(part, reachable); len(reachable)-n <= len(voters)/2 {
+			return fmt.Sprintf("no quorum: %d of %d voters are quarantined", n, len(voters))
+		}
 	}
 	return "quorum is available; election in progress"
+}
+
+// countQuarantined returns the number of nodes that report a quarantined replica of the partition.
+func (p Snapshot) countQuarantined(part *metadata.Partition, nodes []metadata.NodeID) (n int) {
+	inPartition := func(q Quarantined) bool { return q.RaftGroup == part.RaftGroup }
+	for _, node := range nodes {
+		if slices.ContainsFunc(p.Reports[node].Quarantined, inPartition) {
+			n++
+		}
+	}
+	return n
 }
 
 // formatNodes returns a comma-separated node list that marks unreachable nodes.

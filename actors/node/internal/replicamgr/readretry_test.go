@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
@@ -65,7 +66,7 @@ func TestReadErrorQuarantinesOnlyIfPersistent(t *testing.T) {
 		byReplica   bool // the replica reads
 		quarantined bool
 	}{{1, false, false}, {2, false, true}, {1, true, false}, {2, true, true}} {
-		mgr := newManagerWithImage(localAssignment(raftGroup)[raftGroup], 0, corruptionOnlyHost{})
+		mgr := newManagerWithImage(replicatedAssignment(raftGroup), 0, corruptionOnlyHost{})
 		clock, writer, disk := &deferredRuntime{}, &recordingWriter{}, &flakyStore{Store: memory.New()}
 		mgr.nodeCtx.Runtime, mgr.Writer, mgr.Disk = clock, writer, disk
 		a := bootstrapAppend(raftGroup)
@@ -133,7 +134,7 @@ func TestRetryingStoreWaitsForRetry(t *testing.T) {
 // quarantine it, so that it never votes again.
 func TestCorruptionDuringReadRetryQuarantines(t *testing.T) {
 	const raftGroup, r = 256, 7
-	mgr := newManagerWithImage(localAssignment(raftGroup)[raftGroup], 0, corruptionOnlyHost{})
+	mgr := newManagerWithImage(replicatedAssignment(raftGroup), 0, corruptionOnlyHost{})
 	clock, writer, disk := &deferredRuntime{}, &recordingWriter{}, &flakyStore{Store: memory.New(), fails: 1}
 	mgr.nodeCtx.Runtime, mgr.Writer, mgr.Disk = clock, writer, disk
 	if err := errors.Join(disk.Write([]storage.Append{bootstrapAppend(raftGroup)}), disk.SetMaxCreatedReplica(r),
@@ -155,4 +156,11 @@ type alwaysReadableStore struct{ storage.Store }
 
 func (alwaysReadableStore) Entries(storage.ReplicaID, uint64, uint64, uint64) ([]*raftpb.Entry, error) {
 	return nil, nil
+}
+
+// replicatedAssignment returns a local replica that has a peer, so that its quarantine is persisted.
+func replicatedAssignment(raftGroup storage.RaftGroupID) metadata.PlacedReplica {
+	p := localAssignment(raftGroup)[raftGroup]
+	p.Partition.Replicas = append(p.Partition.Replicas, metadata.Replica{ID: 8, Node: 2})
+	return p
 }

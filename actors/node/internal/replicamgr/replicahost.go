@@ -71,8 +71,24 @@ func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 	h.mgr.nodeCtx.Log.Error("replica quarantined; it no longer votes or serves requests",
 		"partition", h.mgr.nodeCtx.RaftGroupName(s),
 		"raft_group", s, "replica", r, "error", cause, "event", "replica.quarantined")
+	if s == metadata.MetaRaftGroup {
+		h.persistQuarantine(s, r, cause)
+		return
+	}
+	// A partition's only replica cannot be rebuilt. It stays in the store, so that the operator can restore the
+	// unreadable files and restart the node. Every read still verifies its data.
+	p := h.mgr.nodeCtx.Image().RaftGroup(s)
+	if p == nil || len(p.Members()) > 1 || !errors.Is(cause, storage.ErrCorrupt) {
+		h.persistQuarantine(s, r, cause)
+	}
+	if p != nil {
+		h.mgr.markLost(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: r}}, cause)
+	}
+}
+
+// persistQuarantine keeps a replica out of service across restarts. For the metadata replica, it then fails the node.
+func (h replicaHost) persistQuarantine(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
 	h.mgr.Writer.Write(groupcommit.Write{
-		// quarantine must survive a restart
 		Append: storage.Append{State: storage.State{RaftGroup: s, Replica: r}, Quarantine: true},
 		// rejected only if the replica was never stored
 		OnRejected: func(error) {},
@@ -82,7 +98,4 @@ func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 			}
 		},
 	})
-	if p := h.mgr.nodeCtx.Image().RaftGroup(s); p != nil && s != metadata.MetaRaftGroup {
-		h.mgr.markLost(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: r}}, cause)
-	}
 }

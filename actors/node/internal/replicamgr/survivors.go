@@ -31,7 +31,7 @@ func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 	for _, s := range table.raftGroups {
 		ref := table.byRaftGroup[s].ref
 		state, ok := states[ref.Replica]
-		if !ok {
+		if !ok || mgr.lost.has(ref.Replica) {
 			continue
 		}
 		survivor, err := mgr.describeSurvivor(state, ref.View())

@@ -86,7 +86,12 @@ func (a *Appender) writeAndSync(sources []Source) ([]Location, error) {
 			return nil, err
 		}
 	}
-	return locations, a.file.Sync()
+	if err := a.file.Sync(); err != nil {
+		return nil, err
+	}
+	// Writes to a deleted file succeed, but readers open the file by name.
+	_, err := os.Stat(a.dir.filePath(a.number))
+	return locations, err
 }
 
 // recordAppend updates the size and live blocks together, so that the reclaimer never mistakes new

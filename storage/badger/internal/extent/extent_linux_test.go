@@ -141,3 +141,19 @@ func TestAppendStartsNewFileAfterFailure(t *testing.T) {
 	reclaimNow(t, d, true)
 	checkOnlyExtent(t, d, before[0])
 }
+
+func TestAppendToDeletedFileFails(t *testing.T) {
+	d := mustOpen(t, t.TempDir())
+	a, sources := d.NewAppender(1<<20), []Source{{Encode: func(b []byte) []byte { return append(b, content...) }}}
+	defer a.Close()
+	locations, err := a.Append(sources)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(d.filePath(locations[0].File)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.Append(sources); err == nil {
+		t.Error("an append to a deleted file succeeded")
+	}
+}
