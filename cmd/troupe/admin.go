@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -90,7 +91,7 @@ func (a *adminClient) requestStream(ctx context.Context, method, path string, q 
 }
 
 // request returns a 200 response or an error. For cluster-wide operations, it tries the next address
-// if it cannot connect. It never repeats a request that a node may have executed.
+// if a node is unreachable or hung. It never repeats a mutating request that a node may have executed.
 func (a *adminClient) request(ctx context.Context, method, path string, q url.Values) (*http.Response, error) {
 	s, err := a.settings()
 	if err != nil {
@@ -103,7 +104,7 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 		path += "?" + q.Encode()
 	}
 	var failures []error
-	for _, address := range s.Addresses {
+	for _, address := range responsiveFirst(ctx, s) {
 		e, err := newAdminEndpoint(s, address, cmp.Or(a.responseTimeout, defaultResponseTimeout))
 		if err != nil {
 			return nil, err
@@ -112,12 +113,42 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 		if err == nil {
 			return resp, nil
 		}
-		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
+		if ctx.Err() != nil || !canFailOver(method, err) {
 			return nil, runtimeError{err}
 		}
 		failures = append(failures, err)
 	}
 	return nil, runtimeError{errors.Join(failures...)}
+}
+
+// canFailOver reports whether a failed request was never sent, or is a read that received no response.
+func canFailOver(method string, err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial" || method == http.MethodGet && errors.Is(err, errNoResponse)
+}
+
+// responsiveFirst moves the leading addresses that fail a liveness probe to the end. The kernel accepts
+// connections for a hung process, and a mutating request cannot fail over after it is sent.
+func responsiveFirst(ctx context.Context, s cli.AdminSettings) []string {
+	i := 0
+	for i < len(s.Addresses)-1 && isUnresponsive(ctx, s, s.Addresses[i]) {
+		i++
+	}
+	return slices.Concat(s.Addresses[i:], s.Addresses[:i])
+}
+
+func isUnresponsive(ctx context.Context, s cli.AdminSettings, address string) bool {
+	e, err := newAdminEndpoint(s, address, livenessTimeout)
+	if err != nil {
+		return false // The actual request reports the invalid address.
+	}
+	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
+	defer cancel()
+	resp, err := e.request(ctx, http.MethodGet, "/healthz")
+	if err == nil {
+		_ = resp.Body.Close() // The body is not needed.
+	}
+	return errors.Is(err, errNoResponse)
 }
 
 // redactedURL returns the first node's URL without its password.

@@ -21,6 +21,7 @@ import (
 // These timeouts detect unreachable or hung nodes. Admin operations can legitimately take 30
 // seconds.
 const (
+	livenessTimeout        = time.Second
 	dialTimeout            = 5 * time.Second
 	defaultResponseTimeout = 35 * time.Second
 )

@@ -36,7 +36,6 @@ func TLSRemedy(err error) string {
 // connectError classifies a failure of the first request and adds the remedy.
 func (s settings) connectError(err error) error {
 	servers, cause := Sanitize(redactValue("bootstrap.servers", s["bootstrap.servers"])), DescribeError(err, "")
-	var op *net.OpError
 	switch {
 	case errors.Is(err, context.Canceled):
 		return Failure{err}
@@ -47,7 +46,7 @@ func (s settings) connectError(err error) error {
 			servers, cause)
 	case TLSRemedy(err) != "":
 		return Failf("TLS handshake with %s failed: %s\n%s", servers, cause, TLSRemedy(err))
-	case errors.As(err, &op) && op.Op == "dial", errors.Is(err, context.DeadlineExceeded):
+	case isUnreachable(err):
 		remedy := "check the addresses and firewall rules, and that the nodes are running"
 		if servers == defaultBrokers {
 			remedy = "specify brokers with --bootstrap-server host:port, TROUPE_BROKERS or a profile, or run " +

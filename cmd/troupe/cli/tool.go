@@ -99,6 +99,15 @@ func (t *Tool) Dial(ctx context.Context, extraOpts ...kgo.Opt) (*kgo.Client, err
 	if err != nil {
 		return nil, err
 	}
+	if err := kgo.ValidateOpts(opts...); err != nil {
+		return nil, err
+	}
+	if seeds := splitAddresses(set["bootstrap.servers"]); len(seeds) > 1 {
+		if seeds, err = responsiveSeeds(ctx, seeds, opts); err != nil {
+			return nil, set.connectError(err)
+		}
+		opts = append(opts, kgo.SeedBrokers(seeds...))
+	}
 	client, err := kgo.NewClient(append(opts, extraOpts...)...)
 	if err != nil {
 		return nil, err
