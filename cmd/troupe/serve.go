@@ -10,7 +10,6 @@ import (
 	"syscall"
 
 	"github.com/coreos/go-systemd/v22/daemon"
-	"go.opentelemetry.io/otel"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/broker"
@@ -35,6 +34,8 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
+	startupLog, _ := newLogger(c, nil)
+	logSDKErrors(ctx, startupLog) // Creating the log exporter can already report errors.
 	logs, err := telemetry.NewLogExporter(telemetryOptions(c))
 	if err != nil {
 		return runtimeError{err}
@@ -46,9 +47,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		log.Warn("configuration warning", "warning", w)
 	}
 	limitMemory(c.Memory, log)
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
-		log.WarnContext(telemetry.WithoutLogExport(ctx), "failed to export telemetry", "error", err)
-	}))
+	logSDKErrors(ctx, log)
 	settings := brokerConfig(c, log, level)
 	attachLogExporter(&settings, logs)
 	if f != nil {
