@@ -22,6 +22,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -35,6 +36,12 @@ import (
 const (
 	changesPerSecond = 10
 	changeBurst      = 50
+)
+
+// Rate limit for logging failed logins, shared by all callers.
+const (
+	failureLogsPerSecond = 1
+	failureLogBurst      = 10
 )
 
 // tokenUser is the Basic authentication user name whose password is an admin token. Browsers cannot
@@ -64,7 +71,7 @@ type Options struct {
 	// HostAliases lists the node's host names other than the machine's own.
 	HostAliases []string
 	Audit       *audit.Log
-	Logger      *slog.Logger // receives administrative changes; nil disables logging
+	Logger      *slog.Logger // receives administrative changes and failed logins; nil disables logging
 }
 
 // Gate enforces access control for HTTP requests. Its methods are safe for concurrent use.
@@ -73,6 +80,9 @@ type Gate struct {
 	changeLimiter *rate.Limiter
 	tokenFailures tokenFailureLimiter
 	now           func() time.Time
+
+	failureLogLimiter *rate.Limiter
+	unloggedFailures  atomic.Int64
 }
 
 // New returns a Gate with the given options.
@@ -81,7 +91,10 @@ func New(o Options) *Gate {
 		o.Access = func() authz.Authorizer { return authz.AllowAll{} }
 	}
 	o.RequireAuthentication = o.RequireAuthentication || o.Token != ""
-	return &Gate{options: o, now: time.Now, changeLimiter: rate.NewLimiter(changesPerSecond, changeBurst)}
+	return &Gate{
+		options: o, now: time.Now, changeLimiter: rate.NewLimiter(changesPerSecond, changeBurst),
+		failureLogLimiter: rate.NewLimiter(failureLogsPerSecond, failureLogBurst),
+	}
 }
 
 // Caller is the identity of an HTTP client.
@@ -112,6 +125,28 @@ func anonymousCaller(r *http.Request) Caller {
 // without credentials is anonymous, or denied if authentication is required. Invalid credentials
 // are denied, never treated as anonymous.
 func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
+	v, denial := g.identifyCaller(r)
+	hasCredentials := r.Header.Get("Authorization") != "" || r.TLS != nil && len(r.TLS.PeerCertificates) > 0
+	if denial != nil && hasCredentials {
+		g.logFailedLogin(r, denial)
+	}
+	return v, denial
+}
+
+// logFailedLogin omits the user name, which can be a misplaced password or token.
+func (g *Gate) logFailedLogin(r *http.Request, denial *Denial) {
+	if g.options.Logger == nil {
+		return
+	}
+	if !g.failureLogLimiter.AllowN(g.now(), 1) {
+		g.unloggedFailures.Add(1)
+		return
+	}
+	g.options.Logger.Warn("failed to authenticate HTTP client", "event", "access.login_failed", "client", r.RemoteAddr,
+		"route", r.Pattern, "error", denial.Reason, "attempts", g.unloggedFailures.Swap(0)+1)
+}
+
+func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 	v := anonymousCaller(r)
 	user, password, basic := r.BasicAuth()
 	credentials := r.Header.Get("Authorization")

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -385,5 +386,23 @@ func TestGateRequiresAuthentication(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestFailedLoginsAreLoggedWithRateLimit(t *testing.T) {
+	var out strings.Builder
+	g := New(Options{Token: "token", Users: fakeUsers{}, Logger: slog.New(slog.NewTextHandler(&out, nil))})
+	now := time.Now()
+	g.now = func() time.Time { return now }
+	sendRequest(g.RequireDescribe, func(*http.Request) {}) // not a login attempt
+	sendRequest(g.RequireDescribe, withBearerToken("token"))
+	for range failureLogBurst + 5 {
+		sendRequest(g.RequireDescribe, func(r *http.Request) { r.SetBasicAuth("admin", "guess") })
+	}
+	now = now.Add(time.Second)
+	sendRequest(g.RequireDescribe, withBearerToken("guess"))
+	if got := out.String(); strings.Count(got, "access.login_failed") != failureLogBurst+1 ||
+		!strings.HasSuffix(got, "attempts=6\n") || strings.Contains(got, "guess") {
+		t.Errorf("unexpected log:\n%s", got)
 	}
 }
