@@ -130,7 +130,7 @@ func (b *Broker) newSASLListener(l node.Listener, advertised string) *console.SA
 	local, _ := localDialAddress(l)
 	return &console.SASLListener{
 		Brokers:    []string{advertised},
-		Mechanisms: listener.Mechanisms(),
+		Mechanisms: listener.MechanismsFor,
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			// VerifyConnection replaces the default verification.
 			tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}

@@ -28,12 +28,13 @@ import (
 type SASLListener struct {
 	Brokers    []string // host:port
 	Dial       func(ctx context.Context, network, address string) (net.Conn, error)
-	Mechanisms []string // enabled SASL mechanisms
+	Mechanisms func(user string) []string // enabled SASL mechanisms, in order of preference
 }
 
 // AcceptsPasswords reports whether l enables a mechanism that the console can use.
 func (l *SASLListener) AcceptsPasswords() bool {
-	return slices.ContainsFunc(l.Mechanisms, func(name string) bool { return newSASLMechanism(name, "", "") != nil })
+	return slices.ContainsFunc(l.Mechanisms(""),
+		func(name string) bool { return newSASLMechanism(name, "", "") != nil })
 }
 
 // userClient is a Kafka client that acts on behalf of a console user.
@@ -252,7 +253,7 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 		}
 	}
 	var candidates [][]kgo.Opt
-	for _, mechanismName := range c.options.SASLListener.Mechanisms {
+	for _, mechanismName := range c.options.SASLListener.Mechanisms(name) {
 		if candidate := newSASLMechanism(mechanismName, name, password); candidate != nil {
 			candidates = append(candidates, append(options[:len(options):len(options)],
 				kgo.SeedBrokers(c.options.SASLListener.Brokers...), kgo.Dialer(c.options.SASLListener.Dial),

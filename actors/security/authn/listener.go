@@ -146,3 +146,20 @@ func (l *Listener) findMechanism(name string) *mechanism {
 	}
 	return nil
 }
+
+// MechanismsFor is like Mechanisms, but lists a SCRAM mechanism last if user has no credential for it.
+// The order reveals whether the user exists, so it must not be sent to clients.
+func (l *Listener) MechanismsFor(user string) []string {
+	scram := map[string]sasl.Scram{sasl.NameScramSHA256: sasl.ScramSHA256, sasl.NameScramSHA512: sasl.ScramSHA512}
+	var first, last []string
+	for _, name := range l.Mechanisms() {
+		if s, isScram := scram[name]; isScram {
+			if _, ok := l.security.options.Users.Credential(s, user); !ok {
+				last = append(last, name)
+				continue
+			}
+		}
+		first = append(first, name)
+	}
+	return append(first, last...)
+}
