@@ -9,7 +9,7 @@ import (
 func testTopicEpochs(s shell) {
 	s.checkCommands(expect{line: "topic create reigns -p 1 -r 1", out: "reigns created"})
 	moveLeader := func(broker string) {
-		s.checkCommands(expect{line: "topic move reigns --to " + broker})
+		s.checkCommands(expect{line: "topic move reigns --yes --to " + broker})
 		s.awaitOutput(expect{
 			line: "topic describe reigns --section partitions",
 			out:  " " + broker + " " + broker + " - 0",

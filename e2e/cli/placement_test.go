@@ -24,7 +24,10 @@ func testReassignment(s shell) {
 	s.awaitOutput(expect{line: "topic describe placed --format awk --section summary"})
 	s.awaitOutput(expect{line: "topic list placed", out: "placed 2 3 0 0"})
 	s.awaitOutput(expect{line: "topic moves placed", out: "TOPIC PARTITION REPLICAS ADDING REMOVING"})
-	s.checkCommands(expect{line: "topic move placed --partition 0 --to 3,1", out: "placed 0"})
+	s.checkCommands(
+		expect{line: "topic move placed --partition 0 --to 3,1", out: "placed 0", err: "rerun with --yes", code: 1},
+		expect{line: "topic move placed --partition 0 --to 3,1 --yes", out: "placed 0"},
+	)
 	s.awaitOutput(expect{line: "topic describe placed --section partitions", out: "OFFLINE START END 0 3"})
 	s.awaitOutput(expect{line: "topic elect placed", out: "placed-0 already preferred"})
 	s.checkCommands(

@@ -93,7 +93,7 @@ source env.sh
 @run scaling start_node 4
 await '^4 +yes' troupe cluster moves
 await_moves
-troupe topic move orders --partition 0 --to 1,2,3 > ~/output 2>&1
+troupe topic move orders --partition 0 --to 1,2,3 --yes > ~/output 2>&1
 await_moves
 @run scaling --read-replicas
 await_moves

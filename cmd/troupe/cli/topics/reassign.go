@@ -18,7 +18,8 @@ import (
 type moveOptions struct {
 	to, partitions []int32
 	replicas       int
-	cancel, dryRun bool
+	cancel         bool
+	approval       cli.Approval
 }
 
 func moveCommand(t *cli.Tool) *cobra.Command {
@@ -43,7 +44,7 @@ func moveCommand(t *cli.Tool) *cobra.Command {
 		"new replication factor; existing replicas are retained where possible")
 	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to reassign (default: all)")
 	c.Flags().BoolVar(&o.cancel, "cancel", false, "cancel reassignments in progress")
-	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "only print the plan")
+	o.approval.AddConditionalFlags(c, "if the replication factor decreases")
 	return c
 }
 
@@ -65,11 +66,16 @@ func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) e
 	if err != nil {
 		return err
 	}
-	if o.dryRun {
+	if o.cancel || !slices.ContainsFunc(rows, func(r moveRow) bool { return len(r.To) < len(r.From) }) {
+		o.approval.AutoApprove()
+	} else if o.approval.PlanOnly() {
+		s.Notef("this plan reduces the number of replicas, which can reduce fault tolerance")
+	}
+	if o.approval.PlanOnly() {
 		if err := checkBrokersExist(ctx, s, rows); err != nil {
 			return err
 		}
-		return s.PrintRows(rows)
+		return errors.Join(s.PrintRows(rows), o.approval.FinishPlan())
 	}
 	var request kadm.AlterPartitionAssignmentsReq
 	for _, r := range rows {
