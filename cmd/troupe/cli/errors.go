@@ -45,6 +45,7 @@ var errorHints = map[*kerr.Error]string{
 	kerr.SaslAuthenticationFailed:    "check sasl.mechanism, sasl.username and sasl.password",
 	kerr.UnsupportedSaslMechanism:    "select a different mechanism: -X sasl.mechanism=…",
 	kerr.NotEnoughReplicas:           "too few replicas are in sync: see `troupe topic describe`",
+	kerr.RequestTimedOut:             "check for failed nodes and quorum loss with `troupe cluster status`",
 	kerr.ResourceNotFound:            "use the corresponding list command to see existing resources",
 	kerr.DelegationTokenAuthDisabled: "start every node with the same delegation.token.secret.key",
 
@@ -56,8 +57,8 @@ var errorHints = map[*kerr.Error]string{
 // ErrorHint returns a remedy for a Kafka error, or "" if none is defined.
 func ErrorHint(err *kerr.Error) string { return errorHints[err] }
 
-const timeoutMessage = "timed out waiting for the cluster (increase --timeout, or check a node with `troupe " +
-	"explain node ID`)"
+const timeoutMessage = "timed out waiting for the cluster (increase --timeout, or check for failed nodes and " +
+	"quorum loss with `troupe cluster status`)"
 
 // DescribeError formats err for users, including the broker's message and a remedy if available.
 func DescribeError(err error, message string) string {
