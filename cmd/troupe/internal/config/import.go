@@ -1,10 +1,13 @@
 package config
 
 import (
-	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/magiconair/properties"
 
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -15,8 +18,8 @@ import (
 // weaker security or as a separate cluster.
 func Import(file string, known Catalog) (text string, todos []string, err error) {
 	r := newResolver(Sources{Catalog: known, KeepPlaceholders: true})
-	if r.loadProperties(file); r.properties == nil {
-		return "", nil, errors.Join(r.errs...)
+	if err := r.importProperties(file); err != nil {
+		return "", nil, fmt.Errorf("config file: %w", err)
 	}
 	r.expandAll(true)
 	r.moveHTTPPort(file)
@@ -48,6 +51,43 @@ func Import(file string, known Catalog) (text string, todos []string, err error)
 		fmt.Fprintf(&b, "%s: %q\n", name, values[name])
 	}
 	return b.String(), todos, nil
+}
+
+// escapeSequence matches a backslash and the text that it escapes, if any.
+var escapeSequence = regexp.MustCompile(`(?s)\\(u[0-9a-fA-F]{4}|.)?`)
+
+// importProperties is like loadProperties, but reports malformed escape sequences and reads them literally.
+func (r *resolver) importProperties(file string) error {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	p, err := loader.LoadBytes(data)
+	if err != nil {
+		r.addErrorf("%w; malformed escape sequences were copied literally, so check their values", err)
+		p, err = loader.LoadBytes(escapeSequence.ReplaceAllFunc(data, func(s []byte) []byte {
+			if string(s) == `\u` || string(s) == `\` {
+				return append([]byte(`\`), s...)
+			}
+			return s
+		}))
+	}
+	if err == nil {
+		r.applyProperties(p.Map(), file)
+	}
+	return err
+}
+
+// checkImportedMechanisms records the unsupported SASL mechanisms in the named setting.
+func (r *resolver) checkImportedMechanisms(name string) {
+	supported := []string{"SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN", "OAUTHBEARER"}
+	for _, mechanism := range splitList(r.values[name]) {
+		if !r.unresolved[name] && !slices.Contains(supported, strings.ToUpper(mechanism)) {
+			r.addErrorf("%s: %s is not supported; migrate its clients to one of %s",
+				name, mechanism, strings.Join(supported, ", "))
+		}
+	}
 }
 
 // importedValues returns the explicit settings that have an effect, and unsupported security settings.
@@ -104,6 +144,9 @@ func (r *resolver) moveHTTPPort(source string) {
 // checkImportedSecurity records the security problems that are evident without the node's key files.
 func (r *resolver) checkImportedSecurity(c *Config, needsPeers bool) {
 	for _, name := range sortedKeys(r.sources) {
+		if strings.HasSuffix(name, "sasl.enabled.mechanisms") {
+			r.checkImportedMechanisms(name)
+		}
 		value := strings.ToLower(r.values[name])
 		if strings.HasSuffix(name, "store.location") && strings.HasSuffix(value, ".jks") {
 			r.addErrorf("%s: JKS is not supported; convert it: keytool -importkeystore -srckeystore %s "+

@@ -22,7 +22,10 @@ func (r *resolver) loadProperties(path string) {
 		r.addErrorf("config file: %w", err)
 		return
 	}
-	values := p.Map()
+	r.applyProperties(p.Map(), path)
+}
+
+func (r *resolver) applyProperties(values map[string]string, path string) {
 	r.expandTranslated(values, path)
 	r.properties = maps.Clone(values)
 	r.translateKafkaSettings(values, path)
