@@ -49,7 +49,7 @@ func memberBlockers(members []offsets.BlockingMember, now int64) (all []health.B
 		remaining := time.Duration(max(m.Deadline-now, 0)) * time.Millisecond
 		all = append(all, health.Blocker{MS: now - m.Since, Reason: fmt.Sprintf(
 			"member %q of group %q, client %q at %s, must still %s and is blocking other members: "+
-				"it will be removed in %s",
+				"it will be removed in at most %s",
 			m.Member, m.Group, m.ClientID, strings.TrimPrefix(m.ClientHost, "/"), m.Action,
 			remaining.Round(time.Second))})
 	}

@@ -20,7 +20,7 @@ func TestMemberBlockers(t *testing.T) {
 			Deadline:   120_000,
 		},
 	}, 100_000)
-	const want = `member "slow" of group "g", client "billing" at 10.0.0.7, must still revoke orders-2 and is blocking other members: it will be removed in 20s`
+	const want = `member "slow" of group "g", client "billing" at 10.0.0.7, must still revoke orders-2 and is blocking other members: it will be removed in at most 20s`
 	if len(all) != 1 || all[0].Reason != want || all[0].MS != 10_000 {
 		t.Errorf("got %+v, want one blocker for member slow", all)
 	}
