@@ -60,11 +60,16 @@ func (h *logHandler) WithGroup(name string) slog.Handler {
 }
 
 // isAdminChange reports whether r is an INFO event with a principal. Denials are warnings, so
-// unauthorized clients cannot bypass the rate limit.
+// unauthorized clients cannot bypass the rate limit. Events that ordinary consumers and producers cause
+// are also excluded.
 func isAdminChange(r slog.Record) bool {
 	var event, principal bool
 	r.Attrs(func(a slog.Attr) bool {
-		event, principal = event || a.Key == "event", principal || a.Key == "principal"
+		if a.Key == "event" {
+			name := a.Value.String()
+			event = name != "group.offsets_set" && name != "transaction.aborted"
+		}
+		principal = principal || a.Key == "principal"
 		return true
 	})
 	return r.Level == slog.LevelInfo && event && principal
