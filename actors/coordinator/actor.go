@@ -12,13 +12,13 @@ import (
 // coordinator is the actor that hosts a state machine. It loads the state when the local replica
 // becomes leader, appends its writes and runs its timers. It reloads after a failed write.
 type coordinator[C coordination.StateMachine] struct {
-	host    *Host[C]
-	kind    Kind[C]
-	options Options
-	ref     *replica.Ref
-	name    string
-	send    func(any)
-	unwatch func()
+	host      *Host[C]
+	kind      Kind[C]
+	options   Options
+	ref       *replica.Ref
+	partition string // name for log records
+	send      func(any)
+	unwatch   func()
 
 	state                state
 	epoch                int32         // leader epoch of the current or loading state; -1 while idle

@@ -70,7 +70,7 @@ func (c *coordinator[C]) onAppendResult(m *appendResult) {
 		return
 	}
 	c.options.Logger.Warn("coordinator write failed; reloading state from the log",
-		"kind", c.kind.Name, "actor", c.name, "error", m.err)
+		"kind", c.kind.Name, "partition", c.partition, "error", m.err)
 	c.abandon(m.err)
 	c.lastFailure = c.options.Runtime.Now()
 	c.syncWithLeadership()

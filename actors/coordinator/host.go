@@ -228,13 +228,13 @@ func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (ac
 		return a, nil
 	}
 	a := &coordinator[C]{
-		host:    h,
-		kind:    h.kind,
-		options: h.options,
-		ref:     ref,
-		name:    fmt.Sprintf("%s-%d", h.kind.Name, ref.Replica),
+		host:      h,
+		kind:      h.kind,
+		options:   h.options,
+		ref:       ref,
+		partition: fmt.Sprintf("%s-%d", p.Topic, p.Index),
 	}
-	address, err := h.options.Host.Spawn(a.name, a)
+	address, err := h.options.Host.Spawn(fmt.Sprintf("%s-%d", h.kind.Name, ref.Replica), a)
 	if err != nil {
 		return nil, err
 	}

@@ -136,7 +136,7 @@ func (c *coordinator[C]) onLoadResult(m *loadResult[C]) {
 	}
 	if m.err != nil {
 		c.options.Logger.Error("coordinator failed to load its partition; clients will retry",
-			"kind", c.kind.Name, "actor", c.name, "error", m.err)
+			"kind", c.kind.Name, "partition", c.partition, "error", m.err)
 		m.machine.Abandon(errLoading.Kafka)
 		c.abandon(errLoading) // the next request tries again, after a pause
 		c.lastFailure = c.options.Runtime.Now()
@@ -145,7 +145,7 @@ func (c *coordinator[C]) onLoadResult(m *loadResult[C]) {
 	if n := m.corrupt.records; n > 0 {
 		c.host.corruptRecords.Add(n)
 		c.options.Logger.Error("coordinator skipped unreadable records during load", "kind", c.kind.Name,
-			"actor", c.name, "records", n, "first_error", m.corrupt.first)
+			"partition", c.partition, "records", n, "first_error", m.corrupt.first)
 	}
 	c.state, c.machine, c.lastClockCheck = serving, m.machine, m.startedAt
 	c.adjustForClockJump()

@@ -87,8 +87,11 @@ func logStalls(log *slog.Logger, image *metadata.Image, e event, stalls []health
 	}
 	for _, phase := range slices.Sorted(maps.Keys(longest)) {
 		s := longest[phase]
-		e.log(log, partitions[phase], "phase", string(phase), "detail", s.Detail,
-			"duration", time.Duration(s.MS)*time.Millisecond)
+		attrs := []any{"phase", string(phase)}
+		if e.level >= slog.LevelWarn { // The detail is stale after the stall ends.
+			attrs = append(attrs, "detail", s.Detail)
+		}
+		e.log(log, partitions[phase], append(attrs, "duration", time.Duration(s.MS)*time.Millisecond)...)
 	}
 }
 

@@ -92,3 +92,10 @@ func TestPeersDistinguishesShutdownFromFailure(t *testing.T) {
 		t.Errorf("got %v, want only the shutdown of node 3", got)
 	}
 }
+
+func TestResumedEventOmitsStallDetail(t *testing.T) {
+	var out strings.Builder
+	stalls := []health.Stall{{Phase: "commit", Detail: "down", MS: 6000}}
+	Stalls(slog.New(slog.NewTextHandler(&out, nil)), newImage(t), stalls, stalls)
+	checkLog(t, &out, "replica.stalled phase=commit detail=down", "replica.resumed phase=commit duration=6s")
+}
