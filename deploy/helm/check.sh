@@ -18,7 +18,9 @@ expect_rejected() {
 	has "$1" "$output"
 }
 secure=insecure=false,security=SASL_SSL,tls.secretName=kafka,peerTLS.secretName=peers,sasl.secretName=users
+node_port=external.enabled=true,external.type=NodePort,external.host=example.com
 
+has 'nodePort: 32767' "$(render --set "$node_port,external.baseNodePort=32764,resources.limits.cpu=500m")"
 out=$(render --set "$secure" --set 'secrets={extra}',settings.memory=1GiB,rackAwareness.enabled=true)
 has 'security.insecure: "false"' "$out"
 has 'listeners: "SASL_SSL://:9092"' "$out"
@@ -52,6 +54,11 @@ done <<END
 at least initialMembers|replicas=2
 initialMembers|initialMembers=2
 nonsense|nonsense=1
+memory|resources.limits.memory=2GB
+secretName|tls.secretName=Bad_Name
+serviceAccountName|serviceAccountName=Bad_Name
+nodePortRange|$node_port,external.baseNodePort=32767
+nodePortRange|$node_port,external.baseNodePort=9092
 tag|image.tag=latest
 superUsers|superUsers={admin}
 managed by the chart|settings.metrics\.listen=:80

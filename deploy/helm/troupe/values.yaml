@@ -72,6 +72,7 @@ external:
   host: ""                 # advertised host, such as kafka-{id}.example.com
   port: 9092               # LoadBalancer port
   baseNodePort: 31090      # NodePort of the bootstrap Service; broker N uses baseNodePort + 1 + N
+  nodePortRange: 30000-32767  # the API server's --service-node-port-range
   trafficPolicy: Cluster   # Local preserves client addresses for ACLs and quotas
   annotations: {}
   loadBalancerSourceRanges: []

@@ -54,6 +54,13 @@
 
 {{- if $v.external.enabled }}
 {{- if not $v.external.host }}{{ fail "external.enabled requires external.host" }}{{ end }}
+{{- $range := splitList "-" $v.external.nodePortRange }}
+{{- $base := int $v.external.baseNodePort }}
+{{- $last := add $base $replicas }}
+{{- if and (eq $v.external.type "NodePort") (or (lt $base (atoi (first $range))) (gt $last (atoi (last $range)))) }}
+{{- fail (printf "external.baseNodePort: ports %d-%d must be within external.nodePortRange (%s)"
+  $base $last $v.external.nodePortRange) }}
+{{- end }}
 {{- if and (ne $v.external.type "NodePort") (not (contains "{id}" $v.external.host)) }}
 {{- fail "external.host must contain {id}, because each broker has its own load balancer" }}
 {{- end }}
