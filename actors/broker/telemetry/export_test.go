@@ -35,6 +35,7 @@ func TestEnvironmentEnablesAllSignals(t *testing.T) {
 	if o.Logs, err = NewLogExporter(o); err != nil {
 		t.Fatal(err)
 	}
+	//nolint:sloglint // DiscardHandler would disable all levels
 	o.Logger = slog.New(o.Logs.Wrap(slog.NewTextHandler(io.Discard, nil))).With("client_id", "\xff")
 	tel, err := New(o)
 	if err != nil {
@@ -86,6 +87,7 @@ func TestLogExportDoesNotWaitForCollector(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		//nolint:sloglint // DiscardHandler would disable all levels
 		log := slog.New(logs.Wrap(slog.NewTextHandler(io.Discard, nil)))
 		for range 100 {
 			log.Info("event")
