@@ -142,6 +142,7 @@ func (s *soak) charts() []chart {
 	}
 	return []chart{
 		plot("Saturating produce, MiB/s", "bulk", window.mibPerSecond),
+		plot("Machine speed, MiB per client CPU second", "bulk", window.machineSpeed),
 		plot("Low-rate topic, p50, ms", "low-rate", window.p50),
 		plot("Anonymous memory of three nodes, MiB", "bulk", window.anonymousMiB),
 		plot("Resident memory of three nodes, MiB", "bulk", window.residentMiB),

@@ -221,6 +221,13 @@ func (t *target) usage() (total measure.Usage) {
 	return total
 }
 
+// clientCPU returns the CPU time of this process in seconds.
+func (t *target) clientCPU() float64 {
+	var u syscall.Rusage
+	t.check(syscall.Getrusage(syscall.RUSAGE_SELF, &u), "read client resource usage")
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano()).Seconds()
+}
+
 // diskBytes returns the size of the largest data directory. It counts allocated blocks, because both
 // systems use sparse files, and ignores concurrently deleted files.
 func (t *target) diskBytes() (largest int64) {

@@ -16,6 +16,9 @@ type window struct {
 	P99        float64       `json:"p99_ms,omitempty"`
 	Usage      measure.Usage `json:"usage"`
 	DiskBytes  int64         `json:"disk_bytes,omitempty"` // of the largest node
+	// ClientCPU is the load generator's CPU time in seconds. Its work per record is constant, so it reveals changes
+	// in the machine's speed.
+	ClientCPU float64 `json:"client_cpu_seconds,omitempty"`
 
 	latencies []time.Duration
 }
@@ -25,6 +28,14 @@ func (w window) mibPerSecond() float64 { return w.rate() * recordBytes / measure
 func (w window) residentMiB() float64  { return mib(w.Usage.Resident) }
 func (w window) anonymousMiB() float64 { return mib(w.Usage.Anonymous) }
 func (w window) diskMiB() float64      { return mib(w.DiskBytes) }
+
+// machineSpeed returns the MiB that the load generator produced per second of its own CPU time, or 0 if unknown.
+func (w window) machineSpeed() float64 {
+	if w.ClientCPU == 0 {
+		return 0
+	}
+	return w.mibPerSecond() * w.Seconds / w.ClientCPU
+}
 
 // p50 returns the latency to plot, in ms. For a stalled window, its duration is a lower bound.
 func (w window) p50() float64 {
@@ -42,6 +53,7 @@ func combine(windows []window) (total window) {
 	for _, w := range windows {
 		total.Seconds += w.Seconds
 		total.Operations += w.Operations
+		total.ClientCPU += w.ClientCPU
 		total.Usage.CPU += w.Usage.CPU
 		total.Usage.Read += w.Usage.Read
 		total.Usage.Written += w.Usage.Written
@@ -63,20 +75,21 @@ func (s series) last(n int, l *load) window { return combine(s[l.name][len(s[l.n
 
 // sample appends n consecutive windows of each load to s, and returns the total of the first load.
 func (t *target) sample(s series, n int, loads ...*load) window {
-	before, start := t.usage(), time.Now()
+	before, clientBefore, start := t.usage(), t.clientCPU(), time.Now()
 	for _, l := range loads {
 		l.drain()
 	}
 	for range n {
 		t.pause(t.Window)
-		disk, after, end := t.diskBytes(), t.usage(), time.Now()
+		disk, after, clientAfter, end := t.diskBytes(), t.usage(), t.clientCPU(), time.Now()
 		for _, l := range loads {
 			t.check(context.Cause(l.ctx), l.name+" workload")
 			w := window{Seconds: end.Sub(start).Seconds(), Usage: after.Since(before), DiskBytes: disk}
+			w.ClientCPU = clientAfter - clientBefore
 			w.Operations, w.latencies = l.drain()
 			s[l.name] = append(s[l.name], combine([]window{w}))
 		}
-		before, start = after, end
+		before, clientBefore, start = after, clientAfter, end
 	}
 	return s.last(n, loads[0])
 }
