@@ -346,18 +346,18 @@ func TestGroupConfigOverridesHeartbeatInterval(t *testing.T) {
 	r.Resources = []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group},
 	}
-	got, err := r.RequestWith(context.Background(), client)
 	listed := 0
 	for _, s := range configdef.GroupSettings {
 		if !configdef.IsUnlisted(s.Name) {
 			listed++
 		}
 	}
-	if err != nil || len(got.Resources[0].Configs) != listed {
-		t.Fatal(err, got)
-	}
-	if interval := got.Resources[0].Configs[0]; *interval.Value != "7000" ||
-		interval.Source != kmsg.ConfigSourceGroupConfig {
-		t.Errorf("%+v", interval)
-	}
+	await(t, "DescribeConfigs reports the override", func() bool { // the broker may lag behind the coordinator
+		got, err := r.RequestWith(context.Background(), client)
+		if err != nil || len(got.Resources[0].Configs) != listed {
+			t.Fatal(err, got)
+		}
+		interval := got.Resources[0].Configs[0]
+		return *interval.Value == "7000" && interval.Source == kmsg.ConfigSourceGroupConfig
+	})
 }
