@@ -6,7 +6,7 @@ var partitionMutants = []Mutant{
 		Name:        "truncated-offsets-retained",
 		Description: "the state machine still counts the offsets of truncated entries",
 		MaxSeeds:    140,
-		KnownSeed:   12,
+		KnownSeed:   10,
 		Patches: []Patch{{
 			File: "raft/partition/partition.go",
 			Old:  `for n := len(p.tail); n > 0 && p.tail[n-1].index >= from; n = len(p.tail) {`,
@@ -51,7 +51,7 @@ var partitionMutants = []Mutant{
 		Name:        "snapshot-loses-producers",
 		Description: "restoring a checkpoint discards producer state",
 		MaxSeeds:    100,
-		KnownSeed:   6,
+		KnownSeed:   12,
 		Patches: []Patch{{
 			File: "raft/partition/snapshot.go",
 			Old:  `p.segments = readSegmentIndex(r)`,
@@ -111,7 +111,7 @@ var partitionMutants = []Mutant{
 		Name:        "produce-memory-leak",
 		Description: "a failed acks=0 request blocks its connection and never releases its memory",
 		MaxSeeds:    16,
-		KnownSeed:   1,
+		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "actors/kafka/handler/produce.go",
 			Old: `
@@ -130,7 +130,7 @@ var partitionMutants = []Mutant{
 		Description: "compaction removes an empty final batch, so consumers never reach the log end",
 		Scenario:    "compaction",
 		MaxSeeds:    48,
-		KnownSeed:   1,
+		KnownSeed:   6,
 		Patches: []Patch{{
 			File: "raft/partition/compactor.go",
 			Old:  `if s.emptyTail != nil {`,
@@ -193,7 +193,7 @@ var partitionMutants = []Mutant{
 		Description: "log compaction waits indefinitely for a replica that lost leadership",
 		Scenario:    "compaction",
 		MaxSeeds:    90,
-		KnownSeed:   20,
+		KnownSeed:   40,
 		Patches: []Patch{{
 			File: "actors/node/internal/logmgr/compaction.go",
 			Old:  `ref.Send(&replica.Maintain{Policy: policy, Now: now, Done: func(got replica.MaintenanceResult) { t = got; close(done) }})`,

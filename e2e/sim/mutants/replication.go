@@ -106,6 +106,7 @@ var replicationMutants = []Mutant{
 		Name:        "uncommitted-records-visible",
 		Description: "consumers can read uncommitted records",
 		MaxSeeds:    12,
+		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `v.LastStable = c.machine.LastStable()`,
@@ -135,7 +136,6 @@ var replicationMutants = []Mutant{
 		Name:        "former-leader-acks",
 		Description: "a former leader acknowledges appends that the new leader overwrote",
 		MaxSeeds:    60,
-		KnownSeed:   6,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `func (c *partitionHandler) failStaged(cause *protocol.Error) {`,
@@ -162,6 +162,7 @@ var replicationMutants = []Mutant{
 		Name:        "corrupt-replica-votes",
 		Description: "a replica with gaps in its log passes verification and votes",
 		MaxSeeds:    40,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "storage/memory/crash.go",
 			Old:  `func (r *replica) verify() error {`,
@@ -217,7 +218,7 @@ var replicationMutants = []Mutant{
 		Name:        "no-response-on-stop",
 		Description: "a stopping replica does not respond to pending requests",
 		MaxSeeds:    40,
-		KnownSeed:   6,
+		KnownSeed:   16,
 		Patches: []Patch{{
 			File: "actors/replica/actor.go",
 			Old: `

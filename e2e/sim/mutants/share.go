@@ -7,6 +7,7 @@ var shareMutants = []Mutant{
 		Description: "a share acknowledgement succeeds before it is durable",
 		Scenario:    "shares",
 		MaxSeeds:    20,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "actors/sharepartition/request.go",
 			Old:  `p.unsaved, p.wakeWaiters = append(p.unsaved, r.Done), true`,
@@ -53,7 +54,7 @@ var shareMutants = []Mutant{
 		Description: "a new leader archives pending dead-letter records without writing them",
 		Scenario:    "shares",
 		MaxSeeds:    40,
-		KnownSeed:   1,
+		KnownSeed:   12,
 		Patches: []Patch{{
 			File: "protocol/sharedelivery/partition.go",
 			Old: `
@@ -76,7 +77,7 @@ var shareMutants = []Mutant{
 		Description: "a dead-letter record is written before the Archiving state is durable",
 		Scenario:    "shares",
 		MaxSeeds:    90,
-		KnownSeed:   1,
+		KnownSeed:   37,
 		Patches: []Patch{{
 			File: "protocol/sharedelivery/dead_letter.go",
 			Old:  `if r := &p.runs[i]; r.State == Archiving && r.deadLetter.stage == stageReady {`,

@@ -87,6 +87,7 @@ var transactionMutants = []Mutant{
 		Description: "a batched partition registration waits indefinitely for a rejected batch in its request",
 		Scenario:    "transaction-burst",
 		MaxSeeds:    12,
+		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "actors/node/internal/txnmgr/joinbatcher.go",
 			Old:  `if t.expected == r {`,
@@ -146,7 +147,7 @@ var transactionMutants = []Mutant{
 		Description: "a batch whose transaction ended during verification opens a hanging transaction",
 		Scenario:    "transactions",
 		MaxSeeds:    200,
-		KnownSeed:   3,
+		KnownSeed:   22,
 		Patches: []Patch{{
 			File: "actors/replica/txn_verification.go",
 			Old:  `if pending := j.pending[m.ProducerID]; pending != nil &&`,
