@@ -55,12 +55,13 @@ tasks:
         -short -count=1 -vet=off -p 4 -timeout 20m {{.CLI_ARGS}} ./e2e ./...
 
   setup:
-    desc: Install the system packages and tools for test:full (runs apt-get)
+    desc: Install the system packages and tools for test:full (runs apt-get; requires micromamba)
     cmds:
       - .ci/system-packages install
       - task: site:tools
       - task: console:tools
       - task: test:kafka:tools
+      - task: s3:tools
 
   test:full:
     desc: Run the remaining checks (lint, race detector, long tests, disk faults, clients, browser; requires root)

@@ -23,6 +23,7 @@ const (
 	faultCrashOnWrite
 	faultTornWrite
 	faultShutdown
+	faultBucket
 )
 
 // losesDurableData reports whether the fault can destroy acknowledged data on a disk.

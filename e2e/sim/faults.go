@@ -131,6 +131,8 @@ func (w *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration tim
 		return crashLoopFault(w, duration)
 	case faultMisconfiguredNode:
 		return misconfiguredNodeFault(w, duration)
+	case faultBucket:
+		return bucketFault(min(100+w.RandIntN(1400), 1000), duration)
 	case faultPause:
 		return pauseFault(n, duration)
 	case faultCrashOnWrite:

@@ -77,6 +77,7 @@ type snapshot struct {
 	GroupOwners   map[string]fairshare.ID      `json:"GroupOwners,omitempty"`
 	Tokens        []Token                      `json:"Tokens,omitempty"`
 	ClientMetrics map[string]map[string]string `json:"ClientMetrics,omitempty"`
+	Mirrors       map[string]*Mirror           `json:"Mirrors,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }

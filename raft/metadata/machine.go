@@ -109,6 +109,7 @@ func (m *Machine) Snapshot() []byte {
 		GroupOwners:         i.GroupOwners,
 		Tokens:              i.sortedTokens(),
 		ClientMetrics:       i.ClientMetrics,
+		Mirrors:             i.Mirrors,
 		Unknown:             i.Unknown,
 	}
 	for _, n := range slices.Sorted(maps.Keys(i.Nodes)) {
@@ -160,6 +161,7 @@ func (s *snapshot) toImage(l LocalConfig) *Image {
 	}
 	i.GroupConfigs, i.ClientMetrics, i.UserSecret = s.GroupConfigs, s.ClientMetrics, s.UserSecret
 	i.GroupOwners, i.Tokens = s.GroupOwners, indexTokens(s.Tokens)
+	i.Mirrors = s.Mirrors
 	if s.RetiredIncarnations != nil {
 		i.RetiredIncarnations = s.RetiredIncarnations
 	}

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"errors"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -353,8 +354,12 @@ func (f *fetchState) readRecords(
 	chunks, aborted, err := f.readChunks(v, cached.request.FetchOffset, logreader.Limits{
 		MaxBytes: maxBytes, MinOne: g.bytes == 0, Upto: upto, Blocks: &g.blocks,
 	})
+	if logreader.IsPending(err) {
+		return nil // The replica wakes the fetch when the records are loaded.
+	}
 	if err != nil {
-		g.respondNow = true
+		// Clients retry immediately, so an object store failure is reported only after the wait.
+		g.respondNow = g.respondNow || !errors.Is(err, logreader.ErrRemote)
 		out.ErrorCode = protocol.Code(err)
 		return nil
 	}
