@@ -33,8 +33,6 @@ type scaling struct {
 	Title   string      `json:"title"`
 	Columns []string    `json:"columns"`
 	Rows    [][]float64 `json:"rows"`
-
-	extrapolateTo float64 // 0 omits the extrapolation
 }
 
 func (s *scaling) points(column int) (points []point) {
@@ -50,14 +48,6 @@ func (s *scaling) markdown() string {
 		var cells []string
 		for _, v := range r {
 			cells = append(cells, formatNumber(v))
-		}
-		table = append(table, cells)
-	}
-	if s.extrapolateTo > 0 && len(s.Rows) > 2 {
-		cells := []string{formatNumber(s.extrapolateTo) + " (linear extrapolation, not measured)"}
-		for i := range s.Columns[1:] {
-			mean, slope := fitLine(s.points(i + 1))
-			cells = append(cells, formatNumber(mean.y+max(slope, 0)*(s.extrapolateTo-mean.x)))
 		}
 		table = append(table, cells)
 	}
@@ -79,7 +69,7 @@ func GrowthCommand() *cobra.Command {
 			if len(sizes) == 0 || sizes[0] <= 0 || !slices.IsSorted(sizes) || entryBytes < 1 || entryBytes > 100_000 {
 				return errors.New("--gb must be positive and ascending, and --entry-bytes between 1 and 100000")
 			}
-			s := &scaling{environment: o.describe(), Title: "Growth", extrapolateTo: 4000, Columns: []string{
+			s := &scaling{environment: o.describe(), Title: "Growth", Columns: []string{
 				"Stored values, GB", "Entries, millions", "Disk usage, GB", "Startup, s", "Anonymous memory, MiB",
 				"Resident memory, MiB", "Read p50, ms", "Read p99, ms", "Scrub, s",
 			}}
