@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -113,7 +114,7 @@ func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 	r.prefill(300)
 	c.CreateTopic("flush", 1, 1) // Creating a replica flushes the WAL.
 	extents := filepath.Join(n.Data(), "store", "extents")
-	if files, _ := os.ReadDir(extents); len(files) == 0 {
+	if n.LogMatches(regexp.MustCompile("hole punching is unavailable")) {
 		t.Skip("the file system does not support extents")
 	}
 	if err := os.Rename(extents, extents+".moved"); err != nil {
