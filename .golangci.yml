@@ -5,7 +5,7 @@ version: "2"
 run:
   timeout: 30m
   # Include the test suites that plain `go test` skips.
-  build-tags: [clients, diagnosis, helm, kafka, long, observe, quickstart, root]
+  build-tags: [clients, diagnosis, helm, kafka, long, observe, quickstart, root, s3]
 
 formatters:
   enable: [gofmt]
@@ -61,6 +61,11 @@ linters:
           deny:
             - pkg: go.etcd.io/raft/v3
               desc: use raft.Replica; only packages that store or transport Raft messages need etcd/raft
+        cloud-sdk:
+          files: [$all, "!${base-path}/storage/objstore/cloud/**"]
+          deny:
+            - pkg: gocloud.dev
+              desc: use objstore.Bucket, so that only the binary compiles the provider SDKs
         cobra:
           files: [$all, "!${base-path}/cmd/**", "!${base-path}/e2e/**"]
           deny:

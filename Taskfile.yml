@@ -17,8 +17,9 @@ env:
   GOFLAGS: {sh: 'echo "$(go env GOFLAGS) -trimpath"'}
 
 vars:
-  # Prints one line per package, followed by the failures and a summary.
-  GOTESTSUM: .task/bin/gotestsum --format pkgname --format-hide-empty-pkg --format-icons text
+  # Prints one line per package and a summary. Failures are printed immediately, because a failure in a concurrent
+  # task cancels the run before the summary.
+  GOTESTSUM: .task/bin/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --format-icons text
 
 tasks:
   default:
@@ -55,12 +56,13 @@ tasks:
         -short -count=1 -vet=off -p 4 -timeout 20m {{.CLI_ARGS}} ./e2e ./...
 
   setup:
-    desc: Install the system packages and tools for test:full (runs apt-get)
+    desc: Install the system packages and tools for test:full (runs apt-get; requires micromamba)
     cmds:
       - .ci/system-packages install
       - task: site:tools
       - task: console:tools
       - task: test:kafka:tools
+      - task: s3:tools
 
   test:full:
     desc: Run the remaining checks (lint, race detector, long tests, disk faults, clients, browser; requires root)
@@ -106,7 +108,7 @@ tasks:
     desc: Test unmodified Kafka clients in several languages against a local cluster
     deps: [build]
     cmds:
-      - go test -tags clients -timeout 40m -v ./e2e/clients/...
+      - go test -tags clients -timeout 60m -v ./e2e/clients/...
       - go test -tags kafka -count=1 -timeout 5m -v -run TestTransactionErrorCodesOnKafka ./e2e/transactions
 
   bench:

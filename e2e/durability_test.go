@@ -228,21 +228,18 @@ func TestProduceNotAcknowledgedWithoutQuorum(t *testing.T) {
 			n.Kill()
 		}
 	}
-	// Only responses that were already in flight may still arrive.
-	baseline := p.Completed()
-	cluster.Eventually(t, 20*time.Second, "acknowledgements stop", func(context.Context) error {
-		if now := p.Completed(); now != baseline {
-			baseline = now
-			return errors.New("acknowledgements are still arriving")
-		}
-		return nil
-	})
+	// Records sent so far may have reached a follower, so their responses may still arrive. Sends
+	// complete in order, and no later send may complete.
+	sent := p.Sent()
 	cluster.Consistently(t, 4*time.Second, "no records are acknowledged", func(context.Context) error {
-		if now := p.Completed(); now > baseline+1 { // Allow for one response between samples.
-			return fmt.Errorf("%d records completed without a quorum", now-baseline)
+		if n := p.Completed() - sent; n > 0 {
+			return fmt.Errorf("%d records completed without a quorum", n)
 		}
 		return nil
 	})
+	if p.Sent() == sent {
+		t.Fatal("no record was sent without a quorum")
+	}
 	c.Node(leader.ID%3 + 1).Restart()
 	p.Wait(100, 60*time.Second)
 	p.StopClean(60 * time.Second)

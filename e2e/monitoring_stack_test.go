@@ -230,9 +230,12 @@ func TestObserve(t *testing.T) {
 		t.Fatal(err)
 	}
 	collected := startBackground(t, dir, toolPath(t, "collector"), "--config", file)
+	source := cluster.Start(t, 1).Seeds()[0] // The mirror source must not inherit the exporter settings.
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+receiver)
 	t.Setenv("OTEL_METRIC_EXPORT_INTERVAL", "10000")
 	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
+		cluster.Set("object.store.url", "file://"+t.TempDir()),
+		cluster.Set("remote.log.manager.task.interval.ms", "1000"),
 		cluster.Set("transaction.state.log.num.partitions", "3"), cluster.Set("offsets.topic.num.partitions", "3"))
 	var targets []string
 	certFile, caFile := writePeerCertificates(t, dir)
@@ -279,6 +282,9 @@ func TestObserve(t *testing.T) {
 			&kgo.Record{Topic: "observed", Value: make([]byte, 900<<10)})
 	}
 	exerciseOptionalFeatures(t, c)
+	if _, err := c.Node(1).RunAdminCommand(t.Context(), "mirror", "create", "m", "--source", source); err != nil {
+		t.Fatal(err)
+	}
 	brokers, err := kadm.NewClient(c.Client()).BrokerMetadata(timeoutContext(t, time.Minute))
 	if err != nil {
 		t.Fatal(err)
@@ -346,7 +352,11 @@ func exerciseOptionalFeatures(t *testing.T, c *cluster.Cluster) {
 	if err != nil || altered[0].Err != nil {
 		t.Fatalf("set quota: %v, %v", altered, err)
 	}
-	c.CreateTopic("jobs", 1, 3)
+	tiered := map[string]*string{"remote.storage.enable": new("true")}
+	if _, err := c.Admin().CreateTopic(t.Context(), 1, 3, tiered, "jobs"); err != nil {
+		t.Fatal(err)
+	}
+	c.WaitLeaders("jobs")
 	configureGroup(t, c, "workers", "share.auto.offset.reset", "earliest")
 	producer := c.Client(kgo.ClientID("limited"), kgo.TransactionalID("observed"))
 	if err := producer.BeginTransaction(); err != nil {

@@ -86,7 +86,7 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 	}
 	upgrade := kmsg.NewPtrUpdateFeaturesRequest()
 	upgrade.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: "troupe.version", MaxVersionLevel: 7, UpgradeType: 1},
+		{Feature: "troupe.version", MaxVersionLevel: 8, UpgradeType: 1},
 	}
 	n := c.Node(1)
 	if resp, err := upgrade.RequestWith(timeoutContext(t, 30*time.Second), n.Client()); err != nil ||

@@ -17,6 +17,11 @@ tasks:
     deps: [build]
     cmds: ['go run ./e2e/bench compaction {{.CLI_ARGS}}']
 
+  bench:mirror:
+    summary: Compare mirroring with MirrorMaker 2, and measure its lag and memory (requires Java and Maven)
+    deps: [build]
+    cmds: ['go run ./e2e/bench mirror {{.CLI_ARGS}}']
+
   bench:core:
     summary: Compare the microbenchmarks with docs/bench/core.txt (RECORD=1 updates that baseline)
     cmds:

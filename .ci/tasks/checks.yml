@@ -15,7 +15,9 @@ tasks:
       - task: site
       - task: vulncheck
       - task: e2e:examples
+      - task: e2e:migration
       - task: test:kafka:short
+      - task: test:s3
       - task: console:short
       - task: bench:smoke
 
@@ -67,6 +69,14 @@ tasks:
       - >-
         go test -tags kafka -vet=off -timeout 20m
         -tests subset:short -workers 1 -output .task/kafkasuite/short
+
+  test:s3:
+    summary: Repeat the object store tests against a real S3 server, with injected faults
+    deps: ['s3:tools']
+    cmds:
+      - >-
+        PATH="$PWD/.task/s3/bin:$PATH" go test -tags s3 -count=1 -vet=off -timeout 20m
+        ./e2e/tiering ./e2e/backup {{.CLI_ARGS}}
 
   console:short:
     summary: Check each console page once in Chromium and save screenshots in .task/console/shots

@@ -18,6 +18,24 @@ tasks:
     deps: [build]
     cmds: ['go test -tags diagnosis -count=1 -timeout 15m -v ./e2e/diagnosis {{.CLI_ARGS}}']
 
+  e2e:failover:
+    summary: Run 30 randomized failovers and failbacks between two clusters (-- -runs 100)
+    cmds: ['go test -tags long -count=1 -timeout 60m -v -run TestRandomizedFailover ./e2e/mirror -runs 30 {{.CLI_ARGS}}']
+
+  e2e:migration:
+    summary: Migrate from Apache Kafka with a mirror (requires Java and Maven; E2E_MIRROR_KAFKA=3.9.1)
+    deps: [build]
+    cmds: ['go test -tags clients -count=1 -vet=off -timeout 20m -run "^TestKafkaMigration$" ./e2e/clients {{.CLI_ARGS}}']
+
+  e2e:tiering:
+    summary: Write 20 GB through 2 GB disks to S3 with faults, and measure throughput (requires root and 30 GB of space)
+    deps: ['require:root', 'console:binary', 's3:tools']
+    cmds:
+      - >-
+        PATH="$PWD/.task/s3/bin:$PATH" E2E_BIN="${E2E_BIN:-$PWD/bin/troupe}"
+        go test -tags s3,root -count=1 -vet=off -timeout 150m -v ./e2e/tiering
+        -run 'TestVolume|TestMeasure' {{.CLI_ARGS}}
+
   e2e:acls:
     summary: Compare ACL decisions and tool output with Apache Kafka (requires Java and Maven)
     deps: [build]

@@ -37,6 +37,14 @@ tasks:
       - micromamba create -qy -p "$PWD/.task/kubernetes" -c conda-forge {{.PACKAGES}}
       - echo "{{.PACKAGES}}" > .task/kubernetes/installed
 
+  s3:tools:
+    summary: Install the MinIO S3 server in .task/s3 (requires micromamba)
+    vars: {PACKAGES: minio-server=2025.01.20.14.49.07}
+    status: ['grep -qsxF "{{.PACKAGES}}" .task/s3/installed']
+    cmds:
+      - micromamba create -qy -p "$PWD/.task/s3" -c conda-forge {{.PACKAGES}}
+      - echo "{{.PACKAGES}}" > .task/s3/installed
+
   site:tools:
     summary: Install Sphinx in .task/sphinx (requires Python 3.11 or later)
     status: ['cmp -s deploy/site/requirements.txt .task/sphinx/requirements.txt']

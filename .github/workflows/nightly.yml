@@ -25,8 +25,11 @@ jobs:
           - {task: sim, args: "-- --hours 20 --seed ${{ github.run_id }}"} # New seeds on every run.
           - {task: chaos, args: -- --duration 1h, setup: true}
           - {task: fuzz}
+          - {task: sim, args: "-- --scenario tiered+shares --hours 50 --seed ${{ github.run_id }}"}
+          - {task: "e2e:tiering", args: -- -total-mb 5000 -disk-mb 1500, setup: true} # Runners have small disks.
           - {task: "e2e:observe"}
           - {task: "e2e:guides"}
+          - {task: "e2e:failover"}
           - {task: "e2e:diagnosis"}
           - {task: "e2e:clients", setup: true}
           - {task: "test:kafka", args: -- -workers 4, setup: true}
@@ -40,10 +43,10 @@ jobs:
           persist-credentials: false
       - name: Make root the owner of the checkout, as Git requires
         run: chown -R root:root .
+      - if: matrix.setup || matrix.micromamba
+        uses: mamba-org/setup-micromamba@v2
       - if: matrix.setup
         run: ./task setup
-      - if: matrix.micromamba
-        uses: mamba-org/setup-micromamba@v2
       - run: ./task ${{ matrix.task }} ${{ matrix.args }}
       - name: Upload failing fuzz inputs
         if: failure() && matrix.task == 'fuzz'

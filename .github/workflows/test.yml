@@ -53,5 +53,6 @@ jobs:
           persist-credentials: false
       - name: Make root the owner of the checkout, as Git requires
         run: chown -R root:root .
+      - uses: mamba-org/setup-micromamba@v2
       - run: ./task setup
       - run: ./task test:full

@@ -15,7 +15,7 @@ func TestHTTPRequiresConfiguredAuthentication(t *testing.T) {
 		for _, path := range []string{
 			"/metrics", "/statusz", "/admin/status", "/admin/connections", "/debug/stages", "/debug/pprof/",
 			"/console/", "/console/nodes/1", "/console/topics", "/console/new-topic", "/console/groups",
-			"/console/transactions", "/console/access", "/console/quotas",
+			"/console/transactions", "/console/access", "/console/quotas", "/console/backups",
 		} {
 			anonymous, _ := getAsUser(t, b, "", "", path)
 			authenticated, _ := getAsUser(t, b, user, "secret", path)

@@ -109,6 +109,8 @@ func (b *Broker) startHTTP() (err error) {
 	})
 	b.http.Serve(g.AuditDenials(httpapi.Handler(httpapi.Options{
 		Node:          b.node,
+		Mirrors:       b.node.Mirrors(),
+		Backups:       b.node.Backups(),
 		Metrics:       b.telemetry.MetricsHandler(),
 		PublicMetrics: b.config.PublicMetrics,
 		Logger:        c.Logger,

@@ -38,6 +38,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	o := console.Options{
 		Node:    b.node,
 		Gate:    g,
+		Backups: b.node.Backups(),
 		Access:  b.node.Authorizer,
 		Logger:  c.Node.Logger,
 		Version: c.Node.Version,
@@ -65,6 +66,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 			"set metrics.listen to an https:// address")
 	}
 	o.Schemas = b.newSchemaRegistry()
+	o.Mirrors = b.node.Mirrors()
 	b.console, b.stopSampler = console.New(o), b.startSampler()
 	return httpapi.GuardConsole(b.console, open, b.advertisedHosts())
 }

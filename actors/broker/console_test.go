@@ -494,8 +494,9 @@ func TestConsoleEnforcesACLs(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, all := range map[string][]string{
-		"access": {"User:alice", "describe_configs", "SCRAM-SHA-512"},
-		"quotas": {"alice", "<b>2.0 MiB</b> produced per second"},
+		"access":  {"User:alice", "describe_configs", "SCRAM-SHA-512"},
+		"quotas":  {"alice", "<b>2.0 MiB</b> produced per second"},
+		"backups": {"object.store.url", "Backups require an object store"},
 	} {
 		_, page := getAsUser(t, b, "admin", "secret", "/console/"+path)
 		checkContains(t, page, all...)

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/groupcommit"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node/internal/controller"
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
 	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
@@ -52,7 +53,9 @@ func newNode(w Env, c Config) (*Node, error) {
 	n.config.Fatal = n.nodeCtx.ReportFatal
 	n.metaSync = metasync.New(n.nodeCtx)
 	n.clientMetrics = clientmetrics.NewManager(c.ClientMetrics, &n.counters)
+	n.mirrors = mirror.NewService(mirrorHost{n}, n.nodeCtx.Log, c.Memory/mirrorMemoryDivisor)
 	for _, step := range []func() error{
+		n.openTieredStorage,
 		n.openStore, n.initMembership, n.openTransport, n.openCoordinators, n.initManagers, n.initAuthorizer,
 		n.openServer,
 	} {
@@ -193,6 +196,8 @@ func (n *Node) initManagers() (err error) {
 			Metrics:   &n.meters,
 			Tracer:    n.config.Tracer,
 			VerifyTxn: n.transactions.Join,
+
+			RemoteCache: n.tiered.cache,
 		},
 		Local:                 n.localConfig(),
 		CacheBytes:            n.cacheBytes,
@@ -203,7 +208,9 @@ func (n *Node) initManagers() (err error) {
 		return err
 	}
 	n.controller.ReplicaMgr, n.members.ReplicaMgr = n.replicaMgr, n.replicaMgr
+	n.backups = n.newBackupManager()
 	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
+		BackupPending:     n.backups.PostponesCompaction,
 		Replicas:          n.replicas,
 		Space:             n.space,
 		Disk:              n.store,
@@ -225,10 +232,12 @@ func (n *Node) initManagers() (err error) {
 		Space:           n.space,
 		LogMgr:          n.logMgr,
 		Writer:          n.writer,
+		Backups:         n.backups.Stats,
 		Groups:          n.groups,
 		Transactions:    n.transactions,
 		DeadLetterStats: n.shares.DeadLetterStats,
 		Shares:          n.shares.Stats,
+		Tiering:         n.tiered.stats,
 		Quotas:          n.quotas,
 		ClientMetrics:   n.clientMetrics,
 		Disk:            n.store,

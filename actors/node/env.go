@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/objstore"
 	"github.com/troupe-mq/troupe/storage/wal"
 )
 
@@ -28,6 +30,8 @@ type Env struct {
 	Host            func(actors.Options) Host
 	Transport       func(transport.Options) (transport.Transport, error)
 	Server          func(server.Options) (Server, error)
+	// Bucket, if set, replaces objstore.Open. It is called only if object.store.url is set.
+	Bucket func(ctx context.Context, url string) (objstore.Bucket, error)
 	// ProbeDisk, if set, replaces the write that measures disk latency. It blocks for one sync.
 	ProbeDisk func()
 	// ScratchFiles allows temporary files in the data directory. Otherwise, their data stays in memory.

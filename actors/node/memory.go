@@ -24,6 +24,8 @@ const (
 	groupMemoryDivisor = 16
 	// Transactional IDs and their transactions.
 	txnMemoryDivisor = 32
+	// Fetch responses from the sources of mirrors.
+	mirrorMemoryDivisor = 16
 	// Share-partition state.
 	shareStateMemoryDivisor = 32
 	// The key map of each of the two concurrent log compactions.

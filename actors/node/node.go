@@ -11,6 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/controller"
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
 	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
@@ -56,12 +58,15 @@ type Node struct {
 
 	leaders    *leadership.Manager
 	rpcs       *rpc.Registry
+	mirrors    *mirror.Service
 	members    *membership.Manager
 	replicaMgr *replicamgr.Manager
 	replicas   *replicamgr.Replicas
+	backups    *backupmgr.Manager
 	observer   *status.Observer
 	space      *logmgr.SpaceMonitor
 	controller *controller.Controller
+	tiered     tieredStorage
 	logMgr     *logmgr.Manager
 	producers  *replica.ProducerLimiter
 	liveness   *liveness.Monitor
@@ -114,7 +119,10 @@ func (n *Node) run() {
 	} {
 		n.nodeCtx.StartTask(f)
 	}
+	n.nodeCtx.StartTask(n.runMirrors)
+	n.nodeCtx.StartTask(n.backups.Run)
 	n.nodeCtx.StartTask(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })
+	n.nodeCtx.StartTask(n.tiered.archiver.Run)
 	n.nodeCtx.StartTask(n.liveness.Run)
 	n.replicaMgr.Reconcile()
 }
@@ -170,6 +178,9 @@ func (n *Node) close() error {
 	}
 	if n.writer != nil {
 		n.writer.Close()
+	}
+	if n.tiered.bucket != nil {
+		errs = append(errs, n.tiered.bucket.Close())
 	}
 	if n.store != nil {
 		errs = append(errs, n.store.Close())

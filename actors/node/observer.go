@@ -31,7 +31,11 @@ const MetaTopic = nodectx.MetaTopic
 var ErrNoReplica = status.ErrNoReplica
 
 // Observe collects a snapshot of the node's metrics. Concurrent calls are serialized.
-func (n *Node) Observe(ctx context.Context) *Observation { return n.observer.Observe(ctx) }
+func (n *Node) Observe(ctx context.Context) *Observation {
+	o := n.observer.Observe(ctx)
+	o.Mirrors = n.mirrors.Stats()
+	return o
+}
 
 // Status returns the status of the local node.
 func (n *Node) Status() Status { return n.observer.Status() }

@@ -36,6 +36,9 @@ func kafkaSettings(c Config) map[string]string {
 		all["listeners"], all["advertised.listeners"] = strings.Join(listen, ","), strings.Join(advertised, ",")
 		all["listener.security.protocol.map"] = strings.Join(protocols, ",")
 	}
+	if c.Settings["object.store.url"] != "" {
+		all["remote.log.storage.system.enable"] = "true"
+	}
 	maps.Copy(all, c.Settings)
 	return all
 }

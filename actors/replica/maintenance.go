@@ -80,7 +80,8 @@ func (m *Maintain) stage(c *partitionHandler) {
 	m.Done(t)
 }
 
-// pendingCompactionEntry is a compaction entry that is staged but not applied.
+// pendingCompactionEntry is a compaction, import or remote log entry that is staged but not
+// applied.
 type pendingCompactionEntry struct {
 	position int    // within its proposal
 	index    uint64 // log index, or 0 until proposed

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/replica/remotecache"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft"
@@ -37,6 +38,10 @@ type Options struct {
 	// block, and must invoke the callback once, from any goroutine. If nil, transactions are
 	// rejected.
 	VerifyTxn func(txn.JoinRequest, func(*protocol.Error))
+
+	// RemoteCache serves reads below the local start offset. It is nil if the node has no object
+	// store.
+	RemoteCache *remotecache.Cache
 
 	Producers *ProducerLimiter // shared by all replicas on the node; nil means unlimited
 	Metrics   *Metrics         // shared by all replicas of the node; may be nil

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
+	"github.com/troupe-mq/troupe/actors/replica/remotecache"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -18,6 +19,7 @@ import (
 type partitionHandler struct {
 	machine      *partition.Partition
 	store        storage.Store
+	remoteCache  *remotecache.Cache
 	replica      storage.ReplicaID
 	tail         logreader.Tail
 	last         uint64 // last applied entry
@@ -147,7 +149,7 @@ func (c *partitionHandler) appendTime(m *AppendRequest) int64 {
 // errDiskFull uses an error code that causes clients to refresh metadata and retry, because
 // leadership moves to nodes with free space.
 var errDiskFull = protocol.Errorf(kerr.KafkaStorageError,
-	"disk on this node is nearly full: writes are rejected until space is freed")
+	"disk on this node or on a required follower is nearly full: writes are rejected until space is freed")
 
 // awaitCommit inserts w in order of required high watermark. Only duplicate batches arrive out of
 // order.
@@ -194,7 +196,7 @@ func (c *partitionHandler) onApplied(e raft.Applied) {
 		c.maxTimestamp = h.MaxTimestamp
 		c.countCommitted(a.Next-h.BaseOffset, len(e.Data)-partition.HeaderBytes)
 	}
-	c.tail.Trim(max(a.Start, c.machine.CompactedRange().Upto))
+	c.tail.Trim(max(c.machine.LocalStart(), c.machine.CompactedRange().Upto))
 }
 
 func (c *partitionHandler) sendResponses() {
@@ -269,6 +271,8 @@ func (c *partitionHandler) fillView(v *View, first uint64) {
 	v.HighWatermark = c.machine.HighWatermark()
 	v.logEnd = c.machine.End()
 	v.LastStable = c.machine.LastStable()
+	v.Import = c.machine.ImportState()
+	v.OpenTransactions = c.machine.OpenTransactions()
 	v.SetSource(logreader.Source{
 		Store:            c.store,
 		Replica:          c.replica,
@@ -283,6 +287,9 @@ func (c *partitionHandler) fillView(v *View, first uint64) {
 		MaxTimestamp:     c.maxTimestamp,
 		Written:          c.machine.Written(),
 		Counter:          c.timings.metrics,
+		Remote:           c.machine.Remote(),
+		Cache:            c.remoteCache,
+		Waiter:           v.publisher,
 	})
 	v.SetCaches(&c.tail, &v.publisher.logs)
 }
@@ -299,6 +306,7 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 	ref, err := openActor(o, machine, &partitionHandler{
 		machine:      machine,
 		store:        o.Store,
+		remoteCache:  o.RemoteCache,
 		replica:      o.Replica,
 		maxTimestamp: -1,
 		now:          o.Now,

@@ -55,6 +55,13 @@ var requestBuilders = map[string]func(onDone func()) any{
 	"DescribeProducers": func(onDone func()) any {
 		return &DescribeProducers{Done: func([]partition.ProducerState, *protocol.Error) { onDone() }}
 	},
+	"Import": func(onDone func()) any { return &Import{Epoch: -2, Done: func(*protocol.Error) { onDone() }} },
+	"PlanTiering": func(onDone func()) any {
+		return &PlanTiering{Done: func(partition.TierPlan, *protocol.Error) { onDone() }}
+	},
+	"UpdateRemote": func(onDone func()) any {
+		return &UpdateRemote{Epoch: 1000, Done: func(*protocol.Error) { onDone() }}
+	},
 	"Checkpoint": func(onDone func()) any { return &Checkpoint{Done: onDone} },
 	"GetStatus":  func(onDone func()) any { return &GetStatus{Done: func(Status) { onDone() }, OnStopped: onDone} },
 	"ReadIndex":  nil, // may be dropped: see TestReadIndexResponse

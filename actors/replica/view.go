@@ -41,6 +41,9 @@ type View struct {
 
 	logreader.Log // committed records
 
+	Import           partition.ImportState
+	OpenTransactions int
+
 	logEnd    int64                 // see LogEnd; a change does not publish a new view
 	traced    []tracing.TracedRange // the newest traced records that this leader committed
 	publisher *viewPublisher        // source of later views

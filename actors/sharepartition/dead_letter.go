@@ -101,7 +101,7 @@ func (m *deadLetterResult) completedPrefix(pending []sharedelivery.DeadLetter) i
 // batchAt returns the first batch that ends at or after offset, or nil.
 func batchAt(ref *replica.Ref, offset int64) (batch.Batch, error) {
 	v := ref.View()
-	chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1, MinOne: true, Upto: v.HighWatermark})
+	chunks, err := v.ReadBlocking(offset, logreader.Limits{MaxBytes: 1, MinOne: true, Upto: v.HighWatermark})
 	if err != nil || len(chunks) == 0 {
 		return nil, err
 	}

@@ -153,6 +153,9 @@ func (t *FetchRequest) readAndAcquire(
 	} else {
 		chunks, err = v.Read(next, limits)
 	}
+	if logreader.IsPending(err) {
+		return false, nil // The replica notifies the actor when the records are loaded.
+	}
 	if err != nil {
 		return false, protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err)
 	}

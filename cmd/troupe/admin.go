@@ -26,6 +26,13 @@ type adminClient struct {
 	command                *cobra.Command // provides --profile, --brokers and -X; may be nil
 	// time to wait for response headers; 0 means defaultResponseTimeout
 	responseTimeout time.Duration
+	body            requestBody
+}
+
+// requestBody is the optional body of an admin request.
+type requestBody struct {
+	json   []byte
+	secret bool // contains credentials
 }
 
 // addFlags adds the address and credential flags to c and its subcommands.
@@ -109,6 +116,7 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 		if err != nil {
 			return nil, err
 		}
+		e.body = a.body
 		resp, err := e.request(ctx, method, path)
 		if err == nil {
 			return resp, nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -37,12 +38,18 @@ var (
 	errHTTPSRequired = errors.New("the node requires TLS: use an https:// address")
 )
 
+// rateLimitError reports a request that the node rejected without executing it.
+type rateLimitError string
+
+func (e rateLimitError) Error() string { return string(e) }
+
 // adminEndpoint performs one admin API request on one node. It does not follow redirects, which could
 // disclose credentials. ADR 86 explains the choice of scheme and credentials.
 type adminEndpoint struct {
 	settings       cli.AdminSettings
 	url            *url.URL
 	explicitScheme bool
+	body           requestBody
 	transport      *http.Transport
 }
 
@@ -94,12 +101,16 @@ func (e *adminEndpoint) request(ctx context.Context, method, path string) (*http
 // attempt sends the request. If the node requires credentials and none were sent, it retries with the
 // node's local token file when that is readable.
 func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http.Response, error) {
+	if e.body.secret && e.url.Scheme != "https" && !e.isLoopback() && !e.explicitScheme {
+		return nil, errors.New(
+			"the request contains credentials: use an https:// address, or http:// to send them unencrypted")
+	}
 	var peer netip.AddrPort // remote address, possibly of a proxy
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
 		// An unparsable address leaves peer invalid.
 		peer, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
 	}})
-	r, err := http.NewRequestWithContext(traced, method, e.url.String()+path, nil)
+	r, err := http.NewRequestWithContext(traced, method, e.url.String()+path, bytes.NewReader(e.body.json))
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), err) // The outer error contains the URL.
 	}
@@ -109,6 +120,7 @@ func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http
 		if token := httpauth.ReadLocalToken(resp, peer); token != "" {
 			_ = resp.Body.Close() // The body is not needed.
 			r = r.Clone(ctx)
+			r.Body, _ = r.GetBody() // It cannot fail for a bytes.Reader.
 			r.Header.Set("Authorization", "Bearer "+token)
 			resp, err = sendOnce(pinnedTransport(peer, e.transport), r)
 		}
@@ -183,6 +195,8 @@ func (e *adminEndpoint) statusError(resp *http.Response) error {
 			message += " (no password is configured: set TROUPE_X_SASL_PASSWORD or sasl.password.file)"
 		}
 		return fmt.Errorf("authentication failed at %s: %s", e.url.Redacted(), message)
+	case http.StatusTooManyRequests:
+		return rateLimitError(message)
 	case http.StatusForbidden:
 		return fmt.Errorf("authorization failed at %s: %s", e.url.Redacted(), message)
 	}

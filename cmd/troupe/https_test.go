@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // startSecureBroker starts a broker with HTTPS and authorization, and returns it with its CA file.
@@ -51,6 +52,7 @@ func startSecureBroker(t *testing.T, auditFile string) (b *broker.Broker, ca str
 			Bulk:    node.Endpoint{Listen: "127.0.0.1:0"},
 			Settings: map[string]string{
 				"authorizer.class.name":   "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+				"object.store.url":        objstore.FileURL(t.TempDir()),
 				"sasl.enabled.mechanisms": "PLAIN",
 				"super.users":             "User:root",
 				"ssl.keystore.location":   write("broker.pem", slices.Concat(chain, key)),

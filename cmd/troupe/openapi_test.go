@@ -23,6 +23,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
@@ -30,11 +31,13 @@ import (
 
 const openAPIPath = "../../docs/reference/openapi.yaml"
 
-// responseTypes lists the JSON response bodies of the admin API.
+// responseTypes lists the JSON request and response bodies of the admin API.
 var responseTypes = []any{
+	httpapi.BackupEvent{}, httpapi.BackupList{},
 	health.Cluster{}, httpapi.CanRestartResponse{}, httpapi.DecommissionPlan{}, node.ClusterStatus{},
 	node.Replacement{}, node.ReplicaStatus{}, node.Status{}, recovery.Plan{}, server.Client{},
 	httpapi.PinnedPartition{},
+	mirror.Summary{}, mirror.Status{}, mirror.Definition{}, mirror.Attachment{}, mirror.PromoteOptions{},
 }
 
 type apiOperation struct {
@@ -103,7 +106,7 @@ func TestOpenAPICoversRoutesAndParameters(t *testing.T) {
 			documented[p.Name] = true
 		}
 	}
-	routeOrParameter := regexp.MustCompile(`"([A-Z]+ /\w[^" ]*)"|FormValue\("([^"]+)"\)`)
+	routeOrParameter := regexp.MustCompile(`"([A-Z]+ /\w[^" ]*)"|(?:FormValue|\.flag|\.values)\("([^"]+)"\)`)
 	excluded := regexp.MustCompile(` /(console|debug|dev)/`)
 	files, _ := filepath.Glob("../../actors/broker/httpapi/*.go") // The pattern is valid.
 	for _, file := range files {
@@ -133,7 +136,7 @@ func TestOpenAPIMatchesBroker(t *testing.T) {
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	defer client.CloseIdleConnections()
 	// A single healthy node rejects these requests.
-	rejected := regexp.MustCompile(`/decommission|POST /admin/(maintenance|promote|recover|replace)`)
+	rejected := regexp.MustCompile(`/decommission|/mirror\b|POST /admin/(maintenance|promote|recover|replace)`)
 	for route, op := range documentedOperations(t) {
 		method, target, _ := strings.Cut(route, " ")
 		send := func(login, omit string) (status int, mediaType, body string) {
@@ -162,7 +165,10 @@ func TestOpenAPIMatchesBroker(t *testing.T) {
 		}
 		const login = "root:secret@"
 		for _, p := range op.Parameters {
-			if status, _, _ := send(login, p.Name); p.Required && status == http.StatusOK {
+			if !p.Required {
+				continue // Additional requests would exceed the rate limit for changes.
+			}
+			if status, _, _ := send(login, p.Name); status == http.StatusOK {
 				t.Errorf("%s: succeeded without the required parameter %s", route, p.Name)
 			}
 		}

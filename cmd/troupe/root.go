@@ -39,12 +39,14 @@ func rootCommand() *cobra.Command {
 		})
 	addToGroup(c, "run", devCommand(), serverCommand())
 	addToGroup(c, "operate", clusterCommand(), storageCommand(), tlsCommand(), selfTestCommand(), bundleCommand())
+	addToGroup(c, "operate", backupCommand(), mirrorCommand())
 	for _, sub := range commands.All(version()) {
 		switch sub.Name() {
 		case "topic":
 			sub = addReplicaCommands(sub)
 		case "explain":
 			sub = addSlowCommand(sub)
+			sub.AddCommand(uploadsCommand())
 		case "config":
 			sub.AddCommand(importCommand())
 		}

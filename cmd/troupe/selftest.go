@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -25,7 +26,7 @@ const (
 
 func selfTestCommand() *cobra.Command {
 	var a adminClient
-	var dir string
+	var dir, bucket string
 	var nodes []string
 	var asJSON bool
 	c := &cobra.Command{
@@ -48,11 +49,15 @@ The network test requires --brokers or --profile, and the clock test requires --
 			for _, node := range nodes {
 				all = append(all, a.checkClock(ctx, node))
 			}
+			if url := cmp.Or(bucket, os.Getenv("TROUPE_OBJECT_STORE_URL")); url != "" {
+				all = append(all, selftest.CheckBucket(ctx, url))
+			}
 			return printSelfTest(c, all, asJSON)
 		},
 	}
 	f := c.Flags()
 	f.StringVar(&dir, "dir", ".", "directory on the disk to test")
+	f.StringVar(&bucket, "object-store", "", "URL of a bucket to test (default $TROUPE_OBJECT_STORE_URL)")
 	a.addConnectionFlags(c)
 	f.StringSliceVar(&nodes, "address", nil, "HTTP addresses (metrics.listen) of the nodes for the clock skew test")
 	a.addCAFlag(f)

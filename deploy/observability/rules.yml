@@ -146,6 +146,59 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of {{ $labels.api }} requests are failing.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperequesterrorratehigh
+      - alert: TroupeUploadStalled
+        expr: sum by (cluster_id, instance) (troupe_tiering_stalled_partitions) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Node {{ $labels.instance }} cannot upload tiered partitions.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadstalled
+      - alert: TroupeUploadLagHigh
+        expr: >-
+          sum by (cluster_id, instance) (troupe_tiering_upload_lag_bytes)
+          > max by (cluster_id, instance) (troupe_storage_free_bytes)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Node {{ $labels.instance }} has more data awaiting upload than free disk space.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadlaghigh
+      - alert: TroupeRemoteReadsFailing
+        expr: sum by (cluster_id, instance) (rate(troupe_tiering_read_failures_total[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Node {{ $labels.instance }} cannot read tiered records.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperemotereadsfailing
+      - alert: TroupeMirrorLagHigh
+        expr: max by (cluster_id, mirror) (troupe_mirror_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} lags by more than one minute.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemirrorlaghigh
+      - alert: TroupeMirrorPartitionsStopped
+        expr: max by (cluster_id, mirror) (troupe_mirror_partitions_stopped) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} has stopped partitions.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemirrorpartitionsstopped
+      - alert: TroupeMirrorSyncFailing
+        expr: max by (cluster_id, mirror) (troupe_mirror_sync_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} cannot synchronize topics, offsets or ACLs.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemirrorsyncfailing
+      - alert: TroupeBackupStale
+        expr: >-
+          max by (cluster_id) (troupe_backup_age_seconds)
+          > 2 * max by (cluster_id) (troupe_backup_interval_seconds)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'No restore point has been created for {{ $value | humanizeDuration }}.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackupstale
       - alert: TroupeLongRunningTransaction
         expr: max by (cluster_id) (troupe_transactions_oldest_seconds) > 300
         for: 1m

@@ -285,6 +285,70 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperequesterrorratehigh
   - interval: 1m
     input_series:
+      - series: troupe_mirror_lag_seconds{cluster_id="bad", instance="1", mirror="m"}
+        values: 90x20
+      - series: troupe_mirror_lag_seconds{cluster_id="ok", instance="1", mirror="m"}
+        values: 50x20
+    alert_rule_test:
+      - alertname: TroupeMirrorLagHigh
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, mirror: m}
+            exp_annotations:
+              summary: Mirror m lags by more than one minute.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemirrorlaghigh
+  - interval: 1m
+    input_series:
+      - series: troupe_mirror_partitions_stopped{cluster_id="bad", instance="1", mirror="m"}
+        values: 1x20
+      - series: troupe_mirror_partitions_stopped{cluster_id="ok", instance="1", mirror="m"}
+        values: 0x20
+    alert_rule_test:
+      - alertname: TroupeMirrorPartitionsStopped
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, mirror: m}
+            exp_annotations:
+              summary: Mirror m has stopped partitions.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemirrorpartitionsstopped
+  - interval: 1m
+    input_series:
+      - series: troupe_mirror_sync_problems{cluster_id="bad", instance="1", mirror="m"}
+        values: 1x20
+      - series: troupe_mirror_sync_problems{cluster_id="ok", instance="1", mirror="m"}
+        values: 0x20
+    alert_rule_test:
+      - alertname: TroupeMirrorSyncFailing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, mirror: m}
+            exp_annotations:
+              summary: Mirror m cannot synchronize topics, offsets or ACLs.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemirrorsyncfailing
+  - interval: 1m
+    input_series:
+      - series: troupe_backup_age_seconds{cluster_id="bad", instance="1"}
+        values: 0+60x30
+      - series: troupe_backup_interval_seconds{cluster_id="bad", instance="1"}
+        values: 300x30
+      - series: troupe_backup_age_seconds{cluster_id="ok", instance="1"}
+        values: 310x30
+      - series: troupe_backup_interval_seconds{cluster_id="ok", instance="1"}
+        values: 300x30
+      - series: troupe_backup_age_seconds{cluster_id="disabled", instance="1"}
+        values: 0x30
+      - series: troupe_backup_interval_seconds{cluster_id="disabled", instance="1"}
+        values: 0x30
+    alert_rule_test:
+      - alertname: TroupeBackupStale
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad}
+            exp_annotations:
+              summary: No restore point has been created for 25m 0s.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackupstale
+  - interval: 1m
+    input_series:
       - series: troupe_transactions_oldest_seconds{cluster_id="bad", instance="1"}
         values: 0+60x20
       - series: troupe_transactions_oldest_seconds{cluster_id="ok", instance="1"}
@@ -297,6 +361,52 @@ tests:
             exp_annotations:
               summary: A transaction has been open for 15m 0s.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelongrunningtransaction
+  - interval: 1m
+    input_series:
+      - series: troupe_tiering_stalled_partitions{cluster_id="bad", instance="1"}
+        values: 2x20
+      - series: troupe_tiering_stalled_partitions{cluster_id="ok", instance="1"}
+        values: 1 1 0x20
+    alert_rule_test:
+      - alertname: TroupeUploadStalled
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
+            exp_annotations:
+              summary: Node 1 cannot upload tiered partitions.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadstalled
+  - interval: 1m
+    input_series:
+      - series: troupe_tiering_upload_lag_bytes{cluster_id="bad", instance="1"}
+        values: 200x20
+      - series: troupe_tiering_upload_lag_bytes{cluster_id="ok", instance="1"}
+        values: 10x20
+      - series: troupe_storage_free_bytes{cluster_id="bad", instance="1"}
+        values: 100x20
+      - series: troupe_storage_free_bytes{cluster_id="ok", instance="1"}
+        values: 100x20
+    alert_rule_test:
+      - alertname: TroupeUploadLagHigh
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
+            exp_annotations:
+              summary: Node 1 has more data awaiting upload than free disk space.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadlaghigh
+  - interval: 1m
+    input_series:
+      - series: troupe_tiering_read_failures_total{cluster_id="bad", instance="1"}
+        values: 0+5x20
+      - series: troupe_tiering_read_failures_total{cluster_id="ok", instance="1"}
+        values: 0 1x20
+    alert_rule_test:
+      - alertname: TroupeRemoteReadsFailing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
+            exp_annotations:
+              summary: Node 1 cannot read tiered records.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperemotereadsfailing
   - interval: 1m
     input_series:
       - series: troupe_share_dead_letters_total{cluster_id="bad", instance="1", outcome="lost"}

@@ -272,6 +272,141 @@ paths:
             application/json:
               schema: {type: object}
         default: {$ref: "#/components/responses/Error"}
+  /admin/mirrors:
+    get:
+      operationId: listMirrors
+      summary: List the mirrors and their lag
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/mirror.Summary"}}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/mirror:
+    get:
+      operationId: getMirror
+      summary: Describe a mirror and its partitions
+      parameters:
+        - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/mirror.Status"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/mirror/create:
+    post:
+      operationId: createMirror
+      summary: Create a mirror
+      parameters:
+        - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/mirror.Definition"}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/mirror/update:
+    post:
+      operationId: updateMirror
+      summary: Replace the source settings or options of a mirror
+      parameters:
+        - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/mirror.Definition"}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/mirror/attach:
+    post:
+      operationId: attachMirrorTopic
+      summary: Make an existing topic a read-only part of a mirror
+      parameters:
+        - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/mirror.Attachment"}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/mirror/pause:
+    post:
+      operationId: pauseMirror
+      summary: Pause a mirror
+      parameters:
+        - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/mirror/resume:
+    post:
+      operationId: resumeMirror
+      summary: Resume a mirror
+      parameters:
+        - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/mirror/promote:
+    post:
+      operationId: promoteMirror
+      summary: Promote a mirror or fail over, unless the response lists blockers
+      parameters:
+        - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/mirror.PromoteOptions"}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/mirror.Status"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/mirror/delete:
+    post:
+      operationId: deleteMirror
+      summary: Delete a mirror that has no read-only topics
+      parameters:
+        - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
   /admin/pins:
     get:
       operationId: listPins
@@ -284,6 +419,147 @@ paths:
               schema:
                 type: array
                 items: {$ref: "#/components/schemas/httpapi.PinnedPartition"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/backups:
+    get:
+      operationId: listBackups
+      summary: List the restore points in the bucket, with this cluster's backup status
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/httpapi.BackupList"}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: createBackup
+      summary: Create a restore point
+      parameters:
+        - name: full
+          in: query
+          description: Upload all records again.
+          schema: {type: boolean}
+          example: false
+        - name: dry-run
+          in: query
+          description: Return the plan without executing it.
+          schema: {type: boolean}
+          example: true
+      responses:
+        "200":
+          description: One event per second. The last event has a report, and an error if the operation failed.
+          content:
+            application/x-ndjson:
+              schema: {$ref: "#/components/schemas/httpapi.BackupEvent"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/backups/verify:
+    post:
+      operationId: verifyBackup
+      summary: Report the missing and corrupt objects of a restore point
+      parameters:
+        - name: cluster
+          in: query
+          description: ID of the cluster that created the backup. The default is this cluster.
+          schema: {type: string}
+          example: MkU3OEVBNTcwNTJENDM2Qg
+        - name: point
+          in: query
+          description: Restore point ID. The default is the latest matching point.
+          schema: {type: string}
+          example: 0000000042-20270131T085500Z-9f3a1c2e
+        - name: before
+          in: query
+          description: Latest acceptable time of the restore point.
+          schema: {type: string, format: date-time}
+          example: "2027-01-31T09:00:00Z"
+        - name: topic
+          in: query
+          description: Select only this topic.
+          schema: {type: string}
+          example: orders
+        - name: resume-from
+          in: query
+          description: Omit topics whose names sort before this name.
+          schema: {type: string}
+          example: orders
+        - name: dry-run
+          in: query
+          description: Return the plan without executing it.
+          schema: {type: boolean}
+          example: true
+      responses:
+        "200":
+          description: One event per second. The last event has a report, and an error if the operation failed.
+          content:
+            application/x-ndjson:
+              schema: {$ref: "#/components/schemas/httpapi.BackupEvent"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/backups/restore:
+    post:
+      operationId: restoreBackup
+      summary: Restore a topic or a cluster, or resume an interrupted restore
+      parameters:
+        - name: cluster
+          in: query
+          description: ID of the cluster that created the backup. The default is this cluster.
+          schema: {type: string}
+          example: MkU3OEVBNTcwNTJENDM2Qg
+        - name: point
+          in: query
+          description: Restore point ID. The default is the latest matching point.
+          schema: {type: string}
+          example: 0000000042-20270131T085500Z-9f3a1c2e
+        - name: before
+          in: query
+          description: Latest acceptable time of the restore point.
+          schema: {type: string, format: date-time}
+          example: "2027-01-31T09:00:00Z"
+        - name: topic
+          in: query
+          description: Select only this topic.
+          schema: {type: string}
+          example: orders
+        - name: all
+          in: query
+          description: Restore the whole cluster. Required unless topic is set.
+          schema: {type: boolean}
+          example: false
+        - name: as
+          in: query
+          description: New name for the topic.
+          schema: {type: string}
+          example: orders-old
+        - name: replication-factor
+          in: query
+          description: The default is the original replication factor.
+          schema: {type: integer}
+          example: 3
+        - name: set
+          in: query
+          description: Topic setting to override, as name=value. May be repeated.
+          schema: {type: string}
+          example: retention.ms=-1
+        - name: skip-offsets
+          in: query
+          description: Do not restore group and share offsets.
+          schema: {type: boolean}
+          example: false
+        - name: skip-existing
+          in: query
+          description: Omit existing topics instead of failing.
+          schema: {type: boolean}
+          example: false
+        - name: dry-run
+          in: query
+          description: Return the plan without executing it.
+          schema: {type: boolean}
+          example: true
+      responses:
+        "200":
+          description: One event per second. The last event has a report, and an error if the operation failed.
+          content:
+            application/x-ndjson:
+              schema: {$ref: "#/components/schemas/httpapi.BackupEvent"}
         default: {$ref: "#/components/responses/Error"}
   /admin/unpin:
     post:
@@ -420,6 +696,46 @@ components:
         text/plain: {schema: {type: string}}
   # Generated from here by: go test ./cmd/troupe -run TestAdminAPISchemasAreDocumented -update
   schemas:
+    backup.PointInfo:
+      type: object
+      properties:
+        cluster_id: {type: string}
+        id: {type: string}
+        sequence: {type: integer, format: uint64}
+        time_ms: {type: integer, format: int64}
+    backup.Progress:
+      type: object
+      properties:
+        phase: {type: string}
+        done: {type: integer, format: int64}
+        total: {type: integer, format: int64}
+        bytes: {type: integer, format: int64}
+    backup.Report:
+      type: object
+      properties:
+        point: {$ref: "#/components/schemas/backup.PointInfo"}
+        topics: {type: [array, "null"], items: {$ref: "#/components/schemas/backup.TopicReport"}}
+        acls: {type: integer, format: int64}
+        quotas: {type: integer, format: int64}
+        credentials: {type: integer, format: int64}
+        warnings: {type: [array, "null"], items: {type: string}}
+        problems: {type: [array, "null"], items: {type: string}}
+    backup.Status:
+      type: object
+      properties:
+        enabled: {type: boolean}
+        interval_ms: {type: integer, format: int64}
+        latest: {$ref: "#/components/schemas/backup.PointInfo"}
+        age_ms: {type: integer, format: int64}
+        error: {type: string}
+        progress: {$ref: "#/components/schemas/backup.Progress"}
+    backup.TopicReport:
+      type: object
+      properties:
+        name: {type: string}
+        action: {type: string}
+        partitions: {type: integer, format: int64}
+        bytes: {type: integer, format: int64}
     controller.ClusterStatus:
       type: object
       properties:
@@ -506,6 +822,19 @@ components:
         since_ms: {type: integer, format: int64}
         reason: {type: string}
         because: {type: [array, "null"], items: {type: integer, format: int32}}
+    httpapi.BackupEvent:
+      type: object
+      properties:
+        progress: {$ref: "#/components/schemas/backup.Progress"}
+        report: {anyOf: [{$ref: "#/components/schemas/backup.Report"}, {type: "null"}]}
+        error: {type: string}
+    httpapi.BackupList:
+      type: object
+      properties:
+        cluster_id: {type: string}
+        status: {anyOf: [{$ref: "#/components/schemas/backup.Status"}, {type: "null"}]}
+        points: {type: [array, "null"], items: {$ref: "#/components/schemas/backup.PointInfo"}}
+        restoring: {type: [object, "null"], additionalProperties: {type: string}}
     httpapi.CanRestartResponse:
       type: object
       properties:
@@ -522,6 +851,29 @@ components:
         topic: {type: string}
         partition: {type: integer, format: int32}
         replicas: {type: [array, "null"], items: {type: integer, format: int32}}
+    metadata.MirrorOptions:
+      type: object
+      properties:
+        topics: {type: string}
+        exclude_topics: {type: string}
+        groups: {type: string}
+        acls: {type: boolean}
+        follow_log_start: {type: boolean}
+        bytes_per_second: {type: integer, format: int64}
+        sync_interval_ms: {type: integer, format: int64}
+    metadata.MirrorSource:
+      type: object
+      properties:
+        brokers: {type: [array, "null"], items: {type: string}}
+        tls: {type: boolean}
+        skip_verify: {type: boolean}
+        ca: {type: string}
+        certificate: {type: string}
+        key: {type: string}
+        mechanism: {type: string}
+        user: {type: string}
+        password: {type: string}
+        token_auth: {type: boolean}
     metadata.RecoveredRaftGroup:
       type: object
       properties:
@@ -541,6 +893,91 @@ components:
       properties:
         Node: {type: integer, format: int32}
         Role: {type: integer, format: uint8}
+    mirror.AbortedTransaction:
+      type: object
+      properties:
+        producer_id: {type: integer, format: int64}
+        first_offset: {type: integer, format: int64}
+    mirror.Attachment:
+      type: object
+      properties:
+        id: {type: string}
+        source_id: {type: string}
+        shared: {type: [array, "null"], items: {type: integer, format: int64}}
+        cutover: {type: integer, format: uint64}
+        dry_run: {type: boolean}
+    mirror.Definition:
+      type: object
+      properties:
+        source: {anyOf: [{$ref: "#/components/schemas/metadata.MirrorSource"}, {type: "null"}]}
+        options: {anyOf: [{$ref: "#/components/schemas/metadata.MirrorOptions"}, {type: "null"}]}
+        source_cluster_id: {type: string}
+        paused: {type: boolean}
+    mirror.PartitionStatus:
+      type: object
+      properties:
+        topic: {type: string}
+        partition: {type: integer, format: int32}
+        state: {type: string}
+        epoch: {type: integer, format: int32}
+        end: {type: integer, format: int64}
+        source_end: {type: integer, format: int64}
+        lag: {type: integer, format: int64}
+        lag_seconds: {type: number}
+        diverged: {type: boolean}
+        transactions: {type: integer, format: int64}
+        aborted: {type: [array, "null"], items: {$ref: "#/components/schemas/mirror.AbortedTransaction"}}
+        error: {type: string}
+    mirror.PromoteOptions:
+      type: object
+      properties:
+        dry_run: {type: boolean}
+        force: {type: boolean}
+        quiet_ms: {type: integer, format: int64}
+        allow_active_groups: {type: boolean}
+    mirror.Status:
+      type: object
+      properties:
+        name: {type: string}
+        state: {type: string}
+        source: {type: string}
+        partition_count: {type: integer, format: int64}
+        failing: {type: integer, format: int64}
+        lag: {type: integer, format: int64}
+        lag_unknown: {type: integer, format: int64}
+        lag_seconds: {type: number}
+        id: {type: integer, format: uint64}
+        cluster_id: {type: string}
+        source_cluster_id: {type: string}
+        options: {$ref: "#/components/schemas/metadata.MirrorOptions"}
+        sync: {$ref: "#/components/schemas/mirror.SyncStatus"}
+        topics: {type: [array, "null"], items: {$ref: "#/components/schemas/mirror.TopicStatus"}}
+        partitions: {type: [array, "null"], items: {$ref: "#/components/schemas/mirror.PartitionStatus"}}
+        blockers: {type: [array, "null"], items: {type: string}}
+    mirror.Summary:
+      type: object
+      properties:
+        name: {type: string}
+        state: {type: string}
+        source: {type: string}
+        partition_count: {type: integer, format: int64}
+        failing: {type: integer, format: int64}
+        lag: {type: integer, format: int64}
+        lag_unknown: {type: integer, format: int64}
+        lag_seconds: {type: number}
+    mirror.SyncStatus:
+      type: object
+      properties:
+        at: {type: integer, format: int64}
+        groups: {type: integer, format: int64}
+        moved_groups: {type: [array, "null"], items: {type: string}}
+        problems: {type: [array, "null"], items: {type: string}}
+    mirror.TopicStatus:
+      type: object
+      properties:
+        name: {type: string}
+        id: {type: string}
+        source_id: {type: string}
     recovery.Plan:
       type: object
       properties:

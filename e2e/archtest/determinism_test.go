@@ -19,7 +19,7 @@ var (
 	// for goroutines, blocking and time.
 	simulatedRoots = []string{
 		"actors/coordinator", "actors/kafka/handler", "actors/node", "actors/security/authn",
-		"actors/security/filewatch", "actors/supervisor",
+		"actors/security/filewatch", "actors/supervisor", "actors/backup",
 	}
 
 	clockFuncs = []string{

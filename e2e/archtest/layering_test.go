@@ -66,3 +66,15 @@ func TestBrokerBinaryExcludesTestPackages(t *testing.T) {
 		}
 	}
 }
+
+func TestEmbeddedBrokerExcludesCloudSDKs(t *testing.T) {
+	const cloud = "storage/objstore/cloud"
+	requireExist(t, cloud)
+	for _, f := range transitiveFiles(t, func(sourceFile) bool { return true }, "e2e/troupetest") {
+		for _, dir := range f.moduleImports() {
+			if dir == cloud {
+				t.Errorf("%s imports %s, so every troupetest user would compile the provider SDKs", f.path, dir)
+			}
+		}
+	}
+}

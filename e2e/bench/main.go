@@ -16,7 +16,7 @@ import (
 
 func main() {
 	c := measure.Command()
-	c.AddCommand(steady.CompareCommand(), steady.GrowthCommand(), steady.CompactionCommand(),
+	c.AddCommand(steady.CompareCommand(), steady.GrowthCommand(), steady.CompactionCommand(), steady.MirrorCommand(),
 		cases.ScaleCommand(), cases.RestartCommand(), cases.SecurityCommand(),
 		cases.InterfereCommand(), cases.RebalanceCommand(), cases.ProbeCommand(), cases.NetworkDelayCommand(),
 		cases.EnduranceCommand(), cases.FootprintCommand())

@@ -45,7 +45,10 @@ var standaloneTests = map[string]coverage{
 
 // otherTests are table-driven or omitted from the client table. The examples are documented in
 // docs/guides/testing.md.
-var otherTests = []string{"TestClients", "TestLogins", "TestScenarios", "TestExamples", "TestClientTableUpToDate"}
+var otherTests = []string{
+	"TestClients", "TestLogins", "TestScenarios", "TestExamples", "TestClientTableUpToDate",
+	"TestKafkaMigration", "TestKafkaMigrationUnderLoad",
+}
 
 // TestClientTableUpToDate compares docs/reference/compatibility.md with the test definitions. The
 // -update flag regenerates the table.

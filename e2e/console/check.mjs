@@ -29,7 +29,7 @@ async function links(open, cluster) {
   }
 }
 
-// everyPage checks one page per template.
+// everyPage checks one page per template, except those of the backups and mirrors scenarios.
 async function everyPage(open) {
   const tab = await open()
   for (const [path, ...texts] of [
@@ -245,6 +245,33 @@ async function redriveAll(open) {
   await tab.checkPage('redriven')
 }
 
+async function backups(open, cluster) {
+  const tab = await open()
+  await tab.go('/console/backups')
+  await tab.expectText('Continuous backup is off', 'No restore points')
+  cluster.troupe('', 'backup', 'create')
+  await tab.go('/console/backups')
+  await tab.expectText('Backups 1 ', 'Its latest restore point is')
+  await tab.checkPage()
+}
+
+// mirrors checks a mirror of a second cluster, whose password must not be shown.
+async function mirrors(open, cluster) {
+  const tab = await open(), source = await start(1)
+  try {
+    source.troupe('', 'topic', 'create', 'invoices', '--partitions', '1')
+    source.troupe('a\nb\nc', 'produce', 'invoices')
+    cluster.troupe('', 'mirror', 'create', 'old', '--source', source.ready.bootstrap_servers, ...source.login('--source-opt'))
+    tab.secrets = [source.admin.password]
+    await until('the records are mirrored', async () => await tab.go('/console/mirrors?name=old') && /invoices-0 \S+ 3 0 /.test(await tab.text()))
+    await tab.expectText(source.ready.bootstrap_servers)
+    await tab.checkPage()
+    cluster.troupe('', 'mirror', 'promote', 'old', '--yes') // later scenarios expect a healthy cluster
+  } finally {
+    await source.stop()
+  }
+}
+
 async function throttled(open, cluster) {
   const tab = await open()
   cluster.troupe('', 'quota', 'alter', '--client-id', hostile, '--set', 'producer_byte_rate=1000')
@@ -271,8 +298,8 @@ async function deadNode(open, cluster) {
 // The open transaction expires after 15 minutes, so it is checked first. Mutating scenarios run
 // last.
 const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
-  withoutScripts, liveTail, forms, reset, redrive, redriveAll, throttled, adminForms, logout, charts, deadNode, events]
-const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous]
+  withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, adminForms, logout, charts, deadNode, events]
+const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous, backups, mirrors]
 
 async function runScenario(scenario, browser, cluster) {
   const [begun, pages] = [Date.now(), seen.pages]

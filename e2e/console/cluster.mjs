@@ -18,9 +18,9 @@ export const unsafeInteger = '9007199254740993' // 2^53 + 1
 export const maxInt64 = '9223372036854775807'
 export const alice = { username: 'alice', password: 'wonderland' }
 
-// start returns a three-node cluster. The user admin has full access; ACLs restrict other users.
-export async function start() {
-  const dev = spawn(binary, ['dev', '--nodes', '3', '--ports', 'auto', '--print', 'json', '--until-stdin-closes',
+// start returns a running cluster. The user admin has full access; ACLs restrict other users.
+export async function start(nodes = 3) {
+  const dev = spawn(binary, ['dev', '--nodes', nodes, '--ports', 'auto', '--print', 'json', '--until-stdin-closes',
     '--secure', '--set', 'allow.everyone.if.no.acl.found=false'], { stdio: ['pipe', 'pipe', 'ignore'] })
   for await (const line of createInterface({ input: dev.stdout })) return new Cluster(dev, JSON.parse(line))
   throw new Error('the cluster did not start')
@@ -33,9 +33,14 @@ class Cluster {
     this.admin = { username, password }
   }
 
+  // login returns the CLI arguments that authenticate as admin, with flag before each setting.
+  login(flag) {
+    return [`tls.ca=${this.ready.secure.ca}`, `user=${this.admin.username}`, `pass=${this.admin.password}`].flatMap(setting => [flag, setting])
+  }
+
   troupe(input, ...args) {
-    const login = ['-X', `tls.ca=${this.ready.secure.ca}`, '-X', `user=${this.admin.username}`, '-X', `pass=${this.admin.password}`]
-    execFileSync(binary, [...args, ...login, '--brokers', this.ready.bootstrap_servers], { input, stdio: 'pipe' })
+    const addresses = ['--brokers', this.ready.bootstrap_servers, '-X', `admin.url=${this.root}`]
+    execFileSync(binary, [...args, ...this.login('-X'), ...addresses], { input, stdio: 'pipe' })
   }
 
   // client returns a KafkaJS client for operations that the CLI does not support.

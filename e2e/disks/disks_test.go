@@ -70,7 +70,7 @@ func TestWriter(t *testing.T) {
 }
 
 func storeOptions(dir string, fatal func(error)) badger.Options {
-	return badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: fatal, ValueLogBytes: 64 << 20}
+	return badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: fatal, ExtentFileBytes: 64 << 20}
 }
 
 // nextAppend returns a write of four entries and advances state.

@@ -47,7 +47,8 @@ const addonOneIn = 4
 // withAddon returns the scenario with an added workload. It ignores an add-on that duplicates the
 // scenario or is incompatible with its offset expiry.
 func (k Scenario) withAddon(addon Scenario) Scenario {
-	if base, _, _ := strings.Cut(k.Name, "+"); base == addon.Name || addon.needsOffsets && k.expiresOffsets() {
+	if base, _, _ := strings.Cut(k.Name, "+"); base == addon.Name || addon.needsOffsets && k.expiresOffsets() ||
+		strings.HasPrefix(base, tieredScenario.Name) && addon.transactional {
 		return k
 	}
 	k.Name += "+" + addon.Name

@@ -23,6 +23,8 @@ const (
 	faultCrashOnWrite
 	faultTornWrite
 	faultShutdown
+	faultBucket
+	faultHold
 )
 
 // losesDurableData reports whether the fault can destroy acknowledged data on a disk.

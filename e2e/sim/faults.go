@@ -131,6 +131,10 @@ func (w *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration tim
 		return crashLoopFault(w, duration)
 	case faultMisconfiguredNode:
 		return misconfiguredNodeFault(w, duration)
+	case faultHold:
+		return holdFault(w.RandIntN(math.MaxInt32), 4*duration)
+	case faultBucket:
+		return bucketFault(min(100+w.RandIntN(1400), 1000), duration)
 	case faultPause:
 		return pauseFault(n, duration)
 	case faultCrashOnWrite:

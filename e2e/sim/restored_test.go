@@ -75,7 +75,11 @@ func restoreAll(t *testing.T, seed uint64) {
 		stop("marking disks as restored")
 		for _, m := range w.Members() {
 			m.Disk.Store.Reopen()
-			if _, err := storage.MarkRestored(m.Disk.Store); err != nil {
+			var random uint64 // Even seeds advance all disks by the same gap.
+			if seed%2 == 1 {
+				random = w.Random.Uint64()
+			}
+			if _, err := storage.MarkRestored(m.Disk.Store, random); err != nil {
 				t.Fatal(err)
 			}
 			m.Disk.Store.Sync(m.Disk.Store.Pending())

@@ -107,6 +107,7 @@ func newSimulation(o world.Options) *simulation {
 	w := world.New(o, scenario.settings, lateResponseOneIn)
 	w.Memory = scenario.memory
 	load := clients.New(w, scenario.topics, replicas, scenario.transactional)
+	load.TopicDefaults = scenario.topicDefaults
 	load.OffsetsExpire = scenario.expiresOffsets()
 	return &simulation{Load: load, scenario: scenario}
 }
@@ -192,6 +193,7 @@ func (w *simulation) heal() {
 	clear(w.Network.Blocked)
 	w.Network.Noise = nil
 	w.ResponseLossPermille = 0
+	w.healBucket()
 	for _, id := range w.NodeIDs {
 		m := w.Machines[id]
 		m.Disk.Slow, m.Disk.CrashOnWrite = false, false
@@ -230,6 +232,7 @@ func (w *simulation) converge() {
 	w.WaitForResponses()
 	w.CheckResourcesReleased()
 	w.WaitForCompaction()
+	w.checkBucket()
 }
 
 // waitForConvergence waits for the cluster to stabilize. It returns false after a timeout or

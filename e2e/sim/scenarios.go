@@ -25,6 +25,7 @@ type Scenario struct {
 	faults          []faultType // nil selects the default distribution
 	memory          int64       // bytes per node; 0 disables memory limits
 	settings        map[string]string
+	topicDefaults   map[string]string   // settings of all uncompacted topics
 	topics          []clients.TopicPlan // in addition to the main topic
 	bootstrapFaults bool                // run clients and crash nodes during bootstrap
 	// frequentReassignment continually moves replicas, including those of idle topics.
@@ -165,6 +166,8 @@ var Scenarios = []Scenario{
 		settings:  map[string]string{"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"},
 		workloads: defaultWorkloads,
 	},
+	tieredScenario,
+	tieredChangesScenario(),
 }
 
 // repeatWorkload returns n identical workloads with distinct names.
@@ -182,7 +185,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 2
+	explicitOnlyScenarios = 4
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

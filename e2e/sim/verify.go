@@ -86,10 +86,13 @@ func (w *simulation) compareReplicas(
 	return start
 }
 
-// readAll returns a replica's batches and records their contents.
+// readAll returns a replica's local batches, and records the contents of its remote and local
+// batches.
 func (w *simulation) readAll(p clients.Partition, v *replica.View, n metadata.NodeID) (all []byte, ok bool) {
 	reader := w.NewClient("verify")
-	for offset := v.LogStart; offset < v.HighWatermark; {
+	reader.RecordBatches(p, v.LogStart, w.ReadRemoteLog(v, map[string]bool{}),
+		&clients.FetchResult{HighWatermark: v.HighWatermark, Next: v.LogStart})
+	for offset := v.LocalStart(); offset < v.HighWatermark; {
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
 			s, _ := w.Machines[n].Disk.Store.State(memory.Live, v.Replica)

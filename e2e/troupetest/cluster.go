@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // operationTimeout limits each cluster operation. It is generous enough for a busy machine.
@@ -42,6 +43,9 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	options, err := resolveOptions(opts)
 	if err != nil {
 		t.Fatalf("troupetest: %v", err)
+	}
+	if _, set := options.settings[objectStoreSetting]; !set {
+		options.settings[objectStoreSetting] = objstore.FileURL(t.TempDir())
 	}
 	c := &Cluster{
 		t:         t,

@@ -39,9 +39,13 @@ var defaultSettings = map[string]string{
 	"group.streams.initial.rebalance.delay.ms": "0",
 	"log.cleaner.backoff.ms":                   "100",
 	"offsets.topic.num.partitions":             "4",
+	"remote.log.manager.task.interval.ms":      "200",
 	"replication.factor.clamp.enable":          "true",
 	"transaction.state.log.num.partitions":     "4",
 }
+
+// objectStoreSetting defaults to a temporary directory that all nodes share.
+const objectStoreSetting = "object.store.url"
 
 // seedEnvVar names the environment variable that provides the default seed.
 const seedEnvVar = "TROUPETEST_SEED"

@@ -30,7 +30,7 @@ var decompressorPools = [5]*sync.Pool{
 	1: {New: func() any { return &streamDecompressor{decoder: &gzip.Reader{}} }},
 	2: {New: func() any { return &snappyDecompressor{} }},
 	3: {New: func() any { return &lz4Decompressor{streamDecompressor{decoder: lz4Reader{lz4.NewReader(nil)}}} }},
-	4: {New: func() any { return &streamDecompressor{decoder: newZstd()} }},
+	4: {New: func() any { return &zstdDecompressor{streamDecompressor{decoder: newZstd()}} }},
 }
 
 // maxWindow is the maximum zstd window size. Level 19 uses this size, and RFC 8878 recommends that

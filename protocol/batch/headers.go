@@ -12,11 +12,16 @@ func (b Batch) Headers(name string, f func(offset int64, value []byte) (more boo
 	s := b.newScanner(MaxDecompressed)
 	defer s.close()
 	var scratch []byte
+	previous := int64(-1)
 	for range b.Count() {
 		end := s.beginRecord()
 		s.readByte() // attributes are unused
 		s.varint(binary.MaxVarintLen64)
 		offset := s.readInt32()
+		if offset <= previous || offset > int64(b.LastOffsetDelta()) { // Imported batches are not verified.
+			s.fail("offset delta %d is out of order", offset)
+		}
+		previous = offset
 		for range 2 { // key and value
 			s.skip(max(s.readLength(end), 0))
 		}

@@ -1,5 +1,10 @@
 package batch
 
+import (
+	"bytes"
+	"io"
+)
+
 // Constants of the zstd frame format (RFC 8878, section 3.1.1).
 const (
 	codecZstd         = 4
@@ -20,13 +25,27 @@ const (
 // The caller must call Check first and Verify afterwards. Verify fails if the data needs the larger window, which is
 // possible only if it decompresses to more than maxWindow bytes.
 func (b Batch) LimitZstdWindow() {
-	frame := b.Payload()
-	if b.Codec() != codecZstd || len(frame) <= zstdWindowAt || string(frame[:zstdFlagsAt]) != zstdMagic ||
-		frame[zstdFlagsAt]&zstdSingleSegment != 0 {
-		return
-	}
-	if w := frame[zstdWindowAt]; w > zstdWindow8MiB && w <= zstdWindow128MiB {
-		frame[zstdWindowAt] = zstdWindow8MiB
+	if b.Codec() == codecZstd && declaresLargeWindow(b.Payload()) {
+		b.Payload()[zstdWindowAt] = zstdWindow8MiB
 		b.SetCRC()
 	}
+}
+
+func declaresLargeWindow(frame []byte) bool {
+	return len(frame) > zstdWindowAt && string(frame[:zstdFlagsAt]) == zstdMagic &&
+		frame[zstdFlagsAt]&zstdSingleSegment == 0 &&
+		frame[zstdWindowAt] > zstdWindow8MiB && frame[zstdWindowAt] <= zstdWindow128MiB
+}
+
+// zstdDecompressor decodes as if LimitZstdWindow had been called, because imported batches are
+// stored unchanged.
+type zstdDecompressor struct{ streamDecompressor }
+
+func (z *zstdDecompressor) start(compressed []byte, limit int) error {
+	if !declaresLargeWindow(compressed) {
+		return z.streamDecompressor.start(compressed, limit)
+	}
+	header := append(bytes.Clone(compressed[:zstdWindowAt]), zstdWindow8MiB)
+	z.from.Reset(compressed[len(header):])
+	return z.decoder.Reset(io.MultiReader(bytes.NewReader(header), &z.from))
 }

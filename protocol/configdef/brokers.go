@@ -97,11 +97,12 @@ func buildBrokerSettings() []Setting {
 			"Maximum size of a client request, in bytes.")),
 		readOnly(principalListSetting("super.users", "Semicolon-separated principals that bypass all ACL checks.")),
 	}
-	all = append(all, retentionAndTxnSettings()...)
+	all = slices.Concat(all, retentionAndTxnSettings(), backupSettings())
 	all = slices.Concat(all, connectionLimitSettings(), rejectedSettings(), consumerBrokerSettings())
 	all = append(all, shareBrokerSettings()...)
 	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()),
 		readOnly(telemetryMaxBytesSetting()))
+	all = append(all, tieringSettings()...)
 	for _, t := range TopicSettings {
 		if t.Broker != "" {
 			t.Name = t.Broker

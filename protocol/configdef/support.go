@@ -73,7 +73,6 @@ func rejectedSettings() []Setting {
 		rejected(Setting{Name: "max.connection.creation.rate", Type: kmsg.ConfigTypeInt, Default: "2147483647",
 			Doc: "only the per-address connection_creation_rate quota is supported"}),
 		pluginSetting("principal.builder.class", securityPackage+"authenticator.DefaultKafkaPrincipalBuilder"),
-		rejected(boolSetting("remote.log.storage.system.enable", "false", "", noTieredStorage)),
 		rejected(boolSetting("sasl.oauthbearer.allow.unverified.audience", "false", "",
 			"the token audience is always verified")),
 		rejected(boolSetting("sasl.oauthbearer.allow.unverified.issuer", "false", "",

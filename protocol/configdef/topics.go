@@ -60,9 +60,12 @@ var TopicSettings = []Setting{
 	throttledReplicasSetting("follower.replication.throttled.replicas"),
 	notApplicable(intSetting("index.interval.bytes", "4096", "log.index.interval.bytes", 0, noSegmentFiles)),
 	throttledReplicasSetting("leader.replication.throttled.replicas"),
-	notApplicable(longSetting("local.retention.bytes", "-2", "log.local.retention.bytes", -2, maxLong,
-		noTieredStorage)),
-	notApplicable(longSetting("local.retention.ms", "-2", "log.local.retention.ms", -2, maxLong, noTieredStorage)),
+	longSetting("local.retention.bytes", "-2", "log.local.retention.bytes", -2, maxLong,
+		"Size of the local log of a tiered partition, in bytes, above which uploaded records are deleted from "+
+			"the nodes. -1 is unlimited, and -2 uses retention.bytes."),
+	longSetting("local.retention.ms", "-2", "log.local.retention.ms", -2, maxLong,
+		"Age in milliseconds after which uploaded records of a tiered topic are deleted from the nodes. "+
+			"-1 is unlimited, and -2 uses retention.ms."),
 	longSetting("max.compaction.lag.ms", "9223372036854775807", "log.cleaner.max.compaction.lag.ms", 1, maxLong,
 		"Maximum time in milliseconds that a record in a compacted topic remains uncompacted."),
 	rejected(intSetting("max.decompressed.message.bytes", "2147483639", "max.decompressed.message.bytes", 1,
@@ -92,25 +95,31 @@ var TopicSettings = []Setting{
 			"replication factor. Writes are always "+
 			"acknowledged once a Raft quorum has synced them, so a higher value only rejects more writes."),
 	notApplicable(boolSetting("preallocate", "false", "log.preallocate", noSegmentFiles)),
-	notApplicable(longSetting("remote.copy.lag.bytes", "-1", "log.remote.copy.lag.bytes", -1, maxLong,
-		noTieredStorage)),
-	notApplicable(longSetting("remote.copy.lag.ms", "0", "log.remote.copy.lag.ms", -1, maxLong, noTieredStorage)),
-	notApplicable(boolSetting("remote.log.copy.disable", "false", "", noTieredStorage)),
-	notApplicable(boolSetting("remote.log.delete.on.disable", "false", "", noTieredStorage)),
-	rejected(boolSetting("remote.storage.enable", "false", "", noTieredStorage)),
+	longSetting("remote.copy.lag.bytes", "-1", "log.remote.copy.lag.bytes", -1, maxLong,
+		"Delays an upload until this many newer bytes exist or remote.copy.lag.ms is reached. "+
+			"0 disables the delay, and -1 uses local.retention.bytes."),
+	longSetting("remote.copy.lag.ms", "0", "log.remote.copy.lag.ms", -1, maxLong,
+		"Delays an upload until the records have this age in milliseconds or remote.copy.lag.bytes is reached. "+
+			"0 disables the delay, and -1 uses local.retention.ms."),
+	boolSetting("remote.log.copy.disable", "false", "",
+		"Whether a tiered topic stops uploads and local retention. Its remote records remain readable."),
+	boolSetting("remote.log.delete.on.disable", "false", "",
+		"Whether to delete the remote records when remote.storage.enable is false. Required to disable tiering."),
+	boolSetting("remote.storage.enable", "false", "",
+		"Whether the topic moves records to the object store. Compacted topics cannot be tiered."),
 	longSetting("retention.bytes", "-1", "log.retention.bytes", -1, maxLong,
 		"Size-based retention per partition, in bytes. The oldest records are deleted while "+
 			"at least this many bytes remain. -1 is unlimited."),
 	longSetting("retention.ms", "604800000", "log.retention.ms", -1, maxLong,
 		"Record retention time in milliseconds. -1 is unlimited."),
 	intSetting("segment.bytes", "1073741824", "log.segment.bytes", 14,
-		"Size in bytes at which the active segment becomes eligible for log compaction. "+
+		"Size in bytes at which the active segment becomes eligible for log compaction or upload. "+
 			"Troupe's segments are logical ranges, not files."),
 	notApplicable(intSetting("segment.index.bytes", "10485760", "log.index.size.max.bytes", 4, noSegmentFiles)),
 	notApplicable(longSetting("segment.jitter.ms", "0", "log.roll.jitter.ms", 0, maxLong, noSegmentFiles)),
 	longSetting("segment.ms", "604800000", "log.roll.ms", 1, maxLong,
 		"Age in milliseconds after which the active segment becomes eligible for log "+
-			"compaction. Troupe's segments are logical ranges, not files."),
+			"compaction or upload. Troupe's segments are logical ranges, not files."),
 	rejected(boolSetting("unclean.leader.election.enable", "false", "unclean.leader.election.enable",
 		"Raft does not allow unclean leader elections")),
 }

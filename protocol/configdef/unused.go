@@ -5,6 +5,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // Reasons why a setting is not applicable.
 const (
 	alwaysEnabled   = "this feature is always enabled"
+	builtInTiering  = "tiered storage is built in and configured with object.store.url"
 	certReload      = "certificates are reloaded from files instead of through the admin API"
 	fixedTLS        = "TLS uses Go's implementation with the versions in ssl.enabled.protocols"
 	internalTuning  = "Troupe manages these threads, buffers and timers internally"
@@ -13,7 +14,6 @@ const (
 	noKerberos      = "GSSAPI cannot be enabled"
 	noScopes        = "token scopes are not used for authorization"
 	noSegmentFiles  = "Troupe has no segment or index files"
-	noTieredStorage = "Troupe has no tiered storage"
 	noUnstable      = "Troupe has no unstable versions"
 	oneDirectory    = "a node has one data directory"
 	peerTLS         = "peers use their own listeners, secured by the peer.tls settings"
@@ -62,7 +62,7 @@ var unusedSettings = []unusedSetting{
 	{"delete.records.purgatory.purge.interval.requests", kmsg.ConfigTypeInt, "1", true, internalTuning},
 	{"early.start.listeners", kmsg.ConfigTypeList, "", true, noKRaft},
 	{"fetch.purgatory.purge.interval.requests", kmsg.ConfigTypeInt, "1000", true, internalTuning},
-	{"follower.fetch.last.tiered.offset.enable", kmsg.ConfigTypeBoolean, "false", false, noTieredStorage},
+	{"follower.fetch.last.tiered.offset.enable", kmsg.ConfigTypeBoolean, "false", false, raftReplication},
 	{"group.consumer.regex.refresh.interval.ms", kmsg.ConfigTypeInt, "600000", true, internalTuning},
 	{"group.coordinator.append.linger.ms", kmsg.ConfigTypeInt, "-1", true, internalTuning},
 	{"group.coordinator.background.threads", kmsg.ConfigTypeInt, "2", true, internalTuning},
@@ -114,38 +114,30 @@ var unusedSettings = []unusedSetting{
 	{"queued.max.requests", kmsg.ConfigTypeInt, "500", true, internalTuning},
 	{"quota.window.num", kmsg.ConfigTypeInt, "11", true, quotaWindows},
 	{"quota.window.size.seconds", kmsg.ConfigTypeInt, "1", true, quotaWindows},
-	{"remote.fetch.max.wait.ms", kmsg.ConfigTypeInt, "500", false, noTieredStorage},
-	{"remote.list.offsets.request.timeout.ms", kmsg.ConfigTypeLong, "30000", false, noTieredStorage},
-	{"remote.log.index.file.cache.total.size.bytes", kmsg.ConfigTypeLong, "1073741824", false, noTieredStorage},
-	{"remote.log.index.file.cache.ttl.ms", kmsg.ConfigTypeLong, "900000", true, noTieredStorage},
-	{"remote.log.manager.copier.thread.pool.size", kmsg.ConfigTypeInt, "10", false, noTieredStorage},
-	{"remote.log.manager.copy.max.bytes.per.second", kmsg.ConfigTypeLong,
-		"9223372036854775807", false, noTieredStorage},
-	{"remote.log.manager.copy.quota.window.num", kmsg.ConfigTypeInt, "11", true, noTieredStorage},
-	{"remote.log.manager.copy.quota.window.size.seconds", kmsg.ConfigTypeInt, "1", true, noTieredStorage},
-	{"remote.log.manager.expiration.thread.pool.size", kmsg.ConfigTypeInt, "10", false, noTieredStorage},
-	{"remote.log.manager.fetch.max.bytes.per.second", kmsg.ConfigTypeLong,
-		"9223372036854775807", false, noTieredStorage},
-	{"remote.log.manager.fetch.quota.window.num", kmsg.ConfigTypeInt, "11", true, noTieredStorage},
-	{"remote.log.manager.fetch.quota.window.size.seconds", kmsg.ConfigTypeInt, "1", true, noTieredStorage},
-	{"remote.log.manager.follower.thread.pool.size", kmsg.ConfigTypeInt, "2", false, noTieredStorage},
-	{"remote.log.manager.task.interval.ms", kmsg.ConfigTypeLong, "30000", true, noTieredStorage},
-	{"remote.log.manager.task.retry.backoff.max.ms", kmsg.ConfigTypeLong, "30000", true, noTieredStorage},
-	{"remote.log.manager.task.retry.backoff.ms", kmsg.ConfigTypeLong, "500", true, noTieredStorage},
-	{"remote.log.manager.task.retry.jitter", kmsg.ConfigTypeDouble, "0.2", true, noTieredStorage},
-	{"remote.log.manager.thread.pool.size", kmsg.ConfigTypeInt, "2", true, noTieredStorage},
-	{"remote.log.metadata.custom.metadata.max.bytes", kmsg.ConfigTypeInt, "128", true, noTieredStorage},
+	{"remote.fetch.max.wait.ms", kmsg.ConfigTypeInt, "500", false, internalTuning},
+	{"remote.log.index.file.cache.total.size.bytes", kmsg.ConfigTypeLong, "1073741824", false, internalTuning},
+	{"remote.log.index.file.cache.ttl.ms", kmsg.ConfigTypeLong, "900000", true, internalTuning},
+	{"remote.log.manager.copy.quota.window.num", kmsg.ConfigTypeInt, "11", true, quotaWindows},
+	{"remote.log.manager.copy.quota.window.size.seconds", kmsg.ConfigTypeInt, "1", true, quotaWindows},
+	{"remote.log.manager.expiration.thread.pool.size", kmsg.ConfigTypeInt, "10", false, internalTuning},
+	{"remote.log.manager.fetch.quota.window.num", kmsg.ConfigTypeInt, "11", true, quotaWindows},
+	{"remote.log.manager.fetch.quota.window.size.seconds", kmsg.ConfigTypeInt, "1", true, quotaWindows},
+	{"remote.log.manager.follower.thread.pool.size", kmsg.ConfigTypeInt, "2", false, internalTuning},
+	{"remote.log.manager.task.retry.backoff.max.ms", kmsg.ConfigTypeLong, "30000", true, internalTuning},
+	{"remote.log.manager.task.retry.backoff.ms", kmsg.ConfigTypeLong, "500", true, internalTuning},
+	{"remote.log.manager.task.retry.jitter", kmsg.ConfigTypeDouble, "0.2", true, internalTuning},
+	{"remote.log.manager.thread.pool.size", kmsg.ConfigTypeInt, "2", true, internalTuning},
+	{"remote.log.metadata.custom.metadata.max.bytes", kmsg.ConfigTypeInt, "128", true, builtInTiering},
 	{"remote.log.metadata.manager.class.name", kmsg.ConfigTypeString,
 		"org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
-		true, noTieredStorage},
-	{"remote.log.metadata.manager.class.path", kmsg.ConfigTypeString, "", true, noTieredStorage},
-	{"remote.log.metadata.manager.impl.prefix", kmsg.ConfigTypeString, "rlmm.config.", true, noTieredStorage},
-	{"remote.log.metadata.manager.listener.name", kmsg.ConfigTypeString, "", true, noTieredStorage},
-	{"remote.log.reader.max.pending.tasks", kmsg.ConfigTypeInt, "100", true, noTieredStorage},
-	{"remote.log.reader.threads", kmsg.ConfigTypeInt, "10", false, noTieredStorage},
-	{"remote.log.storage.manager.class.name", kmsg.ConfigTypeString, "", true, noTieredStorage},
-	{"remote.log.storage.manager.class.path", kmsg.ConfigTypeString, "", true, noTieredStorage},
-	{"remote.log.storage.manager.impl.prefix", kmsg.ConfigTypeString, "rsm.config.", true, noTieredStorage},
+		true, builtInTiering},
+	{"remote.log.metadata.manager.class.path", kmsg.ConfigTypeString, "", true, builtInTiering},
+	{"remote.log.metadata.manager.impl.prefix", kmsg.ConfigTypeString, "rlmm.config.", true, builtInTiering},
+	{"remote.log.metadata.manager.listener.name", kmsg.ConfigTypeString, "", true, builtInTiering},
+	{"remote.log.reader.max.pending.tasks", kmsg.ConfigTypeInt, "100", true, internalTuning},
+	{"remote.log.storage.manager.class.name", kmsg.ConfigTypeString, "", true, builtInTiering},
+	{"remote.log.storage.manager.class.path", kmsg.ConfigTypeString, "", true, builtInTiering},
+	{"remote.log.storage.manager.impl.prefix", kmsg.ConfigTypeString, "rsm.config.", true, builtInTiering},
 	{"replica.fetch.backoff.ms", kmsg.ConfigTypeInt, "1000", true, raftReplication},
 	{"replica.fetch.max.bytes", kmsg.ConfigTypeInt, "1048576", true, raftReplication},
 	{"replica.fetch.min.bytes", kmsg.ConfigTypeInt, "1", true, raftReplication},

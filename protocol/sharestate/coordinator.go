@@ -17,6 +17,7 @@ package sharestate
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 
@@ -76,6 +77,17 @@ func New(c Config) *Coordinator {
 	return s
 }
 
+// All returns the states in key order.
+func (c *Coordinator) All() iter.Seq2[Key, State] {
+	return func(yield func(Key, State) bool) {
+		for _, k := range slices.SortedFunc(maps.Keys(c.states), Key.compare) {
+			if !yield(k, *c.states[k]) {
+				return
+			}
+		}
+	}
+}
+
 // Callback receives a command's result after the writes that it depends on are committed. The state
 // is valid if the error is nil.
 type Callback func(State, *kerr.Error)
@@ -97,6 +109,8 @@ const (
 	Set
 	// Delete removes the state if it exists.
 	Delete
+	// Restore creates a state with a snapshot from a backup. It does not change an existing state.
+	Restore
 )
 
 // Command is a request to the Coordinator.
@@ -146,6 +160,10 @@ func (c *Coordinator) execute(now int64, command Command, done Callback) {
 	case Delete:
 		if state != nil {
 			err = c.deleteState(k)
+		}
+	case Restore:
+		if state == nil {
+			err = c.write(now, k, State{Snapshot: command.State.Snapshot, created: now})
 		}
 	default:
 		err = kerr.InvalidRequest

@@ -36,6 +36,7 @@ type Coordinator struct {
 	open               map[string]*transaction // incomplete transactions, by transactional ID
 	deadlines          deadlineHeap
 	waiters            waitQueue
+	pause              commitPause
 	pendingMarkers     []*PendingMarkers
 	evictable          evictionIndex
 	partitionBytes     int64 // memory used by the partition lists of all transactions
@@ -156,6 +157,9 @@ func (c *Coordinator) ShiftDeadlines(deltaMS int64) {
 		t.deadline += deltaMS // a uniform shift preserves heap order
 	}
 	c.waiters.shiftDeadlines(deltaMS)
+	if c.pause.token != "" {
+		c.pause.deadline += deltaMS
+	}
 }
 
 // NextDeadline implements coordination.StateMachine.
@@ -163,6 +167,9 @@ func (c *Coordinator) NextDeadline() int64 {
 	next := c.waiters.nextDeadline()
 	if len(c.deadlines) > 0 && (next == 0 || c.deadlines[0].deadline < next) {
 		next = c.deadlines[0].deadline
+	}
+	if c.pause.token != "" && (next == 0 || c.pause.deadline < next) {
+		next = c.pause.deadline
 	}
 	return next
 }
@@ -173,6 +180,9 @@ const retryBackoffMS = 1000
 // Expire implements coordination.StateMachine. It aborts timed-out transactions, retries completion
 // writes and expires waiting requests.
 func (c *Coordinator) Expire(now int64) {
+	if c.pause.deadline <= now {
+		c.ResumeCommits(now, c.pause.token)
+	}
 	for len(c.deadlines) > 0 && c.deadlines[0].deadline <= now {
 		t := c.deadlines[0]
 		var err *kerr.Error

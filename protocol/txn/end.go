@@ -16,8 +16,8 @@ const minEndTxnVersionV2 = 5
 func (c *Coordinator) EndTxn(now int64, r *kmsg.EndTxnRequest, reply coordination.Reply) {
 	reject := func(err *kerr.Error) kmsg.Response { return endTxnResponse(r, None, None, err) }
 	t := c.transactions[r.TransactionalID]
-	if t != nil && t.isPrepared() {
-		c.waiters.enqueue(now, t.id, func(now int64) { c.EndTxn(now, r, reply) },
+	if key, wait := c.endWaitKey(t, r.Commit); wait {
+		c.waiters.enqueue(now, key, func(now int64) { c.EndTxn(now, r, reply) },
 			func(err *kerr.Error) { reply(reject(err)) })
 		return
 	}

@@ -27,6 +27,8 @@ func (c *Command) operation() operation {
 		{c.CreateTopic != nil, c.CreateTopic},
 		{c.DeleteTopic != nil, c.DeleteTopic},
 		{c.CreatePartitions != nil, c.CreatePartitions},
+		{c.FinishRestore != nil, c.FinishRestore},
+		{c.UpdateBucket != nil, c.UpdateBucket},
 		{c.AlterConfigs != nil, c.AlterConfigs},
 		{c.AllocateProducerIDs != nil, c.AllocateProducerIDs},
 		{c.AlterReplicas != nil, c.AlterReplicas},
@@ -44,6 +46,7 @@ func (c *Command) operation() operation {
 		{c.AlterCredentials != nil, c.AlterCredentials},
 		{c.AlterGroup != nil, c.AlterGroup},
 		{c.AlterTokens != nil, c.AlterTokens},
+		{c.AlterMirror != nil, c.AlterMirror},
 		{c.AlterClientMetrics != nil, c.AlterClientMetrics},
 		{c.UnpinReplicas != nil, c.UnpinReplicas},
 	}
@@ -71,6 +74,9 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 	if err := ValidateTopicName(c.Name); err != nil {
 		return err
 	}
+	if err := i.checkMirrorCanGrow(c.Mirror); err != nil {
+		return err
+	}
 	if c.ID == (TopicID{}) || i.ByID[c.ID] != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "topic ID must be nonzero and unique")
 	}
@@ -78,6 +84,8 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidPartitions, "a topic needs at least one partition")
 	}
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal, Configs: maps.Clone(c.Configs)}
+	t.Mirror = c.Mirror
+	t.RestoredFrom, t.Restoring = c.RestoredFrom, c.RestoredFrom != ""
 	if err := i.addPartitions(t, c.Placement, c.TargetVoters, c.Pin); err != nil {
 		return err
 	}
@@ -98,6 +106,9 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 		if err := i.ValidatePlacement(c.Placement, len(c.Placement[0])); err != nil {
 			return err
 		}
+	}
+	if err := i.checkMirrorCanGrow(t.Mirror); err != nil {
+		return err
 	}
 	updated := *t
 	updated.Partitions = slices.Clone(t.Partitions)

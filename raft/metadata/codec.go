@@ -77,6 +77,8 @@ type snapshot struct {
 	GroupOwners   map[string]fairshare.ID      `json:"GroupOwners,omitempty"`
 	Tokens        []Token                      `json:"Tokens,omitempty"`
 	ClientMetrics map[string]map[string]string `json:"ClientMetrics,omitempty"`
+	Mirrors       map[string]*Mirror           `json:"Mirrors,omitempty"`
+	Bucket        BucketState                  `json:"Bucket,omitzero"`
 
 	Unknown Unknown `json:"-"`
 }

@@ -14,6 +14,8 @@ type Command struct {
 	CreateTopic         *CreateTopic         `json:"CreateTopic,omitempty"`
 	DeleteTopic         *DeleteTopic         `json:"DeleteTopic,omitempty"`
 	CreatePartitions    *CreatePartitions    `json:"CreatePartitions,omitempty"`
+	FinishRestore       *FinishRestore       `json:"FinishRestore,omitempty"`
+	UpdateBucket        *UpdateBucket        `json:"UpdateBucket,omitempty"`
 	AlterConfigs        *AlterConfigs        `json:"AlterConfigs,omitempty"`
 	AllocateProducerIDs *AllocateProducerIDs `json:"AllocateProducerIDs,omitempty"`
 	AlterReplicas       *AlterReplicas       `json:"AlterReplicas,omitempty"`
@@ -31,6 +33,7 @@ type Command struct {
 	AlterCredentials    *AlterCredentials    `json:"AlterCredentials,omitempty"`
 	AlterGroup          *AlterGroup          `json:"AlterGroup,omitempty"`
 	AlterTokens         *AlterTokens         `json:"AlterTokens,omitempty"`
+	AlterMirror         *AlterMirror         `json:"AlterMirror,omitempty"`
 	AlterClientMetrics  *AlterClientMetrics  `json:"AlterClientMetrics,omitempty"`
 	UnpinReplicas       *UnpinReplicas       `json:"UnpinReplicas,omitempty"`
 
@@ -66,9 +69,12 @@ type CreateTopic struct {
 	ID        TopicID    `json:"ID"`
 	Internal  bool       `json:"Internal"`
 	Placement [][]NodeID `json:"Placement"` // nodes per partition, preferred leader first
+	// RestoredFrom sets Topic.RestoredFrom and Topic.Restoring. It requires Level8.
+	RestoredFrom string `json:"RestoredFrom,omitempty"`
 	// TargetVoters is the desired replication factor if there are not yet enough nodes for it. 0
 	// means the number of placed replicas.
 	TargetVoters int               `json:"Wanted,omitempty"`
+	Mirror       *TopicMirror      `json:"Mirror,omitempty"` // requires Level8
 	Configs      map[string]string `json:"Configs"`
 	Pin          bool              `json:"Pin,omitempty"` // sets Partition.Pinned; ignored below Level6
 }

@@ -27,7 +27,7 @@ const ClusterVersion = "troupe.version"
 // Features lists the levels that this build supports. A new cluster starts at the highest levels
 // supported by all bootstrap nodes. An upgraded cluster retains its levels until the operator
 // raises them.
-var Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: Level7}}
+var Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: Level8}}
 
 // LevelExtended is the ClusterVersion level that enables transactions, ACLs, credentials, client
 // quotas and the non-classic group protocols. Older versions cannot read their data, so at lower
@@ -50,6 +50,9 @@ const Level6 int16 = 6
 // Level7 is the ClusterVersion level that enables extent files in the store.
 const Level7 int16 = 7
 
+// Level8 is the ClusterVersion level that enables tiered storage, backup, restore and mirroring.
+const Level8 int16 = 8
+
 // AtLevelExtended reports whether the cluster's feature level is at least LevelExtended.
 func (i *Image) AtLevelExtended() bool { return i.Feature(ClusterVersion) >= LevelExtended }
 
@@ -63,6 +66,13 @@ func (i *Image) AtLevel6() bool { return i.Feature(ClusterVersion) >= Level6 }
 
 // AtLevel7 reports whether the cluster's feature level is at least Level7.
 func (i *Image) AtLevel7() bool { return i.Feature(ClusterVersion) >= Level7 }
+
+// AtLevel8 reports whether the cluster's feature level is at least Level8.
+func (i *Image) AtLevel8() bool { return i.Feature(ClusterVersion) >= Level8 }
+
+// RequireLevel8 returns an error with upgrade instructions below Level8. feature names the
+// requested functionality in the plural.
+func (i *Image) RequireLevel8(feature string) *protocol.Error { return i.requireLevel(Level8, feature) }
 
 // CheckCommandSupported returns an error if c requires a higher feature level. Call it before
 // proposing: older versions stop on an unknown command type, even if the command would be rejected.
@@ -79,6 +89,12 @@ func (i *Image) CheckCommandSupported(c *Command) *protocol.Error {
 	}
 	if c.UnpinReplicas != nil {
 		return i.requireLevel(Level6, "Pinned replica assignments")
+	}
+	if c.AlterMirror != nil {
+		return i.RequireLevel8("Mirrors")
+	}
+	if c.isBackupOrRestore() {
+		return i.RequireLevel8("Backups")
 	}
 	if c.AlterClientMetrics != nil {
 		return i.requireLevel(Level4, "Client metrics subscriptions")

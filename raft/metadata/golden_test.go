@@ -151,6 +151,8 @@ func sampleCommands() map[string]Command {
 			},
 			Delete: []CredentialKey{{"v", sasl.ScramSHA256}}, Bootstrap: true, Secret: []byte("sixteen bytes do"),
 		}},
+		"UpdateBucket":  {UpdateBucket: &UpdateBucket{Marked: true, Point: "p"}},
+		"FinishRestore": {FinishRestore: &FinishRestore{Topics: []TopicID{{1}}}},
 		"DeleteACLs": {
 			DeleteACLs: &DeleteACLs{
 				[]ACL{
@@ -166,6 +168,13 @@ func sampleCommands() map[string]Command {
 				},
 			},
 		},
+		"AlterMirror": {AlterMirror: &AlterMirror{
+			Name: "m", Create: sampleMirror(), ID: 1, State: MirrorPaused, Source: &MirrorSource{},
+			Options: &MirrorOptions{}, Attach: &AttachTopic{topic, topic, []int64{1}, 2}, Delete: true,
+		}},
+		"CreateMirrorTopic": {CreateTopic: &CreateTopic{
+			Mirror: &TopicMirror{Name: "m", SourceID: topic, Shared: []int64{1}, Promoted: true},
+		}},
 		"AlterTokens": {AlterTokens: &AlterTokens{
 			Create: []Token{
 				{

@@ -78,6 +78,10 @@ type Image struct {
 	// ClientMetrics contains the configs of client metrics subscriptions by name, or is nil if
 	// empty.
 	ClientMetrics map[string]map[string]string `json:"ClientMetrics"`
+	// Mirrors contains the mirrors by name, or is nil if empty. It includes credentials.
+	Mirrors map[string]*Mirror `json:"-"`
+
+	Bucket BucketState `json:"Bucket,omitzero"`
 
 	NextRaftGroup  storage.RaftGroupID `json:"NextShard"`
 	NextReplica    storage.ReplicaID   `json:"NextReplica"`
@@ -136,10 +140,19 @@ type Topic struct {
 	Internal   bool              `json:"Internal"`
 	Partitions []*Partition      `json:"Partitions"`
 	Configs    map[string]string `json:"Configs"` // overrides only; see configdef for defaults
+	// RestoredFrom identifies the restore point and the original topic if the topic was restored
+	// from a backup.
+	RestoredFrom string `json:"RestoredFrom,omitempty"`
+	// Restoring suspends client access, retention and compaction until FinishRestore.
+	Restoring bool `json:"Restoring,omitempty"`
 	// Owner is the tenant that created the topic or last changed Configs.
 	Owner fairshare.ID `json:"Owner,omitempty"`
 	// PartitionOwners lists the tenant that created each partition, without trailing zero IDs. See PartitionOwner.
 	PartitionOwners []fairshare.ID `json:"PartitionOwners,omitempty"`
+	// Mirror is nil unless the topic belongs to a mirror.
+	Mirror *TopicMirror `json:"Mirror,omitempty"`
+	// Cutover is set by the latest AttachTopic, and remains after the mirror is deleted.
+	Cutover *Cutover `json:"Cutover,omitempty"`
 
 	Unknown Unknown `json:"-"`
 

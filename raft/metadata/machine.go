@@ -109,6 +109,8 @@ func (m *Machine) Snapshot() []byte {
 		GroupOwners:         i.GroupOwners,
 		Tokens:              i.sortedTokens(),
 		ClientMetrics:       i.ClientMetrics,
+		Mirrors:             i.Mirrors,
+		Bucket:              i.Bucket,
 		Unknown:             i.Unknown,
 	}
 	for _, n := range slices.Sorted(maps.Keys(i.Nodes)) {
@@ -160,6 +162,7 @@ func (s *snapshot) toImage(l LocalConfig) *Image {
 	}
 	i.GroupConfigs, i.ClientMetrics, i.UserSecret = s.GroupConfigs, s.ClientMetrics, s.UserSecret
 	i.GroupOwners, i.Tokens = s.GroupOwners, indexTokens(s.Tokens)
+	i.Mirrors, i.Bucket = s.Mirrors, s.Bucket
 	if s.RetiredIncarnations != nil {
 		i.RetiredIncarnations = s.RetiredIncarnations
 	}

@@ -21,6 +21,7 @@ type TopicSettings struct {
 	CodecLevel      int   // Kafka compression level for Codec; 0 if the codec has no levels
 	DeadLetters     bool  // share groups may write dead-letter records to the topic
 	Policy          partition.Policy
+	Tier            partition.TierPolicy
 }
 
 // BrokerSettings caches the broker settings used on the request path.
@@ -41,6 +42,7 @@ func newTopicSettings(value func(name string) configdef.Value, maxBatchBytes int
 		CodecLevel:      codecLevel(value),
 		DeadLetters:     value("errors.deadletterqueue.group.enable").Bool(),
 		Policy:          partition.PolicyOf(value),
+		Tier:            partition.TierPolicyOf(value),
 	}
 }
 
@@ -91,6 +93,9 @@ type LocalConfig struct {
 // batchMemoryDivisor limits a batch to a fraction of the node's memory. A leader holds several copies of a batch while
 // it receives, stores and replicates it.
 const batchMemoryDivisor = 20
+
+// MaxBatchBytes returns the size of the largest batch that this node accepts.
+func (i *Image) MaxBatchBytes() int { return int(i.local.maxBatchBytes(i)) }
 
 // maxBatchBytes returns the node's upper bound for max.message.bytes.
 func (l LocalConfig) maxBatchBytes(i *Image) int64 {
@@ -160,7 +165,11 @@ func (l LocalConfig) legacyTimeSetting(i *Image, c *configdef.Setting) configdef
 }
 
 func (l LocalConfig) topicSettings(i *Image, t *Topic) *TopicSettings {
-	return newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) }, l.maxBatchBytes(i))
+	s := newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) }, l.maxBatchBytes(i))
+	if t.Restoring {
+		s.Policy.Compact, s.Policy.RetentionMS, s.Policy.RetentionBytes = false, -1, -1
+	}
+	return s
 }
 
 func (l LocalConfig) brokerSettings(i *Image) *BrokerSettings {
@@ -174,7 +183,7 @@ func (l LocalConfig) brokerSettings(i *Image) *BrokerSettings {
 func (i *Image) resolveTopicSettings(t *Topic) {
 	switch {
 	case t.settings != nil:
-	case len(t.Configs) == 0 && i.defaults != nil:
+	case len(t.Configs) == 0 && i.defaults != nil && !t.Restoring:
 		t.settings = i.defaults
 	default:
 		t.settings = i.local.topicSettings(i, t)

@@ -115,6 +115,7 @@ func TestTopicSettingsParsing(t *testing.T) {
 		Codec:           4,
 		CodecLevel:      3,
 	}
+	want.Tier.LocalMS, want.Tier.LocalBytes, want.Tier.LagBytes = got.Policy.RetentionMS, -1, -1
 	if want.Policy = got.Policy; got != want || !got.Policy.Compact || !got.Policy.Delete {
 		t.Errorf("%+v, want %+v", got, want)
 	}

@@ -115,7 +115,7 @@ func (p *Partition) applyCompactionEntry(e tailEntry) error {
 			"match the pending compaction of %d entries", e.index, end.entries, end.upto, len(c.pending.retained))
 	}
 	c.finish(end)
-	c.trim(p.start)
+	c.trim(p.LocalStart())
 	p.transactions.dropAbortedBefore(int64(end.upto))
 	p.segments.onCompacted(int64(end.upto), end.index, end.originalBytes)
 	c.runs.dropReclaimed(p.segments.reclaimable)

@@ -250,8 +250,8 @@ func (s *Compactor) markSpilledDuplicates() error {
 }
 
 // bitPosition returns the position in superseded of the current batch's nth record. Dirty records
-// have dense offsets and are indexed by offset, from 0. Clean records are sparse and are counted
-// down from -1.
+// usually have dense offsets and are indexed by offset, from 0. Clean records are sparse and are
+// counted down from -1.
 func (s *Compactor) bitPosition(offset, n int64) int64 {
 	if offset >= s.Dirty {
 		return offset - s.Dirty

@@ -21,6 +21,12 @@
 // its flag marks the first entry of a compaction. The end entry's base offset is the end of the
 // scanned range, and five 8-byte integers follow its header (see compactionEnd.encode).
 //
+// A KindImport entry contains an ImportState as varints, and its base offset is the log end offset.
+// Imported batches are stored in ordinary KindRecords entries (ADR 91).
+//
+// A KindRemote entry contains the operation byte and the references of a RemoteUpdate, whose offset
+// is the base offset.
+//
 // Only the leader assigns offsets, in Partition.Stage, before proposing. DiscardStagedEntries reverts entries
 // that Raft did not accept. Start with partition.go, which describes the applied, appended and
 // staged states, then read stage.go and entry.go.

@@ -24,6 +24,8 @@ const (
 	KindTrim          = 2 // moves the log's start
 	KindRetained      = 3 // record batches that survived log compaction
 	KindCompactionEnd = 4 // replaces the compacted range with the retained entries
+	KindImport        = 5 // replaces the ImportState
+	KindRemote        = 6 // contains a RemoteUpdate
 )
 
 const entryVersion = 1
@@ -52,7 +54,7 @@ func ParseHeader(data []byte) (h Header, ok bool, err error) {
 	if len(data) == 0 {
 		return h, false, nil
 	}
-	if len(data) < HeaderBytes || data[1] != entryVersion || data[0] < KindRecords || data[0] > KindCompactionEnd {
+	if len(data) < HeaderBytes || data[1] != entryVersion || data[0] < KindRecords || data[0] > KindRemote {
 		return h, false, errInvalidEntry
 	}
 	return Header{

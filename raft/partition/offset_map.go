@@ -25,19 +25,20 @@ func (m offsetMap) lookup(k keyDigest) (offset int64, ok bool) {
 	return offset, ok
 }
 
-// sparseBitset is a set of integers stored in lazily allocated pages of 65,536 bits.
-type sparseBitset map[int64]*[1 << 10]uint64
+// sparseBitset is a set of integers stored in lazily allocated pages of 1,024 bits. Pages are small
+// because each record of an imported compacted log can be on its own page.
+type sparseBitset map[int64]*[16]uint64
 
 func (s sparseBitset) add(n int64) {
-	words := s[n>>16]
+	words := s[n>>10]
 	if words == nil {
-		words = new([1 << 10]uint64)
-		s[n>>16] = words
+		words = new([16]uint64)
+		s[n>>10] = words
 	}
-	words[n>>6&1023] |= 1 << (n & 63)
+	words[n>>6&15] |= 1 << (n & 63)
 }
 
 func (s sparseBitset) has(n int64) bool {
-	words := s[n>>16]
-	return words != nil && words[n>>6&1023]>>(n&63)&1 == 1
+	words := s[n>>10]
+	return words != nil && words[n>>6&15]>>(n&63)&1 == 1
 }

@@ -151,3 +151,19 @@ func TestCompactionFailsOnScratchFaults(t *testing.T) {
 		t.Errorf("got error %v, want %v", err, full)
 	}
 }
+
+func TestSparseBitsetStaysSmallWithOffsetGaps(t *testing.T) {
+	s, bytes := sparseBitset{}, 0
+	for i := range int64(1000) {
+		n := (i - 500) * 1_000_003
+		if s.add(n); !s.has(n) || s.has(n+1) || s.has(n+512) {
+			t.Fatalf("incorrect membership near %d", n)
+		}
+	}
+	for _, page := range s {
+		bytes += 8 * len(page)
+	}
+	if bytes > 128_000 {
+		t.Errorf("1,000 distant offsets use %d bytes", bytes)
+	}
+}

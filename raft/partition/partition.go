@@ -55,6 +55,8 @@ type appliedState struct {
 	compaction compactionState
 
 	transactions txnState
+	imports      ImportState
+	remote       RemoteState
 }
 
 func emptyState() appliedState {
@@ -79,6 +81,8 @@ type tailEntry struct {
 	hasRecords  bool  // KindRecords
 	next        int64 // log end offset after the entry
 	maxTime     int64
+	imports     *ImportState  // set for KindImport
+	remote      *RemoteUpdate // set for KindRemote
 }
 
 // Applied is the result of applying an entry.
@@ -166,6 +170,12 @@ func (p *Partition) parseEntry(index, term uint64, data []byte) (tailEntry, erro
 	if h.Clock && len(data) < clockBytes {
 		return e, errInvalidEntry
 	}
+	if h.Kind == KindImport {
+		return e.parseImport()
+	}
+	if h.Kind == KindRemote {
+		return e.parseRemote()
+	}
 	if h.Kind != KindRecords {
 		return e, nil
 	}
@@ -194,6 +204,11 @@ func (p *Partition) Apply(index, term uint64, _ []byte) (any, error) {
 	switch e.header.Kind {
 	case KindRecords:
 		p.applyRecords(e)
+		p.trim(p.imports.LogStart)
+	case KindImport:
+		p.applyImport(e)
+	case KindRemote:
+		p.applyRemote(e)
 	case KindTrim:
 		if e.header.Clock {
 			p.applyClock(parseClock(e.data))
@@ -218,7 +233,7 @@ func (p *Partition) applyRecords(e tailEntry) {
 	untimed := false
 	e.header.forEachBatch(e.data, func(b batch.Batch) {
 		largest = max(largest, b.MaxTimestamp())
-		untimed = untimed || b.MaxTimestamp() < 0
+		untimed = untimed || b.MaxTimestamp() < 0 && b.Count() > 0
 		if id := b.ProducerID(); id >= 0 {
 			p.applyProducerBatch(id, b)
 		}
@@ -233,7 +248,7 @@ func (p *Partition) applyRecords(e tailEntry) {
 func (p *Partition) applyProducerBatch(id int64, b batch.Batch) {
 	p.staged.releaseApplied(id, p.next)
 	before := p.producers[id]
-	after := before.withBatch(b, p.maxTime)
+	after := p.imports.producerAfter(before, b, p.maxTime)
 	if after == nil {
 		delete(p.producers, id)
 	} else {
@@ -253,11 +268,17 @@ func (p *Partition) trim(to int64) {
 		return
 	}
 	p.start = to
+	p.remote.Manifest = p.remote.Manifest.From(to)
+	p.releaseRecords(to)
+	p.trimEpochs()
+}
+
+// releaseRecords makes the entries below an offset reclaimable and discards their indexes.
+func (p *Partition) releaseRecords(to int64) {
 	p.segments.trim(to, p.index, to == p.next, p.compaction.originalBytes)
 	p.compaction.trim(to)
 	p.compaction.runs.dropReclaimed(p.segments.reclaimable)
 	p.transactions.dropAbortedBefore(to)
-	p.trimEpochs()
 }
 
 // trimEpochs discards epochs with no remaining records. It copies the slice, so earlier results of

@@ -3,19 +3,30 @@ package partition
 // RetentionStartOffset returns the log start offset required by the retention policy, between Start
 // and the high watermark. Like Kafka, it deletes the oldest segments while they are older than
 // retention.ms or at least retention.bytes would remain.
+//
+// While the oldest records are only in the bucket, TierPlan.RetentionStartOffset applies instead.
 func (p *Partition) RetentionStartOffset(policy Policy, now int64) int64 {
+	if p.LocalStart() > p.start {
+		return p.start
+	}
 	if !policy.Delete {
 		return p.start
 	}
-	to, all := p.start, true
+	return p.expiredOffset(policy.RetentionMS, policy.RetentionBytes, now, p.next)
+}
+
+// expiredOffset returns the end of the oldest local segments that exceed the age or size limit and
+// end at or before offset upto. It returns the local start if no segment qualifies.
+func (p *Partition) expiredOffset(ms, bytes, now, upto int64) int64 {
+	to, all := p.LocalStart(), p.next <= upto
 	for _, m := range p.segments.closed {
-		if !isOlderThan(m.largest, now, policy.RetentionMS) && !p.exceedsRetentionBytes(m, policy.RetentionBytes) {
+		if m.next > upto || !isOlderThan(m.largest, now, ms) && !p.exceedsRetentionBytes(m, bytes) {
 			all = false
 			break
 		}
 		to = max(to, m.next)
 	}
-	if all && p.segments.activeBytes > 0 && isOlderThan(p.segments.activeTimes.largest, now, policy.RetentionMS) {
+	if all && p.segments.activeBytes > 0 && isOlderThan(p.segments.activeTimes.largest, now, ms) {
 		return p.next // Kafka also rolls and deletes an expired active segment
 	}
 	return to
@@ -70,7 +81,7 @@ func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bo
 		aborted:       p.transactions.aborted,
 		Keys:          p.limits.Keys,
 	}
-	if !policy.Compact {
+	if !policy.Compact || len(p.remote.Manifest) > 0 { // Remote segments would retain removed keys.
 		return c, false
 	}
 	due := p.compaction.tombstones > 0 && c.Tombstones > p.compaction.tombstonesPurgedTo &&

@@ -1,11 +1,11 @@
 package partition
 
-// Bytes returns the size of the partition's committed batches after retention and compaction. It is
+// Bytes returns the size of the partition's local batches after retention and compaction. It is
 // exact until the log is trimmed, and then accurate to about one segment.
 func (p *Partition) Bytes() int64 {
 	switch {
-	case p.start <= p.compaction.Upto: // no uncompacted record was trimmed
-		return p.bytesAfter(segment{next: p.start})
+	case p.LocalStart() <= p.compaction.Upto: // no uncompacted record was trimmed
+		return p.bytesAfter(segment{next: p.LocalStart()})
 	case len(p.segments.closed) == 0:
 		return p.segments.activeBytes
 	}
@@ -20,7 +20,7 @@ func (p *Partition) estimateFirstSegmentBytes() int64 {
 	if len(p.segments.closed) > 1 {
 		return min(first.bytes, p.segments.closed[1].bytes-first.bytes)
 	}
-	retainedFraction := float64(first.next-p.start) / float64(first.next)
+	retainedFraction := float64(first.next-p.LocalStart()) / float64(first.next)
 	return min(int64(retainedFraction*float64(first.bytes)), p.segments.targetBytes+int64(p.limits.EntryBytes))
 }
 

@@ -14,6 +14,7 @@ const (
 	plainSnapshot         = 2
 	transactionalSnapshot = 3
 	boundedSnapshot       = 4
+	sectionedSnapshot     = 5
 )
 
 var errInvalidSnapshot = errors.New("partition: malformed or unsupported snapshot")
@@ -38,6 +39,9 @@ var errInvalidSnapshot = errors.New("partition: malformed or unsupported snapsho
 //
 // Version 4 appends the offset from which the aborted list is complete.
 //
+// Version 5, which requires feature level 8, appends one or more tagged sections (see
+// encodeSections).
+//
 // Producers are sorted by ID, so replicas at the same index produce identical snapshots. The
 // producer limit in StageOptions bounds the size.
 func (p *Partition) Snapshot() []byte {
@@ -54,15 +58,19 @@ func (p *Partition) Snapshot() []byte {
 	}
 	p.segments.write(w)
 	p.compaction.write(w)
-	if txnProducers := p.transactionalProducerIDs(); len(txnProducers)+len(p.transactions.aborted) > 0 {
+	sections := p.encodeSections()
+	if txnProducers := p.transactionalProducerIDs(); len(txnProducers)+len(p.transactions.aborted)+len(sections) > 0 {
 		w.b[0] = transactionalSnapshot
 		p.writeTransactions(w, txnProducers)
 	}
-	if p.transactions.abortedFrom > 0 {
+	if p.transactions.abortedFrom > 0 || len(sections) > 0 {
 		w.b[0] = boundedSnapshot
 		w.put(p.transactions.abortedFrom)
 	}
-	return w.b
+	if len(sections) > 0 {
+		w.b[0] = sectionedSnapshot
+	}
+	return append(w.b, sections...)
 }
 
 // Restore implements raft.Machine.
@@ -73,7 +81,7 @@ func (p *Partition) Restore(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	if b[0] < plainSnapshot || b[0] > boundedSnapshot {
+	if b[0] < plainSnapshot || b[0] > sectionedSnapshot {
 		return errInvalidSnapshot
 	}
 	r := &varintReader{b: b[1:]}
@@ -90,8 +98,11 @@ func (p *Partition) Restore(b []byte) error {
 	if b[0] >= transactionalSnapshot {
 		p.readTransactions(r)
 	}
-	if b[0] == boundedSnapshot {
+	if b[0] >= boundedSnapshot {
 		p.transactions.abortedFrom = r.next()
+	}
+	if b[0] >= sectionedSnapshot {
+		p.readSections(r)
 	}
 	p.transactions.limitAborted(p.limits.Aborted)
 	if r.bad || len(r.b) > 0 {

@@ -13,6 +13,7 @@ type stagedState struct {
 	next      int64
 	maxTime   int64
 	producers map[int64]stagedProducer // producers that differ from the applied state
+	imports   ImportState
 
 	open   []byte   // entry under construction with its header, or empty
 	header Header   // header of open
@@ -99,10 +100,14 @@ func (p *Partition) DiscardStagedEntries() {
 		return
 	}
 	s.next, s.maxTime = p.End(), p.endTime()
+	s.imports = p.imports
 	previous := s.producers
 	s.producers = make(map[int64]stagedProducer)
 	s.open, s.done = s.open[:0], nil
 	for _, e := range p.tail {
+		if e.imports != nil {
+			s.imports = *e.imports
+		}
 		if !e.hasRecords {
 			continue
 		}
@@ -117,7 +122,7 @@ func (s *stagedState) trackProducer(b batch.Batch, logTime int64, p *Partition) 
 	if id < 0 {
 		return
 	}
-	s.producers[id] = stagedProducer{p.producer(id).withBatch(b, logTime), b.NextOffset()}
+	s.producers[id] = stagedProducer{s.imports.producerAfter(p.producer(id), b, logTime), b.NextOffset()}
 }
 
 // releaseApplied discards a producer's staged state once its last batch is applied. s may be nil.
@@ -162,6 +167,9 @@ var errNotLeader = protocol.Errorf(kerr.NotLeaderForPartition,
 func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Error) {
 	if p.staged == nil {
 		return Staged{}, errNotLeader
+	}
+	if p.staged.imports.ReadOnly() {
+		return Staged{}, ErrReadOnly
 	}
 	count, err := countBatches(batches)
 	if err != nil {

@@ -28,6 +28,9 @@ func (p *Partition) StageMarker(
 	if p.staged == nil {
 		return 0, errNotLeader
 	}
+	if p.staged.imports.ReadOnly() {
+		return 0, ErrReadOnlyMarker
+	}
 	known := p.producer(m.ProducerID)
 	m = m.ResolveCoordinatorEpoch(known.lastCoordinatorEpoch())
 	if err := known.validateMarker(m, version); err != nil {

@@ -24,10 +24,10 @@ func TestMain(m *testing.M) {
 // testOptions returns options with small files and a Fatal handler that fails the test.
 func testOptions(t testing.TB, dir string) Options {
 	return Options{
-		Dir:           dir,
-		Logger:        slog.New(slog.DiscardHandler),
-		Fatal:         func(err error) { t.Errorf("fatal: %v", err) },
-		ValueLogBytes: minValueLogBytes,
+		Dir:             dir,
+		Logger:          slog.New(slog.DiscardHandler),
+		Fatal:           func(err error) { t.Errorf("fatal: %v", err) },
+		ExtentFileBytes: 64 << 20,
 	}
 }
 

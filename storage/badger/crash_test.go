@@ -37,10 +37,10 @@ func crashEntry(r storage.ReplicaID, index uint64) *raftpb.Entry {
 // each write.
 func writeUntilKilled(dir string) {
 	s, err := Open(Options{
-		Dir:           dir,
-		Logger:        slog.Default(),
-		Fatal:         func(err error) { panic(err) },
-		ValueLogBytes: minValueLogBytes,
+		Dir:             dir,
+		Logger:          slog.Default(),
+		Fatal:           func(err error) { panic(err) },
+		ExtentFileBytes: 64 << 20,
 	})
 	if err != nil {
 		fmt.Println("open:", err)

@@ -86,22 +86,20 @@ func TestWriteFailureDuringOpenIsNotCorruption(t *testing.T) {
 }
 
 func TestOptionsValidationReportsAllErrors(t *testing.T) {
-	_, err := Open(Options{MemTableBytes: 1 << 20, ValueLogBytes: 1 << 20})
-	for _, want := range []string{"Dir", "Fatal", "MemTableBytes", "ValueLogBytes"} {
+	_, err := Open(Options{MemTableBytes: 1 << 20, ValueLogBytes: 1 << 20, ExtentFileBytes: 1 << 20})
+	for _, want := range []string{"Dir", "Fatal", "MemTableBytes", "ValueLogBytes", "ExtentFileBytes"} {
 		if err == nil || !strings.Contains(err.Error(), "Options."+want) {
 			t.Errorf("error %v does not mention %s", err, want)
 		}
 	}
 }
 
-func TestSizedForMemory(t *testing.T) {
-	small, large := Options{}.SizedForMemory(256<<20), Options{ValueLogBytes: 64 << 20}.SizedForMemory(8<<30)
-	small.setDefaults()
-	if small.MemTableBytes != 8<<20 || small.ValueLogBytes != 128<<20 {
-		t.Errorf("for 256 MiB: %+v", small)
-	}
-	if large.MemTableBytes != 16<<20 || large.ValueLogBytes != 64<<20 {
-		t.Errorf("for 8 GiB: %+v", large)
+// The sizing guide depends on these defaults.
+func TestOptionsDefaultSizes(t *testing.T) {
+	var o Options
+	o.setDefaults()
+	if o.MemTableBytes != 8<<20 || o.ValueLogBytes != 64<<20 || o.ExtentFileBytes != 128<<20 {
+		t.Errorf("got %+v, want an 8 MiB memtable, 64 MiB value log files and 128 MiB extent files", o)
 	}
 }
 

@@ -21,7 +21,7 @@ func TestFIFOStaysSmall(t *testing.T) {
 		t.Skip("slow: writes 1.5 GiB")
 	}
 	dir := t.TempDir()
-	s, err := Open(Options{Dir: dir, Fatal: func(err error) { t.Error(err) }, ValueLogBytes: 64 << 20})
+	s, err := Open(Options{Dir: dir, Fatal: func(err error) { t.Error(err) }, ExtentFileBytes: 64 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // Options configures Open. Dir and Fatal are required. The other defaults suit a laptop or a node
-// with 256 MiB of memory; see SizedForMemory for servers.
+// with 256 MiB of memory.
 type Options struct {
 	Dir    string       // created if missing; one process at a time
 	Logger *slog.Logger // discards by default
@@ -24,9 +24,11 @@ type Options struct {
 	// reclaim space sooner, because deletions take effect in the value log only after flush and
 	// compaction.
 	MemTableBytes int64
-	// ValueLogBytes is the size of value log files and extent files. It ranges from 64 MiB to 1 GiB
-	// and defaults to 128 MiB.
+	// ValueLogBytes is the size of value log files, from 64 MiB to 1 GiB. It defaults to the minimum,
+	// because Badger frees only whole files and retains up to three files of obsolete values.
 	ValueLogBytes int64
+	// ExtentFileBytes is the size of extent files, from 64 MiB to 1 GiB. It defaults to 128 MiB.
+	ExtentFileBytes int64
 	// BallastBytes is the size of the ballast file, which is deleted if the disk is too full to
 	// open the store. Zero disables it. See RestoreBallast.
 	BallastBytes int64
@@ -63,15 +65,6 @@ const (
 	_ = uint(minValueLogBytes - storage.MaxEntryBytes - 1<<20)
 )
 
-// SizedForMemory returns o with unset sizes chosen for a node with the given memory limit in bytes.
-func (o Options) SizedForMemory(memory int64) Options {
-	if memory >= 2<<30 {
-		setIfZero(&o.MemTableBytes, 16<<20)
-		setIfZero(&o.ValueLogBytes, 256<<20)
-	}
-	return o
-}
-
 func setIfZero(field *int64, value int64) {
 	if *field == 0 {
 		*field = value
@@ -80,7 +73,8 @@ func setIfZero(field *int64, value int64) {
 
 func (o *Options) setDefaults() {
 	setIfZero(&o.MemTableBytes, minMemTableBytes)
-	setIfZero(&o.ValueLogBytes, 128<<20)
+	setIfZero(&o.ValueLogBytes, minValueLogBytes)
+	setIfZero(&o.ExtentFileBytes, 128<<20)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -98,8 +92,12 @@ func (o *Options) validate() error {
 	rejectIf(o.Fatal == nil, "Options.Fatal is required to handle write failures")
 	rejectIf(o.MemTableBytes < minMemTableBytes,
 		"Options.MemTableBytes is %d: at least %d are needed for the largest Write", o.MemTableBytes, minMemTableBytes)
-	rejectIf(o.ValueLogBytes < minValueLogBytes || o.ValueLogBytes > maxValueLogBytes,
-		"Options.ValueLogBytes is %d: must be between %d and %d", o.ValueLogBytes, minValueLogBytes, maxValueLogBytes)
+	checkFileSize := func(name string, size int64) {
+		rejectIf(size < minValueLogBytes || size > maxValueLogBytes,
+			"Options.%s is %d: must be between %d and %d", name, size, minValueLogBytes, maxValueLogBytes)
+	}
+	checkFileSize("ValueLogBytes", o.ValueLogBytes)
+	checkFileSize("ExtentFileBytes", o.ExtentFileBytes)
 	return errors.Join(errs...)
 }
 

@@ -188,8 +188,8 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	s.prefill = files.NewPrefiller(s.advisor)
 	s.extents = extentState{
 		dir:    extents,
-		direct: extents.NewAppender(o.ValueLogBytes),
-		packed: extents.NewAppender(o.ValueLogBytes),
+		direct: extents.NewAppender(o.ExtentFileBytes),
+		packed: extents.NewAppender(o.ExtentFileBytes),
 	}
 	if err := s.loadAll(recorded); err != nil {
 		return nil, errors.Join(err, s.closeDB())

@@ -222,7 +222,7 @@ func TestMarkRestoredWithManyReplicas(t *testing.T) {
 	for r := range last {
 		bootstrapReplica(t, s, r+1)
 	}
-	if _, err := storage.MarkRestored(s); err != nil {
+	if _, err := storage.MarkRestored(s, 0); err != nil {
 		t.Fatal(err)
 	}
 	states, err := s.Replicas()

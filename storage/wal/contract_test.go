@@ -24,10 +24,10 @@ func TestMain(m *testing.M) {
 
 func testOptions(t testing.TB, dir string) badger.Options {
 	return badger.Options{
-		Dir:           dir,
-		Logger:        slog.New(slog.DiscardHandler),
-		Fatal:         func(err error) { t.Errorf("fatal: %v", err) },
-		ValueLogBytes: 64 << 20,
+		Dir:             dir,
+		Logger:          slog.New(slog.DiscardHandler),
+		Fatal:           func(err error) { t.Errorf("fatal: %v", err) },
+		ExtentFileBytes: 64 << 20,
 	}
 }
 

@@ -130,7 +130,7 @@ func killChildMain(dir string) {
 		exitOnError(randomStep(model, n+1)(model))
 	}
 	fmt.Println("begun")
-	o := badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: exitOnError, ValueLogBytes: 64 << 20}
+	o := badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: exitOnError, ExtentFileBytes: 64 << 20}
 	s, err := Open(o)
 	exitOnError(err)
 	for {

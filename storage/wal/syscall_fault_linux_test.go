@@ -88,10 +88,10 @@ const corruptPrefix = "corrupt: "
 
 func openInChild(dir string, exitOnError func(error)) *Store {
 	s, err := Open(badger.Options{
-		Dir:           dir,
-		Logger:        slog.New(slog.NewTextHandler(os.Stderr, nil)),
-		Fatal:         exitOnError,
-		ValueLogBytes: 64 << 20,
+		Dir:             dir,
+		Logger:          slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Fatal:           exitOnError,
+		ExtentFileBytes: 64 << 20,
 	})
 	if errors.Is(err, storage.ErrCorrupt) {
 		fmt.Printf("%s%q\n", corruptPrefix, err)

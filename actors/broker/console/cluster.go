@@ -142,9 +142,11 @@ var problemLabels = map[health.Kind]string{
 	health.NodeUnresponsive: "unresponsive", health.Waiting: "stalled", health.UnderReplicated: "under-replicated",
 	health.Lagging:          "with a lagging replica",
 	health.StoreQuarantined: "store quarantined", health.NotActive: "not active",
+	health.BackupFailing:    "backups failing",
 	health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor",
 	health.Moving: "reassigning", health.NodeImpaired: "impaired", health.NodeFenced: "fenced",
-	health.DiskLow: "low on disk space",
+	health.UploadStalled: "upload stalled",
+	health.DiskLow:       "low on disk space",
 }
 
 func problemLabel(k health.Kind) string { return cmp.Or(problemLabels[k], string(k)) }

@@ -10,7 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/history"
@@ -34,7 +36,9 @@ type Node interface {
 
 // Options configures a Console.
 type Options struct {
-	Node Node
+	Node    Node
+	Mirrors mirror.Admin   // may be nil
+	Backups backup.Service // may be nil
 	// Brokers lists the host:port addresses of unauthenticated Kafka listeners. If it is empty,
 	// anonymous users can see only the state that Node provides.
 	Brokers []string
@@ -120,11 +124,13 @@ func (c *Console) registerRoutes() {
 	c.mux.HandleFunc("GET "+Path+"transactions", c.pageHandler("transactions", c.transactionsPage))
 	c.mux.HandleFunc("GET "+Path+"access", c.pageHandler("access", c.accessPage))
 	c.mux.HandleFunc("GET "+Path+"quotas", c.pageHandler("quotas", c.quotasPage))
+	c.mux.HandleFunc("GET "+Path+"mirrors", c.pageHandler("mirrors", c.mirrorsPage))
 	c.mux.HandleFunc("GET "+Path+"nodes/{node}", c.pageHandler("node", c.nodePage))
 	c.mux.HandleFunc("GET "+Path+"login", c.handleLogin)
 	c.mux.HandleFunc("GET "+Path+"logout", c.pageHandler("form", c.logoutPage))
 	c.mux.HandleFunc("POST "+Path+"logout", c.handleLogout)
 	c.mux.HandleFunc("GET "+Path+"events", c.pageHandler("events", c.eventsPage))
+	c.mux.HandleFunc("GET "+Path+"backups", c.pageHandler("backups", c.backupsPage))
 	for _, a := range adminActions {
 		c.registerAdminAction(a)
 	}

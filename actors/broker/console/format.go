@@ -40,6 +40,8 @@ var sections = []section{
 	{"topics", "topics", "Topics"},
 	{"groups", "groups", "Groups"},
 	{"transactions", "transactions", "Transactions"},
+	{"mirrors", "mirrors", "Mirrors"},
+	{"backups", "backups", "Backups"},
 	{"events", "events", "Events"},
 	{"access", "access", "Access"},
 	{"quotas", "quotas", "Quotas"},

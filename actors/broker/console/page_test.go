@@ -11,7 +11,8 @@ import (
 var pageBodies = map[string]any{
 	"access": &accessView{}, "cluster": &clusterView{}, "error": "", "group": &groupView{}, "groups": &groupsView{},
 	"dead-letters": &deadLettersView{}, "message": &messageView{}, "messages": &messagesView{},
-	"events": &eventsView{}, "form": &adminForm{},
+	"events": &eventsView{}, "form": &adminForm{}, "mirrors": &mirrorsView{},
+	"backups":     &backupsView{},
 	"new-message": produceForm{},
 	"new-topic":   newTopicForm{}, "node": &nodeView{}, "partition": &partitionView{}, "quotas": &quotasView{},
 	"redrive": &redriveView{}, "redrive-job": &redriveJobView{}, "reset": &resetView{}, "topic": &topicView{},

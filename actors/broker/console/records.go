@@ -186,7 +186,7 @@ func (r *recordReader) fetchRange(
 	ctx context.Context, c *cursor, offset, to int64,
 ) (messages []*message, first, next int64, err error) {
 	request := kmsg.NewPtrFetchRequest()
-	// The records exist, so the leader waits only for fetch memory.
+	// The records exist, so the leader waits only for fetch memory or the object store.
 	request.MaxBytes, request.MaxWaitMillis = 1<<20, fetchMaxWaitMillis
 	end := c.End
 	if offset < c.Stable {
@@ -253,10 +253,11 @@ func (r *recordReader) sendFetch(
 	return got, err
 }
 
-// fetchMaxWaitMillis is the maximum time that a leader may wait for fetch memory.
+// fetchMaxWaitMillis is the maximum time that a leader may wait for fetch memory or the object
+// store.
 const fetchMaxWaitMillis = 2000
 
-var errEmptyFetch = errors.New("partition leader has no fetch memory available; try again")
+var errEmptyFetch = errors.New("partition leader is waiting for fetch memory or the object store; try again")
 
 // decodeBatch returns the batch's matching records in [from, to), with a placeholder message if
 // decoding fails. It returns an error only if ctx expires first.

@@ -113,8 +113,27 @@ type partitionView struct {
 	partitionRow
 	Members   []node.ReplicaStatus
 	Issues    []health.Problem
-	Producers []producerRow // open transactions first, then by most recent write
-	Omitted   int           // producers beyond maxProducersShown
+	Producers []producerRow  // open transactions first, then by most recent write
+	Omitted   int            // producers beyond maxProducersShown
+	Tiered    *tieredOffsets // nil unless the partition has uploaded records
+}
+
+// tieredOffsets locates a partition's records. The local and the uploaded range can overlap.
+type tieredOffsets struct{ LocalStart, LastUploaded int64 }
+
+func (p *partitionView) addTieredOffsets(ctx context.Context, client *userClient) error {
+	remote, err := client.ListLatestRemoteOffsets(ctx, p.Topic)
+	last, ok := remote.Lookup(p.Topic, p.Partition)
+	if !ok || last.Err != nil || last.Offset < 0 {
+		return cmp.Or(last.Err, err)
+	}
+	local, err := client.ListLocalLogStartOffsets(ctx, p.Topic)
+	start, ok := local.Lookup(p.Topic, p.Partition)
+	if !ok || start.Err != nil {
+		return cmp.Or(start.Err, err)
+	}
+	p.Tiered = &tieredOffsets{start.Offset, last.Offset}
+	return nil
 }
 
 type producerRow struct {
@@ -156,6 +175,11 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 		p.Issues = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x health.Problem) bool {
 			return x.Partition != name
 		})
+	}
+	set, _ := describeTopicSettings(ctx, client, d.Topic) // Without DescribeConfigs, the section is hidden.
+	isTiered := func(s setting) bool { return s.Name == "remote.storage.enable" && s.Value == "true" }
+	if slices.ContainsFunc(set[d.Topic], isTiered) {
+		v.addWarning("cannot load tiered storage offsets", p.addTieredOffsets(ctx, client))
 	}
 	v.addWarning("cannot list producers", p.addProducers(ctx, client))
 	return v, nil

@@ -10,9 +10,11 @@ import (
 	"net/http/pprof"
 	"strconv"
 
+	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -31,6 +33,8 @@ type Node interface {
 // Options configures Handler.
 type Options struct {
 	Node    Node
+	Mirrors mirror.Admin
+	Backups backup.Service
 	Metrics http.Handler // serves Prometheus scrapes
 	// PublicMetrics disables authorization for /metrics, which exposes topic, group and user names.
 	PublicMetrics bool
@@ -90,7 +94,9 @@ func Handler(o Options) http.Handler {
 		m.HandleFunc("POST /dev/", httpauth.RequireLocal(http.StripPrefix("/dev", o.Faults).ServeHTTP))
 	}
 	registerAdminRoutes(m, n, g)
+	registerMirrorRoutes(m, o.Mirrors, g)
 	registerDebugRoutes(m, n, g)
+	registerBackupRoutes(m, n, o.Backups, g)
 	return m
 }
 

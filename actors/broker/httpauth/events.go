@@ -22,6 +22,14 @@ func (s *statusRecorder) WriteHeader(status int) {
 // Unwrap supports http.ResponseController.
 func (s *statusRecorder) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
+// SetOutcome replaces the status that RequireAlter logs, for a streamed response whose header
+// precedes the outcome. http.StatusNotModified means that the request changed nothing.
+func SetOutcome(w http.ResponseWriter, status int) {
+	if recorder, ok := w.(*statusRecorder); ok {
+		recorder.status = status
+	}
+}
+
 // logChange logs the outcome of an administrative request. The event name derives from the path:
 // /admin/read-replicas becomes admin.read_replicas.
 func (g *Gate) logChange(r *http.Request, v Caller, denial *Denial, status int) {
@@ -45,6 +53,7 @@ func (g *Gate) logChange(r *http.Request, v Caller, denial *Denial, status int) 
 	event := "admin" + strings.TrimPrefix(path, "/admin")
 	event = strings.NewReplacer("/", ".", "-", "_").Replace(event)
 	switch {
+	case status == http.StatusNotModified:
 	case status < http.StatusBadRequest:
 		log.Info("administrative change applied", append(attrs, "event", event)...)
 	case status >= http.StatusInternalServerError:

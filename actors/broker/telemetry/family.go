@@ -31,6 +31,7 @@ func allFamilies(d *spanPipeline, f *forward.Forwarder) []metricFamily {
 	var all []metricFamily
 	for _, table := range [][]metricFamily{
 		raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, transactionFamilies,
+		mirrorFamilies, tieringFamilies, backupFamilies,
 		groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f),
 	} {
 		all = append(all, table...)

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -67,7 +68,8 @@ func (l Writer) WriteMarkers(requests []Request, timeout time.Duration, done fun
 
 // writeMarker writes one marker to partition n of topic.
 func (l Writer) writeMarker(e Request, topic string, n int32, done func(*protocol.Error)) {
-	p := l.Image().Partition(topic, n)
+	image := l.Image()
+	p := image.Partition(topic, n)
 	if p == nil {
 		done(protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist", n, topic))
 		return
@@ -84,6 +86,12 @@ func (l Writer) writeMarker(e Request, topic string, n int32, done func(*protoco
 	v := ref.View()
 	if v.Role != replica.Leader {
 		done(notLeaderError(topic, n))
+		return
+	}
+	// A topic created for an import must remain empty until its session begins. An attached topic
+	// must first complete its local transactions. Afterwards, the partition decides.
+	if t := image.Topics[topic]; t.CheckWritable() != nil && t.Cutover == nil && v.Import.Session == 0 {
+		done(partition.ErrReadOnlyMarker)
 		return
 	}
 	ref.Send(&replica.EndTransaction{Marker: e.Marker, Version: e.Version, Epoch: v.Epoch, Done: done})

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -199,8 +200,9 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 		return err
 	}
 	if target.topic != nil {
-		if err := checkCompactionLagRange(c.Cluster, target.topic.Name,
-			mergeConfigs(target.topic.Configs, a.set, a.replace)); err != nil {
+		after := mergeConfigs(target.topic.Configs, a.set, a.replace)
+		if err := cmp.Or(checkCompactionLagRange(c.Cluster, target.topic.Name, after),
+			checkTieringConfig(c.Cluster, target.topic.Settings().Tier.Enabled, after)); err != nil {
 			return err
 		}
 		addCompactionLagPrecondition(a, target.topic.Configs)

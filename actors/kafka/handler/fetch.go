@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"errors"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -172,6 +173,7 @@ type fetchResult struct {
 	// respondNow is set if a partition has an error, a diverging epoch or a preferred read replica,
 	// which must be returned without waiting.
 	respondNow bool
+	loading    bool // a partition is waiting for the object store
 	progress   logProgress
 	spans      []tracing.Span     // spans for the traced batches in the response
 	served     []*cachedPartition // partitions that returned records; read last by the next fetch
@@ -245,6 +247,9 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 // hasMinBytes reports whether the result satisfies the request's MinBytes. Only whole batches are
 // returned, so a partition with more data than its size limit counts as having reached that limit.
 func (g *fetchResult) hasMinBytes(minBytes int) bool {
+	if g.loading {
+		minBytes = max(minBytes, 1) // A client that does not wait for new records still expects the existing records.
+	}
 	minBytes = min(minBytes, g.maxBytes)
 	return g.bytes >= minBytes || g.bytes > 0 && g.bytes+g.truncatedBytes >= minBytes
 }
@@ -353,8 +358,13 @@ func (f *fetchState) readRecords(
 	chunks, aborted, err := f.readChunks(v, cached.request.FetchOffset, logreader.Limits{
 		MaxBytes: maxBytes, MinOne: g.bytes == 0, Upto: upto, Blocks: &g.blocks,
 	})
+	if logreader.IsPending(err) {
+		g.loading = true
+		return nil // The replica wakes the fetch when the records are loaded.
+	}
 	if err != nil {
-		g.respondNow = true
+		// Clients retry immediately, so an object store failure is reported only after the wait.
+		g.respondNow = g.respondNow || !errors.Is(err, logreader.ErrRemote)
 		out.ErrorCode = protocol.Code(err)
 		return nil
 	}

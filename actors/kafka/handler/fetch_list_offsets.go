@@ -80,7 +80,8 @@ func listOffsets(c *Call) {
 				} else if l, rejected := lookup(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
 					err = rejected
 				} else {
-					err = lookupOffset(c, l.view, p.Timestamp, request.IsolationLevel == isolationReadCommitted, &part)
+					err = lookupOffset(c, l.view, p.Timestamp, request.IsolationLevel == isolationReadCommitted,
+						topic.Settings().Tier.Enabled, &part)
 				}
 				part.ErrorCode = protocol.Code(err)
 				out.Partitions = append(out.Partitions, part)
@@ -93,7 +94,7 @@ func listOffsets(c *Call) {
 
 // lookupOffset resolves a real or special timestamp in one partition and stores the result in part.
 func lookupOffset(
-	c *Call, v *replica.View, timestamp int64, readCommitted bool, part *kmsg.ListOffsetsResponseTopicPartition,
+	c *Call, v *replica.View, timestamp int64, readCommitted, tiered bool, part *kmsg.ListOffsetsResponseTopicPartition,
 ) error {
 	switch timestamp {
 	case latestOffset:
@@ -103,11 +104,23 @@ func lookupOffset(
 		}
 		part.LeaderEpoch = v.Epoch
 		return nil
-	case earliestOffset, earliestLocalOffset:
+	case earliestOffset:
 		part.Offset, part.LeaderEpoch = v.LogStart, v.EpochOf(v.LogStart)
 		return nil
-	case latestTieredOffset, pendingUploadOffset:
-		return nil // Troupe has no tiered storage.
+	case earliestLocalOffset:
+		part.Offset, part.LeaderEpoch = v.LocalStart(), v.EpochOf(v.LocalStart())
+		return nil
+	case latestTieredOffset:
+		if end := v.Remote().End(); end > 0 {
+			part.Offset, part.LeaderEpoch = end-1, v.EpochOf(end-1)
+		}
+		return nil
+	case pendingUploadOffset:
+		if tiered { // Unlike a new Kafka leader, the replica always knows the uploaded range.
+			part.Offset = max(v.Remote().End(), v.LogStart)
+			part.LeaderEpoch = v.EpochOf(part.Offset)
+		}
+		return nil
 	}
 	search := func(closed <-chan struct{}) (logreader.TimestampOffset, bool, error) {
 		return v.OffsetForTime(timestamp, closed)

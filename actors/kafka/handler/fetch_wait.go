@@ -102,7 +102,7 @@ func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 		}
 		l, err := lookupReadableReplica(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch,
 			f.request.Version)
-		if err != nil || cached.request.FetchOffset < l.view.LogStart {
+		if err != nil || cached.request.FetchOffset < l.view.LocalStart() { // out of range, or loading
 			return false
 		}
 		if _, redirect := f.preferredReadReplica(image, l); redirect {

@@ -52,6 +52,9 @@ func (d *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) 
 	case b.AppendTime():
 		return nil, protocol.Errorf(kerr.InvalidTimestamp, "producers may not set the timestamp type to LogAppendTime")
 	}
+	if err := d.topic.CheckWritable(); err != nil {
+		return nil, err
+	}
 	if err := d.checkSize(b); err != nil {
 		return nil, err
 	}

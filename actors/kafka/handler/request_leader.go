@@ -30,6 +30,9 @@ func errNotLeader(p *metadata.Partition) *protocol.Error {
 // that could be resolved.
 func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (localPartition, *protocol.Error) {
 	p, err := partitionOf(t, n)
+	if err == nil {
+		err = t.CheckAvailable()
+	}
 	if err != nil {
 		return localPartition{}, err
 	}

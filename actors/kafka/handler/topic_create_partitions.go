@@ -52,6 +52,9 @@ func (c *Call) authorizeAndAddPartitions(
 		}
 		return unknown
 	}
+	if err := t.CheckWritable(); err != nil {
+		return err
+	}
 	added := int(want.Count) - len(t.Partitions)
 	if added > 0 && !budget.reservePartitions(added) {
 		return errTooManyPartitions

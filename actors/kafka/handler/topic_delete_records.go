@@ -103,6 +103,9 @@ func (c *Call) findTrimmableTopic(name string) (*metadata.Topic, *protocol.Error
 		return nil, protocol.Errorf(kerr.InvalidTopicException, "records of the internal topic %s cannot be deleted",
 			name)
 	}
+	if err := t.CheckWritable(); err != nil {
+		return nil, err
+	}
 	if policy := t.Settings().Policy; policy.Compact && !policy.Delete {
 		return nil, protocol.Errorf(kerr.PolicyViolation,
 			"records of topic %s cannot be deleted: its cleanup.policy is compact", name)

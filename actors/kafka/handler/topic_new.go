@@ -24,6 +24,9 @@ type newTopic struct {
 	placement  [][]metadata.NodeID // manual assignment; nil lets the supervisor choose
 	configs    map[string]string
 	internal   bool
+	mirror     *metadata.TopicMirror
+	// restoredFrom is set for the destination of a restore.
+	restoredFrom string
 	// targetReplicas is the default replication factor, or the requested factor if it was clamped,
 	// and otherwise 0. It exceeds replicas while the cluster has too few nodes.
 	targetReplicas int
@@ -60,6 +63,9 @@ func (n *newTopic) plan(c Cluster) error {
 			"internal topic %s requires cleanup.policy=compact: retention would delete coordinator state", n.name)
 	}
 	if err := checkCompactionLagRange(c, n.name, n.configs); err != nil {
+		return err
+	}
+	if err := checkTieringConfig(c, false, n.configs); err != nil {
 		return err
 	}
 	if err := n.resolveCounts(c); err != nil {
@@ -119,7 +125,9 @@ func (n *newTopic) command() *metadata.CreateTopic {
 		Name:         n.name,
 		ID:           newID(),
 		Internal:     n.internal,
+		Mirror:       n.mirror,
 		Placement:    n.placement,
+		RestoredFrom: n.restoredFrom,
 		Configs:      n.configs,
 		TargetVoters: n.targetReplicas,
 		Pin:          n.placement != nil,

@@ -116,22 +116,30 @@ const (
 	UnderReplicated  Kind = "under-replicated"
 	Lagging          Kind = "lagging"
 	StoreQuarantined Kind = "set-aside"
+	BackupFailing    Kind = "backup-failing"
 	NotActive        Kind = "not-active"
 	Moving           Kind = "moving"
 	ConsumersBlocked Kind = "held-back"
 	TooFewReplicas   Kind = "too-few-replicas"
+	UploadStalled    Kind = "upload-stalled"
 )
 
 var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
-	UnderReplicated, Lagging, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
+	UnderReplicated, Lagging, UploadStalled, BackupFailing,
+	ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
-var kindsByPhase = map[Phase]Kind{Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow}
+var kindsByPhase = map[Phase]Kind{
+	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
+	BackupFailed: BackupFailing,
+}
 
 // informationalKinds are reported but do not mark the cluster unhealthy.
-var informationalKinds = []Kind{ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving}
+var informationalKinds = []Kind{
+	UploadStalled, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
+}
 
 // transientKinds may resolve quickly if no other problem exists.
 var transientKinds = []Kind{Leaderless, UnderReplicated}

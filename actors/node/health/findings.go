@@ -91,11 +91,16 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 		"replicas are quarantined", "check the disk; a replica is rebuilt automatically if its partition has a quorum",
 	},
 	NodeUnresponsive: {"a node is connected but unresponsive", "check the node for CPU overload or a paused process"},
+	BackupFailing:    {"backups are failing", "resolve the reported error, then run troupe backup create"},
 	NodeImpaired:     {"a node is impaired and declines leadership", "check the reported disk or peer connection"},
 	NodeFenced:       {"a node is fenced and rejects clients", "check its disk and its link to the metadata leader"},
 	Waiting:          {"replica operations are stalled", "check the disks and peer connections of the listed nodes"},
 	Lagging:          {"followers are lagging", "after a restart, wait; otherwise check their disk and network load"},
 	ConsumersBlocked: {"an open transaction is blocking read_committed consumers", "troupe explain stuck PARTITION"},
+	UploadStalled: {
+		"object store operations are failing, so tiered topics may fill the local disks",
+		"troupe self-test --object-store URL   # on the listed node, with its credentials",
+	},
 }
 
 func reportedFinding(x Problem) (diagnosis.Finding, bool) {

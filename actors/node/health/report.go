@@ -108,10 +108,12 @@ const (
 	BecomingLeader Phase = "beginning to lead"
 	Syncing        Phase = "syncing"     // waiting for a disk sync
 	CatchingUp     Phase = "catching up" // a member lacks entries
+	Archiving      Phase = "archiving"   // a tiered storage operation fails
 	// These conditions apply to the whole node. They are phases so that older versions display them.
-	Impaired   Phase = "impaired"
-	Fenced     Phase = "fenced"
-	OutOfSpace Phase = "out of disk space"
+	BackupFailed Phase = "failing to back up"
+	Impaired     Phase = "impaired"
+	Fenced       Phase = "fenced"
+	OutOfSpace   Phase = "out of disk space"
 )
 
 // StallThresholdMS is the time in milliseconds after which a wait is reported as a stall.

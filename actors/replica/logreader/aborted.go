@@ -6,12 +6,16 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // ReadCommitted is like Read, but also returns the overlapping aborted transactions, which
 // read_committed consumers skip. limits.Upto must not exceed LastStable.
 func (l *Log) ReadCommitted(offset int64, limits Limits) ([]Chunk, []partition.Aborted, error) {
 	chunks, readLog, err := l.read(offset, limits, l.src.Counter)
+	if len(chunks) > 0 && offset < readLog.LocalStart() {
+		return readLog.withRemoteAborted(offset, chunks)
+	}
 	if err != nil || len(chunks) == 0 || len(readLog.src.Aborted) == 0 {
 		return chunks, nil, err
 	}
@@ -40,6 +44,9 @@ func (l *Log) scanForAborted(chunks []Chunk) ([]partition.Aborted, error) {
 		if len(more) == 0 {
 			return nil, protocol.Errorf(kerr.KafkaStorageError,
 				"no data at offset %d while scanning for a transaction marker", next)
+		}
+		if next < readLog.LocalStart() { // The newer log no longer tracks these transactions.
+			return nil, l.toKafkaError(storage.ErrOutOfRange)
 		}
 		l, next = readLog, ForEachBatch(more, t.AddTrailingBatch)
 	}

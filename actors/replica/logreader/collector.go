@@ -59,8 +59,10 @@ func (r *batchCollector) releaseSparseBuffers() {
 }
 
 // addEntry collects the batches of an entry that fit. It returns false when the read is complete.
-func (r *batchCollector) addEntry(data []byte) bool {
-	all := partition.Payload(data)
+func (r *batchCollector) addEntry(data []byte) bool { return r.addBatches(partition.Payload(data)) }
+
+// addBatches is like addEntry for concatenated batches.
+func (r *batchCollector) addBatches(all []byte) bool {
 	rest := all
 	begin, end := 0, 0
 	more := true

@@ -38,10 +38,10 @@ func (l *Log) Digest() (applied uint64, hash string, err error) {
 // contents and is equal on all replicas. The first readable index is not, because reclamation
 // boundaries differ between versions.
 func (l *Log) firstLiveIndex() (uint64, error) {
-	if l.LogStart < l.src.Cleaned.Upto || l.LogStart == l.HighWatermark {
+	if l.LocalStart() < l.src.Cleaned.Upto || l.LocalStart() == l.HighWatermark {
 		return l.src.First, nil // known exactly
 	}
 	return l.binarySearchEntries(l.src.First, l.src.LastRecordsIndex, func(h partition.Header) bool {
-		return h.BaseOffset > l.LogStart
+		return h.BaseOffset > l.LocalStart()
 	})
 }

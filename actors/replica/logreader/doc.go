@@ -10,5 +10,6 @@
 //   - anchor is a sparse index entry that maps an offset to a log index.
 //   - timestampSearch is a cancelable timestamp lookup with limited concurrency.
 //
-// Start with Log.Read in log.go. walk.go locates offsets in the store.
+// Start with Log.Read in log.go. walk.go locates offsets in the store, and remote.go in the object
+// store.
 package logreader

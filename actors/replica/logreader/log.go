@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/internal/bufpool"
+	"github.com/troupe-mq/troupe/actors/replica/remotecache"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -44,6 +45,10 @@ type Source struct {
 	MaxTimestamp int64 // largest timestamp of the log, -1 before the first record
 	Written      int64 // cumulative committed record bytes
 	Counter      ReadCounter
+
+	Remote partition.RemoteState
+	Cache  *remotecache.Cache // nil without an object store
+	Waiter remotecache.Waiter // notified when a pending remote read should be repeated
 }
 
 // ReadCounter counts consumer reads as tail cache hits or misses.
@@ -100,6 +105,9 @@ type Limits struct {
 // is empty if offset >= limits.Upto or the first batch does not fit. A fully compacted range yields
 // an empty batch so that consumers advance. An offset outside [LogStart, HighWatermark] returns
 // OFFSET_OUT_OF_RANGE as a *protocol.Error.
+//
+// Read never waits for the object store. Below LocalStart, it may return an error for which
+// IsPending is true.
 func (l *Log) Read(offset int64, limits Limits) ([]Chunk, error) {
 	chunks, _, err := l.read(offset, limits, l.src.Counter)
 	return chunks, err
@@ -116,6 +124,10 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 		return nil, l, nil
 	}
 	r := &batchCollector{offset: offset, limits: limits}
+	if offset < l.LocalStart() {
+		err := l.readRemote(r)
+		return r.out, l, err
+	}
 	at := l.findTailChunk(offset)
 	if m != nil {
 		m.CountRead(at >= 0)

@@ -82,6 +82,9 @@ func (l *Log) runSearch(
 
 // findFirstAtOrAfter returns the first record with a timestamp of at least ms.
 func (l *Log) findFirstAtOrAfter(ms int64, s *timestampSearch) (at TimestampOffset, found bool, err error) {
+	if at, found, err = l.findRemoteAtOrAfter(ms, s); found || err != nil {
+		return at, found, err
+	}
 	if err := s.acquireSlot(); err != nil {
 		return at, false, err
 	}
@@ -108,6 +111,18 @@ func (l *Log) findMaxTimestamp(s *timestampSearch) (at TimestampOffset, found bo
 			return at, found, err
 		}
 	}
+	remote, inRemote, err := l.findRemoteMaxTimestamp(s)
+	if err != nil {
+		return at, false, err
+	}
+	if at, found, err = l.scanForMaxTimestamp(s); inRemote && (!found || remote.Timestamp >= at.Timestamp) {
+		return remote, true, err
+	}
+	return at, found, err
+}
+
+// scanForMaxTimestamp returns the first local record with the maximum timestamp.
+func (l *Log) scanForMaxTimestamp(s *timestampSearch) (at TimestampOffset, found bool, err error) {
 	best := maxTimestampScan{from: l.LogStart, upperBound: l.src.MaxTimestamp, time: math.MinInt64}
 	if err = l.scanBatches(readPosition{index: l.src.First}, s.acquireSlot, best.visitBatch); err != nil ||
 		best.candidate == nil {

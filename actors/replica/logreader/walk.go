@@ -126,7 +126,7 @@ func (l *Log) walkEntries(
 	return nil
 }
 
-// ScanRange calls f for each batch that overlaps the offsets [from, to).
+// ScanRange calls f for each local batch that overlaps the offsets [from, to).
 func (l *Log) ScanRange(from, to int64, f func(batch.Batch) error) error {
 	at := readPosition{compacted: len(l.src.Cleaned.Retained), index: l.src.First}
 	if i := l.src.Cleaned.FindEntry(from); i >= 0 {
@@ -175,7 +175,7 @@ func (l *Log) toKafkaError(err error) error {
 func (l *Log) findEntry(offset int64) (uint64, error) {
 	lo, hi := l.searchBounds(func(a anchor) bool { return a.offset > offset })
 	beyond := func(h partition.Header) bool { return h.BaseOffset > offset }
-	if offset == l.LogStart && lo < hi { // Fast path for reads from the log start.
+	if offset == l.LocalStart() && lo < hi { // Fast path for reads from the log start.
 		if h, ok, err := l.headerFrom(lo+1, hi); err == nil && ok && beyond(h) {
 			return lo, nil
 		}

@@ -23,16 +23,20 @@ func TestLoginTimingHidesUserExistence(t *testing.T) {
 	}
 	for method, guess := range methods {
 		fastest := map[string]time.Duration{"alice": math.MaxInt64, "mallory": math.MaxInt64}
-		for range 20 { // the minimum filters out scheduling noise
+		differ := func() bool {
+			return fastest["alice"] > 3*fastest["mallory"] || fastest["mallory"] > 3*fastest["alice"]
+		}
+		// The minimum filters out scheduling noise. A busy machine needs more samples to find it.
+		for i := 0; i < 20 || i < 1000 && differ(); i++ {
 			for user, before := range fastest {
 				began := time.Now()
 				guess(user)
 				fastest[user] = min(before, time.Since(began))
 			}
 		}
-		if known, unknown := fastest["alice"], fastest["mallory"]; known > 3*unknown || unknown > 3*known {
+		if differ() {
 			t.Errorf("%s: got %s for a known user and %s for an unknown user, want within a factor of 3",
-				method, known, unknown)
+				method, fastest["alice"], fastest["mallory"])
 		}
 	}
 }

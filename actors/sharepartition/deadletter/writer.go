@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -221,11 +222,18 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 		return 0, protocol.Errorf(kerr.InvalidConfig,
 			"the dead-letter topic is the source topic, which would redeliver records indefinitely")
 	}
-	read := t.Read
-	if !s.copyRecords && !s.countHops {
+	var readErr error
+	read := func(offset int64) (b batch.Batch, _ error) {
+		b, readErr = t.Read(offset)
+		return b, readErr
+	}
+	if t.Read == nil || !s.copyRecords && !s.countHops {
 		read = nil
 	}
 	upto = s.fill(t.Ranges, read)
+	if errors.Is(readErr, logreader.ErrRemote) && t.attempts+1 < maxAttempts {
+		return 0, readErr // Only the last attempt omits the contents.
+	}
 	if len(s.records) == 0 {
 		return upto + 1,
 			protocol.Errorf(kerr.InvalidConfig,

@@ -67,8 +67,8 @@ func newGetOffsetsCommand(s *script) *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("topic-partitions", "topic")
 	c.MarkFlagsMutuallyExclusive("topic-partitions", "partitions")
 	c.Flags().StringVar(&at,
-		"time", "latest", "latest (-1), earliest (-2), max-timestamp (-3), or Unix milliseconds to find the "+
-			"first record at or after that time")
+		"time", "latest", "latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5), "+
+			"or Unix milliseconds to find the first record at or after that time")
 	c.Flags().BoolVar(&excludeInternal, "exclude-internal-topics", false, "exclude internal topics")
 	return c
 }
@@ -143,11 +143,16 @@ func offsetsAt(ctx context.Context, admin *kadm.Client, at string, topics []stri
 		return admin.ListStartOffsets(ctx, topics...)
 	case "max-timestamp", "-3":
 		return admin.ListMaxTimestampOffsets(ctx, topics...)
+	case "earliest-local", "-4":
+		return admin.ListLocalLogStartOffsets(ctx, topics...)
+	case "latest-tiered", "-5":
+		return admin.ListLatestRemoteOffsets(ctx, topics...)
 	}
 	ms, err := strconv.ParseInt(at, 10, 64)
 	if err != nil || ms < 0 {
 		return nil, cli.UsageError(
-			fmt.Errorf("--time must be latest, earliest, max-timestamp or Unix milliseconds, got %q", at))
+			fmt.Errorf("--time must be latest, earliest, max-timestamp, earliest-local, latest-tiered "+
+				"or Unix milliseconds, got %q", at))
 	}
 	return admin.ListOffsetsAfterMilli(ctx, ms, topics...)
 }

@@ -3,6 +3,8 @@ package measure
 import (
 	"fmt"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -17,6 +19,9 @@ type Usage struct {
 	Written   int64   `json:"written_bytes"` // includes pages dirtied through mmap
 	Anonymous int64   `json:"anonymous_bytes"`
 	Resident  int64   `json:"resident_bytes"` // includes mapped files
+	// JIT is the part of CPU that a JVM spent compiling, in seconds. ReadUsage does not set it;
+	// see ReadJITSeconds.
+	JIT float64 `json:"jit_seconds,omitempty"`
 }
 
 // ReadUsage reads a process's resource use from /proc.
@@ -42,6 +47,38 @@ func ReadUsage(pid int) (u Usage, err error) {
 	return u, nil
 }
 
+// ReadPeakResident returns the highest resident memory of a process since it started, in bytes.
+func ReadPeakResident(pid int) (int64, error) {
+	kib, err := procNumber(pid, "status", "VmHWM:")
+	return kib << 10, err
+}
+
+// ReadJITSeconds returns the CPU time of a process's running HotSpot compiler threads, or 0 if it
+// has none.
+func ReadJITSeconds(pid int) (seconds float64) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
+	for _, path := range threads {
+		stat, _ := os.ReadFile(path) // empty if the thread exited
+		seconds += parseJITSeconds(string(stat))
+	}
+	return seconds
+}
+
+// compilerStat matches a compiler thread's stat file and captures utime and stime.
+// See proc_pid_stat(5).
+var compilerStat = regexp.MustCompile(`^\d+ \(C[12] CompilerThre\)(?: \S+){11} (\d+) (\d+)`)
+
+func parseJITSeconds(stat string) float64 {
+	const ticksPerSecond = 100
+	m := compilerStat.FindStringSubmatch(stat)
+	if m == nil {
+		return 0
+	}
+	user, _ := strconv.ParseFloat(m[1], 64) // the pattern matches only digits
+	system, _ := strconv.ParseFloat(m[2], 64)
+	return (user + system) / ticksPerSecond
+}
+
 // procNumber parses the number after name in /proc/pid/file.
 func procNumber(pid int, file, name string) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
@@ -59,6 +96,7 @@ func procNumber(pid int, file, name string) (int64, error) {
 // Since returns u with the CPU and I/O counters relative to before.
 func (u Usage) Since(before Usage) Usage {
 	u.CPU -= before.CPU
+	u.JIT = max(0, u.JIT-before.JIT) // idle compiler threads can exit
 	u.Read -= before.Read
 	u.Written -= before.Written
 	return u

@@ -11,9 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
@@ -88,10 +90,22 @@ func (o *compareOptions) compare(ctx context.Context) error {
 		checkNames("--systems", o.systems, kafka, troupe, kafkaFsync)); err != nil {
 		return err
 	}
+	if o.rounds < 0 {
+		return fmt.Errorf("--rounds is %d: must not be negative", o.rounds)
+	}
 	if len(o.Brokers) > 0 {
 		o.systems = []string{existing}
 	}
-	return o.runRounds(ctx, o.measureRun)
+	return measure.WithHost(func(h *measure.Host) error {
+		// All Kafka runs share one cluster, because its JVMs can take longer than a run to warm up.
+		sharedKafka := sync.OnceValue(func() *cluster.Cluster { return startKafka(ctx, h) })
+		return o.runRounds(ctx, func(ctx context.Context, r *run) error {
+			if r.System == kafka || r.System == kafkaFsync {
+				return o.withCluster(ctx, sharedKafka(), func(t *target) { o.measureKafka(t, r) })
+			}
+			return o.withTarget(ctx, 3, nil, func(t *target) { o.measureRun(t, r) })
+		})
+	})
 }
 
 // runRounds executes the missing runs and saves the results after each. It continues after a failed run.
@@ -157,29 +171,45 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 	return c, nil
 }
 
-func (o *compareOptions) measureRun(ctx context.Context, result *run) error {
-	var settings []cluster.Option
-	if result.System == kafka || result.System == kafkaFsync {
-		jars, err := cluster.KafkaJars(ctx, kafkaVersion)
-		if err != nil {
-			return err
-		}
-		settings = append(settings, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}))
+// startKafka starts three brokers. The internal topics are small, so that idle partitions cannot
+// add much to Kafka's replication latency.
+func startKafka(ctx context.Context, h *measure.Host) *cluster.Cluster {
+	jars, err := cluster.KafkaJars(ctx, kafkaVersion)
+	if err != nil {
+		h.Fatal(err)
 	}
+	return startCluster(h, 3, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}),
+		cluster.Set("offsets.topic.num.partitions", "3"), cluster.Set("transaction.state.log.num.partitions", "3"))
+}
+
+// measureKafka sets the flush policy and measures a run. It then waits for Kafka's delayed file
+// deletion, which would disturb the next run.
+func (o *compareOptions) measureKafka(t *target, result *run) {
+	flush := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: "log.flush.interval.messages"}
 	if result.System == kafkaFsync {
-		settings = append(settings, cluster.Set("log.flush.interval.messages", "1"))
+		flush.Op, flush.Value = kadm.SetConfig, new("1")
 	}
-	return o.withTarget(ctx, 3, settings, func(t *target) {
-		r, ticks := &runner{target: t, run: result}, measure.ReadCPUTicks()
-		for _, w := range workloads {
-			if slices.Contains(o.only, w.name) {
-				t.Logf("round %d, %s, %.0f s: %s", r.Round, r.System, time.Since(r.Started).Seconds(), w.name)
-				w.run(r)
-			}
+	altered, err := t.admin.AlterBrokerConfigs(t.ctx, []kadm.AlterConfig{flush})
+	t.check(err, "set "+flush.Name)
+	t.check(altered[0].Err, "set "+flush.Name)
+	o.measureRun(t, result)
+	for start := time.Now(); t.diskBytes() > 512<<20 && time.Since(start) < requestTimeout; {
+		t.pause(time.Second)
+	}
+}
+
+func (o *compareOptions) measureRun(t *target, result *run) {
+	defer t.deleteTopics()
+	r, ticks := &runner{target: t, run: result}, measure.ReadCPUTicks()
+	for _, w := range workloads {
+		if slices.Contains(o.only, w.name) {
+			t.Logf("round %d, %s, %.0f s: %s", r.Round, r.System, time.Since(r.Started).Seconds(), w.name)
+			w.run(r)
+			r.deleteFinishedTopics()
 		}
-		r.measureColdReads()
-		if stolen := measure.ReadCPUTicks().StolenSince(ticks); stolen >= 0.05 {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("CPU steal time was %.0f%%", 100*stolen))
-		}
-	})
+	}
+	r.measureColdReads()
+	if stolen := measure.ReadCPUTicks().StolenSince(ticks); stolen >= 0.05 {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("CPU steal time was %.0f%%", 100*stolen))
+	}
 }

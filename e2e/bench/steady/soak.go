@@ -27,11 +27,13 @@ type soak struct {
 	Series      series    `json:"series"`
 	LiveMiB     []float64 `json:"live_mib"`  // retained values per node, after each window
 	Retention   bool      `json:"retention"` // both delete policies were active at the end of warm-up
+	// Control holds the windows that compareWithNewCluster samples, as "old" and "new".
+	Control series `json:"control"`
 }
 
 // SoakCommand returns the command that checks a long mixed workload for trends.
 func SoakCommand() *cobra.Command {
-	o, s, duration := &options{}, &soak{Series: series{}}, time.Duration(0)
+	o, s, duration := &options{}, &soak{Series: series{}, Control: series{}}, time.Duration(0)
 	c := o.newCommand("soak", "Check throughput, memory and disk usage for trends under mixed retention",
 		func(ctx context.Context) error {
 			windows := int(duration / o.Window)
@@ -55,12 +57,13 @@ func SoakCommand() *cobra.Command {
 	return c
 }
 
-func (s *soak) run(t *target, windows int) {
+// startSoakLoads starts the mixed workload. The first load is the saturating producer.
+func (t *target) startSoakLoads() (bulkTopic, lowTopic string, loads []*load) {
 	// With the defaults, this topic retains about five minutes of data and the bulk topic a few seconds.
-	lowTopic := t.createTopic("low-rate", 1, fmt.Sprint("retention.bytes=", 4*t.RetentionMiB<<20))
+	lowTopic = t.createTopic("low-rate", 1, fmt.Sprint("retention.bytes=", 4*t.RetentionMiB<<20))
 	compacted := t.createTopic("compacted", 1, "cleanup.policy=compact", fmt.Sprint("segment.bytes=", 8<<20))
 	bulkTopic, bulk := t.startBulk()
-	loads := []*load{
+	return bulkTopic, lowTopic, []*load{
 		bulk, t.startLowRate(lowTopic), t.startLaggingConsumer(bulkTopic),
 		t.startOpenLoop("compacted", compacted, 2000, 20*time.Millisecond, func() *kgo.Record {
 			r := newRecord(soakValueBytes)
@@ -68,6 +71,10 @@ func (s *soak) run(t *target, windows int) {
 			return r
 		}),
 	}
+}
+
+func (s *soak) run(t *target, windows int) {
+	bulkTopic, lowTopic, loads := t.startSoakLoads()
 	for i := range windows {
 		w := t.sample(s.Series, 1, loads...)
 		s.LiveMiB = append(s.LiveMiB, mib(t.retainedRecords(bulkTopic)*recordBytes+
@@ -78,6 +85,20 @@ func (s *soak) run(t *target, windows int) {
 			s.Retention = t.isRetentionActive(bulkTopic) && t.isRetentionActive(lowTopic)
 		}
 	}
+	s.compareWithNewCluster(t, loads[0])
+}
+
+// compareWithNewCluster runs the workload on a new cluster while the old cluster continues.
+// Changes in the host's speed affect both equally, unlike the start and end of the run.
+func (s *soak) compareWithNewCluster(old *target, oldBulk *load) {
+	const windows = 12
+	old.Logf("comparing with a new cluster")
+	old.check(old.withTarget(old.ctx, 3, nil, func(t *target) {
+		topic, _, loads := t.startSoakLoads()
+		t.awaitRetention(topic, func() { t.pause(t.Window) })
+		oldBulk.name, loads[0].name = "old", "new"
+		t.sample(s.Control, windows, oldBulk, loads[0])
+	}), "measure a new cluster")
 }
 
 // startLaggingConsumer reads 5,000 records per second. It cannot keep up with a saturating producer,
@@ -112,10 +133,15 @@ func (s *soak) checks() []soakCheck {
 		overhead = max(overhead, w.diskMiB()-maxSpaceAmplification*s.LiveMiB[from+i])
 	}
 	consumed := combine(s.Series["consumer"][from:]).rate()
+	aged := combine(s.Control["old"]).rate() / combine(s.Control["new"]).rate() // NaN if interrupted
 	return []soakCheck{
 		{"Retention active after warm-up", fmt.Sprint(s.Retention), "true", s.Retention},
 		{"Lagging consumer, records/s", formatNumber(consumed), "above 0", consumed > 0},
 		checkTrend("Throughput trend", window.mibPerSecond, -tolerance),
+		{
+			"Final throughput ÷ that of a concurrent new cluster",
+			fmt.Sprintf("%.2f", aged), fmt.Sprint(1 - tolerance), aged >= 1-tolerance,
+		},
 		checkTrend("Anonymous memory trend", window.anonymousMiB, tolerance),
 		checkTrend("Disk usage trend", window.diskMiB, tolerance),
 		{

@@ -82,6 +82,8 @@ func TestSoakDetectsTrends(t *testing.T) {
 		"Disk usage trend":       func(w *window, i int) { w.DiskBytes += int64(3 * i) },
 
 		"Peak disk usage above 1.3 × live data, MiB": func(w *window, _ int) { w.DiskBytes = 2 << 20 },
+
+		"Final throughput ÷ that of a concurrent new cluster": func(w *window, _ int) { w.Operations = 800 },
 	} {
 		s := &soak{Series: series{}, Retention: true}
 		for i := range 90 {
@@ -90,6 +92,7 @@ func TestSoakDetectsTrends(t *testing.T) {
 			s.Series["bulk"], s.LiveMiB = append(s.Series["bulk"], w), append(s.LiveMiB, 1)
 		}
 		s.Series["consumer"] = s.Series["bulk"]
+		s.Control = series{"old": s.Series["bulk"][:1], "new": {{Seconds: 1, Operations: 1000}}}
 		missed := ""
 		for _, c := range s.checks() {
 			if !c.met {

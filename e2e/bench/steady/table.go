@@ -140,6 +140,7 @@ func (c *comparison) charts() []chart {
 		plot("2,000 records/s, p50, ms", "rate", window.p50).logarithmic(),
 		plot("One record at a time, p50, ms", "sequential", window.p50).logarithmic(),
 		plot("Transactions per second, 20 producers", "txn-20", window.rate),
+		plot("2,000 records/s, JIT share of broker CPU time, %", "rate", window.jitPercent),
 		plot("Offset commit, p50, ms", "commit", window.p50).logarithmic(),
 	}
 }

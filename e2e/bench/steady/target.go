@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -76,22 +77,42 @@ type target struct {
 	seeds   []string
 	admin   *kadm.Client
 	started time.Time
+	topics  []string // created and not yet deleted
 }
 
 // withTarget calls f with the cluster at o.Brokers, or else with a new local cluster.
 func (o *options) withTarget(ctx context.Context, nodes int, settings []cluster.Option, f func(*target)) error {
+	if len(o.Brokers) > 0 {
+		return o.withCluster(ctx, nil, f)
+	}
 	return measure.WithHost(func(h *measure.Host) error {
-		t := &target{Host: h, options: o, ctx: ctx, seeds: o.Brokers, started: time.Now()}
-		if len(o.Brokers) == 0 {
+		return o.withCluster(ctx, startCluster(h, nodes, settings...), f)
+	})
+}
+
+// startCluster starts a local cluster that runs until h finishes.
+func startCluster(h *measure.Host, nodes int, settings ...cluster.Option) (c *cluster.Cluster) {
+	h.Cleanup(func() { // A failed cluster retains its logs, but its data would fill the disk.
+		if c == nil {
+			return
+		}
+		for _, n := range c.Nodes {
+			if err := os.RemoveAll(n.Data()); err != nil {
+				h.Errorf("delete node data: %v", err)
+			}
+		}
+	})
+	return cluster.Start(h, nodes, append(settings, cluster.NoVerify(),
+		cluster.Set("log.retention.check.interval.ms", "5000"))...)
+}
+
+// withCluster calls f with the local cluster c, or with the cluster at o.Brokers if c is nil.
+func (o *options) withCluster(ctx context.Context, c *cluster.Cluster, f func(*target)) error {
+	return measure.WithHost(func(h *measure.Host) error {
+		t := &target{Host: h, options: o, ctx: ctx, cluster: c, seeds: o.Brokers, started: time.Now()}
+		if c != nil {
 			measure.SyncDisks()
-			h.Cleanup(func() { // A failed cluster retains its logs, but its data would fill the disk.
-				for _, n := range t.nodes() {
-					t.check(os.RemoveAll(n.Data()), "delete node data")
-				}
-			})
-			t.cluster = cluster.Start(h, nodes, append(settings, cluster.NoVerify(),
-				cluster.Set("log.retention.check.interval.ms", "5000"))...)
-			t.seeds = t.cluster.Seeds()
+			t.seeds = c.Seeds()
 		}
 		t.admin = kadm.NewClient(t.newClient())
 		h.Cleanup(t.admin.Close)
@@ -153,8 +174,7 @@ func (t *target) newClient(overrides ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// createTopic creates a uniquely named topic with name=value settings, and waits for its leaders. On
-// an existing cluster, the topic and any group of the same name are deleted after the run.
+// createTopic creates a uniquely named topic with name=value settings, and waits for its leaders.
 func (t *target) createTopic(name string, partitions int32, settings ...string) string {
 	topic, configs := fmt.Sprintf("bench-%d-%s", t.started.UnixMilli(), name), map[string]*string{}
 	for _, s := range settings {
@@ -167,19 +187,28 @@ func (t *target) createTopic(name string, partitions int32, settings ...string) 
 	}
 	_, err := t.admin.CreateTopic(t.ctx, partitions, int16(replicas), configs, topic)
 	t.check(err, "create topic "+topic)
+	t.topics = append(t.topics, topic)
 	if t.cluster != nil {
 		t.cluster.WaitInSync(topic)
-	} else {
-		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-			defer cancel()
-			_, _ = t.admin.DeleteGroup(ctx, topic) // fails if it is missing or has members; it then expires
-			_, err := t.admin.DeleteTopic(ctx, topic)
-			t.check(err, "delete topic "+topic)
-		})
 	}
 	t.listOffsets(topic, t.admin.ListEndOffsets)
 	return topic
+}
+
+// deleteTopics deletes the topics from createTopic, except for keep, and any groups with the same
+// names. An error fails the run, but neither skips the other topics nor hides an earlier error.
+func (t *target) deleteTopics(keep ...string) {
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	for _, topic := range t.topics {
+		if !slices.Contains(keep, topic) {
+			_, _ = t.admin.DeleteGroup(ctx, topic) // fails if it is missing or has members; it then expires
+			if _, err := t.admin.DeleteTopic(ctx, topic); err != nil {
+				t.Errorf("delete topic %s: %v", topic, err)
+			}
+		}
+	}
+	t.topics = keep
 }
 
 // listOffsets returns one offset per partition, in no particular order.
@@ -213,6 +242,7 @@ func (t *target) usage() (total measure.Usage) {
 		u, err := measure.ReadUsage(n.Pid())
 		t.check(err, "read broker resource usage")
 		total.CPU += u.CPU
+		total.JIT += measure.ReadJITSeconds(n.Pid())
 		total.Read += u.Read
 		total.Written += u.Written
 		total.Resident += u.Resident

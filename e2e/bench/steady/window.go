@@ -55,6 +55,7 @@ func combine(windows []window) (total window) {
 		total.Operations += w.Operations
 		total.ClientCPU += w.ClientCPU
 		total.Usage.CPU += w.Usage.CPU
+		total.Usage.JIT += w.Usage.JIT
 		total.Usage.Read += w.Usage.Read
 		total.Usage.Written += w.Usage.Written
 		total.Usage.Resident += w.Usage.Resident / n
@@ -98,7 +99,7 @@ func (t *target) sample(s series, n int, loads ...*load) window {
 const tolerance = 0.1
 
 // isSteady reports whether the last two windows agree with the two before them in throughput, median
-// latency and broker CPU time. The CPU time includes JIT compilation.
+// latency and broker CPU time.
 func isSteady(windows []window) bool {
 	n := len(windows)
 	if n < 4 {
@@ -107,6 +108,16 @@ func isSteady(windows []window) bool {
 	a, b := combine(windows[n-4:n-2]), combine(windows[n-2:])
 	agree := func(x, y float64) bool { return math.Abs(x-y) <= tolerance*max(x, y) }
 	return b.Operations > 0 && agree(a.rate(), b.rate()) && agree(a.P50, b.P50) && agree(a.Usage.CPU, b.Usage.CPU)
+}
+
+// maxJITPercent is the maximum share of broker CPU time that a warmed-up JVM spends compiling.
+const maxJITPercent = 5
+
+func (w window) jitPercent() float64 {
+	if w.Usage.CPU == 0 {
+		return 0
+	}
+	return 100 * w.Usage.JIT / w.Usage.CPU
 }
 
 type point struct{ x, y float64 }

@@ -35,7 +35,7 @@ var workloads = []struct {
 	{"saturation", (*runner).measureSaturation},
 }
 
-// maxWarmUpWindows limits the warm-up after a workload's minimum.
+// maxWarmUpWindows limits the warm-up after JIT compilation.
 const maxWarmUpWindows = 8
 
 // warmUp samples l until it is steady, considering only windows from the given index onward.
@@ -50,9 +50,31 @@ func (r *runner) warmUp(l *load, from int) {
 	r.WarmUpWindows[l.name] = len(r.Series[l.name])
 }
 
-// measureLoad warms up l, records its throughput and latency, and stops it. A system that may run on
-// a JVM first gets jvmWindows, because JIT compilation has plateaus that look steady.
-func (r *runner) measureLoad(l *load, jvmWindows, windows int) {
+// awaitJIT samples l until the brokers stop compiling, for at most maxWindows. Comparing windows is
+// insufficient: a busy JVM improves by less than the noise per window, but for many minutes. The
+// compiler threads of an existing cluster are not visible, so it always gets maxWindows.
+func (r *runner) awaitJIT(l *load, maxWindows int) {
+	const step = 2
+	for range maxWindows / step {
+		w := r.sample(r.Series, step, l)
+		if r.cluster != nil && w.jitPercent() <= maxJITPercent {
+			return
+		}
+		r.Logf("  warming up %s: %.0f per second, p50 %.2f ms, JIT %.0f%%", l.name, w.rate(), w.P50, w.jitPercent())
+	}
+}
+
+// deleteFinishedTopics deletes all topics that the cold reads do not need.
+func (r *runner) deleteFinishedTopics() {
+	var keep []string
+	for _, c := range r.coldTopics {
+		keep = append(keep, c.topic)
+	}
+	r.deleteTopics(keep...)
+}
+
+// measureLoad warms up l, records its throughput and latency, and stops it.
+func (r *runner) measureLoad(l *load, maxJITWindows, windows int) {
 	defer l.stop()
 	r.eventually(requestTimeout, "start "+l.name, func(context.Context) error {
 		r.check(context.Cause(l.ctx), l.name+" workload")
@@ -61,9 +83,7 @@ func (r *runner) measureLoad(l *load, jvmWindows, windows int) {
 		}
 		return nil
 	})
-	if !r.isLocalTroupe() {
-		r.sample(r.Series, jvmWindows, l)
-	}
+	r.awaitJIT(l, maxJITWindows)
 	r.warmUp(l, 0)
 	r.recordLoad(l, r.sample(r.Series, windows, l))
 }
@@ -74,11 +94,14 @@ func (r *runner) recordLoad(l *load, w window) {
 		return
 	}
 	r.Values[l.name+".p50"], r.Values[l.name+".p99"] = w.P50, w.P99
+	if w.jitPercent() > maxJITPercent {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("JIT used %.0f%% of CPU time in %s", w.jitPercent(), l.name))
+	}
 }
 
 func (r *runner) measureRate() {
 	topic := r.createTopic("rate", partitions)
-	r.measureLoad(r.startOpenLoop("rate", topic, 2000, 0, func() *kgo.Record { return newRecord(recordBytes) }), 24, 4)
+	r.measureLoad(r.startOpenLoop("rate", topic, 2000, 0, func() *kgo.Record { return newRecord(recordBytes) }), 84, 4)
 	// Repeated reads fill the page cache and warm up the fetch path. Only the second half is measured.
 	var rates []float64
 	for start := time.Now(); len(rates) < 4 || time.Since(start) < 2*r.Window; {
@@ -90,15 +113,15 @@ func (r *runner) measureRate() {
 }
 
 func (r *runner) measureTransactions() {
-	r.measureLoad(r.startTransactions(20), 8, 2)
-	r.measureLoad(r.startTransactions(1), 0, 2)
+	r.measureLoad(r.startTransactions(20), 36, 2)
+	r.measureLoad(r.startTransactions(1), 6, 2)
 }
 
 func (r *runner) measureSequential() {
 	r.measureLoad(r.startLoad("sequential", func(l *load, cl *kgo.Client) {
 		start := time.Now()
 		l.record(start, cl.ProduceSync(l.ctx, newRecord(recordBytes)).FirstErr())
-	}, r.newClient(kgo.DefaultProduceTopic(r.createTopic("sequential", 1)))), 12, 2)
+	}, r.newClient(kgo.DefaultProduceTopic(r.createTopic("sequential", 1)))), 24, 2)
 }
 
 // measureGroups measures offset commits and KIP-848 rebalances. Heartbeat intervals dominate the
@@ -110,7 +133,7 @@ func (r *runner) measureGroups() {
 		start, offsets := time.Now(), kadm.Offsets{}
 		offsets.AddOffset(name, 0, start.UnixMicro(), -1)
 		l.record(start, kadm.NewClient(cl).CommitAllOffsets(l.ctx, name, offsets))
-	}, r.newClient()), 6, 1)
+	}, r.newClient()), 12, 1)
 
 	ctx, cancel := context.WithTimeout(r.ctx, requestTimeout)
 	defer cancel()
@@ -140,18 +163,25 @@ func (t *target) isRetentionActive(topic string) bool {
 	return !slices.Contains(t.listOffsets(topic, t.admin.ListStartOffsets), 0)
 }
 
+// awaitRetention calls wait repeatedly until retention is active on the topic.
+func (t *target) awaitRetention(topic string, wait func()) {
+	for start := time.Now(); !t.isRetentionActive(topic); wait() {
+		if time.Since(start) > retentionTimeout {
+			t.Fatalf("retention did not start within %s; reduce --retention-mib", retentionTimeout)
+		}
+	}
+}
+
 func (r *runner) measureSaturation() {
 	const uniformWindows, mixedWindows = 4, 12
 	lowTopic := r.createTopic("low-rate", 1)
 	topic, bulk := r.startBulk()
 	defer bulk.stop()
 	r.Values["bulk.initial"] = r.sample(r.Series, 4, bulk).mibPerSecond()
-	for start := time.Now(); !r.isRetentionActive(topic); r.sample(r.Series, 1, bulk) {
-		if time.Since(start) > retentionTimeout {
-			r.Fatalf("retention did not start within %s; reduce --retention-mib", retentionTimeout)
-		}
-	}
-	r.warmUp(bulk, len(r.Series[bulk.name]))
+	r.awaitRetention(topic, func() { r.sample(r.Series, 1, bulk) })
+	from := len(r.Series[bulk.name])
+	r.awaitJIT(bulk, 12)
+	r.warmUp(bulk, from)
 	uniform := r.Series.last(uniformWindows, bulk)
 
 	low := r.startLowRate(lowTopic)

@@ -23,9 +23,12 @@ type Kafka struct {
 	// Users maps SASL/PLAIN user names to passwords. A non-empty map enables a separate SASL
 	// listener.
 	Users map[string]string
+	// KeyStore is a PEM file with a key and its certificate. It enables a SASL listener with TLS
+	// and SCRAM-SHA-512, and cannot be combined with Users.
+	KeyStore string
 }
 
-// SASLAddr returns the address of the SASL_PLAINTEXT listener.
+// SASLAddr returns the address of the SASL listener.
 func (Kafka) SASLAddr(n *Node) string { return n.addrForPort(n.Ports.Bulk) }
 
 // Name implements Flavor.
@@ -89,6 +92,9 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 	if len(k.Users) > 0 {
 		listeners, security = listeners+",SASL_PLAINTEXT://"+k.SASLAddr(n), security+",SASL_PLAINTEXT:SASL_PLAINTEXT"
 	}
+	if k.KeyStore != "" {
+		listeners, security = listeners+",SASL_SSL://"+k.SASLAddr(n), security+",SASL_SSL:SASL_SSL"
+	}
 	lines := []string{
 		"process.roles=broker,controller",
 		fmt.Sprintf("node.id=%d", n.ID),
@@ -105,6 +111,11 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 		fmt.Sprintf("share.coordinator.state.topic.min.isr=%d", (rf+1)/2),
 		fmt.Sprintf("default.replication.factor=%d", rf),
 		fmt.Sprintf("min.insync.replicas=%d", (rf+1)/2),
+	}
+	if k.KeyStore != "" {
+		lines = append(lines, "ssl.keystore.type=PEM", "ssl.keystore.location="+k.KeyStore,
+			"sasl.enabled.mechanisms=SCRAM-SHA-512", "listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config="+
+				"org.apache.kafka.common.security.scram.ScramLoginModule required;")
 	}
 	if !k.Stock {
 		lines = append(lines, fastFailoverSettings...)

@@ -31,8 +31,23 @@ func KafkaJars(ctx context.Context, version string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	pom := fmt.Sprintf(kafkaPOM, version)
-	dir := filepath.Join(root, ".task", "kafka", version)
+	return downloadJars(ctx, fmt.Sprintf(kafkaPOM, version), filepath.Join(root, ".task", "kafka", version))
+}
+
+// MirrorMakerJars is like KafkaJars for the version of MirrorMaker 2 that the client tests use.
+func MirrorMakerJars(ctx context.Context) (string, error) {
+	root, err := Root()
+	if err != nil {
+		return "", err
+	}
+	pom, err := os.ReadFile(filepath.Join(root, "e2e", "clients", "testdata", "mirror", "pom.xml"))
+	if err != nil {
+		return "", err
+	}
+	return downloadJars(ctx, string(pom), filepath.Join(root, ".task", "kafka", "mirror-maker"))
+}
+
+func downloadJars(ctx context.Context, pom, dir string) (string, error) {
 	// The marker is written last so that an interrupted download is retried.
 	markerFile := filepath.Join(dir, "complete")
 	if content, err := os.ReadFile(markerFile); err == nil && string(content) == pom {

@@ -38,9 +38,9 @@ type Producers struct {
 	inFlight sync.WaitGroup // records awaiting a response
 	mu       struct {
 		sync.Mutex
-		errs     []error
-		inFlight int
-		n        int // completed sends
+		errs []error
+		sent int // started sends
+		n    int // completed sends
 	}
 }
 
@@ -102,7 +102,7 @@ func (p *Producers) send(ctx context.Context, cl *kgo.Client, name string, i int
 	value := fmt.Sprintf("%s-%d", name, i)
 	id := p.rec.Invoke(name, !p.cfg.NonIdempotent, partition, value)
 	p.mu.Lock()
-	p.mu.inFlight++
+	p.mu.sent++
 	p.mu.Unlock()
 	p.inFlight.Add(1)
 	r := &kgo.Record{
@@ -123,6 +123,13 @@ func (p *Producers) send(ctx context.Context, cl *kgo.Client, name string, i int
 			p.rec.Return(id, history.Acked, r.Offset)
 		}
 	})
+}
+
+// Sent returns the number of sends that have started.
+func (p *Producers) Sent() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.sent
 }
 
 // Completed returns the number of sends that have succeeded or failed.
@@ -165,7 +172,7 @@ func (p *Producers) Stop(timeout time.Duration) []error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.t.Fatalf("producers of %s: only %d of %d sends completed after %s; first error: %v",
-			p.cfg.Topic, p.mu.n, p.mu.inFlight, timeout, p.firstErrLocked())
+			p.cfg.Topic, p.mu.n, p.mu.sent, timeout, p.firstErrLocked())
 	}
 	for _, cl := range p.clients {
 		cl.Close()

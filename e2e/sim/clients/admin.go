@@ -33,9 +33,7 @@ func RunAdmin(c *Client) {
 func (c *Client) createTopic(name string) {
 	r := kmsg.NewPtrCreateTopicsRequest()
 	r.Version, r.TimeoutMillis = 7, 5000
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, int16(c.World.Replicas)
-	r.Topics = append(r.Topics, t)
+	r.Topics = append(r.Topics, c.World.newTopicRequest(TopicPlan{Name: name, Partitions: 1}))
 	c.Request(c.RandomNode(), r)
 }
 
@@ -143,11 +141,13 @@ func (c *Client) newDeleteRecordsRequest(p Partition, to int64) *kmsg.DeleteReco
 
 // upgradeFeatureLevel raises the cluster feature level. A cluster that bootstraps while an initial
 // member is unreachable starts at the lowest level and rejects newer features.
-func (c *Client) upgradeFeatureLevel() {
+func (c *Client) upgradeFeatureLevel() { c.requestFeatureLevel(metadata.LevelExtended) }
+
+func (c *Client) requestFeatureLevel(level int16) {
 	r := kmsg.NewPtrUpdateFeaturesRequest()
 	r.Version, r.TimeoutMillis = 1, 5000
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = metadata.ClusterVersion, metadata.LevelExtended, 1
+	u.Feature, u.MaxVersionLevel, u.UpgradeType = metadata.ClusterVersion, level, 1
 	r.FeatureUpdates = append(r.FeatureUpdates, u)
 	c.Request(c.RandomNode(), r)
 }

@@ -72,6 +72,10 @@ func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetchParams) (Fetch
 		epoch:            -1,
 		preferredReplica: metadata.NodeID(got.PreferredReadReplica),
 	}
+	if got.ErrorCode == kerr.OffsetOutOfRange.Code && got.LogStartOffset <= offset && offset < got.HighWatermark {
+		c.World.ReportViolation(world.Retriable, "%s-%d: retained offset %d was reported as out of range",
+			p.Topic, p.Number, offset)
+	}
 	if d := got.DivergingEpoch; d.Epoch >= 0 {
 		c.World.ReportViolation(world.NoDataLoss,
 			"%s-%d: divergence at epoch %d, offset %d reported to a consumer at offset %d, epoch %d",

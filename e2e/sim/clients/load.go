@@ -24,6 +24,9 @@ type Load struct {
 	Replicas      int         // replication factor of created topics
 	transactional bool        // the workload includes transactions
 	OffsetsExpire bool        // committed offsets expire after offsetRetention
+	// TopicDefaults are added to the settings of uncompacted topics. They may require the latest
+	// feature level.
+	TopicDefaults map[string]string
 
 	connections     []*connection
 	connectionCount uint64 // total connections opened

@@ -250,6 +250,7 @@ func (c *Client) finalOffset(group string) int64 {
 		if at, ok := c.stableOffset(group); ok {
 			return at
 		}
-		c.SleepUpTo(time.Second)
+		// Many attempts select an unused node ID, and all groups share one deadline.
+		c.SleepUpTo(50 * time.Millisecond)
 	}
 }

@@ -85,19 +85,21 @@ func (s *shareConsumer) heartbeat() bool {
 	return len(s.assignment) > 0
 }
 
-// poll acquires records from a random assigned partition and acknowledges them.
-func (s *shareConsumer) poll() {
+// poll acquires records from a random assigned partition and acknowledges them. It returns the
+// number of records.
+func (s *shareConsumer) poll() int {
 	all := s.assignment[s.TopicIDs[jobsTopic]]
 	if len(all) == 0 {
 		s.RefreshMetadata()
-		return
+		return 0
 	}
 	p := Partition{jobsTopic, all[s.World.RandIntN(len(all))]}
 	maxRecords := 1 + s.World.RandIntN(6)
 	if s.acceptAll {
 		maxRecords = 1000
 	}
-	if got := s.fetch(p, maxRecords); len(got) > 0 {
+	got := s.fetch(p, maxRecords)
+	if len(got) > 0 {
 		if !s.acceptAll {
 			s.SleepUpTo(s.World.ThinkTime())
 		}
@@ -105,6 +107,7 @@ func (s *shareConsumer) poll() {
 			s.acknowledge(Partition{jobsTopic, n}, got)
 		}
 	}
+	return len(got)
 }
 
 // fetch acquires records from a partition using the leader's share session.

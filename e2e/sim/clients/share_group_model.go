@@ -194,8 +194,9 @@ func (w *Load) CheckShareGroup() {
 		w.Spawn("last", func(c *Client) {
 			s := &shareConsumer{Client: c, id: c.name, session: make(map[metadata.NodeID]int32), acceptAll: true}
 			for reason = s.describeUnprocessed(); reason != ""; reason = s.describeUnprocessed() {
-				if s.heartbeat() {
-					s.poll()
+				// Drain the backlog before the next check. A remote fetch returns only one segment.
+				for more := true; more; {
+					more = s.heartbeat() && s.poll() > 0
 				}
 				c.SleepUpTo(time.Second)
 			}

@@ -1,10 +1,13 @@
 package clients
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // TopicPlan describes a topic that exists for the entire run.
@@ -91,6 +94,9 @@ func (w *Load) CreateTopics(c *Client) {
 			w.Tracef(w.Clients, "topics created")
 			return
 		}
+		if w.TopicDefaults != nil {
+			c.requestFeatureLevel(metadata.Features[metadata.ClusterVersion].Max)
+		}
 		c.SleepUpTo(300 * time.Millisecond)
 	}
 }
@@ -108,9 +114,14 @@ func (w *Load) allTopicsExist(c *Client) bool {
 func (w *Load) newTopicRequest(plan TopicPlan) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = plan.Name, plan.Partitions, int16(w.Replicas)
-	for _, name := range SortedKeys(plan.Configs) {
+	configs := make(map[string]string)
+	if !plan.Compacted {
+		maps.Copy(configs, w.TopicDefaults)
+	}
+	maps.Copy(configs, plan.Configs)
+	for _, name := range SortedKeys(configs) {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = name, kmsg.StringPtr(plan.Configs[name])
+		c.Name, c.Value = name, kmsg.StringPtr(configs[name])
 		t.Configs = append(t.Configs, c)
 	}
 	return t

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,6 +38,8 @@ type txnClient struct {
 	commitMayApply bool                // a broker may have received the commit request
 	// needsNewEpoch is set if a delayed request could be attributed to the next transaction.
 	needsNewEpoch bool
+	// topicIDs contains the IDs that each topic had during this identity's writes.
+	topicIDs map[string][]metadata.TopicID
 }
 
 // producerIdentity is a producer ID and epoch.
@@ -98,6 +101,7 @@ func (t *txnClient) initProducer() bool {
 func (t *txnClient) setIdentity(identity producerIdentity) {
 	if identity != t.producerIdentity || t.next == nil {
 		t.producerIdentity, t.next = identity, make(map[Partition]int32)
+		t.topicIDs = make(map[string][]metadata.TopicID)
 	}
 	w, me := t.World, fmt.Sprintf("%s session %d", t.name, t.session)
 	if other, known := w.identityOwners[identity]; known && other != me {
@@ -263,12 +267,32 @@ func (t *txnClient) write(p Partition, value string) bool {
 			}
 			t.added[p] = true
 		}
+		t.recordTopicIDs(p.Topic)
 		code, ok := t.produce(p, b)
+		t.recordTopicIDs(p.Topic)
 		if ok && code == 0 {
 			t.next[p]++
 		}
+		if code == kerr.OutOfOrderSequenceNumber.Code && b.BaseSequence() > 0 && len(t.topicIDs[p.Topic]) > 1 {
+			// A recreated topic expects sequence 0. Like the Java producer, abort and bump the
+			// epoch.
+			code = kerr.TransactionAbortable.Code
+		}
 		return code, ok
 	}, "Produce")
+}
+
+// recordTopicIDs records the topic's ID on every running node. Several IDs show that the topic was
+// recreated.
+func (t *txnClient) recordTopicIDs(name string) {
+	for _, m := range t.World.RunningMachines() {
+		if m.Process.Node == nil {
+			continue
+		}
+		if topic := m.Process.Node.Image().Topics[name]; topic != nil && !slices.Contains(t.topicIDs[name], topic.ID) {
+			t.topicIDs[name] = append(t.topicIDs[name], topic.ID)
+		}
+	}
 }
 
 // retry calls do until it succeeds. It returns false after a non-retriable error or a random

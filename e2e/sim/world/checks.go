@@ -214,6 +214,7 @@ func (w *World) checkAfterBatch(m *mailbox) {
 	m.observed.view, m.observed.previous = v, before
 	w.HashUint64(uint64(v.Epoch)<<32 | uint64(v.HighWatermark))
 	w.checkView(m.process, v, before)
+	w.checkRemoteLog(m.process, v)
 	w.checkCommittedEntries(m, v)
 	if v.RaftGroup == metadata.MetaRaftGroup {
 		w.checkImage(m.process)

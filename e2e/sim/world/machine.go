@@ -1,6 +1,7 @@
 package world
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Machine is a simulated host with a disk and at most one running process.
@@ -83,6 +85,7 @@ func (w *World) nodeEnv(p *Process) node.Env {
 			return p.writer
 		},
 		ProbeDisk: p.probeDisk,
+		Bucket:    func(context.Context, string) (objstore.Bucket, error) { return bucketClient{p}, nil },
 		Host:      func(actors.Options) node.Host { return simHost{p} },
 		Transport: func(transport.Options) (transport.Transport, error) {
 			p.transport = &simTransport{p: p, peers: make(map[metadata.NodeID]*peerConn)}

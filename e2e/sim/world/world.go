@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Options configures a simulation. Equal options produce identical runs.
@@ -62,6 +63,7 @@ type World struct {
 	Machines           map[metadata.NodeID]*Machine
 	NodeIDs            []metadata.NodeID // all added machines, including retired machines
 	Network            *network
+	Bucket             *Bucket
 	Clients            *Process // runs all clients and never crashes
 	Checks             *invariantState
 	Healed             bool
@@ -85,6 +87,7 @@ func New(o Options, settings map[string]string, lateResponseOneIn int) *World {
 		Hash:              14695981039346656037,
 		Machines:          make(map[metadata.NodeID]*Machine),
 		Network:           newNetwork(),
+		Bucket:            &Bucket{Memory: objstore.NewMemory()},
 		Checks:            newInvariantState(),
 	}
 	if w.OneIn(3) {

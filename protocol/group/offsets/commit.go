@@ -34,6 +34,8 @@ type committedOffset struct {
 	// sequence orders offset records by log position. The higher sequence wins, regardless of the
 	// order in which transactions commit.
 	sequence int64
+	// mirrorVersion is the MirroredGroup.Version of an offset that a mirror wrote, and otherwise 0.
+	mirrorVersion uint64
 }
 
 // TopicLookup returns a topic's current ID and partition count. The count is 0 if the topic does

@@ -28,6 +28,9 @@ func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Rec
 	v := kmsg.NewOffsetCommitValue()
 	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.TopicID =
 		offsetValueVersion, o.offset, o.leaderEpoch, o.metadata, o.commitTime, o.topicID
+	if o.mirrorVersion != 0 {
+		v.UnknownTags.Set(mirrorVersionTag, binary.BigEndian.AppendUint64(nil, o.mirrorVersion))
+	}
 	if o.expireTime != 0 {
 		v.UnknownTags.Set(expireTimeTag, binary.BigEndian.AppendUint64(nil, uint64(o.expireTime)))
 	}
@@ -93,6 +96,7 @@ func (c *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 	}
 	change.offset = committedOffset{
 		v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, decodeExpireTime(&v), v.TopicID, false, 0,
+		decodeMirrorVersion(&v),
 	}
 	return change, nil
 }

@@ -48,6 +48,29 @@ func (c *Service) updateInitializedTopics(
 	case !g.IsEmpty():
 		return kerr.NonEmptyGroup
 	}
+	return g.writeInitializedTopics(added, deleted)
+}
+
+// RestoreTopic records that a group consumes a topic that is being restored from a backup. It
+// creates the group if necessary, and the group may have members. The caller must wait for the
+// write with AfterCommit.
+func (c *Service) RestoreTopic(now int64, id string, t InitializedTopic) *kerr.Error {
+	defer c.manager.FinishRequest(id)
+	g, err := c.getOrCreateGroup(now, id, true)
+	if err != nil {
+		return err.Kafka
+	}
+	if t.FirstAdded > 0 && int(t.FirstAdded) < len(t.Partitions) {
+		// Record the original partitions first, so that the remaining partitions count as added.
+		original := InitializedTopic{ID: t.ID, Name: t.Name, Partitions: t.Partitions[:t.FirstAdded]}
+		if err := g.writeInitializedTopics([]InitializedTopic{original}, nil); err != nil {
+			return err
+		}
+	}
+	return g.writeInitializedTopics([]InitializedTopic{t}, nil)
+}
+
+func (g *group) writeInitializedTopics(added []InitializedTopic, deleted [][16]byte) *kerr.Error {
 	next := slices.DeleteFunc(slices.Clone(g.initialized), func(t InitializedTopic) bool {
 		return slices.Contains(deleted, t.ID) ||
 			slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID })

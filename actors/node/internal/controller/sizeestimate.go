@@ -17,6 +17,9 @@ const (
 	partitionBytes     = 256
 	replicaBytes       = 112
 	initialMemberBytes = 16
+	mirrorLinkBytes    = 200 // includes the mirror name
+	cutoverBytes       = 128
+	offsetBytes        = 21
 )
 
 // chargeImageChanges adds the estimated size of after minus that of before to the owners' usage, in bytes. It skips
@@ -26,6 +29,13 @@ func chargeImageChanges(usage *fairshare.Usage, before, after *metadata.Image) {
 	isSameTopic := func(a, b *metadata.Topic) bool { return a == b }
 	forEachChange(before.Topics, after.Topics, isSameTopic, func(name string, t *metadata.Topic, sign int) {
 		charge(t.Owner, sign*topicSize(name, t.Configs))
+		if t.Mirror != nil {
+			charge(t.Owner, sign*(mirrorLinkBytes+len(t.Mirror.Shared)*offsetBytes))
+		}
+		if t.Cutover != nil {
+			charge(t.Owner, sign*cutoverBytes)
+		}
+		charge(t.Owner, sign*2*len(t.RestoredFrom)) // includes the field names
 		for i, p := range t.Partitions {
 			charge(t.PartitionOwner(i), sign*partitionSize(name, len(p.InitialReplicas), len(p.Replicas)+len(p.Leaving)))
 		}

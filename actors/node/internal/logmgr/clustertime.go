@@ -82,6 +82,10 @@ func (u *Manager) refreshClusterTime() clusterTime {
 	return a
 }
 
+// MeasureClusterTime returns the cluster time in Unix milliseconds, or 0 if no majority responds.
+// It blocks.
+func (u *Manager) MeasureClusterTime() int64 { return u.refreshClusterTime().ms }
+
 // ToClusterTime converts a local Unix millisecond time using the last measured offset. ok is false
 // if the offset is unknown. It does not block.
 func (u *Manager) ToClusterTime(now int64) (ms int64, ok bool) {

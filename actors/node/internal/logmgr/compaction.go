@@ -102,7 +102,7 @@ func (c *compactionWorker) compactPartition(
 		Done:   func(got replica.MaintenanceResult) { t = got; close(done) },
 	})
 	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 || t.Err != nil || !t.CompactionDue ||
-		c.stillLacksSpace(ref, t.Compaction) {
+		c.stillLacksSpace(ref, t.Compaction) || c.BackupPending != nil && c.BackupPending(ref.RaftGroup) {
 		return
 	}
 	if c.MaxCompactionKeys > 0 {

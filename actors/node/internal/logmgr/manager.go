@@ -17,6 +17,10 @@ type Replicas interface {
 
 // Options holds the dependencies of a Manager.
 type Options struct {
+	// BackupPending, if set, reports whether compaction should wait for a backup to read the
+	// partition.
+	BackupPending func(storage.RaftGroupID) bool
+
 	Replicas          Replicas
 	Space             *SpaceMonitor
 	Disk              storage.Store // the underlying store

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Options configures a Node.
@@ -37,7 +38,8 @@ type Node struct {
 	ID        metadata.NodeID
 	Log       *slog.Logger
 	Transport transport.Transport
-	StartTime time.Time // periodic tasks are aligned to this time
+	Bucket    objstore.Bucket // applies deadlines and counts requests; nil without an object store
+	StartTime time.Time       // periodic tasks are aligned to this time
 	// InitialMembers are the configured initial members of the cluster. The map is read-only.
 	InitialMembers map[metadata.NodeID]transport.Address
 	// Context is canceled and Stopping is closed when shutdown begins.

@@ -25,6 +25,7 @@ type fakeSpace struct {
 
 func (d *fakeSpace) LocalLevel() diskspace.Level        { return d.local }
 func (d *fakeSpace) IsPeerFull(id metadata.NodeID) bool { return slices.Contains(d.full, id) }
+func (d *fakeSpace) IsLow(id metadata.NodeID) bool      { return d.IsPeerFull(id) }
 func (d *fakeSpace) HasSpace() bool                     { return d.local == diskspace.Ample }
 
 // countingTransport counts chunk requests.

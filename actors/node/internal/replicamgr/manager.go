@@ -43,6 +43,7 @@ type Coordinators interface {
 type SpaceMonitor interface {
 	LocalLevel() diskspace.Level
 	IsPeerFull(metadata.NodeID) bool
+	IsLow(metadata.NodeID) bool
 	HasSpace() bool
 }
 
@@ -123,6 +124,7 @@ func New(nodeCtx *nodectx.Node, r *Replicas, o Options) (*Manager, error) {
 // RegisterRPCs registers the replica manager's RPC handlers.
 func (mgr *Manager) RegisterRPCs(t *rpc.Registry) {
 	durableMembershipRPC.Handle(t, mgr.handleDurableMembership)
+	obsoleteRPC.Handle(t, mgr.handleObsolete)
 	SurvivorsRPC.HandleInGoroutine(t, mgr.handleSurvivors)
 	MetaLostRPC.HandleInGoroutine(t, mgr.handleMetaLost)
 	forceRPC.HandleAsync(t, mgr.handleForce)

@@ -21,7 +21,9 @@ func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica
 	if o.Limits.CheckpointBytes == 0 {
 		o.Limits.CheckpointBytes = checkpointBytes(mgr.AssignedCount())
 	}
-	o.State, o.Store, o.Node, o.HasDiskSpace = state, mgr.Store(), replicaHost{mgr}, mgr.Space.HasSpace
+	o.State, o.Store, o.Node = state, mgr.Store(), replicaHost{mgr}
+	raftGroup := state.RaftGroup
+	o.HasDiskSpace = func() bool { return mgr.hasSpaceForRecords(raftGroup) }
 	o.Now = func() int64 { return mgr.nodeCtx.Now().UnixMilli() }
 	return o
 }

@@ -146,7 +146,7 @@ const (
 	maxReplaceBackoff    = 10 * time.Minute // after repeated rejections
 )
 
-// ReplaceLost requests replacements for lost replicas until the node stops.
+// ReplaceLost requests replacements for lost and obsolete replicas until the node stops.
 func (mgr *Manager) ReplaceLost() {
 	for {
 		wait := minReplaceBackoff
@@ -155,6 +155,7 @@ func (mgr *Manager) ReplaceLost() {
 				wait = replaceRetryInterval
 			}
 		}
+		mgr.replaceObsolete()
 		if mgr.nodeCtx.Wait(wait, mgr.lost.added, mgr.nodeCtx.Stopping) == 1 {
 			return
 		}

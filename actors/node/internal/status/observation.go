@@ -10,6 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
@@ -40,12 +42,15 @@ type Observation struct {
 
 	RejectedPeerConns uint64 // peer connections that failed authentication
 
+	Backups backupmgr.Stats
+
 	GroupBytes       int64 // estimated memory used by groups
 	GroupsUnreadable int64 // records that could not be read when groups were loaded
 
 	Transactions txnmgr.Stats         // coordinated here
 	DeadLetters  deadletter.Stats     // dead-letter records for locally led partitions
 	Shares       sharepartition.Stats // locally led share-partitions
+	Mirrors      []mirror.Stats       // locally led mirror partitions
 
 	ClientMetrics clientmetrics.Stats // KIP-714 telemetry received by this node
 
@@ -57,6 +62,7 @@ type Observation struct {
 	Store             storage.Usage
 	QuarantinedStores []storage.QuarantinedStore // corrupt stores retained on disk
 	Scrub             logmgr.ScrubStats
+	Tiering           TieringStats
 }
 
 // ReplicaStats describes one local replica.
@@ -98,6 +104,7 @@ func (o *Observer) observe() *Observation {
 		Status:            o.Status(),
 		Version:           o.Version,
 		Image:             o.nodeCtx.Image(),
+		Backups:           o.Backups(),
 		Meters:            o.Meters,
 		Stages:            o.Stages,
 		Store:             o.Disk.Usage(),
@@ -108,6 +115,7 @@ func (o *Observer) observe() *Observation {
 		RejectedPeerConns: o.nodeCtx.Transport.RejectedConnections(),
 	}
 	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
+	obs.Tiering = o.tieringStats()
 	obs.DeadLetters = o.DeadLetterStats()
 	obs.Quotas = o.Quotas.TopUsage(MaxQuotaClients)
 	obs.ClientMetrics = o.ClientMetrics.Stats()

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
@@ -94,6 +95,7 @@ func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Obse
 		Space:           b,
 		LogMgr:          b,
 		Writer:          b,
+		Backups:         func() backupmgr.Stats { return backupmgr.Stats{} },
 		Server:          b,
 		Groups:          groups,
 		Transactions:    slowTxnManager{},

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
@@ -84,6 +85,7 @@ type Options struct {
 	Replicas   Replicas
 	Space      SpaceMonitor
 	LogMgr     LogManager
+	Backups    func() backupmgr.Stats
 	Writer     GroupCommitWriter
 	Server     Server // may be set later, before any task starts
 	Groups     *coordinator.Host[*group.Coordinator]
@@ -91,6 +93,7 @@ type Options struct {
 	Transactions    TxnManager
 	DeadLetterStats func() deadletter.Stats
 	Shares          func(context.Context) sharepartition.Stats
+	Tiering         func() TieringStats // may be nil
 	Quotas          *quota.Manager
 	// ClientMetrics tracks the clients that push telemetry.
 	ClientMetrics *clientmetrics.Manager

@@ -98,7 +98,8 @@ func (o *Observer) WatchStalls() {
 	})
 }
 
-// activeWaits returns the replicas without an established leader, and any slow group commit.
+// activeWaits returns the replicas without an established leader, any slow group commit and failing
+// uploads.
 func (o *Observer) activeWaits() (found []activeWait) {
 	image := o.nodeCtx.Image()
 	o.Replicas.Each(func(r *replica.Ref) {
@@ -123,7 +124,7 @@ func (o *Observer) activeWaits() (found []activeWait) {
 	if o.Writer.CommitElapsed() > stallCheckInterval {
 		found = append(found, activeWait{phase: health.Syncing, detail: "a group commit is waiting for the disk"})
 	}
-	return found
+	return append(found, o.tieringWaits()...)
 }
 
 // describeMissingQuorum describes the unavailable voters of a partition, or returns "" if a
@@ -180,6 +181,9 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 
 // nodeConditions reports whether this node is impaired, out of disk space or fenced.
 func (o *Observer) nodeConditions() (all []health.Stall) {
+	if s := o.Backups(); s.Enabled && s.Error != "" {
+		all = append(all, health.Stall{Phase: health.BackupFailed, MS: s.AgeMS, Detail: s.Error})
+	}
 	if cause := o.nodeCtx.Impairment(); cause != "" {
 		all = append(all, health.Stall{Phase: health.Impaired, Detail: cause})
 	}

@@ -28,13 +28,13 @@ func Peek(
 	return read.Records, next, read.Err
 }
 
-// fetchPartition sends a non-blocking Fetch request to the partition leader. The first batch is
-// returned in full even if it exceeds maxBytes.
+// fetchPartition sends a Fetch request to the partition leader, which waits for the object store
+// but not for new records. The first batch is returned in full even if it exceeds maxBytes.
 func fetchPartition(
 	ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64, maxBytes int32,
 ) (*kmsg.FetchResponseTopicPartition, error) {
 	request := kmsg.NewPtrFetchRequest()
-	request.MaxBytes, request.MaxWaitMillis = 1<<20, 0
+	request.MaxBytes, request.MaxWaitMillis = 1<<20, 5000
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic, topic.TopicID = p.Topic, id
 	partition := kmsg.NewFetchRequestTopicPartition()

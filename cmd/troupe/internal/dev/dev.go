@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Options configures a development cluster.
@@ -47,11 +48,12 @@ type Options struct {
 
 // Node is the configuration of one node.
 type Node struct {
-	ID    int
-	Port  int // Kafka port; the control, HTTP and bulk ports follow it
-	Dir   string
-	Peers string
-	Set   []string
+	ID     int
+	Port   int // Kafka port; the control, HTTP and bulk ports follow it
+	Dir    string
+	Peers  string
+	Bucket string // URL of the object store that all nodes share
+	Set    []string
 
 	Memory       int64
 	Release      string
@@ -88,7 +90,8 @@ func (n Node) ServerArgs() []string {
 	if n.Memory > 0 {
 		args = append(args, fmt.Sprintf("--memory=%d", n.Memory))
 	}
-	for _, s := range append(slices.DeleteFunc(slices.Clone(devDefaults), inEnvironment), n.Set...) {
+	defaults := append(slices.Clone(devDefaults), "object.store.url="+n.Bucket)
+	for _, s := range append(slices.DeleteFunc(defaults, inEnvironment), n.Set...) {
 		args = append(args, "--set="+s)
 	}
 	return args
@@ -98,7 +101,7 @@ func (n Node) ServerArgs() []string {
 // environment variables override them.
 var devDefaults = []string{
 	"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0",
-	"replication.factor.clamp.enable=true",
+	"replication.factor.clamp.enable=true", "remote.log.manager.task.interval.ms=1000",
 	// The default of 5% would reserve tens of gigabytes on a laptop.
 	"disk.free.min.percent=0",
 }
@@ -111,6 +114,15 @@ func inEnvironment(setting string) bool {
 	return ok
 }
 
+// bucketURL returns the default object store, or "" if the working directory is unknown.
+func (o *Options) bucketURL() string {
+	dir, err := filepath.Abs(filepath.Join(o.Dir, "bucket"))
+	if err != nil {
+		return ""
+	}
+	return objstore.FileURL(dir)
+}
+
 // nodeConfigs assigns each node its ID, ports, directory and settings.
 func (o *Options) nodeConfigs() []Node {
 	var peers []string
@@ -121,6 +133,7 @@ func (o *Options) nodeConfigs() []Node {
 			ID:      i + 1,
 			Port:    port,
 			Dir:     filepath.Join(o.Dir, fmt.Sprintf("node-%d", i+1)),
+			Bucket:  o.bucketURL(),
 			Set:     o.Set,
 			Memory:  o.Memory,
 			Release: o.Release,

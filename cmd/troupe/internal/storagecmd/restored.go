@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 
@@ -29,7 +30,7 @@ func MarkRestored(dir string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	n, err := storage.MarkRestored(s)
+	n, err := storage.MarkRestored(s, rand.Uint64())
 	if err := errors.Join(err, fatalErr, s.Close()); err != nil {
 		return err
 	}

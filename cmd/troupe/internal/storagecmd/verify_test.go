@@ -132,17 +132,19 @@ func TestVerifyOnline(t *testing.T) {
 	}
 }
 
+func openStore(t *testing.T, dir string) *badger.Store {
+	t.Helper()
+	s, err := badger.Open(badger.Options{Dir: filepath.Join(dir, "store"), Fatal: func(err error) { t.Error(err) }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 // MarkRestored reinstates an incarnation that the node had already abandoned.
 func TestMarkRestoredRecoversIncarnation(t *testing.T) {
 	dir := newDataDir(t)
-	open := func() *badger.Store {
-		s, err := badger.Open(badger.Options{Dir: filepath.Join(dir, "store"), Fatal: func(err error) { t.Error(err) }})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return s
-	}
-	s := open()
+	s := openStore(t, dir)
 	initialMembers := map[store.NodeID]uint64{1: 10, 2: 20}
 	abandoned := store.Node{
 		NodeID:                  2,
@@ -159,7 +161,7 @@ func TestMarkRestoredRecoversIncarnation(t *testing.T) {
 	if err := MarkRestored(dir, &out); err != nil || !strings.Contains(out.String(), "node 2") {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	s = open()
+	s = openStore(t, dir)
 	n, err := s.Node()
 	states, failed := s.Replicas()
 	if err := errors.Join(err, failed, s.Close()); err != nil {
@@ -180,5 +182,26 @@ func TestMarkRestoredRecoversIncarnation(t *testing.T) {
 	}
 	if err := MarkRestored(t.TempDir(), &out); err == nil {
 		t.Error("MarkRestored accepted an empty directory")
+	}
+}
+
+func TestMarkRestoredVariesTermBetweenRestores(t *testing.T) {
+	terms := make(map[uint64]bool)
+	for range 4 { // Two restores can choose the same term by chance.
+		dir := newDataDir(t)
+		s := openStore(t, dir)
+		err := errors.Join(s.WriteNode(store.Node{NodeID: 1}), s.Close(), MarkRestored(dir, io.Discard))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s = openStore(t, dir)
+		states, err := s.Replicas()
+		if err := errors.Join(err, s.Close()); err != nil {
+			t.Fatal(err)
+		}
+		terms[states[0].Term] = true
+	}
+	if len(terms) == 1 {
+		t.Errorf("all restores of the same data reached one term: %v", terms)
 	}
 }

@@ -24,7 +24,8 @@ public class ExactlyOnce {
     public static void main(String[] args) {
         switch (args[0]) {
             case "copy" -> copy(args[1], args[2], args[3], args[4], args[5]);
-            case "words" -> words(args[1], args[2], args[3], args[4], args[5], args[6]);
+            case "words" -> words(args[1], args[2], args[3], args[4], args[5], args[6],
+                Arrays.copyOfRange(args, 7, args.length));
             default -> throw new IllegalArgumentException(args[0]);
         }
     }
@@ -60,7 +61,8 @@ public class ExactlyOnce {
     }
 
     /** Counts words with Kafka Streams and emits the updated count for every occurrence. */
-    static void words(String brokers, String id, String in, String out, String state, String protocol) {
+    static void words(String brokers, String id, String in, String out, String state, String protocol,
+                      String[] settings) {
         var config = new Properties();
         config.put(StreamsConfig.APPLICATION_ID_CONFIG, id);
         config.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, brokers);
@@ -74,6 +76,10 @@ public class ExactlyOnce {
             config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000);
         }
         config.put(StreamsConfig.consumerPrefix("auto.offset.reset"), "earliest");
+        for (String setting : settings) {
+            String[] pair = setting.split("=", 2);
+            config.put(pair[0], pair[1]);
+        }
         var builder = new StreamsBuilder();
         builder.<String, String>stream(in).flatMapValues(line -> Arrays.asList(line.split(" "))).groupBy((key, word) -> word).count()
             .toStream().mapValues(n -> Long.toString(n)).to(out, Produced.with(Serdes.String(), Serdes.String()));

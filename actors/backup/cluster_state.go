@@ -1,0 +1,102 @@
+package backup
+
+import (
+	"cmp"
+	"crypto/rand"
+	"maps"
+	"slices"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// ClusterState is the metadata in a restore point that belongs to no topic. Credentials must never
+// be displayed.
+type ClusterState struct {
+	ACLs           []metadata.ACL               `json:"acls,omitempty"`
+	Quotas         []metadata.Quota             `json:"quotas,omitempty"`
+	Credentials    []metadata.Credential        `json:"credentials,omitempty"`
+	GroupConfigs   map[string]map[string]string `json:"group_configs,omitempty"`
+	NextProducerID int64                        `json:"next_producer_id"`
+}
+
+func clusterStateOf(image *metadata.Image) ClusterState {
+	return ClusterState{
+		ACLs: image.ACLs.All(), Quotas: image.Quotas.All(), GroupConfigs: image.GroupConfigs,
+		NextProducerID: image.NextProducerID,
+		Credentials: slices.SortedFunc(maps.Values(image.Credentials), func(a, b metadata.Credential) int {
+			return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
+		}),
+	}
+}
+
+// missingFrom returns the entries that image lacks. An existing user receives no credential, even
+// for another mechanism, because that would reactivate an old password.
+func (s ClusterState) missingFrom(image *metadata.Image) ClusterState {
+	acls, users, quotas := map[metadata.ACL]bool{}, map[string]bool{}, map[metadata.QuotaEntity]bool{}
+	for _, a := range image.ACLs.All() {
+		acls[a] = true
+	}
+	for key := range image.Credentials {
+		users[key.User] = true
+	}
+	for _, q := range image.Quotas.All() {
+		quotas[q.Entity] = true
+	}
+	s.ACLs = slices.DeleteFunc(slices.Clone(s.ACLs), func(a metadata.ACL) bool { return acls[a] })
+	s.Quotas = slices.DeleteFunc(slices.Clone(s.Quotas), func(q metadata.Quota) bool { return quotas[q.Entity] })
+	s.Credentials = slices.DeleteFunc(slices.Clone(s.Credentials), func(c metadata.Credential) bool {
+		return users[c.User]
+	})
+	s.GroupConfigs = maps.Clone(s.GroupConfigs)
+	maps.DeleteFunc(s.GroupConfigs, func(id string, _ map[string]string) bool { return image.GroupConfigs[id] != nil })
+	return s
+}
+
+const (
+	entriesPerCommand = 250
+	// producerIDGap exceeds the number of producer IDs that the source can have allocated after the
+	// point.
+	producerIDGap = 1 << 32
+)
+
+// commands returns the metadata commands that add the missing entries to image.
+func (s ClusterState) commands(image *metadata.Image) (all []metadata.Command) {
+	s = s.missingFrom(image)
+	if n := s.NextProducerID + producerIDGap - image.NextProducerID; n > 0 {
+		all = append(all, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: n}})
+	}
+	// Deny sorts before allow, so an interrupted restore never leaves an allow rule without its
+	// exceptions.
+	slices.SortStableFunc(s.ACLs, func(a, b metadata.ACL) int { return cmp.Compare(a.Permission, b.Permission) })
+	for acls := range slices.Chunk(s.ACLs, entriesPerCommand) {
+		all = append(all, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}})
+	}
+	for quotas := range slices.Chunk(s.Quotas, entriesPerCommand) {
+		c := new(metadata.AlterClientQuotas)
+		for _, q := range quotas {
+			c.Entries = append(c.Entries, metadata.QuotaChange{Entity: q.Entity, Set: pointersTo(q.Limits)})
+		}
+		all = append(all, metadata.Command{AlterClientQuotas: c})
+	}
+	for rest := s.Credentials; len(rest) > 0; {
+		n := min(len(rest), entriesPerCommand)
+		for n < len(rest) && rest[n].User == rest[n-1].User { // A resumed restore skips existing users.
+			n++
+		}
+		c := &metadata.AlterCredentials{Set: rest[:n], Secret: []byte(rand.Text())}
+		all, rest = append(all, metadata.Command{AlterCredentials: c}), rest[n:]
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.GroupConfigs)) {
+		c := &metadata.AlterGroup{Group: id, Set: pointersTo(s.GroupConfigs[id])}
+		all = append(all, metadata.Command{AlterGroup: c})
+	}
+	return all
+}
+
+func pointersTo[V any](values map[string]V) map[string]*V {
+	pointers := make(map[string]*V, len(values))
+	for name, v := range values {
+		pointers[name] = &v
+	}
+	return pointers
+}

@@ -1,0 +1,18 @@
+// Package backup creates, expires, verifies and restores transactionally consistent restore points
+// (ADRs 89 and 90).
+//
+// A Point lists the topics of a cluster and the segments of their logs up to a consistent cut. A
+// Writer creates points through a Source, and a Restorer applies them through a Target. Package
+// backupmgr implements both interfaces with RPCs. All durable backup state is in the bucket, in the
+// format of docs/reference/backup-format.md.
+//
+// # Invariants
+//
+//   - A point contains either all commit markers of a transaction or none.
+//   - A point is written after all objects that it references.
+//   - A point references only backup objects of its predecessor and objects with its own sequence
+//     number.
+//   - A cluster writes and deletes only keys that contain its own cluster ID.
+//   - A restore writes only to topics that a restore of the same point created and has not
+//     finished.
+package backup

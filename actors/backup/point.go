@@ -1,0 +1,222 @@
+package backup
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+const (
+	formatVersion = 1
+	maxPointBytes = 128 << 20 // uncompressed
+	idTimeLayout  = "20060102T150405Z"
+)
+
+// PointInfo identifies a restore point. It can be derived from the object key.
+type PointInfo struct {
+	ClusterID string `json:"cluster_id"`
+	ID        string `json:"id"`
+	// Sequence is one more than that of the preceding point. A deposed leader can create a
+	// duplicate.
+	Sequence uint64 `json:"sequence"`
+	Time     int64  `json:"time_ms"` // start of the cut in Unix milliseconds; listings round it down to seconds
+}
+
+// Point is a restore point.
+type Point struct {
+	Version int `json:"version"`
+	PointInfo
+	Topics []Topic `json:"topics"` // sorted by name; includes the logs of the group and share coordinators
+	ClusterState
+}
+
+// Topic is the backup of one topic.
+type Topic struct {
+	Name              string            `json:"name"`
+	ID                string            `json:"id"` // hexadecimal
+	Internal          bool              `json:"internal,omitempty"`
+	ReplicationFactor int               `json:"replication_factor"`
+	Configs           map[string]string `json:"configs,omitempty"`
+	// Inherited contains the values of inheritedSettings that Configs does not override.
+	Inherited  map[string]string `json:"inherited,omitempty"`
+	Partitions []Partition       `json:"partitions"`
+}
+
+// Partition is the backup of the offsets [Start, End) of one log.
+type Partition struct {
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+	// Tiered lists the segments that are shared with tiered storage. Segments covers the remaining
+	// offsets.
+	Tiered   remotelog.Manifest `json:"tiered,omitempty"`
+	Segments remotelog.Manifest `json:"segments,omitempty"`
+	// Compacted is the end of the log's compacted range, and LastEpoch is the leader epoch at the
+	// end of Segments. The next point reuses Segments only if both still match the log.
+	Compacted int64 `json:"compacted,omitempty"`
+	LastEpoch int32 `json:"last_epoch,omitempty"`
+}
+
+// copyStart returns the first offset that Segments must cover. Objects below it may have been
+// deleted.
+func (p *Partition) copyStart() int64 { return max(p.Start, p.Tiered.End()) }
+
+// copyEnd returns the first offset that is not backed up.
+func (p *Partition) copyEnd() int64 { return max(p.copyStart(), p.Segments.End()) }
+
+// covers reports whether m contains the offsets [from, to) without gaps.
+func covers(m remotelog.Manifest, from, to int64) bool {
+	for _, r := range m {
+		if r.Start > from || r.End <= from {
+			return false
+		}
+		from = r.End
+	}
+	return from == to
+}
+
+// Bytes returns an upper bound for the size of the topic's batches.
+func (t *Topic) Bytes() (n int64) {
+	for _, p := range t.Partitions {
+		n += p.Tiered.Bytes() + p.Segments.Bytes()
+	}
+	return n
+}
+
+func (t *Topic) topicID() (id metadata.TopicID) {
+	b, _ := hex.DecodeString(t.ID) // Point.validate rejects an invalid ID.
+	copy(id[:], b)
+	return id
+}
+
+// Topic returns the named topic, or nil if the point does not contain it.
+func (p *Point) Topic(name string) *Topic {
+	if i := slices.IndexFunc(p.Topics, func(t Topic) bool { return t.Name == name }); i >= 0 {
+		return &p.Topics[i]
+	}
+	return nil
+}
+
+func (p *Point) validate() error {
+	if p.Version != formatVersion {
+		return fmt.Errorf("unsupported format version %d: this build reads version %d", p.Version, formatVersion)
+	}
+	for _, t := range p.Topics {
+		if id := t.topicID(); hex.EncodeToString(id[:]) != t.ID || len(t.Partitions) == 0 {
+			return fmt.Errorf("topic %q has an invalid ID or no partitions", t.Name)
+		}
+		for i, log := range t.Partitions {
+			if !covers(log.Tiered, log.Start, log.copyStart()) || !covers(log.Segments, log.copyStart(), log.End) {
+				return fmt.Errorf("segments of %s-%d do not cover offsets [%d, %d)", t.Name, i, log.Start, log.End)
+			}
+		}
+	}
+	return nil
+}
+
+func (p *Point) encode() ([]byte, error) {
+	text, err := json.Marshal(p)
+	if err = errors.Join(err, p.validate()); err != nil {
+		return nil, fmt.Errorf("encode restore point: %w", err)
+	}
+	if len(text) > maxPointBytes {
+		return nil, fmt.Errorf("restore point has %d bytes, exceeding the maximum of %d: set backup.topics.exclude",
+			len(text), maxPointBytes)
+	}
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, err = w.Write(text)
+	err = errors.Join(err, w.Close())
+	return b.Bytes(), err
+}
+
+func decodePoint(object []byte) (*Point, error) {
+	r, err := gzip.NewReader(bytes.NewReader(object))
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.LimitReader(r, maxPointBytes+1)) // Reading to the end verifies the checksum.
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > maxPointBytes {
+		return nil, fmt.Errorf("content exceeds %d bytes", maxPointBytes)
+	}
+	p := new(Point)
+	if err := json.Unmarshal(text, p); err != nil {
+		return nil, err
+	}
+	return p, p.validate()
+}
+
+func newPointInfo(clusterID string, sequence uint64, now time.Time) PointInfo {
+	id := fmt.Sprintf("%010d-%s-%s", sequence, now.UTC().Format(idTimeLayout), newNonce()[:8])
+	return PointInfo{ClusterID: clusterID, ID: id, Sequence: sequence, Time: now.UnixMilli()}
+}
+
+var pointKeyPattern = regexp.MustCompile(`^([^/]+)/backup/points/((\d{10})-(\w+)-[0-9a-f]{8})\.json\.gz$`)
+
+func parsePointKey(key string) (_ PointInfo, ok bool) {
+	m := pointKeyPattern.FindStringSubmatch(key)
+	if m == nil {
+		return PointInfo{}, false
+	}
+	sequence, _ := strconv.ParseUint(m[3], 10, 64) // The pattern allows only ten digits.
+	at, err := time.Parse(idTimeLayout, m[4])
+	return PointInfo{ClusterID: m[1], ID: m[2], Sequence: sequence, Time: at.UnixMilli()}, err == nil
+}
+
+func (p PointInfo) key() string { return pointsDir(p.ClusterID) + p.ID + ".json.gz" }
+
+func pointsDir(clusterID string) string { return clusterID + "/backup/points/" }
+
+func dataDir(clusterID string) string { return clusterID + "/backup/data/" }
+
+func partitionDir(clusterID, topicID string, index int) string {
+	return fmt.Sprintf("%s%s/%d/", dataDir(clusterID), topicID, index)
+}
+
+// partitionsByDir indexes the point's partitions by key prefix.
+func (p *Point) partitionsByDir() map[string]Partition {
+	all := make(map[string]Partition)
+	for _, t := range p.Topics {
+		for i, log := range t.Partitions {
+			all[partitionDir(p.ClusterID, t.ID, i)] = log
+		}
+	}
+	return all
+}
+
+// newDataKey returns a unique key for an object that is uploaded for the point with the given
+// sequence number.
+func newDataKey(dir string, sequence uint64, start int64, extension string) string {
+	return fmt.Sprintf("%s%010d-%020d-%s.%s", dir, sequence, start, newNonce(), extension)
+}
+
+var dataKeyPattern = regexp.MustCompile(`^(.+/)(\d{10})-\d{20}-[0-9a-f]{16}\.(?:seg|man)$`)
+
+func parseDataKey(key string) (dir string, sequence uint64, ok bool) {
+	m := dataKeyPattern.FindStringSubmatch(key)
+	if m == nil {
+		return "", 0, false
+	}
+	sequence, err := strconv.ParseUint(m[2], 10, 64)
+	return m[1], sequence, err == nil
+}
+
+func newNonce() string {
+	var b [8]byte
+	rand.Read(b[:]) // never fails
+	return hex.EncodeToString(b[:])
+}

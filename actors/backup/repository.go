@@ -1,0 +1,168 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/storage/objstore"
+)
+
+// Repository reads the backups in a bucket. Errors about an object contain its key.
+type Repository struct{ Bucket objstore.Bucket }
+
+var clusterIDPattern = regexp.MustCompile(`^[\w-]{1,64}$`)
+
+// List returns a cluster's restore points, oldest first.
+func (r Repository) List(ctx context.Context, clusterID string) (points []PointInfo, _ error) {
+	if !clusterIDPattern.MatchString(clusterID) {
+		return nil, fmt.Errorf("invalid cluster ID %q", clusterID)
+	}
+	err := r.Bucket.List(ctx, pointsDir(clusterID), func(o objstore.Object) bool {
+		if p, ok := parsePointKey(o.Key); ok {
+			points = append(points, p)
+		}
+		return true
+	})
+	return points, err
+}
+
+// ListAll returns the restore points of all clusters, ordered by cluster ID and sequence number.
+func (r Repository) ListAll(ctx context.Context) ([]PointInfo, error) {
+	dirs, err := r.Bucket.ListDirs(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	all := []PointInfo{}
+	for _, dir := range dirs {
+		if id := strings.TrimSuffix(dir, "/"); clusterIDPattern.MatchString(id) {
+			points, err := r.List(ctx, id)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, points...)
+		}
+	}
+	return all, nil
+}
+
+// Load reads and validates a restore point.
+func (r Repository) Load(ctx context.Context, info PointInfo) (*Point, error) {
+	object, err := r.Bucket.Get(ctx, info.key(), 0, -1)
+	if err != nil {
+		return nil, err
+	}
+	p, err := decodePoint(object)
+	if err == nil && (p.key() != info.key() || p.Sequence != info.Sequence) {
+		err = fmt.Errorf("content belongs to restore point %s of cluster %s", p.ID, p.ClusterID)
+	}
+	if err != nil {
+		return nil, objstore.WrapError("decode", info.key(), fmt.Errorf("%w: %w", remotelog.ErrCorrupt, err))
+	}
+	return p, nil
+}
+
+// Selector selects the latest restore point that matches all nonzero fields.
+type Selector struct {
+	ClusterID string // required unless Point is set
+	Point     string
+	Before    time.Time
+	Topic     string // a topic that the point must contain
+}
+
+func (s Selector) allowsTime(ms int64) bool { return s.Before.IsZero() || ms <= s.Before.UnixMilli() }
+
+// Find loads the selected restore point. It fails on an unreadable candidate instead of using an
+// older point.
+func (r Repository) Find(ctx context.Context, s Selector) (_ *Point, err error) {
+	var points []PointInfo
+	if s.ClusterID == "" && s.Point != "" {
+		points, err = r.ListAll(ctx)
+	} else {
+		points, err = r.List(ctx, s.ClusterID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, info := range slices.Backward(points) {
+		if s.Point != "" && s.Point != info.ID || !s.allowsTime(info.Time) {
+			continue
+		}
+		p, err := r.Load(ctx, info)
+		if IsDataLoss(err) {
+			return nil, fmt.Errorf("%w; run `troupe backup list` and select another point with --point", err)
+		}
+		if err != nil || s.allowsTime(p.Time) && (s.Topic == "" || p.Topic(s.Topic) != nil) {
+			return p, err
+		}
+	}
+	return nil, fmt.Errorf("found no restore point with %s: run `troupe backup list`", s)
+}
+
+// String describes the criteria.
+func (s Selector) String() string {
+	var parts []string
+	for _, field := range [][2]string{{"cluster", s.ClusterID}, {"ID", s.Point}, {"topic", s.Topic}} {
+		if field[1] != "" {
+			parts = append(parts, fmt.Sprintf("%s %q", field[0], field[1]))
+		}
+	}
+	if !s.Before.IsZero() {
+		parts = append(parts, "a time before "+s.Before.Format(time.RFC3339))
+	}
+	return strings.Join(parts, " and ")
+}
+
+func (r Repository) loadPage(ctx context.Context, page remotelog.Ref) (remotelog.Manifest, error) {
+	object, err := r.Bucket.Get(ctx, page.Key, 0, -1)
+	if err != nil {
+		return nil, err
+	}
+	m, err := remotelog.ParsePage(page, object)
+	return m, objstore.WrapError("decode", page.Key, err)
+}
+
+// forEachSegment calls visit for each segment that ends after offset from, and returns the first
+// error.
+func (r Repository) forEachSegment(
+	ctx context.Context, m remotelog.Manifest, from int64, visit func(remotelog.Ref) error,
+) (visitErr error) {
+	load := func(page remotelog.Ref) (remotelog.Manifest, error) { return r.loadPage(ctx, page) }
+	if err := m.Walk(from, load, func(s remotelog.Ref) bool {
+		if visitErr = ctx.Err(); visitErr == nil {
+			visitErr = visit(s)
+		}
+		return visitErr == nil
+	}); err != nil {
+		return err
+	}
+	return visitErr
+}
+
+// ReadSegment downloads and verifies a segment. It returns the batches that end after offset from.
+func (r Repository) ReadSegment(ctx context.Context, s remotelog.Ref, from int64) ([]byte, error) {
+	object, err := r.Bucket.Get(ctx, s.Key, 0, -1)
+	if err != nil {
+		return nil, err
+	}
+	_, batches, err := remotelog.ParseSegment(object)
+	if err == nil {
+		_, err = remotelog.ParseIndex(s, object)
+	}
+	for b, rest, ok := batch.Next(batches); ok && err == nil; b, rest, ok = batch.Next(rest) {
+		if invalid := b.CheckStored(); invalid != nil {
+			err = fmt.Errorf("%w: %v", remotelog.ErrCorrupt, invalid)
+		} else if b.NextOffset() <= from {
+			batches = rest
+		}
+	}
+	if err != nil {
+		return nil, objstore.WrapError("decode", s.Key, err)
+	}
+	return batches, nil
+}

@@ -1,0 +1,53 @@
+package backup
+
+import (
+	"context"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/storage/objstore"
+)
+
+const (
+	maxRequestAttempts = 3
+	requestBackoff     = 100 * time.Millisecond // doubles after each attempt
+)
+
+// NewRepository returns a Repository that retries failed reads, writes and deletions. One operation
+// can need thousands of requests, and the providers' libraries retry neither timeouts nor truncated
+// downloads.
+func NewRepository(b objstore.Bucket, r actors.Runtime) Repository {
+	return Repository{retryingBucket{b, r}}
+}
+
+// retryingBucket relies on immutable objects: all writes of a key have the same content.
+type retryingBucket struct {
+	objstore.Bucket
+	runtime actors.Runtime
+}
+
+func (b retryingBucket) retry(ctx context.Context, request func() error) error {
+	for attempt := 1; ; attempt++ {
+		err := request()
+		if err == nil || IsDataLoss(err) || attempt == maxRequestAttempts ||
+			b.runtime.Wait(requestBackoff<<(attempt-1), ctx.Done()) == 0 {
+			return err
+		}
+	}
+}
+
+func (b retryingBucket) Put(ctx context.Context, key string, data []byte) error {
+	return b.retry(ctx, func() error { return b.Bucket.Put(ctx, key, data) })
+}
+
+func (b retryingBucket) Get(ctx context.Context, key string, offset, length int64) (data []byte, err error) {
+	err = b.retry(ctx, func() (err error) {
+		data, err = b.Bucket.Get(ctx, key, offset, length)
+		return err
+	})
+	return data, err
+}
+
+func (b retryingBucket) Delete(ctx context.Context, key string) error {
+	return b.retry(ctx, func() error { return b.Bucket.Delete(ctx, key) })
+}

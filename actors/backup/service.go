@@ -1,0 +1,28 @@
+package backup
+
+import (
+	"context"
+	"errors"
+)
+
+// ErrNoBucket is returned by a Service whose node has no object store.
+var ErrNoBucket = errors.New("backups require an object store: set object.store.url on every node")
+
+// Service provides a cluster's backup operations on any node. Its methods block until the operation
+// ends.
+type Service interface {
+	Status(context.Context) (Status, error)
+	// List returns the restore points of all clusters that use the bucket.
+	List(context.Context) ([]PointInfo, error)
+	// Create creates a point that contains all records acknowledged and transactions committed
+	// before the call. It continues on the metadata leader if the context is canceled.
+	Create(context.Context, CreateRequest, *Tracker) (Report, error)
+	Verify(context.Context, VerifyRequest, *Tracker) (Report, error)
+	Restore(context.Context, RestoreRequest, *Tracker) (Report, error)
+}
+
+// CreateRequest requests a new restore point.
+type CreateRequest struct {
+	Full   bool `json:"Full"` // see Writer.StartFull
+	DryRun bool `json:"DryRun"`
+}

@@ -1,0 +1,158 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+)
+
+// BackupList is the response body of GET /admin/backups.
+type BackupList struct {
+	ClusterID string             `json:"cluster_id"`
+	Status    *backup.Status     `json:"status,omitempty"` // nil if the metadata leader did not respond
+	Points    []backup.PointInfo `json:"points"`
+	// Restoring contains the point ID of each unfinished restore, by topic name.
+	Restoring map[string]string `json:"restoring,omitempty"`
+}
+
+// BackupEvent is one JSON line of the response to a backup operation. The last line has a Report,
+// and an Error if the operation failed.
+type BackupEvent struct {
+	Progress backup.Progress `json:"progress"`
+	Report   *backup.Report  `json:"report,omitempty"`
+	Error    string          `json:"error,omitempty"`
+}
+
+// registerBackupRoutes adds the endpoints for `troupe backup`. Verification changes no topic, but
+// requires ALTER because it downloads the entire backup.
+func registerBackupRoutes(m *http.ServeMux, n ClusterAdmin, s backup.Service, g *httpauth.Gate) {
+	m.HandleFunc("GET /admin/backups",
+		g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) {
+			points, err := s.List(ctx)
+			if errors.Is(err, backup.ErrNoBucket) {
+				return nil, badRequest(err.Error())
+			}
+			image := n.Image()
+			list := BackupList{ClusterID: image.ClusterID, Points: points, Restoring: backup.UnfinishedRestores(image)}
+			if status, err := s.Status(ctx); err == nil {
+				list.Status = &status
+			}
+			return list, err
+		})))
+	m.HandleFunc("POST /admin/backups", g.RequireAlter(streamBackup(s, parseCreate, backup.Service.Create)))
+	m.HandleFunc("POST /admin/backups/verify", g.RequireAlter(streamBackup(s, parseVerify, backup.Service.Verify)))
+	m.HandleFunc("POST /admin/backups/restore", g.RequireAlter(streamBackup(s, parseRestore, backup.Service.Restore)))
+}
+
+// backupForm parses request parameters and records an error if any is invalid.
+type backupForm struct {
+	*http.Request
+	err error
+}
+
+func (f *backupForm) require(ok bool, message string) {
+	if !ok {
+		f.err = badRequest(message)
+	}
+}
+
+func (f *backupForm) flag(name string) bool {
+	on, err := strconv.ParseBool(cmp.Or(f.FormValue(name), "false"))
+	f.require(err == nil, "parameter "+strconv.Quote(name)+" must be true or false")
+	return on
+}
+
+func (f *backupForm) values(name string) []string {
+	f.FormValue(name) // parses the form
+	return f.Form[name]
+}
+
+func (f *backupForm) selector() backup.Selector {
+	s := backup.Selector{ClusterID: f.FormValue("cluster"), Point: f.FormValue("point"), Topic: f.FormValue("topic")}
+	if text := f.FormValue("before"); text != "" {
+		f.require(s.Before.UnmarshalText([]byte(text)) == nil, `"before" must be a time such as 2027-01-31T09:00:00Z`)
+	}
+	return s
+}
+
+func parseCreate(f *backupForm) backup.CreateRequest {
+	return backup.CreateRequest{Full: f.flag("full"), DryRun: f.flag("dry-run")}
+}
+
+func parseVerify(f *backupForm) backup.VerifyRequest {
+	return backup.VerifyRequest{
+		Selector: f.selector(), ResumeFrom: f.FormValue("resume-from"), DryRun: f.flag("dry-run"),
+	}
+}
+
+func parseRestore(f *backupForm) backup.RestoreRequest {
+	factor, err := strconv.ParseUint(cmp.Or(f.FormValue("replication-factor"), "0"), 10, 15)
+	f.require(err == nil, `parameter "replication-factor" must be a positive integer`)
+	r := backup.RestoreRequest{
+		Selector: f.selector(), NewName: f.FormValue("as"), ReplicationFactor: int(factor),
+		SkipOffsets: f.flag("skip-offsets"), SkipExisting: f.flag("skip-existing"), DryRun: f.flag("dry-run"),
+		Configs: make(map[string]string),
+	}
+	f.require((r.Topic == "") == f.flag("all"), "specify either a topic or all=true")
+	for _, setting := range f.values("set") {
+		name, value, ok := strings.Cut(setting, "=")
+		f.require(ok, `parameter "set" must have the form name=value`)
+		r.Configs[name] = value
+	}
+	return r
+}
+
+// streamBackup runs an operation until it ends or the client disconnects, and responds with
+// BackupEvent lines.
+func streamBackup[Req any](
+	s backup.Service, parse func(*backupForm) Req,
+	run func(backup.Service, context.Context, Req, *backup.Tracker) (backup.Report, error),
+) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		form := &backupForm{Request: r}
+		req := parse(form)
+		if form.err != nil {
+			http.Error(w, form.err.Error(), http.StatusBadRequest)
+			return
+		}
+		var progress backup.Tracker
+		var rejected bool // written before the result is sent
+		result := make(chan BackupEvent, 1)
+		go func() {
+			report, err := run(s, r.Context(), req, &progress)
+			last := BackupEvent{Report: &report}
+			if err != nil {
+				last.Error = err.Error()
+				_, isRestore := any(req).(backup.RestoreRequest)
+				rejected = isRestore && !errors.Is(err, backup.ErrIncomplete)
+			}
+			result <- last
+		}()
+		w.Header().Set("Content-Type", "application/x-ndjson")
+		ticker := time.NewTicker(progressInterval)
+		defer ticker.Stop()
+		var event BackupEvent
+		for event.Report == nil {
+			select {
+			case <-ticker.C:
+			case event = <-result:
+			}
+			event.Progress = progress.Get()
+			_ = json.NewEncoder(w).Encode(event) // A client disconnect also cancels the operation.
+			_ = http.NewResponseController(w).Flush()
+		}
+		if _, readOnly := any(req).(backup.VerifyRequest); readOnly || rejected || form.flag("dry-run") {
+			httpauth.SetOutcome(w, http.StatusNotModified)
+		} else if event.Error != "" {
+			httpauth.SetOutcome(w, http.StatusServiceUnavailable)
+		}
+	}
+}

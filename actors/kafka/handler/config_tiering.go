@@ -1,0 +1,54 @@
+package handler
+
+import (
+	"cmp"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// checkTieringConfig validates the tiered storage settings in a topic's new overrides, like Kafka's
+// LogConfig.
+func checkTieringConfig(c Cluster, wasEnabled bool, configs map[string]string) *protocol.Error {
+	topic := &metadata.Topic{Configs: configs}
+	setting := func(name string) configdef.Value { return c.TopicSetting(topic, name) }
+	tier, policy := partition.TierPolicyOf(setting), partition.PolicyOf(setting)
+	switch {
+	case wasEnabled && !tier.Enabled && !tier.DeleteOnDisable:
+		return protocol.Errorf(kerr.InvalidConfig, "It is invalid to disable remote storage without deleting remote "+
+			"data. Set remote.log.copy.disable=true to make it read-only, or also set "+
+			"remote.log.delete.on.disable=true to delete it.")
+	case !tier.Enabled:
+		return nil
+	case !c.Setting("remote.log.storage.system.enable").Bool():
+		return protocol.Errorf(kerr.InvalidConfig, "Tiered Storage functionality is disabled in the broker. "+
+			"Set object.store.url on all nodes, and do not set remote.log.storage.system.enable to false.")
+	case policy.Compact:
+		return protocol.Errorf(kerr.InvalidConfig, "Remote log storage only supports topics with "+
+			"cleanup.policy=delete or cleanup.policy being an empty list.")
+	}
+	return cmp.Or(c.Image().RequireLevel8("Tiered topics"),
+		checkTieringLimits("bytes", tier.LagBytes, tier.LocalBytes, policy.RetentionBytes, tier.CopyDisabled),
+		checkTieringLimits("ms", tier.LagMS, tier.LocalMS, policy.RetentionMS, tier.CopyDisabled))
+}
+
+// checkTieringLimits requires that the upload delay, local retention and total retention do not
+// decrease in this order. -1 is unlimited.
+func checkTieringLimits(unit string, lag, local, total int64, copyDisabled bool) *protocol.Error {
+	switch {
+	case total >= 0 && (local < 0 || local > total):
+		return protocol.Errorf(kerr.InvalidConfig,
+			"local.retention.%s (%d) must not be unlimited or more than retention.%s (%d)", unit, local, unit, total)
+	case local >= 0 && lag > local:
+		return protocol.Errorf(kerr.InvalidConfig,
+			"remote.copy.lag.%s (%d) must not exceed local.retention.%s (%d)", unit, lag, unit, local)
+	case copyDisabled && local != total:
+		return protocol.Errorf(kerr.InvalidConfig,
+			"local.retention.%s must be -2 or equal to retention.%s while remote.log.copy.disable is true", unit, unit)
+	}
+	return nil
+}

@@ -1,0 +1,236 @@
+package mirror
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Admin manages the mirrors of a cluster. Each context must have a deadline.
+type Admin interface {
+	// List returns all mirrors, sorted by name.
+	List(ctx context.Context) ([]Summary, error)
+	Status(ctx context.Context, name string) (Status, error)
+	// Create connects to the source and stores a new mirror.
+	Create(ctx context.Context, name string, d Definition) error
+	// Update replaces the source settings or options that are set in d.
+	Update(ctx context.Context, name string, d Definition) error
+	SetPaused(ctx context.Context, name string, paused bool) error
+	// Attach makes an existing topic a read-only part of the mirror.
+	Attach(ctx context.Context, name string, a Attachment) error
+	// Promote makes the mirror's topics writable, unless the result has Blockers. It is idempotent.
+	Promote(ctx context.Context, name string, o PromoteOptions) (Status, error)
+	// Delete removes a mirror that has no read-only topics.
+	Delete(ctx context.Context, name string) error
+}
+
+// Definition contains the settings of a mirror.
+type Definition struct {
+	Source  *metadata.MirrorSource  `json:"source"`
+	Options *metadata.MirrorOptions `json:"options"`
+	// SourceClusterID, if set, is the cluster ID that the source must have. It and Paused apply
+	// only to Create.
+	SourceClusterID string `json:"source_cluster_id"`
+	Paused          bool   `json:"paused"`
+}
+
+// Attachment identifies a local topic whose partitions equal those of the source up to the Shared
+// offsets.
+type Attachment struct {
+	ID       uuid.UUID `json:"id"`
+	SourceID uuid.UUID `json:"source_id"`
+	Shared   []int64   `json:"shared"`
+	// Cutover is the ID of the source's promoted mirror. DryRun only checks that the topic has not
+	// used this cutover before, and does not require the local mirror to exist.
+	Cutover uint64 `json:"cutover"`
+	DryRun  bool   `json:"dry_run"`
+}
+
+var _ Admin = (*Service)(nil)
+
+func invalidf(format string, args ...any) error {
+	return protocol.Errorf(kerr.InvalidRequest, format, args...)
+}
+
+// find returns the latest version of a mirror.
+func (s *Service) find(name string) (*metadata.Image, *metadata.Mirror, error) {
+	if err := s.host.SyncMetadata(); err != nil {
+		return nil, nil, err
+	}
+	image := s.host.Image()
+	m, err := image.FindMirror(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	return image, m, nil
+}
+
+func (s *Service) alter(ctx context.Context, m *metadata.Mirror, c metadata.AlterMirror) error {
+	c.Name, c.ID = m.Name, m.ID
+	return s.host.SubmitAdminCommand(ctx, metadata.Command{AlterMirror: &c})
+}
+
+// List implements Admin. It works without a metadata leader.
+func (s *Service) List(ctx context.Context) ([]Summary, error) {
+	image, all := s.host.Image(), []Summary{}
+	for _, name := range slices.Sorted(maps.Keys(image.Mirrors)) {
+		all = append(all, s.collectStatus(ctx, image, image.Mirrors[name]).Summary)
+	}
+	return all, nil
+}
+
+// Status implements Admin.
+func (s *Service) Status(ctx context.Context, name string) (Status, error) {
+	image, m, err := s.find(name)
+	if err != nil {
+		return Status{}, err
+	}
+	return s.collectStatus(ctx, image, m), nil
+}
+
+// Create implements Admin.
+func (s *Service) Create(ctx context.Context, name string, d Definition) error {
+	if err := s.host.Image().RequireLevel8("Mirrors"); err != nil {
+		return err
+	}
+	if d.Source == nil || d.Options == nil {
+		return invalidf("a mirror requires a source and options")
+	}
+	if err := checkOptions(*d.Options); err != nil {
+		return err
+	}
+	layout, err := probe(ctx, *d.Source, d.SourceClusterID)
+	if err != nil {
+		return err
+	}
+	m := &metadata.Mirror{
+		Name: name, Created: s.host.Now().UnixMilli(), State: pausedState(d.Paused),
+		SourceClusterID: layout.ClusterID, Source: *d.Source, Options: *d.Options,
+	}
+	return s.alter(ctx, m, metadata.AlterMirror{Create: m})
+}
+
+func checkOptions(o metadata.MirrorOptions) error {
+	_, err := source.NewSelector(o)
+	switch interval := o.SyncIntervalMS; {
+	case err != nil:
+		return invalidf("%v", err)
+	case o.Topics == "":
+		return invalidf("the topic pattern is empty: use .* to select all topics")
+	case isCommaList(o.Topics) || isCommaList(o.ExcludeTopics):
+		return invalidf("topic patterns are regular expressions: separate names with | instead of a comma")
+	case o.BytesPerSecond < 0:
+		return invalidf("the bandwidth limit must not be negative")
+	case interval != 0 && (interval < pollInterval.Milliseconds() || interval > time.Hour.Milliseconds()):
+		return invalidf("the sync interval must be between %v and 1h", pollInterval)
+	}
+	return nil
+}
+
+// isCommaList reports whether a pattern requires a comma, which no topic name contains.
+func isCommaList(pattern string) bool {
+	return strings.Contains(pattern, ",") && !strings.ContainsAny(pattern, "{[")
+}
+
+// probe returns the layout of the given source topics. It checks the cluster ID unless clusterID is
+// empty.
+func probe(ctx context.Context, from metadata.MirrorSource, clusterID string, topics ...string) (source.Layout, error) {
+	client, err := source.New(from)
+	if err != nil {
+		return source.Layout{}, invalidf("%v", err)
+	}
+	defer client.Close()
+	layout, err := client.Layout(ctx, append([]string{}, topics...))
+	switch {
+	case err != nil:
+		return layout, invalidf("the node cannot connect to the source %s: %s", from, describe(err))
+	case clusterID != "" && layout.ClusterID != clusterID:
+		return layout, invalidf("the source %s has the cluster ID %.64q, expected %q", from, layout.ClusterID,
+			clusterID)
+	}
+	return layout, nil
+}
+
+// Update implements Admin.
+func (s *Service) Update(ctx context.Context, name string, d Definition) error {
+	_, m, err := s.find(name)
+	if err == nil && d.Options != nil {
+		err = checkOptions(*d.Options)
+	}
+	if err == nil && d.Source != nil {
+		_, err = probe(ctx, *d.Source, m.SourceClusterID)
+	}
+	if err != nil {
+		return err
+	}
+	return s.alter(ctx, m, metadata.AlterMirror{Source: d.Source, Options: d.Options})
+}
+
+func pausedState(paused bool) metadata.MirrorState {
+	if paused {
+		return metadata.MirrorPaused
+	}
+	return metadata.MirrorRunning
+}
+
+// SetPaused implements Admin.
+func (s *Service) SetPaused(ctx context.Context, name string, paused bool) error {
+	_, m, err := s.find(name)
+	if err != nil {
+		return err
+	}
+	return s.alter(ctx, m, metadata.AlterMirror{State: pausedState(paused)})
+}
+
+// Attach implements Admin.
+func (s *Service) Attach(ctx context.Context, name string, a Attachment) error {
+	if err := s.host.SyncMetadata(); err != nil {
+		return err
+	}
+	image := s.host.Image()
+	attach := &metadata.AttachTopic{
+		ID: metadata.TopicID(a.ID), SourceID: metadata.TopicID(a.SourceID), Shared: a.Shared, Cutover: a.Cutover,
+	}
+	t := image.ByID[attach.ID]
+	if t == nil {
+		return invalidf("no topic has the ID %s", a.ID)
+	}
+	if a.DryRun {
+		if err := attach.CheckCutover(t); err != nil {
+			return err
+		}
+		return nil
+	}
+	m, missing := image.FindMirror(name)
+	if missing != nil {
+		return missing
+	}
+	layout, err := probe(ctx, m.Source, m.SourceClusterID, t.Name)
+	if err != nil {
+		return err
+	}
+	from, ok := layout.Topics[t.Name]
+	if !ok || from.Err != nil || from.ID != attach.SourceID {
+		return invalidf("topic %q was deleted or recreated on the source, or the mirror's user cannot access it",
+			t.Name)
+	}
+	return s.alter(ctx, m, metadata.AlterMirror{Attach: attach})
+}
+
+// Delete implements Admin.
+func (s *Service) Delete(ctx context.Context, name string) error {
+	_, m, err := s.find(name)
+	if err != nil {
+		return err
+	}
+	return s.alter(ctx, m, metadata.AlterMirror{Delete: true})
+}

@@ -1,0 +1,188 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+const (
+	maxFetchBytes = 8 << 20
+	fetchMaxWait  = 250 * time.Millisecond
+	// minIdleRound prevents a busy loop if the source responds immediately without data.
+	minIdleRound = 50 * time.Millisecond
+)
+
+type fetcherKey struct {
+	address string
+	slot    int
+}
+
+// fetcher is a connection to one source broker. It runs one round at a time.
+type fetcher struct {
+	*run
+	client    source.Client
+	broker    kmsg.Requestor
+	lastBytes int // received in the latest round
+	// round is the context of the latest round. It ends after the fetched batches are committed.
+	round atomic.Pointer[context.Context]
+
+	busy   bool      // owned by the worker
+	usedAt time.Time // start of the latest round; owned by the worker
+}
+
+// copyOnce fetches once for all tasks and commits the results. It records partition errors in the
+// tasks.
+func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) error {
+	f.lastBytes = 0
+	if tasks = f.validate(ctx, tasks); len(tasks) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*source.RequestTimeout)
+	defer cancel()
+	f.round.Store(&ctx)
+	var commits sync.WaitGroup
+	defer commits.Wait()
+
+	positions, started := make([]source.Position, len(tasks)), time.Now()
+	for i, t := range tasks {
+		positions[i] = source.Position{Partition: t.leader, Offset: t.fetchOffset()}
+	}
+	var outOfRange []*task
+	results := source.Fetch(ctx, f.broker, positions, f.fetchOptions())
+	now := f.host.Now()
+	for i, result := range results {
+		switch t := tasks[i]; {
+		case errors.Is(result.Err, source.ErrThrottled):
+		case errors.Is(result.Err, kerr.OffsetOutOfRange):
+			outOfRange = append(outOfRange, t)
+		case result.Err != nil:
+			t.fail(fmt.Errorf("fetch from %s: %w", t.leader.Address, result.Err))
+		default:
+			f.lastBytes += len(result.Batches)
+			if request, needed := t.planImport(result, f.mirror.Options.FollowLogStart, now.UnixMilli()); needed {
+				commits.Go(func() { f.commitFetched(ctx, t, request, result, now) })
+			} else {
+				t.advance(result, now)
+			}
+		}
+	}
+	f.resolveOutOfRange(ctx, outOfRange)
+	if f.lastBytes == 0 {
+		sleep(ctx, minIdleRound-time.Since(started))
+	}
+	return nil
+}
+
+func (f *fetcher) fetchOptions() source.FetchOptions {
+	size := min(maxFetchBytes, f.memoryBytes/4)
+	if rate := f.mirror.Options.BytesPerSecond; rate > 0 {
+		size = int(min(int64(size), max(rate/4, 1<<10)))
+	}
+	return source.FetchOptions{MaxBytes: size, MaxBatchBytes: f.host.Image().MaxBatchBytes(), MaxWait: fetchMaxWait}
+}
+
+// reserveMemory charges a response to the node's budget until the round ends. It runs when the
+// response begins to arrive, so fetches that wait for an idle or unreachable broker do not delay
+// other fetches.
+func (f *fetcher) reserveMemory(bytes int) error {
+	if limit := f.host.Image().MaxBatchBytes(); bytes > limit+maxFetchBytes {
+		return stopf("a source broker returned %d bytes, but batches are limited to %d: find the batch with `troupe "+
+			"mirror check --scan`, then increase --memory, or exclude its topic and delete the copy", bytes, limit)
+	}
+	round, reserved := *f.round.Load(), int64(min(bytes, f.memoryBytes))
+	if err := f.memory.Acquire(round, reserved); err != nil {
+		return err
+	}
+	context.AfterFunc(round, func() { f.memory.Release(reserved) })
+	return nil
+}
+
+func (f *fetcher) commitFetched(
+	ctx context.Context, t *task, request partition.ImportRequest, result source.Fetched, now time.Time,
+) {
+	switch err := f.commit(ctx, t.localPartition, request); {
+	case protocol.Code(err) == kerr.CorruptMessage.Code:
+		t.fail(stopf("the source log does not continue the mirror (%v): %s", err, recopyRemedy))
+	case err != nil:
+		t.fail(fmt.Errorf("append to the local log: %w", err))
+	case request.Cursor.Fault == 0:
+		f.observed.bytes.Add(int64(len(request.Batches)))
+		t.advance(result, now)
+	}
+}
+
+// validate checks for source truncation after each error or leader change, and returns the tasks
+// that may fetch. Fetches specify the validated leader epoch, so they fail after another election.
+func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
+	ctx, cancel := context.WithTimeout(ctx, source.RequestTimeout)
+	defer cancel()
+	var unchecked []source.Partition
+	epochs := make(map[source.Key]int32)
+	for _, t := range tasks {
+		if epoch := t.cursor().SourceEpoch; !t.validated && epoch >= 0 && t.leader.Epoch >= 0 {
+			unchecked, epochs[t.key] = append(unchecked, t.leader), epoch
+		}
+	}
+	ends := source.EpochEnds(ctx, f.broker, unchecked, epochs)
+	for _, t := range tasks {
+		epoch, checked := epochs[t.key]
+		switch end := ends[t.key]; {
+		case checked && end.Err != nil:
+			t.fail(fmt.Errorf("check %s for truncation: %w", t.leader.Address, end.Err))
+		case checked && t.leader.Epoch < epoch: // not permanent, because a deposed leader has the same effect
+			t.fail(stopf("the source leader epoch decreased from %d to %d; if the source was restored, %s",
+				epoch, t.leader.Epoch, recopyRemedy))
+		case checked && end.Offset >= 0 && (end.Offset < t.view.HighWatermark || end.Epoch < epoch):
+			f.stop(ctx, t, faultTruncated, min(end.Offset, t.view.HighWatermark))
+		default:
+			t.validated, valid = true, append(valid, t)
+		}
+	}
+	return valid
+}
+
+// resolveOutOfRange finds the starting offset of new partitions, and stops partitions whose
+// position no longer exists.
+func (f *fetcher) resolveOutOfRange(ctx context.Context, tasks []*task) {
+	partitions := make([]source.Partition, len(tasks))
+	for i, t := range tasks {
+		partitions[i] = t.leader
+	}
+	starts := source.ListOffsets(ctx, f.broker, partitions, source.LogStart)
+	ends := source.ListOffsets(ctx, f.broker, partitions, source.HighWatermark)
+	for _, t := range tasks {
+		start, end := starts[t.key], ends[t.key]
+		if err := errors.Join(start.Err, end.Err); err != nil {
+			t.fail(fmt.Errorf("list offsets on %s: %w", t.leader.Address, err))
+			continue
+		}
+		switch t.sourceEnd = end.Offset; {
+		case !t.hasPosition() && t.startAt != start.Offset:
+			t.startAt = start.Offset
+		case start.Offset > t.fetchOffset():
+			f.stop(ctx, t, faultOvertaken, start.Offset)
+		case end.Offset < t.view.HighWatermark:
+			f.stop(ctx, t, faultTruncated, end.Offset)
+		default:
+			t.fail(kerr.OffsetOutOfRange)
+		}
+	}
+}
+
+// stop records a permanent fault in the partition log.
+func (f *fetcher) stop(ctx context.Context, t *task, fault int32, offset int64) {
+	if err := f.commit(ctx, t.localPartition, t.faultRequest(fault, offset)); err != nil {
+		t.fail(err)
+	}
+}

@@ -1,0 +1,229 @@
+// Package migration implements the client side of mirroring: source inspection, verification and
+// failback. It runs in the CLI with the operator's credentials, so nodes never return records
+// through the admin API.
+package migration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Inspection describes a source cluster.
+type Inspection struct {
+	ClusterID string        `json:"cluster_id"`
+	Topics    []TopicVolume `json:"topics"`
+	Groups    int           `json:"groups"`
+	Users     []string      `json:"users"` // principals that have SCRAM credentials or ACLs
+	Findings  []Finding     `json:"findings"`
+}
+
+// TopicVolume is the size of one replica of a topic.
+type TopicVolume struct {
+	Topic      string `json:"topic"`
+	Partitions int    `json:"partitions"`
+	Offsets    int64  `json:"offsets"`
+	Bytes      int64  `json:"bytes"` // excludes tiered storage; 0 if unknown
+}
+
+// Finding is a condition that affects a migration.
+type Finding struct {
+	Blocking bool   `json:"blocking"`
+	Subject  string `json:"subject"`
+	Message  string `json:"message"`
+}
+
+// Blocked reports whether a mirror would fail.
+func (i *Inspection) Blocked() bool {
+	return slices.ContainsFunc(i.Findings, func(f Finding) bool { return f.Blocking })
+}
+
+func (i *Inspection) warnf(subject, format string, args ...any) {
+	i.Findings = append(i.Findings, Finding{false, subject, fmt.Sprintf(format, args...)})
+}
+
+func (i *Inspection) blockf(subject, format string, args ...any) {
+	i.Findings = append(i.Findings, Finding{true, subject, fmt.Sprintf(format, args...)})
+}
+
+// Check inspects the data that o selects without changing the source. It reads the first batch of
+// each partition, or all batches if scan is set.
+func Check(ctx context.Context, c source.Client, o metadata.MirrorOptions, scan bool) (*Inspection, error) {
+	selector, err := source.NewSelector(o)
+	if err != nil {
+		return nil, err
+	}
+	layout, err := c.Layout(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	i, names := &Inspection{ClusterID: layout.ClusterID}, selector.Topics(layout)
+	if len(names) == 0 {
+		i.blockf("cluster", "no topic matches; topics without the Describe permission are not visible")
+	}
+	sizes, settings := i.readSizes(ctx, c), c.Settings(ctx, names)
+	for _, name := range names {
+		t := layout.Topics[name]
+		volume := TopicVolume{Topic: name, Partitions: len(t.Partitions)}
+		for _, p := range t.Partitions {
+			volume.Bytes += sizes[p.Key]
+		}
+		if t.ID == (metadata.TopicID{}) {
+			i.warnf(name, "the topic has no ID, so the mirror may not detect that it is recreated")
+		}
+		i.checkSettings(name, settings[name])
+		if volume.Offsets, err = i.checkRecords(ctx, c, t, scan); errors.Is(err, kerr.TopicAuthorizationFailed) {
+			i.blockf(name, "missing permission: Read on the topic")
+		} else if err != nil {
+			i.blockf(name, "%v", err)
+		}
+		i.Topics = append(i.Topics, volume)
+	}
+	i.checkSkippedSettings(names, settings)
+	i.checkGroups(ctx, c, selector)
+	i.checkUsers(ctx, c, o.ACLs)
+	return i, ctx.Err()
+}
+
+func (i *Inspection) readSizes(ctx context.Context, c source.Client) map[source.Key]int64 {
+	dirs, err := kadm.NewClient(c.Client).DescribeAllLogDirs(ctx, nil)
+	if err != nil {
+		i.warnf("cluster", "cannot read all sizes, which requires Describe on the cluster: %v", err)
+	}
+	sizes := make(map[source.Key]int64)
+	for _, broker := range dirs {
+		broker.EachPartition(func(p kadm.DescribedLogDirPartition) {
+			k := source.Key{Topic: p.Topic, Index: p.Partition}
+			sizes[k] = max(sizes[k], p.Size)
+		})
+	}
+	return sizes
+}
+
+func (i *Inspection) checkSettings(topic string, s source.Settings) {
+	switch {
+	case errors.Is(s.Err, kerr.TopicAuthorizationFailed):
+		i.blockf(topic, "missing permission: DescribeConfigs on the topic")
+	case s.Err != nil:
+		i.blockf(topic, "cannot read the settings: %v", s.Err)
+	}
+	if limit, _ := strconv.Atoi(s.Values["max.message.bytes"]); limit > batch.BaseMaxBytes {
+		i.warnf(topic, "max.message.bytes exceeds 32 MiB: use --scan to find oversized batches")
+	}
+}
+
+// checkSkippedSettings reports a setting that all topics have only once.
+func (i *Inspection) checkSkippedSettings(names []string, settings map[string]source.Settings) {
+	topics := make(map[string][]string)
+	for _, name := range names {
+		for _, setting := range settings[name].Skipped {
+			topics[setting] = append(topics[setting], name)
+		}
+	}
+	for _, setting := range slices.Sorted(maps.Keys(topics)) {
+		if len(topics[setting]) == len(names) {
+			topics[setting] = []string{"all topics"}
+		}
+		for _, subject := range topics[setting] {
+			i.warnf(subject, "the setting %s is not copied", setting)
+		}
+	}
+}
+
+// checkRecords returns the number of offsets in a topic, and an error if its records cannot be
+// mirrored.
+func (i *Inspection) checkRecords(ctx context.Context, c source.Client, t source.Topic, scan bool) (n int64, _ error) {
+	starts := source.ListOffsets(ctx, c, t.Partitions, source.LogStart)
+	ends := source.ListOffsets(ctx, c, t.Partitions, source.HighWatermark)
+	if err := errors.Join(t.Err, starts.Err(), ends.Err()); err != nil {
+		return 0, err
+	}
+	for _, p := range t.Partitions {
+		n += ends[p.Key].Offset - starts[p.Key].Offset
+	}
+	for _, p := range t.Partitions {
+		at := source.Position{Partition: p, Offset: starts[p.Key].Offset}
+		// This fetch tests the permission even if the partition is empty.
+		first := source.Fetch(ctx, c.Broker(int(p.Leader)), []source.Position{at},
+			source.FetchOptions{MaxBytes: 1, MaxBatchBytes: batch.MaxBytes})[0]
+		if first.Err != nil && !errors.Is(first.Err, source.ErrThrottled) {
+			return n, fmt.Errorf("read %s: %w", p.Key, first.Err)
+		}
+		largest := len(first.Batches)
+		if scan {
+			r := &source.Reader{Client: c, Position: at, End: ends[p.Key].Offset}
+			err := eachBatch(ctx, r, func(b batch.Batch) error { largest = max(largest, len(b)); return nil })
+			if err != nil {
+				return n, err
+			}
+		}
+		if largest > batch.BaseMaxBytes {
+			i.warnf(p.Key.String(), "a batch of %d bytes requires a --memory of 20 times that size on each node",
+				largest)
+		}
+	}
+	return n, nil
+}
+
+func eachBatch(ctx context.Context, r *source.Reader, f func(batch.Batch) error) error {
+	for {
+		b, err := r.Next(ctx)
+		if b == nil {
+			return err
+		}
+		if err := f(b); err != nil {
+			return fmt.Errorf("%s at offset %d: %w", r.Key, b.BaseOffset(), err)
+		}
+	}
+}
+
+func (i *Inspection) checkGroups(ctx context.Context, c source.Client, selector source.Selector) {
+	admin := kadm.NewClient(c.Client)
+	listed, err := admin.ListGroups(ctx)
+	if err != nil {
+		i.blockf("cluster", "cannot list the groups: %v", err)
+	}
+	for _, g := range listed.Sorted() {
+		switch subject := "group " + g.Group; {
+		case !selector.MatchesGroup(g.Group):
+		case g.ProtocolType == "share":
+			i.warnf(subject, "share group state is not copied: set its start offsets after the cutover")
+		default:
+			i.Groups++
+			if _, err := admin.FetchOffsets(ctx, g.Group); err != nil {
+				i.blockf(subject, "cannot read the offsets, which requires Describe on the group: %v", err)
+			}
+		}
+	}
+}
+
+func (i *Inspection) checkUsers(ctx context.Context, c source.Client, needACLs bool) {
+	acls, err := c.ACLs(ctx)
+	if err != nil {
+		i.Findings = append(i.Findings, Finding{needACLs, "cluster", err.Error() + "; groups may also be hidden"})
+	}
+	for _, a := range acls {
+		if a.Principal != "User:*" && a.Principal != "User:ANONYMOUS" {
+			i.Users = append(i.Users, a.Principal)
+		}
+	}
+	users, err := kadm.NewClient(c.Client).DescribeUserSCRAMs(ctx)
+	if err != nil {
+		i.warnf("cluster", "cannot list the SCRAM users: %v", err)
+	}
+	for name := range users {
+		i.Users = append(i.Users, "User:"+name)
+	}
+	slices.Sort(i.Users)
+	i.Users = slices.Compact(i.Users)
+}

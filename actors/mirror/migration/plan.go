@@ -1,0 +1,301 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Report describes the effects of a failback.
+type Report struct {
+	Diverged []Divergence `json:"diverged"` // sorted by topic and partition
+	// Offsets are deleted with the divergent topics. Only the offsets of the new primary return.
+	Offsets []GroupOffset  `json:"deleted_offsets"`
+	Skipped []SkippedTopic `json:"skipped"`
+}
+
+// Divergence describes a local partition that differs from the new primary.
+type Divergence struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Shared    int64  `json:"shared"` // end of the common prefix; -1 if unknown
+	End       int64  `json:"end"`    // local log end offset
+}
+
+// GroupOffset is a committed offset.
+type GroupOffset struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Metadata  string `json:"metadata" table:"-"`
+}
+
+// SkippedTopic is a local topic that a failback does not change.
+type SkippedTopic struct {
+	Topic  string `json:"topic"`
+	Reason string `json:"reason"`
+}
+
+// formerTopic is a local topic that was a source of the promoted mirror.
+type formerTopic struct {
+	mirror.TopicStatus
+	cutover []mirror.PartitionStatus // by index; excludes partitions that were never mirrored
+}
+
+func (t formerTopic) shared(index int32) int64 {
+	if int(index) >= len(t.cutover) || t.cutover[index].Diverged {
+		return -1
+	}
+	return t.cutover[index].End
+}
+
+// survey is the state of the former source before an attempt to fail back.
+type survey struct {
+	local   cluster
+	primary cluster
+	mirror  mirror.Status          // zero unless an earlier attempt created the mirror
+	topics  map[string]formerTopic // former topics that still exist on both clusters
+	skipped []SkippedTopic
+}
+
+// Plan returns the effects that a failback would have now. It changes nothing.
+func (f Failback) Plan(ctx context.Context) (Report, error) {
+	primary, err := source.New(f.Primary)
+	if err != nil {
+		return Report{}, err
+	}
+	defer primary.Close()
+	s, err := f.survey(ctx, primary)
+	if err != nil {
+		return Report{}, err
+	}
+	fenced := make(map[source.Key]mirror.PartitionStatus)
+	for _, p := range s.mirror.Partitions {
+		if !isUnfenced(p) {
+			fenced[p.Key()] = p
+		}
+	}
+	var diverged []Divergence
+	for _, name := range slices.Sorted(maps.Keys(s.topics)) {
+		t, partitions := s.topics[name], s.local.layout.Topics[name].Partitions
+		ends := source.ListOffsets(ctx, s.local, partitions, source.HighWatermark)
+		if err := ends.Err(); err != nil {
+			return Report{}, err
+		}
+		for _, p := range partitions {
+			end, shared := ends[p.Key].Offset, t.shared(p.Index)
+			// An open transaction receives a local marker before the partition is fenced.
+			differs := end != shared || t.cutover[p.Index].Transactions > 0
+			if status, ok := fenced[p.Key]; ok {
+				differs = status.Diverged
+			}
+			if differs {
+				diverged = append(diverged, Divergence{name, p.Index, shared, end})
+			}
+		}
+	}
+	return s.report(ctx, diverged)
+}
+
+// survey checks the cutover report against both clusters. It changes nothing.
+func (f Failback) survey(ctx context.Context, primary source.Client) (s survey, err error) {
+	if !f.Cutover.Complete() {
+		return s, errors.New("the cutover report does not describe a completed promotion")
+	}
+	if s.local, err = openCluster(ctx, f.Local, "former source", f.Cutover.SourceClusterID); err != nil {
+		return s, err
+	}
+	if s.primary, err = openCluster(ctx, primary, "promoted cluster", f.Cutover.ClusterID); err != nil {
+		return s, err
+	}
+	if s.mirror, err = f.existing(ctx); err != nil {
+		return s, err
+	}
+	if err := s.selectTopics(f.Cutover); err != nil {
+		return s, err
+	}
+	if len(s.topics) == 0 && len(f.Cutover.Topics) > 0 && s.mirror.Name == "" {
+		return s, errors.New("the cutover report is outdated, because all of its topics were deleted or copied " +
+			"again: check which cluster is the primary, then use the latest report or `troupe mirror create`")
+	}
+	// An earlier failback attached all of these topics, so any of them reveals a used report.
+	if names := slices.Sorted(maps.Keys(s.topics)); len(names) > 0 {
+		a := f.attachment(s, s.topics[names[0]])
+		a.DryRun = true
+		if err := f.Admin.Attach(ctx, f.Name, a); err != nil {
+			return s, err
+		}
+	}
+	return s, s.comparePrefixes(ctx)
+}
+
+// existing returns the status of the mirror that an earlier attempt created, or the zero status.
+func (f Failback) existing(ctx context.Context) (mirror.Status, error) {
+	all, err := f.Admin.List(ctx)
+	if err != nil || !slices.ContainsFunc(all, func(s mirror.Summary) bool { return s.Name == f.Name }) {
+		return mirror.Status{}, err
+	}
+	s, err := f.Admin.Status(ctx, f.Name)
+	if err == nil && (s.State.CutOver() || s.SourceClusterID != f.Cutover.ClusterID) {
+		err = fmt.Errorf("mirror %q already exists: delete it or choose another name", f.Name)
+	}
+	return s, err
+}
+
+// selectTopics sets s.topics and s.skipped.
+func (s *survey) selectTopics(cutover mirror.Status) error {
+	selector, err := source.NewSelector(cutover.Options)
+	if err != nil {
+		return err
+	}
+	s.topics = make(map[string]formerTopic)
+	known := make(map[string]bool)
+	for _, t := range s.mirror.Topics {
+		known[t.Name] = true
+	}
+	for _, t := range cutover.Topics {
+		if found, ok := s.local.layout.Topics[t.Name]; !ok || found.ID != metadata.TopicID(t.SourceID) {
+			continue
+		}
+		if known[t.Name] = true; s.primary.layout.Topics[t.Name].ID == metadata.TopicID(t.ID) {
+			s.topics[t.Name] = formerTopic{TopicStatus: t}
+		} else {
+			s.skipped = append(s.skipped,
+				SkippedTopic{t.Name, "deleted, recreated or inaccessible on the promoted cluster"})
+		}
+	}
+	for _, name := range selector.Topics(s.local.layout) {
+		if !known[name] {
+			s.skipped = append(s.skipped, SkippedTopic{name, "never mirrored, or recreated on this cluster"})
+		}
+	}
+	for _, p := range cutover.Partitions {
+		if t, ok := s.topics[p.Topic]; ok {
+			if int(p.Partition) != len(t.cutover) {
+				return fmt.Errorf("the cutover report lists %s out of order", p.Key())
+			}
+			t.cutover = append(t.cutover, p)
+			s.topics[p.Topic] = t
+		}
+	}
+	return nil
+}
+
+const concurrentComparisons = 8
+
+// comparePrefixes marks the partitions whose common prefix cannot be confirmed. Offsets alone are
+// insufficient, because the former source may have lost its tail and reused the offsets. Later
+// writes do not invalidate a confirmed prefix.
+func (s *survey) comparePrefixes(ctx context.Context) error {
+	settings := s.primary.Settings(ctx, slices.Collect(maps.Keys(s.topics)))
+	pending, ctx := errgroup.WithContext(ctx)
+	pending.SetLimit(concurrentComparisons)
+	for name, t := range s.topics {
+		compacted := strings.Contains(settings[name].Values["cleanup.policy"], "compact")
+		for i := range min(len(t.cutover), len(s.local.layout.Topics[name].Partitions)) {
+			pending.Go(func() error {
+				p, same := &t.cutover[i], false
+				err := retryRead(ctx, func() (err error) {
+					same, err = sharesPrefix(ctx, s.local, s.primary, *p, compacted)
+					return err
+				})
+				if err = errors.Join(settings[name].Err, err); err != nil {
+					return fmt.Errorf("compare %s with the promoted cluster: %w", p.Key(), err)
+				}
+				p.Diverged = p.Diverged || !same
+				return nil
+			})
+		}
+	}
+	return pending.Wait()
+}
+
+// sharesPrefix reports whether the primary's log continues the local log at p.End. It compares only
+// the last batch, so that a planned reversal is fast. saveUnmatched compares all batches before a
+// topic is deleted.
+func sharesPrefix(ctx context.Context, local, primary cluster, p mirror.PartitionStatus, compacted bool) (bool, error) {
+	a, errA := local.reader(ctx, p.Key(), source.HighWatermark)
+	b, errB := primary.reader(ctx, p.Key(), source.HighWatermark)
+	switch err := errors.Join(errA, errB); {
+	case err != nil || min(a.End, b.End) < p.End || b.Offset > p.End:
+		return false, err
+	case a.Offset >= p.End: // No local record precedes the cutover.
+		return true, nil
+	case b.Offset == p.End: // The primary has deleted the batch.
+		return false, nil
+	}
+	a.Offset, a.End, b.Offset, b.End = p.End-1, p.End, p.End-1, p.End
+	x, errA := a.Next(ctx)
+	y, errB := b.Next(ctx)
+	switch err := errors.Join(errA, errB); {
+	case err != nil:
+		return false, err
+	case x == nil || y == nil:
+	case x.BaseOffset() != y.BaseOffset() || x.ProducerID() != y.ProducerID(),
+		x.Count() == y.Count() && x.MaxTimestamp() != y.MaxTimestamp():
+		return false, nil // Compaction does not explain these differences.
+	case x.CRC() == y.CRC():
+		return true, nil
+	}
+	if !compacted {
+		return false, nil
+	}
+	return sharesKeys(ctx, local, primary, p)
+}
+
+// sharesKeys compares a partition whose last shared batch may have been changed by compaction.
+func sharesKeys(ctx context.Context, local, primary cluster, p mirror.PartitionStatus) (bool, error) {
+	a, errA := local.reader(ctx, p.Key(), source.LastStable)
+	b, errB := primary.reader(ctx, p.Key(), source.LastStable)
+	if err := errors.Join(errA, errB); err != nil || a.End < p.End {
+		return false, err
+	}
+	difference, err := compareKeys(ctx, a, b, p.End)
+	return difference == "", err
+}
+
+// report reads the group offsets of the divergent topics and completes the report.
+func (s *survey) report(ctx context.Context, diverged []Divergence) (Report, error) {
+	r := Report{Diverged: diverged, Skipped: s.skipped}
+	if len(diverged) == 0 {
+		return r, nil
+	}
+	admin, topics := kadm.NewClient(s.local.Client.Client), r.divergentTopics()
+	groups, err := admin.ListGroups(ctx)
+	if err != nil {
+		return r, fmt.Errorf("list the local groups: %w", err)
+	}
+	for _, g := range groups.Sorted() {
+		if g.ProtocolType == "share" {
+			continue
+		}
+		fetched, err := admin.FetchOffsets(ctx, g.Group)
+		if err = errors.Join(err, fetched.Error()); err != nil {
+			return r, fmt.Errorf("read the offsets of group %q: %w", g.Group, err)
+		}
+		for _, o := range fetched.Sorted() {
+			if o.At >= 0 && slices.Contains(topics, o.Topic) {
+				r.Offsets = append(r.Offsets, GroupOffset{g.Group, o.Topic, o.Partition, o.At, o.Metadata})
+			}
+		}
+	}
+	return r, nil
+}
+
+func (r Report) divergentTopics() (names []string) {
+	for _, d := range r.Diverged {
+		names = append(names, d.Topic)
+	}
+	return slices.Compact(names)
+}

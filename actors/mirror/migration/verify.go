@@ -1,0 +1,272 @@
+package migration
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+// Comparison is the result of verifying one partition.
+type Comparison struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	// From and To delimit the compared offsets. Uncopied counts the source offsets after the
+	// mirror's end.
+	From     int64 `json:"from"`
+	To       int64 `json:"to"`
+	Uncopied int64 `json:"uncopied"`
+	// Deleted counts the source offsets before From. The destination has deleted them, usually by
+	// retention.
+	Deleted int64 `json:"deleted"`
+	// Difference describes the first difference, or is empty.
+	Difference string `json:"difference,omitempty"`
+}
+
+// cluster is a client whose cluster ID has been checked.
+type cluster struct {
+	source.Client
+	layout source.Layout
+}
+
+func openCluster(ctx context.Context, c source.Client, role, id string) (cluster, error) {
+	layout, err := c.Layout(ctx, nil)
+	if err == nil && layout.ClusterID != id {
+		err = fmt.Errorf("the brokers have the cluster ID %q, expected %q", layout.ClusterID, id)
+	}
+	if err != nil {
+		return cluster{}, fmt.Errorf("connect to the %s: %w", role, err)
+	}
+	return cluster{c, layout}, nil
+}
+
+// reader returns a reader for a whole partition. It locates the leader again, because a
+// verification can take hours.
+func (c cluster) reader(ctx context.Context, k source.Key, end source.Bound) (*source.Reader, error) {
+	layout, err := c.Layout(ctx, []string{k.Topic})
+	if err != nil {
+		return nil, err
+	}
+	p, err := layout.Locate(k)
+	if err != nil {
+		return nil, fmt.Errorf("locate %s in cluster %s: %w", k, layout.ClusterID, err)
+	}
+	starts := source.ListOffsets(ctx, c, []source.Partition{p}, source.LogStart)
+	ends := source.ListOffsets(ctx, c, []source.Partition{p}, end)
+	return &source.Reader{
+		Client: c.Client, Position: source.Position{Partition: p, Offset: starts[k].Offset}, End: ends[k].Offset,
+		Committed: end == source.LastStable,
+	}, errors.Join(starts.Err(), ends.Err())
+}
+
+// Verify compares the copied offsets that both clusters retain. Both may be in use. Batches are
+// compared by checksum. Compacted topics are compared by the latest committed record of each key,
+// because each cluster compacts on its own.
+func Verify(ctx context.Context, status mirror.Status, from, to source.Client) (all []Comparison, _ error) {
+	origin, err := openCluster(ctx, from, "source", status.SourceClusterID)
+	if err != nil {
+		return nil, err
+	}
+	local, err := openCluster(ctx, to, "destination", status.ClusterID)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, t := range status.Topics {
+		names = append(names, t.Name)
+	}
+	settings := from.Settings(ctx, names)
+	for _, p := range status.Partitions {
+		s := settings[p.Topic]
+		if errors.Is(s.Err, kerr.UnknownTopicOrPartition) {
+			all = append(all, Comparison{
+				Topic: p.Topic, Partition: p.Partition, Difference: "the topic exists only in the destination",
+			})
+			continue
+		}
+		if s.Err != nil {
+			return all, fmt.Errorf("read the source settings of %s: %w", p.Topic, s.Err)
+		}
+		var c Comparison
+		err := retryRead(ctx, func() (err error) {
+			c, err = verifyPartition(ctx, p, origin, local, strings.Contains(s.Values["cleanup.policy"], "compact"))
+			return err
+		})
+		if err != nil {
+			return all, err
+		}
+		all = append(all, c)
+	}
+	missing, err := missingPartitions(ctx, status, origin, local)
+	return append(all, missing...), err
+}
+
+// missingPartitions reports the selected source partitions that have records but are not mirrored.
+// It skips local topics outside the mirror, which can belong to another mirror.
+func missingPartitions(ctx context.Context, status mirror.Status, origin, local cluster) (all []Comparison, _ error) {
+	selector, err := source.NewSelector(status.Options)
+	if err != nil {
+		return nil, err
+	}
+	mirrored := make(map[string]int)
+	for _, p := range status.Partitions {
+		mirrored[p.Topic]++
+	}
+	var missing []source.Partition
+	for _, name := range selector.Topics(origin.layout) {
+		if _, exists := local.layout.Topics[name]; !exists || mirrored[name] > 0 {
+			partitions := origin.layout.Topics[name].Partitions
+			missing = append(missing, partitions[min(mirrored[name], len(partitions)):]...)
+		}
+	}
+	starts := source.ListOffsets(ctx, origin, missing, source.LogStart)
+	ends := source.ListOffsets(ctx, origin, missing, source.HighWatermark)
+	if err := errors.Join(starts.Err(), ends.Err()); err != nil {
+		return nil, err
+	}
+	for _, p := range missing {
+		if n := ends[p.Key].Offset - starts[p.Key].Offset; n > 0 {
+			all = append(all, Comparison{
+				Topic: p.Topic, Partition: p.Index, Uncopied: n, Difference: "the partition exists only in the source",
+			})
+		}
+	}
+	return all, nil
+}
+
+const maxReadAttempts = 10
+
+// retryRead restarts a read that an election or retention interrupted.
+func retryRead(ctx context.Context, read func() error) error {
+	for attempt := 1; ; attempt++ {
+		err := read()
+		transient := kerr.IsRetriable(err) || errors.Is(err, kerr.OffsetOutOfRange) ||
+			errors.Is(err, kerr.FencedLeaderEpoch) || errors.As(err, new(*net.OpError))
+		if !transient || attempt == maxReadAttempts {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+func verifyPartition(
+	ctx context.Context, p mirror.PartitionStatus, origin, local cluster, compacted bool,
+) (Comparison, error) {
+	c := Comparison{Topic: p.Topic, Partition: p.Partition}
+	if p.State == mirror.Unavailable {
+		return c, fmt.Errorf("%s has no leader in the destination", p.Key())
+	}
+	whole, err := origin.reader(ctx, p.Key(), source.HighWatermark)
+	if err != nil {
+		return c, err
+	}
+	bound := source.HighWatermark
+	if compacted {
+		bound = source.LastStable
+	}
+	a, errA := origin.reader(ctx, p.Key(), bound)
+	b, errB := local.reader(ctx, p.Key(), bound)
+	if err := errors.Join(errA, errB); err != nil {
+		return c, err
+	}
+	c.To, c.Uncopied = min(p.End, a.End, b.End), max(0, whole.End-p.End)
+	c.From = min(max(a.Offset, b.Offset), c.To)
+	c.Deleted = max(0, c.From-a.Offset)
+	switch a.Offset, b.Offset = c.From, c.From; {
+	case c.From == c.To:
+	case compacted:
+		c.Difference, err = compareKeys(ctx, a, b, c.To)
+	default:
+		a.End, b.End = c.To, c.To
+		c.Difference, err = compareBatches(ctx, a, b)
+	}
+	if whole.End < p.End {
+		c.Difference = cmp.Or(c.Difference, fmt.Sprintf("offset %d exists only in the destination", whole.End))
+	}
+	return c, err
+}
+
+// compareBatches relies on the readers to validate each checksum, which covers all fields except
+// the base offset and the leader epoch.
+func compareBatches(ctx context.Context, origin, local *source.Reader) (difference string, _ error) {
+	for {
+		a, errA := origin.Next(ctx)
+		b, errB := local.Next(ctx)
+		switch err := errors.Join(errA, errB); {
+		case err != nil || a == nil && b == nil:
+			return "", err
+		case b == nil || a != nil && a.BaseOffset() < b.BaseOffset():
+			return fmt.Sprintf("offset %d exists only in the source", a.BaseOffset()), nil
+		case a == nil || b.BaseOffset() < a.BaseOffset():
+			return fmt.Sprintf("offset %d exists only in the destination", b.BaseOffset()), nil
+		case a.CRC() != b.CRC() || len(a) != len(b):
+			return fmt.Sprintf("the batch at offset %d has checksum %08x in the source and %08x in the destination",
+				a.BaseOffset(), a.CRC(), b.CRC()), nil
+		}
+	}
+}
+
+type keyDigest [16]byte
+
+// latestRecord identifies the latest record of a key.
+type latestRecord struct {
+	offset   int64
+	checksum uint64
+}
+
+// compareKeys ignores keys written at or after end, because compaction may have removed their
+// earlier records.
+func compareKeys(ctx context.Context, origin, local *source.Reader, end int64) (difference string, _ error) {
+	a, errA := latestRecords(ctx, origin, end)
+	b, errB := latestRecords(ctx, local, end)
+	if err := errors.Join(errA, errB); err != nil {
+		return "", err
+	}
+	first := end
+	for _, side := range []map[keyDigest]latestRecord{a, b} {
+		for key := range side {
+			if a[key] != b[key] {
+				first = min(first, max(a[key].offset, b[key].offset))
+			}
+		}
+	}
+	if first == end {
+		return "", nil
+	}
+	return fmt.Sprintf("the clusters have different latest records for the key at offset %d", first), nil
+}
+
+// latestRecords omits the keys whose latest record is a tombstone below end.
+func latestRecords(ctx context.Context, r *source.Reader, end int64) (map[keyDigest]latestRecord, error) {
+	latest, start := make(map[keyDigest]latestRecord), r.Offset
+	return latest, eachBatch(ctx, r, func(b batch.Batch) error {
+		return b.Each(func(record batch.Record) bool {
+			digest := sha256.Sum256(record.Key)
+			switch key := keyDigest(digest[:]); {
+			case record.Key == nil || record.Offset < start:
+			case record.Value == nil && record.Offset < end:
+				delete(latest, key)
+			default:
+				h := fnv.New64a()
+				fmt.Fprintf(h, "%d %q %s", record.Timestamp, record.Headers, record.Value)
+				latest[key] = latestRecord{record.Offset, h.Sum64()}
+			}
+			return true
+		})
+	})
+}

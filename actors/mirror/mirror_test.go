@@ -1,0 +1,183 @@
+package mirror
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+const testNow = 1_000_000_000
+
+// newTask returns a task whose log ends at end. Unless end is 0, it had no lag at testNow.
+func newTask(end int64, cleanupPolicy string) *task {
+	t := &task{}
+	t.topic = &metadata.Topic{Mirror: &metadata.TopicMirror{},
+		Configs: map[string]string{"cleanup.policy": cleanupPolicy}}
+	t.view = &replica.View{Import: partition.ImportState{Session: 1, Phase: partition.Importing}}
+	if t.view.HighWatermark = end; end > 0 {
+		t.syncedAt, t.view.Import.Cursor.SyncedAt = testNow, testNow
+	}
+	return t
+}
+
+func fetchedAt(offset int64) source.Fetched {
+	b := batch.Build(make([]batch.Record, 1))
+	b.SetBaseOffset(offset)
+	b.SetLeaderEpoch(7)
+	return source.Fetched{Batches: b, Next: offset + 1, HighWatermark: offset + 1}
+}
+
+func TestPlanImportChoosesStartingOffset(t *testing.T) {
+	task := newTask(0, "delete")
+	task.startAt = 50
+	if _, needed := task.planImport(source.Fetched{Next: 50, HighWatermark: 60}, true, testNow); needed {
+		t.Error("set the position before receiving the first batch")
+	}
+	for epoch, f := range map[int32]source.Fetched{-1: {Next: 50, HighWatermark: 50}, 7: fetchedAt(50)} {
+		if r, needed := task.planImport(f, false, testNow); !needed || r.LogStart != 50 ||
+			r.Cursor.SourceEpoch != epoch {
+			t.Errorf("got %+v, %t; want log start 50 and epoch %d", r, needed, epoch)
+		}
+	}
+	// Only the first entry of the request was committed, and the first batch begins at 45.
+	task = newTask(45, "delete")
+	if task.view.Import.LogStart = 50; task.fetchOffset() != 50 {
+		t.Errorf("fetches the deleted offset %d", task.fetchOffset())
+	}
+}
+
+// Regression test for redpanda#30785 and #30996.
+func TestPlanImportFollowsLogStartWhileIdle(t *testing.T) {
+	for start, want := range map[int64]int64{4: 4, 99: 10} {
+		idle := source.Fetched{Next: 10, HighWatermark: 10, LogStart: start}
+		if r, needed := newTask(10, "delete").planImport(idle, true, testNow); !needed || r.LogStart != want {
+			t.Errorf("source start %d: got %+v, %t", start, r, needed)
+		}
+		if _, needed := newTask(10, "delete").planImport(idle, false, testNow); needed {
+			t.Error("a deletion was propagated by default")
+		}
+	}
+}
+
+func TestPlanImportDetectsMissedTombstones(t *testing.T) {
+	const late = testNow + 2*86_400_000
+	for _, c := range []struct {
+		policy      string
+		offset, now int64
+		fault       int32
+	}{
+		{"compact", 12, late, faultCompacted},
+		{"compact", 10, late, 0}, {"compact", 12, testNow, 0}, {"delete", 12, late, 0},
+	} {
+		if r, _ := newTask(10, c.policy).planImport(fetchedAt(c.offset), false, c.now); r.Cursor.Fault != c.fault {
+			t.Errorf("%+v: got fault %d", c, r.Cursor.Fault)
+		}
+	}
+}
+
+func TestPlanImportDetectsTombstonesMissedBeforeFailback(t *testing.T) {
+	for now, want := range map[int64]int32{testNow: 0, testNow + 2*86_400_000: faultCompacted} {
+		task := newTask(0, "compact")
+		task.view.HighWatermark, task.view.Import.Base = 10, 10
+		task.view.SetSource(logreader.Source{MaxTimestamp: testNow})
+		if r, _ := task.planImport(fetchedAt(12), false, now); r.Cursor.Fault != want {
+			t.Errorf("at %d: got fault %d, want %d", now, r.Cursor.Fault, want)
+		}
+	}
+}
+
+func TestLagSecondsStayBoundedUnderContinuousLoad(t *testing.T) {
+	task := newTask(10, "delete")
+	for i := range int64(10) {
+		task.advance(source.Fetched{Next: 10 + i, HighWatermark: 11 + i}, time.UnixMilli(testNow+1000*i))
+	}
+	m := &metadata.Mirror{ID: 1, State: metadata.MirrorRunning}
+	if s := task.status(m, task.progress, testNow+9000); s.LagSeconds != 1 || s.State != Copying {
+		t.Errorf("got %+v, want a lag of one second", s)
+	}
+}
+
+func TestLagIsUnknownWithoutRecentFetch(t *testing.T) {
+	for _, c := range []struct{ sourceEnd, ageMS, want int64 }{{-1, 0, -1}, {10, 0, 0}, {10, 9000, -1}, {12, 9000, 2}} {
+		task := newTask(10, "delete")
+		task.sourceEnd = c.sourceEnd
+		if s := task.status(&metadata.Mirror{ID: 1}, task.progress, testNow+c.ageMS); s.Lag != c.want {
+			t.Errorf("%+v: got lag %d", c, s.Lag)
+		}
+	}
+}
+
+func TestTranslateOffsets(t *testing.T) {
+	s := &syncer{topics: map[string]*metadata.Topic{"t": {}}}
+	for name, c := range map[string]struct{ committed, end, want int64 }{
+		"KAFKA-12468 negative lag":    {90, 50, 50},
+		"KAFKA-12635 empty partition": {70, 70, 70},
+		"KAFKA-10048 offset zero":     {0, 50, 0},
+	} {
+		got, err := s.translate(kadm.FetchOffsetsResponse{Group: "g", Fetched: kadm.OffsetResponses{"t": {
+			0: {Offset: kadm.Offset{Topic: "t", At: c.committed}},
+			1: {Offset: kadm.Offset{Topic: "t", Partition: 1, At: -1}},
+			2: {Offset: kadm.Offset{Topic: "t", Partition: 2, At: 5}}, // not being copied
+		}}}, map[source.Key]int64{{Topic: "t"}: c.end, {Topic: "t", Index: 1}: 9})
+		if err != nil || len(got) != 1 || got[0].Offset != c.want {
+			t.Errorf("%s: got %+v, %v; want only offset %d", name, got, err, c.want)
+		}
+	}
+}
+
+func TestCheckDrained(t *testing.T) {
+	for name, c := range map[string]struct {
+		status PartitionStatus
+		before int64
+	}{
+		"drained":     {PartitionStatus{State: Copying, End: 5}, 5},
+		"growing":     {PartitionStatus{State: Copying, End: 5}, 4},
+		"lagging":     {PartitionStatus{State: Copying, End: 4}, 5},
+		"transaction": {PartitionStatus{State: Copying, End: 5, Transactions: 1}, 5},
+		"outdated":    {PartitionStatus{State: Copying, End: 5, LagSeconds: 2}, 5},
+		"unvalidated": {PartitionStatus{State: Starting, End: 5}, 5},
+	} {
+		err := checkDrained(c.status, source.Offsets{{}: {Offset: c.before}}, source.Offsets{{}: {Offset: 5}},
+			time.Second)
+		if (err == nil) != (name == "drained") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestCopiedACLs(t *testing.T) {
+	const topic, group, cluster, prefixed, write, deny = 2, 3, 4, 4, 4, 2
+	for acl, want := range map[metadata.ACL]bool{
+		{Kind: topic, Name: "orders"}:                   true,
+		{Kind: topic, Name: "ord"}:                      false,
+		{Kind: topic, Name: "ord", Pattern: prefixed}:   true,
+		{Kind: topic, Name: "secret", Permission: deny}: true,
+		{Kind: group, Name: "g"}:                        true,
+		{Kind: cluster}:                                 false,
+
+		{Kind: topic, Name: "*", Principal: "User:*", Host: "*", Operation: write, Permission: deny}: false,
+	} {
+		if got := isCopiedACL(acl, []*metadata.Topic{{Name: "orders"}}); got != want {
+			t.Errorf("%+v: got %t", acl, got)
+		}
+	}
+}
+
+func TestCheckCoordinators(t *testing.T) {
+	for _, address := range []string{"", "broker:9092"} {
+		err := checkCoordinators(source.Layout{Topics: map[string]source.Topic{
+			metadata.ConsumerOffsets: {Partitions: []source.Partition{{Address: address}}},
+		}})
+		if (err != nil) != (address == "") {
+			t.Errorf("leader %q: %v", address, err)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package mirror
+
+import (
+	"context"
+	"sync"
+
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// localPartition is a snapshot of a mirror partition that this node leads.
+type localPartition struct {
+	key   source.Key
+	topic *metadata.Topic
+	ref   *replica.Ref
+	view  *replica.View
+}
+
+// ledPartitions returns the partitions of topics that this node leads, in order.
+func (s *Service) ledPartitions(topics []*metadata.Topic) (all []localPartition) {
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if ref := s.host.Replica(p.RaftGroup); ref != nil {
+				if view := ref.View(); view.Role == replica.Leader {
+					all = append(all, localPartition{source.Key{Topic: t.Name, Index: p.Index}, t, ref, view})
+				}
+			}
+		}
+	}
+	return all
+}
+
+// topics returns the mirror's topics, or nil if the mirror was deleted.
+func (r *run) topics() []*metadata.Topic {
+	image := r.host.Image()
+	if m := image.Mirrors[r.mirror.Name]; m == nil || m.ID != r.mirror.ID {
+		return nil
+	}
+	return image.MirrorTopics(r.mirror.Name)
+}
+
+// sharedOffset returns the offset at which the import must have begun.
+func (l localPartition) sharedOffset() int64 {
+	if shared := l.topic.Mirror.Shared; int(l.key.Index) < len(shared) {
+		return shared[l.key.Index]
+	}
+	return 0
+}
+
+// importedEnd returns the offset after the last copied batch.
+func (l localPartition) importedEnd(m *metadata.Mirror) int64 {
+	if state := l.view.Import; state.Session == m.ID && state.Phase != partition.Importing {
+		return state.End
+	}
+	return l.view.HighWatermark
+}
+
+// commit sends an import request to the replica and waits for the result.
+func (r *run) commit(ctx context.Context, l localPartition, request partition.ImportRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, source.RequestTimeout)
+	defer cancel()
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	request.Session = r.mirror.ID
+	done := make(chan *protocol.Error, 1)
+	l.ref.Send(&replica.Import{
+		ImportRequest: request, Epoch: l.view.Epoch, Done: func(e *protocol.Error) { done <- e },
+	})
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case err := <-done:
+		if err != nil {
+			return err
+		}
+		return nil
+	}
+}
+
+// runTransitions begins the import session of each led partition and, during a promotion, ends it.
+// It replaces the worker in the states that must not contact the source.
+func (r *run) runTransitions(ctx context.Context) {
+	promote := r.mirror.State == metadata.MirrorPromoting
+	for ok := true; ok; ok = sleep(ctx, pollInterval) {
+		var pending sync.WaitGroup
+		for _, l := range r.ledPartitions(r.topics()) {
+			if state := l.view.Import; state.Session < r.mirror.ID || promote && state.ReadOnly() {
+				// The next pass retries after a failure.
+				pending.Go(func() { _ = r.commit(ctx, l, partition.ImportRequest{Promote: promote}) })
+			}
+		}
+		pending.Wait()
+	}
+}

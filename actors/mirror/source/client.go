@@ -1,0 +1,112 @@
+// Package source reads a Kafka-compatible cluster for mirroring: its layout, settings, ACLs and
+// stored batches. It sends no request that changes the cluster, and treats all responses as
+// untrusted.
+package source
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// ClientID identifies mirror connections, for example in the source's quotas.
+const ClientID = "troupe-mirror"
+
+// RequestTimeout limits one request.
+const RequestTimeout = 30 * time.Second
+
+const dialTimeout = 10 * time.Second
+
+// maxResponseBytes is a response size limit that admits the largest batch.
+const maxResponseBytes = batch.MaxBytes + 8<<20
+
+// Client is a connection to a cluster. It is safe for concurrent use, and the caller must close it.
+type Client struct{ *kgo.Client }
+
+// New returns a client that connects on first use. Errors contain no credentials.
+func New(s metadata.MirrorSource) (Client, error) { return NewLimited(s, nil) }
+
+// NewLimited is like New, but calls admitFetch before it allocates memory for a Fetch response.
+// admitFetch may block, and its error fails the fetch.
+func NewLimited(s metadata.MirrorSource, admitFetch func(bytes int) error) (Client, error) {
+	if len(s.Brokers) == 0 || strings.Contains(s.String(), "@") {
+		return Client{}, errors.New("the source brokers must be a list of host:port addresses")
+	}
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(s.Brokers...), kgo.ClientID(ClientID), kgo.DisableClientMetrics(),
+		kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.FetchMaxBytes(maxResponseBytes),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(3 * time.Second),
+		kgo.RequestTimeoutOverhead(RequestTimeout / 2),
+	}
+	dialer := &net.Dialer{Timeout: dialTimeout}
+	dial := dialer.DialContext
+	if s.TLS {
+		config, err := tlsConfig(s)
+		if err != nil {
+			return Client{}, err
+		}
+		dial = (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext
+	}
+	opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &checkedConn{Conn: conn, admitFetch: admitFetch}, nil
+	}))
+	if s.Mechanism != "" {
+		mechanism, err := saslMechanism(s)
+		if err != nil {
+			return Client{}, err
+		}
+		opts = append(opts, kgo.SASL(mechanism))
+	}
+	client, err := kgo.NewClient(opts...)
+	return Client{client}, err
+}
+
+func tlsConfig(s metadata.MirrorSource) (*tls.Config, error) {
+	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s.SkipVerify}
+	if s.CA != "" {
+		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM([]byte(s.CA)) {
+			return nil, errors.New("the source CA contains no PEM certificate")
+		}
+	}
+	if s.Certificate != "" {
+		pair, err := tls.X509KeyPair([]byte(s.Certificate), []byte(s.Key))
+		if err != nil {
+			return nil, fmt.Errorf("load the client certificate for the source: %w", err)
+		}
+		c.Certificates = []tls.Certificate{pair}
+	}
+	return c, nil
+}
+
+func saslMechanism(s metadata.MirrorSource) (sasl.Mechanism, error) {
+	auth := scram.Auth{User: s.User, Pass: s.Password, IsToken: s.TokenAuth}
+	switch s.Mechanism {
+	case "PLAIN":
+		return plain.Auth{User: s.User, Pass: s.Password}.AsMechanism(), nil
+	case "SCRAM-SHA-256":
+		return auth.AsSha256Mechanism(), nil
+	case "SCRAM-SHA-512":
+		return auth.AsSha512Mechanism(), nil
+	case "OAUTHBEARER":
+		return oauth.Auth{Token: s.Password}.AsMechanism(), nil
+	}
+	return nil, errors.New("the source SASL mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+}

@@ -1,0 +1,122 @@
+package source
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol"
+)
+
+// Other responses than fetches and lists, such as handshakes and offset lookups, are limited by the
+// request size.
+const (
+	baseResponseBytes = 64 << 10
+	responseFactor    = 4
+)
+
+// checkedConn rejects the responses for which franz-go would allocate excessive memory. It works
+// below the client, which also sends requests on its own. Each Write must contain one request, and
+// errors are permanent.
+type checkedConn struct {
+	net.Conn
+	admitFetch func(bytes int) error // may be nil
+
+	// The unread part of the current response is buffered, followed by rest.
+	buffered bytes.Reader
+	rest     io.LimitedReader
+
+	mu      sync.Mutex
+	pending []sentRequest
+}
+
+type sentRequest struct {
+	key     kmsg.Key
+	version int16
+	bytes   int
+}
+
+func (r sentRequest) maxResponseBytes() int {
+	switch {
+	case r.key == kmsg.Fetch, r.key == kmsg.DescribeLogDirs, r.key == kmsg.DescribeUserSCRAMCredentials:
+		return maxResponseBytes // Fetch validates its response, and only the CLI sends the other requests.
+	case protocol.IsListResponse(r.key):
+		return protocol.MaxControlBytes
+	}
+	return baseResponseBytes + responseFactor*r.bytes
+}
+
+func (c *checkedConn) Write(p []byte) (int, error) {
+	var header [8]byte // size, API key and version
+	copy(header[:], p)
+	c.mu.Lock()
+	c.pending = append(c.pending, sentRequest{
+		kmsg.Key(binary.BigEndian.Uint16(header[4:])), int16(binary.BigEndian.Uint16(header[6:])), len(p),
+	})
+	c.mu.Unlock()
+	return c.Conn.Write(p)
+}
+
+func (c *checkedConn) Read(p []byte) (int, error) {
+	if c.buffered.Len() == 0 {
+		if c.rest.N > 0 {
+			return c.rest.Read(p)
+		}
+		if err := c.beginResponse(); err != nil {
+			return 0, err
+		}
+	}
+	n, err := c.buffered.Read(p)
+	if c.buffered.Len() == 0 {
+		c.buffered.Reset(nil) // An idle connection must not retain the response.
+	}
+	return n, err
+}
+
+func (c *checkedConn) nextRequest() (r sentRequest, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ok = len(c.pending) > 0; ok {
+		r, c.pending = c.pending[0], c.pending[1:]
+	}
+	return r, ok
+}
+
+// beginResponse reads the size of the next response, and its body if it requires validation.
+func (c *checkedConn) beginResponse() error {
+	frame := make([]byte, 4)
+	if _, err := io.ReadFull(c.Conn, frame); err != nil {
+		return err
+	}
+	size := int64(binary.BigEndian.Uint32(frame))
+	switch r, ok := c.nextRequest(); {
+	case !ok:
+		return errors.New("the broker sent a response without a request")
+	case size > int64(r.maxResponseBytes()) && r.key == kmsg.ApiVersions:
+		return errors.New("the response is not a Kafka handshake: check the port and the TLS settings")
+	case size > int64(r.maxResponseBytes()):
+		return fmt.Errorf("the %s response has %d bytes, exceeding the limit of %d", r.key.Name(), size,
+			r.maxResponseBytes())
+	case r.key == kmsg.Fetch && c.admitFetch != nil:
+		if err := c.admitFetch(int(size)); err != nil {
+			return err
+		}
+	case protocol.IsListResponse(r.key):
+		frame, size = append(frame, make([]byte, size)...), 0
+		if _, err := io.ReadFull(c.Conn, frame[4:]); err != nil {
+			return err
+		}
+		if err := protocol.CheckListResponse(r.key, r.version, frame[4:]); err != nil {
+			return fmt.Errorf("invalid %s response: %w", r.key.Name(), err)
+		}
+	}
+	c.buffered.Reset(frame)
+	c.rest = io.LimitedReader{R: c.Conn, N: size}
+	return nil
+}

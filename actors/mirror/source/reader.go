@@ -1,0 +1,98 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+const (
+	readerFetchBytes = 4 << 20
+	readerBackoff    = 200 * time.Millisecond
+)
+
+// Reader reads the batches of one partition in order, across leader changes.
+type Reader struct {
+	Client Client
+	Position
+	// End is the offset at which to stop. If Committed is set, the reader omits markers and aborted
+	// batches, and continues past End until it reaches the last stable offset.
+	End       int64
+	Committed bool
+
+	buffered []batch.Batch
+}
+
+// Next returns the next batch that has records, or nil at the end.
+func (r *Reader) Next(ctx context.Context) (batch.Batch, error) {
+	for len(r.buffered) == 0 {
+		if r.Offset >= r.End {
+			return nil, nil
+		}
+		f, err := r.fetch(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("read %s at offset %d: %w", r.Key, r.Offset, err)
+		}
+		r.buffer(f)
+	}
+	b := r.buffered[0]
+	r.buffered = r.buffered[1:]
+	return b, nil
+}
+
+// fetch retries until it receives a batch, fails permanently or times out.
+func (r *Reader) fetch(ctx context.Context) (Fetched, error) {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	o := FetchOptions{MaxBytes: readerFetchBytes, MaxBatchBytes: batch.MaxBytes, Committed: r.Committed}
+	o.MaxWait = readerBackoff // allows for reads from tiered storage
+	if r.End-r.Offset == 1 {
+		o.MaxBytes = 1 // returns only the first batch
+	}
+	for {
+		f := Fetch(ctx, r.Client.Broker(int(r.Leader)), []Position{r.Position}, o)[0]
+		if len(f.Batches) > 0 || errors.Is(f.Err, ErrUnusableBatch) || errors.Is(f.Err, kerr.OffsetOutOfRange) ||
+			errors.Is(f.Err, kerr.TopicAuthorizationFailed) {
+			return f, f.Err
+		}
+		select {
+		case <-ctx.Done():
+			return f, errors.Join(f.Err, ctx.Err())
+		case <-time.After(readerBackoff):
+		}
+		layout, _ := r.Client.Layout(ctx, []string{r.Topic}) // On failure, retry with the previous leader.
+		if p, err := layout.Locate(r.Key); err == nil && p.TopicID == r.TopicID {
+			r.Partition = p
+		}
+	}
+}
+
+func (r *Reader) buffer(f Fetched) {
+	if r.Offset = f.Next; r.Committed {
+		r.End = max(r.End, f.LastStable)
+	}
+	slices.SortFunc(f.Aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+	aborted := make(map[int64]bool)
+	for b, rest, ok := batch.Next(f.Batches); ok && b.BaseOffset() < r.End; b, rest, ok = batch.Next(rest) {
+		for ; len(f.Aborted) > 0 && f.Aborted[0].FirstOffset <= b.LastOffset(); f.Aborted = f.Aborted[1:] {
+			aborted[f.Aborted[0].ProducerID] = true
+		}
+		if m, ok := b.Marker(); ok && !m.Commit {
+			delete(aborted, m.ProducerID)
+		}
+		hidden := r.Committed && (b.Control() || b.Transactional() && aborted[b.ProducerID()])
+		if b.Count() > 0 && !hidden {
+			r.buffered = append(r.buffered, b)
+		}
+	}
+}

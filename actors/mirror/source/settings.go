@@ -1,0 +1,116 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// RetentionSettings determine which records are deleted. A mirror topic always overrides them, so
+// that a local default cannot delete records that the source retains.
+var RetentionSettings = []string{"cleanup.policy", "retention.bytes", "retention.ms"}
+
+// Settings contains the effective settings of a topic.
+type Settings struct {
+	Err     error
+	Values  map[string]string // settings to copy, in canonical form
+	Skipped []string          // non-default settings that are not copied, as name=value
+}
+
+const topicsPerRequest = 200
+
+// Settings returns a result for each topic.
+func (c Client) Settings(ctx context.Context, topics []string) map[string]Settings {
+	all := make(map[string]Settings, len(topics))
+	for chunk := range slices.Chunk(topics, topicsPerRequest) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range chunk {
+			all[name] = Settings{Err: ErrOmitted}
+			req.Resources = append(req.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		}
+		resp, err := req.RequestWith(ctx, c)
+		if err != nil {
+			for _, name := range chunk {
+				all[name] = Settings{Err: err}
+			}
+			continue
+		}
+		for _, r := range resp.Resources {
+			all[r.ResourceName] = parseSettings(r)
+		}
+	}
+	return all
+}
+
+func parseSettings(r kmsg.DescribeConfigsResponseResource) Settings {
+	s := Settings{Err: kerr.ErrorForCode(r.ErrorCode), Values: map[string]string{"retention.bytes": "-1"}}
+	for _, c := range r.Configs {
+		if c.Value == nil {
+			continue
+		}
+		if v, err := configdef.ParseTopic(c.Name, normalizeSetting(c.Name, *c.Value)); err == nil && isCopied(c.Name) {
+			s.Values[c.Name] = v.Text()
+		} else if c.Source != kmsg.ConfigSourceDefaultConfig {
+			s.Skipped = append(s.Skipped, c.Name+"="+*c.Value)
+		}
+	}
+	for _, name := range RetentionSettings {
+		if _, ok := s.Values[name]; !ok && s.Err == nil {
+			s.Err = fmt.Errorf("%s is missing or invalid", name)
+		}
+	}
+	return s
+}
+
+// normalizeSetting limits max.message.bytes to the supported range. Skipping it would select a much
+// lower default.
+func normalizeSetting(name, value string) string {
+	if n, err := strconv.ParseInt(value, 10, 64); err == nil && name == "max.message.bytes" {
+		return strconv.FormatInt(min(n, batch.MaxBytes), 10)
+	}
+	return value
+}
+
+// isCopied excludes the settings that have no effect or depend on the cluster's replication and
+// storage.
+func isCopied(name string) bool {
+	return configdef.Topic(name).Support == configdef.Implemented && name != "min.insync.replicas" &&
+		!strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.retention.")
+}
+
+// ACLs returns all ACLs, or nil if the cluster has no authorizer.
+func (c Client) ACLs(ctx context.Context) (all []metadata.ACL, _ error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	resp, err := req.RequestWith(ctx, c)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the ACLs, which requires Describe on the cluster: %w", err)
+	}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			all = append(all, metadata.ACL{
+				Kind: int8(r.ResourceType), Pattern: int8(r.ResourcePatternType), Name: r.ResourceName,
+				Principal: a.Principal, Host: a.Host, Operation: int8(a.Operation), Permission: int8(a.PermissionType),
+			})
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,262 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/google/uuid"
+
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// Partition states.
+const (
+	Starting    = "starting" // no fetch has completed on the current leader
+	Copying     = "copying"
+	Retrying    = "retrying"
+	Stopped     = "stopped" // requires operator action
+	Paused      = "paused"
+	Promoted    = "promoted"
+	Unavailable = "unavailable" // no leader reported the partition
+)
+
+// Summary describes a mirror without its partitions.
+type Summary struct {
+	Name   string               `json:"name"`
+	State  metadata.MirrorState `json:"state"`
+	Source string               `json:"source"`
+
+	PartitionCount int     `json:"partition_count"`
+	Failing        int     `json:"failing"`     // retrying, stopped or unavailable partitions
+	Lag            int64   `json:"lag"`         // sum of the known lags
+	LagUnknown     int     `json:"lag_unknown"` // partitions whose lag is unknown
+	LagSeconds     float64 `json:"lag_seconds"` // maximum of all partitions
+}
+
+// Status describes a mirror. It contains no credentials. After promotion, it is the input of a
+// failback.
+type Status struct {
+	Summary
+	ID              uint64                 `json:"id"`
+	ClusterID       string                 `json:"cluster_id"`
+	SourceClusterID string                 `json:"source_cluster_id"`
+	Options         metadata.MirrorOptions `json:"options"`
+	Sync            SyncStatus             `json:"sync"`
+	Topics          []TopicStatus          `json:"topics"`
+	Partitions      []PartitionStatus      `json:"partitions"` // sorted by topic and index
+	// Blockers lists the reasons why Admin.Promote did not proceed.
+	Blockers []string `json:"blockers,omitempty"`
+}
+
+// TopicStatus identifies a topic in both clusters.
+type TopicStatus struct {
+	Name     string    `json:"name"`
+	ID       uuid.UUID `json:"id"`
+	SourceID uuid.UUID `json:"source_id"`
+}
+
+// PartitionStatus describes a mirror partition.
+type PartitionStatus struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	State     string `json:"state"`
+	Epoch     int32  `json:"epoch" table:"-"` // local leader epoch
+	// End is the offset after the last copied batch. After a failover, source records from End
+	// onward are lost.
+	End       int64 `json:"end"`
+	SourceEnd int64 `json:"source_end"` // latest known high watermark of the source, or -1
+	Lag       int64 `json:"lag"`        // in offsets; -1 if unknown
+	// LagSeconds is the age of the latest source state that is known to be fully copied.
+	LagSeconds float64 `json:"lag_seconds"`
+	// Diverged is set if records below End may differ from the source.
+	Diverged bool `json:"diverged,omitempty" table:"-"`
+	// Transactions counts the open transactions or, after promotion, the transactions that it
+	// aborted. Aborted lists the latter until retention or compaction removes them.
+	Transactions int64                `json:"transactions" table:"-"`
+	Aborted      []AbortedTransaction `json:"aborted,omitempty" table:"-"`
+	Error        string               `json:"error,omitempty"`
+}
+
+// Key returns the partition's identity.
+func (p PartitionStatus) Key() source.Key { return source.Key{Topic: p.Topic, Index: p.Partition} }
+
+// AbortedTransaction is a source transaction that a promotion aborted in one partition.
+type AbortedTransaction struct {
+	ProducerID  int64 `json:"producer_id"`
+	FirstOffset int64 `json:"first_offset"`
+}
+
+// SyncStatus is the result of synchronizing topics, settings, offsets and ACLs. Its lists are
+// limited in length.
+type SyncStatus struct {
+	At          int64    `json:"at"`     // Unix ms; 0 if the metadata leader has not completed a pass
+	Groups      int      `json:"groups"` // groups whose offsets are copied
+	MovedGroups []string `json:"moved_groups"`
+	Problems    []string `json:"problems"`
+}
+
+// ReportRequest requests a Report from a node whose metadata has reached MinIndex.
+type ReportRequest struct {
+	Mirror   string `json:"Mirror"`
+	MinIndex uint64 `json:"MinIndex"`
+}
+
+// Report is one node's part of a Status.
+type Report struct {
+	Partitions []PartitionStatus `json:"Partitions"`
+	Sync       SyncStatus        `json:"Sync"`
+}
+
+// LocalReport describes the partitions of a mirror that this node leads.
+func (s *Service) LocalReport(name string) (r Report) {
+	image := s.host.Image()
+	m := image.Mirrors[name]
+	if m == nil {
+		return r
+	}
+	observed, now := s.observationsOf(m), s.host.Now().UnixMilli()
+	if last := observed.lastSync.Load(); last != nil && s.host.IsMetaLeader() && m.State == metadata.MirrorRunning {
+		r.Sync = *last
+	}
+	for _, l := range s.ledPartitions(image.MirrorTopics(name)) {
+		r.Partitions = append(r.Partitions, l.status(m, observed.progressOf(m, l), now))
+	}
+	return r
+}
+
+// maxZeroLagSeconds is the age after which a fetch no longer shows that a partition has no lag.
+const maxZeroLagSeconds = 3
+
+func (l localPartition) status(m *metadata.Mirror, p progress, now int64) PartitionStatus {
+	state, fault := l.view.Import, l.permanentFault(m)
+	s := PartitionStatus{
+		Topic: l.key.Topic, Partition: l.key.Index, Epoch: l.view.Epoch, State: Starting,
+		End: l.importedEnd(m), SourceEnd: p.sourceEnd, Transactions: int64(l.view.OpenTransactions),
+		LagSeconds: float64(max(0, now-cmp.Or(p.syncedAt, m.Created))) / 1000,
+		Diverged:   fault != nil && state.Cursor.Fault != faultOvertaken,
+	}
+	switch {
+	case state.Session != m.ID:
+	case state.Promoted(m.ID):
+		s.State, s.LagSeconds, s.Transactions = Promoted, 0, state.Aborted
+		s.Aborted = abortedByPromotion(l.view.Source().Aborted, state)
+	case fault != nil:
+		s.State, s.Error = Stopped, describe(fault)
+	case m.State != metadata.MirrorRunning:
+		s.State = Paused
+	case errors.As(p.err, new(stopError)):
+		s.State, s.Error = Stopped, describe(p.err)
+	case p.err != nil:
+		s.State, s.Error = Retrying, describe(p.err)
+	case p.sourceEnd >= 0:
+		s.State = Copying
+	}
+	if s.Lag = max(0, s.SourceEnd-s.End); s.SourceEnd < 0 || s.Lag == 0 && s.LagSeconds > maxZeroLagSeconds {
+		s.Lag = -1
+	}
+	return s
+}
+
+func abortedByPromotion(aborted []partition.Aborted, state partition.ImportState) (all []AbortedTransaction) {
+	for _, a := range partition.Overlapping(aborted, state.End, state.End) {
+		all = append(all, AbortedTransaction{a.ProducerID, a.First})
+	}
+	return all
+}
+
+// collectStatus merges the reports of all reachable nodes. Each of them has applied image when it
+// returns.
+func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *metadata.Mirror) Status {
+	status := Status{
+		Summary:   Summary{Name: m.Name, State: m.State, Source: m.Source.String()},
+		ClusterID: image.ClusterID, SourceClusterID: m.SourceClusterID, Options: m.Options, ID: m.ID,
+	}
+	reports := make([]Report, len(image.Nodes))
+	var pending sync.WaitGroup
+	for i, id := range slices.Collect(maps.Keys(image.Nodes)) {
+		pending.Go(func() {
+			if !s.host.Alive(id) {
+				return
+			}
+			if r, err := s.host.Report(ctx, id, ReportRequest{m.Name, image.Index}); err == nil {
+				reports[i] = r
+			}
+		})
+	}
+	pending.Wait()
+	latest := make(map[source.Key]PartitionStatus)
+	for _, r := range reports {
+		if r.Sync.At > status.Sync.At {
+			status.Sync = r.Sync
+		}
+		for _, p := range r.Partitions {
+			if p.Epoch > latest[p.Key()].Epoch {
+				latest[p.Key()] = p
+			}
+		}
+	}
+	for _, t := range image.MirrorTopics(m.Name) {
+		status.Topics = append(status.Topics, TopicStatus{t.Name, uuid.UUID(t.ID), uuid.UUID(t.Mirror.SourceID)})
+		for i := range int32(len(t.Partitions)) {
+			p, ok := latest[source.Key{Topic: t.Name, Index: i}]
+			if !ok {
+				p = PartitionStatus{Topic: t.Name, Partition: i, State: Unavailable, End: -1, SourceEnd: -1, Lag: -1}
+			}
+			status.Partitions = append(status.Partitions, p)
+			status.add(p)
+		}
+	}
+	return status
+}
+
+func (s *Summary) add(p PartitionStatus) {
+	s.PartitionCount++
+	s.Lag, s.LagSeconds = s.Lag+max(0, p.Lag), max(s.LagSeconds, p.LagSeconds)
+	if p.Lag < 0 {
+		s.LagUnknown++
+	}
+	if p.Error != "" || p.State == Unavailable {
+		s.Failing++
+	}
+}
+
+// Complete reports whether every partition reported its promotion.
+func (s Status) Complete() bool {
+	return s.State.CutOver() &&
+		!slices.ContainsFunc(s.Partitions, func(p PartitionStatus) bool { return p.State != Promoted })
+}
+
+// Stats contains the metrics of a mirror on one node.
+type Stats struct {
+	Summary
+	Stopped      int   // partitions
+	Bytes        int64 // copied since the node started
+	SyncProblems int
+}
+
+// Stats returns the metrics of the mirrors that are not promoted, sorted by name.
+func (s *Service) Stats() (all []Stats) {
+	mirrors := s.host.Image().Mirrors
+	for _, name := range slices.Sorted(maps.Keys(mirrors)) {
+		m := mirrors[name]
+		if m.State == metadata.MirrorPromoted {
+			continue
+		}
+		r := s.LocalReport(name)
+		stats := Stats{Bytes: s.observationsOf(m).bytes.Load(), SyncProblems: len(r.Sync.Problems)}
+		stats.Name = name
+		for _, p := range r.Partitions {
+			if stats.add(p); p.State == Stopped {
+				stats.Stopped++
+			}
+		}
+		all = append(all, stats)
+	}
+	return all
+}

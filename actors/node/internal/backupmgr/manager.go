@@ -1,0 +1,271 @@
+// Package backupmgr connects package backup to a node. It schedules restore points on the metadata
+// leader, runs verification and restore on the node that receives the request, and serves their
+// RPCs on the partition leaders. Records move directly between a replica and the bucket; RPCs
+// contain only references.
+package backupmgr
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/coordinator"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objstore"
+)
+
+// Options holds the dependencies of a Manager. All functions must be safe for concurrent use.
+type Options struct {
+	Local        metadata.LocalConfig
+	Bucket       func() objstore.Bucket // called only if the node has an object store
+	LeaderOf     func(storage.RaftGroupID) clusterinfo.LeaderAndISR
+	Replica      func(storage.RaftGroupID) *replica.Ref
+	Groups       *coordinator.Host[*group.Coordinator]
+	Transactions *coordinator.Host[*txn.Coordinator]
+	ShareState   func(sharestate.Command, sharestate.Callback)
+	SyncMetadata func() error
+	Submit       func(context.Context, metadata.Command) (metadata.Result, error)
+	CallLocal    func(ctx context.Context, name string, body []byte) ([]byte, error)
+	ClusterTime  func(now int64) (_ int64, known bool)
+
+	ValidateTopic       func(backup.NewTopic) error
+	CreateTopic         func(context.Context, backup.NewTopic) (metadata.TopicID, error)
+	EnsureInternalTopic func(ctx context.Context, name string) error
+}
+
+const (
+	// segmentBytes and maxTransfers bound a node's buffered records. A segment can exceed its size
+	// by one read.
+	segmentBytes = 4 << 20
+	maxTransfers = 4
+	// maxOperations limits the operator requests that a node runs or queues.
+	maxOperations = 4
+
+	controlTimeout  = 10 * time.Second // requests that transfer no records
+	transferTimeout = 3 * time.Minute  // one segment, including the wait for a slot
+	createTimeout   = 24 * time.Hour
+)
+
+// Manager implements backup.Service. It is safe for concurrent use.
+type Manager struct {
+	options    Options
+	node       *nodectx.Node
+	transfers  chan struct{} // free transfer slots
+	operations atomic.Int32
+	throttle   uploadThrottle
+	marks      markTable
+	scheduler  scheduler
+
+	uploadedBytes, restoredBytes atomic.Int64
+}
+
+// New returns the Manager of a node.
+func New(node *nodectx.Node, o Options) *Manager {
+	m := &Manager{options: o, node: node, transfers: make(chan struct{}, maxTransfers)}
+	m.scheduler.running = actors.NewSemaphore()
+	for range maxTransfers {
+		m.transfers <- struct{}{}
+	}
+	return m
+}
+
+var (
+	statusRPC   = rpc.Method[rpc.Empty, backup.Status]{Name: "backup-status"}
+	createRPC   = rpc.Method[backup.CreateRequest, backup.PointInfo]{Name: "backup-create"}
+	stepRPC     = rpc.Method[backup.StepRequest, rpc.Empty]{Name: "backup-step"}
+	describeRPC = rpc.Method[backup.DescribeRequest, backup.Position]{Name: "backup-describe"}
+	uploadRPC   = rpc.Method[backup.UploadRequest, backup.UploadResult]{Name: "backup-upload"}
+	importRPC   = rpc.Method[backup.ImportRequest, restoreResult]{Name: "backup-import"}
+	groupRPC    = rpc.Method[backup.GroupRequest, restoreResult]{Name: "backup-group"}
+)
+
+// RegisterRPCs registers the backup RPC handlers.
+func (m *Manager) RegisterRPCs(t *rpc.Registry) {
+	statusRPC.Handle(t, func(metadata.NodeID, rpc.Empty) (backup.Status, error) { return m.Stats().Status, nil })
+	serve(m, t, createRPC, createTimeout, m.handleCreate)
+	serve(m, t, stepRPC, txn.MaxPauseMS*time.Millisecond, m.handleStep)
+	serve(m, t, describeRPC, controlTimeout, m.handleDescribe)
+	serve(m, t, uploadRPC, transferTimeout, m.handleUpload)
+	serve(m, t, importRPC, transferTimeout, m.handleImport)
+	serve(m, t, groupRPC, controlTimeout, m.handleGroup)
+}
+
+// serve registers a blocking handler with a deadline.
+func serve[Req, Resp any](
+	m *Manager, t *rpc.Registry, method rpc.Method[Req, Resp], timeout time.Duration,
+	handle func(context.Context, Req) (Resp, error),
+) {
+	method.HandleInGoroutine(t, func(_ metadata.NodeID, r Req) (none Resp, _ error) {
+		if err := m.checkSupported(); err != nil {
+			return none, err
+		}
+		ctx, cancel := m.node.Timeout(m.node.Context, timeout)
+		defer cancel()
+		return handle(ctx, r)
+	})
+}
+
+// call sends an RPC to a peer or to this node.
+func call[Req, Resp any](
+	ctx context.Context, m *Manager, method rpc.Method[Req, Resp], timeout time.Duration, to metadata.NodeID, r Req,
+) (none Resp, _ error) {
+	if m.node.Stopped() {
+		return none, nodectx.ErrStopping
+	}
+	ctx, cancel := m.node.Timeout(ctx, timeout)
+	defer cancel()
+	if to != m.node.ID {
+		return method.Call(ctx, m.node.Transport, to, r)
+	}
+	return method.CallWith(r, func(body []byte) ([]byte, error) { return m.options.CallLocal(ctx, method.Name, body) })
+}
+
+// await starts an asynchronous operation and waits until it calls done, which it must do exactly
+// once. A nil *E means success.
+func await[E any, P interface {
+	*E
+	error
+}](ctx context.Context, m *Manager, start func(done func(P))) error {
+	var result P
+	finished := make(chan struct{})
+	start(func(err P) { result = err; close(finished) })
+	switch {
+	case m.node.Wait(actors.Forever, finished, ctx.Done()) != 0:
+		return ctx.Err()
+	case result != nil:
+		return result
+	}
+	return nil
+}
+
+func (m *Manager) checkSupported() error {
+	if m.node.Bucket == nil {
+		return backup.ErrNoBucket
+	}
+	if err := m.node.Image().RequireLevel8("Backups"); err != nil {
+		return err
+	}
+	return nil
+}
+
+func (m *Manager) repository() backup.Repository {
+	return backup.NewRepository(m.options.Bucket(), m.node)
+}
+
+func (m *Manager) currentImage() (*metadata.Image, error) {
+	if err := m.options.SyncMetadata(); err != nil {
+		return nil, err
+	}
+	return m.node.Image(), nil
+}
+
+func (m *Manager) acquireTransfer(ctx context.Context) (release func(), _ error) {
+	if m.node.Wait(actors.Forever, m.transfers, ctx.Done()) != 0 {
+		return nil, fmt.Errorf("wait for other segment transfers: %w", ctx.Err())
+	}
+	return func() { m.transfers <- struct{}{} }, nil
+}
+
+func (m *Manager) admitOperation() (release func(), _ error) {
+	if err := m.checkSupported(); err != nil {
+		return nil, err
+	}
+	if m.operations.Add(1) > maxOperations {
+		m.operations.Add(-1)
+		return nil, fmt.Errorf("node %d is already running %d backup operations: retry later", m.node.ID, maxOperations)
+	}
+	return func() { m.operations.Add(-1) }, nil
+}
+
+var errNoMetaLeader = errors.New("the cluster has no metadata leader: run `troupe cluster status`")
+
+// Status implements backup.Service.
+func (m *Manager) Status(ctx context.Context) (backup.Status, error) {
+	leader := m.node.MetaLeader()
+	if leader < 0 {
+		return backup.Status{}, errNoMetaLeader
+	}
+	return call(ctx, m, statusRPC, controlTimeout, leader, rpc.Empty{})
+}
+
+// List implements backup.Service.
+func (m *Manager) List(ctx context.Context) ([]backup.PointInfo, error) {
+	if m.node.Bucket == nil {
+		return nil, backup.ErrNoBucket
+	}
+	return m.repository().ListAll(ctx)
+}
+
+// Create implements backup.Service.
+func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backup.Tracker) (backup.Report, error) {
+	if err := m.checkSupported(); err != nil {
+		return backup.Report{}, err
+	}
+	image, err := m.currentImage() // also waits for an election
+	if err != nil {
+		return backup.Report{}, err
+	}
+	if req.DryRun {
+		return backup.PlanCreate(image, m.topicFilter()), nil
+	}
+	leader := m.node.MetaLeader()
+	if leader < 0 {
+		return backup.Report{}, errNoMetaLeader
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	m.node.StartTask(func() {
+		for m.node.Wait(time.Second, ctx.Done(), m.node.Stopping) < 0 {
+			if s, err := m.Status(ctx); err == nil {
+				t.Set(s.Progress)
+			}
+		}
+	})
+	point, err := call(ctx, m, createRPC, createTimeout, leader, req)
+	return backup.Report{Point: point}, err
+}
+
+// Verify implements backup.Service.
+func (m *Manager) Verify(ctx context.Context, req backup.VerifyRequest, t *backup.Tracker) (backup.Report, error) {
+	release, err := m.admitOperation()
+	if err != nil {
+		return backup.Report{}, err
+	}
+	defer release()
+	if req.ClusterID == "" && req.Point == "" {
+		req.ClusterID = m.node.Image().ClusterID
+	}
+	return m.repository().Verify(ctx, m.node, req, t)
+}
+
+// Restore implements backup.Service.
+func (m *Manager) Restore(ctx context.Context, req backup.RestoreRequest, t *backup.Tracker) (backup.Report, error) {
+	release, err := m.admitOperation()
+	if err != nil {
+		return backup.Report{}, err
+	}
+	defer release()
+	r := backup.Restorer{Repository: m.repository(), Runtime: m.node, Target: target{m}, Local: m.options.Local}
+	report, err := r.Restore(ctx, req, t)
+	switch {
+	case req.DryRun:
+	case err != nil:
+		m.node.Log.Warn("restore failed", "event", "backup.restore_failed", "point", report.Point.ID, "error", err)
+	default:
+		m.node.Log.Info("restore finished", "event", "backup.restored", "point", report.Point.ID,
+			"source_cluster_id", report.Point.ClusterID, "topics", len(report.Topics))
+	}
+	return report, err
+}

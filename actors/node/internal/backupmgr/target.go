@@ -1,0 +1,231 @@
+package backupmgr
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
+	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// Each step of a restore is retried for retryTimeout, which outlasts elections and short bucket
+// outages.
+const (
+	retryTimeout    = 2 * time.Minute
+	minRetryBackoff = 20 * time.Millisecond
+	maxRetryBackoff = 2 * time.Second
+)
+
+// restoreResult is the response to a restore RPC. RPC errors are transient.
+type restoreResult struct {
+	End       int64  `json:"End"`
+	Permanent string `json:"Permanent,omitempty"` // an error that a retry cannot resolve
+}
+
+// permanentError ends the retries of a step.
+type permanentError string
+
+func (e permanentError) Error() string { return string(e) }
+
+const errNotRestoring = permanentError("the topic was deleted, or another restore has finished it")
+
+// resultOf converts a handler's outcome.
+func resultOf(end int64, err error) (restoreResult, error) {
+	if backup.IsDataLoss(err) || protocol.Code(err) == kerr.CorruptMessage.Code || errors.As(err, new(permanentError)) {
+		return restoreResult{Permanent: err.Error()}, nil
+	}
+	return restoreResult{End: end}, err
+}
+
+// target implements backup.Target.
+type target struct{ m *Manager }
+
+func (t target) CurrentImage() (*metadata.Image, error) { return t.m.currentImage() }
+
+func (t target) ValidateTopic(topic backup.NewTopic) error { return t.m.options.ValidateTopic(topic) }
+
+func (t target) CreateTopic(ctx context.Context, topic backup.NewTopic) (metadata.TopicID, error) {
+	ctx, cancel := t.m.node.Timeout(ctx, retryTimeout)
+	defer cancel()
+	return t.m.options.CreateTopic(ctx, topic)
+}
+
+func (t target) Submit(ctx context.Context, c metadata.Command) error {
+	ctx, cancel := t.m.node.Timeout(ctx, retryTimeout)
+	defer cancel()
+	result, err := t.m.options.Submit(ctx, c)
+	if err == nil && result.Err != nil {
+		return result.Err
+	}
+	return err
+}
+
+// retry repeats step while the topic is being restored.
+func (t target) retry(ctx context.Context, id metadata.TopicID, step func(*metadata.Topic) error) error {
+	n := t.m.node
+	var deadline time.Time // set by the first failure, which may itself be a longer timeout
+	for backoff := minRetryBackoff; ; backoff = min(2*backoff, maxRetryBackoff) {
+		topic := n.Image().ByID[id]
+		if topic == nil || !topic.Restoring {
+			return errNotRestoring
+		}
+		err := step(topic)
+		deadline = cmp.Or(deadline, n.Now().Add(retryTimeout))
+		if err == nil || errors.As(err, new(permanentError)) || n.Now().After(deadline) ||
+			n.Wait(backoff, ctx.Done(), n.Stopping) >= 0 {
+			return err
+		}
+	}
+}
+
+func callLeader[Req any](
+	ctx context.Context, m *Manager, method rpc.Method[Req, restoreResult], p *metadata.Partition, r Req,
+) (end int64, _ error) {
+	l := m.options.LeaderOf(p.RaftGroup)
+	if !l.Known {
+		return 0, fmt.Errorf("partition %s-%d has no leader", p.Topic, p.Index)
+	}
+	got, err := call(ctx, m, method, transferTimeout, l.Node, r)
+	if got.Permanent != "" {
+		return 0, permanentError(got.Permanent)
+	}
+	return got.End, err
+}
+
+func (t target) Import(ctx context.Context, r backup.ImportRequest) (end int64, err error) {
+	err = t.retry(ctx, r.Topic, func(topic *metadata.Topic) (err error) {
+		end, err = callLeader(ctx, t.m, importRPC, topic.Partitions[r.Partition], r)
+		return err
+	})
+	return end, err
+}
+
+// internalTopic returns a coordinator topic, which it creates if necessary.
+func (t target) internalTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	if t.m.node.Image().Topics[name] == nil {
+		ctx, cancel := t.m.node.Timeout(ctx, controlTimeout)
+		defer cancel()
+		if err := t.m.options.EnsureInternalTopic(ctx, name); err != nil {
+			return nil, fmt.Errorf("create %s: %w", name, err)
+		}
+	}
+	if topic := t.m.node.Image().Topics[name]; topic != nil {
+		return topic, nil
+	}
+	return nil, fmt.Errorf("%s is being created", name)
+}
+
+func (t target) RestoreGroup(ctx context.Context, r backup.GroupRequest) error {
+	return t.retry(ctx, r.Topic, func(*metadata.Topic) error {
+		topic, err := t.internalTopic(ctx, metadata.ConsumerOffsets)
+		if err == nil {
+			p := topic.Partitions[coordination.PartitionOf(string(r.Group), len(topic.Partitions))]
+			_, err = callLeader(ctx, t.m, groupRPC, p, r)
+		}
+		return err
+	})
+}
+
+func (t target) RestoreShare(ctx context.Context, key sharestate.Key, s sharedelivery.Snapshot) error {
+	command := sharestate.Command{Op: sharestate.Restore, Key: key, State: sharestate.State{Snapshot: s}}
+	return t.retry(ctx, key.Topic, func(*metadata.Topic) error {
+		if _, err := t.internalTopic(ctx, metadata.ShareGroupState); err != nil {
+			return err
+		}
+		ctx, cancel := t.m.node.Timeout(ctx, controlTimeout)
+		defer cancel()
+		return await(ctx, t.m, func(done func(*kerr.Error)) {
+			t.m.options.ShareState(command, func(_ sharestate.State, err *kerr.Error) { done(err) })
+		})
+	})
+}
+
+// restoringTopic returns a topic that is being restored. A missing topic is a transient error,
+// because the local image may be older than the caller's.
+func (m *Manager) restoringTopic(id metadata.TopicID) (*metadata.Topic, error) {
+	switch t := m.node.Image().ByID[id]; {
+	case t == nil:
+		return nil, kerr.UnknownTopicID
+	case !t.Restoring:
+		return nil, errNotRestoring
+	default:
+		return t, nil
+	}
+}
+
+func (m *Manager) handleImport(ctx context.Context, r backup.ImportRequest) (restoreResult, error) {
+	t, err := m.restoringTopic(r.Topic)
+	if err != nil {
+		return resultOf(0, err)
+	}
+	if r.Partition < 0 || int(r.Partition) >= len(t.Partitions) {
+		return resultOf(0, kerr.UnknownTopicOrPartition)
+	}
+	ref, v := m.leaderView(t.Partitions[r.Partition].RaftGroup)
+	switch {
+	case ref == nil:
+		return resultOf(0, errNotLeader)
+	case len(r.Adopt) > 0:
+		update := partition.RemoteUpdate{Op: partition.RemoteAdopt, Offset: r.LogStart, Refs: r.Adopt}
+		err = await(ctx, m, func(done func(*protocol.Error)) {
+			ref.Send(&replica.UpdateRemote{Update: update, Epoch: v.Epoch, Done: done})
+		})
+	default:
+		err = m.importBatches(ctx, ref, r)
+	}
+	return resultOf(ref.View().HighWatermark, err)
+}
+
+func (m *Manager) importBatches(ctx context.Context, ref *replica.Ref, r backup.ImportRequest) error {
+	release, err := m.acquireTransfer(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	v := ref.View()
+	step, err := m.repository().PrepareImport(ctx, r, v.HighWatermark)
+	if step == nil {
+		return err
+	}
+	err = await(ctx, m, func(done func(*protocol.Error)) {
+		ref.Send(&replica.Import{ImportRequest: *step, Epoch: v.Epoch, Done: done})
+	})
+	if err == nil {
+		m.restoredBytes.Add(int64(len(step.Batches)))
+	}
+	return err
+}
+
+func (m *Manager) handleGroup(ctx context.Context, r backup.GroupRequest) (restoreResult, error) {
+	id := string(r.Group)
+	err := await(ctx, m, func(done func(*kerr.Error)) {
+		m.options.Groups.Do(id, func(now int64, c *group.Coordinator) {
+			// Check in the actor, so that a delayed request cannot overwrite the commits of resumed
+			// consumers.
+			if t, err := m.restoringTopic(r.Topic); err != nil {
+				done(kerr.UnknownTopicID)
+			} else if err := r.Apply(now, c, t.Name); err != nil {
+				done(err)
+			} else {
+				c.AfterCommit(id, done)
+			}
+		}, func(err *protocol.Error) { done(err.Kafka) })
+	})
+	if errors.Is(err, kerr.InconsistentGroupProtocol) || errors.Is(err, kerr.GroupIDNotFound) {
+		err = permanentError("a group of another type has the same ID: delete that group")
+	}
+	return resultOf(0, err)
+}

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+var (
+	mirrorReportRPC = rpc.Method[mirror.ReportRequest, mirror.Report]{Name: "mirror-report"}
+	// mirrorOffsetsRPC returns a Kafka error code.
+	mirrorOffsetsRPC = rpc.Method[offsets.MirroredGroup, int16]{Name: "mirror-offsets"}
+)
+
+const mirrorRPCTimeout = 5 * time.Second
+
+// Mirrors returns the cluster's mirror administration interface. The caller must authorize its use.
+func (n *Node) Mirrors() mirror.Admin { return n.mirrors }
+
+// runMirrors starts and stops mirror workers to match the metadata, until the node stops.
+func (n *Node) runMirrors() {
+	defer n.mirrors.Close()
+	for !n.nodeCtx.Stopped() {
+		changed := n.nodeCtx.ImageChanged.Changed()
+		n.mirrors.Reconcile()
+		n.nodeCtx.Wait(actors.Forever, changed, n.nodeCtx.Stopping)
+	}
+}
+
+// mirrorHost implements mirror.Host.
+type mirrorHost struct{ *Node }
+
+func (h mirrorHost) registerRPCs(t *rpc.Registry) {
+	mirrorReportRPC.HandleInGoroutine(t, func(_ metadata.NodeID, r mirror.ReportRequest) (mirror.Report, error) {
+		return h.Report(h.nodeCtx.Context, h.Self(), r)
+	})
+	mirrorOffsetsRPC.HandleAsync(t, func(_ metadata.NodeID, g offsets.MirroredGroup, reply func(int16, error)) {
+		h.groups.DoLinearizable(g.ID, func(now int64, c *group.Coordinator) {
+			c.CommitMirrored(now, g, func(err *kerr.Error) {
+				if err != nil {
+					reply(err.Code, nil)
+					return
+				}
+				reply(0, nil)
+			})
+		}, func(err *protocol.Error) { reply(err.Kafka.Code, nil) })
+	})
+}
+
+func (h mirrorHost) Now() time.Time { return h.nodeCtx.Now() }
+
+func (h mirrorHost) SyncMetadata() error { return h.metaSync.Sync() }
+
+func (h mirrorHost) CreateTopic(
+	ctx context.Context, name string, partitions int, settings map[string]string, link metadata.TopicMirror,
+) error {
+	return handler.CreateMirrorTopic(ctx, h.Node, name, partitions, settings, link)
+}
+
+func (h mirrorHost) GrowTopic(ctx context.Context, t *metadata.Topic, partitions int) error {
+	return handler.GrowMirrorTopic(ctx, h.Node, t, partitions)
+}
+
+func (h mirrorHost) Report(ctx context.Context, from metadata.NodeID, r mirror.ReportRequest) (mirror.Report, error) {
+	ctx, cancel := h.nodeCtx.Timeout(ctx, mirrorRPCTimeout)
+	defer cancel()
+	if from != h.Self() {
+		return mirrorReportRPC.Call(ctx, h.nodeCtx.Transport, from, r)
+	}
+	if h.nodeCtx.Fenced() {
+		return mirror.Report{}, nodectx.ErrFenced
+	}
+	err := h.nodeCtx.WaitUntil(ctx, &h.nodeCtx.ImageChanged, func() bool { return h.Image().Index >= r.MinIndex })
+	return h.mirrors.LocalReport(r.Mirror), err
+}
+
+func (h mirrorHost) CommitOffsets(ctx context.Context, g offsets.MirroredGroup) error {
+	if h.Image().Topics[metadata.ConsumerOffsets] == nil {
+		if err := handler.EnsureOffsetsTopic(ctx, h.Node); err != nil {
+			return err
+		}
+	}
+	t := h.Image().Topics[metadata.ConsumerOffsets]
+	if t == nil {
+		return kerr.CoordinatorNotAvailable
+	}
+	leader := h.Leadership(t.Partitions[coordination.PartitionOf(g.ID, len(t.Partitions))].RaftGroup)
+	if !leader.Known {
+		return kerr.CoordinatorNotAvailable
+	}
+	ctx, cancel := h.nodeCtx.Timeout(ctx, mirrorRPCTimeout)
+	defer cancel()
+	code, err := mirrorOffsetsRPC.CallWith(g, func(body []byte) ([]byte, error) {
+		if leader.Node == h.Self() {
+			return h.callLocal(ctx, mirrorOffsetsRPC.Name, body)
+		}
+		return h.nodeCtx.Transport.Call(ctx, leader.Node, mirrorOffsetsRPC.Name, body)
+	})
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(code)
+}

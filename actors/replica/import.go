@@ -1,0 +1,39 @@
+package replica
+
+import (
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// Import requests that the leader append batches at their original offsets, or begin or end an
+// import.
+type Import struct {
+	partition.ImportRequest
+	Epoch int32 // expected leader epoch
+	// Done is called exactly once, with nil after the published view includes the result. After
+	// NOT_LEADER_OR_FOLLOWER, any prefix of the request may be committed. Done must not block.
+	Done func(*protocol.Error)
+}
+
+func (m *Import) stage(c *partitionHandler) {
+	if m.Epoch != c.epoch {
+		m.reject(notLeader(0))
+		return
+	}
+	if len(m.Batches) > 0 && c.hasDiskSpace != nil && !c.hasDiskSpace() {
+		m.reject(errDiskFull)
+		return
+	}
+	at, err := c.machine.StageImport(m.ImportRequest, c.now())
+	if err != nil {
+		m.reject(err)
+		return
+	}
+	clear(c.verifier.owners) // Imported batches can reuse the IDs of local producers.
+	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: at, done: m.Done})
+}
+
+func (m *Import) reject(cause *protocol.Error) { m.Done(cause) }
+
+// OnUndelivered implements actors.Request.
+func (m *Import) OnUndelivered() { m.reject(notLeader(0)) }

@@ -1,0 +1,53 @@
+package replica
+
+import (
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// PlanTiering requests that the leader evaluate the topic's tiered storage policy.
+type PlanTiering struct {
+	Policy partition.TierPolicy
+	Now    int64 // Unix milliseconds
+	// Done is called exactly once. It must not block.
+	Done func(partition.TierPlan, *protocol.Error)
+}
+
+func (m *PlanTiering) stage(c *partitionHandler) { m.Done(c.machine.PlanTiering(m.Policy, m.Now), nil) }
+
+func (m *PlanTiering) reject(cause *protocol.Error) { m.Done(partition.TierPlan{}, cause) }
+
+// OnUndelivered implements actors.Request.
+func (m *PlanTiering) OnUndelivered() { m.reject(notLeader(0)) }
+
+// UpdateRemote requests that the leader replicate a change to the remote log.
+type UpdateRemote struct {
+	Update partition.RemoteUpdate
+	// Epoch must be the current leader epoch, or -1 to accept any. To add an object, it must be the
+	// epoch in the object's name, because later leaders delete unreferenced objects.
+	Epoch int32
+	// Done is called exactly once, when the view reflects the update or this leader can no longer
+	// apply it. It must not block.
+	Done func(*protocol.Error)
+}
+
+func (m *UpdateRemote) stage(c *partitionHandler) {
+	if m.Epoch >= 0 && m.Epoch != c.epoch {
+		m.reject(notLeader(0))
+		return
+	}
+	position, err := c.machine.StageRemote(m.Update)
+	if err != nil {
+		m.reject(err)
+		return
+	}
+	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: position, done: m.Done})
+}
+
+func (m *UpdateRemote) reject(cause *protocol.Error) { m.Done(cause) }
+
+// OnUndelivered implements actors.Request.
+func (m *UpdateRemote) OnUndelivered() { m.reject(notLeader(0)) }
+
+// OnLoaded implements remotecache.Waiter. It causes waiting fetches to read again.
+func (v *viewPublisher) OnLoaded() { v.notifyWatchers() }

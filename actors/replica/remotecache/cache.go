@@ -1,0 +1,344 @@
+// Package remotecache loads and caches the manifest pages, indexes and blocks of remote logs (ADR
+// 88).
+//
+// Lookups never block, so they are safe on request and actor goroutines. A miss starts a background
+// load and returns a *Pending error. The cache has no queue: at its memory, concurrency or rate
+// limit, it starts no load and notifies the caller when it should retry.
+package remotecache
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/storage/objstore"
+)
+
+// Options configures a Cache.
+type Options struct {
+	Runtime actors.Runtime
+	Context context.Context   // canceled at shutdown
+	Go      func(func()) bool // starts a task; returns false at shutdown
+	Bucket  objstore.Bucket   // must apply a deadline to each request
+	Logger  *slog.Logger
+	// MaxBytes limits the memory of cached and loading data. A single larger block is admitted
+	// alone.
+	MaxBytes int64
+	Limits   func() Limits
+}
+
+// Limits contains the settings that can change at runtime.
+type Limits struct {
+	Loads          int           // maximum concurrent loads
+	BytesPerSecond int64         // must be positive
+	WaitTimeout    time.Duration // maximum duration of a blocking operation
+}
+
+const (
+	// metadataDivisor reserves a fraction of the memory for pages and indexes, so that blocks
+	// cannot evict them.
+	metadataDivisor = 8
+	// decodedSizeFactor and entryOverhead estimate the memory of an entry from its encoded size.
+	decodedSizeFactor = 4
+	entryOverhead     = 512
+	// unreadGrace protects a loaded entry from eviction until its first use, so that competing
+	// readers make progress.
+	unreadGrace = 2 * time.Second
+	// errorTTL is the time for which a failed load is reported instead of repeated.
+	errorTTL    = time.Second
+	busyBackoff = 20 * time.Millisecond
+	logInterval = 10 * time.Second
+	rateBurst   = 100 * time.Millisecond
+)
+
+// Waiter is notified when a lookup that returned *Pending should be repeated. It must be
+// comparable.
+type Waiter interface {
+	// OnLoaded must not block.
+	OnLoaded()
+}
+
+// Pending is the error for data that is not loaded yet.
+type Pending struct {
+	done    chan struct{}
+	waiters []Waiter // guarded by Cache.mu while the cache references the Pending
+}
+
+func newPending() *Pending { return &Pending{done: make(chan struct{})} }
+
+func (*Pending) Error() string { return "records are being loaded from the object store; retry" }
+
+func (p *Pending) addWaiter(w Waiter) *Pending {
+	if w != nil && !slices.Contains(p.waiters, w) {
+		p.waiters = append(p.waiters, w)
+	}
+	return p
+}
+
+func (p *Pending) notify() {
+	close(p.done)
+	for _, w := range p.waiters {
+		w.OnLoaded()
+	}
+}
+
+// Access describes the caller of a lookup.
+type Access struct {
+	Waiter Waiter // may be nil
+	// Prefetch marks a speculative lookup, which leaves part of the memory and concurrency to other
+	// readers.
+	Prefetch bool
+}
+
+// Stats contains the cache size and the failed loads since the node started.
+type Stats struct {
+	Bytes    int64
+	Failures int64
+}
+
+// Cache is shared by all replicas of a node. It is safe for concurrent use. Returned values are
+// immutable.
+type Cache struct {
+	options Options
+
+	mu               sync.Mutex
+	entries          map[byteRange]*entry
+	blocks, metadata pool
+	loading          int
+	rateDebt         time.Duration // time until the started loads are within the rate limit, as of debtTime
+	debtTime         time.Time
+	busy             *Pending // shared by lookups that could not start a load
+	lastLogged       time.Time
+	stats            Stats
+}
+
+type byteRange struct {
+	key            string
+	offset, length int64
+}
+
+// pool is a memory budget with least-recently-used eviction.
+type pool struct {
+	limit, used int64
+	unread      int64     // part of used
+	order       list.List // of *entry, least recently used first
+}
+
+type entry struct {
+	byteRange
+	pool    *pool
+	bytes   int64
+	element *list.Element
+	pending *Pending // nil once loaded
+	loaded  time.Time
+	unread  bool
+	value   any
+	err     error
+}
+
+// New returns an empty cache.
+func New(o Options) *Cache {
+	c := &Cache{options: o, entries: make(map[byteRange]*entry)}
+	c.metadata.limit = o.MaxBytes / metadataDivisor
+	c.blocks.limit = o.MaxBytes - c.metadata.limit
+	return c
+}
+
+// Page returns the references in a manifest page.
+func (c *Cache) Page(page remotelog.Ref, a Access) (remotelog.Manifest, error) {
+	v, err := c.lookup(&c.metadata, byteRange{page.Key, 0, page.IndexBytes}, a,
+		func(b []byte) (any, error) { return remotelog.ParsePage(page, b) })
+	m, _ := v.(remotelog.Manifest)
+	return m, err
+}
+
+// Index returns the index of a segment.
+func (c *Cache) Index(segment remotelog.Ref, a Access) (*remotelog.Index, error) {
+	v, err := c.lookup(&c.metadata, byteRange{segment.Key, segment.Bytes, segment.IndexBytes}, a,
+		func(b []byte) (any, error) { return remotelog.ParseIndex(segment, b) })
+	x, _ := v.(*remotelog.Index)
+	return x, err
+}
+
+// Block returns the verified batches in one block of a segment.
+func (c *Cache) Block(segment remotelog.Ref, k remotelog.Block, a Access) ([]byte, error) {
+	v, err := c.lookup(&c.blocks, byteRange{segment.Key, k.Position, k.Bytes}, a,
+		func(b []byte) (any, error) { return b, k.Verify(b) })
+	b, _ := v.([]byte)
+	return b, err
+}
+
+// Stats returns the current statistics. c may be nil.
+func (c *Cache) Stats() Stats {
+	if c == nil {
+		return Stats{}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stats.Bytes = c.blocks.used + c.metadata.used
+	return c.stats
+}
+
+var errWaitEnded = errors.New("remote read timed out or was canceled")
+
+// Blocking returns a function that repeats an operation until its error is not *Pending. All its
+// calls share one deadline. canceled may be nil.
+func (c *Cache) Blocking(canceled <-chan struct{}) func(operation func() error) error {
+	r := c.options.Runtime
+	deadline := r.Now().Add(c.options.Limits().WaitTimeout)
+	return func(operation func() error) error {
+		for {
+			err := operation()
+			p, ok := errors.AsType[*Pending](err)
+			if !ok {
+				return err
+			}
+			if d := deadline.Sub(r.Now()); d <= 0 || r.Wait(d, p.done, canceled, c.options.Context.Done()) != 0 {
+				return errWaitEnded
+			}
+		}
+	}
+}
+
+func (c *Cache) lookup(p *pool, r byteRange, a Access, decode func([]byte) (any, error)) (any, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.options.Runtime.Now()
+	e := c.entries[r]
+	if e != nil && e.err != nil && now.Sub(e.loaded).Abs() >= errorTTL {
+		c.removeLocked(e)
+		e = nil
+	}
+	if e == nil {
+		if e = c.admitLocked(p, r, a.Prefetch, now); e == nil {
+			return nil, c.busyLocked().addWaiter(a.Waiter)
+		}
+		if !c.options.Go(func() { c.load(e, decode) }) {
+			c.loading--
+			c.removeLocked(e)
+			return nil, context.Canceled
+		}
+	}
+	p.order.MoveToBack(e.element)
+	if e.pending != nil {
+		return nil, e.pending.addWaiter(a.Waiter)
+	}
+	if !a.Prefetch {
+		e.markRead()
+	}
+	return e.value, e.err
+}
+
+// admitLocked reserves the resources for a load. It returns nil if a limit is reached.
+func (c *Cache) admitLocked(p *pool, r byteRange, prefetch bool, now time.Time) *entry {
+	limits, bytes := c.options.Limits(), r.length+entryOverhead
+	if p == &c.metadata {
+		bytes = r.length*decodedSizeFactor + entryOverhead
+	}
+	if prefetch {
+		limits.Loads -= max(limits.Loads/5, 1)
+	}
+	c.rateDebt, c.debtTime = max(c.rateDebt-now.Sub(c.debtTime).Abs(), 0), now
+	if c.loading >= limits.Loads || c.rateDebt > rateBurst {
+		return nil
+	}
+	p.expireUnread(now)
+	if prefetch && p.unread+bytes > p.limit/2 || !c.evictLocked(p, bytes) {
+		return nil
+	}
+	c.rateDebt += time.Duration(float64(r.length) / float64(limits.BytesPerSecond) * float64(time.Second))
+	c.loading++
+	e := &entry{byteRange: r, pool: p, bytes: bytes, pending: newPending(), unread: true}
+	c.entries[r], e.element = e, p.order.PushBack(e)
+	p.used += bytes
+	p.unread += bytes
+	return e
+}
+
+// expireUnread ends the protection of entries whose readers did not return.
+func (p *pool) expireUnread(now time.Time) {
+	remaining := p.unread
+	for at := p.order.Back(); remaining > 0; at = at.Prev() {
+		if e := at.Value.(*entry); e.unread {
+			if remaining -= e.bytes; e.pending == nil && now.Sub(e.loaded).Abs() >= unreadGrace {
+				e.markRead()
+			}
+		}
+	}
+}
+
+// evictLocked frees memory for a new entry and reports whether the entry fits.
+func (c *Cache) evictLocked(p *pool, bytes int64) bool {
+	if p.unread > 0 && p.unread+bytes > p.limit {
+		return false
+	}
+	for at := p.order.Front(); at != nil && p.used+bytes > p.limit; {
+		e := at.Value.(*entry)
+		if at = at.Next(); !e.unread {
+			c.removeLocked(e)
+		}
+	}
+	return true
+}
+
+func (e *entry) markRead() {
+	if e.unread {
+		e.unread = false
+		e.pool.unread -= e.bytes
+	}
+}
+
+func (c *Cache) removeLocked(e *entry) {
+	e.markRead()
+	e.pool.used -= e.bytes
+	e.pool.order.Remove(e.element)
+	delete(c.entries, e.byteRange)
+}
+
+// busyLocked returns a Pending that completes within busyBackoff.
+func (c *Cache) busyLocked() *Pending {
+	if c.busy == nil {
+		p := newPending()
+		c.busy = p
+		c.options.Runtime.After(busyBackoff, func() {
+			c.mu.Lock()
+			c.busy = nil
+			c.mu.Unlock()
+			p.notify()
+		})
+	}
+	return c.busy
+}
+
+func (c *Cache) load(e *entry, decode func([]byte) (any, error)) {
+	var value any
+	data, err := c.options.Bucket.Get(c.options.Context, e.key, e.offset, e.length)
+	if err == nil {
+		value, err = decode(data)
+		err = objstore.WrapError("verify", e.key, err)
+	}
+	c.mu.Lock()
+	pending, now := e.pending, c.options.Runtime.Now()
+	c.loading--
+	if err != nil {
+		value = nil
+		c.stats.Failures++
+	}
+	e.pending, e.loaded, e.value, e.err = nil, now, value, err
+	report := err != nil && c.options.Context.Err() == nil && now.Sub(c.lastLogged).Abs() >= logInterval
+	if report {
+		c.lastLogged = now
+	}
+	c.mu.Unlock()
+	if report {
+		c.options.Logger.Warn("remote read failed; consumers retry until the object is readable",
+			"object", e.key, "error", err)
+	}
+	pending.notify()
+}

@@ -1,0 +1,168 @@
+package tiering
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/storage/objstore"
+)
+
+// Hold prevents the deletion of the tiered objects whose keys start with Prefix and that overlap
+// the offsets [From, To). All clusters that share a bucket honor it.
+//
+// A hold is effective for objects that a partition or another hold still references after PutHold
+// returns.
+type Hold struct {
+	Prefix string `json:"prefix"`
+	From   int64  `json:"from"`
+	To     int64  `json:"to"`
+}
+
+// Holds is a list of holds.
+type Holds []Hold
+
+// Under returns the holds that can apply to keys with the given prefix.
+func (holds Holds) Under(prefix string) (matching Holds) {
+	for _, h := range holds {
+		if strings.HasPrefix(prefix, h.Prefix) || strings.HasPrefix(h.Prefix, prefix) {
+			matching = append(matching, h)
+		}
+	}
+	return matching
+}
+
+// Protect reports whether a hold applies to the object with the given key and offsets [start, end).
+func (holds Holds) Protect(key string, start, end int64) bool {
+	return slices.ContainsFunc(holds, func(h Hold) bool {
+		return h.From < end && start < h.To && strings.HasPrefix(key, h.Prefix)
+	})
+}
+
+// holdObject is the stored form of a list of holds.
+type holdObject struct {
+	Version  int             `json:"version"`
+	Checksum uint32          `json:"crc32c"` // of the encoded Holds
+	Holds    json.RawMessage `json:"holds"`
+}
+
+const (
+	holdsDir        = "holds/"
+	holdVersion     = 1
+	topicHoldPrefix = "topic-"
+)
+
+func holdChecksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+
+// HoldsDir returns the key prefix of a cluster's holds. The rest of each key is the hold's name.
+func HoldsDir(clusterID string) string { return holdsDir + clusterID + "/" }
+
+func holdKey(clusterID, name string) string { return HoldsDir(clusterID) + name }
+
+// TopicHoldName returns the name of a hold that its cluster deletes when the topic does not exist.
+func TopicHoldName(topicID [16]byte) string { return fmt.Sprintf("%s%x", topicHoldPrefix, topicID) }
+
+// PutHold creates or replaces a named list of holds on behalf of a cluster.
+func PutHold(ctx context.Context, b objstore.Bucket, clusterID, name string, holds []Hold) error {
+	list, err := json.Marshal(holds)
+	if err != nil {
+		return err
+	}
+	object, err := json.Marshal(holdObject{holdVersion, holdChecksum(list), list})
+	if err != nil {
+		return err
+	}
+	return b.Put(ctx, holdKey(clusterID, name), object)
+}
+
+// DeleteHold releases a named list of holds.
+func DeleteHold(ctx context.Context, b objstore.Bucket, clusterID, name string) error {
+	return b.Delete(ctx, holdKey(clusterID, name))
+}
+
+func listKeys(ctx context.Context, b objstore.Bucket, prefix string) (keys []string, err error) {
+	err = b.List(ctx, prefix, func(o objstore.Object) bool {
+		keys = append(keys, o.Key)
+		return true
+	})
+	return keys, err
+}
+
+// LoadHolds returns the holds of all clusters. The caller must determine which objects are
+// unreferenced before the call, and must not delete any if it fails.
+func LoadHolds(ctx context.Context, b objstore.Bucket) (all Holds, err error) {
+	for range maxHoldLoads {
+		if all, err = loadHoldsOnce(ctx, b); !errors.Is(err, errHoldsChanged) && !errors.Is(err, objstore.ErrNotFound) {
+			break
+		}
+	}
+	return all, err
+}
+
+// maxHoldLoads outlasts the changes that one concurrent backup makes.
+const maxHoldLoads = 5
+
+var errHoldsChanged = errors.New("holds changed while they were being read")
+
+func loadHoldsOnce(ctx context.Context, b objstore.Bucket) (all Holds, _ error) {
+	keys, err := listKeys(ctx, b, holdsDir)
+	if err != nil || len(keys) == 0 {
+		return nil, err
+	}
+	for _, key := range keys {
+		object, err := b.Get(ctx, key, 0, -1)
+		if err != nil {
+			return nil, err
+		}
+		var stored holdObject
+		var holds Holds
+		if json.Unmarshal(object, &stored) != nil || stored.Version != holdVersion ||
+			stored.Checksum != holdChecksum(stored.Holds) || json.Unmarshal(stored.Holds, &holds) != nil {
+			return nil, fmt.Errorf("hold %s is corrupt or has an unsupported version: restore or delete it", key)
+		}
+		all = append(all, holds...)
+	}
+	// A restore may have added its hold after the listing, just before the backup's hold was
+	// narrowed.
+	again, err := listKeys(ctx, b, holdsDir)
+	if err == nil && !slices.Equal(keys, again) {
+		err = errHoldsChanged
+	}
+	return all, err
+}
+
+// HoldsFor returns holds for all objects that m references from offset from onward. A log that was
+// restored spans several directories, each with a contiguous range of segments, so only the pages
+// along the boundaries are loaded.
+func HoldsFor(ctx context.Context, b objstore.Bucket, m remotelog.Manifest, from int64) ([]Hold, error) {
+	var holds []Hold
+	load := PageLoader(ctx, b)
+	hold := func(r remotelog.Ref) {
+		if h := (Hold{path.Dir(r.Key) + "/", from, m.End()}); !slices.Contains(holds, h) {
+			holds = append(holds, h)
+		}
+	}
+	for queue := slices.Clone(m.From(from)); len(queue) > 0; queue = queue[1:] {
+		r := queue[0]
+		hold(r)
+		first, _, err := remotelog.Manifest{r}.Find(max(from, r.Start), 0, load)
+		if err != nil {
+			return nil, err
+		}
+		if path.Dir(first.Key) == path.Dir(r.Key) {
+			continue // Adopted objects precede the objects of the page's writer.
+		}
+		children, err := load(r)
+		if err != nil {
+			return nil, err
+		}
+		queue = append(queue, children.From(from)...)
+	}
+	return holds, nil
+}

@@ -1,0 +1,112 @@
+package tiering
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"math"
+	"path"
+	"strings"
+
+	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objstore"
+)
+
+// Sweep describes the objects that a partition needs, according to a committed state of its leader.
+// The state may be arbitrarily old, because Sweep deletes only objects that no later state can
+// reference.
+type Sweep struct {
+	Dir      string
+	Manifest remotelog.Manifest
+	LogStart int64
+	// Orphans extends the sweep from the objects below LogStart to the whole directory.
+	Orphans bool
+	// Epoch is the leader's epoch. Its uploads with a nonce below Decided are in Manifest or will
+	// never be.
+	Epoch   int32
+	Decided uint64
+}
+
+// Run deletes the unneeded objects and reports whether a hold protected any. holds must have been
+// loaded after the state was captured. Keys that Troupe did not generate are ignored.
+func (s Sweep) Run(ctx context.Context, b objstore.Bucket, holds Holds) (held bool, err error) {
+	holds = holds.Under(s.Dir)
+	load := PageLoader(ctx, b)
+	listErr := b.List(ctx, s.Dir, func(o objstore.Object) bool {
+		name, ok := remotelog.ParseName(o.Key)
+		if !ok {
+			return true
+		}
+		var garbage bool
+		switch garbage, err = s.isGarbage(o.Key, name, load); {
+		case err != nil || !garbage:
+		case holds.Protect(o.Key, name.Start, name.End):
+			held = true
+		default:
+			err = b.Delete(ctx, o.Key)
+		}
+		return err == nil && (s.Orphans || name.Start < s.LogStart)
+	})
+	return held, errors.Join(err, listErr)
+}
+
+func (s Sweep) isGarbage(key string, name remotelog.Name, load remotelog.PageLoader) (bool, error) {
+	if name.End <= s.LogStart {
+		return true, nil
+	}
+	decided := name.Epoch < s.Epoch || name.Epoch == s.Epoch && name.Nonce < s.Decided
+	// An object from before a forced recovery may be the only copy of records that the recovery
+	// lost.
+	beforeRecovery := s.Epoch-name.Epoch >= storage.RecoveryTermGap/2
+	if !s.Orphans || !decided || beforeRecovery {
+		return false, nil
+	}
+	ref, _, err := s.Manifest.Find(name.End-1, name.Level, load)
+	return ref.Key != key, err
+}
+
+// SweepDeletedTopics deletes the objects and holds of a cluster's deleted topics, and returns the
+// holds that were in effect if they protected any object. topics is called after the bucket is
+// listed. It must return a predicate that accepts every topic that existed at the time of the call.
+func SweepDeletedTopics(
+	ctx context.Context, b objstore.Bucket, clusterID string, topics func() (exists func([16]byte) bool, _ error),
+) (heldBy Holds, _ error) {
+	dirs, err := b.ListDirs(ctx, remotelog.ClusterDir(clusterID))
+	if err != nil {
+		return nil, err
+	}
+	holdKeys, err := listKeys(ctx, b, holdKey(clusterID, ""))
+	if err != nil || len(dirs)+len(holdKeys) == 0 {
+		return nil, err
+	}
+	exists, err := topics()
+	if err != nil {
+		return nil, err
+	}
+	isDeleted := func(hexID string) bool {
+		id, err := hex.DecodeString(hexID)
+		return err == nil && len(id) == 16 && !exists([16]byte(id))
+	}
+	for _, key := range holdKeys {
+		if id, ok := strings.CutPrefix(path.Base(key), topicHoldPrefix); ok && isDeleted(id) {
+			if err := b.Delete(ctx, key); err != nil {
+				return nil, err
+			}
+		}
+	}
+	holds, err := LoadHolds(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range dirs {
+		if !isDeleted(path.Base(dir)) {
+			continue
+		}
+		held, sweepErr := Sweep{Dir: dir, LogStart: math.MaxInt64}.Run(ctx, b, holds)
+		if err = errors.Join(err, sweepErr); held {
+			heldBy = holds
+		}
+	}
+	return heldBy, err
+}

@@ -1,0 +1,242 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+)
+
+func backupCommand() *cobra.Command {
+	a := &adminClient{}
+	c := &cobra.Command{
+		Use: "backup", Short: "Create, verify and restore backups",
+		Long: `Manage the restore points in the cluster's object store (object.store.url). A restore point contains each
+transaction entirely or not at all. Set backup.enable=true to create restore points continuously.
+The commands use the admin API, so only the nodes need access to the bucket.`,
+	}
+	a.addFlags(c)
+	a.addConnectionFlags(c)
+	c.AddCommand(backupListCommand(a), backupCreateCommand(a), backupVerifyCommand(a), backupRestoreCommand(a))
+	return c
+}
+
+func backupListCommand(a *adminClient) *cobra.Command {
+	var asJSON bool
+	var cluster string
+	c := &cobra.Command{
+		Use: "list", Short: "List the restore points of all clusters that use the bucket", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var list httpapi.BackupList
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/backups", nil, &list); err != nil {
+				return err
+			}
+			list.Points = slices.DeleteFunc(list.Points, func(p backup.PointInfo) bool {
+				return cluster != "" && p.ClusterID != cluster
+			})
+			if asJSON {
+				return cli.NewPrinter(c, "json").PrintJSON(list)
+			}
+			return printBackupList(cli.NewPrinter(c, "text"), list)
+		},
+	}
+	c.Flags().StringVar(&cluster, "cluster", "", "list only the restore points of this cluster ID")
+	addFormatFlags(c, &asJSON)
+	return c
+}
+
+func printBackupList(p *cli.Printer, list httpapi.BackupList) error {
+	type row struct {
+		Cluster string `json:"cluster"`
+		Point   string `json:"point"`
+		Time    string `json:"time"`
+	}
+	var rows []row
+	for _, x := range list.Points {
+		rows = append(rows, row{x.ClusterID, x.ID, formatPointTime(x)})
+	}
+	err := p.PrintRows(rows)
+	switch s := list.Status; {
+	case s == nil:
+		p.Notef("this cluster is %s; its metadata leader did not report the backup status", list.ClusterID)
+	case s.Error != "":
+		p.Notef("this cluster is %s; its last backup failed: %s", list.ClusterID, cli.Sanitize(s.Error))
+	default:
+		p.Notef("this cluster is %s; continuous backup is %s", list.ClusterID, ifElse(s.Enabled, "on", "off"))
+	}
+	for _, topic := range slices.Sorted(maps.Keys(list.Restoring)) {
+		p.Notef("topic %q is unavailable until its restore from point %s finishes; if it was interrupted, repeat it",
+			topic, cli.Sanitize(list.Restoring[topic]))
+	}
+	return err
+}
+
+func formatPointTime(p backup.PointInfo) string {
+	return time.UnixMilli(p.Time).UTC().Format(time.RFC3339)
+}
+
+func backupCreateCommand(a *adminClient) *cobra.Command {
+	params := pflag.NewFlagSet("", pflag.ContinueOnError)
+	params.Bool("full", false, "upload all records again, for example after verification found a corrupt object")
+	return backupOperation(a, "/admin/backups", "created", params, &cobra.Command{
+		Use: "create", Short: "Create a restore point now",
+		Long: `Create a restore point with all records acknowledged and transactions committed before the command.
+The backup continues in the cluster if you interrupt the command.`,
+	})
+}
+
+func pointSelectorFlags(topicUsage string) *pflag.FlagSet {
+	f := pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.String("cluster", "", "ID of the cluster that created the backup (default: this cluster)")
+	f.String("point", "", "ID of the restore point (default: the latest that matches the other flags)")
+	f.String("before", "", "use a restore point from this time or earlier, such as 2027-01-31T09:00:00Z")
+	f.String("topic", "", topicUsage)
+	return f
+}
+
+func backupVerifyCommand(a *adminClient) *cobra.Command {
+	params := pointSelectorFlags("verify only this topic")
+	params.String("resume-from", "", "resume an interrupted verification at this topic")
+	return backupOperation(a, "/admin/backups/verify", "verified", params, &cobra.Command{
+		Use: "verify", Short: "Download and check every object of a restore point",
+		Long: "Download every object of a restore point. Exit with code 1 if any object is missing or corrupt.",
+	})
+}
+
+func backupRestoreCommand(a *adminClient) *cobra.Command {
+	params := pointSelectorFlags("restore this topic and its group and share offsets")
+	params.Bool("all", false, "restore all topics, offsets, ACLs, quotas and users; requires --cluster or --point")
+	params.String("as", "", "new name for the topic")
+	params.Int("replication-factor", 0, "replication factor of the restored topics (default: the original value)")
+	params.StringArray("set", nil, "override a setting of the restored topics, as name=value")
+	params.Bool("skip-offsets", false, "do not restore group and share offsets")
+	params.Bool("skip-existing", false, "omit topics that already exist instead of failing")
+	c := backupOperation(a, "/admin/backups/restore", "restored", params, &cobra.Command{
+		Use: "restore (--topic NAME | --all)", Short: "Restore a topic or a whole cluster",
+		Long: `Restore topics with their original offsets. Existing topics, users and quotas are never overwritten.
+Clients cannot use the restored topics until the restore finishes. It stops if you interrupt the command;
+repeat the command to resume.`,
+		Example: `  troupe backup restore --topic orders   # recover a deleted topic
+  troupe backup restore --topic orders --as orders-old --before 2027-01-31T09:00:00Z
+  troupe backup restore --all --cluster OLD_CLUSTER_ID --dry-run`,
+	})
+	c.MarkFlagsOneRequired("topic", "all")
+	c.MarkFlagsMutuallyExclusive("topic", "all")
+	c.MarkFlagsMutuallyExclusive("as", "all")
+	return c
+}
+
+// backupOperation completes a command that sends the flags in params as request parameters of the
+// same names.
+func backupOperation(a *adminClient, path, outcome string, params *pflag.FlagSet, c *cobra.Command) *cobra.Command {
+	var asJSON bool
+	dryRun := params.Bool("dry-run", false, "print the plan without executing it")
+	c.Flags().AddFlagSet(params)
+	addFormatFlags(c, &asJSON)
+	c.Args = cobra.NoArgs
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		q := url.Values{}
+		params.VisitAll(func(f *pflag.Flag) {
+			if list, ok := f.Value.(pflag.SliceValue); ok {
+				q[f.Name] = list.GetSlice()
+			} else if f.Changed {
+				q.Set(f.Name, f.Value.String())
+			}
+		})
+		for _, name := range slices.Sorted(maps.Keys(q)) {
+			if slices.Contains(q[name], "") { // An unset shell variable must not select the default.
+				return fmt.Errorf("--%s must not be empty", name)
+			}
+		}
+		body, err := a.requestStream(c.Context(), http.MethodPost, path, q)
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
+		last, err := followBackup(p, body)
+		if err == nil {
+			err = printBackupResult(p, last, ifElse(*dryRun, "", outcome))
+		}
+		if err != nil {
+			return runtimeError{err}
+		}
+		return nil
+	}
+	return c
+}
+
+// followBackup prints progress changes and returns the last event. The node sends an event every
+// second.
+func followBackup(p *cli.Printer, body io.ReadCloser) (httpapi.BackupEvent, error) {
+	watchdog := time.AfterFunc(defaultResponseTimeout, func() { _ = body.Close() }) // fails the pending read
+	defer watchdog.Stop()
+	var shown backup.Progress
+	for events := json.NewDecoder(body); ; watchdog.Reset(defaultResponseTimeout) {
+		var e httpapi.BackupEvent
+		if err := events.Decode(&e); err != nil {
+			return e, fmt.Errorf("lost the connection before the operation finished: %w; repeat the command", err)
+		}
+		if e.Report != nil {
+			return e, nil
+		}
+		if x := e.Progress; x != shown && x.Phase != "" {
+			counts := fmt.Sprintf(": %d of %d partitions, %d MiB", x.Done, x.Total, x.Bytes>>20)
+			p.Notef("%s%s", cli.Sanitize(x.Phase), ifElse(x.Total > 0, counts, ""))
+			shown = x
+		}
+	}
+}
+
+// printBackupResult prints the report and returns the operation's failure. outcome is empty for a
+// dry run.
+func printBackupResult(p *cli.Printer, e httpapi.BackupEvent, outcome string) error {
+	r := e.Report
+	var failure error
+	if e.Error != "" {
+		failure = errors.New(cli.Sanitize(e.Error))
+	} else if len(r.Problems) > 0 {
+		failure = fmt.Errorf("restore point %s has missing or corrupt objects: %d", r.Point.ID, len(r.Problems))
+	}
+	if p.JSON {
+		return errors.Join(failure, p.PrintJSON(r))
+	}
+	for _, problem := range r.Problems {
+		fmt.Fprintln(p.Out, cli.Sanitize(problem))
+	}
+	for _, warning := range r.Warnings {
+		p.Notef("warning: %s", cli.Sanitize(warning))
+	}
+	if failure != nil {
+		return failure
+	}
+	if len(r.Topics) > 0 {
+		if err := p.PrintRows(r.Topics); err != nil {
+			return err
+		}
+	}
+	if r.ACLs+r.Quotas+r.Credentials > 0 {
+		fmt.Fprintf(p.Out, "additions: %d ACLs, %d quotas, %d SCRAM credentials\n", r.ACLs, r.Quotas, r.Credentials)
+	}
+	if r.Point.ID != "" {
+		fmt.Fprintf(p.Out, "%s point %s (%s) of cluster %s\n",
+			cmp.Or(outcome, "selected"), r.Point.ID, formatPointTime(r.Point), r.Point.ClusterID)
+	}
+	if outcome == "" {
+		p.Notef("dry run: nothing was changed")
+	}
+	return nil
+}

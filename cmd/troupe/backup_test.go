@@ -1,0 +1,56 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+)
+
+func TestBackupCommands(t *testing.T) {
+	b, ca := startSecureBroker(t, "")
+	kafka := " -X security.protocol=SASL_SSL -X sasl.mechanism=PLAIN -X user=root -X pass=secret " +
+		"-X enable.ssl.certificate.verification=false -b " + b.Addresses().Kafka[1].Advertised
+	as := func(user string) string {
+		return " --ca " + ca + " --address https://" + user + ":secret@" + b.Addresses().HTTP
+	}
+	admin := as("root")
+	for _, step := range [][2]string{
+		{"topic create orders" + kafka, ""},
+		{"produce orders hello" + kafka, ""},
+		{"backup create --dry-run" + admin, "nothing was changed"},
+		{"backup create" + admin, "created point 0000000001-"},
+		{"backup list" + admin, "0000000001-"},
+		{"backup verify --format json" + admin, `"action": "verify"`},
+		{"topic delete orders --yes" + kafka, ""},
+		{"backup restore --topic orders --dry-run --set retention.ms=0" + admin, "older than its retention.ms"},
+		{"backup restore --topic orders" + admin, "restored point"},
+		{"consume orders --exit" + kafka, "hello"},
+	} {
+		if out, err := runLine(step[0]); err != nil || !strings.Contains(out, step[1]) {
+			t.Fatalf("troupe %s: got %q (%v), want %q", step[0], out, err, step[1])
+		}
+	}
+	checkLine(t, "backup restore --topic orders"+admin, "already exists")
+	checkLine(t, "backup restore --topic orders --as __transaction_state"+admin, "internal topic")
+	checkLine(t, "backup restore --topic orders --as x --dry-run --set retention.ms=x"+admin, "retention.ms")
+	checkLine(t, "backup restore --all"+admin, "requires a cluster ID")
+	checkLine(t, "backup restore --topic orders --as x --point="+admin, "--point must not be empty")
+	checkLine(t, "backup verify --before yesterday"+admin, "must be a time")
+	for _, command := range []string{"list", "create", "verify", "restore --topic orders --as x"} {
+		checkLine(t, "backup "+command+as("guest"), "authorization failed")
+	}
+}
+
+func TestBackupFailsOnTruncatedResponseOrProblems(t *testing.T) {
+	p := &cli.Printer{Out: io.Discard}
+	if _, err := followBackup(p, io.NopCloser(strings.NewReader(`{"progress":{}}`))); err == nil {
+		t.Error("a response without a report was accepted")
+	}
+	if printBackupResult(p, httpapi.BackupEvent{Report: &backup.Report{Problems: []string{"x"}}}, "verified") == nil {
+		t.Error("a corrupt object did not fail the command")
+	}
+}

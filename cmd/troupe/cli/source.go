@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// SourceFlags selects a second cluster. It ignores the current profile and the TROUPE_X_ variables,
+// so that the credentials of one cluster are never sent to the other.
+type SourceFlags struct {
+	brokers, profile string
+	set              []string
+}
+
+// AddFlags adds the flags to c.
+func (f *SourceFlags) AddFlags(c *cobra.Command) {
+	c.Flags().StringVar(&f.brokers, "source", "", "comma-separated bootstrap servers of the source cluster")
+	c.Flags().StringVar(&f.profile, "source-profile", "", "connection profile of the source cluster")
+	c.Flags().StringArrayVar(&f.set, "source-opt", nil,
+		"connection setting of the source cluster, as name=value (see -X)")
+}
+
+// IsSet reports whether any flag is set.
+func (f *SourceFlags) IsSet() bool { return f.brokers != "" || f.profile != "" || len(f.set) > 0 }
+
+// Resolve returns the connection settings, including the content of the files that they refer to.
+func (f *SourceFlags) Resolve() (none metadata.MirrorSource, _ error) {
+	s, flags := settings{}, settings{}
+	if f.profile != "" {
+		if err := s.applyProfile(f.profile); err != nil {
+			return none, err
+		}
+	}
+	if err := flags.addPairs(f.set); err != nil {
+		return none, fmt.Errorf("--source-opt: %w", err)
+	}
+	s.override(flags)
+	if s["bootstrap.servers"] = cmp.Or(f.brokers, s["bootstrap.servers"]); s["bootstrap.servers"] == "" {
+		return none, errors.New("specify the source cluster with --source or --source-profile")
+	}
+	if err := configprovider.ResolveAll(s, os.Environ()); err != nil {
+		return none, fmt.Errorf("source connection settings: %w", err)
+	}
+	if s["sasl.username"] != "" && s["sasl.password"]+s["sasl.password.file"]+s["sasl.oauthbearer.token"] == "" {
+		return none, errors.New("the source user has no password: use --source-opt sasl.password.file=PATH")
+	}
+	if _, err := s.clientOptions(""); err != nil {
+		return none, fmt.Errorf("source connection settings: %w", err)
+	}
+	return s.mirrorSource()
+}
+
+func (s settings) mirrorSource() (m metadata.MirrorSource, err error) {
+	read := func(path string) string {
+		if path == "" {
+			return ""
+		}
+		text, readErr := os.ReadFile(path)
+		err = errors.Join(err, readErr)
+		return string(text)
+	}
+	m.Brokers = splitAddresses(s["bootstrap.servers"])
+	switch token := s["sasl.oauthbearer.token"]; {
+	case !s.usesSASL():
+	case token != "":
+		m.Mechanism, m.Password = "OAUTHBEARER", token
+	default:
+		m.Mechanism = strings.ToUpper(cmp.Or(s["sasl.mechanism"], "SCRAM-SHA-512"))
+		m.User, m.TokenAuth = s["sasl.username"], strings.EqualFold(s["sasl.tokenauth"], "true")
+		m.Password, err = s.password()
+	}
+	if m.TLS = s.usesTLS(); m.TLS {
+		m.SkipVerify = s["enable.ssl.certificate.verification"] == "false"
+		m.CA, m.Certificate = read(s["ssl.ca.location"]), read(s["ssl.certificate.location"])
+		m.Key = cmp.Or(read(s["ssl.key.location"]), m.Certificate)
+	}
+	return m, err
+}

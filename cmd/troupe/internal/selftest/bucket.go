@@ -1,0 +1,31 @@
+package selftest
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/objstore"
+)
+
+const bucketTimeout = 20 * time.Second
+
+// CheckBucket writes, reads, lists and deletes a small object with the credentials of this process.
+func CheckBucket(ctx context.Context, url string) Result {
+	const test = "object store"
+	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
+	defer cancel()
+	subject, start := configdef.RedactURL("object.store.url", url), time.Now()
+	b, err := objstore.Open(ctx, url)
+	if err != nil {
+		return failedResult(test, subject, err)
+	}
+	defer b.Close()
+	if err := objstore.Check(ctx, b, "checks/self-test-"+rand.Text()); err != nil {
+		return failedResult(test, subject, err)
+	}
+	elapsed := roundDuration(time.Since(start))
+	return Result{test, subject, "good", fmt.Sprintf("write, read, list and delete in %v", elapsed)}
+}

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/mirrors"
+)
+
+func mirrorCommand() *cobra.Command {
+	a, approval := &adminClient{}, &dataLossApproval{}
+	env := &mirrors.Env{Tool: &cli.Tool{Version: version()}, Admin: mirrorClient{a}}
+	failover := env.FailoverCommand(func(c *cobra.Command) (bool, error) {
+		return approval.confirm(c, true, "Use `troupe mirror promote` if the source is available. Type %q to continue")
+	})
+	approval.addFlags(failover)
+	c := env.Command()
+	c.AddCommand(failover)
+	a.addFlags(c)
+	return c
+}
+
+// mirrorClient implements mirror.Admin with the admin API.
+type mirrorClient struct{ *adminClient }
+
+// rateLimitRetries lets a failback, which makes one change per topic, proceed at the admin API's
+// rate limit.
+const rateLimitRetries = 5
+
+func (m mirrorClient) post(ctx context.Context, action, name string, body, resp any) (err error) {
+	client := *m.adminClient
+	if client.body.json, err = json.Marshal(body); err != nil {
+		return err
+	}
+	d, _ := body.(mirror.Definition)
+	client.body.secret = d.Source != nil && d.Source.Password+d.Source.Key != ""
+	for retries := 0; ; retries++ {
+		err = client.requestJSON(ctx, http.MethodPost, "/admin/mirror/"+action, url.Values{"mirror": {name}}, resp)
+		if retries == rateLimitRetries || !errors.As(err, new(rateLimitError)) {
+			return err
+		}
+		<-time.After(time.Second)
+	}
+}
+
+func (m mirrorClient) List(ctx context.Context) (all []mirror.Summary, err error) {
+	err = m.requestJSON(ctx, http.MethodGet, "/admin/mirrors", nil, &all)
+	return all, err
+}
+
+func (m mirrorClient) Status(ctx context.Context, name string) (s mirror.Status, err error) {
+	err = m.requestJSON(ctx, http.MethodGet, "/admin/mirror", url.Values{"mirror": {name}}, &s)
+	return s, err
+}
+
+func (m mirrorClient) Create(ctx context.Context, name string, d mirror.Definition) error {
+	return m.post(ctx, "create", name, d, &struct{}{})
+}
+
+func (m mirrorClient) Update(ctx context.Context, name string, d mirror.Definition) error {
+	return m.post(ctx, "update", name, d, &struct{}{})
+}
+
+func (m mirrorClient) SetPaused(ctx context.Context, name string, paused bool) error {
+	return m.post(ctx, cli.IfElse(paused, "pause", "resume"), name, nil, &struct{}{})
+}
+
+func (m mirrorClient) Attach(ctx context.Context, name string, a mirror.Attachment) error {
+	return m.post(ctx, "attach", name, a, &struct{}{})
+}
+
+func (m mirrorClient) Promote(ctx context.Context, name string, o mirror.PromoteOptions) (s mirror.Status, err error) {
+	err = m.post(ctx, "promote", name, o, &s)
+	return s, err
+}
+
+func (m mirrorClient) Delete(ctx context.Context, name string) error {
+	return m.post(ctx, "delete", name, nil, &struct{}{})
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// Both clusters use TLS, SASL and ACLs.
+func TestMirrorCommands(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	var destination adminClient
+	for _, name := range []string{"old", "new"} {
+		b, ca := startSecureBroker(t, "")
+		checkLine(t, fmt.Sprintf(
+			"profile set %s security.protocol=SASL_SSL sasl.mechanism=PLAIN user=root pass=secret "+
+				"tls.ca=%s brokers=%s admin.url=%s", name, ca, b.Addresses().Kafka[1].Advertised, b.Addresses().HTTP), "")
+		destination = adminClient{address: "https://root:secret@" + b.Addresses().HTTP, caFile: ca}
+	}
+	await := func(line, want string) string {
+		t.Helper()
+		for deadline := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
+			out, err := runLine(line)
+			if strings.Contains(out, "secret") || time.Now().After(deadline) {
+				t.Fatalf("troupe %s: want %q and no password, got %v:\n%s", line, want, err, out)
+			}
+			if err == nil && strings.Contains(out, want) {
+				t.Logf("troupe %s\n%s", line, out)
+				return out
+			}
+		}
+	}
+	checkLine(t, "topic create orders --profile old", "")
+	checkLine(t, "produce orders one --profile old", "")
+	await("mirror check --source-profile old --scan", "orders")
+	const create = "mirror create m --profile new --source-profile old"
+	checkLine(t, create+" --source-opt pass=wrong", "rejected the credentials")
+	checkLine(t, create+" --source-profile new", "another cluster")
+	checkLine(t, create+" --topics (", "invalid pattern")
+	checkLine(t, create+" --topics a,b", "instead of a comma")
+	checkLine(t, create+" --sync-interval 1ns", "must be between")
+	checkLine(t, create+" -X pass=wrong", "authentication failed")
+	checkLine(t, create+" -X security.protocol=PLAINTEXT --address 192.0.2.1:1", "contains credentials")
+	await(create+" --topics ord.* -X security.protocol=SSL -X user= -X pass=", "created") // uses the local token
+	await("mirror status m --profile new -o json", "copying")
+	for path, want := range map[string]string{"/metrics": "troupe_mirror_lag_seconds{",
+		"/console/mirrors": "orders-0"} {
+		body, err := destination.requestBytes(t.Context(), http.MethodGet, path, nil)
+		if err != nil || !strings.Contains(string(body), want) || strings.Contains(string(body), "secret") {
+			t.Errorf("%s: want %q and no password, got %v:\n%s", path, want, err, body)
+		}
+	}
+	checkLine(t, "mirror delete m --profile new --yes", "read-only topics")
+	await("mirror pause m --profile new", "paused")
+	await("mirror update m --profile new --source-profile old --bytes-per-second 100000", "updated")
+	await("mirror resume m --profile new", "resumed")
+	await("mirror promote m --profile new --quiet-period 0 --dry-run", "ready")
+	await("mirror failover m --profile new --dry-run", "possible loss")
+	await("mirror list --profile new", "running")
+	await("mirror promote m --profile new --quiet-period 0 --yes", "promoted")
+	await("mirror verify m --profile new --source-profile old", "no difference")
+
+	report := await("mirror status m --profile new -o json", "ord.*")
+	if err := os.WriteFile("cutover.json", []byte(report), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	checkLine(t, "produce orders late --profile old", "")
+	checkLine(t, "mirror verify m --profile new --source-profile old", "after the cutover")
+	const back = " back --profile old --source-profile new --cutover cutover.json --yes"
+	checkLine(t, "mirror reverse"+back, "has diverged")
+	await("mirror failback --save-to saved"+back, "1 partitions had diverged")
+	await("mirror status back --profile old", "copying")
+	await("mirror failover back --profile old --accept-data-loss", "promoted")
+	await("mirror delete m --profile new --yes", "deleted")
+}
+
+func TestMirrorClientRetriesAtRateLimit(t *testing.T) {
+	var requests atomic.Int32
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+		fmt.Fprint(w, "{}")
+	}))
+	defer s.Close()
+	checkLine(t, "mirror pause m --address "+s.URL, "")
+}

@@ -1,0 +1,147 @@
+//go:build s3
+
+package s3test
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/pem"
+	"fmt"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/objstore"
+	_ "github.com/troupe-mq/troupe/storage/objstore/cloud" // registers the s3 scheme
+)
+
+const (
+	bucketName = "troupe"
+	accessKey  = "troupe-test"
+	region     = "us-east-1"
+)
+
+// Server is a running S3 server with one empty bucket.
+type Server struct {
+	*Proxy
+	endpoint string
+}
+
+// URL returns the value for object.store.url. Requests pass through the proxy.
+func (s *Server) URL() string {
+	return fmt.Sprintf("s3://%s/test?region=%s&use_path_style=true&endpoint=%s", bucketName, region, s.endpoint)
+}
+
+// Start runs a server until the test ends. It sets the credentials in the environment, so the test
+// cannot be parallel.
+func Start(t testing.TB) *Server {
+	t.Helper()
+	secret := rand.Text()
+	for name, value := range map[string]string{
+		"AWS_ACCESS_KEY_ID": accessKey, "AWS_SECRET_ACCESS_KEY": secret, "AWS_SESSION_TOKEN": "",
+		"MINIO_ROOT_USER": accessKey, "MINIO_ROOT_PASSWORD": secret, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
+	} {
+		t.Setenv(name, value)
+	}
+	s := &Server{Proxy: newProxy(&url.URL{Scheme: "http", Host: startProcess(t)})}
+	s.setFront(t, httptest.NewServer(s.Proxy))
+	client := s3.New(s3.Options{
+		BaseEndpoint: &s.endpoint, Region: region, UsePathStyle: true, RetryMaxAttempts: 1,
+		Credentials: credentials.NewStaticCredentialsProvider(accessKey, secret, ""),
+	})
+	b, err := objstore.Open(t.Context(), s.URL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	cluster.Eventually(t, 3*time.Minute, "the S3 server stores objects", func(ctx context.Context) error {
+		if _, err := client.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: new(bucketName)}); err != nil {
+			if _, err := client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: new(bucketName)}); err != nil {
+				return err
+			}
+		}
+		return objstore.Check(ctx, b, "ready")
+	})
+	return s
+}
+
+// NewBucketURL returns the URL of an empty object store. It starts a server, unless
+// E2E_OBJECT_STORE_URL selects an existing bucket of any provider, in which it uses a new prefix.
+func NewBucketURL(t testing.TB) string {
+	t.Helper()
+	existing := os.Getenv("E2E_OBJECT_STORE_URL")
+	if existing == "" {
+		return Start(t).URL()
+	}
+	u, err := url.Parse(existing)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return u.JoinPath(rand.Text()).String()
+}
+
+// UseTLS changes the result of URL to an HTTPS endpoint. As in production, uploads then omit the
+// payload's SHA-256.
+func (s *Server) UseTLS(t testing.TB) {
+	t.Helper()
+	front := httptest.NewUnstartedServer(s.Proxy)
+	front.Config.ErrorLog = s.forward.ErrorLog
+	front.StartTLS()
+	s.setFront(t, front)
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw})
+	if err := os.WriteFile(file, certificate, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("AWS_CA_BUNDLE", file)
+}
+
+func (s *Server) setFront(t testing.TB, front *httptest.Server) {
+	t.Cleanup(func() {
+		front.CloseClientConnections()
+		front.Close()
+	})
+	s.endpoint = front.URL
+}
+
+// seaweedPorts lists the port flags of SeaweedFS, starting with the S3 endpoint.
+var seaweedPorts = []string{
+	"s3.port", "s3.port.grpc", "s3.port.iceberg", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc",
+	"filer.port", "filer.port.grpc",
+}
+
+func startProcess(t testing.TB) (address string) {
+	t.Helper()
+	dir, port := t.TempDir(), cluster.FreeRange(t, len(seaweedPorts))
+	address = fmt.Sprintf("127.0.0.1:%d", port)
+	cmd := exec.Command("minio", "server", dir, "--address", address, "--no-compat") // omits MD5 ETags
+	if os.Getenv("E2E_S3_SERVER") == "seaweedfs" {
+		cmd = exec.Command("weed", "server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir="+dir,
+			"-master.telemetry=false", "-master.volumeSizeLimitMB=1024", "-volume.max=100")
+		for i, flag := range seaweedPorts {
+			cmd.Args = append(cmd.Args, fmt.Sprintf("-%s=%d", flag, port+i))
+		}
+	}
+	log, err := os.Create(filepath.Join(t.ArtifactDir(), "s3-server.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
+	if err := cmd.Start(); err != nil {
+		t.Fatalf("start the S3 server: %v; run the test with ./task test:s3", err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+	return address
+}

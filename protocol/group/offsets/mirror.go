@@ -1,0 +1,112 @@
+package offsets
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/coordination"
+)
+
+// MirroredGroup contains a group's offsets from another cluster.
+type MirroredGroup struct {
+	ID string `json:"ID"`
+	// Since is the creation time of the mirror, in Unix milliseconds. Earlier local commits may be
+	// overwritten: after a failback, they date from this cluster's time as the primary.
+	Since int64 `json:"Since"`
+	// Version is the metadata index before the offsets were read. It prevents a delayed update from
+	// replacing a newer update, and must be positive.
+	Version uint64           `json:"Version"`
+	Offsets []MirroredOffset `json:"Offsets"`
+}
+
+// MirroredOffset is a committed offset. It has no leader epoch, because epochs are specific to a
+// cluster.
+type MirroredOffset struct {
+	Topic     string   `json:"Topic"`
+	TopicID   [16]byte `json:"TopicID"` // in this cluster
+	Partition int32    `json:"Partition"`
+	Offset    int64    `json:"Offset"`
+	Metadata  string   `json:"Metadata"`
+}
+
+// mirrorVersionTag is a tagged field with the big-endian MirroredGroup.Version of an offset that a
+// mirror wrote.
+const mirrorVersionTag = 29299
+
+// mirrorRefreshDivisor sets the fraction of the retention period after which unchanged offsets are
+// rewritten, so that they do not expire shortly after a cutover.
+const mirrorRefreshDivisor = 8
+
+func decodeMirrorVersion(v *kmsg.OffsetCommitValue) (version uint64) {
+	v.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == mirrorVersionTag && len(value) == 8 {
+			version = binary.BigEndian.Uint64(value)
+		}
+	})
+	return version
+}
+
+// CommitMirrored stores the offsets that changed and calls done when they are committed. If the
+// group has moved to this cluster, it changes nothing and reports NON_EMPTY_GROUP.
+func (c *Manager) CommitMirrored(now int64, m MirroredGroup, done func(*kerr.Error)) {
+	if err := c.writeMirrored(now, m); err != nil {
+		done(err)
+		return
+	}
+	c.AfterCommit(m.ID, done)
+}
+
+func (c *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
+	g := c.groups[m.ID]
+	var stored map[offsetKey]committedOffset
+	var growth int64
+	switch {
+	case m.ID == "" || len(m.ID) > MaxGroupIDBytes:
+		return kerr.InvalidGroupID
+	case g == nil:
+		growth = groupOverhead
+	case g.usedLocallySince(m.Since):
+		return kerr.NonEmptyGroup
+	default:
+		stored = g.offsets
+	}
+	var records []coordination.Record
+	for _, o := range m.Offsets {
+		if len(o.Metadata) > min(c.config.MaxMetadataBytes, math.MaxInt16) {
+			return kerr.OffsetMetadataTooLarge
+		}
+		k := offsetKey{o.Topic, o.Partition}
+		next := committedOffset{
+			offset: o.Offset, leaderEpoch: -1, metadata: o.Metadata, commitTime: now, topicID: o.TopicID,
+			mirrorVersion: m.Version,
+		}
+		if next.replaces(stored[k], c.config.RetentionMS/mirrorRefreshDivisor) {
+			growth += g.offsetMemoryDelta(coordination.NoProducer, k, next)
+			records = append(records, offsetRecord(m.ID, k, next))
+		}
+	}
+	if !c.memory.AdmitGrowth(m.ID, growth) {
+		return kerr.CoordinatorNotAvailable
+	}
+	return c.writer.WriteAll(m.ID, records)
+}
+
+// replaces reports whether the mirrored offset o must be written over old, which may be zero.
+func (o committedOffset) replaces(old committedOffset, refreshMS int64) bool {
+	return o.mirrorVersion >= old.mirrorVersion && (old.mirrorVersion == 0 || o.offset != old.offset ||
+		o.metadata != old.metadata || o.topicID != old.topicID || o.commitTime-old.commitTime > refreshMS)
+}
+
+// usedLocallySince reports whether the group is in use, or a client committed an offset at or after
+// the given time.
+func (g *Group) usedLocallySince(time int64) bool {
+	for _, o := range g.offsets {
+		if o.mirrorVersion == 0 && o.commitTime >= time {
+			return true
+		}
+	}
+	return !g.membership.IsEmpty() || len(g.pendingOffsets) > 0 || g.membership.Type() == Share
+}

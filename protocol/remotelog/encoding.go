@@ -1,0 +1,92 @@
+package remotelog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+)
+
+// ErrCorrupt is wrapped by the errors for data that fails verification.
+var ErrCorrupt = errors.New("corrupt object")
+
+func corruptf(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
+}
+
+// Every object ends with a metadata section and a footer. The footer contains the section's length
+// and checksum, the format version and the magic string, with 4 bytes each.
+const (
+	footerBytes   = 16
+	formatVersion = 1
+	segmentMagic  = "TRSG"
+	pageMagic     = "TRMF"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
+
+// appendFooter appends the footer for the metadata section b[start:].
+func appendFooter(b []byte, start int, magic string) []byte {
+	for _, v := range []uint32{uint32(len(b) - start), checksum(b[start:]), formatVersion} {
+		b = binary.BigEndian.AppendUint32(b, v)
+	}
+	return append(b, magic...)
+}
+
+// metadataSection verifies and returns the metadata section at the end of b.
+func metadataSection(b []byte, magic string) ([]byte, error) {
+	end := len(b) - footerBytes
+	if end < 0 || string(b[end+12:]) != magic {
+		return nil, corruptf("footer does not end in %q", magic)
+	}
+	if v := binary.BigEndian.Uint32(b[end+8:]); v != formatVersion {
+		return nil, fmt.Errorf("unsupported object format version %d: this build reads version %d", v, formatVersion)
+	}
+	start := int64(end) - int64(binary.BigEndian.Uint32(b[end:]))
+	if start < 0 || checksum(b[start:end]) != binary.BigEndian.Uint32(b[end+4:]) {
+		return nil, corruptf("metadata checksum mismatch")
+	}
+	return b[start:end], nil
+}
+
+func appendVarints(b []byte, values ...int64) []byte {
+	for _, v := range values {
+		b = binary.AppendVarint(b, v)
+	}
+	return b
+}
+
+// decoder reads varints and sets bad on truncated or invalid input.
+type decoder struct {
+	b   []byte
+	bad bool
+}
+
+func (d *decoder) next() int64 {
+	v, n := binary.Varint(d.b)
+	if n <= 0 {
+		d.bad = true
+		return 0
+	}
+	d.b = d.b[n:]
+	return v
+}
+
+// count reads the length of a list whose elements have at least minBytes each.
+func (d *decoder) count(minBytes int) int {
+	n := d.next()
+	if n < 0 || n > int64(len(d.b)/minBytes) {
+		d.bad = true
+		return 0
+	}
+	return int(n)
+}
+
+func (d *decoder) text() string {
+	n := d.count(1)
+	s := string(d.b[:n])
+	d.b = d.b[n:]
+	return s
+}

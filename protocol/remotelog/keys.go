@@ -1,0 +1,50 @@
+package remotelog
+
+import (
+	"fmt"
+	"path"
+	"strings"
+)
+
+// ClusterDir returns the key prefix of a cluster's tiered objects. Only that cluster writes or
+// deletes them.
+func ClusterDir(clusterID string) string { return clusterID + "/tiered/" }
+
+// TopicDir returns the key prefix of a topic's tiered objects.
+func TopicDir(clusterID string, topicID [16]byte) string {
+	return fmt.Sprintf("%s%x/", ClusterDir(clusterID), topicID)
+}
+
+// PartitionDir returns the key prefix of a partition's tiered objects.
+func PartitionDir(clusterID string, topicID [16]byte, partition int32) string {
+	return fmt.Sprintf("%s%d/", TopicDir(clusterID, topicID), partition)
+}
+
+// Name is the last element of an object key. Names sort by start offset.
+type Name struct {
+	Start, End int64
+	Epoch      int32  // leader epoch of the uploader
+	Nonce      uint64 // unique among the uploads of one leader
+	Level      int
+}
+
+// String returns the encoded name.
+func (n Name) String() string {
+	extension := "seg"
+	if n.Level > 0 {
+		extension = fmt.Sprintf("%d.man", n.Level)
+	}
+	return fmt.Sprintf("%020d-%020d-%d-%016x.%s", n.Start, n.End, n.Epoch, n.Nonce, extension)
+}
+
+// ParseName decodes the last element of key. ok is false if it does not name a segment or a
+// manifest page.
+func ParseName(key string) (n Name, ok bool) {
+	name := path.Base(key)
+	format, fields := "%d-%d-%d-%x", []any{&n.Start, &n.End, &n.Epoch, &n.Nonce}
+	if strings.HasSuffix(name, ".man") {
+		format, fields = format+".%d", append(fields, &n.Level)
+	}
+	_, err := fmt.Sscanf(name, format, fields...)
+	return n, err == nil && n.String() == name
+}

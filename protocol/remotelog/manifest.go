@@ -1,0 +1,192 @@
+package remotelog
+
+import (
+	"slices"
+	"sort"
+)
+
+// Ref identifies a segment or a manifest page and summarizes the records that are reachable from
+// it.
+type Ref struct {
+	Key string `json:"key"`
+	// Level is 0 for a segment. A page lists objects of the next lower level.
+	Level int   `json:"level,omitempty"`
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`   // exclusive
+	Bytes int64 `json:"bytes"` // total size of the batches
+	// IndexBytes is the size of the metadata section and the footer. A page has no other content.
+	IndexBytes   int64 `json:"index_bytes"`
+	MaxTimestamp int64 `json:"max_timestamp"` // Unix milliseconds; -1 if unknown
+	Created      int64 `json:"created"`       // time of the latest segment upload, in Unix milliseconds
+}
+
+const (
+	// PageRefs is the number of references in a manifest page.
+	PageRefs = 32
+	maxLevel = 12 // PageRefs to the next power exceeds the number of offsets
+	// MaxRefs bounds the length of a manifest whose owner applies NextPage before each append.
+	MaxRefs = PageRefs * (maxLevel + 1)
+)
+
+// Manifest lists objects with contiguous offset ranges in ascending order. Older segments are
+// grouped into pages, so its length is logarithmic in the number of segments. Methods never modify
+// the receiver.
+type Manifest []Ref
+
+// End returns the offset after the last segment, or 0 if m is empty.
+func (m Manifest) End() int64 {
+	if len(m) == 0 {
+		return 0
+	}
+	return m[len(m)-1].End
+}
+
+// Bytes returns the total size of the batches, including any deleted segments that the first page
+// still lists.
+func (m Manifest) Bytes() (n int64) {
+	for _, r := range m {
+		n += r.Bytes
+	}
+	return n
+}
+
+// EstimateBytesFrom returns the size of the batches from offset onward, assuming equally sized
+// records.
+func (m Manifest) EstimateBytesFrom(offset int64) int64 {
+	if m = m.From(offset); len(m) == 0 || offset <= m[0].Start {
+		return m.Bytes()
+	}
+	return m.Bytes() - int64(float64(m[0].Bytes)*float64(offset-m[0].Start)/float64(m[0].End-m[0].Start))
+}
+
+// From returns the references that end after offset.
+func (m Manifest) From(offset int64) Manifest {
+	return m[sort.Search(len(m), func(i int) bool { return m[i].End > offset }):]
+}
+
+// NextPage returns the references that should be replaced by a page, or nil if no page is due.
+func (m Manifest) NextPage() Manifest {
+	first := 0
+	for i, r := range m {
+		if r.Level != m[first].Level {
+			first = i
+		}
+		if i+1-first == PageRefs {
+			return m[first : i+1]
+		}
+	}
+	return nil
+}
+
+// WithPage returns m with page in place of the references that it lists. Some of them may have been
+// removed from the start of m. ok is false if the page does not fit, for example because it was
+// already applied.
+func (m Manifest) WithPage(page Ref) (_ Manifest, ok bool) {
+	first, end := len(m)-len(m.From(page.Start)), len(m)-len(m.From(page.End))
+	if first >= end || m[first].Start < page.Start || m[end-1].End != page.End ||
+		slices.ContainsFunc(m[first:end], func(r Ref) bool { return r.Level != page.Level-1 }) {
+		return m, false
+	}
+	return slices.Concat(m[:first], Manifest{page}, m[end:]), true
+}
+
+// PageLoader returns the references in a manifest page.
+type PageLoader func(page Ref) (Manifest, error)
+
+// Walk calls visit for each segment that ends after offset from, in order, until visit returns
+// false.
+func (m Manifest) Walk(from int64, load PageLoader, visit func(segment Ref) bool) error {
+	_, err := m.walk(from, load, visit)
+	return err
+}
+
+func (m Manifest) walk(from int64, load PageLoader, visit func(Ref) bool) (more bool, err error) {
+	for _, r := range m.From(from) {
+		var children Manifest
+		if r.Level == 0 {
+			more = visit(r)
+		} else if children, err = load(r); err == nil {
+			more, err = children.walk(from, load, visit)
+		}
+		if err != nil || !more {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// Find returns the object that covers offset and has at most the given level.
+func (m Manifest) Find(offset int64, level int, load PageLoader) (_ Ref, found bool, err error) {
+	for err == nil {
+		if m = m.From(offset); len(m) == 0 || m[0].Start > offset {
+			break
+		}
+		if m[0].Level <= level {
+			return m[0], true, nil
+		}
+		m, err = load(m[0])
+	}
+	return Ref{}, false, err
+}
+
+// AppendTo appends the encoding of m to b.
+func (m Manifest) AppendTo(b []byte) []byte {
+	b = appendVarints(b, int64(len(m)))
+	for _, r := range m {
+		b = append(appendVarints(b, int64(len(r.Key))), r.Key...)
+		b = appendVarints(b, int64(r.Level), r.Start, r.End, r.Bytes, r.IndexBytes, r.MaxTimestamp, r.Created)
+	}
+	return b
+}
+
+// DecodeManifest decodes the output of AppendTo at the start of b and returns the remaining bytes.
+func DecodeManifest(b []byte) (m Manifest, rest []byte, _ error) {
+	d := &decoder{b: b}
+	for i := range d.count(8) {
+		r := Ref{d.text(), int(d.next()), d.next(), d.next(), d.next(), d.next(), d.next(), d.next()}
+		if !r.isValid() || i > 0 && r.Start != m.End() || i == MaxRefs {
+			return nil, nil, corruptf("manifest reference %d is invalid or not contiguous", i)
+		}
+		m = append(m, r)
+	}
+	if d.bad {
+		return nil, nil, corruptf("manifest is truncated")
+	}
+	return m, d.b, nil
+}
+
+func (r Ref) isValid() bool {
+	return r.Key != "" && r.Level >= 0 && r.Level <= maxLevel && r.Start >= 0 && r.Start < r.End && r.Bytes >= 0 &&
+		r.IndexBytes > footerBytes
+}
+
+// EncodePage returns the manifest page that lists children, the result of NextPage. The caller must
+// set the Key.
+func EncodePage(children Manifest) ([]byte, Ref) {
+	object := appendFooter(children.AppendTo(nil), 0, pageMagic)
+	page := Ref{
+		Level: children[0].Level + 1, Start: children[0].Start, End: children.End(), Bytes: children.Bytes(),
+		IndexBytes: int64(len(object)), MaxTimestamp: -1,
+	}
+	for _, r := range children {
+		page.MaxTimestamp, page.Created = max(page.MaxTimestamp, r.MaxTimestamp), max(page.Created, r.Created)
+	}
+	return object, page
+}
+
+// ParsePage decodes a manifest page and verifies that it matches its reference.
+func ParsePage(page Ref, object []byte) (Manifest, error) {
+	section, err := metadataSection(object, pageMagic)
+	if err != nil {
+		return nil, err
+	}
+	m, rest, err := DecodeManifest(section)
+	if err != nil {
+		return nil, err
+	}
+	if len(rest) > 0 || len(m) == 0 || m[0].Start != page.Start || m.End() != page.End ||
+		slices.ContainsFunc(m, func(r Ref) bool { return r.Level != page.Level-1 }) {
+		return nil, corruptf("page does not cover offsets [%d, %d) at level %d", page.Start, page.End, page.Level)
+	}
+	return m, nil
+}

@@ -1,0 +1,186 @@
+package remotelog
+
+import (
+	"fmt"
+	"math"
+	"sort"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+// BlockBytes is the maximum size of a block that contains more than one batch.
+const BlockBytes = 1 << 20
+
+// Index describes the contents of a segment.
+type Index struct {
+	// Start and End delimit the offsets [Start, End) that the segment covers. The first batch may
+	// begin before Start. An offset that no batch contains was removed by log compaction.
+	Start, End int64
+	Blocks     []Block
+	Epochs     []Epoch
+	Aborted    []Aborted // transactions that overlap the segment, sorted by Last
+}
+
+// Block is a sequence of whole batches. It is the unit of reading, verification and caching.
+type Block struct {
+	Position, Bytes int64 // byte range within the object
+	End             int64 // offset after the last batch
+	MaxTimestamp    int64 // of data batches, in Unix milliseconds; -1 if unknown
+	Checksum        uint32
+}
+
+// Epoch is the first offset of a leader epoch within a segment.
+type Epoch struct {
+	Epoch int32
+	Start int64
+}
+
+// Aborted describes an aborted transaction.
+type Aborted struct {
+	ProducerID int64
+	First      int64 // at or before the transaction's first batch in the segment
+	Last       int64 // offset of the marker, which may be in a later segment
+}
+
+// Builder assembles a segment in memory.
+type Builder struct {
+	data  []byte
+	index Index
+}
+
+// NewBuilder starts a segment at the given offset. It overwrites buf, which may be nil.
+func NewBuilder(start int64, buf []byte) *Builder {
+	return &Builder{data: buf[:0], index: Index{Start: start, End: start}}
+}
+
+// Size returns the total size of the added batches.
+func (w *Builder) Size() int { return len(w.data) }
+
+// End returns the offset after the last added batch, or the start offset if the segment is empty.
+func (w *Builder) End() int64 { return w.index.End }
+
+// Add appends a copy of b. It fails if b does not follow the previous batch.
+func (w *Builder) Add(b batch.Batch) error {
+	x := &w.index
+	if b.NextOffset() <= x.End || len(w.data) > 0 && b.BaseOffset() < x.End {
+		return fmt.Errorf("batch with offsets [%d, %d) does not follow segment end %d",
+			b.BaseOffset(), b.NextOffset(), x.End)
+	}
+	if n := len(x.Blocks); n == 0 || x.Blocks[n-1].Bytes+int64(len(b)) > BlockBytes {
+		x.Blocks = append(x.Blocks, Block{Position: int64(len(w.data)), MaxTimestamp: -1})
+	}
+	if n := len(x.Epochs); n == 0 || x.Epochs[n-1].Epoch != b.LeaderEpoch() {
+		x.Epochs = append(x.Epochs, Epoch{b.LeaderEpoch(), max(b.BaseOffset(), x.Start)})
+	}
+	block := &x.Blocks[len(x.Blocks)-1]
+	block.Bytes += int64(len(b))
+	block.End, x.End = b.NextOffset(), b.NextOffset()
+	if !b.Control() {
+		block.MaxTimestamp = max(block.MaxTimestamp, b.MaxTimestamp())
+	}
+	w.data = append(w.data, b...)
+	return nil
+}
+
+// Finish returns the encoded segment, which covers the offsets up to end or the end of the last
+// batch, whichever is greater. The caller must set the Key and Created fields of the Ref and must
+// not use the Builder again.
+func (w *Builder) Finish(end int64, aborted []Aborted) ([]byte, Ref) {
+	x, size := &w.index, len(w.data)
+	ref := Ref{Start: x.Start, End: max(end, x.End), Bytes: int64(size), MaxTimestamp: -1}
+	b := appendVarints(w.data, ref.Start, ref.End, int64(len(x.Blocks)))
+	for _, k := range x.Blocks {
+		ref.MaxTimestamp = max(ref.MaxTimestamp, k.MaxTimestamp)
+		b = appendVarints(b, k.Bytes, k.End, k.MaxTimestamp, int64(checksum(b[k.Position:k.Position+k.Bytes])))
+	}
+	b = appendVarints(b, int64(len(x.Epochs)))
+	for _, e := range x.Epochs {
+		b = appendVarints(b, int64(e.Epoch), e.Start)
+	}
+	b = appendVarints(b, int64(len(aborted)))
+	for _, a := range aborted {
+		b = appendVarints(b, a.ProducerID, a.First, a.Last)
+	}
+	b = appendFooter(b, size, segmentMagic)
+	ref.IndexBytes = int64(len(b) - size)
+	return b, ref
+}
+
+// ParseIndex decodes the last ref.IndexBytes bytes of a segment and verifies that they match ref.
+func ParseIndex(ref Ref, suffix []byte) (*Index, error) {
+	section, err := metadataSection(suffix, segmentMagic)
+	if err != nil {
+		return nil, err
+	}
+	x, err := decodeIndex(section, ref.Bytes)
+	if err == nil && (x.Start != ref.Start || x.End != ref.End) {
+		return nil, corruptf("segment covers offsets [%d, %d), expected [%d, %d)", x.Start, x.End, ref.Start, ref.End)
+	}
+	return x, err
+}
+
+// ParseSegment verifies a complete segment and returns its index and its concatenated batches.
+func ParseSegment(object []byte) (_ *Index, batches []byte, _ error) {
+	section, err := metadataSection(object, segmentMagic)
+	if err != nil {
+		return nil, nil, err
+	}
+	batches = object[:len(object)-footerBytes-len(section)]
+	x, err := decodeIndex(section, int64(len(batches)))
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, k := range x.Blocks {
+		if err := k.Verify(batches[k.Position : k.Position+k.Bytes]); err != nil {
+			return nil, nil, err
+		}
+	}
+	return x, batches, nil
+}
+
+// decodeIndex decodes the metadata section of a segment that has dataBytes of batches.
+func decodeIndex(section []byte, dataBytes int64) (*Index, error) {
+	d := &decoder{b: section}
+	x := &Index{Start: d.next(), End: d.next()}
+	position, end := int64(0), x.Start
+	for range d.count(4) {
+		k := Block{position, d.next(), d.next(), d.next(), uint32(d.next())}
+		if k.Bytes <= 0 || k.Bytes > math.MaxInt32 || k.End <= end {
+			return nil, corruptf("invalid index entry for the block at position %d", position)
+		}
+		x.Blocks, position, end = append(x.Blocks, k), position+k.Bytes, k.End
+	}
+	for range d.count(2) {
+		x.Epochs = append(x.Epochs, Epoch{int32(d.next()), d.next()})
+	}
+	for range d.count(3) {
+		x.Aborted = append(x.Aborted, Aborted{d.next(), d.next(), d.next()})
+	}
+	if d.bad || len(d.b) > 0 || end > x.End || position != dataBytes {
+		return nil, corruptf("segment index is malformed or does not match %d bytes of batches", dataBytes)
+	}
+	return x, nil
+}
+
+// Verify returns an error unless data is the block's content. Verified data consists of whole
+// batches.
+func (k Block) Verify(data []byte) error {
+	if int64(len(data)) != k.Bytes || checksum(data) != k.Checksum {
+		return corruptf("checksum mismatch in the block at position %d", k.Position)
+	}
+	for {
+		b, rest, ok := batch.Next(data)
+		if !ok || len(rest) == 0 && b.NextOffset() != k.End {
+			return corruptf("invalid batch in the block at position %d", k.Position)
+		}
+		if data = rest; len(data) == 0 {
+			return nil
+		}
+	}
+}
+
+// FindBlock returns the position in Blocks of the first block that ends after offset, or
+// len(Blocks).
+func (x *Index) FindBlock(offset int64) int {
+	return sort.Search(len(x.Blocks), func(i int) bool { return x.Blocks[i].End > offset })
+}

@@ -1,0 +1,286 @@
+package metadata
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+)
+
+// Mirror limits, which bound the snapshot size.
+const (
+	maxMirrors         = 32
+	maxMirrorNameBytes = 64
+	maxMirrorBytes     = 64 << 10
+)
+
+// MirrorState is a stage in the life cycle of a mirror.
+type MirrorState string
+
+// Mirror states. Promotion is irreversible.
+const (
+	MirrorRunning   MirrorState = "running"
+	MirrorPaused    MirrorState = "paused"
+	MirrorPromoting MirrorState = "promoting"
+	MirrorPromoted  MirrorState = "promoted"
+)
+
+// CutOver reports whether promotion has begun or completed.
+func (s MirrorState) CutOver() bool { return s == MirrorPromoting || s == MirrorPromoted }
+
+// Mirror copies topics from another cluster (ADR 92). It is immutable.
+type Mirror struct {
+	Name string `json:"Name"`
+	// ID is the metadata index at creation. It is also the import session of the mirror's
+	// partitions.
+	ID              uint64        `json:"ID"`
+	Created         int64         `json:"Created"` // Unix ms
+	State           MirrorState   `json:"State"`
+	SourceClusterID string        `json:"SourceClusterID"`
+	Source          MirrorSource  `json:"Source"`
+	Options         MirrorOptions `json:"Options"`
+
+	Unknown Unknown `json:"-"`
+}
+
+// MirrorSource contains the connection settings of a source cluster. Only Brokers may be displayed.
+type MirrorSource struct {
+	Brokers []string `json:"brokers"`
+
+	TLS         bool   `json:"tls,omitempty"`
+	SkipVerify  bool   `json:"skip_verify,omitempty"`
+	CA          string `json:"ca,omitempty"`          // PEM; empty selects the system CAs
+	Certificate string `json:"certificate,omitempty"` // PEM
+	Key         string `json:"key,omitempty"`         // PEM
+
+	Mechanism string `json:"mechanism,omitempty"` // empty disables SASL
+	User      string `json:"user,omitempty"`
+	Password  string `json:"password,omitempty"`   // or the OAUTHBEARER token
+	TokenAuth bool   `json:"token_auth,omitempty"` // User and Password are a delegation token
+
+	Unknown Unknown `json:"-"`
+}
+
+// String returns the broker addresses, so that formatting a source does not disclose its
+// credentials.
+func (s MirrorSource) String() string { return strings.Join(s.Brokers, ",") }
+
+// MirrorOptions selects the data of a mirror. Patterns are regular expressions that must match a
+// whole name.
+type MirrorOptions struct {
+	Topics         string `json:"topics"`
+	ExcludeTopics  string `json:"exclude_topics"`
+	Groups         string `json:"groups"`
+	ACLs           bool   `json:"acls"`
+	FollowLogStart bool   `json:"follow_log_start"`
+	BytesPerSecond int64  `json:"bytes_per_second"` // per node; 0 is unlimited
+	SyncIntervalMS int64  `json:"sync_interval_ms"` // 0 selects the default
+
+	Unknown Unknown `json:"-"`
+}
+
+// AlterMirror creates, changes or deletes a mirror. It requires Level8.
+type AlterMirror struct {
+	Name   string  `json:"Name"`
+	Create *Mirror `json:"Create,omitempty"`
+
+	// ID must match the mirror for all of the following changes.
+	ID      uint64         `json:"ID,omitempty"`
+	State   MirrorState    `json:"State,omitempty"`
+	Source  *MirrorSource  `json:"Source,omitempty"`
+	Options *MirrorOptions `json:"Options,omitempty"`
+	Attach  *AttachTopic   `json:"Attach,omitempty"`
+	Delete  bool           `json:"Delete,omitempty"`
+}
+
+// AttachTopic adds an existing topic to a mirror, which makes the topic read-only. See TopicMirror
+// for the fields.
+type AttachTopic struct {
+	ID       TopicID `json:"ID"`
+	SourceID TopicID `json:"SourceID"`
+	Shared   []int64 `json:"Shared"`
+	Cutover  uint64  `json:"Cutover,omitempty"` // see Cutover.MirrorID
+}
+
+// Cutover identifies the promotion of a topic's copy in another cluster.
+type Cutover struct {
+	TopicID  TopicID `json:"TopicID"`  // in the other cluster
+	MirrorID uint64  `json:"MirrorID"` // in the other cluster; increases with each promotion
+
+	Unknown Unknown `json:"-"`
+}
+
+// CheckCutover returns an error if t was promoted after the cutover to which c refers. The
+// attachment would otherwise treat the records of the current primary as divergent.
+func (c *AttachTopic) CheckCutover(t *Topic) *protocol.Error {
+	last := t.Cutover
+	if last != nil && !t.Mirror.Active() && last.TopicID == c.SourceID && last.MirrorID >= c.Cutover {
+		return protocol.Errorf(kerr.InvalidRequest,
+			"the cutover report is outdated, because topic %q was promoted on this cluster afterwards: "+
+				"check which cluster is the primary, and use the report of the latest promotion", t.Name)
+	}
+	return nil
+}
+
+// MirrorTopics returns a mirror's topics, sorted by name.
+func (i *Image) MirrorTopics(name string) (topics []*Topic) {
+	for _, t := range i.Topics {
+		if t.Mirror != nil && t.Mirror.Name == name {
+			topics = append(topics, t)
+		}
+	}
+	slices.SortFunc(topics, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
+	return topics
+}
+
+// FindMirror returns the named mirror, or an error if it does not exist.
+func (i *Image) FindMirror(name string) (*Mirror, *protocol.Error) {
+	if m := i.Mirrors[name]; m != nil {
+		return m, nil
+	}
+	return nil, protocol.Errorf(kerr.ResourceNotFound, "mirror %q does not exist: see `troupe mirror list`", name)
+}
+
+// checkMirrorCanGrow rejects new mirror partitions unless the mirror is running, so that a
+// promotion covers a fixed set of partitions. link may be nil.
+func (i *Image) checkMirrorCanGrow(link *TopicMirror) *protocol.Error {
+	if !link.Active() {
+		return nil
+	}
+	if m := i.Mirrors[link.Name]; m == nil || m.State != MirrorRunning {
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q is not running", link.Name)
+	}
+	return nil
+}
+
+func (c *AlterMirror) apply(i *Image, _ *Result) *protocol.Error {
+	if c.Create != nil {
+		return c.create(i)
+	}
+	current, err := i.FindMirror(c.Name)
+	switch {
+	case err != nil:
+		return err
+	case current.ID != c.ID:
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q was recreated during the request", c.Name)
+	case c.Delete:
+		return i.deleteMirror(c.Name)
+	case c.State != "":
+		return i.setMirrorState(*current, c.State)
+	case current.State.CutOver():
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q is %s and cannot be changed", c.Name, current.State)
+	case c.Attach != nil:
+		return c.attach(i)
+	}
+	m := *current
+	if c.Source != nil {
+		m.Source = *c.Source
+	}
+	if c.Options != nil {
+		m.Options = *c.Options
+	}
+	return i.setMirrorChecked(m)
+}
+
+func (c *AlterMirror) create(i *Image) *protocol.Error {
+	switch {
+	case ValidateTopicName(c.Name) != nil || len(c.Name) > maxMirrorNameBytes:
+		return protocol.Errorf(kerr.InvalidRequest,
+			"invalid mirror name: use 1 to %d letters, digits, periods, underscores or hyphens", maxMirrorNameBytes)
+	case i.Mirrors[c.Name] != nil:
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q already exists", c.Name)
+	case len(i.Mirrors) >= maxMirrors:
+		return protocol.Errorf(kerr.PolicyViolation, "the maximum of %d mirrors is reached: delete one", maxMirrors)
+	case c.Create.SourceClusterID == i.ClusterID:
+		return protocol.Errorf(kerr.InvalidRequest, "the source of a mirror must be another cluster")
+	}
+	m := *c.Create
+	m.Name, m.ID = c.Name, i.Index
+	return i.setMirrorChecked(m)
+}
+
+func (c *AlterMirror) attach(i *Image) *protocol.Error {
+	t := i.ByID[c.Attach.ID]
+	switch {
+	case t == nil || t.Internal:
+		return protocol.Errorf(kerr.InvalidRequest, "the topic is internal, or it was deleted or recreated")
+	case t.Mirror.Active() && t.Mirror.Name == c.Name:
+		return nil // retry
+	case len(c.Attach.Shared) > len(t.Partitions):
+		return protocol.Errorf(kerr.InvalidPartitions, "topic %q has only %d partitions", t.Name, len(t.Partitions))
+	case t.Mirror != nil && t.Mirror.Promoted && i.Mirrors[t.Mirror.Name].ID > c.ID:
+		// The partitions would reject the older import session.
+		return protocol.Errorf(kerr.InvalidRequest, "a newer mirror promoted topic %q: create a new mirror", t.Name)
+	}
+	if err := t.CheckWritable(); err != nil {
+		return err
+	}
+	if err := c.Attach.CheckCutover(t); err != nil {
+		return err
+	}
+	attached := *t
+	attached.Cutover = &Cutover{TopicID: c.Attach.SourceID, MirrorID: c.Attach.Cutover}
+	attached.Mirror = &TopicMirror{Name: c.Name, SourceID: c.Attach.SourceID, Shared: c.Attach.Shared}
+	i.setTopic(&attached)
+	return nil
+}
+
+func (i *Image) setMirrorState(m Mirror, to MirrorState) *protocol.Error {
+	switch {
+	case m.State == to, m.State == MirrorPromoted && to == MirrorPromoting:
+		return nil // retry
+	case m.State == MirrorPromoting && to == MirrorPromoted:
+		m.Source = MirrorSource{Brokers: m.Source.Brokers}
+		i.updateMirrorTopics(m.Name, func(link TopicMirror) *TopicMirror {
+			link.Promoted = true
+			return &link
+		})
+	case m.State.CutOver() || to != MirrorRunning && to != MirrorPaused && to != MirrorPromoting:
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q cannot change from %s to %s", m.Name, m.State, to)
+	}
+	m.State = to
+	i.setMirror(m)
+	return nil
+}
+
+func (i *Image) deleteMirror(name string) *protocol.Error {
+	if topics := i.MirrorTopics(name); len(topics) > 0 && topics[0].Mirror.Active() {
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q has %d read-only topics, including %q: promote the "+
+			"mirror or fail over to retain them, or pause it and delete them", name, len(topics), topics[0].Name)
+	}
+	i.updateMirrorTopics(name, func(TopicMirror) *TopicMirror { return nil })
+	i.Mirrors = maps.Clone(i.Mirrors)
+	if delete(i.Mirrors, name); len(i.Mirrors) == 0 {
+		i.Mirrors = nil
+	}
+	return nil
+}
+
+func (i *Image) updateMirrorTopics(name string, update func(TopicMirror) *TopicMirror) {
+	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
+	for _, t := range i.MirrorTopics(name) {
+		updated := *t
+		updated.Mirror = update(*t.Mirror)
+		i.Topics[t.Name], i.ByID[t.ID] = &updated, &updated
+	}
+}
+
+func (i *Image) setMirrorChecked(m Mirror) *protocol.Error {
+	s, o := m.Source, m.Options
+	if len(m.SourceClusterID+s.String()+s.CA+s.Certificate+s.Key+s.Mechanism+s.User+s.Password+
+		o.Topics+o.ExcludeTopics+o.Groups) > maxMirrorBytes {
+		return protocol.Errorf(kerr.PolicyViolation, "the settings of a mirror must not exceed %d bytes",
+			maxMirrorBytes)
+	}
+	i.setMirror(m)
+	return nil
+}
+
+func (i *Image) setMirror(m Mirror) {
+	mirrors := make(map[string]*Mirror, len(i.Mirrors)+1)
+	maps.Copy(mirrors, i.Mirrors)
+	mirrors[m.Name], i.Mirrors = &m, mirrors
+}

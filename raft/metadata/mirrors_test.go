@@ -1,0 +1,72 @@
+package metadata
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func sampleMirror() *Mirror {
+	return &Mirror{
+		Created: 1, State: MirrorRunning, SourceClusterID: "other",
+		Source: MirrorSource{
+			Brokers: []string{"h:1"}, TLS: true, SkipVerify: true, CA: "ca", Certificate: "cert", Key: "secret-key",
+			Mechanism: "PLAIN", User: "u", Password: "secret-password", TokenAuth: true,
+		},
+		Options: MirrorOptions{".*", "x", "g", true, true, 2, 3, ""},
+	}
+}
+
+func TestMirrorLifeCycle(t *testing.T) {
+	h := newFixtureWithMaxLevel(t, 1, Level8)
+	create := Command{AlterMirror: &AlterMirror{Name: "m", Create: sampleMirror()}}
+	if h.mustApply(setLevelCommand(Level7)).CheckCommandSupported(&create) == nil {
+		t.Error("level 7 supports mirrors")
+	}
+	h.mustApply(setLevelCommand(Level8))
+	m := h.mustApply(create).Mirrors["m"]
+	h.mustReject(create)
+	if text := fmt.Sprintf("%+v", m); strings.Contains(text, "secret") {
+		t.Errorf("formatting discloses credentials: %s", text)
+	}
+	alter := func(c AlterMirror) Command {
+		c.Name, c.ID = "m", m.ID
+		return Command{AlterMirror: &c}
+	}
+	placement, link := [][]NodeID{{1}}, &TopicMirror{Name: "m"}
+	h.mustApply(Command{CreateTopic: &CreateTopic{Name: "u", ID: TopicID{2}, Placement: placement, Mirror: link}})
+	running := h.mustApply(alter(AlterMirror{Attach: &AttachTopic{ID: h.partition().TopicID, Shared: []int64{5}}}))
+	restored := NewMachine()
+	if err := restored.Restore(h.m.Snapshot()); err != nil || !restored.Image().Equal(running) {
+		t.Errorf("the snapshot does not restore the image: %v", err)
+	}
+	h.mustReject(Command{AlterMirror: &AlterMirror{Name: "m", ID: m.ID + 1, State: MirrorPaused}})
+	h.mustReject(alter(AlterMirror{Delete: true}))
+	h.mustReject(alter(AlterMirror{State: MirrorPromoted}))
+
+	h.mustApply(alter(AlterMirror{State: MirrorPromoting}))
+	grow := Command{CreatePartitions: &CreatePartitions{ID: TopicID{2}, From: 1, Placement: placement}}
+	h.mustReject(grow)
+	h.mustReject(Command{CreateTopic: &CreateTopic{Name: "v", ID: TopicID{3}, Placement: placement, Mirror: link}})
+	h.mustReject(alter(AlterMirror{State: MirrorRunning}))
+
+	h.mustApply(alter(AlterMirror{State: MirrorPromoted}))
+	h.mustApply(grow)
+	promoted := h.mustApply(alter(AlterMirror{State: MirrorPromoting}))
+	for _, name := range []string{"t", "u"} {
+		if running.Topics[name].CheckWritable() == nil || promoted.Topics[name].CheckWritable() != nil {
+			t.Errorf("topic %s must be writable only after promotion", name)
+		}
+	}
+	if promoted.Mirrors["m"].State != MirrorPromoted || bytes.Contains(h.m.Snapshot(), []byte("secret-")) {
+		t.Errorf("want a promoted mirror without credentials, got %s", h.m.Snapshot())
+	}
+	if i := h.mustApply(alter(AlterMirror{Delete: true})); i.Mirrors != nil || i.Topics["u"].Mirror != nil {
+		t.Error("the deleted mirror is still referenced")
+	}
+
+	m = h.mustApply(create).Mirrors["m"]
+	h.mustReject(alter(AlterMirror{Attach: &AttachTopic{ID: h.partition().TopicID}})) // reuses the cutover
+	h.mustApply(alter(AlterMirror{Attach: &AttachTopic{ID: h.partition().TopicID, Cutover: 1}}))
+}

@@ -1,0 +1,42 @@
+package metadata
+
+import (
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+)
+
+// FinishRestore atomically clears Topic.Restoring. It is idempotent and requires Level8.
+type FinishRestore struct {
+	Topics []TopicID `json:"Topics"`
+}
+
+func (c *FinishRestore) apply(i *Image, _ *Result) *protocol.Error {
+	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
+	for _, id := range c.Topics {
+		if i.ByID[id] == nil {
+			return protocol.Errorf(kerr.UnknownTopicID, "a topic was deleted during its restore")
+		}
+		t := *i.ByID[id]
+		t.Restoring, t.settings = false, nil
+		i.resolveTopicSettings(&t)
+		i.Topics[t.Name], i.ByID[id] = &t, &t
+	}
+	return nil
+}
+
+func (c *Command) isBackupOrRestore() bool {
+	return c.UpdateBucket != nil || c.FinishRestore != nil || c.CreateTopic != nil && c.CreateTopic.RestoredFrom != ""
+}
+
+// CheckAvailable returns a retriable error if clients may neither read nor write the topic.
+func (t *Topic) CheckAvailable() *protocol.Error {
+	if t.Restoring {
+		// Unlike NOT_LEADER_OR_FOLLOWER, this code causes no immediate retry at another node.
+		return protocol.Errorf(kerr.KafkaStorageError,
+			"topic %q is being restored: if the restore was interrupted, repeat `troupe backup restore`", t.Name)
+	}
+	return nil
+}

@@ -1,0 +1,28 @@
+package metadata
+
+import "testing"
+
+func TestRestoringTopicIsSuspendedUntilFinish(t *testing.T) {
+	h := newFixtureWithMaxLevel(t, 1, Level8)
+	id := TopicID{2}
+	create := Command{CreateTopic: &CreateTopic{Name: "u", ID: id, Placement: [][]NodeID{{1}}, RestoredFrom: "p/t"}}
+	finish := Command{FinishRestore: &FinishRestore{Topics: []TopicID{id}}}
+	old := h.mustApply(setLevelCommand(Level7))
+	if old.CheckCommandSupported(&create) == nil || old.CheckCommandSupported(&finish) == nil {
+		t.Error("restore commands are accepted below level 8")
+	}
+	h.mustApply(setLevelCommand(Level8))
+	before := h.mustApply(create)
+	h.mustReject(Command{FinishRestore: &FinishRestore{Topics: []TopicID{id, {9}}}})
+	reloaded := NewMachine()
+	if err := reloaded.Restore(h.m.Snapshot()); err != nil {
+		t.Fatal(err)
+	}
+	h.mustApply(finish)
+	for image, want := range map[*Image]bool{before: true, reloaded.Image(): true, h.mustApply(finish): false} {
+		u := image.Topics["u"]
+		if u.Restoring != want || (u.CheckWritable() != nil) != want || (u.Settings().Policy.RetentionMS < 0) != want {
+			t.Errorf("got %+v with policy %+v, want suspended = %v", u, u.Settings().Policy, want)
+		}
+	}
+}

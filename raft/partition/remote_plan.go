@@ -1,0 +1,117 @@
+package partition
+
+import (
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/remotelog"
+)
+
+// TierPolicy contains a topic's tiered storage settings, with inherited values resolved. A negative
+// limit is disabled.
+type TierPolicy struct {
+	Enabled, CopyDisabled, DeleteOnDisable bool
+
+	LocalMS, LocalBytes int64 // local retention
+	LagMS, LagBytes     int64 // records are uploaded only after they exceed one of these limits
+}
+
+// TierPolicyOf builds a policy from a topic's effective settings.
+func TierPolicyOf(setting func(name string) configdef.Value) TierPolicy {
+	inherit := func(name string, unset, inherited int64) int64 {
+		if n := setting(name).Int(); n != unset {
+			return n
+		}
+		return inherited
+	}
+	t := TierPolicy{
+		Enabled:         setting("remote.storage.enable").Bool(),
+		CopyDisabled:    setting("remote.log.copy.disable").Bool(),
+		DeleteOnDisable: setting("remote.log.delete.on.disable").Bool(),
+		LocalMS:         inherit("local.retention.ms", -2, setting("retention.ms").Int()),
+		LocalBytes:      inherit("local.retention.bytes", -2, setting("retention.bytes").Int()),
+	}
+	t.LagMS = inherit("remote.copy.lag.ms", -1, t.LocalMS)
+	t.LagBytes = inherit("remote.copy.lag.bytes", -1, t.LocalBytes)
+	return t
+}
+
+// Uploads reports whether records move to the bucket.
+func (t TierPolicy) Uploads() bool { return t.Enabled && !t.CopyDisabled }
+
+func (t TierPolicy) delaysUploads() bool {
+	return t.LagMS != 0 && t.LagBytes != 0 && max(t.LagMS, t.LagBytes) > 0
+}
+
+// TierPlan describes the tiered storage work of a partition. Sizes are accurate to about 1% of the
+// local log.
+type TierPlan struct {
+	Manifest             remotelog.Manifest
+	LogStart, LocalStart int64
+	// The offsets [UploadFrom, UploadTo) are eligible for upload. They contain UploadBytes.
+	UploadFrom, UploadTo, UploadBytes int64
+	// Overdue is set if local retention is waiting for an upload.
+	Overdue bool
+	// PendingBytes is a lower bound on the size of the records from UploadFrom onward.
+	PendingBytes int64
+	// TrimLocalTo is the local start offset that local retention and the committed uploads allow.
+	TrimLocalTo int64
+}
+
+// PlanTiering evaluates t at the time now, in Unix milliseconds.
+func (p *Partition) PlanTiering(t TierPolicy, now int64) TierPlan {
+	from := max(p.remote.Manifest.End(), p.start)
+	plan := TierPlan{
+		Manifest: p.remote.Manifest, LogStart: p.start, LocalStart: p.LocalStart(),
+		UploadFrom: from, UploadTo: from, PendingBytes: p.minBytesFrom(from), TrimLocalTo: p.LocalStart(),
+	}
+	if !t.Uploads() {
+		return plan
+	}
+	plan.UploadTo = p.LastStable()
+	if t.delaysUploads() {
+		plan.UploadTo = max(from, p.expiredOffset(t.LagMS, t.LagBytes, now, plan.UploadTo))
+	}
+	plan.UploadBytes = plan.PendingBytes - p.minBytesFrom(plan.UploadTo)
+	plan.Overdue = p.expiredOffset(t.LocalMS, t.LocalBytes, now, p.next) > from
+	plan.TrimLocalTo = p.expiredOffset(t.LocalMS, t.LocalBytes, now, from)
+	return plan
+}
+
+// minBytesFrom returns the size of the segments that follow the segment containing offset-1.
+func (p *Partition) minBytesFrom(offset int64) int64 {
+	for _, m := range p.segments.closed {
+		if m.next >= offset {
+			return p.bytesAfter(m)
+		}
+	}
+	return 0
+}
+
+// RetentionStartOffset returns the log start offset that the retention policy requires, considering
+// only the remote segments. It loads the manifest pages that lead to expired segments and to the
+// first retained segment.
+func (t TierPlan) RetentionStartOffset(policy Policy, now int64, load remotelog.PageLoader) (int64, error) {
+	start := t.LogStart
+	if !policy.Delete || policy.RetentionMS < 0 && policy.RetentionBytes < 0 {
+		return start, nil
+	}
+	remaining := t.Manifest.Bytes() + t.PendingBytes
+	loadRetained := func(page remotelog.Ref) (remotelog.Manifest, error) {
+		children, err := load(page)
+		remaining -= children.Bytes() - children.From(t.LogStart).Bytes()
+		return children, err
+	}
+	err := t.Manifest.Walk(t.LogStart, loadRetained, func(r remotelog.Ref) bool {
+		newest := r.MaxTimestamp
+		if newest < 0 {
+			newest = r.Created
+		}
+		remaining -= r.Bytes
+		expired := isOlderThan(newest, now, policy.RetentionMS) ||
+			policy.RetentionBytes >= 0 && remaining >= policy.RetentionBytes
+		if expired {
+			start = r.End
+		}
+		return expired
+	})
+	return start, err
+}

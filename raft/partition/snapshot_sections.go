@@ -1,0 +1,35 @@
+package partition
+
+// Tags of the optional snapshot sections. Each tag is followed by the section's fields.
+const (
+	importSection = 1
+	remoteSection = 2
+)
+
+// encodeSections returns the sections that differ from their zero state, in tag order.
+func (p *Partition) encodeSections() []byte {
+	w := &varintWriter{}
+	if p.imports != (ImportState{}) {
+		w.put(importSection)
+		p.imports.write(w)
+	}
+	if p.remote.Used {
+		w.put(remoteSection)
+		p.remote.write(w)
+	}
+	return w.b
+}
+
+// readSections decodes the remainder of a snapshot.
+func (p *Partition) readSections(r *varintReader) {
+	for more := true; more; more = len(r.b) > 0 && !r.bad {
+		switch r.next() {
+		case importSection:
+			p.imports = readImportState(r)
+		case remoteSection:
+			p.remote = readRemoteState(r)
+		default:
+			r.bad = true
+		}
+	}
+}

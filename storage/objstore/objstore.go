@@ -1,0 +1,125 @@
+// Package objstore defines the object store that holds tiered segments and backups (ADR 87).
+//
+// It implements file:// URLs and an in-memory bucket for tests. Importing the cloud subpackage adds
+// S3, Google Cloud Storage and Azure Blob Storage.
+package objstore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// ErrNotFound is wrapped by the error for a missing object.
+var ErrNotFound = errors.New("object not found")
+
+// Object describes a stored object.
+type Object struct {
+	Key  string
+	Size int64
+}
+
+// Bucket is a strongly consistent object store. Keys are slash-separated paths, and a prefix is
+// empty or ends in a slash. Implementations are safe for concurrent use.
+type Bucket interface {
+	// Put atomically and durably creates or replaces an object. After an error, the write may still
+	// take effect, and the caller must not modify data.
+	Put(ctx context.Context, key string, data []byte) error
+	// Get returns exactly length bytes starting at offset, or the rest of the object if length is
+	// negative.
+	Get(ctx context.Context, key string, offset, length int64) ([]byte, error)
+	// List calls visit for each object under prefix in key order, until visit returns false. visit
+	// may use the bucket.
+	List(ctx context.Context, prefix string, visit func(Object) bool) error
+	// ListDirs returns the sorted prefixes that extend prefix by one path element.
+	ListDirs(ctx context.Context, prefix string) ([]string, error)
+	// Delete removes an object. It succeeds if the object does not exist.
+	Delete(ctx context.Context, key string) error
+	// Close releases the client's resources.
+	Close() error
+}
+
+// Opener opens the bucket that a URL identifies.
+type Opener func(context.Context, *url.URL) (Bucket, error)
+
+var openers = map[string]Opener{"file": openDirURL}
+
+// Register adds a URL scheme. It must be called from an init function.
+func Register(scheme string, open Opener) { openers[scheme] = open }
+
+// Open returns the bucket that rawURL identifies. Use Check to verify that the bucket is usable.
+func Open(ctx context.Context, rawURL string) (Bucket, error) {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return nil, fmt.Errorf("invalid object store URL: %w", errors.Unwrap(err)) // The URL may contain a secret.
+	}
+	if u.User != nil {
+		return nil, errors.New("object store URL must not contain credentials: use the provider's credential chain")
+	}
+	open := openers[u.Scheme]
+	if open == nil {
+		return nil, fmt.Errorf("unsupported object store URL scheme %q: this program supports %s",
+			u.Scheme, strings.Join(slices.Sorted(maps.Keys(openers)), ", "))
+	}
+	b, err := open(ctx, u)
+	if err != nil {
+		if query := "?" + u.RawQuery; u.RawQuery != "" && strings.Contains(err.Error(), query) {
+			err = errors.New(strings.ReplaceAll(err.Error(), query, "")) // The query may contain a secret.
+		}
+		return nil, fmt.Errorf("open object store %s://%s%s: %w", u.Scheme, u.Host, u.Path, err)
+	}
+	return b, nil
+}
+
+// Check verifies that the caller can write, read, list and delete an object with the given key.
+func Check(ctx context.Context, b Bucket, key string) error {
+	data := []byte("Troupe object store check\n")
+	if err := b.Put(ctx, key, data); err != nil {
+		return err
+	}
+	return errors.Join(checkReadable(ctx, b, key, data), b.Delete(ctx, key))
+}
+
+func checkReadable(ctx context.Context, b Bucket, key string, data []byte) error {
+	want := data[1 : len(data)-1]
+	got, err := b.Get(ctx, key, 1, int64(len(want)))
+	if err != nil {
+		return err
+	}
+	if !bytes.Equal(got, want) {
+		return fmt.Errorf("ranged read of object %s returned %q, expected %q", key, got, want)
+	}
+	listed := false
+	err = b.List(ctx, key[:strings.LastIndex(key, "/")+1], func(o Object) bool {
+		listed = o.Key == key
+		return !listed
+	})
+	if err == nil && !listed {
+		return fmt.Errorf("listing omits the new object %s: the store must be strongly consistent", key)
+	}
+	return err
+}
+
+// WrapError adds the operation and the key to err. It returns nil if err is nil.
+func WrapError(operation, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s object %s: %w", operation, key, err)
+}
+
+// RangeLength returns the number of bytes that Get must return for an object of the given size.
+func RangeLength(size, offset, length int64) (int64, error) {
+	if offset < 0 || offset > size || length > size-offset {
+		return 0, fmt.Errorf("object has %d bytes, but %d bytes at position %d were requested", size, length, offset)
+	}
+	if length < 0 {
+		return size - offset, nil
+	}
+	return length, nil
+}

@@ -1,0 +1,28 @@
+package objstore
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestWatchdogAbandonsHungCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, resume := &watchdog{}, make(chan struct{})
+		call := func() (int, error) { <-resume; return 1, nil }
+		limited, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for _, ctx := range []context.Context{limited, t.Context()} {
+			if _, err := watch(ctx, w, call); !errors.Is(err, errUnresponsive) {
+				t.Errorf("error = %v, want %v", err, errUnresponsive)
+			}
+		}
+		close(resume)
+		synctest.Wait()
+		if n, err := watch(t.Context(), w, call); n != 1 || err != nil {
+			t.Errorf("after recovery: result %d, error %v", n, err)
+		}
+	})
+}
