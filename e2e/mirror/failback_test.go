@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -165,4 +166,24 @@ func TestFailbackRetriesAfterLeaderChange(t *testing.T) {
 		}}}, nil, true
 	})
 	a.check(errOf(f.Run(a.ctx)))
+}
+
+// An operator resumed the mirror of an interrupted failback, so the partitions that had not
+// diverged received records from the new primary.
+func TestFailbackDoesNotSaveRecordsOfPrimary(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, troupetest.Topic("t", 2)), startSite(t)
+	f := a.failback(b, b.failOver(a), filepath.Join(os.DevNull, "saved"))
+	a.produce(a.Client(), "t", "divergent")
+	if _, err := f.Run(a.ctx); !strings.Contains(fmt.Sprint(err), "save the") {
+		t.Fatalf("failback with an invalid directory: %v", err)
+	}
+	b.check(errOf(b.admin.UpdatePartitions(b.ctx, 3, "t")))
+	b.check(b.Client().ProduceSync(b.ctx, &kgo.Record{Topic: "t", Partition: 1, Value: []byte("shared")},
+		&kgo.Record{Topic: "t", Partition: 2, Value: []byte("added")}).FirstErr())
+	a.check(a.mirrors().SetPaused(a.ctx, name, false))
+	a.awaitValues("t", "divergent shared added")
+	f.SaveDir = t.TempDir()
+	a.check(errOf(f.Run(a.ctx)))
+	a.check(expect(fmt.Sprint(a.savedValues(f.SaveDir)), "[divergent]"))
 }

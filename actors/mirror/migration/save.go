@@ -68,6 +68,11 @@ func (s *survey) saveTails(ctx context.Context, t formerTopic, out *json.Encoder
 		if t.shared(p.Partition) >= 0 {
 			cutover = t.cutover[p.Partition]
 		}
+		// If the mirror was resumed, a partition that had not diverged continues with the records
+		// of the new primary. The same applies to a partition that the mirror added.
+		if !p.Diverged && (t.shared(p.Partition) >= 0 || int(p.Partition) >= len(t.cutover)) {
+			continue
+		}
 		if err := savePartition(ctx, s.local, p, cutover, out); err != nil {
 			return err
 		}
