@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -54,6 +55,12 @@ func TestSourceRetentionOvertakesMirror(t *testing.T) {
 	reconnect()
 	b.awaitStopped("deleted offsets 2 to 3")
 	b.awaitValues("t", "x y")
+	status, err := b.mirrors().Status(b.ctx, name)
+	b.check(err)
+	all, err := migration.Verify(b.ctx, status, a.client, b.client)
+	if err != nil || !strings.Contains(all[0].Difference, "deleted offsets 2 to 3") {
+		t.Errorf("Verify() = %+v, %v; want the lost offsets", all, err)
+	}
 	b.check(errOf(b.admin.DeleteTopic(b.ctx, "t"))) // the documented remedy
 	b.awaitCopy(a)
 	b.awaitValues("t", "z")

@@ -198,6 +198,9 @@ func verifyPartition(
 	if whole.End < p.End {
 		c.Difference = cmp.Or(c.Difference, fmt.Sprintf("offset %d exists only in the destination", whole.End))
 	}
+	if p.State == mirror.Stopped { // The common offsets can be equal although later records are lost.
+		c.Difference = cmp.Or(c.Difference, "the partition is stopped: "+p.Error)
+	}
 	return c, err
 }
 

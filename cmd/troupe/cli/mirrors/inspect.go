@@ -129,7 +129,7 @@ func (e *Env) verifyCommand() *cobra.Command {
 		Use: "verify NAME", Short: "Compare the records of both clusters by checksum", Args: cobra.ExactArgs(1),
 		Long: `Read the copied offsets from both clusters and report the first difference in each partition. Compacted
 topics are compared by the latest committed record of each key. The command exits with code 1 if it
-finds a difference, or if the source has records that a promoted mirror lacks.`,
+finds a difference or a stopped partition, or if the source has records that a promoted mirror lacks.`,
 		RunE: e.action(func(ctx context.Context, p *cli.Printer, name string) error {
 			from, err := dialSource(&flags)
 			if err != nil {
