@@ -113,7 +113,8 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 		switch t := image.Topics[name]; {
 		case t == nil:
 			names = append(names, name)
-		case t.Mirror == nil || image.Mirrors[t.Mirror.Name].SourceClusterID != s.mirror.SourceClusterID:
+		case t.Mirror != nil && t.Mirror.Name == s.mirror.Name:
+		case !t.Mirror.Active() || image.Mirrors[t.Mirror.Name].SourceClusterID != s.mirror.SourceClusterID:
 			s.report("topic "+name, errors.New("a local topic has the same name: save its records and delete it, "+
 				"or exclude it with `troupe mirror update --exclude-topics`"))
 		}

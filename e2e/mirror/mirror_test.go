@@ -172,6 +172,23 @@ func TestProducerIDCollisionAfterPromotion(t *testing.T) {
 	b.awaitValues("t", "old new")
 }
 
+// After a failover drill, a new mirror cannot copy the topics that the drill made writable.
+func TestNewMirrorReportsPromotedTopic(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
+	options := b.failOver(a).Options
+	b.check(b.mirrors().Create(b.ctx, "again",
+		mirror.Definition{Source: &metadata.MirrorSource{Brokers: a.Addresses()}, Options: &options}))
+	var status mirror.Status
+	b.eventually("the metadata is synchronized", func() (err error) {
+		status, err = b.mirrors().Status(b.ctx, "again")
+		return errors.Join(err, expect(status.Sync.At > 0, true))
+	})
+	if !strings.Contains(fmt.Sprint(status.Sync.Problems), "topic t: a local topic has the same name") {
+		t.Errorf("got problems %q, want the promoted topic", status.Sync.Problems)
+	}
+}
+
 func TestVerifyReportsFirstDifference(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"delete", "compact"} {
