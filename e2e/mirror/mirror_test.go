@@ -172,6 +172,19 @@ func TestProducerIDCollisionAfterPromotion(t *testing.T) {
 	b.awaitValues("t", "old new")
 }
 
+// In KAFKA-12635, a group received a wrong offset for a partition whose records were all deleted.
+func TestPromoteCopiesOffsetOfEmptyPartition(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
+	a.produce(a.Client(), "t", "x", "y", "z")
+	a.check(errOf(a.admin.DeleteRecords(a.ctx, offsetAt("t", 3))))
+	a.check(a.admin.CommitAllOffsets(a.ctx, "g", offsetAt("t", 3)))
+	b.mirrorFrom(a, metadata.MirrorOptions{})
+	b.promote(mirror.PromoteOptions{})
+	fetched, err := b.admin.FetchOffsets(b.ctx, "g")
+	b.check(errors.Join(err, expect(fetched["t"][0].At, 3), expect(b.produce(b.Client(), "t", "new"), 3)))
+}
+
 // After a failover drill, a new mirror cannot copy the topics that the drill made writable.
 func TestNewMirrorReportsPromotedTopic(t *testing.T) {
 	t.Parallel()
