@@ -185,6 +185,10 @@ func (r *Restorer) plan(p *Point, req RestoreRequest, image *metadata.Image) ([]
 	} else if len(report.Topics) == 0 {
 		return nil, report, fmt.Errorf("cannot restore internal topic %q: restore the consumed topics", req.Topic)
 	}
+	if len(p.ACLs) > 0 && r.Local.Setting(image, "authorizer.class.name").Text() == "" {
+		report.Warnings = append(report.Warnings, "the restore point has ACLs, but this cluster does not enforce "+
+			"ACLs, so every client can read the restored records; set authorizer.class.name on every node")
+	}
 	return topics, report, nil
 }
 

@@ -199,3 +199,26 @@ func TestRestoreWarnsAboutACLsAndTieredRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreWarnsAboutUnenforcedACLs(t *testing.T) {
+	c, _ := newSource(t, 1)
+	c.apply(metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: []metadata.ACL{
+		{Kind: 2, Pattern: 3, Name: "t", Principal: "User:app", Host: "*", Operation: 3, Permission: 3},
+	}}})
+	p, target := c.create(), newFakeCluster(t, "copy", c.Bucket)
+	for authorizer, want := range map[string]bool{"": true, configdef.StandardAuthorizer: false} {
+		static, err := configdef.ParseBroker(map[string]string{"authorizer.class.name": authorizer})
+		noError(t, err)
+		r := Restorer{Repository: c.Repository, Runtime: c, Target: target, Local: metadata.LocalConfig{Static: static}}
+		for _, s := range []Selector{{Point: p.ID}, {Point: p.ID, Topic: "t"}} {
+			report, err := r.Restore(t.Context(), RestoreRequest{Selector: s, DryRun: true}, new(Tracker))
+			if noError(t, err); hasWarning(report, "authorizer.class.name") != want {
+				t.Errorf("authorizer %q, %s: got warnings %q", authorizer, s, report.Warnings)
+			}
+		}
+	}
+}
+
+func hasWarning(r Report, text string) bool {
+	return strings.Contains(strings.Join(r.Warnings, "\n"), text)
+}
