@@ -67,6 +67,15 @@ func PlanCreate(image *metadata.Image, selects func(topic string) bool) (r Repor
 	for _, t := range (&cut{selects: selects}).selectTopics(image) {
 		r.Topics = append(r.Topics, TopicReport{Name: t.Name, Action: ActionBackUp, Partitions: len(t.Partitions)})
 	}
+	var exists, selected bool
+	for name, t := range image.Topics {
+		if !t.Internal {
+			exists, selected = true, selected || selects(name)
+		}
+	}
+	if exists && !selected {
+		r.Warnings = append(r.Warnings, "backup.topics and backup.topics.exclude select no topic")
+	}
 	return r
 }
 
@@ -182,6 +191,10 @@ func (r *Restorer) plan(p *Point, req RestoreRequest, image *metadata.Image) ([]
 			report.Warnings = append(report.Warnings,
 				"the restore recreates ACLs or users that were deleted after the point; --topic restores neither")
 		}
+		if len(topics) == 0 {
+			report.Warnings = append(report.Warnings, "the point contains no topic that this cluster lacks; "+
+				"to restore deleted topics, select a point from before the deletion with --before or --point")
+		}
 	} else if len(report.Topics) == 0 {
 		return nil, report, fmt.Errorf("cannot restore internal topic %q: restore the consumed topics", req.Topic)
 	}
@@ -209,6 +222,9 @@ func (r *Restorer) chooseAction(t *topicRestore, existing *metadata.Topic, req R
 	case existing.Restoring:
 		return "", fmt.Errorf("another restore from point %s is unfinished: resume it, or delete the topic",
 			originPoint(existing))
+	case req.Topic == "" && sameSource(existing.RestoredFrom, t.Origin):
+		return "", errors.New("the topic already exists: its restore from this point has finished; " +
+			"add --skip-existing to restore any remaining topics")
 	case req.Topic == "":
 		return "", errors.New("the topic already exists: delete it, or omit it with --skip-existing")
 	case sameSource(existing.RestoredFrom, t.Origin):

@@ -222,3 +222,34 @@ func TestRestoreWarnsAboutUnenforcedACLs(t *testing.T) {
 func hasWarning(r Report, text string) bool {
 	return strings.Contains(strings.Join(r.Warnings, "\n"), text)
 }
+
+// An operator repeats the command if the connection is lost just before the restore finishes.
+func TestRepeatedClusterRestoreReportsCompletion(t *testing.T) {
+	c, _ := newSource(t, 1)
+	p := c.create()
+	_, err := c.restoredCopy(p).restore(RestoreRequest{Selector: Selector{ClusterID: p.ClusterID}})
+	wantError(t, err, "its restore from this point has finished")
+}
+
+func TestClusterRestoreWarnsIfNoTopicIsRestored(t *testing.T) {
+	c, _ := newSource(t, 1)
+	before := c.create()
+	c.deleteTopic("t")
+	for p, want := range map[PointInfo]bool{before: false, c.create(): true} {
+		report, err := c.restore(RestoreRequest{Selector: Selector{Point: p.ID}, SkipExisting: true, DryRun: true})
+		if noError(t, err); hasWarning(report, "no topic") != want {
+			t.Errorf("point %d: got warnings %q", p.Sequence, report.Warnings)
+		}
+	}
+}
+
+func TestPlanCreateWarnsIfNoTopicIsSelected(t *testing.T) {
+	c, _ := newSource(t, 1)
+	c.addTopic(NewTopic{Name: metadata.ShareGroupState, Partitions: 1})
+	for _, selected := range []bool{false, true} {
+		report := PlanCreate(c.meta.Image(), func(string) bool { return selected })
+		if hasWarning(report, "backup.topics") == selected {
+			t.Errorf("selected = %v: got warnings %q", selected, report.Warnings)
+		}
+	}
+}

@@ -217,8 +217,9 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 	if err != nil {
 		return backup.Report{}, err
 	}
+	plan := backup.PlanCreate(image, m.topicFilter())
 	if req.DryRun {
-		return backup.PlanCreate(image, m.topicFilter()), nil
+		return plan, nil
 	}
 	leader := m.node.MetaLeader()
 	if leader < 0 {
@@ -234,7 +235,7 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 		}
 	})
 	point, err := call(ctx, m, createRPC, createTimeout, leader, req)
-	return backup.Report{Point: point}, err
+	return backup.Report{Point: point, Warnings: plan.Warnings}, err
 }
 
 // Verify implements backup.Service.
