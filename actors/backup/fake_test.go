@@ -59,6 +59,7 @@ type fakeCluster struct {
 	writer         *Writer
 	uploads        int
 	segmentOffsets int64
+	freeBytes      int64
 	// hook runs before each operation and can fail it.
 	hook func(operation string, g storage.RaftGroupID) error
 }
@@ -205,6 +206,8 @@ func (c *fakeCluster) Upload(_ context.Context, _ metadata.NodeID, r UploadReque
 	ref, err := c.putSegment(l, r.Key, r.From, min(r.To, r.From+c.segmentOffsets))
 	return UploadResult{Segment: ref, LastEpoch: l.epoch, Compacted: l.Compacted}, err
 }
+
+func (c *fakeCluster) FreeBytes(context.Context) int64 { return c.freeBytes }
 
 func (c *fakeCluster) ValidateTopic(NewTopic) error { return nil }
 

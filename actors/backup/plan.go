@@ -274,6 +274,26 @@ func (r *Restorer) warnings(point *Point, t *topicRestore, image *metadata.Image
 	return all
 }
 
+// diskSpaceWarnings warns if the new topics need more than half of the free space. The margin
+// allows for the disk reserves and uneven placement. Tiered segments need no space.
+func diskSpaceWarnings(topics []*topicRestore, image *metadata.Image, free int64) []string {
+	var needed int64
+	for _, t := range topics {
+		if image.ByID[t.id] != nil {
+			continue // The free space already reflects an unknown part of a resumed topic.
+		}
+		replicas := int64(min(t.ReplicationFactor, image.NumEligibleNodes()))
+		for _, p := range t.source.Partitions {
+			needed += replicas * p.Segments.Bytes()
+		}
+	}
+	if free == 0 || needed <= free/2 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the restored replicas need up to %d MiB, and the nodes have %d MiB free; "+
+		"a node that reaches its disk reserve rejects writes to all topics", needed>>20, free>>20)}
+}
+
 func appliesToTopic(a metadata.ACL, topic string) bool {
 	switch {
 	case a.Kind != int8(kmsg.ACLResourceTypeTopic):

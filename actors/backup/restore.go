@@ -17,6 +17,9 @@ import (
 // retry transient failures until a deadline. Import, RestoreGroup and RestoreShare are idempotent.
 type Target interface {
 	CurrentImage() (*metadata.Image, error)
+	// FreeBytes returns the total free disk space of the nodes, including their reserves, or 0 if it
+	// is unknown.
+	FreeBytes(context.Context) int64
 	ValidateTopic(NewTopic) error
 	// CreateTopic creates a topic that is unavailable to clients until metadata.FinishRestore.
 	CreateTopic(context.Context, NewTopic) (metadata.TopicID, error)
@@ -71,8 +74,12 @@ func (r *Restorer) Restore(ctx context.Context, req RestoreRequest, progress *Tr
 		return Report{}, err
 	}
 	topics, report, err := r.plan(p, req, image)
-	if err != nil || req.DryRun {
+	if err != nil {
 		return report, err
+	}
+	report.Warnings = append(report.Warnings, diskSpaceWarnings(topics, image, r.Target.FreeBytes(ctx))...)
+	if req.DryRun {
+		return report, nil
 	}
 	err = r.restoreLogs(ctx, image.ClusterID, p, topics, progress)
 	if err == nil && !req.SkipOffsets {

@@ -253,3 +253,15 @@ func TestPlanCreateWarnsIfNoTopicIsSelected(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreWarnsAboutDiskSpace(t *testing.T) {
+	c, _ := newSource(t, 10)
+	c.create()
+	for free, want := range map[int64]bool{0: false, 1000: true, 1 << 20: false} {
+		c.freeBytes = free
+		report, err := c.restore(RestoreRequest{Selector: Selector{Topic: "t"}, NewName: "copy", DryRun: true})
+		if noError(t, err); hasWarning(report, "disk reserve") != want {
+			t.Errorf("%d bytes free for %+v: got warnings %q", free, report.Topics, report.Warnings)
+		}
+	}
+}

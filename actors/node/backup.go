@@ -26,6 +26,7 @@ func (n *Node) newBackupManager() *backupmgr.Manager {
 		Submit:        n.Submit,
 		CallLocal:     n.callLocal,
 		ClusterTime:   func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
+		FreeBytes:     n.clusterFreeBytes,
 		ValidateTopic: func(t backup.NewTopic) error { return handler.RestoredTopic(t).Validate(n) },
 		CreateTopic: func(ctx context.Context, t backup.NewTopic) (metadata.TopicID, error) {
 			return handler.RestoredTopic(t).Create(ctx, n)
@@ -34,4 +35,12 @@ func (n *Node) newBackupManager() *backupmgr.Manager {
 			return handler.EnsureCoordinatorTopic(ctx, n, name)
 		},
 	})
+}
+
+// clusterFreeBytes returns the total free disk space that the nodes report.
+func (n *Node) clusterFreeBytes(ctx context.Context) (free int64) {
+	for _, node := range n.Health(ctx).Nodes {
+		free += node.DiskFree
+	}
+	return free
 }

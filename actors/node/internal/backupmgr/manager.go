@@ -39,6 +39,7 @@ type Options struct {
 	Submit       func(context.Context, metadata.Command) (metadata.Result, error)
 	CallLocal    func(ctx context.Context, name string, body []byte) ([]byte, error)
 	ClusterTime  func(now int64) (_ int64, known bool)
+	FreeBytes    func(context.Context) int64 // see backup.Target
 
 	ValidateTopic       func(backup.NewTopic) error
 	CreateTopic         func(context.Context, backup.NewTopic) (metadata.TopicID, error)

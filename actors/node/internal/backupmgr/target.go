@@ -55,6 +55,8 @@ type target struct{ m *Manager }
 
 func (t target) CurrentImage() (*metadata.Image, error) { return t.m.currentImage() }
 
+func (t target) FreeBytes(ctx context.Context) int64 { return t.m.options.FreeBytes(ctx) }
+
 func (t target) ValidateTopic(topic backup.NewTopic) error { return t.m.options.ValidateTopic(topic) }
 
 func (t target) CreateTopic(ctx context.Context, topic backup.NewTopic) (metadata.TopicID, error) {
