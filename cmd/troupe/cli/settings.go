@@ -107,12 +107,13 @@ func (s settings) add(name, value string) error {
 	return nil
 }
 
-// addPairs adds settings in the form name=value.
+// addPairs adds settings in the form name=value. Errors omit a malformed pair, which can contain a
+// password.
 func (s settings) addPairs(all []string) error {
-	for _, pair := range all {
+	for i, pair := range all {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return fmt.Errorf("%q is not name=value", pair)
+			return fmt.Errorf("setting %d of %d is not name=value", i+1, len(all))
 		}
 		if err := s.add(strings.TrimSpace(name), value); err != nil {
 			return err

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -24,5 +25,12 @@ func TestProfileResolvesPlaceholders(t *testing.T) {
 	}
 	if _, err := (&Tool{profile: "undeclared"}).resolveSettings(); err == nil {
 		t.Error("an unresolved placeholder was accepted as a password")
+	}
+}
+
+func TestMalformedSettingIsNotPrinted(t *testing.T) {
+	err := settings{}.addPairs([]string{"sasl.username=alice", "sasl.password hunter2"})
+	if err == nil || strings.Contains(err.Error(), "hunter2") || !strings.Contains(err.Error(), "setting 2 of 2") {
+		t.Errorf("got error %v, want the position without the password", err)
 	}
 }

@@ -236,10 +236,10 @@ func (r *resolver) loadEnviron(environ []string) {
 }
 
 func (r *resolver) loadSetFlags(all []string) {
-	for _, x := range all {
+	for i, x := range all {
 		name, value, ok := strings.Cut(x, "=")
-		if !ok {
-			r.addErrorf("flag --set: %q is not name=value", x)
+		if !ok { // The argument is omitted, because it can contain a password.
+			r.addErrorf("flag --set: setting %d of %d is not name=value", i+1, len(all))
 			continue
 		}
 		r.set(name, value, "flag --set")

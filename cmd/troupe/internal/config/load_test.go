@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -138,7 +139,7 @@ func TestLoadRejectsInvalidKafkaSetting(t *testing.T) {
 		_, err := Load(from)
 		for _, want := range []string{
 			source + `: log.retention.ms = "7": must be 1`, `flag --set: unknown setting "no.such"`,
-			`flag --set: "nothing" is not name=value`,
+			fmt.Sprintf("flag --set: setting %[1]d of %[1]d is not name=value", len(from.Set)),
 		} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("error does not contain %s:\n%v", want, err)

@@ -47,13 +47,14 @@ func (s *Client) Connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, err
 	return cli.Connect(ctx, s.Version, s.Servers, set, more...)
 }
 
-// ParsePairs parses name=value arguments. flag names the flag in errors.
+// ParsePairs parses name=value arguments. flag names the flag in errors, which omit a malformed
+// argument because it can contain a password.
 func ParsePairs(flag string, all []string) (map[string]string, error) {
 	set := map[string]string{}
-	for _, one := range all {
+	for i, one := range all {
 		name, value, ok := strings.Cut(one, "=")
 		if !ok {
-			return nil, cli.UsageError(fmt.Errorf("%s: %q is not name=value", flag, one))
+			return nil, cli.UsageError(fmt.Errorf("%s: property %d of %d is not name=value", flag, i+1, len(all)))
 		}
 		set[name] = value
 	}

@@ -139,3 +139,10 @@ func TestBootstrapServersPrecedence(t *testing.T) {
 		}
 	}
 }
+
+func TestMalformedPropertyIsNotPrinted(t *testing.T) {
+	_, err := ParsePairs("--command-property", []string{"ssl.key.password hunter2"})
+	if err == nil || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("got error %v, want an error without the password", err)
+	}
+}
