@@ -168,6 +168,9 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 	if c.Fingerprint != fingerprint {
 		return nil, fmt.Errorf("%s was measured with another binary or other flags; choose a new --out", path)
 	}
+	if len(o.Brokers) > 0 && len(c.Runs) >= o.rounds { // the cluster may have changed since
+		return nil, fmt.Errorf("%s already has all runs; choose a new --out to measure the cluster again", path)
+	}
 	return c, nil
 }
 

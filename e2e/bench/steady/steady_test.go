@@ -74,6 +74,23 @@ func TestComparisonResumesMissingRuns(t *testing.T) {
 	}
 }
 
+// The fingerprint cannot detect that an existing cluster was reconfigured or upgraded.
+func TestComparisonRejectsCompletedResultsOfExistingCluster(t *testing.T) {
+	o := &compareOptions{
+		options: options{out: t.TempDir(), Brokers: []string{"host1:9092"}}, systems: []string{existing},
+	}
+	for _, step := range []struct {
+		rounds  int
+		wantErr bool
+	}{{1, false}, {1, true}, {2, false}, {0, false}} {
+		o.rounds = step.rounds
+		err := o.runRounds(t.Context(), func(context.Context, *run) error { return nil })
+		if (err != nil) != step.wantErr {
+			t.Errorf("--rounds %d: got error %v, want an error: %t", step.rounds, err, step.wantErr)
+		}
+	}
+}
+
 func TestSoakDetectsTrends(t *testing.T) {
 	for want, change := range map[string]func(w *window, i int){
 		"":                       func(w *window, i int) { w.DiskBytes += int64(i%5) * 100 },
