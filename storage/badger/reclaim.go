@@ -32,7 +32,7 @@ const (
 // reclaimState tracks dead bytes and reclamation progress. Fields that are not shared with the GC
 // goroutine are owned by the writer.
 type reclaimState struct {
-	dead     uint64 // bytes deleted since the last reclaim
+	dead     uint64 // bytes deleted or overwritten since the last reclaim
 	padding  bool   // the memtable is being filled
 	flushing string // the memtable's file when padding began
 
@@ -74,6 +74,14 @@ func (s *Store) addCleanup(txn *badger.Txn, updates replicaUpdates, deletions, p
 		return addPadding(txn, pads)
 	}
 	return nil
+}
+
+// discardCheckpoint counts the current checkpoint of replica r as dead. With extents, checkpoints
+// can be the only content of the value log.
+func (s *Store) discardCheckpoint(r storage.ReplicaID) {
+	if size := s.sizes.replicas[r]; size != nil {
+		s.reclaim.dead += uint64(size.checkpoint)
+	}
 }
 
 func addPadding(txn *badger.Txn, n int) error {

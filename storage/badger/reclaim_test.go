@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
@@ -42,6 +43,30 @@ func TestSpaceReclaimedWhenIdle(t *testing.T) {
 	}
 	if _, err := s.Entries(1, l.state.Start.Index+1, l.state.Last.Index+1, 1<<62); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// With extents, the value log can contain only checkpoints, so no entry deletion triggers GC.
+func TestObsoleteCheckpointsAreReclaimed(t *testing.T) {
+	machine := make([]byte, 16<<20)
+	for _, name := range []string{"replaced", "removed"} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s := mustOpen(t, dir)
+			defer mustClose(t, s)
+			l := newLogGenerator(1, 1, 1)
+			for range 10 {
+				mustWrite(t, s, l.nextAppend(1))
+				a := l.nextAppend(1)
+				a.Checkpoint.Machine = machine
+				mustWrite(t, s, a)
+				if name == "removed" {
+					mustWrite(t, s, storage.Append{State: l.state, Remove: true})
+					l = newLogGenerator(l.state.Replica+1, 1, 1)
+				}
+			}
+			reclaimUntilFileCount(t, s, 2)
+		})
 	}
 }
 

@@ -167,6 +167,7 @@ func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend) error {
 	if p.chunks == nil {
 		return nil
 	}
+	s.discardCheckpoint(p.State.Replica)
 	w.checkpoint = sizeOfChunks(p.chunks)
 	return putChunks(txn, p.State.Replica, p.chunks, p.before.chunks)
 }
@@ -194,6 +195,7 @@ func (s *Store) putRemoval(txn *badger.Txn, p *plannedAppend) error {
 	if err := deleteChunks(txn, r, 0, p.before.chunks); err != nil {
 		return err
 	}
+	s.discardCheckpoint(r)
 	if s.extents.enabled {
 		s.queueReleaseAll(r)
 	}
