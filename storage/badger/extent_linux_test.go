@@ -139,6 +139,25 @@ func writeDistinct(t *testing.T, s *Store, l *logGenerator, n, size int) []*raft
 	return a.Entries
 }
 
+func TestPackingStartsEarlierWithManyReplicas(t *testing.T) {
+	for replicas, wantExtents := range map[int]int{1: 0, 1024: 1} {
+		s := openWithExtents(t, t.TempDir())
+		var others []storage.Append
+		for i := 1; i < replicas; i++ {
+			others = append(others, newLogGenerator(storage.ReplicaID(1+i), 1<<40, 1).nextAppend(1))
+		}
+		mustWrite(t, s, others...)
+		l := newLogGenerator(1, 1<<40, 0)
+		want := append(writeDistinct(t, s, l, 10, 2000), writeDistinct(t, s, l, 10, 2000)...)
+		reclaimAll(t, s)
+		if got := len(indexedExtents(t, s, 0)); got != wantExtents {
+			t.Errorf("%d replicas: got %d extents, want %d", replicas, got, wantExtents)
+		}
+		checkLog(t, s, 1, want)
+		mustClose(t, s)
+	}
+}
+
 // The upgrade is repeatedly interrupted between writing extents and indexing them.
 func TestUpgradePacksExistingEntries(t *testing.T) {
 	dir := t.TempDir()

@@ -16,9 +16,13 @@ import (
 // releases obsolete extents and copies loose entries into new extents. It does not modify Badger:
 // the writer commits its result with a later transaction. Losing a result loses no data.
 const (
-	// The loose entries at the end of a log are packed once they reach packBytes or packEntries.
-	packBytes   = 128 << 10
-	packEntries = 256
+	// The loose entries at the end of a log are packed once they reach packEntries or the size that
+	// packThreshold returns.
+	packEntries  = 256
+	maxPackBytes = 128 << 10
+	// totalTailBytes is the target for the loose entries of all logs. At half of a value log file,
+	// entries are packed before GC reaches their file, and while it is still in the page cache.
+	totalTailBytes = minValueLogBytes / 2
 
 	// Limits of one job.
 	maxJobBytes    = 8 << 20
@@ -49,6 +53,7 @@ type maintenanceJob struct {
 	done chan struct{}
 
 	toPack    []replicaRecord
+	packBytes int64                           // see packThreshold
 	toRelease map[storage.ReplicaID]keyBounds // the job leaves the unprocessed part
 
 	packed       []extentRef // durable, but not yet indexed
@@ -91,8 +96,14 @@ func (m *maintenanceState) addBounds(r storage.ReplicaID, b keyBounds) {
 	m.toRelease[r] = b
 }
 
-// packableRanges returns the loose entries of the current log, except for a short tail.
-func (h *replicaRecord) packableRanges() []indexRange {
+// packThreshold returns the size in bytes at which a log's loose tail is packed. It decreases above
+// 256 replicas, but not below the size that limits the padding of an extent to 1/8.
+func (s *Store) packThreshold() int64 {
+	return min(max(totalTailBytes/int64(max(len(s.records), 1)), minDirectBytes), maxPackBytes)
+}
+
+// packableRanges returns the loose entries of the current log, except for a tail below packBytes.
+func (h *replicaRecord) packableRanges(packBytes int64) []indexRange {
 	log := h.logRange(h.State.Generation)
 	loose := h.looseWithin(log)
 	if n := len(loose); n > 0 && loose[n-1].to == log.to && loose[n-1].count() < packEntries &&
@@ -110,7 +121,7 @@ func (s *Store) queuePacking(r storage.ReplicaID, h replicaRecord) {
 		return
 	}
 	delete(m.retryAt, r)
-	if s.extents.writable.Load() && !h.Suspect && len(h.packableRanges()) > 0 {
+	if s.extents.writable.Load() && !h.Suspect && len(h.packableRanges(s.packThreshold())) > 0 {
 		m.toPack[r] = struct{}{}
 	} else {
 		delete(m.toPack, r)
@@ -128,7 +139,7 @@ func (s *Store) startMaintenance() {
 	if !pack && len(m.toRelease) == 0 {
 		return
 	}
-	j := &maintenanceJob{done: make(chan struct{}), toRelease: m.toRelease}
+	j := &maintenanceJob{done: make(chan struct{}), packBytes: s.packThreshold(), toRelease: m.toRelease}
 	for r := range m.toPack { // the random order prevents starvation
 		if !pack || len(j.toPack) == maxJobExtents {
 			break
@@ -187,7 +198,7 @@ func (s *Store) packLooseEntries(j *maintenanceJob) {
 	var batch extentBatch
 	budget := int64(maxJobBytes)
 	for _, h := range j.toPack {
-		err := s.collectLooseEntries(h, &batch, &budget)
+		err := s.collectLooseEntries(h, j.packBytes, &batch, &budget)
 		if err != nil && !errors.Is(err, storage.ErrOutOfRange) && !errors.Is(err, storage.ErrNotFound) {
 			s.options.Logger.Warn("cannot read log entries for packing; retrying later",
 				"replica", h.State.Replica, "error", err)
@@ -206,9 +217,9 @@ func (s *Store) packLooseEntries(j *maintenanceJob) {
 
 // collectLooseEntries adds packable entries to batch. The log may have changed since h was copied;
 // applyMaintenance detects that.
-func (s *Store) collectLooseEntries(h replicaRecord, batch *extentBatch, budget *int64) error {
+func (s *Store) collectLooseEntries(h replicaRecord, packBytes int64, batch *extentBatch, budget *int64) error {
 	r := h.State.Replica
-	for _, loose := range h.packableRanges() {
+	for _, loose := range h.packableRanges(packBytes) {
 		for loose.count() > 0 && *budget > 0 && len(batch.refs) < maxJobExtents {
 			entries, err := s.Entries(r, loose.from, min(loose.to, loose.from+maxExtentEntries), maxExtentBytes)
 			if err != nil {
