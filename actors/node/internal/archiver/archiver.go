@@ -66,7 +66,7 @@ type Archiver struct {
 	maxWorkers  int
 	clusterTime int64 // as of the latest interval
 	nonce       uint64
-	limiter     nodectx.RateLimiter
+	pacer       uploadPacer
 	bucketErr   error // result of the startup check or the latest collection
 }
 
@@ -81,6 +81,7 @@ type ledPartition struct {
 	// Accessed only by the worker that dequeued the partition.
 	loadPage     remotelog.PageLoader
 	pendingSince time.Time // first observation of the records that await upload
+	denied       bool      // the rate limit denied an upload during the latest call to archive
 	mayOrphan    bool      // an upload was started but is not known to be in the manifest
 
 	// Accessed only by the collector.
@@ -90,9 +91,10 @@ type ledPartition struct {
 	heldBy       tiering.Holds // holds in effect when a sweep last found protected objects
 
 	// Guarded by Archiver.mu.
-	queued  bool   // in the queue or being processed
-	decided uint64 // see tiering.Sweep
-	status  PartitionStatus
+	queued    bool   // in the queue or being processed
+	throttled bool   // waiting in Archiver.pacer
+	decided   uint64 // see tiering.Sweep
+	status    PartitionStatus
 }
 
 // PartitionStatus describes the uploads of a locally led partition.
@@ -275,13 +277,18 @@ func (a *Archiver) enqueueAll(clusterTime int64) {
 	}
 }
 
-// work processes the queue until it is empty. A partition with a backlog returns to the end of the
-// queue.
+// work processes the queue until it is empty and no upload waits for the rate limit. A partition
+// with a backlog returns to the end of the queue.
 func (a *Archiver) work() {
 	for p, now := a.dequeue(); p != nil; p, now = a.dequeue() {
+		p.denied = false
 		more, err := a.archive(p, now)
 		a.mu.Lock()
-		if !errors.Is(err, errLeadershipLost) {
+		if !p.denied {
+			a.pacer.remove(p)
+		}
+		// A denied upload does not show that an earlier failure is resolved.
+		if !errors.Is(err, errLeadershipLost) && (err != nil || !p.denied) {
 			p.status.Err = err
 		}
 		if p.queued = more; more {
@@ -291,15 +298,29 @@ func (a *Archiver) work() {
 	}
 }
 
-// dequeue returns the next partition and the cluster time, or nil if the worker must exit.
+// dequeue returns the next partition and the cluster time, or nil if the worker must exit. It
+// blocks while the only remaining work is waiting for the rate limit.
 func (a *Archiver) dequeue() (*ledPartition, int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.queue) == 0 || a.workers > a.maxWorkers || a.node.Stopped() {
-		a.workers--
-		return nil, 0
+	for a.workers <= a.maxWorkers && !a.node.Stopped() {
+		a.pacer.setRate(a.Settings.Number("remote.log.manager.copy.max.bytes.per.second"))
+		p, delay := a.pacer.next(a.node.Now())
+		if p == nil && len(a.queue) > 0 {
+			p = a.queue[0]
+			a.queue[0], a.queue = nil, a.queue[1:]
+		}
+		if p != nil {
+			p.queued = true
+			return p, a.clusterTime
+		}
+		if delay == 0 {
+			break
+		}
+		a.mu.Unlock()
+		a.node.Sleep(min(delay, a.interval(), time.Second)) // Follows the queue and changes of the limit.
+		a.mu.Lock()
 	}
-	p := a.queue[0]
-	a.queue[0], a.queue = nil, a.queue[1:]
-	return p, a.clusterTime
+	a.workers--
+	return nil, 0
 }

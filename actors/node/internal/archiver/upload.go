@@ -138,7 +138,8 @@ func (a *Archiver) isUploadDue(p *ledPartition, s *metadata.TopicSettings, plan 
 		now.Sub(p.pendingSince).Abs().Milliseconds() >= s.Policy.SegmentMS
 }
 
-// uploadSegment uploads and commits the next segment. It reports whether eligible records remain.
+// uploadSegment uploads and commits the next segment, unless the rate limit denies it. It reports
+// whether another upload may follow.
 func (a *Archiver) uploadSegment(
 	p *ledPartition, s *metadata.TopicSettings, plan partition.TierPlan, now int64,
 ) (more bool, _ error) {
@@ -150,16 +151,20 @@ func (a *Archiver) uploadSegment(
 	}
 	if children := plan.Manifest.NextPage(); children != nil {
 		object, page := remotelog.EncodePage(children)
+		a.chargeRate(len(object))
 		err := a.addObject(p, object, page)
 		return err == nil, err
 	}
-	a.throttle()
 	size := int(a.targetBytes(s))
+	if !a.reserveRate(p, size) {
+		return false, nil
+	}
 	buf, _ := a.buffers.Get().(*[]byte)
 	if need := min(size, int(plan.UploadBytes)); buf == nil || cap(*buf) < need {
 		buf = new(make([]byte, 0, need+need/4))
 	}
 	object, segment, err := tiering.BuildSegment(&p.ref.View().Log, plan.UploadFrom, plan.UploadTo, size, *buf)
+	a.chargeRate(len(object) - size)
 	if protocol.Code(err) == kerr.OffsetOutOfRange.Code {
 		return false, nil // The records were deleted concurrently.
 	}
@@ -190,9 +195,6 @@ func (a *Archiver) nextNonce() uint64 {
 // addObject stores an object under a new key and then adds it to the manifest.
 func (a *Archiver) addObject(p *ledPartition, object []byte, ref remotelog.Ref) error {
 	name := remotelog.Name{Start: ref.Start, End: ref.End, Epoch: p.epoch, Nonce: a.nextNonce(), Level: ref.Level}
-	a.mu.Lock()
-	a.limiter.Consume(len(object))
-	a.mu.Unlock()
 	ref.Key = p.dir + name.String()
 	err := a.Bucket().Put(a.node.Context, ref.Key, object)
 	if err == nil {
@@ -202,22 +204,19 @@ func (a *Archiver) addObject(p *ledPartition, object []byte, ref remotelog.Ref) 
 	return err
 }
 
-// unlimitedRate caps the configured rate, in bytes per second, so that the limiter cannot overflow.
-const unlimitedRate = 1 << 40
+// reserveRate reports whether the rate limit admits an upload of the given size.
+func (a *Archiver) reserveRate(p *ledPartition, bytes int) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	p.denied = !a.pacer.reserve(p, bytes, a.node.Now())
+	return !p.denied
+}
 
-// throttle blocks while the node exceeds its upload rate. It follows changes of the limit.
-func (a *Archiver) throttle() {
-	for !a.node.Stopped() {
-		a.mu.Lock()
-		a.limiter.BytesPerSecond = min(max(a.Settings.Number("remote.log.manager.copy.max.bytes.per.second"), 10),
-			unlimitedRate)
-		delay := a.limiter.Delay(a.node.Now())
-		a.mu.Unlock()
-		if delay == 0 {
-			return
-		}
-		a.node.Sleep(min(delay, time.Second))
-	}
+// chargeRate deducts bytes from the rate limit. A negative value returns part of a reservation.
+func (a *Archiver) chargeRate(bytes int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.pacer.limiter.Consume(bytes)
 }
 
 // confirmSettings reports whether s contains the topic's latest committed settings. It must precede
