@@ -111,7 +111,7 @@ type Cache struct {
 	entries          map[byteRange]*entry
 	blocks, metadata pool
 	loading          int
-	rateDebt         time.Duration // time until the started loads are within the rate limit, as of debtTime
+	rateDebt         float64 // bytes by which the started loads exceed the rate limit, as of debtTime
 	debtTime         time.Time
 	busy             *Pending // shared by lookups that could not start a load
 	lastLogged       time.Time
@@ -244,15 +244,16 @@ func (c *Cache) admitLocked(p *pool, r byteRange, prefetch bool, now time.Time) 
 	if prefetch {
 		limits.Loads -= max(limits.Loads/5, 1)
 	}
-	c.rateDebt, c.debtTime = max(c.rateDebt-now.Sub(c.debtTime).Abs(), 0), now
-	if c.loading >= limits.Loads || c.rateDebt > rateBurst {
+	rate := float64(limits.BytesPerSecond)
+	c.rateDebt, c.debtTime = max(c.rateDebt-now.Sub(c.debtTime).Abs().Seconds()*rate, 0), now
+	if c.loading >= limits.Loads || c.rateDebt > rateBurst.Seconds()*rate {
 		return nil
 	}
 	p.expireUnread(now)
 	if prefetch && p.unread+bytes > p.limit/2 || !c.evictLocked(p, bytes) {
 		return nil
 	}
-	c.rateDebt += time.Duration(float64(r.length) / float64(limits.BytesPerSecond) * float64(time.Second))
+	c.rateDebt += float64(r.length)
 	c.loading++
 	e := &entry{byteRange: r, pool: p, bytes: bytes, pending: newPending(), unread: true}
 	c.entries[r], e.element = e, p.order.PushBack(e)

@@ -118,6 +118,16 @@ func TestCacheLimitsRate(t *testing.T) {
 	}
 }
 
+func TestCacheAppliesRaisedRateToEarlierLoads(t *testing.T) {
+	f := newFixture(t)
+	f.limits.BytesPerSecond = 1
+	f.read("ab", false)
+	f.finish(t, 1)
+	f.limits.BytesPerSecond, f.now = f.block.Bytes, f.now.Add(time.Second)
+	f.read("b", false)
+	f.finish(t, 1)
+}
+
 func TestCacheReportsObjectAndRecovers(t *testing.T) {
 	f := newFixture(t)
 	intact, _ := f.bucket.Get(t.Context(), "a", 0, -1)
