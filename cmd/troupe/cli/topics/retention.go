@@ -38,8 +38,9 @@ func warnAboutRetention(
 	return found, err
 }
 
-// canDeleteRecords reports whether a change can lower a retention limit or add a cleanup policy. It
-// assumes so if the change restores a default, or if current is empty because the value is unknown.
+// canDeleteRecords reports whether a change can lower a retention limit, add a cleanup policy or
+// disable tiered storage. It assumes so if the change restores a default, or if current is empty
+// because the value is unknown.
 func canDeleteRecords(c kadm.AlterConfig, current string) bool {
 	switch strings.TrimPrefix(c.Name, "log.") {
 	case "retention.ms", "retention.bytes":
@@ -49,6 +50,9 @@ func canDeleteRecords(c kadm.AlterConfig, current string) bool {
 		before, unknown := strconv.ParseInt(current, 10, 64)
 		after, _ := strconv.ParseInt(configdef.Trim(*c.Value), 10, 64) // The broker rejects invalid values.
 		return after >= 0 && (unknown != nil || before < 0 || after < before)
+	case "remote.storage.enable":
+		isOff := func(value string) bool { return strings.EqualFold(configdef.Trim(value), "false") }
+		return !isOff(current) && (c.Value == nil || isOff(*c.Value))
 	case "cleanup.policy":
 		isNew := func(policy string) bool { return !slices.Contains(configdef.List(current), policy) }
 		return c.Value == nil || c.Op != kadm.SubtractConfig && slices.ContainsFunc(configdef.List(*c.Value), isNew)

@@ -11,6 +11,8 @@ func TestCanDeleteRecords(t *testing.T) {
 		{"retention.bytes=9", "-1", true}, {"log.retention.ms=9", "", true}, {"max.message.bytes=1", "2", false},
 		{"cleanup.policy=compact", "delete", true}, {"cleanup.policy=compact", "compact,delete", false},
 		{"cleanup.policy+=delete", "compact", true}, {"cleanup.policy-=delete", "", false},
+		{"remote.storage.enable=false", "true", true}, {"remote.storage.enable=false", "false", false},
+		{"remote.storage.enable=TRUE", "true", false}, {"local.retention.ms=1", "2", false},
 	} {
 		changes, err := ParseConfigChanges([]string{test.change}, nil)
 		if err != nil || canDeleteRecords(changes[0], test.current) != test.want {
