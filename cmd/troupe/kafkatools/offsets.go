@@ -68,7 +68,7 @@ func newGetOffsetsCommand(s *script) *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("topic-partitions", "partitions")
 	c.Flags().StringVar(&at,
 		"time", "latest", "latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5), "+
-			"or Unix milliseconds to find the first record at or after that time")
+			"earliest-pending-upload (-6), or Unix milliseconds to find the first record at or after that time")
 	c.Flags().BoolVar(&excludeInternal, "exclude-internal-topics", false, "exclude internal topics")
 	return c
 }
@@ -147,12 +147,14 @@ func offsetsAt(ctx context.Context, admin *kadm.Client, at string, topics []stri
 		return admin.ListLocalLogStartOffsets(ctx, topics...)
 	case "latest-tiered", "-5":
 		return admin.ListLatestRemoteOffsets(ctx, topics...)
+	case "earliest-pending-upload", "-6":
+		return admin.ListOffsetsAfterMilli(ctx, -6, topics...) // kadm has no method for this timestamp.
 	}
 	ms, err := strconv.ParseInt(at, 10, 64)
 	if err != nil || ms < 0 {
 		return nil, cli.UsageError(
-			fmt.Errorf("--time must be latest, earliest, max-timestamp, earliest-local, latest-tiered "+
-				"or Unix milliseconds, got %q", at))
+			fmt.Errorf("--time must be latest, earliest, max-timestamp, earliest-local, latest-tiered, "+
+				"earliest-pending-upload or Unix milliseconds, got %q", at))
 	}
 	return admin.ListOffsetsAfterMilli(ctx, ms, topics...)
 }
