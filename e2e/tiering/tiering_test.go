@@ -70,17 +70,56 @@ func TestShareGroupReadsRemoteRecords(t *testing.T) {
 		troupetest.Setting("group.share.heartbeat.interval.ms", "100"))
 	f.produce(f.client, 5)
 	f.awaitOffset(earliestLocal, 5)
+	f.setShareReset("by_duration:PT2H")
+	f.wantValues(f.values, kgo.ShareGroup("workers"))
+}
+
+// setShareReset sets the initial position of the share group "workers".
+func (f *fixture) setShareReset(position string) {
+	f.t.Helper()
 	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "share.auto.offset.reset", Value: new("by_duration:PT2H")},
+			{Name: "share.auto.offset.reset", Value: &position},
 		},
 	}}
-	response, err := r.RequestWith(t.Context(), f.client)
-	must(t, err)
-	must(t, kerr.ErrorForCode(response.Resources[0].ErrorCode))
-	f.wantValues(f.values, kgo.ShareGroup("workers"))
+	response, err := r.RequestWith(f.t.Context(), f.client)
+	must(f.t, err)
+	must(f.t, kerr.ErrorForCode(response.Resources[0].ErrorCode))
+}
+
+// librdkafka repeats a failed ShareFetch without a backoff.
+func TestShareFetchReportsFailedRemoteReadAfterWait(t *testing.T) {
+	const wait = 100 * time.Millisecond
+	f := start(t, newBucketURL(t), 1, troupetest.Setting("share.coordinator.state.topic.num.partitions", "1"),
+		troupetest.Setting("group.share.heartbeat.interval.ms", "100"))
+	f.produce(f.client, 1)
+	f.awaitOffset(earliestLocal, 1)
+	must(t, f.bucket.Delete(t.Context(), f.awaitObjects(1)[0]))
+	f.setShareReset("earliest")
+	f.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup("workers")) // initializes the share partition
+	topicID := f.Broker(1).Node().Image().Topics[topic].ID
+	f.eventually("the ShareFetch fails", func(ctx context.Context) error {
+		r := kmsg.NewPtrShareFetchRequest()
+		r.GroupID, r.MemberID = new("workers"), new("member")
+		r.MaxWaitMillis, r.MaxRecords = int32(wait.Milliseconds()), 1
+		r.Topics = []kmsg.ShareFetchRequestTopic{
+			{TopicID: topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}},
+		}
+		sent := time.Now()
+		response, err := r.RequestWith(ctx, f.client.Broker(1))
+		if err != nil {
+			return err
+		}
+		if len(response.Topics) == 0 || response.Topics[0].Partitions[0].ErrorCode != kerr.KafkaStorageError.Code {
+			return fmt.Errorf("response: %+v", response)
+		}
+		if elapsed := time.Since(sent); elapsed < wait {
+			t.Errorf("the error arrived after %s, want at least %s", elapsed, wait)
+		}
+		return nil
+	})
 }
 
 func TestLaggingReplicaReceivesManifest(t *testing.T) {

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -110,7 +111,7 @@ func (f *shareFetchState) run() {
 		}
 		got, memoryAvailable := f.acquireRecords()
 		queued := memoryAvailable != nil && !f.call.pending.IsNextResponse() // An earlier response must be sent first.
-		if expired && !queued || len(got) > 0 {
+		if expired && !queued || slices.ContainsFunc(got, shareFetchResult.endsWait) {
 			f.respond(got)
 			return
 		}
@@ -157,6 +158,12 @@ func (f *shareFetchState) watchPartitions(wake func()) (cancel func()) {
 type shareFetchResult struct {
 	key topicIDPartition
 	sharepartition.FetchResult
+}
+
+// endsWait reports whether the result is returned immediately. A storage error, such as a failed
+// remote read, is returned only after the wait, because clients retry without a backoff.
+func (r shareFetchResult) endsWait() bool {
+	return r.Err == nil || r.Err.Kafka != kerr.KafkaStorageError
 }
 
 // acquireRecords makes one attempt to acquire records from the session's partitions. If no response
