@@ -42,7 +42,7 @@ func explainUploads(status health.Cluster) *explain.Explanation {
 	}
 	failing := 0
 	for _, p := range status.Problems {
-		if p.Kind == health.UploadStalled || p.Kind == health.BackupFailing {
+		if p.Kind == health.UploadStalled || p.Kind == health.BackupFailing || p.Kind == health.RemoteReadFailing {
 			failing++
 			e.Summary = fmt.Sprintf("is stalled (failing operations: %d)", failing)
 		}
@@ -53,7 +53,7 @@ func explainUploads(status health.Cluster) *explain.Explanation {
 			f.Evidence = append(f.Evidence, "in a tiered topic, uploads stop at the first open transaction")
 			e.Causes = append(e.Causes, f)
 		case diagnosis.Code(health.UploadStalled), diagnosis.Code(health.BackupFailing),
-			diagnosis.Code(health.NodeUnresponsive), diagnosis.NoLeader,
+			diagnosis.Code(health.RemoteReadFailing), diagnosis.Code(health.NodeUnresponsive), diagnosis.NoLeader,
 			diagnosis.PartitionOffline, diagnosis.QuorumLost, diagnosis.QuorumUnreachable:
 			e.Causes = append(e.Causes, f)
 		}

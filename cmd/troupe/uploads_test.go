@@ -19,3 +19,13 @@ func TestExplainUploadsSelectsRelevantFindings(t *testing.T) {
 		t.Errorf("explanation = %+v", e)
 	}
 }
+
+func TestExplainUploadsReportsFailedReads(t *testing.T) {
+	e := explainUploads(health.Cluster{
+		Problems: []health.Problem{{Kind: "remote-read-failing"}},
+		Findings: []diagnosis.Finding{{Code: "remote-read-failing"}},
+	})
+	if !strings.Contains(e.Summary, "failing operations: 1") || len(e.Causes) != 1 {
+		t.Errorf("explanation = %+v", e)
+	}
+}

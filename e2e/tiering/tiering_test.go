@@ -189,6 +189,15 @@ func TestCorruptObjectIsReportedAndNotSkipped(t *testing.T) {
 		t.Fatalf("fetched %d records with error %v, want KAFKA_STORAGE_ERROR", fetches.NumRecords(), fetches.Err())
 	}
 	f.awaitLog(key)
+	f.eventually("health reports the object and its partition", func(ctx context.Context) error {
+		f.AdvanceTime(time.Second)
+		h := f.Broker(1).Node().Health(ctx)
+		if len(h.Problems) != 1 || h.Problems[0].Partition != topic+"-0" ||
+			!strings.Contains(h.Problems[0].Reason, key) || !diagnosis.Has(h.Findings, "remote-read-failing") {
+			return fmt.Errorf("problems: %+v", h.Problems)
+		}
+		return nil
+	})
 	must(t, f.bucket.Put(t.Context(), key, object))
 	f.wantValues(f.values, kgo.FetchMaxWait(50*time.Millisecond))
 }

@@ -20,6 +20,18 @@ func PartitionDir(clusterID string, topicID [16]byte, partition int32) string {
 	return fmt.Sprintf("%s%d/", TopicDir(clusterID, topicID), partition)
 }
 
+// ParsePartition returns the topic ID and the partition of the directory that contains key. ok is
+// false if key is not in a PartitionDir.
+func ParsePartition(key string) (topicID [16]byte, partition int32, ok bool) {
+	clusterID, rest, _ := strings.Cut(key, "/")
+	var id []byte
+	if _, err := fmt.Sscanf(rest, "tiered/%x/%d/", &id, &partition); err != nil {
+		return topicID, 0, false
+	}
+	copy(topicID[:], id)
+	return topicID, partition, partition >= 0 && strings.HasPrefix(key, PartitionDir(clusterID, topicID, partition))
+}
+
 // Name is the last element of an object key. Names sort by start offset.
 type Name struct {
 	Start, End int64

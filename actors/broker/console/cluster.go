@@ -145,8 +145,9 @@ var problemLabels = map[health.Kind]string{
 	health.BackupFailing:    "backups failing",
 	health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor",
 	health.Moving: "reassigning", health.NodeImpaired: "impaired", health.NodeFenced: "fenced",
-	health.UploadStalled: "upload stalled",
-	health.DiskLow:       "low on disk space",
+	health.UploadStalled:     "upload stalled",
+	health.RemoteReadFailing: "remote reads failing",
+	health.DiskLow:           "low on disk space",
 }
 
 func problemLabel(k health.Kind) string { return cmp.Or(problemLabels[k], string(k)) }

@@ -104,41 +104,43 @@ type Kind string
 
 // Problem kinds. See kindsBySeverity for their ranking.
 const (
-	NoCluster        Kind = "no-cluster"
-	Leaderless       Kind = "leaderless"
-	OutOfService     Kind = "quarantined"
-	NodeDown         Kind = "node-down"
-	NodeUnresponsive Kind = "node-silent"
-	NodeImpaired     Kind = "node-impaired"
-	NodeFenced       Kind = "node-fenced"
-	DiskLow          Kind = "disk-low"
-	Waiting          Kind = "waiting"
-	UnderReplicated  Kind = "under-replicated"
-	Lagging          Kind = "lagging"
-	StoreQuarantined Kind = "set-aside"
-	BackupFailing    Kind = "backup-failing"
-	NotActive        Kind = "not-active"
-	Moving           Kind = "moving"
-	ConsumersBlocked Kind = "held-back"
-	TooFewReplicas   Kind = "too-few-replicas"
-	UploadStalled    Kind = "upload-stalled"
+	NoCluster         Kind = "no-cluster"
+	Leaderless        Kind = "leaderless"
+	OutOfService      Kind = "quarantined"
+	NodeDown          Kind = "node-down"
+	NodeUnresponsive  Kind = "node-silent"
+	NodeImpaired      Kind = "node-impaired"
+	NodeFenced        Kind = "node-fenced"
+	DiskLow           Kind = "disk-low"
+	Waiting           Kind = "waiting"
+	UnderReplicated   Kind = "under-replicated"
+	Lagging           Kind = "lagging"
+	StoreQuarantined  Kind = "set-aside"
+	BackupFailing     Kind = "backup-failing"
+	NotActive         Kind = "not-active"
+	Moving            Kind = "moving"
+	ConsumersBlocked  Kind = "held-back"
+	TooFewReplicas    Kind = "too-few-replicas"
+	UploadStalled     Kind = "upload-stalled"
+	RemoteReadFailing Kind = "remote-read-failing"
 )
 
 var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
-	UnderReplicated, Lagging, UploadStalled, BackupFailing,
+	UnderReplicated, Lagging, RemoteReadFailing, UploadStalled, BackupFailing,
 	ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
 var kindsByPhase = map[Phase]Kind{
 	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
-	BackupFailed: BackupFailing,
+	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing,
 }
 
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{
-	UploadStalled, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
+	RemoteReadFailing, UploadStalled, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
+	TooFewReplicas, Moving,
 }
 
 // transientKinds may resolve quickly if no other problem exists.

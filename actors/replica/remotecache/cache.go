@@ -55,6 +55,9 @@ const (
 	busyBackoff = 20 * time.Millisecond
 	logInterval = 10 * time.Second
 	rateBurst   = 100 * time.Millisecond
+	// failureTTL is the time for which Stats lists a failed load that is not repeated.
+	failureTTL = time.Minute
+	maxFailing = 8
 )
 
 // Waiter is notified when a lookup that returned *Pending should be repeated. It must be
@@ -100,6 +103,17 @@ type Access struct {
 type Stats struct {
 	Bytes    int64
 	Failures int64
+	// Failing lists the latest loads that failed within failureTTL and have not succeeded since.
+	Failing []Failure
+}
+
+// Failure describes the latest failed load of a part of an object.
+type Failure struct {
+	Key string
+	Err error
+
+	offset int64
+	at     time.Time
 }
 
 // Cache is shared by all replicas of a node. It is safe for concurrent use. Returned values are
@@ -182,7 +196,25 @@ func (c *Cache) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stats.Bytes = c.blocks.used + c.metadata.used
-	return c.stats
+	now := c.options.Runtime.Now()
+	c.stats.Failing = slices.DeleteFunc(c.stats.Failing, func(f Failure) bool {
+		return now.Sub(f.at).Abs() >= failureTTL
+	})
+	s := c.stats
+	s.Failing = slices.Clone(s.Failing)
+	return s
+}
+
+// recordResultLocked updates the statistics with the result of a load.
+func (c *Cache) recordResultLocked(r byteRange, err error, now time.Time) {
+	failing := slices.DeleteFunc(c.stats.Failing, func(f Failure) bool {
+		return f.Key == r.key && f.offset == r.offset
+	})
+	if err != nil {
+		c.stats.Failures++
+		failing = append(failing, Failure{r.key, err, r.offset, now})
+	}
+	c.stats.Failing = failing[max(len(failing)-maxFailing, 0):]
 }
 
 var errWaitEnded = errors.New("remote read timed out or was canceled")
@@ -329,8 +361,8 @@ func (c *Cache) load(e *entry, decode func([]byte) (any, error)) {
 	c.loading--
 	if err != nil {
 		value = nil
-		c.stats.Failures++
 	}
+	c.recordResultLocked(e.byteRange, err, now)
 	e.pending, e.loaded, e.value, e.err = nil, now, value, err
 	report := err != nil && c.options.Context.Err() == nil && now.Sub(c.lastLogged).Abs() >= logInterval
 	if report {

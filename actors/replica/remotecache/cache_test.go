@@ -148,3 +148,29 @@ func TestCacheReportsObjectAndRecovers(t *testing.T) {
 		}
 	}
 }
+
+func TestCacheListsFailingObjects(t *testing.T) {
+	f := newFixture(t)
+	load := func(keys, wantFailing string) {
+		t.Helper()
+		f.now = f.now.Add(unreadGrace)
+		f.read(keys, false)
+		f.finish(t, len(keys))
+		var got string
+		for _, failure := range f.Stats().Failing {
+			got += failure.Key
+		}
+		if got != wantFailing {
+			t.Fatalf("failing objects = %q, want %q", got, wantFailing)
+		}
+	}
+	load("xya", "xy")
+	load("x", "yx")
+	intact, _ := f.bucket.Get(t.Context(), "a", 0, -1)
+	f.bucket.Put(t.Context(), "x", intact)
+	load("x", "y")
+	load("1234", "y1234")
+	load("5678", "12345678")
+	f.now = f.now.Add(failureTTL)
+	load("", "")
+}

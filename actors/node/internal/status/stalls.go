@@ -99,7 +99,7 @@ func (o *Observer) WatchStalls() {
 }
 
 // activeWaits returns the replicas without an established leader, any slow group commit and failing
-// uploads.
+// tiered storage operations.
 func (o *Observer) activeWaits() (found []activeWait) {
 	image := o.nodeCtx.Image()
 	o.Replicas.Each(func(r *replica.Ref) {

@@ -1,10 +1,14 @@
 package status
 
 import (
+	"slices"
+
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/internal/archiver"
 	"github.com/troupe-mq/troupe/actors/replica/remotecache"
 	"github.com/troupe-mq/troupe/actors/tiering"
+	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // TieringStats describes a node's use of the object store.
@@ -32,5 +36,21 @@ func (o *Observer) tieringWaits() (found []activeWait) {
 			found = append(found, activeWait{raftGroup: id, phase: health.Archiving, detail: p.Err.Error()})
 		}
 	}
+	for _, f := range s.Cache.Failing {
+		w := activeWait{raftGroup: o.uploaderOf(f.Key), phase: health.ReadingRemote, detail: f.Err.Error()}
+		if !slices.Contains(found, w) { // Several blocks of an object can fail.
+			found = append(found, w)
+		}
+	}
 	return found
+}
+
+// uploaderOf returns the partition that uploaded an object, or 0 if it is not in this cluster. A
+// restored topic reads the objects of its source.
+func (o *Observer) uploaderOf(key string) storage.RaftGroupID {
+	id, index, ok := remotelog.ParsePartition(key)
+	if t := o.nodeCtx.Image().ByID[id]; ok && t != nil && int(index) < len(t.Partitions) {
+		return t.Partitions[index].RaftGroup
+	}
+	return 0
 }
