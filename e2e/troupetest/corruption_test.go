@@ -36,7 +36,7 @@ func TestCorruptTail(t *testing.T) {
 func TestPowerLossSingleBroker(t *testing.T) {
 	forEachStore(t, func(t *testing.T, store troupetest.Option) {
 		c := troupetest.Start(t, store, troupetest.Topic("t", 3))
-		stop := startProducing(c.Client(kgo.ProducerLinger(0)), "t")
+		stop := startProducing(t, c.Client(kgo.ProducerLinger(0)), "t")
 		for sumEndOffsets(t, c, "t") < 50 { // poll until enough records exist
 		}
 		c.PowerLoss(1)

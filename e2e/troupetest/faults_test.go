@@ -14,26 +14,46 @@ import (
 )
 
 // startProducing produces to a topic until stop is called. stop returns the acknowledged records.
-func startProducing(client *kgo.Client, topic string) (stop func() []*kgo.Record) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan []*kgo.Record)
+// Both functions wait for an acknowledgement, because a sequence of faults can be shorter than the
+// client's retry backoff.
+func startProducing(t *testing.T, client *kgo.Client, topic string) (stop func() []*kgo.Record) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	t.Cleanup(cancel)
+	progress, done := make(chan struct{}), make(chan []*kgo.Record, 1)
 	go func() {
 		var acknowledged []*kgo.Record
 		for i := 0; ctx.Err() == nil; i++ {
 			r := &kgo.Record{Topic: topic, Key: fmt.Append(nil, i), Value: fmt.Append(nil, "value ", i)}
 			if client.ProduceSync(ctx, r).FirstErr() == nil {
 				acknowledged = append(acknowledged, r)
+				select {
+				case progress <- struct{}{}:
+				default:
+				}
 			}
 		}
 		done <- acknowledged
 	}()
-	return func() []*kgo.Record { cancel(); return <-done }
+	awaitAcknowledgement := func() {
+		select {
+		case <-progress:
+		case <-timeoutContext(t).Done():
+			t.Fatal("timed out waiting for an acknowledgement")
+		}
+	}
+	awaitAcknowledgement()
+	return func() []*kgo.Record {
+		awaitAcknowledgement()
+		cancel()
+		return <-done
+	}
 }
 
 // Faults on one of three brokers at a time lose no acknowledged records, and the replicas converge.
 func TestFaults(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 3))
-	stop := startProducing(c.Client(kgo.ProducerLinger(0)), "t")
+	stop := startProducing(t, c.Client(kgo.ProducerLinger(0)), "t")
 	c.PowerLoss(c.LeaderOf("t", 0))
 	c.LeaderOf("t", 0)
 	for id := 1; id <= 3; id++ {
@@ -52,18 +72,14 @@ func TestFaults(t *testing.T) {
 	c.Heal()
 	c.AwaitInSync("t", 3)
 
-	acknowledged := stop()
-	if len(acknowledged) == 0 {
-		t.Fatal("no records were acknowledged")
-	}
-	c.CheckAcknowledged(acknowledged...)
+	c.CheckAcknowledged(stop()...)
 	c.CheckReplicasEqual()
 }
 
 // Random faults neither lose nor duplicate the records of an idempotent producer.
 func TestInjectRandomFaults(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1), troupetest.Seed(1))
-	stop := startProducing(c.Client(kgo.ProducerLinger(0)), "t")
+	stop := startProducing(t, c.Client(kgo.ProducerLinger(0)), "t")
 	c.InjectRandomFaults(5)
 	acknowledged := stop()
 	c.CheckAcknowledged(acknowledged...)
