@@ -2,7 +2,6 @@ package raft
 
 import (
 	"bytes"
-	"math/rand"
 	"slices"
 	"testing"
 
@@ -18,14 +17,8 @@ type scriptedGroup struct{ *simGroup }
 type messageFilter func(*raftpb.Message) bool
 
 func newScriptedGroup(t *testing.T) *scriptedGroup {
-	s := &scriptedGroup{
-		&simGroup{
-			t:       t,
-			rng:     rand.New(rand.NewSource(1)),
-			pending: map[storage.ReplicaID]map[uint64]uint64{},
-			stalled: map[storage.ReplicaID]bool{},
-		},
-	}
+	s := &scriptedGroup{newEmptySimGroup(t, 1)}
+	s.limits, s.stalled = Limits{}, map[storage.ReplicaID]bool{}
 	members := ids{1, 2, 3, 4, 5}
 	for _, id := range members {
 		s.open(s.addMember(Bootstrap(7, id, members, nil)))

@@ -3,7 +3,6 @@ package raft
 import (
 	"encoding/binary"
 	"fmt"
-	"math/rand"
 	"slices"
 	"testing"
 
@@ -13,9 +12,11 @@ import (
 )
 
 // After random faults, quorum loss and a forced recovery, the survivors must agree, retain every
-// entry that any of them applied, and commit new entries. Unapplied entries may or may not survive.
+// entry that any of them published to readers, and commit new entries. Other entries may or may not
+// survive.
 func TestForcePreservesSurvivorEntries(t *testing.T) {
-	for seed := range int64(10) {
+	// With seeds 225 and 693, the only survivor crashes before a restored snapshot is durable.
+	for _, seed := range append(slices.Collect(seeds(10)), 225, 693) {
 		for _, n := range []int{3, 5} {
 			t.Run(fmt.Sprintf("seed=%d,of=%d", seed, n), func(t *testing.T) { runForcedRecovery(t, seed, n) })
 		}
@@ -23,14 +24,8 @@ func TestForcePreservesSurvivorEntries(t *testing.T) {
 }
 
 func runForcedRecovery(t *testing.T, seed int64, n int) {
-	w := &simGroup{
-		t:                 t,
-		rng:               rand.New(rand.NewSource(seed)),
-		compact:           seed%2 == 1,
-		meanDowntimeSteps: 20,
-		limits:            smallLimits,
-		pending:           map[storage.ReplicaID]map[uint64]uint64{},
-	}
+	w := newEmptySimGroup(t, seed)
+	w.compact = seed%2 == 1
 	var ids []storage.ReplicaID
 	for i := range n {
 		ids = append(ids, storage.ReplicaID(i+1))
@@ -44,13 +39,13 @@ func runForcedRecovery(t *testing.T, seed int64, n int) {
 	w.rng.Shuffle(n, func(i, k int) { ids[i], ids[k] = ids[k], ids[i] })
 	survivorIDs, lost := ids[:n/2], ids[n/2:]
 	var survivors []*member
-	var applied []uint64 // longest applied sequence of any survivor
+	var applied []uint64 // longest published sequence of any survivor
 	for _, m := range w.members {
 		m.removed = slices.Contains(lost, m.id)
 		if !m.removed {
 			survivors = append(survivors, m)
-			if len(m.machine.applied) > len(applied) {
-				applied = slices.Clone(m.machine.applied)
+			if len(m.published) > len(applied) {
+				applied = m.published
 			}
 		}
 		w.crash(m)
@@ -123,13 +118,7 @@ func (w *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) 
 
 // A learner that is the only survivor becomes the voter.
 func TestForcePromotesSurvivingLearner(t *testing.T) {
-	w := &simGroup{
-		t:                 t,
-		rng:               rand.New(rand.NewSource(1)),
-		meanDowntimeSteps: 20,
-		limits:            smallLimits,
-		pending:           map[storage.ReplicaID]map[uint64]uint64{},
-	}
+	w := newEmptySimGroup(t, 1)
 	m := w.addMember(Bootstrap(7, 3, []storage.ReplicaID{1, 2}, []storage.ReplicaID{3, 4}))
 	w.forceRecovery([]*member{m}, []storage.ReplicaID{1, 2, 4})
 	w.start(m)

@@ -84,6 +84,10 @@ type member struct {
 	durable int              // length of the durable prefix of queue
 	removed bool             // never restarted
 
+	// published is the longest sequence of applied values that readers could have observed. It
+	// survives crashes, and excludes a restored snapshot until that snapshot is durable.
+	published []uint64
+
 	idleHeartbeats     []IdleHeartbeat   // nil unless idle
 	deferredHeartbeats []*raftpb.Message // received but not yet stepped
 
@@ -127,21 +131,28 @@ type packet struct {
 	payload any
 }
 
+// newEmptySimGroup returns a group without members. Every simGroup must be created here, so that
+// seed determines the whole run, including the election timeouts.
+func newEmptySimGroup(t testing.TB, seed int64) *simGroup {
+	w := &simGroup{
+		t:                 t,
+		rng:               rand.New(rand.NewSource(seed)),
+		meanDowntimeSteps: 20,
+		limits:            smallLimits,
+		pending:           map[storage.ReplicaID]map[uint64]uint64{},
+	}
+	w.seedElectionTimeouts()
+	return w
+}
+
 func newSimGroup(t testing.TB, seed int64, compact bool) *simGroup {
 	return newSimGroupOfSize(t, 3, seed, compact)
 }
 
 // newSimGroupOfSize starts a group of n voters.
 func newSimGroupOfSize(t testing.TB, n int, seed int64, compact bool) *simGroup {
-	w := &simGroup{
-		t:                 t,
-		rng:               rand.New(rand.NewSource(seed)),
-		compact:           compact,
-		meanDowntimeSteps: 20 + 180*int(seed%2),
-		pending:           map[storage.ReplicaID]map[uint64]uint64{},
-	}
-	w.limits, w.readerPeriod = smallLimits, uint64(seed%3)*8
-	w.seedElectionTimeouts()
+	w := newEmptySimGroup(t, seed)
+	w.compact, w.meanDowntimeSteps, w.readerPeriod = compact, 20+180*int(seed%2), uint64(seed%3)*8
 	ids := make([]storage.ReplicaID, n)
 	for i := range ids {
 		ids[i] = storage.ReplicaID(i + 1)
@@ -240,6 +251,9 @@ func (w *simGroup) processReady(m *member) {
 		if v, ok := w.pending[m.id][a.Index]; ok && a.Data != nil && binary.BigEndian.Uint64(a.Data) == v {
 			w.acked = append(w.acked, v)
 		}
+	}
+	if !m.replica.Restoring() && len(m.machine.applied) > len(m.published) {
+		m.published = m.machine.applied // append-only: Restore allocates a new slice
 	}
 	m.idleHeartbeats = m.replica.IdleHeartbeats()
 }
