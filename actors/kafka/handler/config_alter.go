@@ -202,7 +202,7 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 	if target.topic != nil {
 		after := mergeConfigs(target.topic.Configs, a.set, a.replace)
 		if err := cmp.Or(checkCompactionLagRange(c.Cluster, target.topic.Name, after),
-			checkTieringConfig(c.Cluster, target.topic.Settings().Tier.Enabled, after)); err != nil {
+			checkTieringConfig(c.Cluster, target.topic, after)); err != nil {
 			return err
 		}
 		addCompactionLagPrecondition(a, target.topic.Configs)

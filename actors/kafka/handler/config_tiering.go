@@ -12,12 +12,16 @@ import (
 )
 
 // checkTieringConfig validates the tiered storage settings in a topic's new overrides, like Kafka's
-// LogConfig.
-func checkTieringConfig(c Cluster, wasEnabled bool, configs map[string]string) *protocol.Error {
+// LogConfig. current is nil for a new topic.
+func checkTieringConfig(c Cluster, current *metadata.Topic, configs map[string]string) *protocol.Error {
 	topic := &metadata.Topic{Configs: configs}
 	setting := func(name string) configdef.Value { return c.TopicSetting(topic, name) }
 	tier, policy := partition.TierPolicyOf(setting), partition.PolicyOf(setting)
+	wasEnabled := current != nil && current.Settings().Tier.Enabled
 	switch {
+	case current != nil && current.Restoring && tier.Enabled != wasEnabled:
+		return protocol.Errorf(kerr.InvalidConfig, "remote.storage.enable cannot be changed while topic %q is being "+
+			"restored: finish the restore with `troupe backup restore`, or delete the topic", current.Name)
 	case wasEnabled && !tier.Enabled && !tier.DeleteOnDisable:
 		return protocol.Errorf(kerr.InvalidConfig, "It is invalid to disable remote storage without deleting remote "+
 			"data. Set remote.log.copy.disable=true to make it read-only, or also set "+

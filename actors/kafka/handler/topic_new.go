@@ -65,7 +65,7 @@ func (n *newTopic) plan(c Cluster) error {
 	if err := checkCompactionLagRange(c, n.name, n.configs); err != nil {
 		return err
 	}
-	if err := checkTieringConfig(c, false, n.configs); err != nil {
+	if err := checkTieringConfig(c, nil, n.configs); err != nil {
 		return err
 	}
 	if err := n.resolveCounts(c); err != nil {
