@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
@@ -18,6 +19,8 @@ type rangeReader struct {
 	topics kadm.TopicDetails
 	next   kadm.Offsets // next offset to read
 	stop   kadm.Offsets // exclusive end offsets; nil if unbounded
+	// unreadable contains the last offset of each partition for which a storage error was reported.
+	unreadable kadm.Offsets
 }
 
 // newRangeReader resolves the topics and the start and stop offsets. to is nil for an unbounded
@@ -188,6 +191,9 @@ func (r *rangeReader) skipGaps(ctx context.Context) error {
 		d := r.topics[o.Topic]
 		for o.At < stop.At {
 			records, next, err := Peek(ctx, r.Session, d.Partitions[o.Partition], d.ID, o.At)
+			if errors.Is(err, kerr.KafkaStorageError) {
+				r.reportUnreadable(o)
+			}
 			if err != nil || len(records) > 0 || next <= o.At {
 				break // Let the client fetch the records or find the new leader.
 			}
@@ -196,4 +202,15 @@ func (r *rangeReader) skipGaps(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// reportUnreadable prints one warning per offset. The client retries storage errors silently, so
+// the command would otherwise appear to hang.
+func (r *rangeReader) reportUnreadable(o kadm.Offset) {
+	if last, ok := r.unreadable.Lookup(o.Topic, o.Partition); ok && last.At == o.At {
+		return
+	}
+	r.unreadable.Add(o)
+	r.Notef("warning: cannot read %s-%d at offset %d (KAFKA_STORAGE_ERROR); retrying. "+
+		"Run `troupe cluster status` for the cause", cli.Sanitize(o.Topic), o.Partition, o.At)
 }
