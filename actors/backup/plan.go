@@ -291,7 +291,7 @@ func diskSpaceWarnings(topics []*topicRestore, image *metadata.Image, free int64
 		return nil
 	}
 	return []string{fmt.Sprintf("the restored replicas need up to %d MiB, and the nodes have %d MiB free; "+
-		"a node that reaches its disk reserve rejects writes to all topics", needed>>20, free>>20)}
+		"the restore stops if a node approaches its disk reserve", needed>>20, free>>20)}
 }
 
 func appliesToTopic(a metadata.ACL, topic string) bool {

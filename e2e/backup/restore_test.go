@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -266,4 +267,52 @@ func TestReplacedBucketReceivesNoUploads(t *testing.T) {
 	c.await("tiering", func() bool { return c.view("t").LocalStart() == 5 })
 	c.check(c.restore(backup.Selector{Point: c.createPoint().ID, Topic: "t"}, "copy"))
 	c.wantRecords("copy", want)
+}
+
+func TestRestoreStopsAtFollowerWithoutDiskSpace(t *testing.T) {
+	c := start(t, newBucket(t), 3, troupetest.Topic("t", 1))
+	c.produce("t", 5)
+	c.createPoint()
+	c.FillDisk(1) // The node cannot lead, and the other nodes form a majority.
+	err := c.restore(backup.Selector{Topic: "t"}, "copy")
+	if err == nil || !strings.Contains(err.Error(), "node 1 has 0 MiB of free disk space") {
+		t.Fatalf("got error %v, want one that names the node without space", err)
+	}
+	c.RestoreDiskSpace(1)
+	c.check(c.restore(backup.Selector{Topic: "t"}, "copy"))
+	c.wantRecords("copy", c.read("t"))
+}
+
+// Disabling tiering would delete the adopted segments, and the restore would then report success
+// for an empty topic.
+func TestTieringCannotChangeDuringRestore(t *testing.T) {
+	c := start(t, newBucket(t), 1)
+	id := metadata.TopicID{1}
+	c.submit(metadata.Command{CreateTopic: &metadata.CreateTopic{
+		Name: "t", ID: id, Placement: [][]metadata.NodeID{{1}}, RestoredFrom: "point/topic",
+		Configs: map[string]string{"remote.storage.enable": "true"},
+	}})
+	alter := func(configs ...kadm.AlterConfig) error {
+		responses, err := c.admin.AlterTopicConfigs(c.ctx, configs, "t")
+		c.check(err)
+		return responses[0].Err
+	}
+	disable := []kadm.AlterConfig{
+		{Name: "remote.storage.enable", Value: new("false")},
+		{Name: "remote.log.delete.on.disable", Value: new("true")},
+	}
+	if err := alter(disable...); !errors.Is(err, kerr.InvalidConfig) {
+		t.Fatalf("got error %v, want INVALID_CONFIG", err)
+	}
+	c.check(alter(kadm.AlterConfig{Name: "retention.ms", Value: new("-1")}))
+	c.submit(metadata.Command{FinishRestore: &metadata.FinishRestore{Topics: []metadata.TopicID{id}}})
+	c.check(alter(disable...))
+}
+
+func TestBackupLogsWarningIfNoTopicIsSelected(t *testing.T) {
+	c := start(t, newBucket(t), 1, troupetest.Topic("t", 1), troupetest.Setting("backup.topics", "misspelled"))
+	c.createPoint()
+	if log := c.Log(1); !strings.Contains(log, "select no topic") {
+		t.Errorf("the log has no warning:\n%s", log)
+	}
 }

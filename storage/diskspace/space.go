@@ -49,6 +49,13 @@ func (w Watermarks) ResumeThreshold(total int64) int64 {
 	return mark + mark/4
 }
 
+// RestoreThreshold returns the free bytes that a restore must leave on a file system of total
+// bytes. It exceeds LowThreshold, so that a restore stops before other topics become read-only.
+func (w Watermarks) RestoreThreshold(total int64) int64 {
+	mark := w.LowThreshold(total)
+	return mark + mark/2
+}
+
 // NextLevel returns the new level, given the free bytes minus pending writes. It is Low below
 // LowThreshold and Full below half of that. Leaving a level requires 25% more free space than
 // entering it, so that the level does not flap as Badger deletes files. An unknown total (0) is

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/protocol/txn"
@@ -40,6 +41,7 @@ type Options struct {
 	CallLocal    func(ctx context.Context, name string, body []byte) ([]byte, error)
 	ClusterTime  func(now int64) (_ int64, known bool)
 	FreeBytes    func(context.Context) int64 // see backup.Target
+	CheckSpace   func() error                // fails if the local disk cannot accept restored records
 
 	ValidateTopic       func(backup.NewTopic) error
 	CreateTopic         func(context.Context, backup.NewTopic) (metadata.TopicID, error)
@@ -54,6 +56,7 @@ const (
 	// maxOperations limits the operator requests that a node runs or queues.
 	maxOperations = 4
 
+	spaceTimeout    = 2 * time.Second  // a disk space check, which precedes each restored segment
 	controlTimeout  = 10 * time.Second // requests that transfer no records
 	transferTimeout = 3 * time.Minute  // one segment, including the wait for a slot
 	createTimeout   = 24 * time.Hour
@@ -89,6 +92,7 @@ var (
 	describeRPC = rpc.Method[backup.DescribeRequest, backup.Position]{Name: "backup-describe"}
 	uploadRPC   = rpc.Method[backup.UploadRequest, backup.UploadResult]{Name: "backup-upload"}
 	importRPC   = rpc.Method[backup.ImportRequest, restoreResult]{Name: "backup-import"}
+	spaceRPC    = rpc.Method[rpc.Empty, restoreResult]{Name: "backup-space"}
 	groupRPC    = rpc.Method[backup.GroupRequest, restoreResult]{Name: "backup-group"}
 )
 
@@ -100,6 +104,7 @@ func (m *Manager) RegisterRPCs(t *rpc.Registry) {
 	serve(m, t, describeRPC, controlTimeout, m.handleDescribe)
 	serve(m, t, uploadRPC, transferTimeout, m.handleUpload)
 	serve(m, t, importRPC, transferTimeout, m.handleImport)
+	serve(m, t, spaceRPC, spaceTimeout, m.handleSpace)
 	serve(m, t, groupRPC, controlTimeout, m.handleGroup)
 }
 
@@ -236,6 +241,9 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 		}
 	})
 	point, err := call(ctx, m, createRPC, createTimeout, leader, req)
+	if err != nil && leader != m.node.ID && !errors.As(err, new(*transport.RemoteError)) {
+		err = fmt.Errorf("no response from the metadata leader, node %d: %w; repeat the command", leader, err)
+	}
 	return backup.Report{Point: point, Warnings: plan.Warnings}, err
 }
 

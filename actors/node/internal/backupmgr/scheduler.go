@@ -169,7 +169,8 @@ func (m *Manager) runBackup(ctx context.Context, full bool) (backup.PointInfo, e
 	p, err := m.createPoint(ctx, full)
 	if err != nil && (m.node.Stopped() || !m.node.IsMetaLeader()) {
 		s.writer = nil
-		return p, err // The next leader continues.
+		// The next leader continues the schedule.
+		return p, fmt.Errorf("node %d is no longer the metadata leader: %w; repeat the command", m.node.ID, err)
 	}
 	now := m.node.Now()
 	s.update(func(state *schedulerState) {
@@ -187,6 +188,9 @@ func (m *Manager) runBackup(ctx context.Context, full bool) (backup.PointInfo, e
 		return p, err
 	}
 	m.node.Log.Info("restore point created", "point", p.ID, "bytes", s.progress.Get().Bytes, "elapsed", now.Sub(start))
+	for _, warning := range backup.PlanCreate(m.node.Image(), m.topicFilter()).Warnings {
+		m.node.Log.Warn("the restore point may not contain the intended topics", "point", p.ID, "reason", warning)
+	}
 	if err = m.expireIfDue(ctx); err != nil {
 		m.node.Log.Warn("failed to delete expired backup objects; will retry", "error", err)
 		err = fmt.Errorf("delete expired backup objects: %w", err)

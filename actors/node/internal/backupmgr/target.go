@@ -186,12 +186,14 @@ func (m *Manager) handleImport(ctx context.Context, r backup.ImportRequest) (res
 			ref.Send(&replica.UpdateRemote{Update: update, Epoch: v.Epoch, Done: done})
 		})
 	default:
-		err = m.importBatches(ctx, ref, r)
+		err = m.importBatches(ctx, ref, t.Partitions[r.Partition], r)
 	}
 	return resultOf(ref.View().HighWatermark, err)
 }
 
-func (m *Manager) importBatches(ctx context.Context, ref *replica.Ref, r backup.ImportRequest) error {
+func (m *Manager) importBatches(
+	ctx context.Context, ref *replica.Ref, p *metadata.Partition, r backup.ImportRequest,
+) error {
 	release, err := m.acquireTransfer(ctx)
 	if err != nil {
 		return err
@@ -202,6 +204,11 @@ func (m *Manager) importBatches(ctx context.Context, ref *replica.Ref, r backup.
 	if step == nil {
 		return err
 	}
+	if len(step.Batches) > 0 {
+		if err := m.checkReplicaSpace(ctx, p); err != nil {
+			return err
+		}
+	}
 	err = await(ctx, m, func(done func(*protocol.Error)) {
 		ref.Send(&replica.Import{ImportRequest: *step, Epoch: v.Epoch, Done: done})
 	})
@@ -209,6 +216,28 @@ func (m *Manager) importBatches(ctx context.Context, ref *replica.Ref, r backup.
 		m.restoredBytes.Add(int64(len(step.Batches)))
 	}
 	return err
+}
+
+// checkReplicaSpace returns a permanent error if a replica of p lacks the disk space for another
+// segment. It queries the nodes, because a restore can write gigabytes between their periodic space
+// reports. Nodes that do not respond are ignored, so that a restore needs only a majority.
+func (m *Manager) checkReplicaSpace(ctx context.Context, p *metadata.Partition) error {
+	for _, node := range p.Nodes() {
+		if !m.node.Alive(node) {
+			continue
+		}
+		if got, _ := call(ctx, m, spaceRPC, spaceTimeout, node, rpc.Empty{}); got.Permanent != "" {
+			return permanentError(got.Permanent)
+		}
+	}
+	return nil
+}
+
+func (m *Manager) handleSpace(context.Context, rpc.Empty) (r restoreResult, _ error) {
+	if err := m.options.CheckSpace(); err != nil {
+		r.Permanent = err.Error()
+	}
+	return r, nil
 }
 
 func (m *Manager) handleGroup(ctx context.Context, r backup.GroupRequest) (restoreResult, error) {

@@ -1,6 +1,7 @@
 package logmgr
 
 import (
+	"fmt"
 	"log/slog"
 	"math"
 	"sync/atomic"
@@ -195,6 +196,18 @@ func (s *SpaceMonitor) IsLow(id metadata.NodeID) bool {
 // HasSpace reports whether the node has enough free space to accept producer and coordinator
 // writes.
 func (s *SpaceMonitor) HasSpace() bool { return s.LocalLevel() == diskspace.Ample }
+
+// CheckRestoreSpace returns an error if the local disk has too little free space to receive more
+// restored records.
+func (s *SpaceMonitor) CheckRestoreSpace() error {
+	space := s.options.Store.DiskSpace()
+	free, needed := space.Free-s.options.Unwritten(), s.options.Disk.Watermarks.RestoreThreshold(space.Total)
+	if space.Total == 0 || needed == 0 || free >= needed {
+		return nil
+	}
+	return fmt.Errorf("node %d has %d MiB of free disk space, and a restore must leave %d MiB so that other topics "+
+		"remain writable: add or free disk space", s.nodeCtx.ID, max(free, 0)>>20, needed>>20)
+}
 
 // compactionHeadroom returns the bytes that log compaction may write: normally the free space above
 // the watermark. If the local or a peer's disk is low, compaction may be the only way to free

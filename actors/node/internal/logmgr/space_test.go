@@ -104,3 +104,29 @@ func TestSpaceMonitorLogsLevelChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckRestoreSpaceFailsBeforeDiskIsLow(t *testing.T) {
+	const mark = 8 << 20
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	defer nodeCtx.Stop()
+	for _, tc := range []struct {
+		capacity, unwritten int64
+		wantErr             bool
+	}{
+		{capacity: 0}, // unknown
+		{capacity: 2 * mark},
+		{capacity: 2 * mark, unwritten: mark * 3 / 4, wantErr: true},
+		{capacity: mark * 5 / 4, wantErr: true},
+	} {
+		disk := memory.New()
+		disk.SetCapacity(tc.capacity)
+		s := NewSpaceMonitor(nodeCtx, SpaceOptions{
+			Store:     disk,
+			Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
+			Unwritten: func() int64 { return tc.unwritten },
+		})
+		if err := s.CheckRestoreSpace(); (err != nil) != tc.wantErr || !s.HasSpace() {
+			t.Errorf("%+v: got error %v at level %v", tc, err, s.LocalLevel())
+		}
+	}
+}
