@@ -144,7 +144,7 @@ func (countingReceiver) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
 
 // twoNodes connects two transports and returns the first. The other delivers to second.
 func twoNodes(b *testing.B, second Receiver) Transport {
-	addresses := []Address{{freeAddress(b), freeAddress(b)}, {freeAddress(b), freeAddress(b)}}
+	addresses := []Address{{freePort(b), freePort(b)}, {freePort(b), freePort(b)}}
 	var nodes []*GRPCTransport
 	for i, a := range addresses {
 		r, err := New(Options{
@@ -174,15 +174,6 @@ func twoNodes(b *testing.B, second Receiver) Transport {
 		}
 	}
 	return nodes[0]
-}
-
-func freeAddress(b *testing.B) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // plainStream opens a stream to a server of this process that counts messages.

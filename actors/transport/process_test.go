@@ -5,11 +5,12 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -37,13 +38,14 @@ func startNode(t *testing.T, id, window int) *nodeProcess {
 	return n
 }
 
-// startPreconfiguredPair connects two nodes that are configured as peers before listening, so that
-// no frame comes from an unknown sender.
-func startPreconfiguredPair(t *testing.T) (*nodeProcess, *nodeProcess) {
+// startPair starts two nodes and waits until they are connected. They are configured as peers before
+// listening, because a node that was first contacted as an unknown sender later resets the
+// connection (see bootIDFor).
+func startPair(t *testing.T, window int) (*nodeProcess, *nodeProcess) {
 	t.Helper()
-	a := &nodeProcess{t: t, id: 1, address: Address{freePort(t), freePort(t)}}
-	b := &nodeProcess{t: t, id: 2, address: Address{freePort(t), freePort(t)}, initialPeers: []*nodeProcess{a}}
-	a.initialPeers = []*nodeProcess{b}
+	a := &nodeProcess{t: t, id: 1, address: Address{freePort(t), freePort(t)}, window: window}
+	b := &nodeProcess{t: t, id: 2, address: Address{freePort(t), freePort(t)}, window: window}
+	a.initialPeers, b.initialPeers = []*nodeProcess{b}, []*nodeProcess{a}
 	for _, n := range []*nodeProcess{a, b} {
 		n.run()
 		t.Cleanup(n.kill)
@@ -164,16 +166,6 @@ func waitFor(t *testing.T, limit time.Duration, description string, condition fu
 	return time.Since(begin)
 }
 
-// startPair starts two nodes and waits until they are connected.
-func startPair(t *testing.T, window int) (*nodeProcess, *nodeProcess) {
-	t.Helper()
-	a, b := startNode(t, 1, window), startNode(t, 2, window)
-	a.addPeer(b)
-	b.addPeer(a)
-	awaitConnected(t, a, b)
-	return a, b
-}
-
 func awaitConnected(t *testing.T, a, b *nodeProcess) time.Duration {
 	t.Helper()
 	return waitFor(t, 30*time.Second, "both nodes are connected", func() bool {
@@ -181,22 +173,28 @@ func awaitConnected(t *testing.T, a, b *nodeProcess) time.Duration {
 	})
 }
 
-// ports records the results of freePort, because the OS may reuse a released port immediately.
-var ports sync.Map
+// Test ports are below the ephemeral range, so that the kernel cannot assign them to another socket
+// before a child process binds them. They do not overlap the ports of the end-to-end tests.
+const firstTestPort, numTestPorts = 5000, 4000
 
-// freePort returns a distinct, unused loopback address.
-func freePort(t *testing.T) string {
+// portOffset separates concurrent test processes. portsIssued counts the candidates tried.
+var (
+	portOffset  = rand.Uint32N(numTestPorts)
+	portsIssued atomic.Uint32
+)
+
+// freePort returns an unused loopback address that it has not returned recently.
+func freePort(t testing.TB) string {
 	t.Helper()
-	for {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		l.Close()
-		if _, again := ports.LoadOrStore(l.Addr().String(), true); !again {
-			return l.Addr().String()
+	for range numTestPorts {
+		address := fmt.Sprint("127.0.0.1:", firstTestPort+(portOffset+portsIssued.Add(1))%numTestPorts)
+		if l, err := net.Listen("tcp", address); err == nil {
+			l.Close()
+			return address
 		}
 	}
+	t.Fatalf("none of the %d ports from %d is free", numTestPorts, firstTestPort)
+	return ""
 }
 
 // logLines forwards a child's log output to the test log.

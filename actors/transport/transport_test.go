@@ -45,7 +45,7 @@ func TestMessagesArriveInOrder(t *testing.T) {
 
 // Both peers count all frames, including responses and pings.
 func TestTrafficStatsMatchOnBothPeers(t *testing.T) {
-	a, b := startPreconfiguredPair(t)
+	a, b := startPair(t, 0)
 	sendUntilDelivered(t, a, b, 20, 1000)
 	for range 50 {
 		if got := a.runCommand("ask 2 echo 1000 2000") + a.runCommand("askat %s echo 1000 2000",
