@@ -3,7 +3,9 @@ package tiering
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -22,29 +24,39 @@ func (w *hookWriter) Write(p []byte) (int, error) {
 	return w.text.Write(p)
 }
 
+// The partition leader stops after the first record, so the command must also find the new leader.
 func TestConsumeCommandReportsUnreadableObjectAndRetries(t *testing.T) {
-	f := start(t, newBucketURL(t), 1)
+	f := start(t, newBucketURL(t), 3)
 	f.produce(f.client, 2)
 	f.awaitOffset(earliestLocal, 2)
-	key := f.awaitObjects(2)[0]
+	var key string
+	f.eventually("node 1 knows both segments", func(context.Context) error {
+		n := f.Broker(1).Node()
+		segments := n.Replica(n.Image().Partition(topic, 0).RaftGroup).View().Remote()
+		if len(segments) != 2 {
+			return fmt.Errorf("segments: %v", segments)
+		}
+		key = segments[1].Key
+		return nil
+	})
 	object, err := f.bucket.Get(t.Context(), key, 0, -1)
 	must(t, err)
 	must(t, f.bucket.Delete(t.Context(), key))
 
-	var stdout bytes.Buffer
+	stdout := &hookWriter{onWrite: sync.OnceFunc(func() { f.Stop(f.LeaderOf(topic, 0)) })}
 	stderr := &hookWriter{onWrite: func() { must(t, f.bucket.Put(t.Context(), key, object)) }}
 	root := &cobra.Command{Use: "troupe"}
 	root.AddCommand(commands.All("test")...)
-	root.SetOut(&stdout)
+	root.SetOut(stdout)
 	root.SetErr(stderr)
-	root.SetArgs([]string{"consume", topic, "--exit", "--brokers", f.Addresses()[0]})
+	root.SetArgs([]string{"consume", topic, "--exit", "--brokers", strings.Join(f.Addresses(), ",")})
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	must(t, root.ExecuteContext(ctx))
-	if got := stderr.text.String(); strings.Count(got, "cannot read events-0 at offset 0") != 1 {
+	if got := stderr.text.String(); strings.Count(got, "cannot read events-0 at offset 1") != 1 {
 		t.Errorf("got standard error %q, want one warning", got)
 	}
-	if got := stdout.String(); got != "0\n1\n" {
+	if got := stdout.text.String(); got != "0\n1\n" {
 		t.Errorf("got records %q, want both", got)
 	}
 }

@@ -193,6 +193,8 @@ func (r *rangeReader) skipGaps(ctx context.Context) error {
 			records, next, err := Peek(ctx, r.Session, d.Partitions[o.Partition], d.ID, o.At)
 			if errors.Is(err, kerr.KafkaStorageError) {
 				r.reportUnreadable(o)
+			} else if err != nil {
+				r.refreshLeaders(ctx, o.Topic)
 			}
 			if err != nil || len(records) > 0 || next <= o.At {
 				break // Let the client fetch the records or find the new leader.
@@ -202,6 +204,17 @@ func (r *rangeReader) skipGaps(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// refreshLeaders updates the partition leaders that Peek uses. After a failure, it retains the
+// previous leaders until the next attempt.
+func (r *rangeReader) refreshLeaders(ctx context.Context, topic string) {
+	ctx, cancel := context.WithTimeout(ctx, r.Tool.Timeout)
+	defer cancel()
+	details, err := r.DescribeTopics(ctx, topic)
+	if d := details[topic]; err == nil && d.Err == nil && d.ID == r.topics[topic].ID {
+		r.topics[topic] = d
+	}
 }
 
 // reportUnreadable prints one warning per offset. The client retries storage errors silently, so
