@@ -49,11 +49,19 @@ func (w Watermarks) ResumeThreshold(total int64) int64 {
 	return mark + mark/4
 }
 
+// minRestoreMargin covers the segments that a restore has in flight when it stops: 16 of about
+// 4 MiB, each stored in both the write-ahead log and the store.
+const minRestoreMargin = 128 << 20
+
 // RestoreThreshold returns the free bytes that a restore must leave on a file system of total
 // bytes. It exceeds LowThreshold, so that a restore stops before other topics become read-only.
+// It is 0 if the watermarks are disabled.
 func (w Watermarks) RestoreThreshold(total int64) int64 {
 	mark := w.LowThreshold(total)
-	return mark + mark/2
+	if mark == 0 {
+		return 0
+	}
+	return mark + max(mark/2, minRestoreMargin)
 }
 
 // NextLevel returns the new level, given the free bytes minus pending writes. It is Low below

@@ -154,7 +154,11 @@ func (m *Manager) handleCreate(ctx context.Context, req backup.CreateRequest) (b
 		return backup.PointInfo{}, err
 	}
 	defer release()
-	return m.runBackup(ctx, req.Full)
+	p, err := m.runBackup(ctx, req.Full)
+	if err != nil && (m.node.Stopped() || !m.node.IsMetaLeader()) {
+		err = fmt.Errorf("node %d is no longer the metadata leader: %w; repeat the command", m.node.ID, err)
+	}
+	return p, err
 }
 
 // runBackup waits for any running backup, creates a restore point and expires old points.
@@ -169,8 +173,7 @@ func (m *Manager) runBackup(ctx context.Context, full bool) (backup.PointInfo, e
 	p, err := m.createPoint(ctx, full)
 	if err != nil && (m.node.Stopped() || !m.node.IsMetaLeader()) {
 		s.writer = nil
-		// The next leader continues the schedule.
-		return p, fmt.Errorf("node %d is no longer the metadata leader: %w; repeat the command", m.node.ID, err)
+		return p, err // The next leader continues.
 	}
 	now := m.node.Now()
 	s.update(func(state *schedulerState) {

@@ -106,23 +106,26 @@ func TestSpaceMonitorLogsLevelChanges(t *testing.T) {
 }
 
 func TestCheckRestoreSpaceFailsBeforeDiskIsLow(t *testing.T) {
-	const mark = 8 << 20
+	const mib = 1 << 20
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
 	defer nodeCtx.Stop()
 	for _, tc := range []struct {
-		capacity, unwritten int64
-		wantErr             bool
+		reserve, capacity, unwritten int64
+		wantErr                      bool
 	}{
-		{capacity: 0}, // unknown
-		{capacity: 2 * mark},
-		{capacity: 2 * mark, unwritten: mark * 3 / 4, wantErr: true},
-		{capacity: mark * 5 / 4, wantErr: true},
+		{reserve: 1000 * mib}, // unknown capacity
+		{capacity: mib},       // no reserve
+		{reserve: 1000 * mib, capacity: 1600 * mib},
+		{reserve: 1000 * mib, capacity: 1600 * mib, unwritten: 200 * mib, wantErr: true},
+		{reserve: 1000 * mib, capacity: 1400 * mib, wantErr: true},
+		{reserve: 32 * mib, capacity: 150 * mib, wantErr: true}, // too little for the segments in flight
+		{reserve: 32 * mib, capacity: 170 * mib},
 	} {
 		disk := memory.New()
 		disk.SetCapacity(tc.capacity)
 		s := NewSpaceMonitor(nodeCtx, SpaceOptions{
 			Store:     disk,
-			Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
+			Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: tc.reserve}},
 			Unwritten: func() int64 { return tc.unwritten },
 		})
 		if err := s.CheckRestoreSpace(); (err != nil) != tc.wantErr || !s.HasSpace() {
