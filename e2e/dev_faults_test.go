@@ -101,7 +101,7 @@ func (s *devCluster) client(opts ...kgo.Opt) *kgo.Client {
 		opts = append(opts, kgo.DialTLSConfig(&tls.Config{InsecureSkipVerify: true}),
 			kgo.SASL(scram.Auth{User: s.Secure.User, Pass: s.Secure.Password}.AsSha512Mechanism()))
 	}
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.Brokers...))...)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.Brokers...), kgo.AlwaysRetryEOF())...)
 	if err != nil {
 		s.Fatal(err)
 	}

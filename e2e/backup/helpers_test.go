@@ -30,7 +30,7 @@ func start(t *testing.T, bucket string, nodes int, options ...troupetest.Option)
 		troupetest.Setting("share.coordinator.state.topic.num.partitions", fmt.Sprint(nodes)),
 		troupetest.Setting("offsets.topic.num.partitions", fmt.Sprint(nodes+1)),
 		troupetest.ClientOptions(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-			kgo.FetchMaxWait(100*time.Millisecond), kgo.AlwaysRetryEOF()))...)
+			kgo.FetchMaxWait(100*time.Millisecond)))...)
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	t.Cleanup(cancel)
 	return &testCluster{c, t, ctx, c.Admin(), nodes}

@@ -166,8 +166,7 @@ func TestConsumerProtocol(t *testing.T) {
 	awaitBalanced(t, admin, 3)
 	produce(t, producer, 300, 600)
 
-	coordinators := admin.FindGroupCoordinators(context.Background(), group)
-	killed := int(coordinators[group].NodeID)
+	killed := c.CoordinatorOf(group)
 	c.Kill(killed)
 	produce(t, producer, 600, 900)
 	await(t, "all records are consumed", func() bool { return read.len() == 900 })

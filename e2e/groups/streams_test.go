@@ -17,6 +17,7 @@ type streamsMember struct {
 	group                string // application ID
 	id                   string
 	epoch                int32
+	coordinator          int            // node that accepted the last heartbeat
 	activeTasks          []kmsg.TaskIDs // nil until the first assignment
 	descriptionRequested bool           // the coordinator requested the topology description
 }
@@ -59,6 +60,7 @@ func (w *streamsMember) heartbeat(t *testing.T, client *kgo.Client) bool {
 	default:
 		return false
 	}
+	w.coordinator = int(coordinator.NodeID)
 	w.descriptionRequested = w.descriptionRequested || got.TopologyDescriptionRequired
 	if w.epoch = got.MemberEpoch; got.ActiveTasks != nil {
 		w.activeTasks = got.ActiveTasks
@@ -66,13 +68,13 @@ func (w *streamsMember) heartbeat(t *testing.T, client *kgo.Client) bool {
 	return true
 }
 
-// sendToCoordinator sends r to the member's group coordinator.
+// sendToCoordinator sends r to the member's last coordinator. It does not use FindCoordinator,
+// because other nodes may not know the new coordinator yet after a failover.
 func (w *streamsMember) sendToCoordinator(t *testing.T, client *kgo.Client, r kmsg.Request) kmsg.Response {
 	t.Helper()
-	coordinator := kadm.NewClient(client).FindGroupCoordinators(t.Context(), w.group)[w.group]
-	resp, err := client.Broker(int(coordinator.NodeID)).RetriableRequest(t.Context(), r)
+	resp, err := client.Broker(w.coordinator).RetriableRequest(t.Context(), r)
 	if err != nil {
-		t.Fatal(coordinator.Err, err)
+		t.Fatal(err)
 	}
 	return resp
 }
@@ -118,7 +120,7 @@ func TestStreamsProtocol(t *testing.T) {
 		t.Errorf("topology description: requested=%t, response %+v, want a request and no error",
 			one.descriptionRequested, r)
 	}
-	killed := int(kadm.NewClient(client).FindGroupCoordinators(context.Background(), "counting")["counting"].NodeID)
+	killed := one.coordinator
 	c.Kill(killed)
 	epoch := one.epoch
 	await(t, "the new coordinator serves both members", shared)
