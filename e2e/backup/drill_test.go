@@ -37,7 +37,9 @@ func runWorker(ctx context.Context, seeds []string, name string, batchSize int, 
 	if err != nil {
 		return err
 	}
-	defer s.Close()
+	closeSession := sync.OnceFunc(s.Close)
+	defer closeSession()
+	context.AfterFunc(ctx, closeSession) // Cancellation alone does not fail buffered records.
 	for n := 1; ; n++ {
 		fetches := s.PollRecords(ctx, batchSize)
 		if err := errors.Join(fetches.Err(), s.Begin()); err != nil {

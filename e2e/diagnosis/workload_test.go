@@ -32,7 +32,9 @@ func (w workload) must(_ any, err error) {
 func (w workload) client(options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(w.c.Seeds()...), kgo.WithContext(w.t.Context()))...)
 	w.must(nil, err)
-	w.t.Cleanup(client.Close)
+	closeClient := sync.OnceFunc(client.Close)
+	w.t.Cleanup(closeClient)
+	context.AfterFunc(w.t.Context(), closeClient) // Cancellation alone does not fail buffered records.
 	return client
 }
 
