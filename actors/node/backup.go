@@ -27,7 +27,7 @@ func (n *Node) newBackupManager() *backupmgr.Manager {
 		CallLocal:     n.callLocal,
 		ClusterTime:   func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
 		FreeBytes:     n.clusterFreeBytes,
-		CheckSpace:    func() error { return n.space.CheckRestoreSpace() },
+		CheckSpace:    n.space.CheckRestoreSpace,
 		ValidateTopic: func(t backup.NewTopic) error { return handler.RestoredTopic(t).Validate(n) },
 		CreateTopic: func(ctx context.Context, t backup.NewTopic) (metadata.TopicID, error) {
 			return handler.RestoredTopic(t).Create(ctx, n)

@@ -38,9 +38,9 @@ func startNode(t *testing.T, id, window int) *nodeProcess {
 	return n
 }
 
-// startPair starts two nodes and waits until they are connected. They are configured as peers before
-// listening, because a node that was first contacted as an unknown sender later resets the
-// connection (see bootIDFor).
+// startPair starts two nodes and waits until they are connected. They are configured as peers
+// before listening, because a node that first responds to an unknown sender later appears to that
+// sender as restarted (see bootIDFor).
 func startPair(t *testing.T, window int) (*nodeProcess, *nodeProcess) {
 	t.Helper()
 	a := &nodeProcess{t: t, id: 1, address: Address{freePort(t), freePort(t)}, window: window}

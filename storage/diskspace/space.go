@@ -49,7 +49,7 @@ func (w Watermarks) ResumeThreshold(total int64) int64 {
 	return mark + mark/4
 }
 
-// minRestoreMargin covers the segments that a restore has in flight when it stops: 16 of about
+// minRestoreMargin covers the segments that one restore has in flight when it stops: 16 of about
 // 4 MiB, each stored in both the write-ahead log and the store.
 const minRestoreMargin = 128 << 20
 
