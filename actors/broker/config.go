@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -10,7 +11,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/protocol/configdef"
-	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
 // Config configures a broker. Only Node is required.
@@ -39,9 +39,8 @@ type Config struct {
 	// Console is the access mode of the web console: [ConsoleAuto] (the default), [ConsoleOpen] or
 	// [ConsoleOff].
 	Console string
-	// SchemaRegistry configures the registry that the console uses to decode records. An empty URL
-	// disables decoding.
-	SchemaRegistry schema.Options
+	// SchemaDecoder decodes records for the console. If it is nil, the console shows raw values.
+	SchemaDecoder SchemaDecoder
 	// FaultHandler, if not nil, serves fault injection endpoints under /dev/. Use it only for
 	// testing.
 	FaultHandler http.Handler
@@ -54,6 +53,12 @@ type Config struct {
 	// goroutine that detected the error, before that error triggers shutdown. It may exit the
 	// process.
 	OnFatal func(error)
+}
+
+// SchemaDecoder converts a key or value in Confluent's wire format to JSON. It must be safe for
+// concurrent use. The Registry type of package protocol/schema implements it.
+type SchemaDecoder interface {
+	DecodeToJSON(ctx context.Context, data []byte) ([]byte, error)
 }
 
 // defaultStopTimeout is Config.StopTimeout's default.

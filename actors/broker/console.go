@@ -15,7 +15,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/certs"
-	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
 // Console access modes for Config.Console.
@@ -65,27 +64,10 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 			"because admin.token is set or no PLAINTEXT listener is externally reachable; " +
 			"set metrics.listen to an https:// address")
 	}
-	o.Schemas = b.newSchemaRegistry()
+	o.Schemas = b.config.SchemaDecoder
 	o.Mirrors = b.node.Mirrors()
 	b.console, b.stopSampler = console.New(o), b.startSampler()
 	return httpapi.GuardConsole(b.console, open, b.advertisedHosts())
-}
-
-// newSchemaRegistry returns the console's schema registry client, or nil if the configuration is
-// absent or invalid.
-func (b *Broker) newSchemaRegistry() *schema.Registry {
-	o := b.config.SchemaRegistry
-	if o.URL == "" {
-		return nil
-	}
-	o.Timeout, o.UserAgent = console.RegistryTimeout, "troupe-console/"+b.config.Node.Version
-	r, err := schema.New(o)
-	if err != nil {
-		b.config.Node.Logger.Warn("console schema decoding disabled: cannot create schema registry client",
-			"error", err)
-		return nil
-	}
-	return r
 }
 
 // advertisedHosts returns the advertised host of each client listener.

@@ -28,9 +28,12 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 			[]byte(`{"schema": "{\"type\": \"record\", \"name\": \"r\", \"fields\": [{\"name\": \"said\", \"type\": \"string\"}]}"}`))
 	}))
 	defer registry.Close()
-	b, client := startConsoleBrokerWith(t, func(c *broker.Config) {
-		c.SchemaRegistry = schema.Options{URL: registry.URL}
-	})
+	decoder, err := schema.New(schema.Options{URL: registry.URL, Timeout: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer decoder.Close()
+	b, client := startConsoleBrokerWith(t, func(c *broker.Config) { c.SchemaDecoder = decoder })
 	createTopic(t, client, "t", 1, nil)
 	value := func(id byte, text string) *kgo.Record {
 		return &kgo.Record{Topic: "t", Value: append([]byte{0, 0, 0, 0, id, byte(2 * len(text))}, text...)}

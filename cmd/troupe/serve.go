@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"syscall"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
+	"github.com/troupe-mq/troupe/actors/broker/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/filewatch"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -144,22 +146,42 @@ func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) brok
 	n.Level = level
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	return broker.Config{
-		Audit:          auditOpts,
-		Node:           n,
-		HTTP:           c.MetricsListen,
-		HTTPS:          c.HTTPS,
-		AdminToken:     c.AdminToken,
-		Console:        c.Console,
-		SchemaRegistry: schema.Options{URL: c.Registry.URL, Login: c.Registry.UserInfo},
-		Telemetry:      telemetryOptions(c),
-		PublicMetrics:  c.Telemetry.AllowAnonymous,
-		StopTimeout:    c.ShutdownTimeout,
+		Audit:         auditOpts,
+		Node:          n,
+		HTTP:          c.MetricsListen,
+		HTTPS:         c.HTTPS,
+		AdminToken:    c.AdminToken,
+		Console:       c.Console,
+		SchemaDecoder: newSchemaDecoder(c, log),
+		Telemetry:     telemetryOptions(c),
+		PublicMetrics: c.Telemetry.AllowAnonymous,
+		StopTimeout:   c.ShutdownTimeout,
 		OnFatal: func(err error) {
 			if !errors.Is(err, raft.ErrDiverged) { // see runBroker
 				os.Exit(1)
 			}
 		},
 	}
+}
+
+// schemaRegistryTimeout limits each of the console's requests to the schema registry.
+const schemaRegistryTimeout = time.Second
+
+// newSchemaDecoder returns the console's schema registry client, or nil if the configuration is
+// absent or invalid.
+func newSchemaDecoder(c *config.Config, log *slog.Logger) broker.SchemaDecoder {
+	if c.Registry.URL == "" {
+		return nil
+	}
+	r, err := schema.New(schema.Options{
+		URL: c.Registry.URL, Login: c.Registry.UserInfo,
+		Timeout: schemaRegistryTimeout, UserAgent: "troupe-console/" + version(),
+	})
+	if err != nil {
+		log.Warn("console schema decoding disabled: cannot create schema registry client", "error", err)
+		return nil
+	}
+	return r
 }
 
 // attachLogExporter adds the cluster ID to exported logs and flushes them before a fatal exit.
@@ -205,7 +227,7 @@ func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 
 func telemetryOptions(c *config.Config) telemetry.Options {
 	return telemetry.Options{
-		NodeID: c.NodeID, Version: version(), UseEnvironment: true,
+		NodeID: c.NodeID, Version: version(), UseEnvironment: true, Exporters: otlp.Exporters{},
 		Partitions: telemetry.Scope(c.Telemetry.Partitions),
 		Endpoint:   c.Telemetry.Endpoint, Protocol: c.Telemetry.OTLPProtocol, PushInterval: c.Telemetry.MetricsInterval,
 		SampleRatio: c.Telemetry.TraceRatio,

@@ -67,13 +67,14 @@ func TestBrokerBinaryExcludesTestPackages(t *testing.T) {
 	}
 }
 
-func TestEmbeddedBrokerExcludesCloudSDKs(t *testing.T) {
-	const cloud = "storage/objstore/cloud"
-	requireExist(t, cloud)
+// Applications that import the broker or troupetest must not compile optional features.
+func TestEmbeddedBrokerExcludesOptionalPackages(t *testing.T) {
+	optional := []string{"storage/objstore/cloud", "actors/broker/telemetry/otlp", "protocol/schema", "cmd"}
+	requireExist(t, optional...)
 	for _, f := range transitiveFiles(t, func(sourceFile) bool { return true }, "e2e/troupetest") {
 		for _, dir := range f.moduleImports() {
-			if dir == cloud {
-				t.Errorf("%s imports %s, so every troupetest user would compile the provider SDKs", f.path, dir)
+			if within(dir, optional...) {
+				t.Errorf("%s imports %s, which every troupetest user would compile; inject it from cmd", f.path, dir)
 			}
 		}
 	}

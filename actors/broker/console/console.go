@@ -19,7 +19,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
-	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -44,10 +43,10 @@ type Options struct {
 	Brokers []string
 	// SASLListener is the Kafka listener for password logins, or nil.
 	SASLListener *SASLListener
-	Gate         *httpauth.Gate   // authenticates requests and authorizes access to cluster state
-	Schemas      *schema.Registry // nil disables schema decoding
-	Logger       *slog.Logger     // nil disables logging
-	Version      string           // build version
+	Gate         *httpauth.Gate // authenticates requests and authorizes access to cluster state
+	Schemas      SchemaDecoder  // nil disables schema decoding
+	Logger       *slog.Logger   // nil disables logging
+	Version      string         // build version
 	// Access returns the current authorizer. If nil, all operations are allowed.
 	Access func() authz.Authorizer
 	// PageTimeout limits the time to serve a page. Zero selects defaultPageTimeout.
@@ -182,9 +181,6 @@ func (c *Console) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	if c.options.Schemas != nil {
-		c.options.Schemas.Close()
-	}
 	for key, v := range c.sessions {
 		v.close()
 		delete(c.sessions, key)

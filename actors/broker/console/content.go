@@ -13,7 +13,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
 // message is a record prepared for display, with its key, value and headers truncated.
@@ -109,7 +108,7 @@ func formatContent(b []byte, maxSize int, format string) content {
 	default:
 		c.Format, c.Text = "hex", strings.TrimSuffix(hex.Dump(head), "\n")
 	}
-	if _, hasSchemaID := schema.ParseID(b); hasSchemaID && format == formatAuto && !c.Truncated {
+	if hasSchemaID(b) && format == formatAuto && !c.Truncated {
 		c.encoded = bytes.Clone(b)
 	}
 	return c

@@ -2,17 +2,23 @@ package console
 
 import (
 	"context"
+	"encoding/binary"
 	"time"
-
-	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-// Timeouts for each schema registry request and for all requests of a page. After a timeout the
-// page shows raw values.
-const (
-	RegistryTimeout    = time.Second
-	totalDecodeTimeout = 2 * time.Second
-)
+// totalDecodeTimeout limits all schema registry requests of a page. After a timeout the page shows
+// raw values.
+const totalDecodeTimeout = 2 * time.Second
+
+// SchemaDecoder converts data in Confluent's wire format to JSON.
+type SchemaDecoder interface {
+	DecodeToJSON(ctx context.Context, data []byte) ([]byte, error)
+}
+
+// hasSchemaID reports whether data starts with a zero byte and a nonzero schema ID.
+func hasSchemaID(data []byte) bool {
+	return len(data) >= 5 && data[0] == 0 && binary.BigEndian.Uint32(data[1:]) > 0
+}
 
 // decodeMessages decodes keys and values with the schema registry and adds a warning for the first
 // failure. It can block, so the caller must not hold a read slot or lock.
@@ -34,7 +40,7 @@ func (c *Console) decodeMessages(ctx context.Context, v *pageData, messages ...*
 }
 
 // decodeWithSchema sets c.Decoded, truncating large output, if the data has a schema ID.
-func (c *content) decodeWithSchema(ctx context.Context, registry *schema.Registry) error {
+func (c *content) decodeWithSchema(ctx context.Context, registry SchemaDecoder) error {
 	data := c.encoded
 	if c.encoded = nil; data == nil {
 		return nil

@@ -14,6 +14,7 @@ import (
 
 	sdklog "go.opentelemetry.io/otel/sdk/log"
 
+	"github.com/troupe-mq/troupe/actors/broker/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -31,7 +32,11 @@ func TestEnvironmentEnablesAllSignals(t *testing.T) {
 	setOTelEnv(t, "SERVICE_NAME=my-service RESOURCE_ATTRIBUTES=zone=my-zone EXPORTER_OTLP_HEADERS=key=my-header "+
 		"EXPORTER_OTLP_ENDPOINT="+collector.URL)
 	o := Options{NodeID: 1, UseEnvironment: true}
-	var err error
+	_, err := New(o)
+	if !errors.Is(err, errNoExporters) {
+		t.Fatalf("got %v without exporters, want %v", err, errNoExporters)
+	}
+	o.Exporters = otlp.Exporters{}
 	if o.Logs, err = NewLogExporter(o); err != nil {
 		t.Fatal(err)
 	}

@@ -11,8 +11,6 @@ import (
 
 	"go.opentelemetry.io/contrib/bridges/otelslog"
 	"go.opentelemetry.io/otel"
-	"go.opentelemetry.io/otel/exporters/otlp/otlplog/otlploggrpc"
-	"go.opentelemetry.io/otel/exporters/otlp/otlplog/otlploghttp"
 	"go.opentelemetry.io/otel/log"
 	"go.opentelemetry.io/otel/log/embedded"
 	sdklog "go.opentelemetry.io/otel/sdk/log"
@@ -38,17 +36,15 @@ type LogExporter struct {
 }
 
 // NewLogExporter returns nil if log export is disabled. The caller must call Close.
-func NewLogExporter(o Options) (_ *LogExporter, err error) {
-	var e sdklog.Exporter
+func NewLogExporter(o Options) (*LogExporter, error) {
 	to := resolveExport(o).logs
-	switch {
-	case !to.enabled():
+	if !to.enabled() {
 		return nil, nil
-	case to.protocol == "http":
-		e, err = otlploghttp.New(context.Background(), otlploghttp.WithEndpointURL(to.url))
-	default:
-		e, err = otlploggrpc.New(context.Background(), otlploggrpc.WithEndpointURL(to.url))
 	}
+	if o.Exporters == nil {
+		return nil, errNoExporters
+	}
+	e, err := o.Exporters.Logs(to.url, to.protocol)
 	if err != nil {
 		return nil, fmt.Errorf("create OTLP log exporter for %s: %w", to, err)
 	}

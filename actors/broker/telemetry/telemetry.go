@@ -13,7 +13,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/prometheus/otlptranslator"
 	exporter "go.opentelemetry.io/otel/exporters/prometheus"
+	sdklog "go.opentelemetry.io/otel/sdk/log"
 	"go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/troupe-mq/troupe/actors/broker/telemetry/forward"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
@@ -33,9 +35,19 @@ type Options struct {
 	// above if they are zero. Otherwise, only Endpoint enables export. Variables that the SDK reads,
 	// such as those for headers, certificates and the resource, always apply.
 	UseEnvironment bool
+	Exporters      Exporters    // required if export is enabled
 	Logs           *LogExporter // optional; SetSource gives it the cluster ID
 	Logger         *slog.Logger
 }
+
+// Exporters creates OTLP exporters. protocol is grpc or http. Package otlp has the implementation.
+type Exporters interface {
+	Metrics(url, protocol string) (metric.Exporter, error)
+	Traces(url, protocol string) (trace.SpanExporter, error)
+	Logs(url, protocol string) (sdklog.Exporter, error)
+}
+
+var errNoExporters = errors.New("OTLP export is configured without exporters: set Exporters to otlp.Exporters{}")
 
 // Telemetry exports one node's metrics and traces.
 type Telemetry struct {
@@ -57,6 +69,9 @@ const maxConcurrentScrapes = 16
 // New creates the exporters. Call SetSource to attach a node and Shutdown to release them.
 func New(o Options) (*Telemetry, error) {
 	t := &Telemetry{options: o, export: resolveExport(o), resource: newNodeResource(o)}
+	if t.export.enabled() && o.Exporters == nil {
+		return nil, errNoExporters
+	}
 	t.export.logSummary(o.Logger)
 	if err := errors.Join(t.startTracing(), t.startClientForwarder()); err != nil {
 		return nil, err
@@ -78,11 +93,12 @@ func New(o Options) (*Telemetry, error) {
 	})
 	t.handler = ignoreScraperDisconnect(promHandler, o.Logger)
 	options := []metric.Option{metric.WithReader(scrape)}
-	if t.export.metrics.enabled() {
-		push, err := t.newMetricExporter()
+	if to := t.export.metrics; to.enabled() {
+		e, err := o.Exporters.Metrics(to.url, to.protocol)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("create OTLP metric exporter for %s: %w", to, err)
 		}
+		push := resourceMetricExporter{e, t.resource}
 		options = append(options,
 			metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(t.export.pushInterval),
 				metric.WithProducer(t.producer))))
@@ -93,12 +109,13 @@ func New(o Options) (*Telemetry, error) {
 
 // startTracing starts span export if an OTLP endpoint is configured.
 func (t *Telemetry) startTracing() error {
-	if !t.export.traces.enabled() {
+	to := t.export.traces
+	if !to.enabled() {
 		return nil
 	}
-	e, err := t.newSpanExporter()
+	e, err := t.options.Exporters.Traces(to.url, to.protocol)
 	if err != nil {
-		return err
+		return fmt.Errorf("create OTLP trace exporter for %s: %w", to, err)
 	}
 	t.spans = newSpanPipeline(e, t.resource)
 	t.tracer = tracing.NewTracer(t.export.sampleRatio, t.spans.enqueueSpan)

@@ -2,7 +2,6 @@ package telemetry
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"strconv"
 	"sync/atomic"
@@ -10,9 +9,6 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
@@ -191,22 +187,6 @@ func (presetIDGenerator) NewIDs(ctx context.Context) (trace.TraceID, trace.SpanI
 // NewSpanID implements sdk.IDGenerator.
 func (presetIDGenerator) NewSpanID(ctx context.Context, _ trace.TraceID) trace.SpanID {
 	return trace.SpanID(ctx.Value(spanKey{}).(*tracing.Span).Span)
-}
-
-// newSpanExporter creates the OTLP trace exporter.
-func (t *Telemetry) newSpanExporter() (sdk.SpanExporter, error) {
-	var client otlptrace.Client
-	to := t.export.traces
-	if to.protocol == "http" {
-		client = otlptracehttp.NewClient(otlptracehttp.WithEndpointURL(to.url))
-	} else {
-		client = otlptracegrpc.NewClient(otlptracegrpc.WithEndpointURL(to.url))
-	}
-	e, err := otlptrace.New(context.Background(), client)
-	if err != nil {
-		return nil, fmt.Errorf("create OTLP trace exporter for %s: %w", to, err)
-	}
-	return e, nil
 }
 
 // traceFamilies returns the span export metrics. d may be nil.

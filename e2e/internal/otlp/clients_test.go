@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
+	exporters "github.com/troupe-mq/troupe/actors/broker/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -23,7 +24,9 @@ import (
 func startBroker(t *testing.T, receiver string) string {
 	t.Helper()
 	c := broker.Config{
-		Telemetry: telemetry.Options{Endpoint: receiver, Protocol: "grpc", PushInterval: time.Hour},
+		Telemetry: telemetry.Options{
+			Endpoint: receiver, Protocol: "grpc", PushInterval: time.Hour, Exporters: exporters.Exporters{},
+		},
 		Node: node.Config{
 			ID:        1,
 			Dir:       t.TempDir(),

@@ -1,0 +1,3 @@
+// Package otlp creates the OTLP exporters for package telemetry. It is a separate package so that a
+// program that embeds the broker compiles the exporters only if it uses them.
+package otlp
