@@ -9,6 +9,7 @@ builds:
     main: ./cmd/troupe
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -buildvcs=true] # overrides GOFLAGS; --version needs the tag, commit and date
+    tags: [cloud, disable_grpc_modules]
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
     goos: [linux, darwin, windows] # Windows builds cannot run the server (ADR 61)

@@ -14,12 +14,7 @@ run: when_changed
 # All builds, including those started by tests, use the release settings so that they share compiled packages.
 env:
   CGO_ENABLED: '0'
-  GOFLAGS: {sh: 'echo "$(go env GOFLAGS) -trimpath"'}
-
-vars:
-  # Prints one line per package and a summary. Failures are printed immediately, because a failure in a concurrent
-  # task cancels the run before the summary.
-  GOTESTSUM: .task/bin/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --format-icons text
+  GOFLAGS: {sh: '. .ci/go-env && echo "$GOFLAGS"'}
 
 tasks:
   default:
@@ -27,33 +22,26 @@ tasks:
     cmds: ['"{{.TASK_EXE}}" --list --sort none']
 
   build:
-    desc: Build bin/troupe
+    desc: Build bin/troupe with the drivers for all object stores
     silent: true
-    cmds:
-      - >-
-        CGO_ENABLED=0 .ci/go-build bin/troupe -o bin/troupe
-        -ldflags "-X main.sourceRevision=$(git describe --always --dirty 2>/dev/null || true)" ./cmd/troupe
+    cmds: ['.ci/build cloud']
+
+  # Builds bin/troupe for tasks that do not need a cloud object store.
+  binary:
+    internal: true
+    silent: true
+    cmds: [.ci/build]
 
   run-cluster:
     desc: Run a local three-node cluster (-- --demo adds sample traffic, -- --fresh deletes its data)
-    deps: [build]
+    silent: true
     interactive: true
-    cmds: ['bin/troupe dev {{.CLI_ARGS}}']
+    cmds: ['.ci/run-cluster {{.CLI_ARGS}}']
 
   test:
     desc: Run the unit tests, a short simulation and the acceptance tests (requires only Go)
-    deps: [build, 'tools:gotestsum']
-    env:
-      E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'
-      TROUPETEST_CHECK_LEAKS: '1' # check every in-process cluster for leaked resources
     silent: true
-    cmds:
-      - echo "Running the tests. This takes several minutes. Long tests are skipped; ./task test:full runs them."
-      # ./e2e starts first because it takes longest. -p limits the load and the disk usage. Results are not cached,
-      # because Go does not know that the tests depend on the binary. The lint task runs vet.
-      - >-
-        {{.GOTESTSUM}} --hide-summary skipped --jsonfile .task/test.json --
-        -short -count=1 -vet=off -p 4 -timeout 20m {{.CLI_ARGS}} ./e2e ./...
+    cmds: ['.ci/test {{.CLI_ARGS}}']
 
   setup:
     desc: Install the system packages and tools for test:full (runs apt-get; requires micromamba)
@@ -69,6 +57,7 @@ tasks:
     cmds:
       - task: require:root
       - .ci/system-packages check
+      - task: build # before the concurrent suites, because test:s3 needs the full binary
       - task: lint
       - task: test:full:suites
       - {cmd: 'echo "test:full: all suites passed"', silent: true}
@@ -89,7 +78,7 @@ tasks:
 
   chaos:
     desc: Inject process, network and disk faults into a cluster under load (requires root; -- --duration 2h)
-    deps: [build]
+    deps: [binary]
     cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/chaos {{.CLI_ARGS}}']
 
   fuzz:
@@ -106,19 +95,19 @@ tasks:
 
   e2e:clients:
     desc: Test unmodified Kafka clients in several languages against a local cluster
-    deps: [build]
+    deps: [binary]
     cmds:
       - go test -tags clients -timeout 60m -v ./e2e/clients/...
       - go test -tags kafka -count=1 -timeout 5m -v -run TestTransactionErrorCodesOnKafka ./e2e/transactions
 
   bench:
     desc: Measure produce and fetch throughput and latency (RF 3, acks=all, fsync)
-    deps: [build]
+    deps: [binary]
     cmds: ['go run ./e2e/bench {{.CLI_ARGS}}']
 
   observe:
     desc: Run a local cluster with an OpenTelemetry Collector and Prometheus
-    deps: [build, 'observe:tools']
+    deps: [binary, 'observe:tools']
     interactive: true
     cmds: ['deploy/observability/observe.sh {{.CLI_ARGS}}']
 

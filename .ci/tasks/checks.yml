@@ -29,32 +29,30 @@ tasks:
 
   test:race:
     summary: Run the unit tests and 20 in-process clusters with the race detector (requires a C compiler)
-    deps: ['tools:gotestsum']
     vars:
       TAGS: {sh: 'if [ "$(id -u)" = 0 ]; then echo long,root; else echo long; fi'}
     cmds:
       - >-
-        CGO_ENABLED=1 {{.GOTESTSUM}} --jsonfile .task/test-race.json --
-        -race -tags {{.TAGS}} -vet=off -timeout 20m $(go list ./... | grep -v /e2e)
+        CGO_ENABLED=1 go test -race -tags {{.TAGS}} -vet=off -timeout 20m $(go list ./... | grep -v /e2e)
       - CGO_ENABLED=1 go test -race -tags long -vet=off -run '^TestConcurrentClusters$' ./e2e/troupetest
 
   test:long:
     summary: Run the long tests and the disk and network fault tests (requires root)
-    deps: ['require:root', build, 'tools:gotestsum']
+    deps: ['require:root', binary]
     env:
       E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'
       TROUPETEST_CHECK_LEAKS: '1' # check every in-process cluster for leaked resources
     cmds:
       - .ci/long-tests > .task/long-tests.txt
       - >-
-        {{.GOTESTSUM}} --jsonfile .task/test-long.json -- -tags long,root -count=1 -vet=off -p 2 -timeout 40m
+        go test -tags long,root -count=1 -vet=off -p 2 -timeout 40m
         -run "^($(cut -d ' ' -f 2 .task/long-tests.txt | paste -sd '|' -))\$"
         ./e2e $(cut -d ' ' -f 1 .task/long-tests.txt | uniq)
 
   # The Rust example takes minutes to compile, so only e2e:clients runs it.
   e2e:examples:
     summary: Run the README and test framework examples in each language, and check the client table
-    deps: [build]
+    deps: [binary]
     cmds:
       - >-
         go test -tags clients -count=1 -vet=off -timeout 20m
@@ -72,10 +70,11 @@ tasks:
 
   test:s3:
     summary: Repeat the object store tests against a real S3 server, with injected faults
-    deps: ['s3:tools']
+    deps: [build, 's3:tools']
     cmds:
       - >-
-        PATH="$PWD/.task/s3/bin:$PATH" go test -tags s3 -count=1 -vet=off -timeout 20m
+        PATH="$PWD/.task/s3/bin:$PATH" E2E_BIN="$PWD/bin/troupe"
+        go test -tags s3,cloud,disable_grpc_modules -count=1 -vet=off -timeout 20m
         ./e2e/tiering ./e2e/backup {{.CLI_ARGS}}
 
   console:short:
@@ -87,7 +86,7 @@ tasks:
 
   bench:smoke:
     summary: Run the benchmarks briefly to check that they work
-    deps: [build]
+    deps: [binary]
     cmds:
       - >-
         go test -short -vet=off -run '^$' -bench . -benchtime 1x ./protocol/batch ./raft ./storage/badger
@@ -104,7 +103,9 @@ tasks:
       - >-
         [ .task/vulndb/index/db.json -nt .ci/vulndb/go.mod ] || .task/bin/indexdb -out .task/vulndb
         -vulns "$(go list -C .ci/vulndb -m -f '{{`{{.Dir}}`}}' golang.org/x/vulndb)/data/osv"
-      - .task/bin/govulncheck -db "file://$PWD/.task/vulndb" -format json {{.CLI_ARGS}} ./cmd/troupe | .task/bin/vulndb
+      - >-
+        .task/bin/govulncheck -tags cloud,disable_grpc_modules -db "file://$PWD/.task/vulndb" -format json
+        {{.CLI_ARGS}} ./cmd/troupe | .task/bin/vulndb
 
   site:
     summary: Build the documentation site in .task/site and fail on broken links

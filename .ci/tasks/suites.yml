@@ -11,11 +11,11 @@ tasks:
   test:kafka:binary:
     internal: true
     status: ['[ -n "$E2E_BIN" ]']
-    cmds: [{task: build}]
+    cmds: [{task: binary}]
 
   e2e:diagnosis:
     summary: Inject faults and measure the accuracy of explain, cluster status and the console
-    deps: [build]
+    deps: [binary]
     cmds: ['go test -tags diagnosis -count=1 -timeout 15m -v ./e2e/diagnosis {{.CLI_ARGS}}']
 
   e2e:failover:
@@ -24,21 +24,21 @@ tasks:
 
   e2e:migration:
     summary: Migrate from Apache Kafka with a mirror (requires Java and Maven; E2E_MIRROR_KAFKA=3.9.1)
-    deps: [build]
+    deps: [binary]
     cmds: ['go test -tags clients -count=1 -vet=off -timeout 20m -run "^TestKafkaMigration$" ./e2e/clients {{.CLI_ARGS}}']
 
   e2e:tiering:
     summary: Write 20 GB through 2 GB disks to S3 with faults, and measure throughput (requires root and 30 GB of space)
-    deps: ['require:root', 'console:binary', 's3:tools']
+    deps: ['require:root', build, 's3:tools']
     cmds:
       - >-
         PATH="$PWD/.task/s3/bin:$PATH" E2E_BIN="${E2E_BIN:-$PWD/bin/troupe}"
-        go test -tags s3,root -count=1 -vet=off -timeout 150m -v ./e2e/tiering
+        go test -tags s3,root,cloud,disable_grpc_modules -count=1 -vet=off -timeout 150m -v ./e2e/tiering
         -run 'TestVolume|TestMeasure' {{.CLI_ARGS}}
 
   e2e:acls:
     summary: Compare ACL decisions and tool output with Apache Kafka (requires Java and Maven)
-    deps: [build]
+    deps: [binary]
     cmds: ['go test -tags kafka -count=1 -timeout 30m -v ./e2e/access/kafka {{.CLI_ARGS}}']
 
   e2e:commands:
@@ -69,7 +69,7 @@ tasks:
 
   e2e:observe:
     summary: Check dashboards, alerts and traces with Prometheus and a collector (SCREENSHOTS=dir saves screenshots)
-    deps: [build, 'observe:tools']
+    deps: [binary, 'observe:tools']
     cmds:
       - mkdir -p .task/dashboards && go run -C .ci/dashboards . ../../.task/dashboards
       - diff -r .task/dashboards deploy/observability/dashboards
@@ -100,7 +100,7 @@ tasks:
 
   fuzz:api:
     summary: Send boundary values in every request field, singly and in pairs (-- --duration 1h, -- --api Fetch)
-    deps: [build]
+    deps: [binary]
     cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/apifuzz {{.CLI_ARGS}}']
 
   test:syscall-faults:
@@ -113,7 +113,7 @@ tasks:
 
   soak:
     summary: Check throughput, memory and disk usage for trends over 30 minutes (-- --duration 1h)
-    deps: [build]
+    deps: [binary]
     cmds: ['go run ./e2e/cmd/soak {{.CLI_ARGS}}']
 
   e2e:helm:

@@ -6,15 +6,10 @@ tasks:
     summary: Install the system packages for e2e:windows (runs apt-get)
     cmds: ['.ci/system-packages install wine']
 
-  tools:gotestsum:
-    internal: true
-    silent: true
-    cmds: ['cd .ci/tools && ../go-build gotestsum -o ../../.task/bin/ gotest.tools/gotestsum']
-
   console:binary:
     internal: true
     status: ['[ -n "$E2E_BIN" ]']
-    cmds: [{task: build}]
+    cmds: [{task: binary}]
 
   console:tools:
     summary: Install the browser test libraries in .task/console (requires Node.js)

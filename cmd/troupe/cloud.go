@@ -1,6 +1,5 @@
-//go:build !nocloud
+//go:build cloud
 
 package main
 
-// The nocloud build tag omits the provider SDKs, which leaves only file:// object stores.
-import _ "github.com/troupe-mq/troupe/storage/objstore/cloud"
+import _ "github.com/troupe-mq/troupe/storage/objstore/cloud" // registers s3, gs and azblob URLs

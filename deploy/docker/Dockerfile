@@ -10,7 +10,8 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETARCH
-RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -ldflags="-s -w" -o /$TARGETARCH/troupe ./cmd/troupe
+RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags cloud,disable_grpc_modules \
+    -ldflags="-s -w" -o /$TARGETARCH/troupe ./cmd/troupe
 
 FROM scratch
 ARG TARGETARCH

@@ -1,6 +1,8 @@
 package archtest
 
 import (
+	"go/build"
+	"path"
 	"strings"
 	"testing"
 )
@@ -75,6 +77,21 @@ func TestEmbeddedBrokerExcludesOptionalPackages(t *testing.T) {
 		for _, dir := range f.moduleImports() {
 			if within(dir, optional...) {
 				t.Errorf("%s imports %s, which every troupetest user would compile; inject it from cmd", f.path, dir)
+			}
+		}
+	}
+}
+
+// Without the "cloud" and "s3" build tags, no package or test may download or compile a cloud SDK.
+func TestDefaultBuildExcludesCloudSDKs(t *testing.T) {
+	for _, f := range allFiles(t) {
+		for _, imported := range f.imports() {
+			if !within(imported, "gocloud.dev", "github.com/aws", "github.com/Azure", "cloud.google.com",
+				"google.golang.org/api") {
+				continue
+			}
+			if match, err := build.Default.MatchFile(path.Join(repoRoot, f.dir), path.Base(f.path)); match || err != nil {
+				t.Errorf("%s imports %s without the cloud build tag (error: %v)", f.path, imported, err)
 			}
 		}
 	}

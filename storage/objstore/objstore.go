@@ -1,6 +1,6 @@
 // Package objstore defines the object store that holds tiered segments and backups (ADR 87).
 //
-// It implements file:// URLs and an in-memory bucket for tests. Importing the cloud subpackage adds
+// It implements file:// URLs and an in-memory bucket for tests. The cloud subpackage adds
 // S3, Google Cloud Storage and Azure Blob Storage.
 package objstore
 
@@ -62,6 +62,10 @@ func Open(ctx context.Context, rawURL string) (Bucket, error) {
 		return nil, errors.New("object store URL must not contain credentials: use the provider's credential chain")
 	}
 	open := openers[u.Scheme]
+	if open == nil && slices.Contains([]string{"s3", "gs", "azblob"}, u.Scheme) {
+		return nil, fmt.Errorf("this binary has no driver for %s:// object stores: "+
+			`build the full binary with "./task build" (Go build tag "cloud")`, u.Scheme)
+	}
 	if open == nil {
 		return nil, fmt.Errorf("unsupported object store URL scheme %q: this program supports %s",
 			u.Scheme, strings.Join(slices.Sorted(maps.Keys(openers)), ", "))

@@ -40,6 +40,9 @@ func TestOpenRejectsInvalidURL(t *testing.T) {
 	for url, want := range map[string]string{
 		"echo://b?key=secret":      "unknown parameter",
 		"/var/bucket":              "unsupported",
+		"s3://b?key=secret":        "./task build",
+		"gs://b":                   "./task build",
+		"azblob://b":               "./task build",
 		"file://relative/path":     "absolute path",
 		"s3://user:secret@bucket":  "credential chain",
 		"s3://user:secret@bucket%": "invalid",

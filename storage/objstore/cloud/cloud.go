@@ -1,10 +1,5 @@
-//go:build !nocloud
+//go:build cloud
 
-// Package cloud registers the s3, gs and azblob URL schemes with package objstore. It uses
-// gocloud.dev/blob and each provider's standard credential chain.
-//
-// The provider SDKs take minutes to compile, so only the troupe command imports this package. A
-// program that embeds the broker can import it for its side effect.
 package cloud
 
 import (
