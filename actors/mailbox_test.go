@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // recordingActor records its messages, and panics on a message that is an error.
@@ -125,7 +127,7 @@ func TestIdleActorMemoryUsage(t *testing.T) {
 		a.Send(n)
 		keep = append(keep, a)
 	}
-	waitUntil(t, "all actors to be idle", func() bool { return runtime.NumGoroutine() <= routines })
+	polltest.Until(t, "all actors to be idle", func() bool { return runtime.NumGoroutine() <= routines })
 	each := (liveHeapBytes() - before) / actors
 	t.Logf("%d bytes per idle actor", each)
 	if each > 1536 {
@@ -163,16 +165,4 @@ func liveHeapBytes() uint64 {
 	runtime.GC()
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
-}
-
-func waitUntil(t *testing.T, desc string, cond func() bool) {
-	t.Helper()
-	limit := time.After(10 * time.Second)
-	for !cond() {
-		select {
-		case <-limit:
-			t.Fatal("timed out waiting for " + desc)
-		case <-time.After(time.Millisecond):
-		}
-	}
 }

@@ -10,7 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // countingRequest counts the responses it receives from the actor or through OnUndelivered.
@@ -51,7 +52,7 @@ func TestRequestGetsExactlyOneResponse(t *testing.T) {
 		all.Wait()
 		late := new(atomic.Int64)
 		a.Send(&countingRequest{late})
-		eventually(t, "a response to every request", func() bool {
+		polltest.Until(t, "a response to every request", func() bool {
 			for i := range counts {
 				if counts[i].Load() == 0 {
 					return false
@@ -102,16 +103,6 @@ func TestMessagesWithCallbacksImplementRequest(t *testing.T) {
 	}
 	if found < 5 {
 		t.Errorf("found %d request types, want at least 5; the detection may be outdated", found)
-	}
-}
-
-// eventually polls cond and fails the test if it is still false after one minute.
-func eventually(t *testing.T, desc string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !cond(); <-time.After(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", desc)
-		}
 	}
 }
 

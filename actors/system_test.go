@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // collector counts messages and verifies per-sender ordering.
@@ -150,7 +152,7 @@ func TestPanickedActorFailsRequests(t *testing.T) {
 	<-panics
 	a.Send(&countingRequest{&responses})
 	stop(a)
-	eventually(t, "OnUndelivered", func() bool { return responses.Load() == 1 })
+	polltest.Until(t, "OnUndelivered", func() bool { return responses.Load() == 1 })
 	if n := f.called.Load(); n != 1 {
 		t.Errorf("actor was called %d times, want 1", n)
 	}
@@ -183,5 +185,5 @@ func TestStopCompletesIfStoppedPanics(t *testing.T) {
 	}
 	var responses atomic.Int64
 	a.Send(&countingRequest{&responses})
-	eventually(t, "OnUndelivered", func() bool { return responses.Load() == 1 })
+	polltest.Until(t, "OnUndelivered", func() bool { return responses.Load() == 1 })
 }

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // longFlips is the number of bits that TestBitFlipsHeal flips with E2E_LONG=1.
@@ -53,12 +54,13 @@ func TestBitFlipsHeal(t *testing.T) {
 	t.Logf("%d bits flipped in %d rounds: %v", flips, len(rounds), outcomes)
 	r.stopAndVerify()
 	for _, n := range r.c.Nodes {
-		cluster.Eventually(t, 30*time.Second, "at most one quarantined store is retained", func(context.Context) error {
-			if kept := n.QuarantinedStores(); len(kept) > 1 {
-				return fmt.Errorf("node %d retains %v", n.ID, kept)
-			}
-			return nil
-		})
+		polltest.Eventually(t, 30*time.Second, "at most one quarantined store is retained",
+			func(context.Context) error {
+				if kept := n.QuarantinedStores(); len(kept) > 1 {
+					return fmt.Errorf("node %d retains %v", n.ID, kept)
+				}
+				return nil
+			})
 	}
 }
 

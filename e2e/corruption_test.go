@@ -15,6 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // When two of three stores are corrupt, neither node discards its data, which may hold the only
@@ -94,7 +96,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	r.waitRepaired()
 	r.waitStorageVerified()
 	c.WaitInSync(rejoinTopic)
-	cluster.Eventually(t, 20*time.Second, "metrics report the quarantined store", func(ctx context.Context) error {
+	polltest.Eventually(t, 20*time.Second, "metrics report the quarantined store", func(ctx context.Context) error {
 		m, err := r.victim.Metrics(ctx)
 		if err == nil && m.Value("troupe_storage_quarantined_stores") != 1 {
 			err = fmt.Errorf("%v stores", m.Value("troupe_storage_quarantined_stores"))
@@ -122,7 +124,7 @@ func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 	}
 	runAdminCommand(t, n, "storage", "verify")
 	r.waitLogMatch("replica quarantined;")
-	cluster.Eventually(t, repairTimeout, "the status names the cause", func(context.Context) error {
+	polltest.Eventually(t, repairTimeout, "the status names the cause", func(context.Context) error {
 		if out, _ := runAdminCommand(t, n, "cluster", "status"); !strings.Contains(out, "1 of 1 voters are quarantined") {
 			return errors.New(out)
 		}

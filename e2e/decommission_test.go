@@ -17,6 +17,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // workload runs producers and a consumer group during a cluster operation.
@@ -70,7 +72,7 @@ func TestDecommissionDeadNode(t *testing.T) {
 	dead := c.Node(4)
 	dead.Kill()
 	// Retry, because the dead node may have been the metadata leader.
-	cluster.Eventually(t, 30*time.Second, "decommission of node 4 is accepted", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "decommission of node 4 is accepted", func(context.Context) error {
 		if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "4", "--yes"); code != 0 {
 			return fmt.Errorf("exit code %d: %s", code, out)
 		}
@@ -115,7 +117,7 @@ func TestDecommissionCancelled(t *testing.T) {
 	}
 	t.Logf("cancelled when node 2 had %d of %d partitions left", remaining, initial)
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
-	cluster.Eventually(t, 60*time.Second, "node 2 leads again", func(ctx context.Context) error {
+	polltest.Eventually(t, 60*time.Second, "node 2 leads again", func(ctx context.Context) error {
 		h, err := c.Node(1).Health(ctx)
 		if err != nil {
 			return err
@@ -136,7 +138,7 @@ func TestDecommissionCancelled(t *testing.T) {
 // the current and highest observed counts.
 func waitPartlyDrained(t *testing.T, observer *cluster.Node, id int32) (remaining, initial int) {
 	t.Helper()
-	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is partly drained", id),
+	polltest.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is partly drained", id),
 		func(ctx context.Context) error {
 			body, err := observer.Get(ctx, "/admin/moves")
 			if err != nil {

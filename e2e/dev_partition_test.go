@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // reachableNodes returns the sorted IDs of the brokers that node reports as live, including itself.
@@ -38,7 +38,7 @@ func (s *devCluster) reachableNodes(ctx context.Context, node int) (ids []int32,
 // waitReachable waits until node reports exactly the given brokers.
 func (s *devCluster) waitReachable(node int, want ...int32) {
 	s.Helper()
-	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d reaches %v", node, want),
+	polltest.Eventually(s.T, time.Minute, fmt.Sprintf("node %d reaches %v", node, want),
 		func(ctx context.Context) error {
 			got, err := s.reachableNodes(ctx, node)
 			if err == nil && !slices.Equal(got, want) {
@@ -52,7 +52,7 @@ func (s *devCluster) waitReachable(node int, want ...int32) {
 // cluster ID.
 func (s *devCluster) waitMetricLines(node int, lines ...string) {
 	s.Helper()
-	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d exports %q", node, lines),
+	polltest.Eventually(s.T, time.Minute, fmt.Sprintf("node %d exports %q", node, lines),
 		func(ctx context.Context) error {
 			req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Nodes[node-1].HTTP+"/metrics", nil)
 			if err != nil {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // All nodes crash, and one restarts from an older live copy of its disk. Its peers detect the
@@ -67,7 +69,7 @@ func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 	c.Nodes[1].Start()
 	c.WaitReady()
 	c.Nodes[2].Start()
-	cluster.Eventually(t, time.Minute, "the node replaces its metadata", func(context.Context) error {
+	polltest.Eventually(t, time.Minute, "the node replaces its metadata", func(context.Context) error {
 		if !c.Nodes[2].LogMatches(regexp.MustCompile("restarting node to replace its metadata")) {
 			return errors.New("no restart was logged")
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Bootstrap tolerates any start order, delays and a restart.
@@ -39,7 +40,7 @@ func TestNodesFormOneClusterInAnyOrder(t *testing.T) {
 // ready.
 func requireNeverReady(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	cluster.Consistently(t, 2*time.Second, "node without peers is not ready", func(ctx context.Context) error {
+	polltest.Consistently(t, 2*time.Second, "node without peers is not ready", func(ctx context.Context) error {
 		if n.Ready(ctx) == nil {
 			return errors.New("node is ready")
 		}
@@ -55,7 +56,7 @@ func requireNeverReady(t *testing.T, n *cluster.Node) {
 func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	c.Controller()
-	cluster.Eventually(t, 10*time.Second, "nodes form a single cluster", func(ctx context.Context) error {
+	polltest.Eventually(t, 10*time.Second, "nodes form a single cluster", func(ctx context.Context) error {
 		var first string
 		for _, n := range c.Nodes {
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, n.Broker())
@@ -231,7 +232,7 @@ func TestProduceNotAcknowledgedWithoutQuorum(t *testing.T) {
 	// Records sent so far may have reached a follower, so their responses may still arrive. Sends
 	// complete in order, and no later send may complete.
 	sent := p.Sent()
-	cluster.Consistently(t, 4*time.Second, "no records are acknowledged", func(context.Context) error {
+	polltest.Consistently(t, 4*time.Second, "no records are acknowledged", func(context.Context) error {
 		if n := p.Completed() - sent; n > 0 {
 			return fmt.Errorf("%d records completed without a quorum", n)
 		}

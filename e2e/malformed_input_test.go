@@ -25,6 +25,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Thousands of truncated or corrupt frames for all supported APIs cause only error responses or
@@ -227,7 +229,7 @@ func produceBytes(t *testing.T, n *cluster.Node, topic string, records []byte) e
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis, req.Topics = -1, 5000, append(req.Topics, one)
 	var resp *kmsg.ProduceResponse
-	cluster.Eventually(t, 20*time.Second, "Produce response", func(ctx context.Context) (err error) {
+	polltest.Eventually(t, 20*time.Second, "Produce response", func(ctx context.Context) (err error) {
 		resp, err = req.RequestWith(ctx, n.Broker())
 		return err
 	})

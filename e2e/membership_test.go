@@ -17,6 +17,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // clusterMoves returns the output of `troupe cluster moves --json` for n.
@@ -33,7 +35,7 @@ func clusterMoves(t *testing.T, n *cluster.Node) (s node.ClusterStatus, err erro
 // preferred leader counts differ by at most one.
 func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 	t.Helper()
-	cluster.Eventually(t, 90*time.Second, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes),
+	polltest.Eventually(t, 90*time.Second, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes),
 		func(context.Context) error {
 			s, err := clusterMoves(t, observer)
 			if err != nil {
@@ -105,7 +107,7 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 // remaining partition counts.
 func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []int) {
 	t.Helper()
-	cluster.Eventually(t, 90*time.Second, fmt.Sprintf("node %d is removed", id), func(context.Context) error {
+	polltest.Eventually(t, 90*time.Second, fmt.Sprintf("node %d is removed", id), func(context.Context) error {
 		s, err := clusterMoves(t, observer)
 		if err != nil {
 			return err

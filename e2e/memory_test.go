@@ -21,6 +21,8 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Per-node memory limit and allowed excess, in bytes. Go's limit is soft and depends on CPU time
@@ -136,7 +138,7 @@ func (f *saturatingLoad) onProduced(r *kgo.Record, err error) {
 func (f *saturatingLoad) wait(n int64, limit time.Duration) {
 	f.t.Helper()
 	want := f.acked.Load() + n
-	cluster.Eventually(f.t, limit, fmt.Sprintf("%d more records acknowledged", n), func(context.Context) error {
+	polltest.Eventually(f.t, limit, fmt.Sprintf("%d more records acknowledged", n), func(context.Context) error {
 		if got := f.acked.Load(); got < want {
 			return fmt.Errorf("%d of %d", got, want)
 		}
@@ -161,7 +163,7 @@ func (f *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
 		f.t.Fatalf("%d records of %s failed, the first: %v", len(f.errs), f.topic, f.errs[0])
 	}
 	var ends kadm.ListedOffsets
-	cluster.Eventually(f.t, time.Minute, "end offsets of "+f.topic, func(ctx context.Context) (err error) {
+	polltest.Eventually(f.t, time.Minute, "end offsets of "+f.topic, func(ctx context.Context) (err error) {
 		if ends, err = c.Admin().ListEndOffsets(ctx, f.topic); err == nil {
 			err = ends.Error()
 		}

@@ -15,12 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // waitSameValue waits until n and other report the same value for a partition metric.
 func (w *partitionMetrics) waitSameValue(n, other *cluster.Node, name string) {
 	w.t.Helper()
-	cluster.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s at node %d", name, n.ID), func(ctx context.Context) error {
+	polltest.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s at node %d", name, n.ID), func(ctx context.Context) error {
 		if got, want := w.value(n, name), w.value(other, name); got != want {
 			return fmt.Errorf("got %g, but node %d reports %g", got, other.ID, want)
 		}
@@ -49,7 +50,7 @@ func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
 	const sent, slack = 8 * 512 << 10, 128 << 10
 	live := func(n *cluster.Node, minBytes, maxBytes float64) {
 		t.Helper()
-		cluster.Eventually(t, 30*time.Second, "live bytes at node "+nodeLabel(n), func(ctx context.Context) error {
+		polltest.Eventually(t, 30*time.Second, "live bytes at node "+nodeLabel(n), func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
 				return err
@@ -142,7 +143,7 @@ func (w *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 	if err = errors.Join(err, resp.Error()); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, 45*time.Second, "the replaced replica is removed", func(ctx context.Context) error {
+	polltest.Eventually(t, 45*time.Second, "the replaced replica is removed", func(ctx context.Context) error {
 		at, err := removed.Metrics(ctx)
 		if err == nil && at.Has("troupe_raft_cluster_size", m.labels...) {
 			err = fmt.Errorf("node %d still exports its metrics", removed.ID)
@@ -208,7 +209,7 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 	begin := time.Now()
 	for i := range 30 {
 		topic := fmt.Sprintf("many-%d", i)
-		cluster.Eventually(t, 2*time.Minute, topic+" is created", func(ctx context.Context) error {
+		polltest.Eventually(t, 2*time.Minute, topic+" is created", func(ctx context.Context) error {
 			r, err := c.Admin().CreateTopic(ctx, 100, int16(nodes), nil, topic)
 			// An earlier attempt may have succeeded after timing out.
 			if err = errors.Join(err, r.Err); errors.Is(err, kerr.TopicAlreadyExists) {
@@ -217,7 +218,7 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 			return err
 		})
 	}
-	cluster.Eventually(t, 5*time.Minute, "every partition has its leader and followers",
+	polltest.Eventually(t, 5*time.Minute, "every partition has its leader and followers",
 		func(ctx context.Context) error {
 			leaders, followers := 0.0, 0.0
 			for _, n := range c.Nodes {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // testNodeMetrics produces and fetches one 64 KiB record, then checks the request, group commit,
@@ -72,7 +73,7 @@ func (w *partitionMetrics) waitEqual(
 	n *cluster.Node, description string, evaluate func(cluster.Metrics) (got, want float64),
 ) {
 	w.t.Helper()
-	cluster.Eventually(w.t, 30*time.Second, fmt.Sprintf("%s at node %d", description, n.ID),
+	polltest.Eventually(w.t, 30*time.Second, fmt.Sprintf("%s at node %d", description, n.ID),
 		func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
@@ -125,7 +126,7 @@ func (w *partitionMetrics) checkPeerMetrics(
 			name := "troupe_remote_" + unit + "_received_total"
 			var delta float64
 			// Wait for the next heartbeat.
-			cluster.Eventually(t, 20*time.Second, unit+" received for traffic class "+class,
+			polltest.Eventually(t, 20*time.Second, unit+" received for traffic class "+class,
 				func(context.Context) error {
 					if delta = w.scrape(n).Value(name, from...) - baseline.Value(name, from...); delta < minimum {
 						return fmt.Errorf("%g, want %g", delta, minimum)
@@ -184,7 +185,7 @@ func (w *partitionMetrics) checkConnectionMetrics(t *testing.T, n *cluster.Node)
 	if _, err := last.Write([]byte("GET / HTTP/1.1\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, 30*time.Second, "connections are counted", func(ctx context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "connections are counted", func(ctx context.Context) error {
 		m, err := n.Metrics(ctx)
 		if err != nil {
 			return err

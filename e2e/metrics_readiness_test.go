@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // bootstrapIndex is the initial log index of every Raft group.
@@ -62,7 +63,7 @@ func (w *partitionMetrics) sumOverNodes(name string, labels ...string) (sum floa
 func (w *partitionMetrics) waitValue(n *cluster.Node, want float64, name string, labels ...string) {
 	w.t.Helper()
 	labels = append(labels, w.labels...)
-	cluster.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID),
+	polltest.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID),
 		func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
@@ -81,7 +82,7 @@ func TestMetricsMatchWorkload(t *testing.T) {
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("told", []int32{1, 2, 3})
 	w := newPartitionMetrics(t, c, "told")
-	cluster.Eventually(t, 30*time.Second, "the preferred leader leads", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "the preferred leader leads", func(context.Context) error {
 		if l := c.Leader("told", 0); l.ID != 1 {
 			return fmt.Errorf("leader is node %d", l.ID)
 		}
@@ -153,14 +154,14 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 	}
 	// An entry is the record batch and 24 bytes; each went to two followers.
 	bytes := 2 * (delta("troupe_produce_bytes_total", w.labels...) + 10*24)
-	cluster.Eventually(t, 30*time.Second, "all entries are sent", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "all entries are sent", func(context.Context) error {
 		if got := delta("troupe_raft_append_entries_size_bytes"); got < bytes ||
 			withEntries == 20 && samples == 10 && got != bytes {
 			return fmt.Errorf("%g bytes of appends, want %g", got, bytes)
 		}
 		return nil
 	})
-	cluster.Eventually(t, 10*time.Second, "all appends sent are received", func(context.Context) error {
+	polltest.Eventually(t, 10*time.Second, "all appends sent are received", func(context.Context) error {
 		sent := delta("troupe_raft_append_entries_sent_total", w.labels...)
 		received := 0.0
 		for _, n := range w.c.Nodes[1:] {
@@ -234,7 +235,7 @@ func (w *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 	ctx := timeoutContext(t, 30*time.Second)
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: w.topic, Partition: 0, At: 4, LeaderEpoch: -1})
-	cluster.Eventually(t, 30*time.Second, "an offset is committed", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "an offset is committed", func(context.Context) error {
 		_, err := admin.CommitOffsets(ctx, "slow", offsets)
 		return err
 	})
@@ -242,7 +243,7 @@ func (w *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 	timestamp := consumer.PollFetches(ctx).Records()[0].Timestamp
 	consumer.Close() // Later subtests count fetched bytes.
 	labels := append([]string{"group", "slow"}, w.labels...)
-	cluster.Eventually(t, 10*time.Second, "the group's coordinator shows its lag", func(ctx context.Context) error {
+	polltest.Eventually(t, 10*time.Second, "the group's coordinator shows its lag", func(ctx context.Context) error {
 		exporters := 0
 		for _, n := range w.c.Nodes {
 			m, err := n.Metrics(ctx)
@@ -274,25 +275,26 @@ func (w *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 		produce(t, cl, &kgo.Record{Topic: w.topic, Partition: 0, Value: large})
 	}
 	for _, n := range w.c.Nodes {
-		cluster.Eventually(t, 20*time.Second, "a snapshot is taken at node "+nodeLabel(n), func(context.Context) error {
-			taken := w.value(n, "troupe_raft_snapshots_total")
-			// A snapshot is persisted with the next write. A follower that received all entries in
-			// one batch needs another record.
-			if taken == 0 {
-				produce(t, cl, &kgo.Record{Topic: w.topic, Partition: 0, Value: []byte("next")})
-				return fmt.Errorf("no snapshot yet")
-			}
-			m := w.scrape(n)
-			if created := m.Count("troupe_raft_snapshot_create_duration_seconds"); float64(created) < taken ||
-				m.Value("troupe_raft_snapshot_create_duration_seconds") <= 0 {
-				return fmt.Errorf("%g taken, %d durable", taken, created)
-			}
-			last, applied := w.value(n, "troupe_raft_snapshot_last_index"), w.value(n, "troupe_raft_last_applied")
-			if last <= bootstrapIndex || last > applied || w.value(n, "troupe_raft_snapshot_size_bytes") <= 0 {
-				t.Errorf("invalid snapshot metrics: last index %g, applied index %g", last, applied)
-			}
-			return nil
-		})
+		polltest.Eventually(t, 20*time.Second, "a snapshot is taken at node "+nodeLabel(n),
+			func(context.Context) error {
+				taken := w.value(n, "troupe_raft_snapshots_total")
+				// A snapshot is persisted with the next write. A follower that received all entries in
+				// one batch needs another record.
+				if taken == 0 {
+					produce(t, cl, &kgo.Record{Topic: w.topic, Partition: 0, Value: []byte("next")})
+					return fmt.Errorf("no snapshot yet")
+				}
+				m := w.scrape(n)
+				if created := m.Count("troupe_raft_snapshot_create_duration_seconds"); float64(created) < taken ||
+					m.Value("troupe_raft_snapshot_create_duration_seconds") <= 0 {
+					return fmt.Errorf("%g taken, %d durable", taken, created)
+				}
+				last, applied := w.value(n, "troupe_raft_snapshot_last_index"), w.value(n, "troupe_raft_last_applied")
+				if last <= bootstrapIndex || last > applied || w.value(n, "troupe_raft_snapshot_size_bytes") <= 0 {
+					t.Errorf("invalid snapshot metrics: last index %g, applied index %g", last, applied)
+				}
+				return nil
+			})
 	}
 }
 
@@ -409,7 +411,7 @@ func TestReadiness(t *testing.T) {
 	skipUnlessTroupe(t, c)
 	alone := c.Node(1)
 	alone.Start()
-	cluster.Eventually(t, 20*time.Second, "node without peers is healthy but not ready",
+	polltest.Eventually(t, 20*time.Second, "node without peers is healthy but not ready",
 		func(ctx context.Context) error {
 			if _, err := alone.Get(ctx, "/healthz"); err != nil {
 				return err

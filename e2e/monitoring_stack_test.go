@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // readDeployFile returns the path and contents of a file in deploy/observability.
@@ -246,7 +247,7 @@ func TestObserve(t *testing.T) {
 	waitSeries := func(name, expr string, ok func(series int) bool) {
 		t.Helper()
 		for path, p := range servers {
-			cluster.Eventually(t, 90*time.Second, path+": "+name, func(ctx context.Context) error {
+			polltest.Eventually(t, 90*time.Second, path+": "+name, func(ctx context.Context) error {
 				n, err := p.query(ctx, expr)
 				if err == nil && !ok(n) {
 					err = fmt.Errorf("got %d series for %s", n, expr)
@@ -259,7 +260,7 @@ func TestObserve(t *testing.T) {
 	waitSeries("all nodes report", `count by (instance) (troupe_build_info{cluster_id!=""})`,
 		func(n int) bool { return n == 3 })
 	c.CreateTopic("observed", 3, 3)
-	cluster.Eventually(t, 30*time.Second, "the cluster is healthy", func(ctx context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "the cluster is healthy", func(ctx context.Context) error {
 		status, err := c.Node(1).Get(ctx, "/admin/status")
 		if err == nil && !strings.Contains(string(status), `"healthy": true`) {
 			err = fmt.Errorf("%s", status)
@@ -315,7 +316,7 @@ func TestObserve(t *testing.T) {
 func awaitData(t *testing.T, servers map[string]*prometheus, queries map[string]string) {
 	t.Helper()
 	passed, tick := map[string]bool{}, time.Tick(2*time.Second)
-	cluster.Eventually(t, 90*time.Second, "all queries return data", func(ctx context.Context) error {
+	polltest.Eventually(t, 90*time.Second, "all queries return data", func(ctx context.Context) error {
 		<-tick // each round sends hundreds of queries
 		var errs []error
 		for path, p := range servers {
@@ -361,7 +362,7 @@ func exerciseOptionalFeatures(t *testing.T, c *cluster.Cluster) {
 		t.Fatal(err)
 	}
 	member := c.Client(kgo.ConsumeTopics("jobs"), kgo.ShareGroup("workers"))
-	cluster.Eventually(t, time.Minute, "the share group receives a record", func(ctx context.Context) error {
+	polltest.Eventually(t, time.Minute, "the share group receives a record", func(ctx context.Context) error {
 		if fetches := member.PollFetches(ctx); fetches.NumRecords() == 0 {
 			return fmt.Errorf("no records: %v", fetches.Err())
 		}
@@ -373,7 +374,7 @@ func exerciseOptionalFeatures(t *testing.T, c *cluster.Cluster) {
 func checkCollectedLogs(t *testing.T, log, clusterID string) {
 	t.Helper()
 	pattern := regexp.MustCompile(`troupe.cluster.id: Str\(` + clusterID + `\)\n( +-> .*\n)*ScopeLogs`)
-	cluster.Eventually(t, 30*time.Second, "the collector wrote logs", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "the collector wrote logs", func(context.Context) error {
 		text, err := os.ReadFile(log)
 		if err == nil && !pattern.Match(text) {
 			err = fmt.Errorf("no match for %s", pattern)
@@ -421,7 +422,7 @@ func checkCollectedTrace(t *testing.T, c *cluster.Cluster, log string) {
 		t.Fatalf("fetched %v", got)
 	}
 	var got otlp.Trace
-	cluster.Eventually(t, 30*time.Second, "the collector wrote the trace", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "the collector wrote the trace", func(context.Context) error {
 		got = readTrace(t, log, trace)
 		if len(got.Named("fetch")) != 1 || len(got.Named("replicate")) != 2 || len(got.Named("produce")) != 1 {
 			return fmt.Errorf("%d spans", len(got))

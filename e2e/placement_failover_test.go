@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A topic created at any node is listed at every node within a second.
@@ -24,7 +25,7 @@ func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
 			createAt(t, at, topic, 3)
 			created = append(created, topic)
 			for _, n := range c.Nodes {
-				cluster.Eventually(t, time.Second,
+				polltest.Eventually(t, time.Second,
 					fmt.Sprintf("%s created on node %d is listed by node %d", topic, at.ID, n.ID),
 					func(ctx context.Context) error { _, err := n.Topic(ctx, topic); return err })
 			}
@@ -134,7 +135,7 @@ func checkAvailableAfterKill(t *testing.T, c *cluster.Cluster, name string, vict
 		replicas = 2 // Kafka does not assign replicas to offline brokers.
 	}
 	for _, n := range c.Running() {
-		cluster.Eventually(t, 20*time.Second, "a topic is created", func(context.Context) error {
+		polltest.Eventually(t, 20*time.Second, "a topic is created", func(context.Context) error {
 			return tryCreate(n, fmt.Sprintf("%s.while.down.at%d", topic, n.ID), replicas)
 		})
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // beforePlaceRPC is a commit whose nodes do not support the place RPC.
@@ -39,7 +41,7 @@ func TestPlacementWithOlderMetadataLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkEqual(t, "CreatePartitions error code", grown.Topics[0].ErrorCode, 0)
-	cluster.Eventually(t, time.Minute, "the offsets topic is created", func(ctx context.Context) error {
+	polltest.Eventually(t, time.Minute, "the offsets topic is created", func(ctx context.Context) error {
 		find := &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{"group"}}
 		found, err := find.RequestWith(ctx, upgraded.Broker())
 		if err != nil {
@@ -49,7 +51,7 @@ func TestPlacementWithOlderMetadataLeader(t *testing.T) {
 	})
 	c.WaitInSync("mixed")
 
-	cluster.Eventually(t, time.Minute, "all three requests used the fallback", func(ctx context.Context) error {
+	polltest.Eventually(t, time.Minute, "all three requests used the fallback", func(ctx context.Context) error {
 		m, err := upgraded.Metrics(ctx)
 		if err != nil {
 			return err

@@ -18,6 +18,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A read replica serves consumers in its rack and appears in the ISR, but neither delays commits
@@ -69,7 +71,7 @@ func matchReplicas(want string) func(kmsg.MetadataResponseTopic) error {
 // waitReplica waits until a node's replica of partition 0 has the given role and is in sync.
 func waitReplica(t *testing.T, c *cluster.Cluster, nodeID int32, role string) {
 	t.Helper()
-	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", nodeID, role),
+	polltest.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", nodeID, role),
 		func(context.Context) error {
 			out, _ := runAdminCommand(t, c.Node(2), "topic", "describe", "read", "--json")
 			var all []node.ReplicaStatus
@@ -113,7 +115,7 @@ func checkReadReplicaNotInQuorum(t *testing.T, c *cluster.Cluster) {
 	acked := make(chan error, 1)
 	cl.Produce(context.Background(), &kgo.Record{Topic: "read", Value: []byte("unheard")},
 		func(_ *kgo.Record, err error) { acked <- err })
-	cluster.Consistently(t, 3*time.Second, "leader and read replica cannot commit alone", func(context.Context) error {
+	polltest.Consistently(t, 3*time.Second, "leader and read replica cannot commit alone", func(context.Context) error {
 		select {
 		case err := <-acked:
 			return errors.Join(errors.New("produce completed without a quorum"), err)

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // rejoinFixture is a three-node cluster under load in which victim fails and rejoins. Records
@@ -142,7 +143,7 @@ func (r *rejoinFixture) rejoinFromSnapshot() {
 // waitRestored waits until n has installed at least the given number of snapshots.
 func waitRestored(t *testing.T, n *cluster.Node, times int64) {
 	t.Helper()
-	cluster.Eventually(t, 60*time.Second, "replicas are restored by snapshots", func(ctx context.Context) error {
+	polltest.Eventually(t, 60*time.Second, "replicas are restored by snapshots", func(ctx context.Context) error {
 		s, err := n.Status(ctx)
 		if err == nil && s.Restored < times {
 			err = fmt.Errorf("node %d restored %d replicas, want %d", n.ID, s.Restored, times)
@@ -164,7 +165,7 @@ func (r *rejoinFixture) killVictimAndRun(do func()) {
 func (r *rejoinFixture) waitLogMatch(pattern string) {
 	r.t.Helper()
 	want := regexp.MustCompile(pattern)
-	cluster.Eventually(r.t, 30*time.Second, "expected log message", func(context.Context) error {
+	polltest.Eventually(r.t, 30*time.Second, "expected log message", func(context.Context) error {
 		if !r.victim.LogMatches(want) {
 			return fmt.Errorf("node %d: no line with %q", r.victim.ID, pattern)
 		}
@@ -178,7 +179,7 @@ const repairTimeout = 3 * time.Minute
 // waitRepaired waits until the victim hosts all of its replicas and none is quarantined.
 func (r *rejoinFixture) waitRepaired() {
 	r.t.Helper()
-	cluster.Eventually(r.t, repairTimeout, "every replica is in service again", func(ctx context.Context) error {
+	polltest.Eventually(r.t, repairTimeout, "every replica is in service again", func(ctx context.Context) error {
 		s, err := r.victim.Status(ctx)
 		if err == nil && (s.Quarantined > 0 || s.Replicas < 4) { // __meta and three partitions
 			err = fmt.Errorf("node %d: %+v", r.victim.ID, s)
@@ -190,7 +191,7 @@ func (r *rejoinFixture) waitRepaired() {
 // waitStorageVerified waits until `troupe storage verify` passes on the victim.
 func (r *rejoinFixture) waitStorageVerified() {
 	r.t.Helper()
-	cluster.Eventually(r.t, repairTimeout, "troupe storage verify passes", func(context.Context) error {
+	polltest.Eventually(r.t, repairTimeout, "troupe storage verify passes", func(context.Context) error {
 		if out, code := runAdminCommand(r.t, r.victim, "storage", "verify"); code != 0 ||
 			strings.Count(out, ": OK") < 4 {
 			return fmt.Errorf("node %d: exit code %d\n%s", r.victim.ID, code, out)

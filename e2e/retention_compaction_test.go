@@ -16,6 +16,8 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // withFrequentCleanup appends options that run retention and compaction checks every 200 ms.
@@ -73,7 +75,7 @@ func waitLogStartOffset(
 	t *testing.T, c *cluster.Cluster, topic, description string, ok func(int64) bool,
 ) (start int64) {
 	t.Helper()
-	cluster.Eventually(t, 30*time.Second, description, func(ctx context.Context) (err error) {
+	polltest.Eventually(t, 30*time.Second, description, func(ctx context.Context) (err error) {
 		if start, err = logStartOffset(ctx, c, topic); err == nil && !ok(start) {
 			err = fmt.Errorf("%s starts at %d", topic, start)
 		}
@@ -117,7 +119,7 @@ func TestRetention(t *testing.T) {
 	for i := range 20 {
 		produce(t, cl, &kgo.Record{Topic: "time", Timestamp: now.Add(-time.Hour), Value: []byte(strconv.Itoa(i))})
 	}
-	cluster.Consistently(t, time.Second, "no records are deleted", func(ctx context.Context) error {
+	polltest.Consistently(t, time.Second, "no records are deleted", func(ctx context.Context) error {
 		if at, err := logStartOffset(ctx, c, "time"); err != nil || at != 0 {
 			return fmt.Errorf("the log starts at %d (%v)", at, err)
 		}
@@ -257,7 +259,7 @@ func TestCompaction(t *testing.T) {
 	}
 	waitCompacted := func(limit int, description string, ok func([]*kgo.Record) error) {
 		t.Helper()
-		cluster.Eventually(t, 30*time.Second, description, func(context.Context) error {
+		polltest.Eventually(t, 30*time.Second, description, func(context.Context) error {
 			// Each attempt advances the log end offset.
 			r := &kgo.Record{Topic: "table", Key: []byte("filler"), Value: make([]byte, 8<<10)}
 			produce(t, codecs[0], r)
@@ -312,7 +314,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 		}
 	}
 	commit(100)
-	cluster.Eventually(t, 30*time.Second, "__consumer_offsets is compacted", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "__consumer_offsets is compacted", func(context.Context) error {
 		commit(1)
 		if got := readLog(t, c, "__consumer_offsets"); len(got) > 500 {
 			return fmt.Errorf("%d of %d records remain", len(got), c.EndOffset("__consumer_offsets", 0))
@@ -323,7 +325,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 		n := c.Leader("__consumer_offsets", 0)
 		n.Kill()
 		c.WaitLeaders("__consumer_offsets")
-		cluster.Eventually(t, 30*time.Second, "the group is loaded", func(ctx context.Context) error {
+		polltest.Eventually(t, 30*time.Second, "the group is loaded", func(ctx context.Context) error {
 			got, err := c.Admin().FetchOffsets(ctx, "g")
 			if err != nil {
 				return err

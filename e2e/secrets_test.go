@@ -33,6 +33,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // secretMarker occurs in every secret that the test chooses, and nowhere else.
@@ -166,7 +168,7 @@ func (d saslListener) client(t *testing.T, mechanism sasl.Mechanism) *kgo.Client
 func (d saslListener) mustAuthenticate(t *testing.T, mechanism sasl.Mechanism) *kadm.Client {
 	t.Helper()
 	client := d.client(t, mechanism)
-	cluster.Eventually(t, time.Minute, "a login by "+mechanism.Name(), client.Ping)
+	polltest.Eventually(t, time.Minute, "a login by "+mechanism.Name(), client.Ping)
 	return kadm.NewClient(client)
 }
 
@@ -353,7 +355,7 @@ func TestSecretsNeverExposed(t *testing.T) {
 	bearers, delegated, basic := useBearers(t, d, output, tokens), useDelegation(t, d, output), useHTTP(t, n, output)
 	output.add("DescribeConfigs", useAdminAPIs(t, n))
 	for _, path := range diagnosticPaths {
-		cluster.Eventually(t, time.Minute, path, func(ctx context.Context) error {
+		polltest.Eventually(t, time.Minute, path, func(ctx context.Context) error {
 			body, err := getWithAdminToken(ctx, n, path)
 			output.add(path, string(body))
 			return err

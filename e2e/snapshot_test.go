@@ -8,6 +8,8 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const snapshotMessagesMetric = "troupe_remote_snapshot_messages_received_total"
@@ -77,7 +79,7 @@ func supportedSnapshotDelivery(t *testing.T, n *cluster.Node) string {
 // type per partition, and that all of these messages used the given delivery method.
 func expectSnapshotMessages(t *testing.T, delivery, messageType string, nodes ...*cluster.Node) {
 	t.Helper()
-	cluster.Eventually(t, 30*time.Second, "snapshot messages are counted", func(ctx context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "snapshot messages are counted", func(ctx context.Context) error {
 		var matching, total float64
 		for _, n := range nodes {
 			m, err := n.Metrics(ctx)

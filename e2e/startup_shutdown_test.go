@@ -25,6 +25,8 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // These tests run the binary as a first-time user would.
@@ -75,7 +77,7 @@ func startProcess(t *testing.T, dir string, args ...string) *process {
 
 func (r *process) waitOutput(text string, limit time.Duration) {
 	r.t.Helper()
-	cluster.Eventually(r.t, limit, fmt.Sprintf("output contains %q", text), func(context.Context) error {
+	polltest.Eventually(r.t, limit, fmt.Sprintf("output contains %q", text), func(context.Context) error {
 		if out := r.output(); !strings.Contains(out, text) {
 			return fmt.Errorf("got output:\n%s", out)
 		}
@@ -121,7 +123,7 @@ func (r *process) nodePID(node int) (pid int) {
 // waitReady waits for readiness of the node with the given Kafka port.
 func waitReady(t *testing.T, port int) {
 	t.Helper()
-	cluster.Eventually(t, 30*time.Second, "node is ready", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "node is ready", func(context.Context) error {
 		resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/readyz", port+2))
 		if err != nil {
 			return err
@@ -265,7 +267,7 @@ func createReplicatedTopic(t *testing.T, port int, topic string, partitions int3
 	if err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("%s was not created: %+v, %v", topic, resp, err)
 	}
-	cluster.Eventually(t, 20*time.Second, "every partition has a leader", func(ctx context.Context) error {
+	polltest.Eventually(t, 20*time.Second, "every partition has a leader", func(ctx context.Context) error {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
 		if err != nil {
 			return err

@@ -12,6 +12,8 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Deleting a topic reclaims its disk space without affecting another topic.
@@ -53,7 +55,7 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 	if _, err := c.Admin().DeleteTopics(timeoutContext(t, 20*time.Second), "goes"); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, 60*time.Second, "disk space is reclaimed", func(context.Context) error {
+	polltest.Eventually(t, 60*time.Second, "disk space is reclaimed", func(context.Context) error {
 		if now := diskUsage(t, c.Node(1).Data()); now > full/3 {
 			return fmt.Errorf("disk usage is %d MiB, was %d MiB", now/mib, full/mib)
 		}

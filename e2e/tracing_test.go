@@ -16,6 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // traceparent returns random trace and span IDs and the W3C record header that carries them.
@@ -61,7 +63,7 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	}
 
 	var got otlp.Trace
-	cluster.Eventually(t, 20*time.Second, "the whole trace arrives", func(context.Context) error {
+	polltest.Eventually(t, 20*time.Second, "the whole trace arrives", func(context.Context) error {
 		got = receiver.Trace(trace)
 		for name, n := range map[string]int{
 			"produce": 1, "commit": 1, "replicate": 2, "sync": 3, "apply": 3, "fetch": 1,
@@ -110,14 +112,14 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 		"troupe.requests":             3,
 		"troupe.build.info":           3,
 	} {
-		cluster.Eventually(t, 10*time.Second, name+" is pushed by all nodes", func(context.Context) error {
+		polltest.Eventually(t, 10*time.Second, name+" is pushed by all nodes", func(context.Context) error {
 			if n := receiver.NodesReporting(name); n != want {
 				return fmt.Errorf("%d nodes report the metric", n)
 			}
 			return nil
 		})
 	}
-	cluster.Eventually(t, 30*time.Second, "all nodes export logs", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "all nodes export logs", func(context.Context) error {
 		if n := receiver.NodesLogging(); n != 3 {
 			return fmt.Errorf("%d nodes export logs", n)
 		}
@@ -189,7 +191,7 @@ func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	}
 
 	member, accepted := c.Client(kgo.ConsumeTopics("shared"), kgo.ShareGroup("crew")), 0
-	cluster.Eventually(t, 30*time.Second, "member accepts two records, one after redelivery",
+	polltest.Eventually(t, 30*time.Second, "member accepts two records, one after redelivery",
 		func(ctx context.Context) error {
 			member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 				switch {
@@ -214,7 +216,7 @@ func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	}
 	for value, want := range want {
 		var tree strings.Builder
-		cluster.Eventually(t, 30*time.Second, "complete trace for record "+value, func(context.Context) error {
+		polltest.Eventually(t, 30*time.Second, "complete trace for record "+value, func(context.Context) error {
 			got := receiver.Trace(traces[value])
 			tree.Reset()
 			got.Print(&tree)

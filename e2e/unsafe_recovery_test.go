@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Two of three nodes are permanently lost. Recovery never starts automatically. The command reports
@@ -44,13 +45,13 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	cluster.Eventually(t, 20*time.Second, "surviving node has no leader", func(context.Context) error {
+	polltest.Eventually(t, 20*time.Second, "surviving node has no leader", func(context.Context) error {
 		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 4 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
 	})
-	cluster.Consistently(t, 4*time.Second, "recovery does not start automatically", func(context.Context) error {
+	polltest.Consistently(t, 4*time.Second, "recovery does not start automatically", func(context.Context) error {
 		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 4 ||
 			len(h.Recoveries) > 0 {
 			return errors.New("cluster state changed without operator action")
@@ -86,7 +87,7 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 // record survives a restart.
 func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Recorder, survivor *cluster.Node) {
 	t.Helper()
-	cluster.Eventually(t, 20*time.Second, "all partitions have leaders again", func(context.Context) error {
+	polltest.Eventually(t, 20*time.Second, "all partitions have leaders again", func(context.Context) error {
 		// gone-0 remains leaderless.
 		if h := clusterHealth(t, survivor); h.MetaLeader != metadata.NodeID(survivor.ID) ||
 			h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {

@@ -18,6 +18,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The cluster is upgraded to a build with additional node registration data, then rolled back.
@@ -93,7 +95,7 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 		resp.ErrorCode != 0 {
 		t.Fatalf("raise the feature level: %+v, %v", resp, err)
 	}
-	cluster.Eventually(t, time.Minute, "the store uses extent files", func(context.Context) error {
+	polltest.Eventually(t, time.Minute, "the store uses extent files", func(context.Context) error {
 		_, err := os.Stat(filepath.Join(n.Data(), "store", "extents"))
 		return err
 	})
@@ -198,7 +200,7 @@ func checkMetadataStable(t *testing.T, c *cluster.Cluster) {
 		return m.Value("troupe_metadata_index")
 	}
 	before := index()
-	cluster.Consistently(t, 3*time.Second, "metadata log is stable", func(context.Context) error {
+	polltest.Consistently(t, 3*time.Second, "metadata log is stable", func(context.Context) error {
 		if now := index(); now > before+20 {
 			return fmt.Errorf("metadata index grew from %.0f to %.0f", before, now)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // newCommitRequest commits the same offset for the given number of partitions.
@@ -209,26 +210,17 @@ func TestOffsetExpirationUsesClusterTime(t *testing.T) {
 	c := o.newHost()
 	commitOffset(t, c, 5)
 	before := o.ref.View().HighWatermark
-	await := func(failure string, done func() bool) {
-		t.Helper()
-		for limit := time.After(20 * time.Second); !done(); {
-			select {
-			case <-limit:
-				t.Fatal(failure)
-			case <-time.After(time.Millisecond):
-			}
-		}
-	}
+
 	for _, mode := range []int64{ahead, unknown} {
 		clock.Store(mode)
 		calls.Store(0)
-		await("timed out waiting for retention", func() bool { return calls.Load() > 20 })
+		polltest.Until(t, "retention runs", func() bool { return calls.Load() > 20 })
 		if o.ref.View().HighWatermark != before || committedOffset(t, c) != 5 {
 			t.Fatalf("offsets expired prematurely in clock mode %d", mode)
 		}
 	}
 	clock.Store(right)
-	await("offsets do not expire", func() bool { return o.ref.View().HighWatermark > before })
+	polltest.Until(t, "offsets expire", func() bool { return o.ref.View().HighWatermark > before })
 }
 
 func TestOffsetExpirationRequiresCurrentMetadata(t *testing.T) {

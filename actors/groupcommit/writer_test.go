@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 var bootstrapPosition = storage.Position{Index: 10, Term: 5}
@@ -180,26 +181,16 @@ func TestIdleWriterReclaimsSpace(t *testing.T) {
 	g := newGatedStore()
 	g.reclaimSteps.Store(5)
 	j := New(g, Options{Fatal: noFatal(t), ReclaimDelay: time.Millisecond})
-	waitFor(t, func() bool { return g.reclaimCalls.Load() == 5 }) // cleanup also runs at startup
+	polltest.Until(t, "space is reclaimed", func() bool {
+		return g.reclaimCalls.Load() == 5
+	}) // cleanup also runs at startup
 	g.reclaimSteps.Store(3)
 	j.Write(Write{Append: bootstrapAppend(1)})
 	g.allowWrite()
-	waitFor(t, func() bool { return g.reclaimCalls.Load() == 8 })
+	polltest.Until(t, "space is reclaimed", func() bool { return g.reclaimCalls.Load() == 8 })
 	j.Close()
 	if n := g.reclaimCalls.Load(); n != 8 {
 		t.Fatalf("Reclaim was called %d times, want 8", n)
-	}
-}
-
-func waitFor(t *testing.T, f func() bool) {
-	t.Helper()
-	deadline := time.After(10 * time.Second)
-	for poll := time.NewTicker(time.Millisecond); !f(); {
-		select {
-		case <-deadline:
-			t.Fatal("timed out waiting for condition")
-		case <-poll.C:
-		}
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // blockedConn blocks writes once full is set, simulating a peer that stopped reading.
@@ -59,7 +61,7 @@ func newBlockedConns(t *testing.T, count int) (d *connTracker, addresses []strin
 			t.Fatal(err)
 		}
 		cc.Connect()
-		waitFor(t, 10*time.Second, "connection is ready", func() bool { return cc.GetState() == connectivity.Ready })
+		polltest.Until(t, "connection is ready", func() bool { return cc.GetState() == connectivity.Ready })
 		d.trackConn(cc)
 		addresses = append(addresses, cc.Target())
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestDialStaggered(t *testing.T) {
@@ -66,5 +68,5 @@ func TestPeersConnectDespiteSlowSetup(t *testing.T) {
 	}()
 	a.SetPeer(2, Address{Control: proxy.Addr().String(), Bulk: b.address.Bulk})
 	b.SetPeer(1, a.address)
-	waitFor(t, 30*time.Second, "an RPC succeeds", func() bool { return echoSucceeds(a, b) })
+	polltest.Until(t, "an RPC succeeds", func() bool { return echoSucceeds(a, b) })
 }

@@ -13,7 +13,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // nodeProcess controls a child process that runs a transport.
@@ -151,24 +152,9 @@ func (n *nodeProcess) send(to *nodeProcess, class string, count, size int) (drop
 	return dropped
 }
 
-// waitFor polls until condition is true and returns the elapsed time.
-func waitFor(t *testing.T, limit time.Duration, description string, condition func() bool) time.Duration {
+func awaitConnected(t *testing.T, a, b *nodeProcess) {
 	t.Helper()
-	begin := time.Now()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !condition() {
-		if time.Since(begin) > limit {
-			t.Fatalf("timed out after %v waiting until %s", limit, description)
-		}
-		<-tick.C
-	}
-	return time.Since(begin)
-}
-
-func awaitConnected(t *testing.T, a, b *nodeProcess) time.Duration {
-	t.Helper()
-	return waitFor(t, 30*time.Second, "both nodes are connected", func() bool {
+	polltest.Until(t, "both nodes are connected", func() bool {
 		return a.isConnectedTo(b) && b.isConnectedTo(a)
 	})
 }

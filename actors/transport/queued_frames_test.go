@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
-	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func (n *nodeProcess) goroutineCount() (count int) {
@@ -42,7 +43,7 @@ func TestCallAddressTimeoutStopsDialing(t *testing.T) {
 			t.Fatal(got)
 		}
 	}
-	waitFor(t, 30*time.Second, "node a stops dialing", func() bool { return a.goroutineCount() <= before })
+	polltest.Until(t, "node a stops dialing", func() bool { return a.goroutineCount() <= before })
 }
 
 // A peer with one-way connectivity pings indefinitely, so its pongs must not accumulate.
@@ -57,7 +58,7 @@ func TestOnePongWaitsForAConnection(t *testing.T) {
 	b.kill()
 	restarted.run()
 	t.Cleanup(restarted.kill)
-	waitFor(t, 30*time.Second, "a responds", func() bool { return restarted.runCommand("ask 1 echo 10 1000") == "ok" })
+	polltest.Until(t, "a responds", func() bool { return restarted.runCommand("ask 1 echo 10 1000") == "ok" })
 	var received, sent, bytes int
 	fmt.Sscan(restarted.runCommand("exchanged 1 control"), &sent, &bytes, &received)
 	if received > sent+1 {

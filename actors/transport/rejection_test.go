@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // logBuffer captures log output. It is safe for concurrent use.
@@ -104,7 +105,7 @@ func TestUnauthenticatedClientsRejected(t *testing.T) {
 					t.Fatal("invalid client was accepted")
 				}
 			}
-			waitFor(t, 30*time.Second, "all rejections are counted and the reason is logged", func() bool {
+			polltest.Until(t, "all rejections are counted and the reason is logged", func() bool {
 				return a.RejectedConnections() == 3 && a.log.contains(client.reason)
 			})
 		})
@@ -117,7 +118,7 @@ func TestServerFromOtherClusterRejected(t *testing.T) {
 	a := startSecure(t, 1, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
 	b := startSecure(t, 2, Security{Identity: newTestIdentity(t, ca, ca, "there", 2)})
 	a.SetPeer(2, b.address)
-	waitFor(t, 30*time.Second, "the rejection is counted and logged", func() bool {
+	polltest.Until(t, "the rejection is counted and logged", func() bool {
 		return a.RejectedConnections() > 0 && a.log.contains("peer belongs to cluster")
 	})
 }

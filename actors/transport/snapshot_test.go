@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // snapshotNode is an in-process node that records the snapshot messages it receives.
@@ -96,7 +97,7 @@ func startSnapshotPair(t *testing.T, features ...byte) (a, b *snapshotNode) {
 		p := r.peer(to.options.Self)
 		return p.bootID.Load() == to.bootID && !p.lost.Load() && p.up.Load()
 	}
-	waitFor(t, time.Minute, "nodes connect", func() bool {
+	polltest.Until(t, "nodes connect", func() bool {
 		return connected(a.transport, b.transport) && connected(b.transport, a.transport)
 	})
 	return a, b
@@ -186,14 +187,14 @@ func TestSnapshotChunksRespectWindow(t *testing.T) {
 		b.expect(t, fmt.Sprintf("chunk %d from 1", seq))
 	}
 	drained := func() bool { return a.transport.Stats()[0].Classes[bulk].InFlightBytes == 0 }
-	waitFor(t, time.Minute, "all chunks are credited", drained)
+	polltest.Until(t, "all chunks are credited", drained)
 
 	corrupt := snapshotpb.NewChunk(testChunk(3, size))
 	corrupt.Checksum++
 	if !a.transport.peer(2).enqueueSnapshotMessage(bulk, corrupt) {
 		t.Fatal("empty window rejected a chunk")
 	}
-	waitFor(t, time.Minute, "the corrupt chunk is credited", drained)
+	polltest.Until(t, "the corrupt chunk is credited", drained)
 	a.transport.SendChunk(2, testChunk(4, size))
 	b.expect(t, "chunk 4 from 1")
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // nopReceiver discards all messages.
@@ -59,11 +60,7 @@ func TestStopEndsConnections(t *testing.T) {
 		_, at := both[1-i].Addresses()
 		r.SetPeer(metadata.NodeID(1-i), at)
 	}
-	for deadline := time.Now().Add(time.Minute); !both[0].Up(1) || !both[1].Up(0); <-time.After(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("timed out waiting for the nodes to connect")
-		}
-	}
+	polltest.Until(t, "the nodes connect", func() bool { return both[0].Up(1) && both[1].Up(0) })
 	for _, r := range both {
 		r.Stop()
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // testIdentity is a replaceable Identity.
@@ -153,7 +154,7 @@ func TestMutualTLS(t *testing.T) {
 	a := startSecure(t, 1, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
 	b := startSecure(t, 2, Security{Identity: newTestIdentity(t, ca, ca, "here", 2)})
 	connectPeers(a, b)
-	waitFor(t, 30*time.Second, "nodes connect", func() bool { return a.Up(2) && b.Up(1) })
+	polltest.Until(t, "nodes connect", func() bool { return a.Up(2) && b.Up(1) })
 	if !echoSucceeds(a, b) || !echoSucceeds(b, a) {
 		t.Error("echo RPC failed")
 	}
@@ -184,7 +185,7 @@ func TestFrameSenderCannotBeForged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	waitFor(t, 30*time.Second, "the notification from node 3 arrives", func() bool { return a.echo.countFrom(3) > 0 })
+	polltest.Until(t, "the notification from node 3 arrives", func() bool { return a.echo.countFrom(3) > 0 })
 	if got := a.echo.countFrom(2); got > 0 {
 		t.Errorf("node 3 impersonated node 2")
 	}
@@ -204,7 +205,7 @@ func TestCARotation(t *testing.T) {
 	connectPeers(a, b)
 	connectPeers(a, stale)
 	up := func() bool { return a.Up(2) && b.Up(1) }
-	waitFor(t, 30*time.Second, "nodes connect", func() bool { return up() && a.Up(3) && stale.Up(1) })
+	polltest.Until(t, "nodes connect", func() bool { return up() && a.Up(3) && stale.Up(1) })
 	for _, p := range all {
 		p.rotate(nil, first, second)
 	}
@@ -217,8 +218,8 @@ func TestCARotation(t *testing.T) {
 	for _, n := range []metadata.NodeID{1, 2} {
 		all[n].rotate(nil, second)
 	}
-	waitFor(t, 30*time.Second, "the node with the old certificate is disconnected", func() bool { return !a.Up(3) })
-	waitFor(t, 30*time.Second, "the rotated nodes connect", func() bool {
+	polltest.Until(t, "the node with the old certificate is disconnected", func() bool { return !a.Up(3) })
+	polltest.Until(t, "the rotated nodes connect", func() bool {
 		return up() && echoSucceeds(a, b) && echoSucceeds(b, a)
 	})
 }
@@ -237,7 +238,7 @@ func TestTLSMigrationStages(t *testing.T) {
 	} {
 		a, b := startSecure(t, 1, pair[0]), startSecure(t, 2, pair[1])
 		connectPeers(a, b)
-		waitFor(t, 30*time.Second, description+" connect", func() bool {
+		polltest.Until(t, description+" connect", func() bool {
 			return a.Up(2) && b.Up(1) && echoSucceeds(a, b) && echoSucceeds(b, a)
 		})
 		a.Stop()
@@ -285,7 +286,7 @@ func TestIdleConnectionsDoNotBlockPeers(t *testing.T) {
 		}()
 	}
 	connectPeers(a, b)
-	waitFor(t, 30*time.Second, "nodes connect", func() bool { return a.Up(2) && b.Up(1) })
+	polltest.Until(t, "nodes connect", func() bool { return a.Up(2) && b.Up(1) })
 	for n := range cap(ended) {
 		if err := <-ended; errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("%d idle connections were not closed", cap(ended)-n)
@@ -299,7 +300,7 @@ func TestHandshakeLimitSparesEstablishedPeers(t *testing.T) {
 	a := startSecure(t, 1, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
 	b := startSecure(t, 2, Security{Identity: newTestIdentity(t, ca, ca, "here", 2)})
 	connectPeers(a, b)
-	waitFor(t, 30*time.Second, "nodes connect", func() bool { return a.Up(2) && b.Up(1) })
+	polltest.Until(t, "nodes connect", func() bool { return a.Up(2) && b.Up(1) })
 	scheduler := a.creds[control].handshakes
 	for range preauth.HalfCPUs() {
 		scheduler.Acquire(netip.Addr{}, nil)

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const mebi = 1 << 20
@@ -14,7 +16,7 @@ func TestPeersConnectRegardlessOfStartOrder(t *testing.T) {
 	a := startNode(t, 1, 0)
 	b := &nodeProcess{t: t, id: 2, address: Address{freePort(t), freePort(t)}}
 	a.addPeer(b) // not started yet
-	waitFor(t, 30*time.Second, "a reports b as down", func() bool {
+	polltest.Until(t, "a reports b as down", func() bool {
 		return strings.HasPrefix(a.runCommand("ask 2 echo 1 50"), "error") || !a.isConnectedTo(b)
 	})
 	b.run()
@@ -36,7 +38,7 @@ func TestMessagesArriveInOrder(t *testing.T) {
 		if dropped := a.send(b, c.class, c.count, c.size); dropped > 0 {
 			t.Fatalf("%+v: %d were dropped", c, dropped)
 		}
-		waitFor(t, time.Minute, fmt.Sprintf("%+v arrived", c), func() bool {
+		polltest.Until(t, fmt.Sprintf("%+v arrived", c), func() bool {
 			n, _ := b.received(a, c.class)
 			return n == before+c.count
 		})
@@ -61,7 +63,7 @@ func TestTrafficStatsMatchOnBothPeers(t *testing.T) {
 		for _, direction := range [][2]*nodeProcess{{a, b}, {b, a}} {
 			from, to := direction[0], direction[1]
 			sentBefore, _ := counted(from, to, class)
-			waitFor(t, 10*time.Second,
+			polltest.Until(t,
 				fmt.Sprintf("node %d counts the traffic from node %d in class %s", to.id, from.id, class), func() bool {
 					_, received := counted(to, from, class)
 					if sentAfter, _ := counted(from, to, class); received[0] > sentAfter[0] ||
@@ -80,7 +82,7 @@ func TestCall(t *testing.T) {
 	// On an overloaded machine, a large message can delay pings for longer than peerTimeout. Callers
 	// must then retry after the peers reconnect.
 	call := func(command string) (got string) {
-		waitFor(t, time.Minute, command+" completes without a disconnect", func() bool {
+		polltest.Until(t, command+" completes without a disconnect", func() bool {
 			got = a.runCommand("%s", command)
 			return !strings.Contains(got, "connection to node 2 lost") &&
 				!strings.Contains(got, "node 2 is unreachable")
@@ -139,7 +141,7 @@ func sendClassUntilDelivered(t *testing.T, class string, a, b *nodeProcess, coun
 	before, _ := b.received(a, class)
 	for arrived := before; arrived < before+count; {
 		// Use a per-message timeout to tolerate slow machines.
-		waitFor(t, 20*time.Second, fmt.Sprintf("next of %d messages of %d bytes arrives (%d received)",
+		polltest.Until(t, fmt.Sprintf("next of %d messages of %d bytes arrives (%d received)",
 			count, size, arrived-before), func() bool {
 			a.send(b, class, 1, size)
 			n, _ := b.received(a, class)
@@ -168,7 +170,7 @@ func TestOneWayMessagesUseFlowControl(t *testing.T) {
 func TestWindowResetsWhenReceiverAddsPeer(t *testing.T) {
 	a, b := startNode(t, 1, 4*mebi), startNode(t, 2, 4*mebi)
 	a.addPeer(b)
-	waitFor(t, 10*time.Second, "a connects to b", func() bool { return a.isConnectedTo(b) })
+	polltest.Until(t, "a connects to b", func() bool { return a.isConnectedTo(b) })
 	a.send(b, "bulk", 100, mebi)
 	b.addPeer(a)
 	awaitConnected(t, a, b)
@@ -177,18 +179,17 @@ func TestWindowResetsWhenReceiverAddsPeer(t *testing.T) {
 
 func TestReconnectAfterPeerKill(t *testing.T) {
 	a, b := startPair(t, 4*mebi)
-	for round := range 3 {
+	for range 3 {
 		sendUntilDelivered(t, a, b, 20, mebi)
 		sendUntilDelivered(t, b, a, 20, mebi)
 		b.kill()
-		elapsed := waitFor(t, 30*time.Second, "a detects that b is down", func() bool { return !a.isConnectedTo(b) })
+		polltest.Until(t, "a detects that b is down", func() bool { return !a.isConnectedTo(b) })
 		if dropped := a.send(b, "control", 10, 0); dropped != 10 {
 			t.Errorf("got %d Unreachable reports, want 10", dropped)
 		}
 		b.run()
 		b.addPeer(a)
-		again := awaitConnected(t, a, b)
-		t.Logf("round %d: down after %v, up %v after it listened", round, elapsed, again)
+		awaitConnected(t, a, b)
 		sendUntilDelivered(t, a, b, 20, mebi)
 	}
 }
@@ -210,10 +211,9 @@ func TestPeerTimeoutBounds(t *testing.T) {
 func TestPausedPeerTimesOut(t *testing.T) {
 	a, b := startPair(t, 0)
 	b.signal(syscall.SIGSTOP)
-	elapsed := waitFor(t, 30*time.Second, "a detects that b is unresponsive", func() bool { return !a.isConnectedTo(b) })
+	polltest.Until(t, "a detects that b is unresponsive", func() bool { return !a.isConnectedTo(b) })
 	b.signal(syscall.SIGCONT)
-	again := awaitConnected(t, a, b)
-	t.Logf("down after %v, up %v after resuming", elapsed, again)
+	awaitConnected(t, a, b)
 	sendUntilDelivered(t, a, b, 50, mebi)
 }
 
@@ -254,7 +254,7 @@ func TestReaddedPeerStaysUp(t *testing.T) {
 	a.addPeer(b)
 	awaitConnected(t, a, b)
 	begin, last := time.Now(), a.runCommand("up 2")
-	waitFor(t, 40*time.Second, "peer stays up for two timeouts", func() bool {
+	polltest.Until(t, "peer stays up for two timeouts", func() bool {
 		a.send(b, "tell", 1, 10)
 		if now := a.runCommand("up 2"); now != last { // Tolerate occasional timeouts on a busy machine.
 			t.Logf("state, connects, disconnects = %s", now)
@@ -275,9 +275,9 @@ func TestRemovePeerStopsDialing(t *testing.T) {
 	for id := range 5 {
 		a.addPeer(&nodeProcess{t: t, id: 100 + id, address: Address{freePort(t), freePort(t)}})
 	}
-	waitFor(t, 30*time.Second, "node a starts dialing", func() bool { return routines() >= before+5 })
+	polltest.Until(t, "node a starts dialing", func() bool { return routines() >= before+5 })
 	for id := range 5 {
 		a.runCommand("forget %d", 100+id)
 	}
-	waitFor(t, 10*time.Second, "node a stops dialing", func() bool { return routines() <= before })
+	polltest.Until(t, "node a stops dialing", func() bool { return routines() <= before })
 }

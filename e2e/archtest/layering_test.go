@@ -17,8 +17,10 @@ var layers = map[string][]string{
 	"protocol": nil,
 }
 
-// sharedTestHelper may be imported by tests in any layer.
-const sharedTestHelper = "storage/storagetest/cputime"
+// sharedTestHelpers may be imported by tests in any layer.
+var sharedTestHelpers = []string{
+	"storage/storagetest/cputime", "storage/storagetest/longtest", "storage/storagetest/polltest",
+}
 
 func TestLayeringOfTopLevelDirectories(t *testing.T) {
 	for _, f := range allFiles(t) {
@@ -29,7 +31,7 @@ func TestLayeringOfTopLevelDirectories(t *testing.T) {
 			continue
 		}
 		for _, dir := range f.moduleImports() {
-			if within(dir, layer) || within(dir, allowed...) || f.isTest && dir == sharedTestHelper {
+			if within(dir, layer) || within(dir, allowed...) || f.isTest && within(dir, sharedTestHelpers...) {
 				continue
 			}
 			t.Errorf("%s imports %s, but %s may only import %v", f.path, dir, layer, allowed)

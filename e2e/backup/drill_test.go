@@ -15,6 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Each worker consumes its own topic of transfer orders. For each order, it writes a debit and a
@@ -124,7 +126,7 @@ func runDrill(t *testing.T, bucket string, count int, options ...troupetest.Opti
 	points, acknowledged := make([]backup.PointInfo, count), make([]int64, count)
 	for i := range points {
 		next := commits.Load() + 10
-		source.await("more transfers", func() bool {
+		polltest.Until(source.t, "more transfers", func() bool {
 			return commits.Load() >= next || finished.Load() == int64(len(workers))
 		})
 		if i%5 == 4 {
@@ -149,7 +151,9 @@ func runDrill(t *testing.T, bucket string, count int, options ...troupetest.Opti
 				if c.committed(name, name) < ordersPerWorker {
 					c.check(runWorker(c.ctx, c.Addresses(), name, ordersPerWorker/2, new(atomic.Int64)))
 				}
-				c.await("the final offset", func() bool { return c.committed(name, name) == ordersPerWorker })
+				polltest.Until(c.t, "the final offset", func() bool {
+					return c.committed(name, name) == ordersPerWorker
+				})
 			}
 			c.auditLedger()
 		})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const timeout = 3 * time.Minute
@@ -45,23 +46,12 @@ func (c *testCluster) check(errs ...error) {
 	}
 }
 
-func (c *testCluster) await(description string, ok func() bool) {
-	c.t.Helper()
-	for !ok() {
-		select {
-		case <-c.ctx.Done():
-			c.t.Fatalf("timed out waiting for %s", description)
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
-}
-
 func (c *testCluster) service() backup.Service { return c.Broker(c.via).Node().Backups() }
 
 // createPoint retries, because a cut fails during elections and on an overloaded machine.
 func (c *testCluster) createPoint() (p backup.PointInfo) {
 	c.t.Helper()
-	c.await("a restore point", func() bool {
+	polltest.Until(c.t, "a restore point", func() bool {
 		report, err := c.service().Create(c.ctx, backup.CreateRequest{}, new(backup.Tracker))
 		if p = report.Point; err != nil {
 			c.t.Log(err)
@@ -109,7 +99,7 @@ func (c *testCluster) read(topic string) (records []*kgo.Record) {
 	client := c.Client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	defer client.PurgeTopicsFromClient(topic)
 	remaining := make(map[int32]int64)
-	c.await("the end offsets", func() bool {
+	polltest.Until(c.t, "the end offsets", func() bool {
 		ends, err := kadm.NewClient(client).ListEndOffsets(c.ctx, topic)
 		ends.Each(func(o kadm.ListedOffset) {
 			if o.Offset > 0 {

@@ -23,6 +23,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestRestoreDeletedTopicWhileServing(t *testing.T) {
@@ -43,7 +45,7 @@ func TestRestoreDeletedTopicWhileServing(t *testing.T) {
 
 	result, producer := make(chan error, 1), c.Client()
 	go func() { result <- c.restore(orders, "") }()
-	c.await("the restore", func() bool {
+	polltest.Until(c.t, "the restore", func() bool {
 		c.check(producer.ProduceSync(c.ctx, &kgo.Record{Topic: "other"}).FirstErr())
 		return len(result) > 0
 	})
@@ -74,7 +76,7 @@ func TestRestoreClusterOntoMoreNodes(t *testing.T) {
 	c.produce("table", 30)
 	c.createPoint()
 	c.produce("table", 10)
-	c.await("compaction", func() bool { return c.view("table").Source().Cleaned.Upto == 40 })
+	polltest.Until(c.t, "compaction", func() bool { return c.view("table").Source().Cleaned.Upto == 40 })
 	c.produce("empty", 5)
 	_, err := c.admin.DeleteRecords(c.ctx, offsetOf("empty", 5))
 	c.check(err)
@@ -156,7 +158,7 @@ func TestRestoreTieredTopicAdoptsSegments(t *testing.T) {
 	c := start(t, bucket, 1, troupetest.Setting("remote.log.manager.task.interval.ms", "50"))
 	c.createTopic("history", "remote.storage.enable", "true", "local.retention.ms", "1", "segment.ms", "1")
 	c.produce("history", 30)
-	c.await("tiering", func() bool { return c.view("history").LocalStart() == 30 })
+	polltest.Until(c.t, "tiering", func() bool { return c.view("history").LocalStart() == 30 })
 	c.submit(metadata.Command{AlterConfigs: &metadata.AlterConfigs{
 		Topic: &c.Broker(1).Node().Image().Topics["history"].ID, Replace: true,
 		Set: map[string]*string{"remote.storage.enable": new("true"), "remote.log.copy.disable": new("true")},
@@ -222,18 +224,18 @@ func TestContinuousBackupSurvivesOutageAndFailover(t *testing.T) {
 	blocker := filepath.Join(dir, "holds") // A file in place of this directory fails every backup.
 	c.check(os.WriteFile(blocker, nil, 0o600))
 	enable("true")
-	c.await("the failure to be reported", isFailing)
+	polltest.Until(c.t, "the failure to be reported", isFailing)
 	c.produce("t", 5)
 	c.check(os.Remove(blocker))
-	c.await("recovery", func() bool { return !isFailing() })
+	polltest.Until(c.t, "recovery", func() bool { return !isFailing() })
 
 	leader := -1
-	c.await("a metadata leader", func() bool { leader = int(status().MetaLeader); return leader > 0 })
+	polltest.Until(c.t, "a metadata leader", func() bool { leader = int(status().MetaLeader); return leader > 0 })
 	c.Kill(leader)
 	c.via = leader%3 + 1
 	c.produce("t", 5)
 	produced := c.Now().UnixMilli()
-	c.await("all earlier points to expire", func() bool {
+	polltest.Until(c.t, "all earlier points to expire", func() bool {
 		points, err := c.service().List(c.ctx)
 		return err == nil && len(points) > 0 && points[0].Time > produced
 	})
@@ -251,7 +253,7 @@ func TestReplacedBucketReceivesNoUploads(t *testing.T) {
 	c.check(os.Rename(objects, objects+".unmounted"))
 	c.produce("t", 5)
 	for range 2 {
-		c.await("both uploads to be rejected", func() bool {
+		polltest.Until(c.t, "both uploads to be rejected", func() bool {
 			_, err := c.service().Create(c.ctx, backup.CreateRequest{}, new(backup.Tracker))
 			if err == nil || len(c.view("t").Remote()) > 0 {
 				t.Fatal("an upload to the empty bucket succeeded")
@@ -264,7 +266,7 @@ func TestReplacedBucketReceivesNoUploads(t *testing.T) {
 	}
 	want := c.read("t")
 	c.check(os.RemoveAll(objects), os.Rename(objects+".unmounted", objects))
-	c.await("tiering", func() bool { return c.view("t").LocalStart() == 5 })
+	polltest.Until(c.t, "tiering", func() bool { return c.view("t").LocalStart() == 5 })
 	c.check(c.restore(backup.Selector{Point: c.createPoint().ID, Topic: "t"}, "copy"))
 	c.wantRecords("copy", want)
 }

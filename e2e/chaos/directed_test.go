@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/hosts"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // An isolated leader must not acknowledge writes while the majority continues. Without any quorum,
@@ -51,7 +52,7 @@ func TestNoAcksWithoutQuorum(t *testing.T) {
 // waitForNewLeader waits until a node other than old reports itself as leader of partition 0.
 func (r *Run) waitForNewLeader(topic string, old int) {
 	r.t.Helper()
-	cluster.Eventually(r.t, recoveryTimeout,
+	polltest.Eventually(r.t, recoveryTimeout,
 		fmt.Sprintf("wait for leadership of %s/0 to move from node %d", topic, old), func(ctx context.Context) error {
 			for _, n := range r.Cluster.Nodes {
 				if int(n.ID) == old {
@@ -91,7 +92,7 @@ func TestPowerLossWithoutSyncLosesData(t *testing.T) {
 	for _, n := range r.Cluster.Nodes {
 		n.ExpectCrash() // a node may exit when it detects the data loss
 	}
-	cluster.Eventually(t, recoveryTimeout, "wait for evidence of data loss", func(ctx context.Context) error {
+	polltest.Eventually(t, recoveryTimeout, "wait for evidence of data loss", func(ctx context.Context) error {
 		// Nodes that are waiting to rejoin do not respond.
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()

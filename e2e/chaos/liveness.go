@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const (
@@ -39,10 +40,10 @@ func (r *Run) runPersistentFault(f *Fault) {
 	start := time.Now()
 	r.must(fmt.Sprintf("write during %s", f), r.awaitWrites(witness, topic, f.Duration))
 	r.t.Logf("  all writes succeeded %s after the fault began", time.Since(start).Round(10*time.Millisecond))
-	cluster.Eventually(r.t, recoveryTimeout, "the status reflects the fault", func(ctx context.Context) error {
+	polltest.Eventually(r.t, recoveryTimeout, "the status reflects the fault", func(ctx context.Context) error {
 		return r.checkStatus(ctx, f, witness, topic)
 	})
-	cluster.Consistently(r.t, livenessHold, "the faulty node stays out of the ISR", func(context.Context) error {
+	polltest.Consistently(r.t, livenessHold, "the faulty node stays out of the ISR", func(context.Context) error {
 		return checkEvicted(f, witness, topic)
 	})
 	r.endQuorumLosses()

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // stabilizeTimeout limits the time for an operation to complete on two loaded CPUs.
@@ -132,7 +133,7 @@ func (r *Run) join(number int) {
 // decommission drains and removes a node, and waits for its process to exit.
 func (r *Run) decommission(number int) {
 	r.t.Helper()
-	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
+	polltest.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
 		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number),
 			"--yes")
 		return err
@@ -144,7 +145,7 @@ func (r *Run) decommission(number int) {
 
 func (r *Run) waitUntilSafeToStop(number int) {
 	r.t.Helper()
-	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("node %d can be stopped", number),
+	polltest.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("node %d can be stopped", number),
 		func(ctx context.Context) error {
 			_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "can-restart", fmt.Sprint(number))
 			return err
@@ -167,7 +168,7 @@ func (r *Run) runningNodeExcept(exclude int) *cluster.Node {
 // election.
 func (r *Run) runClusterCommand(args ...string) {
 	r.t.Helper()
-	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprint(args), func(ctx context.Context) error {
+	polltest.Eventually(r.t, stabilizeTimeout, fmt.Sprint(args), func(ctx context.Context) error {
 		_, err := r.runningNodeExcept(0).RunAdminCommand(ctx, append([]string{"cluster"}, args...)...)
 		return err
 	})
@@ -181,7 +182,7 @@ func (r *Run) reassign(topic string, op opsplan.Operation) {
 		to[i] = int32(n)
 	}
 	req.Assign(topic, op.Partition, to)
-	cluster.Eventually(r.t, stabilizeTimeout, op.String(), func(ctx context.Context) error {
+	polltest.Eventually(r.t, stabilizeTimeout, op.String(), func(ctx context.Context) error {
 		resp, err := r.Cluster.Admin().AlterPartitionAssignments(ctx, req)
 		return errors.Join(err, resp.Error())
 	})
@@ -219,7 +220,7 @@ func (r *Run) waitUntilBalanced() {
 
 func (r *Run) waitForHealth(description string, ok func(health.Cluster) error) {
 	r.t.Helper()
-	cluster.Eventually(r.t, stabilizeTimeout, description, func(ctx context.Context) error {
+	polltest.Eventually(r.t, stabilizeTimeout, description, func(ctx context.Context) error {
 		h, err := r.runningNodeExcept(0).Health(ctx)
 		if err != nil {
 			return err

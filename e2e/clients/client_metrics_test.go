@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const kafkaClientMetrics = "org.apache.kafka.tools.ClientMetricsCommand"
@@ -44,7 +45,7 @@ func TestClientMetrics(t *testing.T) {
 
 	c.CreateTopic("sold", 1, 1)
 	j.produceRecords(t, "sold", 10)
-	cluster.Eventually(t, 30*time.Second, "the producer's metrics arrive", func(context.Context) error {
+	polltest.Eventually(t, 30*time.Second, "the producer's metrics arrive", func(context.Context) error {
 		for _, metric := range receiver.ClientMetrics() {
 			if strings.HasPrefix(metric.Name, "org.apache.kafka.producer.") &&
 				metric.Resource["client_id"] == "console-producer" &&

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // connectWorkerConfig is the worker configuration without the bootstrap and listener addresses.
@@ -46,7 +47,7 @@ func testConnect(t *testing.T, c *cluster.Cluster) {
 			t.Fatal(err)
 		}
 		m := startClient(t, j.javaCommand(classes, "org.apache.kafka.connect.cli.ConnectDistributed", settings))
-		cluster.Eventually(t, 3*waitTimeout, "the worker accepts the connector", func(ctx context.Context) error {
+		polltest.Eventually(t, 3*waitTimeout, "the worker accepts the connector", func(ctx context.Context) error {
 			if m.hasExited() {
 				t.Fatalf("worker exited: %s", m)
 			}

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startSecureDev runs `troupe dev --secure` in dir until the test ends and returns the path of its
@@ -53,7 +54,7 @@ func startSecureDev(t *testing.T, dir string) (log string) {
 func waitForLine(t *testing.T, log, pattern string) (found []string) {
 	t.Helper()
 	line := regexp.MustCompile(`(?m)^ *` + pattern + `\n`)
-	cluster.Eventually(t, commandTimeout, pattern, func(context.Context) error {
+	polltest.Eventually(t, commandTimeout, pattern, func(context.Context) error {
 		output, err := os.ReadFile(log)
 		if found = line.FindStringSubmatch(string(output)); found == nil {
 			return errors.Join(errors.New("no matching line in output"), err)

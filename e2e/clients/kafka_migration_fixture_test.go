@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const migrationPassword = "correct-horse-battery"
@@ -118,7 +119,7 @@ func (m *kafkaMigration) check(err error) {
 
 func (m *kafkaMigration) eventually(description string, check func(context.Context) error) {
 	m.Helper()
-	cluster.Eventually(m.T, 6*waitTimeout, description, check)
+	polltest.Eventually(m.T, 6*waitTimeout, description, check)
 }
 
 // appClient returns a Kafka client of the user app.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // testJavaMigration migrates groups from the classic to the consumer protocol and back (KIP-848)
@@ -62,7 +63,7 @@ func (g *migratingGroup) run(t *testing.T) {
 		g.waitStable(t, step.kind)
 	}
 	written := end()
-	cluster.Eventually(t, waitTimeout, fmt.Sprintf("%d records", written), func(context.Context) error {
+	polltest.Eventually(t, waitTimeout, fmt.Sprintf("%d records", written), func(context.Context) error {
 		if read := len(g.deliveryCounts()); read < written {
 			return fmt.Errorf("consumed %d records", read)
 		}
@@ -95,7 +96,7 @@ func (g *migratingGroup) startMember(t *testing.T, i int, protocol string) {
 func (g *migratingGroup) waitStable(t *testing.T, kind string) {
 	t.Helper()
 	var before [len(g.members)]int
-	cluster.Eventually(t, waitTimeout, "a stable group of type "+kind, func(ctx context.Context) error {
+	polltest.Eventually(t, waitTimeout, "a stable group of type "+kind, func(ctx context.Context) error {
 		g.requireRunning(t)
 		groups, err := g.Admin().ListGroupsByType(ctx, []string{kind})
 		if state := groups[g.group].State; err != nil || state != "Stable" {
@@ -108,7 +109,7 @@ func (g *migratingGroup) waitStable(t *testing.T, kind string) {
 		}
 		return nil
 	})
-	cluster.Eventually(t, waitTimeout, "both members to read", func(context.Context) error {
+	polltest.Eventually(t, waitTimeout, "both members to read", func(context.Context) error {
 		g.requireRunning(t)
 		for i, m := range g.members {
 			if len(m.records()) == before[i] {

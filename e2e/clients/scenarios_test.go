@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // scenarioCluster wraps an in-process cluster that is replaced for each scenario.
@@ -137,7 +137,7 @@ func testGroupCoordinatorCrash(t *testing.T, c *troupetest.Cluster, cl client) {
 	killed := c.CoordinatorOf("g")
 	c.Kill(killed)
 	mustRun(t, cl.produce(scenarioTopic, "none"), formatProducerInput(sent[recordsPerCodec:]))
-	cluster.Eventually(t, waitTimeout, "the remaining records are consumed", func(context.Context) error {
+	polltest.Eventually(t, waitTimeout, "the remaining records are consumed", func(context.Context) error {
 		read := map[string]bool{} // uncommitted records may be redelivered
 		for _, r := range m.records() {
 			read[r.key+r.value] = true

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // testStreamsProtocol runs a word count with broker-side task assignment (KIP-1071) while instances
@@ -118,7 +119,7 @@ func scaleOutStreams(t *testing.T, c *cluster.Cluster, name, warmups string) (mo
 func waitStreamsBalanced(t *testing.T, c *cluster.Cluster, app string, instances int) {
 	t.Helper()
 	client := c.Client()
-	cluster.Eventually(t, 3*waitTimeout, app, func(ctx context.Context) error {
+	polltest.Eventually(t, 3*waitTimeout, app, func(ctx context.Context) error {
 		r := kmsg.NewPtrStreamsGroupDescribeRequest()
 		r.Groups = []string{app}
 		coordinator := kadm.NewClient(client).FindGroupCoordinators(ctx, app)[app]

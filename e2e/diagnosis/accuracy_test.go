@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestDiagnosisAccuracy(t *testing.T) {
@@ -69,7 +70,7 @@ func (w workload) setMinISR(topic, value string) {
 func (w workload) addReadReplicas(topic string) {
 	w.c.CreateTopicAt(topic, []int32{3})
 	w.must(w.c.Node(1).RunAdminCommand(w.t.Context(), "topic", "alter", topic, "--read-replicas", "2"))
-	cluster.Eventually(w.t, time.Minute, "the read replicas are added", func(ctx context.Context) error {
+	polltest.Eventually(w.t, time.Minute, "the read replicas are added", func(ctx context.Context) error {
 		h, err := w.c.Node(1).Health(ctx)
 		if h.Partitions.Readers != 2 || h.Partitions.Moving > 0 {
 			return fmt.Errorf("%+v (%v)", h.Partitions, err)
@@ -135,7 +136,7 @@ func (w workload) measureClientFaults(s *score) {
 }
 
 func (w workload) measureNodeFailures(s *score) {
-	cluster.Eventually(w.t, time.Minute, "the transaction is old enough for status", func(ctx context.Context) error {
+	polltest.Eventually(w.t, time.Minute, "the transaction is old enough for status", func(ctx context.Context) error {
 		h, err := w.c.Node(1).Health(ctx)
 		if !slices.ContainsFunc(h.Problems, func(p health.Problem) bool { return p.Partition == "blocked-0" }) {
 			return fmt.Errorf("%+v (%v)", h.Problems, err)

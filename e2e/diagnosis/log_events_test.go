@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestLogRecordsStartupAndAdministrativeChanges(t *testing.T) {
@@ -74,7 +75,7 @@ func TestLogRecordsStartupAndAdministrativeChanges(t *testing.T) {
 	for _, pattern := range append(want, `node.starting.*"version".*secret.key=\[redacted`, "node.ready",
 		`node.started.*"cluster_id":"[^"].*"elapsed":"[\d.]+m?s"`, "WARN.*node.unclean_shutdown",
 		`group.rebalanced.*billing.*"members":1`, `"principal".*node=1.*admin.maintenance`) {
-		cluster.Eventually(t, 20*time.Second, "event is logged", func(context.Context) error {
+		polltest.Eventually(t, 20*time.Second, "event is logged", func(context.Context) error {
 			if !n.LogMatches(regexp.MustCompile(pattern)) {
 				return fmt.Errorf("no line matches %s", pattern)
 			}

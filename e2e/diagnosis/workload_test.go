@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // workload runs clients until t ends. They use franz-go's defaults, including a commit every 5 s.
@@ -69,7 +70,7 @@ func (w workload) consume(group, topic string, rate int, options ...kgo.Opt) {
 }
 
 func (w workload) awaitStable(groups ...string) {
-	cluster.Eventually(w.t, time.Minute, "groups are stable", func(ctx context.Context) error {
+	polltest.Eventually(w.t, time.Minute, "groups are stable", func(ctx context.Context) error {
 		stable, err := w.c.Admin().ListGroups(ctx, "Stable")
 		for _, group := range groups {
 			if _, ok := stable[group]; !ok {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const topic, group, partitions = "work", "workers", 6
@@ -110,22 +111,6 @@ func produce(t *testing.T, client *kgo.Client, from, to int) {
 // waitTimeout allows for a heavily loaded machine.
 const waitTimeout = time.Minute
 
-// await polls condition and fails the test after waitTimeout.
-func await(t *testing.T, description string, condition func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
-	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !condition() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("timed out waiting for: %s", description)
-		}
-	}
-}
-
 // awaitBalanced waits until the group is stable with the given member count and an even assignment.
 func awaitBalanced(t *testing.T, admin *kadm.Client, members int) {
 	t.Helper()
@@ -135,7 +120,7 @@ func awaitBalanced(t *testing.T, admin *kadm.Client, members int) {
 			t.Logf("the group is %+v", g)
 		}
 	}()
-	await(t, fmt.Sprintf("%d members have balanced assignments", members), func() bool {
+	polltest.Until(t, fmt.Sprintf("%d members have balanced assignments", members), func() bool {
 		all, err := admin.DescribeConsumerGroups(context.Background(), group)
 		g = all[group]
 		if err != nil || g.Err != nil || g.State != "Stable" || len(g.Members) != members {
@@ -169,13 +154,13 @@ func TestConsumerProtocol(t *testing.T) {
 	killed := c.CoordinatorOf(group)
 	c.Kill(killed)
 	produce(t, producer, 600, 900)
-	await(t, "all records are consumed", func() bool { return read.len() == 900 })
+	polltest.Until(t, "all records are consumed", func() bool { return read.len() == 900 })
 	c.Restart(killed)
 
 	third.leave()
 	awaitBalanced(t, admin, 2)
 	produce(t, producer, 900, 1200)
-	await(t, "all records are consumed", func() bool { return read.len() == 1200 })
+	polltest.Until(t, "all records are consumed", func() bool { return read.len() == 1200 })
 	first.leave()
 	second.leave()
 
@@ -195,7 +180,7 @@ func TestGroupProtocolUpgradeAndDowngrade(t *testing.T) {
 		t.Helper()
 		produce(t, producer, all, all+300)
 		all += 300
-		await(t, "all records are consumed", func() bool { return read.len() == all })
+		polltest.Until(t, "all records are consumed", func() bool { return read.len() == all })
 	}
 	old := []*member{startMember(t, c, read), startMember(t, c, read)}
 	more()
@@ -214,7 +199,7 @@ func TestGroupProtocolUpgradeAndDowngrade(t *testing.T) {
 		m.leave()
 	}
 	more()
-	await(t, "the group is classic again, with one member that owns all partitions", func() bool {
+	polltest.Until(t, "the group is classic again, with one member that owns all partitions", func() bool {
 		all, err := admin.DescribeGroups(context.Background(), group)
 		g := all[group]
 		return err == nil && g.Err == nil && g.State == "Stable" && len(g.Members) == 1 &&
@@ -292,7 +277,9 @@ func TestFencedMemberCannotCommit(t *testing.T) {
 	c := startCluster(t)
 	produce(t, c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner())), 0, 60)
 	client := c.Client()
-	await(t, "the coordinator is available", func() bool { return sendHeartbeat(t, client, "stuck", 0).ErrorCode == 0 })
+	polltest.Until(t, "the coordinator is available", func() bool {
+		return sendHeartbeat(t, client, "stuck", 0).ErrorCode == 0
+	})
 	epoch := sendHeartbeat(t, client, "stuck", 0).MemberEpoch
 	if epoch < 2 {
 		t.Errorf("got first member epoch %d, want at least 2", epoch)
@@ -302,14 +289,14 @@ func TestFencedMemberCannotCommit(t *testing.T) {
 	}
 	read := &readCounts{records: make(map[string]int)}
 	other := startConsumerMember(t, c, read)
-	await(t, "the stuck member is removed", func() bool {
+	polltest.Until(t, "the stuck member is removed", func() bool {
 		return kerr.ErrorForCode(sendHeartbeat(t, client, "stuck", epoch).ErrorCode) == kerr.UnknownMemberID
 	})
 	if err := commitOffset(t, client, "stuck", epoch); err != kerr.UnknownMemberID {
 		t.Errorf("commit by a removed member: got %v, want UNKNOWN_MEMBER_ID", err)
 	}
 	awaitBalanced(t, kadm.NewClient(client), 1)
-	await(t, "all records are consumed", func() bool { return read.len() >= 59 })
+	polltest.Until(t, "all records are consumed", func() bool { return read.len() >= 59 })
 	other.leave()
 }
 
@@ -317,7 +304,9 @@ func TestFencedMemberCannotCommit(t *testing.T) {
 func TestGroupConfigOverridesHeartbeatInterval(t *testing.T) {
 	c := startCluster(t)
 	client := c.Client()
-	await(t, "the coordinator is available", func() bool { return sendHeartbeat(t, client, "m", 0).ErrorCode == 0 })
+	polltest.Until(t, "the coordinator is available", func() bool {
+		return sendHeartbeat(t, client, "m", 0).ErrorCode == 0
+	})
 	alter := func(value string) error {
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		one, config :=
@@ -338,7 +327,7 @@ func TestGroupConfigOverridesHeartbeatInterval(t *testing.T) {
 	if err := alter("7000"); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the member receives the new interval", func() bool {
+	polltest.Until(t, "the member receives the new interval", func() bool {
 		return sendHeartbeat(t, client, "m", 0).HeartbeatIntervalMillis == 7000
 	})
 	r := kmsg.NewPtrDescribeConfigsRequest()
@@ -351,7 +340,7 @@ func TestGroupConfigOverridesHeartbeatInterval(t *testing.T) {
 			listed++
 		}
 	}
-	await(t, "DescribeConfigs reports the override", func() bool { // the broker may lag behind the coordinator
+	polltest.Until(t, "DescribeConfigs reports the override", func() bool { // the broker may lag behind the coordinator
 		got, err := r.RequestWith(context.Background(), client)
 		if err != nil || len(got.Resources[0].Configs) != listed {
 			t.Fatal(err, got)

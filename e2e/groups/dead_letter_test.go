@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const deadLetterTopic = "dlq.jobs"
@@ -22,7 +23,7 @@ func rejectOrRelease(t *testing.T, c *troupetest.Cluster, records int) {
 	t.Helper()
 	member := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group))
 	counts := make(map[string]int32)
-	await(t, "all records to be rejected or released twice", func() bool {
+	polltest.Until(t, "all records to be rejected or released twice", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
@@ -51,7 +52,7 @@ func readDeadLetters(t *testing.T, c *troupetest.Cluster, want int, forbidDuplic
 	t.Helper()
 	got := make(map[string]*kgo.Record)
 	reader := c.Client(kgo.ConsumeTopics(deadLetterTopic))
-	await(t, fmt.Sprint(want, " dead-letter records"), func() bool {
+	polltest.Until(t, fmt.Sprint(want, " dead-letter records"), func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
@@ -143,7 +144,7 @@ func TestDeadLettersSurviveFailover(t *testing.T) {
 			_ = member.FlushAcks(ctx) // Records with failed acknowledgements are redelivered.
 		}
 	}()
-	await(t, "a quarter of the records to be acknowledged", func() bool { return seen.Load() >= records/4 })
+	polltest.Until(t, "a quarter of the records to be acknowledged", func() bool { return seen.Load() >= records/4 })
 	c.Kill(1)
 	got := readDeadLetters(t, c, len(rejected), false)
 	cancel()

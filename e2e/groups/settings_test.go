@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestSettingsAffectHeartbeats(t *testing.T) {
@@ -34,7 +34,7 @@ func TestSettingsAffectHeartbeats(t *testing.T) {
 		t.Fatal(err)
 	}
 	share := &kmsg.ShareGroupHeartbeatRequest{GroupID: "share", MemberID: member, SubscribedTopicNames: []string{"t"}}
-	cluster.Eventually(t, time.Minute, "the configured heartbeat interval", func(ctx context.Context) error {
+	polltest.Eventually(t, time.Minute, "the configured heartbeat interval", func(ctx context.Context) error {
 		r, err := share.RequestWith(ctx, client)
 		if err != nil {
 			return err

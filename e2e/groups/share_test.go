@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startShareCluster starts a cluster whose share group begins at the earliest offset. configs holds
@@ -135,10 +136,10 @@ func TestShareGroupRedeliversUntilAccepted(t *testing.T) {
 	}
 	produce(0, records/2)
 	stops := []func(){j.startMember(c), j.startMember(c), j.startMember(c)}
-	await(t, "the first half to be accepted", func() bool { return j.len() == records/2 })
+	polltest.Until(t, "the first half to be accepted", func() bool { return j.len() == records/2 })
 	c.Kill(1)
 	produce(records/2, records)
-	await(t, "all to be accepted", func() bool { return j.len() == records })
+	polltest.Until(t, "all to be accepted", func() bool { return j.len() == records })
 	for _, stop := range stops {
 		stop()
 	}
@@ -172,7 +173,7 @@ func TestShareGroupReadCommitted(t *testing.T) {
 	}
 	got := make(map[string]int)
 	member := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group))
-	await(t, "30 records to be shared", func() bool {
+	polltest.Until(t, "30 records to be shared", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		member.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got[string(r.Value)]++ })
@@ -196,7 +197,7 @@ func TestShareGroupDelayedDelivery(t *testing.T) {
 	}
 	consumeBoth := func(description string, client *kgo.Client) {
 		remaining := map[string]bool{"later": true, "now": true}
-		await(t, description, func() bool {
+		polltest.Until(t, description, func() bool {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
 			client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
@@ -218,7 +219,7 @@ func TestShareFetchRejectsUnknownGroup(t *testing.T) {
 	client := c.Client(kgo.DefaultProduceTopic(topic))
 	joins := kmsg.NewPtrShareGroupHeartbeatRequest()
 	joins.GroupID, joins.MemberID, joins.SubscribedTopicNames = group, "a", []string{topic}
-	await(t, "a member of another group to join", func() bool {
+	polltest.Until(t, "a member of another group to join", func() bool {
 		got, err := joins.RequestWith(context.Background(), client)
 		return err == nil && got.ErrorCode == 0
 	})
@@ -231,7 +232,7 @@ func TestShareFetchRejectsUnknownGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range topics[topic].Partitions {
-		await(t, "the leader to reject the unknown group", func() bool {
+		polltest.Until(t, "the leader to reject the unknown group", func() bool {
 			got := fetchShared(t, client, "invented", topics[topic].ID, p)
 			if got != nil && len(got.AcquiredRecords) > 0 {
 				t.Fatalf("member of an unknown group acquired %+v", got.AcquiredRecords)
@@ -284,7 +285,7 @@ func TestShareGroupConsumesAddedPartitionsFromStart(t *testing.T) {
 	join := kmsg.NewPtrShareGroupHeartbeatRequest()
 	join.GroupID, join.MemberID, join.SubscribedTopicNames = group, "a", []string{topic}
 	awaitAssignment := func(n int) {
-		await(t, "the assignment", func() bool {
+		polltest.Until(t, "the assignment", func() bool {
 			got, err := join.RequestWith(t.Context(), client)
 			return err == nil && got.Assignment != nil && len(got.Assignment.TopicPartitions) == 1 &&
 				len(got.Assignment.TopicPartitions[0].Partitions) == n
@@ -297,7 +298,7 @@ func TestShareGroupConsumesAddedPartitionsFromStart(t *testing.T) {
 	awaitAssignment(partitions)
 	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for p := range int32(partitions) {
-		await(t, "a record to be produced", func() bool {
+		polltest.Until(t, "a record to be produced", func() bool {
 			producer.ForceMetadataRefresh()
 			return producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: p}).FirstErr() == nil
 		})
@@ -305,14 +306,15 @@ func TestShareGroupConsumesAddedPartitionsFromStart(t *testing.T) {
 	awaitOffsets := func(partition int32, start, lag int64) {
 		r := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 		r.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
-		await(t, fmt.Sprintf("start offset %d and lag %d in partition %d", start, lag, partition), func() bool {
-			got, err := r.RequestWith(t.Context(), client)
-			if err != nil || len(got.Groups) != 1 || len(got.Groups[0].Topics) != 1 {
-				return false
-			}
-			p := got.Groups[0].Topics[0].Partitions[partition]
-			return p.StartOffset == start && p.Lag == lag
-		})
+		polltest.Until(t, fmt.Sprintf("start offset %d and lag %d in partition %d", start, lag, partition),
+			func() bool {
+				got, err := r.RequestWith(t.Context(), client)
+				if err != nil || len(got.Groups) != 1 || len(got.Groups[0].Topics) != 1 {
+					return false
+				}
+				p := got.Groups[0].Topics[0].Partitions[partition]
+				return p.StartOffset == start && p.Lag == lag
+			})
 	}
 	awaitOffsets(1, 0, 1) // reported before the first fetch
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // streamsMember simulates a Kafka Streams member that accepts every assignment.
@@ -93,14 +94,14 @@ func TestStreamsProtocol(t *testing.T) {
 		troupetest.Setting("group.streams.assignment.interval.ms", "0"))
 	client := c.Client()
 	one, two := &streamsMember{group: "counting", id: "one"}, &streamsMember{group: "counting", id: "two"}
-	await(t, "the first member has all tasks", func() bool {
+	polltest.Until(t, "the first member has all tasks", func() bool {
 		return one.heartbeat(t, client) && one.taskCount() == 2*partitions
 	})
 	shared := func() bool {
 		return one.heartbeat(t, client) && two.heartbeat(t, client) && one.taskCount() == partitions &&
 			two.taskCount() == partitions
 	}
-	await(t, "two members share the tasks", shared)
+	polltest.Until(t, "two members share the tasks", shared)
 	all, err := kadm.NewClient(client).ListTopics(context.Background(),
 		"counting-words-repartition", "counting-count-changelog")
 	if err != nil || len(all["counting-words-repartition"].Partitions) != partitions ||
@@ -123,7 +124,7 @@ func TestStreamsProtocol(t *testing.T) {
 	killed := one.coordinator
 	c.Kill(killed)
 	epoch := one.epoch
-	await(t, "the new coordinator serves both members", shared)
+	polltest.Until(t, "the new coordinator serves both members", shared)
 	if one.epoch != epoch {
 		t.Errorf("the epoch was %d, and is %d after the coordinator was killed", epoch, one.epoch)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/javatools"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // secondTopic lets the members of a group subscribe to different topics, which makes their
@@ -114,7 +115,7 @@ func pollToEnd(t *testing.T, c *kgo.Client, group, from string) {
 	if from == topic {
 		remaining = records*partitions - deleted
 	}
-	await(t, group+" to have read all of "+from, func() bool {
+	polltest.Until(t, group+" to have read all of "+from, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
@@ -130,7 +131,7 @@ func pollToEnd(t *testing.T, c *kgo.Client, group, from string) {
 func (s *toolFixture) startStreamsApp(t *testing.T, group string) (stop func()) {
 	t.Helper()
 	w, client := &streamsMember{group: group, id: "one"}, s.client(kgo.ClientID("streams"))
-	await(t, "the application to have its tasks", func() bool {
+	polltest.Until(t, "the application to have its tasks", func() bool {
 		return w.heartbeat(t, client) && w.taskCount() == 2*partitions
 	})
 	w.heartbeat(t, client) // Acknowledge the assignment.

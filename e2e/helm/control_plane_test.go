@@ -22,6 +22,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const (
@@ -102,7 +103,7 @@ func (c *controlPlane) check(err error) {
 func (c *controlPlane) eventually(description string, check func() error) {
 	c.t.Helper()
 	tick := time.Tick(time.Second)
-	cluster.Eventually(c.t, timeout, description, func(context.Context) error {
+	polltest.Eventually(c.t, timeout, description, func(context.Context) error {
 		err := check()
 		if err != nil {
 			<-tick

@@ -14,10 +14,10 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/migration"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // name is the name of each cluster's mirror.
@@ -50,7 +50,7 @@ func errOf[T any](_ T, err error) error { return err }
 
 func (s *site) eventually(description string, check func() error) {
 	s.t.Helper()
-	cluster.Eventually(s.t, time.Minute, description, func(context.Context) error { return check() })
+	polltest.Eventually(s.t, time.Minute, description, func(context.Context) error { return check() })
 }
 
 func (s *site) mirrors() mirror.Admin { return s.Broker(1).Node().Mirrors() }

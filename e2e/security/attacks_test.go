@@ -19,6 +19,8 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // rawConn is a connection for requests that a normal client would not send.
@@ -198,7 +200,7 @@ func TestUnauthenticatedConnectionsDoNotBlockLogin(t *testing.T) {
 	for range 500 { // Send nearly 20 MiB against a 16 MiB budget.
 		_, _ = dial(t, addr).Write(partialFrame) // The connection may already have been evicted.
 	}
-	waitFor(t, "pre-authentication memory budget was not exhausted", func() bool {
+	polltest.Until(t, "pre-authentication memory budget is exhausted", func() bool {
 		return strings.Contains(c.Log(1), "other clients waited for memory")
 	})
 	if err := logIn(t, addr, alice); err != nil {

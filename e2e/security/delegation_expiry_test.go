@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // awaitConnection returns an authenticated connection to the first node, retrying as needed.
@@ -25,7 +26,7 @@ func (s tokenCluster) awaitConnection(auth sasl.Mechanism) *kgo.Broker {
 	}
 	s.Cleanup(client.Close)
 	node := client.SeedBrokers()[0]
-	s.waitFor("authentication did not succeed", func() bool { return s.isResponsive(node) })
+	polltest.Until(s, "authentication succeeds", func() bool { return s.isResponsive(node) })
 	return node
 }
 
@@ -46,7 +47,7 @@ func TestTokenExpiryClosesConnections(t *testing.T) {
 		if _, err := s.users["bob"].ExpireDelegationToken(ctx, token.HMAC, after); err != nil {
 			t.Fatal(err)
 		}
-		s.waitFor("connection remains usable after token expiry", func() bool { return !s.isResponsive(node) })
+		polltest.Until(t, "connection is closed after token expiry", func() bool { return !s.isResponsive(node) })
 	}
 }
 
@@ -71,7 +72,7 @@ func TestAdminCanForceTokenExpiry(t *testing.T) {
 	if _, err := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, forceExpire); err != nil {
 		t.Fatal(err)
 	}
-	s.waitFor("expired token still authenticates", func() bool {
+	polltest.Until(t, "expired token is rejected", func() bool {
 		return logIn(t, s.addrs[0], tokenAuth(token).AsSha256Mechanism()) != nil
 	})
 }
@@ -104,7 +105,7 @@ func TestDeletedUserCannotCreateToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	alter([]kadm.DeleteSCRAM{{User: "dave", Mechanism: kadm.ScramSha256}}, nil)
-	s.waitFor("deleted user can still authenticate", func() bool {
+	polltest.Until(t, "deleted user is rejected", func() bool {
 		return logIn(t, s.addrs[0], scram.Auth{User: "dave", Pass: "d"}.AsSha256Mechanism()) != nil
 	})
 	for i, node := range open {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func tokenAuth(d kadm.DelegationToken) scram.Auth {
@@ -50,16 +51,6 @@ func startTokenCluster(t *testing.T) tokenCluster {
 	return tokenCluster{t, at, super, all}
 }
 
-// waitFor polls ok while metadata propagates, and fails with the given message on timeout.
-func (s tokenCluster) waitFor(failure string, ok func() bool) {
-	s.Helper()
-	for deadline := time.Now().Add(waitTimeout); !ok(); <-time.After(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.Fatal(failure)
-		}
-	}
-}
-
 // A delegation token authenticates as its owner on every node until it expires (KIP-48).
 func TestDelegationTokens(t *testing.T) {
 	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
@@ -73,7 +64,7 @@ func TestDelegationTokens(t *testing.T) {
 	credentials := tokenAuth(token)
 	for _, by := range []sasl.Mechanism{credentials.AsSha256Mechanism(), credentials.AsSha512Mechanism()} {
 		for _, address := range s.addrs {
-			s.waitFor("token authentication did not succeed", func() bool { return logIn(t, address, by) == nil })
+			polltest.Until(t, "token authentication succeeds", func() bool { return logIn(t, address, by) == nil })
 		}
 		checkProduceConsume(t, s.addrs, kgo.SASL(by))
 	}
@@ -102,10 +93,10 @@ func TestDelegationTokens(t *testing.T) {
 	if _, err := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, 10*time.Millisecond); err != nil {
 		t.Error(err)
 	}
-	s.waitFor("expired token still authenticates", func() bool {
+	polltest.Until(t, "expired token is rejected", func() bool {
 		return logIn(t, s.addrs[0], credentials.AsSha256Mechanism()) != nil
 	})
-	s.waitFor("expired token was not removed", func() bool {
+	polltest.Until(t, "expired token is removed", func() bool {
 		all, err := s.users["alice"].DescribeDelegationTokens(ctx)
 		return err == nil && len(all) == 0
 	})
@@ -136,7 +127,7 @@ func TestDelegationTokenAuthorization(t *testing.T) {
 		t.Fatal(done, err)
 	}
 	var token kadm.DelegationToken
-	s.waitFor("carol cannot create a token despite the ACL", func() (ok bool) {
+	polltest.Until(t, "the ACL lets carol create a token", func() (ok bool) {
 		var err error
 		token, err = s.users["carol"].CreateDelegationToken(ctx, createReq)
 		return err == nil
@@ -145,7 +136,7 @@ func TestDelegationTokenAuthorization(t *testing.T) {
 		t.Errorf("%+v", token)
 	}
 	for user, want := range map[string]int{"alice": 1, "bob": 0, "carol": 1} {
-		s.waitFor(user+" sees an unexpected number of tokens", func() bool {
+		polltest.Until(t, user+" sees the expected number of tokens", func() bool {
 			all, err := s.users[user].DescribeDelegationTokens(ctx)
 			if err != nil {
 				t.Fatal(err)
@@ -158,7 +149,7 @@ func TestDelegationTokenAuthorization(t *testing.T) {
 		t.Errorf("bob's tokens: got %+v, %v, want none", all, err)
 	}
 	for _, user := range []string{"bob", "carol"} {
-		s.waitFor(user, func() bool {
+		polltest.Until(t, user, func() bool {
 			_, err := s.users[user].RenewDelegationToken(ctx, token.HMAC, time.Hour)
 			return errors.Is(err, kerr.DelegationTokenOwnerMismatch)
 		})

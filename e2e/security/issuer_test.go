@@ -3,7 +3,6 @@ package security
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Tokens signed with cached keys remain valid during issuer key rotation and outages. A new key is
@@ -35,11 +35,7 @@ func TestIssuerRotatesAndFails(t *testing.T) {
 	}
 	awaitLogin := func(auth sasl.Mechanism) {
 		t.Helper()
-		for deadline := time.Now().Add(waitTimeout); !authenticates(auth); <-time.After(50 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("published signing key was not fetched")
-			}
-		}
+		polltest.Until(t, "the published signing key is fetched", func() bool { return authenticates(auth) })
 	}
 	first := token()
 	awaitLogin(first)

@@ -13,13 +13,15 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // awaitProgress waits until more than 20 additional records have been written.
 func (w *writers) awaitProgress() {
 	w.t.Helper()
 	before := w.written.Load()
-	waitFor(w.t, "writers made no progress", func() bool { return w.written.Load() > before+20 })
+	polltest.Until(w.t, "writers make progress", func() bool { return w.written.Load() > before+20 })
 }
 
 // Rotating a SCRAM password and an OAuth signing key under load causes no client errors after
@@ -49,7 +51,7 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 	awaitLogin := func(m sasl.Mechanism) {
 		t.Helper()
 		for _, addr := range c.ListenerAddresses("SASL_PLAINTEXT") {
-			waitFor(t, "credentials were not accepted", func() bool { return logIn(t, addr, m) == nil })
+			polltest.Until(t, "credentials are accepted", func() bool { return logIn(t, addr, m) == nil })
 		}
 	}
 	old, next := scram.Auth{User: "alice", Pass: "old"}.AsSha256Mechanism(),

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,6 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // writers runs two continuous producers: one reauthenticates on persistent connections, and the
@@ -62,15 +63,6 @@ func (w *writers) start() (stop func()) {
 		}
 	})
 	return func() { cancel(); all.Wait() }
-}
-
-func waitFor(t *testing.T, failure string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(waitTimeout); !ok(); <-time.After(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal(failure)
-		}
-	}
 }
 
 // setWriteACL grants or revokes alice's write access to a topic pattern.
@@ -121,7 +113,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	}
 	stop := w.start()
 	defer stop()
-	waitFor(t, "writers made no progress", func() bool { return w.written.Load() > 10 })
+	polltest.Until(t, "writers make progress", func() bool { return w.written.Load() > 10 })
 
 	next := issue()
 	ca.write("users", []byte("alice:old\nalice:new\n"))
@@ -130,18 +122,18 @@ func TestRotationUnderLoad(t *testing.T) {
 			kgo.DialTLSConfig(ca.clientTLSConfig())) == nil
 	}
 	for _, address := range at {
-		waitFor(t, "new certificate is not served", func() bool { return servesCertificate(t, ca, address, next) })
-		waitFor(t, "new password is not accepted", func() bool { return authenticates(address, "new") })
+		polltest.Until(t, "new certificate is served", func() bool { return servesCertificate(t, ca, address, next) })
+		polltest.Until(t, "new password is accepted", func() bool { return authenticates(address, "new") })
 	}
 	password.Store("new")
 	setWriteACL(t, c, "ord", kmsg.ACLResourcePatternTypePrefixed, true)
 	setWriteACL(t, c, "orders", kmsg.ACLResourcePatternTypeLiteral, false)
 	ca.write("users", []byte("alice:new\n"))
 	for _, address := range at {
-		waitFor(t, "old password is still accepted", func() bool { return !authenticates(address, "old") })
+		polltest.Until(t, "old password is rejected", func() bool { return !authenticates(address, "old") })
 	}
 	before := w.written.Load()
-	waitFor(t, "writers made no progress after the rotation", func() bool { return w.written.Load() > before+10 })
+	polltest.Until(t, "writers make progress after the rotation", func() bool { return w.written.Load() > before+10 })
 	stop()
 	t.Logf("%d records, %d errors", w.written.Load(), w.failed.Load())
 }

@@ -27,6 +27,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // securedBroker has an mTLS listener, a SASL_SSL listener with all mechanisms, ACLs and delegation
@@ -177,7 +179,7 @@ func (a securedBroker) testRemovedCA() {
 	}
 	next, _ := other.PEM()
 	a.ca.write("ca.pem", next)
-	waitFor(a.T, "new CA was not loaded", func() bool {
+	polltest.Until(a.T, "new CA is loaded", func() bool {
 		accepted, _ := a.tryClientCertificate(a.ca.clientTLSConfig(foreign))
 		return accepted
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Users can authenticate on any node with every password mechanism until their credentials are
@@ -59,12 +60,9 @@ func TestSCRAMUserLifecycle(t *testing.T) {
 		t.Errorf("%+v, %v", all, err)
 	}
 	deletedAuth := scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism()
-	for deadline := time.Now().Add(waitTimeout); !errors.Is(logIn(t, addrs[0], deletedAuth, tls),
-		kerr.SaslAuthenticationFailed); <-time.After(time.Millisecond) {
-		if time.Now().After(deadline) { // The deletion must have propagated by now.
-			t.Fatal("deleted credentials still authenticate")
-		}
-	}
+	polltest.Until(t, "deleted credentials are rejected", func() bool {
+		return errors.Is(logIn(t, addrs[0], deletedAuth, tls), kerr.SaslAuthenticationFailed)
+	})
 }
 
 // awaitUser waits until every broker reports the user.

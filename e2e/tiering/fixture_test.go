@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const (
@@ -102,7 +102,7 @@ func (f *fixture) produce(client *kgo.Client, n int) {
 
 func (f *fixture) eventually(description string, check func(context.Context) error) {
 	f.t.Helper()
-	cluster.Eventually(f.t, timeout, description, check)
+	polltest.Eventually(f.t, timeout, description, check)
 }
 
 func (f *fixture) awaitOffset(timestamp, want int64) {

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/s3test"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // These tests report rates and durations without asserting them, because they depend on the
@@ -141,7 +142,7 @@ func TestMeasureIdleRequests(t *testing.T) {
 	c := startMeasurement(t)
 	c.newDataset(topic, partitions, "remote.storage.enable=true local.retention.ms=1").produce(5, nil)
 	requests, changed := 0, time.Now()
-	cluster.Eventually(t, timeout, "the requests cease", func(context.Context) error {
+	polltest.Eventually(t, timeout, "the requests cease", func(context.Context) error {
 		if n := c.server.Requests(); n != requests {
 			requests, changed = n, time.Now()
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/s3test"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const (
@@ -89,7 +90,7 @@ type dataset struct {
 }
 
 func (c *processes) newDataset(topic string, partitions int, settings string) *dataset {
-	cluster.Eventually(c.t, timeout, "create "+topic, func(ctx context.Context) error {
+	polltest.Eventually(c.t, timeout, "create "+topic, func(ctx context.Context) error {
 		_, err := c.Admin().CreateTopic(ctx, int32(partitions), nodes, parseSettings(settings), topic)
 		return err
 	})
@@ -131,7 +132,7 @@ func (d *dataset) produce(megabytes int, progress func(mb int)) {
 // awaitUploads waits until the local logs have shrunk to about their retention size.
 func (d *dataset) awaitUploads() {
 	want := int64(d.records/d.partitions - 2*localMB*recordsPerMB)
-	cluster.Eventually(d.c.t, timeout, "the records leave the nodes", func(ctx context.Context) error {
+	polltest.Eventually(d.c.t, timeout, "the records leave the nodes", func(ctx context.Context) error {
 		starts, err := d.c.Admin().ListLocalLogStartOffsets(ctx, d.topic)
 		for _, o := range starts[d.topic] {
 			if o.Offset < want {
@@ -183,7 +184,7 @@ func (d *dataset) consume(t *testing.T, records int) {
 
 // runAdmin repeats a troupe command against node 1 until it succeeds.
 func (c *processes) runAdmin(command string) {
-	cluster.Eventually(c.t, timeout, command, func(ctx context.Context) error {
+	polltest.Eventually(c.t, timeout, command, func(ctx context.Context) error {
 		_, err := c.Node(1).RunAdminCommand(ctx, strings.Fields(command)...)
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // With the default intervals, neither ID would expire for several minutes.
@@ -20,7 +21,7 @@ func TestExpirationCheckIntervals(t *testing.T) {
 	if _, _, err := newTxnProducer(c.Cluster, "x").ProducerID(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	c.waitFor("the transactional ID expires", func() bool {
+	polltest.Until(c.t, "the transactional ID expires", func() bool {
 		listed, err := admin.ListTransactions(t.Context(), nil, nil)
 		return err == nil && len(listed) == 0
 	})
@@ -32,11 +33,11 @@ func TestExpirationCheckIntervals(t *testing.T) {
 		described, err := admin.DescribeProducers(t.Context(), kadm.TopicsSet{"t": {0: {}}})
 		return err == nil && len(described.SortedProducers()) == n
 	}
-	c.waitFor("the producer is listed", func() bool { return hasProducers(1) })
+	polltest.Until(c.t, "the producer is listed", func() bool { return hasProducers(1) })
 	altered, err := admin.AlterBrokerConfigs(t.Context(),
 		[]kadm.AlterConfig{{Name: "producer.id.expiration.ms", Value: kadm.StringPtr("100")}})
 	if err != nil || altered[0].Err != nil {
 		t.Fatal(altered, err)
 	}
-	c.waitFor("the producer expires", func() bool { return hasProducers(0) })
+	polltest.Until(c.t, "the producer expires", func() bool { return hasProducers(0) })
 }

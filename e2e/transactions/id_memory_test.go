@@ -18,6 +18,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The node's memory limit, its share for transactional IDs and the allowed excess, in bytes. Go's
@@ -96,7 +98,7 @@ func TestFailoverAboveTransactionalIDLimit(t *testing.T) {
 	}
 	c.Node(3).Kill()
 	for _, n := range c.Running() {
-		cluster.Eventually(t, time.Minute, "transactional IDs exceed their memory limit",
+		polltest.Eventually(t, time.Minute, "transactional IDs exceed their memory limit",
 			func(ctx context.Context) error {
 				m, err := n.Metrics(ctx)
 				if bytes := m.Value("troupe_transaction_bytes"); err == nil && bytes <= idMemoryLimit {

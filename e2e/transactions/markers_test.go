@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // markerCluster is a fixture for testing marker delivery for the transactional ID x.
@@ -44,15 +45,6 @@ func (c markerCluster) coordinatorReplicas(nodes int) (with, without []int) {
 	return with, without
 }
 
-func (c markerCluster) waitFor(description string, condition func() bool) {
-	c.t.Helper()
-	for end := time.Now().Add(time.Minute); !condition(); <-time.After(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			c.t.Fatalf("timed out waiting until %s", description)
-		}
-	}
-}
-
 func (c markerCluster) requireNoError(code int16) {
 	c.t.Helper()
 	if err := kerr.ErrorForCode(code); err != nil {
@@ -71,7 +63,7 @@ func (c markerCluster) createTopicOn(via *rawClient, nodeID int) {
 	}}
 	c.requireNoError(via.roundTrip(r, 5).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 	leaderConn := dial(c.t, c.Address(nodeID))
-	c.waitFor("t has a leader", func() bool { return leaderConn.latestOffset(false) == 0 })
+	polltest.Until(c.t, "t has a leader", func() bool { return leaderConn.latestOffset(false) == 0 })
 }
 
 // latestOffset returns the high watermark or last stable offset of t-0, or -1 on error.
@@ -105,7 +97,7 @@ func TestMarkerReachesRecreatedTopic(t *testing.T) {
 	c.requireNoError(partition.produce(x, 12, 0))
 	c.requireNoError(coordinator.endTxn(x, 5, true))
 	c.Heal()
-	c.waitFor("the committed record is stable", func() bool { return partition.latestOffset(true) > 0 })
+	polltest.Until(c.t, "the committed record is stable", func() bool { return partition.latestOffset(true) > 0 })
 }
 
 // Unsafe recovery promotes a coordinator replica that missed elections. Its markers must be
@@ -127,17 +119,17 @@ func TestMarkersAcceptedAfterUnsafeRecovery(t *testing.T) {
 	c.requireNoError(retryTransient(func() int16 { return coordinator.addPartitions(x, "t", 0) }))
 	c.requireNoError(partition.produce(x, 9, 0))
 	c.requireNoError(coordinator.endTxn(x, 3, true))
-	c.waitFor("the first transaction is stable", func() bool { return partition.latestOffset(true) == 2 })
+	polltest.Until(c.t, "the first transaction is stable", func() bool { return partition.latestOffset(true) == 2 })
 
 	c.Kill(a)
 	c.Kill(b)
 	c.Restart(survivor)
-	c.waitFor("the cluster is recovered", func() bool { return c.tryRecovery(leader, a, b) })
+	polltest.Until(c.t, "the cluster is recovered", func() bool { return c.tryRecovery(leader, a, b) })
 	coordinator = dial(t, c.Address(survivor))
 	x = coordinator.newProducer("x")
 	c.requireNoError(partition.produce(x, 12, 0))
 	c.requireNoError(coordinator.endTxn(x, 5, true))
-	c.waitFor("the second transaction is stable", func() bool { return partition.latestOffset(true) == 4 })
+	polltest.Until(c.t, "the second transaction is stable", func() bool { return partition.latestOffset(true) == 4 })
 }
 
 // tryRecovery runs unsafe recovery with nodes a and b declared lost, and reports success.

@@ -1,22 +1,15 @@
 package troupetest_test
 
 import (
+	"context"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
-
-// eventually reports whether condition becomes true within 30 seconds.
-func eventually(t *testing.T, condition func() bool) bool {
-	for deadline := time.Now().Add(30 * time.Second); !condition(); <-time.After(20 * time.Millisecond) {
-		if time.Now().After(deadline) || t.Context().Err() != nil {
-			return false
-		}
-	}
-	return true
-}
 
 // The fourth node is a metadata learner, which must not count as under-replication.
 func TestHealthyClusterNotUnderReplicated(t *testing.T) {
@@ -24,7 +17,7 @@ func TestHealthyClusterNotUnderReplicated(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(4), troupetest.Topic("orders", 4))
 	var underReplicated []node.ReplicaStats
 	leaders := 0
-	healthy := eventually(t, func() bool {
+	polltest.Eventually(t, time.Minute, "the cluster is healthy", func(context.Context) error {
 		underReplicated, leaders = nil, 0
 		for id := 1; id <= 4; id++ {
 			for _, r := range c.Broker(id).Node().Observe(t.Context()).Replicas {
@@ -36,11 +29,11 @@ func TestHealthyClusterNotUnderReplicated(t *testing.T) {
 				}
 			}
 		}
-		return leaders >= 5 && len(underReplicated) == 0
+		if leaders >= 5 && len(underReplicated) == 0 {
+			return nil
+		}
+		return fmt.Errorf("%d partitions have leaders, want at least 5; under-replicated: %+v", leaders, underReplicated)
 	})
-	if !healthy {
-		t.Errorf("%d partitions have leaders, want at least 5; under-replicated: %+v", leaders, underReplicated)
-	}
 }
 
 // Surviving nodes stay ready even though some partitions lost quorum.
@@ -50,7 +43,7 @@ func TestReadinessAfterLosingTwoNodes(t *testing.T) {
 	c.Kill(1)
 	c.Kill(2)
 	leaderless, reasons := 0, map[int]error{}
-	if !eventually(t, func() bool {
+	polltest.Eventually(t, time.Minute, "the surviving nodes are ready", func(context.Context) error {
 		leaderless = 0
 		clear(reasons)
 		for id := 3; id <= 5; id++ {
@@ -59,11 +52,12 @@ func TestReadinessAfterLosingTwoNodes(t *testing.T) {
 				reasons[id] = err
 			}
 		}
-		return leaderless > 0 && len(reasons) == 0
-	}) {
-		t.Errorf("got %d leaderless replicas and readiness errors %v, want leaderless replicas and no errors",
+		if leaderless > 0 && len(reasons) == 0 {
+			return nil
+		}
+		return fmt.Errorf("got %d leaderless replicas and readiness errors %v, want leaderless replicas and no errors",
 			leaderless, reasons)
-	}
+	})
 }
 
 // A node stays ready when a partition is leaderless because one peer is down and the other
@@ -79,11 +73,13 @@ func TestReadinessWithQuarantinedPeerReplica(t *testing.T) {
 	c.Restart(1)
 	var corrupt, healthy node.Status
 	var reason error
-	if !eventually(t, func() bool {
+	polltest.Eventually(t, time.Minute, "the healthy node is ready", func(context.Context) error {
 		corrupt, healthy = c.Broker(1).Node().Status(), c.Broker(3).Node().Status()
 		reason = c.Broker(3).CheckReady()
-		return corrupt.Quarantined == 1 && healthy.Leaderless == 1 && reason == nil
-	}) {
-		t.Errorf("healthy node is not ready: %v\n%+v\nnode with corrupt replica:\n%+v", reason, healthy, corrupt)
-	}
+		if corrupt.Quarantined == 1 && healthy.Leaderless == 1 && reason == nil {
+			return nil
+		}
+		return fmt.Errorf("healthy node is not ready: %v\n%+v\nnode with corrupt replica:\n%+v",
+			reason, healthy, corrupt)
+	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // TestSwallowedSyncError logs a sync failure as Badger would. Fatal must be called and later
@@ -37,7 +38,7 @@ func TestSwallowedSyncError(t *testing.T) {
 	if len(fatal) != 1 || !strings.Contains(fatal[0].Error(), "input/output error") {
 		t.Fatalf("fatal: %v", fatal)
 	}
-	waitFor(t, "timed out waiting for Badger writers to be unblocked", s.db.IsClosed)
+	polltest.Until(t, "Badger writers are unblocked", s.db.IsClosed)
 	if _, err := s.Entries(1, 11, 12, 1); !errors.Is(err, fatal[0]) || errors.Is(err, storage.ErrCorrupt) {
 		t.Fatalf("read after write failure = %v, want the write error, not ErrCorrupt", err)
 	}
@@ -49,19 +50,6 @@ func TestSwallowedSyncError(t *testing.T) {
 	}
 	if err := s.WriteNode(storage.Node{}); !errors.Is(err, fatal[0]) {
 		t.Fatalf("WriteNode = %v, want the write error", err)
-	}
-}
-
-// waitFor polls cond and fails the test if it is still false after 20 seconds.
-func waitFor(t *testing.T, timeoutMessage string, cond func() bool) {
-	t.Helper()
-	deadline := time.After(20 * time.Second)
-	for poll := time.NewTicker(time.Millisecond); !cond(); {
-		select {
-		case <-deadline:
-			t.Fatal(timeoutMessage)
-		case <-poll.C:
-		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A session's next fetch is served while the previous fetch is waiting. It cancels that fetch,
@@ -147,12 +148,7 @@ func TestPipelinedFetchesEndOnDisconnect(t *testing.T) {
 		t.Fatalf("%+v", p)
 	}
 	conn, _ := c.pipelineFetches(slices.Repeat([]fetchSpec{{1, time.Hour}}, 10)...)
-	for c.node.Status().InFlight["fetches"] < 10 {
-		if c.ctx.Err() != nil {
-			t.Fatalf("timed out waiting for 10 in-flight fetches: %v", c.node.Status().InFlight)
-		}
-		<-time.After(time.Millisecond)
-	}
+	polltest.Until(t, "10 fetches are in flight", func() bool { return c.node.Status().InFlight["fetches"] >= 10 })
 	conn.Close()
 	assertNothingInFlight(t, c.node)
 }
@@ -173,9 +169,7 @@ func TestFetchEndsOnTopicDeletion(t *testing.T) {
 			response <- got.(*kmsg.FetchResponse)
 		}
 	}()
-	for c.node.Status().InFlight["fetches"] == 0 {
-		<-time.After(time.Millisecond)
-	}
+	polltest.Until(t, "the fetch is in flight", func() bool { return c.node.Status().InFlight["fetches"] > 0 })
 	if _, err := kadm.NewClient(c.Client).DeleteTopic(c.ctx, c.topic); err != nil {
 		t.Fatal(err)
 	}

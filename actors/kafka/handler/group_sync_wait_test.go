@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/group/classic"
 	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // syncGroupHandler serves SyncGroup requests, and returns an empty response to all other requests.
@@ -99,11 +100,7 @@ func TestWaitingSyncGroupReleasesRequestMemory(t *testing.T) {
 			{MemberAssignment: make([]byte, memoryLimit)},
 		}
 		send(r, 2)
-		for end := time.Now().Add(20 * time.Second); members.handledCount() <= i; <-time.After(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("timed out after %d SyncGroup requests were handled", i)
-			}
-		}
+		polltest.Until(t, "the SyncGroup request is handled", func() bool { return members.handledCount() > i })
 	}
 	produce, topic, partition :=
 		kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()

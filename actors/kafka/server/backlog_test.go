@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // countPipelined sends a blocked fetch followed by n copies of frame, and returns the number
@@ -42,7 +44,7 @@ func countPipelinedAcrossConns(
 			c.send(frame)
 		}
 	}
-	eventually(t, "pipelined requests handled", func() bool { return count.Load() >= minHandled })
+	polltest.Until(t, "pipelined requests handled", func() bool { return count.Load() >= minHandled })
 	for before := int64(-1); before != count.Load(); { // until the count is stable
 		before = count.Load()
 		select {
@@ -58,7 +60,7 @@ func countPipelinedAcrossConns(
 		}
 		c.Close()
 	}
-	eventually(t, "all memory released", func() bool {
+	polltest.Until(t, "all memory released", func() bool {
 		return s.budget.inUse() == 0 && s.backlogBudget.bytes.Load() == 0 &&
 			s.options.Counters.Read().Outstanding() == ""
 	})
@@ -121,7 +123,7 @@ func TestBackloggedResponseReleasesRequestMemory(t *testing.T) {
 	}
 	other.send(encodeProduce(mib))
 	other.receive()
-	eventually(t, "request memory released", func() bool { return s.budget.inUse() < mib/100 })
+	polltest.Until(t, "request memory released", func() bool { return s.budget.inUse() < mib/100 })
 	first.Resolve(kmsg.NewPtrFetchResponse())
 	for range 9 {
 		c.receive()

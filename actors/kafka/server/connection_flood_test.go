@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The tests in this file need more than 1,024 file descriptors.
@@ -23,7 +25,7 @@ func TestPartialHandshakesDoNotBlockClients(t *testing.T) {
 		sent = append(append(sent, 22, 3, 1, record>>8, record&0xff), part...)
 	}
 	dial(t, address).send(sent)
-	eventually(t, "handshake memory charged", func() bool { return s.preauthBudget.inUse() > 2*record })
+	polltest.Until(t, "handshake memory charged", func() bool { return s.preauthBudget.inUse() > 2*record })
 	for range preauthBudgetBytes / (2 * record) { // exceeds the budget
 		dial(t, address).send(sent)
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // isServed reports whether the server responds to a request on c.
@@ -43,7 +45,7 @@ func TestConnectionsLeaveDescriptorsForTheStore(t *testing.T) {
 			if !isServed(first) {
 				t.Error("existing connection is no longer served")
 			}
-			eventually(t, "rejection logged and counted", func() bool {
+			polltest.Until(t, "rejection logged and counted", func() bool {
 				return strings.Contains(logged.String(), "ulimit -n") && s.Stats().Rejected > 0
 			})
 			return
@@ -64,7 +66,7 @@ func TestMaxConnectionsPerAddress(t *testing.T) {
 		t.Error("a fourth connection from one address is served")
 	}
 	last.Close()
-	eventually(t, "third connection closed", func() bool { return s.Connections() == 2 })
+	polltest.Until(t, "third connection closed", func() bool { return s.Connections() == 2 })
 	if !isServed(dial(t, address)) {
 		t.Error("replacement connection rejected")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Idle clients that hold all unreserved descriptors do not lock out new clients.
@@ -37,7 +38,7 @@ func TestEvictionAtDescriptorLimit(t *testing.T) {
 			c.Close()
 			ended.Add(1)
 		}()
-		eventually(t, "evicted clients closed", func() bool { return ended.Load() == s.Stats().Evicted })
+		polltest.Until(t, "evicted clients closed", func() bool { return ended.Load() == s.Stats().Evicted })
 	}
 	if s.Stats().Evicted == 0 || !strings.Contains(logged.String(), "evicted longest-idle") {
 		t.Errorf("got %d evictions, want at least 1 logged eviction; log: %s", s.Stats().Evicted, logged)
@@ -49,7 +50,7 @@ func TestEvictionChoosesLongestIdle(t *testing.T) {
 	roundTrip := func(c client) client {
 		c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 		c.receive()
-		eventually(t, "all connections idle", func() bool {
+		polltest.Until(t, "all connections idle", func() bool {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			return len(s.findIdle(latency.Now())) == len(s.conns)
@@ -81,13 +82,13 @@ func TestEvictionSkipsActiveConnections(t *testing.T) {
 	waits.send(request)
 	p := <-pending
 	sends.send(request[:10])
-	eventually(t, "both connections are busy", func() bool {
+	polltest.Until(t, "both connections are busy", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return len(s.conns) == 2 && len(s.findIdle(latency.Now())) == 0
 	})
 	dial(t, address).awaitClose()
-	eventually(t, "rejection logged", func() bool {
+	polltest.Until(t, "rejection logged", func() bool {
 		return s.Stats().Rejected == 1 &&
 			strings.Contains(logged.String(), "max.connections (2) reached and no idle connection")
 	})
@@ -100,7 +101,7 @@ func TestEvictionIncludesPartialFirstRequest(t *testing.T) {
 	s, address, _ := startServer(t, Options{MaxConnections: 1, MinIdleTime: time.Nanosecond}, echo)
 	begun := dial(t, address)
 	sendPartialRequest(begun, 1<<20, 10)
-	eventually(t, "the server is reading the request", func() bool { return s.budget.inUse() > 0 })
+	polltest.Until(t, "the server is reading the request", func() bool { return s.budget.inUse() > 0 })
 	if !isServed(dial(t, address)) {
 		t.Error("new connection rejected")
 	}

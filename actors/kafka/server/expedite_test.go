@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // backlogFillingRequests have responses that together exceed maxConnBacklogBytes.
@@ -52,11 +53,11 @@ func fillBacklog(
 		c.send(encode(poll, 5, 1))
 		clients = append(clients, c)
 	}
-	eventually(t, "all polls pending", func() bool { return polls.Load() == 10 })
+	polltest.Until(t, "all polls pending", func() bool { return polls.Load() == 10 })
 	for _, c := range clients {
 		c.send(following)
 	}
-	eventually(t, "backlog budget full", func() bool { return !s.backlogBudget.reserve(fairshare.Tenant{}, 0) })
+	polltest.Until(t, "backlog budget full", func() bool { return !s.backlogBudget.reserve(fairshare.Tenant{}, 0) })
 	close(full)
 	return s, address, logged, clients, produced
 }
@@ -91,7 +92,7 @@ func TestBacklogReleasedAfterDisconnect(t *testing.T) {
 	for _, c := range clients {
 		c.Close()
 	}
-	eventually(t, "backlog empty and connections closed", func() bool {
+	polltest.Until(t, "backlog empty and connections closed", func() bool {
 		return s.backlogBudget.bytes.Load() == 0 && s.Connections() == 0
 	})
 }
@@ -114,7 +115,7 @@ func TestBacklogClosesStalledConnection(t *testing.T) {
 	s, address, logged, _, produced := fillBacklog(t, Options{StallTimeout: time.Second}, kmsg.NewPtrJoinGroupRequest(),
 		backlogFillingRequests)
 	requirePipelining(t, address, produced)
-	eventually(t, "close logged", func() bool {
+	polltest.Until(t, "close logged", func() bool {
 		return strings.Contains(logged.String(), "queued after a stalled request") && s.Stats().ClosedOnError > 0
 	})
 }
@@ -124,7 +125,7 @@ func TestBacklogClosesSlowSender(t *testing.T) {
 	half := encode(kmsg.NewPtrDescribeConfigsRequest(), 1, 2)[:10]
 	_, address, logged, _, produced := fillBacklog(t, Options{StallTimeout: time.Hour}, kmsg.NewPtrFetchRequest(), half)
 	requirePipelining(t, address, produced)
-	eventually(t, "close logged", func() bool { return strings.Contains(logged.String(), "arrived too slowly") })
+	polltest.Until(t, "close logged", func() bool { return strings.Contains(logged.String(), "arrived too slowly") })
 }
 
 // Separate periods of exhaustion do not accumulate toward closing a connection that waits in
@@ -144,13 +145,13 @@ func TestBacklogToleratesBriefExhaustion(t *testing.T) {
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrJoinGroupRequest(), 5, 1))
 	c.send(encode(kmsg.NewPtrListOffsetsRequest(), 4, 2))
-	eventually(t, "response queued", func() bool { return s.backlogBudget.bytes.Load() > 0 })
-	eventually(t, "backlog scanned", func() bool {
+	polltest.Until(t, "response queued", func() bool { return s.backlogBudget.bytes.Load() > 0 })
+	polltest.Until(t, "backlog scanned", func() bool {
 		s.reclaimBacklog()
 		return s.backlogBudget.lastCheck.Load() != 0
 	})
 	began := time.Now()
-	eventually(t, "reset time elapsed", func() bool { return time.Since(began) > 2*backlogFullResetTime })
+	polltest.Until(t, "reset time elapsed", func() bool { return time.Since(began) > 2*backlogFullResetTime })
 	s.reclaimBacklog()
 	if n := s.Stats().ClosedOnError; n != 0 {
 		t.Errorf("got %d closed connections, want 0", n)
@@ -162,7 +163,7 @@ func TestPressureTimeoutAppliesOnlyWithBacklog(t *testing.T) {
 	s, address, _, clients, _ := fillBacklog(t, Options{StallTimeout: time.Hour, PressureTimeout: time.Minute},
 		kmsg.NewPtrFetchRequest(), backlogFillingRequests)
 	dial(t, address)
-	eventually(t, "additional client connected", func() bool { return s.Connections() == len(clients)+1 })
+	polltest.Until(t, "additional client connected", func() bool { return s.Connections() == len(clients)+1 })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	slow := 0
@@ -220,7 +221,7 @@ func TestBacklogReservationReleasedAtHead(t *testing.T) {
 	}
 	before.Resolve(kmsg.NewPtrHeartbeatResponse())
 	c.receive()
-	eventually(t, "reservation released", func() bool { return s.backlogBudget.bytes.Load() == 0 })
+	polltest.Until(t, "reservation released", func() bool { return s.backlogBudget.bytes.Load() == 0 })
 }
 
 // Reservations are reclaimed like completed responses, whether few or many connections hold them.

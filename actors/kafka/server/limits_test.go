@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // encodeProduce returns a Produce request of about n bytes.
@@ -66,7 +68,7 @@ func TestInFlightBytesLimitsNode(t *testing.T) {
 	for range 8 {
 		<-done
 	}
-	eventually(t, "request budget in use", func() bool { return s.budget.inUse() >= 3*mib })
+	polltest.Until(t, "request budget in use", func() bool { return s.budget.inUse() >= 3*mib })
 	if n := s.budget.inUse(); n > 6*mib {
 		t.Errorf("got %d bytes in flight, want at most 4 MiB plus one request", n)
 	}
@@ -78,7 +80,7 @@ func TestInFlightBytesLimitsNode(t *testing.T) {
 			p.Resolve(nil)
 		}
 	}()
-	eventually(t, "all memory released", func() bool { return s.budget.inUse() == 0 })
+	polltest.Until(t, "all memory released", func() bool { return s.budget.inUse() == 0 })
 }
 
 func TestLargeRequestsDoNotDeadlock(t *testing.T) {
@@ -109,7 +111,7 @@ func TestDeclaredLengthNotReserved(t *testing.T) {
 	for range 20 {
 		dial(t, address).send([]byte{0x05, 0, 0, 0, 0, 0})
 	}
-	eventually(t, "all 20 clients are connected", func() bool { return s.Connections() == 20 })
+	polltest.Until(t, "all 20 clients are connected", func() bool { return s.Connections() == 20 })
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 2))
 	c.receive()
@@ -120,7 +122,7 @@ func TestStalledSenderClosed(t *testing.T) {
 	c := dial(t, address)
 	c.send(encodeProduce(1 << 20)[:1000])
 	peer := "client=" + c.LocalAddr().String() + " "
-	eventually(t, "stalled connection closed and logged", func() bool {
+	polltest.Until(t, "stalled connection closed and logged", func() bool {
 		return strings.Contains(logged.String(), peer) && s.Connections() == 0 && s.budget.inUse() == 0
 	})
 }
@@ -136,8 +138,8 @@ func TestStalledReaderClosed(t *testing.T) {
 		p.Resolve(response)
 	})
 	dial(t, address).send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
-	eventually(t, "connection accepted", func() bool { return s.lastConnID.Load() == 1 })
-	eventually(t, "the connection is closed", func() bool { return s.Connections() == 0 && s.budget.inUse() == 0 })
+	polltest.Until(t, "connection accepted", func() bool { return s.lastConnID.Load() == 1 })
+	polltest.Until(t, "the connection is closed", func() bool { return s.Connections() == 0 && s.budget.inUse() == 0 })
 }
 
 func TestRequestMemoryHeldAfterDisconnectUntilResolved(t *testing.T) {
@@ -147,12 +149,12 @@ func TestRequestMemoryHeldAfterDisconnectUntilResolved(t *testing.T) {
 	c.send(encodeProduce(1 << 20))
 	p := <-pending
 	c.Close()
-	eventually(t, "connection removed", func() bool { return s.Connections() == 0 })
+	polltest.Until(t, "connection removed", func() bool { return s.Connections() == 0 })
 	if n := s.budget.inUse(); n < 1<<20 {
 		t.Errorf("got %d bytes in flight, want at least 1 MiB", n)
 	}
 	p.Resolve(nil)
-	eventually(t, "memory released", func() bool { return s.budget.inUse() == 0 })
+	polltest.Until(t, "memory released", func() bool { return s.budget.inUse() == 0 })
 }
 
 func TestResolveTwicePanics(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // newSecurity configures the test listener with the given security protocol.
@@ -137,7 +138,7 @@ func TestHandshakeDeadlineCleared(t *testing.T) {
 	if err := client.Handshake(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "handshake deadline cleared", func() bool {
+	polltest.Until(t, "handshake deadline cleared", func() bool {
 		at := c.deadline.Load()
 		return at != nil && at.IsZero()
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // newPlainSecurity configures SASL/PLAIN with the user alice.
@@ -62,7 +63,7 @@ func TestLoginTimeout(t *testing.T) {
 			c := dial(t, address)
 			_, _ = c.Write(tc.sent) // may already have timed out on a busy machine
 			c.awaitClose()
-			eventually(t, "timeout logged", func() bool {
+			polltest.Until(t, "timeout logged", func() bool {
 				return strings.Contains(logged.String(), "authentication timed out")
 			})
 			if log := logged.String(); s.Stats().ClosedOnError != 1 || !strings.Contains(log, tc.wantStep) ||
@@ -100,7 +101,7 @@ func TestLoginRejectsOversizedInput(t *testing.T) {
 			c := dial(t, address)
 			tc.before(c)
 			c.send(binary.BigEndian.AppendUint32(nil, 512<<10+1))
-			eventually(t, "rejection logged", func() bool { return strings.Contains(logged.String(), tc.wantLog) })
+			polltest.Until(t, "rejection logged", func() bool { return strings.Contains(logged.String(), tc.wantLog) })
 			c.awaitClose()
 		})
 	}
@@ -111,7 +112,7 @@ func TestLoginTimeoutNotExtendedByApiVersions(t *testing.T) {
 	s, address, _ := startServer(t, Options{Security: newPlainSecurity(t), LoginTimeout: 200 * time.Millisecond}, echo)
 	c := dial(t, address)
 	go io.Copy(io.Discard, c)
-	eventually(t, "connection timed out", func() bool {
+	polltest.Until(t, "connection timed out", func() bool {
 		_, _ = c.Write(encode(kmsg.NewPtrApiVersionsRequest(), 0, 1)) // until it is closed
 		return s.Stats().ClosedOnError == 1
 	})
@@ -126,7 +127,7 @@ func TestNormalCloseNotLoggedAsLoginTimeout(t *testing.T) {
 		check.Conn.(*net.TCPConn).CloseWrite()
 		check.awaitClose()
 		dial(t, address)
-		eventually(t, "second connection accepted", func() bool { return s.Stats().Accepted == 2 })
+		polltest.Until(t, "second connection accepted", func() bool { return s.Stats().Accepted == 2 })
 		s.Close() // waits for the readers to log
 		if s.Stats().ClosedOnError > 0 || logged.String() != "" {
 			t.Errorf("%s: got %d error closes and log %s, want neither", name, s.Stats().ClosedOnError, logged)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // newFetchResponse returns a fetch response with n bytes of records.
@@ -58,7 +59,7 @@ func TestResponseBudgetBoundsUnreadResponses(t *testing.T) {
 			stalled.send(fetch)
 		}
 	}
-	eventually(t, "response budget under pressure", s.responseBudget.isUnderPressure)
+	polltest.Until(t, "response budget under pressure", s.responseBudget.isUnderPressure)
 	reads := dial(t, address)
 	reads.SetDeadline(time.Now().Add(time.Minute))
 	for range 10 {
@@ -73,7 +74,7 @@ func TestResponseBudgetBoundsUnreadResponses(t *testing.T) {
 	for _, c := range s.openConns() {
 		c.close()
 	}
-	eventually(t, "all memory released", func() bool { return s.responseBudget.used.Load() == 0 })
+	polltest.Until(t, "all memory released", func() bool { return s.responseBudget.used.Load() == 0 })
 }
 
 // The slow readers are just fast enough to avoid the write timeout.
@@ -97,7 +98,7 @@ func TestSlowReadersDoNotStarveFastReader(t *testing.T) {
 			}
 		}()
 	}
-	eventually(t, "half of the writers blocked", func() bool {
+	polltest.Until(t, "half of the writers blocked", func() bool {
 		n := 0
 		for _, c := range s.openConns() {
 			if c.blocked.Load() {
@@ -135,7 +136,7 @@ func TestResponseNotBuiltAheadUnderPressure(t *testing.T) {
 	defer others.release()
 	stalled := dial(t, address)
 	stalled.send(bytes.Repeat(encode(kmsg.NewPtrFetchRequest(), 11, 1), 2))
-	eventually(t, "first write blocked", func() bool {
+	polltest.Until(t, "first write blocked", func() bool {
 		return len(s.openConns()) == 1 && s.openConns()[0].blocked.Load()
 	})
 	written := &s.openConns()[0].sequence.written
@@ -143,7 +144,7 @@ func TestResponseNotBuiltAheadUnderPressure(t *testing.T) {
 		t.Fatal("sequence advanced before the first response was read")
 	}
 	stalled.receive()
-	eventually(t, "sequence advanced", func() bool { return written.Load() == 1 })
+	polltest.Until(t, "sequence advanced", func() bool { return written.Load() == 1 })
 }
 
 // Under memory pressure, grants grow for a fast reader and shrink for a slow reader.
@@ -264,7 +265,7 @@ func TestReaderPausesWhileWriteBlocked(t *testing.T) {
 	large := newFetchResponse(24 << 20) // exceeds the socket buffers
 	large.SetVersion(11)
 	(<-calls).Resolve(large)
-	eventually(t, "write blocked", func() bool { return s.openConns()[0].blocked.Load() })
+	polltest.Until(t, "write blocked", func() bool { return s.openConns()[0].blocked.Load() })
 	const more = 10
 	for range more {
 		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 2))
@@ -315,7 +316,7 @@ func TestRecordBuffersReleasedAfterWrite(t *testing.T) {
 			t.Fatal("the records were overwritten before they were sent")
 		}
 	}
-	eventually(t, "all buffers released", func() bool { return released.Load() == responses })
+	polltest.Until(t, "all buffers released", func() bool { return released.Load() == responses })
 }
 
 // A disconnect during a write releases the buffers of all queued responses exactly once.
@@ -329,10 +330,10 @@ func TestRecordBuffersReleasedOnDisconnect(t *testing.T) {
 	for range 3 {
 		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
 	}
-	eventually(t, "write blocked", func() bool { return len(s.openConns()) > 0 && s.openConns()[0].blocked.Load() })
+	polltest.Until(t, "write blocked", func() bool { return len(s.openConns()) > 0 && s.openConns()[0].blocked.Load() })
 	c.Close()
-	eventually(t, "connection closed", func() bool { return s.Connections() == 0 })
-	eventually(t, "all buffers released", func() bool { return released.Load() == made.Load() })
+	polltest.Until(t, "connection closed", func() bool { return s.Connections() == 0 })
+	polltest.Until(t, "all buffers released", func() bool { return released.Load() == made.Load() })
 }
 
 // A fast reader does not have to wait for stalled pipelining clients to time out.
@@ -347,7 +348,7 @@ func TestStalledReadersDoNotStarveFastReader(t *testing.T) {
 		c.Conn.(*net.TCPConn).SetReadBuffer(16 << 10)
 		c.send(bytes.Repeat(fetch, 200))
 	}
-	eventually(t, "all writers blocked", func() bool {
+	polltest.Until(t, "all writers blocked", func() bool {
 		open := s.openConns()
 		return len(open) == stalled && !slices.ContainsFunc(open, func(c *conn) bool { return !c.blocked.Load() })
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // fakeHandler supports all kmsg API versions except Fetch below v4, and delegates to handle.
@@ -157,20 +158,6 @@ func (c client) isClosed() bool {
 	return !os.IsTimeout(err)
 }
 
-// eventually polls until ok.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !ok(); {
-		if time.Now().After(end) {
-			t.Fatalf("condition not met within 20 s: %s", what)
-		}
-		select {
-		case <-time.After(time.Millisecond):
-		case <-t.Context().Done():
-		}
-	}
-}
-
 func TestResponsesSentInRequestOrder(t *testing.T) {
 	const n = 50
 	all := make(chan *Pending, n)
@@ -285,12 +272,12 @@ func TestBadInputEndsItsConnectionOnly(t *testing.T) {
 				t.Errorf("got %d response bytes, want 0", n)
 			}
 			peer := "client=" + bad.LocalAddr().String() + " "
-			eventually(t, "peer and cause logged", func() bool {
+			polltest.Until(t, "peer and cause logged", func() bool {
 				return strings.Contains(logged.String(), peer) && strings.Contains(logged.String(), test.wantLog)
 			})
 			good.send(metadata)
 			good.receive()
-			eventually(t, "invalid connection closed and memory released", func() bool {
+			polltest.Until(t, "invalid connection closed and memory released", func() bool {
 				return s.Connections() == 1 && s.budget.inUse() == 0
 			})
 		})
@@ -306,7 +293,7 @@ func TestTruncatedFrameLogged(t *testing.T) {
 		c.send(whole[:n])
 		c.Close()
 		peer := "client=" + c.LocalAddr().String() + " "
-		eventually(t, "connection removed, and logged only if mid-request", func() bool {
+		polltest.Until(t, "connection removed, and logged only if mid-request", func() bool {
 			return s.lastConnID.Load() == uint64(i+1) && s.Connections() == 0 && s.budget.inUse() == 0 &&
 				strings.Contains(logged.String(), peer) == (n > 0)
 		})
@@ -324,7 +311,7 @@ func TestClosedChannelSignalsDisconnect(t *testing.T) {
 	})
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
-	eventually(t, "connection accepted", func() bool { return s.Connections() == 1 })
+	polltest.Until(t, "connection accepted", func() bool { return s.Connections() == 1 })
 	c.Close()
 	<-closed
 }
@@ -348,10 +335,10 @@ func TestIdleConnectionsAreClosedUnlessTheyWait(t *testing.T) {
 	_, address, _ := startServer(t, Options{IdleTimeout: 50 * time.Millisecond},
 		func(_ *Request, p *Pending) { waits <- p })
 	var waiting client
-	eventually(t, "request received before the idle timeout", func() bool {
+	polltest.Until(t, "request received before the idle timeout", func() bool {
 		waiting = dial(t, address)
 		_, err := waiting.Write(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
-		eventually(t, "request read or connection closed", func() bool {
+		polltest.Until(t, "request read or connection closed", func() bool {
 			return err != nil || len(waits) > 0 || waiting.isClosed()
 		})
 		return len(waits) > 0
@@ -373,7 +360,7 @@ func TestCloseDrainsPendingResponses(t *testing.T) {
 	p := <-got
 	closed := make(chan struct{})
 	go func() { s.Close(); close(closed) }()
-	eventually(t, "listener closed", func() bool {
+	polltest.Until(t, "listener closed", func() bool {
 		again, err := net.Dial("tcp", address)
 		if err == nil {
 			again.Close()
@@ -419,6 +406,6 @@ func TestIdleConnectionHoldsNoResources(t *testing.T) {
 	for i := range int32(3) {
 		c.send(encode(kmsg.NewPtrMetadataRequest(), 12, i))
 		c.receive()
-		eventually(t, "nothing is in flight", func() bool { return o.Counters.Read().Outstanding() == "" })
+		polltest.Until(t, "nothing is in flight", func() bool { return o.Counters.Read().Outstanding() == "" })
 	}
 }

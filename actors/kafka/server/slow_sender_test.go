@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // sendPartialRequest declares a Produce request of size bytes but writes only sent bytes.
@@ -48,7 +49,7 @@ func TestSlowSenderDoesNotBlockClients(t *testing.T) {
 	slow := dial(t, address)
 	sendPartialRequest(slow, 64*mib, 3*mib)
 	closed := trickle(t, slow)
-	eventually(t, "partial request received", func() bool { return s.budget.inUse() > 3*mib })
+	polltest.Until(t, "partial request received", func() bool { return s.budget.inUse() > 3*mib })
 	small := dial(t, address)
 	small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1)) // uses the reserve
 	small.receive()
@@ -60,7 +61,7 @@ func TestSlowSenderDoesNotBlockClients(t *testing.T) {
 	case <-time.After(20 * time.Second):
 		t.Fatal("slow sender was not closed despite waiters")
 	}
-	eventually(t, "memory released and close logged", func() bool {
+	polltest.Until(t, "memory released and close logged", func() bool {
 		return s.budget.inUse() == 0 && strings.Contains(logged.String(), "arrived too slowly")
 	})
 }
@@ -73,7 +74,7 @@ func TestSmallRequestsOvertakePartialLargeRequest(t *testing.T) {
 		InFlightBytes: 4 * mib, SlowCheckInterval: time.Hour, StallTimeout: time.Hour,
 	}, echo)
 	sendPartialRequest(dial(t, address), 64*mib, 20*mib)
-	eventually(t, "budget exceeded", func() bool { return s.budget.inUse() > 20*mib })
+	polltest.Until(t, "budget exceeded", func() bool { return s.budget.inUse() > 20*mib })
 	var all sync.WaitGroup
 	for _, frame := range [][]byte{
 		encode(kmsg.NewPtrMetadataRequest(), 12, 1), encodeProduce(100), encodeProduce(mib), encodeProduce(mib),
@@ -105,10 +106,10 @@ func TestSlowSenderClosedUnderLoad(t *testing.T) {
 		StallTimeout:      time.Hour,
 	}, echo)
 	sendPartialRequest(dial(t, address), 64*mib, 20*mib)
-	eventually(t, "budget exceeded", func() bool { return s.budget.inUse() > 20*mib })
+	polltest.Until(t, "budget exceeded", func() bool { return s.budget.inUse() > 20*mib })
 	waits, small := dial(t, address), dial(t, address)
 	go waits.Write(encodeProduce(3 * mib))
-	eventually(t, "slow sender closed", func() bool {
+	polltest.Until(t, "slow sender closed", func() bool {
 		small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 		small.receive()
 		return s.Stats().ClosedOnError == 1
@@ -120,7 +121,7 @@ func TestSlowSenderServedWithoutContention(t *testing.T) {
 	s, address, _ := startServer(t, Options{InFlightBytes: 4 << 20, SlowCheckInterval: time.Millisecond}, echo)
 	c, frame := dial(t, address), encodeProduce(1<<20)
 	c.send(frame[:1<<19])
-	eventually(t, "first half received", func() bool { return s.budget.inUse() > 0 })
+	polltest.Until(t, "first half received", func() bool { return s.budget.inUse() > 0 })
 	other := dial(t, address)
 	for i := range int32(100) {
 		other.send(encode(kmsg.NewPtrMetadataRequest(), 12, i))
@@ -240,7 +241,7 @@ func TestHoldRetainsRequestMemory(t *testing.T) {
 	for _, drop := range releases {
 		drop()
 	}
-	eventually(t, "all memory released", func() bool {
+	polltest.Until(t, "all memory released", func() bool {
 		for {
 			select {
 			case drop := <-drops:
@@ -267,7 +268,7 @@ func TestDecodedArraysChargedToBudget(t *testing.T) {
 		t.Errorf("request of %d bytes was charged %d, want at least 10 times its size", len(frame), n)
 	}
 	p.Resolve(nil)
-	eventually(t, "all memory released", func() bool { return s.budget.inUse() == 0 })
+	polltest.Until(t, "all memory released", func() bool { return s.budget.inUse() == 0 })
 	r.Topics = make([]kmsg.MetadataRequestTopic, 2_000_000)
 	for i := range r.Topics {
 		r.Topics[i].Topic = kmsg.StringPtr("")
@@ -275,7 +276,7 @@ func TestDecodedArraysChargedToBudget(t *testing.T) {
 	big := dial(t, address)
 	go big.Write(encode(r, 8, 1))
 	big.awaitClose()
-	eventually(t, "rejected request released", func() bool { return s.budget.inUse() == 0 && s.Connections() == 1 })
+	polltest.Until(t, "rejected request released", func() bool { return s.budget.inUse() == 0 && s.Connections() == 1 })
 }
 
 func TestWrongProtocolDiagnosed(t *testing.T) {
@@ -288,14 +289,14 @@ func TestWrongProtocolDiagnosed(t *testing.T) {
 		c := dial(t, address)
 		c.send([]byte(first))
 		c.awaitClose()
-		eventually(t, "log contains "+wantLog, func() bool { return strings.Contains(logged.String(), wantLog) })
+		polltest.Until(t, "log contains "+wantLog, func() bool { return strings.Contains(logged.String(), wantLog) })
 	}
 	for range 50 {
 		c := dial(t, address)
 		c.send([]byte("GET / HTTP/1.0\r\n\r\n"))
 		c.awaitClose()
 	}
-	eventually(t, "all connections removed", func() bool { return s.Connections() == 0 })
+	polltest.Until(t, "all connections removed", func() bool { return s.Connections() == 0 })
 	if n := strings.Count(logged.String(), "\n"); n > 2*wrongProtocolLinesPerMinute {
 		t.Errorf("53 connections produced %d log lines, want rate limiting", n)
 	}

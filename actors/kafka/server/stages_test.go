@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestStagesOfProduceRequests(t *testing.T) {
@@ -35,7 +36,7 @@ func TestStagesOfProduceRequests(t *testing.T) {
 	response.Version = 9
 	p.Resolve(response)
 	c.receive()
-	eventually(t, "latency recorded", func() bool { return clock.Request.Read().Count == 1 })
+	polltest.Until(t, "latency recorded", func() bool { return clock.Request.Read().Count == 1 })
 	r := clock.Read()
 	if r["check"].Count != 2 || r["response"].Count != 1 || r["response"].Sum > r["request"].Sum {
 		t.Fatalf("got %+v, want two checks and one response", r)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // testTenants exhaust a pool in this order.
@@ -67,7 +68,7 @@ func exhaustRequestMemory(s *Server, c client) {
 func TestTenantIsolationRequestMemory(t *testing.T) {
 	s, connect := startTenantServer(t, Options{InFlightBytes: 4 << 10, SlowCheckInterval: time.Hour})
 	exhaustRequestMemory(s, connect("mallory"))
-	eventually(t, "request memory exhausted", func() bool { return s.budget.inUse() > s.budget.limit })
+	polltest.Until(t, "request memory exhausted", func() bool { return s.budget.inUse() > s.budget.limit })
 	for _, user := range []string{"alice", "admin"} {
 		c := connect(user)
 		c.send(encode(&kmsg.ProduceRequest{Acks: -1}, 7, 1))
@@ -82,7 +83,7 @@ func TestDisconnectReleasesExhaustedRequestMemory(t *testing.T) {
 	c := dial(t, address)
 	exhaustRequestMemory(s, c)
 	c.Close()
-	eventually(t, "connection and memory released", func() bool {
+	polltest.Until(t, "connection and memory released", func() bool {
 		return s.metrics.accepted.Load() == 1 && s.Connections() == 0 && s.budget.inUse() == 0
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startThrottled sends two requests to a server that throttles the first. handled receives their
@@ -35,12 +36,7 @@ func startThrottled(
 // awaitWaitCount polls until the inflight.Waits counter equals waits.
 func awaitWaitCount(t *testing.T, counters *inflight.Counters, waits int64) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); counters.Read()[inflight.Waits.String()] != waits; <-time.After(
-		time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("got %d waits after 20 s, want %d", counters.Read()[inflight.Waits.String()], waits)
-		}
-	}
+	polltest.Until(t, "wait count", func() bool { return counters.Read()[inflight.Waits.String()] == waits })
 }
 
 func TestThrottleDelaysNextRequest(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func openTestLog(t *testing.T, allowed ...authz.Operation) (*Log, string) {
@@ -121,13 +121,7 @@ func TestFileRecreatedAfterRotation(t *testing.T) {
 		info, err := os.Stat(name)
 		return err == nil && info.Size() > 0
 	}
-	await := func(name string) {
-		for end := time.Now().Add(time.Minute); !hasData(name); <-time.After(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatal("timed out waiting for data in ", name)
-			}
-		}
-	}
+	await := func(name string) { polltest.Until(t, name+" has data", func() bool { return hasData(name) }) }
 	l.Record(newDecision(1, authz.Read, false))
 	await(file)
 	if err := os.Rename(file, file+".1"); err != nil {
@@ -144,14 +138,10 @@ func TestRotatedFileUsedUntilReopenSucceeds(t *testing.T) {
 	l, file := openTestLog(t)
 	moved := file + ".1"
 	await := func(lines int) {
-		for end := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {
-			if text, _ := os.ReadFile(moved); bytes.Count(text, []byte("\n")) == lines {
-				return
-			}
-			if time.Now().After(end) {
-				t.Fatalf("timed out waiting for %d lines in the old file", lines)
-			}
-		}
+		polltest.Until(t, "the moved file has all lines", func() bool {
+			text, _ := os.ReadFile(moved)
+			return bytes.Count(text, []byte("\n")) == lines
+		})
 	}
 	if err := errors.Join(os.Rename(file, moved), os.Mkdir(file, 0o700)); err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // options holds the flags of all commands. Exported fields affect the results and are saved with them.
@@ -132,7 +133,7 @@ var errPending = errors.New("still in progress")
 
 // eventually polls until f succeeds.
 func (t *target) eventually(timeout time.Duration, operation string, f func(context.Context) error) {
-	cluster.Eventually(t, timeout, operation, func(ctx context.Context) error {
+	polltest.Eventually(t, timeout, operation, func(ctx context.Context) error {
 		t.check(t.ctx.Err(), operation)
 		return f(ctx)
 	})

@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Cluster is a set of nodes of one test.
@@ -188,7 +190,7 @@ func (c *Cluster) WaitReady() {
 // WaitReady waits until the node is ready for clients.
 func (n *Node) WaitReady() {
 	n.t.Helper()
-	err := poll(ReadyTimeout, func(ctx context.Context) error {
+	err := polltest.Poll(ReadyTimeout, func(ctx context.Context) error {
 		if !n.Running() {
 			n.t.Fatalf("node %d exited before becoming ready; log:\n%s", n.ID, n.Tail(30))
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // drainTimeout limits the wait for a node to release resources after its last client disconnects.
@@ -21,11 +23,11 @@ func (c *Cluster) checkForLeaks() {
 		if n.process.paused || n.process.exitExpected {
 			continue
 		}
-		if err := poll(drainTimeout, n.checkInFlightCounters); err != nil {
+		if err := polltest.Poll(drainTimeout, n.checkInFlightCounters); err != nil {
 			c.t.Errorf("node %d has a nonzero in-flight counter after all clients closed: %v", n.ID, err)
 		}
 	}
-	if err := poll(drainTimeout, c.checkIdle); err != nil {
+	if err := polltest.Poll(drainTimeout, c.checkIdle); err != nil {
 		c.t.Errorf("node did not become idle after all clients closed: %v", err)
 	}
 }

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Node manages one broker across process restarts. Its methods must be called from the test
@@ -273,9 +275,10 @@ func (n *Node) Pause() {
 	n.t.Helper()
 	n.process.paused = true
 	n.signal(syscall.SIGSTOP)
-	Eventually(n.t, 30*time.Second, fmt.Sprintf("wait for node %d to pause", n.ID), func(context.Context) error {
-		return checkThreadsStopped(n.Pid())
-	})
+	polltest.Eventually(n.t, 30*time.Second, fmt.Sprintf("wait for node %d to pause", n.ID),
+		func(context.Context) error {
+			return checkThreadsStopped(n.Pid())
+		})
 }
 
 // Resume sends SIGCONT to a paused node.

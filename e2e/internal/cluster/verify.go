@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // verifyTimeout limits the wait for replicas to converge after the last write.
@@ -26,7 +28,7 @@ func (c *Cluster) Verify() {
 		}
 	}
 	c.WaitReady()
-	Eventually(c.t, verifyTimeout, "replicas are identical", func(ctx context.Context) error {
+	polltest.Eventually(c.t, verifyTimeout, "replicas are identical", func(ctx context.Context) error {
 		topics, err := c.Admin().ListTopicsWithInternal(ctx)
 		if err != nil {
 			return err
@@ -67,22 +69,23 @@ func (n *Node) Replica(ctx context.Context, topic string, partition int32) (Repl
 // watermark.
 func (c *Cluster) WaitReplicas(topic string, partition int32, highWatermark int64) {
 	c.t.Helper()
-	Eventually(c.t, verifyTimeout, fmt.Sprintf("replicas of %s/%d", topic, partition), func(ctx context.Context) error {
-		topics, err := c.Admin().ListTopics(ctx, topic)
-		if err != nil {
+	polltest.Eventually(c.t, verifyTimeout, fmt.Sprintf("replicas of %s/%d", topic, partition),
+		func(ctx context.Context) error {
+			topics, err := c.Admin().ListTopics(ctx, topic)
+			if err != nil {
+				return err
+			}
+			p, ok := topics[topic].Partitions[partition]
+			if !ok {
+				return fmt.Errorf("partition %d not found", partition)
+			}
+			if err := c.comparePartitionReplicas(ctx, p); err != nil {
+				return err
+			}
+			r, err := c.Node(p.Leader).Replica(ctx, topic, partition)
+			if err == nil && r.HighWatermark != highWatermark {
+				err = fmt.Errorf("high watermark is %d, want %d", r.HighWatermark, highWatermark)
+			}
 			return err
-		}
-		p, ok := topics[topic].Partitions[partition]
-		if !ok {
-			return fmt.Errorf("partition %d not found", partition)
-		}
-		if err := c.comparePartitionReplicas(ctx, p); err != nil {
-			return err
-		}
-		r, err := c.Node(p.Leader).Replica(ctx, topic, partition)
-		if err == nil && r.HighWatermark != highWatermark {
-			err = fmt.Errorf("high watermark is %d, want %d", r.HighWatermark, highWatermark)
-		}
-		return err
-	})
+		})
 }

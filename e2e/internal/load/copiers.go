@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // CopyConfig configures transactional copying between two topics.
@@ -208,7 +209,7 @@ func (p *Copiers) Wait(n int, timeout time.Duration) {
 			return p.mu.committed[name], p.mu.last[name]
 		}
 		have, _ := count()
-		cluster.Eventually(p.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name),
+		polltest.Eventually(p.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name),
 			func(context.Context) error {
 				if got, last := count(); got < have+n {
 					return fmt.Errorf("got %d commits, want %d; last session error: %v", got-have, n, last)

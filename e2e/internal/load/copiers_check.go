@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Check stops the copiers, waits for all transactions to complete and fails the test on any
@@ -18,9 +18,9 @@ import (
 func (p *Copiers) Check(timeout time.Duration) TxnCounts {
 	p.t.Helper()
 	all := p.Stop()
-	cluster.Eventually(p.t, timeout, "wait for transactions to complete", p.checkNoOpenTransactions)
+	polltest.Eventually(p.t, timeout, "wait for transactions to complete", p.checkNoOpenTransactions)
 	offsets := make(map[string]int64)
-	cluster.Eventually(p.t, timeout, "fetch group offsets for "+p.cfg.To, func(ctx context.Context) error {
+	polltest.Eventually(p.t, timeout, "fetch group offsets for "+p.cfg.To, func(ctx context.Context) error {
 		return p.fetchGroupOffsets(ctx, offsets)
 	})
 	final := ReadAll(p.t, p.c, p.cfg.To, kgo.FetchIsolationLevel(kgo.ReadCommitted()))

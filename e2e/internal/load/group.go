@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // GroupConfig configures a consumer group workload.
@@ -194,7 +195,7 @@ func (g *Group) waitForCount(timeout time.Duration, description string, count fu
 	g.mu.Lock()
 	want := count() + more
 	g.mu.Unlock()
-	cluster.Eventually(g.t, timeout, fmt.Sprintf("group %s: %d more %s", g.cfg.Group, more, description),
+	polltest.Eventually(g.t, timeout, fmt.Sprintf("group %s: %d more %s", g.cfg.Group, more, description),
 		func(context.Context) error {
 			g.mu.Lock()
 			defer g.mu.Unlock()
@@ -210,7 +211,7 @@ func (g *Group) waitForCount(timeout time.Duration, description string, count fu
 func (g *Group) WaitAll(rec *history.Recorder, timeout time.Duration) {
 	g.t.Helper()
 	h := rec.History()
-	cluster.Eventually(g.t, timeout, "group "+g.cfg.Group+" reads everything", func(context.Context) error {
+	polltest.Eventually(g.t, timeout, "group "+g.cfg.Group+" reads everything", func(context.Context) error {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for _, s := range h.Sends {
@@ -221,7 +222,7 @@ func (g *Group) WaitAll(rec *history.Recorder, timeout time.Duration) {
 		}
 		return nil
 	})
-	cluster.Eventually(g.t, timeout, "group "+g.cfg.Group+" commits everything", g.checkAllCommitted)
+	polltest.Eventually(g.t, timeout, "group "+g.cfg.Group+" commits everything", g.checkAllCommitted)
 }
 
 func (g *Group) checkAllCommitted(ctx context.Context) error {

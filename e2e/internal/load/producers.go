@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Config configures a producer workload.
@@ -143,12 +144,13 @@ func (p *Producers) Completed() int {
 func (p *Producers) Wait(n int, timeout time.Duration) {
 	p.t.Helper()
 	want := p.Completed() + n
-	cluster.Eventually(p.t, timeout, fmt.Sprintf("wait for %d more sends to complete", n), func(context.Context) error {
-		if got := p.Completed(); got < want {
-			return fmt.Errorf("got %d completed sends, want %d; first error: %w", got, want, p.firstErr())
-		}
-		return nil
-	})
+	polltest.Eventually(p.t, timeout, fmt.Sprintf("wait for %d more sends to complete", n),
+		func(context.Context) error {
+			if got := p.Completed(); got < want {
+				return fmt.Errorf("got %d completed sends, want %d; first error: %w", got, want, p.firstErr())
+			}
+			return nil
+		})
 }
 
 // Stop stops producing, waits for in-flight sends and returns their errors. Producers with a Limit

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // readTimeout limits the time to read a final log.
@@ -52,7 +53,7 @@ func listOffsetsWithRetry(
 	t testing.TB, topic, description string, list func(context.Context) (kadm.ListedOffsets, error),
 ) (offsets kadm.ListedOffsets) {
 	t.Helper()
-	cluster.Eventually(t, readTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
+	polltest.Eventually(t, readTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
 		if offsets, err = list(ctx); err == nil {
 			err = offsets.Error()
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/objstore"
 	_ "github.com/troupe-mq/troupe/storage/objstore/cloud" // registers the s3 scheme
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const (
@@ -62,7 +63,7 @@ func Start(t testing.TB) *Server {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	cluster.Eventually(t, 3*time.Minute, "the S3 server stores objects", func(ctx context.Context) error {
+	polltest.Eventually(t, 3*time.Minute, "the S3 server stores objects", func(ctx context.Context) error {
 		if _, err := client.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: new(bucketName)}); err != nil {
 			if _, err := client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: new(bucketName)}); err != nil {
 				return err

@@ -1,32 +1,47 @@
-package cluster
+package polltest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 )
 
-// pollInterval is short enough for one-second assertions, with negligible CPU cost.
-const pollInterval = 25 * time.Millisecond
+const (
+	// untilTimeout is long enough for an overloaded machine.
+	untilTimeout = time.Minute
+	// maxInterval is short enough for one-second assertions, with negligible CPU cost.
+	maxInterval = 25 * time.Millisecond
+)
+
+// Until polls condition and fails the test if it is still false after one minute.
+func Until(t testing.TB, description string, condition func() bool) {
+	t.Helper()
+	Eventually(t, untilTimeout, description, func(context.Context) error {
+		if !condition() {
+			return errors.New("condition not met")
+		}
+		return nil
+	})
+}
 
 // Eventually calls check until it returns nil. On timeout it cancels the context and fails the test
 // with the last error.
 func Eventually(t testing.TB, timeout time.Duration, description string, check func(context.Context) error) {
 	t.Helper()
-	if err := poll(timeout, check); err != nil {
+	if err := Poll(timeout, check); err != nil {
 		t.Fatalf("%s: %v", description, err)
 	}
 }
 
-// poll is like Eventually but returns the error, so any goroutine may call it.
-func poll(timeout time.Duration, check func(context.Context) error) error {
+// Poll is like Eventually but returns the error, so any goroutine may call it.
+func Poll(timeout time.Duration, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	var last error
-	for {
+	for interval := time.Millisecond; ; interval = min(2*interval, maxInterval) {
+		next := time.After(interval)
 		if err := check(ctx); err == nil {
 			return nil
 		} else if last == nil || ctx.Err() == nil {
@@ -35,7 +50,7 @@ func poll(timeout time.Duration, check func(context.Context) error) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("timed out after %s: %w", timeout, last)
-		case <-tick.C:
+		case <-next:
 		}
 	}
 }
@@ -43,18 +58,11 @@ func poll(timeout time.Duration, check func(context.Context) error) error {
 // Consistently polls check for the given duration and fails the test on any error.
 func Consistently(t testing.TB, duration time.Duration, description string, check func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), duration)
-	defer cancel()
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
+	_ = Poll(duration, func(ctx context.Context) error {
+		t.Helper()
 		if err := check(ctx); err != nil && ctx.Err() == nil {
 			t.Fatalf("%s: %v", description, err)
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
+		return errors.New("continue until the timeout")
+	})
 }

@@ -1,0 +1,2 @@
+// Package polltest waits for conditions in tests. Tests in every layer may import it.
+package polltest
