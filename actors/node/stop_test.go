@@ -87,7 +87,7 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 	remaining := moduleGoroutines()
 	for deadline := time.Now().Add(20 * time.Second); len(remaining) > before &&
 		time.Now().Before(deadline); remaining = moduleGoroutines() {
-		<-time.After(20 * time.Millisecond) // library goroutines exit shortly after Stop
+		time.Sleep(20 * time.Millisecond) //nolint:forbidigo // library goroutines exit shortly after Stop
 	}
 	if len(remaining) > before {
 		t.Errorf("leaked %d goroutines:\n%s", len(remaining)-before, strings.Join(remaining, "\n\n"))

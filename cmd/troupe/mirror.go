@@ -47,7 +47,11 @@ func (m mirrorClient) post(ctx context.Context, action, name string, body, resp 
 		if retries == rateLimitRetries || !errors.As(err, new(rateLimitError)) {
 			return err
 		}
-		<-time.After(time.Second)
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 

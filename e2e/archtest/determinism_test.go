@@ -2,7 +2,9 @@ package archtest
 
 import (
 	"go/ast"
+	"go/types"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -68,6 +70,28 @@ func TestSimulatedCodeUsesRuntime(t *testing.T) {
 			case *ast.SelectorExpr:
 				if name := qualifiedName(n); slices.Contains(clockFuncs, name) {
 					t.Errorf("%s: %s uses the system clock; use the Runtime's clock", position(n), name)
+				}
+			}
+		}
+	}
+}
+
+// The linter rejects time.Sleep, but cannot recognize this equivalent statement.
+func TestNoBareTimerReceive(t *testing.T) {
+	for _, f := range allFiles(t) {
+		for n := range ast.Preorder(f.syntax) {
+			var statements []ast.Stmt
+			switch n := n.(type) {
+			case *ast.BlockStmt:
+				statements = n.List
+			case *ast.CaseClause:
+				statements = n.Body
+			case *ast.CommClause:
+				statements = n.Body
+			}
+			for _, s := range statements {
+				if e, ok := s.(*ast.ExprStmt); ok && strings.HasPrefix(types.ExprString(e.X), "<-time.After(") {
+					t.Errorf("%s: use polltest or a select with cancellation instead of sleeping", position(s))
 				}
 			}
 		}

@@ -40,7 +40,7 @@ func TestNoAcksWithoutQuorum(t *testing.T) {
 	r.waitForProgress(l)
 
 	r.withFault(Fault{Kind: "split-all", Nodes: []int{1, 2, 3}}, func() {
-		<-time.After(4 * time.Second) // longer than leaders take to step down
+		time.Sleep(4 * time.Second) //nolint:forbidigo // longer than leaders take to step down
 	})
 	r.waitForProgress(l)
 	if cuts := len(r.rec.History().QuorumLosses); cuts < 1+3+1 {

@@ -70,14 +70,16 @@ func (r *Run) performOperation(op opsplan.Operation, l *workload) {
 		r.decommission(op.Node)
 	case "kill":
 		r.node(op.Node).Kill()
-		<-time.After(op.Duration)
+		time.Sleep(op.Duration) //nolint:forbidigo // duration of the fault
 		r.node(op.Node).Restart()
 	case "restart":
 		r.waitUntilSafeToStop(op.Node)
 		r.node(op.Node).Stop()
 		r.node(op.Node).Restart()
 	case "partition":
-		r.withFault(Fault{Kind: "split", Nodes: []int{op.Node}}, func() { <-time.After(op.Duration) })
+		r.withFault(Fault{Kind: "split", Nodes: []int{op.Node}}, func() {
+			time.Sleep(op.Duration) //nolint:forbidigo // duration of the fault
+		})
 	case "maintenance":
 		r.toggleMaintenance(op.Node)
 	case "reassign":

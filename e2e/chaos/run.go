@@ -121,7 +121,7 @@ func (r *Run) runRound(round Round) {
 	start := time.Now()
 	for _, e := range round.timeline() {
 		if wait := time.Until(start.Add(e.at)); wait > 0 {
-			<-time.After(wait)
+			time.Sleep(wait) //nolint:forbidigo // follows the fault schedule
 		}
 		r.endQuorumLosses()
 		r.applyFault(&round[e.fault], e.phase)

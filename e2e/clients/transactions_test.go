@@ -96,7 +96,7 @@ func waitForHealthProblems(ctx context.Context, t *testing.T, c *troupetest.Clus
 		if ctx.Err() != nil {
 			t.Fatalf("got health problems %q, want substrings %q", problems, words)
 		}
-		<-time.After(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond) //nolint:forbidigo // retry backoff
 	}
 }
 

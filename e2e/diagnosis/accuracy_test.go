@@ -146,7 +146,7 @@ func (w workload) measureNodeFailures(s *score) {
 	w.setMinISR("strict", "3")
 	w.commitStart("offline", "single")
 	w.c.Node(3).Kill()
-	<-time.After(faultDetectionTime)
+	time.Sleep(faultDetectionTime) //nolint:forbidigo // part of the measurement
 	s.measure(w.t,
 		expect("node down", "node-down", w.explain("stuck live-0")),
 		expect("node down and below min.insync.replicas", "below-min-isr node-down", w.explain("stuck strict-0")),
@@ -157,7 +157,7 @@ func (w workload) measureNodeFailures(s *score) {
 			and("below-min-isr node-down open-transaction partition-offline", w.overview()...),
 		expect("node down and slow consumer", "slow-consumers", w.explain("lag slow")))
 	w.c.Node(2).Kill()
-	<-time.After(faultDetectionTime)
+	time.Sleep(faultDetectionTime) //nolint:forbidigo // part of the measurement
 	s.measure(w.t,
 		expect("quorum lost", "quorum-lost", w.explain("node 3"), w.explain("stuck live-0"), w.explain("lag healthy")).
 			and("quorum-lost-or-isolated", w.overview()...))
@@ -171,12 +171,12 @@ func measureInProcessFaults(t *testing.T, s *score) {
 		return func(ctx context.Context) ([]diagnosis.Finding, error) { return n.Health(ctx).Findings, nil }
 	}
 	c.Isolate(3)
-	<-time.After(faultDetectionTime)
+	time.Sleep(faultDetectionTime) //nolint:forbidigo // part of the measurement
 	s.measure(t,
 		expect("isolated node", "node-isolated", explain(c.Address(1), "node 3"), explain(c.Address(3), "node 3")).
 			and("node-down", statusOf(1)).and("quorum-lost-or-isolated", statusOf(3)))
 	c.Heal()
-	<-time.After(faultDetectionTime)
+	time.Sleep(faultDetectionTime) //nolint:forbidigo // part of the measurement
 	s.measure(t, expect("healthy after recovery", "", statusOf(3), explain(c.Address(3), "node 3")))
 
 	c.InjectHangingTransaction("orders", 0, 4711)

@@ -90,7 +90,7 @@ func (s *score) measure(t *testing.T, conditions ...condition) {
 				})
 			}
 		}
-		<-time.After(stagger)
+		time.Sleep(stagger) //nolint:forbidigo // part of the measurement
 	}
 	wg.Wait()
 	for i, c := range conditions {
@@ -155,7 +155,7 @@ func console(n *cluster.Node, path string) query {
 			if refreshes == 4 || !diagnosis.Has(findings, diagnosis.Inconclusive) {
 				return findings, err
 			}
-			<-time.After(5 * time.Second)
+			time.Sleep(5 * time.Second) //nolint:forbidigo // part of the measurement
 		}
 	}
 }

@@ -179,7 +179,7 @@ func (r *reader) readBody(n int) ([]byte, error) {
 				return nil, err
 			}
 			have += got
-			<-time.After(time.Millisecond)
+			time.Sleep(time.Millisecond) //nolint:forbidigo // simulates a slow reader
 		}
 	}
 	_, err := io.ReadFull(r.conn, body[have:])

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The cluster status identifies the member and client that block a rebalance by not revoking
@@ -32,18 +34,15 @@ func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 		t.Fatal("first member received no assignment")
 	}
 	c.Client(kgo.ClientID("waits"), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.ServerSideBalancer())
-	for {
+	polltest.Eventually(t, 2*time.Minute, "the blocking member is reported", func(ctx context.Context) error {
 		var reasons []string
 		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
 			if x.Kind == health.ConsumersBlocked &&
 				strings.Contains(x.Reason, `of group "workers", client "dozer" at 127.0.0.1, must still revoke work-`) {
-				return
+				return nil
 			}
 			reasons = append(reasons, x.Reason)
 		}
-		if ctx.Err() != nil {
-			t.Fatalf("got problems %q, want the blocking member", reasons)
-		}
-		<-time.After(100 * time.Millisecond)
-	}
+		return fmt.Errorf("got problems %q", reasons)
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // Replacing the broker certificate does not disrupt clients, and new connections receive the new
@@ -37,7 +38,7 @@ func TestCertificatesChangeUnderLoad(t *testing.T) {
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(time.Millisecond)
+		time.Sleep(time.Millisecond) //nolint:forbidigo // paces the load
 	}
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {
 		t.Error(err)

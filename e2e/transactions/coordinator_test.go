@@ -189,7 +189,7 @@ func describeTransaction(
 		if ctx.Err() != nil {
 			t.Fatalf("%s cannot be described: %v %+v", id, err, all)
 		}
-		<-time.After(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond) //nolint:forbidigo // retry backoff
 	}
 }
 

@@ -2,6 +2,7 @@ package transactions
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The cluster status reports a hanging transaction and the groups that it blocks.
@@ -26,18 +28,15 @@ func TestStatusReportsHangingTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.InjectHangingTransaction("t", 0, 4711)
-	for { // Leadership information propagates asynchronously.
+	polltest.Eventually(t, 2*time.Minute, "the hanging transaction is reported", func(ctx context.Context) error {
 		var reasons []string
 		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
 			if x.Kind == health.ConsumersBlocked && x.Partition == "t-0" &&
 				strings.Contains(x.Reason, "producer 4711") && strings.HasSuffix(x.Reason, "blocked groups: waits") {
-				return
+				return nil
 			}
 			reasons = append(reasons, x.Reason)
 		}
-		if ctx.Err() != nil {
-			t.Fatalf("got problems %q, want the hanging transaction", reasons)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
+		return fmt.Errorf("got problems %q", reasons)
+	})
 }

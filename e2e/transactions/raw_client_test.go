@@ -68,7 +68,7 @@ func retryTransient(send func() int16) (code int16) {
 		switch code = send(); code {
 		case kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code,
 			kerr.ConcurrentTransactions.Code, kerr.NotEnoughReplicas.Code:
-			<-time.After(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond) //nolint:forbidigo // retry backoff
 		default:
 			return code
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // barrier blocks goroutines until all participants have arrived or withdrawn.
@@ -74,7 +75,7 @@ func checkTopicIsolated(t *testing.T, c *troupetest.Cluster, n int) {
 	ctx, admin := timeoutContext(t), c.Admin()
 	ends, err := admin.ListEndOffsets(ctx, "t")
 	for (err != nil || ends.Error() != nil) && ctx.Err() == nil { // on a busy machine leaders change
-		<-time.After(50 * time.Millisecond)
+		time.Sleep(50 * time.Millisecond) //nolint:forbidigo // retry backoff
 		ends, err = admin.ListEndOffsets(ctx, "t")
 	}
 	if total := ends["t"][0].Offset + ends["t"][1].Offset; total != int64(n) {

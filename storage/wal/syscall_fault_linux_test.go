@@ -77,7 +77,7 @@ func faultChildMain(dir string) {
 		}
 	}
 	if killed {
-		<-time.After(time.Minute) // wait to be killed at exactly this step
+		time.Sleep(time.Minute) //nolint:forbidigo // waits to be killed at exactly this step
 	}
 	exitOnError(s.Close())
 	os.Exit(0)

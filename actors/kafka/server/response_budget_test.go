@@ -270,7 +270,7 @@ func TestReaderPausesWhileWriteBlocked(t *testing.T) {
 	for range more {
 		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 2))
 	}
-	<-time.After(100 * time.Millisecond)
+	time.Sleep(100 * time.Millisecond) //nolint:forbidigo // allows time for an unwanted read
 	// The reader may already have been waiting for a request when the write began.
 	if n := len(calls); n > 1 {
 		t.Errorf("got %d requests, want at most 1", n)

@@ -316,7 +316,7 @@ func TestSessionTicketKeyRotates(t *testing.T) {
 			after   time.Duration
 			resumes bool
 		}{{0, false}, {time.Hour, true}, {ticketKeyLifetime, false}, {time.Hour, true}} {
-			<-time.After(c.after)
+			time.Sleep(c.after) //nolint:forbidigo // advances the synctest clock
 			if got := handshakeResumes(t, client, server); got != c.resumes {
 				t.Errorf("after %v: unexpected DidResume = %t", c.after, got)
 			}

@@ -158,7 +158,7 @@ func waitInternalTopics(ctx context.Context, t *testing.T, client *kgo.Client) {
 		if topics.Has("__share_group_state") && topics.Has("__transaction_state") && topics.Has("__consumer_offsets") {
 			return
 		}
-		<-time.After(250 * time.Millisecond)
+		time.Sleep(250 * time.Millisecond) //nolint:forbidigo // retry backoff
 	}
 }
 

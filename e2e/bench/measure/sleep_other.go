@@ -5,4 +5,6 @@ package measure
 import "time"
 
 // sleepUntil sleeps until at, with Go timer precision.
-func sleepUntil(at time.Time) { <-time.After(time.Until(at)) }
+func sleepUntil(at time.Time) {
+	time.Sleep(time.Until(at)) //nolint:forbidigo // paces the load
+}

@@ -46,7 +46,7 @@ func checkProcessesIdle(cpuTime func(pid int) (time.Duration, error), pids ...in
 	if len(before) == 0 {
 		return nil
 	}
-	<-time.After(cpuSampleWindow)
+	time.Sleep(cpuSampleWindow) //nolint:forbidigo // sampling window
 	for pid, previous := range before {
 		used, err := cpuTime(pid)
 		if elapsed := time.Since(begin); err == nil && 2*(used-previous) > elapsed {

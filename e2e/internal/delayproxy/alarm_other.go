@@ -9,6 +9,9 @@ type alarm struct{}
 
 func newAlarm() (alarm, error) { return alarm{}, nil }
 
-func (alarm) await(at time.Time) error { <-time.After(time.Until(at)); return nil }
+func (alarm) await(at time.Time) error {
+	time.Sleep(time.Until(at)) //nolint:forbidigo // injected latency
+	return nil
+}
 
 func (alarm) close() {}

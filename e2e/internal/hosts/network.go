@@ -152,7 +152,7 @@ func (n *Network) enqueueDelayed(from, to *port, packet []byte, due time.Time) {
 func deliverDelayed(waiting <-chan delayedPacket, to *port) {
 	for d := range waiting {
 		if wait := time.Until(d.due); wait > 0 {
-			<-time.After(wait)
+			time.Sleep(wait) //nolint:forbidigo // injected latency
 		}
 		_, _ = to.tun.Write(d.packet)
 	}

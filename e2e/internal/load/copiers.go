@@ -97,7 +97,7 @@ func (p *copier) run() {
 	for p.ctx.Err() == nil {
 		if err := p.runSession(); err != nil {
 			p.recordError(err)
-			<-time.After(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond) //nolint:forbidigo // retry backoff
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (p *Proxy) nextRequest() (Fault, time.Duration) {
 // ServeHTTP implements http.Handler.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fault, latency := p.nextRequest()
-	<-time.After(latency)
+	time.Sleep(latency) //nolint:forbidigo // injected latency
 	switch fault {
 	case SlowDown:
 		http.Error(w, "<Error><Code>SlowDown</Code></Error>", http.StatusServiceUnavailable)

@@ -62,7 +62,7 @@ func TestMarkerLingerDropsMarkersAfterLeadershipLoss(t *testing.T) {
 		w.isCoordinator = func(*pendingTxn) bool { return !deposed.Load() }
 		w.sendMarkers(newPendingTxn(1, 0))
 		deposed.Store(true)
-		<-time.After(w.linger)
+		time.Sleep(w.linger) //nolint:forbidigo // advances the synctest clock
 		synctest.Wait()
 		if requests.Load() != 0 || w.unsent != 0 || len(w.inFlight) != 0 || len(w.completed) != 0 {
 			t.Errorf("got %d requests, %d unsent markers, %d pending and %d completed transactions; want 0",

@@ -31,7 +31,11 @@ interrupted, run it again.`,
 			status, err := e.Admin.Promote(ctx, name, o)
 			for err == nil && len(status.Blockers) > 0 && !o.DryRun && time.Now().Before(deadline) {
 				p.Notef("waiting: %s", cli.Sanitize(status.Blockers[0]))
-				<-time.After(time.Second)
+				select {
+				case <-time.After(time.Second):
+				case <-ctx.Done():
+					return ctx.Err()
+				}
 				status, err = e.Admin.Promote(ctx, name, o)
 			}
 			if err == nil {
