@@ -70,7 +70,7 @@
 // Tests without a build tag need only Go and run as an ordinary user. Tests that assert latency run
 // sequentially. These tags enable more tests:
 //
-//	long            slow or resource-intensive tests (see e2e/internal/longtest)
+//	long            slow or resource-intensive tests (see storage/storagetest/longtest)
 //	root            tests that create network namespaces or mount file systems (Linux)
 //	clients, kafka  tests that need other languages or Apache Kafka
 //	observe         tests that need Prometheus and the OpenTelemetry Collector

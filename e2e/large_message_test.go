@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // A 50 MB record is replicated by appends and to a follower that was down, and survives a leader crash.

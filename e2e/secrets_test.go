@@ -30,7 +30,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"

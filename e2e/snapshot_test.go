@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )

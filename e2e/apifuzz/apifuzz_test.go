@@ -13,7 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/apifuzz/validreq"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // TestExtremeRequests sends a random sample of the cases. E2E_SEED repeats a sample; the standalone

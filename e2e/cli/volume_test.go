@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // When input arrives faster than it is sent, batches must stay within the topic's size limit. A

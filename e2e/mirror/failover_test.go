@@ -17,9 +17,9 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/migration"
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 var runs = flag.Int("runs", 2, "number of randomized failovers")

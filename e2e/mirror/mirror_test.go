@@ -16,10 +16,10 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/migration"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestMirrorCopiesExactly(t *testing.T) {

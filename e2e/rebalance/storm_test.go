@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/rebalance"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The groups are divided equally among the four group types.

@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // measureWriteGap produces continuously until *done is set. It returns the longest interval between

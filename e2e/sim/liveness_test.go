@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // checkLiveness runs the liveness scenario with one fault per seed.

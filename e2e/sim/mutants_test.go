@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/sim/mutants"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // failingRun identifies a run that detects a mutant.

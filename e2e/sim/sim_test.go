@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // seedCount returns SIM_SEEDS if set, and fallback otherwise.

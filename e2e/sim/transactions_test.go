@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/history"
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The scenario must produce both commits and aborts for its checks to be meaningful.

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
-	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // A transaction over hundreds of partitions is atomic, and the coordinator does not rewrite its
