@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The test fills each request array with empty elements that have at most one unknown tag. This
 // maximizes the ratio of decoded size to encoded size.
 func TestMaxDecodedBytesIsUpperBound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: measures the memory used to decode large requests")
-	}
+	longtest.Require(t)
 	var maxRatio float64
 	for key := range int16(kmsg.MaxKey + 1) {
 		r := kmsg.RequestForKey(key)

@@ -6,15 +6,14 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // Groups of one to seven voters run with disk stalls, network partitions, elections, leadership
 // transfers and membership changes. Replicas must never apply different entries at the same index.
 // After healing, the group must reach its non-joint target membership without further writes.
 func TestSimCombinedFaultsLoseNoWrites(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: runs many simulations")
-	}
+	longtest.Require(t)
 	acked, changes := 0, 0
 	all := slices.Collect(seeds(140))
 	if *firstSeed == 0 {

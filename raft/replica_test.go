@@ -8,14 +8,13 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // After message loss, reordering, crashes and leadership transfers, every member must apply all
 // acknowledged values.
 func TestSimLosesNoAcknowledgedWrites(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: runs 300 simulations")
-	}
+	longtest.Require(t)
 	acked, downloads := 0, 0
 	for seed := range seeds(150) {
 		for _, compact := range []bool{false, true} {

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // This simulation randomizes whole terms: the leader, its voters, the recipients of its entries and
@@ -17,9 +18,7 @@ import (
 // Raft paper), so the durable and etcd/raft logs differ. Replicas receive a valid commit hint after
 // each term and must never apply different entries at the same index.
 func TestSimCommitHintsPreserveSafety(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: runs 600 simulations")
-	}
+	longtest.Require(t)
 	misleading := 0
 	for seed := range seeds(600) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/console"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 const deadLettersPath = "/console/group/letters?name=crew"
@@ -142,9 +143,7 @@ func (stubNode) Self() metadata.NodeID { return 1 }
 
 // When one record times out, the preceding records are still redriven only once.
 func TestConsoleRedriveCommitsProgressBeforeTimeout(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: waits for a dead-letter timeout")
-	}
+	longtest.Require(t)
 	b, client := startConsoleBroker(t)
 	createTopic(t, client, "jobs", 1, nil)
 	createTopic(t, client, "dlq.jobs", 1, nil)

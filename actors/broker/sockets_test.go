@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // startTCPCluster starts three brokers on ephemeral ports. The first bootstraps the cluster and the
@@ -82,9 +83,7 @@ func TestPeerCertificateExpiryReported(t *testing.T) {
 // Repeatedly starting and stopping one- and three-node clusters leaks no resources, on disk or in
 // memory, with or without mutual TLS.
 func TestTCPClusterHasNoLeaks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: starts and stops brokers for 20 rounds")
-	}
+	longtest.Require(t)
 	ca, err := certs.NewAuthority("here")
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // A leader whose clock is ten years ahead of its two peers must not delete records by age.
@@ -35,9 +36,7 @@ func TestRetentionIgnoresSingleFastClock(t *testing.T) {
 
 // Delayed share-group records are delivered when they become due according to the node clocks.
 func TestDelayedDeliveryWithLaggingClocks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: runs a long simulation")
-	}
+	longtest.Require(t)
 	r := run(world.Options{Seed: 1, Scenario: "basic+shares"}, func(w *simulation) []Fault {
 		w.startCluster()
 		w.Run(world.Instant(15 * time.Second))

@@ -12,15 +12,14 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // All disks are restored from backups taken at different times. Every node but the last detects a
 // rollback, but no replica may be marked suspect, because no replacement exists. After the operator
 // marks the disks as restored, the cluster must recover with the backed-up data.
 func TestRestoreFromStaggeredBackups(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: runs many simulations")
-	}
+	longtest.Require(t)
 	for seed := range uint64(8) {
 		restoreAll(t, seed)
 	}

@@ -24,7 +24,7 @@ func seedCount(fallback uint64) uint64 {
 func TestSeeds(t *testing.T) {
 	began, acked, commits, simulated := time.Now(), 0, 0, time.Duration(0)
 	count := uint64(24)
-	if testing.Short() {
+	if !longtest.Enabled {
 		count = 6
 	}
 	for seed := range seedCount(count) {
@@ -82,7 +82,7 @@ func seedRange(n uint64) (all []uint64) {
 func TestSeedIsDeterministic(t *testing.T) {
 	var before Report
 	for seed := uint64(100); seed < 107; seed++ {
-		if testing.Short() && seed != 100 && seed < 105 {
+		if !longtest.Enabled && seed != 100 && seed < 105 {
 			continue // one seed of each kind remains
 		}
 		o := world.Options{Seed: seed, Duration: time.Minute}

@@ -21,9 +21,7 @@ import (
 // A transaction over hundreds of partitions is atomic, and the coordinator does not rewrite its
 // state for every added partition.
 func TestWideTransactionBatchesCoordinatorWrites(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: writes to many partitions")
-	}
+	longtest.Require(t)
 	const partitions = 600
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

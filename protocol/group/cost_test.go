@@ -11,13 +11,12 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The cost of a classic heartbeat in a mixed-protocol group must not grow with the group size.
 func TestMixedGroupHeartbeatAllocsConstant(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: builds large groups")
-	}
+	longtest.Require(t)
 	few, many := measureHeartbeatAllocs(t, 10), measureHeartbeatAllocs(t, 1000)
 	if many > few+5 {
 		t.Errorf("%v allocations with 10 members, %v with 1000", few, many)
@@ -121,9 +120,7 @@ func measureDelayedJoinBytes(members int) uint64 {
 
 // A heartbeat must not scan all members for the next deadline.
 func TestHeartbeatLatencyIndependentOfGroupSize(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: builds large groups")
-	}
+	longtest.Require(t)
 	for kind, heartbeat := range heartbeatFuncs {
 		few, many := measureHeartbeatLatency(t, kind, heartbeat, 20), measureHeartbeatLatency(t, kind, heartbeat, 2000)
 		if many > 8*few {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The test flips random bits in each file type, after both a clean close and a crash. Each flip
@@ -29,9 +30,7 @@ import (
 // read, or leave all data intact. On its own, Badger would panic on table corruption, delete tables
 // on manifest corruption and drop data after log corruption.
 func TestBitFlipIsDetectedOrHarmless(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: reopens the store for each flipped bit")
-	}
+	longtest.Require(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, c := range []struct {
 		name  string
@@ -274,9 +273,7 @@ func TestManifestTornTailVersusCorruptLength(t *testing.T) {
 // In a minimal manifest, some corrupt lengths point past the end of the file and resemble a torn
 // record.
 func TestMinimalManifestBitFlips(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: reopens the store for each flipped bit")
-	}
+	longtest.Require(t)
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	mustWrite(t, s, newLogGenerator(1, 8, 100).nextAppend(1))

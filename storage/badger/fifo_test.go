@@ -12,14 +12,13 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // TestFIFOStaysSmall writes four times the retention size through a log. In steady state, space
 // amplification must not exceed 1.8. Write amplification is only logged.
 func TestFIFOStaysSmall(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: writes 1.5 GiB")
-	}
+	longtest.Require(t)
 	dir := t.TempDir()
 	s, err := Open(Options{Dir: dir, Fatal: func(err error) { t.Error(err) }, ExtentFileBytes: 64 << 20})
 	if err != nil {

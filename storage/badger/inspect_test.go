@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // describeDir returns the name, mode, size, modification time and checksum of every file in dir.
@@ -90,9 +91,7 @@ func TestInspectMatchesOpen(t *testing.T) {
 
 // Inspect detects the same corruption as Open, without modifying any file.
 func TestInspectDoesNotModifyCorruptStore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: inspects stores and compares their files")
-	}
+	longtest.Require(t)
 	random := rand.New(rand.NewPCG(5, 6))
 	for _, c := range []struct {
 		name  string

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The test fills six value log files, trims nearly all entries and calls Reclaim.
@@ -91,9 +92,7 @@ func reclaimUntilFileCount(t *testing.T, s *Store, want int) {
 
 // The test writes 16 value log files continuously and retains a quarter of one.
 func TestSpaceReclaimedUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: writes 16 value log files")
-	}
+	longtest.Require(t)
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)

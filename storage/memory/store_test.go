@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestContract(t *testing.T) {
@@ -27,9 +28,7 @@ func TestContract(t *testing.T) {
 
 // TestContractDelayed runs the contract tests with syncs delayed until Close.
 func TestContractDelayed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: repeats the contract tests with delayed writes")
-	}
+	longtest.Require(t)
 	stores := map[string]*Store{}
 	storagetest.Run(t, func(dir string) (storage.Store, error) {
 		if s, ok := stores[dir]; ok {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 const replicas = 3
@@ -291,9 +292,7 @@ func TestTornRecordIsAtomic(t *testing.T) {
 
 // A bit flip in acknowledged WAL data either makes all replicas suspect or loses nothing.
 func TestWALBitFlipIsDetectedOrHarmless(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: reopens the store for each flipped bit")
-	}
+	longtest.Require(t)
 	s, states := newTestStore(t)
 	for range 4 {
 		appendToAll(t, s, states, 700)

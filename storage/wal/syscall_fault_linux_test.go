@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
 
@@ -297,9 +298,7 @@ func (f fault) injectAndVerify(t *testing.T, begin string, done uint64) {
 // acknowledged writes must survive. TROUPE_SYSCALL_FAULTS=all tests every kind of call at many points,
 // which takes an hour.
 func TestSyscallFailureLosesNoAckedWrites(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: runs a process for each injected fault")
-	}
+	longtest.Require(t)
 	killed := t.TempDir()
 	done := runFaultChild(t, killed, 0, failKilled, fault{}).acked
 	if done != failKilled {
@@ -335,9 +334,7 @@ var regressionFaults = []fault{
 // A second fault occurs while opening and closing the store left by a first fault.
 // TROUPE_SYSCALL_FAULTS=all fails every call once.
 func TestSyscallFailureDuringOpen(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: runs a process for each injected fault")
-	}
+	longtest.Require(t)
 	killed := t.TempDir()
 	done := runFaultChild(t, killed, 0, failKilled, fault{}).acked
 	before := regressionFaults[:1]

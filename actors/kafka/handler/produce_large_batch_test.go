@@ -14,13 +14,12 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // max.message.bytes cannot exceed the storage limit, and a batch of exactly that size is accepted.
 func TestProduceMaxBatchSize(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: produces batches of the maximum size")
-	}
+	longtest.Require(t)
 	c := newCluster(t, map[string]string{"max.message.bytes": "62914536"})
 	for _, size := range []string{"62914537", "100000000", "2147483647"} {
 		if got := c.setTopicConfig("max.message.bytes", size); got != kerr.InvalidConfig {

@@ -16,14 +16,13 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/storage/storagetest/cputime"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // Four times as many items must cost about four times the CPU time, not sixteen. CPU time is
 // measured so that machine load does not affect the result.
 func TestRequestCPUTimeScalesLinearly(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: sends very large requests")
-	}
+	longtest.Require(t)
 	const few = 25_000
 	for name, work := range map[string]func(*testing.T, []string){
 		"CreateTopics": createManyTopics, "a list in a setting": changeLargeList,

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // deleteWithMaxFilters runs DeleteACLs with the maximum numbers of filters and ACLs. It returns the
@@ -49,9 +50,7 @@ func deleteWithMaxFilters(
 
 // Matching every filter against every ACL would take half a billion comparisons.
 func TestDeleteACLsRejectsBroadFilters(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: evaluates many filters")
-	}
+	longtest.Require(t)
 	code, deleted := deleteWithMaxFilters(t, func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) {
 		f.ResourcePatternType, f.ResourceName = kmsg.ACLResourcePatternTypeMatch, &acl.Name
 	})
@@ -61,9 +60,7 @@ func TestDeleteACLsRejectsBroadFilters(t *testing.T) {
 }
 
 func TestDeleteACLsAcceptsIndexedFilters(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: evaluates many filters")
-	}
+	longtest.Require(t)
 	for field, narrow := range map[string]func(*kmsg.DeleteACLsRequestFilter, metadata.ACL){
 		"resource":  func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) { f.ResourceName = &acl.Name },
 		"principal": func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) { f.Principal = &acl.Principal },

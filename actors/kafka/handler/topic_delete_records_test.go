@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // deleteRecords sends a DeleteRecords request that trims partition i to offsets[i].
@@ -85,9 +86,7 @@ func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 
 // Request memory is freed when the response is sent, regardless of the timeout.
 func TestDeleteRecordsReleasesMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: sends many requests")
-	}
+	longtest.Require(t)
 	c := newCluster(t, nil)
 	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -80,9 +81,7 @@ func newLargeResponse(bytes int) kmsg.Response {
 }
 
 func TestBacklogBoundedPerConnection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: sends many large responses")
-	}
+	longtest.Require(t)
 	metadata := encode(kmsg.NewPtrDescribeConfigsRequest(), 1, 2)
 	n := countPipelined(t, 60, metadata, func(_ *Request, p *Pending) { p.Resolve(newLargeResponse(300_000)) })
 	if n > 10 {

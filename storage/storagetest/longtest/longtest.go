@@ -1,4 +1,4 @@
-// Package longtest marks end-to-end tests that run only with the "long" build tag. Unlike a build
+// Package longtest marks tests that run only with the "long" build tag. Unlike a build
 // constraint, it applies to a single test, so long and short tests can share files and helpers.
 package longtest
 
@@ -9,7 +9,7 @@ import "testing"
 // .ci/long-tests selects the tests for "task test:long" by searching for this call.
 func Require(t *testing.T) {
 	t.Helper()
-	if !enabled {
+	if !Enabled {
 		t.Skip("long test: run it with -tags long")
 	}
 }
