@@ -101,7 +101,7 @@ tasks:
       - go test -tags kafka -count=1 -timeout 5m -v -run TestTransactionErrorCodesOnKafka ./e2e/transactions
 
   bench:
-    desc: Measure produce and fetch throughput and latency (RF 3, acks=all, fsync)
+    desc: Measure produce and fetch throughput and latency (-- --help lists the other benchmarks)
     deps: [binary]
     cmds: ['go run ./e2e/bench {{.CLI_ARGS}}']
 

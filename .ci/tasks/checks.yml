@@ -91,8 +91,7 @@ tasks:
       - >-
         go test -short -vet=off -run '^$' -bench . -benchtime 1x ./protocol/batch ./raft ./storage/badger
         $(grep -rl '^func Benchmark' --include='*_test.go' ./actors | sed 's,/[^/]*$,,' | sort -u)
-      - go run ./e2e/bench --duration 1s --runs 1 --rates 1000 --only throughput,consume,sequential,rate
-      - go run ./e2e/bench endurance --duration 1s --rate 500
+      - go run ./e2e/bench --window 500ms --windows 1 --rates 1000
 
   vulncheck:
     summary: Scan for known vulnerabilities using the pinned database (-- -db https://vuln.go.dev uses the latest)

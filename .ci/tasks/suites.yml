@@ -114,7 +114,7 @@ tasks:
   soak:
     summary: Check throughput, memory and disk usage for trends over 30 minutes (-- --duration 1h)
     deps: [binary]
-    cmds: ['go run ./e2e/cmd/soak {{.CLI_ARGS}}']
+    cmds: ['go run ./e2e/bench soak {{.CLI_ARGS}}']
 
   e2e:helm:
     summary: Install, scale and upgrade the Helm chart on a real kube-apiserver (requires root and micromamba)

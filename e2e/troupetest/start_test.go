@@ -25,8 +25,8 @@ func (r *iterationTB) runCleanups() {
 }
 
 // BenchmarkFirstWrite measures the time from starting three brokers to the first acknowledged
-// record, and the duration of Close. The p95 targets are 300 ms and 50 ms. Run it with task
-// bench:troupetest.
+// record, and the duration of Close. The p95 targets are 300 ms and 50 ms. Run it with
+// -benchtime 50x.
 func BenchmarkFirstWrite(b *testing.B) {
 	var writes, closes []time.Duration
 	for b.Loop() {

@@ -8,7 +8,6 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // Machine describes the benchmark host.
@@ -45,29 +44,16 @@ func ReadProcField(path, name string) string {
 	return ""
 }
 
-// CPUTicks holds cumulative total, idle and steal time across all CPUs.
-type CPUTicks struct {
-	all, idle, stolen int64
-	at                time.Time
-}
-
-// tick is the unit of /proc/stat (USER_HZ).
-const tick = 10 * time.Millisecond
-
-// stealWarningThreshold is the CPU steal fraction at which progress output includes a warning.
-const stealWarningThreshold = 0.05
+// CPUTicks holds cumulative total and steal time across all CPUs.
+type CPUTicks struct{ all, stolen int64 }
 
 // ReadCPUTicks reads /proc/stat. The counters are zero if it is unavailable.
 func ReadCPUTicks() (t CPUTicks) {
-	// Column indexes. Columns after steal are included in earlier ones; see proc_stat(5).
-	const idle, iowait, steal = 3, 4, 7
-	t.at = time.Now()
+	const steal = 7 // later columns are included in earlier columns; see proc_stat(5)
 	fields := strings.Fields(ReadProcField("/proc/stat", "cpu "))
-	for i, field := range fields[:min(steal+1, len(fields))] {
+	for _, field := range fields[:min(steal+1, len(fields))] {
 		t.stolen, _ = strconv.ParseInt(field, 10, 64)
-		if t.all += t.stolen; i == idle || i == iowait {
-			t.idle += t.stolen
-		}
+		t.all += t.stolen
 	}
 	return t
 }
@@ -75,12 +61,6 @@ func ReadCPUTicks() (t CPUTicks) {
 // StolenSince returns the CPU steal fraction since before, from 0 to 1.
 func (t CPUTicks) StolenSince(before CPUTicks) float64 {
 	return float64(t.stolen-before.stolen) / float64(max(t.all-before.all, 1))
-}
-
-// IdleSince returns the idle CPU fraction since before, from 0 to 1. It divides by wall-clock time
-// because the kernel only samples busy time and can miss periodic work.
-func (t CPUTicks) IdleSince(before CPUTicks) float64 {
-	return float64(time.Duration(t.idle-before.idle)*tick) / float64(t.at.Sub(before.at)) / float64(runtime.NumCPU())
 }
 
 // fileSystem returns the file system type of the innermost mount that contains dir.

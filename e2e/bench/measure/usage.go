@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// Usage is a process's resource use. CPU, Read and Written cover one run in a Sample, and the process
+// Usage is a process's resource use. CPU, Read and Written cover one window, or the process
 // lifetime when returned by ReadUsage. Memory values are instantaneous.
 type Usage struct {
 	CPU       float64 `json:"cpu_seconds"`   // user and system

@@ -55,8 +55,8 @@ type compareOptions struct {
 	systems, only []string
 }
 
-// CompareCommand returns the command that compares Troupe with Apache Kafka.
-func CompareCommand() *cobra.Command {
+// compareCommand returns the command that compares Troupe with Apache Kafka.
+func compareCommand() *cobra.Command {
 	o := &compareOptions{}
 	c := o.newCommand("kafka", "Compare Troupe with Apache Kafka in steady state, resuming from --out", o.compare)
 	o.addLoadFlags(c)

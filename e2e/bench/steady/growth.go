@@ -21,7 +21,7 @@ import (
 
 const (
 	growthPartitions = 500
-	growthTimeout    = time.Hour // for one startup, scrub or compaction
+	growthTimeout    = time.Hour // for one fill, startup, scrub or compaction
 	// growthProducedEntries is the number of entries per partition that a client writes after preloading, so that
 	// startup has loose entries and a log tail to replay.
 	growthProducedEntries = 256
@@ -61,8 +61,8 @@ func (s *scaling) charts() (charts []chart) {
 	return charts
 }
 
-// GrowthCommand returns the command that measures a node's costs against its stored data.
-func GrowthCommand() *cobra.Command {
+// growthCommand returns the command that measures a node's costs against its stored data.
+func growthCommand() *cobra.Command {
 	o, sizes, entryBytes := &options{}, []float64(nil), 0
 	c := o.newCommand("growth", "Measure startup, memory, read latency and scrub time against stored data",
 		func(ctx context.Context) error {
@@ -113,12 +113,25 @@ func (t *target) appendEntries(topic string, n int64, bytes int) {
 func (t *target) produceAll(cl *kgo.Client, n int, next func(i int) *kgo.Record) {
 	ctx, cancel := context.WithTimeout(t.ctx, growthTimeout)
 	defer cancel()
-	var first measure.FirstError
-	done := func(_ *kgo.Record, err error) { first.Set(err) }
-	for i := 0; i < n && first.Get() == nil; i++ {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	done := func(_ *kgo.Record, err error) {
+		if err != nil {
+			fail(err)
+		}
+	}
+	for i := 0; i < n && ctx.Err() == nil; i++ {
 		cl.Produce(ctx, next(i), done)
 	}
-	t.check(errors.Join(cl.Flush(ctx), first.Get()), "produce")
+	t.flush(ctx, cl)
+}
+
+// flush waits for all acknowledgements. It aborts the run with the cause if ctx is cancelled.
+func (t *target) flush(ctx context.Context, cl *kgo.Client) {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	err := cl.Flush(limited)
+	t.check(errors.Join(context.Cause(ctx), err), "produce")
 }
 
 // restartCold kills the only node, drops the page cache and returns the seconds until it is ready.
@@ -179,8 +192,8 @@ func (t *target) measureStored(topic string, entries int64) []float64 {
 	}
 }
 
-// CompactionCommand returns the command that measures log compaction against the key count.
-func CompactionCommand() *cobra.Command {
+// compactionCommand returns the command that measures log compaction against the key count.
+func compactionCommand() *cobra.Command {
 	o, sizes := &options{}, []float64(nil)
 	c := o.newCommand("compaction", "Measure log compaction against the key count", func(ctx context.Context) error {
 		s := &scaling{environment: o.describe(), Title: "Log compaction", Columns: []string{

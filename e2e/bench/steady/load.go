@@ -30,6 +30,11 @@ func newRecord(bytes int) *kgo.Record {
 	return &kgo.Record{Value: b[rand.IntN(len(b)-bytes):][:bytes]}
 }
 
+// recordFunc returns the record that is scheduled for the given time.
+type recordFunc func(due time.Time) *kgo.Record
+
+func newDefaultRecord(time.Time) *kgo.Record { return newRecord(recordBytes) }
+
 // load is a set of clients that run until stop is called or an operation fails.
 type load struct {
 	name string
@@ -87,29 +92,53 @@ func (t *target) startLoad(name string, step func(*load, *kgo.Client), clients .
 	return l
 }
 
+// awaitStart waits until l completes an operation.
+func (t *target) awaitStart(l *load) {
+	t.eventually(requestTimeout, "start "+l.name, func(context.Context) error {
+		t.check(context.Cause(l.ctx), l.name+" workload")
+		if n, _ := l.drain(); n == 0 {
+			return errPending
+		}
+		return nil
+	})
+}
+
+// startSequential produces to a new partition with one record in flight.
+func (t *target) startSequential() *load {
+	return t.startLoad("sequential", func(l *load, cl *kgo.Client) {
+		start := time.Now()
+		l.record(start, cl.ProduceSync(l.ctx, newRecord(recordBytes)).FirstErr())
+	}, t.newClient(kgo.DefaultProduceTopic(t.createTopic("sequential", 1))))
+}
+
 // startOpenLoop produces rate records per second. Latency starts at the scheduled send time.
-func (t *target) startOpenLoop(name, topic string, rate int, linger time.Duration, next func() *kgo.Record) *load {
+func (t *target) startOpenLoop(name, topic string, rate int, linger time.Duration, next recordFunc) *load {
 	return t.startLoad(name, func(l *load, cl *kgo.Client) {
-		_ = measure.Pace(l.ctx, rate, 24*time.Hour, func(due time.Time) { // fails only when the load stops
-			cl.Produce(l.ctx, next(), func(_ *kgo.Record, err error) { l.record(due, err) })
+		measure.Pace(l.ctx, rate, 24*time.Hour, func(due time.Time) {
+			cl.Produce(l.ctx, next(due), func(_ *kgo.Record, err error) { l.record(due, err) })
 		})
 	}, t.newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger)))
 }
 
 func (t *target) startLowRate(topic string) *load {
 	return t.startOpenLoop("low-rate", topic, 200, 20*time.Millisecond,
-		func() *kgo.Record { return newRecord(lowRateBytes) })
+		func(time.Time) *kgo.Record { return newRecord(lowRateBytes) })
 }
 
 // startBulk saturates a new topic with size-based retention.
 func (t *target) startBulk() (topic string, _ *load) {
 	topic = t.createTopic("bulk", partitions,
 		fmt.Sprint("retention.bytes=", t.RetentionMiB<<20), fmt.Sprint("segment.bytes=", t.RetentionMiB<<20/2))
-	clients := make([]*kgo.Client, t.Producers)
+	return topic, t.startSaturating("bulk", topic, t.Producers)
+}
+
+// startSaturating produces as fast as possible. It records no latencies.
+func (t *target) startSaturating(name, topic string, producers int) *load {
+	clients := make([]*kgo.Client, producers)
 	for i := range clients {
 		clients[i] = t.newClient(kgo.DefaultProduceTopic(topic))
 	}
-	return topic, t.startLoad("bulk", func(l *load, cl *kgo.Client) {
+	return t.startLoad(name, func(l *load, cl *kgo.Client) {
 		done := func(_ *kgo.Record, err error) { l.record(time.Time{}, err) }
 		for range 256 {
 			cl.Produce(l.ctx, newRecord(recordBytes), done)

@@ -61,8 +61,8 @@ func (b backfill) row(round int, copier string) []string {
 	}
 }
 
-// MirrorCommand returns the command that measures mirroring.
-func MirrorCommand() *cobra.Command {
+// mirrorCommand returns the command that measures mirroring.
+func mirrorCommand() *cobra.Command {
 	o, r := &options{}, &mirrorRun{}
 	c := o.newCommand("mirror", "Compare a mirror with MirrorMaker 2", func(ctx context.Context) error {
 		jars, err := cluster.KafkaJars(ctx, kafkaVersion)
@@ -271,8 +271,7 @@ func (r *mirrorRun) measureLag() *measure.Latency {
 		cl.PollFetches(l.ctx).EachRecord(func(record *kgo.Record) { l.record(record.Timestamp, nil) })
 	}, r.to.newClient(kgo.ConsumePartitions(r.to.endOffsets(r.topic).KOffsets())))
 	defer consumer.stop()
-	producer := r.from.startOpenLoop("source", r.topic, mirrorLagRate, 5*time.Millisecond,
-		func() *kgo.Record { return newRecord(recordBytes) })
+	producer := r.from.startOpenLoop("source", r.topic, mirrorLagRate, 5*time.Millisecond, newDefaultRecord)
 	r.to.pause(mirrorLagDuration)
 	r.to.check(context.Cause(producer.ctx), "produce")
 	producer.stop()

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
@@ -51,14 +52,16 @@ func (e environment) heading(title string) string {
 	}
 	text := fmt.Sprintf("# %s\n\n%s on %s, %d cores, %s, Linux %s, %s.\n",
 		title, subject, m.CPU, m.Cores, m.Memory, m.Kernel, m.FileSystem)
-	if e.Options.Window > 0 {
+	if e.Options.RetentionMiB > 0 {
 		text += fmt.Sprintf("Window: %s. Retention: %d MiB per partition.\n", e.Options.Window, e.Options.RetentionMiB)
 	}
 	return text + "\n"
 }
 
+// median returns the median of values, which must not be empty.
 func median(values []float64) float64 {
-	return measure.Median(values, func(v float64) float64 { return v })
+	sorted, n := slices.Sorted(slices.Values(values)), len(values)
+	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
 func formatNumber(v float64) string {

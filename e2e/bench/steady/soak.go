@@ -31,8 +31,8 @@ type soak struct {
 	Control series `json:"control"`
 }
 
-// SoakCommand returns the command that checks a long mixed workload for trends.
-func SoakCommand() *cobra.Command {
+// soakCommand returns the command that checks a long mixed workload for trends.
+func soakCommand() *cobra.Command {
 	o, s, duration := &options{}, &soak{Series: series{}, Control: series{}}, time.Duration(0)
 	c := o.newCommand("soak", "Check throughput, memory and disk usage for trends under mixed retention",
 		func(ctx context.Context) error {
@@ -65,7 +65,7 @@ func (t *target) startSoakLoads() (bulkTopic, lowTopic string, loads []*load) {
 	bulkTopic, bulk := t.startBulk()
 	return bulkTopic, lowTopic, []*load{
 		bulk, t.startLowRate(lowTopic), t.startLaggingConsumer(bulkTopic),
-		t.startOpenLoop("compacted", compacted, 2000, 20*time.Millisecond, func() *kgo.Record {
+		t.startOpenLoop("compacted", compacted, 2000, 20*time.Millisecond, func(time.Time) *kgo.Record {
 			r := newRecord(soakValueBytes)
 			r.Key = fmt.Append(nil, rand.IntN(soakKeys))
 			return r
@@ -105,7 +105,7 @@ func (s *soak) compareWithNewCluster(old *target, oldBulk *load) {
 // so it reads the oldest retained records.
 func (t *target) startLaggingConsumer(topic string) *load {
 	return t.startLoad("consumer", func(l *load, cl *kgo.Client) {
-		_ = measure.Pace(l.ctx, 10, time.Second, func(time.Time) { // fails only when the load stops
+		measure.Pace(l.ctx, 10, time.Second, func(time.Time) {
 			fetches := cl.PollRecords(l.ctx, 500)
 			if err := fetches.Err(); err != nil {
 				l.fail(err)

@@ -53,9 +53,13 @@ func (o *options) newCommand(name, summary string, run func(context.Context) err
 	return c
 }
 
+func (o *options) addWindowFlag(c *cobra.Command) {
+	c.Flags().DurationVar(&o.Window, "window", 5*time.Second, "duration of a sampling window")
+}
+
 // addLoadFlags registers the flags of commands that sample a saturating load.
 func (o *options) addLoadFlags(c *cobra.Command) {
-	c.Flags().DurationVar(&o.Window, "window", 5*time.Second, "duration of a sampling window")
+	o.addWindowFlag(c)
 	c.Flags().Int64Var(&o.RetentionMiB, "retention-mib", 64, "retention of each saturated partition in MiB")
 	c.Flags().IntVar(&o.Producers, "producers", 1, "number of saturating producers")
 	c.PreRunE = func(*cobra.Command, []string) error {
@@ -103,8 +107,8 @@ func startCluster(h *measure.Host, nodes int, settings ...cluster.Option) (c *cl
 			}
 		}
 	})
-	return cluster.Start(h, nodes, append(settings, cluster.NoVerify(),
-		cluster.Set("log.retention.check.interval.ms", "5000"))...)
+	defaults := []cluster.Option{cluster.NoVerify(), cluster.Set("log.retention.check.interval.ms", "5000")}
+	return cluster.Start(h, nodes, append(defaults, settings...)...)
 }
 
 // withCluster calls f with the local cluster c, or with the cluster at o.Brokers if c is nil.
@@ -240,8 +244,7 @@ func (t *target) retainedRecords(topic string) (n int64) {
 // usage returns the total resource usage of the local brokers.
 func (t *target) usage() (total measure.Usage) {
 	for _, n := range t.nodes() {
-		u, err := measure.ReadUsage(n.Pid())
-		t.check(err, "read broker resource usage")
+		u := t.nodeUsage(n)
 		total.CPU += u.CPU
 		total.JIT += measure.ReadJITSeconds(n.Pid())
 		total.Read += u.Read
@@ -250,6 +253,12 @@ func (t *target) usage() (total measure.Usage) {
 		total.Anonymous += u.Anonymous
 	}
 	return total
+}
+
+func (t *target) nodeUsage(n *cluster.Node) measure.Usage {
+	u, err := measure.ReadUsage(n.Pid())
+	t.check(err, "read broker resource usage")
+	return u
 }
 
 // clientCPU returns the CPU time of this process in seconds.

@@ -76,13 +76,7 @@ func (r *runner) deleteFinishedTopics() {
 // measureLoad warms up l, records its throughput and latency, and stops it.
 func (r *runner) measureLoad(l *load, maxJITWindows, windows int) {
 	defer l.stop()
-	r.eventually(requestTimeout, "start "+l.name, func(context.Context) error {
-		r.check(context.Cause(l.ctx), l.name+" workload")
-		if n, _ := l.drain(); n == 0 {
-			return errPending
-		}
-		return nil
-	})
+	r.awaitStart(l)
 	r.awaitJIT(l, maxJITWindows)
 	r.warmUp(l, 0)
 	r.recordLoad(l, r.sample(r.Series, windows, l))
@@ -101,7 +95,7 @@ func (r *runner) recordLoad(l *load, w window) {
 
 func (r *runner) measureRate() {
 	topic := r.createTopic("rate", partitions)
-	r.measureLoad(r.startOpenLoop("rate", topic, 2000, 0, func() *kgo.Record { return newRecord(recordBytes) }), 84, 4)
+	r.measureLoad(r.startOpenLoop("rate", topic, 2000, 0, newDefaultRecord), 84, 4)
 	// Repeated reads fill the page cache and warm up the fetch path. Only the second half is measured.
 	var rates []float64
 	for start := time.Now(); len(rates) < 4 || time.Since(start) < 2*r.Window; {
@@ -117,12 +111,7 @@ func (r *runner) measureTransactions() {
 	r.measureLoad(r.startTransactions(1), 6, 2)
 }
 
-func (r *runner) measureSequential() {
-	r.measureLoad(r.startLoad("sequential", func(l *load, cl *kgo.Client) {
-		start := time.Now()
-		l.record(start, cl.ProduceSync(l.ctx, newRecord(recordBytes)).FirstErr())
-	}, r.newClient(kgo.DefaultProduceTopic(r.createTopic("sequential", 1)))), 24, 2)
-}
+func (r *runner) measureSequential() { r.measureLoad(r.startSequential(), 24, 2) }
 
 // measureGroups measures offset commits and KIP-848 rebalances. Heartbeat intervals dominate the
 // rebalance times, so those need no warm-up.
@@ -243,7 +232,7 @@ func (r *runner) measureColdReads() {
 // readTopic consumes a topic from the start. It returns the size of the values and the elapsed time.
 func (t *target) readTopic(topic string) (sizeMiB, seconds float64) {
 	remaining := t.retainedRecords(topic)
-	ctx, cancel := context.WithTimeout(t.ctx, measure.ConsumeTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, requestTimeout)
 	defer cancel()
 	start, cl := time.Now(), t.newClient(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(10*time.Millisecond))
 	defer cl.Close()

@@ -30,7 +30,6 @@ type Cluster struct {
 	verify        bool
 	initialBinary string                 // empty selects Binary
 	machine       func(id int32) Machine // nil runs all nodes on the local host
-	authOptions   []kgo.Opt              // applied to all clients
 	cleanups      []func()               // called after all nodes have stopped
 
 	once  sync.Once
@@ -42,9 +41,6 @@ type Option func(*Cluster)
 
 // Set applies a Kafka broker setting to all nodes.
 func Set(name, value string) Option { return func(c *Cluster) { c.settings[name] = value } }
-
-// Login sets the authentication options of all clients.
-func Login(options ...kgo.Opt) Option { return func(c *Cluster) { c.authOptions = options } }
 
 // WithFlavor overrides the broker implementation selected by the environment.
 func WithFlavor(f Flavor) Option { return func(c *Cluster) { c.flavor = f } }
@@ -288,7 +284,7 @@ func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 
 func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	cl, err := kgo.NewClient(slices.Concat(ClientOptions(seeds...), c.authOptions, options)...)
+	cl, err := kgo.NewClient(slices.Concat(ClientOptions(seeds...), options)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -298,7 +294,7 @@ func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 
 // Session returns a transactional consume-transform-produce session. The caller must close it.
 func (c *Cluster) Session(options ...kgo.Opt) (*kgo.GroupTransactSession, error) {
-	return kgo.NewGroupTransactSession(slices.Concat(ClientOptions(c.Seeds()...), c.authOptions, options)...)
+	return kgo.NewGroupTransactSession(slices.Concat(ClientOptions(c.Seeds()...), options)...)
 }
 
 // ClientOptions returns options for fast leader discovery. They also retry an EOF during the
@@ -319,7 +315,7 @@ func ClientOptions(seeds ...string) []kgo.Opt {
 func (c *Cluster) Admin() *kadm.Client {
 	c.t.Helper()
 	c.once.Do(func() {
-		cl, err := kgo.NewClient(append(ClientOptions(c.Seeds()...), c.authOptions...)...)
+		cl, err := kgo.NewClient(ClientOptions(c.Seeds()...)...)
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -90,18 +90,6 @@ func (n *Node) Args(args ...string) { n.extraArgs = append(n.extraArgs, args...)
 // Peers overrides the node's list of initial members.
 func (n *Node) Peers(members ...*Node) { n.peers = members }
 
-// Prepare performs the one-time setup that the first Start would otherwise perform.
-func (n *Node) Prepare() {
-	n.t.Helper()
-	err := os.MkdirAll(n.Dir, 0o755)
-	if err == nil {
-		_, err = n.c.flavor.Command(n.c, n)
-	}
-	if err != nil {
-		n.t.Fatalf("node %d: %v", n.ID, err)
-	}
-}
-
 // SetStartFunc sets the function that starts the process. Nil restores the default.
 func (n *Node) SetStartFunc(f func(*exec.Cmd) error) { n.startFunc = f }
 

@@ -1,0 +1,37 @@
+package measure
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// MiB is the number of bytes in a mebibyte.
+const MiB = 1 << 20
+
+// Latency is a latency distribution in ms.
+type Latency struct{ P50, P99, Max float64 }
+
+// SummarizeLatencies returns the percentiles of all, which it sorts in place.
+func SummarizeLatencies(all []time.Duration) *Latency {
+	if len(all) == 0 {
+		return &Latency{}
+	}
+	slices.Sort(all)
+	at := func(q float64) float64 {
+		return float64(all[min(int(q*float64(len(all))), len(all)-1)]) / float64(time.Millisecond)
+	}
+	return &Latency{P50: at(0.5), P99: at(0.99), Max: at(1)}
+}
+
+// Pace calls f rate times per second until duration elapses or ctx is done, passing the scheduled
+// time. Late calls run immediately and are never skipped.
+func Pace(ctx context.Context, rate int, duration time.Duration, f func(due time.Time)) {
+	begin := time.Now()
+	n := int(duration.Seconds() * float64(rate))
+	for i := 0; i < n && ctx.Err() == nil; i++ {
+		due := begin.Add(time.Duration(float64(i) / float64(rate) * float64(time.Second)))
+		sleepUntil(due)
+		f(due)
+	}
+}

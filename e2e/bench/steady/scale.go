@@ -1,0 +1,145 @@
+package steady
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+)
+
+const (
+	idleDelay, idleDuration = 3 * time.Second, 5 * time.Second
+	killAfter, afterKill    = 2 * time.Second, 20 * time.Second
+	stallThreshold          = 500 * time.Millisecond // the produce latency at which a partition counts as stalled
+)
+
+var scaleColumns = []string{
+	"Partitions", "Topic created and in sync, s", "Resident memory of an idle node, MiB",
+	"Anonymous memory of an idle node, MiB", "CPU usage of an idle node, % of a core",
+	"1,000 records/s, p50, ms", "1,000 records/s, p99, ms", "Failover p50, ms", "Failover p99, ms",
+	"Failover maximum, ms", "Stalled partitions on other leaders", "Restart, s",
+}
+
+// scaleCommand returns the command that measures a cluster's costs against its partition count.
+func scaleCommand() *cobra.Command {
+	o, sizes := &options{}, []int32(nil)
+	c := o.newCommand("scale", "Measure topic creation, idle cost, latency, failover and restart with many partitions",
+		func(ctx context.Context) error {
+			if slices.Min(sizes) < 1 {
+				return errors.New("--sizes must be positive")
+			}
+			s := &scaling{environment: o.describe(), Title: "Partition count", Columns: scaleColumns}
+			defer func() { fmt.Print(s.markdown()) }()
+			// Frequent retention checks would distort the idle CPU usage.
+			settings := []cluster.Option{cluster.Set("log.retention.check.interval.ms", "300000")}
+			for _, n := range sizes {
+				err := o.withTarget(ctx, 3, settings, func(t *target) {
+					s.Rows = append(s.Rows, t.measureScale(n))
+					t.check(o.save("scale", s), "save results")
+				})
+				if err != nil {
+					return fmt.Errorf("%d partitions: %w", n, err)
+				}
+			}
+			return nil
+		})
+	c.Flags().Int32SliceVar(&sizes, "sizes", []int32{1000, 3000, 10000}, "partition counts to measure")
+	return c
+}
+
+// measureScale creates a topic with n partitions and returns a row of the scale table.
+func (t *target) measureScale(n int32) []float64 {
+	const topic = "scale"
+	start := time.Now()
+	t.cluster.CreateTopic(topic, n, 3)
+	created := time.Since(start).Seconds()
+	resident, anonymous, cpu := t.measureIdle()
+	t.Logf("%d partitions: created in %.1f s; idle node: %.0f MiB, %.1f%% of a core", n, created, resident, cpu)
+
+	twoPasses := 2 * time.Duration(n) * time.Millisecond
+	byPartition := t.produceRoundRobin(topic, n, 1000, max(6*time.Second, twoPasses), func() {})
+	latency := measure.SummarizeLatencies(slices.Concat(slices.Collect(maps.Values(byPartition))...))
+	t.Logf("%d partitions: p50 %.1f ms and p99 %.1f ms at 1,000 records/s", n, latency.P50, latency.P99)
+
+	// A partition's failover time is its maximum produce latency.
+	victim, leaders := t.nodes()[0], t.cluster.WaitInSync(topic)
+	var gaps []time.Duration
+	stalled := 0.0
+	for p, latencies := range t.produceRoundRobin(topic, n, 4000, killAfter+afterKill, victim.Kill) {
+		if worst := slices.Max(latencies); leaders[p] == victim.ID {
+			gaps = append(gaps, worst)
+		} else if worst > stallThreshold {
+			stalled++
+		}
+	}
+	failover := measure.SummarizeLatencies(gaps)
+	start = time.Now()
+	victim.Restart()
+	return []float64{
+		float64(n), created, resident, anonymous, cpu, latency.P50, latency.P99,
+		failover.P50, failover.P99, failover.Max, stalled, time.Since(start).Seconds(),
+	}
+}
+
+// measureIdle waits for background work to subside, and returns the highest usage of any node.
+func (t *target) measureIdle() (residentMiB, anonymousMiB, cpuPercent float64) {
+	t.pause(idleDelay)
+	var before []measure.Usage
+	for _, n := range t.nodes() {
+		before = append(before, t.nodeUsage(n))
+	}
+	t.pause(idleDuration)
+	for i, n := range t.nodes() {
+		u := t.nodeUsage(n).Since(before[i])
+		residentMiB, anonymousMiB = max(residentMiB, mib(u.Resident)), max(anonymousMiB, mib(u.Anonymous))
+		cpuPercent = max(cpuPercent, 100*u.CPU/idleDuration.Seconds())
+	}
+	return residentMiB, anonymousMiB, cpuPercent
+}
+
+// produceRoundRobin produces rate records per second to n partitions, and returns the latencies by
+// partition. It calls fault once, after killAfter. Unlike kgo.RoundRobinPartitioner, it does not
+// skip leaderless partitions.
+func (t *target) produceRoundRobin(
+	topic string, n int32, rate int, duration time.Duration, fault func(),
+) map[int32][]time.Duration {
+	cl := t.newClient(append(cluster.ClientOptions(t.seeds...), kgo.DefaultProduceTopic(topic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(1<<20))...)
+	defer cl.Close()
+	next := func(i int) *kgo.Record {
+		r := newRecord(recordBytes)
+		r.Partition = int32(i) % n
+		return r
+	}
+	t.produceAll(cl, int(n), next) // establishes connections and a producer ID
+
+	ctx, fail := context.WithCancelCause(t.ctx)
+	defer fail(nil)
+	var mu sync.Mutex
+	latencies, begin, sent, injectOnce := map[int32][]time.Duration{}, time.Now(), 0, sync.OnceFunc(fault)
+	measure.Pace(ctx, rate, duration, func(due time.Time) {
+		if due.Sub(begin) > killAfter {
+			injectOnce()
+		}
+		cl.Produce(ctx, next(sent), func(r *kgo.Record, err error) {
+			if err != nil {
+				fail(err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			latencies[r.Partition] = append(latencies[r.Partition], time.Since(due))
+		})
+		sent++
+	})
+	t.flush(ctx, cl)
+	return latencies
+}
