@@ -127,5 +127,5 @@ func (classic) handleError(m *Member, now time.Time, code int16) time.Duration {
 		m.setAssignment(now, nil)
 		m.epoch, m.known = 0, false
 	}
-	return RetryBackoff
+	return retryBackoff
 }

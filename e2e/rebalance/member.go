@@ -30,8 +30,8 @@ var protocols = map[string]groupProtocol{
 // Kinds returns the supported group types in sorted order.
 func Kinds() []string { return slices.Sorted(maps.Keys(protocols)) }
 
-// RetryBackoff is the delay before a member retries after an error.
-const RetryBackoff = 100 * time.Millisecond
+// retryBackoff is the delay before a member retries after an error.
+const retryBackoff = 100 * time.Millisecond
 
 // Member is the client-side state of a group member. It is not safe for concurrent use.
 type Member struct {
@@ -69,10 +69,6 @@ func (m *Member) LeaveRequest() kmsg.Request { return m.group.protocol.leaveRequ
 func (m *Member) HandleResponse(now time.Time, r kmsg.Response) time.Duration {
 	return m.group.protocol.handleResponse(m, now, r)
 }
-
-// OnUndelivered records that the last request received no response, so the next heartbeat includes
-// all fields.
-func (m *Member) OnUndelivered() { m.sendFull = true }
 
 // setAssignment replaces the assignment and reports whether it changed.
 func (m *Member) setAssignment(now time.Time, all []int32) bool {
@@ -112,10 +108,10 @@ func (k heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Respo
 	case kerr.FencedMemberEpoch, kerr.UnknownMemberID, kerr.GroupIDNotFound:
 		m.setAssignment(now, nil)
 		m.epoch = 0
-		return RetryBackoff
+		return retryBackoff
 	default:
 		m.sendFull = true
-		return RetryBackoff
+		return retryBackoff
 	}
 	m.epoch, m.sendFull = b.epoch, false
 	if slices.Sort(b.assignment); !b.hasAssignment {

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
-	"github.com/troupe-mq/troupe/e2e/bench/members"
 )
 
 // runner measures one system on one cluster. Durations are in windows.
@@ -123,25 +122,7 @@ func (r *runner) measureGroups() {
 		offsets.AddOffset(name, 0, start.UnixMicro(), -1)
 		l.record(start, kadm.NewClient(cl).CommitAllOffsets(l.ctx, name, offsets))
 	}, r.newClient()), 12, 1)
-
-	ctx, cancel := context.WithTimeout(r.ctx, requestTimeout)
-	defer cancel()
-	cl := r.newClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	defer cl.Close()
-	topic, err := members.PrepareTopic(ctx, cl, name)
-	r.check(err, "prepare group topic")
-	group, err := members.NewGroup(ctx, cl, name+"-members", topic)
-	r.check(err, "find group coordinator")
-	defer group.Close()
-	timeRebalance := func(key string, change func(context.Context) error) {
-		start := time.Now()
-		r.check(change(ctx), key)
-		stable, err := group.AwaitStable(ctx)
-		r.check(err, key)
-		r.Values[key] = stable.Sub(start).Seconds()
-	}
-	timeRebalance("group.join", func(ctx context.Context) error { return group.Join(ctx, size) })
-	timeRebalance("group.leave", group.Leave)
+	r.Values["group.join"], r.Values["group.leave"] = r.measureRebalances(name, size)
 }
 
 // retentionTimeout allows for Kafka's default retention check interval on an existing cluster.
