@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
@@ -96,7 +95,7 @@ func (o *compareOptions) compare(ctx context.Context) error {
 	if len(o.Brokers) > 0 {
 		o.systems = []string{existing}
 	}
-	return measure.WithHost(func(h *measure.Host) error {
+	return WithHost(func(h *Host) error {
 		// All Kafka runs share one cluster, because its JVMs can take longer than a run to warm up.
 		sharedKafka := sync.OnceValue(func() *cluster.Cluster { return startKafka(ctx, h) })
 		return o.runRounds(ctx, func(ctx context.Context, r *run) error {
@@ -127,7 +126,7 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 				Values: map[string]float64{}, WarmUpWindows: map[string]int{}, Series: series{},
 			}
 			if err := execute(ctx, r); err != nil {
-				measure.Logf("round %d, %s failed: %v", r.Round, system, err)
+				Logf("round %d, %s failed: %v", r.Round, system, err)
 				failures = errors.Join(failures, fmt.Errorf("round %d, %s: %w", r.Round, system, err))
 				continue
 			}
@@ -176,7 +175,7 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 
 // startKafka starts three brokers. The internal topics are small, so that idle partitions cannot
 // add much to Kafka's replication latency.
-func startKafka(ctx context.Context, h *measure.Host) *cluster.Cluster {
+func startKafka(ctx context.Context, h *Host) *cluster.Cluster {
 	jars, err := cluster.KafkaJars(ctx, kafkaVersion)
 	if err != nil {
 		h.Fatal(err)
@@ -203,7 +202,7 @@ func (o *compareOptions) measureKafka(t *target, result *run) {
 
 func (o *compareOptions) measureRun(t *target, result *run) {
 	defer t.deleteTopics()
-	r, ticks := &runner{target: t, run: result}, measure.ReadCPUTicks()
+	r, ticks := &runner{target: t, run: result}, ReadCPUTicks()
 	for _, w := range workloads {
 		if slices.Contains(o.only, w.name) {
 			t.Logf("round %d, %s, %.0f s: %s", r.Round, r.System, time.Since(r.Started).Seconds(), w.name)
@@ -212,7 +211,7 @@ func (o *compareOptions) measureRun(t *target, result *run) {
 		}
 	}
 	r.measureColdReads()
-	if stolen := measure.ReadCPUTicks().StolenSince(ticks); stolen >= 0.05 {
+	if stolen := ReadCPUTicks().StolenSince(ticks); stolen >= 0.05 {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("CPU steal time was %.0f%%", 100*stolen))
 	}
 }

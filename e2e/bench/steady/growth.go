@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
@@ -75,7 +74,7 @@ func growthCommand() *cobra.Command {
 			}}
 			defer func() { fmt.Print(s.markdown()) }()
 			return o.withTarget(ctx, 1, nil, func(t *target) {
-				t.check(measure.DropPageCache(), "check privileges")
+				t.check(DropPageCache(), "check privileges")
 				topic, entries := t.createTopic("growth", growthPartitions), int64(0)
 				for _, gb := range sizes {
 					t.Logf("filling to %g GB", gb)
@@ -138,7 +137,7 @@ func (t *target) flush(ctx context.Context, cl *kgo.Client) {
 func (t *target) restartCold(scrubInterval string) float64 {
 	n := t.nodes()[0]
 	n.Kill()
-	t.check(measure.DropPageCache(), "restart node")
+	t.check(DropPageCache(), "restart node")
 	n.Args("--disk.scrub.interval="+scrubInterval, "--disk.scrub.bytes.per.second=0")
 	start := time.Now()
 	n.Start()
@@ -172,7 +171,7 @@ func (t *target) measureStored(topic string, entries int64) []float64 {
 		t.check(err, "fetch")
 		latencies[i] = time.Since(start)
 	}
-	reads := measure.SummarizeLatencies(latencies)
+	reads := SummarizeLatencies(latencies)
 
 	t.restartCold("1ms")
 	start := time.Now()
@@ -201,7 +200,7 @@ func compactionCommand() *cobra.Command {
 		}}
 		defer func() { fmt.Print(s.markdown()) }()
 		for _, millions := range sizes {
-			measure.Logf("compacting %g million keys", millions)
+			Logf("compacting %g million keys", millions)
 			err := o.withTarget(ctx, 1, []cluster.Option{cluster.Set("log.cleaner.backoff.ms", "100")},
 				func(t *target) {
 					s.Rows = append(s.Rows, t.measureCompaction(max(int(millions*1e6), 1)))

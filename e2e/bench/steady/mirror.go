@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
@@ -49,7 +48,7 @@ type mirrorRun struct {
 // backfill is the result of copying one backlog.
 type backfill struct {
 	rate                 float64 // MiB/s
-	troupe, kafka, maker measure.Usage
+	troupe, kafka, maker Usage
 }
 
 func (b backfill) jitPercent() float64 { return window{Usage: b.maker}.jitPercent() }
@@ -226,23 +225,23 @@ func (r *mirrorRun) awaitCopy(topic string) {
 // peakResidentMiB returns the highest resident memory of any destination node since it started.
 func (r *mirrorRun) peakResidentMiB() (peak int64) {
 	for _, n := range r.to.nodes() {
-		bytes, err := measure.ReadPeakResident(n.Pid())
+		bytes, err := ReadPeakResident(n.Pid())
 		r.to.check(err, "read peak memory")
 		peak = max(peak, bytes>>20)
 	}
 	return peak
 }
 
-func (r *mirrorRun) makerUsage() measure.Usage {
-	u, err := measure.ReadUsage(r.maker.Pid)
+func (r *mirrorRun) makerUsage() Usage {
+	u, err := ReadUsage(r.maker.Pid)
 	r.to.check(err, "read resource usage")
-	u.JIT = measure.ReadJITSeconds(r.maker.Pid)
+	u.JIT = ReadJITSeconds(r.maker.Pid)
 	return u
 }
 
 // measureBackfill resumes a copier and waits until it catches up.
 func (r *mirrorRun) measureBackfill(topic string, resume func()) backfill {
-	measure.SyncDisks()
+	SyncDisks()
 	to, from, maker, started := r.to.usage(), r.from.usage(), r.makerUsage(), time.Now()
 	resume()
 	r.awaitCopy(topic)
@@ -258,7 +257,7 @@ func (r *mirrorRun) measurePromotion() float64 {
 		return r.from.admin.CommitAllOffsets(ctx, r.topic, r.from.endOffsets(r.topic))
 	})
 	r.to.cluster.WaitInSync(r.topic)
-	measure.SyncDisks()
+	SyncDisks()
 	started := time.Now()
 	r.mirror("promote", "--yes")
 	return time.Since(started).Seconds()
@@ -266,7 +265,7 @@ func (r *mirrorRun) measurePromotion() float64 {
 
 // measureLag measures the time from producing a record on the source until a consumer receives its
 // copy.
-func (r *mirrorRun) measureLag() *measure.Latency {
+func (r *mirrorRun) measureLag() *Latency {
 	consumer := r.to.startLoad("lag", func(l *load, cl *kgo.Client) {
 		cl.PollFetches(l.ctx).EachRecord(func(record *kgo.Record) { l.record(record.Timestamp, nil) })
 	}, r.to.newClient(kgo.ConsumePartitions(r.to.endOffsets(r.topic).KOffsets())))
@@ -284,5 +283,5 @@ func (r *mirrorRun) measureLag() *measure.Latency {
 		}
 		return nil
 	})
-	return measure.SummarizeLatencies(all)
+	return SummarizeLatencies(all)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
@@ -173,7 +172,7 @@ func (q *quickRun) measureDisk(t *target) {
 			t.check(errors.Join(err, f.Sync()), "write "+f.Name())
 			latencies = append(latencies, time.Since(start))
 		}
-		rate, l := mib(int64(len(latencies)*size))/time.Since(begin).Seconds(), measure.SummarizeLatencies(latencies)
+		rate, l := mib(int64(len(latencies)*size))/time.Since(begin).Seconds(), SummarizeLatencies(latencies)
 		q.notes += fmt.Sprintf("- Disk baseline, append and fsync of %d KiB: %.0f MiB/s, p50 %.2f ms, p99 %.2f ms.\n",
 			size>>10, rate, l.P50, l.P99)
 	}

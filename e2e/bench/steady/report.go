@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
 // report is a result that can be saved as JSON and rendered.
@@ -24,7 +22,7 @@ func (o *options) save(name string, r report) error {
 	path := filepath.Join(o.out, name)
 	page := fmt.Sprintf("%s\n\n![Plots](%s.svg)\n", strings.TrimSpace(r.markdown()), name)
 	return errors.Join(
-		measure.Save(path+".json", r),
+		Save(path+".json", r),
 		os.WriteFile(path+".md", []byte(page), 0o644),
 		os.WriteFile(path+".svg", []byte(renderCharts(r.charts())), 0o644),
 	)
@@ -32,15 +30,15 @@ func (o *options) save(name string, r report) error {
 
 // environment records the conditions of a measurement.
 type environment struct {
-	Machine  measure.Machine  `json:"machine"`
-	Versions measure.Versions `json:"versions"`
-	Options  options          `json:"options"`
+	Machine  Machine  `json:"machine"`
+	Versions Versions `json:"versions"`
+	Options  options  `json:"options"`
 }
 
 func (o *options) describe() environment {
-	e := environment{Machine: measure.DescribeMachine(o.dir), Options: *o}
+	e := environment{Machine: DescribeMachine(o.dir), Options: *o}
 	if len(o.Brokers) == 0 {
-		e.Versions, _ = measure.ReadVersions(o.binary) // an invalid binary fails when the cluster starts
+		e.Versions, _ = ReadVersions(o.binary) // an invalid binary fails when the cluster starts
 	}
 	return e
 }

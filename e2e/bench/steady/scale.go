@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
@@ -67,7 +66,7 @@ func (t *target) measureScale(n int32) []float64 {
 
 	twoPasses := 2 * time.Duration(n) * time.Millisecond
 	byPartition := t.produceRoundRobin(topic, n, 1000, max(6*time.Second, twoPasses), func() {})
-	latency := measure.SummarizeLatencies(slices.Concat(slices.Collect(maps.Values(byPartition))...))
+	latency := SummarizeLatencies(slices.Concat(slices.Collect(maps.Values(byPartition))...))
 	t.Logf("%d partitions: p50 %.1f ms and p99 %.1f ms at 1,000 records/s", n, latency.P50, latency.P99)
 
 	// A partition's failover time is its maximum produce latency.
@@ -81,7 +80,7 @@ func (t *target) measureScale(n int32) []float64 {
 			stalled++
 		}
 	}
-	failover := measure.SummarizeLatencies(gaps)
+	failover := SummarizeLatencies(gaps)
 	start = time.Now()
 	victim.Restart()
 	return []float64{
@@ -93,7 +92,7 @@ func (t *target) measureScale(n int32) []float64 {
 // measureIdle waits for background work to subside, and returns the highest usage of any node.
 func (t *target) measureIdle() (residentMiB, anonymousMiB, cpuPercent float64) {
 	t.pause(idleDelay)
-	var before []measure.Usage
+	var before []Usage
 	for _, n := range t.nodes() {
 		before = append(before, t.nodeUsage(n))
 	}
@@ -126,7 +125,7 @@ func (t *target) produceRoundRobin(
 	defer fail(nil)
 	var mu sync.Mutex
 	latencies, begin, sent, injectOnce := map[int32][]time.Duration{}, time.Now(), 0, sync.OnceFunc(fault)
-	measure.Pace(ctx, rate, duration, func(due time.Time) {
+	Pace(ctx, rate, duration, func(due time.Time) {
 		if due.Sub(begin) > killAfter {
 			injectOnce()
 		}

@@ -10,8 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
 const (
@@ -105,7 +103,7 @@ func (s *soak) compareWithNewCluster(old *target, oldBulk *load) {
 // so it reads the oldest retained records.
 func (t *target) startLaggingConsumer(topic string) *load {
 	return t.startLoad("consumer", func(l *load, cl *kgo.Client) {
-		measure.Pace(l.ctx, 10, time.Second, func(time.Time) {
+		Pace(l.ctx, 10, time.Second, func(time.Time) {
 			fetches := cl.PollRecords(l.ctx, 500)
 			if err := fetches.Err(); err != nil {
 				l.fail(err)

@@ -7,14 +7,12 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
 func TestWarmUpRequiresAgreeingWindows(t *testing.T) {
 	sample := func(operations int, latency time.Duration, cpu float64) window {
 		return window{
-			Seconds: 1, Operations: operations, Usage: measure.Usage{CPU: cpu}, latencies: []time.Duration{latency},
+			Seconds: 1, Operations: operations, Usage: Usage{CPU: cpu}, latencies: []time.Duration{latency},
 		}
 	}
 	for name, c := range map[string]struct {
@@ -104,7 +102,7 @@ func TestSoakDetectsTrends(t *testing.T) {
 	} {
 		s := &soak{Series: series{}, Retention: true}
 		for i := range 90 {
-			w := window{Seconds: 1, Operations: 1000, DiskBytes: 1000, Usage: measure.Usage{Anonymous: 1000}}
+			w := window{Seconds: 1, Operations: 1000, DiskBytes: 1000, Usage: Usage{Anonymous: 1000}}
 			change(&w, i)
 			s.Series["bulk"], s.LiveMiB = append(s.Series["bulk"], w), append(s.LiveMiB, 1)
 		}

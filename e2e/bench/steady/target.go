@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -75,7 +74,7 @@ const requestTimeout = 2 * time.Minute
 
 // target is a cluster under test.
 type target struct {
-	*measure.Host
+	*Host
 	*options
 	ctx     context.Context
 	cluster *cluster.Cluster // nil for an existing cluster
@@ -90,13 +89,13 @@ func (o *options) withTarget(ctx context.Context, nodes int, settings []cluster.
 	if len(o.Brokers) > 0 {
 		return o.withCluster(ctx, nil, f)
 	}
-	return measure.WithHost(func(h *measure.Host) error {
+	return WithHost(func(h *Host) error {
 		return o.withCluster(ctx, startCluster(h, nodes, settings...), f)
 	})
 }
 
 // startCluster starts a local cluster that runs until h finishes.
-func startCluster(h *measure.Host, nodes int, settings ...cluster.Option) (c *cluster.Cluster) {
+func startCluster(h *Host, nodes int, settings ...cluster.Option) (c *cluster.Cluster) {
 	h.Cleanup(func() { // A failed cluster retains its logs, but its data would fill the disk.
 		if c == nil {
 			return
@@ -113,10 +112,10 @@ func startCluster(h *measure.Host, nodes int, settings ...cluster.Option) (c *cl
 
 // withCluster calls f with the local cluster c, or with the cluster at o.Brokers if c is nil.
 func (o *options) withCluster(ctx context.Context, c *cluster.Cluster, f func(*target)) error {
-	return measure.WithHost(func(h *measure.Host) error {
+	return WithHost(func(h *Host) error {
 		t := &target{Host: h, options: o, ctx: ctx, cluster: c, seeds: o.Brokers, started: time.Now()}
 		if c != nil {
-			measure.SyncDisks()
+			SyncDisks()
 			t.seeds = c.Seeds()
 		}
 		t.admin = kadm.NewClient(t.newClient())
@@ -242,11 +241,11 @@ func (t *target) retainedRecords(topic string) (n int64) {
 }
 
 // usage returns the total resource usage of the local brokers.
-func (t *target) usage() (total measure.Usage) {
+func (t *target) usage() (total Usage) {
 	for _, n := range t.nodes() {
 		u := t.nodeUsage(n)
 		total.CPU += u.CPU
-		total.JIT += measure.ReadJITSeconds(n.Pid())
+		total.JIT += ReadJITSeconds(n.Pid())
 		total.Read += u.Read
 		total.Written += u.Written
 		total.Resident += u.Resident
@@ -255,8 +254,8 @@ func (t *target) usage() (total measure.Usage) {
 	return total
 }
 
-func (t *target) nodeUsage(n *cluster.Node) measure.Usage {
-	u, err := measure.ReadUsage(n.Pid())
+func (t *target) nodeUsage(n *cluster.Node) Usage {
+	u, err := ReadUsage(n.Pid())
 	t.check(err, "read broker resource usage")
 	return u
 }

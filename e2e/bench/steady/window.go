@@ -4,18 +4,16 @@ import (
 	"context"
 	"math"
 	"time"
-
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
 // window is a sample of one load. Usage is the total of the local brokers.
 type window struct {
-	Seconds    float64       `json:"seconds"`
-	Operations int           `json:"operations"`
-	P50        float64       `json:"p50_ms,omitempty"`
-	P99        float64       `json:"p99_ms,omitempty"`
-	Usage      measure.Usage `json:"usage"`
-	DiskBytes  int64         `json:"disk_bytes,omitempty"` // of the largest node
+	Seconds    float64 `json:"seconds"`
+	Operations int     `json:"operations"`
+	P50        float64 `json:"p50_ms,omitempty"`
+	P99        float64 `json:"p99_ms,omitempty"`
+	Usage      Usage   `json:"usage"`
+	DiskBytes  int64   `json:"disk_bytes,omitempty"` // of the largest node
 	// ClientCPU is the load generator's CPU time in seconds. Its work per record is constant, so it reveals changes
 	// in the machine's speed.
 	ClientCPU float64 `json:"client_cpu_seconds,omitempty"`
@@ -24,7 +22,7 @@ type window struct {
 }
 
 func (w window) rate() float64         { return float64(w.Operations) / w.Seconds }
-func (w window) mibPerSecond() float64 { return w.rate() * recordBytes / measure.MiB }
+func (w window) mibPerSecond() float64 { return w.rate() * recordBytes / MiB }
 func (w window) residentMiB() float64  { return mib(w.Usage.Resident) }
 func (w window) anonymousMiB() float64 { return mib(w.Usage.Anonymous) }
 func (w window) diskMiB() float64      { return mib(w.DiskBytes) }
@@ -45,7 +43,7 @@ func (w window) p50() float64 {
 	return w.P50
 }
 
-func mib(bytes int64) float64 { return float64(bytes) / measure.MiB }
+func mib(bytes int64) float64 { return float64(bytes) / MiB }
 
 // combine merges consecutive windows. Counters are added, and sizes are averaged.
 func combine(windows []window) (total window) {
@@ -63,7 +61,7 @@ func combine(windows []window) (total window) {
 		total.DiskBytes += w.DiskBytes / n
 		total.latencies = append(total.latencies, w.latencies...)
 	}
-	l := measure.SummarizeLatencies(total.latencies)
+	l := SummarizeLatencies(total.latencies)
 	total.P50, total.P99 = l.P50, l.P99
 	return total
 }

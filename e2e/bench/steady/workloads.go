@@ -8,8 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
 // runner measures one system on one cluster. Durations are in windows.
@@ -199,7 +197,7 @@ func (r *runner) measureColdReads() {
 	r.pause(2 * r.Window) // lets retention and leader balancing finish
 	for _, c := range slices.Backward(r.coldTopics) {
 		r.cluster.WaitInSync(c.topic)
-		if err := measure.DropPageCache(); err != nil {
+		if err := DropPageCache(); err != nil {
 			r.Warnings = append(r.Warnings, fmt.Sprint("cold reads skipped: ", err))
 			return
 		}

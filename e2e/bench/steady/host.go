@@ -1,4 +1,4 @@
-package measure
+package steady
 
 import "github.com/troupe-mq/troupe/e2e/internal/standalone"
 

@@ -1,4 +1,4 @@
-package measure
+package steady
 
 import (
 	"debug/buildinfo"

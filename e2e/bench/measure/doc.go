@@ -1,2 +1,0 @@
-// Package measure provides timing and resource usage helpers for package steady.
-package measure
