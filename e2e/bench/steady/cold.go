@@ -7,11 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SyncDisks flushes the previous cluster's pending writes and deletions.
-func SyncDisks() { unix.Sync() }
+// syncDisks flushes the previous cluster's pending writes and deletions.
+func syncDisks() { unix.Sync() }
 
-// DropPageCache syncs and empties the kernel page cache. It requires root.
-func DropPageCache() error {
+// dropPageCache syncs and empties the kernel page cache. It requires root.
+func dropPageCache() error {
 	unix.Sync()
 	if err := os.WriteFile("/proc/sys/vm/drop_caches", []byte("3"), 0); err != nil {
 		return fmt.Errorf("drop page cache (requires root): %w", err)

@@ -95,7 +95,7 @@ func (o *compareOptions) compare(ctx context.Context) error {
 	if len(o.Brokers) > 0 {
 		o.systems = []string{existing}
 	}
-	return WithHost(func(h *Host) error {
+	return withHost(func(h *Host) error {
 		// All Kafka runs share one cluster, because its JVMs can take longer than a run to warm up.
 		sharedKafka := sync.OnceValue(func() *cluster.Cluster { return startKafka(ctx, h) })
 		return o.runRounds(ctx, func(ctx context.Context, r *run) error {
@@ -202,7 +202,7 @@ func (o *compareOptions) measureKafka(t *target, result *run) {
 
 func (o *compareOptions) measureRun(t *target, result *run) {
 	defer t.deleteTopics()
-	r, ticks := &runner{target: t, run: result}, ReadCPUTicks()
+	r, ticks := &runner{target: t, run: result}, readCPUTicks()
 	for _, w := range workloads {
 		if slices.Contains(o.only, w.name) {
 			t.Logf("round %d, %s, %.0f s: %s", r.Round, r.System, time.Since(r.Started).Seconds(), w.name)
@@ -211,7 +211,7 @@ func (o *compareOptions) measureRun(t *target, result *run) {
 		}
 	}
 	r.measureColdReads()
-	if stolen := ReadCPUTicks().StolenSince(ticks); stolen >= 0.05 {
+	if stolen := readCPUTicks().stolenSince(ticks); stolen >= 0.05 {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("CPU steal time was %.0f%%", 100*stolen))
 	}
 }

@@ -74,7 +74,7 @@ func growthCommand() *cobra.Command {
 			}}
 			defer func() { fmt.Print(s.markdown()) }()
 			return o.withTarget(ctx, 1, nil, func(t *target) {
-				t.check(DropPageCache(), "check privileges")
+				t.check(dropPageCache(), "check privileges")
 				topic, entries := t.createTopic("growth", growthPartitions), int64(0)
 				for _, gb := range sizes {
 					t.Logf("filling to %g GB", gb)
@@ -137,7 +137,7 @@ func (t *target) flush(ctx context.Context, cl *kgo.Client) {
 func (t *target) restartCold(scrubInterval string) float64 {
 	n := t.nodes()[0]
 	n.Kill()
-	t.check(DropPageCache(), "restart node")
+	t.check(dropPageCache(), "restart node")
 	n.Args("--disk.scrub.interval="+scrubInterval, "--disk.scrub.bytes.per.second=0")
 	start := time.Now()
 	n.Start()
@@ -171,7 +171,7 @@ func (t *target) measureStored(topic string, entries int64) []float64 {
 		t.check(err, "fetch")
 		latencies[i] = time.Since(start)
 	}
-	reads := SummarizeLatencies(latencies)
+	reads := summarizeLatencies(latencies)
 
 	t.restartCold("1ms")
 	start := time.Now()

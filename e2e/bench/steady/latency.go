@@ -12,8 +12,8 @@ const MiB = 1 << 20
 // Latency is a latency distribution in ms.
 type Latency struct{ P50, P99, Max float64 }
 
-// SummarizeLatencies returns the percentiles of all, which it sorts in place.
-func SummarizeLatencies(all []time.Duration) *Latency {
+// summarizeLatencies returns the percentiles of all, which it sorts in place.
+func summarizeLatencies(all []time.Duration) *Latency {
 	if len(all) == 0 {
 		return &Latency{}
 	}
@@ -24,9 +24,9 @@ func SummarizeLatencies(all []time.Duration) *Latency {
 	return &Latency{P50: at(0.5), P99: at(0.99), Max: at(1)}
 }
 
-// Pace calls f rate times per second until duration elapses or ctx is done, passing the scheduled
+// pace calls f rate times per second until duration elapses or ctx is done, passing the scheduled
 // time. Late calls run immediately and are never skipped.
-func Pace(ctx context.Context, rate int, duration time.Duration, f func(due time.Time)) {
+func pace(ctx context.Context, rate int, duration time.Duration, f func(due time.Time)) {
 	begin := time.Now()
 	n := int(duration.Seconds() * float64(rate))
 	for i := 0; i < n && ctx.Err() == nil; i++ {

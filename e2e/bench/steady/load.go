@@ -112,7 +112,7 @@ func (t *target) startSequential() *load {
 // startOpenLoop produces rate records per second. Latency starts at the scheduled send time.
 func (t *target) startOpenLoop(name, topic string, rate int, linger time.Duration, next recordFunc) *load {
 	return t.startLoad(name, func(l *load, cl *kgo.Client) {
-		Pace(l.ctx, rate, 24*time.Hour, func(due time.Time) {
+		pace(l.ctx, rate, 24*time.Hour, func(due time.Time) {
 			cl.Produce(l.ctx, next(due), func(_ *kgo.Record, err error) { l.record(due, err) })
 		})
 	}, t.newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger)))

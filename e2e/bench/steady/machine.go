@@ -20,21 +20,21 @@ type Machine struct {
 	Load       string `json:"load"`        // load averages at the start
 }
 
-// DescribeMachine describes the local host and the file system that contains dir.
-func DescribeMachine(dir string) Machine {
+// describeMachine describes the local host and the file system that contains dir.
+func describeMachine(dir string) Machine {
 	return Machine{
-		CPU:        ReadProcField("/proc/cpuinfo", "model name"),
+		CPU:        readProcField("/proc/cpuinfo", "model name"),
 		Cores:      runtime.NumCPU(),
-		Memory:     ReadProcField("/proc/meminfo", "MemTotal"),
-		Kernel:     ReadProcField("/proc/sys/kernel/osrelease", ""),
+		Memory:     readProcField("/proc/meminfo", "MemTotal"),
+		Kernel:     readProcField("/proc/sys/kernel/osrelease", ""),
 		FileSystem: fileSystem(dir),
-		Load:       ReadProcField("/proc/loadavg", ""),
+		Load:       readProcField("/proc/loadavg", ""),
 	}
 }
 
-// ReadProcField returns the remainder of the first line that starts with name, or "" if the file or
+// readProcField returns the remainder of the first line that starts with name, or "" if the file or
 // line is missing.
-func ReadProcField(path, name string) string {
+func readProcField(path, name string) string {
 	text, _ := os.ReadFile(path)
 	for line := range strings.Lines(string(text)) {
 		if rest, ok := strings.CutPrefix(line, name); ok {
@@ -44,13 +44,13 @@ func ReadProcField(path, name string) string {
 	return ""
 }
 
-// CPUTicks holds cumulative total and steal time across all CPUs.
-type CPUTicks struct{ all, stolen int64 }
+// cpuTicks holds cumulative total and steal time across all CPUs.
+type cpuTicks struct{ all, stolen int64 }
 
-// ReadCPUTicks reads /proc/stat. The counters are zero if it is unavailable.
-func ReadCPUTicks() (t CPUTicks) {
+// readCPUTicks reads /proc/stat. The counters are zero if it is unavailable.
+func readCPUTicks() (t cpuTicks) {
 	const steal = 7 // later columns are included in earlier columns; see proc_stat(5)
-	fields := strings.Fields(ReadProcField("/proc/stat", "cpu "))
+	fields := strings.Fields(readProcField("/proc/stat", "cpu "))
 	for _, field := range fields[:min(steal+1, len(fields))] {
 		t.stolen, _ = strconv.ParseInt(field, 10, 64)
 		t.all += t.stolen
@@ -58,8 +58,8 @@ func ReadCPUTicks() (t CPUTicks) {
 	return t
 }
 
-// StolenSince returns the CPU steal fraction since before, from 0 to 1.
-func (t CPUTicks) StolenSince(before CPUTicks) float64 {
+// stolenSince returns the CPU steal fraction since before, from 0 to 1.
+func (t cpuTicks) stolenSince(before cpuTicks) float64 {
 	return float64(t.stolen-before.stolen) / float64(max(t.all-before.all, 1))
 }
 
@@ -84,9 +84,9 @@ type Versions struct {
 	Client string `json:"client"`
 }
 
-// ReadVersions reads the build information of the server binary and this process, including the
+// readVersions reads the build information of the server binary and this process, including the
 // server's commit and modified state.
-func ReadVersions(binary string) (v Versions, err error) {
+func readVersions(binary string) (v Versions, err error) {
 	b, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return v, fmt.Errorf("--binary: %w", err)

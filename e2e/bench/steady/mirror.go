@@ -225,7 +225,7 @@ func (r *mirrorRun) awaitCopy(topic string) {
 // peakResidentMiB returns the highest resident memory of any destination node since it started.
 func (r *mirrorRun) peakResidentMiB() (peak int64) {
 	for _, n := range r.to.nodes() {
-		bytes, err := ReadPeakResident(n.Pid())
+		bytes, err := readPeakResident(n.Pid())
 		r.to.check(err, "read peak memory")
 		peak = max(peak, bytes>>20)
 	}
@@ -233,15 +233,15 @@ func (r *mirrorRun) peakResidentMiB() (peak int64) {
 }
 
 func (r *mirrorRun) makerUsage() Usage {
-	u, err := ReadUsage(r.maker.Pid)
+	u, err := readUsage(r.maker.Pid)
 	r.to.check(err, "read resource usage")
-	u.JIT = ReadJITSeconds(r.maker.Pid)
+	u.JIT = readJITSeconds(r.maker.Pid)
 	return u
 }
 
 // measureBackfill resumes a copier and waits until it catches up.
 func (r *mirrorRun) measureBackfill(topic string, resume func()) backfill {
-	SyncDisks()
+	syncDisks()
 	to, from, maker, started := r.to.usage(), r.from.usage(), r.makerUsage(), time.Now()
 	resume()
 	r.awaitCopy(topic)
@@ -257,7 +257,7 @@ func (r *mirrorRun) measurePromotion() float64 {
 		return r.from.admin.CommitAllOffsets(ctx, r.topic, r.from.endOffsets(r.topic))
 	})
 	r.to.cluster.WaitInSync(r.topic)
-	SyncDisks()
+	syncDisks()
 	started := time.Now()
 	r.mirror("promote", "--yes")
 	return time.Since(started).Seconds()
@@ -283,5 +283,5 @@ func (r *mirrorRun) measureLag() *Latency {
 		}
 		return nil
 	})
-	return SummarizeLatencies(all)
+	return summarizeLatencies(all)
 }

@@ -172,7 +172,7 @@ func (q *quickRun) measureDisk(t *target) {
 			t.check(errors.Join(err, f.Sync()), "write "+f.Name())
 			latencies = append(latencies, time.Since(start))
 		}
-		rate, l := mib(int64(len(latencies)*size))/time.Since(begin).Seconds(), SummarizeLatencies(latencies)
+		rate, l := mib(int64(len(latencies)*size))/time.Since(begin).Seconds(), summarizeLatencies(latencies)
 		q.notes += fmt.Sprintf("- Disk baseline, append and fsync of %d KiB: %.0f MiB/s, p50 %.2f ms, p99 %.2f ms.\n",
 			size>>10, rate, l.P50, l.P99)
 	}

@@ -22,7 +22,7 @@ func (o *options) save(name string, r report) error {
 	path := filepath.Join(o.out, name)
 	page := fmt.Sprintf("%s\n\n![Plots](%s.svg)\n", strings.TrimSpace(r.markdown()), name)
 	return errors.Join(
-		Save(path+".json", r),
+		saveJSON(path+".json", r),
 		os.WriteFile(path+".md", []byte(page), 0o644),
 		os.WriteFile(path+".svg", []byte(renderCharts(r.charts())), 0o644),
 	)
@@ -36,9 +36,9 @@ type environment struct {
 }
 
 func (o *options) describe() environment {
-	e := environment{Machine: DescribeMachine(o.dir), Options: *o}
+	e := environment{Machine: describeMachine(o.dir), Options: *o}
 	if len(o.Brokers) == 0 {
-		e.Versions, _ = ReadVersions(o.binary) // an invalid binary fails when the cluster starts
+		e.Versions, _ = readVersions(o.binary) // an invalid binary fails when the cluster starts
 	}
 	return e
 }

@@ -6,12 +6,8 @@ import (
 	"os"
 )
 
-// Save atomically replaces path with the JSON encoding of measured. It does nothing if path is
-// empty.
-func Save(path string, measured any) error {
-	if path == "" {
-		return nil
-	}
+// saveJSON atomically replaces path with the JSON encoding of measured.
+func saveJSON(path string, measured any) error {
 	text, err := json.MarshalIndent(measured, "", " ")
 	if err == nil {
 		err = os.WriteFile(path+".new", append(text, '\n'), 0o644)
@@ -20,7 +16,7 @@ func Save(path string, measured any) error {
 		err = os.Rename(path+".new", path)
 	}
 	if err != nil {
-		return fmt.Errorf("--json: %w", err)
+		return fmt.Errorf("save %s: %w", path, err)
 	}
 	return nil
 }

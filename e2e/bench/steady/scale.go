@@ -66,7 +66,7 @@ func (t *target) measureScale(n int32) []float64 {
 
 	twoPasses := 2 * time.Duration(n) * time.Millisecond
 	byPartition := t.produceRoundRobin(topic, n, 1000, max(6*time.Second, twoPasses), func() {})
-	latency := SummarizeLatencies(slices.Concat(slices.Collect(maps.Values(byPartition))...))
+	latency := summarizeLatencies(slices.Concat(slices.Collect(maps.Values(byPartition))...))
 	t.Logf("%d partitions: p50 %.1f ms and p99 %.1f ms at 1,000 records/s", n, latency.P50, latency.P99)
 
 	// A partition's failover time is its maximum produce latency.
@@ -80,7 +80,7 @@ func (t *target) measureScale(n int32) []float64 {
 			stalled++
 		}
 	}
-	failover := SummarizeLatencies(gaps)
+	failover := summarizeLatencies(gaps)
 	start = time.Now()
 	victim.Restart()
 	return []float64{
@@ -125,7 +125,7 @@ func (t *target) produceRoundRobin(
 	defer fail(nil)
 	var mu sync.Mutex
 	latencies, begin, sent, injectOnce := map[int32][]time.Duration{}, time.Now(), 0, sync.OnceFunc(fault)
-	Pace(ctx, rate, duration, func(due time.Time) {
+	pace(ctx, rate, duration, func(due time.Time) {
 		if due.Sub(begin) > killAfter {
 			injectOnce()
 		}

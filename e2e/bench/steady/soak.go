@@ -103,7 +103,7 @@ func (s *soak) compareWithNewCluster(old *target, oldBulk *load) {
 // so it reads the oldest retained records.
 func (t *target) startLaggingConsumer(topic string) *load {
 	return t.startLoad("consumer", func(l *load, cl *kgo.Client) {
-		Pace(l.ctx, 10, time.Second, func(time.Time) {
+		pace(l.ctx, 10, time.Second, func(time.Time) {
 			fetches := cl.PollRecords(l.ctx, 500)
 			if err := fetches.Err(); err != nil {
 				l.fail(err)

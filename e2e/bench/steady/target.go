@@ -89,7 +89,7 @@ func (o *options) withTarget(ctx context.Context, nodes int, settings []cluster.
 	if len(o.Brokers) > 0 {
 		return o.withCluster(ctx, nil, f)
 	}
-	return WithHost(func(h *Host) error {
+	return withHost(func(h *Host) error {
 		return o.withCluster(ctx, startCluster(h, nodes, settings...), f)
 	})
 }
@@ -112,10 +112,10 @@ func startCluster(h *Host, nodes int, settings ...cluster.Option) (c *cluster.Cl
 
 // withCluster calls f with the local cluster c, or with the cluster at o.Brokers if c is nil.
 func (o *options) withCluster(ctx context.Context, c *cluster.Cluster, f func(*target)) error {
-	return WithHost(func(h *Host) error {
+	return withHost(func(h *Host) error {
 		t := &target{Host: h, options: o, ctx: ctx, cluster: c, seeds: o.Brokers, started: time.Now()}
 		if c != nil {
-			SyncDisks()
+			syncDisks()
 			t.seeds = c.Seeds()
 		}
 		t.admin = kadm.NewClient(t.newClient())
@@ -245,7 +245,7 @@ func (t *target) usage() (total Usage) {
 	for _, n := range t.nodes() {
 		u := t.nodeUsage(n)
 		total.CPU += u.CPU
-		total.JIT += ReadJITSeconds(n.Pid())
+		total.JIT += readJITSeconds(n.Pid())
 		total.Read += u.Read
 		total.Written += u.Written
 		total.Resident += u.Resident
@@ -255,7 +255,7 @@ func (t *target) usage() (total Usage) {
 }
 
 func (t *target) nodeUsage(n *cluster.Node) Usage {
-	u, err := ReadUsage(n.Pid())
+	u, err := readUsage(n.Pid())
 	t.check(err, "read broker resource usage")
 	return u
 }

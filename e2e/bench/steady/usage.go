@@ -12,20 +12,20 @@ import (
 )
 
 // Usage is a process's resource use. CPU, Read and Written cover one window, or the process
-// lifetime when returned by ReadUsage. Memory values are instantaneous.
+// lifetime when returned by readUsage. Memory values are instantaneous.
 type Usage struct {
 	CPU       float64 `json:"cpu_seconds"`   // user and system
 	Read      int64   `json:"read_bytes"`    // excludes page cache hits
 	Written   int64   `json:"written_bytes"` // includes pages dirtied through mmap
 	Anonymous int64   `json:"anonymous_bytes"`
 	Resident  int64   `json:"resident_bytes"` // includes mapped files
-	// JIT is the part of CPU that a JVM spent compiling, in seconds. ReadUsage does not set it;
-	// see ReadJITSeconds.
+	// JIT is the part of CPU that a JVM spent compiling, in seconds. readUsage does not set it;
+	// see readJITSeconds.
 	JIT float64 `json:"jit_seconds,omitempty"`
 }
 
-// ReadUsage reads a process's resource use from /proc.
-func ReadUsage(pid int) (u Usage, err error) {
+// readUsage reads a process's resource use from /proc.
+func readUsage(pid int) (u Usage, err error) {
 	used, err := cluster.CPUTime(pid)
 	if err != nil {
 		return u, err
@@ -47,15 +47,15 @@ func ReadUsage(pid int) (u Usage, err error) {
 	return u, nil
 }
 
-// ReadPeakResident returns the highest resident memory of a process since it started, in bytes.
-func ReadPeakResident(pid int) (int64, error) {
+// readPeakResident returns the highest resident memory of a process since it started, in bytes.
+func readPeakResident(pid int) (int64, error) {
 	kib, err := procNumber(pid, "status", "VmHWM:")
 	return kib << 10, err
 }
 
-// ReadJITSeconds returns the CPU time of a process's running HotSpot compiler threads, or 0 if it
+// readJITSeconds returns the CPU time of a process's running HotSpot compiler threads, or 0 if it
 // has none.
-func ReadJITSeconds(pid int) (seconds float64) {
+func readJITSeconds(pid int) (seconds float64) {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
 	for _, path := range threads {
 		stat, _ := os.ReadFile(path) // empty if the thread exited

@@ -61,7 +61,7 @@ func combine(windows []window) (total window) {
 		total.DiskBytes += w.DiskBytes / n
 		total.latencies = append(total.latencies, w.latencies...)
 	}
-	l := SummarizeLatencies(total.latencies)
+	l := summarizeLatencies(total.latencies)
 	total.P50, total.P99 = l.P50, l.P99
 	return total
 }

@@ -197,7 +197,7 @@ func (r *runner) measureColdReads() {
 	r.pause(2 * r.Window) // lets retention and leader balancing finish
 	for _, c := range slices.Backward(r.coldTopics) {
 		r.cluster.WaitInSync(c.topic)
-		if err := DropPageCache(); err != nil {
+		if err := dropPageCache(); err != nil {
 			r.Warnings = append(r.Warnings, fmt.Sprint("cold reads skipped: ", err))
 			return
 		}
