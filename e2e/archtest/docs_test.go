@@ -1,19 +1,30 @@
 package archtest
 
 import (
+	"fmt"
 	"go/ast"
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
 var (
 	quotedPath   = regexp.MustCompile("`((?:actors|raft|storage|protocol|cmd|e2e|docs|deploy)/[\\w./-]*\\w)`")
-	relativeLink = regexp.MustCompile(`\]\(([^)#: ]+)(?:#[^)]*)?\)`)
+	relativeLink = regexp.MustCompile(`\]\(([^)#: ]*)(?:#([^)]*))?\)`)
 	symbolSuffix = regexp.MustCompile(`\.[A-Z]\w*$`)
 	testName     = regexp.MustCompile(`\bTest[A-Z]\w+`)
+
+	codeBlock   = regexp.MustCompile("(?ms)^```.*?^```")
+	heading     = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
+
+	lineBreak   = regexp.MustCompile(`\n\s*(?://|#)?\s*`)
+	linkSyntax  = regexp.MustCompile(`\[|\]\([^)]*\)`)
+	adrCitation = regexp.MustCompile(`\bADR \d+|\bADRs (?:\d+(?:, | and )?)+`)
+	digits      = regexp.MustCompile(`\d+`)
 )
 
 func readFile(t *testing.T, name string) string {
@@ -23,6 +34,14 @@ func readFile(t *testing.T, name string) string {
 		t.Fatal(err)
 	}
 	return string(text)
+}
+
+// hasHeading reports whether a Markdown document has a heading with the given GitHub anchor.
+func hasHeading(text, anchor string) bool {
+	return slices.ContainsFunc(heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1),
+		func(m []string) bool {
+			return strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-") == anchor
+		})
 }
 
 // Paths in backquotes are relative to the repository root. They may omit the .go extension or end
@@ -43,8 +62,14 @@ func TestDocumentedPathsExist(t *testing.T) {
 			}
 			for _, m := range relativeLink.FindAllStringSubmatch(line, -1) {
 				checked++
-				if !exists(path.Join(path.Dir(doc), m[1])) {
-					t.Errorf("%s:%d: link target %s does not exist", doc, i+1, m[1])
+				target, anchor := doc, m[2]
+				if m[1] != "" {
+					target = path.Join(path.Dir(doc), m[1])
+				}
+				if !exists(target) {
+					t.Errorf("%s:%d: link target %s does not exist", doc, i+1, target)
+				} else if anchor != "" && path.Ext(target) == ".md" && !hasHeading(readFile(t, target), anchor) {
+					t.Errorf("%s:%d: %s has no heading #%s", doc, i+1, target, anchor)
 				}
 			}
 		}
@@ -92,5 +117,34 @@ func TestADRNumbersAreUnique(t *testing.T) {
 		if want := "# " + strings.TrimLeft(number, "0") + ". "; !strings.HasPrefix(readFile(t, doc), want) {
 			t.Errorf("%s: title must start with %q", doc, want)
 		}
+	}
+}
+
+// A citation can be wrapped across lines, and its numbers can be links.
+func TestCitedADRsExist(t *testing.T) {
+	cited := 0
+	for _, ext := range []string{".go", ".md", ".proto", ".txt", ".yaml", ".yml"} {
+		names, err := findFiles(ext, func(dir string) bool { return path.Base(dir) == "node_modules" })
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range names {
+			text := readFile(t, name)
+			if !strings.Contains(text, "ADR") {
+				continue
+			}
+			text = linkSyntax.ReplaceAllString(lineBreak.ReplaceAllString(text, " "), "")
+			for _, citation := range adrCitation.FindAllString(text, -1) {
+				for _, n := range digits.FindAllString(citation, -1) {
+					cited++
+					if found, _ := fs.Glob(repo, fmt.Sprintf("docs/adr/%04s-*.md", n)); len(found) == 0 {
+						t.Errorf("%s: ADR %s does not exist", name, n)
+					}
+				}
+			}
+		}
+	}
+	if cited < 100 {
+		t.Errorf("found only %d ADR citations, want at least 100", cited)
 	}
 }
