@@ -230,8 +230,9 @@ func (t *target) measureCompaction(keys int) []float64 {
 		return r
 	})
 	before, start := t.usage(), time.Now()
-	altered, err := t.admin.AlterTopicConfigs(t.ctx,
-		[]kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, topic)
+	altered, err := t.admin.AlterTopicConfigs(t.ctx, []kadm.AlterConfig{
+		{Name: "cleanup.policy", Value: new("compact")}, {Name: "segment.ms", Value: new("1")},
+	}, topic)
 	t.check(err, "enable compaction")
 	t.check(altered[0].Err, "enable compaction")
 	var peak, bytesRead float64
