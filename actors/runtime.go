@@ -116,6 +116,18 @@ func RunConcurrently(r Runtime, all ...func()) {
 	AwaitAll(r, starters...)
 }
 
+// RunInBatches calls do for 0 through n-1 in concurrent batches of the given size, and waits for all
+// calls to return.
+func RunInBatches(r Runtime, n, size int, do func(i int)) {
+	for from := 0; from < n; from += size {
+		var tasks []func()
+		for i := from; i < min(from+size, n); i++ {
+			tasks = append(tasks, func() { do(i) })
+		}
+		RunConcurrently(r, tasks...)
+	}
+}
+
 // AwaitAll starts asynchronous operations and waits for them to complete. Each operation must call
 // done exactly once.
 func AwaitAll(r Runtime, start ...func(done func())) {

@@ -21,7 +21,7 @@ func (n *Node) Submit(ctx context.Context, c metadata.Command) (metadata.Result,
 	return n.controller.Submit(ctx, c)
 }
 
-// Place implements handler.ReplicaPlacer.
+// Place implements topicadmin.Cluster.
 func (n *Node) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
 	return n.controller.Place(ctx, r)
 }

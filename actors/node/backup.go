@@ -4,9 +4,7 @@ import (
 	"context"
 
 	"github.com/troupe-mq/troupe/actors/backup"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
-	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
@@ -15,26 +13,20 @@ func (n *Node) Backups() backup.Service { return n.backups }
 
 func (n *Node) newBackupManager() *backupmgr.Manager {
 	return backupmgr.New(n.nodeCtx, backupmgr.Options{
-		Local:         n.localConfig(),
-		Bucket:        func() objstore.Bucket { return n.tiered.archiver.Bucket() },
-		LeaderOf:      n.leaders.LeaderOf,
-		Replica:       n.Replica,
-		Groups:        n.groups,
-		Transactions:  n.transactions.Host,
-		ShareState:    n.shares.ExecuteStateCommand,
-		SyncMetadata:  n.metaSync.Sync,
-		Submit:        n.Submit,
-		CallLocal:     n.callLocal,
-		ClusterTime:   func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
-		FreeBytes:     n.clusterFreeBytes,
-		CheckSpace:    n.space.CheckRestoreSpace,
-		ValidateTopic: func(t backup.NewTopic) error { return handler.RestoredTopic(t).Validate(n) },
-		CreateTopic: func(ctx context.Context, t backup.NewTopic) (metadata.TopicID, error) {
-			return handler.RestoredTopic(t).Create(ctx, n)
-		},
-		EnsureInternalTopic: func(ctx context.Context, name string) error {
-			return handler.EnsureCoordinatorTopic(ctx, n, name)
-		},
+		Local:        n.localConfig(),
+		Bucket:       func() objstore.Bucket { return n.tiered.archiver.Bucket() },
+		LeaderOf:     n.leaders.LeaderOf,
+		Replica:      n.Replica,
+		Groups:       n.groups,
+		Transactions: n.transactions.Host,
+		ShareState:   n.shares.ExecuteStateCommand,
+		SyncMetadata: n.metaSync.Sync,
+		Submit:       n.Submit,
+		CallLocal:    n.callLocal,
+		ClusterTime:  func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
+		FreeBytes:    n.clusterFreeBytes,
+		CheckSpace:   n.space.CheckRestoreSpace,
+		Topics:       n,
 	})
 }
 

@@ -97,7 +97,7 @@ const replicaBytes = 64 << 10
 // set.
 const maxReplicaLimit = 1_000_000
 
-// MaxReplicasPerNode implements handler.ReplicaPlacer. It reserves half of the memory for traffic and
+// MaxReplicasPerNode implements topicadmin.Cluster. It reserves half of the memory for traffic and
 // assumes that all nodes have the same memory limit.
 func (n *Node) MaxReplicasPerNode() int {
 	if n.config.Memory == 0 {

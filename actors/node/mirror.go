@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/group"
@@ -66,11 +66,11 @@ func (h mirrorHost) SyncMetadata() error { return h.metaSync.Sync() }
 func (h mirrorHost) CreateTopic(
 	ctx context.Context, name string, partitions int, settings map[string]string, link metadata.TopicMirror,
 ) error {
-	return handler.CreateMirrorTopic(ctx, h.Node, name, partitions, settings, link)
+	return topicadmin.CreateMirrorTopic(ctx, h.Node, name, partitions, settings, link)
 }
 
 func (h mirrorHost) GrowTopic(ctx context.Context, t *metadata.Topic, partitions int) error {
-	return handler.GrowMirrorTopic(ctx, h.Node, t, partitions)
+	return topicadmin.GrowMirrorTopic(ctx, h.Node, t, partitions)
 }
 
 func (h mirrorHost) Report(ctx context.Context, from metadata.NodeID, r mirror.ReportRequest) (mirror.Report, error) {
@@ -88,7 +88,7 @@ func (h mirrorHost) Report(ctx context.Context, from metadata.NodeID, r mirror.R
 
 func (h mirrorHost) CommitOffsets(ctx context.Context, g offsets.MirroredGroup) error {
 	if h.Image().Topics[metadata.ConsumerOffsets] == nil {
-		if err := handler.EnsureOffsetsTopic(ctx, h.Node); err != nil {
+		if err := topicadmin.EnsureInternal(ctx, h.Node, metadata.ConsumerOffsets); err != nil {
 			return err
 		}
 	}

@@ -135,7 +135,7 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 // node and need not restart it.
 func (n *Node) Removed() <-chan struct{} { return n.members.Removed() }
 
-// AwaitBootstrap implements handler.ReplicaPlacer.
+// AwaitBootstrap implements topicadmin.Cluster.
 func (n *Node) AwaitBootstrap(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
 
 // Stages returns the cumulative latency of produce requests by stage.

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/sharemgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/group"
@@ -141,7 +142,7 @@ func (n *Node) internalClient() sharemgr.Client {
 			handler.Append(n, t, partition, b, done)
 		},
 		Create: func(ctx context.Context, topic string, settings map[string]string) error {
-			return handler.CreateTopic(ctx, n, topic, settings)
+			return topicadmin.Ensure(ctx, n, topic, settings)
 		},
 		Setting: n.Setting,
 	}

@@ -134,17 +134,9 @@ func pendingTarget(image *metadata.Image, c *metadata.Command) (_ target, pendin
 		return target{topic: c.CreatePartitions.ID}, t != nil && len(t.Partitions) == c.CreatePartitions.From
 	default:
 		p := image.RaftGroup(c.AlterReplicas.RaftGroup)
-		pending = p != nil && slices.Equal(partitionReplicaIDs(p), c.AlterReplicas.ExpectedReplicas)
+		pending = p != nil && slices.Equal(p.ReplicaIDs(), c.AlterReplicas.ExpectedReplicas)
 		return target{raftGroup: c.AlterReplicas.RaftGroup}, pending
 	}
-}
-
-func partitionReplicaIDs(p *metadata.Partition) []storage.ReplicaID {
-	ids := make([]storage.ReplicaID, len(p.Replicas))
-	for i, r := range p.Replicas {
-		ids[i] = r.ID
-	}
-	return ids
 }
 
 // buildCommand selects the nodes for r and adds the new replicas to l.
@@ -163,7 +155,7 @@ func (l *clusterLoad) buildCommand(image *metadata.Image, r Request) (_ *metadat
 		if p == nil {
 			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "cannot place read replicas: topic was deleted")
 		}
-		c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: partitionReplicaIDs(p)}
+		c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: p.ReplicaIDs()}
 		c.Targets, _, err = l.placeReadReplicas(image, p, r.ReadReplicas.Count)
 		return &metadata.Command{AlterReplicas: &c}, err
 	}

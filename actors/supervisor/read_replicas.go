@@ -30,7 +30,7 @@ func planReadReplicas(
 			continue
 		}
 		changes = append(changes, metadata.AlterReplicas{
-			RaftGroup: p.RaftGroup, Targets: targets, ExpectedReplicas: partitionReplicaIDs(p),
+			RaftGroup: p.RaftGroup, Targets: targets, ExpectedReplicas: p.ReplicaIDs(),
 		})
 	}
 	return changes, nil

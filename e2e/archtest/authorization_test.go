@@ -23,7 +23,7 @@ var (
 	imageLookups = []string{"Topics", "ByID", "RaftGroups", "Partition", "RaftGroup"}
 	// uncheckedLookups are the handler functions that return topics without checking ACLs.
 	uncheckedLookups = []string{
-		"topicByName", "partitionByName", "allTopics", "eachTopic", "topicNames", "topicByNameOrID", "uncheckedTopic",
+		"topicByName", "partitionByName", "allTopics", "topicNames", "topicByNameOrID", "uncheckedTopic",
 		"uncheckedTopicLookup", "topicNameLookup", "partitionByRaftGroup",
 	}
 )
@@ -44,10 +44,7 @@ var uncheckedLookupAllowlist = map[string]string{
 	"group_offset_fetch.go":            "resolves topic IDs before authorizing",
 	"group_streams_heartbeat.go":       "authorizes the topics in the topology",
 	"share_group_describe.go":          "authorizes the topics in the response",
-	"topic_create_partitions.go":       "reloads a topic that is already authorized",
 	"topic_delete.go":                  "Delete permission on the cluster covers all topics",
-	"topic_limits.go":                  "counts all replicas",
-	"topic_new.go":                     "waits for a topic that the request created",
 	"txn_add_partitions.go":            "ClusterAction permission covers all topics",
 	"txn_offset_commit.go":             "looks up an internal topic; resolves topic IDs before authorizing",
 }

@@ -47,6 +47,7 @@ func TestLayeringWithinActors(t *testing.T) {
 		{"actors", "actors/broker", "the broker assembles the other packages, and the simulator runs without it"},
 		{"actors/node/internal", "actors/kafka/handler", "put shared types in actors/kafka/clusterinfo"},
 		{"actors/kafka", "actors/node", "handlers access the node through handler.Cluster"},
+		{"actors/topicadmin", "actors/kafka/handler", "topic policy is independent of the wire protocol"},
 		{"actors/kafka/clusterinfo", "actors", "clusterinfo is a leaf package"},
 	} {
 		requireExist(t, rule.to)

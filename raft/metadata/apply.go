@@ -58,6 +58,14 @@ func (c *Command) operation() operation {
 	return nil
 }
 
+// CommandError returns the failure or rejection of a submitted command, or nil if it was applied.
+func CommandError(result Result, err error) error {
+	if err == nil && result.Err != nil {
+		return result.Err
+	}
+	return err
+}
+
 func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 	if existing := i.Topics[c.Name]; existing != nil {
 		if existing.ID == c.ID {
@@ -185,7 +193,7 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 			return err
 		}
 		altered := *t
-		altered.Configs, altered.settings = c.mergeConfigs(t.Configs), nil
+		altered.Configs, altered.settings = MergeConfigs(t.Configs, c.Set, c.Replace), nil
 		i.setTopic(&altered)
 	case c.Node != nil:
 		return c.alterNode(i)
@@ -200,7 +208,7 @@ func (c *AlterConfigs) alterNode(i *Image) *protocol.Error {
 	if err := c.Precondition.check(i, before); err != nil {
 		return err
 	}
-	after := c.mergeConfigs(before)
+	after := MergeConfigs(before, c.Set, c.Replace)
 	if i.atLevel5() && len(after) > max(maxNodeSettings, len(before)) {
 		return protocol.Errorf(kerr.InvalidConfig, "a broker can have at most %d dynamic settings", maxNodeSettings)
 	}
@@ -208,13 +216,14 @@ func (c *AlterConfigs) alterNode(i *Image) *protocol.Error {
 	return nil
 }
 
-// mergeConfigs returns a copy of before with the change applied.
-func (c *AlterConfigs) mergeConfigs(before map[string]string) map[string]string {
-	after := make(map[string]string, len(before)+len(c.Set))
-	if !c.Replace {
+// MergeConfigs returns a copy of before with set applied. A nil value deletes a setting. If replace
+// is true, before is ignored.
+func MergeConfigs(before map[string]string, set map[string]*string, replace bool) map[string]string {
+	after := make(map[string]string, len(before)+len(set))
+	if !replace {
 		maps.Copy(after, before)
 	}
-	for name, value := range c.Set {
+	for name, value := range set {
 		if value == nil {
 			delete(after, name)
 		} else {

@@ -78,7 +78,7 @@ func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
 func withAlteredConfigs(
 	before map[string]map[string]string, name string, c *AlterConfigs,
 ) map[string]map[string]string {
-	after := c.mergeConfigs(before[name])
+	after := MergeConfigs(before[name], c.Set, c.Replace)
 	all := maps.Clone(before)
 	if delete(all, name); len(after) > 0 {
 		if all == nil {

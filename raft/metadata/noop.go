@@ -15,12 +15,10 @@ func (c *Command) IsNoop(i *Image) bool {
 		return c.AlterConfigs.isNoop(i)
 	case c.AlterGroup != nil:
 		before := i.GroupConfigs[c.AlterGroup.Group]
-		return maps.Equal(before,
-			(&AlterConfigs{Set: c.AlterGroup.Set, Replace: c.AlterGroup.Replace}).mergeConfigs(before))
+		return maps.Equal(before, MergeConfigs(before, c.AlterGroup.Set, c.AlterGroup.Replace))
 	case c.AlterClientMetrics != nil:
 		before := i.ClientMetrics[c.AlterClientMetrics.Name]
-		return maps.Equal(before,
-			(&AlterConfigs{Set: c.AlterClientMetrics.Set, Replace: c.AlterClientMetrics.Replace}).mergeConfigs(before))
+		return maps.Equal(before, MergeConfigs(before, c.AlterClientMetrics.Set, c.AlterClientMetrics.Replace))
 	}
 	return false
 }
@@ -35,7 +33,7 @@ func (c *AlterConfigs) isNoop(i *Image) bool {
 	default:
 		return false
 	}
-	return maps.Equal(before, c.mergeConfigs(before))
+	return maps.Equal(before, MergeConfigs(before, c.Set, c.Replace))
 }
 
 // isNoop ignores ExpectedReplicas, because only the resulting placement matters. It returns false

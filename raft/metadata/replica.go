@@ -110,6 +110,25 @@ func (p *Partition) Nodes() []NodeID {
 	return nodes
 }
 
+// ReplicaIDs returns the IDs of the target replicas, for use as AlterReplicas.ExpectedReplicas.
+func (p *Partition) ReplicaIDs() []storage.ReplicaID {
+	ids := make([]storage.ReplicaID, len(p.Replicas))
+	for i, r := range p.Replicas {
+		ids[i] = r.ID
+	}
+	return ids
+}
+
+// ReadOnlyNodes returns the nodes that host a read-only replica and are not among voters.
+func (p *Partition) ReadOnlyNodes(voters []NodeID) (nodes []NodeID) {
+	for _, r := range p.Replicas {
+		if r.Role == Reader && !slices.Contains(voters, r.Node) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
 // IsReconfiguring reports whether any replica is pending or leaving.
 func (p *Partition) IsReconfiguring() bool {
 	return len(p.Leaving) > 0 || slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.Pending })

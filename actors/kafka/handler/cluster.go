@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/txn"
@@ -29,7 +29,7 @@ type Cluster interface {
 	Topology
 	LeaderClient
 	LocalStorage
-	ReplicaPlacer
+	topicadmin.Cluster
 	TxnParticipant
 	BrokerConfig
 }
@@ -103,20 +103,6 @@ type LocalStorage interface {
 	Replica(s storage.RaftGroupID) *replica.Ref
 	// Disk returns the path, capacity and free space of the data directory.
 	Disk(ctx context.Context) clusterinfo.DiskUsage
-}
-
-// ReplicaPlacer assigns new replicas to nodes.
-type ReplicaPlacer interface {
-	// Place sends r to the supervisor, which selects nodes for the new replicas and commits the resulting command.
-	// Results and errors are the same as for Submit.
-	Place(ctx context.Context, r supervisor.Request) (metadata.Result, error)
-	// AwaitBootstrap blocks until the initial members have registered or their grace period has expired,
-	// so that new topics get the full replication factor. It returns REQUEST_TIMED_OUT if ctx is done
-	// first.
-	AwaitBootstrap(ctx context.Context) error
-	// MaxReplicasPerNode returns the maximum average number of replicas per node, which is derived from the
-	// memory limit. Partition creation fails above it.
-	MaxReplicasPerNode() int
 }
 
 // TxnParticipant performs transaction operations for the partitions that this node leads. Its

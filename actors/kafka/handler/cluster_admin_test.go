@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -225,7 +226,7 @@ func (o *fakeCluster) addReadOnlyReplica(t *testing.T) *metadata.Partition {
 	targets := append(p.TargetsForVoters([]metadata.NodeID{1, 2, 3}), metadata.Target{Node: 4, Role: metadata.Reader})
 	if r, err := o.Submit(context.Background(), metadata.Command{
 		AlterReplicas: &metadata.AlterReplicas{
-			RaftGroup: p.RaftGroup, ExpectedReplicas: replicaIDs(p), Targets: targets,
+			RaftGroup: p.RaftGroup, ExpectedReplicas: p.ReplicaIDs(), Targets: targets,
 		},
 	}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
@@ -245,7 +246,7 @@ func TestCreatePartitionsAddsReadOnlyReplicas(t *testing.T) {
 		a.Replicas = nodes
 		want.Assignment = append(want.Assignment, a)
 	}
-	if err := addPartitions(context.Background(), o, o.Image().Topics[want.Topic], want, new(creationBudget),
+	if err := addPartitions(context.Background(), o, o.Image().Topics[want.Topic], want, new(topicadmin.Budget),
 		false); err != nil {
 		t.Fatal(err)
 	}
@@ -319,7 +320,7 @@ func TestReassignPreservesReadOnlyReplicas(t *testing.T) {
 			"")
 		p := o.Image().Partition("t", 0)
 		if got := fmt.Sprintf("%v readers %v",
-			p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas)); got != test.want {
+			p.Reassignment(), p.ReadOnlyNodes(p.Reassignment().Replicas)); got != test.want {
 			t.Errorf("%v: %s, want %s", test.nodes, got, test.want)
 		}
 	}
@@ -346,7 +347,7 @@ func TestReassignCountsReplacedVoters(t *testing.T) {
 		submitReassignment(context.Background(), o, "t", want, true), nil, "")
 	if p := o.Image().Partition("t", 0); p.ReplicationFactor() != 3 {
 		t.Errorf("%d voters, want 3: %v readers %v",
-			p.ReplicationFactor(), p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas))
+			p.ReplicationFactor(), p.Reassignment(), p.ReadOnlyNodes(p.Reassignment().Replicas))
 	}
 }
 

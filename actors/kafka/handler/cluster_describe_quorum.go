@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -18,9 +19,6 @@ import (
 //
 //	1  last fetch and last caught-up timestamps (KIP-836)
 //	2  directory IDs, listeners (KIP-853)
-
-// quorumTopic is Kafka's topic name for the metadata log.
-const quorumTopic = "__cluster_metadata"
 
 // quorumTimeoutMS is the timeout for the status RPC to the metadata leader, in milliseconds.
 const quorumTimeoutMS = 5_000
@@ -68,9 +66,9 @@ func (c *Call) describeQuorumPartition(topic string, partition int32) kmsg.Descr
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		return out
 	}
-	if topic != quorumTopic || partition != 0 {
+	if topic != topicadmin.QuorumTopic || partition != 0 {
 		return reject(protocol.Errorf(kerr.UnknownTopicOrPartition, "DescribeQuorum supports only partition %s-0",
-			quorumTopic))
+			topicadmin.QuorumTopic))
 	}
 	ctx, cancel := c.contextWithTimeout(quorumTimeoutMS)
 	defer cancel()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -48,7 +49,8 @@ func clusterMetadata(c *Call) {
 		defer cancel()
 		rejected := denied
 		for _, name := range missing {
-			n := &newTopic{name: name, partitions: -1, replicas: -1, budget: &creationBudget{caller: c.Tenant}}
+			n := &topicadmin.NewTopic{Name: name, Partitions: -1, Replicas: -1}
+			n.Budget = &topicadmin.Budget{Caller: c.Tenant}
 			if err := c.autoCreateTopic(ctx, n); err != nil {
 				rejected[name] = err
 			}
@@ -59,7 +61,7 @@ func clusterMetadata(c *Call) {
 
 // autoCreateTopic creates a topic that a request refers to. It returns nil if the topic already
 // exists, and LEADER_NOT_AVAILABLE for transient failures.
-func (c *Call) autoCreateTopic(ctx context.Context, n *newTopic) error {
+func (c *Call) autoCreateTopic(ctx context.Context, n *topicadmin.NewTopic) error {
 	err := c.Cluster.AwaitBootstrap(ctx)
 	if err == nil {
 		err = ctx.Err() // After a timeout, the client's retry creates the remaining topics.
@@ -67,13 +69,13 @@ func (c *Call) autoCreateTopic(ctx context.Context, n *newTopic) error {
 	if err != nil {
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%v", err) // Clients retry this error.
 	}
-	if err = n.plan(c.Cluster); err == nil {
+	if err = n.Plan(c.Cluster); err == nil {
 		// Throttle only: clients do not expect a quota error here.
-		err = c.chargeMutationQuota(n.partitions, math.MaxInt16)
+		err = c.chargeMutationQuota(n.Partitions, math.MaxInt16)
 	}
 	if err == nil {
-		_, err = n.createWithRetry(ctx, c.Cluster)
-		c.warnIfTwoReplicas(n.name, max(n.replicas, n.targetReplicas))
+		_, err = n.Commit(ctx, c.Cluster)
+		c.warnIfTwoReplicas(n.Name, max(n.Replicas, n.TargetReplicas))
 	}
 	switch protocol.Code(err) {
 	case kerr.TopicAlreadyExists.Code:
@@ -96,7 +98,7 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 	anyTopic := c.isAllowedOnCluster(authz.Create)
 	for _, t := range request.Topics {
 		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil ||
-			isInternalTopicName(*t.Topic) {
+			topicadmin.IsInternal(*t.Topic) {
 			continue
 		}
 		if _, err := c.Topic(*t.Topic, t.TopicID, false, authz.Describe); err == nil || err == errTopicDenied {
@@ -109,16 +111,6 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 		}
 	}
 	return distinct(names, func(name string) string { return name }), denied
-}
-
-// isInternalTopicName reports whether name is reserved for a topic that Troupe creates itself.
-func isInternalTopicName(name string) bool { return coordinatorsByTopic[name] != nil }
-
-// coordinatorsByTopic maps each internal topic to the coordinators that store their state in it.
-var coordinatorsByTopic = map[string]*coordinatorType{
-	metadata.ConsumerOffsets:  &groupCoordinators,
-	metadata.TransactionState: &transactionCoordinators,
-	metadata.ShareGroupState:  &shareCoordinators,
 }
 
 // isIsolated reports whether this node cannot reach a majority of the nodes. An isolated node lists
@@ -264,7 +256,7 @@ func (c *Call) describeTopic(
 
 // tagReadReplicas adds clusterinfo.DiagnosisTag to out if p has read replicas.
 func tagReadReplicas(out *kmsg.MetadataResponseTopicPartition, p *metadata.Partition) {
-	if n := len(readOnlyNodes(p, p.Reassignment().Replicas)); n > 0 {
+	if n := len(p.ReadOnlyNodes(p.Reassignment().Replicas)); n > 0 {
 		out.UnknownTags.Set(clusterinfo.DiagnosisTag, binary.AppendUvarint(nil, uint64(n)))
 	}
 }
@@ -307,7 +299,7 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 	out.Partition, out.Leader, out.LeaderEpoch = p.Index, -1, -1
 	out.OfflineReplicas = []int32{}
 	voters := p.Reassignment().Replicas
-	readers := readOnlyNodes(p, voters)
+	readers := p.ReadOnlyNodes(voters) // Clients fetch only from listed replicas.
 	out.Replicas = brokerIDs(append(voters, readers...))
 	for _, n := range out.Replicas {
 		if !c.Alive(metadata.NodeID(n)) {
@@ -328,15 +320,4 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 			slices.DeleteFunc(readers, func(n metadata.NodeID) bool { return !c.Alive(n) })))
 	}
 	return out
-}
-
-// readOnlyNodes returns the nodes that host a read-only replica of p but no voter. Metadata must
-// list them, because clients fetch only from listed replicas.
-func readOnlyNodes(p *metadata.Partition, voters []metadata.NodeID) (nodes []metadata.NodeID) {
-	for _, r := range p.Replicas {
-		if r.Role == metadata.Reader && !slices.Contains(voters, r.Node) {
-			nodes = append(nodes, r.Node)
-		}
-	}
-	return nodes
 }

@@ -2,15 +2,14 @@ package handler
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
-	"github.com/troupe-mq/troupe/storage"
 )
 
 // Version notes
@@ -74,107 +73,14 @@ func (c *Call) reassignPartition(
 	return out
 }
 
-// maxReassignmentAttempts limits the retries after concurrent changes to a partition's replicas.
-const maxReassignmentAttempts = 3
-
-// submitReassignment validates and commits the reassignment of one partition, and pins the result. A nil replica list
-// cancels the reassignment in progress. The request overrides a move that the supervisor started concurrently.
+// submitReassignment converts a request entry and passes it to topicadmin.Reassign.
 func submitReassignment(
-	ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
-	allowResize bool,
-) (err error) {
-	for range maxReassignmentAttempts {
-		// INVALID_REQUEST indicates that ExpectedReplicas did not match.
-		if err = tryReassignment(ctx, c, topic, want, allowResize); protocol.Code(err) != kerr.InvalidRequest.Code {
-			break
-		}
-	}
-	return err
-}
-
-// tryReassignment is one attempt of submitReassignment, based on the current image.
-func tryReassignment(
-	ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
+	ctx context.Context, c Cluster, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
 	allowResize bool,
 ) error {
-	t, unknown := topicByName(c.Image(), topic)
-	if unknown != nil {
-		return unknown
-	}
-	p, unknown := partitionOf(t, want.Partition)
-	if unknown != nil {
-		return unknown
-	}
-	nodes := nodeIDs(want.Replicas)
-	if nodes == nil {
-		before, moving := p.OriginalVoters()
-		if !moving {
-			return protocol.Errorf(kerr.NoReassignmentInProgress, "%s-%d is not being reassigned",
-				topic, want.Partition)
-		}
-		nodes = before
-	} else {
-		nodes = selectVoterNodes(p, nodes)
-		if err := validateReassignment(p, nodes, allowResize); err != nil {
-			return err
-		}
-	}
-	return submitCommand(ctx, c, metadata.Command{
-		AlterReplicas: &metadata.AlterReplicas{
-			RaftGroup:        p.RaftGroup,
-			ExpectedReplicas: replicaIDs(p),
-			Targets:          p.TargetsForVoters(nodes),
-			TargetVoters:     len(nodes),
-			Pin:              true,
-		},
+	return topicadmin.Reassign(ctx, c, topicadmin.Reassignment{
+		Topic: topic, Partition: want.Partition, Nodes: nodeIDs(want.Replicas), AllowResize: allowResize,
 	})
-}
-
-// selectVoterNodes returns the nodes of a requested assignment that should be voters. Tools
-// resubmit replica lists from Metadata, which include read-only replicas. These remain read-only if
-// the list has enough other nodes, and are otherwise replaced by voters.
-func selectVoterNodes(p *metadata.Partition, nodes []metadata.NodeID) []metadata.NodeID {
-	readers := readOnlyNodes(p, p.Reassignment().Replicas)
-	nonReaders := slices.DeleteFunc(slices.Clone(nodes), func(n metadata.NodeID) bool {
-		return slices.Contains(readers, n)
-	})
-	if len(nonReaders) >= max(len(originalVoters(p)), p.ReplicationFactor()) {
-		return nonReaders
-	}
-	return nodes
-}
-
-// originalVoters returns the nodes that host p's voters, ignoring any reassignment in progress.
-func originalVoters(p *metadata.Partition) []metadata.NodeID {
-	if before, moving := p.OriginalVoters(); moving {
-		return before
-	}
-	return p.Reassignment().Replicas
-}
-
-// validateReassignment checks the target nodes for errors that can be detected before submitting
-// the command.
-func validateReassignment(p *metadata.Partition, nodes []metadata.NodeID, allowResize bool) *protocol.Error {
-	current := originalVoters(p)
-	switch {
-	case len(nodes) == 0:
-		return protocol.Errorf(kerr.InvalidReplicaAssignment,
-			"the replica list is empty: a partition requires at least one replica")
-	case slices.ContainsFunc(nodes, func(n metadata.NodeID) bool { return n < 0 }):
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "replica list %v contains a negative node ID", nodes)
-	case !allowResize && len(nodes) != len(current):
-		return protocol.Errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
-			len(current), len(nodes))
-	}
-	return nil
-}
-
-func replicaIDs(p *metadata.Partition) []storage.ReplicaID {
-	ids := make([]storage.ReplicaID, len(p.Replicas))
-	for i, r := range p.Replicas {
-		ids[i] = r.ID
-	}
-	return ids
 }
 
 // listPartitionReassignments returns the reassignments in progress for the requested partitions, or

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -52,7 +53,8 @@ func TestExplicitAssignmentsArePinned(t *testing.T) {
 		{Count: 2},
 		{Count: 3, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1}}}},
 	} {
-		if err := addPartitions(t.Context(), c, c.Image().Topics["n"], more, new(creationBudget), false); err != nil {
+		err := addPartitions(t.Context(), c, c.Image().Topics["n"], more, new(topicadmin.Budget), false)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -192,53 +193,28 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 		return err
 	}
 	for name, value := range a.set {
-		if err := checkSetting(target, name, value, a.replace); err != nil {
-			return err
+		if value == nil && a.replace {
+			return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
 		}
 	}
-	if err := checkUnknownSettingLimits(c.Cluster.Image(), target, a.set); err != nil {
-		return err
-	}
+	command := metadata.AlterConfigs{Set: a.set, Replace: a.replace, Precondition: a.precondition}
 	if target.topic != nil {
-		after := mergeConfigs(target.topic.Configs, a.set, a.replace)
-		if err := cmp.Or(checkCompactionLagRange(c.Cluster, target.topic.Name, after),
-			checkTieringConfig(c.Cluster, target.topic, after)); err != nil {
+		return topicadmin.AlterConfigs(ctx, c.Cluster, target.topic, command, a.validateOnly)
+	}
+	for name, value := range a.set {
+		if err := checkBrokerSetting(name, value); err != nil {
 			return err
 		}
-		addCompactionLagPrecondition(a, target.topic.Configs)
-	} else if err := checkAddressLimits(c.Cluster, target.node, a); err != nil {
+	}
+	if err := cmp.Or(checkUnknownSettingLimits(c.Cluster.Image(), target, a.set),
+		checkAddressLimits(c.Cluster, target.node, a)); err != nil {
 		return err
 	}
 	if a.validateOnly {
 		return nil
 	}
-	command := &metadata.AlterConfigs{Set: a.set, Replace: a.replace, Precondition: a.precondition}
-	if target.topic != nil {
-		command.Topic = &target.topic.ID
-	} else {
-		command.Node = &target.node
-	}
-	return submitCommand(ctx, c.Cluster, metadata.Command{AlterConfigs: command})
-}
-
-// checkSetting validates a topic or broker setting, and replaces *value with its canonical text.
-func checkSetting(target configResource, name string, value *string, replace bool) *protocol.Error {
-	if value == nil && replace {
-		return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
-	}
-	if target.topic == nil {
-		return checkBrokerSetting(name, value)
-	}
-	d := configdef.Topic(name)
-	switch {
-	case value == nil:
-		// MirrorMaker deletes all settings that have default values at the source, even unknown
-		// ones.
-		return nil
-	case d == nil:
-		return protocol.Errorf(kerr.InvalidConfig, "Unknown topic config name: %s", name)
-	}
-	return canonicalize(d, value)
+	command.Node = &target.node
+	return submitCommand(ctx, c.Cluster, metadata.Command{AlterConfigs: &command})
 }
 
 // canonicalize validates *text and replaces it with the canonical form, which older nodes in a
@@ -283,9 +259,6 @@ const (
 
 // checkUnknownSettingLimits enforces the limits on the number and size of unknown broker settings.
 func checkUnknownSettingLimits(image *metadata.Image, target configResource, set map[string]*string) *protocol.Error {
-	if target.topic != nil {
-		return nil
-	}
 	unknown := make(map[string]bool)
 	for name := range image.NodeConfigs[target.node] {
 		if configdef.Broker(name) == nil {
@@ -406,4 +379,20 @@ func changeList(current, items string, add bool) string {
 		removed[item] = true
 	}
 	return strings.Join(slices.DeleteFunc(list, func(s string) bool { return removed[s] }), ",")
+}
+
+// checkAddressLimits validates the per-address connection limits that result from a broker change.
+func checkAddressLimits(c Cluster, node metadata.NodeID, a configChange) *protocol.Error {
+	configs := c.Image().NodeConfigs
+	after := metadata.MergeConfigs(configs[node], a.set, a.replace)
+	return configdef.CheckAddressLimits(func(name string) string {
+		text, ok := after[name]
+		if !ok && node != metadata.DefaultNode {
+			text, ok = configs[metadata.DefaultNode][name]
+		}
+		if !ok {
+			text, _ = c.StaticSetting(name)
+		}
+		return text
+	})
 }

@@ -60,7 +60,8 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 			}
 		}
 	}
-	if err := clientmetrics.Check(mergeConfigs(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)); err != nil {
+	after := metadata.MergeConfigs(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)
+	if err := clientmetrics.Check(after); err != nil {
 		return err
 	}
 	change := metadata.Command{

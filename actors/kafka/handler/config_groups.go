@@ -155,7 +155,7 @@ func checkGroupBounds(c BrokerConfig, d *configdef.Setting, v configdef.Value) *
 // checkSessionTimeouts rejects a change after which sessions would expire between heartbeats. It uses the local
 // metadata image, so it does not detect a concurrent change to the other setting.
 func checkSessionTimeouts(c Cluster, id string, set map[string]*string, replace bool) *protocol.Error {
-	after := mergeConfigs(c.Image().GroupConfigs[id], set, replace)
+	after := metadata.MergeConfigs(c.Image().GroupConfigs[id], set, replace)
 	effective := func(name string) int64 {
 		d := configdef.Group(name)
 		if v, ok := d.Stored(after); ok {

@@ -28,7 +28,9 @@ func (c configuredCluster) Setting(name string) configdef.Value {
 func TestStaticSettingsAffectHandlers(t *testing.T) {
 	fake := newFakeCluster(t, 3)
 	fake.mustSubmit(t, metadata.Command{
-		CreateTopic: &metadata.CreateTopic{Name: "wide", ID: newID(), Placement: [][]metadata.NodeID{{1}, {2}, {3}}},
+		CreateTopic: &metadata.CreateTopic{
+			Name: "wide", ID: metadata.TopicID{9}, Placement: [][]metadata.NodeID{{1}, {2}, {3}},
+		},
 	})
 	c := configuredCluster{&limitedCluster{fake, 1000}, map[string]string{
 		"max.request.partition.size.limit":       "2",

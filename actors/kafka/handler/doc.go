@@ -25,7 +25,8 @@
 //   - request: the API table, dispatch and helpers shared by all handlers.
 //   - produce: Produce, batch validation and tracing.
 //   - fetch: Fetch, fetch sessions, ListOffsets and OffsetForLeaderEpoch.
-//   - topic: creating, describing and deleting topics, adding partitions and DeleteRecords.
+//   - topic: creating, describing and deleting topics, adding partitions and DeleteRecords. Package
+//     topicadmin validates and commits the changes.
 //   - group: coordinator lookup, classic, consumer and streams groups, and committed offsets.
 //   - share: share groups, share sessions and acknowledgements.
 //   - txn: producer IDs and transactions.

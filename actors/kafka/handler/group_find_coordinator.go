@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -20,23 +21,16 @@ import (
 
 // coordinatorType describes a type of coordinator and the internal topic that stores its state.
 type coordinatorType struct {
-	topic                              string
-	partitionsSetting, replicasSetting string // names of the broker settings that size the topic
-	kind                               authz.Kind
-	keyName                            string
+	topic   string
+	kind    authz.Kind
+	keyName string
 }
 
 // The coordinator types. The map is keyed by FindCoordinator's key type.
 var (
-	groupCoordinators = coordinatorType{
-		metadata.ConsumerOffsets, "offsets.topic.num.partitions", "offsets.topic.replication.factor",
-		authz.Group, "group",
-	}
-	transactionCoordinators = coordinatorType{
-		metadata.TransactionState, "transaction.state.log.num.partitions", "transaction.state.log.replication.factor",
-		authz.TransactionalID, "transactional id",
-	}
-	coordinatorTypes = map[int8]*coordinatorType{0: &groupCoordinators, 1: &transactionCoordinators}
+	groupCoordinators       = coordinatorType{metadata.ConsumerOffsets, authz.Group, "group"}
+	transactionCoordinators = coordinatorType{metadata.TransactionState, authz.TransactionalID, "transactional id"}
+	coordinatorTypes        = map[int8]*coordinatorType{0: &groupCoordinators, 1: &transactionCoordinators}
 )
 
 // internalTopicTimeoutMS is the timeout for creating an internal topic, in milliseconds.
@@ -65,7 +59,7 @@ func (c *Call) withCoordinatorTopic(kind coordinatorType, then func(*metadata.To
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(internalTopicTimeoutMS)
 		defer cancel()
-		_ = ensureInternalTopic(ctx, c.Cluster, kind.topic, kind.partitionsSetting, kind.replicasSetting)
+		_ = topicadmin.EnsureInternal(ctx, c.Cluster, kind.topic)
 		t, _ := topicByName(c.Cluster.Image(), kind.topic)
 		then(t)
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/group"
@@ -69,7 +70,7 @@ func reportCreationFailure(r *kmsg.StreamsGroupHeartbeatResponse, detail string)
 // not describe the topic.
 func (c *Call) checkTopologyTopics(topics []string) *protocol.Error {
 	for _, name := range topics {
-		if err := metadata.ValidateTopicName(name); err != nil || isInternalTopicName(name) {
+		if err := metadata.ValidateTopicName(name); err != nil || topicadmin.IsInternal(name) {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "Topic name %s is not valid.", name)
 		}
 		if !c.authorize(authz.Describe, authz.Topic, name) {
@@ -115,21 +116,21 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 	anyTopic := c.AuthorizeCluster(authz.Create) == nil
 	failed := make([]string, len(topics))
 	var denied []string
-	pending := &creationBudget{caller: c.Tenant}
+	pending := &topicadmin.Budget{Caller: c.Tenant}
 	forEachConcurrently(c.Cluster.Runtime(), len(topics), func(i int) {
 		t := &topics[i]
 		if !anyTopic && !c.isAllowed(authz.Create, authz.Topic, t.Topic) {
 			return
 		}
-		n := &newTopic{
-			name:       t.Topic,
-			partitions: int(t.NumPartitions),
-			replicas:   int(t.ReplicationFactor),
-			configs:    make(map[string]string),
-			budget:     pending,
+		n := &topicadmin.NewTopic{
+			Name:       t.Topic,
+			Partitions: int(t.NumPartitions),
+			Replicas:   int(t.ReplicationFactor),
+			Configs:    make(map[string]string),
+			Budget:     pending,
 		}
 		for _, config := range t.Configs {
-			n.configs[config.Key] = config.Value
+			n.Configs[config.Key] = config.Value
 		}
 		if err := c.autoCreateTopic(ctx, n); err != nil {
 			failed[i] = fmt.Sprintf("%s (%v)", t.Topic, err)

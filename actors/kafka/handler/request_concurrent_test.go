@@ -43,8 +43,7 @@ func TestReplicaCapacityReservedOncePerRequest(t *testing.T) {
 	const limit = 40
 	c := &limitedCluster{newFakeCluster(t, 3), limit}
 	grow := setupCreatePartitions(t, c, 1)
-	existing := countReplicas(c.Image())
-	capacity := int32(3*limit - int(existing.Total()))
+	capacity := int32(3*limit - 3 - len(grow.Topics)) // Topic t has 3 replicas, and the others have 1.
 	for i := range grow.Topics {
 		grow.Topics[i].Count = 1 + capacity
 	}
@@ -72,7 +71,7 @@ func TestConcurrentCreationBalancesLeaders(t *testing.T) {
 	assertBalanced := func(step string) {
 		t.Helper()
 		leaders := map[metadata.NodeID]int{}
-		for topic := range eachTopic(c.Image()) {
+		for _, topic := range c.Image().Topics {
 			for _, p := range topic.Partitions {
 				leaders[p.Replicas[0].Node]++
 			}

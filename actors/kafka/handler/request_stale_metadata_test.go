@@ -132,7 +132,7 @@ func (o *conflictingCluster) Submit(ctx context.Context, c metadata.Command) (me
 // compactionLagEdits returns edits of the minimum and maximum compaction lag, which are validated
 // together.
 func compactionLagEdits() (all []configEdit) {
-	for _, name := range []string{minLagSetting, maxLagSetting} {
+	for _, name := range []string{"min.compaction.lag.ms", "max.compaction.lag.ms"} {
 		for _, value := range []string{"10", "20"} {
 			all = append(all, configEdit{
 				configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, kmsg.IncrementalAlterConfigOpSet, name, value,

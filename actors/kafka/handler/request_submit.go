@@ -13,18 +13,7 @@ import (
 
 // submitCommand commits a metadata command and returns its failure or rejection, if any.
 func submitCommand(ctx context.Context, c MetadataStore, command metadata.Command) error {
-	return commandError(c.Submit(ctx, command))
-}
-
-// commandError returns the failure or rejection of a metadata command, or nil if the command was applied.
-func commandError(result metadata.Result, err error) error {
-	if err != nil {
-		return err
-	}
-	if result.Err != nil {
-		return result.Err
-	}
-	return nil
+	return metadata.CommandError(c.Submit(ctx, command))
 }
 
 // syncMetadata commits a barrier and waits until the local image includes all earlier changes.

@@ -1,7 +1,6 @@
 package handler
 
 import (
-	"iter"
 	"maps"
 	"slices"
 
@@ -281,9 +280,6 @@ func allTopics(image *metadata.Image) (all []*metadata.Topic) {
 	}
 	return all
 }
-
-// eachTopic iterates over all topics in unspecified order, without checking ACLs. See topicByName.
-func eachTopic(image *metadata.Image) iter.Seq[*metadata.Topic] { return maps.Values(image.Topics) }
 
 // uncheckedTopicLookup is like authorizedTopicLookup, but does not check ACLs. See topicByName.
 func uncheckedTopicLookup(image *metadata.Image) offsets.TopicLookup {

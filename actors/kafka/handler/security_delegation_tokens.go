@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -141,7 +142,7 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 }
 
 func newTokenID() string {
-	id := newID()
+	id := metadata.WithoutLeadingDash(uuid.New())
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 

@@ -27,10 +27,7 @@ type Shares interface {
 }
 
 // shareCoordinators describes the coordinators that persist share-partition state.
-var shareCoordinators = coordinatorType{
-	metadata.ShareGroupState, "share.coordinator.state.topic.num.partitions",
-	"share.coordinator.state.topic.replication.factor", authz.Group, "share partition",
-}
+var shareCoordinators = coordinatorType{metadata.ShareGroupState, authz.Group, "share partition"}
 
 // errShareGroupsDisabled is returned while the feature level permits older nodes, which cannot read
 // share group records.

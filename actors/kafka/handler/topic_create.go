@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -33,7 +34,7 @@ func createTopics(c *Call) {
 		if requestErr == nil {
 			requestErr = c.syncMetadataForTopics(ctx, authz.Create)
 		}
-		budget := &creationBudget{caller: c.Tenant}
+		budget := &topicadmin.Budget{Caller: c.Tenant}
 		forEachConcurrently(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t := &request.Topics[i]
 			r.Topics[i] = createTopic(ctx, c, request, t, budget, counts[t.Topic] > 1, requestErr)
@@ -43,7 +44,7 @@ func createTopics(c *Call) {
 }
 
 // checkTotalPartitions returns an error if the request would create more than
-// maxPartitionsPerRequest partitions.
+// topicadmin.MaxPartitionsPerRequest partitions.
 func checkTotalPartitions(c BrokerConfig, request *kmsg.CreateTopicsRequest) *protocol.Error {
 	total := 0
 	for _, t := range request.Topics {
@@ -56,8 +57,8 @@ func checkTotalPartitions(c BrokerConfig, request *kmsg.CreateTopicsRequest) *pr
 			total += int(max(t.NumPartitions, 0))
 		}
 	}
-	if total > maxPartitionsPerRequest {
-		return errTooManyPartitions
+	if total > topicadmin.MaxPartitionsPerRequest {
+		return topicadmin.ErrTooManyPartitions
 	}
 	return nil
 }
@@ -66,7 +67,7 @@ func checkTotalPartitions(c BrokerConfig, request *kmsg.CreateTopicsRequest) *pr
 // duplicate or requestErr is set.
 func createTopic(
 	ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic,
-	budget *creationBudget, duplicate bool, requestErr *protocol.Error,
+	budget *topicadmin.Budget, duplicate bool, requestErr *protocol.Error,
 ) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
@@ -78,23 +79,23 @@ func createTopic(
 		err = requestErr
 	}
 	if err == nil {
-		n.budget = budget
-		out.TopicID, err = n.planAndCreate(ctx, c, request.ValidateOnly)
+		n.Budget = budget
+		out.TopicID, err = c.planAndCreate(ctx, n, request.ValidateOnly)
 	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		return out
 	}
-	if c.isAllowed(authz.DescribeConfigs, authz.Topic, n.name) {
-		out.NumPartitions, out.ReplicationFactor = int32(n.partitions), int16(n.replicas)
+	if c.isAllowed(authz.DescribeConfigs, authz.Topic, n.Name) {
+		out.NumPartitions, out.ReplicationFactor = int32(n.Partitions), int16(n.Replicas)
 		out.Configs = createdConfigs(c.Cluster, n)
 	} else {
 		out.ConfigErrorCode = errTopicDenied.Kafka.Code
 	}
-	out.ErrorMessage = c.warnIfTwoReplicas(n.name, max(n.replicas, n.targetReplicas))
-	if n.clamped {
+	out.ErrorMessage = c.warnIfTwoReplicas(n.Name, max(n.Replicas, n.TargetReplicas))
+	if n.Clamped {
 		text := fmt.Sprintf("Warning: %d replicas were requested, but the cluster has %d nodes: using replication "+
-			"factor %d (replication.factor.clamp.enable).", n.targetReplicas, n.replicas, n.replicas)
+			"factor %d (replication.factor.clamp.enable).", n.TargetReplicas, n.Replicas, n.Replicas)
 		out.ErrorMessage = &text
 	}
 	return out
@@ -102,66 +103,44 @@ func createTopic(
 
 // planAndCreate validates the topic. Unless validateOnly is set, it charges the mutation quota and
 // creates the topic.
-func (n *newTopic) planAndCreate(ctx context.Context, c *Call, validateOnly bool) (id [16]byte, err error) {
-	if n.replicas == -1 && n.placement == nil {
+func (c *Call) planAndCreate(ctx context.Context, n *topicadmin.NewTopic, validateOnly bool) (id [16]byte, err error) {
+	if n.Replicas == -1 && n.Placement == nil {
 		if err := c.Cluster.AwaitBootstrap(ctx); err != nil {
 			return id, err
 		}
 	}
-	if err := n.applyInternalDefaults(c.Cluster); err != nil {
-		return id, err
-	}
-	if err := n.plan(c.Cluster); err != nil || validateOnly {
-		return id, err
-	}
-	if err := c.chargeMutationQuota(n.partitions, 6); err != nil {
-		return id, err
-	}
-	return n.createWithRetry(ctx, c.Cluster)
-}
-
-// applyInternalDefaults prepares a client's request for an internal topic: omitted values are the same as in automatic
-// creation. It does nothing for other topics.
-func (n *newTopic) applyInternalDefaults(c Cluster) error {
-	kind := coordinatorsByTopic[n.name]
-	if kind == nil {
-		return nil
-	}
-	if kind != &groupCoordinators {
-		if err := c.Image().RequireExtended("transactions and share groups"); err != nil {
-			return err
+	if n.Name == metadata.TransactionState || n.Name == metadata.ShareGroupState {
+		if err := c.Cluster.Image().RequireExtended("transactions and share groups"); err != nil {
+			return id, err
 		}
 	}
-	n.internal = true
-	if _, set := n.configs["cleanup.policy"]; !set {
-		n.configs["cleanup.policy"] = "compact"
+	n.ApplyInternalDefaults(c.Cluster)
+	if err := n.Plan(c.Cluster); err != nil || validateOnly {
+		return id, err
 	}
-	if n.partitions == -1 {
-		n.partitions = int(intSetting(c, kind.partitionsSetting))
+	if err := c.chargeMutationQuota(n.Partitions, 6); err != nil {
+		return id, err
 	}
-	if n.replicas == -1 && n.placement == nil {
-		n.useDefaultReplicationFactor(c, kind.replicasSetting)
-	}
-	return nil
+	return n.Commit(ctx, c.Cluster)
 }
 
-// parseNewTopic validates a request entry and converts it to a newTopic.
-func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*newTopic, error) {
+// parseNewTopic validates a request entry and converts it to a topicadmin.NewTopic.
+func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*topicadmin.NewTopic, error) {
 	if duplicate {
 		return nil, errDuplicateTopic
 	}
-	n := &newTopic{
-		name:       t.Topic,
-		partitions: int(t.NumPartitions),
-		replicas:   int(t.ReplicationFactor),
-		configs:    make(map[string]string),
+	n := &topicadmin.NewTopic{
+		Name:       t.Topic,
+		Partitions: int(t.NumPartitions),
+		Replicas:   int(t.ReplicationFactor),
+		Configs:    make(map[string]string),
 	}
 	for _, config := range t.Configs {
 		if config.Value == nil {
 			return nil, protocol.Errorf(kerr.InvalidConfig, "Null value not supported for topic configs: %s",
 				config.Name)
 		}
-		n.configs[config.Name] = *config.Value
+		n.Configs[config.Name] = *config.Value
 	}
 	if len(t.ReplicaAssignment) == 0 {
 		return n, nil
@@ -170,26 +149,26 @@ func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*newTopic,
 		return nil, protocol.Errorf(kerr.InvalidRequest,
 			"A manual partition assignment was specified, but numPartitions or replicationFactor was not set to -1.")
 	}
-	return n, n.setManualAssignment(t.ReplicaAssignment)
+	return n, setManualAssignment(n, t.ReplicaAssignment)
 }
 
 // setManualAssignment stores the replica assignment that the client specified.
-func (n *newTopic) setManualAssignment(all []kmsg.CreateTopicsRequestTopicReplicaAssignment) error {
-	n.placement = make([][]metadata.NodeID, len(all))
+func setManualAssignment(n *topicadmin.NewTopic, all []kmsg.CreateTopicsRequestTopicReplicaAssignment) error {
+	n.Placement = make([][]metadata.NodeID, len(all))
 	for _, a := range all {
-		if a.Partition < 0 || int(a.Partition) >= len(all) || n.placement[a.Partition] != nil {
+		if a.Partition < 0 || int(a.Partition) >= len(all) || n.Placement[a.Partition] != nil {
 			return protocol.Errorf(kerr.InvalidReplicaAssignment,
 				"partitions should be a consecutive 0-based integer sequence")
 		}
 		// A non-nil slice marks the partition as assigned.
-		n.placement[a.Partition] = append([]metadata.NodeID{}, nodeIDs(a.Replicas)...)
+		n.Placement[a.Partition] = append([]metadata.NodeID{}, nodeIDs(a.Replicas)...)
 	}
 	return nil
 }
 
 // createdConfigs returns the effective settings of a new topic.
-func createdConfigs(c Cluster, n *newTopic) []kmsg.CreateTopicsResponseTopicConfig {
-	t := &metadata.Topic{Name: n.name, Configs: n.configs}
+func createdConfigs(c Cluster, n *topicadmin.NewTopic) []kmsg.CreateTopicsResponseTopicConfig {
+	t := &metadata.Topic{Name: n.Name, Configs: n.Configs}
 	var all []kmsg.CreateTopicsResponseTopicConfig
 	for i := range configdef.TopicSettings {
 		d := &configdef.TopicSettings[i]

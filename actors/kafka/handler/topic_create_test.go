@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -118,7 +119,7 @@ func TestCreatePartitionsRejectsInternalTopics(t *testing.T) {
 		more.Topic, more.Count = name, 2
 		topic := &metadata.Topic{Name: name, Partitions: make([]*metadata.Partition, 1)}
 		assertKafkaError(t, "another partition of "+name, addPartitions(context.Background(), nil, topic, more,
-			new(creationBudget), false), kerr.InvalidPartitions, "determines coordinator assignment")
+			new(topicadmin.Budget), false), kerr.InvalidPartitions, "determines coordinator assignment")
 	}
 }
 
@@ -170,8 +171,7 @@ func TestTopicCreationWaitsForBootstrap(t *testing.T) {
 	cancel() // Expire the wait immediately.
 	c := newBootstrappingCluster(t)
 	offsets := func(ctx context.Context) error {
-		return ensureInternalTopic(ctx, c, metadata.ConsumerOffsets,
-			"offsets.topic.num.partitions", "offsets.topic.replication.factor")
+		return topicadmin.EnsureInternal(ctx, c, metadata.ConsumerOffsets)
 	}
 	assertKafkaError(t, "offsets topic during bootstrap", offsets(ctx), kerr.RequestTimedOut, "forming")
 	request := createTopicsRequest([]string{"n"}, 1, -1)
@@ -210,7 +210,7 @@ func TestTargetReplicationFactorIsRecorded(t *testing.T) {
 	o.register(t, 2)
 	more := kmsg.NewCreatePartitionsRequestTopic()
 	more.Topic, more.Count = "n", 2
-	if err := addPartitions(context.Background(), c, c.Image().Topics[more.Topic], more, new(creationBudget),
+	if err := addPartitions(context.Background(), c, c.Image().Topics[more.Topic], more, new(topicadmin.Budget),
 		false); err != nil {
 		t.Fatal(err)
 	}

@@ -1,108 +1,14 @@
 package handler
 
-import (
-	"sync"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/supervisor"
-	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/fairshare"
-	"github.com/troupe-mq/troupe/raft/metadata"
-)
-
-// maxPartitionsPerRequest is the maximum number of partitions that one request may create (Kafka's
-// MAX_PARTITIONS_PER_BATCH).
-const maxPartitionsPerRequest = supervisor.MaxPartitionsPerRequest
+import "github.com/troupe-mq/troupe/actors"
 
 // maxRequestConcurrency is the number of items of one request that are processed concurrently. It
 // is high enough to share fsyncs, and low enough to leave CPU time for other clients.
 const maxRequestConcurrency = 64
 
-// errTooManyPartitions is Kafka's error for a request above maxPartitionsPerRequest.
-var errTooManyPartitions = protocol.Errorf(kerr.PolicyViolation,
-	"Excessively large number of partitions per request: the maximum is %d.", maxPartitionsPerRequest)
-
-// creationBudget counts the partitions and replicas reserved by one request. Its topics are
-// validated concurrently, before any of them appears in the metadata image. The zero value is ready
-// to use.
-type creationBudget struct {
-	caller fairshare.Tenant
-
-	mu         sync.Mutex
-	partitions int // partitions reserved so far
-	// replicas is the cluster's replica count at the first reservation, plus all reservations. It
-	// is valid once counted is set.
-	replicas fairshare.Usage
-	counted  bool
-}
-
-// reservePartitions reserves partitions for one topic. It reserves nothing and returns false if the
-// request would exceed maxPartitionsPerRequest.
-func (s *creationBudget) reservePartitions(partitions int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.partitions+partitions > maxPartitionsPerRequest {
-		return false
-	}
-	s.partitions += partitions
-	return true
-}
-
-// reserveReplicas reserves cluster capacity for new replicas. It returns POLICY_VIOLATION if the
-// average per node would exceed the caller's share of MaxReplicasPerNode.
-func (s *creationBudget) reserveReplicas(c Cluster, added int) *protocol.Error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	image := c.Image()
-	if !s.counted {
-		s.replicas, s.counted = countReplicas(image), true
-	}
-	nodes, limit := countEligibleNodes(image), c.MaxReplicasPerNode()
-	tenant, capacity := image.ChargedTenant(s.caller), int64(limit*max(nodes, 1))
-	if s.replicas.Load(tenant, capacity)+int64(added) > capacity {
-		return protocol.Errorf(kerr.PolicyViolation,
-			"The cluster's %d nodes hold %d replicas; adding %d would exceed the memory-based "+
-				"limit of %d replicas per node.",
-			nodes, s.replicas.Total(), added, limit)
-	}
-	s.replicas.Add(tenant, int64(added))
-	return nil
-}
-
-func countEligibleNodes(image *metadata.Image) (n int) {
-	for _, node := range image.Nodes {
-		if node.AcceptsReplicas() {
-			n++
-		}
-	}
-	return n
-}
-
-func countReplicas(image *metadata.Image) (byOwner fairshare.Usage) {
-	for t := range eachTopic(image) {
-		n := 0
-		for i, p := range t.Partitions { // Consecutive partitions usually have the same owner.
-			if n += len(p.Replicas); i+1 == len(t.Partitions) || t.PartitionOwner(i+1) != t.PartitionOwner(i) {
-				byOwner.Add(fairshare.Tenant{ID: t.PartitionOwner(i)}, int64(n))
-				n = 0
-			}
-		}
-	}
-	return byOwner
-}
-
-// forEachConcurrently calls do for 0 through n-1 in concurrent batches of maxRequestConcurrency,
-// and waits for all calls to return.
+// forEachConcurrently calls do for each of a request's n items, and waits for all calls to return.
 func forEachConcurrently(r actors.Runtime, n int, do func(i int)) {
-	for from := 0; from < n; from += maxRequestConcurrency {
-		var tasks []func()
-		for i := from; i < min(from+maxRequestConcurrency, n); i++ {
-			tasks = append(tasks, func() { do(i) })
-		}
-		actors.RunConcurrently(r, tasks...)
-	}
+	actors.RunInBatches(r, n, maxRequestConcurrency, do)
 }
 
 // partitionSet detects duplicate partitions in a request. A duplicate costs the client only four

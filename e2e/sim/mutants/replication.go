@@ -240,12 +240,12 @@ var replicationMutants = []Mutant{
 		MaxSeeds:    75,
 		KnownSeed:   6,
 		Patches: []Patch{{
-			File: "actors/kafka/handler/topic_new.go",
-			Old:  `n.replicas = min(n.targetReplicas, max(1, c.Image().NumEligibleNodes()))`,
+			File: "actors/topicadmin/create.go",
+			Old:  `n.Replicas = min(n.TargetReplicas, max(1, c.Image().NumEligibleNodes()))`,
 			New: `
-				n.replicas = min(n.targetReplicas, max(1, c.Image().NumEligibleNodes()))
+				n.Replicas = min(n.TargetReplicas, max(1, c.Image().NumEligibleNodes()))
 				if mutant.Enabled("bootstrap-under-replication") {
-					n.targetReplicas = n.replicas
+					n.TargetReplicas = n.Replicas
 				}`,
 		}, {
 			File: "actors/node/internal/membership/formation.go",

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
@@ -42,10 +43,7 @@ type Options struct {
 	ClusterTime  func(now int64) (_ int64, known bool)
 	FreeBytes    func(context.Context) int64 // see backup.Target
 	CheckSpace   func() error                // fails if the local disk cannot accept restored records
-
-	ValidateTopic       func(backup.NewTopic) error
-	CreateTopic         func(context.Context, backup.NewTopic) (metadata.TopicID, error)
-	EnsureInternalTopic func(ctx context.Context, name string) error
+	Topics       topicadmin.Cluster
 }
 
 const (

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/group"
@@ -57,12 +58,14 @@ func (t target) CurrentImage() (*metadata.Image, error) { return t.m.currentImag
 
 func (t target) FreeBytes(ctx context.Context) int64 { return t.m.options.FreeBytes(ctx) }
 
-func (t target) ValidateTopic(topic backup.NewTopic) error { return t.m.options.ValidateTopic(topic) }
+func (t target) ValidateTopic(topic backup.NewTopic) error {
+	return topicadmin.RestoredTopic(topic).Validate(t.m.options.Topics)
+}
 
 func (t target) CreateTopic(ctx context.Context, topic backup.NewTopic) (metadata.TopicID, error) {
 	ctx, cancel := t.m.node.Timeout(ctx, retryTimeout)
 	defer cancel()
-	return t.m.options.CreateTopic(ctx, topic)
+	return topicadmin.RestoredTopic(topic).Create(ctx, t.m.options.Topics)
 }
 
 func (t target) Submit(ctx context.Context, c metadata.Command) error {
@@ -120,7 +123,7 @@ func (t target) internalTopic(ctx context.Context, name string) (*metadata.Topic
 	if t.m.node.Image().Topics[name] == nil {
 		ctx, cancel := t.m.node.Timeout(ctx, controlTimeout)
 		defer cancel()
-		if err := t.m.options.EnsureInternalTopic(ctx, name); err != nil {
+		if err := topicadmin.EnsureInternal(ctx, t.m.options.Topics, name); err != nil {
 			return nil, fmt.Errorf("create %s: %w", name, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package handler
+package topicadmin
 
 import (
 	"context"
@@ -18,15 +18,15 @@ type RestoredTopic struct {
 	Origin            string // see metadata.Topic.RestoredFrom
 }
 
-func (t RestoredTopic) plan(c Cluster) (*newTopic, error) {
-	n := &newTopic{
-		name: t.Name, partitions: t.Partitions, configs: t.Configs, restoredFrom: t.Origin,
-		replicas: min(t.ReplicationFactor, max(1, c.Image().NumEligibleNodes())), targetReplicas: t.ReplicationFactor,
+func (t RestoredTopic) plan(c Cluster) (*NewTopic, error) {
+	n := &NewTopic{
+		Name: t.Name, Partitions: t.Partitions, Configs: t.Configs, RestoredFrom: t.Origin,
+		Replicas: min(t.ReplicationFactor, max(1, c.Image().NumEligibleNodes())), TargetReplicas: t.ReplicationFactor,
 	}
-	if coordinatorsByTopic[t.Name] != nil {
+	if IsInternal(t.Name) {
 		return nil, protocol.Errorf(kerr.InvalidTopicException, "%s is the name of an internal topic", t.Name)
 	}
-	return n, n.plan(c)
+	return n, n.Plan(c)
 }
 
 // Validate applies the checks of a CreateTopics request.
@@ -44,11 +44,5 @@ func (t RestoredTopic) Create(ctx context.Context, c Cluster) (metadata.TopicID,
 	if err != nil {
 		return metadata.TopicID{}, err
 	}
-	return n.createWithRetry(ctx, c)
-}
-
-// EnsureCoordinatorTopic creates the named internal topic if it does not exist.
-func EnsureCoordinatorTopic(ctx context.Context, c Cluster, name string) error {
-	kind := coordinatorsByTopic[name]
-	return ensureInternalTopic(ctx, c, name, kind.partitionsSetting, kind.replicasSetting)
+	return n.Commit(ctx, c)
 }

@@ -1,0 +1,71 @@
+package topicadmin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// AlterConfigs validates a change to t's settings, and commits it unless validateOnly is set. It
+// returns metadata.ErrConfigConflict if a setting in change.Precondition has changed concurrently.
+func AlterConfigs(
+	ctx context.Context, c Cluster, t *metadata.Topic, change metadata.AlterConfigs, validateOnly bool,
+) error {
+	change.Topic, change.Set = &t.ID, maps.Clone(change.Set)
+	for name, text := range change.Set {
+		if text == nil {
+			continue // MirrorMaker deletes all settings that have default values at the source, even unknown ones.
+		}
+		v, err := configdef.ParseTopic(name, *text)
+		if err != nil {
+			return err
+		}
+		change.Set[name] = new(v.Text())
+	}
+	after := metadata.MergeConfigs(t.Configs, change.Set, change.Replace)
+	if err := cmp.Or(checkCompactionLagRange(c, t.Name, after), checkTieringConfig(c, t, after)); err != nil {
+		return err
+	}
+	if validateOnly {
+		return nil
+	}
+	addCompactionLagPrecondition(change, t.Configs)
+	return metadata.CommandError(c.Submit(ctx, metadata.Command{AlterConfigs: &change}))
+}
+
+// The compaction lag settings, which are validated together.
+const minLagSetting, maxLagSetting = "min.compaction.lag.ms", "max.compaction.lag.ms"
+
+// checkCompactionLagRange returns INVALID_CONFIG if a topic's effective minimum compaction lag
+// exceeds the maximum, like Kafka's LogConfig.validateValues. The caller must have validated the
+// individual values.
+func checkCompactionLagRange(c Cluster, name string, configs map[string]string) *protocol.Error {
+	topic := &metadata.Topic{Name: name, Configs: configs}
+	number := func(name string) int64 { return c.TopicSetting(topic, name).Int() }
+	const minName, maxName = minLagSetting, maxLagSetting
+	if number(minName) > number(maxName) {
+		return protocol.Errorf(kerr.InvalidConfig, "conflict topic config setting %s (%d) > %s (%d)",
+			minName, number(minName), maxName, number(maxName))
+	}
+	return nil
+}
+
+// addCompactionLagPrecondition makes a change to one compaction lag setting conditional on the
+// current value of the other, against which it was validated.
+func addCompactionLagPrecondition(a metadata.AlterConfigs, overrides map[string]string) {
+	_, setsMin := a.Set[minLagSetting]
+	_, setsMax := a.Set[maxLagSetting]
+	switch {
+	case a.Replace || setsMin == setsMax:
+	case setsMin:
+		a.Precondition.Record(overrides, maxLagSetting)
+	default:
+		a.Precondition.Record(overrides, minLagSetting)
+	}
+}

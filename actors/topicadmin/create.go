@@ -1,0 +1,210 @@
+package topicadmin
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// NewTopic describes a topic to create. A partition or replica count of -1 selects the broker
+// default.
+type NewTopic struct {
+	Name       string
+	Partitions int
+	Replicas   int
+	Placement  [][]metadata.NodeID // manual assignment; nil lets the supervisor choose
+	Configs    map[string]string
+	Mirror     *metadata.TopicMirror
+	// RestoredFrom is set for the destination of a restore.
+	RestoredFrom string
+	// TargetReplicas is the default replication factor, or the requested factor if it was clamped,
+	// and otherwise 0. It exceeds Replicas while the cluster has too few nodes.
+	TargetReplicas int
+	Clamped        bool    // set by Plan if it reduced the replication factor to the node count
+	Budget         *Budget // shared by the topics of one request; may be nil
+
+	internal bool
+}
+
+// newTopicLeaderTimeout limits the wait for a new topic's leader elections. Waiting lets the client
+// use the topic immediately.
+const newTopicLeaderTimeout = 5 * time.Second
+
+// Plan applies defaults and validates the topic. It does not change the cluster metadata.
+func (n *NewTopic) Plan(c Cluster) error {
+	if n.Budget == nil {
+		n.Budget = new(Budget)
+	}
+	// Clients that create a topic if it is absent rely on TOPIC_ALREADY_EXISTS preceding the other errors.
+	if err := c.Image().CheckNewTopicName(n.Name, n.internal); err != nil {
+		return err
+	}
+	if n.Name == QuorumTopic {
+		return protocol.Errorf(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", n.Name)
+	}
+	n.Configs = maps.Clone(n.Configs) // The caller may share the map.
+	for name, text := range n.Configs {
+		v, err := configdef.ParseTopic(name, text)
+		if err != nil {
+			return err
+		}
+		n.Configs[name] = v.Text()
+	}
+	if n.internal && n.Configs["cleanup.policy"] != "compact" {
+		return protocol.Errorf(kerr.InvalidConfig,
+			"internal topic %s requires cleanup.policy=compact: retention would delete coordinator state", n.Name)
+	}
+	if err := checkCompactionLagRange(c, n.Name, n.Configs); err != nil {
+		return err
+	}
+	if err := checkTieringConfig(c, nil, n.Configs); err != nil {
+		return err
+	}
+	if err := n.resolveCounts(c); err != nil {
+		return err
+	}
+	if err := c.Image().ValidatePlacement(n.Placement, n.Replicas); err != nil {
+		return err
+	}
+	if n.internal && n.Partitions <= internalPartitions(c, n.Name) {
+		return nil // Internal topics of up to the configured size are exempt from the replica limit.
+	}
+	if err := n.Budget.reserveReplicas(c, n.Partitions*n.Replicas); err != nil {
+		return err
+	}
+	return nil
+}
+
+// resolveCounts determines and validates the partition count and the replication factor.
+func (n *NewTopic) resolveCounts(c Cluster) error {
+	if n.Placement != nil {
+		n.Partitions, n.Replicas = len(n.Placement), len(n.Placement[0])
+		return nil
+	}
+	if n.Partitions == -1 {
+		n.Partitions = int(c.Setting("num.partitions").Int())
+	}
+	if n.Replicas == -1 {
+		n.useDefaultReplicationFactor(c, "default.replication.factor")
+	}
+	if eligible := c.Image().NumEligibleNodes(); n.Replicas > eligible && eligible > 0 &&
+		c.Setting("replication.factor.clamp.enable").Bool() {
+		n.TargetReplicas, n.Replicas, n.Clamped = n.Replicas, eligible, true
+	}
+	if n.Partitions < 1 {
+		return protocol.Errorf(kerr.InvalidPartitions,
+			"Number of partitions must be larger than 0, or -1 to use the default value.")
+	}
+	if n.Partitions > MaxPartitionsPerRequest {
+		return ErrTooManyPartitions
+	}
+	return supervisor.CheckReplicationFactor(n.Replicas, c.Image().NumEligibleNodes())
+}
+
+// useDefaultReplicationFactor reads the target replication factor from the named setting. The
+// initial factor is capped at the node count, and grows as nodes join.
+func (n *NewTopic) useDefaultReplicationFactor(c Cluster, name string) {
+	n.TargetReplicas = int(c.Setting(name).Int())
+	n.Replicas = min(n.TargetReplicas, max(1, c.Image().NumEligibleNodes()))
+}
+
+// command returns the metadata command for the planned topic, with a new topic ID.
+func (n *NewTopic) command() *metadata.CreateTopic {
+	return &metadata.CreateTopic{
+		Name:         n.Name,
+		ID:           metadata.WithoutLeadingDash(uuid.New()),
+		Internal:     n.internal,
+		Mirror:       n.Mirror,
+		Placement:    n.Placement,
+		RestoredFrom: n.RestoredFrom,
+		Configs:      n.Configs,
+		TargetVoters: n.TargetReplicas,
+		Pin:          n.Placement != nil,
+	}
+}
+
+// submit sends the topic with the client's assignment, or through the supervisor if the client specified none.
+func (n *NewTopic) submit(ctx context.Context, c Cluster) (metadata.Result, error) {
+	if n.Placement != nil {
+		return c.Submit(ctx, metadata.Command{CreateTopic: n.command()})
+	}
+	r := supervisor.Request{CreateTopic: n.command(), Partitions: n.Partitions, ReplicationFactor: n.Replicas}
+	return c.Place(ctx, r)
+}
+
+// create commits the planned topic, then waits up to newTopicLeaderTimeout for its leaders.
+func (n *NewTopic) create(ctx context.Context, c Cluster) (metadata.TopicID, error) {
+	result, err := n.submit(ctx, c)
+	if err != nil {
+		return metadata.TopicID{}, err
+	}
+	if result.Err != nil {
+		return metadata.TopicID{}, result.Err
+	}
+	awaitLeaders(ctx, c, n.Name)
+	return result.TopicID, nil
+}
+
+// awaitLeaders blocks until this node knows a leader for every partition, the topic is deleted or
+// newTopicLeaderTimeout expires.
+func awaitLeaders(ctx context.Context, c Cluster, topic string) {
+	ctx, cancel := c.Runtime().Timeout(ctx, newTopicLeaderTimeout)
+	defer cancel()
+	_ = c.AwaitLeaderships(ctx, func() bool {
+		t := c.Image().Topics[topic]
+		if t == nil {
+			return true
+		}
+		for _, p := range t.Partitions {
+			if !c.Leadership(p.RaftGroup).Known {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// Create waits for cluster bootstrap, then plans and commits a topic. It fails if the name is in use.
+func Create(ctx context.Context, c Cluster, n NewTopic) (metadata.TopicID, error) {
+	if err := c.AwaitBootstrap(ctx); err != nil {
+		return metadata.TopicID{}, err
+	}
+	if err := n.Plan(c); err != nil {
+		return metadata.TopicID{}, err
+	}
+	return n.Commit(ctx, c)
+}
+
+// Ensure creates a topic with the default partition count and replication factor if it does not
+// exist.
+func Ensure(ctx context.Context, c Cluster, name string, configs map[string]string) error {
+	return ignoreExists(Create(ctx, c, NewTopic{Name: name, Partitions: -1, Replicas: -1, Configs: configs}))
+}
+
+func ignoreExists(_ metadata.TopicID, err error) error {
+	if protocol.Code(err) == kerr.TopicAlreadyExists.Code {
+		return nil
+	}
+	return err
+}
+
+// Commit creates the planned topic and waits for its leaders. It plans and tries once more if an
+// automatically selected node no longer accepts replicas.
+func (n *NewTopic) Commit(ctx context.Context, c Cluster) (metadata.TopicID, error) {
+	id, err := n.create(ctx, c)
+	if n.Placement != nil || protocol.Code(err) != kerr.InvalidReplicaAssignment.Code {
+		return id, err
+	}
+	if err := n.Plan(c); err != nil {
+		return id, err
+	}
+	return n.create(ctx, c)
+}

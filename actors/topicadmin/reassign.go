@@ -1,0 +1,107 @@
+package topicadmin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// maxReassignmentAttempts limits the retries after concurrent changes to a partition's replicas.
+const maxReassignmentAttempts = 3
+
+// Reassignment is a request to move the voters of one partition.
+type Reassignment struct {
+	Topic       string
+	Partition   int32
+	Nodes       []metadata.NodeID // nil cancels the reassignment in progress
+	AllowResize bool              // permits a different replication factor
+}
+
+// Reassign validates and commits a reassignment, and pins the result. It overrides a move that the
+// supervisor started concurrently.
+func Reassign(ctx context.Context, c Cluster, r Reassignment) (err error) {
+	for range maxReassignmentAttempts {
+		// INVALID_REQUEST indicates that ExpectedReplicas did not match.
+		if err = tryReassignment(ctx, c, r); protocol.Code(err) != kerr.InvalidRequest.Code {
+			break
+		}
+	}
+	return err
+}
+
+// tryReassignment is one attempt of Reassign, based on the current image.
+func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
+	image := c.Image()
+	if image.Topics[r.Topic] == nil {
+		return protocol.Errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", r.Topic)
+	}
+	p, nodes := image.Partition(r.Topic, r.Partition), r.Nodes
+	if p == nil {
+		return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q has no partition %d", r.Topic, r.Partition)
+	}
+	if nodes == nil {
+		before, moving := p.OriginalVoters()
+		if !moving {
+			return protocol.Errorf(kerr.NoReassignmentInProgress, "%s-%d is not being reassigned",
+				r.Topic, r.Partition)
+		}
+		nodes = before
+	} else {
+		nodes = selectVoterNodes(p, nodes)
+		if err := validateReassignment(p, nodes, r.AllowResize); err != nil {
+			return err
+		}
+	}
+	return metadata.CommandError(c.Submit(ctx, metadata.Command{
+		AlterReplicas: &metadata.AlterReplicas{
+			RaftGroup:        p.RaftGroup,
+			ExpectedReplicas: p.ReplicaIDs(),
+			Targets:          p.TargetsForVoters(nodes),
+			TargetVoters:     len(nodes),
+			Pin:              true,
+		},
+	}))
+}
+
+// selectVoterNodes returns the nodes of a requested assignment that should be voters. Tools
+// resubmit replica lists from Metadata, which include read-only replicas. These remain read-only if
+// the list has enough other nodes, and are otherwise replaced by voters.
+func selectVoterNodes(p *metadata.Partition, nodes []metadata.NodeID) []metadata.NodeID {
+	readers := p.ReadOnlyNodes(p.Reassignment().Replicas)
+	nonReaders := slices.DeleteFunc(slices.Clone(nodes), func(n metadata.NodeID) bool {
+		return slices.Contains(readers, n)
+	})
+	if len(nonReaders) >= max(len(originalVoters(p)), p.ReplicationFactor()) {
+		return nonReaders
+	}
+	return nodes
+}
+
+// originalVoters returns the nodes that host p's voters, ignoring any reassignment in progress.
+func originalVoters(p *metadata.Partition) []metadata.NodeID {
+	if before, moving := p.OriginalVoters(); moving {
+		return before
+	}
+	return p.Reassignment().Replicas
+}
+
+// validateReassignment checks the target nodes for errors that can be detected before submitting
+// the command.
+func validateReassignment(p *metadata.Partition, nodes []metadata.NodeID, allowResize bool) *protocol.Error {
+	current := originalVoters(p)
+	switch {
+	case len(nodes) == 0:
+		return protocol.Errorf(kerr.InvalidReplicaAssignment,
+			"the replica list is empty: a partition requires at least one replica")
+	case slices.ContainsFunc(nodes, func(n metadata.NodeID) bool { return n < 0 }):
+		return protocol.Errorf(kerr.InvalidReplicaAssignment, "replica list %v contains a negative node ID", nodes)
+	case !allowResize && len(nodes) != len(current):
+		return protocol.Errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
+			len(current), len(nodes))
+	}
+	return nil
+}
