@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
+	"github.com/troupe-mq/troupe/actors/client/redrive"
 )
 
 // Any producer to the dead-letter topic can forge its headers. A redrive must not write to a topic

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
+	"github.com/troupe-mq/troupe/actors/client/redrive"
 )
 
 const redrivePath = "/console/group/redrive?name=crew"

@@ -15,7 +15,7 @@ var (
 
 	// ioPackages are the packages in deterministicRoots that perform I/O. Subpackages are not
 	// exempt, and deterministic packages must not import them.
-	ioPackages = []string{"protocol/adminclient", "protocol/schema"}
+	ioPackages = []string{"protocol/schema"}
 
 	// simulatedRoots contain concurrent code that runs in the simulator. It must use actors.Runtime
 	// for goroutines, blocking and time.

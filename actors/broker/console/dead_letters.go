@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/redrive"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
-	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/client/evidence"
 	"github.com/troupe-mq/troupe/actors/diagnosis"
-	"github.com/troupe-mq/troupe/actors/diagnosis/evidence"
 )
 
 // diagnoseGroup returns the causes of a group's lag. Each page refresh contributes one sample.

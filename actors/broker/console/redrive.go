@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/client/redrive"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
-	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 

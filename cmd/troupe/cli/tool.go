@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/protocol/adminclient"
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 )
 
 // Tool holds the flag values shared by all client commands.

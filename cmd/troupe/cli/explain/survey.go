@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/client/evidence"
 	"github.com/troupe-mq/troupe/actors/diagnosis"
-	"github.com/troupe-mq/troupe/actors/diagnosis/evidence"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
-	"github.com/troupe-mq/troupe/protocol/adminclient"
 )
 
 // withSurvey surveys the cluster, then calls explain with a session on the best-connected node.

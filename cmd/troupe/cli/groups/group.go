@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/topics"
-	"github.com/troupe-mq/troupe/protocol/adminclient"
 )
 
 // Command returns `troupe group`.

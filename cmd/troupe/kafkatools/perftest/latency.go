@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
-	"github.com/troupe-mq/troupe/protocol/adminclient"
 )
 
 // latencyTest holds the state of kafka-e2e-latency.

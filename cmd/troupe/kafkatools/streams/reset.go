@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
-	"github.com/troupe-mq/troupe/protocol/adminclient"
 )
 
 // resetter holds the state of one application reset.

@@ -1,0 +1,8 @@
+// Package client groups the code that reaches a cluster through the Kafka protocol, with the
+// permissions of its caller. The CLI, the Kafka-compatible scripts and the console share it.
+//
+//   - adminclient: typed group, offset and read operations.
+//   - evidence: collection of the inputs for the diagnosis rules.
+//   - migration: planning, verification and failback of a migration with a mirror.
+//   - redrive: republishing of dead-letter records.
+package client
