@@ -36,6 +36,7 @@ type Host interface {
 		ctx context.Context, name string, partitions int, settings map[string]string, link metadata.TopicMirror,
 	) error
 	GrowTopic(ctx context.Context, t *metadata.Topic, partitions int) error
+	AlterTopic(ctx context.Context, t *metadata.Topic, settings map[string]string) error
 	// Report returns a node's Service.LocalReport.
 	Report(ctx context.Context, from metadata.NodeID, r ReportRequest) (Report, error)
 	// CommitOffsets calls offsets.Manager.CommitMirrored on the group's coordinator.

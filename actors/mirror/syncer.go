@@ -151,14 +151,10 @@ func (s *syncer) syncTopic(ctx context.Context, name string, settings source.Set
 			return err
 		}
 	}
-	change := &metadata.AlterConfigs{Topic: &t.ID, Set: make(map[string]*string)}
-	for setting, value := range s.changedSettings(t, settings) {
-		change.Set[setting] = &value
+	if changed := s.changedSettings(t, settings); len(changed) > 0 {
+		return s.host.AlterTopic(ctx, t, changed)
 	}
-	if len(change.Set) == 0 {
-		return nil
-	}
-	return s.host.SubmitAdminCommand(ctx, metadata.Command{AlterConfigs: change})
+	return nil
 }
 
 // changedSettings returns the overrides that give t the effective settings of its source.

@@ -6,6 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/controller"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -47,7 +48,7 @@ func (n *Node) PlanReplacement(id metadata.NodeID) (Replacement, error) {
 
 // SetReadOnlyReplicas sets the number of read-only replicas for every partition of a topic.
 func (n *Node) SetReadOnlyReplicas(ctx context.Context, topic string, readers int) error {
-	return n.controller.SetReadOnlyReplicas(ctx, topic, readers)
+	return topicadmin.SetReadOnlyReplicas(ctx, n, topic, readers)
 }
 
 // Promote turns the partition's read-only replica on the given node into an additional voter.

@@ -66,11 +66,17 @@ func (h mirrorHost) SyncMetadata() error { return h.metaSync.Sync() }
 func (h mirrorHost) CreateTopic(
 	ctx context.Context, name string, partitions int, settings map[string]string, link metadata.TopicMirror,
 ) error {
-	return topicadmin.CreateMirrorTopic(ctx, h.Node, name, partitions, settings, link)
+	_, err := topicadmin.Create(ctx, h.Node,
+		topicadmin.NewTopic{Name: name, Partitions: partitions, Replicas: -1, Configs: settings, Mirror: &link})
+	return err
 }
 
 func (h mirrorHost) GrowTopic(ctx context.Context, t *metadata.Topic, partitions int) error {
-	return topicadmin.GrowMirrorTopic(ctx, h.Node, t, partitions)
+	return topicadmin.AddPartitions(ctx, h.Node, t, partitions, nil, nil, false)
+}
+
+func (h mirrorHost) AlterTopic(ctx context.Context, t *metadata.Topic, settings map[string]string) error {
+	return topicadmin.SetConfigs(ctx, h.Node, t, settings)
 }
 
 func (h mirrorHost) Report(ctx context.Context, from metadata.NodeID, r mirror.ReportRequest) (mirror.Report, error) {

@@ -29,14 +29,36 @@ func AlterConfigs(
 		change.Set[name] = new(v.Text())
 	}
 	after := metadata.MergeConfigs(t.Configs, change.Set, change.Replace)
-	if err := cmp.Or(checkCompactionLagRange(c, t.Name, after), checkTieringConfig(c, t, after)); err != nil {
+	if err := checkConfigs(c, t.Name, t, after); err != nil {
 		return err
 	}
 	if validateOnly {
 		return nil
 	}
+	if change.Precondition == nil && !change.Replace {
+		change.Precondition = metadata.ConfigPrecondition{}
+	}
 	addCompactionLagPrecondition(change, t.Configs)
 	return metadata.CommandError(c.Submit(ctx, metadata.Command{AlterConfigs: &change}))
+}
+
+// SetConfigs overrides the given settings of t, and retains its other overrides.
+func SetConfigs(ctx context.Context, c Cluster, t *metadata.Topic, configs map[string]string) error {
+	set := make(map[string]*string, len(configs))
+	for name, text := range configs {
+		set[name] = &text
+	}
+	return AlterConfigs(ctx, c, t, metadata.AlterConfigs{Set: set}, false)
+}
+
+// checkConfigs applies the rules that involve more than one value to a topic's new overrides, which
+// must be in canonical form. current is nil for a new topic.
+func checkConfigs(c Cluster, name string, current *metadata.Topic, configs map[string]string) *protocol.Error {
+	if IsInternal(name) && configs["cleanup.policy"] != "compact" {
+		return protocol.Errorf(kerr.InvalidConfig,
+			"internal topic %s requires cleanup.policy=compact: retention would delete coordinator state", name)
+	}
+	return cmp.Or(checkCompactionLagRange(c, name, configs), checkTieringConfig(c, current, configs))
 }
 
 // The compaction lag settings, which are validated together.

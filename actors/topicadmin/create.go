@@ -1,6 +1,7 @@
 package topicadmin
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"time"
@@ -25,8 +26,8 @@ type NewTopic struct {
 	Mirror     *metadata.TopicMirror
 	// RestoredFrom is set for the destination of a restore.
 	RestoredFrom string
-	// TargetReplicas is the default replication factor, or the requested factor if it was clamped,
-	// and otherwise 0. It exceeds Replicas while the cluster has too few nodes.
+	// TargetReplicas is the replication factor that the topic reaches as nodes join, or 0. If Replicas
+	// is -1, it overrides the broker default.
 	TargetReplicas int
 	Clamped        bool    // set by Plan if it reduced the replication factor to the node count
 	Budget         *Budget // shared by the topics of one request; may be nil
@@ -40,15 +41,15 @@ const newTopicLeaderTimeout = 5 * time.Second
 
 // Plan applies defaults and validates the topic. It does not change the cluster metadata.
 func (n *NewTopic) Plan(c Cluster) error {
-	if n.Budget == nil {
-		n.Budget = new(Budget)
-	}
 	// Clients that create a topic if it is absent rely on TOPIC_ALREADY_EXISTS preceding the other errors.
 	if err := c.Image().CheckNewTopicName(n.Name, n.internal); err != nil {
 		return err
 	}
 	if n.Name == QuorumTopic {
 		return protocol.Errorf(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", n.Name)
+	}
+	if IsInternal(n.Name) && !n.internal {
+		return protocol.Errorf(kerr.InvalidTopicException, "%s is the name of an internal topic", n.Name)
 	}
 	n.Configs = maps.Clone(n.Configs) // The caller may share the map.
 	for name, text := range n.Configs {
@@ -58,14 +59,7 @@ func (n *NewTopic) Plan(c Cluster) error {
 		}
 		n.Configs[name] = v.Text()
 	}
-	if n.internal && n.Configs["cleanup.policy"] != "compact" {
-		return protocol.Errorf(kerr.InvalidConfig,
-			"internal topic %s requires cleanup.policy=compact: retention would delete coordinator state", n.Name)
-	}
-	if err := checkCompactionLagRange(c, n.Name, n.Configs); err != nil {
-		return err
-	}
-	if err := checkTieringConfig(c, nil, n.Configs); err != nil {
+	if err := checkConfigs(c, n.Name, nil, n.Configs); err != nil {
 		return err
 	}
 	if err := n.resolveCounts(c); err != nil {
@@ -77,10 +71,7 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if n.internal && n.Partitions <= internalPartitions(c, n.Name) {
 		return nil // Internal topics of up to the configured size are exempt from the replica limit.
 	}
-	if err := n.Budget.reserveReplicas(c, n.Partitions*n.Replicas); err != nil {
-		return err
-	}
-	return nil
+	return n.Budget.reserveReplicas(c, n.Partitions*n.Replicas)
 }
 
 // resolveCounts determines and validates the partition count and the replication factor.
@@ -109,10 +100,10 @@ func (n *NewTopic) resolveCounts(c Cluster) error {
 	return supervisor.CheckReplicationFactor(n.Replicas, c.Image().NumEligibleNodes())
 }
 
-// useDefaultReplicationFactor reads the target replication factor from the named setting. The
-// initial factor is capped at the node count, and grows as nodes join.
+// useDefaultReplicationFactor takes the target replication factor from the named setting, unless it
+// is already set. The initial factor is capped at the node count, and grows as nodes join.
 func (n *NewTopic) useDefaultReplicationFactor(c Cluster, name string) {
-	n.TargetReplicas = int(c.Setting(name).Int())
+	n.TargetReplicas = cmp.Or(n.TargetReplicas, int(c.Setting(name).Int()))
 	n.Replicas = min(n.TargetReplicas, max(1, c.Image().NumEligibleNodes()))
 }
 
@@ -131,26 +122,31 @@ func (n *NewTopic) command() *metadata.CreateTopic {
 	}
 }
 
-// submit sends the topic with the client's assignment, or through the supervisor if the client specified none.
-func (n *NewTopic) submit(ctx context.Context, c Cluster) (metadata.Result, error) {
-	if n.Placement != nil {
-		return c.Submit(ctx, metadata.Command{CreateTopic: n.command()})
+// Commit creates the planned topic and waits up to newTopicLeaderTimeout for its leaders. It tries
+// once more if an automatically selected node no longer accepts replicas.
+func (n *NewTopic) Commit(ctx context.Context, c Cluster) (metadata.TopicID, error) {
+	id, err := n.submit(ctx, c)
+	if n.Placement == nil && protocol.Code(err) == kerr.InvalidReplicaAssignment.Code {
+		if err = n.resolveCounts(c); err == nil {
+			id, err = n.submit(ctx, c)
+		}
 	}
-	r := supervisor.Request{CreateTopic: n.command(), Partitions: n.Partitions, ReplicationFactor: n.Replicas}
-	return c.Place(ctx, r)
+	if err == nil && n.Mirror == nil { // A mirror can create thousands of topics, and no client waits for them.
+		awaitLeaders(ctx, c, n.Name)
+	}
+	return id, err
 }
 
-// create commits the planned topic, then waits up to newTopicLeaderTimeout for its leaders.
-func (n *NewTopic) create(ctx context.Context, c Cluster) (metadata.TopicID, error) {
-	result, err := n.submit(ctx, c)
-	if err != nil {
-		return metadata.TopicID{}, err
+// submit sends the topic with its manual assignment, or through the supervisor if it has none.
+func (n *NewTopic) submit(ctx context.Context, c Cluster) (_ metadata.TopicID, err error) {
+	var result metadata.Result
+	if n.Placement != nil {
+		result, err = c.Submit(ctx, metadata.Command{CreateTopic: n.command()})
+	} else {
+		r := supervisor.Request{CreateTopic: n.command(), Partitions: n.Partitions, ReplicationFactor: n.Replicas}
+		result, err = c.Place(ctx, r)
 	}
-	if result.Err != nil {
-		return metadata.TopicID{}, result.Err
-	}
-	awaitLeaders(ctx, c, n.Name)
-	return result.TopicID, nil
+	return result.TopicID, metadata.CommandError(result, err)
 }
 
 // awaitLeaders blocks until this node knows a leader for every partition, the topic is deleted or
@@ -194,17 +190,4 @@ func ignoreExists(_ metadata.TopicID, err error) error {
 		return nil
 	}
 	return err
-}
-
-// Commit creates the planned topic and waits for its leaders. It plans and tries once more if an
-// automatically selected node no longer accepts replicas.
-func (n *NewTopic) Commit(ctx context.Context, c Cluster) (metadata.TopicID, error) {
-	id, err := n.create(ctx, c)
-	if n.Placement != nil || protocol.Code(err) != kerr.InvalidReplicaAssignment.Code {
-		return id, err
-	}
-	if err := n.Plan(c); err != nil {
-		return id, err
-	}
-	return n.create(ctx, c)
 }

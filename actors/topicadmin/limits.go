@@ -46,15 +46,22 @@ func (b *Budget) ReservePartitions(partitions int) bool {
 }
 
 // reserveReplicas reserves cluster capacity for new replicas. It returns POLICY_VIOLATION if the
-// average per node would exceed the caller's share of MaxReplicasPerNode.
-func (b *Budget) reserveReplicas(c Cluster, added int) *protocol.Error {
+// average per node would exceed the caller's share of MaxReplicasPerNode. A nil budget applies to
+// this reservation only.
+func (b *Budget) reserveReplicas(c Cluster, added int) error {
+	if added <= 0 {
+		return nil
+	}
+	if b == nil {
+		b = new(Budget)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	image := c.Image()
 	if !b.counted {
 		b.replicas, b.counted = countReplicas(image), true
 	}
-	nodes, limit := countEligibleNodes(image), c.MaxReplicasPerNode()
+	nodes, limit := image.NumEligibleNodes(), c.MaxReplicasPerNode()
 	tenant, capacity := image.ChargedTenant(b.Caller), int64(limit*max(nodes, 1))
 	if b.replicas.Load(tenant, capacity)+int64(added) > capacity {
 		return protocol.Errorf(kerr.PolicyViolation,
@@ -64,15 +71,6 @@ func (b *Budget) reserveReplicas(c Cluster, added int) *protocol.Error {
 	}
 	b.replicas.Add(tenant, int64(added))
 	return nil
-}
-
-func countEligibleNodes(image *metadata.Image) (n int) {
-	for _, node := range image.Nodes {
-		if node.AcceptsReplicas() {
-			n++
-		}
-	}
-	return n
 }
 
 func countReplicas(image *metadata.Image) (byOwner fairshare.Usage) {

@@ -51,11 +51,9 @@ func AddPartitions(
 	} else if rejected := c.Image().ValidatePlacement(placement, first.ReplicationFactor()); rejected != nil {
 		return rejected
 	}
-	if limitErr := budget.reserveReplicas(c, added*len(first.Replicas)); limitErr != nil {
-		return limitErr
-	}
-	if validateOnly {
-		return nil
+	readers := len(first.Replicas) - first.ReplicationFactor()
+	if err := budget.reserveReplicas(c, added*(replicas+readers)); err != nil || validateOnly {
+		return err
 	}
 	command := &metadata.CreatePartitions{
 		ID: t.ID, From: current, Placement: placement, TargetVoters: first.TargetVoters, Pin: placement != nil,
@@ -71,30 +69,20 @@ func AddPartitions(
 		return err
 	}
 	awaitLeaders(ctx, c, t.Name)
-	return addReadOnlyReplicas(ctx, c, t.Name, current)
+	return addReadOnlyReplicas(ctx, c, t.Name, current, readers)
 }
 
-// addReadOnlyReplicas gives each partition with index from or higher the same number of read-only
-// replicas as partition 0.
-func addReadOnlyReplicas(ctx context.Context, c Cluster, topic string, from int) error {
+// addReadOnlyReplicas adds read-only replicas to each partition with index from or higher.
+func addReadOnlyReplicas(ctx context.Context, c Cluster, topic string, from, readers int) error {
 	image := c.Image()
-	t := image.Topics[topic]
-	if t == nil {
-		return nil // The topic was deleted concurrently.
-	}
-	readers := len(t.Partitions[0].Replicas) - t.Partitions[0].ReplicationFactor()
-	if readers == 0 {
+	if readers == 0 || image.Topics[topic] == nil { // The topic can be deleted concurrently.
 		return nil
 	}
-	added := *t
-	added.Partitions = t.Partitions[from:]
+	added := *image.Topics[topic]
+	added.Partitions = added.Partitions[min(from, len(added.Partitions)):]
 	requests, err := supervisor.ReadReplicaRequests(image, &added, readers)
 	if err == nil {
-		failed := make([]error, len(requests))
-		actors.RunInBatches(c.Runtime(), len(requests), maxConcurrentCommands, func(i int) {
-			failed[i] = metadata.CommandError(c.Place(ctx, requests[i]))
-		})
-		err = cmp.Or(failed...)
+		err = placeAll(ctx, c, requests)
 	}
 	if err != nil {
 		return protocol.Errorf(kerr.InvalidReplicationFactor,
@@ -103,4 +91,38 @@ func addReadOnlyReplicas(ctx context.Context, c Cluster, topic string, from int)
 			readers, topic, readers, err)
 	}
 	return nil
+}
+
+// SetReadOnlyReplicas sets the number of read-only replicas for every partition of a topic.
+func SetReadOnlyReplicas(ctx context.Context, c Cluster, topic string, readers int) error {
+	image := c.Image()
+	t := image.Topics[topic]
+	if t == nil {
+		return errUnknownTopic(topic)
+	}
+	requests, err := supervisor.ReadReplicaRequests(image, t, readers)
+	if err != nil {
+		return err
+	}
+	added := 0
+	for _, p := range t.Partitions {
+		added += p.ReplicationFactor() + readers - len(p.Replicas)
+	}
+	if err := (&Budget{Caller: metadata.CallerOf(ctx)}).reserveReplicas(c, added); err != nil {
+		return err
+	}
+	return placeAll(ctx, c, requests)
+}
+
+// placeAll sends the requests to the supervisor concurrently and returns the first error.
+func placeAll(ctx context.Context, c Cluster, requests []supervisor.Request) error {
+	failed := make([]error, len(requests))
+	actors.RunInBatches(c.Runtime(), len(requests), maxConcurrentCommands, func(i int) {
+		failed[i] = metadata.CommandError(c.Place(ctx, requests[i]))
+	})
+	return cmp.Or(failed...)
+}
+
+func errUnknownTopic(name string) error {
+	return protocol.Errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 }

@@ -19,6 +19,7 @@ type Reassignment struct {
 	Partition   int32
 	Nodes       []metadata.NodeID // nil cancels the reassignment in progress
 	AllowResize bool              // permits a different replication factor
+	Budget      *Budget           // shared by the partitions of one request; may be nil
 }
 
 // Reassign validates and commits a reassignment, and pins the result. It overrides a move that the
@@ -37,7 +38,7 @@ func Reassign(ctx context.Context, c Cluster, r Reassignment) (err error) {
 func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 	image := c.Image()
 	if image.Topics[r.Topic] == nil {
-		return protocol.Errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", r.Topic)
+		return errUnknownTopic(r.Topic)
 	}
 	p, nodes := image.Partition(r.Topic, r.Partition), r.Nodes
 	if p == nil {
@@ -53,6 +54,9 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 	} else {
 		nodes = selectVoterNodes(p, nodes)
 		if err := validateReassignment(p, nodes, r.AllowResize); err != nil {
+			return err
+		}
+		if err := r.Budget.reserveReplicas(c, len(p.TargetsForVoters(nodes))-len(p.Replicas)); err != nil {
 			return err
 		}
 	}

@@ -47,10 +47,9 @@ func clusterMetadata(c *Call) {
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(autoCreateTimeoutMS)
 		defer cancel()
-		rejected := denied
+		rejected, budget := denied, &topicadmin.Budget{Caller: c.Tenant}
 		for _, name := range missing {
-			n := &topicadmin.NewTopic{Name: name, Partitions: -1, Replicas: -1}
-			n.Budget = &topicadmin.Budget{Caller: c.Tenant}
+			n := &topicadmin.NewTopic{Name: name, Partitions: -1, Replicas: -1, Budget: budget}
 			if err := c.autoCreateTopic(ctx, n); err != nil {
 				rejected[name] = err
 			}
@@ -69,7 +68,10 @@ func (c *Call) autoCreateTopic(ctx context.Context, n *topicadmin.NewTopic) erro
 	if err != nil {
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%v", err) // Clients retry this error.
 	}
-	if err = n.Plan(c.Cluster); err == nil {
+	if err = n.Plan(c.Cluster); err == nil && !n.Budget.ReservePartitions(n.Partitions) {
+		err = topicadmin.ErrTooManyPartitions
+	}
+	if err == nil {
 		// Throttle only: clients do not expect a quota error here.
 		err = c.chargeMutationQuota(n.Partitions, math.MaxInt16)
 	}

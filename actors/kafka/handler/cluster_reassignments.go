@@ -31,7 +31,7 @@ func alterPartitionAssignments(c *Call) {
 			r.ErrorCode, r.ErrorMessage = requestErr.Kafka.Code, protocol.Detail(requestErr)
 		}
 		var tasks []func()
-		seen := make(partitionSet)
+		seen, budget := make(partitionSet), &topicadmin.Budget{Caller: c.Tenant}
 		for _, t := range request.Topics {
 			topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 			topic.Topic, topic.Partitions =
@@ -41,9 +41,11 @@ func alterPartitionAssignments(c *Call) {
 				if rejected == nil && !seen.insert(t.Topic, p.Partition) {
 					rejected = errDuplicatePartition
 				}
-				tasks = append(tasks, func() {
-					topic.Partitions[i] = c.reassignPartition(ctx, t.Topic, p, r.AllowReplicationFactorChange, rejected)
-				})
+				want := topicadmin.Reassignment{
+					Topic: t.Topic, Partition: p.Partition, Nodes: nodeIDs(p.Replicas),
+					AllowResize: r.AllowReplicationFactorChange, Budget: budget,
+				}
+				tasks = append(tasks, func() { topic.Partitions[i] = c.reassignPartition(ctx, want, rejected) })
 			}
 			r.Topics = append(r.Topics, topic)
 		}
@@ -57,30 +59,19 @@ var errDuplicatePartition = protocol.Errorf(kerr.InvalidRequest, "duplicate part
 // reassignPartition submits one reassignment and returns its response entry. If rejected is
 // non-nil, it only reports that error.
 func (c *Call) reassignPartition(
-	ctx context.Context, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, allowResize bool,
-	rejected *protocol.Error,
+	ctx context.Context, want topicadmin.Reassignment, rejected *protocol.Error,
 ) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
 	out := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 	out.Partition = want.Partition
 	err := error(rejected)
 	if rejected == nil {
-		err = submitReassignment(ctx, c.Cluster, topic, want, allowResize)
+		err = topicadmin.Reassign(ctx, c.Cluster, want)
 	}
 	out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 	if err == nil {
-		out.ErrorMessage = c.warnIfTwoReplicas(topic, len(want.Replicas))
+		out.ErrorMessage = c.warnIfTwoReplicas(want.Topic, len(want.Nodes))
 	}
 	return out
-}
-
-// submitReassignment converts a request entry and passes it to topicadmin.Reassign.
-func submitReassignment(
-	ctx context.Context, c Cluster, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
-	allowResize bool,
-) error {
-	return topicadmin.Reassign(ctx, c, topicadmin.Reassignment{
-		Topic: topic, Partition: want.Partition, Nodes: nodeIDs(want.Replicas), AllowResize: allowResize,
-	})
 }
 
 // listPartitionReassignments returns the reassignments in progress for the requested partitions, or

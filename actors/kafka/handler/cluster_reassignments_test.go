@@ -10,6 +10,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
+// submitReassignment runs one entry of an AlterPartitionAssignments request.
+func submitReassignment(
+	ctx context.Context, c Cluster, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
+	allowResize bool,
+) error {
+	return topicadmin.Reassign(ctx, c, topicadmin.Reassignment{
+		Topic: topic, Partition: want.Partition, Nodes: nodeIDs(want.Replicas), AllowResize: allowResize,
+	})
+}
+
 // rebalancingCluster applies an automatic move immediately before the first submitted command.
 type rebalancingCluster struct {
 	*fakeCluster

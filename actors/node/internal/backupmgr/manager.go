@@ -265,7 +265,8 @@ func (m *Manager) Restore(ctx context.Context, req backup.RestoreRequest, t *bac
 		return backup.Report{}, err
 	}
 	defer release()
-	r := backup.Restorer{Repository: m.repository(), Runtime: m.node, Target: target{m}, Local: m.options.Local}
+	to := target{m, new(topicadmin.Budget)}
+	r := backup.Restorer{Repository: m.repository(), Runtime: m.node, Target: to, Local: m.options.Local}
 	report, err := r.Restore(ctx, req, t)
 	switch {
 	case req.DryRun:

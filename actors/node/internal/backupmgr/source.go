@@ -44,7 +44,7 @@ func (s source) CurrentImage() (*metadata.Image, error) {
 }
 
 func (s source) Submit(ctx context.Context, c metadata.Command) error {
-	return target(s).Submit(ctx, c)
+	return target{m: s.m}.Submit(ctx, c)
 }
 
 func (s source) Leader(group storage.RaftGroupID) (metadata.NodeID, bool) {

@@ -52,20 +52,32 @@ func resultOf(end int64, err error) (restoreResult, error) {
 }
 
 // target implements backup.Target.
-type target struct{ m *Manager }
+type target struct {
+	m      *Manager
+	budget *topicadmin.Budget // replicas of the topics validated so far
+}
 
 func (t target) CurrentImage() (*metadata.Image, error) { return t.m.currentImage() }
 
 func (t target) FreeBytes(ctx context.Context) int64 { return t.m.options.FreeBytes(ctx) }
 
 func (t target) ValidateTopic(topic backup.NewTopic) error {
-	return topicadmin.RestoredTopic(topic).Validate(t.m.options.Topics)
+	n := newTopic(topic)
+	n.Budget = t.budget
+	return n.Plan(t.m.options.Topics)
+}
+
+func newTopic(t backup.NewTopic) topicadmin.NewTopic {
+	return topicadmin.NewTopic{
+		Name: t.Name, Partitions: t.Partitions, Replicas: -1, TargetReplicas: t.ReplicationFactor,
+		Configs: t.Configs, RestoredFrom: t.Origin,
+	}
 }
 
 func (t target) CreateTopic(ctx context.Context, topic backup.NewTopic) (metadata.TopicID, error) {
 	ctx, cancel := t.m.node.Timeout(ctx, retryTimeout)
 	defer cancel()
-	return topicadmin.RestoredTopic(topic).Create(ctx, t.m.options.Topics)
+	return topicadmin.Create(ctx, t.m.options.Topics, newTopic(topic))
 }
 
 func (t target) Submit(ctx context.Context, c metadata.Command) error {

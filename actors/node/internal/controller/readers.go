@@ -7,34 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
-	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
-
-// SetReadOnlyReplicas sets the number of read-only replicas for every partition of a topic.
-func (o *Controller) SetReadOnlyReplicas(ctx context.Context, topic string, readers int) error {
-	image := o.nodeCtx.Image()
-	t := image.Topics[topic]
-	if t == nil {
-		return errNoTopic(topic)
-	}
-	requests, err := supervisor.ReadReplicaRequests(image, t, readers)
-	if err != nil {
-		return err
-	}
-	for _, request := range requests {
-		result, err := o.Place(ctx, request)
-		if err != nil {
-			return err
-		}
-		if result.Err != nil {
-			return result.Err
-		}
-	}
-	return nil
-}
 
 // Promote turns the partition's read-only replica on the given node into an additional voter.
 func (o *Controller) Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error {
