@@ -79,6 +79,10 @@ type Config struct {
 	// Compact enables discarding entries covered by a checkpoint, as the metadata Raft group does.
 	// It is false for partitions, whose log contains the records.
 	Compact bool
+	// SyncCommit delays applying an entry until a commit index that covers it is durable, at the
+	// cost of one more write. After a restart, the replica then applies at least as many entries as
+	// before, even without a quorum. The metadata Raft group sets it.
+	SyncCommit bool
 	// HasReaders reports whether the replica was read recently. A follower with readers receives
 	// commit indexes immediately. Other followers receive them with the next append or heartbeat,
 	// and their writes are marked cold (see storage.Append). If nil, all replicas are assumed to

@@ -42,7 +42,8 @@
 //   - Machine.Append is called once for every entry written at an index, and Machine.Apply once per
 //     index, in order. Only committed, locally durable entries are applied, unless a snapshot is
 //     being restored.
-//   - A change to only the commit index is never synced. After a crash it is relearned from the
+//   - With Config.SyncCommit, the applied index never exceeds the durable commit index. Otherwise,
+//     a change to only the commit index is not synced. After a crash it is relearned from the
 //     leader or, if no leader can be elected, from a commit hint.
 //   - The log start advances only over entries that are covered by a checkpoint, released by the
 //     state machine (Reclaimer) and not pinned.

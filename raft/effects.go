@@ -47,6 +47,7 @@ type pendingWrite struct {
 	snapshot     *storage.Checkpoint // received from the leader; replaces the log
 	checkpoint   *storage.Checkpoint // created locally
 	start        storage.Position    // log start after the write
+	commit       uint64              // commit index after the write
 	responses    []*raftpb.Message
 	submittedAt  uint64 // in ticks
 }

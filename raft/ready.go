@@ -16,7 +16,7 @@ import (
 func (r *Replica) Ready() (Effects, error) {
 	fx := Effects{Restored: r.restored}
 	r.restored = 0
-	for more := true; more; more = r.node.HasReady() || len(r.pendingSnapshots)+len(r.suspectHeartbeats) > 0 {
+	for more := true; more; more = r.hasReady() || len(r.pendingSnapshots)+len(r.suspectHeartbeats) > 0 {
 		if err := r.drainReady(&fx); err != nil {
 			return fx, err
 		}
@@ -42,9 +42,30 @@ func (r *Replica) Ready() (Effects, error) {
 	return fx, r.log.readErr
 }
 
-// drainReady processes every pending etcd/raft Ready.
+// hasReady reports whether drainReady has work.
+func (r *Replica) hasReady() bool { return r.node.HasReady() || r.canApplyHeld() }
+
+// canApplyHeld reports whether the commit index of the oldest held entries is durable. A received
+// snapshot is handled first, so that Effects.Applied never precedes a state that is not durable.
+func (r *Replica) canApplyHeld() bool {
+	if len(r.heldApplies) == 0 || len(r.pendingSnapshots) > 0 {
+		return false
+	}
+	entries := r.heldApplies[0].Entries
+	return entries[len(entries)-1].GetIndex() <= r.durableCommit
+}
+
+// drainReady processes every pending etcd/raft Ready, and applies the held entries that are due.
 func (r *Replica) drainReady(fx *Effects) error {
-	for r.node.HasReady() {
+	for r.hasReady() {
+		if !r.node.HasReady() {
+			m := r.heldApplies[0]
+			r.heldApplies = slices.Delete(r.heldApplies, 0, 1)
+			if err := r.applyEntries(m, fx); err != nil {
+				return err
+			}
+			continue
+		}
 		ready := r.node.Ready()
 		if r.log.readErr != nil {
 			return r.log.readErr
@@ -126,6 +147,10 @@ func (r *Replica) routeMessage(m *raftpb.Message, fx *Effects) error {
 	case raft.LocalAppendThread:
 		return r.handleStorageAppend(m, fx)
 	case raft.LocalApplyThread:
+		if r.syncCommit {
+			r.heldApplies = append(r.heldApplies, m)
+			return nil
+		}
 		return r.applyEntries(m, fx)
 	}
 	if r.isWithheld(m) {
@@ -147,9 +172,9 @@ func (r *Replica) routeMessage(m *raftpb.Message, fx *Effects) error {
 	return nil
 }
 
-// handleStorageAppend converts a MsgStorageAppend into a write. A message that changes only the
-// commit index is not written, because the index is relearned after a crash; its responses wait for
-// earlier writes.
+// handleStorageAppend converts a MsgStorageAppend into a write. Without Config.SyncCommit, a
+// message that changes only the commit index is not written, because the index is relearned after a
+// crash; its responses wait for earlier writes.
 func (r *Replica) handleStorageAppend(m *raftpb.Message, fx *Effects) error {
 	voted := m.Term != nil && (m.GetTerm() != r.state.Term || m.GetVote() != r.state.Vote)
 	if m.Term != nil {
@@ -160,6 +185,7 @@ func (r *Replica) handleStorageAppend(m *raftpb.Message, fx *Effects) error {
 			return err
 		}
 	}
+	mustSyncCommit := r.syncCommit && m.GetCommit() > r.state.Commit
 	if m.Term != nil {
 		r.state.Commit = m.GetCommit()
 	}
@@ -167,7 +193,7 @@ func (r *Replica) handleStorageAppend(m *raftpb.Message, fx *Effects) error {
 	if err := r.appendToMachine(m.Entries); err != nil {
 		return err
 	}
-	if !voted && len(m.Entries) == 0 {
+	if !voted && !mustSyncCommit && len(m.Entries) == 0 {
 		return r.deliverWhenDurable(m.Responses)
 	}
 	if r.checkpointDue() || r.reclaimDue() {
@@ -202,7 +228,7 @@ func (r *Replica) submitWrite(w pendingWrite, fx *Effects) {
 		Checkpoint:  checkpoint,
 		Cold:        r.isCold(),
 	})
-	w.submittedAt = r.tracker.now
+	w.commit, w.submittedAt = r.state.Commit, r.tracker.now
 	r.inflight = append(r.inflight, w)
 	r.log.compactingIndex = r.state.Start.Index
 }
@@ -267,6 +293,9 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 // applyEntries applies committed entries to the state machine and acknowledges them to etcd/raft.
 func (r *Replica) applyEntries(m *raftpb.Message, fx *Effects) error {
 	for _, e := range m.Entries {
+		if e.GetIndex() <= r.applied.Index {
+			continue // a snapshot superseded the entry while it was held
+		}
 		if err := r.applyConfChange(e); err != nil {
 			return err
 		}
@@ -338,6 +367,7 @@ func (r *Replica) Written() error {
 	w := r.inflight[0]
 	r.inflight[0] = pendingWrite{}
 	r.inflight = r.inflight[1:]
+	r.durableCommit = w.commit
 	r.lastWriteTicks = min(int(r.tracker.now-w.submittedAt), 2*r.limits.ElectionTicks)
 	if w.snapshot != nil {
 		r.log.reset(w.start, w.snapshot)

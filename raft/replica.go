@@ -53,6 +53,12 @@ type Replica struct {
 	hintedTerm        uint64 // last term in which a commit hint was applied
 	restored          uint64 // durable snapshot index for the next Effects.Restored
 
+	syncCommit    bool   // see Config
+	durableCommit uint64 // commit index of the last durable write
+	// heldApplies contains the MsgStorageApply messages that wait for durableCommit, oldest first.
+	// It is empty without syncCommit.
+	heldApplies []*raftpb.Message
+
 	hasReaders func() bool // see Config
 	commits    deferredCommits
 
@@ -90,9 +96,11 @@ func Open(c Config) (*Replica, error) {
 		conf:       c.Checkpoint.Conf,
 		applied:    c.Checkpoint.Position,
 		last:       c.Checkpoint.Index,
+		syncCommit: c.SyncCommit,
 		hasReaders: c.HasReaders,
 	}
 	r.state.Commit = r.log.hardState.GetCommit()
+	r.durableCommit = r.state.Commit
 	if err := r.replayLog(); err != nil {
 		return nil, err
 	}

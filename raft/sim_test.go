@@ -214,7 +214,8 @@ func (w *simGroup) start(m *member) {
 	}
 	r, err := Open(Config{
 		State: w.storedState(m), Checkpoint: checkpoint, Entries: m.disk, Machine: m.machine, Compact: w.compact,
-		Limits: w.limits, HasReaders: func() bool { return w.readerPeriod > 0 && w.next/w.readerPeriod%2 == 0 },
+		SyncCommit: w.compact, Limits: w.limits,
+		HasReaders: func() bool { return w.readerPeriod > 0 && w.next/w.readerPeriod%2 == 0 },
 	})
 	if err != nil {
 		w.t.Fatalf("open replica %d: %v", m.id, err)
@@ -254,6 +255,11 @@ func (w *simGroup) processReady(m *member) {
 	}
 	if !m.replica.Restoring() && len(m.machine.applied) > len(m.published) {
 		m.published = m.machine.applied // append-only: Restore allocates a new slice
+	}
+	if w.compact && len(fx.Applied) > 0 {
+		if applied, stored := m.replica.Status().Applied, w.storedState(m).Commit; applied > stored {
+			w.t.Fatalf("replica %d applied index %d, but would restart at commit index %d", m.id, applied, stored)
+		}
 	}
 	m.idleHeartbeats = m.replica.IdleHeartbeats()
 }

@@ -13,8 +13,11 @@ import (
 // metadataHandler is the requestHandler of the metadata Raft group. It proposes commands and
 // publishes metadata images.
 type metadataHandler struct {
-	machine      *metadata.Machine
-	publishImage func(*metadata.Image)
+	machine *metadata.Machine
+	publish func(*metadata.Image)
+	// minIndex is the commit index on disk at startup. Images below it are intermediate results of
+	// the log replay, and may lack changes that the node has already enforced.
+	minIndex uint64
 
 	queued    []*Command        // received since the last buildEntries
 	proposing []*Command        // encoded by the last buildEntries
@@ -26,7 +29,14 @@ type commandPosition struct {
 	command *Command
 }
 
-func (c *metadataHandler) onRestored(uint64) { c.publishImage(c.machine.Image()) }
+// publishImage publishes the current image once the log is replayed.
+func (c *metadataHandler) publishImage() {
+	if i := c.machine.Image(); i.Index >= c.minIndex {
+		c.publish(i)
+	}
+}
+
+func (c *metadataHandler) onRestored(uint64) { c.publishImage() }
 
 func (c *metadataHandler) onBecomeLeader(uint64) {}
 
@@ -82,7 +92,7 @@ func (c *metadataHandler) onProposalDropped() {
 }
 
 func (c *metadataHandler) onApplied(e raft.Applied) {
-	c.publishImage(c.machine.Image())
+	c.publishImage()
 	if len(c.inLog) == 0 || c.inLog[0].index != e.Index {
 		return
 	}

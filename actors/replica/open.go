@@ -52,10 +52,10 @@ type Options struct {
 type Spawner func(*Actor) (Mailbox, error)
 
 // OpenMetadata opens the metadata replica of the local node l. It calls publishImage with each new
-// metadata image.
+// metadata image, and never with an image that is older than one published before a restart.
 func OpenMetadata(o Options, l metadata.LocalConfig, spawn Spawner, publishImage func(*metadata.Image)) (*Ref, error) {
 	machine := metadata.NewMachineForNode(l)
-	handler := &metadataHandler{machine: machine, publishImage: publishImage}
+	handler := &metadataHandler{machine: machine, publish: publishImage, minIndex: o.State.Commit}
 	ref, err := openActor(o, machine, handler, &latencyTracker{metrics: o.Metrics}, newEntryTracer(o), true, spawn)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,8 @@ func OpenMetadata(o Options, l metadata.LocalConfig, spawn Spawner, publishImage
 }
 
 func openActor(
-	o Options, machine raft.Machine, c requestHandler, k *latencyTracker, t *entryTracer, compact bool, spawn Spawner,
+	o Options, machine raft.Machine, c requestHandler, k *latencyTracker, t *entryTracer, isMetadata bool,
+	spawn Spawner,
 ) (*Ref, error) {
 	checkpoint, err := o.Store.Checkpoint(o.Replica)
 	if err != nil {
@@ -78,9 +79,10 @@ func openActor(
 		Entries:    o.Store,
 		Machine:    machine,
 		Limits:     o.Limits,
-		Compact:    compact,
+		Compact:    isMetadata,
+		SyncCommit: isMetadata,
 	}
-	if !compact { // excludes metadata, which every node reads locally
+	if !isMetadata { // every node reads metadata locally
 		config.HasReaders = func() bool { return ref.followerReads.wasReadRecently(a.ticks) }
 	}
 	r, err := raft.Open(config)

@@ -38,6 +38,16 @@ var replicationMutants = []Mutant{
 		}},
 	},
 	{
+		Name:        "metadata-commit-not-persisted",
+		Description: "a node applies metadata without persisting the commit index",
+		MaxSeeds:    8,
+		Patches: []Patch{{
+			File: "raft/replica.go",
+			Old:  `syncCommit: c.SyncCommit,`,
+			New:  `syncCommit: c.SyncCommit && !mutant.Enabled("metadata-commit-not-persisted"),`,
+		}},
+	},
+	{
 		Name:        "write-completions-reordered",
 		Description: "group commit completions are processed out of order",
 		MaxSeeds:    4,

@@ -23,6 +23,8 @@ type invariantState struct {
 	LatestImage *metadata.Image // newest metadata image observed
 	corrupted   map[entryKey]bool
 	votes       map[voteKey]uint64
+	// imageIndexes holds the highest image index that each metadata replica has published.
+	imageIndexes map[storage.ReplicaID]uint64
 }
 
 // voteKey identifies a replica's vote in a term.
@@ -80,6 +82,8 @@ func newInvariantState() *invariantState {
 		LatestImage: &metadata.Image{},
 		corrupted:   make(map[entryKey]bool),
 		votes:       make(map[voteKey]uint64),
+
+		imageIndexes: make(map[storage.ReplicaID]uint64),
 	}
 }
 
@@ -218,7 +222,21 @@ func (w *World) checkAfterBatch(m *mailbox) {
 	w.checkCommittedEntries(m, v)
 	if v.RaftGroup == metadata.MetaRaftGroup {
 		w.checkImage(m.process)
+		w.checkImageNotReverted(m.process, v.Replica)
 	}
+}
+
+// checkImageNotReverted verifies that the image of the node that hosts metadata replica r is not
+// older than in an earlier run. The image is empty until the log is replayed.
+func (w *World) checkImageNotReverted(p *Process, r storage.ReplicaID) {
+	if p.image == nil || p.image.Index == 0 || w.Checks.lostState[r] != "" {
+		return
+	}
+	if highest := w.Checks.imageIndexes[r]; p.image.Index < highest {
+		w.ReportViolation(MonotonicMetadata, "%s uses the metadata at index %d, but had applied index %d",
+			p.Name(), p.image.Index, highest)
+	}
+	w.Checks.imageIndexes[r] = p.image.Index
 }
 
 // checkView verifies a new view against previously published views.

@@ -41,6 +41,9 @@ var (
 	ExclusiveOwnership = Invariant{0, "ExclusiveOwnership",
 		"a partition, share-group record or streams task has one owner at a time, and a " +
 			"record is not delivered early or after completion"}
+	MonotonicMetadata = Invariant{
+		18, "MonotonicMetadata", "metadata that a node has applied never reverts, including across a restart",
+	}
 	Available        = Invariant{15, "Available", "a healthy majority accepts writes while one fault persists"}
 	AccurateStatus   = Invariant{0, "AccurateStatus", "readiness, the ISR and cluster health reflect a fault"}
 	StableLeaders    = Invariant{0, "StableLeaders", "leadership changes only if a fault requires it"}
@@ -52,7 +55,7 @@ var (
 var Invariants = []Invariant{
 	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, OneLeader, NoVoteAfterStateLoss, UniqueIDs,
 	OneCluster, Retriable, RequestsComplete, NoResourceLeak, AtomicTransactions, ExclusiveOwnership,
-	NoUnexpectedExit, Converges, Available, AccurateStatus, StableLeaders,
+	NoUnexpectedExit, Converges, Available, AccurateStatus, StableLeaders, MonotonicMetadata,
 }
 
 // historyInvariants depend on earlier state. They are disabled after every disk is restored from
@@ -60,6 +63,7 @@ var Invariants = []Invariant{
 // invariants restart from empty state (see ResetHistory).
 var historyInvariants = []Invariant{
 	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, AtomicTransactions, ExclusiveOwnership,
+	MonotonicMetadata,
 }
 
 // Violation is an invariant that did not hold.
