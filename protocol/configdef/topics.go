@@ -114,7 +114,7 @@ var TopicSettings = []Setting{
 		"Record retention time in milliseconds. -1 is unlimited."),
 	intSetting("segment.bytes", "1073741824", "log.segment.bytes", 14,
 		"Size in bytes at which the active segment becomes eligible for log compaction or upload. "+
-			"Troupe's segments are logical ranges, not files."),
+			"Troupe's segments are logical ranges, not files. Internal topics are compacted after at most 64 KiB."),
 	notApplicable(intSetting("segment.index.bytes", "10485760", "log.index.size.max.bytes", 4, noSegmentFiles)),
 	notApplicable(longSetting("segment.jitter.ms", "0", "log.roll.jitter.ms", 0, maxLong, noSegmentFiles)),
 	longSetting("segment.ms", "604800000", "log.roll.ms", 1, maxLong,

@@ -164,8 +164,15 @@ func (l LocalConfig) legacyTimeSetting(i *Image, c *configdef.Setting) configdef
 	return l.Setting(i, c.Broker)
 }
 
+// maxInternalSegmentBytes caps segment.bytes for the compaction of internal topics. A coordinator
+// replays its log after a failover and needs only the latest value of each key.
+const maxInternalSegmentBytes = 64 << 10
+
 func (l LocalConfig) topicSettings(i *Image, t *Topic) *TopicSettings {
 	s := newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) }, l.maxBatchBytes(i))
+	if t.Internal {
+		s.Policy.SegmentBytes = min(s.Policy.SegmentBytes, maxInternalSegmentBytes)
+	}
 	if t.Restoring {
 		s.Policy.Compact, s.Policy.RetentionMS, s.Policy.RetentionBytes = false, -1, -1
 	}
@@ -183,7 +190,7 @@ func (l LocalConfig) brokerSettings(i *Image) *BrokerSettings {
 func (i *Image) resolveTopicSettings(t *Topic) {
 	switch {
 	case t.settings != nil:
-	case len(t.Configs) == 0 && i.defaults != nil && !t.Restoring:
+	case len(t.Configs) == 0 && i.defaults != nil && !t.Restoring && !t.Internal:
 		t.settings = i.defaults
 	default:
 		t.settings = i.local.topicSettings(i, t)

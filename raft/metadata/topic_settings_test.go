@@ -168,3 +168,15 @@ func TestBrokerDefaultsApplyToTopics(t *testing.T) {
 		}
 	}
 }
+
+func TestInternalTopicCompactionThreshold(t *testing.T) {
+	m, do := newSettingsMachine(t, nil)
+	do(Command{CreateTopic: &CreateTopic{
+		Name: ConsumerOffsets, ID: TopicID{3}, Internal: true, Placement: [][]NodeID{{1}},
+	}})
+	for name, want := range map[string]int64{"plain": 1 << 30, ConsumerOffsets: maxInternalSegmentBytes} {
+		if got := m.Image().Topics[name].Settings().Policy.SegmentBytes; got != want {
+			t.Errorf("%s is compacted after %d bytes, want %d", name, got, want)
+		}
+	}
+}

@@ -15,7 +15,7 @@ func TestCompactionWithMoreKeysThanLimit(t *testing.T) {
 	const keys, perBatch, rewritten = 400, 10, 30
 	s := newSingleReplica(t, Limits{Keys: 16})
 	policy := basePolicy
-	policy.Compact = true
+	policy.Compact, policy.SegmentBytes = true, 1
 	rng := rand.New(rand.NewSource(1))
 	latest, live := map[string]string{}, int64(0)
 	produced, written := int64(0), int64(0)

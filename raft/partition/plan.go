@@ -1,5 +1,7 @@
 package partition
 
+import "slices"
+
 // RetentionStartOffset returns the log start offset required by the retention policy, between Start
 // and the high watermark. Like Kafka, it deletes the oldest segments while they are older than
 // retention.ms or at least retention.bytes would remain.
@@ -62,9 +64,9 @@ type CompactionPlan struct {
 // PlanCompaction returns the next compaction, or false if none is due. As in Kafka, compaction is
 // due if the dirty ratio exceeds min.cleanable.dirty.ratio, dirty records are older than
 // max.compaction.lag.ms, or tombstones have expired. It excludes records newer than
-// min.compaction.lag.ms, the active segment, and offsets from the last stable offset onward.
-// Tombstones alone trigger it only when all have expired, so an idle log is compacted only once for
-// them.
+// min.compaction.lag.ms, records that have reached neither segment.bytes nor segment.ms, and offsets
+// from the last stable offset onward. Tombstones alone trigger it only when all have expired, so an
+// idle log is compacted only once for them.
 //
 // Each compaction rewrites all retained records. To bound write amplification, it covers more dirty
 // than clean bytes if available, regardless of the key count.
@@ -109,28 +111,41 @@ func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, fi
 		return ok && next-max(p.compaction.Upto, p.start) > int64(p.limits.Keys) && dirty > clean &&
 			policy.exceedsDirtyRatio(clean, dirty)
 	}
-	include := func(m segment) bool {
-		if m.next <= p.compaction.Upto {
-			return true
-		}
+	for _, m := range p.rolledSegments(policy, now) {
 		if m.next > stable || policy.MinLagMS > 0 && !isOlderThan(m.largest, now, policy.MinLagMS) || enough(m.next) {
-			return false
+			break
 		}
 		if !ok {
 			first = m.first
 		}
 		end, ok = m, true
-		return true
-	}
-	for _, m := range p.segments.closed {
-		if !include(m) {
-			return end, first, ok
-		}
-	}
-	rolled := p.segments.activeBytes >= policy.SegmentBytes ||
-		isOlderThan(p.segments.activeTimes.first, now, min(policy.SegmentMS, policy.MaxLagMS))
-	if p.segments.activeBytes > 0 && rolled {
-		include(p.segments.activeSegment(p.next))
 	}
 	return end, first, ok
+}
+
+// rolledSegments returns the dirty segments that precede the segment that Kafka would still be
+// appending to. The segment index is much finer than Kafka's log, so this groups the dirty range by
+// Kafka's roll conditions: segment.bytes, segment.ms and max.compaction.lag.ms. Unlike Kafka, it
+// also rolls an idle log.
+func (p *Partition) rolledSegments(policy Policy, now int64) []segment {
+	all := slices.Clone(p.segments.closed)
+	if p.segments.activeBytes > 0 {
+		all = append(all, p.segments.activeSegment(p.next))
+	}
+	dirty := slices.DeleteFunc(all, func(m segment) bool { return m.next <= p.compaction.Upto })
+	maxAge := min(policy.SegmentMS, policy.MaxLagMS)
+	// Kafka's active segment begins with dirty[active], at cumulative size begin.
+	active, begin := 0, max(p.compaction.originalBytes, p.segments.bytes-p.Bytes())
+	for i, m := range dirty {
+		if isOlderThan(dirty[active].first, m.first, maxAge) {
+			active, begin = i, dirty[i-1].bytes
+		}
+		if m.bytes-begin >= policy.SegmentBytes {
+			active, begin = i+1, m.bytes
+		}
+	}
+	if active < len(dirty) && isOlderThan(dirty[active].first, now, maxAge) {
+		return dirty
+	}
+	return dirty[:active]
 }

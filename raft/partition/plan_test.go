@@ -93,6 +93,10 @@ func TestRetentionStopsAtUnexpiredSegment(t *testing.T) {
 }
 
 func TestPlanCompaction(t *testing.T) {
+	// By default, the ten closed segments together reach segment.bytes.
+	size := newSegmentedReplica(t).p.segments.closed[0].bytes
+	basePolicy := basePolicy
+	basePolicy.SegmentBytes = 10 * size
 	for _, c := range []struct {
 		name  string
 		set   func(*Policy)
@@ -102,16 +106,35 @@ func TestPlanCompaction(t *testing.T) {
 	}{
 		{name: "the policy does not compact", set: func(p *Policy) { p.Compact = false }, want: -1},
 		{name: "active segment excluded", want: 10},
+		{name: "default thresholds", set: func(p *Policy) { p.SegmentBytes = 1 << 30 }, now: 1200, want: -1},
+		{name: "rolled twice by size", set: func(p *Policy) { p.SegmentBytes = 4 * size }, want: 8},
+		{
+			name: "rolled twice by time",
+			set:  func(p *Policy) { p.SegmentBytes, p.SegmentMS = 1<<30, 350 },
+			now:  1200,
+			want: 8,
+		},
+		{
+			name:  "size counts from the last compaction",
+			set:   func(p *Policy) { p.SegmentBytes, p.DirtyRatio = 4*size, 0 },
+			clean: 8,
+			want:  -1,
+		},
 		{name: "minimum lag excludes recent segments", set: func(p *Policy) { p.MinLagMS = 500 }, now: 1000, want: 4},
 		{name: "minimum lag excludes all segments", set: func(p *Policy) { p.MinLagMS = 500 }, now: 600, want: -1},
 		{name: "active segment rolled by time", set: func(p *Policy) { p.SegmentMS = 50 }, now: 1200, want: 11},
 		{name: "active segment rolled by size", set: func(p *Policy) { p.SegmentBytes = 100 }, want: 11},
 		{name: "active segment rolled by maximum lag", set: func(p *Policy) { p.MaxLagMS = 50 }, now: 1200, want: 11},
-		{name: "below dirty ratio", set: func(p *Policy) { p.MinLagMS = 500 }, now: 1000, clean: 8, want: -1},
-		{name: "above dirty ratio", set: func(p *Policy) { p.DirtyRatio = 0.1 }, clean: 8, want: 10},
+		{name: "below dirty ratio", set: func(p *Policy) { p.SegmentBytes = 2 * size }, clean: 8, want: -1},
+		{
+			name:  "above dirty ratio",
+			set:   func(p *Policy) { p.SegmentBytes, p.DirtyRatio = 2*size, 0.1 },
+			clean: 8,
+			want:  10,
+		},
 		{
 			name:  "maximum lag overrides dirty ratio",
-			set:   func(p *Policy) { p.MaxLagMS = 700 },
+			set:   func(p *Policy) { p.SegmentBytes, p.MaxLagMS = 2*size, 700 },
 			now:   1700,
 			clean: 8,
 			want:  10,
@@ -141,6 +164,17 @@ func TestPlanCompaction(t *testing.T) {
 				t.Fatalf("got compaction end %d, want %d", got.Upto, c.want)
 			}
 		})
+	}
+}
+
+// Bytes that retention has deleted do not count toward segment.bytes.
+func TestCompactionThresholdExcludesTrimmedRecords(t *testing.T) {
+	s := newSegmentedReplica(t)
+	policy := basePolicy
+	policy.Compact, policy.SegmentBytes = true, s.p.segments.closed[5].bytes
+	s.trim(7)
+	if c, due := s.p.PlanCompaction(policy, 1200); due {
+		t.Fatalf("got a compaction up to offset %d, want none", c.Upto)
 	}
 }
 
@@ -215,7 +249,7 @@ func TestCompactionWriteAmplificationIsBounded(t *testing.T) {
 		s.p.segments.addEntry(1, s.p.next, 16*mib, segmentTimes{})
 	}
 	policy := basePolicy
-	policy.Compact = true
+	policy.Compact, policy.SegmentBytes = true, 16*mib
 	written := int64(0)
 	for range 1000 {
 		c, due := s.p.PlanCompaction(policy, 0)

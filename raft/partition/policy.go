@@ -12,8 +12,8 @@ type Policy struct {
 	Delete, Compact bool
 
 	RetentionMS, RetentionBytes int64
-	// SegmentMS and SegmentBytes are Kafka's roll thresholds. The active segment, which is exempt
-	// from size-based retention, becomes eligible for compaction when it reaches either.
+	// SegmentMS and SegmentBytes are Kafka's roll thresholds. Records become eligible for
+	// compaction when they reach either.
 	SegmentMS, SegmentBytes int64
 	MinLagMS, MaxLagMS      int64
 	TombstoneMS             int64
