@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
-	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )

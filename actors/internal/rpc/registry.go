@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
