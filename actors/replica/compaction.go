@@ -3,10 +3,9 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"sync"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -19,8 +18,8 @@ const compactionEntryBytes = 1 << 20
 // actor and submits one entry at a time.
 type Compactor struct {
 	Runtime actors.Runtime
-	Stop    <-chan struct{} // aborts the compaction and discards its progress
-	Limiter *RateLimiter    // limits I/O throughput; nil means unlimited
+	Stop    <-chan struct{}    // aborts the compaction and discards its progress
+	Limiter *ratelimit.Limiter // limits I/O throughput; nil means unlimited
 	// ShouldContinue, if set, is polled during compaction. It returns false to abort after a topic
 	// policy change.
 	ShouldContinue func() bool
@@ -129,8 +128,10 @@ func (p *compactionRun) forEachBatch(from, to int64, f func(batch.Batch) error) 
 			return err
 		}
 		p.read += int64(len(b))
-		if wait := p.Limiter.reserve(p.Runtime.Now(), len(b)); wait > 0 {
-			p.Runtime.Wait(wait, p.Stop)
+		if p.Limiter != nil {
+			if wait := p.Limiter.Reserve(p.Runtime.Now(), len(b)); wait > 0 {
+				p.Runtime.Wait(wait, p.Stop)
+			}
 		}
 		return f(b)
 	})
@@ -186,33 +187,4 @@ func (p *compactionRun) appendEntry(entry []byte) error {
 	}
 	p.retained += int64(len(entry))
 	return nil
-}
-
-// RateLimiter limits the combined read throughput of log compactions. It is safe for concurrent
-// use.
-type RateLimiter struct {
-	BytesPerSecond float64
-
-	mu            sync.Mutex
-	reservedUntil time.Time // end of the latest reservation
-}
-
-// minWait is the shortest delay that justifies a timer.
-const minWait = 10 * time.Millisecond
-
-// reserve charges bytes to the limiter and returns the required delay.
-func (p *RateLimiter) reserve(now time.Time, bytes int) time.Duration {
-	if p == nil {
-		return 0
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.reservedUntil.Before(now) {
-		p.reservedUntil = now
-	}
-	p.reservedUntil = p.reservedUntil.Add(time.Duration(float64(bytes) / p.BytesPerSecond * float64(time.Second)))
-	if wait := p.reservedUntil.Sub(now); wait >= minWait {
-		return wait
-	}
-	return 0
 }

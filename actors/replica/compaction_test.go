@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol"
@@ -366,7 +367,8 @@ func TestCompactionAbortsOnLeadershipLoss(t *testing.T) {
 			t.Fatal("replica is still the leader")
 		}
 	}
-	c := &Compactor{Runtime: hookRuntime{onWait: depose}, Limiter: &RateLimiter{BytesPerSecond: 1000}}
+	c := &Compactor{Runtime: hookRuntime{onWait: depose}, Limiter: ratelimit.New(1000)}
+	c.Limiter.Reserve(c.Runtime.Now(), 1<<20) // the first read must wait
 	if read, retained, err := c.Compact(n.ref, due); !errors.Is(err, ErrCompactionAborted) || read > 2000 ||
 		retained != 0 {
 		t.Errorf("got %d bytes read, %d retained, error %v; want an early abort", read, retained, err)
@@ -397,19 +399,6 @@ func TestCompactionChecksDiskSpace(t *testing.T) {
 	if !slices.IsSortedFunc(requested, func(a, b int64) int { return cmp.Compare(b, a) }) ||
 		requested[0] < 5*compactionEntryBytes || requested[len(requested)-1] > compactionEntryBytes {
 		t.Errorf("space checks = %d, want a decreasing sequence", requested)
-	}
-}
-
-// The limit applies to the combined throughput of all callers.
-func TestRateLimiterAccumulatesReservations(t *testing.T) {
-	p, now := &RateLimiter{BytesPerSecond: 1000}, time.Unix(1, 0)
-	for i, want := range []time.Duration{time.Second, 2 * time.Second, 3 * time.Second} {
-		if wait := p.reserve(now, 1000); wait != want {
-			t.Errorf("the wait for kilobyte %d is %v, want %v", i, wait, want)
-		}
-	}
-	if wait := p.reserve(now.Add(time.Minute), 5); wait != 0 {
-		t.Errorf("delay after a pause = %v, want 0", wait)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
@@ -54,7 +55,6 @@ const (
 	errorTTL    = time.Second
 	busyBackoff = 20 * time.Millisecond
 	logInterval = 10 * time.Second
-	rateBurst   = 100 * time.Millisecond
 	// failureTTL is the time for which Stats lists a failed load that is not repeated.
 	failureTTL = time.Minute
 	maxFailing = 8
@@ -125,8 +125,7 @@ type Cache struct {
 	entries          map[byteRange]*entry
 	blocks, metadata pool
 	loading          int
-	rateDebt         float64 // bytes by which the started loads exceed the rate limit, as of debtTime
-	debtTime         time.Time
+	rate             ratelimit.Limiter
 	busy             *Pending // shared by lookups that could not start a load
 	lastLogged       time.Time
 	stats            Stats
@@ -276,16 +275,15 @@ func (c *Cache) admitLocked(p *pool, r byteRange, prefetch bool, now time.Time) 
 	if prefetch {
 		limits.Loads -= max(limits.Loads/5, 1)
 	}
-	rate := float64(limits.BytesPerSecond)
-	c.rateDebt, c.debtTime = max(c.rateDebt-now.Sub(c.debtTime).Abs().Seconds()*rate, 0), now
-	if c.loading >= limits.Loads || c.rateDebt > rateBurst.Seconds()*rate {
+	c.rate.SetRate(float64(limits.BytesPerSecond))
+	if c.loading >= limits.Loads || c.rate.Delay(now) > 0 {
 		return nil
 	}
 	p.expireUnread(now)
 	if prefetch && p.unread+bytes > p.limit/2 || !c.evictLocked(p, bytes) {
 		return nil
 	}
-	c.rateDebt += float64(r.length)
+	c.rate.Reserve(now, int(r.length))
 	c.loading++
 	e := &entry{byteRange: r, pool: p, bytes: bytes, pending: newPending(), unread: true}
 	c.entries[r], e.element = e, p.order.PushBack(e)

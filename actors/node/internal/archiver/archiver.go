@@ -304,7 +304,7 @@ func (a *Archiver) dequeue() (*ledPartition, int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for a.workers <= a.maxWorkers && !a.node.Stopped() {
-		a.pacer.setRate(a.Settings.Number("remote.log.manager.copy.max.bytes.per.second"))
+		a.pacer.limiter.SetRate(float64(a.Settings.Number("remote.log.manager.copy.max.bytes.per.second")))
 		p, delay := a.pacer.next(a.node.Now())
 		if p == nil && len(a.queue) > 0 {
 			p = a.queue[0]

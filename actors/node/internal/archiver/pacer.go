@@ -4,28 +4,18 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 )
 
-const (
-	// minRate and maxRate bound the configured rate, in bytes per second, so that the limiter
-	// permits a burst of at least one byte and cannot overflow.
-	minRate = 10
-	maxRate = 1 << 40
-	// busyDelay is the polling interval while the next partition is held by another worker.
-	busyDelay = 10 * time.Millisecond
-)
+// busyDelay is the polling interval while the next partition is held by another worker.
+const busyDelay = 10 * time.Millisecond
 
 // uploadPacer applies the node's upload rate limit without blocking, so that retention continues
 // while uploads are delayed. It admits the delayed partitions in FIFO order. The caller must hold
 // Archiver.mu.
 type uploadPacer struct {
-	limiter nodectx.RateLimiter
+	limiter ratelimit.Limiter
 	waiting []*ledPartition
-}
-
-func (u *uploadPacer) setRate(bytesPerSecond int64) {
-	u.limiter.BytesPerSecond = min(max(bytesPerSecond, minRate), maxRate)
 }
 
 // reserve reports whether p may start an upload, and if so, deducts its size. Otherwise, p waits
@@ -33,7 +23,7 @@ func (u *uploadPacer) setRate(bytesPerSecond int64) {
 func (u *uploadPacer) reserve(p *ledPartition, bytes int, now time.Time) bool {
 	if u.limiter.Delay(now) == 0 && (len(u.waiting) == 0 || u.waiting[0] == p) {
 		u.remove(p)
-		u.limiter.Consume(bytes)
+		u.limiter.Reserve(now, bytes)
 		return true
 	}
 	if !p.throttled {

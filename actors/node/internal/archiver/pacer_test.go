@@ -8,7 +8,7 @@ import (
 func TestPacerAdmitsUploadsInOrderAtConfiguredRate(t *testing.T) {
 	const size = 1000
 	var u uploadPacer
-	u.setRate(size)
+	u.limiter.SetRate(size)
 	start := time.Unix(1, 0)
 	now, partitions := start, []*ledPartition{{}, {}, {}}
 	for i, p := range partitions {

@@ -214,9 +214,7 @@ func (a *Archiver) reserveRate(p *ledPartition, bytes int) bool {
 
 // chargeRate deducts bytes from the rate limit. A negative value returns part of a reservation.
 func (a *Archiver) chargeRate(bytes int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.pacer.limiter.Consume(bytes)
+	a.pacer.limiter.Reserve(a.node.Now(), bytes)
 }
 
 // confirmSettings reports whether s contains the topic's latest committed settings. It must precede

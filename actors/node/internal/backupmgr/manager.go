@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -66,7 +67,7 @@ type Manager struct {
 	node       *nodectx.Node
 	transfers  chan struct{} // free transfer slots
 	operations atomic.Int32
-	throttle   uploadThrottle
+	uploadRate ratelimit.Limiter
 	marks      markTable
 	scheduler  scheduler
 

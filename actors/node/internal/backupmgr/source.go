@@ -216,7 +216,8 @@ func (m *Manager) handleUpload(ctx context.Context, r backup.UploadRequest) (out
 		return out, err
 	}
 	m.marks.setUploaded(r.Token, r.RaftGroup, segment.End == r.To)
-	delay := m.throttle.reserve(m.node.Now(), len(object), m.setting("backup.upload.max.bytes.per.second").Int())
+	m.uploadRate.SetRate(float64(m.setting("backup.upload.max.bytes.per.second").Int()))
+	delay := m.uploadRate.Reserve(m.node.Now(), len(object))
 	if delay > 0 && m.node.Wait(delay, ctx.Done()) == 0 {
 		return out, fmt.Errorf("wait for backup.upload.max.bytes.per.second: %w", ctx.Err())
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -21,22 +22,16 @@ func (u *Manager) RunCompaction() {
 		u.newCompactionWorker(false, limiter).run)
 }
 
-// newCompactionLimiter returns the rate limiter that the workers share, or nil if the rate is unlimited.
-func newCompactionLimiter(settings nodectx.Settings) *replica.RateLimiter {
-	if rate := settings("log.cleaner.io.max.bytes.per.second").Float(); rate > 0 && rate < unlimitedRate {
-		return &replica.RateLimiter{BytesPerSecond: rate}
-	}
-	return nil
+// newCompactionLimiter returns the rate limiter that the workers share.
+func newCompactionLimiter(settings nodectx.Settings) *ratelimit.Limiter {
+	return ratelimit.New(settings("log.cleaner.io.max.bytes.per.second").Float())
 }
-
-// unlimitedRate is the rate in bytes per second at or above which throttling is disabled.
-const unlimitedRate = 1e15
 
 // compactionWorker compacts logs sequentially.
 type compactionWorker struct {
 	*Manager
 	internal bool // selects internal topics instead of user topics
-	limiter  *replica.RateLimiter
+	limiter  *ratelimit.Limiter
 	deferred map[storage.RaftGroupID]deferredCompaction
 }
 
@@ -46,7 +41,7 @@ type deferredCompaction struct {
 	outputBytes int64 // space that the compaction needs
 }
 
-func (u *Manager) newCompactionWorker(internal bool, limiter *replica.RateLimiter) *compactionWorker {
+func (u *Manager) newCompactionWorker(internal bool, limiter *ratelimit.Limiter) *compactionWorker {
 	return &compactionWorker{u, internal, limiter, map[storage.RaftGroupID]deferredCompaction{}}
 }
 

@@ -337,7 +337,8 @@ func TestCompactionHeadroom(t *testing.T) {
 func TestCompactionLimiterFollowsSetting(t *testing.T) {
 	values := configdef.StoredValues(configdef.Broker, map[string]string{"log.cleaner.io.max.bytes.per.second": "77"})
 	l := newCompactionLimiter(func(name string) configdef.Value { return values[name] })
-	if l == nil || l.BytesPerSecond != 77 {
-		t.Errorf("got limiter %+v, want 77 bytes per second", l)
+	now := time.Unix(1, 0)
+	if l.Reserve(now, 7700); l.Delay(now).Round(time.Second) != 100*time.Second {
+		t.Errorf("got a delay of %v for 7700 bytes, want 100s", l.Delay(now))
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -49,12 +49,12 @@ func (u *Manager) RunScrubber() {
 // scrubLogs reads all entries and checkpoints at the configured rate. Reading corrupt data
 // quarantines its replica.
 func (u *Manager) scrubLogs() {
-	r := nodectx.RateLimiter{BytesPerSecond: u.Scrub.BytesPerSecond}
+	r := ratelimit.New(float64(u.Scrub.BytesPerSecond))
 	before := int64(0)
 	// fails only when the node stops
 	_ = storage.Verify(u.nodeCtx.Context, u.Store, func(v storage.VerifyProgress) {
 		u.scrubbed.bytes.Add(v.Bytes - before)
-		r.Consume(int(v.Bytes - before))
+		r.Reserve(u.nodeCtx.Now(), int(v.Bytes-before))
 		before = v.Bytes
 		// Raft group 0 marks previously known corruption
 		if p := v.Report; p != nil && !p.IsIntact() && p.RaftGroup != 0 {
@@ -63,11 +63,8 @@ func (u *Manager) scrubLogs() {
 				"partition", u.nodeCtx.RaftGroupName(p.RaftGroup),
 				"raft_group", p.RaftGroup, "replica", p.Replica, "corruptions", p.Corruptions)
 		}
-		for u.Scrub.BytesPerSecond > 0 {
-			wait := r.Delay(u.nodeCtx.Now())
-			if wait == 0 || u.nodeCtx.Wait(wait, u.nodeCtx.Stopping) == 0 {
-				return
-			}
+		if wait := r.Delay(u.nodeCtx.Now()); wait > 0 {
+			u.nodeCtx.Sleep(wait)
 		}
 	})
 }

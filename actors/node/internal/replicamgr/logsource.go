@@ -1,8 +1,10 @@
 package replicamgr
 
 import (
+	"cmp"
+
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -15,7 +17,7 @@ type logSource struct {
 	address   actors.Address // this actor's address
 	source    raft.ChunkSource
 	nodes     map[storage.ReplicaID]metadata.NodeID // node of each requesting replica
-	rate      nodectx.RateLimiter
+	rate      ratelimit.Limiter
 	throttled bool // a resumeSending timer is pending
 }
 
@@ -37,10 +39,7 @@ func (mgr *Manager) startLogSource() error {
 	if l.source.ChunkBytes == 0 {
 		l.source.ChunkBytes = raft.DefaultChunkBytes
 	}
-	l.rate.BytesPerSecond = mgr.RebuildBytesPerSecond
-	if l.rate.BytesPerSecond == 0 {
-		l.rate.BytesPerSecond = defaultRebuildBytesPerSecond
-	}
+	l.rate.SetRate(float64(cmp.Or(mgr.RebuildBytesPerSecond, defaultRebuildBytesPerSecond)))
 	address, err := mgr.Host.Spawn("log-source", l)
 	if err != nil {
 		return err
@@ -96,7 +95,7 @@ func (l *logSource) HandleBatch(messages []any) {
 // requests it again.
 func (l *logSource) sendNextChunk() {
 	c, bytes, err := l.source.Next(l.mgr.Store())
-	l.rate.Consume(bytes)
+	l.rate.Reserve(l.mgr.nodeCtx.Now(), bytes)
 	if err != nil {
 		l.mgr.nodeCtx.Log.Error("failed to read log chunk for a rebuilding replica",
 			"partition", l.mgr.nodeCtx.RaftGroupName(c.RaftGroup),
