@@ -43,13 +43,12 @@ func (n *Node) setBoundAddresses(addrs []net.Addr) {
 func (n *Node) registration() metadata.Node {
 	addrs := n.Addresses()
 	d := metadata.Node{
-		ID:          n.nodeCtx.ID,
-		Incarnation: n.nodeCtx.Identity().Incarnation,
-		Rack:        n.config.Rack,
-		Control:     addrs.Control.Advertised,
-		Bulk:        addrs.Bulk.Advertised,
-		Version:     n.config.Version,
-		Features:    metadata.Features,
+		ID:       n.nodeCtx.ID,
+		Rack:     n.config.Rack,
+		Control:  addrs.Control.Advertised,
+		Bulk:     addrs.Bulk.Advertised,
+		Version:  n.config.Version,
+		Features: metadata.Features,
 	}
 	for _, l := range addrs.Listeners {
 		d.Listeners = append(d.Listeners, metadata.Listener{

@@ -19,7 +19,7 @@ type (
 
 // Submit implements handler.MetadataStore.
 func (n *Node) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	return n.controller.Submit(ctx, c)
+	return n.meta.Submit(ctx, c)
 }
 
 // Place implements topicadmin.Cluster.
@@ -33,7 +33,7 @@ func (n *Node) Cluster(ctx context.Context) (ClusterStatus, error) { return n.co
 // SubmitAdminCommand submits an operator command to the metadata Raft group. A rejection error
 // includes the remedy.
 func (n *Node) SubmitAdminCommand(ctx context.Context, c metadata.Command) error {
-	return n.controller.SubmitAdminCommand(ctx, c)
+	return n.meta.Commit(ctx, c)
 }
 
 // SetMaintenance enables or disables maintenance mode for a node.

@@ -13,17 +13,17 @@ func (n *Node) Backups() backup.Service { return n.backups }
 
 func (n *Node) newBackupManager() *backupmgr.Manager {
 	return backupmgr.New(n.nodeCtx, backupmgr.Options{
-		Local:        n.localConfig(),
+		Local:        n.nodeCtx.Config,
 		Bucket:       func() objstore.Bucket { return n.tiered.archiver.Bucket() },
 		LeaderOf:     n.leaders.LeaderOf,
 		Replica:      n.Replica,
 		Groups:       n.groups,
 		Transactions: n.transactions.Host,
 		ShareState:   n.shares.ExecuteStateCommand,
-		SyncMetadata: n.metaSync.Sync,
+		SyncMetadata: n.meta.Sync,
 		Submit:       n.Submit,
-		CallLocal:    n.callLocal,
-		ClusterTime:  func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
+		RPCs:         n.rpcs,
+		ClusterTime:  n.clock.At,
 		FreeBytes:    n.clusterFreeBytes,
 		CheckSpace:   n.space.CheckRestoreSpace,
 		Topics:       n,

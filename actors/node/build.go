@@ -6,7 +6,10 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/internal/clustertime"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/mirror"
@@ -15,13 +18,13 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
-	"github.com/troupe-mq/troupe/actors/node/internal/metasync"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -41,9 +44,9 @@ func newNode(w Env, c Config) (*Node, error) {
 	n := &Node{
 		nodeCtx: nodectx.New(nodectx.Options{
 			ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal,
+			Config: metadata.LocalConfig{Node: c.ID, Static: static, Memory: c.Memory},
 		}),
 		config:    c,
-		static:    static,
 		env:       w,
 		replicas:  &replicamgr.Replicas{},
 		producers: replica.NewProducerLimiter(maxProducers(c.Memory)),
@@ -51,7 +54,9 @@ func newNode(w Env, c Config) (*Node, error) {
 		ready:     make(chan struct{}),
 	}
 	n.config.Fatal = n.nodeCtx.ReportFatal
-	n.metaSync = metasync.New(n.nodeCtx)
+	n.rpcs = rpc.NewRegistry(n.nodeCtx)
+	n.meta = metaclient.New(n.nodeCtx, c.maxProposalBytes())
+	n.clock = clustertime.New(n.nodeCtx)
 	n.clientMetrics = clientmetrics.NewManager(c.ClientMetrics, &n.counters)
 	n.mirrors = mirror.NewService(mirrorHost{n}, n.nodeCtx.Log, c.Memory/mirrorMemoryDivisor)
 	for _, step := range []func() error{
@@ -94,16 +99,16 @@ func (n *Node) openStore() error {
 		OnStall:        func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) },
 	})
 	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{
-		Disk:      n.config.Disk,
-		Dir:       n.config.Dir,
-		Store:     store,
-		Unwritten: n.writer.UnwrittenBytes,
+		Disk:   n.config.Disk,
+		Dir:    n.config.Dir,
+		Store:  store,
+		Writer: n.writer,
 	})
 	n.leaders = leadership.New(n.nodeCtx, n.replicas, n.space)
 	n.liveness = liveness.New(n.nodeCtx, liveness.Options{
-		CommitElapsed:    n.writer.CommitElapsed,
-		ProbeDisk:        n.probeDisk,
-		HasStalledLeader: n.leaders.HasStalledLeader,
+		Writer:    n.writer,
+		ProbeDisk: n.probeDisk,
+		Leaders:   n.leaders,
 	})
 	n.host = n.env.Host(actors.Options{Logger: n.nodeCtx.Log, Fatal: n.onActorPanic})
 	return nil
@@ -134,16 +139,8 @@ func (n *Node) initMembership() error {
 		Space:    n.space,
 		Leaders:  n.leaders,
 		Replicas: n.replicas,
-		Submit:   n.Submit,
-		Describe: n.registration,
-		Serve: func() {
-			n.warnMalformedSettings()
-			n.warnIgnoredSettings()
-			n.nodeCtx.Log.Info("node started", "event", "node.started", "version", n.config.Version,
-				"cluster_id", n.Image().ClusterID, "elapsed", n.nodeCtx.Now().Sub(n.nodeCtx.StartTime))
-			n.server.Start()
-			close(n.ready)
-		},
+		Writer:   n.writer,
+		Metadata: n.meta,
 	})
 	return n.members.LoadIdentity()
 }
@@ -169,16 +166,6 @@ func (n *Node) openTransport() error {
 
 // initManagers creates the controller, replica manager, log manager and status observer.
 func (n *Node) initManagers() (err error) {
-	n.controller = controller.New(n.nodeCtx, controller.Options{
-		Host:          n.host,
-		Leaders:       n.leaders,
-		Replicas:      n.replicas,
-		Space:         n.space,
-		QuorumStatus:  n.QuorumStatus,
-		Setting:       n.Setting,
-		ProposalBytes: n.config.maxProposalBytes(),
-		OnIDsSkipped:  n.members.MarkIDsSkipped,
-	})
 	n.replicaMgr, err = replicamgr.New(n.nodeCtx, n.replicas, replicamgr.Options{
 		Disk:         n.store,
 		Writer:       n.writer,
@@ -187,8 +174,7 @@ func (n *Node) initManagers() (err error) {
 		Coordinators: coordinators{n},
 		Space:        n.space,
 		Membership:   n.members,
-		Describe:     n.registration,
-		Submit:       n.controller,
+		Metadata:     n.meta,
 		Replica: replica.Options{
 			Limits:    n.raftLimits(),
 			Stages:    &n.stages,
@@ -199,7 +185,6 @@ func (n *Node) initManagers() (err error) {
 
 			RemoteCache: n.tiered.cache,
 		},
-		Local:                 n.localConfig(),
 		CacheBytes:            n.cacheBytes,
 		IsWriteBacklogFull:    n.isWriteBacklogFull,
 		RebuildBytesPerSecond: n.config.RebuildBytesPerSecond,
@@ -207,46 +192,52 @@ func (n *Node) initManagers() (err error) {
 	if err != nil {
 		return err
 	}
-	n.controller.ReplicaMgr, n.members.ReplicaMgr = n.replicaMgr, n.replicaMgr
 	n.backups = n.newBackupManager()
 	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
-		BackupPending:     n.backups.PostponesCompaction,
+		Metadata:          n.meta,
+		Clock:             n.clock,
+		Membership:        n.members,
+		Backups:           n.backups,
 		Replicas:          n.replicas,
 		Space:             n.space,
 		Disk:              n.store,
 		Store:             n.replicaMgr.RetryingStore(),
 		Dir:               n.config.Dir,
-		Settings:          n.Setting,
 		ScratchDir:        n.scratchDir(),
 		Scrub:             n.config.Scrub,
 		MaxCompactionKeys: n.config.maxCompactionKeys(),
-		PeerClocks:        n.members.PeerClocks,
-		DiskLossBlocker:   n.members.DiskLossBlocker,
-		SyncMetadata:      n.metaSync.Sync,
 	})
 	n.observer = status.New(n.nodeCtx, status.Options{
-		Version:         n.config.Version,
-		Leaders:         n.leaders,
-		ReplicaMgr:      n.replicaMgr,
-		Replicas:        n.replicas,
-		Space:           n.space,
-		LogMgr:          n.logMgr,
-		Writer:          n.writer,
-		Backups:         n.backups.Stats,
-		Groups:          n.groups,
-		Transactions:    n.transactions,
-		DeadLetterStats: n.shares.DeadLetterStats,
-		Shares:          n.shares.Stats,
-		Tiering:         n.tiered.stats,
-		Quotas:          n.quotas,
-		ClientMetrics:   n.clientMetrics,
-		Disk:            n.store,
-		InFlight:        &n.counters,
-		Meters:          &n.meters,
-		Stages:          &n.stages,
-		Ready:           n.ready,
-		LastJoinError:   n.members.LastJoinError,
-		HistoryStore:    n.config.History,
+		Version:       n.config.Version,
+		Leaders:       n.leaders,
+		ReplicaMgr:    n.replicaMgr,
+		Replicas:      n.replicas,
+		Space:         n.space,
+		LogMgr:        n.logMgr,
+		Writer:        n.writer,
+		Backups:       n.backups,
+		Groups:        n.groups,
+		Transactions:  n.transactions,
+		Shares:        n.shares,
+		Tiering:       n.tiered.stats,
+		Quotas:        n.quotas,
+		ClientMetrics: n.clientMetrics,
+		Disk:          n.store,
+		InFlight:      &n.counters,
+		Meters:        &n.meters,
+		Stages:        &n.stages,
+		Ready:         n.ready,
+		Membership:    n.members,
+		HistoryStore:  n.config.History,
+	})
+	n.controller = controller.New(n.nodeCtx, controller.Options{
+		Host:       n.host,
+		Metadata:   n.meta,
+		Leaders:    n.leaders,
+		Replicas:   n.replicas,
+		Space:      n.space,
+		ReplicaMgr: n.replicaMgr,
+		Quorums:    n.observer,
 	})
 	return nil
 }

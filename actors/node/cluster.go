@@ -107,12 +107,7 @@ func (n *Node) SetLogLevel(level string) {
 
 // Setting implements handler.BrokerConfig.
 func (n *Node) Setting(name string) configdef.Value {
-	return n.localConfig().Setting(n.nodeCtx.Image(), name)
-}
-
-// localConfig returns the inputs for resolving this node's effective settings.
-func (n *Node) localConfig() metadata.LocalConfig {
-	return metadata.LocalConfig{Node: n.nodeCtx.ID, Static: n.static, Memory: n.config.Memory}
+	return n.nodeCtx.Setting(name)
 }
 
 // Authorizer implements handler.ClientServices.
@@ -148,7 +143,7 @@ func (n *Node) admitConnection(from netip.Addr) bool {
 
 // TopicSetting implements handler.BrokerConfig.
 func (n *Node) TopicSetting(t *metadata.Topic, name string) configdef.Value {
-	return n.localConfig().TopicSetting(n.nodeCtx.Image(), t, name)
+	return n.nodeCtx.TopicSetting(t, name)
 }
 
 // Disk implements handler.LocalStorage.

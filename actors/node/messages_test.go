@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -26,6 +27,7 @@ var update = flag.Bool("update", false, "rewrite the golden files; use only for 
 func rpcMessages() map[string]reflect.Value {
 	n := &Node{nodeCtx: nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})}
 	n.members = membership.New(n.nodeCtx, membership.Options{})
+	n.rpcs = rpc.NewRegistry(n.nodeCtx)
 	n.registerRPCHandlers()
 	all := make(map[string]reflect.Value)
 	for _, name := range n.rpcs.Names() {

@@ -61,7 +61,7 @@ func (h mirrorHost) registerRPCs(t *rpc.Registry) {
 
 func (h mirrorHost) Now() time.Time { return h.nodeCtx.Now() }
 
-func (h mirrorHost) SyncMetadata() error { return h.metaSync.Sync() }
+func (h mirrorHost) SyncMetadata() error { return h.meta.Sync() }
 
 func (h mirrorHost) CreateTopic(
 	ctx context.Context, name string, partitions int, settings map[string]string, link metadata.TopicMirror,
@@ -108,12 +108,7 @@ func (h mirrorHost) CommitOffsets(ctx context.Context, g offsets.MirroredGroup) 
 	}
 	ctx, cancel := h.nodeCtx.Timeout(ctx, mirrorRPCTimeout)
 	defer cancel()
-	code, err := mirrorOffsetsRPC.CallWith(g, func(body []byte) ([]byte, error) {
-		if leader.Node == h.Self() {
-			return h.callLocal(ctx, mirrorOffsetsRPC.Name, body)
-		}
-		return h.nodeCtx.Transport.Call(ctx, leader.Node, mirrorOffsetsRPC.Name, body)
-	})
+	code, err := mirrorOffsetsRPC.Call(ctx, h.rpcs, leader.Node, g)
 	if err != nil {
 		return err
 	}

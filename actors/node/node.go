@@ -8,6 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/internal/clustertime"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
@@ -20,7 +22,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
-	"github.com/troupe-mq/troupe/actors/node/internal/metasync"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/sharemgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
@@ -28,7 +29,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -38,7 +38,6 @@ import (
 type Node struct {
 	nodeCtx  *nodectx.Node
 	config   Config
-	static   configdef.Values // parsed config.Settings
 	stages   latency.Recorder
 	meters   replica.Metrics
 	counters inflight.Counters
@@ -70,7 +69,8 @@ type Node struct {
 	logMgr     *logmgr.Manager
 	producers  *replica.ProducerLimiter
 	liveness   *liveness.Monitor
-	metaSync   *metasync.Syncer
+	meta       *metaclient.Client
+	clock      *clustertime.Clock
 
 	ready chan struct{}
 }
@@ -89,6 +89,7 @@ func StartWithEnv(w Env, c Config) (*Node, error) {
 	if err := n.nodeCtx.Transport.Start(receiver{n}); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for the other nodes: %w", err), n.close())
 	}
+	n.nodeCtx.SetRegistration(n.registration())
 	for _, id := range n.nodeCtx.ConfiguredPeers() {
 		n.nodeCtx.Transport.SetPeer(id, c.Peers[id])
 	}
@@ -106,25 +107,44 @@ func StartWithEnv(w Env, c Config) (*Node, error) {
 // run joins the cluster, starts the background tasks, and reconciles the local replicas with the
 // metadata until shutdown.
 func (n *Node) run() {
-	if err := n.members.Start(); err != nil {
+	err := n.members.Start()
+	if err == nil {
+		err = n.replicaMgr.OpenMeta()
+	}
+	if err != nil {
 		n.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
 	for _, f := range []func(){
-		n.members.Register, n.members.PreventDowngrade, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer,
+		n.serve, n.members.PreventDowngrade, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer,
 		n.replicaMgr.ReplaceLost, n.replicaMgr.ReportMembershipChanges, n.replicaMgr.ServeMemberRefreshes,
 		n.members.WatchForRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction,
 		n.observer.WatchStalls, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.RunCoordinators,
-		n.runGroupCoordinators,
+		n.runGroupCoordinators, n.members.MarkIDsSkipped,
 	} {
 		n.nodeCtx.StartTask(f)
 	}
 	n.nodeCtx.StartTask(n.runMirrors)
 	n.nodeCtx.StartTask(n.backups.Run)
-	n.nodeCtx.StartTask(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })
+	n.nodeCtx.StartTask(func() { n.meta.Monitor(n.members.TakeCommitBound) })
 	n.nodeCtx.StartTask(n.tiered.archiver.Run)
 	n.nodeCtx.StartTask(n.liveness.Run)
 	n.replicaMgr.Reconcile()
+}
+
+// serve registers the node in the cluster metadata and then accepts clients.
+func (n *Node) serve() {
+	if !n.members.Register() {
+		return
+	}
+	n.warnMalformedSettings()
+	n.warnIgnoredSettings()
+	n.nodeCtx.Log.Info("node started", "event", "node.started", "version", n.config.Version,
+		"cluster_id", n.Image().ClusterID, "elapsed", n.nodeCtx.Now().Sub(n.nodeCtx.StartTime))
+	n.server.Start()
+	close(n.ready)
+	n.replicaMgr.ScheduleOrphanCleanup()
+	n.members.MaintainRegistration()
 }
 
 // Ready returns a channel that is closed once the node is a cluster member, knows the leader of the

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 
-	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
@@ -87,8 +86,7 @@ func (r receiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
 
 // registerRPCHandlers registers the inter-node RPC handlers of all components.
 func (n *Node) registerRPCHandlers() {
-	t := rpc.NewRegistry(n.nodeCtx)
-	n.rpcs = t
+	t := n.rpcs
 	n.leaders.RegisterRPCs(t)
 	n.space.RegisterRPCs(t)
 	n.replicaMgr.RegisterRPCs(t)
@@ -100,6 +98,7 @@ func (n *Node) registerRPCHandlers() {
 	n.transactions.RegisterRPCs(t)
 	n.shares.RegisterRPCs(t)
 	n.liveness.RegisterRPCs(t)
-	n.metaSync.Register(t)
+	n.meta.RegisterRPCs(t)
+	n.clock.RegisterRPCs(t)
 	n.members.RegisterRPCs(t)
 }

@@ -6,14 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator"
-	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
-	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/sharemgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/security/authn"
@@ -26,7 +23,6 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 	"github.com/troupe-mq/troupe/protocol/group/share"
 	"github.com/troupe-mq/troupe/protocol/group/streams"
-	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -102,78 +98,45 @@ func (n *Node) openCoordinators() error {
 		Runtime:      n.nodeCtx,
 		Image:        n.Image,
 		Replica:      n.Replica,
-		ClusterTime:  func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
+		ClusterTime:  n.clock.At,
 		HasDiskSpace: n.space.HasSpace,
 		Logger:       n.nodeCtx.Log,
 
-		SyncMetadata: n.metaSync.Sync,
+		SyncMetadata: n.meta.Sync,
 	}
 	n.groups = coordinator.New(kind, options)
 	n.transactions = txnmgr.New(n.nodeCtx, txnmgr.Options{
-		Coordinator:  options,
-		Leaders:      n.leaders,
-		Settings:     n.Setting,
-		Memory:       n.config.Memory / txnMemoryDivisor,
-		WriteMarkers: n.endTransactions,
-		Submit:       n.Submit,
+		Coordinator: options,
+		Leaders:     n.leaders,
+		Memory:      n.config.Memory / txnMemoryDivisor,
+		Metadata:    n.meta,
+		RPCs:        n.rpcs,
 	})
 	n.shares = sharemgr.New(n.nodeCtx, sharemgr.Options{
 		Coordinator: options,
 		Groups:      n.groups,
-		Leader:      n.leaders.LeaderOf,
+		Leaders:     n.leaders,
 		Memory:      n.config.Memory / shareStateMemoryDivisor,
-		Client:      n.internalClient(),
+		Client:      internalClient{n},
 		Tracer:      n.config.Tracer,
 	})
 	return nil
 }
 
-// internalClient returns an in-process client that appends records and creates topics for share
-// groups.
-func (n *Node) internalClient() sharemgr.Client {
-	return sharemgr.Client{
-		Authorizer: n.Authorizer,
-		Append: func(topic string, partition int32, b batch.Batch, done func(*protocol.Error)) {
-			t := n.Image().Topics[topic]
-			if t == nil {
-				done(protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", topic))
-				return
-			}
-			handler.Append(n, t, partition, b, done)
-		},
-		Create: func(ctx context.Context, topic string, settings map[string]string) error {
-			return topicadmin.Ensure(ctx, n, topic, settings)
-		},
-		Setting: n.Setting,
+// internalClient implements sharemgr.Client.
+type internalClient struct{ handler.Cluster }
+
+func (c internalClient) Append(topic string, partition int32, b batch.Batch, done func(*protocol.Error)) {
+	t := c.Image().Topics[topic]
+	if t == nil {
+		done(protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", topic))
+		return
 	}
+	handler.Append(c, t, partition, b, done)
 }
 
-// endTransactions requests that the target node write transaction markers to the partitions that it
-// leads.
-func (n *Node) endTransactions(
-	ctx context.Context, target metadata.NodeID, endings []txnmarker.Request,
-) ([]txnmarker.Failure, error) {
-	if target == n.nodeCtx.ID {
-		return replicamgr.WriteMarkersRPC.CallWith(endings, func(body []byte) ([]byte, error) {
-			return n.callLocal(ctx, replicamgr.WriteMarkersRPC.Name, body)
-		})
-	}
-	return replicamgr.WriteMarkersRPC.Call(ctx, n.nodeCtx.Transport, target, endings)
-}
-
-// callLocal dispatches an RPC to the local handler and waits for the response or until ctx is done.
-func (n *Node) callLocal(ctx context.Context, name string, body []byte) ([]byte, error) {
-	done := make(chan struct{})
-	var resp []byte
-	var callErr error
-	n.rpcs.Dispatch(n.nodeCtx.ID, name, body, func(b []byte, err error) {
-		resp, callErr = b, err
-		close(done)
-	})
-	if n.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
-		return nil, ctx.Err()
-	}
-	return resp, callErr
+func (c internalClient) CreateTopic(ctx context.Context, topic string, settings map[string]string) error {
+	return topicadmin.Ensure(ctx, c, topic, settings)
 }
 
 // coordinators exposes the node's coordinators to the replica manager.

@@ -51,7 +51,9 @@ func TestTopicSettingPrecedence(t *testing.T) {
 		{"topic retention override", map[string]string{"log.retention.hours": "2"}, nil, own, "retention.ms", "5"},
 	} {
 		static := configdef.StoredValues(configdef.Broker, c.static)
-		n := &Node{static: static, nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
+		n := &Node{nodeCtx: nodectx.New(nodectx.Options{
+			ID: 1, Runtime: actors.Goroutines{}, Config: metadata.LocalConfig{Node: 1, Static: static},
+		})}
 		n.nodeCtx.SetImage(&metadata.Image{NodeConfigs: c.dynamic})
 		if got := n.TopicSetting(c.topic, c.setting).Text(); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
@@ -64,7 +66,9 @@ func TestGroupConfigReadsPaddedRetention(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{static: static, nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
+	n := &Node{nodeCtx: nodectx.New(nodectx.Options{
+		ID: 1, Runtime: actors.Goroutines{}, Config: metadata.LocalConfig{Node: 1, Static: static},
+	})}
 	if got := n.groupConfig().Offsets.RetentionMS; got != 120_000 {
 		t.Errorf("offset retention is %d ms, want 120000", got)
 	}
@@ -93,8 +97,9 @@ func newConfiguredNode(t *testing.T, settings map[string]string) (*Node, *string
 		t.Fatal(err)
 	}
 	log := new(strings.Builder)
-	return &Node{static: static, config: Config{Settings: settings}, nodeCtx: nodectx.New(nodectx.Options{
-		ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.NewTextHandler(log, nil)),
+	return &Node{config: Config{Settings: settings}, nodeCtx: nodectx.New(nodectx.Options{
+		Config: metadata.LocalConfig{Node: 1, Static: static},
+		ID:     1, Runtime: actors.Goroutines{}, Log: slog.New(slog.NewTextHandler(log, nil)),
 	})}, log
 }
 

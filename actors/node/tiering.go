@@ -34,8 +34,8 @@ func (n *Node) openTieredStorage() error {
 		Replicas:     n.replicas.All,
 		Settings:     n.Setting,
 		Memory:       memory,
-		ClusterTime:  func() int64 { return n.logMgr.MeasureClusterTime() },
-		SyncMetadata: n.metaSync.Sync,
+		ClusterTime:  func() int64 { return n.clock.Measure().MS },
+		SyncMetadata: n.meta.Sync,
 		Submit:       n.SubmitAdminCommand,
 	})
 	url := n.Setting("object.store.url").Text()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
@@ -29,10 +30,11 @@ func newUnbootstrappedNode(t *testing.T) *Node {
 		nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)}),
 	}
 	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{
-		Store: memory.New(), Unwritten: func() int64 { return 0 },
+		Store: memory.New(), Writer: &backlogWriter{},
 	})
 	n.leaders = leadership.New(n.nodeCtx, &replicamgr.Replicas{}, n.space)
 	n.members = membership.New(n.nodeCtx, membership.Options{})
+	n.rpcs = rpc.NewRegistry(n.nodeCtx)
 	n.registerRPCHandlers()
 	n.nodeCtx.SetIdentity(&storage.Node{NodeID: 1}) // without initial members, no peer is verified
 	return n

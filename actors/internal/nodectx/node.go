@@ -27,6 +27,8 @@ type Options struct {
 	Transport transport.Transport // may be set on the Node later, before any task starts
 	// Peers are the configured initial members of the cluster.
 	Peers map[metadata.NodeID]transport.Address
+	// Config resolves the node's effective settings.
+	Config metadata.LocalConfig
 	// Fatal is called on an unrecoverable error. See Node.ReportFatal.
 	Fatal func(error)
 }
@@ -38,8 +40,9 @@ type Node struct {
 	ID        metadata.NodeID
 	Log       *slog.Logger
 	Transport transport.Transport
-	Bucket    objstore.Bucket // applies deadlines and counts requests; nil without an object store
-	StartTime time.Time       // periodic tasks are aligned to this time
+	Bucket    objstore.Bucket      // applies deadlines and counts requests; nil without an object store
+	Config    metadata.LocalConfig // resolves the node's effective settings
+	StartTime time.Time            // periodic tasks are aligned to this time
 	// InitialMembers are the configured initial members of the cluster. The map is read-only.
 	InitialMembers map[metadata.NodeID]transport.Address
 	// Context is canceled and Stopping is closed when shutdown begins.
@@ -50,16 +53,18 @@ type Node struct {
 
 	ImageChanged    Signal // fires after every new image
 	PeerConnChanged Signal // fires when a peer connects or disconnects
+	LeadersChanged  Signal // fires when a leadership or a peer connection changes
 
-	image      atomic.Pointer[metadata.Image] // never nil
-	identity   atomic.Pointer[storage.Node]   // nil until loaded from disk
-	meta       atomic.Pointer[replica.Ref]    // metadata replica; nil until opened
-	fenced     atomic.Bool
-	impairment atomic.Value // string
-	fatal      func(error)
-	stop       func()
-	markFailed func() // closes Failed and stops the node
-	tasks      taskGroup
+	image        atomic.Pointer[metadata.Image] // never nil
+	identity     atomic.Pointer[storage.Node]   // nil until loaded from disk
+	meta         atomic.Pointer[replica.Ref]    // metadata replica; nil until opened
+	registration atomic.Pointer[metadata.Node]  // nil until the listeners are bound
+	fenced       atomic.Bool
+	impairment   atomic.Value // string
+	fatal        func(error)
+	stop         func()
+	markFailed   func() // closes Failed and stops the node
+	tasks        taskGroup
 }
 
 // New returns a Node with an empty metadata image and no running tasks.
@@ -72,6 +77,7 @@ func New(o Options) *Node {
 		ID:             o.ID,
 		Log:            o.Log,
 		Transport:      o.Transport,
+		Config:         o.Config,
 		StartTime:      o.Runtime.Now(),
 		InitialMembers: o.Peers,
 		Context:        ctx,
@@ -117,6 +123,18 @@ func (n *Node) Identity() *storage.Node { return n.identity.Load() }
 
 // SetIdentity publishes a node record that has already been persisted.
 func (n *Node) SetIdentity(id *storage.Node) { n.identity.Store(id) }
+
+// Registration returns the record that this node registers in the cluster metadata.
+func (n *Node) Registration() (r metadata.Node) {
+	if p := n.registration.Load(); p != nil {
+		r = *p
+		r.Incarnation = n.Identity().Incarnation
+	}
+	return r
+}
+
+// SetRegistration publishes the node's addresses and features once its listeners are bound.
+func (n *Node) SetRegistration(r metadata.Node) { n.registration.Store(&r) }
 
 // MetaReplica returns the local metadata replica, or nil if it is not open yet.
 func (n *Node) MetaReplica() *replica.Ref { return n.meta.Load() }

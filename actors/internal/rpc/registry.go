@@ -1,11 +1,13 @@
 package rpc
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -53,6 +55,24 @@ func (t *Registry) Dispatch(from metadata.NodeID, name string, body []byte, repl
 		return
 	}
 	a.handle(from, body, reply)
+}
+
+// Call implements Transport. Unlike the peer transport, it also serves calls to the local node.
+func (t *Registry) Call(ctx context.Context, to metadata.NodeID, name string, body []byte) ([]byte, error) {
+	if to != t.nodeCtx.ID {
+		return t.nodeCtx.Transport.Call(ctx, to, name, body)
+	}
+	done := make(chan struct{})
+	var resp []byte
+	var callErr error
+	t.Dispatch(to, name, body, func(b []byte, err error) {
+		resp, callErr = b, err
+		close(done)
+	})
+	if t.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
+		return nil, ctx.Err()
+	}
+	return resp, callErr
 }
 
 // Handle registers f as the handler. f runs on the peer connection's goroutine and must not block.

@@ -40,7 +40,7 @@ type Options struct {
 	ShareState   func(sharestate.Command, sharestate.Callback)
 	SyncMetadata func() error
 	Submit       func(context.Context, metadata.Command) (metadata.Result, error)
-	CallLocal    func(ctx context.Context, name string, body []byte) ([]byte, error)
+	RPCs         rpc.Transport // must also reach the local node
 	ClusterTime  func(now int64) (_ int64, known bool)
 	FreeBytes    func(context.Context) int64 // see backup.Target
 	CheckSpace   func() error                // fails if the local disk cannot accept restored records
@@ -131,10 +131,7 @@ func call[Req, Resp any](
 	}
 	ctx, cancel := m.node.Timeout(ctx, timeout)
 	defer cancel()
-	if to != m.node.ID {
-		return method.Call(ctx, m.node.Transport, to, r)
-	}
-	return method.CallWith(r, func(body []byte) ([]byte, error) { return m.options.CallLocal(ctx, method.Name, body) })
+	return method.Call(ctx, m.options.RPCs, to, r)
 }
 
 // await starts an asynchronous operation and waits until it calls done, which it must do exactly

@@ -74,18 +74,8 @@ func (o *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) {
 	return r, nil
 }
 
-// SubmitAdminCommand submits an operator command to the metadata Raft group. A rejection is
-// returned as an error that includes the remedy.
-func (o *Controller) SubmitAdminCommand(ctx context.Context, c metadata.Command) error {
-	r, err := o.Submit(ctx, c)
-	if err != nil {
-		return err
-	}
-	return resultError(r)
-}
-
 // SetMaintenance enables or disables maintenance mode. A node in maintenance transfers its
 // leaderships away and receives no new ones.
 func (o *Controller) SetMaintenance(ctx context.Context, id metadata.NodeID, on bool) error {
-	return o.SubmitAdminCommand(ctx, metadata.Command{SetMaintenance: &metadata.SetMaintenance{Node: id, On: on}})
+	return o.Metadata.Commit(ctx, metadata.Command{SetMaintenance: &metadata.SetMaintenance{Node: id, On: on}})
 }

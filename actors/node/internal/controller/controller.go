@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
@@ -13,7 +14,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/supervisor"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -42,43 +42,38 @@ type Replicas interface{ All() []*replica.Ref }
 // SpaceMonitor reports whether a node is low on disk space.
 type SpaceMonitor interface{ IsLow(metadata.NodeID) bool }
 
+// QuorumReader requests the replication status of a Raft group from its leader.
+type QuorumReader interface {
+	QuorumStatus(context.Context, storage.RaftGroupID) (clusterinfo.QuorumStatus, error)
+}
+
 // Options holds the dependencies of a Controller.
 type Options struct {
 	Host       actors.Host
+	Metadata   *metaclient.Client
 	Leaders    LeaderTracker
 	Replicas   Replicas
 	Space      SpaceMonitor
-	ReplicaMgr ReplicaManager // may be set later, before any task starts
-	// QuorumStatus requests the replication status of a Raft group from its leader.
-	QuorumStatus func(context.Context, storage.RaftGroupID) (clusterinfo.QuorumStatus, error)
-	Setting      func(name string) configdef.Value // returns a broker setting by its Kafka name
-	// OnIDsSkipped records in the node record that the metadata has skipped IDs after a disk
-	// rollback. See storage.Node.
-	OnIDsSkipped func()
-	// ProposalBytes is the memory budget for pending proposals.
-	ProposalBytes int64
+	ReplicaMgr ReplicaManager
+	Quorums    QuorumReader
 }
 
-// Controller submits metadata commands on behalf of clients, operators and the node, and runs the
-// supervisor on the metadata leader. It is safe for concurrent use.
+// Controller executes admin operations and runs the supervisor on the metadata leader. It is safe
+// for concurrent use.
 type Controller struct {
 	Options
-	nodeCtx     *nodectx.Node
-	proposals   proposalBudget
-	sizeLimiter sizeLimiter
-	supervisor  atomic.Pointer[supervisor.Actor] // nil until Supervise starts it
-	recovering  atomic.Bool                      // a recovery is in progress
-	idsSkipped  atomic.Bool                      // see skip.go
+	nodeCtx    *nodectx.Node
+	supervisor atomic.Pointer[supervisor.Actor] // nil until Supervise starts it
+	recovering atomic.Bool                      // a recovery is in progress
 }
 
 // New returns a Controller for the node.
 func New(nodeCtx *nodectx.Node, o Options) *Controller {
-	return &Controller{Options: o, nodeCtx: nodeCtx, proposals: proposalBudget{maxBytes: o.ProposalBytes}}
+	return &Controller{Options: o, nodeCtx: nodeCtx}
 }
 
 // RegisterRPCs registers the controller's RPC handlers.
 func (o *Controller) RegisterRPCs(t *rpc.Registry) {
-	submitRPC.HandleAsync(t, o.handleSubmit)
 	placeRPC.HandleAsync(t, o.handlePlace)
 	tenantPlaceRPC.HandleAsync(t, o.handleTenantPlace)
 	movesRPC.Handle(t, o.handleMoves)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -12,6 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
+
+type outcome = metaclient.Outcome
 
 // placeRPC forwards a placement request to the metadata leader. The handler reports every failure in the outcome, so
 // a transport.RemoteError means that the request did not reach the handler and had no effect.
@@ -28,16 +31,16 @@ type tenantPlaceRequest struct {
 // Place sends r to the supervisor on the metadata leader, which selects the nodes and commits the resulting command.
 // Results, errors and retries are the same as for Submit.
 func (o *Controller) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	return o.retryOnLeader(ctx, func() (outcome, error) { return o.placeOnce(ctx, r) })
+	return o.Metadata.RetryOnLeader(ctx, func() (outcome, error) { return o.placeOnce(ctx, r) })
 }
 
 // placeOnce sends r to the current metadata leader.
 func (o *Controller) placeOnce(ctx context.Context, r supervisor.Request) (outcome, error) {
 	switch leader := o.nodeCtx.MetaLeader(); leader {
 	case -1:
-		return outcome{}, errNoMetaLeader
+		return outcome{}, metaclient.ErrNoLeader
 	case o.nodeCtx.ID:
-		return o.awaitOutcome(ctx, func(done func(outcome)) { o.placeAsLeader(ctx, r, done) })
+		return o.Metadata.AwaitOutcome(ctx, func(done func(outcome)) { o.placeAsLeader(ctx, r, done) })
 	default:
 		// Reject an oversized topic configuration here, because a transport error would be reported as a timeout.
 		if _, err := (&metadata.Command{CreateTopic: r.CreateTopic}).Encode(); err != nil {
@@ -86,7 +89,7 @@ func (o *Controller) placeAsLeader(ctx context.Context, r supervisor.Request, do
 		case ctx.Err() != nil: // the request expired in the mailbox, or the node is stopping
 			finish(outcome{NotLeader: true})
 		default:
-			o.propose(c, len(body), finish)
+			o.Metadata.Propose(c, len(body), finish)
 		}
 	})
 }
@@ -114,12 +117,12 @@ func (o *Controller) placeAndForward(ctx context.Context, r supervisor.Request) 
 	if err := ctx.Err(); err != nil {
 		return outcome{}, err
 	}
-	got, err := o.submitOnce(ctx, command)
-	if err == nil {
-		// Hold the reservation until the local image includes the command. The caller reports a timeout.
-		_ = o.waitForApplied(ctx, got)
+	// Submit holds the reservation until the local image includes the command.
+	result, err := o.Metadata.Submit(ctx, command)
+	if result.Err != nil {
+		return failedOutcome(result.Err), err
 	}
-	return got, err
+	return outcome{Index: result.Index, TopicID: result.TopicID}, err
 }
 
 // failedOutcome returns the outcome of a request that failed before its command was proposed.

@@ -31,15 +31,7 @@ func (o *Controller) Promote(ctx context.Context, topic string, partition int32,
 	if !found {
 		return protocol.Errorf(kerr.InvalidRequest, "%s-%d has no read-only replica on node %d", topic, partition, node)
 	}
-	return o.alterReplicas(ctx, c)
-}
-
-func (o *Controller) alterReplicas(ctx context.Context, c metadata.AlterReplicas) error {
-	r, err := o.Submit(ctx, metadata.Command{AlterReplicas: &c})
-	if err == nil && r.Err != nil {
-		err = r.Err
-	}
-	return err
+	return o.Metadata.Commit(ctx, metadata.Command{AlterReplicas: &c})
 }
 
 func errNoTopic(topic string) error {
@@ -68,7 +60,7 @@ func (o *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus, 
 	all := []ReplicaStatus{}
 	for _, p := range t.Partitions {
 		l := o.Leaders.LeaderOf(p.RaftGroup)
-		s, _ := o.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
+		s, _ := o.Quorums.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
 		for _, r := range p.Replicas {
 			status := ReplicaStatus{
 				Partition: p.Index,

@@ -140,7 +140,7 @@ func (o *Controller) Recover(ctx context.Context, lost []metadata.NodeID, id str
 		return p, protocol.Errorf(kerr.InvalidRequest,
 			"cluster state changed since the plan was created: review the plan again")
 	}
-	return p, o.runRecovery(ctx, p, o.Submit)
+	return p, o.runRecovery(ctx, p, o.Metadata.Submit)
 }
 
 const (
@@ -251,6 +251,9 @@ func (o *Controller) newRecoveryRecord(p recovery.Plan) metadata.Recovery {
 	return r
 }
 
+// recordRetryInterval is the delay between attempts to commit a recovery record.
+const recordRetryInterval = 50 * time.Millisecond
+
 // commitRecoveryRecord commits r, which permanently bans the lost disks. It retries after an
 // unknown outcome, because a duplicate record is safer than a missing one.
 func (o *Controller) commitRecoveryRecord(ctx context.Context, r metadata.Recovery, submit submitFunc) error {
@@ -262,7 +265,7 @@ func (o *Controller) commitRecoveryRecord(ctx context.Context, r metadata.Recove
 		case err == nil || ctx.Err() != nil:
 			return err
 		}
-		o.nodeCtx.Sleep(submitRetryInterval)
+		o.nodeCtx.Sleep(recordRetryInterval)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
 }
 
 func (n supervisorNode) InternalReplicationFactor() int {
-	return int(n.controller.Setting("offsets.topic.replication.factor").Int())
+	return int(n.Setting("offsets.topic.replication.factor").Int())
 }
 
 func (n supervisorNode) Reports() []supervisor.Report { return n.controller.collectMoveReports() }
@@ -54,14 +54,7 @@ func (n supervisorNode) Reports() []supervisor.Report { return n.controller.coll
 func (n supervisorNode) Commit(c metadata.Command) (metadata.Result, error) {
 	ctx, cancel := n.Timeout(n.Context, nodectx.CommandTimeout)
 	defer cancel()
-	return n.controller.Submit(ctx, c)
-}
-
-func resultError(r metadata.Result) error {
-	if r.Err == nil {
-		return nil
-	}
-	return r.Err
+	return n.controller.Metadata.Submit(ctx, c)
 }
 
 // collectMoveReports collects reassignment progress from this node and all connected peers.

@@ -32,13 +32,14 @@ type leaderCache struct {
 	unsent  map[storage.RaftGroupID]struct{} // local changes not yet sent to the peers
 	seq     uint64                           // sequence number of the last local announcement
 
-	updated   nodectx.Signal // fires on every update
-	sendReady chan struct{}  // holds one token while unsent is not empty
+	updated   *nodectx.Signal // fires on every update
+	sendReady chan struct{}   // holds one token while unsent is not empty
 }
 
-func newLeaderCache(self metadata.NodeID) *leaderCache {
+func newLeaderCache(self metadata.NodeID, updated *nodectx.Signal) *leaderCache {
 	return &leaderCache{
 		self:      self,
+		updated:   updated,
 		leaders:   make(map[storage.RaftGroupID]announcement),
 		unsent:    make(map[storage.RaftGroupID]struct{}),
 		sendReady: make(chan struct{}, 1),

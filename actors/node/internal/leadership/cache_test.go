@@ -3,6 +3,7 @@ package leadership
 import (
 	"testing"
 
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -15,7 +16,7 @@ func leaderView(s storage.RaftGroupID, epoch int32) *replica.View {
 
 // Clients still request a partition's leader from a node that no longer hosts it.
 func TestLeaderCacheRetainsRemoteLeaderAfterMove(t *testing.T) {
-	l := newLeaderCache(1)
+	l := newLeaderCache(1, &nodectx.Signal{})
 	l.updateLocal(leaderView(256, 6))
 	l.updateLocal(leaderView(257, 6))
 	l.updateRemote(2, []announcement{{raftGroup: 256, epoch: 7, seq: 1}})
@@ -33,7 +34,7 @@ func TestLeaderCacheRetainsRemoteLeaderAfterMove(t *testing.T) {
 // Announcements for deleted Raft groups are pruned. Announcements for groups newer than the image
 // are retained.
 func TestLeaderCachePrunesDeletedGroups(t *testing.T) {
-	l := newLeaderCache(1)
+	l := newLeaderCache(1, &nodectx.Signal{})
 	image := &metadata.Image{NextRaftGroup: 300}
 	l.updateLocal(leaderView(257, 6))
 	l.updateRemote(2, []announcement{

@@ -45,7 +45,8 @@ type Manager struct {
 
 // New returns a Manager for the node.
 func New(nodeCtx *nodectx.Node, r Replicas, s SpaceMonitor) *Manager {
-	return &Manager{nodeCtx: nodeCtx, replicas: r, space: s, cache: newLeaderCache(nodeCtx.ID)}
+	cache := newLeaderCache(nodeCtx.ID, &nodeCtx.LeadersChanged)
+	return &Manager{nodeCtx: nodeCtx, replicas: r, space: s, cache: cache}
 }
 
 // RegisterRPCs registers the leadership RPC handlers.
@@ -56,7 +57,7 @@ func (l *Manager) RegisterRPCs(t *rpc.Registry) {
 }
 
 // Updates returns a signal that fires when a leadership or a peer connection changes.
-func (l *Manager) Updates() *nodectx.Signal { return &l.cache.updated }
+func (l *Manager) Updates() *nodectx.Signal { return l.cache.updated }
 
 // OnViewChanged records a new view of a local replica.
 func (l *Manager) OnViewChanged(v *replica.View) { l.cache.updateLocal(v) }

@@ -27,13 +27,13 @@ const (
 
 // Options connects a Monitor to the other node components.
 type Options struct {
-	// CommitElapsed returns the duration of the group commit in progress, or 0.
-	CommitElapsed func() time.Duration
+	// Writer provides the duration of the group commit in progress, or 0.
+	Writer interface{ CommitElapsed() time.Duration }
+	// Leaders reports whether any local leader has stopped applying its entries.
+	Leaders interface{ HasStalledLeader() bool }
 	// ProbeDisk performs one small synced write. It must bypass the group commit queue, whose length
 	// reflects the load and not the health of the disk.
 	ProbeDisk func()
-	// HasStalledLeader reports whether any local leader has stopped applying its entries.
-	HasStalledLeader func() bool
 }
 
 // Monitor decides whether the local node is impaired, and serves the probes of its peers. It is safe
@@ -112,7 +112,7 @@ func (m *Monitor) collectSample(d *detector) sample {
 	peers := m.node.Peers()
 	request := probeRequest{Disk: d.disk.suspected() || m.isDiskBusy()}
 	suspected := request.Disk || d.bulk.suspected() || len(m.connectedPeers()) < len(peers) ||
-		m.options.HasStalledLeader()
+		m.options.Leaders.HasStalledLeader()
 	if !suspected || len(peers) < 2 { // fewer than two peers are never a majority
 		return sample{}
 	}
@@ -123,7 +123,7 @@ func (m *Monitor) collectSample(d *detector) sample {
 
 // isDiskBusy reports whether a group commit or a probe write has been in flight for unusually long.
 func (m *Monitor) isDiskBusy() bool {
-	elapsed, now := m.options.CommitElapsed(), m.node.Now()
+	elapsed, now := m.options.Writer.CommitElapsed(), m.node.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return elapsed >= suspectDiskLatency || !m.writeStart.IsZero() && now.Sub(m.writeStart) >= suspectDiskLatency

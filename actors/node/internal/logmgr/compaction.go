@@ -17,7 +17,7 @@ import (
 // separate workers, because one user log can take many minutes and coordinators load their state
 // from the internal logs.
 func (u *Manager) RunCompaction() {
-	limiter := newCompactionLimiter(u.Settings)
+	limiter := newCompactionLimiter(u.nodeCtx.Settings())
 	actors.RunConcurrently(u.nodeCtx, u.newCompactionWorker(true, limiter).run,
 		u.newCompactionWorker(false, limiter).run)
 }
@@ -47,8 +47,8 @@ func (u *Manager) newCompactionWorker(internal bool, limiter *ratelimit.Limiter)
 
 func (c *compactionWorker) run() {
 	for c.waitForNextPass() {
-		if now := c.refreshClusterTime(); now.ok && c.metadataCurrent("compaction") {
-			c.compactAll(now.ms)
+		if now := c.Clock.Measure(); now.OK && c.metadataCurrent("compaction") {
+			c.compactAll(now.MS)
 		}
 	}
 }
@@ -76,7 +76,7 @@ const (
 func (u *Manager) waitForNextPass() bool {
 	for {
 		remaining := actors.UntilDue(u.nodeCtx.Now(), u.nodeCtx.StartTime,
-			max(u.Settings.Millis("log.cleaner.backoff.ms"), minCompactionBackoff))
+			max(u.nodeCtx.Settings().Millis("log.cleaner.backoff.ms"), minCompactionBackoff))
 		if u.nodeCtx.Wait(min(remaining, backoffRecheckInterval), u.nodeCtx.Stopping) >= 0 {
 			return false
 		}
@@ -97,7 +97,7 @@ func (c *compactionWorker) compactPartition(
 		Done:   func(got replica.MaintenanceResult) { t = got; close(done) },
 	})
 	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 || t.Err != nil || !t.CompactionDue ||
-		c.stillLacksSpace(ref, t.Compaction) || c.BackupPending != nil && c.BackupPending(ref.RaftGroup) {
+		c.stillLacksSpace(ref, t.Compaction) || c.Backups != nil && c.Backups.PostponesCompaction(ref.RaftGroup) {
 		return
 	}
 	if c.MaxCompactionKeys > 0 {
@@ -105,7 +105,7 @@ func (c *compactionWorker) compactPartition(
 	}
 	begin := c.nodeCtx.Now()
 	read, kept, err := (&replica.Compactor{
-		Runtime: c.nodeCtx, Stop: c.nodeCtx.Stopping, Limiter: c.limiter, SyncMetadata: c.SyncMetadata,
+		Runtime: c.nodeCtx, Stop: c.nodeCtx.Stopping, Limiter: c.limiter, SyncMetadata: c.Metadata.Sync,
 		ShouldContinue: func() bool { return c.mayCompact(ref.RaftGroup, policy) },
 		HasSpace:       func(remaining int64, started bool) bool { return c.reserveSpace(ref, remaining, started) },
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/internal/clustertime"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -153,11 +154,14 @@ func (s testReplicas) newWorker(free int64) *compactionWorker {
 	disk := memory.New()
 	disk.SetCapacity(size)
 	o := SpaceOptions{
-		Store:     disk,
-		Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: size - free}},
-		Unwritten: func() int64 { return 0 },
+		Store:  disk,
+		Disk:   DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: size - free}},
+		Writer: fixedBacklog(0),
 	}
-	return New(nodeCtx, Options{Replicas: s, Space: NewSpaceMonitor(nodeCtx, o)}).newCompactionWorker(false, nil)
+	return New(nodeCtx, Options{
+		Replicas: s, Space: NewSpaceMonitor(nodeCtx, o), Clock: clustertime.New(nodeCtx),
+		Metadata: syncFunc(func() error { return nil }),
+	}).newCompactionWorker(false, nil)
 }
 
 // A topic whose policy changes to delete during a pass must not be compacted, because new records
@@ -184,11 +188,7 @@ func TestCompactionPassRereadsPolicy(t *testing.T) {
 func TestInternalTopicCompactionNotBlockedByUserTopics(t *testing.T) {
 	s := testReplicas{newTestLeader(t, 256), newTestLeader(t, 257)}
 	u := s.newWorker(1 << 30).Manager
-	u.Settings = func(name string) configdef.Value {
-		return configdef.StoredValues(configdef.Broker, map[string]string{name: "0"})[name]
-	}
-	u.PeerClocks = func([]metadata.NodeID) map[metadata.NodeID]int64 { return nil }
-	u.SyncMetadata = func() error { return nil }
+	u.nodeCtx.Config.Static = configdef.StoredValues(configdef.Broker, map[string]string{"log.cleaner.backoff.ms": "0"})
 	image := s.image("compact", "compact")
 	image.Topics["topic 1"].Internal = true
 	u.nodeCtx.SetImage(image)
@@ -324,9 +324,9 @@ func TestCompactionHeadroom(t *testing.T) {
 		disk := memory.New()
 		disk.SetCapacity(c.free)
 		s := NewSpaceMonitor(nil, SpaceOptions{
-			Store:     disk,
-			Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
-			Unwritten: func() int64 { return 0 },
+			Store:  disk,
+			Disk:   DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
+			Writer: fixedBacklog(0),
 		})
 		if got := s.compactionHeadroom(c.low); got != c.want {
 			t.Errorf("free %d, low %v: got headroom %d, want %d", c.free, c.low, got, c.want)

@@ -10,9 +10,9 @@ import (
 // RunRetention periodically instructs local leaders to apply retention and expire idle producers,
 // until the node stops. It does not wait for the replicas.
 func (u *Manager) RunRetention() {
-	interval := u.Settings.Millis("log.retention.check.interval.ms")
-	u.refreshClusterTime() // initializes the offset used by ToClusterTime
-	if d := u.Settings.Millis("producer.id.expiration.check.interval.ms"); d < interval {
+	interval := u.nodeCtx.Settings().Millis("log.retention.check.interval.ms")
+	u.Clock.Measure() // initializes the offset used by Clock.At
+	if d := u.nodeCtx.Settings().Millis("producer.id.expiration.check.interval.ms"); d < interval {
 		u.nodeCtx.StartTask(func() { u.nodeCtx.Every(d, func(time.Time) { u.expireState(false) }) })
 	}
 	u.nodeCtx.Every(interval, func(time.Time) { u.expireState(true) })
@@ -20,15 +20,12 @@ func (u *Manager) RunRetention() {
 
 // expireState instructs local leaders to expire idle producers and, if deleteRecords is set, to apply retention.
 func (u *Manager) expireState(deleteRecords bool) {
-	now := u.refreshClusterTime()
+	now := u.Clock.Measure()
 	if !u.metadataCurrent("retention") {
 		return
 	}
-	expiration := u.Settings.Number("producer.id.expiration.ms")
-	if !now.ok {
-		now.ms = 0 // disables time-based retention; size-based retention still applies
-	}
-	if !now.confirmed {
+	expiration := u.nodeCtx.Settings().Number("producer.id.expiration.ms")
+	if !now.Confirmed {
 		expiration = 0 // prevents writing a timestamp to the log
 	}
 	u.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
@@ -36,7 +33,7 @@ func (u *Manager) expireState(deleteRecords bool) {
 		policy.Delete = policy.Delete && deleteRecords
 		ref.Send(&replica.Maintain{
 			Policy:           policy,
-			Now:              now.ms,
+			Now:              now.MS, // 0 disables time-based retention; size-based retention still applies
 			EnforceRetention: true,
 			Expiration:       expiration,
 			Done: func(t replica.MaintenanceResult) {

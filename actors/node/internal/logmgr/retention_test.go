@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -42,9 +41,6 @@ func TestCompactionBackoff(t *testing.T) {
 	} {
 		p := &fakeClockRuntime{now: time.Unix(1_700_000_000, 0)}
 		u := New(nodectx.New(nodectx.Options{Runtime: p}), Options{})
-		u.Settings = func(name string) configdef.Value {
-			return metadata.LocalConfig{}.Setting(u.nodeCtx.Image(), name)
-		}
 		set := func(ms int64) {
 			i := metadata.NewMachine().Image()
 			i.NodeConfigs = map[metadata.NodeID]map[string]string{

@@ -83,7 +83,7 @@ func (u *Manager) scrubTables() {
 		return
 	}
 	u.scrubbed.corruptions.Add(1)
-	if reason := u.DiskLossBlocker(u.nodeCtx.ID); reason != "" {
+	if reason := u.Membership.DiskLossBlocker(u.nodeCtx.ID); reason != "" {
 		u.nodeCtx.Log.Error("store is corrupt; continuing with the readable data because the cluster needs it",
 			"error", err, "reason", reason)
 		return

@@ -32,12 +32,15 @@ const (
 	spaceResendInterval = 5 * time.Second        // periodic resend, in case a report was lost
 )
 
+// WriteBacklog reports the bytes queued for writing.
+type WriteBacklog interface{ UnwrittenBytes() int64 }
+
 // SpaceOptions configures a SpaceMonitor.
 type SpaceOptions struct {
-	Disk      DiskConfig
-	Dir       string // data directory; used in log messages
-	Store     storage.Store
-	Unwritten func() int64 // bytes queued for writing
+	Disk   DiskConfig
+	Dir    string // data directory; used in log messages
+	Store  storage.Store
+	Writer WriteBacklog
 }
 
 // SpaceMonitor tracks the disk space level of this node and its peers. It is safe for concurrent
@@ -123,7 +126,7 @@ func LogStall(log *slog.Logger, st groupcommit.Stall) {
 // refreshLevel recomputes the level from the free space minus the queued writes.
 func (s *SpaceMonitor) refreshLevel() diskspace.Level {
 	space := s.options.Store.DiskSpace()
-	free := space.Free - s.options.Unwritten()
+	free := space.Free - s.options.Writer.UnwrittenBytes()
 	level := s.options.Disk.Watermarks.NextLevel(s.LocalLevel(), free, space.Total)
 	s.level.Store(uint32(level))
 	s.free.Store(space.Free)
@@ -201,7 +204,8 @@ func (s *SpaceMonitor) HasSpace() bool { return s.LocalLevel() == diskspace.Ampl
 // restored records.
 func (s *SpaceMonitor) CheckRestoreSpace() error {
 	space := s.options.Store.DiskSpace()
-	free, needed := space.Free-s.options.Unwritten(), s.options.Disk.Watermarks.RestoreThreshold(space.Total)
+	free := space.Free - s.options.Writer.UnwrittenBytes()
+	needed := s.options.Disk.Watermarks.RestoreThreshold(space.Total)
 	if space.Total == 0 || needed == 0 || free >= needed {
 		return nil
 	}
@@ -218,7 +222,7 @@ func (s *SpaceMonitor) compactionHeadroom(low bool) int64 {
 	if space.Total == 0 || mark == 0 {
 		return math.MaxInt64
 	}
-	free := space.Free - s.options.Unwritten()
+	free := space.Free - s.options.Writer.UnwrittenBytes()
 	if low {
 		return min(mark/8, free-mark*5/8)
 	}

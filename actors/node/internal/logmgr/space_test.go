@@ -44,9 +44,9 @@ func TestSpaceMonitorResendsAmpleLevel(t *testing.T) {
 	disk := memory.New()
 	disk.SetCapacity(mark / 4)
 	s := NewSpaceMonitor(nodeCtx, SpaceOptions{
-		Store:     disk,
-		Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
-		Unwritten: func() int64 { return 0 },
+		Store:  disk,
+		Disk:   DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
+		Writer: fixedBacklog(0),
 	})
 	now := time.Unix(1000, 0)
 	for _, want := range []diskspace.Level{diskspace.Full, diskspace.Ample, diskspace.Ample} {
@@ -82,9 +82,9 @@ func TestSpaceMonitorLogsLevelChanges(t *testing.T) {
 	disk := memory.New()
 	disk.SetCapacity(mark * 3 / 4)
 	s := NewSpaceMonitor(nodeCtx, SpaceOptions{
-		Store:     disk,
-		Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
-		Unwritten: func() int64 { return 0 },
+		Store:  disk,
+		Disk:   DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
+		Writer: fixedBacklog(0),
 	})
 	const needed = mark + mark/4
 	now := time.Unix(1000, 0)
@@ -124,12 +124,16 @@ func TestCheckRestoreSpaceFailsBeforeDiskIsLow(t *testing.T) {
 		disk := memory.New()
 		disk.SetCapacity(tc.capacity)
 		s := NewSpaceMonitor(nodeCtx, SpaceOptions{
-			Store:     disk,
-			Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: tc.reserve}},
-			Unwritten: func() int64 { return tc.unwritten },
+			Store:  disk,
+			Disk:   DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: tc.reserve}},
+			Writer: fixedBacklog(tc.unwritten),
 		})
 		if err := s.CheckRestoreSpace(); (err != nil) != tc.wantErr || !s.HasSpace() {
 			t.Errorf("%+v: got error %v at level %v", tc, err, s.LocalLevel())
 		}
 	}
 }
+
+type fixedBacklog int64
+
+func (b fixedBacklog) UnwrittenBytes() int64 { return int64(b) }

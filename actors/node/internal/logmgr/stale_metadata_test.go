@@ -7,6 +7,10 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 )
 
+type syncFunc func() error
+
+func (f syncFunc) Sync() error { return f() }
+
 func TestCompactionRequiresCurrentPolicy(t *testing.T) {
 	for _, tc := range []struct {
 		key, value string // a change that only the metadata barrier reveals
@@ -23,12 +27,12 @@ func TestCompactionRequiresCurrentPolicy(t *testing.T) {
 		s[0].produce(5, 1, 1<<20-1000)
 		c := s.newWorker(1 << 30)
 		c.nodeCtx.SetImage(s.image("compact"))
-		c.SyncMetadata = func() error {
+		c.Metadata = syncFunc(func() error {
 			image := s.image("compact")
 			image.Topics["topic 0"].Configs[tc.key] = tc.value
 			c.nodeCtx.SetImage(image)
 			return tc.err
-		}
+		})
 		compacted := false
 		s[0].onSend = func(m any) {
 			_, ok := m.(*replica.AppendCompacted)

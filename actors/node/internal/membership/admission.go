@@ -76,7 +76,7 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 	}
 	for _, c := range commands {
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
-		r, err := m.Submit(ctx, c)
+		r, err := m.Metadata.Submit(ctx, c)
 		cancel()
 		switch {
 		case err != nil:
@@ -146,7 +146,7 @@ func (m *Manager) assignedMetaReplica(resp joinResponse) (metadata.PlacedReplica
 func (m *Manager) newJoinRequest(lost storage.ReplicaID) joinRequest {
 	id := m.nodeCtx.Identity()
 	return joinRequest{
-		Node:               m.Describe(),
+		Node:               m.nodeCtx.Registration(),
 		BootstrapMembers:   id.BootstrapMembers,
 		RetiredIncarnation: id.RetiredIncarnation,
 		LostMeta:           lost != 0,
@@ -251,8 +251,8 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 			return placed, err
 		}
 	}
-	if _, err := m.ReplicaMgr.State(placed.Replica.ID); errors.Is(err, storage.ErrNotFound) {
-		m.ReplicaMgr.Write([]storage.Append{replicamgr.InitialAppend(placed)})
+	if _, err := replicamgr.State(m.Disk, placed.Replica.ID); errors.Is(err, storage.ErrNotFound) {
+		replicamgr.Write(m.nodeCtx, m.Writer, []storage.Append{replicamgr.InitialAppend(placed)})
 	}
 	if id.BootstrapMembers == nil {
 		if err := m.updateRecord(func(id *storage.Node) {
@@ -329,7 +329,7 @@ func (m *Manager) MetaState() (state storage.State, members replica.Members, ver
 	if err != nil {
 		return state, nil, 0, err
 	}
-	state, err = m.ReplicaMgr.State(placed.Replica.ID)
+	state, err = replicamgr.State(m.Disk, placed.Replica.ID)
 	return state, replica.MembersOf(placed.Partition), placed.Partition.Version, err
 }
 

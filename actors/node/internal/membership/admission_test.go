@@ -88,9 +88,6 @@ func TestRequestJoinTriesSeedsInOrder(t *testing.T) {
 	}
 }
 
-// emptyRegistration is a stub for Options.Describe.
-func emptyRegistration() metadata.Node { return metadata.Node{} }
-
 // noWaitRuntime is a runtime whose waits time out immediately.
 type noWaitRuntime struct{ actors.Goroutines }
 
@@ -108,7 +105,7 @@ func TestRemovalDetectedWithoutMetadata(t *testing.T) {
 		failed = err
 	}})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
-	New(nodeCtx, Options{Join: []string{"a"}, Describe: emptyRegistration}).WatchForRemoval()
+	New(nodeCtx, Options{Join: []string{"a"}}).WatchForRemoval()
 	if failed == nil || !strings.Contains(failed.Error(), "removed") {
 		t.Errorf("got fatal error %v, want the rejection", failed)
 	}
@@ -125,7 +122,7 @@ func TestDiscoverPeersConnectsToNewNodes(t *testing.T) {
 	image := metadata.NewMachine().Image()
 	image.Nodes[1], image.Nodes[4] = known(1), known(4)
 	nodeCtx.SetImage(image)
-	New(nodeCtx, Options{Join: []string{"a"}, Describe: emptyRegistration}).discoverPeers()
+	New(nodeCtx, Options{Join: []string{"a"}}).discoverPeers()
 	if want := []metadata.NodeID{2, 5}; !slices.Equal(tr.connected, want) {
 		t.Errorf("connected to nodes %v, want %v", tr.connected, want)
 	}
@@ -184,7 +181,7 @@ func TestReplaceMetaSendsLostReplicaID(t *testing.T) {
 	tr := &seedTransport{responses: map[string]any{"a": in}}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: tr})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
-	_, err := New(nodeCtx, Options{Join: []string{"a"}, Describe: emptyRegistration}).replaceMeta(in)
+	_, err := New(nodeCtx, Options{Join: []string{"a"}}).replaceMeta(in)
 	if want := []storage.ReplicaID{12}; err != nil || !slices.Equal(tr.lost, want) {
 		t.Errorf("reported lost replicas %v, want %v (%v)", tr.lost, want, err)
 	}
@@ -209,8 +206,6 @@ func (d syncWriter) WriteAll(all []groupcommit.Write) {
 	}
 }
 
-func (syncWriter) Spawn(string, actors.Actor) (actors.Address, error) { return nil, nil }
-
 // A node with a retired disk may crash between creating its new metadata replica and recording its
 // admission. The retry returns the same replica, which must not be quarantined.
 func TestJoinResumesAfterCrash(t *testing.T) {
@@ -229,11 +224,7 @@ func TestJoinResumesAfterCrash(t *testing.T) {
 		Log:       slog.New(slog.DiscardHandler),
 	})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, RetiredIncarnation: 6})
-	hosted, err := replicamgr.New(nodeCtx, nil, replicamgr.Options{Disk: store, Writer: d, Host: d})
-	if err != nil {
-		t.Fatal(err)
-	}
-	placed, err := New(nodeCtx, Options{Disk: store, ReplicaMgr: hosted}).applyJoinResponse(joinResponse{
+	placed, err := New(nodeCtx, Options{Disk: store, Writer: d}).applyJoinResponse(joinResponse{
 		BootstrapMembers: map[metadata.NodeID]uint64{1: 1}, Meta: in,
 	})
 	if bad := store.SuspectReplicas(); err != nil || placed.Replica.ID != 12 || len(bad) != 1 || bad[5] == nil {
@@ -246,7 +237,7 @@ func TestJoinClearsLastError(t *testing.T) {
 	tr := &seedTransport{responses: map[string]any{"a": joinResponse{}}}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: tr})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
-	m := New(nodeCtx, Options{Join: []string{"a"}, Describe: emptyRegistration, Disk: memory.New()})
+	m := New(nodeCtx, Options{Join: []string{"a"}, Disk: memory.New()})
 	m.lastJoinError.Store(new("connection failed"))
 	if _, err := m.requestJoinWithRetry(0); err != nil || m.LastJoinError() != "" {
 		t.Errorf("got %v and last error %q, want neither", err, m.LastJoinError())

@@ -26,8 +26,6 @@ type handshake struct {
 	// RemovedIncarnation, in a request, notifies the receiver that this disk incarnation is no
 	// longer a member. Zero means unset.
 	RemovedIncarnation uint64 `json:"Gone,omitempty"`
-	// Clock is the sender's time in Unix milliseconds. Older versions send 0.
-	Clock int64 `json:"Clock,omitempty"`
 	// Features lists the feature levels that the sender supports. The earliest versions send nil.
 	Features map[string]metadata.LevelRange `json:"Features,omitempty"`
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -43,8 +44,8 @@ func (m *Manager) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftG
 	m.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
 		p := i.RaftGroup(ref.RaftGroup)
-		if v.Role == replica.Leader && p != nil &&
-			health.HasQuorumWithout(m.ReplicaMgr.VoterSets(ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
+		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(
+			replicamgr.VoterSets(m.nodeCtx, ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
 			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}
 	})

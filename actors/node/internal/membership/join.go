@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -18,8 +19,8 @@ const (
 	waitLogInterval        = 5 * time.Second        // interval between log messages about a continuing wait
 )
 
-// Start opens the local metadata replica. A new node first bootstraps the cluster if that is safe,
-// and joins it otherwise.
+// Start blocks until the local metadata replica can be opened. A new node first bootstraps the
+// cluster if that is safe, and joins it otherwise.
 func (m *Manager) Start() error {
 	if m.nodeCtx.Identity().BootstrapMembers != nil {
 		if err := m.checkRollback(); err != nil {
@@ -40,7 +41,7 @@ func (m *Manager) Start() error {
 			return err
 		}
 	}
-	return m.ReplicaMgr.OpenMeta()
+	return nil
 }
 
 // bootstrapOrJoin bootstraps an empty disk as an initial member, or joins if the cluster was
@@ -71,7 +72,6 @@ func (m *Manager) newHandshake() handshake {
 		Incarnation:      id.Incarnation,
 		Peers:            formatPeerList(m.nodeCtx.InitialMembers),
 		BootstrapMembers: id.BootstrapMembers,
-		Clock:            m.nodeCtx.Now().UnixMilli(),
 		Features:         metadata.Features,
 	}
 }
@@ -130,15 +130,6 @@ func (m *Manager) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]hand
 	return responses
 }
 
-// PeerClocks returns the clocks of the nodes that respond to a handshake, in Unix milliseconds.
-func (m *Manager) PeerClocks(nodes []metadata.NodeID) map[metadata.NodeID]int64 {
-	all := make(map[metadata.NodeID]int64)
-	for id, h := range m.handshakeAll(nodes) {
-		all[id] = h.Clock
-	}
-	return all
-}
-
 // handshakeRPC exchanges node and cluster identities.
 var handshakeRPC = rpc.Method[handshake, handshake]{Name: "hello", AllowUnverified: true}
 
@@ -152,8 +143,8 @@ func (m *Manager) handshakePeer(peer metadata.NodeID, self handshake) (handshake
 // bootstrapMeta writes the metadata replica and then persists the initial members. After a crash in
 // between, the same bootstrap is repeated.
 func (m *Manager) bootstrapMeta(initialMembers map[metadata.NodeID]uint64) error {
-	if _, err := m.ReplicaMgr.State(metadata.MetaReplica(m.nodeCtx.ID)); err != nil {
-		m.ReplicaMgr.Write([]storage.Append{bootstrapMetaAppend(m.nodeCtx.ID, initialMembers)})
+	if _, err := replicamgr.State(m.Disk, metadata.MetaReplica(m.nodeCtx.ID)); err != nil {
+		replicamgr.Write(m.nodeCtx, m.Writer, []storage.Append{bootstrapMetaAppend(m.nodeCtx.ID, initialMembers)})
 	}
 	if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers = initialMembers }); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
@@ -29,11 +29,8 @@ type Options struct {
 	Space    *logmgr.SpaceMonitor
 	Leaders  *leadership.Manager
 	Replicas *replicamgr.Replicas
-	Submit   func(context.Context, metadata.Command) (metadata.Result, error)
-	Describe func() metadata.Node // returns the node's registration record
-	Serve    func()               // starts serving clients; called after registration
-
-	ReplicaMgr *replicamgr.Manager // must be set before Start
+	Writer   replicamgr.GroupCommitWriter
+	Metadata *metaclient.Client
 }
 
 // Manager manages this node's cluster membership. Its methods are safe for concurrent use unless

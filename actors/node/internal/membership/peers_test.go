@@ -109,7 +109,7 @@ func TestUnreachableInitialMemberAddressesAlternate(t *testing.T) {
 		first := metadata.NewMachine().Image()
 		first.Nodes[2], first.Nodes[4] = &metadata.Node{ID: 2, Control: "c2"}, &metadata.Node{ID: 4, Control: "c"}
 		nodeCtx.SetImage(first)
-		m := New(nodeCtx, Options{Describe: emptyRegistration})
+		m := New(nodeCtx, Options{})
 		m.UpdatePeers(first) // connects to node 4
 		m.WatchForRemoval()
 		if !slices.Equal(tr.tried[1:], c.want) {

@@ -11,10 +11,10 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Register registers the node in the metadata and starts serving clients. If the cluster has no ID
-// yet, the metadata leader assigns it first.
-func (m *Manager) Register() {
-	for !m.isRegistered() {
+// Register registers the node in the metadata. If the cluster has no ID yet, the metadata leader
+// assigns it first. It returns false if the node stops.
+func (m *Manager) Register() bool {
+	for registered := false; !registered && !m.isRegistered(); {
 		formed := m.nodeCtx.Image().ClusterID != ""
 		switch {
 		case !formed && m.nodeCtx.IsMetaLeader():
@@ -23,37 +23,30 @@ func (m *Manager) Register() {
 				InitialNodes: m.nodeCtx.Identity().BootstrapMembers,
 				Levels:       m.initialFeatureLevels(),
 			}})
-		case formed && m.trySubmit(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}}):
-			m.startServing()
-			return
+		case formed && m.trySubmit(m.registerCommand()):
+			registered = true
 		default:
 			m.awaitImage()
 		}
 	}
-	m.startServing()
-}
-
-// startServing accepts clients and starts the tasks that depend on registration.
-func (m *Manager) startServing() {
-	if m.nodeCtx.Stopped() {
-		return
-	}
 	m.servingSince = m.nodeCtx.Now()
-	m.Serve()
-	m.ReplicaMgr.ScheduleOrphanCleanup()
-	m.nodeCtx.StartTask(m.maintainRegistration)
+	return !m.nodeCtx.Stopped()
 }
 
-// Backoff bounds for maintainRegistration.
+func (m *Manager) registerCommand() metadata.Command {
+	return metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.nodeCtx.Registration()}}
+}
+
+// Backoff bounds for MaintainRegistration.
 const (
 	minReregisterBackoff = 5 * time.Second
 	maxReregisterBackoff = 5 * time.Minute
 )
 
-// maintainRegistration registers the node again whenever its metadata record is outdated, until the
+// MaintainRegistration registers the node again whenever its metadata record is outdated, until the
 // node stops. An older leader drops unknown fields every time, so it retries with exponential
 // backoff until a newer version leads.
-func (m *Manager) maintainRegistration() {
+func (m *Manager) MaintainRegistration() {
 	backoff := minReregisterBackoff
 	for m.nodeCtx.Wait(backoff, m.nodeCtx.Stopping) != 0 {
 		current := m.nodeCtx.Image().Nodes[m.nodeCtx.ID]
@@ -67,7 +60,7 @@ func (m *Manager) maintainRegistration() {
 				"backoff", backoff)
 		}
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
-		_, err := m.Submit(ctx, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}})
+		_, err := m.Metadata.Submit(ctx, m.registerCommand())
 		cancel()
 		if err != nil {
 			m.nodeCtx.Log.Debug("failed to update node registration", "error", err)
@@ -90,7 +83,7 @@ func (m *Manager) isRegistered() bool {
 	if current == nil {
 		return m.nodeCtx.Stopped()
 	}
-	want := m.Describe()
+	want := m.nodeCtx.Registration()
 	want.State = current.State
 	return m.nodeCtx.Stopped() || reflect.DeepEqual(*current, want)
 }
@@ -100,7 +93,7 @@ func (m *Manager) isRegistered() bool {
 func (m *Manager) trySubmit(c metadata.Command) bool {
 	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	result, err := m.Submit(ctx, c)
+	result, err := m.Metadata.Submit(ctx, c)
 	switch {
 	case err != nil && !m.nodeCtx.Stopped():
 		m.nodeCtx.Log.Warn("failed to submit metadata command; retrying", "error", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -144,8 +145,11 @@ func (m *Manager) updateRecord(change func(*storage.Node)) error {
 	return nil
 }
 
-// MarkIDsSkipped persists that the metadata has skipped IDs after a full restore.
+// MarkIDsSkipped waits until the metadata has skipped IDs after a full restore, and persists that.
 func (m *Manager) MarkIDsSkipped() {
+	if m.nodeCtx.Wait(actors.Forever, m.Metadata.IDsSkipped(), m.nodeCtx.Stopping) != 0 {
+		return
+	}
 	if err := m.updateRecord(func(id *storage.Node) { id.Rewound = false }); err != nil {
 		m.nodeCtx.FatalUnlessStopping(err)
 	}
@@ -339,7 +343,7 @@ func (m *Manager) quarantineAllExcept(except storage.ReplicaID) error {
 			})
 		}
 	}
-	m.ReplicaMgr.Write(all)
+	replicamgr.Write(m.nodeCtx, m.Writer, all)
 	return nil
 }
 

@@ -58,7 +58,7 @@ func TestQueuedRPCsDispatchedInOrder(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 1}) // without initial members, no peer is verified
 	space := logmgr.NewSpaceMonitor(nodeCtx, logmgr.SpaceOptions{
-		Store: memory.New(), Unwritten: func() int64 { return 0 },
+		Store: memory.New(), Writer: fixedBacklog(0),
 	})
 	leaders, table := leadership.New(nodeCtx, &replicamgr.Replicas{}, space), rpc.NewRegistry(nodeCtx)
 	leaders.RegisterRPCs(table)
@@ -78,3 +78,7 @@ func TestQueuedRPCsDispatchedInOrder(t *testing.T) {
 		t.Errorf("RPC from a verified peer was not dispatched immediately")
 	}
 }
+
+type fixedBacklog int64
+
+func (b fixedBacklog) UnwrittenBytes() int64 { return int64(b) }

@@ -42,7 +42,7 @@ func (mgr *Manager) forceReplica(s recovery.Step) error {
 		mgr.nodeCtx.Log.Warn("forcing replica recovery without quorum at operator request",
 			"partition", s.Name, "raft_group", s.RaftGroup, "replica", s.Replica,
 			"lost", s.Lost, "commit_index", a.State.Commit, "term", a.State.Term, "event", "replica.force_recovered")
-		mgr.Write([]storage.Append{a})
+		mgr.write([]storage.Append{a})
 	}
 	if s.RaftGroup != metadata.MetaRaftGroup {
 		return err // the next reconciliation reopens the replica
@@ -63,7 +63,7 @@ func (mgr *Manager) reopenMeta() error {
 // isStoredButUnopened reports whether the step's partition replica is on disk and not known to be
 // corrupt. The caller has checked that it is not running.
 func (mgr *Manager) isStoredButUnopened(s recovery.Step) bool {
-	state, err := mgr.State(s.Replica)
+	state, err := State(mgr.Disk, s.Replica)
 	return err == nil && state.RaftGroup == s.RaftGroup && s.RaftGroup != metadata.MetaRaftGroup &&
 		!mgr.lost.has(s.Replica)
 }
@@ -79,7 +79,7 @@ func (mgr *Manager) stopReplica(s storage.RaftGroupID, h *localReplica) {
 
 // buildRecoveryAppend returns the write that performs a recovery step.
 func (mgr *Manager) buildRecoveryAppend(s recovery.Step) (storage.Append, error) {
-	state, err := mgr.State(s.Replica)
+	state, err := State(mgr.Disk, s.Replica)
 	if err != nil {
 		return storage.Append{}, err
 	}
@@ -105,7 +105,7 @@ func (mgr *Manager) buildRecoveryAppend(s recovery.Step) (storage.Append, error)
 func (mgr *Manager) flushWrites() {
 	done := make(chan struct{})
 	mgr.Writer.Write(groupcommit.Write{Done: func() { close(done) }})
-	mgr.awaitDurable(done)
+	awaitDurable(mgr.nodeCtx, done)
 }
 
 // forceRPC executes a recovery step on the receiver and responds when it is complete.

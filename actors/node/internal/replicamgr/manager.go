@@ -1,13 +1,13 @@
 package replicamgr
 
 import (
-	"context"
 	"fmt"
 	"runtime"
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -61,11 +61,6 @@ type Membership interface {
 	IsReplicaExpendable(s storage.RaftGroupID) (expendable, known bool)
 }
 
-// Submitter commits commands to the metadata Raft group.
-type Submitter interface {
-	Submit(ctx context.Context, c metadata.Command) (metadata.Result, error)
-}
-
 // Options holds the dependencies of a Manager.
 type Options struct {
 	Disk         storage.Store
@@ -75,12 +70,10 @@ type Options struct {
 	Coordinators Coordinators
 	Space        SpaceMonitor
 	Membership   Membership
-	Describe     func() metadata.Node // returns the node's registration record
-	Submit       Submitter
+	Metadata     metaclient.Submitter
 
 	// Replica holds the options common to all replicas. The Manager sets the per-replica fields.
 	Replica               replica.Options
-	Local                 metadata.LocalConfig     // resolves this node's effective settings
 	CacheBytes            func(replicas int64) int // tail cache size per replica, given the replica count
 	IsWriteBacklogFull    func() bool              // if true, appends from peers are dropped
 	RebuildBytesPerSecond int64                    // rate limit for sending log chunks
@@ -143,7 +136,7 @@ func (mgr *Manager) Lost() []Loss { return mgr.lost.list() }
 
 // Write blocks until the appends are durable. If the node fails first, it exits the calling
 // goroutine, which must not proceed as if they were.
-func (mgr *Manager) Write(appends []storage.Append) {
+func Write(nodeCtx *nodectx.Node, w GroupCommitWriter, appends []storage.Append) {
 	if len(appends) == 0 {
 		return
 	}
@@ -153,21 +146,23 @@ func (mgr *Manager) Write(appends []storage.Append) {
 		writes[i] = groupcommit.Write{Append: a}
 	}
 	writes[len(writes)-1].Done = func() { close(done) }
-	mgr.Writer.WriteAll(writes)
-	mgr.awaitDurable(done)
+	w.WriteAll(writes)
+	awaitDurable(nodeCtx, done)
 }
+
+func (mgr *Manager) write(appends []storage.Append) { Write(mgr.nodeCtx, mgr.Writer, appends) }
 
 // awaitDurable blocks until a write's Done callback closes done. It exits the calling goroutine if
 // the node fails first.
-func (mgr *Manager) awaitDurable(done <-chan struct{}) {
-	if mgr.nodeCtx.Wait(actors.Forever, done, mgr.nodeCtx.Failed) != 0 {
+func awaitDurable(nodeCtx *nodectx.Node, done <-chan struct{}) {
+	if nodeCtx.Wait(actors.Forever, done, nodeCtx.Failed) != 0 {
 		runtime.Goexit()
 	}
 }
 
 // State returns a replica's persisted state, or storage.ErrNotFound.
-func (mgr *Manager) State(r storage.ReplicaID) (storage.State, error) {
-	all, err := mgr.loadStates()
+func State(disk storage.Store, r storage.ReplicaID) (storage.State, error) {
+	all, err := loadStates(disk)
 	if err != nil {
 		return storage.State{}, err
 	}
@@ -177,8 +172,8 @@ func (mgr *Manager) State(r storage.ReplicaID) (storage.State, error) {
 	return storage.State{}, storage.ErrNotFound
 }
 
-func (mgr *Manager) loadStates() (map[storage.ReplicaID]storage.State, error) {
-	list, err := mgr.Disk.Replicas()
+func loadStates(disk storage.Store) (map[storage.ReplicaID]storage.State, error) {
+	list, err := disk.Replicas()
 	if err != nil {
 		return nil, fmt.Errorf("list the replicas on disk: %w", err)
 	}

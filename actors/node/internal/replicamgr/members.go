@@ -170,7 +170,7 @@ func equalReplicaSets(a []uint64, b []storage.ReplicaID) bool {
 func (mgr *Manager) submitMembershipReports(reports []metadata.MembershipReport) {
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if _, err := mgr.Submit.Submit(ctx, metadata.Command{
+	if _, err := mgr.Metadata.Submit(ctx, metadata.Command{
 		ReportMembership: &metadata.ReportMembership{RaftGroups: reports},
 	}); err != nil {
 		if !mgr.nodeCtx.Stopped() {
@@ -187,14 +187,14 @@ func (mgr *Manager) submitMembershipReports(reports []metadata.MembershipReport)
 // VoterSets returns the voter nodes in a local leader's Raft configuration: one set, or two during
 // joint consensus. Lost or unknown replicas appear as -1. It returns nil if the configuration is
 // unknown.
-func (mgr *Manager) VoterSets(ref *replica.Ref) (sets [][]metadata.NodeID) {
+func VoterSets(nodeCtx *nodectx.Node, ref *replica.Ref) (sets [][]metadata.NodeID) {
 	g := ref.Membership()
 	if g == nil || g.Conf == nil {
 		return nil
 	}
-	members := mgr.nodeCtx.Members(ref.RaftGroup)
+	members := nodeCtx.Members(ref.RaftGroup)
 	lost := func(id storage.ReplicaID) bool {
-		p := mgr.nodeCtx.Image().RaftGroup(ref.RaftGroup)
+		p := nodeCtx.Image().RaftGroup(ref.RaftGroup)
 		return p != nil && slices.ContainsFunc(p.Leaving, func(r metadata.Replica) bool { return r.ID == id && r.Lost })
 	}
 	for _, voters := range [][]uint64{g.Conf.GetVoters(), g.Conf.GetVotersOutgoing()} {

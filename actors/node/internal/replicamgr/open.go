@@ -61,7 +61,8 @@ func (mgr *Manager) OpenMeta() error {
 		return fmt.Errorf("load local metadata replica: %w", err)
 	}
 	h := &localReplica{members: members, version: version, minImageIndex: max(state.Commit, version)}
-	h.ref, err = replica.OpenMetadata(mgr.replicaOptions(state, h), mgr.Local, mgr.spawner(h), mgr.onImageApplied)
+	h.ref, err = replica.OpenMetadata(mgr.replicaOptions(state, h), mgr.nodeCtx.Config, mgr.spawner(h),
+		mgr.onImageApplied)
 	if err != nil {
 		return err
 	}

@@ -175,7 +175,7 @@ func (mgr *Manager) requestReplacement(l Loss) bool {
 	}
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	r, err := mgr.Submit.Submit(ctx, metadata.Command{
+	r, err := mgr.Metadata.Submit(ctx, metadata.Command{
 		ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: l.RaftGroup, Replica: l.Replica},
 	})
 	switch {
@@ -238,7 +238,8 @@ const cleanupRetryInterval = time.Second
 // indefinitely. A rejection fails the node.
 func (mgr *Manager) ScheduleOrphanCleanup() {
 	mgr.scheduleOrphanCleanup(func(ctx context.Context) (metadata.Result, error) {
-		return mgr.Submit.Submit(ctx, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: mgr.Describe()}})
+		c := metadata.RegisterNode{Node: mgr.nodeCtx.Registration()}
+		return mgr.Metadata.Submit(ctx, metadata.Command{RegisterNode: &c})
 	})
 }
 

@@ -38,7 +38,7 @@ func newManagerWithLoss(submitter *fakeSubmitter, p *metadata.Partition) *Manage
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{p}}
 	i.RaftGroups[300] = metadata.RaftGroupRef{Topic: "t"}
 	nodeCtx.SetImage(i)
-	mgr := &Manager{nodeCtx: nodeCtx, lost: newLossTracker(), Options: Options{Submit: submitter}}
+	mgr := &Manager{nodeCtx: nodeCtx, lost: newLossTracker(), Options: Options{Metadata: submitter}}
 	mgr.markLost(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: 7, Node: 1}},
 		errors.New("a byte is wrong"))
 	return mgr

@@ -70,11 +70,11 @@ func (mgr *Manager) reconcileImage(i *metadata.Image) error {
 	mgr.removeReplicas(unassigned)
 	if index := mgr.cleanupIndex.Load(); index != 0 && i.Index >= index {
 		mgr.cleanupIndex.Store(0)
-		mgr.Write(mgr.orphanRemovals(placed))
+		mgr.write(mgr.orphanRemovals(placed))
 		mgr.upToDate.Store(true)
 	}
 	if mgr.upToDate.Load() {
-		mgr.Write(append(mgr.quarantinedRemovals(i), mgr.unopenedRemovals(resolved)...))
+		mgr.write(append(mgr.quarantinedRemovals(i), mgr.unopenedRemovals(resolved)...))
 	}
 	return mgr.addReplicas(missing)
 }
@@ -106,7 +106,7 @@ func (mgr *Manager) removeReplicas(raftGroups []storage.RaftGroupID) {
 		})
 	}
 	actors.AwaitAll(mgr.nodeCtx, stops...)
-	mgr.Write(removes)
+	mgr.write(removes)
 }
 
 // addReplicas opens replicas, after persisting the initial state of new ones.
@@ -115,7 +115,7 @@ func (mgr *Manager) addReplicas(missing map[storage.RaftGroupID]metadata.PlacedR
 	if len(missing) == 0 {
 		return nil
 	}
-	states, err := mgr.loadStates()
+	states, err := loadStates(mgr.Disk)
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func (mgr *Manager) checkMissingState(p metadata.PlacedReplica) bool {
 // repairs a lost update. It is written last, so that a crash cannot make a never-created replica
 // look lost.
 func (mgr *Manager) createReplicas(initial []storage.Append, newest storage.ReplicaID) error {
-	mgr.Write(initial)
+	mgr.write(initial)
 	if newest == mgr.Disk.MaxCreatedReplica() {
 		return nil
 	}

@@ -140,7 +140,7 @@ func TestUnopenedCorruptReplicaDeletedAfterReplacement(t *testing.T) {
 		if err := mgr.reconcileImage(i); err != nil {
 			t.Fatal(err)
 		}
-		states, err := mgr.loadStates()
+		states, err := loadStates(mgr.Disk)
 		if _, exists := states[7]; err != nil || exists != c.onDisk {
 			t.Errorf("%s: unexpected on disk = %v, error %v", c.name, exists, err)
 		}

@@ -58,7 +58,7 @@ func (mgr *Manager) ServeMemberRefreshes() {
 func (mgr *Manager) refreshMembers(requests map[*replica.Ref]uint64) bool {
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if _, err := mgr.Submit.Submit(ctx, metadata.BarrierCommand()); err != nil {
+	if _, err := mgr.Metadata.Submit(ctx, metadata.BarrierCommand()); err != nil {
 		return false
 	}
 	i := mgr.nodeCtx.Image()

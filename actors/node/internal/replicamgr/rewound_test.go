@@ -63,7 +63,7 @@ func newManagerWithLeader(t *testing.T, reportedIndex uint64) (*Manager, *report
 	p.Version, p.ReportedIndex = 3, reportedIndex
 	p.Replicas = append(p.Replicas, metadata.Replica{ID: 8, Node: 2})
 	mgr, reports := newManagerWithImage(placed[256], 70, inlineHost{}), &reportRecorder{}
-	mgr.nodeCtx.Transport, mgr.Writer, mgr.Submit = disconnectedTransport{}, syncWriter{disk: mgr.Disk}, reports
+	mgr.nodeCtx.Transport, mgr.Writer, mgr.Metadata = disconnectedTransport{}, syncWriter{disk: mgr.Disk}, reports
 	if err := errors.Join(mgr.Disk.Write([]storage.Append{bootstrapAppend(256)}), mgr.Disk.SetMaxCreatedReplica(7),
 		mgr.addReplicas(placed)); err != nil {
 		t.Fatal(err)

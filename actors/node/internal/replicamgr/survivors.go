@@ -19,7 +19,7 @@ import (
 // fails while any replica is still unopened, because a recovery treats unreported replicas as lost.
 func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 	table, maxCreated := mgr.replicas.snapshot(), mgr.Disk.MaxCreatedReplica()
-	states, err := mgr.loadStates() // read second, so it covers all running and created replicas
+	states, err := loadStates(mgr.Disk) // read second, so it covers all running and created replicas
 	if err != nil {
 		return nil, err
 	}

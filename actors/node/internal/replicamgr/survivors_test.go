@@ -155,7 +155,7 @@ func TestSurvivorsIncludesReplicasNewerThanImage(t *testing.T) {
 		!slices.Equal(survivors[0].Voters, []storage.ReplicaID{7}) {
 		t.Fatalf("Survivors() = %+v, %v; want only replica 7", survivors, err)
 	}
-	before, err := mgr.State(7)
+	before, err := State(mgr.Disk, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func TestSurvivorsIncludesReplicasNewerThanImage(t *testing.T) {
 	if err := mgr.forceReplica(step); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := mgr.State(7); err != nil || s.Term != step.Term || s.Commit != a.Last.Index+1 {
+	if s, err := State(mgr.Disk, 7); err != nil || s.Term != step.Term || s.Commit != a.Last.Index+1 {
 		t.Errorf("unexpected state after forced recovery: %+v, %v", s, err)
 	}
 	mgr.markLost(localAssignment(256)[256], errors.New("a byte is wrong"))

@@ -11,22 +11,20 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // Client performs Kafka client operations in process, with the same validation as for external
 // clients.
-type Client struct {
+type Client interface {
 	// Append writes a batch to a partition that this node must lead. done is called once, on any
 	// goroutine.
-	Append func(topic string, partition int32, b batch.Batch, done func(*protocol.Error))
-	// Create creates a topic with the default partition count and replication factor, unless it
-	// exists.
-	Create  func(ctx context.Context, topic string, settings map[string]string) error
-	Setting func(name string) configdef.Value // returns a broker setting
-	// Authorizer returns the current authorizer. Append and Create do not check ACLs.
-	Authorizer func() authz.Authorizer
+	Append(topic string, partition int32, b batch.Batch, done func(*protocol.Error))
+	// CreateTopic creates a topic with the default partition count and replication factor, unless
+	// it exists.
+	CreateTopic(ctx context.Context, topic string, settings map[string]string) error
+	// Authorizer returns the current authorizer. The other methods do not check ACLs.
+	Authorizer() authz.Authorizer
 }
 
 // appendRequest carries a batch of dead-letter records for a partition.
@@ -52,9 +50,9 @@ func (s *Manager) newDeadLetterWriter() *deadletter.Writer {
 		Context:    s.nodeCtx.Context,
 		Do:         s.nodeCtx.StartTask,
 		Image:      s.nodeCtx.Image,
-		Setting:    s.options.Client.Setting,
+		Setting:    s.nodeCtx.Setting,
 		Authorizer: s.options.Client.Authorizer,
-		Create:     s.options.Client.Create,
+		Create:     s.options.Client.CreateTopic,
 		Append:     s.appendToLeader,
 	})
 }
@@ -70,7 +68,7 @@ func (s *Manager) appendToLeader(ctx context.Context, topic string, partition in
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist",
 			partition, topic)
 	}
-	l := s.options.Leader(p.RaftGroup)
+	l := s.options.Leaders.LeaderOf(p.RaftGroup)
 	switch {
 	case !l.Known:
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%s-%d has no leader", topic, partition)

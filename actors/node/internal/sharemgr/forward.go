@@ -115,7 +115,7 @@ func (e *coordinatorCall[T]) run(backoff time.Duration) {
 		onResult(zero, kerr.CoordinatorNotAvailable)
 		return
 	}
-	l := e.options.Leader(topic.Partitions[coordination.PartitionOf(e.key, len(topic.Partitions))].RaftGroup)
+	l := e.options.Leaders.LeaderOf(topic.Partitions[coordination.PartitionOf(e.key, len(topic.Partitions))].RaftGroup)
 	switch {
 	case !l.Known:
 		onResult(zero, kerr.CoordinatorNotAvailable)

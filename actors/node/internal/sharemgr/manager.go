@@ -28,11 +28,16 @@ type GroupReader interface {
 	DoLinearizable(id string, run coordinator.Command[*group.Coordinator], reject func(*protocol.Error))
 }
 
-// Options holds the dependencies of a Manager. All functions must be safe for concurrent use.
+// LeaderTracker provides the known leader of each Raft group.
+type LeaderTracker interface {
+	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
+}
+
+// Options holds the dependencies of a Manager.
 type Options struct {
 	Coordinator coordinator.Options
 	Groups      GroupReader // local group coordinators
-	Leader      func(storage.RaftGroupID) clusterinfo.LeaderAndISR
+	Leaders     LeaderTracker
 	Memory      int64 // budget for share-partition state, in bytes; 0 means unlimited
 	Client      Client
 	Tracer      *tracing.Tracer // nil while tracing is off

@@ -104,7 +104,7 @@ func (o *Observer) observe() *Observation {
 		Status:            o.Status(),
 		Version:           o.Version,
 		Image:             o.nodeCtx.Image(),
-		Backups:           o.Backups(),
+		Backups:           o.Backups.Stats(),
 		Meters:            o.Meters,
 		Stages:            o.Stages,
 		Store:             o.Disk.Usage(),
@@ -116,7 +116,7 @@ func (o *Observer) observe() *Observation {
 	}
 	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
 	obs.Tiering = o.tieringStats()
-	obs.DeadLetters = o.DeadLetterStats()
+	obs.DeadLetters = o.Shares.DeadLetterStats()
 	obs.Quotas = o.Quotas.TopUsage(MaxQuotaClients)
 	obs.ClientMetrics = o.ClientMetrics.Stats()
 	obs.QueuedWrites, obs.QueuedWriteBytes = o.Writer.Queued()
@@ -128,7 +128,7 @@ func (o *Observer) observe() *Observation {
 	txns := nodectx.NewCollectorExpecting[txnmgr.Stats](1)
 	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { txns.Add(o.Transactions.Read(ctx)) })
 	shares := nodectx.NewCollectorExpecting[sharepartition.Stats](1)
-	o.collectAsync(ctx, timestampReadTimeout, func(ctx context.Context) { shares.Add(o.Shares(ctx)) })
+	o.collectAsync(ctx, timestampReadTimeout, func(ctx context.Context) { shares.Add(o.Shares.Stats(ctx)) })
 	groups := nodectx.NewCollectorExpecting[GroupStats](1)
 	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { groups.Add(o.readGroups(ctx)...) })
 	obs.Replicas = o.readReplicas(ctx, obs.Image, o.Replicas.All())

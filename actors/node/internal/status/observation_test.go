@@ -38,7 +38,6 @@ func (stubDeps) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { retur
 func (stubDeps) Draining() bool                                          { return false }
 func (stubDeps) Lost() []replicamgr.Loss                                 { return nil }
 func (stubDeps) SnapshotsRestored() int64                                { return 0 }
-func (stubDeps) VoterSets(*replica.Ref) [][]metadata.NodeID              { return nil }
 func (stubDeps) Get(storage.RaftGroupID) *replica.Ref                    { return nil }
 func (stubDeps) All() []*replica.Ref                                     { return nil }
 func (stubDeps) Each(func(*replica.Ref))                                 {}
@@ -84,28 +83,38 @@ func (p scaledTimeoutRuntime) Timeout(parent context.Context, d time.Duration) (
 	return p.Goroutines.Timeout(parent, p.scale(d))
 }
 
+func (stubDeps) LastJoinError() string { return "" }
+
+type noBackups struct{}
+
+func (noBackups) Stats() backupmgr.Stats { return backupmgr.Stats{} }
+
+type noShares struct{}
+
+func (noShares) Stats(context.Context) sharepartition.Stats { return sharepartition.Stats{} }
+func (noShares) DeadLetterStats() deadletter.Stats          { return deadletter.Stats{} }
+
 func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Observer {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: tr})
 	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets},
 		coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image})
 	return New(nodeCtx, Options{
-		Leaders:         b,
-		ReplicaMgr:      b,
-		Replicas:        b,
-		Space:           b,
-		LogMgr:          b,
-		Writer:          b,
-		Backups:         func() backupmgr.Stats { return backupmgr.Stats{} },
-		Server:          b,
-		Groups:          groups,
-		Transactions:    slowTxnManager{},
-		DeadLetterStats: func() deadletter.Stats { return deadletter.Stats{} },
-		Shares:          func(context.Context) sharepartition.Stats { return sharepartition.Stats{} },
-		Quotas:          quota.NewManager(),
-		ClientMetrics:   clientmetrics.NewManager(nil, &inflight.Counters{}),
-		Disk:            memory.New(),
-		InFlight:        &inflight.Counters{},
-		LastJoinError:   func() string { return "" },
+		Leaders:       b,
+		ReplicaMgr:    b,
+		Replicas:      b,
+		Space:         b,
+		LogMgr:        b,
+		Writer:        b,
+		Backups:       noBackups{},
+		Server:        b,
+		Groups:        groups,
+		Transactions:  slowTxnManager{},
+		Shares:        noShares{},
+		Quotas:        quota.NewManager(),
+		ClientMetrics: clientmetrics.NewManager(nil, &inflight.Counters{}),
+		Disk:          memory.New(),
+		InFlight:      &inflight.Counters{},
+		Membership:    b,
 	})
 }
 

@@ -25,7 +25,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
@@ -46,8 +45,6 @@ type ReplicaManager interface {
 	Lost() []replicamgr.Loss
 	// SnapshotsRestored returns the number of snapshots installed since startup.
 	SnapshotsRestored() int64
-	// VoterSets returns the voter nodes of a locally led Raft group.
-	VoterSets(*replica.Ref) [][]metadata.NodeID
 }
 
 // Replicas provides access to the running local replicas.
@@ -77,24 +74,34 @@ type GroupCommitWriter interface {
 // Server provides the Kafka server's statistics.
 type Server interface{ Stats() server.Stats }
 
+// Backups provides the state of scheduled backups.
+type Backups interface{ Stats() backupmgr.Stats }
+
+// Shares provides the statistics of share-partitions and dead-letter writes.
+type Shares interface {
+	Stats(context.Context) sharepartition.Stats
+	DeadLetterStats() deadletter.Stats
+}
+
+// Membership provides the error of the last failed join attempt, or "".
+type Membership interface{ LastJoinError() string }
+
 // Options holds the components that an Observer monitors.
 type Options struct {
-	Version    string // build version
-	Leaders    LeaderTracker
-	ReplicaMgr ReplicaManager
-	Replicas   Replicas
-	Space      SpaceMonitor
-	LogMgr     LogManager
-	Backups    func() backupmgr.Stats
-	Writer     GroupCommitWriter
-	Server     Server // may be set later, before any task starts
-	Groups     *coordinator.Host[*group.Coordinator]
-	// Transactions may be set later, before any task starts.
-	Transactions    TxnManager
-	DeadLetterStats func() deadletter.Stats
-	Shares          func(context.Context) sharepartition.Stats
-	Tiering         func() TieringStats // may be nil
-	Quotas          *quota.Manager
+	Version      string // build version
+	Leaders      LeaderTracker
+	ReplicaMgr   ReplicaManager
+	Replicas     Replicas
+	Space        SpaceMonitor
+	LogMgr       LogManager
+	Backups      Backups
+	Writer       GroupCommitWriter
+	Server       Server
+	Groups       *coordinator.Host[*group.Coordinator]
+	Transactions TxnManager
+	Shares       Shares
+	Tiering      func() TieringStats // may be nil
+	Quotas       *quota.Manager
 	// ClientMetrics tracks the clients that push telemetry.
 	ClientMetrics *clientmetrics.Manager
 	Disk          storage.Store
@@ -102,8 +109,7 @@ type Options struct {
 	Meters        *replica.Metrics
 	Stages        *latency.Recorder
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
-	// LastJoinError returns the error of the last failed join attempt, or "".
-	LastJoinError func() string
+	Membership    Membership
 	HistoryStore  *history.Store // nil if the console is disabled
 }
 

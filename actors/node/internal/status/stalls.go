@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -181,7 +182,7 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 
 // nodeConditions reports whether this node is impaired, out of disk space or fenced.
 func (o *Observer) nodeConditions() (all []health.Stall) {
-	if s := o.Backups(); s.Enabled && s.Error != "" {
+	if s := o.Backups.Stats(); s.Enabled && s.Error != "" {
 		all = append(all, health.Stall{Phase: health.BackupFailed, MS: s.AgeMS, Detail: s.Error})
 	}
 	if cause := o.nodeCtx.Impairment(); cause != "" {
@@ -246,7 +247,7 @@ func (o *Observer) reconfiguringVoterSets(image *metadata.Image) (all []health.V
 		if p := image.RaftGroup(ref.RaftGroup); p == nil || !p.IsReconfiguring() {
 			return
 		}
-		if sets := o.ReplicaMgr.VoterSets(ref); sets != nil {
+		if sets := replicamgr.VoterSets(o.nodeCtx, ref); sets != nil {
 			all = append(all, health.VoterSets{RaftGroup: ref.RaftGroup, Sets: sets})
 		}
 	})

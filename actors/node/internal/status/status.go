@@ -92,8 +92,8 @@ func (o *Observer) CheckReady() error {
 	switch {
 	case s.Draining:
 		return errors.New("draining: transferring leaderships")
-	case !s.Joined && o.LastJoinError() != "":
-		return fmt.Errorf("not a member of the cluster yet: %s", o.LastJoinError())
+	case !s.Joined && o.Membership.LastJoinError() != "":
+		return fmt.Errorf("not a member of the cluster yet: %s", o.Membership.LastJoinError())
 	case !s.Joined:
 		return errors.New("not a member of the cluster yet")
 	case o.nodeCtx.Fenced():

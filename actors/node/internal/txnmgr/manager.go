@@ -6,10 +6,12 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
@@ -24,17 +26,13 @@ type LeaderTracker interface {
 	Updates() *nodectx.Signal
 }
 
-// Options holds the dependencies of a Manager. All functions must be safe for concurrent use.
+// Options holds the dependencies of a Manager.
 type Options struct {
 	Coordinator coordinator.Options
 	Leaders     LeaderTracker
-	Settings    nodectx.Settings
 	Memory      int64 // budget for transaction state, in bytes; 0 means unlimited
-	// WriteMarkers writes transaction markers to partitions led by node and returns the failures.
-	WriteMarkers func(ctx context.Context, node metadata.NodeID,
-		requests []txnmarker.Request) ([]txnmarker.Failure, error)
-	// Submit commits a metadata command and returns once the local image includes it.
-	Submit func(context.Context, metadata.Command) (metadata.Result, error)
+	Metadata    metaclient.Submitter
+	RPCs        rpc.Transport // must also reach the local node
 }
 
 // Manager coordinates the transactions of the locally led partitions of __transaction_state. It is
@@ -57,27 +55,27 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 	t.sender = markerSender{
 		nodeCtx:       nodeCtx,
 		leaders:       o.Leaders,
-		write:         o.WriteMarkers,
+		write:         t.writeMarkers,
 		refresh:       t.refreshImage,
 		isCoordinator: t.isCoordinator,
 		onComplete:    t.completeTxn,
 		inFlight:      make(map[string]*pendingTxn),
 		queues:        make(map[queueKey]*markerQueue),
-		linger:        o.Settings.Millis("transaction.marker.linger.ms"),
+		linger:        nodeCtx.Settings().Millis("transaction.marker.linger.ms"),
 	}
 	t.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
 		Name: "transactions", Topic: metadata.TransactionState, Partition: coordination.PartitionOf,
 		New: t.newCoordinator, Memory: o.Memory, AfterBatch: t.afterBatch,
-		Retention: min(retentionInterval, o.Settings.Millis(expirationIntervalSetting)),
+		Retention: min(retentionInterval, nodeCtx.Settings().Millis(expirationIntervalSetting)),
 	}, o.Coordinator)
 	return t
 }
 
 func (t *Manager) newCoordinator(b coordination.Budget) *txn.Coordinator {
 	return txn.New(txn.Config{
-		MaxTimeoutMS:         int32(t.Settings.Number("transaction.max.timeout.ms")),
-		ExpirationMS:         t.Settings.Number("transactional.id.expiration.ms"),
-		ExpirationIntervalMS: t.Settings.Number(expirationIntervalSetting),
+		MaxTimeoutMS:         int32(t.nodeCtx.Settings().Number("transaction.max.timeout.ms")),
+		ExpirationMS:         t.nodeCtx.Settings().Number("transactional.id.expiration.ms"),
+		ExpirationIntervalMS: t.nodeCtx.Settings().Number(expirationIntervalSetting),
 		NextProducerID:       t.producers.next,
 		Budget:               b,
 	})
@@ -126,6 +124,13 @@ func (t *Manager) afterBatch(c *txn.Coordinator, epoch int32) {
 	}
 }
 
+// writeMarkers writes transaction markers to partitions led by node and returns the failures.
+func (t *Manager) writeMarkers(
+	ctx context.Context, node metadata.NodeID, requests []txnmarker.Request,
+) ([]txnmarker.Failure, error) {
+	return replicamgr.WriteMarkersRPC.Call(ctx, t.RPCs, node, requests)
+}
+
 // completeTxn notifies the coordinator that all markers are committed. If the coordinator has
 // moved, its successor sends the markers again.
 func (t *Manager) completeTxn(e *pendingTxn) {
@@ -151,6 +156,6 @@ func (t *Manager) isCoordinator(e *pendingTxn) bool {
 
 // refreshImage commits a barrier command to bring the local image up to date.
 func (t *Manager) refreshImage(ctx context.Context) error {
-	_, err := t.Submit(ctx, metadata.BarrierCommand())
+	_, err := t.Metadata.Submit(ctx, metadata.BarrierCommand())
 	return err
 }

@@ -60,7 +60,7 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 	nodeCtx := p.mgr.nodeCtx
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, producerIDFetchTimeout)
 	defer cancel()
-	result, err := p.mgr.Submit(ctx, metadata.Command{
+	result, err := p.mgr.Metadata.Submit(ctx, metadata.Command{
 		AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlockSize},
 	})
 	if err == nil && result.Err != nil {

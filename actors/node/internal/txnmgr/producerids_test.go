@@ -13,6 +13,12 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
+type submitFunc func(context.Context, metadata.Command) (metadata.Result, error)
+
+func (f submitFunc) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	return f(ctx, c)
+}
+
 // Producer IDs are unique and prefetched, and a failed fetch is retried.
 func TestProducerIDsAreUnique(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{
@@ -25,13 +31,13 @@ func TestProducerIDsAreUnique(t *testing.T) {
 	var fetches atomic.Int64
 	r := &Manager{
 		nodeCtx: nodeCtx,
-		Options: Options{Submit: func(_ context.Context, c metadata.Command) (metadata.Result, error) {
+		Options: Options{Metadata: submitFunc(func(_ context.Context, c metadata.Command) (metadata.Result, error) {
 			n := fetches.Add(1)
 			if n == 1 {
 				return metadata.Result{}, errors.New("no leader")
 			}
 			return metadata.Result{FirstProducerID: n * c.AllocateProducerIDs.Count}, nil
-		}},
+		})},
 	}
 	r.producers.mgr = r
 	if r.WaitForProducerIDs(); fetches.Load() != 1 {

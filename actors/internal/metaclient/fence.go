@@ -1,4 +1,4 @@
-package metasync
+package metaclient
 
 import "time"
 
@@ -19,29 +19,29 @@ const (
 //
 // takeCommitBound substitutes for the read index if the reachable peers run an older build. It
 // returns an index that the quorum was seen to have committed since the last call, or 0.
-func (s *Syncer) Monitor(takeCommitBound func() uint64) {
+func (m *Client) Monitor(takeCommitBound func() uint64) {
 	var d staleDetector
 	ticks := 0
-	s.node.Every(checkInterval, func(time.Time) {
-		if ticks++; ticks%idleIntervals != 0 && d.missing == 0 && s.node.MetaLeader() >= 0 {
+	m.node.Every(checkInterval, func(time.Time) {
+		if ticks++; ticks%idleIntervals != 0 && d.missing == 0 && m.node.MetaLeader() >= 0 {
 			return
 		}
 		bound := takeCommitBound()
-		committed, err := s.readIndex()
+		committed, err := m.readIndex()
 		if err != nil {
 			committed = bound
 		}
-		applied := s.node.Image().Index
-		d.observe(applied, committed, s.node.MetaLeader() >= 0)
-		if d.stale() == s.node.Fenced() {
+		applied := m.node.Image().Index
+		d.observe(applied, committed, m.node.MetaLeader() >= 0)
+		if d.stale() == m.node.Fenced() {
 			return
 		}
-		s.node.SetFenced(d.stale())
+		m.node.SetFenced(d.stale())
 		if d.stale() {
-			s.node.Log.Error("node fenced because its metadata is stale: rejecting clients and transferring leadership",
+			m.node.Log.Error("node fenced because its metadata is stale: rejecting clients and transferring leadership",
 				"applied", applied, "committed", committed, "event", "node.fenced")
 		} else {
-			s.node.Log.Info("node unfenced because its metadata is current: serving clients", "applied", applied,
+			m.node.Log.Info("node unfenced because its metadata is current: serving clients", "applied", applied,
 				"event", "node.unfenced")
 		}
 	})

@@ -1,4 +1,4 @@
-package controller
+package metaclient
 
 import (
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -9,15 +9,18 @@ import (
 // has already seen. After a full restore, the metadata may be older than another node's disk, and a
 // replica that reuses an ID deleted on that disk would never start. The first proposal after a
 // restore therefore waits for a command that skips IDs. next receives that command's result.
-func (o *Controller) ensureIDsSkipped(propose func(*replica.Command), next func(replica.CommandResult)) {
-	if !o.nodeCtx.Identity().Rewound || o.idsSkipped.Load() {
+func (m *Client) ensureIDsSkipped(propose func(*replica.Command), next func(replica.CommandResult)) {
+	if !m.node.Identity().Rewound || m.idsSkipped.Load() {
 		next(replica.CommandResult{})
 		return
 	}
 	propose(&replica.Command{Command: metadata.SkipIDsCommand(), Done: func(r replica.CommandResult) {
-		if r.Failed == nil && !o.idsSkipped.Swap(true) {
-			o.nodeCtx.StartTask(o.OnIDsSkipped)
+		if r.Failed == nil && !m.idsSkipped.Swap(true) {
+			close(m.skipped)
 		}
 		next(r)
 	}})
 }
+
+// IDsSkipped returns a channel that is closed once the metadata has skipped IDs after a full restore.
+func (m *Client) IDsSkipped() <-chan struct{} { return m.skipped }

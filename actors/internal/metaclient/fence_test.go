@@ -1,4 +1,4 @@
-package metasync
+package metaclient
 
 import "testing"
 

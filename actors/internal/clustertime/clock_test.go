@@ -1,10 +1,6 @@
-package logmgr
+package clustertime
 
-import (
-	"testing"
-
-	"github.com/troupe-mq/troupe/raft/metadata"
-)
+import "testing"
 
 func TestMajorityTime(t *testing.T) {
 	const wrong = 1 << 50
@@ -35,32 +31,24 @@ func TestMajorityTime(t *testing.T) {
 
 // A timestamp in the log is permanent, and a timestamp far in the past would later expire active
 // producers. Writing one therefore needs a majority of agreeing clocks, while deletion does not.
-// Older versions report no clock and must not block retention.
-func TestComputeClusterTime(t *testing.T) {
-	const now, noClock = int64(1_700_000_000_000), 0
+func TestCombine(t *testing.T) {
+	const now = int64(1_700_000_000_000)
 	long, short := maxMajoritySkew.Milliseconds()+1, maxMajoritySkew.Milliseconds()-1
 	for _, c := range []struct {
 		name       string
-		peerClocks []int64 // 0 means that the peer reports no clock
-		nodes      int     // number of peers
-		want       clusterTime
+		peerClocks []int64
+		nodes      int // number of peers
+		want       Time
 	}{
-		{"alone", nil, 0, clusterTime{now, true, true}},
-		{"three synchronized clocks", []int64{now + 1, now - 1}, 2, clusterTime{now, true, true}},
-		{"one far in the past", []int64{now - long, now + 1}, 2, clusterTime{now, true, true}},
-		{"one far in the past, one unresponsive", []int64{now - long}, 2, clusterTime{now - long, true, false}},
-		{"one far ahead, one unresponsive", []int64{now + long}, 2, clusterTime{now, true, false}},
-		{"one a little in the past, one unresponsive", []int64{now - short}, 2, clusterTime{now - short, true, true}},
-		{"no responses", nil, 2, clusterTime{}},
-		{"two older builds", []int64{noClock, noClock}, 2, clusterTime{now, true, true}},
-		{"one older build", []int64{noClock, now + 1}, 2, clusterTime{now, true, true}},
-		{"one older build, one unresponsive", []int64{noClock}, 2, clusterTime{}},
+		{"alone", nil, 0, Time{now, true, true}},
+		{"three synchronized clocks", []int64{now + 1, now - 1}, 2, Time{now, true, true}},
+		{"one far in the past", []int64{now - long, now + 1}, 2, Time{now, true, true}},
+		{"one far in the past, one unresponsive", []int64{now - long}, 2, Time{now - long, true, false}},
+		{"one far ahead, one unresponsive", []int64{now + long}, 2, Time{now, true, false}},
+		{"one a little in the past, one unresponsive", []int64{now - short}, 2, Time{now - short, true, true}},
+		{"no responses", nil, 2, Time{}},
 	} {
-		clocks := make(map[metadata.NodeID]int64)
-		for i, clock := range c.peerClocks {
-			clocks[metadata.NodeID(i+2)] = clock
-		}
-		if got := computeClusterTime(now, clocks, c.nodes); got != c.want {
+		if got := combine(append(c.peerClocks, now), c.nodes+1); got != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
 		}
 	}

@@ -1,4 +1,4 @@
-package controller
+package metaclient
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // enter the log while older nodes may exist.
 func TestProposeRejectsCommandsAboveFeatureLevel(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
-	o := New(nodeCtx, Options{ProposalBytes: 1 << 20})
+	o := New(nodeCtx, 1<<20)
 	for _, w := range []struct {
 		level    int16
 		command  metadata.Command
@@ -29,8 +29,8 @@ func TestProposeRejectsCommandsAboveFeatureLevel(t *testing.T) {
 		{3, metadata.Command{AlterCredentials: &metadata.AlterCredentials{Bootstrap: true}}, false},
 	} {
 		nodeCtx.SetImage(&metadata.Image{Levels: map[string]int16{metadata.ClusterVersion: w.level}})
-		var got outcome
-		o.propose(w.command, 1, func(out outcome) { got = out })
+		var got Outcome
+		o.Propose(w.command, 1, func(out Outcome) { got = out })
 		if rejected := got.Code == kerr.UnsupportedVersion.Code; rejected != w.rejected || rejected == got.NotLeader {
 			t.Errorf("%+v at level %d: %+v", w.command, w.level, got)
 		}
@@ -41,7 +41,7 @@ func TestProposeRejectsCommandsAboveFeatureLevel(t *testing.T) {
 func TestSubmitRejectsExpiredContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	o := New(nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}}), Options{ProposalBytes: 1 << 20})
+	o := New(nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}}), 1<<20)
 	if _, err := o.Submit(ctx,
 		metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}); err != errExpiredBeforeSubmit ||
 		protocol.Code(err) != kerr.RequestTimedOut.Code {
@@ -55,11 +55,11 @@ func TestWaitForAppliedTimeoutReportsOutcome(t *testing.T) {
 	cancel()
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
 	nodeCtx.SetImage(&metadata.Image{Index: 1})
-	o := New(nodeCtx, Options{ProposalBytes: 1 << 20})
+	o := New(nodeCtx, 1<<20)
 	for code, want := range map[int16]string{
 		0: "the change was committed", kerr.InvalidRequest.Code: "nothing was changed",
 	} {
-		if err := o.waitForApplied(ctx, outcome{Index: 2, Code: code}); err == nil ||
+		if err := o.waitForApplied(ctx, Outcome{Index: 2, Code: code}); err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("code %d: %v", code, err)
 		}

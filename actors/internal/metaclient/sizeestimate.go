@@ -1,4 +1,4 @@
-package controller
+package metaclient
 
 import (
 	"encoding/base64"

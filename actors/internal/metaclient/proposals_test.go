@@ -1,4 +1,4 @@
-package controller
+package metaclient
 
 import (
 	"context"
@@ -62,8 +62,8 @@ func TestProposalBudgetLimitsPendingCommands(t *testing.T) {
 
 // With an exhausted budget, peers get a retriable response and local clients get the reason.
 func TestSubmitRejectedWhenBudgetExhausted(t *testing.T) {
-	op := &Controller{
-		nodeCtx: nodectx.New(nodectx.Options{
+	op := &Client{
+		node: nodectx.New(nodectx.Options{
 			ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler),
 		}),
 		proposals: proposalBudget{maxBytes: 1},
@@ -75,11 +75,11 @@ func TestSubmitRejectedWhenBudgetExhausted(t *testing.T) {
 		t.Fatal(err)
 	}
 	responses := 0
-	table := rpc.NewRegistry(op.nodeCtx)
+	table := rpc.NewRegistry(op.node)
 	submitRPC.HandleAsync(table, op.handleSubmit)
 	table.Dispatch(2, "submit", body, func(resp []byte, err error) {
 		responses++
-		var o outcome
+		var o Outcome
 		if err := json.Unmarshal(resp, &o); err != nil || !o.NotLeader {
 			t.Errorf("%s, %v", resp, err)
 		}

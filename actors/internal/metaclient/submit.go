@@ -1,4 +1,4 @@
-package controller
+package metaclient
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// outcome is the JSON response to a forwarded command.
-type outcome struct {
+// Outcome is the JSON response to a forwarded command.
+type Outcome struct {
 	Index           uint64           `json:"Index"`
 	FirstProducerID int64            `json:"FirstProducerID"`
 	TopicID         metadata.TopicID `json:"TopicID"`
@@ -28,7 +28,7 @@ type outcome struct {
 	Unknown bool `json:"Unknown"` // the command may or may not be applied
 }
 
-func (o outcome) result() metadata.Result {
+func (o Outcome) result() metadata.Result {
 	r := metadata.Result{Index: o.Index, FirstProducerID: o.FirstProducerID, TopicID: o.TopicID}
 	if o.Code != 0 {
 		r.Err = &protocol.Error{Kafka: kerr.TypedErrorForCode(o.Code), Detail: o.Detail}
@@ -36,14 +36,14 @@ func (o outcome) result() metadata.Result {
 	return r
 }
 
-func outcomeOf(r replica.CommandResult) outcome {
+func outcomeOf(r replica.CommandResult) Outcome {
 	switch {
 	case r.Failed != nil && r.Proposed:
-		return outcome{Unknown: true}
+		return Outcome{Unknown: true}
 	case r.Failed != nil:
-		return outcome{NotLeader: true}
+		return Outcome{NotLeader: true}
 	}
-	o := outcome{Index: r.Index, FirstProducerID: r.FirstProducerID, TopicID: r.TopicID}
+	o := Outcome{Index: r.Index, FirstProducerID: r.FirstProducerID, TopicID: r.TopicID}
 	if r.Err != nil {
 		o.Code, o.Detail = r.Err.Kafka.Code, r.Err.Detail
 	}
@@ -64,13 +64,22 @@ const submitRetryInterval = 50 * time.Millisecond
 
 // Submit commits a command to the metadata Raft group, forwarding it to the leader if necessary. It
 // returns once the local image includes the result. The change is charged to metadata.CallerOf(ctx).
-func (o *Controller) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	return o.retryOnLeader(ctx, func() (outcome, error) { return o.submitOnce(ctx, c) })
+func (m *Client) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	return m.RetryOnLeader(ctx, func() (Outcome, error) { return m.submitOnce(ctx, c) })
 }
 
-// retryOnLeader calls attempt until a metadata leader accepts the request, then waits until the local image includes
+// Commit is like Submit, but returns the rejection of a command as an error.
+func (m *Client) Commit(ctx context.Context, c metadata.Command) error {
+	r, err := m.Submit(ctx, c)
+	if err == nil && r.Err != nil {
+		return r.Err
+	}
+	return err
+}
+
+// RetryOnLeader calls attempt until a metadata leader accepts the request, then waits until the local image includes
 // the result. It never retries an attempt whose outcome is unknown.
-func (o *Controller) retryOnLeader(ctx context.Context, attempt func() (outcome, error)) (metadata.Result, error) {
+func (m *Client) RetryOnLeader(ctx context.Context, attempt func() (Outcome, error)) (metadata.Result, error) {
 	for {
 		if ctx.Err() != nil { // otherwise the change could be applied after the client saw it fail
 			return metadata.Result{}, errExpiredBeforeSubmit
@@ -80,11 +89,11 @@ func (o *Controller) retryOnLeader(ctx context.Context, attempt func() (outcome,
 		case err == nil && got.Unknown:
 			return metadata.Result{}, errUnknownOutcome
 		case err == nil && !got.NotLeader:
-			return got.result(), o.waitForApplied(ctx, got)
-		case err != nil && !errors.Is(err, errNoMetaLeader):
+			return got.result(), m.waitForApplied(ctx, got)
+		case err != nil && !errors.Is(err, ErrNoLeader):
 			return metadata.Result{}, leaderTimeoutError(err)
 		}
-		switch o.nodeCtx.Wait(submitRetryInterval, o.Leaders.Updates().Changed(), ctx.Done(), o.nodeCtx.Stopping) {
+		switch m.node.Wait(submitRetryInterval, m.node.LeadersChanged.Changed(), ctx.Done(), m.node.Stopping) {
 		case 1:
 			return metadata.Result{}, notAcceptedError(got.Full)
 		case 2:
@@ -107,75 +116,76 @@ func leaderTimeoutError(err error) error {
 	return protocol.Errorf(kerr.RequestTimedOut, "the metadata leader did not respond: %v", err)
 }
 
-var errNoMetaLeader = errors.New("node: metadata leader is unknown")
+// ErrNoLeader is the error of an attempt that found no metadata leader. RetryOnLeader retries it.
+var ErrNoLeader = errors.New("node: metadata leader is unknown")
 
 // submitOnce sends c to the current metadata leader without retrying.
-func (o *Controller) submitOnce(ctx context.Context, c metadata.Command) (outcome, error) {
-	leader := o.nodeCtx.MetaLeader()
+func (m *Client) submitOnce(ctx context.Context, c metadata.Command) (Outcome, error) {
+	leader := m.node.MetaLeader()
 	if leader == -1 {
-		return outcome{}, errNoMetaLeader
+		return Outcome{}, ErrNoLeader
 	}
 	c.Caller = metadata.CallerOf(ctx)
 	body, err := c.Encode()
 	if err != nil {
-		return outcome{Code: protocol.Code(err), Detail: err.Error()}, nil
+		return Outcome{Code: protocol.Code(err), Detail: err.Error()}, nil
 	}
-	if leader == o.nodeCtx.ID {
-		return o.submitLocal(ctx, c, len(body))
+	if leader == m.node.ID {
+		return m.submitLocal(ctx, c, len(body))
 	}
-	return submitRPC.Call(ctx, o.nodeCtx.Transport, leader, proposal{c, body})
+	return submitRPC.Call(ctx, m.node.Transport, leader, proposal{c, body})
 }
 
-func (o *Controller) submitLocal(ctx context.Context, c metadata.Command, size int) (outcome, error) {
-	return o.awaitOutcome(ctx, func(done func(outcome)) { o.propose(c, size, done) })
+func (m *Client) submitLocal(ctx context.Context, c metadata.Command, size int) (Outcome, error) {
+	return m.AwaitOutcome(ctx, func(done func(Outcome)) { m.Propose(c, size, done) })
 }
 
-// awaitOutcome starts an asynchronous operation and waits for its outcome or for ctx to end.
-func (o *Controller) awaitOutcome(ctx context.Context, start func(done func(outcome))) (outcome, error) {
+// AwaitOutcome starts an asynchronous operation and waits for its outcome or for ctx to end.
+func (m *Client) AwaitOutcome(ctx context.Context, start func(done func(Outcome))) (Outcome, error) {
 	done := make(chan struct{})
-	var out outcome
-	start(func(got outcome) { out = got; close(done) })
-	if o.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
-		return outcome{}, ctx.Err()
+	var out Outcome
+	start(func(got Outcome) { out = got; close(done) })
+	if m.node.Wait(actors.Forever, done, ctx.Done()) == 1 {
+		return Outcome{}, ctx.Err()
 	}
 	return out, nil
 }
 
-// propose proposes a command of size bytes to the local metadata replica, provided that every node
+// Propose proposes a command of size bytes to the local metadata replica, provided that every node
 // can decode it and it fits the size limits.
-func (o *Controller) propose(c metadata.Command, size int, done func(outcome)) {
-	if err := o.nodeCtx.Image().CheckCommandSupported(&c); err != nil {
-		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
+func (m *Client) Propose(c metadata.Command, size int, done func(Outcome)) {
+	if err := m.node.Image().CheckCommandSupported(&c); err != nil {
+		done(Outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
-	release, err := o.sizeLimiter.admit(&c, o.nodeCtx.Image)
+	release, err := m.sizeLimiter.admit(&c, m.node.Image)
 	if err != nil {
-		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
+		done(Outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
-	o.proposeAdmitted(c, size, func(got outcome) {
+	m.proposeAdmitted(c, size, func(got Outcome) {
 		release()
 		done(got)
 	})
 }
 
 // proposeAdmitted proposes a command that has passed the metadata size check.
-func (o *Controller) proposeAdmitted(c metadata.Command, size int, done func(outcome)) {
-	if !o.proposals.tryAcquire(c.Caller, size) {
-		done(outcome{NotLeader: true, Full: true})
+func (m *Client) proposeAdmitted(c metadata.Command, size int, done func(Outcome)) {
+	if !m.proposals.tryAcquire(c.Caller, size) {
+		done(Outcome{NotLeader: true, Full: true})
 		return
 	}
-	meta := o.nodeCtx.MetaReplica()
+	meta := m.node.MetaReplica()
 	if meta == nil {
-		o.proposals.release(c.Caller, size)
-		done(outcome{NotLeader: true})
+		m.proposals.release(c.Caller, size)
+		done(Outcome{NotLeader: true})
 		return
 	}
 	finish := func(r replica.CommandResult) {
-		o.proposals.release(c.Caller, size)
+		m.proposals.release(c.Caller, size)
 		done(outcomeOf(r))
 	}
-	o.ensureIDsSkipped(meta.Command, func(r replica.CommandResult) {
+	m.ensureIDsSkipped(meta.Command, func(r replica.CommandResult) {
 		if r.Failed != nil {
 			finish(replica.CommandResult{Failed: r.Failed}) // c was never proposed
 			return
@@ -191,7 +201,7 @@ type proposal struct {
 }
 
 // submitRPC forwards a command to the metadata leader.
-var submitRPC = rpc.Method[proposal, outcome]{
+var submitRPC = rpc.Method[proposal, Outcome]{
 	Name: "submit",
 	Request: rpc.Codec[proposal]{
 		Encode: func(p proposal) ([]byte, error) { return p.body, nil },
@@ -202,14 +212,14 @@ var submitRPC = rpc.Method[proposal, outcome]{
 	},
 }
 
-func (o *Controller) handleSubmit(_ metadata.NodeID, p proposal, reply func(outcome, error)) {
-	o.propose(p.command, len(p.body), func(got outcome) { reply(got, nil) })
+func (m *Client) handleSubmit(_ metadata.NodeID, p proposal, reply func(Outcome, error)) {
+	m.Propose(p.command, len(p.body), func(got Outcome) { reply(got, nil) })
 }
 
 // waitForApplied blocks until the local image includes the outcome's log index.
-func (o *Controller) waitForApplied(ctx context.Context, got outcome) error {
-	switch err := o.nodeCtx.WaitUntil(ctx, &o.nodeCtx.ImageChanged, func() bool {
-		return o.nodeCtx.Image().Index >= got.Index
+func (m *Client) waitForApplied(ctx context.Context, got Outcome) error {
+	switch err := m.node.WaitUntil(ctx, &m.node.ImageChanged, func() bool {
+		return m.node.Image().Index >= got.Index
 	}); {
 	case err == nil:
 		return nil

@@ -1,4 +1,4 @@
-package controller
+package metaclient
 
 import (
 	"testing"
@@ -15,8 +15,7 @@ import (
 // After a full restore, IDs are skipped exactly once, before any other proposal.
 func TestIDsSkippedBeforeFirstProposalAfterRestore(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
-	notifications := 0
-	o := New(nodeCtx, Options{OnIDsSkipped: func() { notifications++ }})
+	o := New(nodeCtx, 0)
 	failure := protocol.Errorf(kerr.NotController, "not the leader")
 	for i, c := range []struct {
 		rewound bool
@@ -39,8 +38,9 @@ func TestIDsSkippedBeforeFirstProposalAfterRestore(t *testing.T) {
 			t.Errorf("%d: unexpected counts: %d skips, %d calls to next", i, skips, nextCalls)
 		}
 	}
-	nodeCtx.WaitForTasks()
-	if notifications != 1 {
-		t.Errorf("OnIDsSkipped called %d times, want 1", notifications)
+	select {
+	case <-o.IDsSkipped():
+	default:
+		t.Error("IDsSkipped is not closed")
 	}
 }

@@ -1,0 +1,38 @@
+package metaclient
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Submitter is the part of Client that commits commands.
+type Submitter interface {
+	Submit(context.Context, metadata.Command) (metadata.Result, error)
+}
+
+// Client is a node's access to the metadata Raft group. It is safe for concurrent use.
+type Client struct {
+	node        *nodectx.Node
+	proposals   proposalBudget
+	sizeLimiter sizeLimiter
+	idsSkipped  atomic.Bool   // see skip.go
+	skipped     chan struct{} // closed when idsSkipped is set
+}
+
+// New returns the Client of a node. proposalBytes is the memory budget for pending proposals.
+func New(node *nodectx.Node, proposalBytes int64) *Client {
+	return &Client{node: node, proposals: proposalBudget{maxBytes: proposalBytes}, skipped: make(chan struct{})}
+}
+
+// RegisterRPCs registers the handlers for forwarded commands and read index requests.
+func (m *Client) RegisterRPCs(t *rpc.Registry) {
+	submitRPC.HandleAsync(t, m.handleSubmit)
+	readIndexRPC.HandleInGoroutine(t, func(metadata.NodeID, rpc.Empty) (uint64, error) { return m.directReadIndex() })
+}
+
+// Image returns the latest metadata applied by this node. It is never nil.
+func (m *Client) Image() *metadata.Image { return m.node.Image() }
