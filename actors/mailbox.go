@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // batch holds the queued user messages that a mailbox delivers to its actor in one call.
@@ -34,6 +36,7 @@ type mailbox struct {
 	runFunc   func() // m.run, bound once to avoid allocations
 	invoker   actor.MessageInvoker
 	dispatch  actor.Dispatcher
+	fatal     func(error)
 }
 
 var _ actor.Mailbox = (*mailbox)(nil)
@@ -43,7 +46,8 @@ func (m *mailbox) PostUserMessage(message any) {
 	m.mu.Lock()
 	if m.closed {
 		m.mu.Unlock()
-		go NotifyUndelivered(message) // the sender may hold a lock that the response needs
+		// The sender may hold a lock that the response needs.
+		panics.Go("mailbox", m.fatal, func() { NotifyUndelivered(message) })
 		return
 	}
 	m.user = append(m.user, message)

@@ -3,12 +3,15 @@
 package actors
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"runtime/debug"
 	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Actor processes the messages of one mailbox. Its methods are never called concurrently.
@@ -34,6 +37,7 @@ type System struct {
 	options    Options
 	system     *actor.ActorSystem
 	dispatcher *dispatcher
+	fatal      func(error) // passes a *panics.Error to Options.Fatal
 	// guardian supervises all actors. It stops an actor that panics and never restarts it.
 	guardian actor.SupervisorStrategy
 }
@@ -50,7 +54,11 @@ func NewSystem(o Options) *System {
 		options:    o,
 		system:     system,
 		dispatcher: newDispatcher(),
-		guardian:   actor.NewOneForOneStrategy(0, 0, func(any) actor.Directive { return actor.StopDirective }),
+		fatal: func(err error) {
+			p, _ := errors.AsType[*panics.Error](err)
+			o.Fatal(p.Component, p.Value, p.Stack)
+		},
+		guardian: actor.NewOneForOneStrategy(0, 0, func(any) actor.Directive { return actor.StopDirective }),
 	}
 }
 
@@ -104,7 +112,7 @@ var _ Host = (*System)(nil)
 
 // Spawn implements Host.
 func (s *System) Spawn(name string, a Actor) (Address, error) {
-	address := &address{system: s, mailbox: &mailbox{}, done: make(chan struct{})}
+	address := &address{system: s, mailbox: &mailbox{fatal: s.fatal}, done: make(chan struct{})}
 	props := actor.PropsFromProducer(
 		func() actor.Actor {
 			return &actorAdapter{system: s, name: name, actor: a, mailbox: address.mailbox, done: address.done}
@@ -128,10 +136,10 @@ func (a *address) Send(message any) { a.mailbox.PostUserMessage(message) }
 // Stop implements Address.
 func (a *address) Stop(done func()) {
 	a.system.system.Root.Poison(a.pid)
-	go func() {
+	panics.Go("actor stop callback", a.system.fatal, func() {
 		<-a.done
 		done()
-	}()
+	})
 }
 
 // Shutdown shuts down the system. The caller must stop all actors first.

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
+	"runtime/pprof"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/actors/broker/console"
@@ -13,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Broker is a running broker. Its methods are safe for concurrent use.
@@ -23,8 +27,6 @@ type Broker struct {
 	http      *httpapi.Server  // nil if HTTP is disabled
 	console   *console.Console // nil if the console is disabled
 
-	stopSampler func() // nil if the console is disabled
-
 	started       chan struct{}         // closed when the fields above are set or Start has failed
 	stopping      atomic.Bool           // set by the goroutine that performs the shutdown
 	fatalReported atomic.Bool           // ensures that Config.OnFatal is called only once
@@ -34,15 +36,16 @@ type Broker struct {
 }
 
 // Start starts a broker and returns once its listeners are bound. Wait on [Broker.Ready] before
-// connecting clients. The context applies only to startup. On failure, Start releases all resources
-// that it acquired.
+// connecting clients. The context applies only to startup, except that the broker's goroutines
+// inherit its pprof labels. On failure, Start releases all resources that it acquired.
 func Start(ctx context.Context, c Config) (*Broker, error) {
 	if err := errors.Join(ctx.Err(), c.validateAndSetDefaults()); err != nil {
 		return nil, err
 	}
 	b := &Broker{config: c, started: make(chan struct{}), done: make(chan struct{})}
 	defer close(b.started)
-	b.config.Node.Fatal = b.handleFatalError
+	b.config.Node.Fatal, b.config.Telemetry.Fatal, b.config.Audit.Fatal = b.handleFatalError, b.fail, b.fail
+	b.config.Node.ProfileLabels = profileLabels(ctx)
 	b.captureEvents()
 	for _, step := range []func() error{b.startTelemetry, b.startNode, b.startHTTP} {
 		if err := step(); err != nil {
@@ -52,6 +55,16 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 		}
 	}
 	return b, nil
+}
+
+// profileLabels returns the pprof labels of ctx.
+func profileLabels(ctx context.Context) pprof.LabelSet {
+	var pairs []string
+	pprof.ForLabels(ctx, func(key, value string) bool {
+		pairs = append(pairs, key, value)
+		return true
+	})
+	return pprof.Labels(pairs...)
 }
 
 // startTelemetry creates the telemetry exporters if HTTP or an OTLP endpoint is configured.
@@ -107,7 +120,7 @@ func (b *Broker) startHTTP() (err error) {
 
 		RequireAuthentication: b.allListenersAuthenticate(),
 	})
-	b.http.Serve(g.AuditDenials(httpapi.Handler(httpapi.Options{
+	b.http.Serve(b.failOnPanic(g.AuditDenials(httpapi.Handler(httpapi.Options{
 		Node:          b.node,
 		Mirrors:       b.node.Mirrors(),
 		Backups:       b.node.Backups(),
@@ -119,9 +132,23 @@ func (b *Broker) startHTTP() (err error) {
 		Gate:          g,
 		Console:       b.openConsole(g),
 		Faults:        b.config.FaultHandler,
-	})), users.TLS)
-	go b.watchHTTPServer()
+	}))), users.TLS)
+	panics.Go("HTTP server", b.fail, b.watchHTTPServer)
 	return nil
+}
+
+// failOnPanic stops the broker if an API request panics, because the API changes the state of the
+// node's components. A panic in a console page fails only that request.
+func (b *Broker) failOnPanic(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, console.Path) {
+			defer panics.Recover("HTTP API", func(err error) {
+				b.fail(err)
+				panic(http.ErrAbortHandler) // closes the connection without a response
+			})
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // allListenersAuthenticate reports whether no Kafka listener accepts anonymous clients.
@@ -147,10 +174,22 @@ func (b *Broker) watchHTTPServer() {
 	}
 }
 
+// fail stops the broker after a panic outside the node.
+func (b *Broker) fail(err error) {
+	<-b.started
+	if b.node != nil {
+		b.node.Fail(err)
+	}
+}
+
 // handleFatalError reports an unrecoverable node error and starts an asynchronous shutdown. It runs
 // on the goroutine that detected the error.
 func (b *Broker) handleFatalError(err error) {
-	b.config.Node.Logger.Error("stopping node after fatal error", "error", err, "event", "node.failed")
+	attrs := []any{"error", err, "event", "node.failed"}
+	if p, ok := errors.AsType[*panics.Error](err); ok {
+		attrs = append(attrs, "stack", string(p.Stack))
+	}
+	b.config.Node.Logger.Error("stopping node after fatal error", attrs...)
 	b.cause.CompareAndSwap(nil, &err) // keep the first failure as the cause
 	if !b.fatalReported.CompareAndSwap(false, true) {
 		return
@@ -158,10 +197,10 @@ func (b *Broker) handleFatalError(err error) {
 	if b.config.OnFatal != nil {
 		b.config.OnFatal(err)
 	}
-	go func() {
+	panics.Go("shutdown", b.fail, func() {
 		<-b.started
 		b.shutdownAfterFailure(false)
-	}()
+	})
 }
 
 // shutdownAfterFailure shuts the broker down within Config.StopTimeout, unless a shutdown has

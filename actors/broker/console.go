@@ -66,7 +66,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	}
 	o.Schemas = b.config.SchemaDecoder
 	o.Mirrors = b.node.Mirrors()
-	b.console, b.stopSampler = console.New(o), b.startSampler()
+	b.console = console.New(o)
 	return httpapi.GuardConsole(b.console, open, b.advertisedHosts())
 }
 

@@ -30,6 +30,8 @@ func InMemory(s *memory.Store) *node.Env {
 // n. Kafka clients still connect over TCP.
 func WithNetwork(env *node.Env, n *Network, id metadata.NodeID) *node.Env {
 	result := *env
-	result.Transport = func(transport.Options) (transport.Transport, error) { return n.NewTransport(id), nil }
+	result.Transport = func(o transport.Options) (transport.Transport, error) {
+		return n.NewTransport(id, o.Fatal), nil
+	}
 	return &result
 }

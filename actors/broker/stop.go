@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Stop transfers the broker's partition leaderships to other nodes and shuts it down. The transfer
@@ -33,7 +35,7 @@ func (b *Broker) stopAndWait(ctx context.Context, drain bool) error {
 func (b *Broker) shutdown(ctx context.Context, drain bool) {
 	start := time.Now()
 	result := make(chan error, 1)
-	go func() { result <- b.drainAndClose(ctx, drain) }()
+	panics.Go("shutdown", func(err error) { result <- err }, func() { result <- b.drainAndClose(ctx, drain) })
 	var err error
 	select {
 	case err = <-result:
@@ -53,9 +55,11 @@ func (b *Broker) drainAndClose(ctx context.Context, drain bool) error {
 	if drain {
 		b.stopConsoleJobs(ctx)
 		stepCtx, cancel := withDeadlineFraction(ctx, 3, 4)
-		if err := b.node.Drain(stepCtx); err != nil {
-			log.Warn("could not transfer all leaderships before shutdown", "error", err)
-		}
+		panics.Guard("leadership transfer", b.fail, func() {
+			if err := b.node.Drain(stepCtx); err != nil {
+				log.Warn("could not transfer all leaderships before shutdown", "error", err)
+			}
+		})()
 		cancel()
 	}
 	stepCtx, cancel := withDeadlineFraction(ctx, 1, 2)
@@ -72,7 +76,7 @@ func (b *Broker) stopConsoleJobs(ctx context.Context) {
 	}
 	ctx, cancel := withDeadlineFraction(ctx, 1, 4)
 	defer cancel()
-	go func() { b.console.StopJobs(); cancel() }()
+	panics.Go("console", b.fail, func() { defer cancel(); b.console.StopJobs() })
 	<-ctx.Done()
 }
 
@@ -95,9 +99,6 @@ func (b *Broker) flushTelemetry(ctx context.Context) {
 // closeComponents closes every component that was started.
 func (b *Broker) closeComponents() error {
 	var errs []error
-	if b.stopSampler != nil {
-		b.stopSampler()
-	}
 	if b.node != nil {
 		errs = append(errs, b.node.Stop())
 	}

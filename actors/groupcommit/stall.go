@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Stall describes a transaction that exceeded Options.StallThreshold.
@@ -29,7 +30,8 @@ func (j *Writer) writeTransaction(appends []storage.Append, g []Write) error {
 		bytes := dataBytes(g)
 		j.options.OnStall(Stall{len(g), bytes, j.UnwrittenBytes() - bytes, time.Since(begin), ended})
 	}
-	timer := time.AfterFunc(j.options.StallThreshold, func() { stall(false) })
+	timer := time.AfterFunc(j.options.StallThreshold,
+		panics.Guard("group commit writer", j.options.Fatal, func() { stall(false) }))
 	err := j.store.Write(appends)
 	if !timer.Stop() {
 		stall(true)

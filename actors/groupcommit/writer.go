@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Write is a replica's append and its completion callbacks. A Write with replica ID 0 is a barrier:
@@ -117,7 +118,7 @@ type Writer struct {
 func New(store storage.Store, o Options) *Writer {
 	o.setDefaults()
 	j := &Writer{store: store, options: o, wake: make(chan struct{}, 1), done: make(chan struct{})}
-	go j.run()
+	panics.Go("group commit writer", o.Fatal, j.run)
 	return j
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // newNode constructs a node and its components without contacting peers or accepting clients.
@@ -44,6 +45,7 @@ func newNode(w Env, c Config) (*Node, error) {
 	n := &Node{
 		nodeCtx: nodectx.New(nodectx.Options{
 			ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal,
+			PropagatePanics: w.PropagatePanics, ProfileLabels: c.ProfileLabels,
 			Config: metadata.LocalConfig{Node: c.ID, Static: static, Memory: c.Memory},
 		}),
 		config:    c,
@@ -126,8 +128,7 @@ func (n *Node) probeDisk() {
 // onActorPanic fails the node, because the actor's state is lost and its pending operations cannot
 // complete.
 func (n *Node) onActorPanic(actor string, cause any, stack []byte) {
-	n.nodeCtx.Log.Error("an actor panicked", "actor", actor, "panic", cause, "stack", string(stack))
-	n.config.Fatal(fmt.Errorf("actor %s panicked: %v", actor, cause))
+	n.config.Fatal(&panics.Error{Component: "actor " + actor, Value: cause, Stack: stack})
 }
 
 // initMembership creates the membership manager and loads or creates the node's identity on disk.

@@ -58,6 +58,9 @@ func (n *Node) Drain(ctx context.Context) error {
 	if !n.Setting("controlled.shutdown.enable").Bool() {
 		return nil
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.nodeCtx.Context, cancel)() // a failed node cannot transfer leaderships
 	return n.leaders.Drain(ctx)
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"log/slog"
+	"runtime/pprof"
 
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
@@ -66,8 +67,10 @@ type Config struct {
 	History               *history.Store  // console history served to peers; nil if disabled
 	// ClientMetrics receives metrics pushed by clients (KIP-714). If nil, no metrics are requested.
 	ClientMetrics clientmetrics.Receiver
-	// Fatal is called on an unrecoverable error, from any goroutine and possibly more than once. It
-	// may exit the process. If it returns, the node stops acknowledging requests and cancels its
-	// tasks, and the caller must call Stop.
+	// ProfileLabels are added to the pprof labels of the node's goroutines.
+	ProfileLabels pprof.LabelSet
+	// Fatal is called on an unrecoverable error or a panic, from any goroutine and possibly more than
+	// once. It may exit the process. If it returns, the node stops acknowledging requests and cancels
+	// its tasks, and the caller must call Stop.
 	Fatal func(error)
 }

@@ -36,6 +36,8 @@ type Env struct {
 	ProbeDisk func()
 	// ScratchFiles allows temporary files in the data directory. Otherwise, their data stays in memory.
 	ScratchFiles bool
+	// PropagatePanics lets a panic in a task or timer reach the Runtime instead of Config.Fatal.
+	PropagatePanics bool
 }
 
 // GroupCommitWriter is the interface of the writer in package groupcommit, which the simulator

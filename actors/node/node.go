@@ -120,7 +120,7 @@ func (n *Node) run() {
 		n.replicaMgr.ReplaceLost, n.replicaMgr.ReportMembershipChanges, n.replicaMgr.ServeMemberRefreshes,
 		n.members.WatchForRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction,
 		n.observer.WatchStalls, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.RunCoordinators,
-		n.runGroupCoordinators, n.members.MarkIDsSkipped,
+		n.runGroupCoordinators, n.members.MarkIDsSkipped, n.observer.RecordHistory,
 	} {
 		n.nodeCtx.StartTask(f)
 	}
@@ -165,6 +165,9 @@ func (n *Node) Stages() latency.Snapshot { return n.stages.Read() }
 func (n *Node) Clients(filter string, limit int) []server.Client {
 	return n.server.Clients(filter, limit)
 }
+
+// Fail reports an unrecoverable error that was detected outside the node. See Config.Fatal.
+func (n *Node) Fail(err error) { n.nodeCtx.ReportFatal(err) }
 
 // Stop shuts down client connections, replicas, the group commit writer and the store, in that
 // order. Call Drain first to transfer leaderships.

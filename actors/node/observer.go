@@ -61,11 +61,6 @@ func (n *Node) History(ctx context.Context, q history.Query) ([]history.Report, 
 	return n.observer.History(ctx, q)
 }
 
-// HistoryReading returns the inputs of a history sample and extends each group's lag history.
-func (n *Node) HistoryReading(ctx context.Context) history.Reading {
-	return n.observer.HistoryReading(ctx)
-}
-
 // StopBlockers returns the reasons why stopping the node is currently unsafe. An empty result means
 // it is safe.
 func (n *Node) StopBlockers(ctx context.Context, id metadata.NodeID) []string {

@@ -48,6 +48,7 @@ func (n *Node) openServer() error {
 			handler.NewTable(n, n.groups, n.transactions, n.shares, n.nodeCtx.Log), n.nodeCtx,
 		},
 		Logger:          n.nodeCtx.Log,
+		Fatal:           n.config.Fatal,
 		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
 		IsAdmin:         n.isSuperUser,

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // delayQueue simulates one-way latency between two nodes.
@@ -34,7 +35,7 @@ func (n *Network) deliverLocked(w route, l *memoryTransport, f func()) {
 	}
 	d.inFlight = append(d.inFlight, f)
 	// Timers can fire out of order, so each delivers the oldest message.
-	time.AfterFunc(d.latency, func() {
+	time.AfterFunc(d.latency, panics.Guard(componentName, l.fatal, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		next := d.inFlight[0]
@@ -42,5 +43,5 @@ func (n *Network) deliverLocked(w route, l *memoryTransport, f func()) {
 		if n.nodes[w.to] == l && !n.cuts[w] {
 			l.enqueueLocked(next)
 		}
-	})
+	}))
 }

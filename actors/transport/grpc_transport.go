@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // GRPCTransport implements Transport with protoactor remoting over gRPC. It uses one actor system
@@ -96,7 +97,7 @@ func New(o Options) (*GRPCTransport, error) {
 		r.systems[l] = actors.NewSystem(actors.Options{
 			Logger: newDebugLogger(o.Logger),
 			Fatal: func(name string, cause any, stack []byte) {
-				o.Fatal(fmt.Errorf("transport actor %s panicked: %v\n%s", name, cause, stack))
+				o.Fatal(&panics.Error{Component: "transport actor " + name, Value: cause, Stack: stack})
 			},
 		})
 		r.remotes[l] = remote.NewRemote(r.systems[l].Protoactor(), c)
@@ -151,12 +152,20 @@ func (r *GRPCTransport) Start(receiver Receiver) (err error) {
 		r.systems[l].Protoactor().EventStream.Subscribe(func(event any) { r.handleEndpointEvent(l, event) })
 	}
 	r.resolveBoundAddresses()
-	r.done.Go(r.monitorPeers)
+	r.startGoroutine(r.monitorPeers)
 	return nil
+}
+
+const componentName = "peer transport"
+
+// startGoroutine runs f in a goroutine that Stop waits for. A panic is fatal.
+func (r *GRPCTransport) startGoroutine(f func()) {
+	r.done.Go(panics.Guard(componentName, r.options.Fatal, f))
 }
 
 // handleEndpointEvent processes protoactor's connect and disconnect events.
 func (r *GRPCTransport) handleEndpointEvent(l trafficClass, event any) {
+	defer panics.Recover(componentName, r.options.Fatal)
 	select {
 	case <-r.stopping:
 		return
@@ -211,7 +220,7 @@ func (r *GRPCTransport) monitorPeers() {
 			r.maybePing(p)
 		}
 		for l := range numClasses {
-			r.creds[l].closeUntrustedConns(r.done.Go)
+			r.creds[l].closeUntrustedConns(r.startGoroutine)
 			for _, address := range r.conns[l].expiredDials(time.Now()) {
 				r.disconnect(l, address)
 			}
@@ -317,13 +326,13 @@ func (r *GRPCTransport) disconnectIfUnused(l trafficClass, address string) {
 		}
 	}
 	end()
-	time.AfterFunc(time.Second, func() {
+	time.AfterFunc(time.Second, panics.Guard(componentName, r.options.Fatal, func() {
 		select {
 		case <-r.stopping:
 		default:
 			end()
 		}
-	})
+	}))
 }
 
 // peerAt returns a peer with the given address, or nil.

@@ -2,8 +2,6 @@ package transport
 
 import (
 	"encoding/binary"
-	"fmt"
-	"runtime/debug"
 	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -11,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // inbound handles the incoming frames of one traffic class directly on each stream's goroutine,
@@ -60,17 +59,9 @@ func (i *inbound) HandleBatch(messages []any) {
 // Stopped implements actors.Actor.
 func (i *inbound) Stopped() {}
 
-// reportPanic must be deferred. It reports a panic as fatal, because the node's state may be
-// inconsistent.
-func (i *inbound) reportPanic() {
-	if cause := recover(); cause != nil {
-		i.transport.options.Fatal(fmt.Errorf("panic while handling a peer message: %v\n%s", cause, debug.Stack()))
-	}
-}
-
 // receiveFrame handles a received frame.
 func (i *inbound) receiveFrame(frame []byte) {
-	defer i.reportPanic()
+	defer panics.Recover(componentName, i.transport.options.Fatal)
 	if err := i.dispatchFrame(frame); err != nil {
 		i.transport.log.Warn("dropped invalid peer frame", "error", err, "bytes", len(frame))
 	}

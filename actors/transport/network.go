@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Network is an in-process network for testing users of Transport. Messages are encoded and
@@ -39,10 +40,10 @@ func NewNetwork() *Network {
 }
 
 // NewTransport returns a transport for node self. Any previous transport for that node must be
-// stopped before the new transport starts.
-func (n *Network) NewTransport(self metadata.NodeID) Transport {
+// stopped before the new transport starts. fatal receives any panic of the Receiver.
+func (n *Network) NewTransport(self metadata.NodeID, fatal func(error)) Transport {
 	l := &memoryTransport{
-		network: n, self: self,
+		network: n, self: self, fatal: fatal,
 		peers: make(map[metadata.NodeID]bool),
 		wake:  make(chan struct{}, 1), stopping: make(chan struct{}),
 	}
@@ -117,6 +118,7 @@ type memoryTransport struct {
 	network *Network
 	self    metadata.NodeID
 	calls   callTable
+	fatal   func(error)
 
 	receiver Receiver
 	peers    map[metadata.NodeID]bool // connection state; guarded by network.mu
@@ -147,7 +149,7 @@ func (l *memoryTransport) Start(r Receiver) error {
 	}
 	l.receiver = r
 	l.network.nodes[l.self] = l
-	l.done.Go(l.run)
+	l.done.Go(panics.Guard(componentName, l.fatal, l.run))
 	l.network.updateConnectivityLocked()
 	return nil
 }

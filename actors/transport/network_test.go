@@ -82,7 +82,7 @@ func heartbeat(commit uint64) RaftMessage {
 
 func TestNetwork(t *testing.T) {
 	network := NewNetwork()
-	a, b := network.NewTransport(1), network.NewTransport(2)
+	a, b := network.NewTransport(1, nil), network.NewTransport(2, nil)
 	pa, pb := newChannelReceiver(), newChannelReceiver()
 	start := func(l Transport, p *channelReceiver, peer metadata.NodeID) {
 		t.Helper()
@@ -139,7 +139,7 @@ func TestNetwork(t *testing.T) {
 
 	b.Stop()
 	expectValue(t, pa.peerStates, false)
-	b, pb = network.NewTransport(2), newChannelReceiver()
+	b, pb = network.NewTransport(2, nil), newChannelReceiver()
 	start(b, pb, 1)
 	expectValue(t, pa.peerStates, true)
 	b.Stop()
@@ -190,7 +190,8 @@ func TestNetworkDelayPreservesOrder(t *testing.T) {
 func newMemoryPair(t *testing.T) (network *Network, a, b Transport, pa, pb *channelReceiver) {
 	t.Helper()
 	network = NewNetwork()
-	a, b, pa, pb = network.NewTransport(1), network.NewTransport(2), newChannelReceiver(), newChannelReceiver()
+	a, b = network.NewTransport(1, nil), network.NewTransport(2, nil)
+	pa, pb = newChannelReceiver(), newChannelReceiver()
 	for _, err := range []error{a.Start(pa), b.Start(pb)} {
 		if err != nil {
 			t.Fatal(err)
@@ -207,7 +208,7 @@ func TestRejoinEndsCutsToNodesThatAreDown(t *testing.T) {
 	network.Cut(1, 2)
 	network.Cut(2, 1)
 	network.Rejoin(1)
-	a, b, receiver := network.NewTransport(1), network.NewTransport(2), newChannelReceiver()
+	a, b, receiver := network.NewTransport(1, nil), network.NewTransport(2, nil), newChannelReceiver()
 	if err := errors.Join(a.Start(receiver), b.Start(newChannelReceiver())); err != nil {
 		t.Fatal(err)
 	}

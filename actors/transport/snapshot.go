@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // snapshotActors lists the snapshot actor of each traffic class and the message types that peers
@@ -123,7 +124,8 @@ func (snapshotActor) Stopped() {}
 
 // receive handles one message. The guard has already checked the sender ID in its header.
 func (s snapshotActor) receive(m snapshotpb.Message) {
-	defer s.in.reportPanic() // The actor must survive to release pending barriers.
+	// The actor must survive to release pending barriers.
+	defer panics.Recover(componentName, s.in.transport.options.Fatal)
 	r, h := s.in.transport, m.GetHeader()
 	if metadata.NodeID(h.GetToNode()) != r.options.Self {
 		return // The recipient is a previous owner of this address.

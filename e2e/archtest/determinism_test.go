@@ -21,7 +21,7 @@ var (
 	// for goroutines, blocking and time.
 	simulatedRoots = []string{
 		"actors/coordinator", "actors/kafka/handler", "actors/node", "actors/security/authn",
-		"actors/security/filewatch", "actors/supervisor", "actors/backup", "actors/topicadmin",
+		"actors/security/filewatch", "actors/supervisor", "actors/backup", "actors/topicadmin", "actors/internal",
 	}
 
 	clockFuncs = []string{

@@ -1,7 +1,9 @@
 package troupetest
 
 import (
+	"context"
 	"log/slog"
+	"runtime/pprof"
 	"sync/atomic"
 	"time"
 
@@ -102,7 +104,9 @@ func (c *Cluster) startNode(m *testNode) {
 	for deadline := time.Now().Add(operationTimeout); ; <-time.After(10 * time.Millisecond) {
 		var b *broker.Broker
 		var err error
-		c.runWithLabel(func() { b, err = broker.Start(c.t.Context(), c.brokerConfig(m)) })
+		pprof.Do(c.t.Context(), pprof.Labels(labelKey, c.pprofLabel()), func(ctx context.Context) {
+			b, err = broker.Start(ctx, c.brokerConfig(m))
+		})
 		if err == nil {
 			m.broker, m.address, m.extraAddresses = b, b.Addresses().Kafka[0].Advertised, nil
 			m.status = nodeStatus{}

@@ -3,11 +3,11 @@ package badger
 import (
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // spanID identifies a span during loading.
@@ -95,7 +95,7 @@ func (l *loader) checkPackedTails() error {
 		}
 	}
 	errs := make([]error, len(logs))
-	var readers sync.WaitGroup
+	var readers panics.Group
 	for first := range tailReaders {
 		readers.Go(func() {
 			for i := first; i < len(logs); i += tailReaders {

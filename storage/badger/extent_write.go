@@ -46,7 +46,7 @@ func (s *Store) startExtents() {
 	if len(s.suspect) == 0 && !s.lost { // otherwise the index may be incomplete
 		s.extents.dir.ReleaseUnreferenced()
 	}
-	s.extents.dir.StartReclaimer(s.options.Logger, func() bool { return s.spareBytes() <= 0 })
+	s.extents.dir.StartReclaimer(s.options.Logger, s.options.Fatal, func() bool { return s.spareBytes() <= 0 })
 	if s.extents.enabled {
 		s.enableExtents()
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // failStopLogger is a Badger logger that makes write failures fatal. Badger 4.9.6 logs a failed
@@ -64,7 +65,8 @@ func (o *Options) flushRecoveredMemtables(log *failStopLogger) error {
 func (l *failStopLogger) fail(line string) {
 	err := fmt.Errorf("storage/badger: Badger could not write: %s", line)
 	if l.firstErr.CompareAndSwap(nil, &err) && l.loaded.Load() {
-		go compat.UnblockWriters(l.db.Load()) // blocked writers would prevent Close
+		// Blocked writers would prevent Close.
+		panics.Go("store", l.fatal, func() { compat.UnblockWriters(l.db.Load()) })
 	}
 	l.fatal(err)
 }

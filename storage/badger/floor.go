@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // floorFile records the durability floor: the last version known to be durable. Badger silently
@@ -174,12 +175,12 @@ func (f *floorFile) maybeSyncAsync() error {
 		return f.syncErr
 	}
 	f.syncing = true
-	f.syncs.Go(func() {
-		err := f.sync()
+	finish := func(err error) {
 		f.mu.Lock()
+		defer f.mu.Unlock()
 		f.syncing, f.syncErr = false, err
-		f.mu.Unlock()
-	})
+	}
+	f.syncs.Go(panics.Guard("store", finish, func() { finish(f.sync()) }))
 	return nil
 }
 

@@ -146,7 +146,7 @@ func (s *Store) startMaintenance() {
 		}
 		j.toPack = append(j.toPack, s.records[r])
 	}
-	started := s.reclaim.goUnlessClosing(func() {
+	started := s.reclaim.goUnlessClosing(s.options.Fatal, func() {
 		s.releaseExtents(j)
 		s.packLooseEntries(j)
 		close(j.done)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Value log space is reclaimed in three steps. First, writes delete obsolete keys. Badger counts their values
@@ -178,12 +179,12 @@ func (c *reclaimState) startGC(s *Store, flushing string) {
 		c.quit = make(chan struct{})
 	}
 	c.running = true
-	c.wg.Go(func() {
+	c.wg.Go(panics.Guard("value log GC", s.options.Fatal, func() {
 		s.runValueLogGC(flushing)
 		c.mu.Lock()
 		c.running = false
 		c.mu.Unlock()
-	})
+	}))
 }
 
 // runValueLogGC waits for the given memtable to be flushed and compacted, then rewrites all
@@ -279,11 +280,11 @@ func (c *reclaimState) waitForQuit(wait time.Duration) bool {
 }
 
 // goUnlessClosing runs f in a goroutine that stop waits for. It returns false after stop.
-func (c *reclaimState) goUnlessClosing(f func()) bool {
+func (c *reclaimState) goUnlessClosing(fatal func(error), f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closing {
-		c.wg.Go(f)
+		c.wg.Go(panics.Guard("store maintenance", fatal, f))
 	}
 	return !c.closing
 }

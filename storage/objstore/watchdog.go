@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // cancelGrace is the additional wait after cancellation, so that only hung calls outlive their
@@ -26,24 +28,28 @@ func watch[T any](ctx context.Context, w *watchdog, call func() (T, error)) (zer
 	}
 	var result T
 	done := make(chan error, 1)
-	go func() {
+	finish := func(err error) { done <- err }
+	panics.Go("object store", finish, func() {
 		var err error
 		result, err = call()
-		done <- err
-	}()
+		finish(err)
+	})
 	var expired <-chan time.Time
 	for canceled := ctx.Done(); ; {
 		select {
 		case err := <-done:
+			if p, ok := errors.AsType[*panics.Error](err); ok {
+				panic(p) // as if the caller had made the call
+			}
 			return result, err
 		case <-canceled:
 			canceled, expired = nil, time.After(cancelGrace)
 		case <-expired:
 			w.abandoned.Add(1)
-			go func() {
+			panics.Go("object store", nil, func() {
 				<-done
 				w.abandoned.Add(-1)
-			}()
+			})
 			return zero, errUnresponsive
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Store implements storage.Store as a Badger store with a write-ahead log.
@@ -118,9 +119,11 @@ func (s *Store) Write(appends []storage.Append) error { return s.write(writeBatc
 // the WAL. Any other change is written immediately to Badger and the NODE file.
 func (s *Store) WriteNode(n storage.Node) error { return s.write(writeBatch{node: &n}) }
 
-func (s *Store) write(w writeBatch) error {
+func (s *Store) write(w writeBatch) (err error) {
 	s.writer.Lock()
 	defer s.writer.Unlock()
+	// After a panic, the buffer may be inconsistent. Close must not flush it.
+	defer panics.Recover("store write", func(cause error) { err, s.writeErr = cause, cause })
 	if s.closed {
 		return storage.ErrClosed
 	}
@@ -203,16 +206,19 @@ func (s *Store) startFlush() error {
 	s.mu.Unlock()
 	s.segments.rotate()
 	s.lastFlush = job
-	go func() {
+	panics.Go("WAL flush", s.fatal, func() {
 		defer close(job.done)
-		if job.err = s.base.WriteAtVersion(l.number, l.appends(), l.node); job.err != nil {
+		job.err = panics.Catch("WAL flush", func() error {
+			return s.base.WriteAtVersion(l.number, l.appends(), l.node)
+		})
+		if job.err != nil {
 			s.fatal(job.err)
 			return
 		}
 		s.mu.Lock()
 		s.flushing = nil
 		s.mu.Unlock()
-	}()
+	})
 	return nil
 }
 

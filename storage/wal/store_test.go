@@ -2,6 +2,7 @@ package wal
 
 import (
 	"bytes"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // The size estimate of a write excludes the node record. O_DIRECT writes must be aligned for any
@@ -116,6 +118,24 @@ func TestWritesRejectedAfterWALFailure(t *testing.T) {
 	if identity, err := os.ReadFile(filepath.Join(dirOf(s), "NODE")); err != nil ||
 		!bytes.Contains(identity, []byte(`"Format":3`)) {
 		t.Errorf("NODE = %.200q, %v; want format 3 while the WAL has unflushed writes", identity, err)
+	}
+	if ends, suspect := openAndVerify(t, dirOf(s), 100); !slices.Equal(ends, []uint64{11, 11, 11}) || suspect > 0 {
+		t.Errorf("got last indexes %v and %d suspect replicas", ends, suspect)
+	}
+}
+
+// A write that panics may leave the buffer inconsistent, so Close must leave recovery to the WAL.
+func TestWritesRejectedAfterPanic(t *testing.T) {
+	s, states := newTestStore(t)
+	appendToAll(t, s, states, 100)
+	active := s.active
+	s.active = nil
+	err := s.Write([]storage.Append{{State: states[0]}})
+	if s.active = active; !errors.As(err, new(*panics.Error)) {
+		t.Fatalf("got error %v, want the panic", err)
+	}
+	if s.Write([]storage.Append{{State: states[0]}}) == nil || s.Close() == nil {
+		t.Error("a write or Close succeeded after a panic")
 	}
 	if ends, suspect := openAndVerify(t, dirOf(s), 100); !slices.Equal(ends, []uint64{11, 11, 11}) || suspect > 0 {
 		t.Errorf("got last indexes %v and %d suspect replicas", ends, suspect)

@@ -3,10 +3,11 @@ package console
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // rateWindow is the interval over which produce rates are averaged.
@@ -29,7 +30,7 @@ type topicPartition struct {
 // runConcurrently runs the functions in parallel and joins their errors.
 func runConcurrently(funcs ...func() error) error {
 	errs := make([]error, len(funcs))
-	var wg sync.WaitGroup
+	var wg panics.Group
 	for i, fn := range funcs {
 		wg.Go(func() { errs[i] = fn() })
 	}

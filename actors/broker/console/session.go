@@ -22,6 +22,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // SASLListener describes a Kafka listener that accepts password authentication.
@@ -317,7 +318,8 @@ func (c *Console) loadOrStoreSession(key sessionKey, client *kgo.Client) (*userC
 		err = httpError{http.StatusServiceUnavailable, "too many console sessions on this node; try another node"}
 	case v == nil:
 		v = &session{client: client}
-		v.idleTimer = time.AfterFunc(sessionIdleTimeout, func() { c.expireSession(key, v) })
+		v.idleTimer = time.AfterFunc(sessionIdleTimeout,
+			panics.Guard("console", c.logPanic, func() { c.expireSession(key, v) }))
 		c.sessions[key] = v
 		return &userClient{Client: kadm.NewClient(client), raw: client}, nil
 	}
@@ -342,3 +344,6 @@ func (c *Console) expireSession(key sessionKey, v *session) {
 
 // clientRetryTimeout limits Kafka client retries, so that users see errors promptly.
 const clientRetryTimeout = 5 * time.Second
+
+// logPanic reports a panic outside a request. The console holds no broker state, so the broker continues.
+func (c *Console) logPanic(err error) { c.options.Logger.Error("console task failed", "error", err) }

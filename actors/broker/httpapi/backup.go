@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // BackupList is the response body of GET /admin/backups.
@@ -126,7 +127,8 @@ func streamBackup[Req any](
 		var progress backup.Tracker
 		var rejected bool // written before the result is sent
 		result := make(chan BackupEvent, 1)
-		go func() {
+		panicked := make(chan error, 1)
+		panics.Go("backup", func(err error) { panicked <- err }, func() {
 			report, err := run(s, r.Context(), req, &progress)
 			last := BackupEvent{Report: &report}
 			if err != nil {
@@ -135,7 +137,7 @@ func streamBackup[Req any](
 				rejected = isRestore && !errors.Is(err, backup.ErrIncomplete)
 			}
 			result <- last
-		}()
+		})
 		w.Header().Set("Content-Type", "application/x-ndjson")
 		ticker := time.NewTicker(progressInterval)
 		defer ticker.Stop()
@@ -144,6 +146,8 @@ func streamBackup[Req any](
 			select {
 			case <-ticker.C:
 			case event = <-result:
+			case err := <-panicked:
+				panic(err) // as if the handler had made the call
 			}
 			event.Progress = progress.Get()
 			_ = json.NewEncoder(w).Encode(event) // A client disconnect also cancels the operation.

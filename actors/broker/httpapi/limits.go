@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Resource limits for HTTP connections. They apply before authentication.
@@ -80,10 +81,10 @@ func (c *serverLogHandler) Handle(ctx context.Context, r slog.Record) error {
 		return c.Handler.Handle(ctx, r)
 	}
 	if c.busy.CompareAndSwap(false, true) {
-		go func() {
+		panics.Go("HTTP server log", func(error) {}, func() { // a logging failure cannot be reported
 			defer c.busy.Store(false)
-			_ = c.Handler.Handle(ctx, r) // a logging failure cannot be reported
-		}()
+			_ = c.Handler.Handle(ctx, r)
+		})
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Server is a node's HTTP server. Create it with Listen and start it with Serve.
@@ -64,12 +65,13 @@ func (s *Server) Serve(h http.Handler, tlsConfig *tls.Config) {
 		s.listener.handshakes = preauth.NewFairSemaphore(preauth.HalfCPUs())
 		s.http.ConnState = endHandshakeOnRequest
 	}
-	go func() {
-		defer close(s.done)
-		if err := s.http.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+	finish := func(err error) {
+		if !errors.Is(err, http.ErrServerClosed) {
 			s.err = fmt.Errorf("serve HTTP on %s: %w", s.listener.Addr(), err)
 		}
-	}()
+		close(s.done)
+	}
+	panics.Go("HTTP server", finish, func() { finish(s.http.Serve(listener)) })
 }
 
 // Done returns a channel that is closed when the server stops.

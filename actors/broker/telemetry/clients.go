@@ -14,6 +14,7 @@ func (t *Telemetry) startClientForwarder() (err error) {
 			Protocol: to.protocol,
 			Node:     t.options.NodeID,
 			Logger:   t.options.Logger,
+			Fatal:    t.options.Fatal,
 		})
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Source provides node observations. node.Node implements it.
@@ -27,12 +28,14 @@ type metricProducer struct {
 	scope    Scope
 	started  time.Time
 	source   atomic.Pointer[Source]
+	fatal    func(error)
 }
 
 var _ metric.Producer = (*metricProducer)(nil)
 
 // Produce implements metric.Producer.
 func (p *metricProducer) Produce(ctx context.Context) ([]metricdata.ScopeMetrics, error) {
+	defer panics.Recover("metrics collection", p.fatal) // the SDK calls it on its own goroutines
 	source := p.source.Load()
 	if source == nil {
 		return nil, nil

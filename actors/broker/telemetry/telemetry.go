@@ -38,6 +38,7 @@ type Options struct {
 	Exporters      Exporters    // required if export is enabled
 	Logs           *LogExporter // optional; SetSource gives it the cluster ID
 	Logger         *slog.Logger
+	Fatal          func(error) // receives any panic during collection or export
 }
 
 // Exporters creates OTLP exporters. protocol is grpc or http. Package otlp has the implementation.
@@ -76,7 +77,9 @@ func New(o Options) (*Telemetry, error) {
 	if err := errors.Join(t.startTracing(), t.startClientForwarder()); err != nil {
 		return nil, err
 	}
-	t.producer = &metricProducer{families: allFamilies(t.spans, t.clients), scope: o.Partitions, started: time.Now()}
+	t.producer = &metricProducer{
+		families: allFamilies(t.spans, t.clients), scope: o.Partitions, started: time.Now(), fatal: o.Fatal,
+	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -117,7 +120,7 @@ func (t *Telemetry) startTracing() error {
 	if err != nil {
 		return fmt.Errorf("create OTLP trace exporter for %s: %w", to, err)
 	}
-	t.spans = newSpanPipeline(e, t.resource)
+	t.spans = newSpanPipeline(e, t.resource, t.options.Fatal)
 	t.tracer = tracing.NewTracer(t.export.sampleRatio, t.spans.enqueueSpan)
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // spanPipeline passes spans to the SDK on its own goroutine, so that actors never block. If its
@@ -32,7 +33,7 @@ type spanPipeline struct {
 
 const maxQueuedSpans = 8192
 
-func newSpanPipeline(e sdk.SpanExporter, r *nodeResource) *spanPipeline {
+func newSpanPipeline(e sdk.SpanExporter, r *nodeResource, fatal func(error)) *spanPipeline {
 	d := &spanPipeline{queue: make(chan tracing.Span, maxQueuedSpans), done: make(chan struct{})}
 	d.abortCtx, d.abort = context.WithCancel(context.Background())
 	batching := []sdk.BatchSpanProcessorOption{sdk.WithBlocking()}
@@ -43,7 +44,7 @@ func newSpanPipeline(e sdk.SpanExporter, r *nodeResource) *spanPipeline {
 	d.provider = sdk.NewTracerProvider(sdk.WithBatcher(e, batching...), sdk.WithSampler(sdk.AlwaysSample()),
 		sdk.WithIDGenerator(presetIDGenerator{}))
 	d.tracer = d.provider.Tracer("troupe")
-	go d.run()
+	panics.Go("trace export", fatal, d.run)
 	return d
 }
 

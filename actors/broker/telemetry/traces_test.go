@@ -30,7 +30,7 @@ func (failingExporter) Shutdown(context.Context) error { return nil }
 func TestSpanPipelineCountsDrops(t *testing.T) {
 	const many = 20_000
 	for _, hangs := range []bool{false, true} {
-		d := newSpanPipeline(failingExporter{hangs}, newNodeResource(Options{}))
+		d := newSpanPipeline(failingExporter{hangs}, newNodeResource(Options{}), nil)
 		for range many {
 			d.enqueueSpan(tracing.Span{
 				Name:    "produce",

@@ -8,7 +8,7 @@
 //
 // Invariants: the image is never nil and is immutable once published. Every goroutine started by
 // StartTask has exited when WaitForTasks returns. Stop unblocks all waiters on Stopping and
-// Context.
+// Context. A panic in a goroutine or timer started through a Node stops the node.
 //
 // The package also provides the concurrency helpers Signal, NodeSet and Collector. Start reading in
 // node.go.

@@ -3,10 +3,13 @@ package nodectx
 import (
 	"context"
 	"errors"
+	"runtime/pprof"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // CommandTimeout is the timeout for metadata commands that the node issues itself. Callers retry on
@@ -16,9 +19,34 @@ const CommandTimeout = 5 * time.Second
 // ErrStopping is returned for requests that arrive during shutdown.
 var ErrStopping = errors.New("this node is stopping")
 
+// guardedRuntime passes the panics of goroutines and timers to onPanic.
+type guardedRuntime struct {
+	actors.Runtime
+	onPanic func(error)
+}
+
+func (r guardedRuntime) Go(f func()) { r.Runtime.Go(panics.Guard("goroutine", r.onPanic, f)) }
+
+func (r guardedRuntime) After(d time.Duration, f func()) actors.Timer {
+	return r.Runtime.After(d, panics.Guard("timer", r.onPanic, f))
+}
+
 // StartTask runs f in a goroutine tracked by WaitForTasks. It returns false, without running f,
-// once WaitForTasks has been called.
-func (n *Node) StartTask(f func()) bool { return n.tasks.run(n.Runtime, f) }
+// once WaitForTasks has been called. A panic in f stops the node.
+func (n *Node) StartTask(f func()) bool {
+	return n.tasks.run(n.Runtime, panics.Guard("task", n.onPanic, f))
+}
+
+// RunAs calls f on behalf of a component. It labels the goroutine, and those that f starts, for
+// profiles. A panic in f stops the node and is returned as an error.
+func (n *Node) RunAs(component string, f func() error) (err error) {
+	if n.onPanic != nil {
+		defer panics.Recover(component, func(cause error) { err = cause; n.onPanic(cause) })
+	}
+	labels := pprof.Labels("node", strconv.Itoa(int(n.ID)), "component", component)
+	pprof.Do(n.Context, labels, func(context.Context) { err = f() })
+	return err
+}
 
 // Every calls f at interval d until the node stops. Ticks are aligned to StartTime, so tasks with
 // the same interval wake together.
@@ -53,6 +81,9 @@ func (n *Node) FatalUnlessStopping(err error) {
 // ReportFatal reports that the node can no longer uphold its guarantees. Options.Fatal may exit the
 // process. If it returns, ReportFatal closes Failed and stops the node.
 func (n *Node) ReportFatal(err error) {
+	if errors.As(err, new(*panics.Error)) {
+		n.markPanicked()
+	}
 	n.fatal(err)
 	n.markFailed()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"runtime/pprof"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,6 +32,10 @@ type Options struct {
 	Config metadata.LocalConfig
 	// Fatal is called on an unrecoverable error. See Node.ReportFatal.
 	Fatal func(error)
+	// ProfileLabels are added to the labels of every component.
+	ProfileLabels pprof.LabelSet
+	// PropagatePanics disables the recovery of panics. The simulator sets it.
+	PropagatePanics bool
 }
 
 // Node is the state shared by the components of the local node. Its methods are safe for concurrent
@@ -50,6 +55,8 @@ type Node struct {
 	Stopping <-chan struct{}
 	// Failed is closed by ReportFatal.
 	Failed <-chan struct{}
+	// Panicked is closed by ReportFatal if the cause is a panic.
+	Panicked <-chan struct{}
 
 	ImageChanged    Signal // fires after every new image
 	PeerConnChanged Signal // fires when a peer connects or disconnects
@@ -64,14 +71,16 @@ type Node struct {
 	fatal        func(error)
 	stop         func()
 	markFailed   func() // closes Failed and stops the node
+	markPanicked func()
+	onPanic      func(error) // ReportFatal, or nil if panics propagate
 	tasks        taskGroup
 }
 
 // New returns a Node with an empty metadata image and no running tasks.
 func New(o Options) *Node {
 	stopping := make(chan struct{})
-	failed := make(chan struct{})
-	ctx, cancel := context.WithCancel(context.Background())
+	failed, panicked := make(chan struct{}), make(chan struct{})
+	ctx, cancel := context.WithCancel(pprof.WithLabels(context.Background(), o.ProfileLabels))
 	n := &Node{
 		Runtime:        o.Runtime,
 		ID:             o.ID,
@@ -83,10 +92,16 @@ func New(o Options) *Node {
 		Context:        ctx,
 		Stopping:       stopping,
 		Failed:         failed,
+		Panicked:       panicked,
+		markPanicked:   sync.OnceFunc(func() { close(panicked) }),
 		fatal:          o.Fatal,
 		stop:           sync.OnceFunc(func() { close(stopping); cancel() }),
 	}
 	n.markFailed = sync.OnceFunc(func() { close(failed); n.stop() })
+	if o.Fatal != nil && !o.PropagatePanics {
+		n.onPanic = n.ReportFatal
+		n.Runtime = guardedRuntime{o.Runtime, n.onPanic}
+	}
 	n.image.Store(metadata.NewMachine().Image())
 	return n
 }

@@ -21,11 +21,7 @@ var errStopped = errors.New("server: stopped")
 
 // readLoop runs the connection's reader goroutine.
 func (c *conn) readLoop() {
-	err := c.beginAuthentication()
-	if err == nil {
-		err = c.readRequests()
-	}
-	close(c.queue)
+	err := c.readRequests()
 	c.logCloseReason(err)
 	if !c.server.isStopping() && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.As(err, new(authError)) {
 		c.close() // after a timeout or failed login, pending responses are sent first
@@ -33,6 +29,10 @@ func (c *conn) readLoop() {
 }
 
 func (c *conn) readRequests() error {
+	defer close(c.queue)
+	if err := c.beginAuthentication(); err != nil {
+		return err
+	}
 	for {
 		for _, step := range []func() error{c.awaitCapacity, c.awaitRequest, c.awaitUnmuted, c.readRequest} {
 			if err := step(); err != nil {

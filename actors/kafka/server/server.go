@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Listener is a named address that accepts client connections.
@@ -32,6 +33,7 @@ type Options struct {
 	Listeners       []Listener
 	Handler         Handler
 	Logger          *slog.Logger
+	Fatal           func(error)     // receives any panic of the server or the Handler; if nil, the panic continues
 	Security        *authn.Security // TLS and authentication settings; nil disables both
 	MaxRequestBytes int             // maximum request size (socket.request.max.bytes); default 100 MiB
 	// InFlightBytes limits the node's in-flight request memory (queued.max.request.bytes). The
@@ -244,8 +246,15 @@ func (s *Server) Addresses() []net.Addr {
 // Start begins accepting connections in the background.
 func (s *Server) Start() {
 	for i, l := range s.listeners {
-		s.running.Go(func() { s.accept(s.options.Listeners[i].Name, l) })
+		s.startGoroutine(&s.running, func() { s.accept(s.options.Listeners[i].Name, l) })
 	}
+}
+
+const componentName = "Kafka server"
+
+// startGoroutine runs f in a goroutine of group and passes any panic to Options.Fatal.
+func (s *Server) startGoroutine(group *sync.WaitGroup, f func()) {
+	group.Go(panics.Guard(componentName, s.options.Fatal, f))
 }
 
 // acceptRetry is the pause after a failed accept.
@@ -283,8 +292,8 @@ func (s *Server) admitConn(listener string, nc net.Conn) {
 		s.tenantIndexOf(c).add(c)
 		s.connsByAddress[c.address]++
 		s.metrics.accepted.Add(1)
-		s.running.Go(c.readLoop)
-		s.running.Go(c.writeLoop)
+		s.startGoroutine(&s.running, c.readLoop)
+		s.startGoroutine(&s.running, c.writeLoop)
 		s.mu.Unlock()
 		return
 	}
@@ -385,7 +394,7 @@ func (s *Server) Close() error {
 			c.close()
 		}
 	}
-	abandon := time.AfterFunc(s.options.CloseGrace, s.closeAll)
+	abandon := time.AfterFunc(s.options.CloseGrace, panics.Guard(componentName, s.options.Fatal, s.closeAll))
 	s.running.Wait()
 	abandon.Stop()
 	return errors.Join(errs...)

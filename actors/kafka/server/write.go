@@ -76,7 +76,7 @@ func (c *conn) writeLoop() {
 	for _, p := range w.sent {
 		c.release(p)
 	}
-	c.server.orphans.Go(c.releaseAbandoned)
+	c.server.startGoroutine(&c.server.orphans, c.releaseAbandoned)
 }
 
 // releaseAbandoned releases the queued requests of a closed connection. Each holds its memory until
@@ -87,7 +87,7 @@ func (c *conn) releaseAbandoned() {
 		case <-p.ready:
 			c.release(p)
 		default:
-			c.server.orphans.Go(func() { <-p.ready; c.release(p) })
+			c.server.startGoroutine(&c.server.orphans, func() { <-p.ready; c.release(p) })
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (w *writer) writeResponses() error {
 			err = w.awaitSendTime(p)
 		}
 		if err != nil {
-			w.c.server.orphans.Go(func() { <-p.ready; w.c.release(p) })
+			w.c.server.startGoroutine(&w.c.server.orphans, func() { <-p.ready; w.c.release(p) })
 			return err
 		}
 		if p.responseGrant.mustWriteBeforeNext() {

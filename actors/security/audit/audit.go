@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Rate limits for all clients together and for each client address.
@@ -34,6 +35,7 @@ type Options struct {
 	Node    int32
 	Version string // build version
 	Logger  *slog.Logger
+	Fatal   func(error) // receives any panic of the writer goroutine
 }
 
 // Decision is the result of one authorization check.
@@ -73,10 +75,10 @@ func Open(o Options) (*Log, error) {
 	for _, op := range o.Allowed {
 		l.allowed[op] = true
 	}
-	go func() {
+	panics.Go("audit log", o.Fatal, func() {
 		defer close(l.done)
 		l.err = f.writeAll(l.lines, o.Logger)
-	}()
+	})
 	return l, nil
 }
 

@@ -79,7 +79,9 @@ func (w *World) Start(m *Machine) {
 func (w *World) nodeEnv(p *Process) node.Env {
 	return node.Env{
 		Runtime: Runtime{p},
-		Store:   func(node.Config) (storage.Store, error) { return p.Machine.Disk.Store, nil },
+		// A panic fails the simulation, and the Runtime uses panics to end a process.
+		PropagatePanics: true,
+		Store:           func(node.Config) (storage.Store, error) { return p.Machine.Disk.Store, nil },
 		Writer: func(_ storage.Store, o groupcommit.Options) node.GroupCommitWriter {
 			p.writer = &simWriter{p: p, disk: p.Machine.Disk, fatal: o.Fatal}
 			return p.writer

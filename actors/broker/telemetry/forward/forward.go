@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 const (
@@ -33,6 +34,7 @@ type Options struct {
 	Protocol string // grpc or http
 	Node     int32
 	Logger   *slog.Logger
+	Fatal    func(error) // receives any panic of the background goroutine
 }
 
 // Forwarder exports client metrics to a collector from a background goroutine.
@@ -79,7 +81,7 @@ func startForwarder(client *collectorClient, o Options) *Forwarder {
 	}
 	f.nodeAttributes = []clientmetrics.Attribute{{Name: "troupe.node.id", Value: strconv.Itoa(int(o.Node))}}
 	f.ctx, f.abort = context.WithCancel(context.Background())
-	go f.run()
+	panics.Go("client metrics forwarder", o.Fatal, f.run)
 	return f
 }
 

@@ -56,9 +56,9 @@ func (o *Observer) fetchHistory(ctx context.Context, id metadata.NodeID, q histo
 	return historyRPC.Call(ctx, o.nodeCtx.Transport, id, q)
 }
 
-// HistoryReading returns the inputs of a history sample and extends each group's lag history.
+// historyReading returns the inputs of a history sample and extends each group's lag history.
 // Unlike Observe, it sends no messages to replicas and does not read the disk.
-func (o *Observer) HistoryReading(ctx context.Context) history.Reading {
+func (o *Observer) historyReading(ctx context.Context) history.Reading {
 	stats := o.Server.Stats()
 	return history.Reading{
 		At: o.nodeCtx.Now(), BytesIn: stats.BytesIn, BytesOut: stats.BytesOut,
@@ -103,4 +103,17 @@ func (o *Observer) sampleLag(ctx context.Context) (total int64) {
 		return -1
 	}
 	return total
+}
+
+// RecordHistory records a sample at every multiple of history.Interval, from the time the node is
+// ready until it stops. It does nothing if the history is disabled.
+func (o *Observer) RecordHistory() {
+	if o.HistoryStore == nil || o.nodeCtx.Wait(actors.Forever, o.Ready, o.nodeCtx.Stopping) != 0 {
+		return
+	}
+	for !o.nodeCtx.Stopped() {
+		o.HistoryStore.Record(o.historyReading(o.nodeCtx.Context))
+		now := o.nodeCtx.Now()
+		o.nodeCtx.Sleep(now.Round(history.Interval).Add(history.Interval).Sub(now))
+	}
 }

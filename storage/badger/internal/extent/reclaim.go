@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"os"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // A file without live extents is deleted immediately. Holes are punched in other files only while
@@ -20,9 +22,9 @@ const (
 const retryInterval = 10 * time.Second
 
 // StartReclaimer frees released space in the background until Close. While lowSpace returns true,
-// no dead bytes are tolerated.
-func (d *Dir) StartReclaimer(log *slog.Logger, lowSpace func() bool) {
-	d.reclaimer.Go(func() {
+// no dead bytes are tolerated. A panic is passed to fatal.
+func (d *Dir) StartReclaimer(log *slog.Logger, fatal func(error), lowSpace func() bool) {
+	d.reclaimer.Go(panics.Guard("extent reclaimer", fatal, func() {
 		var retry <-chan time.Time
 		failed := make(map[uint32]bool) // files to skip until the retry
 		for {
@@ -47,7 +49,7 @@ func (d *Dir) StartReclaimer(log *slog.Logger, lowSpace func() bool) {
 			}
 			d.WakeReclaimer()
 		}
-	})
+	}))
 }
 
 // WakeReclaimer makes the reclaimer reevaluate lowSpace. It never blocks.
