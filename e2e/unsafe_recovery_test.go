@@ -112,7 +112,8 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 	}
 	h := clusterHealth(t, survivor)
 	if len(h.Recoveries) != 1 ||
-		fmt.Sprint(h.Recoveries[0].Lost, h.Recoveries[0].Gone, len(h.Recoveries[0].RaftGroups)) != "[2 3] [gone-0] 4" {
+		fmt.Sprint(h.Recoveries[0].Lost, h.Recoveries[0].Unrecoverable, len(h.Recoveries[0].RaftGroups)) !=
+			"[2 3] [gone-0] 4" {
 		t.Errorf("unexpected recovery records: %+v", h.Recoveries)
 	}
 }

@@ -98,13 +98,13 @@ type Node struct {
 	Incarnation uint64 `json:"Incarnation"`
 	// BootstrapMembers maps the cluster's initial members to their incarnations at bootstrap. It is
 	// nil until this node has bootstrapped or joined.
-	BootstrapMembers map[NodeID]uint64 `json:"Founders"`
+	BootstrapMembers map[NodeID]uint64 `json:"BootstrapMembers"`
 	// RetiredIncarnation is the incarnation that was abandoned when this disk was found to be
 	// rolled back, or 0.
-	RetiredIncarnation uint64 `json:"Gave,omitempty"`
+	RetiredIncarnation uint64 `json:"RetiredIncarnation,omitempty"`
 	// RetiredBootstrapMembers preserves BootstrapMembers of the retired incarnation while its data
 	// remains on disk. See Restored.
-	RetiredBootstrapMembers map[NodeID]uint64 `json:"GaveFounders,omitempty"`
+	RetiredBootstrapMembers map[NodeID]uint64 `json:"RetiredBootstrapMembers,omitempty"`
 	// Run is this node's current or most recent run. Peers holds the latest runs reported by other
 	// nodes. Nodes compare them to detect a disk that was rolled back.
 	Run   Run            `json:"Run"`
@@ -136,10 +136,10 @@ func (n Node) Restored() Node {
 
 // Run identifies one execution of a node process on a data directory.
 type Run struct {
-	Incarnation    uint64 `json:"Incarnation"` // identifies the data directory
-	Number         uint64 `json:"Number"`      // incremented on each start
-	ID             uint64 `json:"ID"`          // random, generated on each start
-	DurableVersion uint64 `json:"Reached"`     // see Store.DurableVersion
+	Incarnation    uint64 `json:"Incarnation"`    // identifies the data directory
+	Number         uint64 `json:"Number"`         // incremented on each start
+	ID             uint64 `json:"ID"`             // random, generated on each start
+	DurableVersion uint64 `json:"DurableVersion"` // see Store.DurableVersion
 }
 
 // ErrClosed is returned by operations on a closed store.

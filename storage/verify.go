@@ -10,13 +10,13 @@ import (
 
 // ReplicaReport is the result of verifying one replica.
 type ReplicaReport struct {
-	RaftGroup   RaftGroupID `json:"Shard,omitempty"` // 0 if unknown
+	RaftGroup   RaftGroupID `json:"RaftGroup,omitempty"` // 0 if unknown
 	Replica     ReplicaID   `json:"Replica"`
-	First       uint64      `json:"First"`            // first entry
-	Last        uint64      `json:"Last"`             // last entry, or First-1 if the log is empty
-	Bytes       int64       `json:"Bytes"`            // entry bytes successfully verified
-	Checkpoint  uint64      `json:"Checkpoint"`       // checkpoint index, or 0
-	Corruptions []string    `json:"Damage,omitempty"` // description and location of each corruption
+	First       uint64      `json:"First"`                 // first entry
+	Last        uint64      `json:"Last"`                  // last entry, or First-1 if the log is empty
+	Bytes       int64       `json:"Bytes"`                 // entry bytes successfully verified
+	Checkpoint  uint64      `json:"Checkpoint"`            // checkpoint index, or 0
+	Corruptions []string    `json:"Corruptions,omitempty"` // description and location of each corruption
 }
 
 // IsIntact reports whether verification found no corruption.
@@ -25,9 +25,9 @@ func (p *ReplicaReport) IsIntact() bool { return len(p.Corruptions) == 0 }
 // VerifyProgress reports the progress of Verify.
 type VerifyProgress struct {
 	Replicas int            `json:"Replicas"`
-	Total    int            `json:"Of"`    // replicas to verify; Replicas counts those completed
+	Total    int            `json:"Total"` // replicas to verify; Replicas counts those completed
 	Bytes    int64          `json:"Bytes"` // entry bytes read
-	Report   *ReplicaReport `json:"Proof"`
+	Report   *ReplicaReport `json:"Report"`
 }
 
 const (

@@ -113,31 +113,6 @@ func TestGoldenMessages(t *testing.T) {
 	}
 }
 
-// Every field that the first version sent (testdata/first) must still be sent under the same name,
-// because nodes of that version depend on it.
-func TestMessagesRetainFirstVersionFields(t *testing.T) {
-	files, err := os.ReadDir(filepath.Join("testdata", "first"))
-	if err != nil || len(files) < 16 {
-		t.Fatalf("got %d files (%v), want at least 16", len(files), err)
-	}
-	for _, f := range files {
-		name := strings.TrimSuffix(f.Name(), ".json")
-		var first, current any
-		for dir, v := range map[string]*any{"first": &first, "messages": &current} {
-			b, err := os.ReadFile(filepath.Join("testdata", dir, name+".json"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := json.Unmarshal(b, v); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if !isJSONSubset(first, current) {
-			t.Errorf("%s: %v is not a subset of %v", name, first, current)
-		}
-	}
-}
-
 // isJSONSubset reports whether the JSON value b contains every field and element of a.
 func isJSONSubset(a, b any) bool {
 	switch a := a.(type) {

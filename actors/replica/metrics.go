@@ -29,9 +29,9 @@ type Metrics struct {
 // Counters holds a replica's cumulative counters since it was opened.
 type Counters struct {
 	Commits         uint64 `json:"Commits"` // entries committed
-	ElectionsWon    uint64 `json:"Won"`
-	ElectionsLost   uint64 `json:"Lost"`        // unsuccessful campaigns
-	AppendsSent     uint64 `json:"AppendsSent"` // messages with entries or a commit index, to followers
+	ElectionsWon    uint64 `json:"ElectionsWon"`
+	ElectionsLost   uint64 `json:"ElectionsLost"` // unsuccessful campaigns
+	AppendsSent     uint64 `json:"AppendsSent"`   // messages with entries or a commit index, to followers
 	AppendsReceived uint64 `json:"AppendsReceived"`
 	// appends rejected by followers because of a log mismatch
 	AppendsRejected   uint64 `json:"AppendsRejected"`

@@ -22,11 +22,11 @@ type GetStatus struct {
 
 // Status is a read-only snapshot of a replica at the end of a mailbox batch.
 type Status struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Replica   storage.ReplicaID   `json:"Replica"`
 
 	raft.Status
-	Quarantined bool             `json:"Broken"`
+	Quarantined bool             `json:"Quarantined"`
 	Start       uint64           `json:"Start"`   // last trimmed entry index
 	InSync      int              `json:"InSync"`  // ISR size; established leaders only
 	Members     int              `json:"Members"` // voters and learners
@@ -49,9 +49,9 @@ type FollowerStatus struct {
 	Replica   storage.ReplicaID `json:"Replica"`
 	Node      metadata.NodeID   `json:"Node"` // -1 if unknown
 	Learner   bool              `json:"Learner"`
-	Reachable bool              `json:"InReach"` // responded recently
-	Lag       uint64            `json:"Lag"`     // unacknowledged entries
-	LagTime   time.Duration     `json:"Behind"`  // age of the oldest unacknowledged entry
+	Reachable bool              `json:"Reachable"` // responded recently
+	Lag       uint64            `json:"Lag"`       // unacknowledged entries
+	LagTime   time.Duration     `json:"LagTime"`   // age of the oldest unacknowledged entry
 }
 
 // replicaStats collects statistics for GetStatus. It is owned by the actor.

@@ -10,8 +10,8 @@ import (
 
 // Stats is a snapshot of a node's share partition metrics. Groups is unordered.
 type Stats struct {
-	FirstDeliveries int64        `json:"First"`
-	Redeliveries    int64        `json:"Again"` // total deliveries after a record's first
+	FirstDeliveries int64        `json:"FirstDeliveries"`
+	Redeliveries    int64        `json:"Redeliveries"` // total deliveries after a record's first
 	Groups          []GroupStats `json:"Groups"`
 }
 

@@ -28,7 +28,7 @@ type Request struct {
 
 // ReadReplicas sets the number of read replicas of an existing partition.
 type ReadReplicas struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Count     int                 `json:"Count"`
 }
 

@@ -49,9 +49,9 @@ func (r *Reason) UnmarshalText(b []byte) error {
 type Move struct {
 	Topic            string              `json:"Topic"`
 	Partition        int32               `json:"Partition"`
-	RaftGroup        storage.RaftGroupID `json:"Shard"`
-	Reason           Reason              `json:"Why"`
-	ExpectedReplicas []storage.ReplicaID `json:"Seen"` // replicas at planning time
+	RaftGroup        storage.RaftGroupID `json:"RaftGroup"`
+	Reason           Reason              `json:"Reason"`
+	ExpectedReplicas []storage.ReplicaID `json:"ExpectedReplicas"` // replicas at planning time
 	Targets          []metadata.Target   `json:"Targets"`
 }
 

@@ -12,17 +12,17 @@ import (
 // Status describes the nodes and the running and queued reassignments.
 type Status struct {
 	Nodes       []NodeStatus     `json:"Nodes"`
-	Running     []MoveStatus     `json:"Moving"`
-	Planned     []Move           `json:"Planned"`           // not started, in priority order
-	BytesLeft   int64            `json:"BytesLeft"`         // for running reassignments
-	BytesPerSec float64          `json:"BytesPerSec"`       // total catch-up rate
-	Rejected    []RejectedChange `json:"Refused,omitempty"` // commands that await a retry
+	Running     []MoveStatus     `json:"Running"`
+	Planned     []Move           `json:"Planned"`            // not started, in priority order
+	BytesLeft   int64            `json:"BytesLeft"`          // for running reassignments
+	BytesPerSec float64          `json:"BytesPerSec"`        // total catch-up rate
+	Rejected    []RejectedChange `json:"Rejected,omitempty"` // commands that await a retry
 }
 
 // RejectedChange is a planned command that the metadata state machine rejected.
 type RejectedChange struct {
-	Subject string  `json:"What"`
-	Reason  string  `json:"Why"`
+	Subject string  `json:"Subject"`
+	Reason  string  `json:"Reason"`
 	Seconds float64 `json:"Seconds"` // until the next attempt
 }
 
@@ -56,9 +56,9 @@ type MoveStatus struct {
 	// Done is the fraction of the log on the slowest new replica, or -1 without a leader report.
 	Done       float64 `json:"Done"`
 	BytesLeft  int64   `json:"BytesLeft"`
-	WaitReason string  `json:"Waits,omitempty"` // condition that the leader is waiting for
+	WaitReason string  `json:"WaitReason,omitempty"` // condition that the leader is waiting for
 	// RejectedChanges counts the configuration changes that Raft ignored and the leader retried.
-	RejectedChanges int `json:"Refused,omitempty"`
+	RejectedChanges int `json:"RejectedChanges,omitempty"`
 	// Stalled is the reason that the move cannot complete, if any. Stalled moves do not count
 	// against the limits.
 	Stalled string `json:"Stalled,omitempty"`

@@ -26,14 +26,14 @@ var DefaultLimits = Limits{Moves: 32, PerNode: 4, Bytes: 16 << 30, LeaderChanges
 // Report is a leader's report of partition size and reassignment progress. A replica that is
 // receiving a snapshot reports only RaftGroup and SnapshotProgress.
 type Report struct {
-	RaftGroup        storage.RaftGroupID `json:"Shard"`
+	RaftGroup        storage.RaftGroupID `json:"RaftGroup"`
 	Bytes            int64               `json:"Bytes"` // approximate log size
 	Last             uint64              `json:"Last"`
 	Start            uint64              `json:"Start"`
 	Matches          []Match             `json:"Matches,omitempty"` // set during reconfiguration
-	WaitReason       string              `json:"Waits,omitempty"`
-	RejectedChanges  int                 `json:"Refused,omitempty"`
-	SnapshotProgress *Match              `json:"Pulled,omitempty"`
+	WaitReason       string              `json:"WaitReason,omitempty"`
+	RejectedChanges  int                 `json:"RejectedChanges,omitempty"`
+	SnapshotProgress *Match              `json:"SnapshotProgress,omitempty"`
 }
 
 // Match is the highest log index known to be replicated to a replica.

@@ -44,7 +44,7 @@ func printStatus(out io.Writer, c health.Cluster) {
 	for _, r := range c.Recoveries {
 		fmt.Fprintf(out, "forced recovery on %s without nodes %v: %d Raft groups recovered without quorum, %d "+
 			"partitions unrecoverable\n",
-			time.UnixMilli(r.At).UTC().Format(time.DateTime), r.Lost, len(r.RaftGroups), len(r.Gone))
+			time.UnixMilli(r.At).UTC().Format(time.DateTime), r.Lost, len(r.RaftGroups), len(r.Unrecoverable))
 	}
 	explain.PrintCauses(out, c.Findings)
 	if len(c.Problems) == 0 {

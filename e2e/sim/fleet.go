@@ -32,7 +32,7 @@ type Fleet struct {
 // Result is the outcome of one seed, which a worker prints as JSON.
 type Result struct {
 	Seed      uint64        `json:"Seed"`
-	Scenario  string        `json:"World"`
+	Scenario  string        `json:"Scenario"`
 	Hash      string        `json:"Hash"`
 	Simulated time.Duration `json:"Simulated"`
 	Events    uint64        `json:"Events"`

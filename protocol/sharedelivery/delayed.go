@@ -268,9 +268,10 @@ func (p *Partition) atDelayedRunLimit() bool {
 
 // DelayState is the persisted state of delayed delivery.
 type DelayState struct {
-	DueWatermark int64           `json:"Past"`
-	EnforcedFrom int64           `json:"Exact"` // from this offset on, no record due after DueWatermark was delivered
-	Deferred     []DeferredRange `json:"PutOff"`
+	DueWatermark int64 `json:"DueWatermark"`
+	// From this offset on, no record due after DueWatermark was delivered.
+	EnforcedFrom int64           `json:"EnforcedFrom"`
+	Deferred     []DeferredRange `json:"Deferred"`
 }
 
 // DeferredRange is an offset range in which only records due at Due or later remain. The log

@@ -84,7 +84,7 @@ type Snapshot struct {
 	Start   int64       `json:"Start"`
 	Batches []Batch     `json:"Batches"`         // in order
 	Done    int32       `json:"Done"`            // completed records after Start
-	Delay   *DelayState `json:"Later,omitempty"` // nil without delayed delivery
+	Delay   *DelayState `json:"Delay,omitempty"` // nil without delayed delivery
 }
 
 // run is a Batch with its lock and scheduling state.

@@ -33,7 +33,7 @@ type State struct {
 	sharedelivery.Snapshot       // Start is Unset until the first leader chooses a start offset
 	StateEpoch             int32 `json:"StateEpoch"`
 	LeaderEpoch            int32 `json:"LeaderEpoch"`
-	SnapshotEpoch          int32 `json:"Snapshot"` // incremented by every write
+	SnapshotEpoch          int32 `json:"SnapshotEpoch"` // incremented by every write
 
 	created, written int64 // Unix milliseconds
 }
@@ -115,13 +115,13 @@ const (
 
 // Command is a request to the Coordinator.
 type Command struct {
-	Op  Op  `json:"Act"`
+	Op  Op  `json:"Op"`
 	Key Key `json:"Key"`
 	// State is, for Write, the last returned state with an updated snapshot. Read uses only
 	// LeaderEpoch, and Set uses only Start.
-	State State `json:"Is"`
+	State State `json:"State"`
 	// MustExist prevents Read from creating a state. Older builds ignore it.
-	MustExist bool `json:"There,omitempty"`
+	MustExist bool `json:"MustExist,omitempty"`
 	// Caller is the tenant to which new state is charged. RPCs transmit it separately.
 	Caller fairshare.Tenant `json:"-"`
 }

@@ -81,7 +81,7 @@ type Stats struct {
 	IDs int `json:"IDs"` // number of transactional IDs
 	// Open lists the oldest incomplete transactions, up to the requested limit.
 	Open      []OpenTransaction `json:"Open"`
-	OpenCount int               `json:"All"` // total number of incomplete transactions
+	OpenCount int               `json:"OpenCount"` // total number of incomplete transactions
 }
 
 // OpenTransaction describes an incomplete transaction.
@@ -89,11 +89,11 @@ type OpenTransaction struct {
 	TransactionalID string `json:"TransactionalID"`
 	ProducerID      int64  `json:"ProducerID"`
 	ProducerEpoch   int16  `json:"ProducerEpoch"`
-	State           string `json:"State"` // Ongoing, PrepareCommit or PrepareAbort
-	StartTime       int64  `json:"Began"` // Unix milliseconds
+	State           string `json:"State"`     // Ongoing, PrepareCommit or PrepareAbort
+	StartTime       int64  `json:"StartTime"` // Unix milliseconds
 	// Deadline is the time at which the coordinator aborts the transaction, or 0 if markers are
 	// already being written.
-	Deadline int64   `json:"Until"`
+	Deadline int64   `json:"Deadline"`
 	Topics   []Topic `json:"Topics"`
 }
 

@@ -19,7 +19,7 @@ type JoinRequest struct {
 	VerifyOnly bool `json:"VerifyOnly,omitempty"`
 	// RaftGroup is the Raft group ID of the topic's first partition; see AddPartitionsRequest.
 	// Older versions omit it.
-	RaftGroup uint64 `json:"Shard,omitempty"`
+	RaftGroup uint64 `json:"RaftGroup,omitempty"`
 	// BatchSizeHint is the number of local partitions, including this partition, expected to join
 	// for the same Produce request, or 0 if unknown. It is not transmitted.
 	BatchSizeHint int `json:"-"`
@@ -32,5 +32,5 @@ type JoinBatchRequest struct {
 	ProducerID      int64              `json:"ProducerID"`
 	ProducerEpoch   int16              `json:"ProducerEpoch"`
 	Topics          map[string][]int32 `json:"Topics"`
-	RaftGroup       uint64             `json:"Shard,omitempty"` // see AddPartitionsRequest.RaftGroup
+	RaftGroup       uint64             `json:"RaftGroup,omitempty"` // see AddPartitionsRequest.RaftGroup
 }

@@ -35,7 +35,7 @@ const (
 // ACLs is the immutable ACL set of an image. Updates share unchanged slices, so callers can cache
 // derived data by slice identity.
 type ACLs struct {
-	ByPrincipal map[string][]ACL `json:"Of"` // each slice is sorted and non-empty
+	ByPrincipal map[string][]ACL `json:"ByPrincipal"` // each slice is sorted and non-empty
 	Count       int              `json:"Count"`
 	bytes       int              // sum of nameBytes
 }

@@ -60,9 +60,9 @@ type snapshot struct {
 	Nodes               []*Node                      `json:"Nodes"`
 	Topics              []*Topic                     `json:"Topics"`
 	Meta                *Partition                   `json:"Meta"`
-	RetiredIncarnations map[NodeID][]uint64          `json:"Gone"`
+	RetiredIncarnations map[NodeID][]uint64          `json:"RetiredIncarnations"`
 	NodeConfigs         map[NodeID]map[string]string `json:"NodeConfigs"`
-	NextRaftGroup       uint64                       `json:"NextShard"`
+	NextRaftGroup       uint64                       `json:"NextRaftGroup"`
 	NextReplica         uint64                       `json:"NextReplica"`
 	NextProducerID      int64                        `json:"NextProducerID"`
 	Levels              map[string]int16             `json:"Levels,omitempty"`

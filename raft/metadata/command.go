@@ -19,9 +19,9 @@ type Command struct {
 	AlterConfigs        *AlterConfigs        `json:"AlterConfigs,omitempty"`
 	AllocateProducerIDs *AllocateProducerIDs `json:"AllocateProducerIDs,omitempty"`
 	AlterReplicas       *AlterReplicas       `json:"AlterReplicas,omitempty"`
-	ReportMembership    *ReportMembership    `json:"SettleMembers,omitempty"`
+	ReportMembership    *ReportMembership    `json:"ReportMembership,omitempty"`
 	ReplaceReplica      *ReplaceReplica      `json:"ReplaceReplica,omitempty"`
-	SetMaintenance      *SetMaintenance      `json:"RestNode,omitempty"`
+	SetMaintenance      *SetMaintenance      `json:"SetMaintenance,omitempty"`
 	DrainNode           *DrainNode           `json:"DrainNode,omitempty"`
 	ReplaceNode         *ReplaceNode         `json:"ReplaceNode,omitempty"`
 	RemoveNode          *RemoveNode          `json:"RemoveNode,omitempty"`
@@ -49,7 +49,7 @@ type Command struct {
 // first such command has an effect.
 type FormCluster struct {
 	ClusterID    string            `json:"ClusterID"`
-	InitialNodes map[NodeID]uint64 `json:"Founders"` // incarnation by node
+	InitialNodes map[NodeID]uint64 `json:"InitialNodes"` // incarnation by node
 	// Levels are the initial feature levels. Omitted features start at their minimum.
 	Levels map[string]int16 `json:"Levels,omitempty"`
 }
@@ -73,7 +73,7 @@ type CreateTopic struct {
 	RestoredFrom string `json:"RestoredFrom,omitempty"`
 	// TargetVoters is the desired replication factor if there are not yet enough nodes for it. 0
 	// means the number of placed replicas.
-	TargetVoters int               `json:"Wanted,omitempty"`
+	TargetVoters int               `json:"TargetVoters,omitempty"`
 	Mirror       *TopicMirror      `json:"Mirror,omitempty"` // requires Level8
 	Configs      map[string]string `json:"Configs"`
 	Pin          bool              `json:"Pin,omitempty"` // sets Partition.Pinned; ignored below Level6
@@ -89,8 +89,8 @@ type CreatePartitions struct {
 	ID           TopicID    `json:"ID"`
 	From         int        `json:"From"`
 	Placement    [][]NodeID `json:"Placement"`
-	TargetVoters int        `json:"Wanted,omitempty"` // as in CreateTopic
-	Pin          bool       `json:"Pin,omitempty"`    // as in CreateTopic
+	TargetVoters int        `json:"TargetVoters,omitempty"` // as in CreateTopic
+	Pin          bool       `json:"Pin,omitempty"`          // as in CreateTopic
 }
 
 // AlterConfigs changes the configs of one topic or node. The caller must validate the values. A nil
@@ -102,14 +102,14 @@ type AlterConfigs struct {
 	// Replace removes all settings absent from Set, as in Kafka's AlterConfigs. Otherwise they are
 	// retained, as in IncrementalAlterConfigs.
 	Replace      bool               `json:"Replace"`
-	Precondition ConfigPrecondition `json:"Basis,omitempty"`
+	Precondition ConfigPrecondition `json:"Precondition,omitempty"`
 }
 
 // AllocateProducerIDs reserves Count unused producer IDs. Forced recovery also uses it to skip Raft
 // group and replica IDs that lost nodes may have allocated (see SkipIDsCommand).
 type AllocateProducerIDs struct {
 	Count          int64               `json:"Count"`
-	SkipRaftGroups storage.RaftGroupID `json:"SkipShards,omitempty"` // requires feature level 2
+	SkipRaftGroups storage.RaftGroupID `json:"SkipRaftGroups,omitempty"` // requires feature level 2
 	SkipReplicas   storage.ReplicaID   `json:"SkipReplicas,omitempty"`
 }
 
@@ -129,12 +129,12 @@ func SkipIDsCommand() Command {
 // targets receive new IDs, and unlisted replicas are marked as leaving. Listing the node of a
 // leaving replica reinstates it, which cancels a reassignment.
 type AlterReplicas struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	// ExpectedReplicas, if non-nil, must equal the current replica IDs or the command is rejected.
-	ExpectedReplicas []storage.ReplicaID `json:"Seen,omitempty"`
+	ExpectedReplicas []storage.ReplicaID `json:"ExpectedReplicas,omitempty"`
 	Targets          []Target            `json:"Targets"` // the preferred leader first
 	// TargetVoters is the new replication factor requested by the operator. 0 leaves it unchanged.
-	TargetVoters int `json:"Wanted,omitempty"`
+	TargetVoters int `json:"TargetVoters,omitempty"`
 	// Pin sets Partition.Pinned. It is ignored below Level6.
 	Pin bool `json:"Pin,omitempty"`
 	// UnlessPinned rejects the command if the partition is pinned. ExpectedReplicas does not detect a concurrent
@@ -156,12 +156,12 @@ type Target struct {
 // ReportMembership records the observed membership of Raft groups. It completes a reassignment by
 // clearing Pending on joined replicas and deleting removed replicas.
 type ReportMembership struct {
-	RaftGroups []MembershipReport `json:"Shards"`
+	RaftGroups []MembershipReport `json:"RaftGroups"`
 }
 
 // MembershipReport is a Raft group's non-joint membership as of the applied entry Index.
 type MembershipReport struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	// Version is the Partition.Version known to the reporter. Reports for other versions are
 	// ignored.
 	Version  uint64              `json:"Version"`
@@ -173,7 +173,7 @@ type MembershipReport struct {
 // ReplaceReplica replaces a lost or corrupt replica with a new replica ID on the same node. It is
 // rejected if no other voter can supply the log.
 type ReplaceReplica struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Replica   storage.ReplicaID   `json:"Replica"`
 }
 

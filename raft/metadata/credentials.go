@@ -44,7 +44,7 @@ type AlterCredentials struct {
 	Delete []CredentialKey `json:"Delete,omitempty"`
 	// Bootstrap makes the command a no-op if the cluster has ever had users. Several nodes may
 	// propose the initial users, and deleted users must not reappear.
-	Bootstrap bool `json:"First,omitempty"`
+	Bootstrap bool `json:"Bootstrap,omitempty"`
 	// Secret initializes Image.UserSecret if it is unset. It must be random and at least
 	// minSecretBytes long.
 	Secret []byte `json:"Secret,omitempty"`

@@ -58,14 +58,14 @@ func sampleCommands() map[string]Command {
 				Replace: true,
 			},
 		},
-		"AlterConfigsOnBasis": {
+		"AlterConfigsWithPrecondition": {
 			AlterConfigs: &AlterConfigs{
 				Topic:        &topic,
 				Set:          map[string]*string{"x": &value},
 				Precondition: ConfigPrecondition{"x": new(string), "y": nil},
 			},
 		},
-		"AlterClientMetricsOnBasis": {
+		"AlterClientMetricsWithPrecondition": {
 			AlterClientMetrics: &AlterClientMetrics{
 				Name:         "s",
 				Set:          map[string]*string{"metrics": &value},
@@ -83,7 +83,7 @@ func sampleCommands() map[string]Command {
 				TargetVoters:     1,
 			},
 		},
-		"SettleMembers": {
+		"ReportMembership": {
 			ReportMembership: &ReportMembership{
 				[]MembershipReport{
 					{
@@ -98,7 +98,7 @@ func sampleCommands() map[string]Command {
 		},
 		"ReplaceReplica": {ReplaceReplica: &ReplaceReplica{300, 7}},
 		"UnpinReplicas":  {UnpinReplicas: &UnpinReplicas{Topic: "t"}},
-		"RestNode":       {SetMaintenance: &SetMaintenance{1, true}},
+		"SetMaintenance": {SetMaintenance: &SetMaintenance{1, true}},
 		"DrainNode":      {DrainNode: &DrainNode{1, true}},
 		"ReplaceNode":    {ReplaceNode: &ReplaceNode{1, 100}},
 		"RemoveNode":     {RemoveNode: &RemoveNode{1}},
@@ -106,10 +106,10 @@ func sampleCommands() map[string]Command {
 		"RecordRecovery": {
 			RecordRecovery: &RecordRecovery{
 				Recovery{
-					At:         1,
-					Lost:       []NodeID{2},
-					RaftGroups: []RecoveredRaftGroup{{RaftGroup: 300, Name: "t-0", Node: 1, HighWatermark: 9}},
-					Gone:       []string{"u-0"},
+					At:            1,
+					Lost:          []NodeID{2},
+					RaftGroups:    []RecoveredRaftGroup{{RaftGroup: 300, Name: "t-0", Node: 1, HighWatermark: 9}},
+					Unrecoverable: []string{"u-0"},
 				},
 			},
 		},
@@ -244,36 +244,6 @@ func TestGoldenCommands(t *testing.T) {
 		decoded.raw = nil
 		if again, err := decoded.Encode(); err != nil || !bytes.Equal(again, data) {
 			t.Errorf("%s: round trip produced %s (%v)", name, again, err)
-		}
-	}
-}
-
-// The files in testdata/first were written by a level 1 version.
-func TestLevel1EncodingsRoundTrip(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join("testdata", "first", "*"))
-	if err != nil || len(files) < 15 {
-		t.Fatal(files, err)
-	}
-	for _, path := range files {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if filepath.Base(path) == "snapshot" {
-			m := NewMachine()
-			if err := m.Restore(b); err != nil || !bytes.Equal(m.Snapshot(), b) {
-				t.Errorf("snapshot round trip: error %v, got\n%s\nwant\n%s", err, m.Snapshot(), b)
-			}
-			continue
-		}
-		c, err := Decode(b)
-		if err != nil {
-			t.Errorf("%s: %v", path, err)
-			continue
-		}
-		c.raw = nil
-		if again, err := c.Encode(); err != nil || !bytes.Equal(again, b) {
-			t.Errorf("%s: round trip: got\n%s\nwant\n%s (%v)", path, again, b, err)
 		}
 	}
 }

@@ -40,14 +40,14 @@ type Image struct {
 	Nodes      map[NodeID]*Node                     `json:"Nodes"`
 	Topics     map[string]*Topic                    `json:"Topics"`
 	ByID       map[TopicID]*Topic                   `json:"ByID"`
-	RaftGroups map[storage.RaftGroupID]RaftGroupRef `json:"Shards"` // partition of each Raft group
+	RaftGroups map[storage.RaftGroupID]RaftGroupRef `json:"RaftGroups"` // partition of each Raft group
 
 	// Meta describes the metadata Raft group, which has a replica on every node. It is nil before
 	// FormCluster.
 	Meta *Partition `json:"Meta"`
 	// RetiredIncarnations lists the incarnations that were removed or declared lost. They can never
 	// rejoin.
-	RetiredIncarnations map[NodeID][]uint64 `json:"Gone"`
+	RetiredIncarnations map[NodeID][]uint64 `json:"RetiredIncarnations"`
 
 	// NodeConfigs holds dynamic broker configs by node; the entry for DefaultNode is the cluster-wide
 	// default.
@@ -83,7 +83,7 @@ type Image struct {
 
 	Bucket BucketState `json:"Bucket,omitzero"`
 
-	NextRaftGroup  storage.RaftGroupID `json:"NextShard"`
+	NextRaftGroup  storage.RaftGroupID `json:"NextRaftGroup"`
 	NextReplica    storage.ReplicaID   `json:"NextReplica"`
 	NextProducerID int64               `json:"NextProducerID"`
 
@@ -164,10 +164,10 @@ type Partition struct {
 	Topic     string              `json:"Topic"`
 	TopicID   TopicID             `json:"TopicID"`
 	Index     int32               `json:"Index"`
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	// InitialReplicas are the group's original members. Each bootstraps its log with this
 	// membership, even if it starts after later changes.
-	InitialReplicas []storage.ReplicaID `json:"Founders"`
+	InitialReplicas []storage.ReplicaID `json:"InitialReplicas"`
 	// Replicas is the target assignment, preferred leader first, with at most one replica per node.
 	Replicas []Replica `json:"Replicas"`
 	// Leaving lists the replicas being removed. They continue to run and vote until a
@@ -175,7 +175,7 @@ type Partition struct {
 	Leaving []Replica `json:"Leaving,omitempty"`
 	// TargetVoters is the desired replication factor. It exceeds the voter count if too few nodes
 	// existed at creation. 0 means the current count.
-	TargetVoters int `json:"Wanted,omitempty"`
+	TargetVoters int `json:"TargetVoters,omitempty"`
 	// Pinned is set if a client chose the assignment. The supervisor then changes it only for repairs (ADR 76).
 	Pinned bool `json:"Pinned,omitempty"`
 	// Version is the metadata index of the last assignment change. Membership reports that only
@@ -183,7 +183,7 @@ type Partition struct {
 	Version uint64 `json:"Version"`
 	// ReportedIndex is the partition log index of the latest MembershipReport. Older reports are
 	// ignored.
-	ReportedIndex uint64 `json:"Settled,omitempty"`
+	ReportedIndex uint64 `json:"ReportedIndex,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }

@@ -99,7 +99,7 @@ type AlterClientMetrics struct {
 	Name         string             `json:"Name"`
 	Set          map[string]*string `json:"Set"`
 	Replace      bool               `json:"Replace,omitempty"` // as in AlterConfigs
-	Precondition ConfigPrecondition `json:"Basis,omitempty"`
+	Precondition ConfigPrecondition `json:"Precondition,omitempty"`
 }
 
 func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {

@@ -40,7 +40,7 @@ const (
 
 // Quotas is the immutable quota set of an image.
 type Quotas struct {
-	ByEntity map[QuotaEntity]Quota `json:"Of"`
+	ByEntity map[QuotaEntity]Quota `json:"ByEntity"`
 }
 
 func (e QuotaEntity) compare(o QuotaEntity) int {

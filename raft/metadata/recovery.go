@@ -9,17 +9,17 @@ import (
 
 // Recovery records an operator's forced recovery of Raft groups that lost their quorum.
 type Recovery struct {
-	At         int64                `json:"At"` // ms since the epoch
-	Lost       []NodeID             `json:"Lost"`
-	RaftGroups []RecoveredRaftGroup `json:"Shards"`
-	Gone       []string             `json:"Gone,omitempty"` // partitions with no surviving replica
+	At            int64                `json:"At"` // ms since the epoch
+	Lost          []NodeID             `json:"Lost"`
+	RaftGroups    []RecoveredRaftGroup `json:"RaftGroups"`
+	Unrecoverable []string             `json:"Unrecoverable,omitempty"` // partitions with no surviving replica
 
 	Unknown Unknown `json:"-"`
 }
 
 // RecoveredRaftGroup describes one group in a Recovery.
 type RecoveredRaftGroup struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Name      string              `json:"Name"`
 	Node      NodeID              `json:"Node"` // host of the replica used for recovery
 	// HighWatermark is the replica's high watermark before recovery. Later records may have been

@@ -16,13 +16,13 @@ type Replica struct {
 	Incarnation uint64            `json:"Incarnation"` // node's incarnation when the replica was placed
 	// Bootstrap replicas start with the partition's initial membership. Other replicas start empty
 	// and join through a membership change.
-	Bootstrap bool `json:"Founding,omitempty"`
+	Bootstrap bool `json:"Bootstrap,omitempty"`
 	Role      Role `json:"Role,omitempty"`
 	// Pending is set until a MembershipReport shows the replica in its assigned role.
 	Pending bool `json:"Pending,omitempty"`
 	// Reinstated is set on a pending replica whose removal was canceled. If a report omits it, the
 	// removal has already happened and its ID is retired.
-	Reinstated bool `json:"Back,omitempty"`
+	Reinstated bool `json:"Reinstated,omitempty"`
 	// Lost marks a leaving replica whose data must not be used. It never votes again, and its node
 	// deletes any remaining data.
 	Lost bool `json:"Lost,omitempty"`

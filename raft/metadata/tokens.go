@@ -19,8 +19,8 @@ type Token struct {
 	Requester string   `json:"Requester"`          // principal that created the token
 	Renewers  []string `json:"Renewers,omitempty"` // may renew or expire it, as may the owner
 	Issued    int64    `json:"Issued"`
-	Expires   int64    `json:"Expires"` // extended by renewal
-	MaxExpiry int64    `json:"Ends"`    // upper bound for Expires
+	Expires   int64    `json:"Expires"`   // extended by renewal
+	MaxExpiry int64    `json:"MaxExpiry"` // upper bound for Expires
 
 	Unknown Unknown `json:"-"`
 }

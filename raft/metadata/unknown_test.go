@@ -88,9 +88,9 @@ func newPopulatedFixture(t *testing.T) *fixture {
 	h.mustApply(Command{
 		RecordRecovery: &RecordRecovery{
 			Recovery{
-				Lost:       []NodeID{4},
-				RaftGroups: []RecoveredRaftGroup{{RaftGroup: 256, Name: "t-0", Node: 1}},
-				Gone:       []string{"x-0"},
+				Lost:          []NodeID{4},
+				RaftGroups:    []RecoveredRaftGroup{{RaftGroup: 256, Name: "t-0", Node: 1}},
+				Unrecoverable: []string{"x-0"},
 			},
 		},
 	})

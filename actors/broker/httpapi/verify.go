@@ -19,7 +19,7 @@ type VerifyEvent struct {
 
 // StoreVersions holds a store's transaction versions.
 type StoreVersions struct {
-	Durable uint64 `json:"Reached"` // the last durable transaction
+	Durable uint64 `json:"Durable"` // the last durable transaction
 	Floor   uint64 `json:"Floor"`   // minimum version required when the store was opened, or 0 if unknown
 }
 

@@ -15,7 +15,7 @@ type Request struct {
 	Version int8    `json:"Version"`
 	Topics  []Topic `json:"Topics"`
 	// TimeoutMillis is the time the sender waits for the markers. Older versions omit it.
-	TimeoutMillis int64 `json:"Wait,omitempty"`
+	TimeoutMillis int64 `json:"TimeoutMillis,omitempty"`
 }
 
 const (
@@ -43,7 +43,7 @@ type Topic struct {
 
 // Failure identifies a partition whose marker is not known to be committed.
 type Failure struct {
-	RequestIndex int    `json:"Ending"` // zero-based position in the request list
+	RequestIndex int    `json:"RequestIndex"` // zero-based position in the request list
 	Topic        string `json:"Topic"`
 	Partition    int32  `json:"Partition"`
 	// Code is a Kafka error code. INVALID_PRODUCER_EPOCH (the partition has a newer producer epoch,

@@ -8,7 +8,7 @@ import (
 
 // Bucket counts the values above the previous bucket's bound and at most UpperBound.
 type Bucket struct {
-	UpperBound int64  `json:"top"`
+	UpperBound int64  `json:"upper_bound"`
 	Count      uint64 `json:"count"`
 }
 

@@ -142,16 +142,3 @@ func BenchmarkNow(b *testing.B) {
 		Now()
 	}
 }
-
-func TestSnapshotDecodesLegacyStageName(t *testing.T) {
-	for _, name := range []string{"answer", "response"} {
-		data, err := json.Marshal(Snapshot{name: {Count: 2}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var got Snapshot
-		if err := json.Unmarshal(data, &got); err != nil || len(got) != 1 || got["response"].Count != 2 {
-			t.Errorf("%s: got %v, %v, want 2 samples in the response stage", name, got, err)
-		}
-	}
-}

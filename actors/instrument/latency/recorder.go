@@ -1,9 +1,6 @@
 package latency
 
-import (
-	"encoding/json"
-	"time"
-)
+import "time"
 
 // Recorder holds a node's produce latency histograms, in nanoseconds. The stages, in brackets, are:
 //
@@ -41,20 +38,6 @@ type Recorder struct {
 
 // Snapshot holds the contents of a Recorder's histograms, keyed by name.
 type Snapshot map[string]Counts
-
-// UnmarshalJSON implements json.Unmarshaler. It accepts the name that older nodes use for the
-// response stage.
-func (r *Snapshot) UnmarshalJSON(data []byte) error {
-	const legacyResponseStage = "answer"
-	if err := json.Unmarshal(data, (*map[string]Counts)(r)); err != nil {
-		return err
-	}
-	if c, ok := (*r)[legacyResponseStage]; ok {
-		(*r)["response"] = c
-		delete(*r, legacyResponseStage)
-	}
-	return nil
-}
 
 // Read returns a snapshot of all histograms. It is empty if the receiver is nil.
 func (c *Recorder) Read() Snapshot {

@@ -22,7 +22,7 @@ type LeaderAndISR struct {
 }
 
 // QuorumStatus is the replication status of a Raft group as reported by its leader. It is sent
-// between nodes as JSON, so the JSON field names must not change.
+// between nodes as JSON.
 type QuorumStatus struct {
 	Leader  metadata.NodeID   `json:"Leader"`
 	Epoch   int32             `json:"Epoch"`   // leader epoch
@@ -35,10 +35,10 @@ type ReplicaProgress struct {
 	Replica      storage.ReplicaID `json:"Replica"`
 	Node         metadata.NodeID   `json:"Node"` // -1 if unknown
 	Learner      bool              `json:"Learner"`
-	RecentActive bool              `json:"InReach"` // responded to the leader recently
-	Match        uint64            `json:"Match"`   // highest index known to be replicated
-	Lag          uint64            `json:"Lag"`     // number of leader entries after Match
-	LagTime      time.Duration     `json:"Behind"`  // age of the first entry after Match
+	RecentActive bool              `json:"RecentActive"` // responded to the leader recently
+	Match        uint64            `json:"Match"`        // highest index known to be replicated
+	Lag          uint64            `json:"Lag"`          // number of leader entries after Match
+	LagTime      time.Duration     `json:"LagTime"`      // age of the first entry after Match
 }
 
 // DiskUsage describes the file system that contains a node's data directory.

@@ -14,7 +14,7 @@ type Throttle struct {
 	Entity metadata.QuotaEntity `json:"Entity"`
 	Limit  float64              `json:"Limit"` // per second
 	Last   time.Duration        `json:"Last"`  // most recent throttle time
-	Total  time.Duration        `json:"All"`   // cumulative throttle time
+	Total  time.Duration        `json:"Total"` // cumulative throttle time
 }
 
 // throttleReportWindow is the time for which an expired throttle is still reported. It bridges the

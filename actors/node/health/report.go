@@ -15,17 +15,17 @@ type Report struct {
 	DiskUsed int64           `json:"DiskUsed"`
 	DiskFree int64           `json:"DiskFree"` // 0 if unknown
 
-	Quarantined       []Quarantined      `json:"Quarantined"` // replicas out of service
-	QuarantinedStores []QuarantinedStore `json:"SetAside"`    // corrupt stores retained on disk
+	Quarantined       []Quarantined      `json:"Quarantined"`       // replicas out of service
+	QuarantinedStores []QuarantinedStore `json:"QuarantinedStores"` // corrupt stores retained on disk
 	// Followers of this node's leaders that are unresponsive or have lagged for longer than
 	// StallThresholdMS.
-	Lagging []LaggingReplica `json:"Behind"`
-	Stalls  []Stall          `json:"Waits"` // operations stalled for longer than StallThresholdMS
+	Lagging []LaggingReplica `json:"Lagging"`
+	Stalls  []Stall          `json:"Stalls"` // operations stalled for longer than StallThresholdMS
 	// Transactions and group members, coordinated by this node, that have blocked consumers for a
 	// long time.
-	Blockers []Blocker `json:"Held,omitempty"`
+	Blockers []Blocker `json:"Blockers,omitempty"`
 	// Transactions in partitions led by this node that exceed the maximum transaction timeout.
-	OverdueTxns []OverdueTxn `json:"Late,omitempty"`
+	OverdueTxns []OverdueTxn `json:"OverdueTxns,omitempty"`
 	// Voters of the Raft groups led by this node that are changing membership.
 	Members []VoterSets `json:"Members,omitempty"`
 }
@@ -33,13 +33,13 @@ type Report struct {
 // VoterSets lists the voter nodes of a Raft group: one set, or two during joint consensus. A
 // replica that is no longer in the metadata appears as -1.
 type VoterSets struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Sets      [][]metadata.NodeID `json:"Sets"`
 }
 
 // Quarantined identifies an out-of-service replica and the cause.
 type Quarantined struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Replica   storage.ReplicaID   `json:"Replica"`
 	Cause     string              `json:"Cause"`
 }
@@ -54,18 +54,18 @@ type QuarantinedStore struct {
 
 // LaggingReplica is a follower that lacks part of the leader's log.
 type LaggingReplica struct {
-	RaftGroup    storage.RaftGroupID `json:"Shard"`
+	RaftGroup    storage.RaftGroupID `json:"RaftGroup"`
 	Replica      storage.ReplicaID   `json:"Replica"`
 	Node         metadata.NodeID     `json:"Node"`
 	Learner      bool                `json:"Learner"`
-	RecentActive bool                `json:"InReach"` // responded recently
-	Entries      uint64              `json:"Entries"` // unacknowledged entries
-	MS           int64               `json:"MS"`      // age of the oldest unacknowledged entry, in milliseconds
+	RecentActive bool                `json:"RecentActive"` // responded recently
+	Entries      uint64              `json:"Entries"`      // unacknowledged entries
+	MS           int64               `json:"MS"`           // age of the oldest unacknowledged entry, in milliseconds
 }
 
 // Stall describes a replica or node operation that is not progressing.
 type Stall struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Replica   storage.ReplicaID   `json:"Replica"`
 	Phase     Phase               `json:"Phase"`
 	MS        int64               `json:"MS"`     // duration in milliseconds
@@ -75,16 +75,16 @@ type Stall struct {
 // Blocker is an open transaction that blocks read_committed consumers, or a group member that
 // blocks a rebalance.
 type Blocker struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`  // one of the transaction's partitions
-	MS        int64               `json:"MS"`     // duration in milliseconds
-	Reason    string              `json:"Reason"` // names the owner and the remedy
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"` // one of the transaction's partitions
+	MS        int64               `json:"MS"`        // duration in milliseconds
+	Reason    string              `json:"Reason"`    // names the owner and the remedy
 	// RaftGroups holds the first few partitions of the transaction.
-	RaftGroups []storage.RaftGroupID `json:"Shards,omitempty"`
+	RaftGroups []storage.RaftGroupID `json:"RaftGroups,omitempty"`
 }
 
 // OverdueTxn is an open transaction that its coordinator should already have timed out.
 type OverdueTxn struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Producer  int64               `json:"Producer"`
 	Epoch     int16               `json:"Epoch"`
 	Offset    int64               `json:"Offset"` // offset of the transaction's first record
@@ -93,7 +93,7 @@ type OverdueTxn struct {
 
 // BlockedGroup is a consumer group whose position in a partition is stuck at an open transaction.
 type BlockedGroup struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Group     string              `json:"Group"`
 }
 

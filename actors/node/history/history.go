@@ -23,8 +23,8 @@ type Sample struct {
 	// samples from different nodes can be combined.
 	At int64 `json:"At"`
 	// BytesIn and BytesOut are the rates of Kafka requests and responses, in bytes per second.
-	BytesIn  int64 `json:"In"`
-	BytesOut int64 `json:"Out"`
+	BytesIn  int64 `json:"BytesIn"`
+	BytesOut int64 `json:"BytesOut"`
 	// P50 and P99 are percentiles of the produce latency, in nanoseconds.
 	P50 int64 `json:"P50"`
 	P99 int64 `json:"P99"`

@@ -13,7 +13,7 @@ import (
 // only some partitions gets a separate series. It is sent between nodes as JSON.
 type Group struct {
 	Name           string `json:"Name"`
-	PartitionsHash []byte `json:"In"` // SHA-256 of the sorted partition names
+	PartitionsHash []byte `json:"PartitionsHash"` // SHA-256 of the sorted partition names
 }
 
 // NewGroup returns the Group for a consumer group and its measured partitions. It sorts partitions

@@ -19,7 +19,7 @@ import (
 
 // Survivor is the persisted state of a remaining replica. It is sent between nodes as JSON.
 type Survivor struct {
-	RaftGroup     storage.RaftGroupID `json:"Shard"`
+	RaftGroup     storage.RaftGroupID `json:"RaftGroup"`
 	Replica       storage.ReplicaID   `json:"Replica"`
 	Node          metadata.NodeID     `json:"Node"`
 	Term          uint64              `json:"Term"` // highest term that the replica has seen
@@ -33,8 +33,8 @@ type Survivor struct {
 	OutgoingVoters []storage.ReplicaID `json:"OutgoingVoters"` // set during joint consensus
 	// CommittedVoters and CommittedOutgoingVoters are the configuration at the known commit index.
 	// Raft uses it for quorums regardless of later entries. Older versions omit both.
-	CommittedVoters         []storage.ReplicaID `json:"Asked,omitempty"`
-	CommittedOutgoingVoters []storage.ReplicaID `json:"AskedToo,omitempty"`
+	CommittedVoters         []storage.ReplicaID `json:"CommittedVoters,omitempty"`
+	CommittedOutgoingVoters []storage.ReplicaID `json:"CommittedOutgoingVoters,omitempty"`
 	// OutOfService marks a corrupt replica that has not been replaced; only its IDs are set. Older
 	// versions do not report such replicas and treat them as blank.
 	OutOfService bool `json:"OutOfService,omitempty"`

@@ -67,7 +67,7 @@ type product struct {
 // unmapped holds fields that OCSF does not define.
 type unmapped struct {
 	Node    int32 `json:"node"`
-	Dropped int   `json:"left_out,omitempty"` // decisions dropped since the previous event
+	Dropped int   `json:"dropped,omitempty"` // decisions dropped since the previous event
 }
 
 // OCSF identifiers.

@@ -82,7 +82,7 @@ type Summary struct {
 	Members      int    `json:"Members"`
 	Epoch        int32  `json:"Epoch"` // group epoch, or the generation of a classic group
 	// AssignmentTime is the time of the last assignment in Unix milliseconds, or 0 if unknown.
-	AssignmentTime int64 `json:"Assigned"`
+	AssignmentTime int64 `json:"AssignmentTime"`
 }
 
 // Kafka group type names. An empty group changes type when a member joins with another protocol.

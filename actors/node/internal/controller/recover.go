@@ -242,7 +242,7 @@ func hasRecoveryRecord(i *metadata.Image, r metadata.Recovery) bool {
 
 // newRecoveryRecord returns the metadata record for a plan.
 func (o *Controller) newRecoveryRecord(p recovery.Plan) metadata.Recovery {
-	r := metadata.Recovery{At: o.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Gone: p.Unrecoverable}
+	r := metadata.Recovery{At: o.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Unrecoverable: p.Unrecoverable}
 	for _, s := range p.Steps {
 		r.RaftGroups = append(r.RaftGroups, metadata.RecoveredRaftGroup{
 			RaftGroup: s.RaftGroup, Name: s.Name, Node: s.Node, HighWatermark: s.HighWatermark,

@@ -20,7 +20,7 @@ const (
 
 // transferRequest is the JSON request of transferRPC.
 type transferRequest struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	To        metadata.NodeID     `json:"To"`
 }
 

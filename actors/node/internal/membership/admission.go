@@ -23,9 +23,9 @@ type joinRequest struct {
 	Node metadata.Node `json:"Node"`
 	// BootstrapMembers identifies the cluster that the node's disk belongs to. It is nil for an
 	// empty disk.
-	BootstrapMembers map[metadata.NodeID]uint64 `json:"Founders,omitempty"`
+	BootstrapMembers map[metadata.NodeID]uint64 `json:"BootstrapMembers,omitempty"`
 	// RetiredIncarnation is a previous disk incarnation that the node itself declares lost.
-	RetiredIncarnation uint64 `json:"Gave,omitempty"`
+	RetiredIncarnation uint64 `json:"RetiredIncarnation,omitempty"`
 	// LostMeta requests a replacement for an unusable metadata replica. Lost identifies that
 	// replica, so that a delayed request cannot replace its successor. Older versions send 0.
 	LostMeta bool              `json:"LostMeta,omitempty"`
@@ -35,8 +35,8 @@ type joinRequest struct {
 // joinResponse contains the information that a node needs to start replicating the metadata.
 type joinResponse struct {
 	// If RetryReason is set, the other fields are empty and the node should retry.
-	RetryReason      string                     `json:"Again,omitempty"`
-	BootstrapMembers map[metadata.NodeID]uint64 `json:"Founders,omitempty"`
+	RetryReason      string                     `json:"RetryReason,omitempty"`
+	BootstrapMembers map[metadata.NodeID]uint64 `json:"BootstrapMembers,omitempty"`
 	Nodes            []*metadata.Node           `json:"Nodes,omitempty"`
 	Meta             *metadata.Partition        `json:"Meta,omitempty"`
 }

@@ -20,12 +20,12 @@ type handshake struct {
 	Peers       string          `json:"Peers"` // configured peer list; see formatPeerList
 	// BootstrapMembers maps the initial members to their incarnations. It is nil until the node has
 	// bootstrapped or joined.
-	BootstrapMembers map[metadata.NodeID]uint64 `json:"Founders"`
+	BootstrapMembers map[metadata.NodeID]uint64 `json:"BootstrapMembers"`
 	// Removed, in a response, notifies the caller that it is no longer a member.
-	Removed bool `json:"Expelled,omitempty"`
+	Removed bool `json:"Removed,omitempty"`
 	// RemovedIncarnation, in a request, notifies the receiver that this disk incarnation is no
 	// longer a member. Zero means unset.
-	RemovedIncarnation uint64 `json:"Gone,omitempty"`
+	RemovedIncarnation uint64 `json:"RemovedIncarnation,omitempty"`
 	// Features lists the feature levels that the sender supports. The earliest versions send nil.
 	Features map[string]metadata.LevelRange `json:"Features,omitempty"`
 }

@@ -27,14 +27,14 @@ import (
 // runReport describes a node's current run.
 type runReport struct {
 	storage.Run           // DurableVersion is the current store version
-	InitialVersion uint64 `json:"Opened"` // store version at the start of the run
+	InitialVersion uint64 `json:"InitialVersion"` // store version at the start of the run
 }
 
 // runCheckResponse is the response of runCheckRPC.
 type runCheckResponse struct {
-	RunID          uint64    `json:"Of"`             // the run that was checked
-	RollbackReason string    `json:"Back,omitempty"` // empty if no rollback was detected
-	Responder      runReport `json:"Life"`           // the responder's own run
+	RunID          uint64    `json:"RunID"`                    // the run that was checked
+	RollbackReason string    `json:"RollbackReason,omitempty"` // empty if no rollback was detected
+	Responder      runReport `json:"Responder"`                // the responder's own run
 }
 
 // detectRollback returns an error if the report shows a disk that is older than the known run.

@@ -22,10 +22,10 @@ type GroupStats struct {
 	Kind             string         `json:"Kind"` // Kafka's group type; State also uses Kafka's names
 	State            string         `json:"State"`
 	Members          int            `json:"Members"`
-	Epoch            int32          `json:"Epoch"`  // increases with every assignment change
-	Age              time.Duration  `json:"Age"`    // age of the assignment; 0 if unknown
-	CommittedOffsets int            `json:"Places"` // number of committed offsets
-	Lags             []PartitionLag `json:"Lags"`   // omits partitions whose leader did not respond in time
+	Epoch            int32          `json:"Epoch"`            // increases with every assignment change
+	Age              time.Duration  `json:"Age"`              // age of the assignment; 0 if unknown
+	CommittedOffsets int            `json:"CommittedOffsets"` // number of committed offsets
+	Lags             []PartitionLag `json:"Lags"`             // omits partitions whose leader did not respond in time
 }
 
 // PartitionLag is a group's consumer lag in one partition.
@@ -36,14 +36,14 @@ type PartitionLag struct {
 	Records int64 `json:"Records"`
 	// TimeLag is the age of the first unconsumed record: 0 without lag, and -1 if its timestamp
 	// could not be read in time.
-	TimeLag time.Duration `json:"Behind"`
+	TimeLag time.Duration `json:"TimeLag"`
 }
 
 // logPosition is an offset in a partition, and logEnd is the leader's response for it. Both are
 // sent as JSON.
 type (
 	logPosition struct {
-		RaftGroup storage.RaftGroupID `json:"Shard"`
+		RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 		Offset    int64               `json:"Offset"`
 	}
 	logEnd struct {

@@ -20,7 +20,7 @@ type Status struct {
 	Leaderless int             `json:"Leaderless"` // local replicas without a known leader
 	// LeaderlessWithQuorum counts the leaderless replicas for which a majority of the voters is
 	// available.
-	LeaderlessWithQuorum int `json:"Astray"`
+	LeaderlessWithQuorum int `json:"LeaderlessWithQuorum"`
 	// Local voters that have not been in sync since the node started.
 	Behind      int               `json:"Behind"`
 	Quarantined int64             `json:"Quarantined"` // out-of-service local replicas

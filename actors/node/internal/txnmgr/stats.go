@@ -48,9 +48,9 @@ type Stats struct {
 	Aborted   [txn.NumEndCauses]uint64 `json:"Aborted"`
 	Markers   int64                    `json:"Markers"` // markers not yet committed
 	// nanoseconds from the decision until all markers were committed
-	MarkerLatency  latency.Counts `json:"Told"`
-	Bytes          int64          `json:"Bytes"`   // estimated memory used by transaction state
-	CorruptRecords int64          `json:"Damaged"` // records that could not be read
+	MarkerLatency  latency.Counts `json:"MarkerLatency"`
+	Bytes          int64          `json:"Bytes"`          // estimated memory used by transaction state
+	CorruptRecords int64          `json:"CorruptRecords"` // records that could not be read
 }
 
 // maxOldestTxns is the maximum length of Stats.Oldest.
