@@ -36,7 +36,7 @@ func rpcMessages() map[string]reflect.Value {
 			all[name] = reflect.New(f.Request).Elem()
 		}
 		if f.Response != nil && f.Response != f.Request {
-			all[name+"-answer"] = reflect.New(f.Response).Elem()
+			all[name+"-response"] = reflect.New(f.Response).Elem()
 		}
 	}
 	return all
@@ -162,7 +162,7 @@ func TestMessagesTolerateUnknownFields(t *testing.T) {
 			!isJSONSubset(first, current) {
 			t.Errorf("%s: round trip produced %s from %s", name, reencoded, extended)
 		}
-		if name == "enter" && !strings.Contains(string(reencoded), "Tomorrow") {
+		if name == "join-cluster" && !strings.Contains(string(reencoded), "Tomorrow") {
 			t.Errorf("join request lost its unknown field: got %s from %s", reencoded, extended)
 		}
 	}

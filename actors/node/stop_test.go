@@ -57,9 +57,9 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 	sendRPCs := func(times int) {
 		for range times {
 			n.rpcs.Dispatch(1, "report", nil, reply)
-			n.rpcs.Dispatch(1, "standing", []byte("1"), reply)
-			n.rpcs.Dispatch(1, "left", nil, reply)
-			n.rpcs.Dispatch(1, "ends", []byte("[]"), reply)
+			n.rpcs.Dispatch(1, "quorum-status", []byte("1"), reply)
+			n.rpcs.Dispatch(1, "surviving-replicas", nil, reply)
+			n.rpcs.Dispatch(1, "log-ends", []byte("[]"), reply)
 		}
 	}
 	sendRPCs(25)

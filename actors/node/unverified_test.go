@@ -20,7 +20,7 @@ import (
 func TestRPCsAllowedWithoutVerification(t *testing.T) {
 	table := newUnbootstrappedNode(t).rpcs
 	open := slices.DeleteFunc(table.Names(), func(name string) bool { return !table.AllowsUnverified(name) })
-	if want := []string{"enter", "hello", "run"}; !slices.Equal(open, want) {
+	if want := []string{"handshake", "join-cluster", "rollback-check"}; !slices.Equal(open, want) {
 		t.Errorf("RPCs allowed without verification = %q, want %q", open, want)
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // frameActorName is the name of the actor that receives frames in each traffic class. It is part of
 // the wire format.
-const frameActorName = "link"
+const frameActorName = "frames"
 
 // peer is the connection state for a remote node. Each traffic class has an outbound actor and a
 // flow control window.

@@ -1,7 +1,6 @@
 package telemetry
 
 import (
-	"cmp"
 	"strconv"
 
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
@@ -185,21 +184,10 @@ func readPerFollower(get func(*replica.FollowerStatus) float64) func(*scrapeData
 	})
 }
 
-// rpcLabels gives descriptive label values to RPCs, whose wire names cannot change.
-var rpcLabels = map[string]string{
-	"ends": "log-ends", "enter": "join-cluster", "force": "force-recovery", "group": "durable-membership",
-	"heldup": "blocked-groups", "hello": "handshake", "join": "txn-add-partition", "joins": "txn-add-partitions",
-	"lead": "announce-leaders", "left": "surviving-replicas", "rest": "stopping", "run": "rollback-check",
-	"share-begun": "share-partition-init-legacy", "space": "disk-space", "spared": "expendable-replicas",
-	"standing": "quorum-status",
-}
-
-func rpcLabel(wireName string) string { return cmp.Or(rpcLabels[wireName], wireName) }
-
 func rpcLatency(r *scrapeData, p *pointSet) {
 	for _, peer := range r.Peers {
 		for _, a := range peer.RPCs {
-			p.addHistogram(a.Latency, secondBuckets, rpcLabel(a.Kind), strconv.Itoa(int(peer.Peer)))
+			p.addHistogram(a.Latency, secondBuckets, a.Kind, strconv.Itoa(int(peer.Peer)))
 		}
 	}
 }
@@ -207,7 +195,7 @@ func rpcLatency(r *scrapeData, p *pointSet) {
 func rpcCalls(r *scrapeData, p *pointSet) {
 	for _, peer := range r.Peers {
 		for _, a := range peer.RPCs {
-			p.addValue(float64(a.Latency.Count), rpcLabel(a.Kind), strconv.Itoa(int(peer.Peer)))
+			p.addValue(float64(a.Latency.Count), a.Kind, strconv.Itoa(int(peer.Peer)))
 		}
 	}
 }
@@ -215,7 +203,7 @@ func rpcCalls(r *scrapeData, p *pointSet) {
 func rpcErrors(r *scrapeData, p *pointSet) {
 	for _, peer := range r.Peers {
 		for _, a := range peer.RPCs {
-			p.addValue(float64(a.Failed), rpcLabel(a.Kind), strconv.Itoa(int(peer.Peer)))
+			p.addValue(float64(a.Failed), a.Kind, strconv.Itoa(int(peer.Peer)))
 		}
 	}
 }

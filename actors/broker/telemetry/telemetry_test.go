@@ -59,7 +59,7 @@ func newObservation(partitions int) *node.Observation {
 			},
 		},
 		Peers: []transport.PeerStats{
-			{Peer: 2, Up: true, RPCs: []transport.RPCStats{{Kind: "hello", Failed: 1}}},
+			{Peer: 2, Up: true, RPCs: []transport.RPCStats{{Kind: "handshake", Failed: 1}}},
 		},
 	}
 	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, Unpacked: 1000, Reclaimed: 2000}

@@ -85,7 +85,8 @@ func (l *Manager) announceHealth() {
 
 // announceRPC carries the sender's leadership announcements.
 var announceRPC = rpc.Method[[]announcement, rpc.Empty]{
-	Name: "lead", Request: rpc.Codec[[]announcement]{Encode: encodeAnnouncements, Decode: decodeAnnouncements},
+	Name:    "announce-leaders",
+	Request: rpc.Codec[[]announcement]{Encode: encodeAnnouncements, Decode: decodeAnnouncements},
 }
 
 func (l *Manager) handleAnnounce(from metadata.NodeID, announcements []announcement) (empty rpc.Empty, err error) {
@@ -105,7 +106,7 @@ const (
 
 // stoppingRPC reports whether the sender accepts leadership.
 var stoppingRPC = rpc.Method[peerState, rpc.Empty]{
-	Name: "rest",
+	Name: "stopping",
 	Request: rpc.Codec[peerState]{
 		Encode: func(s peerState) ([]byte, error) { return []byte(s), nil },
 		Decode: func(b []byte) (peerState, error) { return peerState(b), nil },

@@ -23,7 +23,7 @@ const spaceReportSize = 1 + 2*8
 
 // spaceRPC carries the sender's disk space report.
 var spaceRPC = rpc.Method[spaceReport, rpc.Empty]{
-	Name: "space",
+	Name: "disk-space",
 	Request: rpc.Codec[spaceReport]{
 		Encode: func(w spaceReport) ([]byte, error) {
 			b := binary.BigEndian.AppendUint64([]byte{byte(w.level)}, uint64(w.headroom))

@@ -47,7 +47,7 @@ const (
 )
 
 // joinRPC requests admission to the cluster. The caller cannot be verified yet.
-var joinRPC = rpc.Method[joinRequest, joinResponse]{Name: "enter", AllowUnverified: true}
+var joinRPC = rpc.Method[joinRequest, joinResponse]{Name: "join-cluster", AllowUnverified: true}
 
 // handleJoin serves joinRPC. During shutdown it requests a retry, because an error would be a
 // permanent rejection.

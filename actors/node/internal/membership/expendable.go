@@ -54,7 +54,7 @@ func (m *Manager) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftG
 
 // expendableRPC returns the Raft groups led by the receiver that have an in-sync majority without
 // the given node.
-var expendableRPC = rpc.Method[metadata.NodeID, []storage.RaftGroupID]{Name: "spared"}
+var expendableRPC = rpc.Method[metadata.NodeID, []storage.RaftGroupID]{Name: "expendable-replicas"}
 
 func (m *Manager) handleExpendable(_ metadata.NodeID, id metadata.NodeID) ([]storage.RaftGroupID, error) {
 	return m.ledGroupsWithQuorumWithout(id), nil

@@ -131,7 +131,7 @@ func (m *Manager) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]hand
 }
 
 // handshakeRPC exchanges node and cluster identities.
-var handshakeRPC = rpc.Method[handshake, handshake]{Name: "hello", AllowUnverified: true}
+var handshakeRPC = rpc.Method[handshake, handshake]{Name: "handshake", AllowUnverified: true}
 
 func (m *Manager) handshakePeer(peer metadata.NodeID, self handshake) (handshake, bool) {
 	ctx, end := m.handshakeTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)

@@ -115,7 +115,7 @@ func (m *Manager) newRunReport() runReport {
 }
 
 // RunReportKind is the wire name of the one-way runReport notification.
-const RunReportKind = "run"
+const RunReportKind = "rollback-check"
 
 // HandleRunReport decodes and records a peer's periodic run report.
 func (m *Manager) HandleRunReport(from metadata.NodeID, body []byte) error {
@@ -205,7 +205,7 @@ func (m *Manager) handleRunCheck(from metadata.NodeID, report runReport, reply f
 }
 
 // runCheckRPC requests a rollback check of the caller's disk.
-var runCheckRPC = rpc.Method[runReport, runCheckResponse]{Name: "run", AllowUnverified: true}
+var runCheckRPC = rpc.Method[runReport, runCheckResponse]{Name: "rollback-check", AllowUnverified: true}
 
 // checkRun performs a mutual rollback check with a peer. rollback is the peer's evidence, if any,
 // that the local disk was rolled back. On error, the nodes must not exchange Raft messages yet.

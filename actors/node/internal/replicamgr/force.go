@@ -109,7 +109,7 @@ func (mgr *Manager) flushWrites() {
 }
 
 // forceRPC executes a recovery step on the receiver and responds when it is complete.
-var forceRPC = rpc.Method[recovery.Step, rpc.Empty]{Name: "force"}
+var forceRPC = rpc.Method[recovery.Step, rpc.Empty]{Name: "force-recovery"}
 
 func (mgr *Manager) handleForce(_ metadata.NodeID, s recovery.Step, reply func(rpc.Empty, error)) {
 	mgr.ForceLocal(s, func(err error) { reply(rpc.Empty{}, err) })

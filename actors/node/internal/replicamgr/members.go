@@ -140,7 +140,7 @@ func (mgr *Manager) queryDurableMembership(
 
 // durableMembershipRPC returns the Raft groups for which the receiver has persisted the given
 // configuration.
-var durableMembershipRPC = rpc.Method[[]metadata.MembershipReport, []storage.RaftGroupID]{Name: "group"}
+var durableMembershipRPC = rpc.Method[[]metadata.MembershipReport, []storage.RaftGroupID]{Name: "durable-membership"}
 
 func (mgr *Manager) handleDurableMembership(
 	_ metadata.NodeID, reports []metadata.MembershipReport,

@@ -154,7 +154,7 @@ func commitPosition(
 }
 
 // SurvivorsRPC returns the persisted state of the receiver's replicas.
-var SurvivorsRPC = rpc.Method[rpc.Empty, []recovery.Survivor]{Name: "left"}
+var SurvivorsRPC = rpc.Method[rpc.Empty, []recovery.Survivor]{Name: "surviving-replicas"}
 
 func (mgr *Manager) handleSurvivors(metadata.NodeID, rpc.Empty) ([]recovery.Survivor, error) {
 	return mgr.Survivors()

@@ -19,7 +19,7 @@ const maxBlockedGroups = 1000
 
 // blockedGroupsRPC returns the consumer groups coordinated by the receiver that are blocked by open
 // transactions in the given partitions.
-var blockedGroupsRPC = rpc.Method[[]storage.RaftGroupID, []health.BlockedGroup]{Name: "heldup"}
+var blockedGroupsRPC = rpc.Method[[]storage.RaftGroupID, []health.BlockedGroup]{Name: "blocked-groups"}
 
 // collectBlockedGroups queries the reporting nodes for groups blocked by the reported transactions.
 // It sends no RPC if no such transaction exists.

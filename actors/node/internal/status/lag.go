@@ -127,7 +127,7 @@ func (l *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPo
 
 // logEndsRPC returns the log bounds and record timestamps for positions in partitions led by the
 // receiver.
-var logEndsRPC = rpc.Method[[]logPosition, []logEnd]{Name: "ends"}
+var logEndsRPC = rpc.Method[[]logPosition, []logEnd]{Name: "log-ends"}
 
 func (o *Observer) handleLogEnds(_ metadata.NodeID, positions []logPosition) ([]logEnd, error) {
 	return o.timestamps.logEnds(o.nodeCtx, o.leaderView, positions), nil

@@ -76,7 +76,7 @@ func (o *Observer) toQuorumStatus(status replica.Status) clusterinfo.QuorumStatu
 }
 
 // quorumStatusRPC requests the replication progress of a Raft group from its leader.
-var quorumStatusRPC = rpc.Method[storage.RaftGroupID, clusterinfo.QuorumStatus]{Name: "standing"}
+var quorumStatusRPC = rpc.Method[storage.RaftGroupID, clusterinfo.QuorumStatus]{Name: "quorum-status"}
 
 func (o *Observer) handleQuorumStatus(_ metadata.NodeID, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)

@@ -18,8 +18,8 @@ import (
 // joinRPC adds or verifies one partition of a transaction, and joinBatchRPC adds several. Both
 // return a Kafka error code.
 var (
-	joinRPC      = rpc.Method[txn.JoinRequest, int16]{Name: "join"}
-	joinBatchRPC = rpc.Method[txn.JoinBatchRequest, int16]{Name: "joins"}
+	joinRPC      = rpc.Method[txn.JoinRequest, int16]{Name: "txn-add-partition"}
+	joinBatchRPC = rpc.Method[txn.JoinBatchRequest, int16]{Name: "txn-add-partitions"}
 )
 
 // Requests to a moving or unresponsive coordinator are retried for about one election. The
