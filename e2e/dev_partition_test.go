@@ -102,7 +102,7 @@ func TestLocalClusterNetworkPartitions(t *testing.T) {
 	s.post("/kill?node=1", 204) // The partition persists across the restart.
 	s.post("/restart?node=1", 204)
 	// Metrics do not require readiness.
-	s.waitMetricLines(1, `troupe_remote_up{peer="2"} 1`, `troupe_remote_up{peer="3"} 0`)
+	s.waitMetricLines(1, `troupe_peer_up{peer="2"} 1`, `troupe_peer_up{peer="3"} 0`)
 	s.post("/heal?node=all", 204)
 	s.waitReachable(1, 1, 2, 3)
 	mustProduce()

@@ -92,22 +92,24 @@ func (w *partitionMetrics) checkGroupCommitMetrics(
 	t *testing.T, n *cluster.Node, baseline cluster.Metrics, batch float64,
 ) {
 	m := w.scrape(n)
-	groups, writes := m.Value("troupe_journal_groups_total"), m.Value("troupe_journal_group_writes")
-	if groups <= baseline.Value("troupe_journal_groups_total") ||
-		float64(m.Count("troupe_journal_sync_duration_seconds")) < groups ||
-		m.Value("troupe_journal_sync_duration_seconds") <= 0 {
+	groups, writes := m.Value("troupe_group_commit_batches_total"), m.Value("troupe_group_commit_batch_writes")
+	if groups <= baseline.Value("troupe_group_commit_batches_total") ||
+		float64(m.Count("troupe_group_commit_sync_duration_seconds")) < groups ||
+		m.Value("troupe_group_commit_sync_duration_seconds") <= 0 {
 		t.Errorf("inconsistent metrics: %g group commits, %d sync samples totaling %g s",
-			groups, m.Count("troupe_journal_sync_duration_seconds"), m.Value("troupe_journal_sync_duration_seconds"))
+			groups, m.Count("troupe_group_commit_sync_duration_seconds"),
+			m.Value("troupe_group_commit_sync_duration_seconds"))
 	}
-	if waited := w.scrape(n).Count("troupe_journal_wait_duration_seconds"); writes < groups-1 ||
+	if waited := w.scrape(n).Count("troupe_group_commit_wait_duration_seconds"); writes < groups-1 ||
 		float64(waited) < writes {
 		t.Errorf("inconsistent metrics: %g writes, %g group commits, %d wait samples", writes, groups, waited)
 	}
-	if bytes := m.Value("troupe_journal_group_bytes") - baseline.Value("troupe_journal_group_bytes"); bytes < batch ||
+	const batchBytes = "troupe_group_commit_batch_bytes"
+	if bytes := m.Value(batchBytes) - baseline.Value(batchBytes); bytes < batch ||
 		bytes > batch+64<<10 {
 		t.Errorf("group commits wrote %g bytes for a %g-byte batch", bytes, batch)
 	}
-	for _, name := range []string{"troupe_journal_queue_writes", "troupe_journal_queue_bytes"} {
+	for _, name := range []string{"troupe_group_commit_queue_writes", "troupe_group_commit_queue_bytes"} {
 		w.waitEqual(n, name, func(m cluster.Metrics) (got, want float64) { return m.Value(name), 0 })
 	}
 }
@@ -123,7 +125,7 @@ func (w *partitionMetrics) checkPeerMetrics(
 	for class, minimum := range map[string]float64{"control": 1, "bulk": batch} {
 		from[3], to[3] = class, class
 		for unit, minimum := range map[string]float64{"frames": 1, "bytes": minimum} {
-			name := "troupe_remote_" + unit + "_received_total"
+			name := "troupe_peer_" + unit + "_received_total"
 			var delta float64
 			// Wait for the next heartbeat.
 			polltest.Eventually(t, 20*time.Second, unit+" received for traffic class "+class,
@@ -133,7 +135,7 @@ func (w *partitionMetrics) checkPeerMetrics(
 					}
 					return nil
 				})
-			name = "troupe_remote_" + unit + "_sent_total"
+			name = "troupe_peer_" + unit + "_sent_total"
 			if sent := w.scrape(w.c.Node(1)).Value(name, to...) - before.Value(name, to...); sent < delta {
 				t.Errorf("received %g %s for traffic class %s, but only %g were sent", delta, unit, class, sent)
 			}
@@ -148,7 +150,7 @@ func (w *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
 	})
 	m := w.scrape(n)
 	for name, value := range map[string]float64{
-		"troupe_remote_up":   2,
+		"troupe_peer_up":     2,
 		"troupe_nodes":       3,
 		"troupe_node_joined": 1,
 		"troupe_build_info":  1,

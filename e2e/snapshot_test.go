@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-const snapshotMessagesMetric = "troupe_remote_snapshot_messages_received_total"
+const snapshotMessagesMetric = "troupe_peer_snapshot_messages_received_total"
 
 // A rejoining node receives its snapshots as actor messages, and no node uses the frame fallback.
 func TestSnapshotDeliveredByProtoactorRemoting(t *testing.T) {

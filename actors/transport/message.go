@@ -30,7 +30,7 @@ type messageType struct {
 var frameMessageType = registerMessageType()
 
 // messageName is the name of the type on the wire.
-const messageName = "troupe.remote.Frame"
+const messageName = "troupe.peer.Frame"
 
 func registerMessageType() messageType {
 	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{

@@ -20,7 +20,7 @@ groups:
   - name: troupe-alerts
     rules:
       - alert: TroupeNodeDown
-        expr: max by (cluster_id, peer) (troupe_remote_up) == 0
+        expr: max by (cluster_id, peer) (troupe_peer_up) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -111,7 +111,7 @@ groups:
       - alert: TroupeSlowSync
         expr: >-
           histogram_quantile(0.99,
-          sum by (le, cluster_id, instance) (rate(troupe_journal_sync_duration_seconds_bucket[5m]))) > 0.25
+          sum by (le, cluster_id, instance) (rate(troupe_group_commit_sync_duration_seconds_bucket[5m]))) > 0.25
         for: 5m
         labels: {severity: warning}
         annotations:

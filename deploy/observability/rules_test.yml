@@ -6,13 +6,13 @@ group_eval_order: [troupe-recorded, troupe-alerts]
 tests:
   - interval: 1m
     input_series:
-      - series: troupe_remote_up{cluster_id="bad", instance="1", peer="3"}
+      - series: troupe_peer_up{cluster_id="bad", instance="1", peer="3"}
         values: 0x20
-      - series: troupe_remote_up{cluster_id="bad", instance="2", peer="3"}
+      - series: troupe_peer_up{cluster_id="bad", instance="2", peer="3"}
         values: 0x20
-      - series: troupe_remote_up{cluster_id="ok", instance="1", peer="3"}
+      - series: troupe_peer_up{cluster_id="ok", instance="1", peer="3"}
         values: 0x20
-      - series: troupe_remote_up{cluster_id="ok", instance="2", peer="3"}
+      - series: troupe_peer_up{cluster_id="ok", instance="2", peer="3"}
         values: 1x20
     alert_rule_test:
       - alertname: TroupeNodeDown
@@ -199,17 +199,17 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecertificateexpirycritical
   - interval: 1m
     input_series:
-      - series: troupe_journal_sync_duration_seconds_bucket{cluster_id="bad", instance="1", le="0.25"}
+      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="bad", instance="1", le="0.25"}
         values: 0x20
-      - series: troupe_journal_sync_duration_seconds_bucket{cluster_id="bad", instance="1", le="0.5"}
+      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="bad", instance="1", le="0.5"}
         values: 0x20
-      - series: troupe_journal_sync_duration_seconds_bucket{cluster_id="bad", instance="1", le="+Inf"}
+      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="bad", instance="1", le="+Inf"}
         values: 0+60x20
-      - series: troupe_journal_sync_duration_seconds_bucket{cluster_id="ok", instance="1", le="0.25"}
+      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="ok", instance="1", le="0.25"}
         values: 0+60x20
-      - series: troupe_journal_sync_duration_seconds_bucket{cluster_id="ok", instance="1", le="0.5"}
+      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="ok", instance="1", le="0.5"}
         values: 0+60x20
-      - series: troupe_journal_sync_duration_seconds_bucket{cluster_id="ok", instance="1", le="+Inf"}
+      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="ok", instance="1", le="+Inf"}
         values: 0+60x20
     alert_rule_test:
       - alertname: TroupeSlowSync

@@ -45,7 +45,7 @@ func TestDashboardsAndRulesUseExistingMetrics(t *testing.T) {
 	files, _ := filepath.Glob(observabilityDir + "/dashboards/*.json")
 	references := 0
 	for _, file := range append(files, observabilityDir+"/rules.yml", runbooksPage, page) {
-		text, _, _ := strings.Cut(strings.ReplaceAll(readText(t, file), `\"`, `"`), "## Renamed metrics")
+		text := strings.ReplaceAll(readText(t, file), `\"`, `"`)
 		for _, m := range selectorPattern.FindAllStringSubmatch(text, -1) {
 			references++
 			metricLabels, ok := all[m[1]]

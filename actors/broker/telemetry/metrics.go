@@ -270,65 +270,66 @@ func readConsumerLag(f aggregateFunc, get func(*node.PartitionLag) (v float64, o
 }
 
 var groupCommitFamilies = []metricFamily{
-	{"troupe.journal.groups", counter, "{commit}", nil,
+	{"troupe.group_commit.batches", counter, "{commit}", nil,
 		"Total number of storage group commits, each with one fsync.", readScalar(func(o *node.Observation) uint64 {
 			return o.Stages.Sync.Read().Count
 		})},
-	{"troupe.journal.sync.duration", histogram, "s", nil,
+	{"troupe.group_commit.sync.duration", histogram, "s", nil,
 		"Time to write and fsync one storage group commit, in seconds.",
 		readHistogram(secondBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.Sync })},
-	{"troupe.journal.wait.duration", histogram, "s", nil,
+	{"troupe.group_commit.wait.duration", histogram, "s", nil,
 		"Time that a storage write waits for its group commit to start, in seconds.",
 		readHistogram(secondBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.Wait })},
-	{"troupe.journal.group.writes", histogram, "{write}", nil, "Number of storage writes per group commit.",
+	{"troupe.group_commit.batch.writes", histogram, "{write}", nil, "Number of storage writes per group commit.",
 		readHistogram(countBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.GroupWrites })},
-	{"troupe.journal.group.bytes", histogram, "By", nil, "Size of the Raft entry data per group commit, in bytes.",
+	{"troupe.group_commit.batch.bytes", histogram, "By", nil, "Size of the Raft entry data per group commit, in bytes.",
 		readHistogram(byteBuckets, func(o *node.Observation) *latency.Histogram { return &o.Stages.GroupBytes })},
-	{"troupe.journal.queue.writes", gauge, "{write}", nil, "Number of storage writes queued for group commit.",
+	{"troupe.group_commit.queue.writes", gauge, "{write}", nil, "Number of storage writes queued for group commit.",
 		readScalar(func(o *node.Observation) int { return o.QueuedWrites })},
-	{"troupe.journal.queue.bytes", gauge, "By", nil, "Size of the Raft entry data queued for group commit, in bytes.",
+	{"troupe.group_commit.queue.bytes", gauge, "By", nil,
+		"Size of the Raft entry data queued for group commit, in bytes.",
 		readScalar(func(o *node.Observation) int64 { return o.QueuedWriteBytes })},
 }
 
 var trafficClassLabels = []string{"peer", "traffic_class"}
 
 var remoteFamilies = []metricFamily{
-	{"troupe.remote.up", gauge, "{status}", []string{"peer"}, "1 if the connection to the peer is up, otherwise 0.",
+	{"troupe.peer.up", gauge, "{status}", []string{"peer"}, "1 if the connection to the peer is up, otherwise 0.",
 		func(r *scrapeData, p *pointSet) {
 			for _, peer := range r.Peers {
 				p.addValue(boolToFloat(peer.Up), strconv.Itoa(int(peer.Peer)))
 			}
 		}},
-	{"troupe.remote.authentication_failures", counter, "{connection}", nil,
+	{"troupe.peer.authentication_failures", counter, "{connection}", nil,
 		"Total number of inbound and outbound peer connections rejected because the peer " +
 			"failed mutual TLS authentication (peer.tls).",
 		readScalar(func(o *node.Observation) uint64 { return o.RejectedPeerConns })},
-	{"troupe.remote.frames_sent", counter, "{frame}", trafficClassLabels,
+	{"troupe.peer.frames_sent", counter, "{frame}", trafficClassLabels,
 		"Total number of frames sent to the peer, by traffic class (control: votes, " +
 			"heartbeats and RPCs; bulk: entries and snapshots).", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.FramesSent)
 		})},
-	{"troupe.remote.frames_received", counter, "{frame}", trafficClassLabels,
+	{"troupe.peer.frames_received", counter, "{frame}", trafficClassLabels,
 		"Total number of frames received from the peer, by traffic class.",
 		readPerTrafficClass(func(l *classStats) float64 { return float64(l.FramesReceived) })},
-	{"troupe.remote.bytes_sent", counter, "By", trafficClassLabels,
+	{"troupe.peer.bytes_sent", counter, "By", trafficClassLabels,
 		"Total size of the frames sent to the peer, in bytes.", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.BytesSent)
 		})},
-	{"troupe.remote.bytes_received", counter, "By", trafficClassLabels,
+	{"troupe.peer.bytes_received", counter, "By", trafficClassLabels,
 		"Total size of the frames received from the peer, in bytes.", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.BytesReceived)
 		})},
-	{"troupe.remote.dropped", counter, "{message}", trafficClassLabels,
+	{"troupe.peer.messages_dropped", counter, "{message}", trafficClassLabels,
 		"Total number of Raft messages dropped because the peer connection was down or its " +
 			"flow control window was full.", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.Dropped)
 		})},
-	{"troupe.remote.bytes_in_flight", gauge, "By", trafficClassLabels,
+	{"troupe.peer.bytes_in_flight", gauge, "By", trafficClassLabels,
 		"Number of bytes sent to the peer but not yet acknowledged.", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.InFlightBytes)
 		})},
-	{"troupe.remote.snapshot_messages_received", counter, "{message}", []string{"peer", "type", "delivery"},
+	{"troupe.peer.snapshot_messages_received", counter, "{message}", []string{"peer", "type", "delivery"},
 		"Total number of snapshot messages received from the peer, by type (offer, chunk_request, chunk) and " +
 			"delivery method (actor: protoactor remoting; frame: the fallback for older versions).",
 		func(r *scrapeData, p *pointSet) {

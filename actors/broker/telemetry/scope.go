@@ -2,7 +2,6 @@ package telemetry
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -27,15 +26,6 @@ const (
 
 // AutoLimit is the maximum partition count for which Auto exports per-partition series.
 const AutoLimit = 1000
-
-// ParseScope parses a scope name.
-func ParseScope(s string) (Scope, error) {
-	switch scope := Scope(s); scope {
-	case Auto, Partitions, Topics, Off:
-		return scope, nil
-	}
-	return "", fmt.Errorf("must be one of auto, partitions, topics, off")
-}
 
 // resolveAuto returns the effective scope for n partitions.
 func (s Scope) resolveAuto(n int) Scope {

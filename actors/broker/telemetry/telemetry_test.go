@@ -279,7 +279,7 @@ func TestRejectedPeerConnectionsMetric(t *testing.T) {
 	o := newObservation(0)
 	o.RejectedPeerConns = 3
 	f, _, _ := scrapeMetrics(t, Off, o)
-	if got := seriesValue(t, f, "troupe_remote_authentication_failures_total"); got != 3 {
+	if got := seriesValue(t, f, "troupe_peer_authentication_failures_total"); got != 3 {
 		t.Errorf("got %g rejected connections, want 3", got)
 	}
 }

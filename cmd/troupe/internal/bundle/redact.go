@@ -30,7 +30,6 @@ var (
 		"le", "mechanism", "node_id", "outcome", "partition", "peer", "quantile", "quota", "result",
 		"redelivery", "resource", "rpc_type", "source", "stage", "state", "target_node", "traffic_class", "type",
 		"version",
-		"account", "again", "kind", "lane", // exported by older nodes
 	}
 	// allowedSettings extends the numeric and boolean Kafka settings, which are always allowed.
 	allowedSettings = []string{
