@@ -132,7 +132,7 @@ func (r *rejoinFixture) countCorruptionEvents() (f corruptionEvents) {
 func (r *rejoinFixture) checkQuarantineStatus() {
 	r.t.Helper()
 	out, _ := runAdminCommand(r.t, r.victim, "cluster", "status")
-	if !strings.Contains(strings.Join(strings.Fields(out), " "), fmt.Sprintf("set-aside %d ", r.victim.ID)) {
+	if !strings.Contains(strings.Join(strings.Fields(out), " "), fmt.Sprintf("store-quarantined %d ", r.victim.ID)) {
 		r.t.Errorf("troupe cluster status does not report the quarantined store:\n%s", out)
 	}
 }

@@ -161,7 +161,7 @@ func TestOneDiskFills(t *testing.T) {
 	// A status response shows that the node started. It cannot be ready until it catches up.
 	waitDisk(t, n, 30*time.Second, "full")
 	resizeFiller(t, n, 0)
-	waitDisk(t, n, 60*time.Second, "ample")
+	waitDisk(t, n, 60*time.Second, "ok")
 	n.WaitReady()
 	c.WaitInSync("t")
 	waitLeadersOnAllNodes(t, c, "t")
@@ -229,7 +229,7 @@ func TestAllDisksFill(t *testing.T) {
 	completed := producers.Completed()
 	alterTopicConfig(t, c, "t", map[string]string{"retention.bytes": strconv.Itoa(16 * mib)})
 	for _, n := range c.Nodes {
-		waitDisk(t, n, 90*time.Second, "ample")
+		waitDisk(t, n, 90*time.Second, "ok")
 	}
 	producers.Wait(100, 60*time.Second)
 	if errs := producers.Stop(60 * time.Second); len(errs) > 0 {

@@ -126,7 +126,7 @@ func writeConfigWithSecrets(
 		"sasl.jaas.config": fmt.Sprintf(jaas, "dave"),
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": fmt.Sprintf(jaas, "alice"),
 		"sasl.plain.users.file":                               write("users", "bob:"+secretMarker+"\n"),
-		"sasl.scram.first.users.file":                         write("first", "root:"+secretMarker+"\n"),
+		"sasl.scram.bootstrap.users.file":                     write("first", "root:"+secretMarker+"\n"),
 		"ssl.keystore.type":                                   "PEM", "ssl.keystore.certificate.chain": chain,
 		"ssl.keystore.key":      key,
 		"ssl.keystore.password": secretMarker, "ssl.key.password": secretMarker,

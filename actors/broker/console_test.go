@@ -411,9 +411,9 @@ func startSecuredBroker(t *testing.T, overrides ...func(*broker.Config)) (*broke
 		c.Node.Listeners[0].Name, c.Node.Listeners[0].AdvertisedHost = "SASL_SSL", "broker.example"
 		c.Node.Settings = map[string]string{
 			"ssl.keystore.location": filepath.Join(dir, "node.pem"), "sasl.enabled.mechanisms": "SCRAM-SHA-512",
-			"sasl.scram.first.users.file": filepath.Join(dir, "users"),
-			"authorizer.class.name":       "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users":                 "User:admin",
+			"sasl.scram.bootstrap.users.file": filepath.Join(dir, "users"),
+			"authorizer.class.name":           "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users":                     "User:admin",
 		}
 		for _, change := range overrides {
 			change(c)

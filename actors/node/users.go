@@ -77,10 +77,10 @@ func (n *Node) hasExpiredTokens(now int64) bool {
 	return false
 }
 
-// bootstrapUsers creates the users in sasl.scram.first.users.file if the cluster has never had
+// bootstrapUsers creates the users in sasl.scram.bootstrap.users.file if the cluster has never had
 // users, so that an administrator can log in.
 func (n *Node) bootstrapUsers() {
-	file := n.config.Settings["sasl.scram.first.users.file"]
+	file := n.config.Settings["sasl.scram.bootstrap.users.file"]
 	if file == "" {
 		return
 	}

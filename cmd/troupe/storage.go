@@ -71,9 +71,8 @@ func verifyOnline(ctx context.Context, node *adminClient, r *storagecmd.Report) 
 func markRestoredCommand() *cobra.Command {
 	var dir string
 	c := &cobra.Command{
-		Use:     "mark-restored",
-		Aliases: []string{"restored"},
-		Short:   "Mark a data directory as restored from a full-cluster backup",
+		Use:   "mark-restored",
+		Short: "Mark a data directory as restored from a full-cluster backup",
 		Long: `Mark a stopped node's data directory as restored from a backup of the whole cluster. Without the mark, the nodes detect
 that their disks were rolled back and reject the data. Run this command for every node before you start any node.
 Records acknowledged after the earliest disk backup may be lost.

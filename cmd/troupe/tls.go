@@ -149,10 +149,9 @@ func tlsUserCommand(getDir func() caDir) *cobra.Command {
 
 func rotateCACommand(getDir func() caDir) *cobra.Command {
 	return &cobra.Command{
-		Use:     "rotate-ca",
-		Aliases: []string{"renew-authority"},
-		Short:   "Create a new CA while continuing to trust the previous CA",
-		Args:    cobra.NoArgs,
+		Use:   "rotate-ca",
+		Short: "Create a new CA while continuing to trust the previous CA",
+		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			d := getDir()
 			old, err := d.loadCA()
@@ -182,10 +181,9 @@ func rotateCACommand(getDir func() caDir) *cobra.Command {
 func removeOldCACommand(getDir func() caDir) *cobra.Command {
 	var approval cli.Approval
 	c := &cobra.Command{
-		Use:     "remove-old-ca",
-		Aliases: []string{"forget-old-authority"},
-		Short:   "Remove all but the newest CA from ca.crt",
-		Args:    cobra.NoArgs,
+		Use:   "remove-old-ca",
+		Short: "Remove all but the newest CA from ca.crt",
+		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			a, err := getDir().loadCA()
 			if err != nil {

@@ -178,7 +178,7 @@ func testShareGroups(s shell) {
 	})
 	s.awaitOutput(expect{line: "group reset crew --to 1 --yes", out: "bills 0 " + startOffset + " 1"})
 	s.checkCommands(
-		expect{line: "group reset crew2 --like crew --yes", out: "bills 0 - 1"},
+		expect{line: "group reset crew2 --to-group crew --yes", out: "bills 0 - 1"},
 		expect{line: "group offset-delete crew2 -t bills --yes", out: "bills-0 deleted"},
 		expect{line: "top --iterations 1 --interval 200ms", out: "crew 3 0"},
 		expect{line: "group list --state Empty --type share", out: "crew Empty share share"},

@@ -25,7 +25,7 @@ func TestSCRAMUserLifecycle(t *testing.T) {
 	c := troupetest.Start(t,
 		append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
 			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"),
-			troupetest.Setting("sasl.scram.first.users.file", first),
+			troupetest.Setting("sasl.scram.bootstrap.users.file", first),
 			troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 		)...)
 	addrs, tls := c.ListenerAddresses("SASL_SSL"), kgo.DialTLSConfig(ca.clientTLSConfig())

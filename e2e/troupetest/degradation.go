@@ -63,7 +63,7 @@ func (c *Cluster) RestoreDiskSpace(id int) {
 // the change.
 func (c *Cluster) setDiskFull(id int, full bool) {
 	c.t.Helper()
-	m, want := c.nodeByID(id), diskspace.Ample
+	m, want := c.nodeByID(id), diskspace.OK
 	if full {
 		want = diskspace.Full
 	}

@@ -47,7 +47,7 @@ var securitySettings = []Setting{
 		"Authentication mechanisms enabled on SASL listeners: SCRAM-SHA-256, SCRAM-SHA-512, "+
 			"PLAIN or OAUTHBEARER."),
 	passwordSetting("sasl.jaas.config", "JAAS configuration that defines SASL/PLAIN users as user_NAME=\"PASSWORD\"."),
-	stringSetting("sasl.scram.first.users.file", "", "",
+	stringSetting("sasl.scram.bootstrap.users.file", "", "",
 		"Path of a file with user:password lines that creates the cluster's initial SCRAM "+
 			"users. Ignored once the cluster has had any user."),
 	stringSetting("sasl.plain.users.file", "", "",
@@ -120,7 +120,7 @@ func lookupListenerSetting(name string) *Setting {
 	if mechanism, base, _ := strings.Cut(rest, "."); allowsMechanismPrefix(mechanism, base) {
 		return brokersByName[base]
 	}
-	if rest != "sasl.scram.first.users.file" && hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",
+	if rest != "sasl.scram.bootstrap.users.file" && hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",
 		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "num.network.threads") {
 		return brokersByName[rest]
 	}

@@ -28,7 +28,7 @@ func TestParseBrokerAcceptsOnlySupportedValues(t *testing.T) {
 		{"listener.name.a.principal.builder.class", "com.example.Builder", false},
 		{"listener.name.a.plain.ssl.client.auth", "required", false},
 		{"listener.name.a.plain.sasl.oauthbearer.expected.issuer", "idp", false},
-		{"listener.name.a.sasl.scram.first.users.file", "users", false},
+		{"listener.name.a.sasl.scram.bootstrap.users.file", "users", false},
 		{"listener.name.a.max.connections", "1", false},
 		{"listener.name.A.ssl.client.auth", "required", false},
 		{"log.cleaner.enable", "TRUE", true},

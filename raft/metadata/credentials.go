@@ -62,7 +62,7 @@ func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	if len(c.Set) > 0 && !i.HadUsers() {
 		if len(c.Secret) < minSecretBytes {
-			return protocol.Errorf(kerr.InvalidRequest, "creating the first users requires a cluster secret")
+			return protocol.Errorf(kerr.InvalidRequest, "creating the bootstrap users requires a cluster secret")
 		}
 		i.UserSecret = c.Secret
 	}

@@ -8,8 +8,8 @@ type Level uint8
 
 // Disk pressure levels.
 const (
-	// Ample accepts all writes.
-	Ample Level = iota
+	// OK accepts all writes.
+	OK Level = iota
 	// Low rejects producer and group writes, and transfers leadership to nodes with free space.
 	// Replication from other leaders continues.
 	Low
@@ -21,8 +21,8 @@ const (
 // String returns the level's display name.
 func (l Level) String() string {
 	switch l {
-	case Ample:
-		return "ample"
+	case OK:
+		return "ok"
 	case Low:
 		return "low"
 	case Full:
@@ -43,7 +43,7 @@ func (w Watermarks) LowThreshold(total int64) int64 {
 	return max(w.FreeBytes, int64(w.FreePercent/100*float64(total)))
 }
 
-// ResumeThreshold returns the free bytes at which a file system of total bytes returns to Ample.
+// ResumeThreshold returns the free bytes at which a file system of total bytes returns to OK.
 func (w Watermarks) ResumeThreshold(total int64) int64 {
 	mark := w.LowThreshold(total)
 	return mark + mark/4
@@ -67,11 +67,11 @@ func (w Watermarks) RestoreThreshold(total int64) int64 {
 // NextLevel returns the new level, given the free bytes minus pending writes. It is Low below
 // LowThreshold and Full below half of that. Leaving a level requires 25% more free space than
 // entering it, so that the level does not flap as Badger deletes files. An unknown total (0) is
-// Ample.
+// OK.
 func (w Watermarks) NextLevel(before Level, free, total int64) Level {
 	mark := w.LowThreshold(total)
 	if total == 0 || mark == 0 {
-		return Ample
+		return OK
 	}
 	low, full := mark, mark/2
 	if before >= Low {
@@ -86,5 +86,5 @@ func (w Watermarks) NextLevel(before Level, free, total int64) Level {
 	case free < low:
 		return Low
 	}
-	return Ample
+	return OK
 }

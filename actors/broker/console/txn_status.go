@@ -13,7 +13,7 @@ import (
 const (
 	TxnAborted = "aborted" // its transaction was aborted
 	TxnOpen    = "open"    // its transaction is still open
-	TxnBlocked = "held"    // it follows an open transaction
+	TxnBlocked = "blocked" // it follows an open transaction
 )
 
 // txnMarker is a commit or abort marker in a partition.

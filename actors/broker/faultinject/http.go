@@ -80,7 +80,7 @@ func (f *Faults) handleDrop(r *http.Request) error {
 	switch target := r.FormValue("what"); target {
 	case "", "request":
 		f.Drops.DropRequests(key, next)
-	case "response", "answer": // "answer" is a deprecated alias
+	case "response":
 		f.Drops.DropResponses(key, next)
 	default:
 		return fmt.Errorf("invalid drop target %q: must be \"request\" or \"response\"", target)

@@ -26,7 +26,7 @@ func TestHandler(t *testing.T) {
 	for path, want := range map[string]int{
 		"/slow?by=300ms": 204, "/disk?full=true": 204, "/drop?api=produce&next=2": 204,
 		"/drop?api=Produce&next=1&what=response": 204,
-		"/drop?api=Produce&next=1&what=answer":   204,
+		"/drop?api=Produce&next=1&what=request":  204,
 		"/slow":                                  400, "/slow?by=-1s": 400, "/disk?full=maybe": 400,
 		"/drop?api=Nothing&next=1": 400,
 		"/drop?api=&next=1":        400,

@@ -18,7 +18,7 @@ import (
 // local CLI. It is regenerated at each start. It ends with the node's HTTP address, so that clients
 // do not send it elsewhere:
 //
-//	troupe-own-RANDOM@127.0.0.1:9094
+//	troupe-local-RANDOM@127.0.0.1:9094
 //
 // Only ReadLocalToken parses it; clients send the whole string.
 type LocalToken struct {
@@ -30,7 +30,7 @@ type LocalToken struct {
 // them into sending another file.
 const (
 	localTokenFile   = "admin.token"
-	localTokenPrefix = "troupe-own-"
+	localTokenPrefix = "troupe-local-"
 )
 
 // WriteLocalToken generates a token for the HTTP address addr and writes it atomically to dir.

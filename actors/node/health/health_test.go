@@ -137,7 +137,7 @@ func TestAssessReportsProblems(t *testing.T) {
 		},
 	}
 	checkLines(t, s.problems(), "quarantined 1 t-0: a byte flipped",
-		"node-silent 2 : connected, but its health report timed out",
+		"node-unresponsive 2 : connected, but its health report timed out",
 		"waiting 1 t-0: waiting for quorum: nodes [2 3], which are down",
 		"waiting 1 : syncing", "lagging 2 __meta: 12 entries behind, unresponsive, non-voting",
 		"not-active 1 : transferring leaderships before shutdown")

@@ -105,13 +105,13 @@ const (
 	Electing Phase = "electing"           // no leader, although a majority could elect one
 	NoQuorum Phase = "waiting for quorum" // too few of its voters are up
 	// BecomingLeader means that the new leader has not yet committed an entry in its term.
-	BecomingLeader Phase = "beginning to lead"
+	BecomingLeader Phase = "becoming leader"
 	Syncing        Phase = "syncing"                // waiting for a disk sync
 	CatchingUp     Phase = "catching up"            // a member lacks entries
 	Archiving      Phase = "archiving"              // a tiered storage operation fails
 	ReadingRemote  Phase = "reading remote records" // a read from the object store fails
-	// These conditions apply to the whole node. They are phases so that older versions display them.
-	BackupFailed Phase = "failing to back up"
+	// These conditions apply to the whole node.
+	BackupFailed Phase = "backup failing"
 	Impaired     Phase = "impaired"
 	Fenced       Phase = "fenced"
 	OutOfSpace   Phase = "out of disk space"

@@ -11,7 +11,7 @@ type Status struct {
 	Replicas    int              `json:"Replicas"`
 	Quarantined int64            `json:"Quarantined"`
 	Restored    int64            `json:"Restored"`
-	Disk        string           `json:"Disk"` // ample, low or full
+	Disk        string           `json:"Disk"` // ok, low or full
 	DiskFree    int64            `json:"DiskFree"`
 	InFlight    map[string]int64 `json:"InFlight"` // by counter name
 }

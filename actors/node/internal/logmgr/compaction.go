@@ -126,7 +126,7 @@ func (c *compactionWorker) compactPartition(
 		c.nodeCtx.Log.Info("log compaction interrupted; it will be retried",
 			"topic", p.Topic, "partition", p.Index, "error", err)
 	default:
-		c.nodeCtx.Log.Info("log compaction finished", "topic", p.Topic, "partition", p.Index, "upto", t.Compaction.Upto,
+		c.nodeCtx.Log.Info("log compaction finished", "topic", p.Topic, "partition", p.Index, "end", t.Compaction.Upto,
 			"bytes_read", read, "bytes_retained", kept, "elapsed", elapsed)
 	}
 }

@@ -272,7 +272,7 @@ func TestCompactionRespectsFollowerDiskLevel(t *testing.T) {
 		up    bool
 		fits  bool
 	}{
-		{diskspace.Ample, true, true}, {diskspace.Low, true, false}, {diskspace.Low, false, true},
+		{diskspace.OK, true, true}, {diskspace.Low, true, false}, {diskspace.Low, false, true},
 		{diskspace.Full, true, true},
 	} {
 		s := testReplicas{newTestLeader(t, 256)}

@@ -2,7 +2,7 @@
 // time (the time that a majority of node clocks has reached), scrubs stored data for corruption,
 // and monitors free space.
 //
-// The disk space level is ample, low (produce requests are rejected and leaderships move away) or
+// The disk space level is ok, low (produce requests are rejected and leaderships move away) or
 // full (all writes that need space are dropped). The ballast is a file that reserves space for
 // emergencies. SpaceMonitor owns the local level and the levels reported by peers.
 //

@@ -109,7 +109,7 @@ func TestSpaceReportDecodesOldFormat(t *testing.T) {
 		want    spaceReport
 	}{
 		{b, w}, {b[:1], spaceReport{diskspace.Low, math.MaxInt64, 0}},
-		{nil, spaceReport{diskspace.Ample, math.MaxInt64, 0}},
+		{nil, spaceReport{diskspace.OK, math.MaxInt64, 0}},
 	} {
 		if got, err := spaceRPC.Request.Decode(c.encoded); got != c.want || err != nil {
 			t.Errorf("% x: %+v, %v", c.encoded, got, err)

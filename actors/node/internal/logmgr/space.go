@@ -81,7 +81,7 @@ func (s *SpaceMonitor) IsPeerFull(id metadata.NodeID) bool { return s.full.Has(i
 func (s *SpaceMonitor) Run() { s.nodeCtx.Every(spaceCheckInterval, s.checkAndBroadcast) }
 
 // checkAndBroadcast refreshes the level and reports it to the peers on change and periodically. The
-// ample level is also resent, because a peer that missed it would never resume replication to this
+// OK level is also resent, because a peer that missed it would never resume replication to this
 // node.
 func (s *SpaceMonitor) checkAndBroadcast(now time.Time) {
 	before := s.LocalLevel()
@@ -96,14 +96,14 @@ func (s *SpaceMonitor) checkAndBroadcast(now time.Time) {
 	}
 }
 
-// MaintainBallast recreates the ballast file whenever space is ample, until the node stops.
+// MaintainBallast recreates the ballast file whenever the level is OK, until the node stops.
 func (s *SpaceMonitor) MaintainBallast() {
 	b, ok := s.options.Store.(storage.BallastRestorer)
 	if !ok || s.options.Disk.BallastBytes == 0 {
 		return
 	}
 	s.nodeCtx.Every(spaceResendInterval, func(time.Time) {
-		if s.LocalLevel() != diskspace.Ample {
+		if s.LocalLevel() != diskspace.OK {
 			return
 		}
 		if err := b.RestoreBallast(); err != nil {
@@ -146,12 +146,12 @@ func (s *SpaceMonitor) logLevelChange(level diskspace.Level) {
 	attributes := []any{
 		"free", space.Free, "watermark", marks.LowThreshold(space.Total), "size", space.Total, "dir", s.options.Dir,
 	}
-	if level != diskspace.Ample {
+	if level != diskspace.OK {
 		attributes = append(attributes, "needed", marks.ResumeThreshold(space.Total),
 			"settings", "disk.free.min.bytes, disk.free.min.percent")
 	}
 	switch level {
-	case diskspace.Ample:
+	case diskspace.OK:
 		s.nodeCtx.Log.Info("disk space recovered; accepting writes",
 			append(attributes, "event", "disk.recovered")...)
 	case diskspace.Low:
@@ -198,7 +198,7 @@ func (s *SpaceMonitor) IsLow(id metadata.NodeID) bool {
 
 // HasSpace reports whether the node has enough free space to accept producer and coordinator
 // writes.
-func (s *SpaceMonitor) HasSpace() bool { return s.LocalLevel() == diskspace.Ample }
+func (s *SpaceMonitor) HasSpace() bool { return s.LocalLevel() == diskspace.OK }
 
 // CheckRestoreSpace returns an error if the local disk has too little free space to receive more
 // restored records.

@@ -31,7 +31,7 @@ func (d *failingTransport) Call(_ context.Context, _ metadata.NodeID, _ string, 
 }
 
 // Until its peers learn that its disk has recovered, a node receives no entries or leaderships.
-func TestSpaceMonitorResendsAmpleLevel(t *testing.T) {
+func TestSpaceMonitorResendsOKLevel(t *testing.T) {
 	const mark = 1 << 20
 	tr := &failingTransport{sent: make(chan diskspace.Level, 1)}
 	nodeCtx := nodectx.New(nodectx.Options{
@@ -49,7 +49,7 @@ func TestSpaceMonitorResendsAmpleLevel(t *testing.T) {
 		Writer: fixedBacklog(0),
 	})
 	now := time.Unix(1000, 0)
-	for _, want := range []diskspace.Level{diskspace.Full, diskspace.Ample, diskspace.Ample} {
+	for _, want := range []diskspace.Level{diskspace.Full, diskspace.OK, diskspace.OK} {
 		s.checkAndBroadcast(now)
 		select {
 		case level := <-tr.sent:

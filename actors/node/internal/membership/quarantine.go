@@ -72,7 +72,7 @@ func (m *Manager) PruneQuarantinedStores() {
 	}
 	m.nodeCtx.Every(quarantineCheckInterval, func(time.Time) {
 		admitted := m.nodeCtx.Identity().BootstrapMembers != nil
-		for _, e := range deletableStores(k.QuarantinedStores(), admitted, m.Space.LocalLevel() == diskspace.Ample,
+		for _, e := range deletableStores(k.QuarantinedStores(), admitted, m.Space.LocalLevel() == diskspace.OK,
 			m.Disk.DiskSpace().Free) {
 			m.nodeCtx.Log.Warn("deleting quarantined store", "dir", e.Dir, "bytes", e.Bytes, "cause", e.Cause)
 			if err := k.DeleteQuarantined(e); err != nil {
@@ -84,12 +84,12 @@ func (m *Manager) PruneQuarantinedStores() {
 
 // deletableStores returns the quarantined stores that may be deleted. All are retained until the
 // node is admitted, which shows that the cluster does not need their data. Then only the newest is
-// retained, and only while space is ample and at least twice its size is free.
-func deletableStores(all []storage.QuarantinedStore, admitted, ample bool, free int64) []storage.QuarantinedStore {
+// retained, and only while the level is OK and at least twice its size is free.
+func deletableStores(all []storage.QuarantinedStore, admitted, hasSpace bool, free int64) []storage.QuarantinedStore {
 	switch {
 	case !admitted || len(all) == 0:
 		return nil
-	case !ample || free < 2*all[len(all)-1].Bytes:
+	case !hasSpace || free < 2*all[len(all)-1].Bytes:
 		return all
 	}
 	return all[:len(all)-1]

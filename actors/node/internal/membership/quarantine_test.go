@@ -135,15 +135,15 @@ func imageOf(t *testing.T, placement [][]metadata.NodeID) *metadata.Image {
 func TestDeletableStores(t *testing.T) {
 	all := []storage.QuarantinedStore{{Dir: "1"}, {Dir: "2"}, {Dir: "3", Bytes: 100}}
 	for _, c := range []struct {
-		all             []storage.QuarantinedStore
-		admitted, ample bool
-		free            int64
-		want            int
+		all                []storage.QuarantinedStore
+		admitted, hasSpace bool
+		free               int64
+		want               int
 	}{
 		{all, false, true, 1000, 0}, {all, false, false, 10, 0}, {all, true, true, 200, 2}, {all, true, true, 199, 3},
 		{all, true, false, 1000, 3}, {nil, true, false, 10, 0}, {all[2:], true, true, 200, 0},
 	} {
-		if got := deletableStores(c.all, c.admitted, c.ample, c.free); len(got) != c.want ||
+		if got := deletableStores(c.all, c.admitted, c.hasSpace, c.free); len(got) != c.want ||
 			fmt.Sprint(got) != fmt.Sprint(c.all[:c.want]) {
 			t.Errorf("%+v: got deletable %v, want the first %d", c, got, c.want)
 		}

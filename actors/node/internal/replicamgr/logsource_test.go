@@ -26,7 +26,7 @@ type fakeSpace struct {
 func (d *fakeSpace) LocalLevel() diskspace.Level        { return d.local }
 func (d *fakeSpace) IsPeerFull(id metadata.NodeID) bool { return slices.Contains(d.full, id) }
 func (d *fakeSpace) IsLow(id metadata.NodeID) bool      { return d.IsPeerFull(id) }
-func (d *fakeSpace) HasSpace() bool                     { return d.local == diskspace.Ample }
+func (d *fakeSpace) HasSpace() bool                     { return d.local == diskspace.OK }
 
 // countingTransport counts chunk requests.
 type countingTransport struct {
@@ -93,7 +93,7 @@ func TestFullDiskDropsChunks(t *testing.T) {
 	for _, c := range []struct {
 		level         diskspace.Level
 		chunks, pulls int
-	}{{diskspace.Low, 2, 1}, {diskspace.Full, 1, 0}, {diskspace.Ample, 2, 1}} {
+	}{{diskspace.Low, 2, 1}, {diskspace.Full, 1, 0}, {diskspace.OK, 2, 1}} {
 		d.local, box.messages, tr.requests = c.level, 0, 0
 		for _, chunk := range []*raft.Chunk{piece, unavailable} {
 			mgr.HandleChunk(chunk)

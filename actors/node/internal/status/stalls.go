@@ -188,7 +188,7 @@ func (o *Observer) nodeConditions() (all []health.Stall) {
 	if cause := o.nodeCtx.Impairment(); cause != "" {
 		all = append(all, health.Stall{Phase: health.Impaired, Detail: cause})
 	}
-	if o.Space.LocalLevel() != diskspace.Ample {
+	if o.Space.LocalLevel() != diskspace.OK {
 		all = append(all, health.Stall{
 			Phase:  health.OutOfSpace,
 			Detail: fmt.Sprintf("%d MiB free is below the reserve, so the node rejects writes", o.Space.Free()>>20),

@@ -26,7 +26,7 @@ type Status struct {
 	Quarantined int64             `json:"Quarantined"` // out-of-service local replicas
 	Restored    int64             `json:"Restored"`    // snapshots installed since startup
 	Draining    bool              `json:"Draining"`
-	Disk        string            `json:"Disk"`     // ample, low (writes are rejected) or full
+	Disk        string            `json:"Disk"`     // ok, low (writes are rejected) or full
 	DiskFree    int64             `json:"DiskFree"` // bytes
 	InFlight    inflight.Snapshot `json:"InFlight"` // all zero when no client request is active
 	Joined      bool              `json:"Joined"`   // the node is registered and serves clients

@@ -15,7 +15,6 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 	var topics []string
 	c := &cobra.Command{
 		Use:               "offset-delete GROUP --topic TOPIC",
-		Aliases:           []string{"forget"},
 		Short:             "Delete a group's committed offsets for selected topics",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: CompleteGroups(t),

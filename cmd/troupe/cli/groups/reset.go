@@ -81,8 +81,8 @@ would overwrite the new offsets; the plan lists any members. The rpk flags --to-
 	return c
 }
 
-// resetFlagAliases maps rpk flag names and deprecated names to the canonical flags.
-var resetFlagAliases = map[string]string{"to-file": "offsets", "like": "to-group", "topics": "topic"}
+// resetFlagAliases maps rpk flag names to the canonical flags.
+var resetFlagAliases = map[string]string{"to-file": "offsets", "topics": "topic"}
 
 func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) error {
 	if modes := []bool{

@@ -26,7 +26,7 @@ type NodeInfo struct {
 	ID    int    `json:"id"`
 	Kafka string `json:"kafka"` // host:port
 	HTTP  string `json:"http"`  // base URL of the health, metrics and admin endpoints
-	PID   int    `json:"process"`
+	PID   int    `json:"pid"`
 }
 
 func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {

@@ -143,7 +143,7 @@ func (s *Credentials) nodeSettings(port int) []string {
 	}
 	if s.options.SASL {
 		all = append(all, "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN",
-			"sasl.scram.first.users.file="+s.path(usersFile))
+			"sasl.scram.bootstrap.users.file="+s.path(usersFile))
 	}
 	if s.options.ACLs {
 		all = append(all, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",

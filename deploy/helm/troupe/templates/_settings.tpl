@@ -20,7 +20,7 @@
 {{- end }}
 {{- end }}
 {{- if .Values.sasl.secretName }}
-{{- $_ := set $chart "sasl.scram.first.users.file" "/etc/troupe/sasl/users" }}
+{{- $_ := set $chart "sasl.scram.bootstrap.users.file" "/etc/troupe/sasl/users" }}
 {{- end }}
 {{- with .Values.superUsers }}
 {{- $_ := set $chart "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer" }}

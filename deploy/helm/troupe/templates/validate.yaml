@@ -12,7 +12,7 @@
   "metrics.listen" "security.insecure" }}
 {{- if $v.rackAwareness.enabled }}{{ $managed = append $managed "broker.rack" }}{{ end }}
 {{- if $v.superUsers }}{{ $managed = concat $managed (list "super.users" "authorizer.class.name") }}{{ end }}
-{{- if $v.sasl.secretName }}{{ $managed = append $managed "sasl.scram.first.users.file" }}{{ end }}
+{{- if $v.sasl.secretName }}{{ $managed = append $managed "sasl.scram.bootstrap.users.file" }}{{ end }}
 {{- if include "troupe.clientSecret" . }}{{ $managed = append $managed "ssl.keystore.location" }}{{ end }}
 {{- if include "troupe.peerSecret" . }}
 {{- $managed = concat $managed (list "peer.tls.certificate" "peer.tls.ca") }}
