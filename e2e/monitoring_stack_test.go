@@ -267,7 +267,6 @@ func TestObserve(t *testing.T) {
 		}
 		return err
 	})
-	screenshot(t, c.Node(1), "statusz-healthy.png")
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "observed", Partitions: 3, Interval: 100 * time.Millisecond})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "observers", Topic: "observed", Members: 2})
@@ -301,7 +300,6 @@ func TestObserve(t *testing.T) {
 	killed := time.Now()
 	waitFiring(1)
 	t.Logf("TroupeNodeDown fires %s after the kill", time.Since(killed).Round(time.Second))
-	screenshot(t, c.Node(1), "statusz-dead-node.png")
 	c.Node(3).Restart()
 	restarted := time.Now()
 	waitFiring(0)
@@ -493,19 +491,4 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 	flushSpan()
 	slices.SortFunc(all, func(a, b otlp.Span) int { return a.Begin.Compare(b.Begin) })
 	return all
-}
-
-// screenshot saves a Chromium rendering of /statusz in the directory SCREENSHOTS, if set.
-func screenshot(t *testing.T, n *cluster.Node, name string) {
-	t.Helper()
-	dir := os.Getenv("SCREENSHOTS")
-	if dir == "" {
-		return
-	}
-	out, err := exec.Command("chromium", "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars",
-		"--window-size=1150,820",
-		"--screenshot="+filepath.Join(dir, name), "http://"+n.MetricsAddr()+"/statusz").CombinedOutput()
-	if err != nil {
-		t.Errorf("chromium: %v\n%s", err, out)
-	}
 }

@@ -243,7 +243,7 @@ func useHTTP(t *testing.T, n *cluster.Node, output *capturedOutput) string {
 		"Bearer " + secretMarker:            401,
 	} {
 		r, err := http.NewRequestWithContext(timeoutContext(t, time.Minute), http.MethodGet,
-			"http://"+n.MetricsAddr()+"/statusz", nil)
+			"http://"+n.MetricsAddr()+"/admin/node", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -322,7 +322,7 @@ func readTree(t *testing.T, path string) string {
 
 // diagnosticPaths lists the HTTP endpoints that expose node state.
 var diagnosticPaths = []string{
-	"/metrics", "/statusz", "/statusz?format=json", "/admin/status", "/admin/connections", "/debug/stages",
+	"/metrics", "/admin/node", "/admin/status", "/admin/connections", "/debug/stages",
 	"/debug/pprof/goroutine?debug=2",
 	"/debug/storage", "/console/", "/console/access", "/console/nodes/1",
 }

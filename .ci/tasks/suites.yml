@@ -68,7 +68,7 @@ tasks:
     cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']
 
   e2e:observe:
-    summary: Check dashboards, alerts and traces with Prometheus and a collector (SCREENSHOTS=dir saves screenshots)
+    summary: Check dashboards, alerts and traces with Prometheus and a collector
     deps: [binary, 'observe:tools']
     cmds:
       - mkdir -p .task/dashboards && go run -C .ci/dashboards . ../../.task/dashboards

@@ -26,7 +26,7 @@ func TestAuditLogRecordsDeniedHTTPRequests(t *testing.T) {
 		user, path, as, needs string
 		header                []string
 	}{
-		{"alice", "/statusz", "alice", "Describe", nil},
+		{"alice", "/admin/node", "alice", "Describe", nil},
 		{"alice", "/console/", "alice", "Describe", nil},
 		{"alice", "/console/nodes/1", "alice", "Describe", nil},
 		{"alice", "/console/topics/secret", "alice", "", nil},

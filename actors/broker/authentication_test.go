@@ -13,7 +13,7 @@ import (
 func TestHTTPRequiresConfiguredAuthentication(t *testing.T) {
 	check := func(t *testing.T, b *broker.Broker, user string) {
 		for _, path := range []string{
-			"/metrics", "/statusz", "/admin/status", "/admin/connections", "/debug/stages", "/debug/pprof/",
+			"/metrics", "/admin/node", "/admin/status", "/admin/connections", "/debug/stages", "/debug/pprof/",
 			"/console/", "/console/nodes/1", "/console/topics", "/console/new-topic", "/console/groups",
 			"/console/transactions", "/console/access", "/console/quotas", "/console/backups",
 		} {

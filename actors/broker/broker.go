@@ -128,7 +128,6 @@ func (b *Broker) startHTTP() (err error) {
 		PublicMetrics: b.config.PublicMetrics,
 		Logger:        c.Logger,
 		Level:         c.Level,
-		Version:       c.Version,
 		Gate:          g,
 		Console:       b.openConsole(g),
 		Faults:        b.config.FaultHandler,

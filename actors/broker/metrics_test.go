@@ -41,7 +41,7 @@ func TestMetricsRequireAuthorization(t *testing.T) {
 func TestMetricsCountLogins(t *testing.T) {
 	b, _ := startSecuredBroker(t, func(c *broker.Config) { c.PublicMetrics = true })
 	for range 3 {
-		getAsUser(t, b, "mallory", "guess", "/statusz")
+		getAsUser(t, b, "mallory", "guess", "/admin/node")
 	}
 	rejected := regexp.MustCompile(
 		`troupe_logins_total\{.*listener="HTTPS",mechanism="BASIC",.*result="failure".*\} 3\n`)

@@ -52,7 +52,7 @@ func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
 		if c.HTTPS {
 			scheme = "https"
 		}
-		status = fmt.Sprintf("; status: %s://%s/statusz", scheme, addrs.HTTP)
+		status = fmt.Sprintf("; status: %s://%s/", scheme, addrs.HTTP)
 	}
 	fmt.Fprintf(os.Stderr, "\nready. Clients connect to %s%s\n\n%s\nCtrl-C stops the node; its data stays in %s.\n\n",
 		strings.Join(kafka, ", "), status, quickStartHelp(kafka[0]), c.DataDir)

@@ -13,7 +13,7 @@ prometheus=$!
 trap 'kill $collector $prometheus 2>/dev/null; wait' EXIT
 trap '' INT # troupe dev transfers leadership first
 cat <<TEXT
-  status      http://127.0.0.1:9094/statusz (nodes 2 and 3: 9104, 9114), metrics at /metrics
+  console     http://127.0.0.1:9094/console/ (nodes 2 and 3: 9104, 9114), metrics at /metrics
   Prometheus  http://127.0.0.1:9090, alerts at /api/v1/alerts; example query: .task/bin/promtool query instant http://127.0.0.1:9090 troupe_nodes_up
   OTLP        traces and logs in data/observe/collector.log, received at http://127.0.0.1:4317; 1% of batches are sampled
   Grafana     import deploy/observability/dashboards/*.json with the data source http://127.0.0.1:9090

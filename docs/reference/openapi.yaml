@@ -627,16 +627,10 @@ paths:
           content:
             text/plain: {schema: {type: string}}
         default: {$ref: "#/components/responses/Error"}
-  /statusz:
+  /admin/node:
     get:
       operationId: getNodeStatus
       summary: Get this node's status
-      parameters:
-        - name: format
-          in: query
-          description: Set it to json to receive JSON even if the Accept header includes text/html.
-          schema: {type: string}
-          example: json
       responses:
         "200":
           description: Success.

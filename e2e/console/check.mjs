@@ -22,7 +22,7 @@ async function links(open, cluster) {
       const url = new URL(href)
       if (/\/(settings|add-partitions|delete)$/.test(url.pathname)) continue // covered by adminForms
       const kind = url.pathname.replace(/\/\d+/g, '/N') + [...url.searchParams.keys()].sort()
-      const page = url.origin === cluster.root && /^\/(console\/|statusz)(?!login)/.test(url.pathname) && !/\/(key|value)$/.test(url.pathname)
+      const page = url.origin === cluster.root && /^\/console\/(?!login)/.test(url.pathname) && !/\/(key|value)$/.test(url.pathname)
       if (page && !kinds.has(kind)) kinds.set(kind, url.pathname + url.search)
     }
     await tab.checkPage()
@@ -143,7 +143,7 @@ async function limited(open) {
 
 async function anonymous(open) {
   const tab = await open({ httpCredentials: undefined })
-  for (const path of ['/console/', '/console/topics/orders/messages', '/statusz']) {
+  for (const path of ['/console/', '/console/topics/orders/messages', '/admin/node']) {
     const status = (await tab.page.request.get(path)).status()
     if (status !== 401) reportFailure(path, `anonymous request returned ${status}`)
   }
@@ -288,7 +288,7 @@ async function deadNode(open, cluster) {
   await until('the node is reported as down', async () => await tab.go('/console/') && /node 3 down.*impact:/.test(await tab.text()))
   await tab.expectText('Diagnosis', 'Evidence:', 'Remedy:', 'Node 3 is not included')
   await tab.checkPage('dead-node')
-  for (const [path, text] of [['/console/nodes/3', 'Problems'], ['/console/topics/orders/0', 'node is down'], ['/statusz', 'not healthy']]) {
+  for (const [path, text] of [['/console/nodes/3', 'Problems'], ['/console/topics/orders/0', 'node is down']]) {
     await tab.go(path)
     await tab.expectText(text)
     await tab.checkPage('dead-node' + path)

@@ -1,5 +1,5 @@
-// Package httpapi serves a node's HTTP endpoints: /metrics, /healthz, /readyz, /statusz, /admin,
-// /log/level and /debug.
+// Package httpapi serves a node's HTTP endpoints: /metrics, /healthz, /readyz, /admin, /log/level
+// and /debug.
 //
 // Handler builds the endpoints for one Node, without global state, and Server serves them. Handler
 // applies three access policies:

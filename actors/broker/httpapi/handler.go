@@ -40,11 +40,10 @@ type Options struct {
 	PublicMetrics bool
 	Logger        *slog.Logger   // nil disables logging
 	Level         *slog.LevelVar // Logger's level; nil disables /log/level
-	Version       string         // build version
 	// Gate authorizes requests. If nil, reads are public and changes must be local.
 	Gate *httpauth.Gate
-	// Console serves /console/ and must be wrapped with GuardConsole. If nil, / redirects to the
-	// status page.
+	// Console serves /console/ and must be wrapped with GuardConsole. If nil, / redirects to
+	// /admin/status.
 	Console http.Handler
 	// Faults serves local-only fault injection endpoints under /dev/. It is nil in production.
 	Faults http.Handler
@@ -53,7 +52,6 @@ type Options struct {
 // Handler returns a node's HTTP endpoints:
 //   - /metrics: Prometheus metrics
 //   - /healthz and /readyz: liveness and readiness
-//   - /statusz: node and cluster status
 //   - /admin: cluster administration
 //   - /log/level: the current log level
 //   - /debug/replica: the digest of one replica
@@ -77,13 +75,15 @@ func Handler(o Options) http.Handler {
 	m.HandleFunc("GET /metrics", metrics)
 	m.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	m.HandleFunc("GET /readyz", readinessHandler(n))
-	m.HandleFunc("GET /statusz", g.RequireDescribe(statuszHandler(n, o.Version)))
+	m.HandleFunc("GET /admin/node", g.RequireDescribe(func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, n.Status())
+	}))
 	if o.Level != nil {
 		level := logLevelHandler(o.Level, o.Logger)
 		m.HandleFunc("GET /log/level", g.RequireLocalDescribe(level))
 		m.HandleFunc("PUT /log/level", g.RequireAlter(level))
 	}
-	home := "/statusz"
+	home := "/admin/status"
 	if o.Console != nil {
 		home = "/console/"
 		m.Handle(home, o.Console)

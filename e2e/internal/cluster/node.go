@@ -69,7 +69,7 @@ func (n *Node) addrForPort(port int) string {
 	return net.JoinHostPort(n.machine.IP(), strconv.Itoa(port))
 }
 
-// MetricsAddr returns the HTTP address that serves /metrics, /statusz and the admin endpoints.
+// MetricsAddr returns the HTTP address that serves /metrics and the admin endpoints.
 func (n *Node) MetricsAddr() string { return address(n.Ports.Metrics) }
 
 // Data returns the node's data directory.

@@ -92,9 +92,9 @@ var Settings = []Setting{
 			"entry in peers, or else to bulk.listen with a wildcard host replaced as for " +
 			"advertised.listeners."},
 	{Name: "metrics.listen", Group: "Network",
-		Doc: "HTTP listen address for /metrics, /statusz, /healthz, /readyz, the admin API and the " +
+		Doc: "HTTP listen address for /metrics, /healthz, /readyz, the admin API and the " +
 			"console. Defaults to the first listener's host and port + 2. With an authorizer, " +
-			"/metrics and /statusz require Describe on the cluster. Expensive endpoints are " +
+			"/metrics and the admin API require Describe on the cluster. Expensive endpoints are " +
 			"restricted to local clients, and changes to local or authenticated clients. Use " +
 			"https://host:port to enable TLS with ssl.keystore.location or " +
 			"listener.name.https.ssl.keystore.location."},
