@@ -9,13 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/node/health"
-	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
-	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -121,7 +118,7 @@ func TestDecommissionCancelled(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(h.Nodes, func(n health.Node) bool { return n.ID == 2 })
+		at := slices.IndexFunc(h.Nodes, func(n adminapi.NodeHealth) bool { return n.ID == 2 })
 		if at < 0 || h.Nodes[at].State != "active" || h.Nodes[at].Leaders < 48/4-1 {
 			return fmt.Errorf("%+v", h.Nodes)
 		}
@@ -143,16 +140,16 @@ func waitPartlyDrained(t *testing.T, observer *cluster.Node, id int32) (remainin
 			if err != nil {
 				return err
 			}
-			var s node.ClusterStatus
+			var s adminapi.Moves
 			if err := json.Unmarshal(body, &s); err != nil {
 				return err
 			}
-			at := slices.IndexFunc(s.Nodes, func(n supervisor.NodeStatus) bool { return n.ID == metadata.NodeID(id) })
+			at := slices.IndexFunc(s.Nodes, func(n adminapi.NodeLoad) bool { return n.ID == id })
 			if at < 0 {
 				t.Fatalf("node %d was already removed: %+v", id, s.Nodes)
 			}
 			if d := s.Nodes[at].Drain; d != nil {
-				initial, remaining = max(initial, d.Partitions), d.Partitions
+				initial, remaining = max(initial, d.RemainingPartitions), d.RemainingPartitions
 			}
 			if initial == 0 || remaining > initial*3/4 {
 				return fmt.Errorf("%d of %d partitions remain", remaining, initial)

@@ -82,11 +82,11 @@ func waitDisk(t *testing.T, n *cluster.Node, timeout time.Duration, levels ...st
 				return err
 			}
 			for _, level := range levels {
-				if s.Disk == level {
+				if s.DiskState == level {
 					return nil
 				}
 			}
-			return fmt.Errorf("disk state is %s with %d MiB free", s.Disk, s.DiskFree/mib)
+			return fmt.Errorf("disk state is %s with %d MiB free", s.DiskState, s.DiskFreeBytes/mib)
 		})
 }
 

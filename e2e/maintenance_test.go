@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
-	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -41,10 +41,10 @@ func runAdminCommand(t *testing.T, n *cluster.Node, args ...string) (string, int
 }
 
 // clusterHealth returns the output of `troupe cluster status --json` for n.
-func clusterHealth(t *testing.T, n *cluster.Node) health.Cluster {
+func clusterHealth(t *testing.T, n *cluster.Node) adminapi.ClusterStatus {
 	t.Helper()
 	out, _ := runAdminCommand(t, n, "cluster", "status", "--json")
-	var c health.Cluster
+	var c adminapi.ClusterStatus
 	if err := json.NewDecoder(strings.NewReader(out)).Decode(&c); err != nil {
 		t.Fatalf("%v in %s", err, out)
 	}
@@ -162,7 +162,7 @@ func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 	}
 	checkNoLeaders := func(context.Context) error {
 		for _, at := range clusterHealth(t, c.Node(1)).Nodes {
-			if at.ID == metadata.NodeID(n.ID) && (at.Leaders != 0 || at.State != "maintenance" || at.Replicas != 9) {
+			if at.ID == int32(n.ID) && (at.Leaders != 0 || at.State != "maintenance" || at.Replicas != 9) {
 				return fmt.Errorf("%+v", at)
 			}
 		}
@@ -208,9 +208,9 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 	c.Node(2).Kill()
 	polltest.Eventually(t, 30*time.Second, "status reports the stalled partition", func(context.Context) error {
 		h := clusterHealth(t, c.Node(1))
-		reported := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
-			return p.Kind == health.Waiting && p.Partition == "nine-4" &&
-				p.Reason == "waiting for quorum: nodes [2 3], which are down" && p.MS >= health.StallThresholdMS
+		reported := slices.ContainsFunc(h.Problems, func(p adminapi.Problem) bool {
+			return p.Kind == string(health.Waiting) && p.Partition == "nine-4" &&
+				p.Reason == "waiting for quorum: nodes [2 3], which are down" && p.DurationMS >= health.StallThresholdMS
 		})
 		if !reported || h.Healthy || h.Partitions.Leaderless != 9 {
 			return fmt.Errorf("%+v", h)

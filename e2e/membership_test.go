@@ -10,18 +10,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
-	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // clusterMoves returns the output of `troupe cluster moves --json` for n.
-func clusterMoves(t *testing.T, n *cluster.Node) (s node.ClusterStatus, err error) {
+func clusterMoves(t *testing.T, n *cluster.Node) (s adminapi.Moves, err error) {
 	t.Helper()
 	out, code := runAdminCommand(t, n, "cluster", "moves", "--json")
 	if code != 0 {
@@ -43,7 +41,7 @@ func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 			var ids, replicas, leaders []int
 			for _, n := range s.Nodes {
 				ids, replicas, leaders =
-					append(ids, int(n.ID)), append(replicas, n.Replicas), append(leaders, n.Leaders)
+					append(ids, int(n.ID)), append(replicas, n.Replicas), append(leaders, n.PreferredLeaders)
 			}
 			if len(s.Running)+len(s.Planned) > 0 || len(ids) != len(nodes) ||
 				slices.Max(replicas)-slices.Min(replicas) > 1 || slices.Max(leaders)-slices.Min(leaders) > 1 {
@@ -111,12 +109,12 @@ func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []i
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(s.Nodes, func(n supervisor.NodeStatus) bool { return n.ID == metadata.NodeID(id) })
+		at := slices.IndexFunc(s.Nodes, func(n adminapi.NodeLoad) bool { return n.ID == id })
 		if at < 0 {
 			return nil
 		}
-		if d := s.Nodes[at].Drain; d != nil && (len(left) == 0 || left[len(left)-1] != d.Partitions) {
-			left = append(left, d.Partitions)
+		if d := s.Nodes[at].Drain; d != nil && (len(left) == 0 || left[len(left)-1] != d.RemainingPartitions) {
+			left = append(left, d.RemainingPartitions)
 		}
 		return fmt.Errorf("%+v, moving %+v", s.Nodes[at].Drain, s.Running)
 	})

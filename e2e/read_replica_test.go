@@ -12,11 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
-	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -73,12 +72,12 @@ func waitReplica(t *testing.T, c *cluster.Cluster, nodeID int32, role string) {
 	polltest.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", nodeID, role),
 		func(context.Context) error {
 			out, _ := runAdminCommand(t, c.Node(2), "topic", "describe", "read", "--json")
-			var all []node.ReplicaStatus
+			var all []adminapi.Replica
 			if err := json.NewDecoder(strings.NewReader(out)).Decode(&all); err != nil {
 				return fmt.Errorf("%w: %s", err, out)
 			}
 			for _, r := range all {
-				if r.Node == metadata.NodeID(nodeID) && r.Role == role && r.InSync && !r.Pending {
+				if r.Node == nodeID && r.Role == role && r.InSync && !r.Pending {
 					return nil
 				}
 			}

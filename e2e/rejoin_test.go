@@ -145,8 +145,8 @@ func waitRestored(t *testing.T, n *cluster.Node, times int64) {
 	t.Helper()
 	polltest.Eventually(t, 60*time.Second, "replicas are restored by snapshots", func(ctx context.Context) error {
 		s, err := n.Status(ctx)
-		if err == nil && s.Restored < times {
-			err = fmt.Errorf("node %d restored %d replicas, want %d", n.ID, s.Restored, times)
+		if err == nil && s.SnapshotsInstalled < times {
+			err = fmt.Errorf("node %d restored %d replicas, want %d", n.ID, s.SnapshotsInstalled, times)
 		}
 		return err
 	})
@@ -181,7 +181,7 @@ func (r *rejoinFixture) waitRepaired() {
 	r.t.Helper()
 	polltest.Eventually(r.t, repairTimeout, "every replica is in service again", func(ctx context.Context) error {
 		s, err := r.victim.Status(ctx)
-		if err == nil && (s.Quarantined > 0 || s.Replicas < 4) { // __meta and three partitions
+		if err == nil && (s.QuarantinedReplicas > 0 || s.Replicas < 4) { // __meta and three partitions
 			err = fmt.Errorf("node %d: %+v", r.victim.ID, s)
 		}
 		return err

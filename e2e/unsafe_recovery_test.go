@@ -15,7 +15,6 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
-	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -46,13 +45,13 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 		}
 	}
 	polltest.Eventually(t, 20*time.Second, "surviving node has no leader", func(context.Context) error {
-		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 4 {
+		if h := clusterHealth(t, survivor); h.MetadataLeader != -1 || h.Partitions.Leaderless != 4 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
 	})
 	polltest.Consistently(t, 4*time.Second, "recovery does not start automatically", func(context.Context) error {
-		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 4 ||
+		if h := clusterHealth(t, survivor); h.MetadataLeader != -1 || h.Partitions.Leaderless != 4 ||
 			len(h.Recoveries) > 0 {
 			return errors.New("cluster state changed without operator action")
 		}
@@ -89,7 +88,7 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 	t.Helper()
 	polltest.Eventually(t, 20*time.Second, "all partitions have leaders again", func(context.Context) error {
 		// gone-0 remains leaderless.
-		if h := clusterHealth(t, survivor); h.MetaLeader != metadata.NodeID(survivor.ID) ||
+		if h := clusterHealth(t, survivor); h.MetadataLeader != int32(survivor.ID) ||
 			h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {
 			return fmt.Errorf("%+v", h)
 		}
@@ -112,8 +111,8 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 	}
 	h := clusterHealth(t, survivor)
 	if len(h.Recoveries) != 1 ||
-		fmt.Sprint(h.Recoveries[0].Lost, h.Recoveries[0].Unrecoverable, len(h.Recoveries[0].RaftGroups)) !=
-			"[2 3] [gone-0] 4" {
+		fmt.Sprint(h.Recoveries[0].LostNodes, h.Recoveries[0].UnrecoverablePartitions,
+			len(h.Recoveries[0].RecoveredPartitions)) != "[2 3] [gone-0] 4" {
 		t.Errorf("unexpected recovery records: %+v", h.Recoveries)
 	}
 }

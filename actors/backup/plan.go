@@ -43,23 +43,23 @@ const (
 
 // Report is the result of an operation, or its plan in a dry run.
 type Report struct {
-	Point  PointInfo     `json:"point,omitzero"`
-	Topics []TopicReport `json:"topics,omitempty"`
+	Point  PointInfo
+	Topics []TopicReport
 	// The number of entries that a cluster restore adds.
-	ACLs        int      `json:"acls,omitempty"`
-	Quotas      int      `json:"quotas,omitempty"`
-	Credentials int      `json:"credentials,omitempty"`
-	Warnings    []string `json:"warnings,omitempty"`
+	ACLs        int
+	Quotas      int
+	Credentials int
+	Warnings    []string
 	// Problems describes the objects that failed verification.
-	Problems []string `json:"problems,omitempty"`
+	Problems []string
 }
 
 // TopicReport describes one topic of a Report.
 type TopicReport struct {
-	Name       string `json:"name"`
-	Action     Action `json:"action"`
-	Partitions int    `json:"partitions"`
-	Bytes      int64  `json:"bytes,omitempty"` // see Topic.Bytes
+	Name       string
+	Action     Action
+	Partitions int
+	Bytes      int64 // see Topic.Bytes
 }
 
 // PlanCreate lists the topics that a new restore point would contain.

@@ -35,24 +35,24 @@ type Admin interface {
 
 // Definition contains the settings of a mirror.
 type Definition struct {
-	Source  *metadata.MirrorSource  `json:"source"`
-	Options *metadata.MirrorOptions `json:"options"`
+	Source  *metadata.MirrorSource
+	Options *metadata.MirrorOptions
 	// SourceClusterID, if set, is the cluster ID that the source must have. It and Paused apply
 	// only to Create.
-	SourceClusterID string `json:"source_cluster_id"`
-	Paused          bool   `json:"paused"`
+	SourceClusterID string
+	Paused          bool
 }
 
-// Attachment identifies a local topic whose partitions equal those of the source up to the Shared
-// offsets.
+// Attachment identifies a local topic whose partitions equal those of the source up to
+// SharedOffsets.
 type Attachment struct {
-	ID       uuid.UUID `json:"id"`
-	SourceID uuid.UUID `json:"source_id"`
-	Shared   []int64   `json:"shared"`
-	// Cutover is the ID of the source's promoted mirror. DryRun only checks that the topic has not
+	ID            uuid.UUID
+	SourceID      uuid.UUID
+	SharedOffsets []int64
+	// CutoverID is the ID of the source's promoted mirror. DryRun only checks that the topic has not
 	// used this cutover before, and does not require the local mirror to exist.
-	Cutover uint64 `json:"cutover"`
-	DryRun  bool   `json:"dry_run"`
+	CutoverID uint64
+	DryRun    bool
 }
 
 var _ Admin = (*Service)(nil)
@@ -198,7 +198,8 @@ func (s *Service) Attach(ctx context.Context, name string, a Attachment) error {
 	}
 	image := s.host.Image()
 	attach := &metadata.AttachTopic{
-		ID: metadata.TopicID(a.ID), SourceID: metadata.TopicID(a.SourceID), Shared: a.Shared, Cutover: a.Cutover,
+		ID: metadata.TopicID(a.ID), SourceID: metadata.TopicID(a.SourceID),
+		Shared: a.SharedOffsets, Cutover: a.CutoverID,
 	}
 	t := image.ByID[attach.ID]
 	if t == nil {

@@ -19,14 +19,14 @@ const (
 
 // PromoteOptions configures Admin.Promote.
 type PromoteOptions struct {
-	DryRun bool `json:"dry_run"`
+	DryRun bool
 	// Force fails over without contacting the source.
-	Force bool `json:"force"`
+	Force bool
 	// QuietMS is the time for which the source must receive no writes. It is raised to
 	// MinQuietPeriod.
-	QuietMS int64 `json:"quiet_ms"`
+	QuietMS int64
 	// AllowActiveGroups permits source consumers, whose later commits are not copied.
-	AllowActiveGroups bool `json:"allow_active_groups"`
+	AllowActiveGroups bool
 }
 
 // Promote implements Admin.

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -227,7 +228,7 @@ func TestDecommissionWait(t *testing.T) {
 func TestMovesOmitUnknownValues(t *testing.T) {
 	for bytes, want := range map[int64]string{0: "planned 0\n", 2 << 20: "planned 0, 2 MiB remaining\n"} {
 		var out strings.Builder
-		printMoves(&out, supervisor.Status{BytesLeft: bytes})
+		printMoves(&out, adminapi.Moves{RemainingBytes: bytes})
 		if !strings.HasSuffix(out.String(), want) {
 			t.Errorf("got %q, want suffix %q", out.String(), want)
 		}

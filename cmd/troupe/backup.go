@@ -15,9 +15,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/troupe-mq/troupe/actors/backup"
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 func backupCommand() *cobra.Command {
@@ -40,11 +39,11 @@ func backupListCommand(a *adminClient) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List the restore points of all clusters that use the bucket", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			var list httpapi.BackupList
+			var list adminapi.BackupList
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/backups", nil, &list); err != nil {
 				return err
 			}
-			list.Points = slices.DeleteFunc(list.Points, func(p backup.PointInfo) bool {
+			list.Points = slices.DeleteFunc(list.Points, func(p adminapi.RestorePoint) bool {
 				return cluster != "" && p.ClusterID != cluster
 			})
 			if asJSON {
@@ -58,7 +57,7 @@ func backupListCommand(a *adminClient) *cobra.Command {
 	return c
 }
 
-func printBackupList(p *cli.Printer, list httpapi.BackupList) error {
+func printBackupList(p *cli.Printer, list adminapi.BackupList) error {
 	type row struct {
 		Cluster string `json:"cluster"`
 		Point   string `json:"point"`
@@ -84,8 +83,8 @@ func printBackupList(p *cli.Printer, list httpapi.BackupList) error {
 	return err
 }
 
-func formatPointTime(p backup.PointInfo) string {
-	return time.UnixMilli(p.Time).UTC().Format(time.RFC3339)
+func formatPointTime(p adminapi.RestorePoint) string {
+	return time.UnixMilli(p.TimeMS).UTC().Format(time.RFC3339)
 }
 
 func backupCreateCommand(a *adminClient) *cobra.Command {
@@ -181,12 +180,12 @@ func backupOperation(a *adminClient, path, outcome string, params *pflag.FlagSet
 
 // followBackup prints progress changes and returns the last event. The node sends an event every
 // second.
-func followBackup(p *cli.Printer, body io.ReadCloser) (httpapi.BackupEvent, error) {
+func followBackup(p *cli.Printer, body io.ReadCloser) (adminapi.BackupEvent, error) {
 	watchdog := time.AfterFunc(defaultResponseTimeout, func() { _ = body.Close() }) // fails the pending read
 	defer watchdog.Stop()
-	var shown backup.Progress
+	var shown adminapi.BackupProgress
 	for events := json.NewDecoder(body); ; watchdog.Reset(defaultResponseTimeout) {
-		var e httpapi.BackupEvent
+		var e adminapi.BackupEvent
 		if err := events.Decode(&e); err != nil {
 			return e, fmt.Errorf("lost the connection before the operation finished: %w; repeat the command", err)
 		}
@@ -194,8 +193,9 @@ func followBackup(p *cli.Printer, body io.ReadCloser) (httpapi.BackupEvent, erro
 			return e, nil
 		}
 		if x := e.Progress; x != shown && x.Phase != "" {
-			counts := fmt.Sprintf(": %d of %d partitions, %d MiB", x.Done, x.Total, x.Bytes>>20)
-			p.Notef("%s%s", cli.Sanitize(x.Phase), ifElse(x.Total > 0, counts, ""))
+			counts := fmt.Sprintf(": %d of %d partitions, %d MiB",
+				x.CompletedPartitions, x.TotalPartitions, x.TransferredBytes>>20)
+			p.Notef("%s%s", cli.Sanitize(x.Phase), ifElse(x.TotalPartitions > 0, counts, ""))
 			shown = x
 		}
 	}
@@ -203,7 +203,7 @@ func followBackup(p *cli.Printer, body io.ReadCloser) (httpapi.BackupEvent, erro
 
 // printBackupResult prints the report and returns the operation's failure. outcome is empty for a
 // dry run.
-func printBackupResult(p *cli.Printer, e httpapi.BackupEvent, outcome string) error {
+func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) error {
 	r := e.Report
 	var failure error
 	if e.Error != "" {

@@ -5,9 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/backup"
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 func TestBackupCommands(t *testing.T) {
@@ -50,7 +49,8 @@ func TestBackupFailsOnTruncatedResponseOrProblems(t *testing.T) {
 	if _, err := followBackup(p, io.NopCloser(strings.NewReader(`{"progress":{}}`))); err == nil {
 		t.Error("a response without a report was accepted")
 	}
-	if printBackupResult(p, httpapi.BackupEvent{Report: &backup.Report{Problems: []string{"x"}}}, "verified") == nil {
+	corrupt := adminapi.BackupEvent{Report: &adminapi.BackupReport{Problems: []string{"x"}}}
+	if printBackupResult(p, corrupt, "verified") == nil {
 		t.Error("a corrupt object did not fail the command")
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 const (
@@ -59,9 +59,9 @@ Exit with code 0 if it is safe. Otherwise, list the affected partitions and exit
 // because the queried node may be restarting.
 func (a *adminClient) pollCanRestart(
 	ctx context.Context, progress io.Writer, id string, deadline time.Time,
-) (httpapi.CanRestartResponse, error) {
+) (adminapi.RestartCheck, error) {
 	for last := ""; ; {
-		var resp httpapi.CanRestartResponse
+		var resp adminapi.RestartCheck
 		err := a.requestJSON(ctx, http.MethodGet, "/admin/can-restart", url.Values{"node": {id}}, &resp)
 		if resp.Safe || err != nil && !errors.Is(err, errNoResponse) || !time.Now().Before(deadline) {
 			return resp, err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 func clusterCommand() *cobra.Command {
@@ -39,7 +39,7 @@ func statusCommand(a *adminClient) *cobra.Command {
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/status", nil, &raw); err != nil {
 				return err
 			}
-			var status health.Cluster
+			var status adminapi.ClusterStatus
 			if err := json.Unmarshal(raw, &status); err != nil {
 				return runtimeError{err}
 			}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 func connectionsCommand(a *adminClient) *cobra.Command {
@@ -19,13 +19,13 @@ func connectionsCommand(a *adminClient) *cobra.Command {
 		Use:   "connections",
 		Short: "List a node's client connections with their address, user and software",
 		Args:  cobra.NoArgs,
-		Long: "List client connections to the node at --address, oldest first. WAITING counts " +
-			"in-flight requests, which are usually long polls.",
+		Long: "List client connections to the node at --address, oldest first. " +
+			"In-flight requests are usually long polls.",
 		RunE: func(c *cobra.Command, _ []string) error {
-			var all []server.Client
+			var all []adminapi.Connection
 			// Request one extra connection to detect truncation.
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/connections", url.Values{
-				"find": {filter}, "count": {strconv.Itoa(count + 1)},
+				"filter": {filter}, "count": {strconv.Itoa(count + 1)},
 			}, &all); err != nil {
 				return err
 			}

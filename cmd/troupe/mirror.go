@@ -10,9 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/mirrors"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 func mirrorCommand() *cobra.Command {
@@ -40,7 +42,7 @@ func (m mirrorClient) post(ctx context.Context, action, name string, body, resp 
 	if client.body.json, err = json.Marshal(body); err != nil {
 		return err
 	}
-	d, _ := body.(mirror.Definition)
+	d, _ := body.(adminapi.MirrorDefinition)
 	client.body.secret = d.Source != nil && d.Source.Password+d.Source.Key != ""
 	for retries := 0; ; retries++ {
 		err = client.requestJSON(ctx, http.MethodPost, "/admin/mirror/"+action, url.Values{"mirror": {name}}, resp)
@@ -55,22 +57,28 @@ func (m mirrorClient) post(ctx context.Context, action, name string, body, resp 
 	}
 }
 
-func (m mirrorClient) List(ctx context.Context) (all []mirror.Summary, err error) {
-	err = m.requestJSON(ctx, http.MethodGet, "/admin/mirrors", nil, &all)
+func (m mirrorClient) List(ctx context.Context) ([]mirror.Summary, error) {
+	var resp []adminapi.MirrorSummary
+	err := m.requestJSON(ctx, http.MethodGet, "/admin/mirrors", nil, &resp)
+	all := make([]mirror.Summary, len(resp))
+	for i, s := range resp {
+		all[i] = httpapi.FromMirrorSummary(s)
+	}
 	return all, err
 }
 
-func (m mirrorClient) Status(ctx context.Context, name string) (s mirror.Status, err error) {
-	err = m.requestJSON(ctx, http.MethodGet, "/admin/mirror", url.Values{"mirror": {name}}, &s)
-	return s, err
+func (m mirrorClient) Status(ctx context.Context, name string) (mirror.Status, error) {
+	var s adminapi.MirrorStatus
+	err := m.requestJSON(ctx, http.MethodGet, "/admin/mirror", url.Values{"mirror": {name}}, &s)
+	return httpapi.FromMirrorStatus(s), err
 }
 
 func (m mirrorClient) Create(ctx context.Context, name string, d mirror.Definition) error {
-	return m.post(ctx, "create", name, d, &struct{}{})
+	return m.post(ctx, "create", name, httpapi.ToMirrorDefinition(d), &struct{}{})
 }
 
 func (m mirrorClient) Update(ctx context.Context, name string, d mirror.Definition) error {
-	return m.post(ctx, "update", name, d, &struct{}{})
+	return m.post(ctx, "update", name, httpapi.ToMirrorDefinition(d), &struct{}{})
 }
 
 func (m mirrorClient) SetPaused(ctx context.Context, name string, paused bool) error {
@@ -78,12 +86,13 @@ func (m mirrorClient) SetPaused(ctx context.Context, name string, paused bool) e
 }
 
 func (m mirrorClient) Attach(ctx context.Context, name string, a mirror.Attachment) error {
-	return m.post(ctx, "attach", name, a, &struct{}{})
+	return m.post(ctx, "attach", name, adminapi.MirrorAttachment(a), &struct{}{})
 }
 
-func (m mirrorClient) Promote(ctx context.Context, name string, o mirror.PromoteOptions) (s mirror.Status, err error) {
-	err = m.post(ctx, "promote", name, o, &s)
-	return s, err
+func (m mirrorClient) Promote(ctx context.Context, name string, o mirror.PromoteOptions) (mirror.Status, error) {
+	var s adminapi.MirrorStatus
+	err := m.post(ctx, "promote", name, adminapi.MirrorPromotion(o), &s)
+	return httpapi.FromMirrorStatus(s), err
 }
 
 func (m mirrorClient) Delete(ctx context.Context, name string) error {

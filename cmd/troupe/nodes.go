@@ -15,11 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
-	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
-	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // joinCommand returns a variant of `troupe server` that takes the join addresses as its argument.
@@ -66,7 +63,7 @@ The empty node is then removed and its process exits. It cannot rejoin with its 
 				if err != nil {
 					return err
 				}
-				return a.waitForDecommission(c.Context(), c.OutOrStdout(), metadata.NodeID(id))
+				return a.waitForDecommission(c.Context(), c.OutOrStdout(), int32(id))
 			}
 			fmt.Fprintf(c.OutOrStdout(), "node %s is being decommissioned: see troupe cluster moves\n", args[0])
 			return nil
@@ -80,7 +77,7 @@ The empty node is then removed and its process exits. It cannot rejoin with its 
 }
 
 func (a *adminClient) printDecommissionPlan(c *cobra.Command, id string) error {
-	var p httpapi.DecommissionPlan
+	var p adminapi.DecommissionPlan
 	switch err := a.requestJSON(c.Context(), http.MethodGet, "/admin/decommission", url.Values{"node": {id}}, &p); {
 	case errors.Is(err, errUnsupported):
 		fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed; older nodes cannot validate this\n", id)
@@ -98,7 +95,7 @@ func pinsCommand(a *adminClient) *cobra.Command {
 	c := &cobra.Command{
 		Use: "pins", Short: "List the manually assigned partitions that automatic balancing skips", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			var pins []httpapi.PinnedPartition
+			var pins []adminapi.PinnedPartition
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/pins", nil, &pins); err != nil {
 				return err
 			}
@@ -153,7 +150,7 @@ func movesCommand(a *adminClient) *cobra.Command {
 				return err
 			}
 			if !asJSON {
-				printMoves(c.OutOrStdout(), s.Status)
+				printMoves(c.OutOrStdout(), s)
 				return nil
 			}
 			return printJSON(c, s)
@@ -163,7 +160,7 @@ func movesCommand(a *adminClient) *cobra.Command {
 	return c
 }
 
-func (a *adminClient) fetchMoves(ctx context.Context) (s node.ClusterStatus, err error) {
+func (a *adminClient) fetchMoves(ctx context.Context) (s adminapi.Moves, err error) {
 	err = a.requestJSON(ctx, http.MethodGet, "/admin/moves", nil, &s)
 	return s, err
 }
@@ -177,13 +174,13 @@ const (
 )
 
 // waitForDecommission prints drain progress until the node is removed.
-func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id metadata.NodeID) error {
+func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id int32) error {
 	tick := time.NewTicker(decommissionPollInterval)
 	defer tick.Stop()
 	last, failed, stalePollsLeft := "", 0, maxStalePolls
 	for {
 		s, err := a.fetchMoves(ctx)
-		i := slices.IndexFunc(s.Nodes, func(n supervisor.NodeStatus) bool { return n.ID == id })
+		i := slices.IndexFunc(s.Nodes, func(n adminapi.NodeLoad) bool { return n.ID == id })
 		switch {
 		case err != nil:
 			if failed++; failed > maxPollFailures {
@@ -198,7 +195,7 @@ func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id
 			}
 		default:
 			failed, stalePollsLeft = 0, 0
-			if line := formatDrainProgress(s.Nodes[i], s.BytesPerSec); line != last {
+			if line := formatDrainProgress(s.Nodes[i], s.BytesPerSecond); line != last {
 				fmt.Fprintln(out, line)
 				last = line
 			}
@@ -211,11 +208,11 @@ func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id
 	}
 }
 
-func formatDrainProgress(n supervisor.NodeStatus, rate float64) string {
+func formatDrainProgress(n adminapi.NodeLoad, rate float64) string {
 	line := fmt.Sprintf("node %d: %d partitions to move%s",
-		n.ID, n.Drain.Partitions, formatTransfer(n.Drain.Bytes, rate))
-	if n.Drain.Seconds > 0 {
-		line += fmt.Sprintf(", about %s", (time.Duration(n.Drain.Seconds) * time.Second).Round(time.Second))
+		n.ID, n.Drain.RemainingPartitions, formatTransfer(n.Drain.RemainingBytes, rate))
+	if n.Drain.RemainingSeconds > 0 {
+		line += fmt.Sprintf(", about %s", time.Duration(n.Drain.RemainingSeconds)*time.Second)
 	}
 	return line
 }
@@ -234,17 +231,17 @@ func formatTransfer(bytes int64, rate float64) string {
 }
 
 // printMoves prints the supervisor's plan.
-func printMoves(out io.Writer, s supervisor.Status) {
+func printMoves(out io.Writer, s adminapi.Moves) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tUP\tSTATE\tREPLICAS\tPREFERRED\tSIZE\tMETADATA")
 	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Replicas, n.Leaders,
-			formatMiB(n.Bytes), n.Meta)
+		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Replicas,
+			n.PreferredLeaders, formatMiB(n.SizeBytes), n.MetadataRole)
 	}
 	w.Flush()
 	for _, n := range s.Nodes {
 		if n.Drain != nil {
-			fmt.Fprintln(out, formatDrainProgress(n, s.BytesPerSec))
+			fmt.Fprintln(out, formatDrainProgress(n, s.BytesPerSecond))
 		}
 	}
 	if len(s.Running) > 0 {
@@ -253,24 +250,24 @@ func printMoves(out io.Writer, s supervisor.Status) {
 	}
 	for _, m := range s.Running {
 		done := "-"
-		if m.Done >= 0 {
-			done = fmt.Sprintf("%d %%", int(100*m.Done))
+		if m.Progress >= 0 {
+			done = fmt.Sprintf("%d %%", int(100*m.Progress))
 		}
-		fmt.Fprintf(w, "%s-%d\t%v\t%v\t%s\t%s\t%s\n", m.Topic, m.Partition, m.To, m.From, done, formatMiB(m.BytesLeft),
-			moveWaitReason(m))
+		fmt.Fprintf(w, "%s-%d\t%v\t%v\t%s\t%s\t%s\n", m.Topic, m.Partition, m.AddingNodes, m.RemovingNodes, done,
+			formatMiB(m.RemainingBytes), moveWaitReason(m))
 	}
 	w.Flush()
 	for _, r := range s.Rejected {
-		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.Seconds, r.Subject, r.Reason)
+		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.RetryInSeconds, r.Subject, r.Reason)
 	}
 	fmt.Fprintf(out, "\nmoving %d, planned %d%s\n",
-		len(s.Running), len(s.Planned), formatTransfer(s.BytesLeft, s.BytesPerSec))
+		len(s.Running), len(s.Planned), formatTransfer(s.RemainingBytes, s.BytesPerSecond))
 }
 
 // moveWaitReason describes why a move is waiting. Stalled moves do not block other moves.
-func moveWaitReason(m supervisor.MoveStatus) string {
-	if m.Stalled != "" {
-		return "stalled: " + m.Stalled
+func moveWaitReason(m adminapi.RunningMove) string {
+	if m.StallReason != "" {
+		return "stalled: " + m.StallReason
 	}
 	return ifElse(m.WaitReason == "", "-", m.WaitReason)
 }

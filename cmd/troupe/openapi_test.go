@@ -18,26 +18,23 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/google/uuid"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
-	"github.com/troupe-mq/troupe/actors/kafka/server"
-	"github.com/troupe-mq/troupe/actors/mirror"
-	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/node/health"
-	"github.com/troupe-mq/troupe/actors/node/recovery"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 const openAPIPath = "../../docs/reference/openapi.yaml"
 
-// responseTypes lists the JSON request and response bodies of the admin API.
-var responseTypes = []any{
-	httpapi.BackupEvent{}, httpapi.BackupList{},
-	health.Cluster{}, httpapi.CanRestartResponse{}, httpapi.DecommissionPlan{}, node.ClusterStatus{},
-	node.Replacement{}, node.ReplicaStatus{}, node.Status{}, recovery.Plan{}, server.Client{},
-	httpapi.PinnedPartition{},
-	mirror.Summary{}, mirror.Status{}, mirror.Definition{}, mirror.Attachment{}, mirror.PromoteOptions{},
+// bodyTypes lists the JSON request and response bodies of the admin API.
+var bodyTypes = []any{
+	adminapi.BackupEvent{}, adminapi.BackupList{}, adminapi.ClusterStatus{}, adminapi.Connection{},
+	adminapi.DecommissionPlan{}, adminapi.MirrorAttachment{}, adminapi.MirrorDefinition{}, adminapi.MirrorPromotion{},
+	adminapi.MirrorStatus{}, adminapi.MirrorSummary{}, adminapi.Moves{}, adminapi.NodeStatus{},
+	adminapi.PinnedPartition{}, adminapi.RecoveryPlan{}, adminapi.ReplacementPlan{}, adminapi.Replica{},
+	adminapi.RestartCheck{},
 }
 
 type apiOperation struct {
@@ -60,13 +57,13 @@ func (s apiSchema) goType(t *testing.T) reflect.Type {
 	if s.Items != nil {
 		return reflect.SliceOf(s.Items.goType(t))
 	}
-	for _, v := range responseTypes {
-		if typ := reflect.TypeOf(v); typ.String() == path.Base(s.Ref) {
+	for _, v := range bodyTypes {
+		if typ := reflect.TypeOf(v); typ.Name() == path.Base(s.Ref) {
 			return typ
 		}
 	}
 	if s.Ref != "" {
-		t.Errorf("%s is not in responseTypes", s.Ref)
+		t.Errorf("%s is not in bodyTypes", s.Ref)
 	}
 	return reflect.TypeFor[struct{}]()
 }
@@ -191,12 +188,59 @@ func TestOpenAPIMatchesBroker(t *testing.T) {
 	}
 }
 
+// Every type in a body belongs to adminapi, and every field has a snake_case name that openapi.yaml
+// documents. Every adminapi type must be part of a body, so a new one cannot bypass these checks.
+func TestAdminAPITypesArePublic(t *testing.T) {
+	var doc struct {
+		Components struct {
+			Schemas map[string]struct{ Properties map[string]any }
+		}
+	}
+	if err := yaml.Unmarshal([]byte(readText(t, openAPIPath)), &doc); err != nil {
+		t.Fatal(err)
+	}
+	public := reflect.TypeFor[adminapi.Moves]().PkgPath()
+	snakeCase := regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
+	var check func(typ reflect.Type, user string)
+	check = func(typ reflect.Type, user string) {
+		switch kind := typ.Kind(); {
+		case typ == reflect.TypeFor[time.Time](), typ == reflect.TypeFor[uuid.UUID]():
+		case kind == reflect.Interface, typ.PkgPath() != "" && typ.PkgPath() != public:
+			t.Errorf("%s exposes %s, which is not an adminapi type", user, typ)
+		case kind == reflect.Pointer, kind == reflect.Slice, kind == reflect.Map:
+			check(typ.Elem(), user)
+		case kind == reflect.Struct:
+			for _, f := range reflect.VisibleFields(typ) {
+				field := typ.Name() + "." + f.Name
+				name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+				documented := doc.Components.Schemas[typ.Name()].Properties[name] != nil
+				if !f.Anonymous && (!snakeCase.MatchString(name) || !documented) {
+					t.Errorf("%s: JSON name %q must be snake_case and listed in openapi.yaml", field, name)
+				}
+				check(f.Type, field)
+			}
+		}
+	}
+	for _, v := range bodyTypes {
+		check(reflect.TypeOf(v), "bodyTypes")
+	}
+	declaration := regexp.MustCompile(`(?m)^type (\w+) struct`)
+	files, _ := filepath.Glob("../../protocol/adminapi/*.go") // The pattern is valid.
+	for _, file := range files {
+		for _, m := range declaration.FindAllStringSubmatch(readText(t, file), -1) {
+			if _, ok := doc.Components.Schemas[m[1]]; !ok {
+				t.Errorf("adminapi.%s is missing from openapi.yaml; add it to bodyTypes", m[1])
+			}
+		}
+	}
+}
+
 // schemaSet maps struct names to their properties in YAML.
 type schemaSet map[string][]string
 
 func renderSchemas() string {
 	set := schemaSet{}
-	for _, v := range responseTypes {
+	for _, v := range bodyTypes {
 		set.schema(reflect.TypeOf(v))
 	}
 	text := "  schemas:\n"
@@ -227,11 +271,11 @@ func (s schemaSet) schema(t reflect.Type) string {
 	case kind != reflect.Struct || t.Name() == "":
 		return "{}"
 	}
-	if _, seen := s[t.String()]; !seen {
-		s[t.String()] = nil // Types can be recursive.
-		s[t.String()] = s.properties(t)
+	if _, seen := s[t.Name()]; !seen {
+		s[t.Name()] = nil // Types can be recursive.
+		s[t.Name()] = s.properties(t)
 	}
-	return fmt.Sprintf(`{$ref: "#/components/schemas/%s"}`, t)
+	return fmt.Sprintf(`{$ref: "#/components/schemas/%s"}`, t.Name())
 }
 
 func (s schemaSet) properties(t reflect.Type) (all []string) {

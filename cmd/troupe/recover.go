@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/node/recovery"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 func recoverCommand(a *adminClient) *cobra.Command {
@@ -36,7 +36,7 @@ to recover the partitions.`,
 		Example: "  troupe cluster recover --lost 2,3\n  troupe cluster recover --lost \"\"",
 		RunE: func(c *cobra.Command, _ []string) error {
 			q := url.Values{"lost": {lost}}
-			var p recovery.Plan
+			var p adminapi.RecoveryPlan
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/recover", q, &p); err != nil {
 				return err
 			}
@@ -63,12 +63,13 @@ to recover the partitions.`,
 }
 
 // printRecoveryPlan prints the recovery steps and the possible data loss.
-func printRecoveryPlan(out io.Writer, p recovery.Plan) {
+func printRecoveryPlan(out io.Writer, p adminapi.RecoveryPlan) {
 	scope := "with all nodes up"
-	if len(p.Lost) > 0 {
-		scope = fmt.Sprintf("with nodes %v permanently lost", p.Lost)
+	if len(p.LostNodes) > 0 {
+		scope = fmt.Sprintf("with nodes %v permanently lost", p.LostNodes)
 	}
-	fmt.Fprintf(out, "%s: %d Raft groups have lost quorum, %d are unaffected\n", scope, len(p.Steps), p.Intact)
+	fmt.Fprintf(out, "%s: %d Raft groups have lost quorum, %d are unaffected\n",
+		scope, len(p.Steps), p.IntactRaftGroups)
 	if len(p.Steps) > 0 {
 		fmt.Fprint(out, "\n"+
 			"These partitions will continue from their most recent surviving log. Records at or "+
@@ -78,12 +79,12 @@ func printRecoveryPlan(out io.Writer, p recovery.Plan) {
 		fmt.Fprintln(w, "PARTITION\tRECOVERY-NODE\tREPLICA\tSURVIVORS\tHIGH-WATERMARK\tUNCOMMITTED")
 		for _, s := range p.Steps {
 			fmt.Fprintf(w, "%s\t%d\t%d\t%d of %d\t%d\t%d\n",
-				s.Name, s.Node, s.Replica, s.Survivors, s.Voters, s.HighWatermark, s.Uncommitted)
+				s.Partition, s.Node, s.Replica, s.SurvivingReplicas, s.Voters, s.HighWatermark, s.UncommittedEntries)
 		}
 		w.Flush()
 	}
-	if len(p.Unrecoverable) > 0 {
+	if len(p.UnrecoverablePartitions) > 0 {
 		fmt.Fprintf(out, "\nThese partitions have no surviving replica and cannot be recovered: %s\n",
-			strings.Join(p.Unrecoverable, ", "))
+			strings.Join(p.UnrecoverablePartitions, ", "))
 	}
 }

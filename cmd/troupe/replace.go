@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 func replaceCommand(a *adminClient) *cobra.Command {
@@ -25,7 +25,7 @@ Partitions whose only replica is on this node lose all data. Partitions with two
 "troupe cluster recover". The command lists affected partitions and prompts for confirmation.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"node": {args[0]}}
-			var r node.Replacement
+			var r adminapi.ReplacementPlan
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/replace", q, &r); err != nil {
 				return err
 			}
@@ -52,7 +52,7 @@ Partitions whose only replica is on this node lose all data. Partitions with two
 }
 
 // confirmReplace prints the consequences of replacing a disk and reports whether to proceed.
-func confirmReplace(c *cobra.Command, id string, r node.Replacement, approval *dataLossApproval) (bool, error) {
+func confirmReplace(c *cobra.Command, id string, r adminapi.ReplacementPlan, approval *dataLossApproval) (bool, error) {
 	if len(r.Consequences) > 0 {
 		fmt.Fprintf(c.OutOrStdout(), "consequences of replacing the disk of node %s:\n", id)
 	} else if approval.PlanOnly() {

@@ -9,19 +9,19 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // printStatus prints a summary of cluster health.
-func printStatus(out io.Writer, c health.Cluster) {
+func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 	state := "healthy"
 	if !c.Healthy {
 		state = "NOT healthy"
 	}
 	leader := "unknown"
-	if c.MetaLeader >= 0 {
-		leader = fmt.Sprintf("node %d", c.MetaLeader)
+	if c.MetadataLeader >= 0 {
+		leader = fmt.Sprintf("node %d", c.MetadataLeader)
 	}
 	fmt.Fprintf(out, "cluster %s: %s; metadata leader: %s", c.ClusterID, state, leader)
 	for _, name := range slices.Sorted(maps.Keys(c.Features)) {
@@ -33,40 +33,51 @@ func printStatus(out io.Writer, c health.Cluster) {
 	for _, n := range c.Nodes {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State,
 			n.Version, ifElse(n.Rack == "", "-", n.Rack),
-			n.Kafka, ifElse(n.MetadataVoter, "voter", "learner"), n.Leaders, n.PreferredLeaders, n.Replicas,
-			formatMiB(n.DiskUsed), formatMiB(n.DiskFree))
+			n.KafkaAddress, ifElse(n.MetadataVoter, "voter", "learner"), n.Leaders, n.PreferredLeaders, n.Replicas,
+			formatMiB(n.DiskUsedBytes), formatMiB(n.DiskFreeBytes))
 	}
 	w.Flush()
 	p := c.Partitions
 	fmt.Fprintf(out,
 		"\npartitions: %d; leaderless %d, under-replicated %d, moving %d; replicas quarantined %d, lagging %d, read-only %d\n",
-		p.Total, p.Leaderless, p.UnderReplicated, p.Moving, p.Quarantined, p.Lagging, p.Readers)
+		p.Total, p.Leaderless, p.UnderReplicated, p.Moving, p.QuarantinedReplicas, p.LaggingReplicas, p.ReadReplicas)
 	for _, r := range c.Recoveries {
 		fmt.Fprintf(out, "forced recovery on %s without nodes %v: %d Raft groups recovered without quorum, %d "+
 			"partitions unrecoverable\n",
-			time.UnixMilli(r.At).UTC().Format(time.DateTime), r.Lost, len(r.RaftGroups), len(r.Unrecoverable))
+			time.UnixMilli(r.TimeMS).UTC().Format(time.DateTime), r.LostNodes, len(r.RecoveredPartitions),
+			len(r.UnrecoverablePartitions))
 	}
-	explain.PrintCauses(out, c.Findings)
+	explain.PrintCauses(out, explain.CausesOf(c.Findings))
 	if len(c.Problems) == 0 {
 		return
 	}
+	effects := map[int][]adminapi.Problem{}
+	for i, x := range c.Problems {
+		if x.RootCauseIndex != i {
+			effects[x.RootCauseIndex] = append(effects[x.RootCauseIndex], x)
+		}
+	}
 	fmt.Fprintln(out)
 	fmt.Fprintln(w, "PROBLEM\tNODE\tPARTITION\tREPLICA\tDURATION\tREASON")
-	for _, x := range c.Causes() {
+	for i, x := range c.Problems {
+		if x.RootCauseIndex != i {
+			continue
+		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s%s\n", x.Kind, ifElse(x.Node < 0, "-", fmt.Sprint(x.Node)),
 			ifElse(x.Partition == "", "-", x.Partition),
-			ifElse(x.Replica == 0, "-", fmt.Sprint(x.Replica)), ifElse(x.MS == 0,
-				"-", (time.Duration(x.MS)*time.Millisecond).Round(time.Second).String()), x.Reason, summarizeEffects(x))
+			ifElse(x.Replica == 0, "-", fmt.Sprint(x.Replica)),
+			ifElse(x.DurationMS == 0, "-", (time.Duration(x.DurationMS)*time.Millisecond).Round(time.Second).String()),
+			x.Reason, summarizeEffects(effects[i]))
 	}
 	w.Flush()
 }
 
-// summarizeEffects counts the problems that result from cause, such as the partitions that are
+// summarizeEffects counts the problems that result from one cause, such as the partitions that are
 // under-replicated because a node is down.
-func summarizeEffects(cause health.Cause) string {
+func summarizeEffects(effects []adminapi.Problem) string {
 	count := map[string]int{}
-	for _, x := range cause.Effects {
-		count[string(x.Kind)]++
+	for _, x := range effects {
+		count[x.Kind]++
 	}
 	if len(count) == 0 {
 		return ""

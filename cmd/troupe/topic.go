@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // addReplicaCommands extends the topic commands with features that require the admin API: read-only
@@ -95,7 +95,7 @@ func describeTopicCommand(a *adminClient) *cobra.Command {
 				fmt.Fprintln(c.OutOrStdout(), string(raw))
 				return nil
 			}
-			var all []node.ReplicaStatus
+			var all []adminapi.Replica
 			if err := json.Unmarshal(raw, &all); err != nil {
 				return runtimeError{err}
 			}
@@ -104,8 +104,8 @@ func describeTopicCommand(a *adminClient) *cobra.Command {
 			for _, r := range all {
 				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n",
 					r.Partition, r.Node, r.Role, ifElse(r.Pending, " (pending)", ""), ifElse(r.Up, "yes", "NO"),
-					ifElse(r.InSync, "yes", "NO"), ifElse(r.Lag < 0, "unknown", strconv.FormatInt(r.Lag, 10)),
-					r.BehindMS)
+					ifElse(r.InSync, "yes", "NO"),
+					ifElse(r.LagEntries < 0, "unknown", strconv.FormatInt(r.LagEntries, 10)), r.LagMS)
 			}
 			return w.Flush()
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // uploadsCommand returns `troupe explain uploads`, which uses the admin API.
@@ -23,7 +24,7 @@ func uploadsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var status health.Cluster
+			var status adminapi.ClusterStatus
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/status", nil, &status); err != nil {
 				return err
 			}
@@ -34,7 +35,7 @@ func uploadsCommand() *cobra.Command {
 	return c
 }
 
-func explainUploads(status health.Cluster) *explain.Explanation {
+func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 	e := &explain.Explanation{
 		Subject: "object storage",
 		Summary: "reports no failing operation. Records wait for a full segment, segment.ms or local retention; " +
@@ -42,12 +43,13 @@ func explainUploads(status health.Cluster) *explain.Explanation {
 	}
 	failing := 0
 	for _, p := range status.Problems {
-		if p.Kind == health.UploadStalled || p.Kind == health.BackupFailing || p.Kind == health.RemoteReadFailing {
+		switch health.Kind(p.Kind) {
+		case health.UploadStalled, health.BackupFailing, health.RemoteReadFailing:
 			failing++
 			e.Summary = fmt.Sprintf("is stalled (failing operations: %d)", failing)
 		}
 	}
-	for _, f := range status.Findings {
+	for _, f := range explain.CausesOf(status.Findings) {
 		switch f.Code {
 		case diagnosis.OpenTransaction, diagnosis.HangingTransaction:
 			f.Evidence = append(f.Evidence, "in a tiered topic, uploads stop at the first open transaction")

@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/diagnosis"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 func TestExplainUploadsSelectsRelevantFindings(t *testing.T) {
-	e := explainUploads(health.Cluster{
-		Problems: []health.Problem{{Kind: health.UploadStalled}},
-		Findings: []diagnosis.Finding{
-			{Code: diagnosis.Rebalancing}, {Code: "upload-stalled"}, {Code: diagnosis.OpenTransaction},
+	e := explainUploads(adminapi.ClusterStatus{
+		Problems: []adminapi.Problem{{Kind: "upload-stalled"}},
+		Findings: []adminapi.Finding{
+			{Code: "rebalancing"}, {Code: "upload-stalled"}, {Code: "open-transaction"},
 		},
 	})
 	if !strings.Contains(e.Summary, "stalled") || len(e.Causes) != 2 || diagnosis.Has(e.Causes, diagnosis.Rebalancing) {
@@ -21,9 +21,9 @@ func TestExplainUploadsSelectsRelevantFindings(t *testing.T) {
 }
 
 func TestExplainUploadsReportsFailedReads(t *testing.T) {
-	e := explainUploads(health.Cluster{
-		Problems: []health.Problem{{Kind: "remote-read-failing"}},
-		Findings: []diagnosis.Finding{{Code: "remote-read-failing"}},
+	e := explainUploads(adminapi.ClusterStatus{
+		Problems: []adminapi.Problem{{Kind: "remote-read-failing"}},
+		Findings: []adminapi.Finding{{Code: "remote-read-failing"}},
 	})
 	if !strings.Contains(e.Summary, "failing operations: 1") || len(e.Causes) != 1 {
 		t.Errorf("explanation = %+v", e)

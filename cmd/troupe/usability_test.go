@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
@@ -44,6 +46,14 @@ func TestSelfTestUnreachableBrokers(t *testing.T) {
 	}
 }
 
+// fixedHealth is a node that reports the given health.
+type fixedHealth struct {
+	httpapi.Node
+	cluster health.Cluster
+}
+
+func (n fixedHealth) Health(context.Context) health.Cluster { return n.cluster }
+
 // Problems caused by a failed node are counted instead of listed individually.
 func TestStatusGroupsProblemsByCause(t *testing.T) {
 	c := health.Cluster{Problems: []health.Problem{{Kind: health.NodeDown, Node: 3, Reason: "no heartbeat"}}}
@@ -55,9 +65,7 @@ func TestStatusGroupsProblemsByCause(t *testing.T) {
 			CausedBy:  []metadata.NodeID{3},
 		})
 	}
-	var out strings.Builder
-	printStatus(&out, c)
-	if text := out.String(); strings.Contains(text, "a-1") ||
+	if text, _ := runAdmin(t, fixedHealth{cluster: c}, "cluster", "status"); strings.Contains(text, "a-1") ||
 		!strings.Contains(text, "no heartbeat; resulting problems: under-replicated 2 (") {
 		t.Error(text)
 	}

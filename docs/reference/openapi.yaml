@@ -26,7 +26,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/health.Cluster"}
+              schema: {$ref: "#/components/schemas/ClusterStatus"}
         default: {$ref: "#/components/responses/Error"}
   /admin/moves:
     get:
@@ -37,7 +37,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/controller.ClusterStatus"}
+              schema: {$ref: "#/components/schemas/Moves"}
         default: {$ref: "#/components/responses/Error"}
   /admin/can-restart:
     get:
@@ -55,7 +55,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/httpapi.CanRestartResponse"}
+              schema: {$ref: "#/components/schemas/RestartCheck"}
         default: {$ref: "#/components/responses/Error"}
   /admin/maintenance:
     post:
@@ -97,7 +97,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/httpapi.DecommissionPlan"}
+              schema: {$ref: "#/components/schemas/DecommissionPlan"}
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: decommission
@@ -137,7 +137,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/controller.Replacement"}
+              schema: {$ref: "#/components/schemas/ReplacementPlan"}
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: replace
@@ -176,7 +176,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/recovery.Plan"}
+              schema: {$ref: "#/components/schemas/RecoveryPlan"}
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: recover
@@ -198,7 +198,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/recovery.Plan"}
+              schema: {$ref: "#/components/schemas/RecoveryPlan"}
         default: {$ref: "#/components/responses/Error"}
   /admin/topic:
     get:
@@ -216,7 +216,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {type: [array, "null"], items: {$ref: "#/components/schemas/controller.ReplicaStatus"}}
+              schema: {type: [array, "null"], items: {$ref: "#/components/schemas/Replica"}}
         default: {$ref: "#/components/responses/Error"}
   /admin/read-replicas:
     post:
@@ -281,7 +281,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {type: array, items: {$ref: "#/components/schemas/mirror.Summary"}}
+              schema: {type: array, items: {$ref: "#/components/schemas/MirrorSummary"}}
         default: {$ref: "#/components/responses/Error"}
   /admin/mirror:
     get:
@@ -294,7 +294,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/mirror.Status"}
+              schema: {$ref: "#/components/schemas/MirrorStatus"}
         default: {$ref: "#/components/responses/Error"}
   /admin/mirror/create:
     post:
@@ -306,7 +306,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: {$ref: "#/components/schemas/mirror.Definition"}
+            schema: {$ref: "#/components/schemas/MirrorDefinition"}
       responses:
         "200":
           description: Success.
@@ -324,7 +324,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: {$ref: "#/components/schemas/mirror.Definition"}
+            schema: {$ref: "#/components/schemas/MirrorDefinition"}
       responses:
         "200":
           description: Success.
@@ -342,7 +342,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: {$ref: "#/components/schemas/mirror.Attachment"}
+            schema: {$ref: "#/components/schemas/MirrorAttachment"}
       responses:
         "200":
           description: Success.
@@ -386,13 +386,13 @@ paths:
         required: true
         content:
           application/json:
-            schema: {$ref: "#/components/schemas/mirror.PromoteOptions"}
+            schema: {$ref: "#/components/schemas/MirrorPromotion"}
       responses:
         "200":
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/mirror.Status"}
+              schema: {$ref: "#/components/schemas/MirrorStatus"}
         default: {$ref: "#/components/responses/Error"}
   /admin/mirror/delete:
     post:
@@ -418,7 +418,7 @@ paths:
             application/json:
               schema:
                 type: array
-                items: {$ref: "#/components/schemas/httpapi.PinnedPartition"}
+                items: {$ref: "#/components/schemas/PinnedPartition"}
         default: {$ref: "#/components/responses/Error"}
   /admin/backups:
     get:
@@ -429,7 +429,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/httpapi.BackupList"}
+              schema: {$ref: "#/components/schemas/BackupList"}
         default: {$ref: "#/components/responses/Error"}
     post:
       operationId: createBackup
@@ -450,7 +450,7 @@ paths:
           description: One event per second. The last event has a report, and an error if the operation failed.
           content:
             application/x-ndjson:
-              schema: {$ref: "#/components/schemas/httpapi.BackupEvent"}
+              schema: {$ref: "#/components/schemas/BackupEvent"}
         default: {$ref: "#/components/responses/Error"}
   /admin/backups/verify:
     post:
@@ -492,7 +492,7 @@ paths:
           description: One event per second. The last event has a report, and an error if the operation failed.
           content:
             application/x-ndjson:
-              schema: {$ref: "#/components/schemas/httpapi.BackupEvent"}
+              schema: {$ref: "#/components/schemas/BackupEvent"}
         default: {$ref: "#/components/responses/Error"}
   /admin/backups/restore:
     post:
@@ -559,7 +559,7 @@ paths:
           description: One event per second. The last event has a report, and an error if the operation failed.
           content:
             application/x-ndjson:
-              schema: {$ref: "#/components/schemas/httpapi.BackupEvent"}
+              schema: {$ref: "#/components/schemas/BackupEvent"}
         default: {$ref: "#/components/responses/Error"}
   /admin/unpin:
     post:
@@ -588,7 +588,7 @@ paths:
       operationId: listConnections
       summary: List this node's Kafka client connections
       parameters:
-        - name: find
+        - name: filter
           in: query
           description: Return only connections that match this text.
           schema: {type: string}
@@ -603,7 +603,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {type: [array, "null"], items: {$ref: "#/components/schemas/server.Client"}}
+              schema: {type: [array, "null"], items: {$ref: "#/components/schemas/Connection"}}
         default: {$ref: "#/components/responses/Error"}
   /healthz:
     get:
@@ -636,7 +636,7 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/status.Status"}
+              schema: {$ref: "#/components/schemas/NodeStatus"}
         default: {$ref: "#/components/responses/Error"}
   /metrics:
     get:
@@ -690,77 +690,91 @@ components:
         text/plain: {schema: {type: string}}
   # Generated from here by: go test ./cmd/troupe -run TestAdminAPISchemasAreDocumented -update
   schemas:
-    backup.PointInfo:
+    AbortedTransaction:
+      type: object
+      properties:
+        producer_id: {type: integer, format: int64}
+        first_offset: {type: integer, format: int64}
+    BackupEvent:
+      type: object
+      properties:
+        progress: {$ref: "#/components/schemas/BackupProgress"}
+        report: {anyOf: [{$ref: "#/components/schemas/BackupReport"}, {type: "null"}]}
+        error: {type: string}
+    BackupList:
       type: object
       properties:
         cluster_id: {type: string}
-        id: {type: string}
-        sequence: {type: integer, format: uint64}
-        time_ms: {type: integer, format: int64}
-    backup.Progress:
+        status: {anyOf: [{$ref: "#/components/schemas/BackupStatus"}, {type: "null"}]}
+        points: {type: [array, "null"], items: {$ref: "#/components/schemas/RestorePoint"}}
+        restoring: {type: [object, "null"], additionalProperties: {type: string}}
+    BackupProgress:
       type: object
       properties:
         phase: {type: string}
-        done: {type: integer, format: int64}
-        total: {type: integer, format: int64}
-        bytes: {type: integer, format: int64}
-    backup.Report:
+        completed_partitions: {type: integer, format: int64}
+        total_partitions: {type: integer, format: int64}
+        transferred_bytes: {type: integer, format: int64}
+    BackupReport:
       type: object
       properties:
-        point: {$ref: "#/components/schemas/backup.PointInfo"}
-        topics: {type: [array, "null"], items: {$ref: "#/components/schemas/backup.TopicReport"}}
+        point: {$ref: "#/components/schemas/RestorePoint"}
+        topics: {type: [array, "null"], items: {$ref: "#/components/schemas/BackupTopic"}}
         acls: {type: integer, format: int64}
         quotas: {type: integer, format: int64}
         credentials: {type: integer, format: int64}
         warnings: {type: [array, "null"], items: {type: string}}
         problems: {type: [array, "null"], items: {type: string}}
-    backup.Status:
+    BackupStatus:
       type: object
       properties:
         enabled: {type: boolean}
         interval_ms: {type: integer, format: int64}
-        latest: {$ref: "#/components/schemas/backup.PointInfo"}
+        latest: {$ref: "#/components/schemas/RestorePoint"}
         age_ms: {type: integer, format: int64}
         error: {type: string}
-        progress: {$ref: "#/components/schemas/backup.Progress"}
-    backup.TopicReport:
+        progress: {$ref: "#/components/schemas/BackupProgress"}
+    BackupTopic:
       type: object
       properties:
         name: {type: string}
         action: {type: string}
         partitions: {type: integer, format: int64}
         bytes: {type: integer, format: int64}
-    controller.ClusterStatus:
+    ClusterStatus:
       type: object
       properties:
-        ClusterID: {type: string}
-        MetaLeader: {type: integer, format: int32}
-        Nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/supervisor.NodeStatus"}}
-        Moving: {type: [array, "null"], items: {$ref: "#/components/schemas/supervisor.MoveStatus"}}
-        Planned: {type: [array, "null"], items: {$ref: "#/components/schemas/supervisor.Move"}}
-        BytesLeft: {type: integer, format: int64}
-        BytesPerSec: {type: number}
-        Refused: {type: [array, "null"], items: {$ref: "#/components/schemas/supervisor.RejectedChange"}}
-        Lost: {type: [array, "null"], items: {$ref: "#/components/schemas/replicamgr.Loss"}}
-    controller.Replacement:
+        cluster_id: {type: string}
+        healthy: {type: boolean}
+        metadata_leader: {type: integer, format: int32}
+        features: {type: [object, "null"], additionalProperties: {type: integer, format: int16}}
+        nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/NodeHealth"}}
+        partitions: {$ref: "#/components/schemas/PartitionCounts"}
+        problems: {type: [array, "null"], items: {$ref: "#/components/schemas/Problem"}}
+        findings: {type: [array, "null"], items: {$ref: "#/components/schemas/Finding"}}
+        recoveries: {type: [array, "null"], items: {$ref: "#/components/schemas/Recovery"}}
+    Connection:
       type: object
       properties:
-        consequences: {type: [array, "null"], items: {type: string}}
-        incarnation: {type: string}
-        draining: {type: boolean}
-    controller.ReplicaStatus:
+        listener: {type: string}
+        address: {type: string}
+        principal: {type: string}
+        client_id: {type: string}
+        software: {type: string}
+        connected_at: {type: string}
+        in_flight_requests: {type: integer, format: int64}
+    DecommissionPlan:
       type: object
       properties:
-        partition: {type: integer, format: int32}
-        node: {type: integer, format: int32}
-        replica: {type: integer, format: uint64}
-        role: {type: string}
-        up: {type: boolean}
-        in_sync: {type: boolean}
-        coming: {type: boolean}
-        lag_entries: {type: integer, format: int64}
-        behind_ms: {type: integer, format: int64}
-    diagnosis.Finding:
+        cluster_id: {type: string}
+        replicas: {type: integer, format: int64}
+    Drain:
+      type: object
+      properties:
+        remaining_partitions: {type: integer, format: int64}
+        remaining_bytes: {type: integer, format: int64}
+        remaining_seconds: {type: number}
+    Finding:
       type: object
       properties:
         code: {type: string}
@@ -769,83 +783,30 @@ components:
         evidence: {type: [array, "null"], items: {type: string}}
         remedies: {type: [array, "null"], items: {type: string}}
         nodes: {type: [array, "null"], items: {type: integer, format: int32}}
-    health.Cluster:
-      type: object
-      properties:
-        cluster_id: {type: string}
-        healthy: {type: boolean}
-        metadata_leader: {type: integer, format: int32}
-        features: {type: [object, "null"], additionalProperties: {type: integer, format: int16}}
-        nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/health.Node"}}
-        partitions: {$ref: "#/components/schemas/health.Partitions"}
-        problems: {type: [array, "null"], items: {$ref: "#/components/schemas/health.Problem"}}
-        findings: {type: [array, "null"], items: {$ref: "#/components/schemas/diagnosis.Finding"}}
-        recoveries: {type: [array, "null"], items: {$ref: "#/components/schemas/metadata.Recovery"}}
-    health.Node:
-      type: object
-      properties:
-        id: {type: integer, format: int32}
-        up: {type: boolean}
-        state: {type: string}
-        version: {type: string}
-        rack: {type: string}
-        kafka: {type: string}
-        metadata_voter: {type: boolean}
-        replicas: {type: integer, format: int64}
-        preferred_leaders: {type: integer, format: int64}
-        leaders: {type: integer, format: int64}
-        disk_used_bytes: {type: integer, format: int64}
-        disk_free_bytes: {type: integer, format: int64}
-    health.Partitions:
-      type: object
-      properties:
-        total: {type: integer, format: int64}
-        leaderless: {type: integer, format: int64}
-        under_replicated: {type: integer, format: int64}
-        moving: {type: integer, format: int64}
-        quarantined: {type: integer, format: int64}
-        lagging: {type: integer, format: int64}
-        read_replicas: {type: integer, format: int64}
-    health.Problem:
-      type: object
-      properties:
-        kind: {type: string}
-        node: {type: integer, format: int32}
-        partition: {type: string}
-        replica: {type: integer, format: uint64}
-        since_ms: {type: integer, format: int64}
-        reason: {type: string}
-        because: {type: [array, "null"], items: {type: integer, format: int32}}
-    httpapi.BackupEvent:
-      type: object
-      properties:
-        progress: {$ref: "#/components/schemas/backup.Progress"}
-        report: {anyOf: [{$ref: "#/components/schemas/backup.Report"}, {type: "null"}]}
-        error: {type: string}
-    httpapi.BackupList:
-      type: object
-      properties:
-        cluster_id: {type: string}
-        status: {anyOf: [{$ref: "#/components/schemas/backup.Status"}, {type: "null"}]}
-        points: {type: [array, "null"], items: {$ref: "#/components/schemas/backup.PointInfo"}}
-        restoring: {type: [object, "null"], additionalProperties: {type: string}}
-    httpapi.CanRestartResponse:
-      type: object
-      properties:
-        safe: {type: boolean}
-        reasons: {type: [array, "null"], items: {type: string}}
-    httpapi.DecommissionPlan:
-      type: object
-      properties:
-        cluster_id: {type: string}
-        replicas: {type: integer, format: int64}
-    httpapi.PinnedPartition:
+    LostReplica:
       type: object
       properties:
         topic: {type: string}
         partition: {type: integer, format: int32}
-        replicas: {type: [array, "null"], items: {type: integer, format: int32}}
-    metadata.MirrorOptions:
+        replica: {type: integer, format: uint64}
+        cause: {type: string}
+        not_replaced_reason: {type: string}
+    MirrorAttachment:
+      type: object
+      properties:
+        id: {type: string}
+        source_id: {type: string}
+        shared_offsets: {type: [array, "null"], items: {type: integer, format: int64}}
+        cutover_id: {type: integer, format: uint64}
+        dry_run: {type: boolean}
+    MirrorDefinition:
+      type: object
+      properties:
+        source: {anyOf: [{$ref: "#/components/schemas/MirrorSource"}, {type: "null"}]}
+        options: {anyOf: [{$ref: "#/components/schemas/MirrorOptions"}, {type: "null"}]}
+        source_cluster_id: {type: string}
+        paused: {type: boolean}
+    MirrorOptions:
       type: object
       properties:
         topics: {type: string}
@@ -855,59 +816,7 @@ components:
         follow_log_start: {type: boolean}
         bytes_per_second: {type: integer, format: int64}
         sync_interval_ms: {type: integer, format: int64}
-    metadata.MirrorSource:
-      type: object
-      properties:
-        brokers: {type: [array, "null"], items: {type: string}}
-        tls: {type: boolean}
-        skip_verify: {type: boolean}
-        ca: {type: string}
-        certificate: {type: string}
-        key: {type: string}
-        mechanism: {type: string}
-        user: {type: string}
-        password: {type: string}
-        token_auth: {type: boolean}
-    metadata.RecoveredRaftGroup:
-      type: object
-      properties:
-        Shard: {type: integer, format: uint64}
-        Name: {type: string}
-        Node: {type: integer, format: int32}
-        HighWatermark: {type: integer, format: int64}
-    metadata.Recovery:
-      type: object
-      properties:
-        At: {type: integer, format: int64}
-        Lost: {type: [array, "null"], items: {type: integer, format: int32}}
-        Shards: {type: [array, "null"], items: {$ref: "#/components/schemas/metadata.RecoveredRaftGroup"}}
-        Gone: {type: [array, "null"], items: {type: string}}
-    metadata.Target:
-      type: object
-      properties:
-        Node: {type: integer, format: int32}
-        Role: {type: integer, format: uint8}
-    mirror.AbortedTransaction:
-      type: object
-      properties:
-        producer_id: {type: integer, format: int64}
-        first_offset: {type: integer, format: int64}
-    mirror.Attachment:
-      type: object
-      properties:
-        id: {type: string}
-        source_id: {type: string}
-        shared: {type: [array, "null"], items: {type: integer, format: int64}}
-        cutover: {type: integer, format: uint64}
-        dry_run: {type: boolean}
-    mirror.Definition:
-      type: object
-      properties:
-        source: {anyOf: [{$ref: "#/components/schemas/metadata.MirrorSource"}, {type: "null"}]}
-        options: {anyOf: [{$ref: "#/components/schemas/metadata.MirrorOptions"}, {type: "null"}]}
-        source_cluster_id: {type: string}
-        paused: {type: boolean}
-    mirror.PartitionStatus:
+    MirrorPartition:
       type: object
       properties:
         topic: {type: string}
@@ -920,16 +829,29 @@ components:
         lag_seconds: {type: number}
         diverged: {type: boolean}
         transactions: {type: integer, format: int64}
-        aborted: {type: [array, "null"], items: {$ref: "#/components/schemas/mirror.AbortedTransaction"}}
+        aborted: {type: [array, "null"], items: {$ref: "#/components/schemas/AbortedTransaction"}}
         error: {type: string}
-    mirror.PromoteOptions:
+    MirrorPromotion:
       type: object
       properties:
         dry_run: {type: boolean}
         force: {type: boolean}
         quiet_ms: {type: integer, format: int64}
         allow_active_groups: {type: boolean}
-    mirror.Status:
+    MirrorSource:
+      type: object
+      properties:
+        brokers: {type: [array, "null"], items: {type: string}}
+        tls: {type: boolean}
+        skip_verify: {type: boolean}
+        ca: {type: string}
+        certificate: {type: string}
+        key: {type: string}
+        mechanism: {type: string}
+        user: {type: string}
+        password: {type: string}
+        token_auth: {type: boolean}
+    MirrorStatus:
       type: object
       properties:
         name: {type: string}
@@ -943,12 +865,12 @@ components:
         id: {type: integer, format: uint64}
         cluster_id: {type: string}
         source_cluster_id: {type: string}
-        options: {$ref: "#/components/schemas/metadata.MirrorOptions"}
-        sync: {$ref: "#/components/schemas/mirror.SyncStatus"}
-        topics: {type: [array, "null"], items: {$ref: "#/components/schemas/mirror.TopicStatus"}}
-        partitions: {type: [array, "null"], items: {$ref: "#/components/schemas/mirror.PartitionStatus"}}
+        options: {$ref: "#/components/schemas/MirrorOptions"}
+        sync: {$ref: "#/components/schemas/MirrorSync"}
+        topics: {type: [array, "null"], items: {$ref: "#/components/schemas/MirrorTopic"}}
+        partitions: {type: [array, "null"], items: {$ref: "#/components/schemas/MirrorPartition"}}
         blockers: {type: [array, "null"], items: {type: string}}
-    mirror.Summary:
+    MirrorSummary:
       type: object
       properties:
         name: {type: string}
@@ -959,121 +881,189 @@ components:
         lag: {type: integer, format: int64}
         lag_unknown: {type: integer, format: int64}
         lag_seconds: {type: number}
-    mirror.SyncStatus:
+    MirrorSync:
       type: object
       properties:
-        at: {type: integer, format: int64}
+        time_ms: {type: integer, format: int64}
         groups: {type: integer, format: int64}
         moved_groups: {type: [array, "null"], items: {type: string}}
         problems: {type: [array, "null"], items: {type: string}}
-    mirror.TopicStatus:
+    MirrorTopic:
       type: object
       properties:
         name: {type: string}
         id: {type: string}
         source_id: {type: string}
-    recovery.Plan:
+    Moves:
+      type: object
+      properties:
+        cluster_id: {type: string}
+        metadata_leader: {type: integer, format: int32}
+        nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/NodeLoad"}}
+        running: {type: [array, "null"], items: {$ref: "#/components/schemas/RunningMove"}}
+        planned: {type: [array, "null"], items: {$ref: "#/components/schemas/PlannedMove"}}
+        remaining_bytes: {type: integer, format: int64}
+        bytes_per_second: {type: number}
+        rejected: {type: [array, "null"], items: {$ref: "#/components/schemas/RejectedChange"}}
+        lost_replicas: {type: [array, "null"], items: {$ref: "#/components/schemas/LostReplica"}}
+    NodeHealth:
+      type: object
+      properties:
+        id: {type: integer, format: int32}
+        up: {type: boolean}
+        state: {type: string}
+        version: {type: string}
+        rack: {type: string}
+        kafka_address: {type: string}
+        metadata_voter: {type: boolean}
+        replicas: {type: integer, format: int64}
+        preferred_leaders: {type: integer, format: int64}
+        leaders: {type: integer, format: int64}
+        disk_used_bytes: {type: integer, format: int64}
+        disk_free_bytes: {type: integer, format: int64}
+    NodeLoad:
+      type: object
+      properties:
+        id: {type: integer, format: int32}
+        state: {type: string}
+        up: {type: boolean}
+        rack: {type: string}
+        version: {type: string}
+        replicas: {type: integer, format: int64}
+        preferred_leaders: {type: integer, format: int64}
+        size_bytes: {type: integer, format: int64}
+        metadata_role: {type: string}
+        drain: {anyOf: [{$ref: "#/components/schemas/Drain"}, {type: "null"}]}
+    NodeStatus:
+      type: object
+      properties:
+        id: {type: integer, format: int32}
+        cluster_id: {type: string}
+        metadata_leader: {type: integer, format: int32}
+        joined: {type: boolean}
+        draining: {type: boolean}
+        replicas: {type: integer, format: int64}
+        leaders: {type: integer, format: int64}
+        leaderless_replicas: {type: integer, format: int64}
+        catching_up_replicas: {type: integer, format: int64}
+        quarantined_replicas: {type: integer, format: int64}
+        snapshots_installed: {type: integer, format: int64}
+        disk_state: {type: string}
+        disk_free_bytes: {type: integer, format: int64}
+        in_flight: {type: [object, "null"], additionalProperties: {type: integer, format: int64}}
+    PartitionCounts:
+      type: object
+      properties:
+        total: {type: integer, format: int64}
+        leaderless: {type: integer, format: int64}
+        under_replicated: {type: integer, format: int64}
+        moving: {type: integer, format: int64}
+        quarantined_replicas: {type: integer, format: int64}
+        lagging_replicas: {type: integer, format: int64}
+        read_replicas: {type: integer, format: int64}
+    PinnedPartition:
+      type: object
+      properties:
+        topic: {type: string}
+        partition: {type: integer, format: int32}
+        replicas: {type: [array, "null"], items: {type: integer, format: int32}}
+    PlannedMove:
+      type: object
+      properties:
+        topic: {type: string}
+        partition: {type: integer, format: int32}
+        reason: {type: string}
+        voters: {type: [array, "null"], items: {type: integer, format: int32}}
+        read_replicas: {type: [array, "null"], items: {type: integer, format: int32}}
+    Problem:
+      type: object
+      properties:
+        kind: {type: string}
+        node: {type: integer, format: int32}
+        partition: {type: string}
+        replica: {type: integer, format: uint64}
+        duration_ms: {type: integer, format: int64}
+        reason: {type: string}
+        caused_by_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
+        root_cause_index: {type: integer, format: int64}
+    RecoveredPartition:
+      type: object
+      properties:
+        partition: {type: string}
+        node: {type: integer, format: int32}
+        high_watermark: {type: integer, format: int64}
+    Recovery:
+      type: object
+      properties:
+        time_ms: {type: integer, format: int64}
+        lost_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
+        recovered_partitions: {type: [array, "null"], items: {$ref: "#/components/schemas/RecoveredPartition"}}
+        unrecoverable_partitions: {type: [array, "null"], items: {type: string}}
+    RecoveryPlan:
       type: object
       properties:
         id: {type: string}
         lost_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
-        shards: {type: [array, "null"], items: {$ref: "#/components/schemas/recovery.Step"}}
-        gone: {type: [array, "null"], items: {type: string}}
-        untouched: {type: integer, format: int64}
-    recovery.Step:
+        steps: {type: [array, "null"], items: {$ref: "#/components/schemas/RecoveryStep"}}
+        unrecoverable_partitions: {type: [array, "null"], items: {type: string}}
+        intact_raft_groups: {type: integer, format: int64}
+    RecoveryStep:
       type: object
       properties:
-        shard: {type: integer, format: uint64}
         partition: {type: string}
         node: {type: integer, format: int32}
         replica: {type: integer, format: uint64}
         lost_replicas: {type: [array, "null"], items: {type: integer, format: uint64}}
-        replicas_left: {type: integer, format: int64}
+        surviving_replicas: {type: integer, format: int64}
         voters: {type: integer, format: int64}
         high_watermark: {type: integer, format: int64}
         uncommitted_entries: {type: integer, format: uint64}
         term: {type: integer, format: uint64}
-        then: {type: [array, "null"], items: {}}
-    replicamgr.Loss:
+    RejectedChange:
       type: object
       properties:
-        Shard: {type: integer, format: uint64}
-        Replica: {type: integer, format: uint64}
-        Topic: {type: string}
-        Partition: {type: integer, format: int32}
-        Cause: {type: string}
-        Refused: {type: string}
-    server.Client:
+        subject: {type: string}
+        reason: {type: string}
+        retry_in_seconds: {type: number}
+    ReplacementPlan:
       type: object
       properties:
-        listener: {type: string}
-        address: {type: string}
-        principal: {type: string}
-        client_id: {type: string}
-        software: {type: string}
-        since: {type: string}
-        waiting: {type: integer, format: int64}
-    status.Status:
+        consequences: {type: [array, "null"], items: {type: string}}
+        incarnation: {type: string}
+        draining: {type: boolean}
+    Replica:
       type: object
       properties:
-        Node: {type: integer, format: int32}
-        ClusterID: {type: string}
-        MetaLeader: {type: integer, format: int32}
-        Replicas: {type: integer, format: int64}
-        Leaders: {type: integer, format: int64}
-        Leaderless: {type: integer, format: int64}
-        Astray: {type: integer, format: int64}
-        Behind: {type: integer, format: int64}
-        Quarantined: {type: integer, format: int64}
-        Restored: {type: integer, format: int64}
-        Draining: {type: boolean}
-        Disk: {type: string}
-        DiskFree: {type: integer, format: int64}
-        InFlight: {type: [object, "null"], additionalProperties: {type: integer, format: int64}}
-        Joined: {type: boolean}
-    supervisor.DrainStatus:
+        partition: {type: integer, format: int32}
+        node: {type: integer, format: int32}
+        replica: {type: integer, format: uint64}
+        role: {type: string}
+        up: {type: boolean}
+        in_sync: {type: boolean}
+        pending: {type: boolean}
+        lag_entries: {type: integer, format: int64}
+        lag_ms: {type: integer, format: int64}
+    RestartCheck:
       type: object
       properties:
-        Partitions: {type: integer, format: int64}
-        Bytes: {type: integer, format: int64}
-        Seconds: {type: number}
-    supervisor.Move:
+        safe: {type: boolean}
+        reasons: {type: [array, "null"], items: {type: string}}
+    RestorePoint:
       type: object
       properties:
-        Topic: {type: string}
-        Partition: {type: integer, format: int32}
-        Shard: {type: integer, format: uint64}
-        Why: {type: string}
-        Seen: {type: [array, "null"], items: {type: integer, format: uint64}}
-        Targets: {type: [array, "null"], items: {$ref: "#/components/schemas/metadata.Target"}}
-    supervisor.MoveStatus:
+        cluster_id: {type: string}
+        id: {type: string}
+        sequence: {type: integer, format: uint64}
+        time_ms: {type: integer, format: int64}
+    RunningMove:
       type: object
       properties:
-        Topic: {type: string}
-        Partition: {type: integer, format: int32}
-        To: {type: [array, "null"], items: {type: integer, format: int32}}
-        From: {type: [array, "null"], items: {type: integer, format: int32}}
-        Done: {type: number}
-        BytesLeft: {type: integer, format: int64}
-        Waits: {type: string}
-        Refused: {type: integer, format: int64}
-        Stalled: {type: string}
-    supervisor.NodeStatus:
-      type: object
-      properties:
-        ID: {type: integer, format: int32}
-        State: {type: string}
-        Up: {type: boolean}
-        Rack: {type: string}
-        Version: {type: string}
-        Replicas: {type: integer, format: int64}
-        Leaders: {type: integer, format: int64}
-        Bytes: {type: integer, format: int64}
-        Meta: {type: string}
-        Drain: {anyOf: [{$ref: "#/components/schemas/supervisor.DrainStatus"}, {type: "null"}]}
-    supervisor.RejectedChange:
-      type: object
-      properties:
-        What: {type: string}
-        Why: {type: string}
-        Seconds: {type: number}
+        topic: {type: string}
+        partition: {type: integer, format: int32}
+        adding_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
+        removing_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
+        progress: {type: number}
+        remaining_bytes: {type: integer, format: int64}
+        wait_reason: {type: string}
+        rejected_changes: {type: integer, format: int64}
+        stall_reason: {type: string}

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -97,7 +98,8 @@ func (r *Run) toggleMaintenance(node int) {
 	}
 	r.runClusterCommand("maintenance", "on", fmt.Sprint(node))
 	r.maintenanceNode = node
-	r.waitForHealth(fmt.Sprintf("wait for node %d to transfer all leaderships", node), func(h health.Cluster) error {
+	description := fmt.Sprintf("wait for node %d to transfer all leaderships", node)
+	r.waitForHealth(description, func(h adminapi.ClusterStatus) error {
 		for _, n := range h.Nodes {
 			if int(n.ID) == node && n.Leaders > 0 {
 				return fmt.Errorf("node still leads %d partitions", n.Leaders)
@@ -194,8 +196,11 @@ func (r *Run) reassign(topic string, op opsplan.Operation) {
 func (r *Run) waitUntilStable(after string) {
 	r.t.Helper()
 	r.Cluster.WaitReady()
-	r.waitForHealth("wait for stable cluster after "+after, func(h health.Cluster) error {
-		if !h.Healthy || h.IsReassigning() || h.Partitions.UnderReplicated > 0 {
+	r.waitForHealth("wait for stable cluster after "+after, func(h adminapi.ClusterStatus) error {
+		moving := slices.ContainsFunc(h.Problems, func(p adminapi.Problem) bool {
+			return p.Kind == string(health.Moving)
+		})
+		if !h.Healthy || moving || h.Partitions.UnderReplicated > 0 {
 			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v",
 				h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}
@@ -206,7 +211,7 @@ func (r *Run) waitUntilStable(after string) {
 // waitUntilBalanced waits until per-node replica and leader counts differ by at most one.
 func (r *Run) waitUntilBalanced() {
 	r.t.Helper()
-	r.waitForHealth("wait for balanced cluster", func(h health.Cluster) error {
+	r.waitForHealth("wait for balanced cluster", func(h adminapi.ClusterStatus) error {
 		var replicas, leaders []int
 		for _, n := range h.Nodes {
 			if n.Up {
@@ -220,7 +225,7 @@ func (r *Run) waitUntilBalanced() {
 	})
 }
 
-func (r *Run) waitForHealth(description string, ok func(health.Cluster) error) {
+func (r *Run) waitForHealth(description string, ok func(adminapi.ClusterStatus) error) {
 	r.t.Helper()
 	polltest.Eventually(r.t, stabilizeTimeout, description, func(ctx context.Context) error {
 		h, err := r.runningNodeExcept(0).Health(ctx)

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -91,12 +91,12 @@ func runAdminCommand(t *testing.T, c *cluster.Cluster, args ...string) string {
 func waitForReadReplica(t *testing.T, c *cluster.Cluster, topic string, nodeID int32) {
 	t.Helper()
 	polltest.Eventually(t, 60*time.Second, fmt.Sprintf("read replica on node %d", nodeID), func(context.Context) error {
-		var all []node.ReplicaStatus
+		var all []adminapi.Replica
 		if err := json.Unmarshal([]byte(runAdminCommand(t, c, "topic", "describe", topic, "--json")),
 			&all); err != nil {
 			return err
 		}
-		readers := slices.DeleteFunc(slices.Clone(all), func(r node.ReplicaStatus) bool { return r.Role != "reader" })
+		readers := slices.DeleteFunc(slices.Clone(all), func(r adminapi.Replica) bool { return r.Role != "reader" })
 		if len(readers) != 1 || int32(readers[0].Node) != nodeID || !readers[0].InSync || readers[0].Pending {
 			return fmt.Errorf("%+v", all)
 		}

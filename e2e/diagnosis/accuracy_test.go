@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/diagnosis"
-	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -72,7 +72,7 @@ func (w workload) addReadReplicas(topic string) {
 	w.must(w.c.Node(1).RunAdminCommand(w.t.Context(), "topic", "alter", topic, "--read-replicas", "2"))
 	polltest.Eventually(w.t, time.Minute, "the read replicas are added", func(ctx context.Context) error {
 		h, err := w.c.Node(1).Health(ctx)
-		if h.Partitions.Readers != 2 || h.Partitions.Moving > 0 {
+		if h.Partitions.ReadReplicas != 2 || h.Partitions.Moving > 0 {
 			return fmt.Errorf("%+v (%v)", h.Partitions, err)
 		}
 		return nil
@@ -138,7 +138,7 @@ func (w workload) measureClientFaults(s *score) {
 func (w workload) measureNodeFailures(s *score) {
 	polltest.Eventually(w.t, time.Minute, "the transaction is old enough for status", func(ctx context.Context) error {
 		h, err := w.c.Node(1).Health(ctx)
-		if !slices.ContainsFunc(h.Problems, func(p health.Problem) bool { return p.Partition == "blocked-0" }) {
+		if !slices.ContainsFunc(h.Problems, func(p adminapi.Problem) bool { return p.Partition == "blocked-0" }) {
 			return fmt.Errorf("%+v (%v)", h.Problems, err)
 		}
 		return nil

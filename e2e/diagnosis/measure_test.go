@@ -20,6 +20,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
+	explaincmd "github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
@@ -131,7 +132,7 @@ func explain(broker, args string) query {
 func status(n *cluster.Node) query {
 	return func(ctx context.Context) ([]diagnosis.Finding, error) {
 		h, err := n.Health(ctx)
-		return h.Findings, err
+		return explaincmd.CausesOf(h.Findings), err
 	}
 }
 

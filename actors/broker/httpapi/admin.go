@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -42,7 +43,7 @@ const adminTimeout = 30 * time.Second
 func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/status",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) {
-			return n.Health(ctx), nil
+			return toClusterStatus(n.Health(ctx)), nil
 		})))
 	m.HandleFunc("GET /admin/can-restart",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
@@ -51,7 +52,7 @@ func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 				return nil, err
 			}
 			reasons := n.StopBlockers(ctx, id)
-			return CanRestartResponse{Safe: len(reasons) == 0, Reasons: reasons}, nil
+			return adminapi.RestartCheck{Safe: len(reasons) == 0, Reasons: reasons}, nil
 		})))
 	m.HandleFunc("POST /admin/maintenance",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
@@ -71,7 +72,8 @@ func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 			if err != nil {
 				return nil, err
 			}
-			return n.PlanRecovery(ctx, lost)
+			plan, err := n.PlanRecovery(ctx, lost)
+			return toRecoveryPlan(plan), err
 		})))
 	m.HandleFunc("POST /admin/recover",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
@@ -79,7 +81,8 @@ func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 			if err != nil {
 				return nil, err
 			}
-			return n.Recover(ctx, lost, r.FormValue("plan"))
+			plan, err := n.Recover(ctx, lost, r.FormValue("plan"))
+			return toRecoveryPlan(plan), err
 		})))
 	registerTopicRoutes(m, n, g)
 	registerMembershipRoutes(m, n, g)
@@ -90,7 +93,8 @@ func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 func registerTopicRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/topic",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
-			return n.Topic(ctx, r.FormValue("topic"))
+			replicas, err := n.Topic(ctx, r.FormValue("topic"))
+			return convertAll(replicas, toReplica), err
 		})))
 	m.HandleFunc("POST /admin/read-replicas",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
@@ -126,22 +130,15 @@ func registerTopicRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 		})))
 }
 
-// PinnedPartition is an element of the /admin/pins response.
-type PinnedPartition struct {
-	Topic     string            `json:"topic"`
-	Partition int32             `json:"partition"`
-	Replicas  []metadata.NodeID `json:"replicas"` // preferred leader first
-}
-
 // pinnedPartitions returns the pinned partitions, sorted by topic and index.
-func pinnedPartitions(image *metadata.Image) []PinnedPartition {
-	pins := []PinnedPartition{}
+func pinnedPartitions(image *metadata.Image) []adminapi.PinnedPartition {
+	pins := []adminapi.PinnedPartition{}
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		for _, p := range image.Topics[name].Partitions {
 			if p.Pinned {
-				pin := PinnedPartition{Topic: name, Partition: p.Index}
+				pin := adminapi.PinnedPartition{Topic: name, Partition: p.Index}
 				for _, r := range p.Replicas {
-					pin.Replicas = append(pin.Replicas, r.Node)
+					pin.Replicas = append(pin.Replicas, int32(r.Node))
 				}
 				pins = append(pins, pin)
 			}
@@ -154,8 +151,10 @@ func pinnedPartitions(image *metadata.Image) []PinnedPartition {
 // reassignment progress.
 func registerMembershipRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/moves",
-		g.RequireDescribe(
-			jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) { return n.Cluster(ctx) })))
+		g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) {
+			status, err := n.Cluster(ctx)
+			return toMoves(status), err
+		})))
 	registerCommand := func(route string, command func(id metadata.NodeID, r *http.Request) (metadata.Command, error)) {
 		m.HandleFunc(route, g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)
@@ -193,14 +192,9 @@ func registerReplacementPlanRoute(m *http.ServeMux, n ClusterAdmin, g *httpauth.
 			if err != nil {
 				return nil, err
 			}
-			return n.PlanReplacement(id)
+			plan, err := n.PlanReplacement(id)
+			return adminapi.ReplacementPlan(plan), err
 		})))
-}
-
-// DecommissionPlan is the response body of GET /admin/decommission.
-type DecommissionPlan struct {
-	ClusterID string `json:"cluster_id"`
-	Replicas  int    `json:"replicas"` // partition replicas that must leave the node
 }
 
 // registerDecommissionPlanRoute adds the endpoint that validates a decommission without starting it.
@@ -215,8 +209,8 @@ func registerDecommissionPlanRoute(m *http.ServeMux, n ClusterAdmin, g *httpauth
 		})))
 }
 
-func planDecommission(image *metadata.Image, id metadata.NodeID) (DecommissionPlan, error) {
-	plan := DecommissionPlan{ClusterID: image.ClusterID}
+func planDecommission(image *metadata.Image, id metadata.NodeID) (adminapi.DecommissionPlan, error) {
+	plan := adminapi.DecommissionPlan{ClusterID: image.ClusterID}
 	if image.Nodes[id] == nil {
 		return plan, badRequest(fmt.Sprintf("node %d does not exist in the cluster", id))
 	}
@@ -231,12 +225,6 @@ func planDecommission(image *metadata.Image, id metadata.NodeID) (DecommissionPl
 		}
 	}
 	return plan, nil
-}
-
-// CanRestartResponse is the response body of /admin/can-restart.
-type CanRestartResponse struct {
-	Safe    bool     `json:"safe"`
-	Reasons []string `json:"reasons"`
 }
 
 // badRequest is an error caused by invalid request parameters.

@@ -12,25 +12,9 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
-
-// BackupList is the response body of GET /admin/backups.
-type BackupList struct {
-	ClusterID string             `json:"cluster_id"`
-	Status    *backup.Status     `json:"status,omitempty"` // nil if the metadata leader did not respond
-	Points    []backup.PointInfo `json:"points"`
-	// Restoring contains the point ID of each unfinished restore, by topic name.
-	Restoring map[string]string `json:"restoring,omitempty"`
-}
-
-// BackupEvent is one JSON line of the response to a backup operation. The last line has a Report,
-// and an Error if the operation failed.
-type BackupEvent struct {
-	Progress backup.Progress `json:"progress"`
-	Report   *backup.Report  `json:"report,omitempty"`
-	Error    string          `json:"error,omitempty"`
-}
 
 // registerBackupRoutes adds the endpoints for `troupe backup`. Verification changes no topic, but
 // requires ALTER because it downloads the entire backup.
@@ -42,9 +26,12 @@ func registerBackupRoutes(m *http.ServeMux, n ClusterAdmin, s backup.Service, g 
 				return nil, badRequest(err.Error())
 			}
 			image := n.Image()
-			list := BackupList{ClusterID: image.ClusterID, Points: points, Restoring: backup.UnfinishedRestores(image)}
+			list := adminapi.BackupList{
+				ClusterID: image.ClusterID, Points: convertAll(points, toRestorePoint),
+				Restoring: backup.UnfinishedRestores(image),
+			}
 			if status, err := s.Status(ctx); err == nil {
-				list.Status = &status
+				list.Status = toBackupStatus(status)
 			}
 			return list, err
 		})))
@@ -112,7 +99,7 @@ func parseRestore(f *backupForm) backup.RestoreRequest {
 }
 
 // streamBackup runs an operation until it ends or the client disconnects, and responds with
-// BackupEvent lines.
+// adminapi.BackupEvent lines.
 func streamBackup[Req any](
 	s backup.Service, parse func(*backupForm) Req,
 	run func(backup.Service, context.Context, Req, *backup.Tracker) (backup.Report, error),
@@ -126,11 +113,11 @@ func streamBackup[Req any](
 		}
 		var progress backup.Tracker
 		var rejected bool // written before the result is sent
-		result := make(chan BackupEvent, 1)
+		result := make(chan adminapi.BackupEvent, 1)
 		panicked := make(chan error, 1)
 		panics.Go("backup", func(err error) { panicked <- err }, func() {
 			report, err := run(s, r.Context(), req, &progress)
-			last := BackupEvent{Report: &report}
+			last := adminapi.BackupEvent{Report: toBackupReport(report)}
 			if err != nil {
 				last.Error = err.Error()
 				_, isRestore := any(req).(backup.RestoreRequest)
@@ -141,7 +128,7 @@ func streamBackup[Req any](
 		w.Header().Set("Content-Type", "application/x-ndjson")
 		ticker := time.NewTicker(progressInterval)
 		defer ticker.Stop()
-		var event BackupEvent
+		var event adminapi.BackupEvent
 		for event.Report == nil {
 			select {
 			case <-ticker.C:
@@ -149,7 +136,7 @@ func streamBackup[Req any](
 			case err := <-panicked:
 				panic(err) // as if the handler had made the call
 			}
-			event.Progress = progress.Get()
+			event.Progress = toBackupProgress(progress.Get())
 			_ = json.NewEncoder(w).Encode(event) // A client disconnect also cancels the operation.
 			_ = http.NewResponseController(w).Flush()
 		}

@@ -10,4 +10,5 @@
 //   - Health checks are public.
 //
 // handler.go defines the routes, and admin.go the API for `troupe cluster` and `troupe topic`.
+// Request and response bodies are adminapi types; convert.go and convert_mirror.go convert them.
 package httpapi

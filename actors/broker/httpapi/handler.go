@@ -76,7 +76,7 @@ func Handler(o Options) http.Handler {
 	m.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	m.HandleFunc("GET /readyz", readinessHandler(n))
 	m.HandleFunc("GET /admin/node", g.RequireDescribe(func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, n.Status())
+		writeJSON(w, toNodeStatus(n.Status()))
 	}))
 	if o.Level != nil {
 		level := logLevelHandler(o.Level, o.Logger)
@@ -154,7 +154,7 @@ const (
 	maxConnectionsListed     = 10_000
 )
 
-// connectionsHandler lists up to ?count Kafka client connections that match ?find.
+// connectionsHandler lists up to ?count Kafka client connections that match ?filter.
 func connectionsHandler(n Node) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		count, err := strconv.Atoi(cmp.Or(r.FormValue("count"), strconv.Itoa(defaultConnectionsListed)))
@@ -162,7 +162,8 @@ func connectionsHandler(n Node) http.HandlerFunc {
 			http.Error(w, "parameter \"count\" must be a positive integer", http.StatusBadRequest)
 			return
 		}
-		writeJSON(w, n.Clients(r.FormValue("find"), min(count, maxConnectionsListed)))
+		clients := n.Clients(r.FormValue("filter"), min(count, maxConnectionsListed))
+		writeJSON(w, convertAll(clients, toConnection))
 	}
 }
 

@@ -7,26 +7,33 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // registerMirrorRoutes adds the endpoints for `troupe mirror`.
 func registerMirrorRoutes(m *http.ServeMux, a mirror.Admin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/mirrors", g.RequireDescribe(jsonHandler(
-		func(ctx context.Context, _ *http.Request) (any, error) { return a.List(ctx) })))
+		func(ctx context.Context, _ *http.Request) (any, error) {
+			all, err := a.List(ctx)
+			return convertAll(all, toMirrorSummary), err
+		})))
 	m.HandleFunc("GET /admin/mirror", g.RequireDescribe(jsonHandler(
-		func(ctx context.Context, r *http.Request) (any, error) { return a.Status(ctx, r.FormValue("mirror")) })))
+		func(ctx context.Context, r *http.Request) (any, error) {
+			status, err := a.Status(ctx, r.FormValue("mirror"))
+			return toMirrorStatus(status), err
+		})))
 	for route, handler := range map[string]http.HandlerFunc{
 		"POST /admin/mirror/create": mirrorHandler(
-			func(ctx context.Context, name string, d mirror.Definition) (any, error) {
-				return struct{}{}, a.Create(ctx, name, d)
+			func(ctx context.Context, name string, d adminapi.MirrorDefinition) (any, error) {
+				return struct{}{}, a.Create(ctx, name, fromMirrorDefinition(d))
 			}),
 		"POST /admin/mirror/update": mirrorHandler(
-			func(ctx context.Context, name string, d mirror.Definition) (any, error) {
-				return struct{}{}, a.Update(ctx, name, d)
+			func(ctx context.Context, name string, d adminapi.MirrorDefinition) (any, error) {
+				return struct{}{}, a.Update(ctx, name, fromMirrorDefinition(d))
 			}),
 		"POST /admin/mirror/attach": mirrorHandler(
-			func(ctx context.Context, name string, t mirror.Attachment) (any, error) {
-				return struct{}{}, a.Attach(ctx, name, t)
+			func(ctx context.Context, name string, t adminapi.MirrorAttachment) (any, error) {
+				return struct{}{}, a.Attach(ctx, name, mirror.Attachment(t))
 			}),
 		"POST /admin/mirror/pause": mirrorHandler(
 			func(ctx context.Context, name string, _ struct{}) (any, error) {
@@ -41,8 +48,9 @@ func registerMirrorRoutes(m *http.ServeMux, a mirror.Admin, g *httpauth.Gate) {
 				return struct{}{}, a.Delete(ctx, name)
 			}),
 		"POST /admin/mirror/promote": mirrorHandler(
-			func(ctx context.Context, name string, o mirror.PromoteOptions) (any, error) {
-				return a.Promote(ctx, name, o)
+			func(ctx context.Context, name string, o adminapi.MirrorPromotion) (any, error) {
+				status, err := a.Promote(ctx, name, mirror.PromoteOptions(o))
+				return toMirrorStatus(status), err
 			}),
 	} {
 		m.HandleFunc(route, g.RequireAlter(handler))

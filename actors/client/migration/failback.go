@@ -90,9 +90,9 @@ func (f Failback) saveAndDelete(ctx context.Context, s survey, r Report) error {
 }
 
 func (f Failback) attachment(s survey, t formerTopic) mirror.Attachment {
-	a := mirror.Attachment{ID: t.SourceID, SourceID: t.ID, Cutover: f.Cutover.ID} // The roles are reversed.
+	a := mirror.Attachment{ID: t.SourceID, SourceID: t.ID, CutoverID: f.Cutover.ID} // The roles are reversed.
 	for _, p := range s.local.layout.Topics[t.Name].Partitions {
-		a.Shared = append(a.Shared, t.shared(p.Index))
+		a.SharedOffsets = append(a.SharedOffsets, t.shared(p.Index))
 	}
 	return a
 }

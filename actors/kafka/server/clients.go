@@ -12,13 +12,13 @@ import (
 
 // Client describes a client connection for operators.
 type Client struct {
-	Listener  string    `json:"listener"`
-	Address   string    `json:"address"` // host:port
-	Principal string    `json:"principal"`
-	ClientID  string    `json:"client_id"` // from the latest request
-	Software  string    `json:"software"`  // name and version, if reported
-	Since     time.Time `json:"since"`
-	Waiting   int64     `json:"waiting"` // requests awaiting a response
+	Listener  string
+	Address   string // host:port
+	Principal string
+	ClientID  string // from the latest request
+	Software  string // name and version, if reported
+	Since     time.Time
+	Waiting   int64 // requests awaiting a response
 }
 
 // clientIdentity holds a client's principal and self-reported identifiers.

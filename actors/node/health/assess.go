@@ -42,61 +42,60 @@ type Leader struct {
 	InSync []metadata.NodeID // nodes with in-sync voters, including the leader
 }
 
-// Cluster is the result of a health assessment. Its JSON form is a public interface: fields may be
-// added but not renamed.
+// Cluster is the result of a health assessment.
 type Cluster struct {
-	ClusterID  string           `json:"cluster_id"`
-	Healthy    bool             `json:"healthy"`
-	MetaLeader metadata.NodeID  `json:"metadata_leader"` // -1 if unknown
-	Features   map[string]int16 `json:"features"`
-	Nodes      []Node           `json:"nodes"`
-	Partitions Partitions       `json:"partitions"`
-	Problems   []Problem        `json:"problems"`
+	ClusterID  string
+	Healthy    bool
+	MetaLeader metadata.NodeID // -1 if unknown
+	Features   map[string]int16
+	Nodes      []Node
+	Partitions Partitions
+	Problems   []Problem
 	// Findings are the causes of the problems, with evidence and remedies.
-	Findings []diagnosis.Finding `json:"findings"`
+	Findings []diagnosis.Finding
 	// Recoveries lists past forced recoveries from quorum loss.
-	Recoveries []metadata.Recovery `json:"recoveries,omitempty"`
+	Recoveries []metadata.Recovery
 }
 
 // Node is the health summary of one node.
 type Node struct {
-	ID               metadata.NodeID `json:"id"`
-	Up               bool            `json:"up"`
-	State            string          `json:"state"` // administrative state
-	Version          string          `json:"version"`
-	Rack             string          `json:"rack,omitempty"`
-	Kafka            string          `json:"kafka"` // its first advertised listener
-	MetadataVoter    bool            `json:"metadata_voter"`
-	Replicas         int             `json:"replicas"` // partition replicas assigned in the metadata
-	PreferredLeaders int             `json:"preferred_leaders"`
-	Leaders          int             `json:"leaders"`
-	DiskUsed         int64           `json:"disk_used_bytes"`
-	DiskFree         int64           `json:"disk_free_bytes"`
+	ID               metadata.NodeID
+	Up               bool
+	State            string // administrative state
+	Version          string
+	Rack             string
+	Kafka            string // its first advertised listener
+	MetadataVoter    bool
+	Replicas         int // partition replicas assigned in the metadata
+	PreferredLeaders int
+	Leaders          int
+	DiskUsed         int64
+	DiskFree         int64
 }
 
 // Partitions holds partition counts. The metadata Raft group is not a partition, but its replicas are
 // included in the replica counts.
 type Partitions struct {
-	Total           int `json:"total"`
-	Leaderless      int `json:"leaderless"`
-	UnderReplicated int `json:"under_replicated"`
-	Moving          int `json:"moving"`
-	Quarantined     int `json:"quarantined"` // counts replicas
-	Lagging         int `json:"lagging"`     // counts replicas
-	Readers         int `json:"read_replicas"`
+	Total           int
+	Leaderless      int
+	UnderReplicated int
+	Moving          int
+	Quarantined     int // counts replicas
+	Lagging         int // counts replicas
+	Readers         int
 }
 
 // Problem is one finding of a health assessment.
 type Problem struct {
-	Kind Kind            `json:"kind"`
-	Node metadata.NodeID `json:"node"` // -1 if not specific to a node
+	Kind Kind
+	Node metadata.NodeID // -1 if not specific to a node
 	// "<topic>-<partition>", or "__meta" for the metadata Raft group
-	Partition string            `json:"partition,omitempty"`
-	Replica   storage.ReplicaID `json:"replica,omitempty"`
-	MS        int64             `json:"since_ms,omitempty"`
-	Reason    string            `json:"reason"`
+	Partition string
+	Replica   storage.ReplicaID
+	MS        int64
+	Reason    string
 	// CausedBy lists the unreachable nodes that cause this problem.
-	CausedBy []metadata.NodeID `json:"because,omitempty"`
+	CausedBy []metadata.NodeID
 }
 
 // Kind classifies a Problem.

@@ -12,27 +12,11 @@ type Cause struct {
 	Effects []Problem
 }
 
-// Causes groups the problems by root cause, preserving their order. Problems caused by an
-// unreachable node, and stalls in the affected partitions, become effects of that node's NodeDown
-// problem. A problem caused by several nodes is attributed to the first. An open transaction is
-// always a separate cause, because restarting a node does not end it.
+// Causes groups the problems by root cause, preserving their order.
 func (c *Cluster) Causes() []Cause {
-	causeOf := make([]int, len(c.Problems)) // index of each problem's cause; its own index for a root cause
-	partitionCause := map[string]int{}      // by partition
-	down := c.nodeDownProblems()
-	for i, x := range c.Problems {
-		causeOf[i] = i
-		for _, n := range x.CausedBy {
-			if idx, ok := down[n]; ok && (causeOf[i] == i || idx < causeOf[i]) {
-				causeOf[i], partitionCause[x.Partition] = idx, idx
-			}
-		}
-	}
+	causeOf := c.RootCauseIndexes()
 	all, position := []Cause{}, map[int]int{}
 	for i, x := range c.Problems {
-		if idx, ok := partitionCause[x.Partition]; ok && x.Partition != "" && x.Kind == Waiting {
-			causeOf[i] = idx
-		}
 		if causeOf[i] == i {
 			position[i], all = len(all), append(all, Cause{Problem: x})
 		}
@@ -44,6 +28,30 @@ func (c *Cluster) Causes() []Cause {
 		}
 	}
 	return all
+}
+
+// RootCauseIndexes returns the index of each problem's root cause. A root cause has its own index.
+// Problems caused by an unreachable node, and stalls in the affected partitions, are effects of
+// that node's NodeDown problem. A problem caused by several nodes is attributed to the first. An
+// open transaction is always a separate cause, because restarting a node does not end it.
+func (c *Cluster) RootCauseIndexes() []int {
+	causeOf := make([]int, len(c.Problems))
+	partitionCause := map[string]int{} // by partition
+	down := c.nodeDownProblems()
+	for i, x := range c.Problems {
+		causeOf[i] = i
+		for _, n := range x.CausedBy {
+			if idx, ok := down[n]; ok && (causeOf[i] == i || idx < causeOf[i]) {
+				causeOf[i], partitionCause[x.Partition] = idx, idx
+			}
+		}
+	}
+	for i, x := range c.Problems {
+		if idx, ok := partitionCause[x.Partition]; ok && x.Partition != "" && x.Kind == Waiting {
+			causeOf[i] = idx
+		}
+	}
+	return causeOf
 }
 
 // nodeDownProblems maps each unreachable node to the index of its NodeDown problem.

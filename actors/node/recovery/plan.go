@@ -44,31 +44,31 @@ type Survivor struct {
 // replica is never used for recovery.
 func (s *Survivor) IsBlank() bool { return len(s.Voters)+len(s.OutgoingVoters) == 0 }
 
-// Plan describes a recovery. Its JSON form is part of the admin API.
+// Plan describes a recovery.
 type Plan struct {
-	ID            string            `json:"id"` // hash of the plan; changes with the cluster state
-	Lost          []metadata.NodeID `json:"lost_nodes"`
-	Steps         []Step            `json:"shards"`    // Raft groups without quorum, __meta first
-	Unrecoverable []string          `json:"gone"`      // partitions without a surviving replica
-	Intact        int               `json:"untouched"` // number of Raft groups that need no recovery
+	ID            string // hash of the plan; changes with the cluster state
+	Lost          []metadata.NodeID
+	Steps         []Step   // Raft groups without quorum, __meta first
+	Unrecoverable []string // partitions without a surviving replica
+	Intact        int      // number of Raft groups that need no recovery
 }
 
-// Step describes the recovery of one Raft group.
+// Step describes the recovery of one Raft group. It is sent between nodes as JSON.
 type Step struct {
-	RaftGroup     storage.RaftGroupID `json:"shard"`
-	Name          string              `json:"partition"`
-	Node          metadata.NodeID     `json:"node"` // hosts the replica that continues
-	Replica       storage.ReplicaID   `json:"replica"`
-	Lost          []storage.ReplicaID `json:"lost_replicas"`
-	Survivors     int                 `json:"replicas_left"`
-	Voters        int                 `json:"voters"` // voter count before the recovery
-	HighWatermark int64               `json:"high_watermark"`
+	RaftGroup     storage.RaftGroupID `json:"RaftGroup"`
+	Name          string              `json:"Name"`
+	Node          metadata.NodeID     `json:"Node"` // hosts the replica that continues
+	Replica       storage.ReplicaID   `json:"Replica"`
+	Lost          []storage.ReplicaID `json:"Lost"`
+	Survivors     int                 `json:"Survivors"`
+	Voters        int                 `json:"Voters"` // voter count before the recovery
+	HighWatermark int64               `json:"HighWatermark"`
 	// Uncommitted counts the entries after the known commit index. The recovery commits them.
-	Uncommitted uint64 `json:"uncommitted_entries"`
-	Term        uint64 `json:"term"`
+	Uncommitted uint64 `json:"Uncommitted"`
+	Term        uint64 `json:"Term"`
 	// ExtraCommands are metadata commands appended atomically with the forced membership change.
 	// They are set only during execution. Older versions ignore them.
-	ExtraCommands [][]byte `json:"then,omitempty"`
+	ExtraCommands [][]byte `json:"ExtraCommands,omitempty"`
 }
 
 // NewPlan returns the recovery plan for the permanently lost nodes, given the replicas of all other

@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // RunAdminCommand runs a troupe subcommand against the node, on its machine, and returns the
@@ -32,13 +32,22 @@ func (n *Node) RunAdminCommand(ctx context.Context, args ...string) (string, err
 }
 
 // Health returns the cluster health reported by /admin/status.
-func (n *Node) Health(ctx context.Context) (h health.Cluster, err error) {
-	body, err := n.Get(ctx, "/admin/status")
+func (n *Node) Health(ctx context.Context) (adminapi.ClusterStatus, error) {
+	return getJSON[adminapi.ClusterStatus](ctx, n, "/admin/status")
+}
+
+// Status returns the node status reported by /admin/node.
+func (n *Node) Status(ctx context.Context) (adminapi.NodeStatus, error) {
+	return getJSON[adminapi.NodeStatus](ctx, n, "/admin/node")
+}
+
+func getJSON[T any](ctx context.Context, n *Node, path string) (v T, err error) {
+	body, err := n.Get(ctx, path)
 	if err != nil {
-		return h, err
+		return v, err
 	}
-	if err := json.Unmarshal(body, &h); err != nil {
-		return h, fmt.Errorf("node %d: decode /admin/status response %.100q: %w", n.ID, body, err)
+	if err := json.Unmarshal(body, &v); err != nil {
+		return v, fmt.Errorf("node %d: decode %s response %.100q: %w", n.ID, path, body, err)
 	}
-	return h, nil
+	return v, nil
 }

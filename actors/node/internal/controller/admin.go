@@ -16,10 +16,10 @@ import (
 
 // ClusterStatus summarizes the cluster and the supervisor's plan.
 type ClusterStatus struct {
-	ClusterID  string          `json:"ClusterID"`
-	MetaLeader metadata.NodeID `json:"MetaLeader"` // -1 if unknown
+	ClusterID  string
+	MetaLeader metadata.NodeID // -1 if unknown
 	supervisor.Status
-	Lost []replicamgr.Loss `json:"Lost,omitempty"` // out-of-service replicas on the queried node
+	Lost []replicamgr.Loss // out-of-service replicas on the queried node
 }
 
 // Cluster returns the cluster status from the supervisor on the metadata leader.
@@ -49,10 +49,10 @@ func (o *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 type Replacement struct {
 	// Consequences has a warning per affected partition, and one if the node has already rejoined.
 	// It is empty if replacement is safe.
-	Consequences []string `json:"consequences"`
-	Incarnation  uint64   `json:"incarnation,string"` // the disk that was evaluated
+	Consequences []string
+	Incarnation  uint64 // the disk that was evaluated
 	// the node is being decommissioned; replacement does not cancel that
-	Draining bool `json:"draining"`
+	Draining bool
 }
 
 // PlanReplacement returns the effects of declaring a node's disk lost, without applying them.

@@ -40,15 +40,15 @@ func errNoTopic(topic string) error {
 
 // ReplicaStatus is the replication status of one partition replica.
 type ReplicaStatus struct {
-	Partition int32             `json:"partition"`
-	Node      metadata.NodeID   `json:"node"`
-	Replica   storage.ReplicaID `json:"replica"`
-	Role      string            `json:"role"` // leader, voter or reader
-	Up        bool              `json:"up"`
-	InSync    bool              `json:"in_sync"`
-	Pending   bool              `json:"coming"`      // has not reached its assigned role yet
-	Lag       int64             `json:"lag_entries"` // -1 if the leader did not report it
-	BehindMS  int64             `json:"behind_ms"`
+	Partition int32
+	Node      metadata.NodeID
+	Replica   storage.ReplicaID
+	Role      string // leader, voter or reader
+	Up        bool
+	InSync    bool
+	Pending   bool  // has not reached its assigned role yet
+	Lag       int64 // -1 if the leader did not report it
+	BehindMS  int64
 }
 
 // Topic returns the status of a topic's replicas, ordered by partition and leader preference.

@@ -17,12 +17,12 @@ import (
 
 // Loss describes a local replica with unusable data.
 type Loss struct {
-	RaftGroup         storage.RaftGroupID `json:"RaftGroup"`
-	Replica           storage.ReplicaID   `json:"Replica"`
-	Topic             string              `json:"Topic"`
-	Partition         int32               `json:"Partition"`
-	Cause             string              `json:"Cause"`
-	NotReplacedReason string              `json:"NotReplacedReason,omitempty"` // set while replacement is blocked
+	RaftGroup         storage.RaftGroupID
+	Replica           storage.ReplicaID
+	Topic             string
+	Partition         int32
+	Cause             string
+	NotReplacedReason string // set while replacement is blocked
 }
 
 // lossTracker holds the local replicas that are out of service until they are replaced.

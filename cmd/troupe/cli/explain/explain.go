@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // Command returns `troupe explain`.
@@ -36,6 +37,17 @@ type Explanation struct {
 
 // Cause is one diagnosed cause of a problem.
 type Cause = diagnosis.Finding
+
+// CausesOf converts the findings of an admin API response.
+func CausesOf(findings []adminapi.Finding) (all []Cause) {
+	for _, f := range findings {
+		all = append(all, Cause{
+			Code: diagnosis.Code(f.Code), Fault: f.Fault, Cause: f.Cause, Evidence: f.Evidence, Remedies: f.Remedies,
+			Nodes: f.Nodes,
+		})
+	}
+	return all
+}
 
 // AddCause appends a cause with its evidence and remedies.
 func (e *Explanation) AddCause(cause string, evidence, remedies []string) {

@@ -30,7 +30,7 @@ internal{topic="__meta",le="+Inf"} 0
 private text
 `)), "# TYPE", `{topic="topic1",partition="3"} 7`, `{group="group1",topic="topic2"} 1e+06`,
 		`{user="user1",new_label="new_label1",ip=""}`, `{topic="__meta",le="+Inf"}`)
-	checkRedacted(t, r.JSON([]byte(`{"kafka": "private:9092", "Rack": "private", "new_field": [["private"]],
+	checkRedacted(t, r.JSON([]byte(`{"kafka_address": "private:9092", "rack": "private", "new_field": [["private"]],
 		"problems": [{"kind": "stall", "partition": "private-12", "replica": 9007199254740993,
 		"reason": "transaction private-txn is open"}]}`)),
 		`"partition": "topic1-12"`, `"kind": "stall"`, "9007199254740993", "rack1")

@@ -23,7 +23,7 @@ const redacted = "[redacted]"
 // random cluster ID.
 var (
 	allowedJSONFields = []string{
-		"cluster_id", "ClusterID", "code", "kind", "Meta", "state", "State", "version", "Version",
+		"cluster_id", "code", "kind", "metadata_role", "state", "version",
 	}
 	allowedLabels = []string{
 		"api", "cluster_id", "delivery", "direction", "error", "follower_id", "goversion",
@@ -100,8 +100,8 @@ var partitionSuffix = regexp.MustCompile(`-\d+$`)
 
 func (r *Redactor) redactString(field, value string) string {
 	switch field {
-	case "Topic", "Rack", "rack":
-		return r.pseudonym(strings.ToLower(field), value)
+	case "topic", "rack":
+		return r.pseudonym(field, value)
 	case "partition":
 		suffix := partitionSuffix.FindString(value)
 		return r.pseudonym("topic", strings.TrimSuffix(value, suffix)) + suffix

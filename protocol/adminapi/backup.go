@@ -1,0 +1,64 @@
+package adminapi
+
+// BackupList is the response body of GET /admin/backups.
+type BackupList struct {
+	ClusterID string         `json:"cluster_id"`
+	Status    *BackupStatus  `json:"status,omitempty"` // nil if the metadata leader did not respond
+	Points    []RestorePoint `json:"points"`
+	// Restoring contains the point ID of each unfinished restore, by topic name.
+	Restoring map[string]string `json:"restoring,omitempty"`
+}
+
+// RestorePoint identifies a backup.
+type RestorePoint struct {
+	ClusterID string `json:"cluster_id"`
+	ID        string `json:"id"`
+	Sequence  uint64 `json:"sequence"`
+	TimeMS    int64  `json:"time_ms"`
+}
+
+// BackupStatus is the state of continuous backup.
+type BackupStatus struct {
+	Enabled    bool           `json:"enabled"`
+	IntervalMS int64          `json:"interval_ms"`
+	Latest     RestorePoint   `json:"latest,omitzero"`
+	AgeMS      int64          `json:"age_ms"`            // of Latest, or else since the scheduler became active
+	Error      string         `json:"error,omitempty"`   // of the last backup, or else of the last expiration pass
+	Progress   BackupProgress `json:"progress,omitzero"` // zero unless a backup is running
+}
+
+// BackupProgress describes a running backup, verification or restore.
+type BackupProgress struct {
+	Phase               string `json:"phase"`
+	CompletedPartitions int    `json:"completed_partitions"`
+	TotalPartitions     int    `json:"total_partitions"`
+	TransferredBytes    int64  `json:"transferred_bytes"`
+}
+
+// BackupEvent is one JSON line of the response to a backup operation. The last line has a Report,
+// and an Error if the operation failed.
+type BackupEvent struct {
+	Progress BackupProgress `json:"progress"`
+	Report   *BackupReport  `json:"report,omitempty"`
+	Error    string         `json:"error,omitempty"`
+}
+
+// BackupReport is the result of a backup operation, or its plan in a dry run.
+type BackupReport struct {
+	Point  RestorePoint  `json:"point,omitzero"`
+	Topics []BackupTopic `json:"topics,omitempty"`
+	// The number of entries that a cluster restore adds.
+	ACLs        int      `json:"acls,omitempty"`
+	Quotas      int      `json:"quotas,omitempty"`
+	Credentials int      `json:"credentials,omitempty"`
+	Warnings    []string `json:"warnings,omitempty"`
+	Problems    []string `json:"problems,omitempty"` // objects that failed verification
+}
+
+// BackupTopic describes one topic of a BackupReport.
+type BackupTopic struct {
+	Name       string `json:"name"`
+	Action     string `json:"action"`
+	Partitions int    `json:"partitions"`
+	Bytes      int64  `json:"bytes,omitempty"`
+}

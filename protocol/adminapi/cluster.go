@@ -1,0 +1,117 @@
+package adminapi
+
+import "time"
+
+// ClusterStatus is the response body of GET /admin/status.
+type ClusterStatus struct {
+	ClusterID      string           `json:"cluster_id"`
+	Healthy        bool             `json:"healthy"`
+	MetadataLeader int32            `json:"metadata_leader"` // -1 if unknown
+	Features       map[string]int16 `json:"features"`
+	Nodes          []NodeHealth     `json:"nodes"`
+	Partitions     PartitionCounts  `json:"partitions"`
+	Problems       []Problem        `json:"problems"` // most severe first
+	Findings       []Finding        `json:"findings"`
+	Recoveries     []Recovery       `json:"recoveries,omitempty"`
+}
+
+// NodeHealth is the health summary of one node.
+type NodeHealth struct {
+	ID               int32  `json:"id"`
+	Up               bool   `json:"up"`
+	State            string `json:"state"` // active, maintenance, draining or replacing
+	Version          string `json:"version"`
+	Rack             string `json:"rack,omitempty"`
+	KafkaAddress     string `json:"kafka_address"` // of the first advertised listener
+	MetadataVoter    bool   `json:"metadata_voter"`
+	Replicas         int    `json:"replicas"`
+	PreferredLeaders int    `json:"preferred_leaders"`
+	Leaders          int    `json:"leaders"`
+	DiskUsedBytes    int64  `json:"disk_used_bytes"`
+	DiskFreeBytes    int64  `json:"disk_free_bytes"`
+}
+
+// PartitionCounts counts partitions and replicas by state. The replica counts include the metadata
+// Raft group.
+type PartitionCounts struct {
+	Total               int `json:"total"`
+	Leaderless          int `json:"leaderless"`
+	UnderReplicated     int `json:"under_replicated"`
+	Moving              int `json:"moving"`
+	QuarantinedReplicas int `json:"quarantined_replicas"`
+	LaggingReplicas     int `json:"lagging_replicas"`
+	ReadReplicas        int `json:"read_replicas"`
+}
+
+// Problem is an abnormal condition of the cluster, a node or a partition.
+type Problem struct {
+	Kind          string  `json:"kind"`
+	Node          int32   `json:"node"`                // -1 if not specific to a node
+	Partition     string  `json:"partition,omitempty"` // "<topic>-<partition>" or "__meta"
+	Replica       uint64  `json:"replica,omitempty"`
+	DurationMS    int64   `json:"duration_ms,omitempty"`
+	Reason        string  `json:"reason"`
+	CausedByNodes []int32 `json:"caused_by_nodes,omitempty"` // unreachable nodes
+	// RootCauseIndex is the index in ClusterStatus.Problems of the problem that causes this one. A
+	// root cause has its own index.
+	RootCauseIndex int `json:"root_cause_index"`
+}
+
+// Finding explains the cause of problems.
+type Finding struct {
+	Code     string   `json:"code,omitempty"`
+	Fault    bool     `json:"fault"` // false for normal behavior and inconclusive results
+	Cause    string   `json:"cause"`
+	Evidence []string `json:"evidence"`
+	Remedies []string `json:"remedies"`
+	Nodes    []int32  `json:"nodes,omitempty"` // the faulty nodes
+}
+
+// NodeStatus is the response body of GET /admin/node.
+type NodeStatus struct {
+	ID                  int32  `json:"id"`
+	ClusterID           string `json:"cluster_id"`
+	MetadataLeader      int32  `json:"metadata_leader"` // -1 if unknown
+	Joined              bool   `json:"joined"`
+	Draining            bool   `json:"draining"`
+	Replicas            int    `json:"replicas"` // including the metadata replica
+	Leaders             int    `json:"leaders"`
+	LeaderlessReplicas  int    `json:"leaderless_replicas"`
+	CatchingUpReplicas  int    `json:"catching_up_replicas"` // voters that have not been in sync since startup
+	QuarantinedReplicas int64  `json:"quarantined_replicas"`
+	SnapshotsInstalled  int64  `json:"snapshots_installed"` // since startup
+	DiskState           string `json:"disk_state"`          // ok, low or full
+	DiskFreeBytes       int64  `json:"disk_free_bytes"`
+	// InFlight counts the resources held for clients. All counts are zero on an idle node.
+	InFlight map[string]int64 `json:"in_flight"`
+}
+
+// RestartCheck is the response body of GET /admin/can-restart.
+type RestartCheck struct {
+	Safe    bool     `json:"safe"`
+	Reasons []string `json:"reasons"`
+}
+
+// Connection is an element of the GET /admin/connections response.
+type Connection struct {
+	Listener         string    `json:"listener"`
+	Address          string    `json:"address"` // host:port
+	Principal        string    `json:"principal"`
+	ClientID         string    `json:"client_id"` // from the latest request
+	Software         string    `json:"software"`  // name and version, if reported
+	ConnectedAt      time.Time `json:"connected_at"`
+	InFlightRequests int64     `json:"in_flight_requests"`
+}
+
+// Replica is an element of the GET /admin/topic response.
+type Replica struct {
+	Partition  int32  `json:"partition"`
+	Node       int32  `json:"node"`
+	Replica    uint64 `json:"replica"`
+	Role       string `json:"role"` // leader, voter or reader
+	Up         bool   `json:"up"`
+	InSync     bool   `json:"in_sync"`
+	Pending    bool   `json:"pending"`     // has not reached its assigned role yet
+	LagEntries int64  `json:"lag_entries"` // -1 if the leader did not report it
+	LagMS      int64  `json:"lag_ms"`
+}

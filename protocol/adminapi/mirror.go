@@ -1,0 +1,121 @@
+package adminapi
+
+import "github.com/google/uuid"
+
+// MirrorDefinition is the request body of POST /admin/mirror/create and /admin/mirror/update.
+type MirrorDefinition struct {
+	Source  *MirrorSource  `json:"source"`
+	Options *MirrorOptions `json:"options"`
+	// SourceClusterID, if set, is the cluster ID that the source must have. It and Paused apply
+	// only to creation.
+	SourceClusterID string `json:"source_cluster_id"`
+	Paused          bool   `json:"paused"`
+}
+
+// MirrorSource contains the connection settings of a source cluster. No response includes it.
+type MirrorSource struct {
+	Brokers     []string `json:"brokers"`
+	TLS         bool     `json:"tls,omitempty"`
+	SkipVerify  bool     `json:"skip_verify,omitempty"`
+	CA          string   `json:"ca,omitempty"`          // PEM; empty selects the system CAs
+	Certificate string   `json:"certificate,omitempty"` // PEM
+	Key         string   `json:"key,omitempty"`         // PEM
+	Mechanism   string   `json:"mechanism,omitempty"`   // empty disables SASL
+	User        string   `json:"user,omitempty"`
+	Password    string   `json:"password,omitempty"`   // or the OAUTHBEARER token
+	TokenAuth   bool     `json:"token_auth,omitempty"` // User and Password are a delegation token
+}
+
+// MirrorOptions selects the data of a mirror. Patterns are regular expressions that must match a
+// whole name.
+type MirrorOptions struct {
+	Topics         string `json:"topics"`
+	ExcludeTopics  string `json:"exclude_topics"`
+	Groups         string `json:"groups"`
+	ACLs           bool   `json:"acls"`
+	FollowLogStart bool   `json:"follow_log_start"`
+	BytesPerSecond int64  `json:"bytes_per_second"` // per node; 0 is unlimited
+	SyncIntervalMS int64  `json:"sync_interval_ms"` // 0 selects the default
+}
+
+// MirrorAttachment is the request body of POST /admin/mirror/attach. It identifies a local topic
+// whose partitions equal those of the source up to SharedOffsets.
+type MirrorAttachment struct {
+	ID            uuid.UUID `json:"id"`
+	SourceID      uuid.UUID `json:"source_id"`
+	SharedOffsets []int64   `json:"shared_offsets"`
+	CutoverID     uint64    `json:"cutover_id"` // ID of the source's promoted mirror
+	DryRun        bool      `json:"dry_run"`
+}
+
+// MirrorPromotion is the request body of POST /admin/mirror/promote.
+type MirrorPromotion struct {
+	DryRun            bool  `json:"dry_run"`
+	Force             bool  `json:"force"`    // fail over without contacting the source
+	QuietMS           int64 `json:"quiet_ms"` // time for which the source must receive no writes
+	AllowActiveGroups bool  `json:"allow_active_groups"`
+}
+
+// MirrorSummary is an element of the GET /admin/mirrors response.
+type MirrorSummary struct {
+	Name           string  `json:"name"`
+	State          string  `json:"state"`
+	Source         string  `json:"source"`
+	PartitionCount int     `json:"partition_count"`
+	Failing        int     `json:"failing"`     // retrying, stopped or unavailable partitions
+	Lag            int64   `json:"lag"`         // sum of the known lags
+	LagUnknown     int     `json:"lag_unknown"` // partitions whose lag is unknown
+	LagSeconds     float64 `json:"lag_seconds"` // maximum of all partitions
+}
+
+// MirrorStatus is the response body of GET /admin/mirror and POST /admin/mirror/promote.
+type MirrorStatus struct {
+	MirrorSummary
+	ID              uint64            `json:"id"`
+	ClusterID       string            `json:"cluster_id"`
+	SourceClusterID string            `json:"source_cluster_id"`
+	Options         MirrorOptions     `json:"options"`
+	Sync            MirrorSync        `json:"sync"`
+	Topics          []MirrorTopic     `json:"topics"`
+	Partitions      []MirrorPartition `json:"partitions"`         // sorted by topic and index
+	Blockers        []string          `json:"blockers,omitempty"` // reasons why a promotion did not proceed
+}
+
+// MirrorSync is the result of synchronizing topics, settings, offsets and ACLs.
+type MirrorSync struct {
+	TimeMS      int64    `json:"time_ms"` // 0 before the first pass
+	Groups      int      `json:"groups"`  // groups whose offsets are copied
+	MovedGroups []string `json:"moved_groups"`
+	Problems    []string `json:"problems"`
+}
+
+// MirrorTopic identifies a topic in both clusters.
+type MirrorTopic struct {
+	Name     string    `json:"name"`
+	ID       uuid.UUID `json:"id"`
+	SourceID uuid.UUID `json:"source_id"`
+}
+
+// MirrorPartition describes a mirror partition.
+type MirrorPartition struct {
+	Topic      string  `json:"topic"`
+	Partition  int32   `json:"partition"`
+	State      string  `json:"state"`
+	Epoch      int32   `json:"epoch"`      // local leader epoch
+	End        int64   `json:"end"`        // offset after the last copied batch
+	SourceEnd  int64   `json:"source_end"` // latest known high watermark of the source, or -1
+	Lag        int64   `json:"lag"`        // in offsets; -1 if unknown
+	LagSeconds float64 `json:"lag_seconds"`
+	Diverged   bool    `json:"diverged,omitempty"` // records below End may differ from the source
+	// Transactions counts the open transactions or, after promotion, the transactions that it
+	// aborted. Aborted lists the latter until retention or compaction removes them.
+	Transactions int64                `json:"transactions"`
+	Aborted      []AbortedTransaction `json:"aborted,omitempty"`
+	Error        string               `json:"error,omitempty"`
+}
+
+// AbortedTransaction is a source transaction that a promotion aborted in one partition.
+type AbortedTransaction struct {
+	ProducerID  int64 `json:"producer_id"`
+	FirstOffset int64 `json:"first_offset"`
+}
