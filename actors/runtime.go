@@ -2,6 +2,8 @@ package actors
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/binary"
 	"sync/atomic"
 	"time"
 )
@@ -89,6 +91,13 @@ func WaitUntil(end <-chan time.Time, signals ...<-chan struct{}) int {
 // Timeout implements Runtime.
 func (Goroutines) Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(parent, d)
+}
+
+// Random returns a number from crypto/rand. Unlike math/rand, the simulator seeds that source.
+func Random() uint64 {
+	var b [8]byte
+	rand.Read(b[:]) // never fails
+	return binary.BigEndian.Uint64(b[:])
 }
 
 // Every calls f at multiples of d from origin until stop is closed. Missed ticks are coalesced into

@@ -12,17 +12,15 @@ import (
 // ClusterState is the metadata in a restore point that belongs to no topic. Credentials must never
 // be displayed.
 type ClusterState struct {
-	ACLs           []metadata.ACL               `json:"acls,omitempty"`
-	Quotas         []metadata.Quota             `json:"quotas,omitempty"`
-	Credentials    []metadata.Credential        `json:"credentials,omitempty"`
-	GroupConfigs   map[string]map[string]string `json:"group_configs,omitempty"`
-	NextProducerID int64                        `json:"next_producer_id"`
+	ACLs         []metadata.ACL               `json:"acls,omitempty"`
+	Quotas       []metadata.Quota             `json:"quotas,omitempty"`
+	Credentials  []metadata.Credential        `json:"credentials,omitempty"`
+	GroupConfigs map[string]map[string]string `json:"group_configs,omitempty"`
 }
 
 func clusterStateOf(image *metadata.Image) ClusterState {
 	return ClusterState{
 		ACLs: image.ACLs.All(), Quotas: image.Quotas.All(), GroupConfigs: image.GroupConfigs,
-		NextProducerID: image.NextProducerID,
 		Credentials: slices.SortedFunc(maps.Values(image.Credentials), func(a, b metadata.Credential) int {
 			return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
 		}),
@@ -52,19 +50,11 @@ func (s ClusterState) missingFrom(image *metadata.Image) ClusterState {
 	return s
 }
 
-const (
-	entriesPerCommand = 250
-	// producerIDGap exceeds the number of producer IDs that the source can have allocated after the
-	// point.
-	producerIDGap = 1 << 32
-)
+const entriesPerCommand = 250
 
 // commands returns the metadata commands that add the missing entries to image.
 func (s ClusterState) commands(image *metadata.Image) (all []metadata.Command) {
 	s = s.missingFrom(image)
-	if n := s.NextProducerID + producerIDGap - image.NextProducerID; n > 0 {
-		all = append(all, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: n}})
-	}
 	// Deny sorts before allow, so an interrupted restore never leaves an allow rule without its
 	// exceptions.
 	slices.SortStableFunc(s.ACLs, func(a, b metadata.ACL) int { return cmp.Compare(a.Permission, b.Permission) })

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -156,20 +157,46 @@ func TestPromoteAndReverse(t *testing.T) {
 	a.produce(a.Client(), "t", "writable")
 }
 
-// In redpanda#31659, the records of a new producer with a mirrored ID were acknowledged as
-// duplicates and lost.
-func TestProducerIDCollisionAfterPromotion(t *testing.T) {
+// produceAs writes the first batch of a producer ID to partition 0 of topic t.
+func (s *site) produceAs(producerID int64, value string) {
+	s.t.Helper()
+	b := batch.Build([]batch.Record{{Value: []byte(value), Timestamp: time.Now().UnixMilli()}})
+	b.SetProducer(producerID, 0, 0)
+	req := kmsg.NewPtrProduceRequest()
+	req.Acks, req.TimeoutMillis = -1, 30_000
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: "t", TopicID: s.topic("t").ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b}},
+	}}
+	resp, err := req.RequestWith(s.ctx, s.client.Broker(1))
+	s.check(err)
+	s.check(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+}
+
+// In redpanda#31659, the records of a producer with a mirrored ID were acknowledged as duplicates
+// and lost.
+func TestMirroredProducerIDAfterPromotion(t *testing.T) {
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
-	first, _, errA := a.client.ProducerID(a.ctx)
-	second, _, errB := b.client.ProducerID(b.ctx)
-	a.check(errors.Join(errA, errB, expect(second, first)))
-	a.produce(a.client.Client, "t", "old")
-	b.mirrorFrom(a, metadata.MirrorOptions{})
-	b.awaitCopy(a)
-	b.promote(mirror.PromoteOptions{Force: true})
-	b.check(expect(b.produce(b.client.Client, "t", "new"), 1))
+	a.produceAs(7, "old")
+	b.failOver(a)
+	b.produceAs(7, "new")
 	b.awaitValues("t", "old new")
+}
+
+// Producers of the former source reach the promoted cluster, as after a DNS change. Their batches
+// must not cause those of a new producer to be discarded as duplicates.
+func TestRedirectedProducerAfterFailover(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
+	redirected, _, err := a.client.ProducerID(a.ctx)
+	a.check(err)
+	b.failOver(a)
+	b.produceAs(redirected, "troupe")
+	for id := range int64(5) { // Kafka allocates from 0.
+		b.produceAs(id, "kafka")
+	}
+	b.produce(b.client.Client, "t", "new")
+	b.awaitValues("t", "troupe kafka kafka kafka kafka kafka new")
 }
 
 // In KAFKA-12635, a group received a wrong offset for a partition whose records were all deleted.

@@ -237,6 +237,13 @@ func (c *AllocateProducerIDs) apply(i *Image, r *Result) *protocol.Error {
 	if c.Count <= 0 {
 		return protocol.Errorf(kerr.InvalidRequest, "invalid producer ID count %d: must be positive", c.Count)
 	}
+	switch {
+	case c.Random == 0:
+	case i.NextProducerID < minProducerID:
+		i.NextProducerID = minProducerID + int64(c.Random%firstProducerIDSpan)
+	case i.NextProducerID < contiguousProducerIDs:
+		i.NextProducerID += int64(c.Random % maxProducerIDGap)
+	}
 	r.FirstProducerID = i.NextProducerID
 	i.NextProducerID += c.Count
 	if i.validatesOnApply() {

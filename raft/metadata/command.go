@@ -108,9 +108,35 @@ type AlterConfigs struct {
 // AllocateProducerIDs reserves Count unused producer IDs. Forced recovery also uses it to skip Raft
 // group and replica IDs that lost nodes may have allocated (see SkipIDsCommand).
 type AllocateProducerIDs struct {
-	Count          int64               `json:"Count"`
+	Count int64 `json:"Count"`
+	// Random, unless it is 0, selects the number of unused IDs that precede the reserved IDs.
+	Random         uint64              `json:"Random,omitempty"`
 	SkipRaftGroups storage.RaftGroupID `json:"SkipRaftGroups,omitempty"` // requires feature level 2
 	SkipReplicas   storage.ReplicaID   `json:"SkipReplicas,omitempty"`
+}
+
+// ProducerIDBlockSize is the number of producer IDs that a node reserves at a time, as in Kafka.
+const ProducerIDBlockSize = 1000
+
+// A producer can reach another cluster with its ID, for example after a failover. If that cluster
+// issued the same ID, it would discard one producer's batches as duplicates of the other's. Blocks
+// therefore begin at random IDs, which no configuration or copied state determines.
+const (
+	// The first block is far above the IDs of Kafka, which allocates from 0, and below 2⁵³, so that
+	// JSON tools represent IDs exactly.
+	minProducerID       = 1 << 50
+	firstProducerIDSpan = 1 << 52
+	// maxProducerIDGap limits the gap before a later block. The gaps separate clusters that began
+	// as copies of the same disks.
+	maxProducerIDGap = 1 << 32
+	// contiguousProducerIDs is the ID from which gaps are omitted, so that IDs cannot overflow.
+	contiguousProducerIDs = 1 << 62
+)
+
+// ProducerIDBlockCommand returns a command that reserves ProducerIDBlockSize IDs. The caller must
+// pass a new random number for each command.
+func ProducerIDBlockCommand(random uint64) Command {
+	return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: ProducerIDBlockSize, Random: max(random, 1)}}
 }
 
 // BarrierCommand returns a command that only consumes a producer ID and is valid at every feature
@@ -121,7 +147,7 @@ func BarrierCommand() Command { return Command{AllocateProducerIDs: &AllocatePro
 // skips more IDs than the lost entries could have allocated, and must precede any new allocation.
 func SkipIDsCommand() Command {
 	return Command{
-		AllocateProducerIDs: &AllocateProducerIDs{Count: 1 << 32, SkipRaftGroups: 1 << 20, SkipReplicas: 1 << 24},
+		AllocateProducerIDs: &AllocateProducerIDs{Count: 1 << 48, SkipRaftGroups: 1 << 20, SkipReplicas: 1 << 24},
 	}
 }
 

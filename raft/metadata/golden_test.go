@@ -73,7 +73,7 @@ func sampleCommands() map[string]Command {
 			},
 		},
 		"AlterNodeConfigs":    {AlterConfigs: &AlterConfigs{Node: &node, Set: map[string]*string{"x": &value}}},
-		"AllocateProducerIDs": {AllocateProducerIDs: &AllocateProducerIDs{Count: 1000}},
+		"AllocateProducerIDs": ProducerIDBlockCommand(7),
 		"Skip":                SkipIDsCommand(),
 		"AlterReplicas": {
 			AlterReplicas: &AlterReplicas{

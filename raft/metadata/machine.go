@@ -31,7 +31,6 @@ func emptyImage(l LocalConfig) *Image {
 		NodeConfigs:         map[NodeID]map[string]string{},
 		NextRaftGroup:       FirstRaftGroup,
 		NextReplica:         FirstReplica,
-		NextProducerID:      0,
 		local:               l,
 	}
 	i.resolveAllSettings()

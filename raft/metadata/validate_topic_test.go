@@ -134,11 +134,12 @@ func TestFormClusterUsesLatestLevel(t *testing.T) {
 // lost entries.
 func TestSkipIDsPreventsReuseAfterRecovery(t *testing.T) {
 	h := newLevel2Fixture(t, 3)
+	h.mustApply(ProducerIDBlockCommand(1))
 	kept := h.m.Snapshot()
 	first := h.m.Image()
 	for at := range 200 { // only the lost nodes have these
 		h.mustApply(createTopicCommand(strings.Repeat("x", at+1), byte(at+30), []NodeID{1, 2}, []NodeID{2, 3}))
-		h.mustApply(Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1000}})
+		h.mustApply(ProducerIDBlockCommand(maxProducerIDGap - 1))
 	}
 	lost := h.m.Image()
 	survivor := &fixture{t: t, m: NewMachine(), index: first.Index}
@@ -146,7 +147,7 @@ func TestSkipIDsPreventsReuseAfterRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	survivor.mustApply(SkipIDsCommand())
-	ids := survivor.apply(Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1000}})
+	ids := survivor.apply(ProducerIDBlockCommand(1))
 	survivor.mustApply(createTopicCommand("new", 9, []NodeID{1, 2}))
 	p := survivor.m.Image().Partition("new", 0)
 	if p.RaftGroup < lost.NextRaftGroup || p.Replicas[0].ID < lost.NextReplica ||

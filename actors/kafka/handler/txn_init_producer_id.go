@@ -24,9 +24,6 @@ func newProducerIDAllocator(c Cluster) *producerIDAllocator {
 	return &producerIDAllocator{cluster: c, sem: actors.NewSemaphore()}
 }
 
-// producerIDBlockSize is the number of IDs that a node reserves at a time, as in Kafka.
-const producerIDBlockSize = 1000
-
 // initProducerID handles InitProducerID. As in Kafka, a producer without a transactional ID always
 // receives a new ID with epoch 0, even when it requests an epoch bump.
 func (ids *producerIDAllocator) initProducerID(c *Call) {
@@ -71,16 +68,14 @@ func (ids *producerIDAllocator) allocate(c *Call) (int64, error) {
 	if ids.next == ids.end {
 		ctx, cancel := c.contextWithTimeout(producerIDTimeoutMS)
 		defer cancel()
-		result, err := ids.cluster.Submit(ctx, metadata.Command{
-			AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlockSize},
-		})
+		result, err := ids.cluster.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
 		if err != nil {
 			return 0, protocol.Errorf(kerr.CoordinatorNotAvailable, "%v", err)
 		}
 		if result.Err != nil {
 			return 0, result.Err
 		}
-		ids.next, ids.end = result.FirstProducerID, result.FirstProducerID+producerIDBlockSize
+		ids.next, ids.end = result.FirstProducerID, result.FirstProducerID+metadata.ProducerIDBlockSize
 	}
 	ids.next++
 	return ids.next - 1, nil

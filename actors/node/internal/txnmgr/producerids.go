@@ -4,11 +4,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 const (
-	producerIDBlockSize         = 1000 // IDs reserved per metadata command
+	producerIDBlockSize         = metadata.ProducerIDBlockSize
 	producerIDPrefetchThreshold = producerIDBlockSize / 2
 	// producerIDFetchTimeout is the timeout for reserving a block.
 	producerIDFetchTimeout = 10 * time.Second
@@ -60,9 +61,7 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 	nodeCtx := p.mgr.nodeCtx
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, producerIDFetchTimeout)
 	defer cancel()
-	result, err := p.mgr.Metadata.Submit(ctx, metadata.Command{
-		AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlockSize},
-	})
+	result, err := p.mgr.Metadata.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
 	if err == nil && result.Err != nil {
 		err = result.Err
 	}
