@@ -31,6 +31,7 @@ type fetcherKey struct {
 // fetcher is a connection to one source broker. It runs one round at a time.
 type fetcher struct {
 	*run
+	acls      *aclBarrier
 	client    source.Client
 	broker    kmsg.Requestor
 	lastBytes int // received in the latest round
@@ -61,6 +62,7 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) error {
 	var outOfRange []*task
 	results := source.Fetch(ctx, f.broker, positions, f.fetchOptions())
 	now := f.host.Now()
+	aclErr := f.approve(ctx, tasks, results, now)
 	for i, result := range results {
 		switch t := tasks[i]; {
 		case errors.Is(result.Err, source.ErrThrottled):
@@ -68,6 +70,9 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) error {
 			outOfRange = append(outOfRange, t)
 		case result.Err != nil:
 			t.fail(fmt.Errorf("fetch from %s: %w", t.leader.Address, result.Err))
+		case aclErr != nil && len(result.Batches) > 0:
+			t.sourceEnd = result.HighWatermark
+			t.fail(aclErr)
 		default:
 			f.lastBytes += len(result.Batches)
 			if request, needed := t.planImport(result, f.mirror.Options.FollowLogStart, now.UnixMilli()); needed {
@@ -82,6 +87,25 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) error {
 		sleep(ctx, minIdleRound-time.Since(started))
 	}
 	return nil
+}
+
+// approve waits for the source's ACLs if any result requires it. After an error, no batch may be
+// imported.
+func (f *fetcher) approve(ctx context.Context, tasks []*task, results []source.Fetched, now time.Time) error {
+	needed := false
+	for i, t := range tasks {
+		needed = needed || t.needsApproval(results[i], now)
+	}
+	if !needed || !f.mirror.Options.ACLs {
+		return nil
+	}
+	err := f.acls.await(ctx)
+	for i, t := range tasks {
+		if t.approvedEnd = 0; err == nil && results[i].Err == nil {
+			t.approvedEnd, t.approvedAt = results[i].HighWatermark, now
+		}
+	}
+	return err
 }
 
 func (f *fetcher) fetchOptions() source.FetchOptions {

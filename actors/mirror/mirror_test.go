@@ -165,8 +165,23 @@ func TestCopiedACLs(t *testing.T) {
 
 		{Kind: topic, Name: "*", Principal: "User:*", Host: "*", Operation: write, Permission: deny}: false,
 	} {
-		if got := isCopiedACL(acl, []*metadata.Topic{{Name: "orders"}}); got != want {
+		if got := isCopiedACL(acl, []string{"orders"}); got != want {
 			t.Errorf("%+v: got %t", acl, got)
+		}
+	}
+}
+
+func TestApprovalCoversOnlyEarlierRecords(t *testing.T) {
+	now := time.UnixMilli(testNow)
+	task := &task{approvedEnd: 10, approvedAt: now}
+	for name, c := range map[string]struct{ got, want bool }{
+		"backlog":    {task.needsApproval(fetchedAt(9), now), false},
+		"new record": {task.needsApproval(fetchedAt(10), now), true},
+		"expired":    {task.needsApproval(fetchedAt(9), now.Add(time.Minute)), true},
+		"idle":       {task.needsApproval(source.Fetched{Next: 10}, now.Add(time.Minute)), false},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s: got %t", name, c.got)
 		}
 	}
 }

@@ -24,7 +24,7 @@ const (
 // syncOffsets copies the committed offsets of the selected groups. In the final pass before a
 // promotion, it reports every offset that it cannot copy exactly.
 func (s *syncer) syncOffsets(ctx context.Context, final bool) {
-	if s.mirror.Options.Groups == "" || len(s.topics) == 0 {
+	if s.mirror.Options.Groups == "" || len(s.topics) == 0 || !s.hasACLs {
 		return
 	}
 	image, admin := s.host.Image(), kadm.NewClient(s.client.Client)

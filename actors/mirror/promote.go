@@ -113,7 +113,6 @@ func (s *syncer) prepareCutover(ctx context.Context, o PromoteOptions) error {
 	if err := s.syncTopics(ctx); err != nil {
 		return err
 	}
-	s.report("ACLs", s.syncACLs(ctx))
 	before := s.sourceOffsets(ctx, source.HighWatermark)
 	if err := before.Err(); err != nil {
 		return err

@@ -6,13 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/troupe-mq/troupe/actors/mirror/source"
-	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -38,6 +34,7 @@ type syncer struct {
 	// Results of the current pass.
 	layout       source.Layout
 	topics       map[string]*metadata.Topic // mirror topics whose source exists
+	hasACLs      bool                       // the ACLs are copied, or the mirror does not copy them
 	status       SyncStatus
 	activeGroups []string // selected groups that have members on the source
 }
@@ -83,7 +80,6 @@ func (s *syncer) syncOnce(ctx context.Context) SyncStatus {
 		if err := s.syncTopics(ctx); err != nil {
 			return err
 		}
-		s.report("ACLs", s.syncACLs(ctx))
 		s.syncOffsets(ctx, false)
 		return nil
 	}))
@@ -98,8 +94,9 @@ func (s *syncer) report(subject string, err error) {
 	}
 }
 
-// syncTopics creates the selected topics, and updates the partition counts and settings of all
-// mirror topics.
+// syncTopics copies the ACLs, creates the selected topics, and updates the partition counts and
+// settings of all mirror topics. The ACLs precede a topic in the metadata log, so every node that
+// knows the topic also enforces them.
 func (s *syncer) syncTopics(ctx context.Context) (err error) {
 	if s.layout, err = s.client.Layout(ctx, nil); err != nil {
 		return err
@@ -118,6 +115,11 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 			s.report("topic "+name, errors.New("a local topic has the same name: save its records and delete it, "+
 				"or exclude it with `troupe mirror update --exclude-topics`"))
 		}
+	}
+	err = s.syncACLs(ctx, names)
+	s.report("ACLs", err)
+	if s.hasACLs = err == nil; !s.hasACLs {
+		names = nil
 	}
 	s.topics = make(map[string]*metadata.Topic)
 	for _, t := range image.MirrorTopics(s.mirror.Name) {
@@ -170,70 +172,4 @@ func (s *syncer) changedSettings(t *metadata.Topic, settings source.Settings) ma
 		}
 	}
 	return changed
-}
-
-// syncACLs adds missing ACLs and never deletes any. It adds all or none, because omitting a denial
-// could grant access.
-func (s *syncer) syncACLs(ctx context.Context) error {
-	if !s.mirror.Options.ACLs {
-		return nil
-	}
-	all, err := s.client.ACLs(ctx)
-	if err != nil {
-		return err
-	}
-	image := s.host.Image()
-	topics, existing := image.MirrorTopics(s.mirror.Name), make(map[metadata.ACL]bool)
-	for _, a := range image.ACLs.All() {
-		existing[a] = true
-	}
-	missing := slices.DeleteFunc(all, func(a metadata.ACL) bool { return existing[a] || !isCopiedACL(a, topics) })
-	local, _, _ := authz.ReadSettings(s.host.Setting) // The node validated them at startup.
-	for _, a := range missing {
-		if local.AllowEveryone && s.coversOtherResources(a) {
-			return fmt.Errorf("none were added, because the ACL of %q on %q could lock out local clients that rely "+
-				"on allow.everyone.if.no.acl.found: create that ACL manually, or use --acls=false", a.Principal, a.Name)
-		}
-		if err := authz.CheckACL(a); err != nil {
-			return fmt.Errorf("unsupported ACL of %q on %q: %w", a.Principal, a.Name, err)
-		}
-	}
-	if len(missing) == 0 || s.dryRun {
-		return nil
-	}
-	return s.host.SubmitAdminCommand(ctx, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: missing}})
-}
-
-// coversOtherResources reports whether a is a pattern, or names a local topic or a group outside
-// the mirror.
-func (s *syncer) coversOtherResources(a metadata.ACL) bool {
-	switch kind := kmsg.ACLResourceType(a.Kind); {
-	case a.Name == "*" || a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed):
-		return true
-	case kind == kmsg.ACLResourceTypeTopic:
-		t := s.host.Image().Topics[a.Name]
-		return t != nil && t.Mirror == nil
-	default:
-		return kind == kmsg.ACLResourceTypeGroup && !s.selector.MatchesGroup(a.Name)
-	}
-}
-
-// isCopiedACL selects the ACLs of groups, transactional IDs and topics, which must be sorted by
-// name. It excludes the denial of all writes that fences the source during a cutover.
-func isCopiedACL(a metadata.ACL, topics []*metadata.Topic) bool {
-	if kind := kmsg.ACLResourceType(a.Kind); kind != kmsg.ACLResourceTypeTopic {
-		return kind == kmsg.ACLResourceTypeGroup || kind == kmsg.ACLResourceTypeTransactionalId
-	}
-	if a.Permission == int8(kmsg.ACLPermissionTypeDeny) {
-		// Denials for other topics are needed too, because they can restrict a copied wildcard or
-		// prefix.
-		return a.Principal != "User:*" || a.Host != "*" || a.Operation != int8(kmsg.ACLOperationWrite)
-	}
-	i, found := slices.BinarySearchFunc(topics, a.Name, func(t *metadata.Topic, name string) int {
-		return strings.Compare(t.Name, name)
-	})
-	if a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed) {
-		return i < len(topics) && strings.HasPrefix(topics[i].Name, a.Name)
-	}
-	return found || a.Name == "*"
 }

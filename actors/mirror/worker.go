@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -31,6 +32,7 @@ const (
 type worker struct {
 	*run
 	client     source.Client
+	acls       *aclBarrier
 	mailbox    chan func()
 	operations sync.WaitGroup
 
@@ -55,6 +57,9 @@ type task struct {
 	leader    source.Partition
 	validated bool  // the local log is a prefix of leader's log
 	startAt   int64 // fetch offset while the local log has no position
+	// The source's ACLs were checked at approvedAt for the records below approvedEnd.
+	approvedEnd int64
+	approvedAt  time.Time
 	// notBefore delays the task until a layout has been requested after this time.
 	notBefore    time.Time
 	backoff      time.Duration
@@ -62,12 +67,15 @@ type task struct {
 }
 
 func (r *run) runWorker(ctx context.Context) {
-	client, err := source.New(r.mirror.Source)
+	s, err := r.newSyncer(r.mirror)
 	if err != nil {
 		r.log.Error("invalid mirror source settings", "mirror", r.mirror.Name, "error", err)
 		return
 	}
-	w := &worker{run: r, client: client, mailbox: make(chan func()), fetchers: make(map[fetcherKey]*fetcher)}
+	w := &worker{
+		run: r, client: s.client, acls: &aclBarrier{syncer: s, running: actors.NewSemaphore()},
+		mailbox: make(chan func()), fetchers: make(map[fetcherKey]*fetcher),
+	}
 	defer w.close()
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
@@ -272,7 +280,7 @@ func (w *worker) fetcherFor(key fetcherKey) (*fetcher, error) {
 	}
 	settings := w.mirror.Source
 	settings.Brokers = []string{key.address}
-	f := &fetcher{run: w.run}
+	f := &fetcher{run: w.run, acls: w.acls}
 	client, err := source.NewLimited(settings, f.reserveMemory)
 	if err != nil {
 		return nil, err
@@ -288,7 +296,7 @@ func (w *worker) publish(t *task) {
 	before, _ := old.(progress)
 	if stop, ok := errors.AsType[stopError](t.err); ok && !errors.Is(before.err, stop) {
 		w.log.Warn("mirror partition stopped", "event", "mirror.stopped", "mirror", w.mirror.Name,
-			"topic", t.key.Topic, "partition", t.key.Index, "error", stop)
+			"topic", t.key.Topic, "partition", t.key.Index, "error", t.err)
 	}
 }
 
@@ -296,5 +304,5 @@ func (w *worker) publish(t *task) {
 // truncation.
 func (t *task) fail(err error) {
 	t.backoff = min(max(2*t.backoff, minBackoff), maxBackoff)
-	t.err, t.validated, t.notBefore = withRemedy(err), false, time.Now().Add(t.backoff)
+	t.err, t.validated, t.approvedEnd, t.notBefore = withRemedy(err), false, 0, time.Now().Add(t.backoff)
 }

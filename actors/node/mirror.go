@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
@@ -86,7 +85,7 @@ func (h mirrorHost) Report(ctx context.Context, from metadata.NodeID, r mirror.R
 		return mirrorReportRPC.Call(ctx, h.nodeCtx.Transport, from, r)
 	}
 	if h.nodeCtx.Fenced() {
-		return mirror.Report{}, nodectx.ErrFenced
+		return mirror.Report{}, nil // A fenced node neither leads nor serves clients.
 	}
 	err := h.nodeCtx.WaitUntil(ctx, &h.nodeCtx.ImageChanged, func() bool { return h.Image().Index >= r.MinIndex })
 	return h.mirrors.LocalReport(r.Mirror), err

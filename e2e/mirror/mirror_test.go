@@ -18,7 +18,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -65,8 +64,6 @@ func TestMirrorCopiesExactly(t *testing.T) {
 
 func TestMirrorSynchronizesMetadata(t *testing.T) {
 	t.Parallel()
-	authorizer := troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer)
-	superUser := troupetest.Setting("super.users", "User:ANONYMOUS")
 	a := startSite(t, authorizer, superUser, troupetest.Setting("log.retention.ms", "-1"))
 	b := startSite(t, authorizer, superUser, troupetest.Topic("local", 1))
 	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
@@ -97,20 +94,6 @@ func TestMirrorSynchronizesMetadata(t *testing.T) {
 	if err != nil || i.Blocked() || len(i.Topics) != 1 || !slices.Equal(i.Users, []string{"User:app"}) {
 		t.Errorf("Check() = %+v, %v", i, err)
 	}
-}
-
-func TestWildcardACLDoesNotLockOutLocalClients(t *testing.T) {
-	t.Parallel()
-	opts := []troupetest.Option{troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer)}
-	a := startSite(t, append(opts, troupetest.Setting("super.users", "User:ANONYMOUS"))...)
-	b := startSite(t, append(opts, troupetest.Setting("allow.everyone.if.no.acl.found", "true"))...)
-	b.CreateTopic("local", 1)
-	a.check(errOf(a.admin.CreateACLs(a.ctx, kadm.NewACLs().Topics("*").Allow("User:mirror").
-		Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))))
-	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
-	b.awaitStatus("the ACL is reported",
-		func(s mirror.Status) bool { return strings.Contains(fmt.Sprint(s.Sync.Problems), "lock out") })
-	b.produce(b.Client(), "local", "x")
 }
 
 func TestPromoteAndReverse(t *testing.T) {

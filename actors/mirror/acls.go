@@ -1,0 +1,171 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// minACLInterval limits the rate at which one worker reads the source's ACLs.
+const minACLInterval = 250 * time.Millisecond
+
+// aclBarrier ensures that records are imported only after the ACLs that preceded them on the source.
+// The fetchers of a worker share its checks.
+type aclBarrier struct {
+	syncer *syncer
+	begun  atomic.Int64 // number of checks
+
+	running  actors.Semaphore // guards the following fields
+	err      error            // result of the latest check
+	nextAt   time.Time
+	enforced *metadata.ACLs // applied by all connected nodes
+}
+
+// await returns the result of a check that begins after the call.
+func (b *aclBarrier) await(ctx context.Context) error {
+	before := b.begun.Load()
+	select {
+	case <-b.running:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer b.running.Release()
+	if b.begun.Load() > before {
+		return b.err
+	}
+	if !sleep(ctx, time.Until(b.nextAt)) {
+		return ctx.Err()
+	}
+	b.begun.Add(1)
+	b.nextAt = time.Now().Add(minACLInterval)
+	b.err = errors.New("the check of the source's ACLs was interrupted") // in case of a panic
+	b.err = b.check(ctx)
+	return b.err
+}
+
+// check copies the ACLs and waits until all connected nodes apply them, because any replica can
+// serve records.
+func (b *aclBarrier) check(ctx context.Context) error {
+	s := b.syncer
+	if err := s.syncACLs(ctx, nil); err != nil {
+		return err
+	}
+	image := s.host.Image()
+	if image.ACLs == b.enforced {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
+		if !s.host.Alive(id) {
+			continue
+		}
+		if _, err := s.host.Report(ctx, id, ReportRequest{s.mirror.Name, image.Index}); err != nil {
+			return fmt.Errorf("copying waits until node %d applies the ACLs: %w", id, err)
+		}
+	}
+	b.enforced = image.ACLs
+	return nil
+}
+
+// needsApproval reports whether the import of a fetch must wait for the aclBarrier. An approval
+// expires, so that a long backlog is not copied while newer ACLs are missing.
+func (t *task) needsApproval(f source.Fetched, now time.Time) bool {
+	return len(f.Batches) > 0 && (f.Next > t.approvedEnd || now.Sub(t.approvedAt) > DefaultSyncInterval)
+}
+
+// syncACLs adds the missing ACLs for the mirror's topics and for the topics that it is about to
+// create. After an error, the caller must not copy topics, records or offsets.
+func (s *syncer) syncACLs(ctx context.Context, newTopics []string) error {
+	if !s.mirror.Options.ACLs {
+		return nil
+	}
+	missing, err := s.missingACLs(ctx, newTopics)
+	if len(missing) > 0 && !s.dryRun {
+		err = s.host.SubmitAdminCommand(ctx, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: missing}})
+	}
+	if err != nil {
+		return fmt.Errorf("copying waits for the source's ACLs: %w", err)
+	}
+	return nil
+}
+
+// missingACLs returns all ACLs that must be added or none, because omitting a denial could grant
+// access.
+func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadata.ACL, error) {
+	all, err := s.client.ACLs(ctx)
+	local, enforced, _ := authz.ReadSettings(s.host.Setting) // The node validated them at startup.
+	switch {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return nil, stopf("the source denied access: grant Describe on the cluster to the mirror's user")
+	case err != nil:
+		return nil, err
+	case len(all) > 0 && !enforced:
+		return nil, stopf("this cluster cannot enforce them: set authorizer.class.name, or use --acls=false")
+	}
+	image := s.host.Image()
+	topics, existing := slices.Clone(newTopics), make(map[metadata.ACL]bool)
+	for _, t := range image.MirrorTopics(s.mirror.Name) {
+		topics = append(topics, t.Name)
+	}
+	slices.Sort(topics)
+	for _, a := range image.ACLs.All() {
+		existing[a] = true
+	}
+	missing := slices.DeleteFunc(all, func(a metadata.ACL) bool { return existing[a] || !isCopiedACL(a, topics) })
+	for _, a := range missing {
+		if local.AllowEveryone && s.coversOtherResources(a) {
+			return nil, stopf("the ACL of %.100q on %.100q could lock out local clients that rely on "+
+				"allow.everyone.if.no.acl.found: grant access to those clients and create that ACL manually",
+				a.Principal, a.Name)
+		}
+		if err := authz.CheckACL(a); err != nil {
+			return nil, stopf("the ACL of %.100q on %.100q is not supported (%v): replace it on the source",
+				a.Principal, a.Name, err)
+		}
+	}
+	return missing, nil
+}
+
+// coversOtherResources reports whether a is a pattern, or names a local topic or a group outside
+// the mirror.
+func (s *syncer) coversOtherResources(a metadata.ACL) bool {
+	switch kind := kmsg.ACLResourceType(a.Kind); {
+	case a.Name == "*" || a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed):
+		return true
+	case kind == kmsg.ACLResourceTypeTopic:
+		t := s.host.Image().Topics[a.Name]
+		return t != nil && t.Mirror == nil
+	default:
+		return kind == kmsg.ACLResourceTypeGroup && !s.selector.MatchesGroup(a.Name)
+	}
+}
+
+// isCopiedACL selects the ACLs of groups, transactional IDs and topics, which must be sorted.
+// It excludes the denial of all writes that fences the source during a cutover.
+func isCopiedACL(a metadata.ACL, topics []string) bool {
+	if kind := kmsg.ACLResourceType(a.Kind); kind != kmsg.ACLResourceTypeTopic {
+		return kind == kmsg.ACLResourceTypeGroup || kind == kmsg.ACLResourceTypeTransactionalId
+	}
+	if a.Permission == int8(kmsg.ACLPermissionTypeDeny) {
+		// Denials for other topics are needed too, because they can restrict a copied wildcard or
+		// prefix.
+		return a.Principal != "User:*" || a.Host != "*" || a.Operation != int8(kmsg.ACLOperationWrite)
+	}
+	i, found := slices.BinarySearch(topics, a.Name)
+	if a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed) {
+		return i < len(topics) && strings.HasPrefix(topics[i], a.Name)
+	}
+	return found || a.Name == "*"
+}

@@ -1,0 +1,83 @@
+package mirror
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+var (
+	authorizer    = troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer)
+	superUser     = troupetest.Setting("super.users", "User:ANONYMOUS")
+	allowEveryone = troupetest.Setting("allow.everyone.if.no.acl.found", "true")
+)
+
+func (s *site) allowRead(topic string) {
+	s.t.Helper()
+	s.check(errOf(s.admin.CreateACLs(s.ctx, kadm.NewACLs().Topics(topic).Allow("User:alice").
+		Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))))
+}
+
+// awaitACLProblem waits until the status explains why copying waits, and checks that topic t was
+// not created.
+func (s *site) awaitACLProblem(cause string) {
+	s.t.Helper()
+	s.awaitStatus("the ACL problem is reported", func(status mirror.Status) bool {
+		return strings.Contains(fmt.Sprint(status.Sync.Problems), "copying waits for the source's ACLs: "+cause)
+	})
+	if s.topic("t") != nil {
+		s.t.Fatal("the topic was created before its ACLs")
+	}
+}
+
+func TestWildcardACLDelaysCopyWithoutLockingOutLocalClients(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, authorizer, superUser, troupetest.Topic("t", 1)), startSite(t, authorizer, allowEveryone)
+	b.CreateTopic("local", 1)
+	a.allowRead("*")
+	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
+	b.awaitACLProblem(`the ACL of "User:alice" on "*" could lock out`)
+	b.produce(b.Client(), "local", "x")
+	b.allowRead("*") // the documented remedy
+	b.awaitCopy(a)
+}
+
+func TestACLsWithoutAuthorizerDelayCopy(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, authorizer, superUser, troupetest.Topic("t", 1)), startSite(t)
+	a.allowRead("t")
+	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
+	b.awaitACLProblem("this cluster cannot enforce them")
+}
+
+func TestLaterACLPrecedesItsRecords(t *testing.T) {
+	t.Parallel()
+	a := startSite(t, authorizer, superUser, troupetest.Topic("t", 1))
+	b := startSite(t, authorizer, superUser, allowEveryone, troupetest.Nodes(3))
+	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true, SyncIntervalMS: time.Hour.Milliseconds()})
+	b.awaitCopy(a)
+	a.allowRead("t")
+	a.produce(a.Client(), "t", "protected")
+	b.awaitValues("t", "protected")
+	for id := 1; id <= 3; id++ {
+		b.check(expect(len(b.Broker(id).Node().Image().ACLs.All()), 1))
+	}
+
+	a.intercept(kmsg.DescribeACLs, func(r kmsg.Response) {
+		r.(*kmsg.DescribeACLsResponse).ErrorCode = kerr.ClusterAuthorizationFailed.Code
+	})
+	a.produce(a.Client(), "t", "withheld")
+	b.awaitStopped("copying waits for the source's ACLs: the source denied access")
+	b.check(expect(b.promote(mirror.PromoteOptions{Force: true}).Lag, 1))
+	b.awaitValues("t", "protected")
+}
