@@ -18,8 +18,9 @@ type Addresses struct {
 
 // Addresses returns the node's listen and advertised addresses.
 func (n *Node) Addresses() Addresses {
-	a := Addresses{slices.Clone(n.config.Listeners), n.config.Control, n.config.Bulk}
-	if listen, advertised := n.nodeCtx.Transport.Addresses(); listen != (transport.Address{}) {
+	c := &n.local.config
+	a := Addresses{slices.Clone(c.Listeners), c.Control, c.Bulk}
+	if listen, advertised := n.local.nodeCtx.Transport.Addresses(); listen != (transport.Address{}) {
 		a.Control = Endpoint{listen.Control, advertised.Control}
 		a.Bulk = Endpoint{listen.Bulk, advertised.Bulk}
 	}
@@ -27,7 +28,7 @@ func (n *Node) Addresses() Addresses {
 }
 
 // setBoundAddresses updates the listener configuration with the addresses that were actually bound.
-func (n *Node) setBoundAddresses(addrs []net.Addr) {
+func (n *services) setBoundAddresses(addrs []net.Addr) {
 	n.config.Listeners = slices.Clone(n.config.Listeners)
 	for i, a := range addrs {
 		l := &n.config.Listeners[i]
@@ -43,11 +44,11 @@ func (n *Node) setBoundAddresses(addrs []net.Addr) {
 func (n *Node) registration() metadata.Node {
 	addrs := n.Addresses()
 	d := metadata.Node{
-		ID:       n.nodeCtx.ID,
-		Rack:     n.config.Rack,
+		ID:       n.local.nodeCtx.ID,
+		Rack:     n.local.config.Rack,
 		Control:  addrs.Control.Advertised,
 		Bulk:     addrs.Bulk.Advertised,
-		Version:  n.config.Version,
+		Version:  n.local.config.Version,
 		Features: metadata.Features,
 	}
 	for _, l := range addrs.Listeners {

@@ -11,7 +11,7 @@ import (
 // Backups returns the cluster's backup and restore operations.
 func (n *Node) Backups() backup.Service { return n.backups }
 
-func (n *Node) newBackupManager() *backupmgr.Manager {
+func (n *builder) newBackupManager() *backupmgr.Manager {
 	return backupmgr.New(n.nodeCtx, backupmgr.Options{
 		Local:        n.nodeCtx.Config,
 		Bucket:       func() objstore.Bucket { return n.tiered.archiver.Bucket() },
@@ -31,8 +31,8 @@ func (n *Node) newBackupManager() *backupmgr.Manager {
 }
 
 // clusterFreeBytes returns the total free disk space that the nodes report.
-func (n *Node) clusterFreeBytes(ctx context.Context) (free int64) {
-	for _, node := range n.Health(ctx).Nodes {
+func (n *builder) clusterFreeBytes(ctx context.Context) (free int64) {
+	for _, node := range n.observer.Health(ctx).Nodes {
 		free += node.DiskFree
 	}
 	return free

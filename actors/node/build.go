@@ -5,29 +5,64 @@ import (
 	"fmt"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/internal/clustertime"
 	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/controller"
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
 	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/sharemgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
+	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
+
+// builder constructs a node's components in dependency order and registers them with its lifecycle.
+// It holds the components that later steps need.
+type builder struct {
+	*services
+	lifecycle *lifecycle
+	env       Env
+	stages    latency.Recorder
+	meters    replica.Metrics
+	ready     chan struct{}
+
+	host         Host
+	tiered       tieredStorage
+	store        storage.Store
+	writer       GroupCommitWriter
+	liveness     *liveness.Monitor
+	groups       *coordinator.Host[*group.Coordinator]
+	transactions *txnmgr.Manager
+	shares       *sharemgr.Manager
+	replicaMgr   *replicamgr.Manager
+	backups      *backupmgr.Manager
+	mirrors      *mirror.Service
+	logMgr       *logmgr.Manager
+	security     *authn.Security
+	server       Server
+	observer     *status.Observer
+}
 
 // newNode constructs a node and its components without contacting peers or accepting clients.
 func newNode(w Env, c Config) (*Node, error) {
@@ -42,39 +77,91 @@ func newNode(w Env, c Config) (*Node, error) {
 	for name, v := range static {
 		c.Settings[name] = v.Text()
 	}
-	n := &Node{
-		nodeCtx: nodectx.New(nodectx.Options{
-			ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal,
-			PropagatePanics: w.PropagatePanics, ProfileLabels: c.ProfileLabels,
-			Config: metadata.LocalConfig{Node: c.ID, Static: static, Memory: c.Memory},
-		}),
-		config:    c,
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal,
+		Config:          metadata.LocalConfig{Node: c.ID, Static: static, Memory: c.Memory},
+		PropagatePanics: w.PropagatePanics, ProfileLabels: c.ProfileLabels,
+	})
+	c.Fatal = nodeCtx.ReportFatal
+	rpcs := rpc.NewRegistry(nodeCtx)
+	n := &builder{
+		services:  &services{nodeCtx: nodeCtx, config: c, rpcs: rpcs},
+		lifecycle: &lifecycle{nodeCtx: nodeCtx, rpcs: rpcs},
 		env:       w,
-		replicas:  &replicamgr.Replicas{},
-		producers: replica.NewProducerLimiter(maxProducers(c.Memory)),
-		quotas:    quota.NewManager(),
 		ready:     make(chan struct{}),
 	}
-	n.config.Fatal = n.nodeCtx.ReportFatal
-	n.rpcs = rpc.NewRegistry(n.nodeCtx)
-	n.meta = metaclient.New(n.nodeCtx, c.maxProposalBytes())
-	n.clock = clustertime.New(n.nodeCtx)
-	n.clientMetrics = clientmetrics.NewManager(c.ClientMetrics, &n.counters)
-	n.mirrors = mirror.NewService(mirrorHost{n}, n.nodeCtx.Log, c.Memory/mirrorMemoryDivisor)
-	for _, step := range []func() error{
-		n.openTieredStorage,
-		n.openStore, n.initMembership, n.openTransport, n.openCoordinators, n.initManagers, n.initAuthorizer,
-		n.openServer,
-	} {
-		if err := step(); err != nil {
-			return nil, errors.Join(err, n.close())
-		}
+	if !w.PropagatePanics {
+		n.lifecycle.closeTimeout = closeTimeoutAfterPanic
 	}
-	n.registerRPCHandlers()
-	return n, nil
+	return n.build()
 }
 
-func (n *Node) openStore() error {
+func (n *builder) build() (*Node, error) {
+	for _, step := range []struct {
+		name string // labels the goroutines that the step starts
+		run  func() error
+	}{
+		{"services", n.initServices},
+		{"object store", n.openTieredStorage},
+		{"store", n.openStore},
+		{"membership", n.initMembership},
+		{"peer transport", n.openTransport},
+		{"coordinators", n.openCoordinators},
+		{"replica manager", n.initManagers},
+		{"Kafka server", n.openServer},
+		{"status", withoutError(n.initObserver)},
+	} {
+		if err := n.nodeCtx.RunAs(step.name, step.run); err != nil {
+			return nil, errors.Join(err, n.lifecycle.close())
+		}
+	}
+	return &Node{
+		State:   n.cluster(),
+		Monitor: n.observer,
+		Admin: controller.New(n.nodeCtx, controller.Options{
+			Metadata: n.meta, Placer: n.placer, Leaders: n.leaders, ReplicaMgr: n.replicaMgr, Quorums: n.LeaderClient,
+		}),
+		local:     n.services,
+		lifecycle: n.lifecycle,
+		receiver:  receiver{n.services, n.liveness, n.replicaMgr, n.observer},
+		server:    n.server,
+		security:  n.security,
+		backups:   n.backups,
+		mirrors:   n.mirrors,
+		store:     n.replicaMgr.Store(),
+		stages:    &n.stages,
+		ready:     n.ready,
+	}, nil
+}
+
+func (n *builder) register(c component) { n.lifecycle.register(c) }
+
+func (n *builder) cluster() handler.Cluster { return cluster{n.services, n.transactions, n.replicaMgr} }
+
+// initServices creates the services that depend on no other component.
+func (n *builder) initServices() error {
+	acls, enabled, err := authz.ReadSettings(n.Setting)
+	if err != nil {
+		return err
+	}
+	if enabled {
+		n.guard = authz.NewRulesCache(acls)
+	}
+	n.replicas, n.quotas = &replicamgr.Replicas{}, quota.NewManager()
+	n.clientMetrics = clientmetrics.NewManager(n.config.ClientMetrics, &n.counters)
+	n.meta = metaclient.New(n.nodeCtx, n.config.maxProposalBytes())
+	n.register(component{
+		name: "metadata client", rpcs: n.meta.RegisterRPCs,
+		runAsMember: tasks{func() { n.meta.Monitor(n.members.TakeCommitBound) }},
+	})
+	n.clock = clustertime.New(n.nodeCtx)
+	n.register(component{name: "cluster clock", rpcs: n.clock.RegisterRPCs})
+	n.host = n.env.Host(actors.Options{Logger: n.nodeCtx.Log, Fatal: n.onActorPanic})
+	n.register(component{name: "actor system", close: withoutError(n.host.Shutdown)})
+	return nil
+}
+
+func (n *builder) openStore() error {
 	store, err := n.env.Store(n.config)
 	// A write failure during open is fatal and stops the node. The resulting error is no evidence
 	// of corruption, so the store must not be quarantined in that case.
@@ -90,6 +177,7 @@ func (n *Node) openStore() error {
 		return err
 	}
 	n.store = store
+	n.register(component{name: "store", close: store.Close})
 	for r, cause := range store.SuspectReplicas() {
 		n.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service",
 			"replica", r, "error", cause)
@@ -100,39 +188,39 @@ func (n *Node) openStore() error {
 		StallThreshold: n.config.Disk.SlowSync,
 		OnStall:        func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) },
 	})
+	n.register(component{name: "group commit writer", close: withoutError(n.writer.Close)})
 	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{
 		Disk:   n.config.Disk,
 		Dir:    n.config.Dir,
 		Store:  store,
 		Writer: n.writer,
 	})
-	n.leaders = leadership.New(n.nodeCtx, n.replicas, n.space)
-	n.liveness = liveness.New(n.nodeCtx, liveness.Options{
-		Writer:    n.writer,
-		ProbeDisk: n.probeDisk,
-		Leaders:   n.leaders,
+	n.register(component{
+		name: "disk monitor", rpcs: n.space.RegisterRPCs, run: tasks{n.space.Run, n.space.MaintainBallast},
 	})
-	n.host = n.env.Host(actors.Options{Logger: n.nodeCtx.Log, Fatal: n.onActorPanic})
 	return nil
-}
-
-// probeDisk performs one small synced write.
-func (n *Node) probeDisk() {
-	if n.env.ProbeDisk != nil {
-		n.env.ProbeDisk()
-		return
-	}
-	n.members.RewriteRecord()
 }
 
 // onActorPanic fails the node, because the actor's state is lost and its pending operations cannot
 // complete.
-func (n *Node) onActorPanic(actor string, cause any, stack []byte) {
+func (n *builder) onActorPanic(actor string, cause any, stack []byte) {
 	n.config.Fatal(&panics.Error{Component: "actor " + actor, Value: cause, Stack: stack})
 }
 
-// initMembership creates the membership manager and loads or creates the node's identity on disk.
-func (n *Node) initMembership() error {
+// initMembership creates the components that track and place nodes and leaders, and loads or creates
+// the node's identity on disk.
+func (n *builder) initMembership() error {
+	n.leaders = leadership.New(n.nodeCtx, n.replicas, n.space)
+	n.register(component{
+		name: "leadership", rpcs: n.leaders.RegisterRPCs,
+		run: tasks{n.leaders.RunGossip}, runAsMember: tasks{n.leaders.RunBalancer},
+	})
+	n.LeaderClient = status.NewLeaderClient(n.nodeCtx, n.leaders, n.replicas)
+	n.register(component{name: "leader client", rpcs: n.LeaderClient.RegisterRPCs})
+	n.placer = controller.NewPlacer(n.nodeCtx, controller.PlacerOptions{
+		Host: n.host, Metadata: n.meta, Leaders: n.leaders, Replicas: n.replicas, Space: n.space,
+	})
+	n.register(component{name: "supervisor", rpcs: n.placer.RegisterRPCs, runAsMember: tasks{n.placer.Supervise}})
 	n.members = membership.New(n.nodeCtx, membership.Options{
 		Join:     n.config.Join,
 		Dir:      n.config.Dir,
@@ -143,10 +231,34 @@ func (n *Node) initMembership() error {
 		Writer:   n.writer,
 		Metadata: n.meta,
 	})
+	n.register(component{
+		name: "membership", rpcs: n.members.RegisterRPCs,
+		run:         tasks{n.join, n.members.PruneQuarantinedStores, n.members.SendRunReports},
+		runAsMember: tasks{n.members.PreventDowngrade, n.members.WatchForRemoval, n.members.MarkIDsSkipped},
+	})
+	probeDisk := n.env.ProbeDisk
+	if probeDisk == nil {
+		probeDisk = n.members.RewriteRecord
+	}
+	n.liveness = liveness.New(n.nodeCtx, liveness.Options{Writer: n.writer, Leaders: n.leaders, ProbeDisk: probeDisk})
+	n.register(component{name: "liveness", rpcs: n.liveness.RegisterRPCs, runAsMember: tasks{n.liveness.Run}})
 	return n.members.LoadIdentity()
 }
 
-func (n *Node) openTransport() error {
+// join bootstraps or joins the cluster, opens the metadata replica and starts the remaining tasks.
+func (n *builder) join() {
+	err := n.members.Start()
+	if err == nil {
+		err = n.replicaMgr.OpenMeta()
+	}
+	if err != nil {
+		n.nodeCtx.FatalUnlessStopping(err)
+		return
+	}
+	n.lifecycle.startAsMember()
+}
+
+func (n *builder) openTransport() error {
 	tr, err := n.env.Transport(transport.Options{
 		Self:        n.nodeCtx.ID,
 		Incarnation: n.nodeCtx.Identity().Incarnation,
@@ -162,24 +274,27 @@ func (n *Node) openTransport() error {
 		return fmt.Errorf("create peer transport: %w", err)
 	}
 	n.nodeCtx.Transport = tr
+	n.register(component{name: "peer transport", close: withoutError(tr.Stop)})
+	// Replicas stop after the coordinators, which use them, and before the transport.
+	n.register(component{name: "replicas", close: withoutError(func() { n.replicas.Stop(n.nodeCtx) })})
 	return nil
 }
 
-// initManagers creates the controller, replica manager, log manager and status observer.
-func (n *Node) initManagers() (err error) {
+// initManagers creates the components that manage the local replicas and their logs.
+func (n *builder) initManagers() (err error) {
 	n.replicaMgr, err = replicamgr.New(n.nodeCtx, n.replicas, replicamgr.Options{
 		Disk:         n.store,
 		Writer:       n.writer,
 		Host:         n.host,
 		Leaders:      n.leaders,
-		Coordinators: coordinators{n},
+		Coordinators: coordinators{n.groups, n.transactions, n.shares},
 		Space:        n.space,
 		Membership:   n.members,
 		Metadata:     n.meta,
 		Replica: replica.Options{
 			Limits:    n.raftLimits(),
 			Stages:    &n.stages,
-			Producers: n.producers,
+			Producers: replica.NewProducerLimiter(maxProducers(n.config.Memory)),
 			Metrics:   &n.meters,
 			Tracer:    n.config.Tracer,
 			VerifyTxn: n.transactions.Join,
@@ -193,7 +308,18 @@ func (n *Node) initManagers() (err error) {
 	if err != nil {
 		return err
 	}
+	n.register(component{
+		name: "replica manager", rpcs: n.replicaMgr.RegisterRPCs,
+		run: tasks{n.replicaMgr.RunTicker},
+		runAsMember: tasks{
+			n.replicaMgr.Reconcile, n.replicaMgr.ReplaceLost, n.replicaMgr.ReportMembershipChanges,
+			n.replicaMgr.ServeMemberRefreshes,
+		},
+	})
 	n.backups = n.newBackupManager()
+	n.register(component{name: "backups", rpcs: n.backups.RegisterRPCs, runAsMember: tasks{n.backups.Run}})
+	n.mirrors = mirror.NewService(mirrorHost{n}, n.nodeCtx.Log, n.config.Memory/mirrorMemoryDivisor)
+	n.register(component{name: "mirrors", rpcs: mirrorHost{n}.registerRPCs, runAsMember: tasks{n.runMirrors}})
 	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
 		Metadata:          n.meta,
 		Clock:             n.clock,
@@ -203,12 +329,21 @@ func (n *Node) initManagers() (err error) {
 		Space:             n.space,
 		Disk:              n.store,
 		Store:             n.replicaMgr.RetryingStore(),
-		Dir:               n.config.Dir,
 		ScratchDir:        n.scratchDir(),
 		Scrub:             n.config.Scrub,
 		MaxCompactionKeys: n.config.maxCompactionKeys(),
 	})
+	n.register(component{
+		name: "log manager", runAsMember: tasks{n.logMgr.RunRetention, n.logMgr.RunCompaction, n.logMgr.RunScrubber},
+	})
+	return nil
+}
+
+func (n *builder) initObserver() {
 	n.observer = status.New(n.nodeCtx, status.Options{
+		LeaderClient:  n.LeaderClient,
+		Server:        n.server,
+		Mirrors:       n.mirrors,
 		Version:       n.config.Version,
 		Leaders:       n.leaders,
 		ReplicaMgr:    n.replicaMgr,
@@ -231,26 +366,8 @@ func (n *Node) initManagers() (err error) {
 		Membership:    n.members,
 		HistoryStore:  n.config.History,
 	})
-	n.controller = controller.New(n.nodeCtx, controller.Options{
-		Host:       n.host,
-		Metadata:   n.meta,
-		Leaders:    n.leaders,
-		Replicas:   n.replicas,
-		Space:      n.space,
-		ReplicaMgr: n.replicaMgr,
-		Quorums:    n.observer,
+	n.register(component{
+		name: "status", rpcs: n.observer.RegisterRPCs,
+		runAsMember: tasks{n.observer.WatchStalls, n.observer.WatchOutOfService, n.observer.RecordHistory},
 	})
-	return nil
-}
-
-// initAuthorizer enables ACL enforcement if it is configured.
-func (n *Node) initAuthorizer() error {
-	s, enabled, err := authz.ReadSettings(n.Setting)
-	if err != nil {
-		return err
-	}
-	if enabled {
-		n.guard = authz.NewRulesCache(s)
-	}
-	return nil
 }

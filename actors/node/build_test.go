@@ -7,27 +7,22 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/memory"
 )
 
 // A fatal transport error must reach Config.Fatal.
 func TestTransportFatalErrorFailsNode(t *testing.T) {
 	var opts transport.Options
-	var fatalErr error
+	fatal := make(chan error, 1)
 	errAbort := errors.New("aborted by test")
-	w := DefaultEnv()
-	w.Store = func(Config) (storage.Store, error) { return memory.New(), nil }
+	w := memoryEnv()
 	w.Transport = func(o transport.Options) (transport.Transport, error) { opts = o; return nil, errAbort }
-	_, err := newNode(w, Config{
-		ID: 1, Dir: t.TempDir(), Listeners: []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
-		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { fatalErr = err },
-	})
+	_, err := newNode(w, testConfig(t, fatal))
 	if !errors.Is(err, errAbort) || opts.Fatal == nil {
 		t.Fatalf("got error %v, transport Fatal is nil: %v; want errAbort and a Fatal callback", err, opts.Fatal == nil)
 	}
 	cause := errors.New("broken")
 	opts.Fatal(cause)
-	if fatalErr != cause {
+	if fatalErr := <-fatal; fatalErr != cause {
 		t.Errorf("Fatal received %v, want the transport error", fatalErr)
 	}
 }

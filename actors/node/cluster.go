@@ -7,14 +7,25 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
+	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/internal/clustertime"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/node/internal/controller"
+	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
+	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/status"
+	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/audit"
-	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/txn"
@@ -22,78 +33,87 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-var _ handler.Cluster = (*Node)(nil)
+// services holds the services that the components share. They are constructed first. Their methods
+// implement handler.Cluster, except for transactions, and topicadmin.Cluster.
+type services struct {
+	*status.LeaderClient
+	nodeCtx       *nodectx.Node
+	config        Config
+	rpcs          *rpc.Registry
+	meta          *metaclient.Client
+	clock         *clustertime.Clock
+	replicas      *replicamgr.Replicas
+	space         *logmgr.SpaceMonitor
+	leaders       *leadership.Manager
+	members       *membership.Manager
+	placer        *controller.Placer
+	guard         *authz.RulesCache // nil if authorization is disabled
+	quotas        *quota.Manager
+	clientMetrics *clientmetrics.Manager // KIP-714 client telemetry
+	counters      inflight.Counters
+}
+
+// cluster implements handler.Cluster.
+type cluster struct {
+	*services
+	transactions *txnmgr.Manager
+	replicaMgr   *replicamgr.Manager
+}
+
+// JoinTransaction implements handler.TxnParticipant.
+func (c cluster) JoinTransaction(j txn.JoinRequest, done func(*protocol.Error)) {
+	c.transactions.Join(j, done)
+}
+
+// EndTransactions implements handler.TxnParticipant.
+func (c cluster) EndTransactions(all []txnmarker.Request, done func([]txnmarker.Failure)) {
+	c.replicaMgr.EndTransactions(all, done)
+}
 
 // Runtime implements handler.LocalNode.
-func (n *Node) Runtime() actors.Runtime { return n.nodeCtx.Runtime }
+func (n *services) Runtime() actors.Runtime { return n.nodeCtx.Runtime }
 
 // Self implements handler.LocalNode.
-func (n *Node) Self() metadata.NodeID { return n.nodeCtx.ID }
+func (n *services) Self() metadata.NodeID { return n.nodeCtx.ID }
 
 // Image implements handler.MetadataStore.
-func (n *Node) Image() *metadata.Image { return n.nodeCtx.Image() }
+func (n *services) Image() *metadata.Image { return n.nodeCtx.Image() }
 
 // Alive implements handler.Topology.
-func (n *Node) Alive(id metadata.NodeID) bool { return n.nodeCtx.Alive(id) }
+func (n *services) Alive(id metadata.NodeID) bool { return n.nodeCtx.Alive(id) }
 
 // Leadership implements handler.Topology.
-func (n *Node) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
+func (n *services) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	return n.leaders.LeaderOf(s)
 }
 
 // AwaitLeaderships implements handler.Topology.
-func (n *Node) AwaitLeaderships(ctx context.Context, ok func() bool) error {
+func (n *services) AwaitLeaderships(ctx context.Context, ok func() bool) error {
 	return n.leaders.WaitUntil(ctx, ok)
 }
 
 // TransferLeadership implements handler.LeaderClient.
-func (n *Node) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
+func (n *services) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
 	return n.leaders.Transfer(ctx, s, to)
 }
 
-// Drain transfers all leaderships away and declines new ones, so that the node can stop without
-// downtime. It returns when no transferable leadership remains or ctx is done.
-// It does nothing if controlled.shutdown.enable is false.
-func (n *Node) Drain(ctx context.Context) error {
-	if !n.Setting("controlled.shutdown.enable").Bool() {
-		return nil
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(n.nodeCtx.Context, cancel)() // a failed node cannot transfer leaderships
-	return n.leaders.Drain(ctx)
-}
-
-// JoinTransaction implements handler.TxnParticipant.
-func (n *Node) JoinTransaction(j txn.JoinRequest, done func(*protocol.Error)) {
-	n.transactions.Join(j, done)
-}
-
-// EndTransactions implements handler.TxnParticipant.
-func (n *Node) EndTransactions(all []txnmarker.Request, done func([]txnmarker.Failure)) {
-	n.replicaMgr.EndTransactions(all, done)
-}
-
 // MetaLeader implements handler.MetadataStore.
-func (n *Node) MetaLeader() metadata.NodeID { return n.nodeCtx.MetaLeader() }
+func (n *services) MetaLeader() metadata.NodeID { return n.nodeCtx.MetaLeader() }
 
 // IsMetaLeader implements handler.MetadataStore.
-func (n *Node) IsMetaLeader() bool { return n.nodeCtx.IsMetaLeader() }
-
-// Store returns the node's store for inspection. The caller must not write to it.
-func (n *Node) Store() storage.Store { return n.replicaMgr.Store() }
+func (n *services) IsMetaLeader() bool { return n.nodeCtx.IsMetaLeader() }
 
 // Replica implements handler.LocalStorage.
-func (n *Node) Replica(s storage.RaftGroupID) *replica.Ref { return n.replicas.Get(s) }
+func (n *services) Replica(s storage.RaftGroupID) *replica.Ref { return n.replicas.Get(s) }
 
 // StaticSetting implements handler.BrokerConfig.
-func (n *Node) StaticSetting(name string) (string, bool) {
+func (n *services) StaticSetting(name string) (string, bool) {
 	v, ok := n.config.Settings[name]
 	return v, ok
 }
 
 // LogLevel implements handler.BrokerConfig.
-func (n *Node) LogLevel() string {
+func (n *services) LogLevel() string {
 	if n.config.Level == nil {
 		return "info"
 	}
@@ -101,7 +121,7 @@ func (n *Node) LogLevel() string {
 }
 
 // SetLogLevel implements handler.BrokerConfig.
-func (n *Node) SetLogLevel(level string) {
+func (n *services) SetLogLevel(level string) {
 	if n.config.Level == nil || n.config.Level.UnmarshalText([]byte(level)) != nil {
 		return
 	}
@@ -109,12 +129,12 @@ func (n *Node) SetLogLevel(level string) {
 }
 
 // Setting implements handler.BrokerConfig.
-func (n *Node) Setting(name string) configdef.Value {
+func (n *services) Setting(name string) configdef.Value {
 	return n.nodeCtx.Setting(name)
 }
 
 // Authorizer implements handler.ClientServices.
-func (n *Node) Authorizer() authz.Authorizer {
+func (n *services) Authorizer() authz.Authorizer {
 	if n.guard == nil {
 		return authz.AllowAll{}
 	}
@@ -122,36 +142,42 @@ func (n *Node) Authorizer() authz.Authorizer {
 }
 
 // isSuperUser reports whether an authorizer is configured and p is one of its super users.
-func (n *Node) isSuperUser(p authz.Principal) bool {
+func (n *services) isSuperUser(p authz.Principal) bool {
 	return n.guard != nil && n.guard.RulesFor(n.nodeCtx.Image().ACLs).IsSuperUser(p)
 }
 
 // Audit implements handler.ClientServices.
-func (n *Node) Audit() *audit.Log { return n.config.Audit }
-
-// Security returns the node's client authentication configuration.
-func (n *Node) Security() *authn.Security { return n.security }
+func (n *services) Audit() *audit.Log { return n.config.Audit }
 
 // Quotas implements handler.ClientServices.
-func (n *Node) Quotas() *quota.Manager { return n.quotas }
+func (n *services) Quotas() *quota.Manager { return n.quotas }
 
 // ClientMetrics implements handler.ClientServices.
-func (n *Node) ClientMetrics() *clientmetrics.Manager { return n.clientMetrics }
+func (n *services) ClientMetrics() *clientmetrics.Manager { return n.clientMetrics }
 
 // admitConnection reports whether the connection quota allows a new connection from the address.
-func (n *Node) admitConnection(from netip.Addr) bool {
+func (n *services) admitConnection(from netip.Addr) bool {
 	q := n.nodeCtx.Image().Quotas
 	return q == nil || n.quotas.AllowConnection(q, n.nodeCtx.Now(), from)
 }
 
 // TopicSetting implements handler.BrokerConfig.
-func (n *Node) TopicSetting(t *metadata.Topic, name string) configdef.Value {
+func (n *services) TopicSetting(t *metadata.Topic, name string) configdef.Value {
 	return n.nodeCtx.TopicSetting(t, name)
 }
 
 // Disk implements handler.LocalStorage.
-func (n *Node) Disk(context.Context) clusterinfo.DiskUsage {
-	usage := n.logMgr.DiskUsage()
-	usage.Low = !n.space.HasSpace()
-	return usage
+func (n *services) Disk(context.Context) clusterinfo.DiskUsage { return n.space.DiskUsage() }
+
+// AwaitBootstrap implements topicadmin.Cluster.
+func (n *services) AwaitBootstrap(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
+
+// Submit implements handler.MetadataStore.
+func (n *services) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	return n.meta.Submit(ctx, c)
+}
+
+// Place implements topicadmin.Cluster.
+func (n *services) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return n.placer.Place(ctx, r)
 }

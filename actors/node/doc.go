@@ -1,21 +1,11 @@
 // Package node assembles and runs a broker node. It bootstraps or joins the cluster and provides
-// the API used by Kafka request handlers, administration and monitoring.
+// the API used by administration and monitoring.
 //
-// Each component is a package under internal that owns its state:
-//   - nodectx: state shared by all components.
-//   - rpc: typed inter-node RPCs.
-//   - membership: bootstrap, join, and verification of peers and disks.
-//   - leadership: leader tracking, balancing and draining.
-//   - replicamgr: lifecycle of the local replicas.
-//   - controller: metadata commands, admin operations and the supervisor actor.
-//   - logmgr: disk space, retention, log compaction and scrubbing.
-//   - metasync: metadata freshness and fencing.
-//   - txnmgr and sharemgr: transaction and share group coordination.
-//   - status: node and cluster monitoring.
+// The builder (build.go) constructs the shared services (cluster.go) and then the components, in
+// dependency order. It registers each component once with the lifecycle (lifecycle.go), which serves
+// its RPCs, starts its tasks and closes it. docs/internals/README.md lists the components. This
+// package also defines Env, Config, the memory budgets and the receiver for peer messages.
 //
-// This package defines Env, Config, the memory budgets and the receiver for peer messages.
-//
-// All of the node's goroutines have exited when Stop returns.
-//
-// Start reading in node.go and build.go, then in each component's doc.go.
+// A panic in any component is a fatal error; see Config.Fatal. All of the node's goroutines have
+// exited when Stop returns, unless a panic has blocked them.
 package node

@@ -107,7 +107,7 @@ func listen(o server.Options) (Server, error) {
 }
 
 // scratchDir returns the directory for temporary files, or "" if the node cannot use any.
-func (n *Node) scratchDir() string {
+func (n *builder) scratchDir() string {
 	if !n.env.ScratchFiles {
 		return ""
 	}

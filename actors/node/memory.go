@@ -67,14 +67,14 @@ func (c *Config) maxCompactionKeys() int {
 const maxWindowBytes = 64 << 20
 
 // windowBytes returns the maximum in-flight bytes per peer. Zero selects the transport default.
-func (n *Node) windowBytes() int {
+func (n *services) windowBytes() int {
 	return int(min(n.config.Memory/windowMemoryDivisor, maxWindowBytes))
 }
 
 // raftLimits returns the flow control limits of a Raft group. In-flight bytes per follower default
 // to 1/8 of the send window; otherwise the transport would drop entries that Raft must then reread
 // and resend.
-func (n *Node) raftLimits() raft.Limits {
+func (n *services) raftLimits() raft.Limits {
 	l, window := n.config.Limits, n.windowBytes()
 	if l.InflightBytes == 0 && window > 0 {
 		l.InflightBytes = uint64(max(window/8, 1<<20))
@@ -99,7 +99,7 @@ const maxReplicaLimit = 1_000_000
 
 // MaxReplicasPerNode implements topicadmin.Cluster. It reserves half of the memory for traffic and
 // assumes that all nodes have the same memory limit.
-func (n *Node) MaxReplicasPerNode() int {
+func (n *services) MaxReplicasPerNode() int {
 	if n.config.Memory == 0 {
 		return maxReplicaLimit
 	}
@@ -107,7 +107,7 @@ func (n *Node) MaxReplicasPerNode() int {
 }
 
 // InFlight implements handler.LocalNode.
-func (n *Node) InFlight() *inflight.Counters { return &n.counters }
+func (n *services) InFlight() *inflight.Counters { return &n.counters }
 
 // The fetch session budget is Config.Memory/sessionMemoryDivisor, or defaultSessionBytes when no
 // memory limit is set.
@@ -117,7 +117,7 @@ const (
 )
 
 // SessionBytes implements handler.LocalNode.
-func (n *Node) SessionBytes() int64 {
+func (n *services) SessionBytes() int64 {
 	if n.config.Memory == 0 {
 		return defaultSessionBytes
 	}
@@ -128,7 +128,7 @@ func (n *Node) SessionBytes() int64 {
 const minReplicaLimit = 1000
 
 // cacheBytes returns the tail cache size per replica, given the number of local replicas.
-func (n *Node) cacheBytes(replicas int64) int {
+func (n *services) cacheBytes(replicas int64) int {
 	replicas = max(replicas, 1)
 	if n.config.Memory == 0 {
 		return maxCacheBytes
@@ -138,8 +138,8 @@ func (n *Node) cacheBytes(replicas int64) int {
 
 // requestBytes returns the maximum total size of in-flight requests. Zero selects the server
 // default.
-func (n *Node) requestBytes() int64 {
-	if set := n.settings().Number("queued.max.request.bytes"); set > 0 {
+func (n *services) requestBytes() int64 {
+	if set := n.nodeCtx.Settings().Number("queued.max.request.bytes"); set > 0 {
 		return set
 	}
 	return n.config.Memory / requestMemoryDivisor
@@ -148,10 +148,10 @@ func (n *Node) requestBytes() int64 {
 // isWriteBacklogFull reports whether unwritten entries exceed their memory budget. While they do,
 // appends from remote leaders are dropped, and the leaders retry them one at a time. Otherwise a
 // node with a slower disk than the quorum would buffer entries without bound.
-func (n *Node) isWriteBacklogFull() bool {
+func (n *builder) isWriteBacklogFull() bool {
 	return n.config.Memory > 0 && n.writer.UnwrittenBytes() > n.config.Memory/backlogMemoryDivisor
 }
 
 // shouldDelayRequests reports whether large requests must wait for the write backlog. An evacuated
 // node admits them: they cannot add to the backlog, and the responses redirect the producers.
-func (n *Node) shouldDelayRequests() bool { return n.isWriteBacklogFull() && !n.leaders.Evacuated() }
+func (n *builder) shouldDelayRequests() bool { return n.isWriteBacklogFull() && !n.leaders.Evacuated() }

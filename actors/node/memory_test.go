@@ -10,7 +10,7 @@ import (
 )
 
 func TestCacheBudgetDividedAmongReplicas(t *testing.T) {
-	n := &Node{config: Config{Memory: 1 << 30}}
+	n := &services{config: Config{Memory: 1 << 30}}
 	for _, c := range []struct {
 		replicas int64
 		want     int
@@ -21,7 +21,7 @@ func TestCacheBudgetDividedAmongReplicas(t *testing.T) {
 			t.Errorf("cacheBytes(%d) = %d, want %d", c.replicas, got, c.want)
 		}
 	}
-	if got := (&Node{}).cacheBytes(1); got != maxCacheBytes {
+	if got := (&services{}).cacheBytes(1); got != maxCacheBytes {
 		t.Errorf("cacheBytes without a memory limit = %d, want maxCacheBytes", got)
 	}
 }
@@ -36,7 +36,7 @@ func (b *backlogWriter) UnwrittenBytes() int64 { return b.bytes }
 
 func TestWriteBacklogLimit(t *testing.T) {
 	waits := &backlogWriter{}
-	n := &Node{config: Config{Memory: 1 << 30}, writer: waits}
+	n := &builder{services: &services{config: Config{Memory: 1 << 30}}, writer: waits}
 	for _, c := range []struct {
 		waits int64
 		want  bool
@@ -58,7 +58,7 @@ func TestWriteBacklogLimit(t *testing.T) {
 
 func TestSendWindowScalesWithMemory(t *testing.T) {
 	for memory, want := range map[int64]int{0: 0, 256 << 20: 16 << 20, 8 << 30: maxWindowBytes} {
-		if got := (&Node{config: Config{Memory: memory}}).windowBytes(); got != want {
+		if got := (&services{config: Config{Memory: memory}}).windowBytes(); got != want {
 			t.Errorf("memory %d: got window %d, want %d", memory, got, want)
 		}
 	}

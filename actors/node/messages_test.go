@@ -13,10 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/internal/nodectx"
-	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/internal/membership"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -24,11 +20,8 @@ var update = flag.Bool("update", false, "rewrite the golden files; use only for 
 
 // rpcMessages returns a zero value of every JSON request and response type, keyed by golden file
 // name.
-func rpcMessages() map[string]reflect.Value {
-	n := &Node{nodeCtx: nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})}
-	n.members = membership.New(n.nodeCtx, membership.Options{})
-	n.rpcs = rpc.NewRegistry(n.nodeCtx)
-	n.registerRPCHandlers()
+func rpcMessages(t *testing.T) map[string]reflect.Value {
+	n := newUnstartedNode(t, memoryEnv(), nil).local
 	all := make(map[string]reflect.Value)
 	for _, name := range n.rpcs.Names() {
 		f := n.rpcs.Schema(name)
@@ -84,7 +77,7 @@ func fillNonZero(v reflect.Value) {
 // RPC encodings must stay stable so that different versions interoperate. After adding a field,
 // regenerate the golden file and check that the field is the only difference.
 func TestGoldenMessages(t *testing.T) {
-	all := rpcMessages()
+	all := rpcMessages(t)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		v := all[name]
 		fillNonZero(v)
@@ -143,7 +136,7 @@ func isJSONSubset(a, b any) bool {
 // must also preserve the unknown field.
 func TestMessagesTolerateUnknownFields(t *testing.T) {
 	object := regexp.MustCompile(`\{("[A-Z])`) // matches structs only; map keys are numeric or lowercase
-	for name, v := range rpcMessages() {
+	for name, v := range rpcMessages(t) {
 		b, err := os.ReadFile(filepath.Join("testdata", "messages", name+".json"))
 		if err != nil {
 			t.Fatal(err)

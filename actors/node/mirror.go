@@ -29,7 +29,7 @@ const mirrorRPCTimeout = 5 * time.Second
 func (n *Node) Mirrors() mirror.Admin { return n.mirrors }
 
 // runMirrors starts and stops mirror workers to match the metadata, until the node stops.
-func (n *Node) runMirrors() {
+func (n *builder) runMirrors() {
 	defer n.mirrors.Close()
 	for !n.nodeCtx.Stopped() {
 		changed := n.nodeCtx.ImageChanged.Changed()
@@ -39,7 +39,7 @@ func (n *Node) runMirrors() {
 }
 
 // mirrorHost implements mirror.Host.
-type mirrorHost struct{ *Node }
+type mirrorHost struct{ *builder }
 
 func (h mirrorHost) registerRPCs(t *rpc.Registry) {
 	mirrorReportRPC.HandleInGoroutine(t, func(_ metadata.NodeID, r mirror.ReportRequest) (mirror.Report, error) {
@@ -65,17 +65,17 @@ func (h mirrorHost) SyncMetadata() error { return h.meta.Sync() }
 func (h mirrorHost) CreateTopic(
 	ctx context.Context, name string, partitions int, settings map[string]string, link metadata.TopicMirror,
 ) error {
-	_, err := topicadmin.Create(ctx, h.Node,
+	_, err := topicadmin.Create(ctx, h.services,
 		topicadmin.NewTopic{Name: name, Partitions: partitions, Replicas: -1, Configs: settings, Mirror: &link})
 	return err
 }
 
 func (h mirrorHost) GrowTopic(ctx context.Context, t *metadata.Topic, partitions int) error {
-	return topicadmin.AddPartitions(ctx, h.Node, t, partitions, nil, nil, false)
+	return topicadmin.AddPartitions(ctx, h.services, t, partitions, nil, nil, false)
 }
 
 func (h mirrorHost) AlterTopic(ctx context.Context, t *metadata.Topic, settings map[string]string) error {
-	return topicadmin.SetConfigs(ctx, h.Node, t, settings)
+	return topicadmin.SetConfigs(ctx, h.services, t, settings)
 }
 
 func (h mirrorHost) Report(ctx context.Context, from metadata.NodeID, r mirror.ReportRequest) (mirror.Report, error) {
@@ -93,7 +93,7 @@ func (h mirrorHost) Report(ctx context.Context, from metadata.NodeID, r mirror.R
 
 func (h mirrorHost) CommitOffsets(ctx context.Context, g offsets.MirroredGroup) error {
 	if h.Image().Topics[metadata.ConsumerOffsets] == nil {
-		if err := topicadmin.EnsureInternal(ctx, h.Node, metadata.ConsumerOffsets); err != nil {
+		if err := topicadmin.EnsureInternal(ctx, h.services, metadata.ConsumerOffsets); err != nil {
 			return err
 		}
 	}
@@ -112,4 +112,8 @@ func (h mirrorHost) CommitOffsets(ctx context.Context, g offsets.MirroredGroup) 
 		return err
 	}
 	return kerr.ErrorForCode(code)
+}
+
+func (h mirrorHost) SubmitAdminCommand(ctx context.Context, c metadata.Command) error {
+	return h.meta.Commit(ctx, c)
 }

@@ -3,7 +3,10 @@ package node
 import (
 	"errors"
 
+	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/status"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -11,7 +14,12 @@ import (
 )
 
 // receiver routes peer messages to the node's components.
-type receiver struct{ n *Node }
+type receiver struct {
+	*services
+	liveness   *liveness.Monitor
+	replicaMgr *replicamgr.Manager
+	observer   *status.Observer
+}
 
 var _ transport.Receiver = receiver{}
 
@@ -22,9 +30,9 @@ var _ transport.Receiver = receiver{}
 // notification or dropped. A heartbeat delivered afterwards would restore the failed leader and
 // force the replica to wait for an election timeout.
 func (r receiver) HandleRaft(from metadata.NodeID, messages []transport.RaftMessage) {
-	r.n.members.RunIfVerified(from, func() {
-		r.n.liveness.OnRaftMessages(from, messages)
-		r.n.replicaMgr.DispatchRaftMessages(from, messages)
+	r.members.RunIfVerified(from, func() {
+		r.liveness.OnRaftMessages(from, messages)
+		r.replicaMgr.DispatchRaftMessages(from, messages)
 	})
 }
 
@@ -32,73 +40,54 @@ func (r receiver) HandleRaft(from metadata.NodeID, messages []transport.RaftMess
 func (r receiver) HandleNotification(from metadata.NodeID, kind string, body []byte) {
 	var err error
 	switch {
-	case !r.n.members.CheckVerified(from):
+	case !r.members.CheckVerified(from):
 	case kind == membership.RunReportKind:
-		err = r.n.members.HandleRunReport(from, body)
+		err = r.members.HandleRunReport(from, body)
 	default:
 		err = errors.New("unknown notification type; the peer may be running a newer version")
 	}
 	if err != nil {
-		r.n.nodeCtx.Log.Warn("failed to handle peer notification", "from", from, "type", kind, "error", err)
+		r.nodeCtx.Log.Warn("failed to handle peer notification", "from", from, "type", kind, "error", err)
 	}
 }
 
 // HandleChunkRequest implements transport.Receiver. It ignores nodes that are not verified members.
 func (r receiver) HandleChunkRequest(from metadata.NodeID, request *raft.ChunkRequest) {
-	if r.n.members.CheckVerified(from) {
-		r.n.replicaMgr.HandleChunkRequest(from, request)
+	if r.members.CheckVerified(from) {
+		r.replicaMgr.HandleChunkRequest(from, request)
 	}
 }
 
 // HandleChunk implements transport.Receiver. It ignores nodes that are not verified members.
 func (r receiver) HandleChunk(from metadata.NodeID, chunk *raft.Chunk) {
-	if r.n.members.CheckVerified(from) {
-		r.n.liveness.OnBulkReceived(from)
-		r.n.replicaMgr.HandleChunk(chunk)
+	if r.members.CheckVerified(from) {
+		r.liveness.OnBulkReceived(from)
+		r.replicaMgr.HandleChunk(chunk)
 	}
 }
 
 // HandleRPC implements transport.Receiver.
 func (r receiver) HandleRPC(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
-	r.n.members.HandleRPC(from, kind, body, reply)
+	r.members.HandleRPC(from, kind, body, reply)
 }
 
 // Unreachable implements transport.Receiver.
 func (r receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {
-	r.n.replicaMgr.ReportUnreachable(s, to)
+	r.replicaMgr.ReportUnreachable(s, to)
 }
 
 // OnPeerStateChange implements transport.Receiver.
 func (r receiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
-	r.n.observer.LogPeerState(peer, up, r.n.leaders.AnnouncedShutdown(peer))
+	r.observer.LogPeerState(peer, up, r.leaders.AnnouncedShutdown(peer))
 	if up {
-		r.n.nodeCtx.StartTask(func() {
-			r.n.leaders.SendFullState(peer)
-			r.n.space.NotifyPeer(peer)
+		r.nodeCtx.StartTask(func() {
+			r.leaders.SendFullState(peer)
+			r.space.NotifyPeer(peer)
 		})
 	} else {
-		r.n.members.OnPeerDisconnected(peer)
-		r.n.replicaMgr.ReportNodeDown(peer)
+		r.members.OnPeerDisconnected(peer)
+		r.replicaMgr.ReportNodeDown(peer)
 	}
-	r.n.nodeCtx.PeerConnChanged.Fire()
-	r.n.leaders.Updates().Fire()
-}
-
-// registerRPCHandlers registers the inter-node RPC handlers of all components.
-func (n *Node) registerRPCHandlers() {
-	t := n.rpcs
-	n.leaders.RegisterRPCs(t)
-	n.space.RegisterRPCs(t)
-	n.replicaMgr.RegisterRPCs(t)
-	n.controller.RegisterRPCs(t)
-	mirrorHost{n}.registerRPCs(t)
-	n.observer.RegisterRPCs(t)
-	n.backups.RegisterRPCs(t)
-	n.tiered.archiver.RegisterRPCs(t)
-	n.transactions.RegisterRPCs(t)
-	n.shares.RegisterRPCs(t)
-	n.liveness.RegisterRPCs(t)
-	n.meta.RegisterRPCs(t)
-	n.clock.RegisterRPCs(t)
-	n.members.RegisterRPCs(t)
+	r.nodeCtx.PeerConnChanged.Fire()
+	r.leaders.Updates().Fire()
 }

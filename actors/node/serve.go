@@ -28,13 +28,13 @@ import (
 
 // openServer binds the client listeners. Connections are not served until the node is a cluster
 // member.
-func (n *Node) openServer() error {
+func (n *builder) openServer() error {
 	security, err := authn.New(authn.Options{
 		Listeners:    n.config.listenerNames(),
 		Settings:     n.config.Settings,
 		HTTPS:        n.config.HTTPS,
 		PeerIdentity: n.config.Security.Identity,
-		Users:        &userStore{n: n},
+		Users:        &userStore{n: n.services},
 		Logger:       n.nodeCtx.Log,
 		Now:          n.nodeCtx.Now,
 	})
@@ -42,14 +42,21 @@ func (n *Node) openServer() error {
 		return err
 	}
 	n.security = security
+	n.register(component{
+		name:        "security",
+		run:         tasks{func() { security.Watch(n.nodeCtx.Context, n.nodeCtx) }},
+		runAsMember: tasks{n.bootstrapUsers, n.expireTokens},
+	})
+	// Shutdown waits for the tasks after it closes the server, and before it closes anything that they use.
+	n.register(component{name: "tasks", close: withoutError(n.nodeCtx.WaitForTasks)})
 	o := server.Options{
 		Security: security,
 		Handler: fencingHandler{
-			handler.NewTable(n, n.groups, n.transactions, n.shares, n.nodeCtx.Log), n.nodeCtx,
+			handler.NewTable(n.cluster(), n.groups, n.transactions, n.shares, n.nodeCtx.Log), n.nodeCtx,
 		},
 		Logger:          n.nodeCtx.Log,
 		Fatal:           n.config.Fatal,
-		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
+		MaxRequestBytes: int(n.nodeCtx.Settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
 		IsAdmin:         n.isSuperUser,
 		DiskBacklogged:  n.shouldDelayRequests,
@@ -58,7 +65,7 @@ func (n *Node) openServer() error {
 		Counters:        &n.counters,
 		Stages:          &n.stages,
 		Tracer:          n.config.Tracer,
-		IdleTimeout:     n.settings().Millis("connections.max.idle.ms"),
+		IdleTimeout:     n.nodeCtx.Settings().Millis("connections.max.idle.ms"),
 	}
 	o.ConnectionLimits = n.connectionLimits
 	for _, l := range n.config.Listeners {
@@ -68,9 +75,25 @@ func (n *Node) openServer() error {
 	if err != nil {
 		return err
 	}
-	n.server, n.observer.Server = s, s
+	n.server = s
+	n.register(component{name: "Kafka server", runAsMember: tasks{n.serve}, close: s.Close})
 	n.setBoundAddresses(s.Addresses())
 	return nil
+}
+
+// serve registers the node in the cluster metadata and then accepts clients.
+func (n *builder) serve() {
+	if !n.members.Register() {
+		return
+	}
+	n.warnMalformedSettings()
+	n.warnIgnoredSettings()
+	n.nodeCtx.Log.Info("node started", "event", "node.started", "version", n.config.Version,
+		"cluster_id", n.Image().ClusterID, "elapsed", n.nodeCtx.Now().Sub(n.nodeCtx.StartTime))
+	n.server.Start()
+	close(n.ready)
+	n.replicaMgr.ScheduleOrphanCleanup()
+	n.members.MaintainRegistration()
 }
 
 // fencingHandler closes client connections while the node is fenced, because its ACLs, credentials
@@ -90,8 +113,8 @@ func (h fencingHandler) Handle(r *server.Request, p *server.Pending) {
 }
 
 // openCoordinators creates the group, transaction and share coordinators.
-func (n *Node) openCoordinators() error {
-	kind := coordinator.GroupKind(n.groupConfig, n.settings().Millis("offsets.retention.check.interval.ms"),
+func (n *builder) openCoordinators() error {
+	kind := coordinator.GroupKind(n.groupConfig, n.nodeCtx.Settings().Millis("offsets.retention.check.interval.ms"),
 		n.config.Memory/groupMemoryDivisor)
 	kind.AfterBatch = func(c *group.Coordinator, _ int32) { eventlog.Groups(n.nodeCtx.Log, c.TakeEvents()) }
 	options := coordinator.Options{
@@ -106,6 +129,10 @@ func (n *Node) openCoordinators() error {
 		SyncMetadata: n.meta.Sync,
 	}
 	n.groups = coordinator.New(kind, options)
+	// A coordinator treats its load time as the time of failover, when sessions restart and the initial
+	// rebalance delay is skipped, so loading must not wait for the first request.
+	loadGroups := func() { n.nodeCtx.Every(time.Second, func(time.Time) { n.groups.StartCoordinators() }) }
+	n.register(component{name: "groups", runAsMember: tasks{loadGroups}, close: withoutError(n.groups.Close)})
 	n.transactions = txnmgr.New(n.nodeCtx, txnmgr.Options{
 		Coordinator: options,
 		Leaders:     n.leaders,
@@ -113,19 +140,24 @@ func (n *Node) openCoordinators() error {
 		Metadata:    n.meta,
 		RPCs:        n.rpcs,
 	})
+	n.register(component{
+		name: "transactions", rpcs: n.transactions.RegisterRPCs,
+		runAsMember: tasks{n.transactions.RunCoordinators}, close: withoutError(n.transactions.Close),
+	})
 	n.shares = sharemgr.New(n.nodeCtx, sharemgr.Options{
 		Coordinator: options,
 		Groups:      n.groups,
 		Leaders:     n.leaders,
 		Memory:      n.config.Memory / shareStateMemoryDivisor,
-		Client:      internalClient{n},
+		Client:      internalClient{n.services},
 		Tracer:      n.config.Tracer,
 	})
+	n.register(component{name: "share groups", rpcs: n.shares.RegisterRPCs, close: withoutError(n.shares.Close)})
 	return nil
 }
 
 // internalClient implements sharemgr.Client.
-type internalClient struct{ handler.Cluster }
+type internalClient struct{ *services }
 
 func (c internalClient) Append(topic string, partition int32, b batch.Batch, done func(*protocol.Error)) {
 	t := c.Image().Topics[topic]
@@ -133,7 +165,7 @@ func (c internalClient) Append(topic string, partition int32, b batch.Batch, don
 		done(protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", topic))
 		return
 	}
-	handler.Append(c, t, partition, b, done)
+	handler.Append(c, c, t, partition, b, done)
 }
 
 func (c internalClient) CreateTopic(ctx context.Context, topic string, settings map[string]string) error {
@@ -141,23 +173,20 @@ func (c internalClient) CreateTopic(ctx context.Context, topic string, settings 
 }
 
 // coordinators exposes the node's coordinators to the replica manager.
-type coordinators struct{ n *Node }
+type coordinators struct {
+	groups       *coordinator.Host[*group.Coordinator]
+	transactions *txnmgr.Manager
+	shares       *sharemgr.Manager
+}
 
 // StopRaftGroup implements replicamgr.Coordinators.
 func (c coordinators) StopRaftGroup(s storage.RaftGroupID) {
-	c.n.groups.StopCoordinator(s)
-	c.n.transactions.StopCoordinator(s)
-	c.n.shares.StopRaftGroup(s)
+	c.groups.StopCoordinator(s)
+	c.transactions.StopCoordinator(s)
+	c.shares.StopRaftGroup(s)
 }
 
-// runGroupCoordinators periodically starts the group coordinators of newly led partitions. A
-// coordinator treats its load time as the time of failover, when sessions restart and the initial
-// rebalance delay is skipped, so loading must not wait for the first request.
-func (n *Node) runGroupCoordinators() {
-	n.nodeCtx.Every(time.Second, func(time.Time) { n.groups.StartCoordinators() })
-}
-
-func (n *Node) groupConfig() group.Config {
+func (n *services) groupConfig() group.Config {
 	migration := n.Setting("group.consumer.migration.policy").Text()
 	groupSetting := func(setting string) func(group string) int64 {
 		return func(group string) int64 { return handler.GroupSetting(n, group, setting) }
@@ -165,18 +194,18 @@ func (n *Node) groupConfig() group.Config {
 	return group.Config{
 		Offsets: offsets.Config{
 			InitialEpoch:     1,
-			MaxMetadataBytes: int(n.settings().Number("offset.metadata.max.bytes")),
-			RetentionMS:      n.settings().Number("offsets.retention.minutes") * time.Minute.Milliseconds(),
+			MaxMetadataBytes: int(n.nodeCtx.Settings().Number("offset.metadata.max.bytes")),
+			RetentionMS:      n.nodeCtx.Settings().Number("offsets.retention.minutes") * time.Minute.Milliseconds(),
 		},
 		Classic: classic.Config{
-			InitialRebalanceDelayMS: n.settings().Number("group.initial.rebalance.delay.ms"),
-			MinSessionTimeoutMS:     int32(n.settings().Number("group.min.session.timeout.ms")),
-			MaxSessionTimeoutMS:     int32(n.settings().Number("group.max.session.timeout.ms")),
-			MaxSize:                 int(n.settings().Number("group.max.size")),
+			InitialRebalanceDelayMS: n.nodeCtx.Settings().Number("group.initial.rebalance.delay.ms"),
+			MinSessionTimeoutMS:     int32(n.nodeCtx.Settings().Number("group.min.session.timeout.ms")),
+			MaxSessionTimeoutMS:     int32(n.nodeCtx.Settings().Number("group.max.session.timeout.ms")),
+			MaxSize:                 int(n.nodeCtx.Settings().Number("group.max.size")),
 		},
 		Consumer: consumer.Config{
 			SessionTimeoutMS:   groupSetting("consumer.session.timeout.ms"),
-			MaxSize:            int(n.settings().Number("group.consumer.max.size")),
+			MaxSize:            int(n.nodeCtx.Settings().Number("group.consumer.max.size")),
 			Assignors:          n.Setting("group.consumer.assignors").List(),
 			DisableMixedGroups: migration == "disabled",
 			DisableUpgrade:     migration == "downgrade",
@@ -185,23 +214,20 @@ func (n *Node) groupConfig() group.Config {
 		},
 		Share: share.Config{
 			SessionTimeoutMS:   groupSetting("share.session.timeout.ms"),
-			MaxSize:            int(n.settings().Number("group.share.max.size")),
+			MaxSize:            int(n.nodeCtx.Settings().Number("group.share.max.size")),
 			AssignmentInterval: groupSetting("share.assignment.interval.ms"),
 			Topics:             func(name string) ([16]byte, int) { return coordinator.TopicLookup(n.Image())(name) },
 		},
 		Streams: streams.Config{
 			SessionTimeoutMS:   groupSetting("streams.session.timeout.ms"),
-			MaxSize:            int(n.settings().Number("group.streams.max.size")),
+			MaxSize:            int(n.nodeCtx.Settings().Number("group.streams.max.size")),
 			InitialDelay:       groupSetting("streams.initial.rebalance.delay.ms"),
 			AssignmentInterval: groupSetting("streams.assignment.interval.ms"),
 		},
 	}
 }
 
-// settings returns an accessor for the node's effective broker settings.
-func (n *Node) settings() nodectx.Settings { return n.Setting }
-
 // EndTransaction implements replicamgr.Coordinators.
 func (c coordinators) EndTransaction(partition int32, m batch.Marker, version int8, done func(*protocol.Error)) {
-	coordinator.EndTransaction(c.n.groups, partition, m, version, done)
+	coordinator.EndTransaction(c.groups, partition, m, version, done)
 }

@@ -61,7 +61,7 @@ func bracketIPv6(host string) string {
 }
 
 // warnMalformedSettings logs the dynamic settings that this version cannot parse.
-func (n *Node) warnMalformedSettings() {
+func (n *services) warnMalformedSettings() {
 	const maxLogged = 20
 	if found := n.nodeCtx.Image().MalformedSettings(); len(found) > 0 {
 		n.nodeCtx.Log.Warn("ignoring malformed settings in cluster metadata; set valid values or delete them",
@@ -70,7 +70,7 @@ func (n *Node) warnMalformedSettings() {
 }
 
 // warnIgnoredSettings logs the names of the static and dynamic settings that are not applicable.
-func (n *Node) warnIgnoredSettings() {
+func (n *services) warnIgnoredSettings() {
 	image, names := n.nodeCtx.Image(), make(map[string]bool)
 	collect := func(lookup func(string) *configdef.Setting, configs map[string]string) {
 		for name := range configs {
@@ -95,7 +95,7 @@ func (n *Node) warnIgnoredSettings() {
 }
 
 // connectionLimits returns the current limits for a new client connection.
-func (n *Node) connectionLimits(from netip.Addr) server.ConnectionLimits {
+func (n *services) connectionLimits(from netip.Addr) server.ConnectionLimits {
 	return server.ConnectionLimits{
 		Total:      int(n.Setting("max.connections").Int()),
 		PerAddress: configdef.AddressLimit(n.Setting, from),

@@ -51,7 +51,7 @@ func TestTopicSettingPrecedence(t *testing.T) {
 		{"topic retention override", map[string]string{"log.retention.hours": "2"}, nil, own, "retention.ms", "5"},
 	} {
 		static := configdef.StoredValues(configdef.Broker, c.static)
-		n := &Node{nodeCtx: nodectx.New(nodectx.Options{
+		n := &services{nodeCtx: nodectx.New(nodectx.Options{
 			ID: 1, Runtime: actors.Goroutines{}, Config: metadata.LocalConfig{Node: 1, Static: static},
 		})}
 		n.nodeCtx.SetImage(&metadata.Image{NodeConfigs: c.dynamic})
@@ -66,7 +66,7 @@ func TestGroupConfigReadsPaddedRetention(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{nodeCtx: nodectx.New(nodectx.Options{
+	n := &services{nodeCtx: nodectx.New(nodectx.Options{
 		ID: 1, Runtime: actors.Goroutines{}, Config: metadata.LocalConfig{Node: 1, Static: static},
 	})}
 	if got := n.groupConfig().Offsets.RetentionMS; got != 120_000 {
@@ -90,14 +90,14 @@ func TestBuildRejectsInvalidSettings(t *testing.T) {
 }
 
 // newConfiguredNode returns a node that has static settings and a log, but no components.
-func newConfiguredNode(t *testing.T, settings map[string]string) (*Node, *strings.Builder) {
+func newConfiguredNode(t *testing.T, settings map[string]string) (*services, *strings.Builder) {
 	t.Helper()
 	static, err := configdef.ParseBroker(settings)
 	if err != nil {
 		t.Fatal(err)
 	}
 	log := new(strings.Builder)
-	return &Node{config: Config{Settings: settings}, nodeCtx: nodectx.New(nodectx.Options{
+	return &services{config: Config{Settings: settings}, nodeCtx: nodectx.New(nodectx.Options{
 		Config: metadata.LocalConfig{Node: 1, Static: static},
 		ID:     1, Runtime: actors.Goroutines{}, Log: slog.New(slog.NewTextHandler(log, nil)),
 	})}, log
@@ -120,24 +120,24 @@ func TestIgnoredSettingsAreReported(t *testing.T) {
 // The node has no components, so an attempt to transfer leadership panics.
 func TestDrainSkippedWithoutControlledShutdown(t *testing.T) {
 	n, _ := newConfiguredNode(t, map[string]string{"controlled.shutdown.enable": "false"})
-	if err := n.Drain(t.Context()); err != nil {
+	if err := (&Node{local: n}).Drain(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestSettingsReachComponents(t *testing.T) {
-	for name, read := range map[string]func(*Node) any{
-		"group.consumer.max.size":        func(n *Node) any { return n.groupConfig().Consumer.MaxSize },
-		"group.max.session.timeout.ms":   func(n *Node) any { return n.groupConfig().Classic.MaxSessionTimeoutMS },
-		"group.max.size":                 func(n *Node) any { return n.groupConfig().Classic.MaxSize },
-		"group.min.session.timeout.ms":   func(n *Node) any { return n.groupConfig().Classic.MinSessionTimeoutMS },
-		"group.share.max.size":           func(n *Node) any { return n.groupConfig().Share.MaxSize },
-		"group.share.session.timeout.ms": func(n *Node) any { return n.groupConfig().Share.SessionTimeoutMS("g") },
-		"group.streams.max.size":         func(n *Node) any { return n.groupConfig().Streams.MaxSize },
-		"max.connections":                func(n *Node) any { return n.connectionLimits(netip.Addr{}).Total },
-		"max.connections.per.ip":         func(n *Node) any { return n.connectionLimits(netip.Addr{}).PerAddress },
-		"offset.metadata.max.bytes":      func(n *Node) any { return n.groupConfig().Offsets.MaxMetadataBytes },
-		"queued.max.request.bytes":       func(n *Node) any { return n.requestBytes() },
+	for name, read := range map[string]func(*services) any{
+		"group.consumer.max.size":        func(n *services) any { return n.groupConfig().Consumer.MaxSize },
+		"group.max.session.timeout.ms":   func(n *services) any { return n.groupConfig().Classic.MaxSessionTimeoutMS },
+		"group.max.size":                 func(n *services) any { return n.groupConfig().Classic.MaxSize },
+		"group.min.session.timeout.ms":   func(n *services) any { return n.groupConfig().Classic.MinSessionTimeoutMS },
+		"group.share.max.size":           func(n *services) any { return n.groupConfig().Share.MaxSize },
+		"group.share.session.timeout.ms": func(n *services) any { return n.groupConfig().Share.SessionTimeoutMS("g") },
+		"group.streams.max.size":         func(n *services) any { return n.groupConfig().Streams.MaxSize },
+		"max.connections":                func(n *services) any { return n.connectionLimits(netip.Addr{}).Total },
+		"max.connections.per.ip":         func(n *services) any { return n.connectionLimits(netip.Addr{}).PerAddress },
+		"offset.metadata.max.bytes":      func(n *services) any { return n.groupConfig().Offsets.MaxMetadataBytes },
+		"queued.max.request.bytes":       func(n *services) any { return n.requestBytes() },
 	} {
 		n, _ := newConfiguredNode(t, map[string]string{name: "77"})
 		if got := fmt.Sprint(read(n)); got != "77" {

@@ -56,10 +56,10 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 	reply := func(_ []byte, err error) { responses <- err }
 	sendRPCs := func(times int) {
 		for range times {
-			n.rpcs.Dispatch(1, "report", nil, reply)
-			n.rpcs.Dispatch(1, "quorum-status", []byte("1"), reply)
-			n.rpcs.Dispatch(1, "surviving-replicas", nil, reply)
-			n.rpcs.Dispatch(1, "log-ends", []byte("[]"), reply)
+			n.local.rpcs.Dispatch(1, "report", nil, reply)
+			n.local.rpcs.Dispatch(1, "quorum-status", []byte("1"), reply)
+			n.local.rpcs.Dispatch(1, "surviving-replicas", nil, reply)
+			n.local.rpcs.Dispatch(1, "log-ends", []byte("[]"), reply)
 		}
 	}
 	sendRPCs(25)

@@ -25,7 +25,7 @@ const (
 )
 
 // openTieredStorage creates the object store client without contacting the bucket.
-func (n *Node) openTieredStorage() error {
+func (n *builder) openTieredStorage() error {
 	memory := int64(defaultTieringBytes)
 	if n.config.Memory > 0 {
 		memory = n.config.Memory / tieringMemoryDivisor
@@ -36,7 +36,10 @@ func (n *Node) openTieredStorage() error {
 		Memory:       memory,
 		ClusterTime:  func() int64 { return n.clock.Measure().MS },
 		SyncMetadata: n.meta.Sync,
-		Submit:       n.SubmitAdminCommand,
+		Submit:       n.meta.Commit,
+	})
+	n.register(component{
+		name: "archiver", rpcs: n.tiered.archiver.RegisterRPCs, runAsMember: tasks{n.tiered.archiver.Run},
 	})
 	url := n.Setting("object.store.url").Text()
 	if url == "" {
@@ -54,7 +57,8 @@ func (n *Node) openTieredStorage() error {
 		return err
 	}
 	n.tiered.bucket = tiering.NewMeteredBucket(bucket, n.nodeCtx,
-		n.settings().Millis("object.store.request.timeout.ms"))
+		n.nodeCtx.Settings().Millis("object.store.request.timeout.ms"))
+	n.register(component{name: "object store", close: n.tiered.bucket.Close})
 	n.nodeCtx.Bucket = n.tiered.bucket
 	n.tiered.cache = remotecache.New(remotecache.Options{
 		Runtime:  n.nodeCtx,
@@ -65,9 +69,9 @@ func (n *Node) openTieredStorage() error {
 		MaxBytes: memory,
 		Limits: func() remotecache.Limits {
 			return remotecache.Limits{
-				Loads:          int(n.settings().Number("remote.log.reader.threads")),
-				BytesPerSecond: n.settings().Number("remote.log.manager.fetch.max.bytes.per.second"),
-				WaitTimeout:    n.settings().Millis("remote.list.offsets.request.timeout.ms"),
+				Loads:          int(n.nodeCtx.Settings().Number("remote.log.reader.threads")),
+				BytesPerSecond: n.nodeCtx.Settings().Number("remote.log.manager.fetch.max.bytes.per.second"),
+				WaitTimeout:    n.nodeCtx.Settings().Millis("remote.list.offsets.request.timeout.ms"),
 			}
 		},
 	})

@@ -16,7 +16,7 @@ import (
 
 // userStore looks up credentials and delegation tokens in the latest metadata image.
 type userStore struct {
-	n      *Node
+	n      *services
 	decoys atomic.Pointer[cachedDecoys]
 }
 
@@ -51,8 +51,8 @@ func (u *userStore) Token(id string) (metadata.Token, bool) {
 
 // expireTokens periodically deletes expired delegation tokens while this node is the metadata
 // leader.
-func (n *Node) expireTokens() {
-	n.nodeCtx.Every(n.settings().Millis("delegation.token.expiry.check.interval.ms"), func(now time.Time) {
+func (n *services) expireTokens() {
+	n.nodeCtx.Every(n.nodeCtx.Settings().Millis("delegation.token.expiry.check.interval.ms"), func(now time.Time) {
 		if n.MetaLeader() != n.nodeCtx.ID || !n.hasExpiredTokens(now.UnixMilli()) {
 			return
 		}
@@ -68,7 +68,7 @@ func (n *Node) expireTokens() {
 	})
 }
 
-func (n *Node) hasExpiredTokens(now int64) bool {
+func (n *services) hasExpiredTokens(now int64) bool {
 	for _, t := range n.Image().Tokens {
 		if !t.IsValidAt(now) {
 			return true
@@ -79,7 +79,7 @@ func (n *Node) hasExpiredTokens(now int64) bool {
 
 // bootstrapUsers creates the users in sasl.scram.bootstrap.users.file if the cluster has never had
 // users, so that an administrator can log in.
-func (n *Node) bootstrapUsers() {
+func (n *services) bootstrapUsers() {
 	file := n.config.Settings["sasl.scram.bootstrap.users.file"]
 	if file == "" {
 		return
@@ -99,7 +99,7 @@ func (n *Node) bootstrapUsers() {
 
 // waitForUserSupport blocks until the cluster is bootstrapped and its feature level supports users.
 // It returns false if the node stops first.
-func (n *Node) waitForUserSupport() bool {
+func (n *services) waitForUserSupport() bool {
 	await := func(ok func() bool) bool {
 		return n.nodeCtx.WaitUntil(n.nodeCtx.Context, &n.nodeCtx.ImageChanged, ok) == nil
 	}
@@ -114,7 +114,7 @@ func (n *Node) waitForUserSupport() bool {
 }
 
 // createUsersFromFile submits SCRAM credentials for the users in file to the metadata Raft group.
-func (n *Node) createUsersFromFile(file string) error {
+func (n *services) createUsersFromFile(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err

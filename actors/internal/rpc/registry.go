@@ -84,7 +84,9 @@ func (m Method[Req, Resp]) Handle(t *Registry, f func(from metadata.NodeID, r Re
 // block.
 func (m Method[Req, Resp]) HandleInGoroutine(t *Registry, f func(from metadata.NodeID, r Req) (Resp, error)) {
 	m.HandleAsync(t, func(from metadata.NodeID, r Req, reply func(Resp, error)) {
-		if !t.nodeCtx.StartTask(func() { reply(f(from, r)) }) {
+		serve := func() error { reply(f(from, r)); return nil }
+		// RunAs reports its only error, a panic.
+		if !t.nodeCtx.StartTask(func() { _ = t.nodeCtx.RunAs("RPC "+m.Name, serve) }) {
 			var zero Resp
 			reply(zero, nodectx.ErrStopping)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -26,10 +27,10 @@ func groupSynonyms(c Cluster, id string, d *configdef.Setting) (all []configSyno
 }
 
 // GroupSetting returns the effective value of an integer group setting.
-func GroupSetting(c Cluster, id, name string) int64 { return groupValue(c, id, name).Int() }
+func GroupSetting(c topicadmin.Cluster, id, name string) int64 { return groupValue(c, id, name).Int() }
 
 // groupValue returns the group's own value, or else the broker's value, or else the default.
-func groupValue(c Cluster, id, name string) configdef.Value {
+func groupValue(c topicadmin.Cluster, id, name string) configdef.Value {
 	if override, ok := c.Image().GroupOverride(id, name); ok {
 		return override
 	}

@@ -3,6 +3,8 @@
 package handler
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
@@ -11,8 +13,8 @@ import (
 )
 
 // ValidateBatch runs the Produce checks that follow header validation, for use in benchmarks.
-func ValidateBatch(c Cluster, t *metadata.Topic, b batch.Batch) *protocol.Error {
-	d := newBatchValidator(c, t)
+func ValidateBatch(t *metadata.Topic, b batch.Batch) *protocol.Error {
+	d := &batchValidator{topic: t, now: time.Now().UnixMilli(), settings: t.Settings()}
 	_, err := d.validate(b)
 	if t.Settings().MinInSync > 1 {
 		return protocol.Errorf(kerr.NotEnoughReplicas, "")

@@ -164,8 +164,10 @@ func (d *batchValidator) recordErrorMessage(f batch.InvalidRecord) *string {
 
 // Append writes a broker-generated batch to a partition that this node leads, with the same
 // validation as Produce. done is called exactly once, on any goroutine, and must not block.
-func Append(c Cluster, t *metadata.Topic, partition int32, b batch.Batch, done func(*protocol.Error)) {
-	l, err := lookupLeaderReplica(c, t, partition, -1)
+func Append(
+	c LocalNode, s LocalStorage, t *metadata.Topic, partition int32, b batch.Batch, done func(*protocol.Error),
+) {
+	l, err := lookupLeaderReplica(s, t, partition, -1)
 	if err != nil {
 		done(err)
 		return

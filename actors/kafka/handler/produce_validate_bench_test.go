@@ -37,7 +37,7 @@ func BenchmarkAdmit(b *testing.B) {
 	t, records := n.Image().Topics["t"], batch.Build(newRecords(1))
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := handler.ValidateBatch(n, t, records); err != nil {
+		if err := handler.ValidateBatch(t, records); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -35,7 +35,7 @@ func (o *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 	}
 	leader := o.nodeCtx.MetaLeader()
 	if leader == o.nodeCtx.ID {
-		s.Status, err = o.handlePlan(leader, rpc.Empty{})
+		s.Status, err = o.Placer.handlePlan(leader, rpc.Empty{})
 	} else {
 		s.Status, err = planRPC.Call(ctx, o.nodeCtx.Transport, leader, rpc.Empty{})
 	}

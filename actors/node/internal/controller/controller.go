@@ -5,15 +5,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
-	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -49,33 +46,21 @@ type QuorumReader interface {
 
 // Options holds the dependencies of a Controller.
 type Options struct {
-	Host       actors.Host
 	Metadata   *metaclient.Client
+	Placer     *Placer
 	Leaders    LeaderTracker
-	Replicas   Replicas
-	Space      SpaceMonitor
 	ReplicaMgr ReplicaManager
 	Quorums    QuorumReader
 }
 
-// Controller executes admin operations and runs the supervisor on the metadata leader. It is safe
-// for concurrent use.
+// Controller executes admin operations. It is safe for concurrent use.
 type Controller struct {
 	Options
 	nodeCtx    *nodectx.Node
-	supervisor atomic.Pointer[supervisor.Actor] // nil until Supervise starts it
-	recovering atomic.Bool                      // a recovery is in progress
+	recovering atomic.Bool // a recovery is in progress
 }
 
 // New returns a Controller for the node.
 func New(nodeCtx *nodectx.Node, o Options) *Controller {
 	return &Controller{Options: o, nodeCtx: nodeCtx}
-}
-
-// RegisterRPCs registers the controller's RPC handlers.
-func (o *Controller) RegisterRPCs(t *rpc.Registry) {
-	placeRPC.HandleAsync(t, o.handlePlace)
-	tenantPlaceRPC.HandleAsync(t, o.handleTenantPlace)
-	movesRPC.Handle(t, o.handleMoves)
-	planRPC.Handle(t, o.handlePlan)
 }

@@ -30,12 +30,12 @@ type tenantPlaceRequest struct {
 
 // Place sends r to the supervisor on the metadata leader, which selects the nodes and commits the resulting command.
 // Results, errors and retries are the same as for Submit.
-func (o *Controller) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+func (o *Placer) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
 	return o.Metadata.RetryOnLeader(ctx, func() (outcome, error) { return o.placeOnce(ctx, r) })
 }
 
 // placeOnce sends r to the current metadata leader.
-func (o *Controller) placeOnce(ctx context.Context, r supervisor.Request) (outcome, error) {
+func (o *Placer) placeOnce(ctx context.Context, r supervisor.Request) (outcome, error) {
 	switch leader := o.nodeCtx.MetaLeader(); leader {
 	case -1:
 		return outcome{}, metaclient.ErrNoLeader
@@ -54,23 +54,23 @@ func (o *Controller) placeOnce(ctx context.Context, r supervisor.Request) (outco
 	}
 }
 
-func (o *Controller) callPlace(ctx context.Context, leader metadata.NodeID, r supervisor.Request) (outcome, error) {
+func (o *Placer) callPlace(ctx context.Context, leader metadata.NodeID, r supervisor.Request) (outcome, error) {
 	if caller := metadata.CallerOf(ctx); caller != (fairshare.Tenant{}) {
 		return tenantPlaceRPC.Call(ctx, o.nodeCtx.Transport, leader, tenantPlaceRequest{r, caller})
 	}
 	return placeRPC.Call(ctx, o.nodeCtx.Transport, leader, r)
 }
 
-func (o *Controller) handleTenantPlace(_ metadata.NodeID, r tenantPlaceRequest, reply func(outcome, error)) {
+func (o *Placer) handleTenantPlace(_ metadata.NodeID, r tenantPlaceRequest, reply func(outcome, error)) {
 	o.placeAsLeader(metadata.WithCaller(o.nodeCtx.Context, r.Caller), r.Request, func(got outcome) { reply(got, nil) })
 }
 
-func (o *Controller) handlePlace(_ metadata.NodeID, r supervisor.Request, reply func(outcome, error)) {
+func (o *Placer) handlePlace(_ metadata.NodeID, r supervisor.Request, reply func(outcome, error)) {
 	o.placeAsLeader(o.nodeCtx.Context, r, func(got outcome) { reply(got, nil) })
 }
 
 // placeAsLeader places r and proposes the command to the local metadata replica. It does not block.
-func (o *Controller) placeAsLeader(ctx context.Context, r supervisor.Request, done func(outcome)) {
+func (o *Placer) placeAsLeader(ctx context.Context, r supervisor.Request, done func(outcome)) {
 	actor := o.supervisor.Load()
 	if actor == nil || !o.nodeCtx.IsMetaLeader() { // IsMetaLeader is false until a new leader's image is current
 		done(outcome{NotLeader: true})
@@ -96,7 +96,7 @@ func (o *Controller) placeAsLeader(ctx context.Context, r supervisor.Request, do
 
 // placeAndForward is the fallback for a metadata leader that does not support placeRPC. The local supervisor places
 // r, and the complete command is forwarded to the leader.
-func (o *Controller) placeAndForward(ctx context.Context, r supervisor.Request) (outcome, error) {
+func (o *Placer) placeAndForward(ctx context.Context, r supervisor.Request) (outcome, error) {
 	actor := o.supervisor.Load()
 	if actor == nil {
 		return outcome{NotLeader: true}, nil

@@ -3,9 +3,11 @@ package controller
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -18,8 +20,38 @@ const (
 	minUptimeForMoves = 5 * time.Second // uptime required before replicas move to a node
 )
 
+// PlacerOptions holds the dependencies of a Placer.
+type PlacerOptions struct {
+	Host     actors.Host
+	Metadata *metaclient.Client
+	Leaders  LeaderTracker
+	Replicas Replicas
+	Space    SpaceMonitor
+}
+
+// Placer runs the supervisor and routes placement requests to the metadata leader. It is safe for
+// concurrent use.
+type Placer struct {
+	PlacerOptions
+	nodeCtx    *nodectx.Node
+	supervisor atomic.Pointer[supervisor.Actor] // nil until Supervise starts it
+}
+
+// NewPlacer returns the Placer of a node.
+func NewPlacer(nodeCtx *nodectx.Node, o PlacerOptions) *Placer {
+	return &Placer{PlacerOptions: o, nodeCtx: nodeCtx}
+}
+
+// RegisterRPCs registers the supervisor's RPC handlers.
+func (o *Placer) RegisterRPCs(t *rpc.Registry) {
+	placeRPC.HandleAsync(t, o.handlePlace)
+	tenantPlaceRPC.HandleAsync(t, o.handleTenantPlace)
+	movesRPC.Handle(t, o.handleMoves)
+	planRPC.Handle(t, o.handlePlan)
+}
+
 // Supervise runs the supervisor actor until the node stops.
-func (o *Controller) Supervise() {
+func (o *Placer) Supervise() {
 	actor, err := supervisor.Spawn(o.Host, supervisorNode{o.nodeCtx, o}, o.nodeCtx.Log)
 	if err != nil {
 		o.nodeCtx.FatalUnlessStopping(err)
@@ -33,32 +65,32 @@ func (o *Controller) Supervise() {
 // supervisorNode implements supervisor.Node.
 type supervisorNode struct {
 	*nodectx.Node
-	controller *Controller
+	placer *Placer
 }
 
 func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
-	return n.Alive(id) && !n.controller.Leaders.IsIneligible(id)
+	return n.Alive(id) && !n.placer.Leaders.IsIneligible(id)
 }
 
 func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
-	stable := id == n.ID || n.Transport.Up(id) && n.controller.Leaders.Uptime(id, n.Now()) >= minUptimeForMoves
-	return stable && !n.controller.Space.IsLow(id)
+	stable := id == n.ID || n.Transport.Up(id) && n.placer.Leaders.Uptime(id, n.Now()) >= minUptimeForMoves
+	return stable && !n.placer.Space.IsLow(id)
 }
 
 func (n supervisorNode) InternalReplicationFactor() int {
 	return int(n.Setting("offsets.topic.replication.factor").Int())
 }
 
-func (n supervisorNode) Reports() []supervisor.Report { return n.controller.collectMoveReports() }
+func (n supervisorNode) Reports() []supervisor.Report { return n.placer.collectMoveReports() }
 
 func (n supervisorNode) Commit(c metadata.Command) (metadata.Result, error) {
 	ctx, cancel := n.Timeout(n.Context, nodectx.CommandTimeout)
 	defer cancel()
-	return n.controller.Metadata.Submit(ctx, c)
+	return n.placer.Metadata.Submit(ctx, c)
 }
 
 // collectMoveReports collects reassignment progress from this node and all connected peers.
-func (o *Controller) collectMoveReports() []supervisor.Report {
+func (o *Placer) collectMoveReports() []supervisor.Report {
 	var mu sync.Mutex
 	reports, _ := o.handleMoves(o.nodeCtx.ID, rpc.Empty{})
 	var calls []func()
@@ -88,7 +120,7 @@ var movesRPC = rpc.Method[rpc.Empty, []supervisor.Report]{Name: "moves"}
 // handleMoves reports the size and membership change progress of each locally led Raft group. It
 // also reports the progress of local replicas that are receiving a full log, which their leaders
 // cannot see until it completes.
-func (o *Controller) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
+func (o *Placer) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
 	reports := []supervisor.Report{}
 	for _, ref := range o.Replicas.All() {
 		raftGroup := ref.RaftGroup
@@ -116,7 +148,7 @@ func (o *Controller) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Repor
 // planRPC requests the supervisor's status from the metadata leader.
 var planRPC = rpc.Method[rpc.Empty, supervisor.Status]{Name: "plan"}
 
-func (o *Controller) handlePlan(metadata.NodeID, rpc.Empty) (supervisor.Status, error) {
+func (o *Placer) handlePlan(metadata.NodeID, rpc.Empty) (supervisor.Status, error) {
 	var s *supervisor.Status
 	if actor := o.supervisor.Load(); actor != nil {
 		s = actor.Status()

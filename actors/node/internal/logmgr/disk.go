@@ -8,10 +8,10 @@ import (
 
 // DiskUsage returns the path of the data directory and its total and free bytes, which are -1 if
 // unknown.
-func (u *Manager) DiskUsage() clusterinfo.DiskUsage {
-	usage := u.Store.Usage()
-	d := clusterinfo.DiskUsage{Dir: u.Dir, Total: -1, Free: -1}
-	if dir, err := filepath.Abs(u.Dir); err == nil {
+func (s *SpaceMonitor) DiskUsage() clusterinfo.DiskUsage {
+	usage := s.options.Store.Usage()
+	d := clusterinfo.DiskUsage{Dir: s.options.Dir, Total: -1, Free: -1, Low: !s.HasSpace()}
+	if dir, err := filepath.Abs(s.options.Dir); err == nil {
 		d.Dir = dir
 	}
 	if usage.Free > 0 {

@@ -35,7 +35,6 @@ type Options struct {
 	Space             *SpaceMonitor
 	Disk              storage.Store // the underlying store
 	Store             storage.Store // wraps Disk; quarantines a replica when a read finds corruption
-	Dir               string        // data directory
 	ScratchDir        string        // directory for temporary files; empty without a disk
 	Scrub             ScrubConfig
 	MaxCompactionKeys int // capacity of the compaction key map; 0 selects the partition's limit

@@ -38,7 +38,7 @@ type WriteBacklog interface{ UnwrittenBytes() int64 }
 // SpaceOptions configures a SpaceMonitor.
 type SpaceOptions struct {
 	Disk   DiskConfig
-	Dir    string // data directory; used in log messages
+	Dir    string // data directory
 	Store  storage.Store
 	Writer WriteBacklog
 }

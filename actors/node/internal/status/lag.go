@@ -92,8 +92,8 @@ func (l *timestampCache) put(p logPosition, t int64) {
 }
 
 // leaderView returns the local replica's view if it is the leader, and nil otherwise.
-func (o *Observer) leaderView(s storage.RaftGroupID) *replica.View {
-	ref := o.Replicas.Get(s)
+func (o *LeaderClient) leaderView(s storage.RaftGroupID) *replica.View {
+	ref := o.replicas.Get(s)
 	if ref == nil {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (l *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPo
 // receiver.
 var logEndsRPC = rpc.Method[[]logPosition, []logEnd]{Name: "log-ends"}
 
-func (o *Observer) handleLogEnds(_ metadata.NodeID, positions []logPosition) ([]logEnd, error) {
+func (o *LeaderClient) handleLogEnds(_ metadata.NodeID, positions []logPosition) ([]logEnd, error) {
 	return o.timestamps.logEnds(o.nodeCtx, o.leaderView, positions), nil
 }
 

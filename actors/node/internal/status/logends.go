@@ -36,7 +36,7 @@ func (f *logEndResults) put(p logPosition, e logEnd) {
 
 // collectLogEnds queries the leaders of all partitions in which the groups have committed offsets.
 // Leaders that do not respond before ctx is done are omitted.
-func (o *Observer) collectLogEnds(ctx context.Context, groups []offsets.GroupStats) map[logPosition]logEnd {
+func (o *LeaderClient) collectLogEnds(ctx context.Context, groups []offsets.GroupStats) map[logPosition]logEnd {
 	all := logEndResults{ends: make(map[logPosition]logEnd)}
 	o.queryNodes(o.positionsByLeader(groups), func(node metadata.NodeID, positions []logPosition) {
 		o.queryLogEnds(ctx, node, positions, &all)
@@ -44,8 +44,10 @@ func (o *Observer) collectLogEnds(ctx context.Context, groups []offsets.GroupSta
 	return all.ends
 }
 
-// Ends implements handler.LeaderClient.
-func (o *Observer) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+// HighWatermarks implements handler.LeaderClient.
+func (o *LeaderClient) HighWatermarks(
+	ctx context.Context, raftGroups []storage.RaftGroupID,
+) map[storage.RaftGroupID]int64 {
 	ends := make(map[storage.RaftGroupID]int64)
 	for p, e := range o.logBounds(ctx, raftGroups) {
 		if e.Known { // false if the node lost leadership
@@ -56,10 +58,10 @@ func (o *Observer) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) m
 }
 
 // logBounds queries the leaders of the Raft groups at boundsOnlyOffset.
-func (o *Observer) logBounds(ctx context.Context, raftGroups []storage.RaftGroupID) map[logPosition]logEnd {
+func (o *LeaderClient) logBounds(ctx context.Context, raftGroups []storage.RaftGroupID) map[logPosition]logEnd {
 	requests, seen := make(map[metadata.NodeID][]logPosition), make(map[storage.RaftGroupID]bool)
 	for _, s := range raftGroups {
-		if l := o.Leaders.LeaderOf(s); l.Known && !seen[s] {
+		if l := o.leaders.LeaderOf(s); l.Known && !seen[s] {
 			seen[s] = true
 			requests[l.Node] = append(requests[l.Node], logPosition{s, boundsOnlyOffset})
 		}
@@ -72,7 +74,9 @@ func (o *Observer) logBounds(ctx context.Context, raftGroups []storage.RaftGroup
 }
 
 // queryNodes calls query concurrently for each node and waits for all calls.
-func (o *Observer) queryNodes(requests map[metadata.NodeID][]logPosition, query func(metadata.NodeID, []logPosition)) {
+func (o *LeaderClient) queryNodes(
+	requests map[metadata.NodeID][]logPosition, query func(metadata.NodeID, []logPosition),
+) {
 	var calls []func()
 	for _, node := range slices.Sorted(maps.Keys(requests)) {
 		calls = append(calls, func() { query(node, requests[node]) })
@@ -82,7 +86,7 @@ func (o *Observer) queryNodes(requests map[metadata.NodeID][]logPosition, query 
 
 // positionsByLeader returns the groups' committed positions by leader node. It interleaves the
 // groups, so that a large group cannot starve the rest.
-func (o *Observer) positionsByLeader(groups []offsets.GroupStats) map[metadata.NodeID][]logPosition {
+func (o *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metadata.NodeID][]logPosition {
 	image, seen := o.nodeCtx.Image(), make(map[logPosition]bool)
 	requests := make(map[metadata.NodeID][]logPosition)
 	remaining := slices.Clone(groups)
@@ -94,7 +98,7 @@ func (o *Observer) positionsByLeader(groups []offsets.GroupStats) map[metadata.N
 				continue
 			}
 			pos := logPosition{p.RaftGroup, g.Offsets[i].Offset}
-			if l := o.Leaders.LeaderOf(p.RaftGroup); l.Known && !seen[pos] {
+			if l := o.leaders.LeaderOf(p.RaftGroup); l.Known && !seen[pos] {
 				seen[pos] = true
 				requests[l.Node] = append(requests[l.Node], pos)
 			}
@@ -105,7 +109,7 @@ func (o *Observer) positionsByLeader(groups []offsets.GroupStats) map[metadata.N
 
 // queryLogEnds first requests a node's log bounds, which determine the lag of every position, and
 // then the record timestamps of the lagging positions.
-func (o *Observer) queryLogEnds(
+func (o *LeaderClient) queryLogEnds(
 	ctx context.Context, node metadata.NodeID, positions []logPosition, all *logEndResults,
 ) {
 	logs := make(map[storage.RaftGroupID]logEnd)
@@ -133,7 +137,7 @@ func (o *Observer) queryLogEnds(
 }
 
 // queryInBatches queries a node in batches of maxPositionsPerRPC and stops at the first failure.
-func (o *Observer) queryInBatches(
+func (o *LeaderClient) queryInBatches(
 	ctx context.Context, node metadata.NodeID, positions []logPosition, onResult func(logPosition, logEnd),
 ) {
 	for batch := range slices.Chunk(positions, maxPositionsPerRPC) {
@@ -148,7 +152,7 @@ func (o *Observer) queryInBatches(
 }
 
 // fetchLogEnds queries the local or a remote node. It returns nil on failure.
-func (o *Observer) fetchLogEnds(ctx context.Context, node metadata.NodeID, positions []logPosition) []logEnd {
+func (o *LeaderClient) fetchLogEnds(ctx context.Context, node metadata.NodeID, positions []logPosition) []logEnd {
 	if ctx.Err() != nil {
 		return nil
 	}

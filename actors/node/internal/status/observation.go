@@ -105,6 +105,7 @@ func (o *Observer) observe() *Observation {
 		Version:           o.Version,
 		Image:             o.nodeCtx.Image(),
 		Backups:           o.Backups.Stats(),
+		Mirrors:           o.Mirrors.Stats(),
 		Meters:            o.Meters,
 		Stages:            o.Stages,
 		Store:             o.Disk.Usage(),

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
@@ -89,6 +90,10 @@ type noBackups struct{}
 
 func (noBackups) Stats() backupmgr.Stats { return backupmgr.Stats{} }
 
+type noMirrors struct{}
+
+func (noMirrors) Stats() []mirror.Stats { return nil }
+
 type noShares struct{}
 
 func (noShares) Stats(context.Context) sharepartition.Stats { return sharepartition.Stats{} }
@@ -99,6 +104,8 @@ func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Obse
 	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets},
 		coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image})
 	return New(nodeCtx, Options{
+		LeaderClient:  NewLeaderClient(nodeCtx, b, b),
+		Mirrors:       noMirrors{},
 		Leaders:       b,
 		ReplicaMgr:    b,
 		Replicas:      b,

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
@@ -83,11 +84,16 @@ type Shares interface {
 	DeadLetterStats() deadletter.Stats
 }
 
+// Mirrors provides the statistics of locally led mirror partitions.
+type Mirrors interface{ Stats() []mirror.Stats }
+
 // Membership provides the error of the last failed join attempt, or "".
 type Membership interface{ LastJoinError() string }
 
 // Options holds the components that an Observer monitors.
 type Options struct {
+	*LeaderClient
+	Mirrors      Mirrors
 	Version      string // build version
 	Leaders      LeaderTracker
 	ReplicaMgr   ReplicaManager
@@ -120,7 +126,6 @@ type Observer struct {
 	nodeCtx      *nodectx.Node
 	stalls       stallTracker
 	peerEvents   eventlog.Peers
-	timestamps   timestampCache
 	trends       lagtrend.History // lag history of locally coordinated groups
 	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started
 	outOfService sync.Map         // node ID to its last reported out-of-service replica IDs
@@ -141,8 +146,6 @@ func New(nodeCtx *nodectx.Node, o Options) *Observer {
 
 // RegisterRPCs registers the monitoring RPC handlers.
 func (o *Observer) RegisterRPCs(t *rpc.Registry) {
-	logEndsRPC.HandleInGoroutine(t, o.handleLogEnds) // it may read from the store
-	quorumStatusRPC.HandleInGoroutine(t, o.handleQuorumStatus)
 	reportRPC.HandleInGoroutine(t, o.handleReport)
 	quarantinedRPC.HandleInGoroutine(t, o.handleQuarantined)
 	blockedGroupsRPC.HandleInGoroutine(t, o.handleBlockedGroups)

@@ -18,9 +18,28 @@ import (
 // errNotLeader is returned when the local replica is missing or is not an established leader.
 var errNotLeader = errors.New("node: this node is not the leader of the Raft group")
 
+// LeaderClient queries the leaders of Raft groups, local or remote. It is safe for concurrent use.
+type LeaderClient struct {
+	nodeCtx    *nodectx.Node
+	leaders    LeaderTracker
+	replicas   Replicas
+	timestamps timestampCache
+}
+
+// NewLeaderClient returns the LeaderClient of a node.
+func NewLeaderClient(nodeCtx *nodectx.Node, l LeaderTracker, r Replicas) *LeaderClient {
+	return &LeaderClient{nodeCtx: nodeCtx, leaders: l, replicas: r}
+}
+
+// RegisterRPCs registers the handlers for the queries of other nodes.
+func (o *LeaderClient) RegisterRPCs(t *rpc.Registry) {
+	logEndsRPC.HandleInGoroutine(t, o.handleLogEnds) // it may read from the store
+	quorumStatusRPC.HandleInGoroutine(t, o.handleQuorumStatus)
+}
+
 // QuorumStatus implements handler.LeaderClient.
-func (o *Observer) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
-	l := o.Leaders.LeaderOf(s)
+func (o *LeaderClient) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+	l := o.leaders.LeaderOf(s)
 	var out clusterinfo.QuorumStatus
 	var err error
 	switch {
@@ -38,8 +57,8 @@ func (o *Observer) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clu
 	return out, nil
 }
 
-func (o *Observer) localQuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
-	ref := o.Replicas.Get(s)
+func (o *LeaderClient) localQuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+	ref := o.replicas.Get(s)
 	if ref == nil {
 		return clusterinfo.QuorumStatus{}, errNotLeader
 	}
@@ -57,7 +76,7 @@ func (o *Observer) localQuorumStatus(ctx context.Context, s storage.RaftGroupID)
 }
 
 // toQuorumStatus converts a leader's replica status.
-func (o *Observer) toQuorumStatus(status replica.Status) clusterinfo.QuorumStatus {
+func (o *LeaderClient) toQuorumStatus(status replica.Status) clusterinfo.QuorumStatus {
 	out := clusterinfo.QuorumStatus{
 		Leader: o.nodeCtx.ID,
 		Epoch:  int32(status.Term),
@@ -78,7 +97,7 @@ func (o *Observer) toQuorumStatus(status replica.Status) clusterinfo.QuorumStatu
 // quorumStatusRPC requests the replication progress of a Raft group from its leader.
 var quorumStatusRPC = rpc.Method[storage.RaftGroupID, clusterinfo.QuorumStatus]{Name: "quorum-status"}
 
-func (o *Observer) handleQuorumStatus(_ metadata.NodeID, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+func (o *LeaderClient) handleQuorumStatus(_ metadata.NodeID, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
 	return o.localQuorumStatus(ctx, s)
