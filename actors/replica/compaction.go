@@ -108,7 +108,7 @@ func (p *compactionRun) checkSpace() (err error) {
 	if p.maxOutputBytes = p.compaction.Bytes; p.HasSpace == nil || p.HasSpace(p.maxOutputBytes, false) {
 		return nil
 	}
-	if p.maxOutputBytes, err = p.compaction.OutputSize(p.forEachBatch); err == nil &&
+	if p.maxOutputBytes, err = p.compaction.MeasureOutputBytes(p.forEachBatch); err == nil &&
 		!p.HasSpace(p.maxOutputBytes, false) {
 		err = &InsufficientSpaceError{p.maxOutputBytes}
 	}

@@ -83,7 +83,7 @@ func (s *singleReplica) compact(c CompactionPlan, limit int) (entries [][]byte) 
 	if err := w.Scan(s.iterateBatches); err != nil {
 		s.t.Fatal(err)
 	}
-	size, err := w.OutputSize(s.iterateBatches)
+	size, err := w.MeasureOutputBytes(s.iterateBatches)
 	if err != nil {
 		s.t.Fatal(err)
 	}

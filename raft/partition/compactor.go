@@ -89,9 +89,9 @@ func (s *Compactor) Scan(iterate BatchIterator) error {
 	return s.markSpilledDuplicates()
 }
 
-// OutputSize returns the number of bytes that Write will produce. Call it after Scan; it reads all
-// batches.
-func (s *Compactor) OutputSize(iterate BatchIterator) (bytes int64, err error) {
+// MeasureOutputBytes returns the number of bytes that Write will produce. Call it after Scan; it
+// reads all batches.
+func (s *Compactor) MeasureOutputBytes(iterate BatchIterator) (bytes int64, err error) {
 	counting := *s
 	counting.txnRetained = make(map[int64]bool)
 	err = counting.Write(iterate, func(entry []byte) error { bytes += int64(len(entry)); return nil })

@@ -67,8 +67,8 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 		Cursor:          r.FormValue("on"),
 	}
 	p.Written, _ = strconv.Atoi(r.FormValue("written"))
-	p.Missing, _ = strconv.Atoi(r.FormValue("gone"))
-	p.Remaining, _ = strconv.Atoi(r.FormValue("left"))
+	p.Missing, _ = strconv.Atoi(r.FormValue("missing"))
+	p.Remaining, _ = strconv.Atoi(r.FormValue("remaining"))
 	v := &pageData{Title: "Dead-letter records", Section: "groups", Body: p}
 	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err != nil || p.DeadLetterTopic == "" {
 		return v, err
@@ -220,10 +220,10 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 	}
 	_, missing := out.Total()
 	to := url.Values{
-		"name":    {p.Name},
-		"written": {fmt.Sprint(out.Written)},
-		"gone":    {fmt.Sprint(missing)},
-		"left":    {fmt.Sprint(remaining)},
+		"name":      {p.Name},
+		"written":   {fmt.Sprint(out.Written)},
+		"missing":   {fmt.Sprint(missing)},
+		"remaining": {fmt.Sprint(remaining)},
 	}
 	if !request.CommitProgress || redriveErr != nil {
 		// Without committed progress, only the cursor prevents redriven records from being selected

@@ -91,7 +91,7 @@ func toNodeStatus(s node.Status) adminapi.NodeStatus {
 	return adminapi.NodeStatus{
 		ID: int32(s.Node), ClusterID: s.ClusterID, MetadataLeader: int32(s.MetaLeader), Joined: s.Joined,
 		Draining: s.Draining, Replicas: s.Replicas, Leaders: s.Leaders, LeaderlessReplicas: s.Leaderless,
-		CatchingUpReplicas: s.Behind, QuarantinedReplicas: s.Quarantined, SnapshotsInstalled: s.Restored,
+		CatchingUpReplicas: s.CatchingUp, QuarantinedReplicas: s.Quarantined, SnapshotsInstalled: s.Restored,
 		DiskState: s.Disk, DiskFreeBytes: s.DiskFree, InFlight: s.InFlight,
 	}
 }
@@ -106,7 +106,7 @@ func toConnection(c server.Client) adminapi.Connection {
 func toReplica(r node.ReplicaStatus) adminapi.Replica {
 	return adminapi.Replica{
 		Partition: r.Partition, Node: int32(r.Node), Replica: uint64(r.Replica), Role: r.Role, Up: r.Up,
-		InSync: r.InSync, Pending: r.Pending, LagEntries: r.Lag, LagMS: r.BehindMS,
+		InSync: r.InSync, Pending: r.Pending, LagEntries: r.Lag, LagMS: r.LagMS,
 	}
 }
 

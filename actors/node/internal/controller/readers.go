@@ -48,7 +48,7 @@ type ReplicaStatus struct {
 	InSync    bool
 	Pending   bool  // has not reached its assigned role yet
 	Lag       int64 // -1 if the leader did not report it
-	BehindMS  int64
+	LagMS     int64
 }
 
 // Topic returns the status of a topic's replicas, ordered by partition and leader preference.
@@ -80,7 +80,7 @@ func (o *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus, 
 			if i := slices.IndexFunc(s.Members,
 				func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID }); i >= 0 {
 				m := s.Members[i]
-				status.Lag, status.BehindMS = int64(m.Lag), m.LagTime.Milliseconds()
+				status.Lag, status.LagMS = int64(m.Lag), m.LagTime.Milliseconds()
 				status.InSync = m.RecentActive && m.Lag <= maxInSyncLagEntries || slices.Contains(l.InSync, r.Node)
 			}
 			all = append(all, status)

@@ -112,7 +112,7 @@ func (m *Manager) LoadIdentity() error {
 			"the data directory %s belongs to node %d, but this node is %d: check node.id and the directory",
 			m.Dir, id.NodeID, m.nodeCtx.ID)
 	}
-	m.beginRun(&id)
+	m.assignNextRun(&id)
 	m.peerRuns.runs = make(map[metadata.NodeID]storage.Run)
 	maps.Copy(m.peerRuns.runs, id.Peers)
 	if err := m.Disk.WriteNode(id); err != nil {

@@ -97,8 +97,9 @@ func (l *peerRuns) snapshot() map[metadata.NodeID]storage.Run {
 	return maps.Clone(l.runs)
 }
 
-// beginRun starts a new run in the node record. The caller persists the record.
-func (m *Manager) beginRun(id *storage.Node) {
+// assignNextRun gives the node record the next run number and a new run ID, so that peers can detect
+// a rollback of the data directory. The caller persists the record.
+func (m *Manager) assignNextRun(id *storage.Node) {
 	if id.Run.Incarnation != id.Incarnation {
 		id.Run = storage.Run{Incarnation: id.Incarnation}
 	}
@@ -316,7 +317,7 @@ func (m *Manager) retireDisk(peer metadata.NodeID, rollback string) error {
 		initialMembers := id.BootstrapMembers
 		*id = retiredNodeRecord(*id, newIncarnation())
 		id.RetiredBootstrapMembers = initialMembers
-		m.beginRun(id)
+		m.assignNextRun(id)
 	})
 }
 

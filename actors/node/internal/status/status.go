@@ -22,7 +22,7 @@ type Status struct {
 	// available.
 	LeaderlessWithQuorum int `json:"LeaderlessWithQuorum"`
 	// Local voters that have not been in sync since the node started.
-	Behind      int               `json:"Behind"`
+	CatchingUp  int               `json:"CatchingUp"`
 	Quarantined int64             `json:"Quarantined"` // out-of-service local replicas
 	Restored    int64             `json:"Restored"`    // snapshots installed since startup
 	Draining    bool              `json:"Draining"`
@@ -58,7 +58,7 @@ func (o *Observer) Status() Status {
 				s.LeaderlessWithQuorum++
 			}
 		} else if o.isCatchingUp(r, v) {
-			s.Behind++
+			s.CatchingUp++
 		}
 	})
 	select {
@@ -105,8 +105,8 @@ func (o *Observer) CheckReady() error {
 	case s.LeaderlessWithQuorum > 0:
 		return fmt.Errorf("%d of %d local replicas have no leader, although a quorum is available",
 			s.LeaderlessWithQuorum, s.Replicas)
-	case s.Behind > 0:
-		return fmt.Errorf("%d of %d local replicas are not yet in sync with their leaders", s.Behind, s.Replicas)
+	case s.CatchingUp > 0:
+		return fmt.Errorf("%d of %d local replicas are not yet in sync with their leaders", s.CatchingUp, s.Replicas)
 	}
 	return nil
 }
