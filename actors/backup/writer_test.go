@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/tiering"
@@ -268,17 +269,19 @@ func (b readHookBucket) Get(ctx context.Context, key string, offset, length int6
 }
 
 func TestRepositoryRetriesTransientFailures(t *testing.T) {
-	c, l := newSource(t, 2)
-	writes, reads := 0, 0
-	flaky := flakyBucket{c.Bucket, func() bool { writes++; return writes%3 == 1 }}
-	c.Repository = NewRepository(readHookBucket{flaky, func(string) error {
-		if reads++; reads%2 == 1 {
-			return errInjected
-		}
-		return nil
-	}}, c)
-	c.restartWriter()
-	wantSameLog(t, c.restoredCopy(c.create()).log("t", 0), l)
+	synctest.Test(t, func(t *testing.T) {
+		c, l := newSource(t, 2)
+		writes, reads := 0, 0
+		flaky := flakyBucket{c.Bucket, func() bool { writes++; return writes%3 == 1 }}
+		c.Repository = NewRepository(readHookBucket{flaky, func(string) error {
+			if reads++; reads%2 == 1 {
+				return errInjected
+			}
+			return nil
+		}}, c)
+		c.restartWriter()
+		wantSameLog(t, c.restoredCopy(c.create()).log("t", 0), l)
+	})
 }
 
 func TestCreateUploadsShortLivedRecordsFirst(t *testing.T) {

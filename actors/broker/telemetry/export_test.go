@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	sdklog "go.opentelemetry.io/otel/sdk/log"
@@ -87,24 +88,26 @@ func (stalledLogExporter) ForceFlush(context.Context) error { return nil }
 func (stalledLogExporter) Shutdown(context.Context) error   { return nil }
 
 func TestLogExportDoesNotWaitForCollector(t *testing.T) {
-	queue := sdklog.NewBatchProcessor(stalledLogExporter{t.Context().Done()}, sdklog.WithMaxQueueSize(4))
-	logs := &LogExporter{newNodeResource(Options{}), queue}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		//nolint:sloglint // DiscardHandler would disable all levels
-		log := slog.New(logs.Wrap(slog.NewTextHandler(io.Discard, nil)))
-		for range 100 {
-			log.Info("event")
+	synctest.Test(t, func(t *testing.T) {
+		queue := sdklog.NewBatchProcessor(stalledLogExporter{t.Context().Done()}, sdklog.WithMaxQueueSize(4))
+		logs := &LogExporter{newNodeResource(Options{}), queue}
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			//nolint:sloglint // DiscardHandler would disable all levels
+			log := slog.New(logs.Wrap(slog.NewTextHandler(io.Discard, nil)))
+			for range 100 {
+				log.Info("event")
+			}
+			logs.Flush()
+			logs.Close()
+		}()
+		select {
+		case <-done:
+		case <-time.After(time.Minute):
+			t.Fatal("a stalled collector blocked logging or shutdown")
 		}
-		logs.Flush()
-		logs.Close()
-	}()
-	select {
-	case <-done:
-	case <-time.After(time.Minute):
-		t.Fatal("a stalled collector blocked logging or shutdown")
-	}
+	})
 }
 
 func TestExportableAttr(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -129,37 +130,39 @@ func (w *testSender) await(t *testing.T) *pendingTxn {
 // Despite leader changes, lost responses and rejections, a transaction completes exactly when all
 // its markers are committed.
 func TestMarkersDeliveredDespiteFailures(t *testing.T) {
-	leaders := leaderFunc(func(storage.RaftGroupID) clusterinfo.LeaderAndISR {
-		return clusterinfo.LeaderAndISR{Known: rand.IntN(4) > 0, Node: metadata.NodeID(1 + rand.IntN(3))}
-	})
-	w := newTestSender(t, 20, leaders, func(string) (int16, error) {
-		switch rand.IntN(20) {
-		case 0:
-			return 0, errors.New("response lost")
-		case 1, 2, 3:
-			return kerr.NotLeaderForPartition.Code, nil
-		}
-		return 0, nil
-	})
-	const transactions = 200
-	for i := range int64(transactions) {
-		w.sendMarkers(newPendingTxn(i, int32(i%20), int32((i+1)%20), int32((i+7)%20)))
-	}
-	for range transactions {
-		e := w.await(t)
-		w.mu.Lock()
-		for _, p := range e.Topics[0].Partitions {
-			if w.got[fmt.Sprintf("%d/0 of %d", p, e.ProducerID)] == 0 {
-				t.Errorf("partition %d has no marker for producer %d", p, e.ProducerID)
+	synctest.Test(t, func(t *testing.T) {
+		leaders := leaderFunc(func(storage.RaftGroupID) clusterinfo.LeaderAndISR {
+			return clusterinfo.LeaderAndISR{Known: rand.IntN(4) > 0, Node: metadata.NodeID(1 + rand.IntN(3))}
+		})
+		w := newTestSender(t, 20, leaders, func(string) (int16, error) {
+			switch rand.IntN(20) {
+			case 0:
+				return 0, errors.New("response lost")
+			case 1, 2, 3:
+				return kerr.NotLeaderForPartition.Code, nil
 			}
+			return 0, nil
+		})
+		const transactions = 200
+		for i := range int64(transactions) {
+			w.sendMarkers(newPendingTxn(i, int32(i%20), int32((i+1)%20), int32((i+7)%20)))
 		}
-		w.mu.Unlock()
-	}
-	w.markerSender.mu.Lock()
-	defer w.markerSender.mu.Unlock()
-	if w.unsent != 0 || len(w.completed) != 0 {
-		t.Errorf("got %d unsent markers and %d duplicate completions, want 0", w.unsent, len(w.completed))
-	}
+		for range transactions {
+			e := w.await(t)
+			w.mu.Lock()
+			for _, p := range e.Topics[0].Partitions {
+				if w.got[fmt.Sprintf("%d/0 of %d", p, e.ProducerID)] == 0 {
+					t.Errorf("partition %d has no marker for producer %d", p, e.ProducerID)
+				}
+			}
+			w.mu.Unlock()
+		}
+		w.markerSender.mu.Lock()
+		defer w.markerSender.mu.Unlock()
+		if w.unsent != 0 || len(w.completed) != 0 {
+			t.Errorf("got %d unsent markers and %d duplicate completions, want 0", w.unsent, len(w.completed))
+		}
+	})
 }
 
 func leaderOnNode2(storage.RaftGroupID) clusterinfo.LeaderAndISR {
@@ -245,35 +248,37 @@ func TestReloadedCoordinatorDoesNotDuplicateMarkers(t *testing.T) {
 
 // Markers for a high-latency quorum get growing timeouts and never delay other markers.
 func TestSlowMarkersDoNotBlockNewMarkers(t *testing.T) {
-	w := newTestSender(t, 2, leaderOnNode2, nil)
-	waits, release := make(chan bool), make(chan bool)
-	w.write = func(_ context.Context, _ metadata.NodeID, all []txnmarker.Request) ([]txnmarker.Failure, error) {
-		switch {
-		case all[0].ProducerID == 100:
-		case txnmarker.Timeout(all) < 100*time.Millisecond:
-			return []txnmarker.Failure{{Topic: "t", Code: kerr.RequestTimedOut.Code}}, nil
-		default:
-			waits <- true
-			<-release
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestSender(t, 2, leaderOnNode2, nil)
+		waits, release := make(chan bool), make(chan bool)
+		w.write = func(_ context.Context, _ metadata.NodeID, all []txnmarker.Request) ([]txnmarker.Failure, error) {
+			switch {
+			case all[0].ProducerID == 100:
+			case txnmarker.Timeout(all) < 100*time.Millisecond:
+				return []txnmarker.Failure{{Topic: "t", Code: kerr.RequestTimedOut.Code}}, nil
+			default:
+				waits <- true
+				<-release
+			}
+			return nil, nil
 		}
-		return nil, nil
-	}
-	for i := range int64(maxRPCsPerQueue) {
-		w.sendMarkers(newPendingTxn(i, 0))
-		select {
-		case <-waits:
-		case <-time.After(time.Minute):
-			t.Fatal("marker timeout never grew to 100 ms")
+		for i := range int64(maxRPCsPerQueue) {
+			w.sendMarkers(newPendingTxn(i, 0))
+			select {
+			case <-waits:
+			case <-time.After(time.Minute):
+				t.Fatal("marker timeout never grew to 100 ms")
+			}
 		}
-	}
-	w.sendMarkers(newPendingTxn(100, 1))
-	if e := w.await(t); e.ProducerID != 100 {
-		t.Errorf("producer %d completed first, want 100", e.ProducerID)
-	}
-	close(release)
-	for range maxRPCsPerQueue {
-		w.await(t)
-	}
+		w.sendMarkers(newPendingTxn(100, 1))
+		if e := w.await(t); e.ProducerID != 100 {
+			t.Errorf("producer %d completed first, want 100", e.ProducerID)
+		}
+		close(release)
+		for range maxRPCsPerQueue {
+			w.await(t)
+		}
+	})
 }
 
 // A stale image may contain a deleted topic with the same name.
