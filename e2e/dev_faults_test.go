@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // devCluster controls a `troupe dev` process through its language-independent interfaces.
@@ -122,6 +123,7 @@ func (s *devCluster) produceOne(timeout time.Duration) (time.Duration, error) {
 
 // The HTTP fault API injects node faults and rejects unauthenticated and cross-site requests.
 func TestLocalClusterFaultInjection(t *testing.T) {
+	longtest.Require(t)
 	const long, delay = time.Minute, 200 * time.Millisecond
 	s := startDevCluster(t, "--nodes", "1", "--topic", "orders:1", "--as-version", "3.9", "--tls", "--sasl")
 	mustProduce := func() {

@@ -104,6 +104,7 @@ func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 
 // Every replica stores identical bytes for acknowledged records.
 func TestTenRecordsOnEveryReplica(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3)
 	c.CreateTopic("ten", 1, 3)
 	records, values := numberedRecords("ten", 0, "record", 10)
@@ -218,6 +219,7 @@ func checkVotesAndLeads(t *testing.T, c *cluster.Cluster, rec *history.Recorder,
 // With two of three nodes down, no record is acknowledged or lost. Writes resume when one node
 // restarts.
 func TestProduceNotAcknowledgedWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3)
 	c.CreateTopic("quorum", 1, 3)
 	rec := history.NewRecorder()

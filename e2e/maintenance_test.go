@@ -75,6 +75,7 @@ func waitSafeToRestart(t *testing.T, observer, n *cluster.Node) {
 // A rolling restart gated by can-restart causes no producer or consumer errors after client
 // retries.
 func TestRollingRestart(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3)
 	skipUnlessTroupe(t, c)
 	for _, topic := range []string{"rolled", "rolled.plain"} {

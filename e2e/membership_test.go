@@ -55,6 +55,7 @@ func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 // Under client load, a fourth node joins and receives replicas, and another node is decommissioned
 // with visible progress. The removed node exits and cannot rejoin with its old data.
 func TestAddAndDecommissionNodes(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("moved", 6, 3)

@@ -78,6 +78,7 @@ func (w *partitionMetrics) waitValue(n *cluster.Node, want float64, name string,
 
 // TestMetricsMatchWorkload checks metric values against a known sequence of operations.
 func TestMetricsMatchWorkload(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("told", []int32{1, 2, 3})

@@ -17,6 +17,7 @@ import (
 
 // Three partitions have distinct leaders and independent logs.
 func TestThreePartitionsThreeLeaders(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3)
 	c.CreateTopic("three", 3, 3)
 	c.WaitTopic("three", "three leaders", func(topic kmsg.MetadataResponseTopic) error {

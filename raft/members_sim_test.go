@@ -8,12 +8,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The target membership changes repeatedly under message loss, reordering, crashes and leadership
 // transfers. New replicas start empty and removed replicas stop permanently. The group must reach
 // the final target with every acknowledged value.
 func TestSimMembershipChangesLoseNoWrites(t *testing.T) {
+	longtest.Require(t)
 	acked, changes, rejected := 0, 0, 0
 	for seed := range seeds(60) {
 		for _, compact := range []bool{false, true} {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // startSingleBroker starts a single-node cluster on store s and waits until it is ready.
@@ -36,6 +37,7 @@ func startSingleBroker(t testing.TB, s *memory.Store, configure func(*broker.Con
 
 // After a store failure the broker calls OnFatal once, shuts down and leaks no resources.
 func TestBrokerStopsAfterStoreFailure(t *testing.T) {
+	longtest.Require(t)
 	checkLeaks := newLeakCheck(t)
 	for range 3 {
 		s, fatalCalls := memory.New(), atomic.Int64{}

@@ -7,11 +7,14 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // Pages allocate little for topics that they do not display. Allocation is a proxy for the latency
 // that BenchmarkConsole measures, but does not depend on machine load.
 func TestConsoleAllocationsPerTopic(t *testing.T) {
+	longtest.Require(t)
 	const extraTopics = 2000
 	c := newManyTopicsBroker(t)
 	baseline := make([]int64, len(pageAllocationBudgets))

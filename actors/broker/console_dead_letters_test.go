@@ -102,6 +102,7 @@ func createTopicOnNodes(t *testing.T, client *kgo.Client, name string, nodes ...
 // A dead-letter record stays pending while its source is unavailable, and the page reports
 // unreadable partitions.
 func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
+	longtest.Require(t)
 	all := startCluster(t, 3, memoryEnv)
 	slices.SortFunc(all, func(a, b *broker.Broker) int { return int(a.Node().Self() - b.Node().Self()) })
 	defer func() { stopBrokers(t, all...) }()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/client/redrive"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 const redrivePath = "/console/group/redrive?name=crew"
@@ -78,6 +79,7 @@ func submitRedriveAndWait(t *testing.T, b *broker.Broker, form, wantText string)
 // A redrive job supports dry runs, filters and rate limits. A stopped and restarted job redrives
 // each record once.
 func TestConsoleRedriveJob(t *testing.T) {
+	longtest.Require(t)
 	const n = 900
 	b, client := startWithDeadLetters(t, n)
 	checkContains(t, getPage(t, b, deadLettersPath), "/console/group/redrive?name=crew")

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // newLeakCheck records the current goroutines and file descriptors. The returned function fails the
@@ -70,6 +71,7 @@ func diskEnv(metadata.NodeID) *node.Env {
 
 // Repeatedly starting and stopping an in-process cluster leaks no resources.
 func TestInProcessClusterHasNoLeaks(t *testing.T) {
+	longtest.Require(t)
 	checkLeaks := newLeakCheck(t)
 	for round := range 6 {
 		newEnv := memoryEnv

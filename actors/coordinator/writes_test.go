@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -38,6 +39,7 @@ func largeTopicLookup(string) ([16]byte, int) { return [16]byte{1}, 1_000_000 }
 
 // Concurrent commits that exceed the entry size limit are split, and all succeed.
 func TestLargeWriteBatchIsSplit(t *testing.T) {
+	longtest.Require(t)
 	o := newGroupFixture(t)
 	c := o.newHost()
 	const members, partitions = 100, 400

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // model simulates Raft reconfiguration: changes need a quorum of current voters, and a replica is
@@ -34,6 +35,7 @@ type members struct{ voters, learners []metadata.Replica }
 // reassignments and rejected commands. Replicas must be placed only on eligible nodes, and stalled
 // moves must not block other moves. After recovery, all moves and decommissions must complete.
 func TestReassignmentsConverge(t *testing.T) {
+	longtest.Require(t)
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{
 			testCluster: testCluster{t: t},

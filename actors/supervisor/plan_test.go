@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // testCluster is a metadata state machine to which tests apply plans.
@@ -244,6 +245,7 @@ func TestPlanBalancesLeadersWithoutCopying(t *testing.T) {
 }
 
 func TestPlanMinimizesMovesToNewNode(t *testing.T) {
+	longtest.Require(t)
 	h := newTestCluster(t, testNodes(4, 0)...)
 	for i := range 10 {
 		h.placeTopic(fmt.Sprint("t", i), 100, 3)

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // linearPlanner is a reference planner that scans all partitions at every step.
@@ -158,6 +159,7 @@ func TestIncrementalSearchMatchesLinearScan(t *testing.T) {
 
 // Adding and draining a node with 50,000 partitions would take minutes with a quadratic planner.
 func TestPlanScalesToManyPartitions(t *testing.T) {
+	longtest.Require(t)
 	const partitions = 50_000
 	h := newTestCluster(t, testNodes(6, 0)...)
 	for i := range partitions / MaxPartitionsPerRequest {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // runDefaultRounds runs planning rounds with DefaultLimits, completes all possible moves and
@@ -155,6 +156,7 @@ func TestRejectedMoveBacksOff(t *testing.T) {
 // Node 4 has too little disk space for an equal share and becomes usable again after each redirect.
 // The cooldown must limit the resulting oscillation.
 func TestCooldownLimitsMovesToSmallNode(t *testing.T) {
+	longtest.Require(t)
 	const capacity, step, day = 6, 10, 24 * 60 * 60
 	h := newTestCluster(t, testNodes(4, 0)...)
 	var placement [][]metadata.NodeID

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func wrapBatch(b *remote.MessageBatch) *remote.RemoteMessage {
@@ -113,6 +115,7 @@ func FuzzTheCodec(f *testing.F) {
 
 // A frame is sent without copying and received with one copy.
 func TestCodecAvoidsFrameCopies(t *testing.T) {
+	longtest.Require(t)
 	frame := make([]byte, 1<<20)
 	m := wrapBatch(batchOf(messageName, frameActorName, frame))
 	sent, err := frameCodec.Marshal(m)

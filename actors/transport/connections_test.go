@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -72,6 +73,7 @@ func newBlockedConns(t *testing.T, count int) (d *connTracker, addresses []strin
 // gRPC waits five seconds to send GOAWAY. That must not block the peer monitor, and shutdown must
 // close connections concurrently.
 func TestDisconnectDoesNotBlockOnStalledPeer(t *testing.T) {
+	longtest.Require(t)
 	d, addresses := newBlockedConns(t, 3)
 	begin := time.Now()
 	d.disconnect(addresses[0], func(bool) {})

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -44,6 +45,7 @@ func TestDialStaggered(t *testing.T) {
 }
 
 func TestPeersConnectDespiteSlowSetup(t *testing.T) {
+	longtest.Require(t)
 	a, b := startSecure(t, 1, Security{}), startSecure(t, 2, Security{})
 	proxy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -226,6 +227,7 @@ func TestCARotation(t *testing.T) {
 
 // Nodes at adjacent TLS migration stages interoperate.
 func TestTLSMigrationStages(t *testing.T) {
+	longtest.Require(t)
 	ca := newAuthority(t)
 	with := func(n metadata.NodeID, s Stage) Security {
 		return Security{Identity: newTestIdentity(t, ca, ca, "here", n), Stage: s}
@@ -269,6 +271,7 @@ func TestNewRejectsInvalidIdentity(t *testing.T) {
 
 // Connections that send no data time out and cannot lock peers out.
 func TestIdleConnectionsDoNotBlockPeers(t *testing.T) {
+	longtest.Require(t)
 	ca := newAuthority(t)
 	a := startSecure(t, 1, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
 	b := startSecure(t, 2, Security{Identity: newTestIdentity(t, ca, ca, "here", 2)})
@@ -296,6 +299,7 @@ func TestIdleConnectionsDoNotBlockPeers(t *testing.T) {
 
 // Exhausting the handshake slots does not affect established connections.
 func TestHandshakeLimitSparesEstablishedPeers(t *testing.T) {
+	longtest.Require(t)
 	ca := newAuthority(t)
 	a := startSecure(t, 1, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
 	b := startSecure(t, 2, Security{Identity: newTestIdentity(t, ca, ca, "here", 2)})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -118,6 +119,7 @@ func TestCall(t *testing.T) {
 
 // A full window drops messages until the peer grants credit.
 func TestWindowLimitsInFlightBytes(t *testing.T) {
+	longtest.Require(t)
 	const window = 4 * mebi
 	a, b := startPair(t, window)
 	b.signal(syscall.SIGSTOP)
@@ -154,6 +156,7 @@ func sendClassUntilDelivered(t *testing.T, class string, a, b *nodeProcess, coun
 
 // Chunks and notifications consume and regain window capacity.
 func TestOneWayMessagesUseFlowControl(t *testing.T) {
+	longtest.Require(t)
 	a, b := startPair(t, 4*mebi)
 	b.signal(syscall.SIGSTOP)
 	if accepted := 100 - a.send(b, "carry", 100, mebi); accepted < 3 || accepted > 4 {
@@ -168,6 +171,7 @@ func TestOneWayMessagesUseFlowControl(t *testing.T) {
 // Messages from an unknown peer are delivered without credit. The sender's windows reset once the
 // receiver adds it.
 func TestWindowResetsWhenReceiverAddsPeer(t *testing.T) {
+	longtest.Require(t)
 	a, b := startNode(t, 1, 4*mebi), startNode(t, 2, 4*mebi)
 	a.addPeer(b)
 	polltest.Until(t, "a connects to b", func() bool { return a.isConnectedTo(b) })
@@ -178,6 +182,7 @@ func TestWindowResetsWhenReceiverAddsPeer(t *testing.T) {
 }
 
 func TestReconnectAfterPeerKill(t *testing.T) {
+	longtest.Require(t)
 	a, b := startPair(t, 4*mebi)
 	for range 3 {
 		sendUntilDelivered(t, a, b, 20, mebi)
@@ -209,6 +214,7 @@ func TestPeerTimeoutBounds(t *testing.T) {
 }
 
 func TestPausedPeerTimesOut(t *testing.T) {
+	longtest.Require(t)
 	a, b := startPair(t, 0)
 	b.signal(syscall.SIGSTOP)
 	polltest.Until(t, "a detects that b is unresponsive", func() bool { return !a.isConnectedTo(b) })
@@ -248,6 +254,7 @@ func TestRemovePeerPreservesSharedAddress(t *testing.T) {
 // A peer re-added over an existing connection must be pinged, because it sends no pings while it
 // receives traffic.
 func TestReaddedPeerStaysUp(t *testing.T) {
+	longtest.Require(t)
 	a, b := startPair(t, 0)
 	a.addPeer(&nodeProcess{t: t, id: 9, address: b.address}) // keeps the connection
 	a.runCommand("forget 2")

@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // fakeCluster is an admin API backend with one failed node. It records mutating requests.
@@ -203,6 +204,7 @@ func TestNodesAreDecommissionedAndReplaced(t *testing.T) {
 
 // The --wait flag tolerates a plan that predates the request, and compares node IDs numerically.
 func TestDecommissionWait(t *testing.T) {
+	longtest.Require(t)
 	before, during, gone := supervisor.NodeStatus{ID: 7}, supervisor.NodeStatus{
 		ID: 7, Drain: &supervisor.DrainStatus{Partitions: 3},
 	}, supervisor.NodeStatus{ID: 8}

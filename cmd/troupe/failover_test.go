@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // hungAddress returns an address that accepts connections but never responds, like a stopped process.
@@ -37,6 +38,7 @@ func TestKafkaClientSkipsHungSeed(t *testing.T) {
 }
 
 func TestAdminClientSkipsHungNode(t *testing.T) {
+	longtest.Require(t)
 	healthy := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer healthy.Close()
 	for _, scheme := range []string{"http://", "https://"} {

@@ -10,10 +10,13 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // Both clusters use TLS, SASL and ACLs.
 func TestMirrorCommands(t *testing.T) {
+	longtest.Require(t)
 	t.Chdir(t.TempDir())
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	var destination adminClient

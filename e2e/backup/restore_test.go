@@ -175,6 +175,7 @@ func TestRestoreTieredTopicAdoptsSegments(t *testing.T) {
 }
 
 func TestRestoreResumesAfterMissingObjectAndRestart(t *testing.T) {
+	longtest.Require(t)
 	dir := t.TempDir()
 	c := start(t, objstore.FileURL(dir), 1, troupetest.Topic("t", 1))
 	for range 2 {
@@ -271,6 +272,7 @@ func TestReplacedBucketReceivesNoUploads(t *testing.T) {
 }
 
 func TestRestoreStopsAtFollowerWithoutDiskSpace(t *testing.T) {
+	longtest.Require(t)
 	c := start(t, newBucket(t), 3, troupetest.Topic("t", 1))
 	c.produce("t", 5)
 	c.createPoint()

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // seed returns E2E_SEED if set, and a time-based seed otherwise.
@@ -24,7 +26,10 @@ func seed(t *testing.T) uint64 {
 // producers and a consumer group, then checks the history. It does not require root.
 func TestProcessFaults(t *testing.T) {
 	plan := Plan{Seed: seed(t), Nodes: 3, Kinds: []string{"kill", "pause"}}
-	rounds := append(plan.SingleFaultRounds(0), Round{{Kind: "kill", Nodes: []int{1, 2, 3}, Duration: time.Second}})
-	rounds = append(rounds, plan.Mixed(1, 2, 3)...)
+	rounds := plan.Mixed(1, 1, 2)
+	if longtest.Enabled {
+		rounds = append(plan.SingleFaultRounds(0), Round{{Kind: "kill", Nodes: []int{1, 2, 3}, Duration: time.Second}})
+		rounds = append(rounds, plan.Mixed(1, 2, 3)...)
+	}
 	Start(t, Config{local: true}).Episode(t.Context(), rounds)
 }

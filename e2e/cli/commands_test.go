@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // shell runs CLI commands in process against a cluster.
@@ -206,6 +207,11 @@ func TestCommands(t *testing.T) {
 		{"batches", testTopicBatches}, {"reset", testApplicationReset}, {"measure", testPerfScripts},
 		{"verifiable", testVerifiableScripts},
 	} {
-		t.Run(tc.name, func(t *testing.T) { tc.test(shell{t: t, cluster: s.cluster}) })
+		t.Run(tc.name, func(t *testing.T) {
+			if !slices.Contains([]string{"readme", "topic", "records", "schemas", "config", "explain"}, tc.name) {
+				longtest.Require(t)
+			}
+			tc.test(shell{t: t, cluster: s.cluster})
+		})
 	}
 }

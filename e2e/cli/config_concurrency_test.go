@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // appendResult is the outcome of a command that appends item to a list setting.
@@ -34,6 +35,7 @@ func (s shell) appendConcurrently(admins, round int) <-chan appendResult {
 // A list setting retains every acknowledged concurrent append while each of five nodes is killed
 // and restarted.
 func TestConcurrentConfigAppendsPreserved(t *testing.T) {
+	longtest.Require(t)
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	const nodes, admins = 5, 6
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(nodes))}

@@ -88,6 +88,7 @@ func (s shell) startStalledProducer(line string) <-chan commandResult {
 
 // The benchmark must continue through a failover so that users can measure its cost.
 func TestProducerPerfSurvivesFailover(t *testing.T) {
+	longtest.Require(t)
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("load", 1))}
 	leader := s.dropProduceAfter(3) // Each record is sent in a separate batch and request.
 	end := s.startCommand(

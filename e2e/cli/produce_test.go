@@ -10,11 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // Kafka reports a topic as unknown while creating it, so produce must retry. It fails with that
 // error if the topic never appears.
 func TestProduceWaitsForTopicCreation(t *testing.T) {
+	longtest.Require(t)
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Setting("auto.create.topics.enable", "false"))}
 	var requestCount atomic.Int32
 	late := make(chan struct{})
@@ -42,6 +44,7 @@ func TestProduceWaitsForTopicCreation(t *testing.T) {
 // A partition without a quorum acknowledges no records. The command must exit after --timeout and
 // report that the outcome is unknown.
 func TestProduceTimesOutWithoutQuorum(t *testing.T) {
+	longtest.Require(t)
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))}
 	leader := s.cluster.LeaderOf("t", 0)
 	for id := 1; id <= 3; id++ {
@@ -70,6 +73,7 @@ func TestProduceTimesOutWithoutQuorum(t *testing.T) {
 
 // The client retries these errors internally, so this test depends on the format of its debug log.
 func TestTimeoutReportsLastBrokerError(t *testing.T) {
+	longtest.Require(t)
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Topic("t", 1))}
 	s.cluster.Control(func(request kmsg.Request) (kmsg.Response, error, bool) {
 		s.cluster.KeepControl()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -172,6 +173,7 @@ func TestConsumerProtocol(t *testing.T) {
 // An active group migrates member by member from the classic protocol to the consumer protocol and
 // back.
 func TestGroupProtocolUpgradeAndDowngrade(t *testing.T) {
+	longtest.Require(t)
 	c := startCluster(t)
 	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	admin, read := kadm.NewClient(c.Client()), &readCounts{records: make(map[string]int)}
@@ -274,6 +276,7 @@ func topicID(t *testing.T, client *kgo.Client) [16]byte {
 // A member that does not revoke partitions within its rebalance timeout is removed and can no
 // longer commit.
 func TestFencedMemberCannotCommit(t *testing.T) {
+	longtest.Require(t)
 	c := startCluster(t)
 	produce(t, c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner())), 0, 60)
 	client := c.Client()

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -187,6 +188,7 @@ func TestShareGroupReadCommitted(t *testing.T) {
 // A record with a delivery time is immediately visible to ordinary consumers. A share group with
 // delayed delivery receives it only when due.
 func TestShareGroupDelayedDelivery(t *testing.T) {
+	longtest.Require(t)
 	c := startShareCluster(t, "troupe.share.delivery.time.enable", "true")
 	due := time.Now().Add(time.Second)
 	later, now := kgo.StringRecord("later"), kgo.StringRecord("now")
@@ -277,6 +279,7 @@ func fetchShared(
 // but not those of added partitions. Several partitions are added so that some have a leader other than
 // the group coordinator.
 func TestShareGroupConsumesAddedPartitionsFromStart(t *testing.T) {
+	longtest.Require(t)
 	const partitions = 4
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(topic, 1),
 		troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"))

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // failOver mirrors all records of from and then fails over.
@@ -30,6 +31,7 @@ func (s *site) failOver(from *site) mirror.Status {
 
 // The former source lost two copied records of each topic and reused their offsets.
 func TestFailbackAfterSourceLostItsTail(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t), startSite(t)
 	rewritten := map[string]string{"compact": "c1 c2", "equal": "e1 e2", "longer": "l1 l2 l3", "shorter": "s1"}
@@ -94,6 +96,7 @@ func TestFailbackSavesConcurrentCommit(t *testing.T) {
 }
 
 func TestFailbackAfterPrimaryChangedTopics(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("deleted", 1), troupetest.Topic("trimmed", 1)), startSite(t)
 	a.check(errOf(a.admin.CreateTopic(a.ctx, 1, 1, map[string]*string{
@@ -124,6 +127,7 @@ func TestFailbackAfterPrimaryChangedTopics(t *testing.T) {
 
 // The logs differ before the cutover, although their last copied batches are equal.
 func TestFailbackSavesEarlierRecordsThatPrimaryLacks(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
 	cutover, now := b.failOver(a), time.Now()
@@ -143,6 +147,7 @@ func TestFailbackSavesEarlierRecordsThatPrimaryLacks(t *testing.T) {
 }
 
 func TestFailbackRejectsUsedReportAfterAllTopicsWereRecopied(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
 	f := a.failback(b, b.failOver(a), t.TempDir())
@@ -157,6 +162,7 @@ func TestFailbackRejectsUsedReportAfterAllTopicsWereRecopied(t *testing.T) {
 }
 
 func TestFailbackRetriesAfterLeaderChange(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
 	f := a.failback(b, b.failOver(a), t.TempDir())
@@ -171,6 +177,7 @@ func TestFailbackRetriesAfterLeaderChange(t *testing.T) {
 // An operator resumed the mirror of an interrupted failback, so the partitions that had not
 // diverged received records from the new primary.
 func TestFailbackDoesNotSaveRecordsOfPrimary(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 2)), startSite(t)
 	f := a.failback(b, b.failOver(a), filepath.Join(os.DevNull, "saved"))

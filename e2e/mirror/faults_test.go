@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // intercept handles all requests of one type until restore is called. If respond is nil, it closes
@@ -49,6 +50,7 @@ func startDisconnected(t *testing.T) (a, b *site, reconnect func()) {
 }
 
 func TestSourceRetentionOvertakesMirror(t *testing.T) {
+	longtest.Require(t)
 	a, b, reconnect := startDisconnected(t)
 	a.produce(a.Client(), "t", "lost", "lost", "z")
 	a.check(errOf(a.admin.DeleteRecords(a.ctx, offsetAt("t", 4))))
@@ -67,6 +69,7 @@ func TestSourceRetentionOvertakesMirror(t *testing.T) {
 }
 
 func TestSourceTopicRecreated(t *testing.T) {
+	longtest.Require(t)
 	a, b, reconnect := startDisconnected(t)
 	a.check(errOf(a.admin.DeleteTopic(a.ctx, "t")))
 	b.awaitStopped("was deleted:")
@@ -79,6 +82,7 @@ func TestSourceTopicRecreated(t *testing.T) {
 }
 
 func TestSourceTruncationSurvivesRestart(t *testing.T) {
+	longtest.Require(t)
 	a, b, reconnect := startDisconnected(t)
 	restore := a.intercept(kmsg.OffsetForLeaderEpoch, func(r kmsg.Response) {
 		r.(*kmsg.OffsetForLeaderEpochResponse).Topics = []kmsg.OffsetForLeaderEpochResponseTopic{{
@@ -94,6 +98,7 @@ func TestSourceTruncationSurvivesRestart(t *testing.T) {
 }
 
 func TestSourceClusterIDChanged(t *testing.T) {
+	longtest.Require(t)
 	a, b, reconnect := startDisconnected(t)
 	restore := a.intercept(kmsg.Metadata, func(r kmsg.Response) { r.(*kmsg.MetadataResponse).ClusterID = new("other") })
 	b.awaitStopped("cluster ID changed")
@@ -103,6 +108,7 @@ func TestSourceClusterIDChanged(t *testing.T) {
 }
 
 func TestSourceReturnsMalformedBatches(t *testing.T) {
+	longtest.Require(t)
 	a, b, reconnect := startDisconnected(t)
 	reconnect()
 	id, corrupt := a.topic("t").ID, batch.Empty(2, 3, 0)
@@ -124,6 +130,7 @@ func TestSourceReturnsMalformedBatches(t *testing.T) {
 }
 
 func TestVerifyRestartsAfterRetention(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
 	a.produce(a.Client(), "t", "x")

@@ -97,6 +97,7 @@ func TestMirrorSynchronizesMetadata(t *testing.T) {
 }
 
 func TestPromoteAndReverse(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
 	original := a.Client()
@@ -184,6 +185,7 @@ func TestRedirectedProducerAfterFailover(t *testing.T) {
 
 // In KAFKA-12635, a group received a wrong offset for a partition whose records were all deleted.
 func TestPromoteCopiesOffsetOfEmptyPartition(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
 	a.produce(a.Client(), "t", "x", "y", "z")
@@ -232,6 +234,7 @@ func TestVerifyReportsFirstDifference(t *testing.T) {
 }
 
 func TestTopicCreatedDuringCutoverIsReported(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
 	b.mirrorFrom(a, metadata.MirrorOptions{SyncIntervalMS: time.Hour.Milliseconds()})

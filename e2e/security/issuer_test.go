@@ -11,12 +11,14 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Tokens signed with cached keys remain valid during issuer key rotation and outages. A new key is
 // accepted once the broker can fetch it.
 func TestIssuerRotatesAndFails(t *testing.T) {
+	longtest.Require(t)
 	i := oauthserver.Start(t)
 	options := []troupetest.Option{troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
 		troupetest.Setting("sasl.enabled.mechanisms", "OAUTHBEARER"),

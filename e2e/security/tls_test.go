@@ -18,6 +18,7 @@ import (
 // Replacing the broker certificate does not disrupt clients, and new connections receive the new
 // certificate.
 func TestCertificatesChangeUnderLoad(t *testing.T) {
+	longtest.Require(t)
 	ca := newTestCA(t)
 	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Topic("orders", 1), troupetest.Listener("SSL"))...)
 	addr := c.ListenerAddresses("SSL")[0]

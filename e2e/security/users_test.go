@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -84,6 +85,7 @@ func awaitUser(t *testing.T, c *troupetest.Cluster, user string) {
 
 // Active clients reauthenticate on their existing connections (KIP-368).
 func TestSASLReauthentication(t *testing.T) {
+	longtest.Require(t)
 	c, _ := startAuthCluster(t, troupetest.Setting("connections.max.reauth.ms", "3000"))
 	client := c.Client(kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...),
 		kgo.SASL(plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()))

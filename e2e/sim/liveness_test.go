@@ -18,7 +18,10 @@ func checkLiveness(t *testing.T, nodes int, seeds uint64) {
 	}
 }
 
-func TestLivenessDuringHungDisk(t *testing.T) { checkLiveness(t, 3, 1) }
+func TestLivenessDuringHungDisk(t *testing.T) {
+	longtest.Require(t)
+	checkLiveness(t, 3, 1)
+}
 
 func TestLivenessDuringEveryFaultType(t *testing.T) {
 	longtest.Require(t)

@@ -25,7 +25,7 @@ func TestSeeds(t *testing.T) {
 	began, acked, commits, simulated := time.Now(), 0, 0, time.Duration(0)
 	count := uint64(24)
 	if !longtest.Enabled {
-		count = 6
+		count = 2
 	}
 	for seed := range seedCount(count) {
 		r := Run(world.Options{Seed: seed, Duration: 2 * time.Minute})
@@ -82,8 +82,8 @@ func seedRange(n uint64) (all []uint64) {
 func TestSeedIsDeterministic(t *testing.T) {
 	var before Report
 	for seed := uint64(100); seed < 107; seed++ {
-		if !longtest.Enabled && seed != 100 && seed < 105 {
-			continue // one seed of each kind remains
+		if !longtest.Enabled && seed > 100 {
+			break
 		}
 		o := world.Options{Seed: seed, Duration: time.Minute}
 		switch {

@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestTieredStorage(t *testing.T) {
+	longtest.Require(t)
 	reads := 0
 	for seed := range seedCount(2) {
 		scenario := []string{"tiered", "tiered-changes+shares"}[seed%2]

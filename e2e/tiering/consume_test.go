@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // hookWriter records its input and calls onWrite after each write.
@@ -26,6 +27,7 @@ func (w *hookWriter) Write(p []byte) (int, error) {
 
 // The partition leader stops after the first record, so the command must also find the new leader.
 func TestConsumeCommandReportsUnreadableObjectAndRetries(t *testing.T) {
+	longtest.Require(t)
 	f := start(t, newBucketURL(t), 3)
 	f.produce(f.client, 2)
 	f.awaitOffset(earliestLocal, 2)

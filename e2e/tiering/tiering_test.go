@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestFetchAndListOffsetsAcrossLocalStart(t *testing.T) {
@@ -123,6 +124,7 @@ func TestShareFetchReportsFailedRemoteReadAfterWait(t *testing.T) {
 }
 
 func TestLaggingReplicaReceivesManifest(t *testing.T) {
+	longtest.Require(t)
 	f := start(t, newBucketURL(t), 3)
 	f.produce(f.client, 3)
 	leader := f.LeaderOf(topic, 0)
@@ -174,6 +176,7 @@ func TestDeletionRemovesObjects(t *testing.T) {
 }
 
 func TestCorruptObjectIsReportedAndNotSkipped(t *testing.T) {
+	longtest.Require(t)
 	f := start(t, newBucketURL(t), 1)
 	f.produce(f.client, 2)
 	f.awaitOffset(earliestLocal, 2)

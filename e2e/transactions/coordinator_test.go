@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // txnProtocolVersions holds the client options for transaction versions 1 and 2 (KIP-890).
@@ -136,6 +137,7 @@ func TestTransactionsAtomicAcrossFailures(t *testing.T) {
 // An abandoned transaction times out without further requests, even if its coordinator is killed
 // and one of its topics is deleted.
 func TestAbandonedTransactionTimesOut(t *testing.T) {
+	longtest.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1), troupetest.Topic("gone", 1))

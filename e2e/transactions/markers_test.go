@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -103,6 +104,7 @@ func TestMarkerReachesRecreatedTopic(t *testing.T) {
 // Unsafe recovery promotes a coordinator replica that missed elections. Its markers must be
 // accepted by partitions that have seen the later coordinator epochs and reject lower epochs.
 func TestMarkersAcceptedAfterUnsafeRecovery(t *testing.T) {
+	longtest.Require(t)
 	c := startMarkerCluster(t, 5)
 	with, without := c.coordinatorReplicas(5)
 	a, b, survivor, leader := with[0], with[1], with[2], without[0]

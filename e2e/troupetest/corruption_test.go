@@ -7,10 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // A corrupt replica is rebuilt from its peers without losing acknowledged records.
 func TestCorruptTail(t *testing.T) {
+	longtest.Require(t)
 	forEachStore(t, func(t *testing.T, store troupetest.Option) {
 		c := troupetest.Start(t, store, troupetest.Nodes(3), troupetest.Topic("t", 1))
 		produce(t, c.Client(), "t", 0, 10)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // sumEndOffsets returns the sum of a topic's end offsets. It retries during leader changes, which
@@ -35,6 +36,7 @@ func sumEndOffsets(t *testing.T, c *troupetest.Cluster, topic string) (n int64) 
 // A dropped request has no effect. After a dropped response, a non-idempotent producer writes a
 // duplicate.
 func TestDropRequestsAndResponses(t *testing.T) {
+	longtest.Require(t)
 	const key = int16(kmsg.Produce)
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
 	nonIdempotent := c.Client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0))
@@ -84,6 +86,7 @@ func TestDelayResponsesAndPeerTraffic(t *testing.T) {
 // A broker with a full disk transfers leadership. A single broker rejects writes until space is
 // available.
 func TestFillDisk(t *testing.T) {
+	longtest.Require(t)
 	for name, opts := range map[string][]troupetest.Option{"in memory": nil, "on disk": {troupetest.OnDisk()}} {
 		t.Run(name, func(t *testing.T) {
 			c := troupetest.Start(t, append(opts, troupetest.Topic("t", 1))...)

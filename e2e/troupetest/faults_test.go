@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // startProducing produces to a topic until stop is called. stop returns the acknowledged records.
@@ -52,6 +53,7 @@ func startProducing(t *testing.T, client *kgo.Client, topic string) (stop func()
 
 // Faults on one of three brokers at a time lose no acknowledged records, and the replicas converge.
 func TestFaults(t *testing.T) {
+	longtest.Require(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 3))
 	stop := startProducing(t, c.Client(kgo.ProducerLinger(0)), "t")
 	c.PowerLoss(c.LeaderOf("t", 0))
@@ -78,6 +80,7 @@ func TestFaults(t *testing.T) {
 
 // Random faults neither lose nor duplicate the records of an idempotent producer.
 func TestInjectRandomFaults(t *testing.T) {
+	longtest.Require(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1), troupetest.Seed(1))
 	stop := startProducing(t, c.Client(kgo.ProducerLinger(0)), "t")
 	c.InjectRandomFaults(5)

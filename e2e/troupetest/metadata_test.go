@@ -10,11 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // One of two nodes loses only its metadata replica, so the metadata Raft group loses quorum. Forced
 // recovery restores the node without losing records or replacing partition replicas.
 func TestMetadataRecoveryWithCorruptReplica(t *testing.T) {
+	longtest.Require(t)
 	c := Start(t, Nodes(2), Topic("t", 3))
 	acknowledged, err := c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).First()
 	if err != nil {

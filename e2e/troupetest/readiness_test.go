@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -63,6 +64,7 @@ func TestReadinessAfterLosingTwoNodes(t *testing.T) {
 // A node stays ready when a partition is leaderless because one peer is down and the other
 // quarantined its replica.
 func TestReadinessWithQuarantinedPeerReplica(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	produce(t, c.Client(), "t", 0, 10)

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/share"
 	"github.com/troupe-mq/troupe/protocol/group/streams"
 	"github.com/troupe-mq/troupe/protocol/group/topology"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // maxSubscribedTopics mirrors the per-member subscription limit.
@@ -61,6 +62,7 @@ func joinWithSubscription(
 // Total subscriptions are limited because each change scans them while blocking the coordinator. A
 // shared regex counts once.
 func TestGroupSubscriptionLimit(t *testing.T) {
+	longtest.Require(t)
 	const fit = 20 // 200,000 subscriptions in total
 	config := Config{
 		Share:    share.Config{MaxSize: 100},

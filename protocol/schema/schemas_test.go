@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // golden holds records and schemas written by Confluent's Python client 2.16, with fastavro and
@@ -159,6 +161,7 @@ func serveSchema(t *testing.T, s sr.Schema) *Registry {
 
 // Decoding cost must be bounded for adversarial schemas and data.
 func TestHostileSchemas(t *testing.T) {
+	longtest.Require(t)
 	nulls := func(n int) string {
 		var fields []string
 		for i := range n {

@@ -250,6 +250,7 @@ func describeContents(t *testing.T, s *Store) string {
 // A torn manifest tail is accepted, but a corrupt record length is rejected. Badger would treat
 // both as torn and delete tables.
 func TestManifestTornTailVersusCorruptLength(t *testing.T) {
+	longtest.Require(t)
 	dir := closedStore(t)
 	path := filepath.Join(dir, "MANIFEST")
 	original, err := os.ReadFile(path)

@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // crashDirEnv runs the test binary as TestKill's child process and specifies its store directory.
@@ -89,6 +90,7 @@ func crashAppend(state *storage.State) storage.Append {
 // TestKill repeatedly kills a writer process on one directory and verifies that all acknowledged
 // writes survive.
 func TestKill(t *testing.T) {
+	longtest.Require(t)
 	dir := t.TempDir()
 	acked := uint64(10)
 	for round := range 4 {

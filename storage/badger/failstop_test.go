@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -153,6 +154,7 @@ func TestCloseReturnsAfterFlushFailure(t *testing.T) {
 // Memtables queue up after a failed flush. If Fatal returns, the stalled write must fail so that
 // the store can close. The next Open must also fail, not hang, if flushing still fails.
 func TestFlushFailureUnblocksWriter(t *testing.T) {
+	longtest.Require(t)
 	dir := t.TempDir()
 	o := testOptions(t, dir)
 	failed, resume := make(chan error, 100), make(chan struct{})

@@ -73,6 +73,7 @@ func inspectContents(t *testing.T, dir string) (contents string, suspect int) {
 
 // Inspect and Open return the same contents for an intact store.
 func TestInspectMatchesOpen(t *testing.T) {
+	longtest.Require(t)
 	for name, dir := range map[string]string{"closed": closedStore(t), "killed": killedStore(t), "empty": t.TempDir()} {
 		contents, suspect := inspectContents(t, dir)
 		s := mustOpen(t, dir)

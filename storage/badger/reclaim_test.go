@@ -17,6 +17,7 @@ import (
 
 // The test fills six value log files, trims nearly all entries and calls Reclaim.
 func TestSpaceReclaimedWhenIdle(t *testing.T) {
+	longtest.Require(t)
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	defer func() { mustClose(t, s) }()
@@ -49,6 +50,7 @@ func TestSpaceReclaimedWhenIdle(t *testing.T) {
 
 // With extents, the value log can contain only checkpoints, so no entry deletion triggers GC.
 func TestObsoleteCheckpointsAreReclaimed(t *testing.T) {
+	longtest.Require(t)
 	machine := make([]byte, 16<<20)
 	for _, name := range []string{"replaced", "removed"} {
 		t.Run(name, func(t *testing.T) {
@@ -115,6 +117,7 @@ func TestSpaceReclaimedUnderLoad(t *testing.T) {
 // The test simulates a GC that ran before the deletions were compacted: most of the value log is
 // dead, but the dead-byte counter is zero. Later writes are too small to trigger GC themselves.
 func TestPrematureGCIsRetried(t *testing.T) {
+	longtest.Require(t)
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)

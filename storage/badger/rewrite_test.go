@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // gcFixture is a store in which tests can force value log GC and pause Badger at any log message.
@@ -62,6 +63,7 @@ func (r *gcFixture) collectFirstFile() error {
 // A Write has filled a value log file but not yet inserted its keys. GC must not discard the
 // unreferenced values.
 func TestGCPreservesValuesOfStalledWrite(t *testing.T) {
+	longtest.Require(t)
 	var r *gcFixture
 	var once sync.Once
 	blocked, resume := make(chan struct{}), make(chan struct{})
@@ -95,6 +97,7 @@ func TestGCPreservesValuesOfStalledWrite(t *testing.T) {
 
 // GC must not delete a file if syncing the relocated values failed.
 func TestGCRetainsFileAfterSyncFailure(t *testing.T) {
+	longtest.Require(t)
 	var r *gcFixture
 	r = newGCFixture(t, func(error) {}, func(line string) {
 		if strings.HasPrefix(line, "Total entries") {

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // writeCapture holds a store's files and replica states before and after one write.
@@ -110,6 +111,7 @@ func (w writeCapture) tornDir(t *testing.T, kind string, stale func(block int) b
 // The test truncates the write at, or omits, each sector of the memtable log. The value log is
 // intact because it is synced first. The write must be atomic and no replica may become suspect.
 func TestTornWriteIsAtomic(t *testing.T) {
+	longtest.Require(t)
 	w := captureWrite(t)
 	applied, dropped := 0, 0
 	for block := range 4 {
@@ -141,6 +143,7 @@ func TestTornWriteIsAtomic(t *testing.T) {
 // The test simulates a disk that acknowledges a value log sync without persisting all sectors. Each
 // replica must have all or none of the write, or be suspect.
 func TestTornValueIsDetected(t *testing.T) {
+	longtest.Require(t)
 	w := captureWrite(t)
 	random := rand.New(rand.NewPCG(3, 4))
 	found := 0

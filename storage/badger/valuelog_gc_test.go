@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The test corrupts a dead value that precedes live values. GC must retain the file until those are
 // dead too.
 func TestGCPreservesLiveValuesAfterCorruption(t *testing.T) {
+	longtest.Require(t)
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	defer func() { mustClose(t, s) }()

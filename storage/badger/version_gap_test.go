@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // dirWithRecordedGap returns a crash image of a store that detected lost writes and then created a
@@ -59,6 +60,7 @@ func waitForIdleLSM(t *testing.T, s *Store) {
 
 // A gap from previously recorded lost writes is not new corruption.
 func TestOpenAcceptsRecordedVersionGap(t *testing.T) {
+	longtest.Require(t)
 	s := mustOpen(t, dirWithRecordedGap(t))
 	defer mustClose(t, s)
 	if bad := s.SuspectReplicas(); len(bad) != 3 || bad[10] != nil {
@@ -71,6 +73,7 @@ func TestOpenAcceptsRecordedVersionGap(t *testing.T) {
 
 // A corrupt memtable log before the recorded gap means additional data loss.
 func TestOpenRejectsUnrecordedVersionGap(t *testing.T) {
+	longtest.Require(t)
 	dir := dirWithRecordedGap(t)
 	if err := os.WriteFile(filepath.Join(dir, "00000.mem"), make([]byte, 1<<10), 0o600); err != nil {
 		t.Fatal(err)

@@ -166,6 +166,7 @@ func TestAcknowledgedWritesSurviveCrash(t *testing.T) {
 // Writes of at least bypassBytes go to the WAL if their entries are small and fit in one record.
 // They survive a crash on either path.
 func TestRoutingBySize(t *testing.T) {
+	longtest.Require(t)
 	for _, c := range []struct {
 		size, entries int
 		buffered      bool

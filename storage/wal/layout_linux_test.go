@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/storagetest/cputime"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // These tests count bytes for the whole process, so they must not run in parallel.
@@ -196,6 +197,7 @@ func TestLayoutDeletesExpiredDataWithoutReading(t *testing.T) {
 
 // Every file remains 5/8 live, so deleting whole files cannot meet the limit.
 func TestLayoutBoundsDiskUsageWithMixedRetention(t *testing.T) {
+	longtest.Require(t)
 	f := newLayoutFixture(t, true)
 	f.run(workload{partitions: 8, perWrite: 8, entryBytes: 250_000, retainBytes: mib / 2, permanent: 5}, 280*mib)
 	f.reclaimUntil(f.isWithinSpaceLimit)

@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // staticSource always returns the same observation.
@@ -343,6 +344,7 @@ func TestAutoScopeCountsUnresponsiveReplicas(t *testing.T) {
 }
 
 func TestScrapeSizeWithManyPartitions(t *testing.T) {
+	longtest.Require(t)
 	f, bytes, took := scrapeMetrics(t, Auto, newObservation(3000))
 	t.Logf("3,000 partitions: %d bytes in %s", bytes, took)
 	if bytes > 5<<20 || took > time.Second {

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // staleCluster is a node whose image is updated only when it submits a command. It is not safe for
@@ -94,6 +95,7 @@ func listEdits() (all []configEdit) {
 // Two sequential changes have the same result whether the second goes to the same node or to a
 // stale node.
 func TestAlterConfigsConsistentOnStaleNode(t *testing.T) {
+	longtest.Require(t)
 	outcome := func(first, second configEdit, elsewhere bool) string {
 		current := &limitedCluster{newFakeCluster(t, 3), 1000}
 		other := Cluster(current)
@@ -144,6 +146,7 @@ func compactionLagEdits() (all []configEdit) {
 
 // The result of two concurrent changes equals that of one of the two sequential orders.
 func TestAlterConfigsIsSerializable(t *testing.T) {
+	longtest.Require(t)
 	outcome := func(run func(c *limitedCluster, errs *[2]error)) string {
 		c, errs := &limitedCluster{newFakeCluster(t, 3), 1000}, [2]error{}
 		run(c, &errs)

@@ -131,6 +131,7 @@ func TestBackloggedResponseReleasesRequestMemory(t *testing.T) {
 
 // The per-connection limit alone does not bound the total.
 func TestBacklogBoundedAcrossConnections(t *testing.T) {
+	longtest.Require(t)
 	const mib, connections, each = 1 << 20, 60, 6
 	request := encode(kmsg.NewPtrDescribeConfigsRequest(), 1, 2)
 	o := Options{ResponseBytes: 4 * backlogDivisor * mib}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -112,6 +113,7 @@ func TestBacklogExpeditesLargestConnections(t *testing.T) {
 
 // A due response that does not complete closes its connection while the budget is full.
 func TestBacklogClosesStalledConnection(t *testing.T) {
+	longtest.Require(t)
 	s, address, logged, _, produced := fillBacklog(t, Options{StallTimeout: time.Second}, kmsg.NewPtrJoinGroupRequest(),
 		backlogFillingRequests)
 	requirePipelining(t, address, produced)
@@ -131,6 +133,7 @@ func TestBacklogClosesSlowSender(t *testing.T) {
 // Separate periods of exhaustion do not accumulate toward closing a connection that waits in
 // JoinGroup.
 func TestBacklogToleratesBriefExhaustion(t *testing.T) {
+	longtest.Require(t)
 	o := Options{StallTimeout: 100 * time.Millisecond, ResponseBytes: backlogDivisor * 4 << 20}
 	s, address, _ := startServer(t, o, func(r *Request, p *Pending) {
 		if r.Body.Key() != kmsg.JoinGroup.Int16() {
@@ -226,6 +229,7 @@ func TestBacklogReservationReleasedAtHead(t *testing.T) {
 
 // Reservations are reclaimed like completed responses, whether few or many connections hold them.
 func TestBacklogReclaimsReservations(t *testing.T) {
+	longtest.Require(t)
 	for _, clients := range []int64{4, 120} {
 		s := newStalledCreateServer(t, Options{
 			StallTimeout:  time.Second,

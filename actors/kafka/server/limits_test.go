@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -32,6 +33,7 @@ func writeUntilBlocked(c client, frame []byte) {
 }
 
 func TestConnectionBytesLimitsOneClient(t *testing.T) {
+	longtest.Require(t)
 	const mib = 1 << 20
 	pending := make(chan *Pending, 1000)
 	s, address, _ := startServer(t, Options{InFlightBytes: 16 * mib, ConnectionBytes: 4 * mib},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/protocol/sasl"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // newPasswordListener returns a SASL listener with a manual clock.
@@ -117,6 +118,7 @@ func TestLoginLimiterExemptsKnownUserFromAddressLimit(t *testing.T) {
 
 // The address limit applies when each attempt uses a different user name.
 func TestLoginLimiterLimitsAddress(t *testing.T) {
+	longtest.Require(t)
 	a, now, from := loginLimiter{}, time.Unix(1_000_000, 0), netip.MustParseAddr("2001:db8::1")
 	checked := 0
 	for i := range 10 * addressFailureBurst {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/sasl"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // mustLogIn authenticates or reauthenticates as alice with PLAIN.
@@ -71,6 +72,7 @@ func hostileTokens(bytes int) (all []string) {
 
 // Unauthenticated clients are charged by bytes sent, so no mechanism may allocate much more.
 func TestSASLAllocationProportionalToInput(t *testing.T) {
+	longtest.Require(t)
 	const factor, overhead = 12, 2 << 20
 	l := newAllMechanismsListener(t)
 	for _, bytes := range []int{maxJWTHeaderBytes - 100, l.MaxBytes - 200} {

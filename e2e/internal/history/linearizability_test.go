@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // send returns a Send with the given times in milliseconds. A negative offset means an unknown
@@ -83,6 +85,7 @@ func TestLinearizable(t *testing.T) {
 // A history the size of a chaos run, with concurrent sends and unknown outcomes, is checked within
 // the timeout, and a single stale read is detected.
 func TestLinearizableLargeHistory(t *testing.T) {
+	longtest.Require(t)
 	var h History
 	var final []ConsumedRecord
 	const n = 4_000

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 const mib = 1 << 20
@@ -70,6 +71,7 @@ func (l directTransport) Call(_ context.Context, _ metadata.NodeID, kind string,
 
 // If two simultaneous compactions have space for only one, exactly one starts.
 func TestConcurrentCompactionsDoNotOvercommit(t *testing.T) {
+	longtest.Require(t)
 	for range 20 {
 		var workers [2]*compactionWorker
 		var tables [2]*rpc.Registry

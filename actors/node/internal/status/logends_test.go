@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 const (
@@ -68,6 +69,7 @@ func leaderTransport(maxCalls int) funcTransport {
 // Clients control the number of positions. A large number must not prevent lag reporting for all
 // groups.
 func TestCollectLogEndsWithManyPositions(t *testing.T) {
+	longtest.Require(t)
 	image, groups := manyGroupsFixture()
 	for _, c := range []struct{ maxCalls, times int }{{1000, manyGroups * manyPartitions}, {2, manyGroups}} {
 		o := newTestObserver(actors.Goroutines{}, leaderTransport(c.maxCalls),

@@ -9,10 +9,12 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // After quorum loss every partition may stall, and the check runs every second.
 func TestStallTrackerScalesLinearly(t *testing.T) {
+	longtest.Require(t)
 	const many = 200_000 // a quadratic algorithm would take minutes
 	found := make([]activeWait, many)
 	for i := range found {

@@ -12,6 +12,8 @@ import (
 	"unicode"
 
 	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // allCommands covers every kind of registry request.
@@ -45,6 +47,7 @@ func hasControlChars(text string) bool {
 // With a broken registry, every command exits with code 1 and a short, sanitized message that
 // contains no credentials.
 func TestCommandsFailSafelyOnBrokenRegistry(t *testing.T) {
+	longtest.Require(t)
 	const secret = "hunter2"
 	for name, c := range map[string]struct {
 		handler     http.HandlerFunc

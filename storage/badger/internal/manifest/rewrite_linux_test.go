@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
 
@@ -63,6 +64,7 @@ func rewriteChildMain(dir string) {
 // A system call fails while Badger replaces the manifest. Badger considers the change failed and
 // deletes tables that the new manifest references.
 func TestRecoverAfterFailedManifestRewrite(t *testing.T) {
+	longtest.Require(t)
 	counts := runRewriteChild(t, t.TempDir(), "", 0)
 	if counts["rename MANIFEST"] < 2 {
 		t.Fatalf("manifest was not rewritten: %v", counts)
