@@ -18,6 +18,14 @@ tasks:
     deps: [binary]
     cmds: ['go test -tags diagnosis -count=1 -timeout 15m -v ./e2e/diagnosis {{.CLI_ARGS}}']
 
+  e2e:race:
+    summary: Run the acceptance tests against nodes built with the race detector (requires a C compiler)
+    env:
+      E2E_RACE: '1'
+      GORACE: "suppressions='{{.ROOT_DIR}}/.ci/race-suppressions'"
+    cmds:
+      - E2E_BIN= go test -count=1 -vet=off -p 1 -parallel 1 -timeout 60m {{.CLI_ARGS}} ./e2e ./e2e/chaos
+
   e2e:failover:
     summary: Run 30 randomized failovers and failbacks between two clusters (-- -runs 100)
     cmds: ['go test -tags long -count=1 -timeout 60m -v -run TestRandomizedFailover ./e2e/mirror -runs 30 {{.CLI_ARGS}}']

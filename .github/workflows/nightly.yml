@@ -29,6 +29,7 @@ jobs:
           - {task: "e2e:tiering", args: -- -total-mb 5000 -disk-mb 1500, setup: true} # Runners have small disks.
           - {task: "e2e:observe"}
           - {task: "e2e:guides"}
+          - {task: "e2e:race"}
           - {task: "e2e:failover"}
           - {task: "e2e:diagnosis"}
           - {task: "e2e:clients", setup: true}

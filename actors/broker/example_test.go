@@ -1,7 +1,3 @@
-//go:build !race
-
-// Starting two protoactor remotes in one process races on gRPC's global logger.
-
 package broker_test
 
 import (

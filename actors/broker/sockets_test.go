@@ -1,7 +1,3 @@
-//go:build !race
-
-// Starting two protoactor remotes in one process races on gRPC's global logger.
-
 package broker_test
 
 import (
@@ -16,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	_ "github.com/troupe-mq/troupe/storage/storagetest/racetest" // protoactor races on the gRPC logger
 )
 
 // startTCPCluster starts three brokers on ephemeral ports. The first bootstraps the cluster and the

@@ -1,7 +1,3 @@
-//go:build !race
-
-// Starting two protoactor remotes in one process races on the gRPC logger.
-
 package node
 
 import (
@@ -15,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	_ "github.com/troupe-mq/troupe/storage/storagetest/racetest" // protoactor races on the gRPC logger
 )
 
 // moduleGoroutines returns the stacks of goroutines that run this module's code, excluding test

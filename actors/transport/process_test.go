@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
+	_ "github.com/troupe-mq/troupe/storage/storagetest/racetest" // protoactor races on the gRPC logger
 )
 
 // nodeProcess controls a child process that runs a transport.
@@ -195,13 +196,9 @@ func (l *logLines) Write(b []byte) (int, error) {
 	return l.all.Write(b)
 }
 
-// checkRaces fails the test if the child reported a data race. It ignores races on gRPC's logger,
-// which protoactor sets twice.
+// checkRaces fails the test if the child reported a data race.
 func (l *logLines) checkRaces() {
-	reports := strings.Split(l.all.String(), "WARNING: DATA RACE")
-	for _, report := range reports[1:] {
-		if !strings.Contains(report, "grpclog") {
-			l.t.Errorf("node %d: a data race: %s", l.id, report)
-		}
+	if strings.Contains(l.all.String(), "WARNING: DATA RACE") {
+		l.t.Errorf("node %d reported a data race; see its log", l.id)
 	}
 }

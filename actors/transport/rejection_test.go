@@ -1,7 +1,3 @@
-//go:build !race
-
-// See tls_test.go for the reason for the build constraint.
-
 package transport
 
 import (

@@ -1,7 +1,3 @@
-//go:build !race
-
-// Starting several protoactor remotes in one process races on gRPC's global logger.
-
 package transport
 
 import (

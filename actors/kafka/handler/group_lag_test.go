@@ -1,5 +1,3 @@
-//go:build !race
-
 package handler_test
 
 import (

@@ -1,8 +1,3 @@
-//go:build !race
-
-// These tests run a full node in-process and are excluded from race builds. Each of the node's two
-// protoactor remotes sets the gRPC logger, which gRPC reads without synchronization.
-
 package handler_test
 
 import (
@@ -20,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -29,7 +25,11 @@ func startNode(t testing.TB) (*node.Node, string) {
 	const anywhere = "127.0.0.1:0"
 	level := &slog.LevelVar{}
 	level.Set(slog.LevelError)
-	n, err := node.Start(node.Config{
+	env := node.DefaultEnv()
+	env.Transport = func(transport.Options) (transport.Transport, error) {
+		return transport.NewNetwork().NewTransport(1, func(err error) { panic(err) }), nil
+	}
+	n, err := node.StartWithEnv(env, node.Config{
 		Level: level,
 		ID:    1, Dir: t.TempDir(),
 		Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: anywhere, AdvertisedHost: "127.0.0.1"}},
