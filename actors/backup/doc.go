@@ -12,7 +12,7 @@
 //   - A point is written after all objects that it references.
 //   - A point references only backup objects of its predecessor and objects with its own sequence
 //     number.
-//   - A cluster writes and deletes only keys that contain its own cluster ID.
+//   - A cluster writes and deletes only keys that contain its own owner ID; see tiering.Owner.
 //   - A restore writes only to topics that a restore of the same point created and has not
 //     finished.
 package backup

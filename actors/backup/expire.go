@@ -16,7 +16,7 @@ import (
 // unreferenced objects. It retains the two latest sequence numbers, and any point from which the
 // cluster is restoring a topic. image must be current. It returns the number of expired points.
 func (w *Writer) Expire(ctx context.Context, image *metadata.Image, cutoff int64) (int, error) {
-	points, err := w.List(ctx, image.ClusterID)
+	points, err := w.List(ctx, image.BucketOwnerID())
 	if err != nil || len(points) == 0 {
 		return 0, err
 	}

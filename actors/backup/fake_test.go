@@ -207,6 +207,10 @@ func (c *fakeCluster) Upload(_ context.Context, _ metadata.NodeID, r UploadReque
 	return UploadResult{Segment: ref, LastEpoch: l.epoch, Compacted: l.Compacted}, err
 }
 
+func (c *fakeCluster) AcquireBucket(context.Context) (string, error) {
+	return c.meta.Image().BucketOwnerID(), nil
+}
+
 func (c *fakeCluster) FreeBytes(context.Context) int64 { return c.freeBytes }
 
 func (c *fakeCluster) ValidateTopic(NewTopic) error { return nil }

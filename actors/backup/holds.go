@@ -101,9 +101,8 @@ func (w *Writer) checkTieredTopicsExist(p *Point) error {
 	if err != nil {
 		return err
 	}
-	isTiered := func(log Partition) bool { return len(log.Tiered) > 0 }
 	for _, t := range p.Topics {
-		if image.ByID[t.topicID()] == nil && slices.ContainsFunc(t.Partitions, isTiered) {
+		if image.ByID[t.topicID()] == nil && t.isTiered() {
 			return fmt.Errorf("topic %q was deleted during the cut", t.Name)
 		}
 	}
@@ -129,7 +128,7 @@ func (w *Writer) deleteHolds(ctx context.Context, clusterID string, matches func
 }
 
 // holdAdopted protects the tiered segments of a restored topic until that topic is deleted.
-func (r *Restorer) holdAdopted(ctx context.Context, clusterID string, t *topicRestore) error {
+func (r *Restorer) holdAdopted(ctx context.Context, ownerID string, t *topicRestore) error {
 	var all []tiering.Hold
 	for _, log := range t.source.Partitions {
 		holds, err := tiering.HoldsFor(ctx, r.Bucket, log.Tiered, log.Start)
@@ -141,5 +140,5 @@ func (r *Restorer) holdAdopted(ctx context.Context, clusterID string, t *topicRe
 	if len(all) == 0 {
 		return nil
 	}
-	return tiering.PutHold(ctx, r.Bucket, clusterID, tiering.TopicHoldName(t.id), all)
+	return tiering.PutHold(ctx, r.Bucket, ownerID, tiering.TopicHoldName(t.id), all)
 }

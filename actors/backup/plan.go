@@ -154,9 +154,26 @@ func (r *Restorer) findPoint(ctx context.Context, req RestoreRequest, image *met
 		if req.Topic == "" { // The latest point of a new cluster would be empty.
 			return nil, errors.New("a cluster restore requires a cluster ID or restore point: run `troupe backup list`")
 		}
-		s.ClusterID = image.ClusterID
+		return r.findOwn(ctx, s, image)
 	}
 	return r.Find(ctx, s)
+}
+
+// findOwn searches the cluster's own points. If none matches, it continues with those of the
+// clusters from whose disks it was restored.
+func (r *Restorer) findOwn(ctx context.Context, s Selector, image *metadata.Image) (p *Point, err error) {
+	for _, id := range slices.Backward(lineage(image)) {
+		s.ClusterID = id
+		if p, err = r.Find(ctx, s); !errors.Is(err, errNoPoint) {
+			break
+		}
+	}
+	return p, err
+}
+
+// lineage returns all owner IDs that the cluster has used, oldest first.
+func lineage(image *metadata.Image) []string {
+	return append(slices.Clip(image.Bucket.FormerOwnerIDs), image.BucketOwnerID())
 }
 
 // plan validates the whole request and returns the topics to create or resume.
@@ -187,7 +204,7 @@ func (r *Restorer) plan(p *Point, req RestoreRequest, image *metadata.Image) ([]
 		missing := p.missingFrom(image)
 		report.ACLs, report.Quotas = len(missing.ACLs), len(missing.Quotas)
 		report.Credentials = len(missing.Credentials)
-		if p.ClusterID == image.ClusterID && report.ACLs+report.Credentials > 0 {
+		if slices.Contains(lineage(image), p.ClusterID) && report.ACLs+report.Credentials > 0 {
 			report.Warnings = append(report.Warnings,
 				"the restore recreates ACLs or users that were deleted after the point; --topic restores neither")
 		}

@@ -26,7 +26,7 @@ const (
 
 // PointInfo identifies a restore point. It can be derived from the object key.
 type PointInfo struct {
-	ClusterID string `json:"cluster_id"`
+	ClusterID string `json:"cluster_id"` // see metadata.Image.BucketOwnerID
 	ID        string `json:"id"`
 	// Sequence is one more than that of the preceding point. A deposed leader can create a
 	// duplicate.
@@ -92,6 +92,10 @@ func (t *Topic) Bytes() (n int64) {
 		n += p.Tiered.Bytes() + p.Segments.Bytes()
 	}
 	return n
+}
+
+func (t *Topic) isTiered() bool {
+	return slices.ContainsFunc(t.Partitions, func(log Partition) bool { return len(log.Tiered) > 0 })
 }
 
 func (t *Topic) topicID() (id metadata.TopicID) {

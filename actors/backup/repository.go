@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -101,8 +102,10 @@ func (r Repository) Find(ctx context.Context, s Selector) (_ *Point, err error) 
 			return p, err
 		}
 	}
-	return nil, fmt.Errorf("found no restore point with %s: run `troupe backup list`", s)
+	return nil, fmt.Errorf("%w with %s: run `troupe backup list`", errNoPoint, s)
 }
+
+var errNoPoint = errors.New("found no restore point")
 
 // String describes the criteria.
 func (s Selector) String() string {

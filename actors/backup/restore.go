@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
@@ -17,6 +18,8 @@ import (
 // retry transient failures until a deadline. Import, RestoreGroup and RestoreShare are idempotent.
 type Target interface {
 	CurrentImage() (*metadata.Image, error)
+	// AcquireBucket returns the owner ID under which the cluster may write. See tiering.Owner.
+	AcquireBucket(context.Context) (string, error)
 	// FreeBytes returns the total free disk space of the nodes, including their reserves, or 0 if it
 	// is unknown.
 	FreeBytes(context.Context) int64
@@ -81,7 +84,13 @@ func (r *Restorer) Restore(ctx context.Context, req RestoreRequest, progress *Tr
 	if req.DryRun {
 		return report, nil
 	}
-	err = r.restoreLogs(ctx, image.ClusterID, p, topics, progress)
+	var ownerID string // needed only for holds
+	if slices.ContainsFunc(topics, func(t *topicRestore) bool { return t.source.isTiered() }) {
+		if ownerID, err = r.Target.AcquireBucket(ctx); err != nil {
+			return report, err
+		}
+	}
+	err = r.restoreLogs(ctx, ownerID, p, topics, progress)
 	if err == nil && !req.SkipOffsets {
 		err = r.restoreOffsets(ctx, p, topics, progress)
 	}
@@ -97,7 +106,7 @@ func (r *Restorer) Restore(ctx context.Context, req RestoreRequest, progress *Tr
 }
 
 func (r *Restorer) restoreLogs(
-	ctx context.Context, clusterID string, p *Point, topics []*topicRestore, progress *Tracker,
+	ctx context.Context, ownerID string, p *Point, topics []*topicRestore, progress *Tracker,
 ) error {
 	progress.startPhase("creating topics", 0)
 	err := forEach(ctx, r.Runtime, maxConcurrency, topics, func(ctx context.Context, t *topicRestore) (err error) {
@@ -106,7 +115,7 @@ func (r *Restorer) restoreLogs(
 				return fmt.Errorf("create topic %q: %w", t.Name, err)
 			}
 		}
-		return r.holdAdopted(ctx, clusterID, t)
+		return r.holdAdopted(ctx, ownerID, t)
 	})
 	if err != nil {
 		return err

@@ -84,6 +84,27 @@ func TestFindSelectsLatestMatchingPoint(t *testing.T) {
 	wantError(t, err, "invalid cluster ID")
 }
 
+func TestCopyOfDisksHasSeparatePoints(t *testing.T) {
+	c, _ := newSource(t, 1)
+	original := c.create()
+	wantDefault := func(want PointInfo) {
+		t.Helper()
+		report, err := c.restore(RestoreRequest{Selector: Selector{Topic: "t"}, NewName: "new", DryRun: true})
+		if err != nil || report.Point != want {
+			t.Errorf("the default point is %+v (%v), want %+v", report.Point, err, want)
+		}
+	}
+	claim := metadata.BucketClaim{OwnerID: "copy", Sequence: 1}
+	c.apply(metadata.Command{UpdateBucket: &metadata.UpdateBucket{Claim: claim}})
+	wantDefault(original)
+	before := c.keys("source/")
+	c.expireHistory()
+	wantDefault(c.create())
+	if after := c.keys("source/"); !slices.Equal(after, before) {
+		t.Errorf("the original's objects changed from %v to %v", before, after)
+	}
+}
+
 func TestExpireRetainsPointOfUnfinishedRestore(t *testing.T) {
 	c, _ := newSource(t, 3)
 	p := c.create()

@@ -72,12 +72,13 @@ func (w *Writer) Create(ctx context.Context, selects func(topic string) bool, pr
 	}
 	parent, err := w.loadParent(ctx, image)
 	if err == nil {
-		err = w.startRepairs(ctx, image.ClusterID)
+		err = w.startRepairs(ctx, image.BucketOwnerID())
 	}
 	if err != nil {
 		return PointInfo{}, err
 	}
-	p := &Point{Version: formatVersion, PointInfo: newPointInfo(image.ClusterID, parent.Sequence+1, w.Runtime.Now())}
+	info := newPointInfo(image.BucketOwnerID(), parent.Sequence+1, w.Runtime.Now())
+	p := &Point{Version: formatVersion, PointInfo: info}
 	c := &cut{runtime: w.Runtime, source: w.Source, token: p.ID, selects: selects}
 	defer c.release(ctx)
 	var uploads []*upload
@@ -114,7 +115,7 @@ func (r Repository) Latest(ctx context.Context, clusterID string) (PointInfo, er
 // not list is not reused: it may belong to a history that a disk restore abandoned, which can have
 // the same leader epochs as the current history.
 func (w *Writer) loadParent(ctx context.Context, image *metadata.Image) (PointInfo, error) {
-	latest, err := w.Latest(ctx, image.ClusterID)
+	latest, err := w.Latest(ctx, image.BucketOwnerID())
 	if err != nil || w.uploaded != nil && latest.ID == w.parent {
 		return latest, err
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
-	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Backups returns the cluster's backup and restore operations.
@@ -14,7 +13,7 @@ func (n *Node) Backups() backup.Service { return n.backups }
 func (n *builder) newBackupManager() *backupmgr.Manager {
 	return backupmgr.New(n.nodeCtx, backupmgr.Options{
 		Local:        n.nodeCtx.Config,
-		Bucket:       func() objstore.Bucket { return n.tiered.archiver.Bucket() },
+		Owner:        n.tiered.archiver.Owner(),
 		LeaderOf:     n.leaders.LeaderOf,
 		Replica:      n.Replica,
 		Groups:       n.groups,

@@ -30,6 +30,9 @@ func (n *builder) openTieredStorage() error {
 	if n.config.Memory > 0 {
 		memory = n.config.Memory / tieringMemoryDivisor
 	}
+	if err := n.openBucket(memory); err != nil {
+		return err
+	}
 	n.tiered.archiver = archiver.New(n.nodeCtx, archiver.Options{
 		Replicas:     n.replicas.All,
 		Settings:     n.Setting,
@@ -41,6 +44,11 @@ func (n *builder) openTieredStorage() error {
 	n.register(component{
 		name: "archiver", rpcs: n.tiered.archiver.RegisterRPCs, runAsMember: tasks{n.tiered.archiver.Run},
 	})
+	return nil
+}
+
+// openBucket creates the client and the read cache if the node has an object store.
+func (n *builder) openBucket(memory int64) error {
 	url := n.Setting("object.store.url").Text()
 	if url == "" {
 		if n.Setting("remote.log.storage.system.enable").Bool() {

@@ -2,10 +2,8 @@ package tiering
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"path"
 	"slices"
 	"strings"
@@ -45,45 +43,27 @@ func (holds Holds) Protect(key string, start, end int64) bool {
 	})
 }
 
-// holdObject is the stored form of a list of holds.
-type holdObject struct {
-	Version  int             `json:"version"`
-	Checksum uint32          `json:"crc32c"` // of the encoded Holds
-	Holds    json.RawMessage `json:"holds"`
-}
-
 const (
 	holdsDir        = "holds/"
-	holdVersion     = 1
 	topicHoldPrefix = "topic-"
 )
 
-func holdChecksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
-
 // HoldsDir returns the key prefix of a cluster's holds. The rest of each key is the hold's name.
-func HoldsDir(clusterID string) string { return holdsDir + clusterID + "/" }
+func HoldsDir(ownerID string) string { return holdsDir + ownerID + "/" }
 
-func holdKey(clusterID, name string) string { return HoldsDir(clusterID) + name }
+func holdKey(ownerID, name string) string { return HoldsDir(ownerID) + name }
 
-// TopicHoldName returns the name of a hold that its cluster deletes when the topic does not exist.
+// TopicHoldName returns the name of a hold that its cluster deletes after it has deleted the topic.
 func TopicHoldName(topicID [16]byte) string { return fmt.Sprintf("%s%x", topicHoldPrefix, topicID) }
 
 // PutHold creates or replaces a named list of holds on behalf of a cluster.
-func PutHold(ctx context.Context, b objstore.Bucket, clusterID, name string, holds []Hold) error {
-	list, err := json.Marshal(holds)
-	if err != nil {
-		return err
-	}
-	object, err := json.Marshal(holdObject{holdVersion, holdChecksum(list), list})
-	if err != nil {
-		return err
-	}
-	return b.Put(ctx, holdKey(clusterID, name), object)
+func PutHold(ctx context.Context, b objstore.Bucket, ownerID, name string, holds []Hold) error {
+	return putJSON(ctx, b, holdKey(ownerID, name), holds)
 }
 
 // DeleteHold releases a named list of holds.
-func DeleteHold(ctx context.Context, b objstore.Bucket, clusterID, name string) error {
-	return b.Delete(ctx, holdKey(clusterID, name))
+func DeleteHold(ctx context.Context, b objstore.Bucket, ownerID, name string) error {
+	return b.Delete(ctx, holdKey(ownerID, name))
 }
 
 func listKeys(ctx context.Context, b objstore.Bucket, prefix string) (keys []string, err error) {
@@ -120,10 +100,8 @@ func loadHoldsOnce(ctx context.Context, b objstore.Bucket) (all Holds, _ error) 
 		if err != nil {
 			return nil, err
 		}
-		var stored holdObject
 		var holds Holds
-		if json.Unmarshal(object, &stored) != nil || stored.Version != holdVersion ||
-			stored.Checksum != holdChecksum(stored.Holds) || json.Unmarshal(stored.Holds, &holds) != nil {
+		if !decodeJSON(object, &holds) {
 			return nil, fmt.Errorf("hold %s is corrupt or has an unsupported version: restore or delete it", key)
 		}
 		all = append(all, holds...)

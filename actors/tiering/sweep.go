@@ -2,13 +2,12 @@ package tiering
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"math"
-	"path"
-	"strings"
+	"slices"
 
 	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
@@ -66,47 +65,40 @@ func (s Sweep) isGarbage(key string, name remotelog.Name, load remotelog.PageLoa
 	return ref.Key != key, err
 }
 
-// SweepDeletedTopics deletes the objects and holds of a cluster's deleted topics, and returns the
-// holds that were in effect if they protected any object. topics is called after the bucket is
-// listed. It must return a predicate that accepts every topic that existed at the time of the call.
+// SweepDeletedTopics deletes the objects and holds of the topics whose deletion the cluster has
+// committed. It returns the topics that have protected objects, and the holds that were in effect.
 func SweepDeletedTopics(
-	ctx context.Context, b objstore.Bucket, clusterID string, topics func() (exists func([16]byte) bool, _ error),
-) (heldBy Holds, _ error) {
-	dirs, err := b.ListDirs(ctx, remotelog.ClusterDir(clusterID))
+	ctx context.Context, b objstore.Bucket, ownerID string, deleted []metadata.TopicID,
+) (held []metadata.TopicID, _ Holds, _ error) {
+	dirs, err := b.ListDirs(ctx, remotelog.ClusterDir(ownerID))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	holdKeys, err := listKeys(ctx, b, holdKey(clusterID, ""))
+	holdKeys, err := listKeys(ctx, b, HoldsDir(ownerID))
 	if err != nil || len(dirs)+len(holdKeys) == 0 {
-		return nil, err
+		return nil, nil, err
 	}
-	exists, err := topics()
-	if err != nil {
-		return nil, err
-	}
-	isDeleted := func(hexID string) bool {
-		id, err := hex.DecodeString(hexID)
-		return err == nil && len(id) == 16 && !exists([16]byte(id))
-	}
-	for _, key := range holdKeys {
-		if id, ok := strings.CutPrefix(path.Base(key), topicHoldPrefix); ok && isDeleted(id) {
+	for _, id := range deleted {
+		key := holdKey(ownerID, TopicHoldName(id))
+		if _, exists := slices.BinarySearch(holdKeys, key); exists {
 			if err := b.Delete(ctx, key); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 		}
 	}
 	holds, err := LoadHolds(ctx, b)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	for _, dir := range dirs {
-		if !isDeleted(path.Base(dir)) {
+	for _, id := range deleted {
+		dir := remotelog.TopicDir(ownerID, id)
+		if _, exists := slices.BinarySearch(dirs, dir); !exists {
 			continue
 		}
-		held, sweepErr := Sweep{Dir: dir, LogStart: math.MaxInt64}.Run(ctx, b, holds)
-		if err = errors.Join(err, sweepErr); held {
-			heldBy = holds
+		isHeld, sweepErr := Sweep{Dir: dir, LogStart: math.MaxInt64}.Run(ctx, b, holds)
+		if err = errors.Join(err, sweepErr); isHeld {
+			held = append(held, id)
 		}
 	}
-	return heldBy, err
+	return held, holds, err
 }

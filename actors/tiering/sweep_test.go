@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
@@ -81,18 +82,15 @@ func TestSweepDeletedTopicsHonorsOtherClusters(t *testing.T) {
 	}
 	live, deleted, adopted, foreign := segment("a", 1), segment("a", 2), segment("a", 3), segment("c", 2)
 	PutHold(ctx, b, "b", TopicHoldName([16]byte{9}), []Hold{{remotelog.TopicDir("a", [16]byte{3}), 0, 5}})
-	sweep := func(cluster string, syncErr error) {
-		SweepDeletedTopics(ctx, b, cluster, func() (func([16]byte) bool, error) {
-			return func(id [16]byte) bool { return id[0] == 1 }, syncErr
-		})
-	}
-	sweep("a", errors.New("stale metadata"))
+	sweep := func(cluster string, topics ...metadata.TopicID) { SweepDeletedTopics(ctx, b, cluster, topics) }
+	sweep("a")
 	b.wantExist(true, deleted)
-	sweep("a", nil)
+	sweep("b")
+	sweep("a", metadata.TopicID{2}, metadata.TopicID{3})
 	b.wantExist(false, deleted)
-	sweep("b", nil) // releases the hold
+	sweep("b", metadata.TopicID{9}) // releases the hold
 	b.wantExist(true, adopted)
-	sweep("a", nil)
+	sweep("a", metadata.TopicID{3})
 	b.wantExist(false, adopted)
 	b.wantExist(true, live, foreign)
 }

@@ -271,6 +271,36 @@ func TestReplacedBucketReceivesNoUploads(t *testing.T) {
 	c.wantRecords("copy", want)
 }
 
+func TestBucketOfEarlierBuildIsLeftUnchanged(t *testing.T) {
+	dir := t.TempDir()
+	marker := filepath.Join(dir, "0123456789abcdefghijkl", "marker")
+	if err := errors.Join(os.Mkdir(filepath.Dir(marker), 0o700),
+		os.WriteFile(marker, []byte("Troupe uploads only while this object exists.\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	c := start(t, objstore.FileURL(dir), 1, troupetest.Setting("remote.log.manager.task.interval.ms", "20"))
+	const want = "unsupported bucket format"
+	c.createTopic("t", "remote.storage.enable", "true", "local.retention.ms", "1")
+	c.produce("t", 1)
+	polltest.Until(t, "the startup check and the upload to be rejected", func() bool {
+		s := c.Broker(1).Node().Observe(c.ctx).Tiering
+		return strings.Contains(fmt.Sprint(s.BucketErr), want) && strings.Contains(fmt.Sprint(s.Partitions), want)
+	})
+	_, listErr := c.service().List(c.ctx)
+	_, createErr := c.service().Create(c.ctx, backup.CreateRequest{}, new(backup.Tracker))
+	_, verifyErr := c.service().Verify(c.ctx, backup.VerifyRequest{}, new(backup.Tracker))
+	for _, err := range []error{listErr, createErr, verifyErr, c.restore(backup.Selector{Topic: "t"}, "copy")} {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("error = %v, want %q", err, want)
+		}
+	}
+	for _, d := range []string{dir, filepath.Dir(marker)} {
+		if entries, err := os.ReadDir(d); len(entries) != 1 {
+			t.Errorf("%s contains %v (%v)", d, entries, err)
+		}
+	}
+}
+
 func TestRestoreStopsAtFollowerWithoutDiskSpace(t *testing.T) {
 	longtest.Require(t)
 	c := start(t, newBucket(t), 3, troupetest.Topic("t", 1))

@@ -141,6 +141,9 @@ func (w *simulation) checkBucket() {
 
 func (w *simulation) describeBucketBacklog() string {
 	image, referenced := w.Image(), make(map[string]bool)
+	if id := image.BucketOwnerID(); id != image.ClusterID {
+		return "the cluster mistook itself for a copy and uses the owner ID " + id
+	}
 	for _, id := range slices.Sorted(maps.Keys(image.RaftGroups)) {
 		t := image.Topics[image.RaftGroups[id].Topic]
 		for _, m := range w.RunningMachines() {

@@ -6,30 +6,30 @@ import (
 	"strings"
 )
 
-// ClusterDir returns the key prefix of a cluster's tiered objects. Only that cluster writes or
-// deletes them.
-func ClusterDir(clusterID string) string { return clusterID + "/tiered/" }
+// ClusterDir returns the key prefix of a cluster's tiered objects. Only the cluster with that owner
+// ID writes or deletes them.
+func ClusterDir(ownerID string) string { return ownerID + "/tiered/" }
 
 // TopicDir returns the key prefix of a topic's tiered objects.
-func TopicDir(clusterID string, topicID [16]byte) string {
-	return fmt.Sprintf("%s%x/", ClusterDir(clusterID), topicID)
+func TopicDir(ownerID string, topicID [16]byte) string {
+	return fmt.Sprintf("%s%x/", ClusterDir(ownerID), topicID)
 }
 
 // PartitionDir returns the key prefix of a partition's tiered objects.
-func PartitionDir(clusterID string, topicID [16]byte, partition int32) string {
-	return fmt.Sprintf("%s%d/", TopicDir(clusterID, topicID), partition)
+func PartitionDir(ownerID string, topicID [16]byte, partition int32) string {
+	return fmt.Sprintf("%s%d/", TopicDir(ownerID, topicID), partition)
 }
 
 // ParsePartition returns the topic ID and the partition of the directory that contains key. ok is
 // false if key is not in a PartitionDir.
 func ParsePartition(key string) (topicID [16]byte, partition int32, ok bool) {
-	clusterID, rest, _ := strings.Cut(key, "/")
+	ownerID, rest, _ := strings.Cut(key, "/")
 	var id []byte
 	if _, err := fmt.Sscanf(rest, "tiered/%x/%d/", &id, &partition); err != nil {
 		return topicID, 0, false
 	}
 	copy(topicID[:], id)
-	return topicID, partition, partition >= 0 && strings.HasPrefix(key, PartitionDir(clusterID, topicID, partition))
+	return topicID, partition, partition >= 0 && strings.HasPrefix(key, PartitionDir(ownerID, topicID, partition))
 }
 
 // Name is the last element of an object key. Names sort by start offset.

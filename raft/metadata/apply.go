@@ -176,6 +176,9 @@ func (c *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
 	i.Topics, i.ByID, i.RaftGroups = maps.Clone(i.Topics), maps.Clone(i.ByID), maps.Clone(i.RaftGroups)
 	delete(i.Topics, t.Name)
 	delete(i.ByID, t.ID)
+	if i.Bucket.Claim.Sequence > 0 {
+		i.Bucket.DeletedTopics = append(slices.Clip(i.Bucket.DeletedTopics), t.ID)
+	}
 	for _, p := range t.Partitions {
 		delete(i.RaftGroups, p.RaftGroup)
 	}

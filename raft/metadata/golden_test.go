@@ -151,7 +151,10 @@ func sampleCommands() map[string]Command {
 			},
 			Delete: []CredentialKey{{"v", sasl.ScramSHA256}}, Bootstrap: true, Secret: []byte("sixteen bytes do"),
 		}},
-		"UpdateBucket":  {UpdateBucket: &UpdateBucket{Marked: true, Point: "p"}},
+		"UpdateBucket": {UpdateBucket: &UpdateBucket{
+			Claim: BucketClaim{OwnerID: "o", Sequence: 1, Token: "t", Term: 2, IntervalMS: 3},
+			Point: "p", SweptTopics: []TopicID{topic},
+		}},
 		"FinishRestore": {FinishRestore: &FinishRestore{Topics: []TopicID{{1}}}},
 		"DeleteACLs": {
 			DeleteACLs: &DeleteACLs{

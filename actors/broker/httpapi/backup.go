@@ -27,7 +27,7 @@ func registerBackupRoutes(m *http.ServeMux, n ClusterAdmin, s backup.Service, g 
 			}
 			image := n.Image()
 			list := adminapi.BackupList{
-				ClusterID: image.ClusterID, Points: convertAll(points, toRestorePoint),
+				ClusterID: image.BucketOwnerID(), Points: convertAll(points, toRestorePoint),
 				Restoring: backup.UnfinishedRestores(image),
 			}
 			if status, err := s.Status(ctx); err == nil {

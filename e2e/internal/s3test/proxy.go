@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 )
@@ -31,6 +32,7 @@ type Proxy struct {
 	latency                   time.Duration
 	faults                    []Fault
 	every, requests, injected int
+	markerRequests            int
 }
 
 func newProxy(target *url.URL) *Proxy {
@@ -50,11 +52,12 @@ type bufferPool struct{ pool sync.Pool }
 func (p *bufferPool) Get() []byte  { return p.pool.Get().(*copyBuffer)[:] }
 func (p *bufferPool) Put(b []byte) { p.pool.Put((*copyBuffer)(b)) }
 
-// Requests returns the number of received requests.
+// Requests returns the number of received requests, except those for a cluster's marker object,
+// which its metadata leader renews periodically.
 func (p *Proxy) Requests() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.requests
+	return p.requests - p.markerRequests
 }
 
 // Inject fails every nth request, rotating through faults. Without faults, it ends the injection.
@@ -78,9 +81,12 @@ func (p *Proxy) Injected() int {
 	return p.injected
 }
 
-func (p *Proxy) nextRequest() (Fault, time.Duration) {
+func (p *Proxy) nextRequest(r *http.Request) (Fault, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if strings.HasSuffix(r.URL.Path, "/marker") {
+		p.markerRequests++
+	}
 	if p.requests++; len(p.faults) == 0 || p.requests%p.every != 0 {
 		return none, p.latency
 	}
@@ -90,7 +96,7 @@ func (p *Proxy) nextRequest() (Fault, time.Duration) {
 
 // ServeHTTP implements http.Handler.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	fault, latency := p.nextRequest()
+	fault, latency := p.nextRequest(r)
 	time.Sleep(latency) //nolint:forbidigo // injected latency
 	switch fault {
 	case SlowDown:

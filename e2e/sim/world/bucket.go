@@ -3,6 +3,7 @@ package world
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -18,7 +19,7 @@ type Bucket struct {
 	// FaultPermille is the rate of requests that are rejected, stall, lose their response or return
 	// corrupt data.
 	FaultPermille int
-	Requests      int
+	Requests      int // excludes the marker, which the metadata leader renews periodically
 	RemoteReads   int // successful reads of segments
 }
 
@@ -31,7 +32,9 @@ type bucketClient struct{ p *Process }
 // has timed out or crashed.
 func (c bucketClient) do(ctx context.Context, key string, operation func(*Bucket) error) error {
 	w := c.p.world
-	w.Bucket.Requests++
+	if !strings.HasSuffix(key, tiering.MarkerKey("")) {
+		w.Bucket.Requests++
+	}
 	delay, execute, respond := w.RandDuration(60*time.Millisecond), true, true
 	if w.Permille(w.Bucket.FaultPermille) {
 		switch w.RandIntN(3) {

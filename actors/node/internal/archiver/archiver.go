@@ -10,7 +10,7 @@
 //     its name.
 //   - Uploads start only after a majority of the replicas has read an object from this node's
 //     bucket.
-//   - An upload succeeds only if the bucket contains the cluster's marker object.
+//   - Objects are written and deleted only through tiering.Owner.
 //   - No segment or page key is written twice.
 //   - An idle partition causes no requests after one orphan sweep per leader epoch.
 //
@@ -18,6 +18,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,9 +55,9 @@ type Options struct {
 type Archiver struct {
 	Options
 	node         *nodectx.Node
+	owner        *tiering.Owner  // nil without an object store
 	buffers      sync.Pool       // of *[]byte
 	sharesBucket nodectx.NodeSet // peers that have read a probe object of this process
-	markerFound  atomic.Bool     // result of the latest conclusive check for the marker object
 	pass         atomic.Int64    // number of the latest collector pass
 
 	mu          sync.Mutex
@@ -68,9 +69,10 @@ type Archiver struct {
 	nonce       uint64
 	pacer       uploadPacer
 	bucketErr   error // result of the startup check or the latest collection
+	renewErr    error // result of the latest claim renewal
 }
 
-// ledPartition is the state of one partition during one leader epoch.
+// ledPartition is the state of one partition during one leader epoch and under one owner ID.
 type ledPartition struct {
 	ref   *replica.Ref
 	epoch int32
@@ -106,17 +108,23 @@ type PartitionStatus struct {
 // Status is a snapshot of an Archiver.
 type Status struct {
 	Partitions map[storage.RaftGroupID]PartitionStatus
-	BucketErr  error // set while the startup check or object deletion fails
+	BucketErr  error // set while the startup check, claim renewal or object deletion fails
 }
 
 // New returns an idle Archiver.
-func New(node *nodectx.Node, o Options) *Archiver { return &Archiver{Options: o, node: node} }
+func New(node *nodectx.Node, o Options) *Archiver {
+	a := &Archiver{Options: o, node: node}
+	if node.Bucket != nil {
+		a.owner = tiering.NewOwner(node.Bucket, ownerCluster{node, a}, node.Log, a.interval())
+	}
+	return a
+}
 
 // Status returns the current status.
 func (a *Archiver) Status() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := Status{make(map[storage.RaftGroupID]PartitionStatus, len(a.partitions)), a.bucketErr}
+	s := Status{make(map[storage.RaftGroupID]PartitionStatus, len(a.partitions)), cmp.Or(a.bucketErr, a.renewErr)}
 	for id, p := range a.partitions {
 		s.Partitions[id] = p.status
 	}
@@ -145,10 +153,11 @@ func (a *Archiver) scheduleOrphanSweep(p *ledPartition) {
 // Run archives partitions until the node stops.
 func (a *Archiver) Run() {
 	if a.node.Bucket != nil {
+		a.node.StartTask(a.renewClaim)
 		a.node.StartTask(func() {
 			a.checkBucket()
 			c := &collector{Archiver: a}
-			a.node.Every(a.interval(), func(time.Time) { a.setBucketError(c.collect()) })
+			a.node.Every(a.interval(), func(time.Time) { a.setBucketError(&a.bucketErr, c.collect()) })
 		})
 	}
 	a.node.Every(a.interval(), func(time.Time) {
@@ -163,17 +172,20 @@ func (a *Archiver) Run() {
 func (a *Archiver) checkBucket() {
 	key := fmt.Sprintf("checks/%d-%x", a.node.ID, a.node.Identity().Incarnation)
 	for ; !a.node.Stopped(); a.node.Sleep(a.interval()) {
-		err := objstore.Check(a.node.Context, a.node.Bucket, key)
-		if a.setBucketError(err); err == nil {
+		err := a.owner.CheckFormat(a.node.Context)
+		if err == nil {
+			err = objstore.Check(a.node.Context, a.node.Bucket, key)
+		}
+		if a.setBucketError(&a.bucketErr, err); err == nil {
 			return
 		}
 	}
 }
 
-func (a *Archiver) setBucketError(err error) {
+func (a *Archiver) setBucketError(field *error, err error) {
 	a.mu.Lock()
-	before := a.bucketErr
-	a.bucketErr = err
+	before := *field
+	*field = err
 	a.mu.Unlock()
 	if before == nil && err != nil && !a.node.Stopped() {
 		a.node.Log.Error("object store check or cleanup failed; verify object.store.url, credentials and permissions",
@@ -208,11 +220,10 @@ func (a *Archiver) trackPartitions() bool {
 		if tier := t.Settings().Tier; !tier.Enabled && !tier.DeleteOnDisable && !v.Source().Remote.Used {
 			continue
 		}
-		p := a.partitions[ref.RaftGroup]
-		if p == nil || p.ref != ref || p.epoch != v.Epoch {
+		p, dir := a.partitions[ref.RaftGroup], remotelog.PartitionDir(image.BucketOwnerID(), t.ID, part.Index)
+		if p == nil || p.ref != ref || p.epoch != v.Epoch || p.dir != dir {
 			p = &ledPartition{
-				ref: ref, epoch: v.Epoch, dir: remotelog.PartitionDir(image.ClusterID, t.ID, part.Index),
-				loadPage: tiering.PageLoader(a.node.Context, a.node.Bucket),
+				ref: ref, epoch: v.Epoch, dir: dir, loadPage: tiering.PageLoader(a.node.Context, a.node.Bucket),
 			}
 			a.scheduleOrphanSweep(p)
 		}

@@ -5,12 +5,20 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/actors/tiering"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // holdPollIntervals is the number of intervals between checks for released holds, while holds
 // protect any object.
 const holdPollIntervals = 10
+
+const (
+	// retainedDeletions is the number of deleted topics that remain in the metadata after their
+	// sweep, so that later sweeps find the uploads of a node that was paused or isolated.
+	retainedDeletions = 256
+	// maxForgottenTopics bounds the size of a metadata command.
+	maxForgottenTopics = 1024
+)
 
 // collector deletes unneeded objects. It contacts the bucket only after an event that can have made
 // objects obsolete.
@@ -20,15 +28,10 @@ type collector struct {
 	holdsDue int64         // pass of the next check for released holds
 
 	// State of the sweep for deleted topics, which runs on the metadata leader.
-	topics       topicSet
-	topicsDue    int64 // pass of the second sweep, which finds the uploads that were in flight
+	topicsSwept  []metadata.TopicID
+	topicsAging  []metadata.TopicID // await a second sweep, which finds the uploads that were in flight
+	topicsDue    int64              // pass of that sweep
 	topicsHeldBy tiering.Holds
-}
-
-// topicSet changes whenever a topic is created or deleted.
-type topicSet struct {
-	count         int
-	nextRaftGroup storage.RaftGroupID
 }
 
 func (c *collector) collect() error {
@@ -86,7 +89,7 @@ func (c *collector) sweepPartitions(partitions []*ledPartition, pass int64) (fir
 		return err
 	}
 	for i, p := range due {
-		held, err := sweeps[i].Run(c.node.Context, c.node.Bucket, c.holds)
+		held, err := sweeps[i].Run(c.node.Context, c.owner, c.holds)
 		if firstErr = cmp.Or(firstErr, err); err != nil {
 			continue
 		}
@@ -105,34 +108,41 @@ func (c *collector) sweepPartitions(partitions []*ledPartition, pass int64) (fir
 
 func (c *collector) sweepTopics(pass int64) error {
 	image := c.node.Image()
-	if !c.node.IsMetaLeader() || !image.AtLevel8() {
-		c.topics, c.topicsHeldBy = topicSet{}, nil
+	deleted := image.Bucket.DeletedTopics
+	if !c.node.IsMetaLeader() || len(deleted) == 0 {
+		c.topicsSwept, c.topicsAging, c.topicsHeldBy = nil, nil, nil
 		return nil
 	}
-	topics := topicSet{len(image.Topics), image.NextRaftGroup}
-	repeat := c.topicsDue != 0 && pass >= c.topicsDue
-	if topics == c.topics && !repeat && (c.topicsHeldBy == nil || slices.Equal(c.topicsHeldBy, c.holds)) {
+	changed, repeat := !slices.Equal(deleted, c.topicsSwept), c.topicsAging != nil && pass >= c.topicsDue
+	if !changed && !repeat && (c.topicsHeldBy == nil || slices.Equal(c.topicsHeldBy, c.holds)) {
 		return nil
 	}
-	heldBy, err := tiering.SweepDeletedTopics(c.node.Context, c.node.Bucket, image.ClusterID, c.currentTopics)
+	held, holds, err := tiering.SweepDeletedTopics(c.node.Context, c.owner, image.BucketOwnerID(), deleted)
 	if err != nil {
 		return err
 	}
-	if c.topicsHeldBy = heldBy; heldBy != nil {
-		c.holds = heldBy
+	if c.topicsSwept, c.topicsHeldBy = deleted, nil; held != nil {
+		c.holds, c.topicsHeldBy = holds, holds
 	}
-	if topics != c.topics {
-		c.topics, c.topicsDue = topics, pass+c.orphanDelay()
-	} else if repeat {
-		c.topicsDue = 0
+	if aged := c.topicsAging; repeat {
+		c.topicsAging, changed = nil, !slices.Equal(aged, deleted)
+		err = c.forgetTopics(aged, held)
 	}
-	return nil
+	if changed && c.topicsAging == nil {
+		c.topicsAging, c.topicsDue = deleted, pass+c.orphanDelay()
+	}
+	return err
 }
 
-// currentTopics returns a predicate for the IDs of the topics that exist according to the metadata
-// quorum.
-func (c *collector) currentTopics() (func([16]byte) bool, error) {
-	err := c.SyncMetadata()
-	image := c.node.Image()
-	return func(id [16]byte) bool { return image.ByID[id] != nil }, err
+// forgetTopics removes deleted topics without objects from the metadata, except for the latest.
+func (c *collector) forgetTopics(swept, held []metadata.TopicID) error {
+	swept = slices.Clone(swept[:max(len(swept)-retainedDeletions, 0)])
+	swept = slices.DeleteFunc(swept, func(id metadata.TopicID) bool { return slices.Contains(held, id) })
+	if len(swept) == 0 {
+		return nil
+	}
+	ctx, cancel := c.node.Timeout(c.node.Context, replicaTimeout)
+	defer cancel()
+	update := &metadata.UpdateBucket{SweptTopics: swept[:min(len(swept), maxForgottenTopics)]}
+	return c.Submit(ctx, metadata.Command{UpdateBucket: update})
 }

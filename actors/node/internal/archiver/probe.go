@@ -39,6 +39,9 @@ func (a *Archiver) requireSharedBucket(group storage.RaftGroupID) error {
 	if len(peers) == 0 {
 		return nil
 	}
+	if err := a.owner.CheckFormat(a.node.Context); err != nil {
+		return err
+	}
 	probe := probeRequest{a.nextNonce()}
 	key := probe.key(a.node.ID)
 	if err := a.node.Bucket.Put(a.node.Context, key, []byte(key)); err != nil {

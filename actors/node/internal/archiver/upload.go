@@ -29,6 +29,7 @@ var (
 // archive uploads at most one segment and applies retention. It reports whether another segment may
 // be due.
 func (a *Archiver) archive(p *ledPartition, now int64) (more bool, _ error) {
+	claimed := a.node.Image().Bucket.Claim.Sequence > 0
 	t, _ := a.topicOf(p.ref)
 	if t == nil {
 		return false, errLeadershipLost
@@ -50,6 +51,11 @@ func (a *Archiver) archive(p *ledPartition, now int64) (more bool, _ error) {
 	}
 	var uploadErr error
 	if a.isUploadDue(p, settings, plan) {
+		if !claimed {
+			// Only deletions after the first claim are recorded, so the topic must be looked up again.
+			_, err := a.owner.Acquire(a.node.Context)
+			return err == nil, cmp.Or(err, a.applyRetention(p, settings, plan, now))
+		}
 		more, uploadErr = a.uploadSegment(p, settings, plan, now)
 		if plan, err = a.plan(p, settings.Tier, now); err != nil {
 			return false, err
@@ -196,7 +202,7 @@ func (a *Archiver) nextNonce() uint64 {
 func (a *Archiver) addObject(p *ledPartition, object []byte, ref remotelog.Ref) error {
 	name := remotelog.Name{Start: ref.Start, End: ref.End, Epoch: p.epoch, Nonce: a.nextNonce(), Level: ref.Level}
 	ref.Key = p.dir + name.String()
-	err := a.Bucket().Put(a.node.Context, ref.Key, object)
+	err := a.owner.Put(a.node.Context, ref.Key, object)
 	if err == nil {
 		err = a.commit(p, partition.RemoteUpdate{Op: partition.RemoteAdd, Refs: remotelog.Manifest{ref}})
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/group"
@@ -26,13 +27,12 @@ import (
 	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Options holds the dependencies of a Manager. All functions must be safe for concurrent use.
 type Options struct {
 	Local        metadata.LocalConfig
-	Bucket       func() objstore.Bucket // called only if the node has an object store
+	Owner        *tiering.Owner // nil without an object store
 	LeaderOf     func(storage.RaftGroupID) clusterinfo.LeaderAndISR
 	Replica      func(storage.RaftGroupID) *replica.Ref
 	Groups       *coordinator.Host[*group.Coordinator]
@@ -153,7 +153,7 @@ func await[E any, P interface {
 }
 
 func (m *Manager) checkSupported() error {
-	if m.node.Bucket == nil {
+	if m.options.Owner == nil {
 		return backup.ErrNoBucket
 	}
 	if err := m.node.Image().RequireLevel8("Backups"); err != nil {
@@ -163,7 +163,7 @@ func (m *Manager) checkSupported() error {
 }
 
 func (m *Manager) repository() backup.Repository {
-	return backup.NewRepository(m.options.Bucket(), m.node)
+	return backup.NewRepository(m.options.Owner, m.node)
 }
 
 func (m *Manager) currentImage() (*metadata.Image, error) {
@@ -180,8 +180,11 @@ func (m *Manager) acquireTransfer(ctx context.Context) (release func(), _ error)
 	return func() { m.transfers <- struct{}{} }, nil
 }
 
-func (m *Manager) admitOperation() (release func(), _ error) {
+func (m *Manager) admitOperation(ctx context.Context) (release func(), _ error) {
 	if err := m.checkSupported(); err != nil {
+		return nil, err
+	}
+	if err := m.options.Owner.CheckFormat(ctx); err != nil {
 		return nil, err
 	}
 	if m.operations.Add(1) > maxOperations {
@@ -204,8 +207,11 @@ func (m *Manager) Status(ctx context.Context) (backup.Status, error) {
 
 // List implements backup.Service.
 func (m *Manager) List(ctx context.Context) ([]backup.PointInfo, error) {
-	if m.node.Bucket == nil {
+	if m.options.Owner == nil {
 		return nil, backup.ErrNoBucket
+	}
+	if err := m.options.Owner.CheckFormat(ctx); err != nil {
+		return nil, err
 	}
 	return m.repository().ListAll(ctx)
 }
@@ -245,20 +251,21 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 
 // Verify implements backup.Service.
 func (m *Manager) Verify(ctx context.Context, req backup.VerifyRequest, t *backup.Tracker) (backup.Report, error) {
-	release, err := m.admitOperation()
+	release, err := m.admitOperation(ctx)
 	if err != nil {
 		return backup.Report{}, err
 	}
 	defer release()
 	if req.ClusterID == "" && req.Point == "" {
-		req.ClusterID = m.node.Image().ClusterID
+		req.ClusterID = m.node.Image().BucketOwnerID()
 	}
-	return m.repository().Verify(ctx, m.node, req, t)
+	// Any cluster may request a repair, so the requests bypass the ownership check.
+	return backup.NewRepository(m.options.Owner.Bucket, m.node).Verify(ctx, m.node, req, t)
 }
 
 // Restore implements backup.Service.
 func (m *Manager) Restore(ctx context.Context, req backup.RestoreRequest, t *backup.Tracker) (backup.Report, error) {
-	release, err := m.admitOperation()
+	release, err := m.admitOperation(ctx)
 	if err != nil {
 		return backup.Report{}, err
 	}

@@ -135,7 +135,8 @@ func (m *Manager) runIfDue() {
 	if state.latestTime.IsZero() && state.isDue(now, m.interval()) && m.checkSupported() == nil {
 		// Continue the previous leader's schedule. If the bucket is unavailable, the backup reports
 		// the error.
-		if p, err := m.repository().Latest(m.node.Context, m.node.Image().ClusterID); err == nil && p.ID != "" {
+		p, err := m.repository().Latest(m.node.Context, m.node.Image().BucketOwnerID())
+		if err == nil && p.ID != "" {
 			state = m.scheduler.update(func(s *schedulerState) { s.setLatest(p, m.node.Now()) })
 		}
 	}
@@ -149,7 +150,7 @@ func (s *schedulerState) setLatest(p backup.PointInfo, now time.Time) {
 }
 
 func (m *Manager) handleCreate(ctx context.Context, req backup.CreateRequest) (backup.PointInfo, error) {
-	release, err := m.admitOperation()
+	release, err := m.admitOperation(ctx)
 	if err != nil {
 		return backup.PointInfo{}, err
 	}
@@ -207,6 +208,10 @@ func (m *Manager) createPoint(ctx context.Context, full bool) (backup.PointInfo,
 		return backup.PointInfo{}, err
 	}
 	s := &m.scheduler
+	s.progress.Set(backup.Progress{Phase: "confirming the ownership of the objects"})
+	if _, err := m.options.Owner.Acquire(ctx); err != nil {
+		return backup.PointInfo{}, err
+	}
 	if s.writer == nil {
 		s.writer = &backup.Writer{
 			Repository: m.repository(), Runtime: m.node, Source: source{m}, Local: m.options.Local,

@@ -59,6 +59,10 @@ type target struct {
 
 func (t target) CurrentImage() (*metadata.Image, error) { return t.m.currentImage() }
 
+func (t target) AcquireBucket(ctx context.Context) (string, error) {
+	return t.m.options.Owner.Acquire(ctx)
+}
+
 func (t target) FreeBytes(ctx context.Context) int64 { return t.m.options.FreeBytes(ctx) }
 
 func (t target) ValidateTopic(topic backup.NewTopic) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
@@ -23,6 +24,9 @@ func CheckBucket(ctx context.Context, url string) Result {
 		return failedResult(test, subject, err)
 	}
 	defer b.Close()
+	if err := tiering.CheckFormat(ctx, b); err != nil {
+		return failedResult(test, subject, err)
+	}
 	if err := objstore.Check(ctx, b, "checks/self-test-"+rand.Text()); err != nil {
 		return failedResult(test, subject, err)
 	}

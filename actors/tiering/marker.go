@@ -1,0 +1,88 @@
+package tiering
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"regexp"
+
+	"github.com/troupe-mq/troupe/storage/objstore"
+)
+
+// formatVersion is the version of the bucket's layout and of its marker and hold objects.
+const formatVersion = 2
+
+// envelope is the stored form of a marker or hold.
+type envelope struct {
+	Version  int             `json:"version"`
+	Checksum uint32          `json:"crc32c"` // of Content
+	Content  json.RawMessage `json:"content"`
+}
+
+func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+
+func putJSON(ctx context.Context, b objstore.Bucket, key string, v any) error {
+	content, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	object, err := json.Marshal(envelope{formatVersion, checksum(content), content})
+	if err != nil {
+		return err
+	}
+	return b.Put(ctx, key, object)
+}
+
+// decodeJSON reports whether object is intact and has the current version.
+func decodeJSON(object []byte, v any) bool {
+	var e envelope
+	return json.Unmarshal(object, &e) == nil && e.Version == formatVersion && e.Checksum == checksum(e.Content) &&
+		json.Unmarshal(e.Content, v) == nil
+}
+
+// marker identifies the latest metadata.BucketClaim to an owner ID. The zero value precedes all
+// claims.
+type marker struct {
+	Sequence uint64 `json:"sequence"`
+	Token    string `json:"token"`
+}
+
+// MarkerKey returns the key of the marker object of an owner ID.
+func MarkerKey(ownerID string) string { return ownerID + "/marker" }
+
+// readMarker accepts an empty object, which an operator creates to replace a lost bucket.
+func readMarker(ctx context.Context, b objstore.Bucket, ownerID string) (m marker, _ error) {
+	object, err := b.Get(ctx, MarkerKey(ownerID), 0, -1)
+	switch {
+	case err != nil || len(object) == 0 || decodeJSON(object, &m):
+		return m, err
+	case bytes.HasPrefix(object, fmt.Appendf(nil, `{"version":%d,`, formatVersion)):
+		return m, fmt.Errorf("object %s: %w", MarkerKey(ownerID), errMarkerCorrupt)
+	}
+	return m, fmt.Errorf("unsupported bucket format: object %s was written by an incompatible version of Troupe, "+
+		"and this build reads only format %d; set object.store.url to an empty bucket or prefix",
+		MarkerKey(ownerID), formatVersion)
+}
+
+var errMarkerCorrupt = errors.New("checksum mismatch: if this persists, replace the object with an empty one")
+
+var ownerDirPattern = regexp.MustCompile(`^[\w-]{22}/$`)
+
+// CheckFormat returns an error if any cluster wrote to the bucket in an unsupported format. Such a
+// bucket must remain unchanged, because its holds cannot be honored. CheckFormat only reads.
+func CheckFormat(ctx context.Context, b objstore.Bucket) error {
+	dirs, err := b.ListDirs(ctx, "")
+	for _, dir := range dirs {
+		if !ownerDirPattern.MatchString(dir) {
+			continue
+		}
+		_, err := readMarker(ctx, b, dir[:len(dir)-1])
+		if err != nil && !errors.Is(err, objstore.ErrNotFound) && !errors.Is(err, errMarkerCorrupt) {
+			return err
+		}
+	}
+	return err
+}

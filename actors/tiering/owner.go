@@ -1,0 +1,314 @@
+package tiering
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objstore"
+)
+
+const (
+	minRenewInterval = time.Second
+	maxRenewInterval = 10 * time.Second
+	// takeoverIntervals is the number of intervals for which a restarted cluster watches its marker
+	// before it concludes that no other copy is running.
+	takeoverIntervals = 3
+	// confirmTimeout bounds the wait for that conclusion.
+	confirmTimeout      = 2 * takeoverIntervals * maxRenewInterval
+	confirmPollInterval = 100 * time.Millisecond
+	commitTimeout       = 30 * time.Second
+)
+
+var errUnconfirmed = errors.New("the metadata leader has not confirmed since the cluster restarted that the cluster " +
+	"owns its objects: check its access to the object store")
+
+// MetaStatus is a node's view of the metadata Raft group at one instant.
+type MetaStatus struct {
+	Term                int32
+	HasLeader, IsLeader bool
+}
+
+// Cluster is an Owner's interface to its node. Its methods must be safe for concurrent use.
+type Cluster interface {
+	actors.Runtime
+	Image() *metadata.Image
+	// Sync blocks until the image contains all committed changes.
+	Sync() error
+	// Commit blocks until the image contains the command.
+	Commit(context.Context, metadata.Command) error
+	MetaStatus() MetaStatus
+	// RequireSharedBucket returns an error unless a majority of the nodes use this node's bucket.
+	RequireSharedBucket() error
+}
+
+// Owner is an objstore.Bucket that writes and deletes only the objects that the cluster provably
+// owns: those under its owner ID. It is safe for concurrent use.
+//
+// A copy of a cluster's disks has the original's metadata, so the proof depends on the bucket. The
+// metadata leader periodically commits a new claim, and then writes it to the marker object.
+//
+//   - If the marker contains a claim that the metadata lacks, another copy has run since the disks
+//     were copied. The cluster moves to a new owner ID, as it does after mark-restored or a forced
+//     recovery. It continues to read the objects that it inherited, but never deletes them.
+//   - A node does not rely on a claim from before all nodes restarted, because the original may be
+//     about to renew it. The leader first watches the marker for takeoverIntervals.
+//   - A missing marker indicates a missing mount or a wrong URL, and fails all writes.
+type Owner struct {
+	objstore.Bucket
+	cluster  Cluster
+	log      *slog.Logger
+	interval time.Duration
+	claiming actors.Semaphore // held while the node claims a new owner ID
+
+	formatChecked atomic.Bool
+	confirmedID   atomic.Value // owner ID that this running cluster is known to have claimed
+	acquiredID    atomic.Value // result of the latest Acquire
+
+	watched time.Duration // time without a foreign claim; accessed only by Renew
+}
+
+// NewOwner wraps b. It limits interval to the supported range of renewal intervals.
+func NewOwner(b objstore.Bucket, c Cluster, log *slog.Logger, interval time.Duration) *Owner {
+	return &Owner{
+		Bucket: b, cluster: c, log: log, claiming: actors.NewSemaphore(),
+		interval: min(max(interval, minRenewInterval), maxRenewInterval),
+	}
+}
+
+// Interval returns the time that must pass between two calls of Renew.
+func (o *Owner) Interval() time.Duration { return o.interval }
+
+// CheckFormat calls the function CheckFormat until it has succeeded once.
+func (o *Owner) CheckFormat(ctx context.Context) error {
+	if !o.formatChecked.Load() {
+		if err := CheckFormat(ctx, o.Bucket); err != nil {
+			return err
+		}
+		o.formatChecked.Store(true)
+	}
+	return nil
+}
+
+// Put verifies the ownership after every write. Unless the previous verification succeeded, it also
+// does so before the write, so that retries do not fill the wrong bucket.
+func (o *Owner) Put(ctx context.Context, key string, data []byte) error {
+	if id, _ := o.acquiredID.Load().(string); id == "" || !owns(id, key) {
+		if err := o.requireOwned(ctx, key); err != nil {
+			return err
+		}
+	}
+	if err := o.Bucket.Put(ctx, key, data); err != nil {
+		return err
+	}
+	return o.requireOwned(ctx, key)
+}
+
+// Delete verifies the ownership before it deletes the object.
+func (o *Owner) Delete(ctx context.Context, key string) error {
+	if err := o.requireOwned(ctx, key); err != nil {
+		return err
+	}
+	return o.Bucket.Delete(ctx, key)
+}
+
+func owns(ownerID, key string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(key, holdsDir), ownerID+"/")
+}
+
+func (o *Owner) requireOwned(ctx context.Context, key string) error {
+	id, err := o.Acquire(ctx)
+	if err == nil && !owns(id, key) {
+		err = fmt.Errorf("object %s belongs to another cluster: this cluster's owner ID is now %s", key, id)
+	}
+	return err
+}
+
+// Acquire verifies the cluster's claim, or creates one, and returns the owner ID. After all nodes
+// have restarted, it blocks until the metadata leader has renewed the claim.
+func (o *Owner) Acquire(ctx context.Context) (ownerID string, _ error) {
+	defer func() { o.acquiredID.Store(ownerID) }()
+	for waited := time.Duration(0); ; {
+		claim, _, err := o.resolve(ctx)
+		if err != nil {
+			return "", err
+		}
+		if o.isConfirmed(claim) {
+			return claim.OwnerID, nil
+		}
+		for ; !o.isConfirmed(o.cluster.Image().Bucket.Claim); waited += confirmPollInterval {
+			if waited >= confirmTimeout || o.cluster.Wait(confirmPollInterval, ctx.Done()) == 0 {
+				return "", errors.Join(errUnconfirmed, ctx.Err())
+			}
+		}
+	}
+}
+
+// isConfirmed reports whether the cluster has claimed the owner ID since its nodes last restarted
+// together. A copy cannot have a leader in the term of a claim that it inherited, because it must
+// first hold an election.
+func (o *Owner) isConfirmed(claim metadata.BucketClaim) bool {
+	if s := o.cluster.MetaStatus(); claim.Sequence > 0 && s.HasLeader && s.Term == claim.Term {
+		o.confirmedID.Store(claim.OwnerID)
+	}
+	return o.confirmedID.Load() == claim.OwnerID
+}
+
+// Renew renews the claim on the metadata leader. Every node must call it periodically, and never
+// concurrently. It sends no requests until the cluster has written to the bucket.
+func (o *Owner) Renew(ctx context.Context) error {
+	watched := o.watched
+	o.watched = 0
+	claim := o.cluster.Image().Bucket.Claim
+	// Followers record the confirmation too, so that a failover does not interrupt the renewals.
+	if o.isConfirmed(claim); claim.Sequence == 0 || !o.cluster.MetaStatus().IsLeader {
+		return nil
+	}
+	claim, stored, err := o.resolve(ctx)
+	if err != nil {
+		return err
+	}
+	if !o.isConfirmed(claim) && watched < takeoverIntervals*time.Duration(claim.IntervalMS)*time.Millisecond {
+		o.watched = watched + o.interval
+		return nil
+	}
+	// Publish each claim before committing the next, so that a copy cannot overtake the original by
+	// retrying, and then mistake the original's marker for an old one of its own.
+	if stored.Sequence < claim.Sequence {
+		if err := o.publish(ctx); err != nil {
+			return err
+		}
+	}
+	return o.commitClaim(ctx, claim, claim.OwnerID)
+}
+
+// errNeedsOwnerID means that the cluster has no owner ID or cannot continue to use it.
+var errNeedsOwnerID = errors.New("the cluster is claiming a new owner ID in the object store: retry")
+
+// resolve returns a claim that the marker does not contradict, and that marker. If necessary, it
+// claims a new owner ID.
+func (o *Owner) resolve(ctx context.Context) (metadata.BucketClaim, marker, error) {
+	if err := o.CheckFormat(ctx); err != nil {
+		return metadata.BucketClaim{}, marker{}, err
+	}
+	c, err := o.compare(ctx)
+	if errors.Is(err, errNeedsOwnerID) {
+		if err = o.claimOwnerID(ctx); err == nil {
+			c, err = o.compare(ctx)
+		}
+	}
+	return c.claim, c.stored, err
+}
+
+// comparison is the result of comparing the metadata with the marker.
+type comparison struct {
+	claim  metadata.BucketClaim
+	stored marker
+	// divergence describes the evidence that the cluster is a copy, or is empty.
+	divergence string
+}
+
+// compare reads the marker and then the claim, so that a marker that this cluster wrote is never
+// newer than the committed claim.
+func (o *Owner) compare(ctx context.Context) (c comparison, err error) {
+	image := o.cluster.Image()
+	id := image.BucketOwnerID()
+	if id == "" {
+		return c, errors.New("the cluster has no ID yet: retry when it has formed")
+	}
+	if c.stored, err = readMarker(ctx, o.Bucket, id); errors.Is(err, objstore.ErrNotFound) {
+		if image.Bucket.Claim.Sequence > 0 {
+			return c, fmt.Errorf("this node does not use the cluster's original bucket: %w; check object.store.url "+
+				"and its mount, or create that object empty if the original bucket is permanently lost", err)
+		}
+	} else if err != nil {
+		return c, err
+	}
+	if c = o.evaluate(c.stored); c.divergence != "" {
+		if err := o.cluster.Sync(); err != nil { // The image may only be stale.
+			return c, err
+		}
+		c = o.evaluate(c.stored)
+	}
+	switch {
+	case c.claim.Sequence > 0 && c.claim.OwnerID != id:
+		return o.compare(ctx)
+	case c.claim.Sequence == 0 || c.divergence != "":
+		return c, errNeedsOwnerID
+	}
+	return c, nil
+}
+
+func (o *Owner) evaluate(stored marker) comparison {
+	c := comparison{claim: o.cluster.Image().Bucket.Claim, stored: stored}
+	// An older marker is the result of a failed or delayed write.
+	if stored.Sequence > c.claim.Sequence || stored.Sequence == c.claim.Sequence && stored.Token != c.claim.Token {
+		c.divergence = "another copy of this cluster has used the bucket"
+	} else if o.cluster.MetaStatus().Term-c.claim.Term >= storage.RecoveryTermGap/2 {
+		c.divergence = "the cluster was restored from disks or recovered by force"
+	}
+	return c
+}
+
+// claimOwnerID claims the cluster ID on first use, and a random ID if the cluster is a copy. If
+// several nodes do so concurrently, the metadata accepts the first claim.
+func (o *Owner) claimOwnerID(ctx context.Context) error {
+	if o.cluster.Wait(actors.Forever, o.claiming, ctx.Done()) != 0 {
+		return ctx.Err()
+	}
+	defer o.claiming.Release()
+	if err := o.cluster.Sync(); err != nil {
+		return err
+	}
+	c, err := o.compare(ctx)
+	if !errors.Is(err, errNeedsOwnerID) {
+		return err
+	}
+	if err := o.cluster.RequireSharedBucket(); err != nil {
+		return err
+	}
+	former := o.cluster.Image().BucketOwnerID()
+	id := former
+	if c.divergence != "" {
+		id = rand.Text()[:22] // the length of a cluster ID
+	}
+	if err := putJSON(ctx, o.Bucket, MarkerKey(id), marker{}); err != nil {
+		return err
+	}
+	err = o.commitClaim(ctx, c.claim, id)
+	if id != former && o.cluster.Image().BucketOwnerID() == id {
+		o.log.Warn("using a new owner ID in the object store; objects under the former ID will not be deleted",
+			"event", "bucket.owner_changed", "owner_id", id, "former_owner_id", former, "reason", c.divergence)
+	}
+	return err
+}
+
+// commitClaim commits the successor of previous and writes the marker.
+func (o *Owner) commitClaim(ctx context.Context, previous metadata.BucketClaim, ownerID string) error {
+	commitCtx, cancel := o.cluster.Timeout(ctx, commitTimeout)
+	defer cancel()
+	next := metadata.BucketClaim{
+		OwnerID: ownerID, Sequence: previous.Sequence + 1, Token: rand.Text(), Term: o.cluster.MetaStatus().Term,
+		IntervalMS: o.interval.Milliseconds(),
+	}
+	err := o.cluster.Commit(commitCtx, metadata.Command{UpdateBucket: &metadata.UpdateBucket{Claim: next}})
+	if err != nil {
+		return fmt.Errorf("record the claim to the object store in the metadata: %w", err)
+	}
+	return o.publish(ctx)
+}
+
+// publish writes the committed claim to the marker.
+func (o *Owner) publish(ctx context.Context) error {
+	claim := o.cluster.Image().Bucket.Claim
+	o.isConfirmed(claim)
+	return putJSON(ctx, o.Bucket, MarkerKey(claim.OwnerID), marker{claim.Sequence, claim.Token})
+}
