@@ -4,7 +4,7 @@ version: '3.39'
 tasks:
   bench:kafka:
     summary: Compare Troupe with Apache Kafka in steady state (resumable; requires Java and Maven)
-    deps: [build]
+    deps: [binary]
     cmds: ['go run ./e2e/bench kafka {{.CLI_ARGS}}']
 
   bench:core:
@@ -23,5 +23,5 @@ tasks:
 
   bench:scale:
     summary: Measure topic creation, idle cost, latency, failover and restart with many partitions
-    deps: [build]
+    deps: [binary]
     cmds: ['go run ./e2e/bench scale {{.CLI_ARGS}}']
