@@ -14,7 +14,7 @@ run: when_changed
 # All builds, including those started by tests, use the release settings so that they share compiled packages.
 env:
   CGO_ENABLED: '0'
-  GOFLAGS: {sh: '. .ci/go-env && echo "$GOFLAGS"'}
+  GOFLAGS: {sh: '. "{{.ROOT_DIR}}/.ci/go-env" && echo "$GOFLAGS"'}
 
 tasks:
   default:
