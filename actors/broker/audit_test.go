@@ -9,18 +9,12 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/security/audit"
 )
 
 // Every denied HTTP request is audited with the client address, whichever handler denies it.
 func TestAuditLogRecordsDeniedHTTPRequests(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "audit.log")
-	log, err := audit.Open(audit.Options{File: file})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	b, options := startSecuredBroker(t, func(c *broker.Config) { c.Node.Audit, c.HTTPS = log, true })
+	b, options := startSecuredBroker(t, func(c *broker.Config) { hooksOf(c).Audit.File, c.HTTPS = file, true })
 	newSuperUserClient(t, options, "secret")
 	denials := []struct {
 		user, path, as, needs string
@@ -42,9 +36,7 @@ func TestAuditLogRecordsDeniedHTTPRequests(t *testing.T) {
 	if code, _ := getFromHost(t, b, "127.0.0.9", "admin", "/console/"); code != http.StatusOK {
 		t.Fatal(code)
 	}
-	if err := log.Close(); err != nil {
-		t.Fatal(err)
-	}
+	stopBrokers(t, b) // flushes the audit log
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
@@ -39,8 +38,8 @@ func TestHTTPRequiresConfiguredAuthentication(t *testing.T) {
 	})
 	t.Run("SASL without an authorizer", func(t *testing.T) {
 		b, options := startSecuredBroker(t, func(c *broker.Config) {
-			delete(c.Node.Settings, "authorizer.class.name")
-			delete(c.Node.Settings, "super.users")
+			delete(c.Settings, "authorizer.class.name")
+			delete(c.Settings, "super.users")
 		})
 		newSuperUserClient(t, options, "t") // waits for the initial users
 		check(t, b, "alice")
@@ -55,10 +54,10 @@ func TestConsolePrefersFirstEncryptedSASLListener(t *testing.T) {
 	} {
 		t.Run(strings.ReplaceAll(protocols, ",", " "), func(t *testing.T) { // key store paths cannot contain commas
 			b, _ := startSecuredBroker(t, func(c *broker.Config) {
-				c.Node.Listeners = []node.Listener{
+				c.Listeners = []broker.Listener{
 					{Name: "INTERNAL", Listen: "127.0.0.1:0"}, {Name: "EXTERNAL", Listen: "127.0.0.1:0"},
 				}
-				c.Node.Settings["listener.security.protocol.map"] = protocols
+				c.Settings["listener.security.protocol.map"] = protocols
 			})
 			if got, listeners := b.ConsoleLoginAddress(), b.Addresses().Kafka; got != listeners[want].Advertised {
 				t.Errorf("got %s, want listener %d of %v", got, want, listeners)

@@ -5,15 +5,16 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 func TestBackupAppearsInConsoleAndMetrics(t *testing.T) {
 	bucket := objstore.FileURL(t.TempDir())
 	b, _ := startConsoleBrokerWith(t, func(c *broker.Config) {
-		c.Node.Settings = map[string]string{"object.store.url": bucket, "backup.enable": "true"}
+		c.Settings = map[string]string{"object.store.url": bucket, "backup.enable": "true"}
 	})
-	report, err := b.Node().Backups().Create(t.Context(), backup.CreateRequest{}, new(backup.Tracker))
+	report, err := hooks.Node(b).Backups().Create(t.Context(), backup.CreateRequest{}, new(backup.Tracker))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"net"
 	"net/http"
 	"runtime/pprof"
@@ -21,11 +22,13 @@ import (
 
 // Broker is a running broker. Its methods are safe for concurrent use.
 type Broker struct {
-	config    Config
-	telemetry *telemetry.Telemetry // nil if neither HTTP nor OTLP export is configured
-	node      *node.Node
-	http      *httpapi.Server  // nil if HTTP is disabled
-	console   *console.Console // nil if the console is disabled
+	config     Config
+	hooks      hooks.Options
+	nodeConfig node.Config
+	telemetry  *telemetry.Telemetry // nil if neither HTTP nor OTLP export is configured
+	node       *node.Node
+	http       *httpapi.Server  // nil if HTTP is disabled
+	console    *console.Console // nil if the console is disabled
 
 	started       chan struct{}         // closed when the fields above are set or Start has failed
 	stopping      atomic.Bool           // set by the goroutine that performs the shutdown
@@ -39,13 +42,12 @@ type Broker struct {
 // connecting clients. The context applies only to startup, except that the broker's goroutines
 // inherit its pprof labels. On failure, Start releases all resources that it acquired.
 func Start(ctx context.Context, c Config) (*Broker, error) {
-	if err := errors.Join(ctx.Err(), c.validateAndSetDefaults()); err != nil {
+	b, err := newBroker(c)
+	if err = errors.Join(ctx.Err(), err); err != nil {
 		return nil, err
 	}
-	b := &Broker{config: c, started: make(chan struct{}), done: make(chan struct{})}
 	defer close(b.started)
-	b.config.Node.Fatal, b.config.Telemetry.Fatal, b.config.Audit.Fatal = b.handleFatalError, b.fail, b.fail
-	b.config.Node.ProfileLabels = profileLabels(ctx)
+	b.nodeConfig.ProfileLabels = profileLabels(ctx)
 	b.captureEvents()
 	for _, step := range []func() error{b.startTelemetry, b.startNode, b.startHTTP} {
 		if err := step(); err != nil {
@@ -69,24 +71,24 @@ func profileLabels(ctx context.Context) pprof.LabelSet {
 
 // startTelemetry creates the telemetry exporters if HTTP or an OTLP endpoint is configured.
 func (b *Broker) startTelemetry() (err error) {
-	if b.config.HTTP == "" && !b.config.Telemetry.ExportEnabled() {
+	if b.config.HTTP == "" && !b.hooks.Telemetry.ExportEnabled() {
 		return nil
 	}
-	if b.telemetry, err = telemetry.New(b.config.Telemetry); err != nil {
+	if b.telemetry, err = telemetry.New(b.hooks.Telemetry); err != nil {
 		return err
 	}
-	b.config.Node.Tracer, b.config.Node.ClientMetrics = b.telemetry.Tracer(), b.telemetry.ClientMetricsReceiver()
+	b.nodeConfig.Tracer, b.nodeConfig.ClientMetrics = b.telemetry.Tracer(), b.telemetry.ClientMetricsReceiver()
 	return nil
 }
 
 // startNode opens the audit log and starts the node.
 func (b *Broker) startNode() (err error) {
-	if b.config.Audit.File != "" {
-		if b.config.Node.Audit, err = audit.Open(b.config.Audit); err != nil {
+	if b.hooks.Audit.File != "" {
+		if b.nodeConfig.Audit, err = audit.Open(b.hooks.Audit); err != nil {
 			return err
 		}
 	}
-	if b.node, err = node.StartWithEnv(*b.config.Environment, b.config.Node); err != nil {
+	if b.node, err = node.StartWithEnv(*b.hooks.Env, b.nodeConfig); err != nil {
 		return err
 	}
 	if b.telemetry != nil {
@@ -100,7 +102,7 @@ func (b *Broker) startHTTP() (err error) {
 	if b.config.HTTP == "" {
 		return nil
 	}
-	c := &b.config.Node
+	c := &b.nodeConfig
 	users := b.node.Security().Web()
 	if b.http, err = httpapi.Listen(b.config.HTTP, c.Logger); err != nil {
 		return err
@@ -130,7 +132,7 @@ func (b *Broker) startHTTP() (err error) {
 		Level:         c.Level,
 		Gate:          g,
 		Console:       b.openConsole(g),
-		Faults:        b.config.FaultHandler,
+		Faults:        b.hooks.FaultHandler,
 	}))), users.TLS)
 	panics.Go("HTTP server", b.fail, b.watchHTTPServer)
 	return nil
@@ -188,7 +190,7 @@ func (b *Broker) handleFatalError(err error) {
 	if p, ok := errors.AsType[*panics.Error](err); ok {
 		attrs = append(attrs, "stack", string(p.Stack))
 	}
-	b.config.Node.Logger.Error("stopping node after fatal error", attrs...)
+	b.nodeConfig.Logger.Error("stopping node after fatal error", attrs...)
 	b.cause.CompareAndSwap(nil, &err) // keep the first failure as the cause
 	if !b.fatalReported.CompareAndSwap(false, true) {
 		return
@@ -235,8 +237,8 @@ func (b *Broker) Err() error {
 	}
 }
 
-// Node returns the underlying node. Its methods are not part of the supported API.
-func (b *Broker) Node() *node.Node { return b.node }
+// Internal is reserved for the troupe command and troupetest.
+func (b *Broker) Internal() any { return b.node }
 
 // CheckReady returns nil if the broker should currently receive client traffic, or an error that
 // explains why not.

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -23,7 +25,7 @@ import (
 func startSingleBroker(t testing.TB, s *memory.Store, configure func(*broker.Config)) *broker.Broker {
 	t.Helper()
 	c := newConfig(1, t.TempDir())
-	c.Environment = broker.WithNetwork(broker.InMemory(s), broker.NewNetwork(), 1)
+	hooksOf(&c).Env = hooks.WithNetwork(hooks.InMemory(s), transport.NewNetwork(), 1)
 	if configure != nil {
 		configure(&c)
 	}
@@ -88,11 +90,11 @@ func TestStartFailureReleasesResources(t *testing.T) {
 	addr := occupied.Addr().String()
 	for name, configure := range map[string]func(*broker.Config){
 		"HTTP":         func(c *broker.Config) { c.HTTP = addr },
-		"Kafka":        func(c *broker.Config) { c.Node.Listeners[0].Listen = addr },
-		"no listeners": func(c *broker.Config) { c.Node.Listeners = nil },
+		"Kafka":        func(c *broker.Config) { c.Listeners[0].Listen = addr },
+		"no listeners": func(c *broker.Config) { c.Listeners = nil },
 	} {
 		c := newConfig(1, t.TempDir())
-		c.Environment = broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1)
+		hooksOf(&c).Env = hooks.WithNetwork(hooks.InMemory(memory.New()), transport.NewNetwork(), 1)
 		configure(&c)
 		if b, err := broker.Start(t.Context(), c); err == nil || b != nil {
 			t.Errorf("%s: Start succeeded, want an error", name)
@@ -120,13 +122,13 @@ func TestBrokerWithoutHTTP(t *testing.T) {
 // Addresses reports the assigned port and advertised address of each listener.
 func TestAddressesReportAssignedPorts(t *testing.T) {
 	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
-		second := c.Node.Listeners[0]
+		second := c.Listeners[0]
 		second.Name, second.AdvertisedHost = "SECOND", "broker.example"
 		third := second
 		third.Name, third.AdvertisedHost, third.AdvertisedPort = "THIRD", "outside.example", 19092
 		fourth := second
 		fourth.Name, fourth.Listen, fourth.AdvertisedHost = "FOURTH", ":0", ""
-		c.Node.Listeners = append(c.Node.Listeners, second, third, fourth)
+		c.Listeners = append(c.Listeners, second, third, fourth)
 	})
 	defer stopBrokers(t, b)
 	addr := b.Addresses()
@@ -158,7 +160,7 @@ func TestAddressesReportAssignedPorts(t *testing.T) {
 func TestBrokerRestartRetainsData(t *testing.T) {
 	s := memory.New()
 	b := startSingleBroker(t, s, nil)
-	cluster := b.Node().Image().ClusterID
+	cluster := hooks.Node(b).Image().ClusterID
 	produceAndConsume(t, b)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
@@ -167,7 +169,7 @@ func TestBrokerRestartRetainsData(t *testing.T) {
 	}
 	b = startSingleBroker(t, s, nil)
 	defer stopBrokers(t, b)
-	if got := b.Node().Image().ClusterID; got != cluster {
+	if got := hooks.Node(b).Image().ClusterID; got != cluster {
 		t.Errorf("got cluster ID %q, want %q", got, cluster)
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumeTopics("t"),

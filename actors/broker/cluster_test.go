@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -27,19 +28,19 @@ func newConfig(id metadata.NodeID, dir string) broker.Config {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", id)
 	}
 	return broker.Config{
-		Node: node.Config{
-			ID: id, Dir: dir, Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
-			Control: node.Endpoint{Listen: "127.0.0.1:0"}, Bulk: node.Endpoint{Listen: "127.0.0.1:0"},
-			Memory: 256 << 20, Version: "test", Logger: log,
-		},
-		HTTP: "127.0.0.1:0",
+		NodeID: int32(id), DataDir: dir, Listeners: []broker.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
+		Control: broker.Endpoint{Listen: "127.0.0.1:0"}, Bulk: broker.Endpoint{Listen: "127.0.0.1:0"},
+		MemoryLimit: 256 << 20, Logger: log,
+		HTTP: "127.0.0.1:0", Internal: &hooks.Options{Version: "test"},
 	}
 }
+
+func hooksOf(c *broker.Config) *hooks.Options { return c.Internal.(*hooks.Options) }
 
 // startBroker starts a broker whose fatal errors fail the test.
 func startBroker(t *testing.T, c broker.Config) *broker.Broker {
 	t.Helper()
-	c.OnFatal = func(err error) { t.Errorf("fatal error on node %d: %v", c.Node.ID, err) }
+	c.OnFatal = func(err error) { t.Errorf("fatal error on node %d: %v", c.NodeID, err) }
 	b, err := broker.Start(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
@@ -110,14 +111,15 @@ func produceAndConsume(t *testing.T, brokers ...*broker.Broker) {
 // startCluster bootstraps n brokers on an in-process network and waits until they are ready.
 func startCluster(t *testing.T, n int, newEnv func(metadata.NodeID) *node.Env) []*broker.Broker {
 	t.Helper()
-	network, peers := broker.NewNetwork(), map[metadata.NodeID]transport.Address{}
-	for id := range metadata.NodeID(n) {
-		peers[id+1] = transport.Address{Control: fmt.Sprintf("n%d:1", id+1), Bulk: fmt.Sprintf("n%d:2", id+1)}
+	network, peers := transport.NewNetwork(), map[int32]broker.Peer{}
+	for id := range int32(n) {
+		peers[id+1] = broker.Peer{Control: fmt.Sprintf("n%d:1", id+1), Bulk: fmt.Sprintf("n%d:2", id+1)}
 	}
 	var brokers []*broker.Broker
-	for id := range peers {
+	for peer := range peers {
+		id := metadata.NodeID(peer)
 		c := newConfig(id, t.TempDir())
-		c.Node.Peers, c.Environment = peers, broker.WithNetwork(newEnv(id), network, id)
+		c.Peers, hooksOf(&c).Env = peers, hooks.WithNetwork(newEnv(id), network, id)
 		brokers = append(brokers, startBroker(t, c))
 	}
 	waitReady(t, brokers...)

@@ -1,31 +1,50 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"net/http"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
-// Config configures a broker. Only Node is required.
+// Config configures a broker. DataDir, Listeners, Control and Bulk are required.
 type Config struct {
-	// Node configures the node and must include at least one client listener. The broker sets the
-	// node's fatal error handler, tracer and client metrics receiver. A nil Logger disables
-	// logging.
-	Node node.Config
-	// Environment provides the node's storage and peer transport. If nil, the node uses the disk
-	// and TCP. See [InMemory] and [WithNetwork].
-	Environment *node.Env
+	NodeID  int32  // unique within the cluster
+	DataDir string // created if missing
+	Rack    string
+	// Listeners are the endpoints for Kafka clients.
+	Listeners []Listener
+	// Control and Bulk are the endpoints for other nodes: for Raft control messages and for log data.
+	Control, Bulk Endpoint
+	// Peers are the initial members of the cluster by node ID, including this node. If Peers and Join
+	// are empty, the broker forms a single-node cluster.
+	Peers map[int32]Peer
+	// Join lists control addresses (host:port) of an existing cluster to join, tried in order.
+	Join []string
+	// Settings contains Kafka's broker settings by name. Start rejects invalid and unknown settings.
+	Settings map[string]string
+	// MemoryLimit is the memory in bytes from which the broker derives its budgets for requests and
+	// caches. If it is 0, the budgets have fixed defaults.
+	MemoryLimit int64
+	Disk        Disk
+	// RebuildBytesPerSecond limits the rate at which the broker sends logs to replicas that are being
+	// rebuilt. The default is 64 MiB/s.
+	RebuildBytesPerSecond int64
+	Logger                *slog.Logger   // nil disables logging
+	LogLevel              *slog.LevelVar // Logger's level, which administrators can change; nil if fixed
 	// HTTP is the host:port on which to serve metrics, health checks, the admin API and the
 	// console. Port 0 selects a free port. An empty value disables HTTP.
 	HTTP string
-	// HTTPS enables TLS on the HTTP listener. The certificate comes from the node setting
+	// HTTPS enables TLS on the HTTP listener. The certificate comes from the setting
 	// listener.name.https.ssl.keystore.location or, if that is unset, ssl.keystore.location.
 	HTTPS bool
 	// AdminToken is the bearer token that grants full access to the HTTP API. If it is set, all
@@ -33,30 +52,51 @@ type Config struct {
 	AdminToken string
 	// PublicMetrics exempts /metrics from authentication and authorization.
 	PublicMetrics bool
-	// Audit configures the audit log, which is disabled if File is empty. The node ID, version and
-	// logger are copied from Node.
-	Audit audit.Options
 	// Console is the access mode of the web console: [ConsoleAuto] (the default), [ConsoleOpen] or
 	// [ConsoleOff].
 	Console string
 	// SchemaDecoder decodes records for the console. If it is nil, the console shows raw values.
 	SchemaDecoder SchemaDecoder
-	// FaultHandler, if not nil, serves fault injection endpoints under /dev/. Use it only for
-	// testing.
-	FaultHandler http.Handler
-	// Telemetry configures metrics and traces and their export. The node ID, version and logger are
-	// copied from Node.
-	Telemetry telemetry.Options
 	// StopTimeout limits the automatic shutdown after a failure. The default is 10 seconds.
 	StopTimeout time.Duration
 	// OnFatal, if not nil, is called once on the first fatal error. It runs synchronously on the
 	// goroutine that detected the error, before that error triggers shutdown. It may exit the
 	// process.
 	OnFatal func(error)
+	// Internal is reserved for the troupe command and troupetest. Leave it nil.
+	Internal any
+}
+
+// Listener is an endpoint for Kafka clients.
+type Listener struct {
+	Name           string // for example, PLAINTEXT
+	Listen         string // host:port; port 0 selects a free port
+	AdvertisedHost string // defaults to the listen host
+	AdvertisedPort int32  // defaults to the listen port
+}
+
+// Endpoint is an endpoint for other nodes.
+type Endpoint struct {
+	Listen     string // host:port; port 0 selects a free port
+	Advertised string // host:port; an empty value or port 0 defaults to the listen address
+}
+
+// Peer holds the advertised addresses of a node's Control and Bulk endpoints, as host:port.
+type Peer struct{ Control, Bulk string }
+
+// Disk configures the protection of the data directory. The zero value disables all of it. Each field
+// corresponds to a disk.* setting of the troupe command.
+type Disk struct {
+	MinFreeBytes        int64         // disk.free.min.bytes
+	MinFreePercent      float64       // disk.free.min.percent
+	BallastBytes        int64         // disk.ballast.bytes
+	SlowSyncThreshold   time.Duration // disk.slow.sync.threshold
+	ScrubInterval       time.Duration // disk.scrub.interval
+	ScrubBytesPerSecond int64         // disk.scrub.bytes.per.second
 }
 
 // SchemaDecoder converts a key or value in Confluent's wire format to JSON. It must be safe for
-// concurrent use. The Registry type of package protocol/schema implements it.
+// concurrent use.
 type SchemaDecoder interface {
 	DecodeToJSON(ctx context.Context, data []byte) ([]byte, error)
 }
@@ -64,29 +104,62 @@ type SchemaDecoder interface {
 // defaultStopTimeout is Config.StopTimeout's default.
 const defaultStopTimeout = 10 * time.Second
 
-// validateAndSetDefaults validates c and fills in its default and derived values.
-func (c *Config) validateAndSetDefaults() error {
-	if len(c.Node.Listeners) == 0 {
-		return errors.New("broker: Config.Node.Listeners must contain at least one client listener")
+// newBroker validates c and returns a Broker with all defaults and derived options.
+func newBroker(c Config) (*Broker, error) {
+	if len(c.Listeners) == 0 {
+		return nil, errors.New("broker: Config.Listeners must contain at least one client listener")
 	}
 	if err := configdef.CheckResolved("admin.token", c.AdminToken); err != nil {
-		return err
+		return nil, err
 	}
-	if c.Node.Logger == nil {
-		c.Node.Logger = slog.New(slog.DiscardHandler)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.StopTimeout = cmp.Or(c.StopTimeout, defaultStopTimeout)
+	b := &Broker{config: c, started: make(chan struct{}), done: make(chan struct{})}
+	if h, ok := c.Internal.(*hooks.Options); ok {
+		b.hooks = *h
+	} else if c.Internal != nil {
+		return nil, errors.New("broker: Config.Internal must be nil")
 	}
-	if c.StopTimeout == 0 {
-		c.StopTimeout = defaultStopTimeout
+	b.hooks.Env = cmp.Or(b.hooks.Env, new(node.DefaultEnv()))
+	a, t := &b.hooks.Audit, &b.hooks.Telemetry
+	a.Node, a.Version, a.Logger, a.Fatal = c.NodeID, b.hooks.Version, c.Logger, b.fail
+	t.NodeID, t.Version, t.Logger, t.Fatal = c.NodeID, b.hooks.Version, c.Logger, b.fail
+	t.Partitions = cmp.Or(t.Partitions, telemetry.Auto)
+	b.nodeConfig = b.newNodeConfig()
+	return b, nil
+}
+
+func (b *Broker) newNodeConfig() node.Config {
+	c := &b.config
+	n := node.Config{
+		ID:       metadata.NodeID(c.NodeID),
+		Dir:      c.DataDir,
+		Rack:     c.Rack,
+		Control:  node.Endpoint(c.Control),
+		Bulk:     node.Endpoint(c.Bulk),
+		Security: b.hooks.PeerSecurity,
+		HTTPS:    c.HTTPS && c.HTTP != "",
+		Peers:    make(map[metadata.NodeID]transport.Address),
+		Join:     c.Join,
+		Settings: c.Settings,
+		Version:  b.hooks.Version,
+		Disk: node.Disk{
+			Watermarks:   diskspace.Watermarks{FreeBytes: c.Disk.MinFreeBytes, FreePercent: c.Disk.MinFreePercent},
+			BallastBytes: c.Disk.BallastBytes, SlowSync: c.Disk.SlowSyncThreshold,
+		},
+		Scrub:  node.Scrub{Interval: c.Disk.ScrubInterval, BytesPerSecond: c.Disk.ScrubBytesPerSecond},
+		Memory: c.MemoryLimit,
+		Logger: c.Logger,
+		Level:  c.LogLevel,
+		Fatal:  b.handleFatalError,
+
+		RebuildBytesPerSecond: c.RebuildBytesPerSecond,
 	}
-	if c.Environment == nil {
-		w := node.DefaultEnv()
-		c.Environment = &w
+	for _, l := range c.Listeners {
+		n.Listeners = append(n.Listeners, node.Listener(l))
 	}
-	if c.Telemetry.Partitions == "" {
-		c.Telemetry.Partitions = telemetry.Auto
+	for id, p := range c.Peers {
+		n.Peers[metadata.NodeID(id)] = transport.Address(p)
 	}
-	c.Node.HTTPS = c.HTTPS && c.HTTP != ""
-	c.Audit.Node, c.Audit.Version, c.Audit.Logger = int32(c.Node.ID), c.Node.Version, c.Node.Logger
-	c.Telemetry.NodeID, c.Telemetry.Version, c.Telemetry.Logger = int32(c.Node.ID), c.Node.Version, c.Node.Logger
-	return nil
+	return n
 }

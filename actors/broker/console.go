@@ -39,13 +39,13 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 		Gate:    g,
 		Backups: b.node.Backups(),
 		Access:  b.node.Authorizer,
-		Logger:  c.Node.Logger,
-		Version: c.Node.Version,
+		Logger:  c.Logger,
+		Version: b.nodeConfig.Version,
 	}
 	o.SASLListener = b.selectSASLListener()
 	var publicAddrs []string
 	for _, l := range b.node.Addresses().Listeners {
-		p, err := authn.ProtocolOf(l.Name, c.Node.Settings["listener.security.protocol.map"])
+		p, err := authn.ProtocolOf(l.Name, b.nodeConfig.Settings["listener.security.protocol.map"])
 		if err != nil || p != authn.Plaintext {
 			continue
 		}
@@ -60,7 +60,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 		// later listeners can advertise addresses that this node cannot reach, as in a container.
 		o.Brokers = publicAddrs[:1]
 	} else if c.Console == ConsoleOpen {
-		c.Node.Logger.Warn("remote console access requires authentication over TLS despite console.enabled=true, " +
+		c.Logger.Warn("remote console access requires authentication over TLS despite console.enabled=true, " +
 			"because admin.token is set or no PLAINTEXT listener is externally reachable; " +
 			"set metrics.listen to an https:// address")
 	}
@@ -95,7 +95,7 @@ func localDialAddress(l node.Listener) (address string, loopbackOnly bool) {
 func (b *Broker) selectSASLListener() (best *console.SASLListener) {
 	var bestTLS bool
 	for i, l := range b.node.Addresses().Listeners {
-		p, err := authn.ProtocolOf(l.Name, b.config.Node.Settings["listener.security.protocol.map"])
+		p, err := authn.ProtocolOf(l.Name, b.nodeConfig.Settings["listener.security.protocol.map"])
 		if err != nil || !p.SASL() || bestTLS && !p.TLS() {
 			continue
 		}
@@ -154,7 +154,7 @@ func (b *Broker) verifyBrokerCertificate(l *authn.Listener, host string, s tls.C
 	}
 	system, _ := x509.SystemCertPool() // nil if unavailable
 	pools := []*x509.CertPool{local, localConfig.ClientCAs, system}
-	if i := b.config.Node.Security.Identity; i != nil {
+	if i := b.nodeConfig.Security.Identity; i != nil {
 		pools = append(pools, i.Get().Authorities)
 	}
 	var intermediates [][]byte

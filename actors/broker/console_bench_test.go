@@ -24,7 +24,7 @@ const topicsPerRequest = 200
 
 func newManyTopicsBroker(t testing.TB) *manyTopicsBroker {
 	t.Helper()
-	b := startSingleBroker(t, memory.New(), func(c *broker.Config) { c.Node.Memory = 2 << 30 })
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) { c.MemoryLimit = 2 << 30 })
 	t.Cleanup(func() { stopBrokers(t, b) })
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised))
 	if err != nil {

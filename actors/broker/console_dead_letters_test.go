@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/console"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -104,7 +105,7 @@ func createTopicOnNodes(t *testing.T, client *kgo.Client, name string, nodes ...
 func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
 	longtest.Require(t)
 	all := startCluster(t, 3, memoryEnv)
-	slices.SortFunc(all, func(a, b *broker.Broker) int { return int(a.Node().Self() - b.Node().Self()) })
+	slices.SortFunc(all, func(a, b *broker.Broker) int { return int(hooks.Node(a).Self() - hooks.Node(b).Self()) })
 	defer func() { stopBrokers(t, all...) }()
 	client, err := kgo.NewClient(kgo.SeedBrokers(all[0].Addresses().Kafka[0].Advertised),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond))

@@ -408,8 +408,8 @@ func startSecuredBroker(t *testing.T, overrides ...func(*broker.Config)) (*broke
 	checkLeaks := newLeakCheck(t)
 	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
 		// the advertised host is deliberately unresolvable
-		c.Node.Listeners[0].Name, c.Node.Listeners[0].AdvertisedHost = "SASL_SSL", "broker.example"
-		c.Node.Settings = map[string]string{
+		c.Listeners[0].Name, c.Listeners[0].AdvertisedHost = "SASL_SSL", "broker.example"
+		c.Settings = map[string]string{
 			"ssl.keystore.location": filepath.Join(dir, "node.pem"), "sasl.enabled.mechanisms": "SCRAM-SHA-512",
 			"sasl.scram.bootstrap.users.file": filepath.Join(dir, "users"),
 			"authorizer.class.name":           "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

@@ -2,16 +2,17 @@
 // telemetry exporters and its HTTP endpoints. The troupe command uses the same API. For application
 // tests, see package troupetest.
 //
-//	b, err := broker.Start(ctx, broker.Config{Node: …, HTTP: "127.0.0.1:0"})
+//	b, err := broker.Start(ctx, broker.Config{DataDir: …, Listeners: …, HTTP: "127.0.0.1:0"})
 //	<-b.Ready()
 //	… b.Addresses().Kafka[0].Advertised …
 //	err = b.Stop(ctx)
 //
 // A process can run several brokers. The package has no global state, and a stopped broker releases
-// all of its resources. Config.Environment selects the storage and peer transport; see [InMemory]
-// and [WithNetwork].
+// all of its resources. Mutual TLS between nodes, the audit log and OTLP export are available only
+// in the troupe command.
 //
-// A broker never exits the process. After a fatal error, such as a failed write or an actor panic,
-// it shuts itself down: [Broker.Done] is closed and [Broker.Err] returns the cause. To exit the
-// process immediately instead, set Config.OnFatal.
+// A broker never exits the process. After a fatal error, such as a failed write or a panic in any of
+// its components, it shuts itself down: [Broker.Done] is closed and [Broker.Err] returns the cause.
+// To exit the process immediately instead, set Config.OnFatal. A panic on a goroutine of a dependency,
+// such as Badger or gRPC, cannot be recovered.
 package broker

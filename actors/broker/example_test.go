@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/node"
 )
 
 // This example embeds a single broker on ephemeral ports and produces a record.
@@ -20,11 +19,11 @@ func Example() {
 		panic(err)
 	}
 	defer os.RemoveAll(dir)
-	b, err := broker.Start(ctx, broker.Config{Node: node.Config{
-		ID: 1, Dir: dir, Logger: slog.New(slog.DiscardHandler), Memory: 256 << 20,
-		Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
-		Control:   node.Endpoint{Listen: "127.0.0.1:0"}, Bulk: node.Endpoint{Listen: "127.0.0.1:0"},
-	}})
+	b, err := broker.Start(ctx, broker.Config{
+		NodeID: 1, DataDir: dir, Logger: slog.New(slog.DiscardHandler), MemoryLimit: 256 << 20,
+		Listeners: []broker.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
+		Control:   broker.Endpoint{Listen: "127.0.0.1:0"}, Bulk: broker.Endpoint{Listen: "127.0.0.1:0"},
+	})
 	if err != nil {
 		panic(err)
 	}

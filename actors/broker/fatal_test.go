@@ -13,8 +13,9 @@ import (
 func TestFatalErrorReportedDuringShutdown(t *testing.T) {
 	calls, first := 0, errors.New("HTTP server failed")
 	b := &Broker{
-		config:  Config{Node: node.Config{Logger: slog.New(slog.DiscardHandler)}, OnFatal: func(error) { calls++ }},
-		started: make(chan struct{}),
+		config:     Config{OnFatal: func(error) { calls++ }},
+		nodeConfig: node.Config{Logger: slog.New(slog.DiscardHandler)},
+		started:    make(chan struct{}),
 	}
 	close(b.started)
 	b.stopping.Store(true)

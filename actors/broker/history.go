@@ -12,7 +12,7 @@ func (b *Broker) captureEvents() {
 	if b.config.HTTP == "" || b.config.Console == ConsoleOff {
 		return
 	}
-	c := &b.config.Node
+	c := &b.nodeConfig
 	c.History = &history.Store{}
 	c.Logger = slog.New(slog.NewMultiHandler(c.Logger.Handler(), c.History.Handler()))
 }

@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -62,7 +62,7 @@ func openDescriptors(t *testing.T) map[string]string {
 	return all
 }
 
-func memoryEnv(metadata.NodeID) *node.Env { return broker.InMemory(memory.New()) }
+func memoryEnv(metadata.NodeID) *node.Env { return hooks.InMemory(memory.New()) }
 
 func diskEnv(metadata.NodeID) *node.Env {
 	w := node.DefaultEnv()

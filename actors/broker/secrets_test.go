@@ -14,7 +14,7 @@ import (
 func TestDescribeConfigsRedactsURLPassword(t *testing.T) {
 	const name, want = "sasl.oauthbearer.jwks.endpoint.url", "https://xxxxx@issuer.example/keys"
 	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
-		c.Node.Settings = map[string]string{name: "https://troupe:hunter2@issuer.example/keys"}
+		c.Settings = map[string]string{name: "https://troupe:hunter2@issuer.example/keys"}
 	})
 	defer stopBrokers(t, b)
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Listen))

@@ -16,7 +16,7 @@ import (
 
 func TestIdleTimeoutSettingClosesConnection(t *testing.T) {
 	b, _ := startConsoleBrokerWith(t, func(c *broker.Config) {
-		c.Node.Settings = map[string]string{"connections.max.idle.ms": "100"}
+		c.Settings = map[string]string{"connections.max.idle.ms": "100"}
 	})
 	conn, err := net.Dial("tcp", b.Addresses().Kafka[0].Advertised)
 	if err != nil {
@@ -31,7 +31,7 @@ func TestIdleTimeoutSettingClosesConnection(t *testing.T) {
 
 func TestTransactionMaxTimeoutSettingRejectsProducer(t *testing.T) {
 	_, client := startConsoleBrokerWith(t, func(c *broker.Config) {
-		c.Node.Settings = map[string]string{
+		c.Settings = map[string]string{
 			"transaction.max.timeout.ms": "5000", "transaction.state.log.num.partitions": "1",
 		}
 	}, kgo.TransactionalID("a"), kgo.TransactionTimeout(6*time.Second))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/certs"
@@ -22,12 +23,12 @@ func startTCPCluster(t *testing.T, newEnv func(metadata.NodeID) *node.Env, issue
 	var all []*broker.Broker
 	for id := range metadata.NodeID(3) {
 		c := newConfig(id+1, t.TempDir())
-		c.Environment = newEnv(id + 1)
+		hooksOf(&c).Env = newEnv(id + 1)
 		if issuer != nil {
-			c.Node.Security.Identity = issueNodeIdentity(t, issuer, id+1)
+			hooksOf(&c).PeerSecurity.Identity = issueNodeIdentity(t, issuer, id+1)
 		}
 		if len(all) > 0 {
-			c.Node.Join = []string{all[0].Addresses().Control.Advertised}
+			c.Join = []string{all[0].Addresses().Control.Advertised}
 		}
 		all = append(all, startBroker(t, c))
 		waitReady(t, all...)
@@ -60,12 +61,12 @@ func TestPeerCertificateExpiryReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := newConfig(1, t.TempDir())
-	c.Environment = memoryEnv(1)
+	hooksOf(&c).Env = memoryEnv(1)
 	cert := issueNodeIdentity(t, ca, 1)
-	c.Node.Security.Identity = cert
+	hooksOf(&c).PeerSecurity.Identity = cert
 	b := startBroker(t, c)
 	defer stopBrokers(t, b)
-	got := b.Node().Observe(t.Context()).Server.Security.Certificates
+	got := hooks.Node(b).Observe(t.Context()).Server.Security.Certificates
 	if want := (authn.Expiry{Name: "peer.tls", NotAfter: cert.Get().NotAfter}); !slices.Contains(got, want) {
 		t.Errorf("got certificates %+v, want them to include %+v", got, want)
 	}
@@ -92,7 +93,7 @@ func TestTCPClusterHasNoLeaks(t *testing.T) {
 			newEnv = diskEnv
 		}
 		c := newConfig(1, t.TempDir())
-		c.Environment = newEnv(1)
+		hooksOf(&c).Env = newEnv(1)
 		single := startBroker(t, c)
 		waitReady(t, single)
 		produceAndConsume(t, single)

@@ -51,7 +51,7 @@ func (b *Broker) shutdown(ctx context.Context, drain bool) {
 
 // drainAndClose transfers leadership if drain is true, flushes telemetry and closes all components.
 func (b *Broker) drainAndClose(ctx context.Context, drain bool) error {
-	log := b.config.Node.Logger
+	log := b.nodeConfig.Logger
 	if drain {
 		b.stopConsoleJobs(ctx)
 		stepCtx, cancel := withDeadlineFraction(ctx, 3, 4)
@@ -92,7 +92,7 @@ func (b *Broker) flushTelemetry(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, telemetryFlushTimeout)
 	defer cancel()
 	if err := b.telemetry.Shutdown(ctx); err != nil {
-		b.config.Node.Logger.Warn("failed to flush telemetry during shutdown", "error", err)
+		b.nodeConfig.Logger.Warn("failed to flush telemetry during shutdown", "error", err)
 	}
 }
 
@@ -108,7 +108,7 @@ func (b *Broker) closeComponents() error {
 	if b.console != nil {
 		b.console.Close()
 	}
-	return errors.Join(append(errs, b.config.Node.Audit.Close())...)
+	return errors.Join(append(errs, b.nodeConfig.Audit.Close())...)
 }
 
 // withDeadlineFraction returns a context that expires after the given fraction of ctx's remaining

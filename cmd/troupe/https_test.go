@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
@@ -41,28 +42,28 @@ func startSecureBroker(t *testing.T, auditFile string) (b *broker.Broker, ca str
 	}
 	authority, _ := a.PEM()
 	b, err = broker.Start(t.Context(), broker.Config{
-		Node: node.Config{
-			ID:    1,
-			Dir:   dir,
-			Level: new(slog.LevelVar),
-			Listeners: []node.Listener{
-				{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}, {Name: "SASL_SSL", Listen: "127.0.0.1:0"},
-			},
-			Control: node.Endpoint{Listen: "127.0.0.1:0"},
-			Bulk:    node.Endpoint{Listen: "127.0.0.1:0"},
-			Settings: map[string]string{
-				"authorizer.class.name":   "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-				"object.store.url":        objstore.FileURL(t.TempDir()),
-				"sasl.enabled.mechanisms": "PLAIN",
-				"super.users":             "User:root",
-				"ssl.keystore.location":   write("broker.pem", slices.Concat(chain, key)),
-				"sasl.plain.users.file":   write("users", []byte("root:secret\nguest:secret")),
-			},
+		NodeID:   1,
+		DataDir:  dir,
+		LogLevel: new(slog.LevelVar),
+		Listeners: []broker.Listener{
+			{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}, {Name: "SASL_SSL", Listen: "127.0.0.1:0"},
 		},
-		Environment: broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1),
-		HTTP:        "127.0.0.1:0",
-		HTTPS:       true,
-		Audit:       audit.Options{File: auditFile},
+		Control: broker.Endpoint{Listen: "127.0.0.1:0"},
+		Bulk:    broker.Endpoint{Listen: "127.0.0.1:0"},
+		Settings: map[string]string{
+			"authorizer.class.name":   "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"object.store.url":        objstore.FileURL(t.TempDir()),
+			"sasl.enabled.mechanisms": "PLAIN",
+			"super.users":             "User:root",
+			"ssl.keystore.location":   write("broker.pem", slices.Concat(chain, key)),
+			"sasl.plain.users.file":   write("users", []byte("root:secret\nguest:secret")),
+		},
+		HTTP:  "127.0.0.1:0",
+		HTTPS: true,
+		Internal: &hooks.Options{
+			Env:   hooks.WithNetwork(hooks.InMemory(memory.New()), transport.NewNetwork(), 1),
+			Audit: audit.Options{File: auditFile},
+		},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -25,7 +26,6 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/badger/files"
-	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
 // serve runs a node until it receives a signal, fails or is removed from the cluster. f is nil
@@ -50,18 +50,20 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	}
 	limitMemory(c.Memory, log)
 	logSDKErrors(ctx, log)
-	settings := brokerConfig(c, log, level)
-	attachLogExporter(&settings, logs)
+	auditOpts, _ := auditOptions(c) // validated by checkSecurity
+	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c)}
+	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
+	settings := brokerConfig(c, log, logs)
+	settings.LogLevel, settings.Internal = level, internal
 	if f != nil {
-		w := f.WrapEnv(node.DefaultEnv())
-		settings.Environment, settings.FaultHandler = &w, f.Handler()
+		internal.Env, internal.FaultHandler = new(f.WrapEnv(node.DefaultEnv())), f.Handler()
 	}
 	identity, err := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	if err != nil {
 		return err
 	}
 	if identity != nil {
-		settings.Node.Security = transport.Security{Identity: identity, Stage: peerTLSStages[c.PeerTLS.Stage]}
+		internal.PeerSecurity = transport.Security{Identity: identity, Stage: peerTLSStages[c.PeerTLS.Stage]}
 		watchCtx, stop := context.WithCancel(ctx)
 		defer stop()
 		go filewatch.Watch(watchCtx, actors.Goroutines{}, log, []filewatch.Reloader{identity}, nil)
@@ -80,7 +82,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 func runBroker(
 	ctx context.Context, c *config.Config, settings broker.Config, signals <-chan os.Signal,
 ) (restart bool, err error) {
-	log := settings.Node.Logger
+	log := settings.Logger
 	b, err := broker.Start(ctx, settings)
 	if err != nil {
 		return false, runtimeError{err}
@@ -141,22 +143,42 @@ func stopSignals() []os.Signal {
 
 // brokerConfig builds the broker configuration. A fatal error exits the process immediately,
 // because the node can no longer guarantee durability.
-func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) broker.Config {
-	n := nodeConfig(c, log)
-	n.Level = level
-	auditOpts, _ := auditOptions(c) // validated by checkSecurity
+func brokerConfig(c *config.Config, log *slog.Logger, logs *telemetry.LogExporter) broker.Config {
+	peers := map[int32]broker.Peer{}
+	for id, p := range c.Peers {
+		peers[id] = broker.Peer{Control: p.Control, Bulk: p.Bulk}
+	}
+	listeners := make([]broker.Listener, len(c.Listeners))
+	for i, l := range c.Listeners {
+		listeners[i] = broker.Listener(l)
+	}
 	return broker.Config{
-		Audit:         auditOpts,
-		Node:          n,
-		HTTP:          c.MetricsListen,
-		HTTPS:         c.HTTPS,
-		AdminToken:    c.AdminToken,
-		Console:       c.Console,
-		SchemaDecoder: newSchemaDecoder(c, log),
-		Telemetry:     telemetryOptions(c),
-		PublicMetrics: c.Telemetry.AllowAnonymous,
-		StopTimeout:   c.ShutdownTimeout,
+		NodeID:    c.NodeID,
+		DataDir:   c.DataDir,
+		Rack:      c.Rack,
+		Listeners: listeners,
+		Control:   broker.Endpoint{Listen: c.ControlListen, Advertised: c.ControlAdvertised},
+		Bulk:      broker.Endpoint{Listen: c.BulkListen, Advertised: c.BulkAdvertised},
+		Peers:     peers,
+		Join:      c.Join,
+		Settings:  c.Kafka,
+		Disk: broker.Disk{
+			MinFreeBytes: c.DiskFreeBytes, MinFreePercent: c.DiskFreePercent,
+			BallastBytes: c.DiskBallastBytes, SlowSyncThreshold: c.DiskSlowSync,
+			ScrubInterval: c.ScrubInterval, ScrubBytesPerSecond: c.ScrubBytes,
+		},
+		RebuildBytesPerSecond: c.RebuildBytes,
+		MemoryLimit:           c.Memory,
+		Logger:                log,
+		HTTP:                  c.MetricsListen,
+		HTTPS:                 c.HTTPS,
+		AdminToken:            c.AdminToken,
+		Console:               c.Console,
+		SchemaDecoder:         newSchemaDecoder(c, log),
+		PublicMetrics:         c.Telemetry.AllowAnonymous,
+		StopTimeout:           c.ShutdownTimeout,
 		OnFatal: func(err error) {
+			logs.Flush()
 			if !errors.Is(err, raft.ErrDiverged) { // see runBroker
 				os.Exit(1)
 			}
@@ -182,47 +204,6 @@ func newSchemaDecoder(c *config.Config, log *slog.Logger) broker.SchemaDecoder {
 		return nil
 	}
 	return r
-}
-
-// attachLogExporter adds the cluster ID to exported logs and flushes them before a fatal exit.
-func attachLogExporter(c *broker.Config, logs *telemetry.LogExporter) {
-	c.Telemetry.Logs = logs
-	exit := c.OnFatal
-	c.OnFatal = func(err error) {
-		logs.Flush()
-		exit(err)
-	}
-}
-
-func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
-	peers := map[metadata.NodeID]transport.Address{}
-	for id, p := range c.Peers {
-		peers[metadata.NodeID(id)] = transport.Address{Control: p.Control, Bulk: p.Bulk}
-	}
-	listeners := make([]node.Listener, len(c.Listeners))
-	for i, l := range c.Listeners {
-		listeners[i] = node.Listener(l)
-	}
-	return node.Config{
-		ID:        metadata.NodeID(c.NodeID),
-		Dir:       c.DataDir,
-		Rack:      c.Rack,
-		Listeners: listeners,
-		Control:   node.Endpoint{Listen: c.ControlListen, Advertised: c.ControlAdvertised},
-		Bulk:      node.Endpoint{Listen: c.BulkListen, Advertised: c.BulkAdvertised},
-		Disk: node.Disk{
-			Watermarks:   diskspace.Watermarks{FreeBytes: c.DiskFreeBytes, FreePercent: c.DiskFreePercent},
-			BallastBytes: c.DiskBallastBytes, SlowSync: c.DiskSlowSync,
-		},
-		Scrub:                 node.Scrub{Interval: c.ScrubInterval, BytesPerSecond: c.ScrubBytes},
-		RebuildBytesPerSecond: c.RebuildBytes,
-		Memory:                c.Memory,
-		Peers:                 peers,
-		Join:                  c.Join,
-		Settings:              c.Kafka,
-		Version:               version(),
-		Logger:                log,
-	}
 }
 
 func telemetryOptions(c *config.Config) telemetry.Options {

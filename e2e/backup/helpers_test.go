@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -46,7 +47,7 @@ func (c *testCluster) check(errs ...error) {
 	}
 }
 
-func (c *testCluster) service() backup.Service { return c.Broker(c.via).Node().Backups() }
+func (c *testCluster) service() backup.Service { return hooks.Node(c.Broker(c.via)).Backups() }
 
 // createPoint retries, because a cut fails during elections and on an overloaded machine.
 func (c *testCluster) createPoint() (p backup.PointInfo) {

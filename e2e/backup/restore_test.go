@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
@@ -63,7 +64,7 @@ func TestRestoreDeletedTopicWhileServing(t *testing.T) {
 }
 
 func (c *testCluster) view(topic string) *replica.View {
-	n := c.Broker(c.LeaderOf(topic, 0)).Node()
+	n := hooks.Node(c.Broker(c.LeaderOf(topic, 0)))
 	return n.Replica(n.Image().Partition(topic, 0).RaftGroup).View()
 }
 
@@ -92,7 +93,7 @@ func TestRestoreClusterOntoMoreNodes(t *testing.T) {
 	c.submit(metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: []metadata.QuotaChange{
 		{Entity: metadata.QuotaEntity{User: "app"}, Set: map[string]*float64{"producer_byte_rate": new(1e6)}},
 	}}})
-	p, before := c.createPoint(), c.Broker(1).Node().Image()
+	p, before := c.createPoint(), hooks.Node(c.Broker(1)).Image()
 	c.check(open.EndTransaction(c.ctx, kgo.TryCommit))
 	c.Close()
 
@@ -106,7 +107,7 @@ func TestRestoreClusterOntoMoreNodes(t *testing.T) {
 	state := func(i *metadata.Image) []any {
 		return []any{i.ACLs, i.Quotas, i.Credentials, i.Topics["table"].Configs}
 	}
-	if after := c.Broker(c.via).Node().Image(); !reflect.DeepEqual(state(after), state(before)) {
+	if after := hooks.Node(c.Broker(c.via)).Image(); !reflect.DeepEqual(state(after), state(before)) {
 		t.Errorf("got metadata %+v, want %+v", state(after), state(before))
 	} else if after.Topics["tmp-1"] != nil {
 		t.Error("an excluded topic was restored")
@@ -117,7 +118,7 @@ func TestRestoreClusterOntoMoreNodes(t *testing.T) {
 
 func (c *testCluster) submit(command metadata.Command) {
 	c.t.Helper()
-	c.check(c.Broker(c.via).Node().SubmitAdminCommand(c.ctx, command))
+	c.check(hooks.Node(c.Broker(c.via)).SubmitAdminCommand(c.ctx, command))
 }
 
 func TestRestoreShareGroup(t *testing.T) {
@@ -159,7 +160,7 @@ func TestRestoreTieredTopicAdoptsSegments(t *testing.T) {
 	c.produce("history", 30)
 	polltest.Until(c.t, "tiering", func() bool { return c.view("history").LocalStart() == 30 })
 	c.submit(metadata.Command{AlterConfigs: &metadata.AlterConfigs{
-		Topic: &c.Broker(1).Node().Image().Topics["history"].ID, Replace: true,
+		Topic: &hooks.Node(c.Broker(1)).Image().Topics["history"].ID, Replace: true,
 		Set: map[string]*string{"remote.storage.enable": new("true"), "remote.log.copy.disable": new("true")},
 	}})
 	c.produce("history", 5)
@@ -210,7 +211,7 @@ func TestContinuousBackupSurvivesOutageAndFailover(t *testing.T) {
 	dir := t.TempDir()
 	c := start(t, objstore.FileURL(dir), 3, troupetest.Topic("t", 1),
 		troupetest.Setting("backup.interval.ms", "1000"), troupetest.Setting("backup.retention.ms", "1"))
-	status := func() health.Cluster { return c.Broker(c.via).Node().Health(c.ctx) }
+	status := func() health.Cluster { return hooks.Node(c.Broker(c.via)).Health(c.ctx) }
 	isFailing := func() bool {
 		return slices.ContainsFunc(status().Problems, func(p health.Problem) bool {
 			return p.Kind == health.BackupFailing
@@ -258,7 +259,7 @@ func TestReplacedBucketReceivesNoUploads(t *testing.T) {
 			if err == nil || len(c.view("t").Remote()) > 0 {
 				t.Fatal("an upload to the empty bucket succeeded")
 			}
-			uploads := fmt.Sprint(c.Broker(1).Node().Observe(c.ctx).Tiering.Partitions)
+			uploads := fmt.Sprint(hooks.Node(c.Broker(1)).Observe(c.ctx).Tiering.Partitions)
 			return strings.Contains(err.Error(), "original bucket") && strings.Contains(uploads, "original bucket")
 		})
 		c.Stop(1)

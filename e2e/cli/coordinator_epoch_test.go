@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -24,7 +25,7 @@ func TestRecoveryFromMaxCoordinatorEpoch(t *testing.T) {
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("paid", 1))}
 	s.checkCommands(expect{line: "group reset g --to start --topic paid --yes", out: "paid 0"})
 	offsets := coordination.PartitionOf("g",
-		len(s.cluster.Broker(1).Node().Image().Topics[metadata.ConsumerOffsets].Partitions))
+		len(hooks.Node(s.cluster.Broker(1)).Image().Topics[metadata.ConsumerOffsets].Partitions))
 	both := []txnmarker.Topic{
 		{Name: "paid", Partitions: []int32{0}}, {Name: metadata.ConsumerOffsets, Partitions: []int32{offsets}},
 	}
@@ -78,7 +79,7 @@ func fenceCoordinator(s shell, id string, topics []txnmarker.Topic) {
 	}
 	m := batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: math.MaxInt32}
 	results := make(chan []txnmarker.Failure, 1)
-	s.cluster.Broker(1).Node().EndTransactions([]txnmarker.Request{{Marker: m, Topics: topics}},
+	hooks.Node(s.cluster.Broker(1)).EndTransactions([]txnmarker.Request{{Marker: m, Topics: topics}},
 		func(failed []txnmarker.Failure) { results <- failed })
 	if failed := <-results; len(failed) > 0 {
 		s.t.Fatal(failed)
@@ -97,7 +98,7 @@ func commitPayment(s shell, id, value string, offset int64) (producer int64, epo
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group, r.Generation = id, producer, epoch, "g", -1
 	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
-		Topic: "paid", TopicID: s.cluster.Broker(1).Node().Image().Topics["paid"].ID,
+		Topic: "paid", TopicID: hooks.Node(s.cluster.Broker(1)).Image().Topics["paid"].ID,
 		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
 	}}
 	resp, err := r.RequestWith(ctx, p)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -87,7 +88,7 @@ func waitForHealthProblems(ctx context.Context, t *testing.T, c *troupetest.Clus
 	t.Helper()
 	for {
 		problems := ""
-		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
+		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {
 			problems += fmt.Sprintln(x.Kind, x.Partition, x.Reason)
 		}
 		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(problems, w) }) {

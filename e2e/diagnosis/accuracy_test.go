@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
@@ -167,7 +168,7 @@ func (w workload) measureNodeFailures(s *score) {
 func measureInProcessFaults(t *testing.T, s *score) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 1))
 	statusOf := func(id int) query {
-		n := c.Broker(id).Node()
+		n := hooks.Node(c.Broker(id))
 		return func(ctx context.Context) ([]diagnosis.Finding, error) { return n.Health(ctx).Findings, nil }
 	}
 	c.Isolate(3)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -38,7 +39,7 @@ func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 	c.Client(kgo.ClientID("waits"), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.ServerSideBalancer())
 	polltest.Eventually(t, 2*time.Minute, "the blocking member is reported", func(ctx context.Context) error {
 		var reasons []string
-		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
+		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {
 			if x.Kind == health.ConsumersBlocked &&
 				strings.Contains(x.Reason, `of group "workers", client "dozer" at 127.0.0.1, must still revoke work-`) {
 				return nil

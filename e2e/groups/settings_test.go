@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -28,7 +29,7 @@ func TestSettingsAffectHeartbeats(t *testing.T) {
 			t.Errorf("assignor %s: got %+v, %v, want %v", assignor, r, err, want)
 		}
 	}
-	if _, err := c.Broker(1).Node().Submit(t.Context(), metadata.Command{AlterGroup: &metadata.AlterGroup{
+	if _, err := hooks.Node(c.Broker(1)).Submit(t.Context(), metadata.Command{AlterGroup: &metadata.AlterGroup{
 		Group: "share", Set: map[string]*string{"share.heartbeat.interval.ms": new("7000")},
 	}}); err != nil {
 		t.Fatal(err)

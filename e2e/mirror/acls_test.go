@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -70,7 +71,7 @@ func TestLaterACLPrecedesItsRecords(t *testing.T) {
 	a.produce(a.Client(), "t", "protected")
 	b.awaitValues("t", "protected")
 	for id := 1; id <= 3; id++ {
-		b.check(expect(len(b.Broker(id).Node().Image().ACLs.All()), 1))
+		b.check(expect(len(hooks.Node(b.Broker(id)).Image().ACLs.All()), 1))
 	}
 
 	a.intercept(kmsg.DescribeACLs, func(r kmsg.Response) {

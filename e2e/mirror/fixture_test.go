@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/client/migration"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
@@ -53,9 +54,11 @@ func (s *site) eventually(description string, check func() error) {
 	polltest.Eventually(s.t, time.Minute, description, func(context.Context) error { return check() })
 }
 
-func (s *site) mirrors() mirror.Admin { return s.Broker(1).Node().Mirrors() }
+func (s *site) mirrors() mirror.Admin { return hooks.Node(s.Broker(1)).Mirrors() }
 
-func (s *site) topic(topic string) *metadata.Topic { return s.Broker(1).Node().Image().Topics[topic] }
+func (s *site) topic(topic string) *metadata.Topic {
+	return hooks.Node(s.Broker(1)).Image().Topics[topic]
+}
 
 func (s *site) mirrorFrom(from *site, o metadata.MirrorOptions) {
 	s.t.Helper()

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/client/migration"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
@@ -87,7 +88,7 @@ func TestMirrorSynchronizesMetadata(t *testing.T) {
 		Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral))))
 	b.awaitStatus("the changes and the name conflict appear", func(s mirror.Status) bool {
 		return len(s.Partitions) == 3 && b.topic("t").Configs["segment.ms"] == "9" &&
-			len(b.Broker(1).Node().Image().ACLs.All()) == 1 &&
+			len(hooks.Node(b.Broker(1)).Image().ACLs.All()) == 1 &&
 			strings.Contains(fmt.Sprint(s.Sync.Problems), "same name")
 	})
 	i, err := migration.Check(a.ctx, a.client, metadata.MirrorOptions{Topics: "t"}, true)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
@@ -49,7 +50,7 @@ func TestMetadataChargedToCaller(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, topic := range response.Topics {
-			got := c.Broker(id).Node().Image().Topics[topic.Topic]
+			got := hooks.Node(c.Broker(id)).Image().Topics[topic.Topic]
 			if got == nil || got.PartitionOwner(0) != fairshare.IDOf("User:alice") {
 				t.Errorf("%s: got %+v and error %d, want the owner alice", topic.Topic, got, topic.ErrorCode)
 			}

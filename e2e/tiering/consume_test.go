@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -33,7 +34,7 @@ func TestConsumeCommandReportsUnreadableObjectAndRetries(t *testing.T) {
 	f.awaitOffset(earliestLocal, 2)
 	var key string
 	f.eventually("node 1 knows both segments", func(context.Context) error {
-		n := f.Broker(1).Node()
+		n := hooks.Node(f.Broker(1))
 		segments := n.Replica(n.Image().Partition(topic, 0).RaftGroup).View().Remote()
 		if len(segments) != 2 {
 			return fmt.Errorf("segments: %v", segments)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
@@ -146,7 +147,7 @@ func (f *fixture) wantValues(want []string, options ...kgo.Opt) {
 // awaitObjects waits until the bucket has n tiered objects and returns their keys.
 func (f *fixture) awaitObjects(n int) (keys []string) {
 	f.t.Helper()
-	prefix := remotelog.ClusterDir(f.Broker(1).Node().Image().ClusterID)
+	prefix := remotelog.ClusterDir(hooks.Node(f.Broker(1)).Image().ClusterID)
 	f.eventually(fmt.Sprintf("the bucket has %d objects", n), func(ctx context.Context) error {
 		keys = nil
 		err := f.bucket.List(ctx, prefix, func(o objstore.Object) bool {

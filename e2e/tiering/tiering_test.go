@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/tiering"
@@ -100,7 +101,7 @@ func TestShareFetchReportsFailedRemoteReadAfterWait(t *testing.T) {
 	must(t, f.bucket.Delete(t.Context(), f.awaitObjects(1)[0]))
 	f.setShareReset("earliest")
 	f.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup("workers")) // initializes the share partition
-	topicID := f.Broker(1).Node().Image().Topics[topic].ID
+	topicID := hooks.Node(f.Broker(1)).Image().Topics[topic].ID
 	f.eventually("the ShareFetch fails", func(ctx context.Context) error {
 		r := kmsg.NewPtrShareFetchRequest()
 		r.GroupID, r.MemberID = new("workers"), new("member")
@@ -194,7 +195,7 @@ func TestCorruptObjectIsReportedAndNotSkipped(t *testing.T) {
 	f.awaitLog(key)
 	f.eventually("health reports the object and its partition", func(ctx context.Context) error {
 		f.AdvanceTime(time.Second)
-		h := f.Broker(1).Node().Health(ctx)
+		h := hooks.Node(f.Broker(1)).Health(ctx)
 		if len(h.Problems) != 1 || h.Problems[0].Partition != topic+"-0" ||
 			!strings.Contains(h.Problems[0].Reason, key) || !diagnosis.Has(h.Findings, "remote-read-failing") {
 			return fmt.Errorf("problems: %+v", h.Problems)
@@ -214,7 +215,7 @@ func TestUnusableBucketDoesNotAffectLocalLog(t *testing.T) {
 	f.wantValues(f.values)
 	f.eventually("health reports the stall", func(ctx context.Context) error {
 		f.AdvanceTime(time.Second)
-		h := f.Broker(1).Node().Health(ctx)
+		h := hooks.Node(f.Broker(1)).Health(ctx)
 		if !h.Healthy || len(h.Problems) < 2 || !diagnosis.Has(h.Findings, diagnosis.Code(health.UploadStalled)) {
 			return fmt.Errorf("problems: %+v", h.Problems)
 		}
@@ -250,7 +251,7 @@ func TestFetchWithoutMinBytesWaitsForRemoteRecords(t *testing.T) {
 	r, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	r.MaxWaitMillis, p.PartitionMaxBytes = int32(timeout.Milliseconds()), 1
 	r.Topics = []kmsg.FetchRequestTopic{
-		{TopicID: f.Broker(1).Node().Image().Topics[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+		{TopicID: hooks.Node(f.Broker(1)).Image().Topics[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
 	}
 	response, err := r.RequestWith(t.Context(), f.client.Broker(1))
 	must(t, err)
@@ -270,7 +271,7 @@ func TestUnsharedBucketPausesUploads(t *testing.T) {
 	f := start(t, "unshared://bucket", 3)
 	f.produce(f.client, 1)
 	f.eventually("the leader reports the cause", func(ctx context.Context) error {
-		status := f.Broker(f.LeaderOf(topic, 0)).Node().Observe(ctx).Tiering.Partitions
+		status := hooks.Node(f.Broker(f.LeaderOf(topic, 0))).Observe(ctx).Tiering.Partitions
 		if text := fmt.Sprint(status); !strings.Contains(text, "same bucket on all nodes") {
 			return errors.New(text)
 		}

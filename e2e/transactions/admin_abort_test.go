@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -29,7 +30,8 @@ func eachTarget(t *testing.T, test func(*testing.T, *txnTarget)) {
 			w := &txnTarget{rawClient: dial(t, c.Address(1)), topic: topic}
 			w.findCoordinators()
 			if w.producerIdentity = w.newProducer(topic); topic != "t" {
-				w.partition = coordination.PartitionOf("g", len(c.Broker(1).Node().Image().Topics[topic].Partitions))
+				image := hooks.Node(c.Broker(1)).Image()
+				w.partition = coordination.PartitionOf("g", len(image.Topics[topic].Partitions))
 			}
 			test(t, w)
 		})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -30,7 +31,7 @@ func TestStatusReportsHangingTransaction(t *testing.T) {
 	c.InjectHangingTransaction("t", 0, 4711)
 	polltest.Eventually(t, 2*time.Minute, "the hanging transaction is reported", func(ctx context.Context) error {
 		var reasons []string
-		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
+		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {
 			if x.Kind == health.ConsumersBlocked && x.Partition == "t-0" &&
 				strings.Contains(x.Reason, "producer 4711") && strings.HasSuffix(x.Reason, "blocked groups: waits") {
 				return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -29,13 +30,13 @@ func startMarkerCluster(t *testing.T, nodes int) markerCluster {
 		t.Fatal(err)
 	}
 	c.AwaitInSync(metadata.TransactionState, 3)
-	partitions := len(c.Broker(1).Node().Image().Topics[metadata.TransactionState].Partitions)
+	partitions := len(hooks.Node(c.Broker(1)).Image().Topics[metadata.TransactionState].Partitions)
 	return markerCluster{c, t, coordination.PartitionOf("x", partitions)}
 }
 
 // coordinatorReplicas returns the nodes with and without a replica of the coordinator's partition.
 func (c markerCluster) coordinatorReplicas(nodes int) (with, without []int) {
-	for _, r := range c.Broker(1).Node().Image().Partition(metadata.TransactionState, c.partition).Replicas {
+	for _, r := range hooks.Node(c.Broker(1)).Image().Partition(metadata.TransactionState, c.partition).Replicas {
 		with = append(with, int(r.Node))
 	}
 	for id := 1; id <= nodes; id++ {
@@ -83,7 +84,7 @@ func (w *rawClient) latestOffset(stable bool) int64 {
 // only replica. If that replica received the marker, the transaction would hang in the new topic.
 func TestMarkerReachesRecreatedTopic(t *testing.T) {
 	c := startMarkerCluster(t, 3)
-	meta := int(c.Broker(1).Node().MetaLeader())
+	meta := int(hooks.Node(c.Broker(1)).MetaLeader())
 	stale, leader := meta%3+1, (meta+1)%3+1
 	c.MoveLeader(metadata.TransactionState, c.partition, stale)
 	atMeta, coordinator, partition := dial(t, c.Address(meta)), dial(t, c.Address(stale)), dial(t, c.Address(leader))
@@ -138,7 +139,7 @@ func TestMarkersAcceptedAfterUnsafeRecovery(t *testing.T) {
 func (c markerCluster) tryRecovery(via, a, b int) bool {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
-	n, lost := c.Broker(via).Node(), []metadata.NodeID{metadata.NodeID(a), metadata.NodeID(b)}
+	n, lost := hooks.Node(c.Broker(via)), []metadata.NodeID{metadata.NodeID(a), metadata.NodeID(b)}
 	plan, err := n.PlanRecovery(ctx, lost)
 	if err == nil {
 		_, err = n.Recover(ctx, lost, plan.ID)

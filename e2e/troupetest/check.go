@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 )
 
 // recordPosition identifies a record by topic, partition and offset.
@@ -126,7 +128,7 @@ func (c *Cluster) compareReplicaDigests(p kadm.PartitionDetail) error {
 			return fmt.Errorf("%s: node %d hosts a replica but is down; call Restart first",
 				partitionName(p.Topic, p.Partition), id)
 		}
-		digest, err := m.broker.Node().Digest(p.Topic, p.Partition)
+		digest, err := hooks.Node(m.broker).Digest(p.Topic, p.Partition)
 		if err != nil {
 			return fmt.Errorf("%s at node %d: %w", partitionName(p.Topic, p.Partition), id, err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/badger/files"
@@ -24,8 +25,8 @@ const operationTimeout = 2 * time.Minute
 type Cluster struct {
 	t       testing.TB
 	options options
-	network *broker.Network
-	peers   map[metadata.NodeID]transport.Address
+	network *transport.Network
+	peers   map[int32]broker.Peer
 	nodes   []*testNode // indexed by node ID minus 1
 
 	clients  clientSet
@@ -51,8 +52,8 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 		t:         t,
 		options:   options,
 		startTime: time.Now(),
-		network:   broker.NewNetwork(),
-		peers:     make(map[metadata.NodeID]transport.Address),
+		network:   transport.NewNetwork(),
+		peers:     make(map[int32]broker.Peer),
 	}
 	if c.options.nodes < 1 {
 		t.Fatalf("troupetest: invalid node count %d: must be at least 1", c.options.nodes)
@@ -61,7 +62,7 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 		t.Skipf("troupetest: OnDisk: %v", err)
 	}
 	for id := 1; id <= c.options.nodes; id++ {
-		c.peers[metadata.NodeID(id)] = transport.Address{
+		c.peers[int32(id)] = broker.Peer{
 			Control: fmt.Sprintf("node-%d:1", id), Bulk: fmt.Sprintf("node-%d:2", id),
 		}
 		c.nodes = append(c.nodes, c.newTestNode(id))
@@ -176,7 +177,7 @@ func (c *Cluster) stopNode(m *testNode, stopFunc func(*broker.Broker, context.Co
 		if err := stopFunc(m.broker, ctx); err != nil {
 			c.t.Errorf("troupetest: node %d: %v", m.id, err)
 		}
-		m.image, m.broker = m.broker.Node().Image(), nil
+		m.image, m.broker = hooks.Node(m.broker).Image(), nil
 	}
 	if paused {
 		c.network.Rejoin(metadata.NodeID(m.id))

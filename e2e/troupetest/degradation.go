@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
@@ -72,7 +73,7 @@ func (c *Cluster) setDiskFull(id int, full bool) {
 		if m.broker == nil {
 			return nil
 		}
-		if level := m.broker.Node().Status().Disk; level != want.String() {
+		if level := hooks.Node(m.broker).Status().Disk; level != want.String() {
 			return fmt.Errorf("disk state is %s", level)
 		}
 		return nil

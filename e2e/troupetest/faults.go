@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -98,7 +98,7 @@ func (c *Cluster) PowerLoss(id int) {
 		if ctx.Err() != nil {
 			c.t.Fatalf("troupetest: node %d did not stop after power loss", id)
 		}
-		m.image, m.broker = b.Node().Image(), nil
+		m.image, m.broker = hooks.Node(b).Image(), nil
 	}
 	if m.store != nil {
 		m.store.Crash()
@@ -182,5 +182,5 @@ func newStorageEnv(onDisk bool) (node.Env, *memory.Store) {
 		return node.DefaultEnv(), nil
 	}
 	store := memory.New()
-	return *broker.InMemory(store), store
+	return *hooks.InMemory(store), store
 }

@@ -3,6 +3,7 @@ package troupetest
 import (
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
@@ -16,7 +17,7 @@ func (c *Cluster) InjectHangingTransaction(topic string, partition int32, produc
 	b := batch.Build([]batch.Record{{Value: []byte("x"), Timestamp: time.Now().Add(-time.Hour).UnixMilli()}})
 	b.SetProducer(producerID, 0, 0)
 	b.SetTransaction(true, false)
-	leader := c.Broker(c.LeaderOf(topic, partition)).Node()
+	leader := hooks.Node(c.Broker(c.LeaderOf(topic, partition)))
 	done := make(chan replica.AppendResult, 1)
 	leader.Replica(leader.Image().Partition(topic, partition).RaftGroup).Append(&replica.AppendRequest{
 		Batches: b, Epoch: -1, Done: func(a replica.AppendResult) { done <- a },

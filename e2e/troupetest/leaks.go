@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 )
 
 // CheckNoLeaks closes the cluster and fails the test if a broker retains requests, fetches or
@@ -54,7 +56,9 @@ func (c *Cluster) checkNothingInFlight() {
 }
 
 // describeInFlight formats the broker's nonzero in-flight counters.
-func (m *testNode) describeInFlight() string { return m.broker.Node().InFlight().Read().Outstanding() }
+func (m *testNode) describeInFlight() string {
+	return hooks.Node(m.broker).InFlight().Read().Outstanding()
+}
 
 // defaultLeakTimeout is the time allowed for releasing resources on a busy machine.
 const defaultLeakTimeout = 60 * time.Second

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 )
 
@@ -52,7 +53,7 @@ func TestCheckNoLeaksDetectsLeaks(t *testing.T) {
 	f, release := newRecordingTB(t), make(chan struct{})
 	defer close(release)
 	c := Start(f, func(o *options) { o.leakTimeout = 0 })
-	c.Broker(1).Node().InFlight().Acquire(inflight.InstanceBytes, 7)
+	hooks.Node(c.Broker(1)).InFlight().Acquire(inflight.InstanceBytes, 7)
 	c.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.DropControl()
 		go leakGoroutine(release)

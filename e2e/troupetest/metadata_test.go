@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -36,7 +37,7 @@ func TestMetadataRecoveryWithCorruptReplica(t *testing.T) {
 	c.startNode(m)
 	ctx, cancel := context.WithTimeout(t.Context(), operationTimeout)
 	defer cancel()
-	survivor := c.Broker(1).Node()
+	survivor := hooks.Node(c.Broker(1))
 	for failed := errors.New("not tried"); failed != nil; <-time.After(50 * time.Millisecond) {
 		p, err := survivor.PlanRecovery(ctx, nil)
 		if err == nil && (len(p.Steps) != 1 || p.Steps[0].Name != "__meta" || len(p.Unrecoverable) > 0) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -67,27 +68,26 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 	if listen == "" {
 		listen = "127.0.0.1:0"
 	}
-	listeners := []node.Listener{{Name: "PLAINTEXT", Listen: listen}}
+	listeners := []broker.Listener{{Name: "PLAINTEXT", Listen: listen}}
 	for i, name := range c.options.listeners {
-		l := node.Listener{Name: name, Listen: "127.0.0.1:0"}
+		l := broker.Listener{Name: name, Listen: "127.0.0.1:0"}
 		if m.extraAddresses != nil {
 			l.Listen = m.extraAddresses[i]
 		}
 		listeners = append(listeners, l)
 	}
-	id := metadata.NodeID(m.id)
+	marks := faultinject.Watermarks
 	return broker.Config{
-		Environment: broker.WithNetwork(&m.env, c.network, id),
-		Node: node.Config{
-			ID:        id,
-			Dir:       m.dir,
-			Peers:     c.peers,
-			Settings:  c.options.settings,
-			Version:   "troupetest",
-			Memory:    brokerMemoryBytes,
-			Listeners: listeners,
-			Disk:      node.Disk{Watermarks: faultinject.Watermarks},
-			Logger:    slog.New(slog.NewTextHandler(m.log, nil)),
+		NodeID:      int32(m.id),
+		DataDir:     m.dir,
+		Peers:       c.peers,
+		Settings:    c.options.settings,
+		MemoryLimit: brokerMemoryBytes,
+		Listeners:   listeners,
+		Disk:        broker.Disk{MinFreeBytes: marks.FreeBytes, MinFreePercent: marks.FreePercent},
+		Logger:      slog.New(slog.NewTextHandler(m.log, nil)),
+		Internal: &hooks.Options{
+			Env: hooks.WithNetwork(&m.env, c.network, metadata.NodeID(m.id)), Version: "troupetest",
 		},
 		OnFatal: func(err error) {
 			if !m.expectFatal.Load() {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -21,7 +22,7 @@ func TestHealthyClusterNotUnderReplicated(t *testing.T) {
 	polltest.Eventually(t, time.Minute, "the cluster is healthy", func(context.Context) error {
 		underReplicated, leaders = nil, 0
 		for id := 1; id <= 4; id++ {
-			for _, r := range c.Broker(id).Node().Observe(t.Context()).Replicas {
+			for _, r := range hooks.Node(c.Broker(id)).Observe(t.Context()).Replicas {
 				if !r.Status.Established {
 					continue
 				}
@@ -48,7 +49,7 @@ func TestReadinessAfterLosingTwoNodes(t *testing.T) {
 		leaderless = 0
 		clear(reasons)
 		for id := 3; id <= 5; id++ {
-			leaderless += c.Broker(id).Node().Status().Leaderless
+			leaderless += hooks.Node(c.Broker(id)).Status().Leaderless
 			if err := c.Broker(id).CheckReady(); err != nil {
 				reasons[id] = err
 			}
@@ -76,7 +77,7 @@ func TestReadinessWithQuarantinedPeerReplica(t *testing.T) {
 	var corrupt, healthy node.Status
 	var reason error
 	polltest.Eventually(t, time.Minute, "the healthy node is ready", func(context.Context) error {
-		corrupt, healthy = c.Broker(1).Node().Status(), c.Broker(3).Node().Status()
+		corrupt, healthy = hooks.Node(c.Broker(1)).Status(), hooks.Node(c.Broker(3)).Status()
 		reason = c.Broker(3).CheckReady()
 		if corrupt.Quarantined == 1 && healthy.Leaderless == 1 && reason == nil {
 			return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
@@ -34,7 +35,7 @@ func (m *testNode) captureStatus() {
 	if m.broker == nil {
 		return
 	}
-	m.status = nodeStatus{Running: true, Paused: m.gate.isPaused(), Status: new(m.broker.Node().Status())}
+	m.status = nodeStatus{Running: true, Paused: m.gate.isPaused(), Status: new(hooks.Node(m.broker).Status())}
 	if err := m.broker.CheckReady(); err != nil {
 		m.status.Unready = err.Error()
 	}

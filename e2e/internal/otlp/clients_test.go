@@ -13,9 +13,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	exporters "github.com/troupe-mq/troupe/actors/broker/telemetry/otlp"
-	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
@@ -24,19 +25,19 @@ import (
 func startBroker(t *testing.T, receiver string) string {
 	t.Helper()
 	c := broker.Config{
-		Telemetry: telemetry.Options{
-			Endpoint: receiver, Protocol: "grpc", PushInterval: time.Hour, Exporters: exporters.Exporters{},
+		Internal: &hooks.Options{
+			Env: hooks.WithNetwork(hooks.InMemory(memory.New()), transport.NewNetwork(), 1),
+			Telemetry: telemetry.Options{
+				Endpoint: receiver, Protocol: "grpc", PushInterval: time.Hour, Exporters: exporters.Exporters{},
+			},
 		},
-		Node: node.Config{
-			ID:        1,
-			Dir:       t.TempDir(),
-			Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
-			Control:   node.Endpoint{Listen: "127.0.0.1:0"},
-			Bulk:      node.Endpoint{Listen: "127.0.0.1:0"},
-			Memory:    256 << 20,
-		},
+		NodeID:      1,
+		DataDir:     t.TempDir(),
+		Listeners:   []broker.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
+		Control:     broker.Endpoint{Listen: "127.0.0.1:0"},
+		Bulk:        broker.Endpoint{Listen: "127.0.0.1:0"},
+		MemoryLimit: 256 << 20,
 	}
-	c.Environment = broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1)
 	b, err := broker.Start(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)

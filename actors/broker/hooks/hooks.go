@@ -1,0 +1,51 @@
+package hooks
+
+import (
+	"net/http"
+
+	"github.com/troupe-mq/troupe/actors/broker/telemetry"
+	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// Options extends broker.Config. Assign a pointer to Config.Internal.
+type Options struct {
+	Env          *node.Env // storage and peer transport; nil selects the disk and TCP
+	Version      string    // build version
+	PeerSecurity transport.Security
+	// Audit is disabled if its File is empty. The broker sets the node ID, version, logger and fatal
+	// error handler of Audit and Telemetry.
+	Audit     audit.Options
+	Telemetry telemetry.Options
+	// FaultHandler, if not nil, serves fault injection endpoints under /dev/.
+	FaultHandler http.Handler
+}
+
+// Node returns the node of a *broker.Broker.
+func Node(b interface{ Internal() any }) *node.Node { return b.Internal().(*node.Node) }
+
+// InMemory returns an Options.Env that stores data in s instead of on disk. The store
+// outlives the broker, so a broker restarted with the same store recovers its data.
+func InMemory(s *memory.Store) *node.Env {
+	env := node.DefaultEnv()
+	env.ScratchFiles = false
+	env.Store = func(node.Config) (storage.Store, error) {
+		s.Reopen()
+		return s, nil
+	}
+	return &env
+}
+
+// WithNetwork returns a copy of env in which node id reaches its peers over the in-process network
+// n. Kafka clients still connect over TCP.
+func WithNetwork(env *node.Env, n *transport.Network, id metadata.NodeID) *node.Env {
+	result := *env
+	result.Transport = func(o transport.Options) (transport.Transport, error) {
+		return n.NewTransport(id, o.Fatal), nil
+	}
+	return &result
+}
