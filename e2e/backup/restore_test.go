@@ -284,7 +284,7 @@ func TestBucketOfEarlierBuildIsLeftUnchanged(t *testing.T) {
 	c.createTopic("t", "remote.storage.enable", "true", "local.retention.ms", "1")
 	c.produce("t", 1)
 	polltest.Until(t, "the startup check and the upload to be rejected", func() bool {
-		s := c.Broker(1).Node().Observe(c.ctx).Tiering
+		s := hooks.Node(c.Broker(1)).Observe(c.ctx).Tiering
 		return strings.Contains(fmt.Sprint(s.BucketErr), want) && strings.Contains(fmt.Sprint(s.Partitions), want)
 	})
 	_, listErr := c.service().List(c.ctx)
