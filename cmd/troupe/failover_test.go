@@ -26,7 +26,8 @@ func TestKafkaClientSkipsHungSeed(t *testing.T) {
 	b, ca := startSecureBroker(t, "")
 	secure := []string{"security.protocol=SASL_SSL", "sasl.mechanism=PLAIN", "user=root", "pass=secret", "tls.ca=" + ca}
 	for i, settings := range [][]string{nil, secure} {
-		client, err := cli.Connect(t.Context(), "test", hungAddress(t)+","+b.Addresses().Kafka[i].Advertised, settings)
+		seeds := hungAddress(t) + "," + b.Addresses().Kafka[i].Advertised
+		client, err := cli.NewTool("test", seeds, settings).Dial(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -76,7 +76,7 @@ func createACL(ctx context.Context, client *userClient, r *http.Request) (string
 		a.Principal = "User:" + a.Principal
 	}
 	req := kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{a}}
-	resp, err := req.RequestWith(ctx, client.raw)
+	resp, err := req.RequestWith(ctx, client.Raw)
 	if err != nil {
 		return "", err
 	}
@@ -109,7 +109,7 @@ func deleteACL(ctx context.Context, client *userClient, r *http.Request) (string
 		ResourceType: a.ResourceType, ResourceName: &a.ResourceName, ResourcePatternType: a.ResourcePatternType,
 		Principal: &a.Principal, Host: &a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
 	}}}
-	resp, err := req.RequestWith(ctx, client.raw)
+	resp, err := req.RequestWith(ctx, client.Raw)
 	if err != nil {
 		return "", err
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/redrive"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/node/health"
@@ -202,7 +203,7 @@ func TestGroupPageLagTrend(t *testing.T) {
 	c := New(Options{Node: fakeNode{}})
 	defer c.Close()
 	page := func(lag func(i int64) int64) string {
-		g := &group{Name: "g"}
+		g := &group{Group: adminclient.Group{Name: "g"}}
 		for i := range int64(20) {
 			g.Trend = append(g.Trend, lagtrend.Point{At: 1_000_000 + 10_000*i, Records: lag(i)})
 		}

@@ -89,7 +89,7 @@ func lookupDeadLetterTopic(ctx context.Context, client *userClient, group string
 	resource.ResourceType, resource.ResourceName, resource.ConfigNames =
 		kmsg.ConfigResourceTypeGroupConfig, group, []string{configdef.DeadLetterTopic}
 	r.Resources = append(r.Resources, resource)
-	resp, err := r.RequestWith(ctx, client.raw)
+	resp, err := r.RequestWith(ctx, client.Raw)
 	if err != nil {
 		return "", err
 	}

@@ -13,7 +13,7 @@ import (
 
 // diagnoseGroup returns the causes of a group's lag. Each page refresh contributes one sample.
 func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *group) []diagnosis.Finding {
-	if err := cmp.Or(g.err, g.offsetsErr); err != nil {
+	if err := cmp.Or(g.Err, g.CommittedErr, g.Committed.Error()); err != nil {
 		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
 	e := diagnosis.Group{Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now()}
@@ -22,7 +22,7 @@ func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *grou
 		p.Topic, p.Partition, p.Committed = row.Topic, row.Partition, row.Committed
 		e.Partitions = append(e.Partitions, p)
 	}
-	if err := evidence.LoadOffsets(ctx, client.raw, e.Partitions); err != nil {
+	if err := evidence.LoadOffsets(ctx, client.Raw, e.Partitions); err != nil {
 		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
 	e.History = c.groupSamples.add(groupViewer{client.owner, g.Name}, e.Sample())

@@ -3,14 +3,10 @@ package console
 import (
 	"context"
 	"fmt"
-	"io"
-	"net"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/diagnosis"
 )
 
@@ -30,18 +26,10 @@ func TestGroupSampleCacheIsBounded(t *testing.T) {
 
 // A page without findings would suggest that the group is healthy.
 func TestDiagnoseGroupReportsMissingEvidence(t *testing.T) {
-	for _, g := range []*group{{err: context.DeadlineExceeded}, {offsetsErr: context.DeadlineExceeded}} {
-		got := new(Console).diagnoseGroup(t.Context(), &userClient{}, g)
+	for _, g := range []adminclient.Group{{Err: context.DeadlineExceeded}, {CommittedErr: context.DeadlineExceeded}} {
+		got := new(Console).diagnoseGroup(t.Context(), &userClient{}, &group{Group: g})
 		if !diagnosis.Has(got, diagnosis.Inconclusive) {
 			t.Errorf("%+v: got %+v, want an inconclusive finding", g, got)
-		}
-	}
-}
-
-func TestIsConnectionFailure(t *testing.T) {
-	for cause, want := range map[error]bool{io.EOF: true, net.ErrClosed: true, kerr.CoordinatorNotAvailable: false} {
-		if got := isConnectionFailure(&kadm.ShardErrors{Errs: []kadm.ShardError{{Err: cause}}}); got != want {
-			t.Errorf("%v: got %t, want %t", cause, got, want)
 		}
 	}
 }

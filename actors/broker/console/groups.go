@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -25,25 +25,38 @@ type groupsView struct {
 	pager
 }
 
-// group describes a group of any type.
+// group is a described group with its lag.
 type group struct {
-	Name, State string
-	Kind        string // classic, consumer, streams, share, or else the protocol type
-	Assignor    string
-	Coordinator int32
-	Members     []member
-	Lag         int64 // total offset lag, or -1 if unknown
-	Partitions  []groupPartition
-	Trend       lagtrend.Series // history of Lag
-	err         error
-	offsetsErr  error // failure to fetch the committed offsets
-
-	owners map[topicPartition]string
+	adminclient.Group
+	Lag        int64 // total offset lag, or -1 if unknown
+	Partitions []groupPartition
+	Trend      lagtrend.Series // history of Lag
 }
 
-type member struct {
-	ID, Client, Host, Instance string
-	AssignedPartitions         int
+// newGroup returns a group with unknown lag. The listing provides its state and type if it cannot be
+// described.
+func newGroup(listed kadm.ListedGroup) *group {
+	g := &group{Lag: -1}
+	g.Name, g.State, g.Type, g.Coordinator.NodeID = listed.Group, listed.State, listed.ProtocolType, listed.Coordinator
+	return g
+}
+
+var errNoGroup = notFound("group does not exist or you are not authorized to describe it")
+
+// loadGroups fills in the state, members and committed offsets of the groups, and returns the first
+// failure to fetch offsets.
+func loadGroups(ctx context.Context, client *userClient, all ...*group) error {
+	described := make([]*adminclient.Group, len(all))
+	for i, g := range all {
+		described[i] = &g.Group
+	}
+	client.DescribeAnyGroups(ctx, described...)
+	for _, g := range all {
+		if errors.Is(g.Err, adminclient.ErrGroupNotFound) {
+			g.Err = errNoGroup
+		}
+	}
+	return client.LoadCommitted(ctx, described...)
 }
 
 // groupPartition is a group's progress in one partition. Unknown values are -1.
@@ -67,55 +80,27 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 	var all []*group
 	for _, g := range listed.Sorted() {
 		if strings.Contains(strings.ToLower(g.Group), strings.ToLower(p.Find)) {
-			all = append(all, &group{
-				Name:        g.Group,
-				State:       g.State,
-				Kind:        g.ProtocolType,
-				Coordinator: g.Coordinator,
-				Lag:         -1,
-			})
+			all = append(all, newGroup(g))
 		}
 	}
 	p.pager, p.Rows = paginate(r, all)
 	v := &pageData{Title: "Groups", Body: p, RefreshSeconds: 5}
-	describeGroups(ctx, client, p.Rows)
-	v.addWarning("cannot load consumer lag for some groups", loadOffsetLag(ctx, client, p.Rows))
+	v.addWarning("cannot load consumer lag for some groups", loadOffsetLag(ctx, client, p.Rows...))
 	c.loadLagHistory(ctx, p.Rows)
 	return v, nil
 }
 
-// loadOffsetLag fills in the committed offsets and offset lag of the groups.
-func loadOffsetLag(ctx context.Context, client *userClient, all []*group) error {
-	if len(all) == 0 {
-		return nil
-	}
-	var errs []error
-	topics := map[string]bool{}
-	committed := fetchCommittedOffsets(ctx, client, all)
+// loadOffsetLag calls loadGroups and fills in the offset lag of the groups.
+func loadOffsetLag(ctx context.Context, client *userClient, all ...*group) error {
+	errs, topics := []error{loadGroups(ctx, client, all...)}, map[string]bool{}
 	for _, g := range all {
-		c := committed[g.Name]
-		g.offsetsErr = cmp.Or(c.Err, c.Fetched.Error())
-		if c.Err != nil {
-			errs = append(errs, c.Err)
-		}
-		offsets := map[topicPartition]int64{}
-		for p := range g.owners {
-			offsets[p] = -1
-		}
-		c.Fetched.Each(func(o kadm.OffsetResponse) {
-			if o.Err == nil {
-				offsets[topicPartition{o.Topic, o.Partition}] = o.At
-			}
-		})
-		for p, offset := range offsets {
+		for _, p := range g.Progress() {
 			topics[p.Topic] = true
 			g.Partitions = append(g.Partitions, groupPartition{
-				topicPartition: p, Committed: offset, Owner: g.owners[p], Lag: -1, TimeLag: -1,
+				topicPartition: topicPartition{p.Topic, p.Partition}, Committed: p.Committed, Owner: p.Members,
+				Lag: -1, TimeLag: -1,
 			})
 		}
-		slices.SortFunc(g.Partitions, func(a, b groupPartition) int {
-			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-		})
 	}
 	if len(topics) == 0 {
 		return errors.Join(errs...)
@@ -135,7 +120,7 @@ func loadOffsetLag(ctx context.Context, client *userClient, all []*group) error 
 		for i := range g.Partitions {
 			p := &g.Partitions[i]
 			p.Start, p.End = offsetAt(starts, p.topicPartition), offsetAt(ends, p.topicPartition)
-			if from := max(p.Committed, p.Start); from >= 0 && p.End >= 0 && committed[g.Name].Err == nil {
+			if from := max(p.Committed, p.Start); from >= 0 && p.End >= 0 && g.CommittedErr == nil {
 				p.Lag = max(p.End-from, 0)
 				g.Lag = max(g.Lag, 0) + p.Lag
 			}
@@ -156,8 +141,8 @@ func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 		key, isNew := lagtrend.NewGroup(g.Name, measured), false
 		g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag)
 		if n := len(g.Trend); isNew || n < 2 || g.Trend[n-1].At-g.Trend[n-2].At > time.Minute.Milliseconds() {
-			uncached[g.Coordinator], keys[g.Coordinator] =
-				append(uncached[g.Coordinator], g), append(keys[g.Coordinator], key)
+			node := g.Coordinator.NodeID
+			uncached[node], keys[node] = append(uncached[node], g), append(keys[node], key)
 		}
 	}
 	for node, groups := range uncached {
@@ -195,13 +180,12 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 	if err != nil {
 		return nil, err
 	}
-	g := &group{Name: r.FormValue("name"), Lag: -1}
+	g := newGroup(kadm.ListedGroup{Group: r.FormValue("name")})
 	p := &groupView{group: g, TimeLag: -1}
 	v := &pageData{Title: g.Name, Section: "groups", Body: p, RefreshSeconds: 5}
-	describeGroups(ctx, client, []*group{g})
-	err = loadOffsetLag(ctx, client, []*group{g})
-	if g.err != nil && len(g.Partitions) == 0 {
-		return nil, g.err
+	err = loadOffsetLag(ctx, client, g)
+	if g.Err != nil && len(g.Partitions) == 0 {
+		return nil, g.Err
 	}
 	v.addWarning("cannot load offset lag for some partitions", err)
 	c.loadLagHistory(ctx, []*group{g})

@@ -64,7 +64,7 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 	for _, h := range headers {
 		record.Headers = append(record.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}
-	if err := client.raw.ProduceSync(ctx, record).FirstErr(); err != nil {
+	if err := client.Raw.ProduceSync(ctx, record).FirstErr(); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%stopics/%s/%d/%d", Path, url.PathEscape(record.Topic), record.Partition, record.Offset), nil

@@ -9,9 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -33,7 +32,7 @@ const maxHeadersShown = 100
 
 // recordReader scans a topic's partitions forward or backward and collects matching records.
 type recordReader struct {
-	raw             *kgo.Client
+	client          *userClient
 	id              kadm.TopicID
 	backward        bool                    // newest first
 	matches         func(batch.Record) bool // nil matches all records
@@ -48,7 +47,7 @@ type recordReader struct {
 // newRecordReader returns a reader whose deadline is maxScanDuration from now.
 func (c *Console) newRecordReader(client *userClient, d kadm.TopicDetail) *recordReader {
 	return &recordReader{
-		raw:             client.raw,
+		client:          client,
 		id:              d.ID,
 		decompressSlots: c.decompressSlots,
 		deadline:        time.Now().Add(maxScanDuration),
@@ -185,16 +184,10 @@ func (r *recordReader) advanceCursor(ctx context.Context, c *cursor) error {
 func (r *recordReader) fetchRange(
 	ctx context.Context, c *cursor, offset, to int64,
 ) (messages []*message, first, next int64, err error) {
-	request := kmsg.NewPtrFetchRequest()
-	// The records exist, so the leader waits only for fetch memory or the object store.
-	request.MaxBytes, request.MaxWaitMillis = 1<<20, fetchMaxWaitMillis
-	end := c.End
-	if offset < c.Stable {
-		request.IsolationLevel, end = 1, c.Stable // read_committed reports aborted transactions
+	end, committed := c.End, offset < c.Stable // read_committed reports aborted transactions
+	if committed {
+		end = c.Stable
 	}
-	topic, partition := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	topic.Topic, topic.TopicID = c.Topic, r.id
-	partition.Partition, partition.FetchOffset = c.Partition, offset
 	from, maxSize := offset, int64(targetStepBytes)
 	if r.backward {
 		from, maxSize = 0, min(2*c.bytesPerOffset*(to-offset)+1, 2*targetStepBytes)
@@ -202,11 +195,11 @@ func (r *recordReader) fetchRange(
 	if r.firstRecordOnly {
 		maxSize = 1
 	}
-	partition.PartitionMaxBytes = int32(maxSize)
-	topic.Partitions = append(topic.Partitions, partition)
-	request.Topics = append(request.Topics, topic)
-	got, err := r.sendFetch(ctx, int(c.Leader), request)
-	if got != nil && got.ErrorCode == kerr.OffsetOutOfRange.Code && got.LogStartOffset > offset {
+	got, err := r.client.ReadRange(ctx, adminclient.Range{
+		Partition: c.PartitionDetail, TopicID: r.id, Offset: offset, MaxBytes: int32(maxSize),
+		MaxWait: fetchMaxWait, Committed: committed,
+	})
+	if errors.Is(err, kerr.OffsetOutOfRange) && got.LogStartOffset > offset {
 		return nil, offset, min(got.LogStartOffset, end), nil // the log was trimmed concurrently
 	}
 	if err != nil {
@@ -215,7 +208,7 @@ func (r *recordReader) fetchRange(
 	r.bytes.Add(int64(len(got.RecordBatches)))
 	first, next = offset, offset
 	aborted := newAbortedTxnTracker(got.AbortedTransactions)
-	for b, rest, ok := batch.Next(got.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
+	for _, b := range got.Batches {
 		if m, isMarker := b.Marker(); isMarker {
 			c.markers = append(c.markers, txnMarker{b.BaseOffset(), m.ProducerID, m.Commit})
 			aborted.onMarker(m.ProducerID)
@@ -231,33 +224,8 @@ func (r *recordReader) fetchRange(
 	return messages, first, max(next, offset+1), nil
 }
 
-// sendFetch sends a single-partition Fetch request and converts the response's error codes to an
-// error.
-func (r *recordReader) sendFetch(
-	ctx context.Context, leader int, request *kmsg.FetchRequest,
-) (*kmsg.FetchResponseTopicPartition, error) {
-	resp, err := request.RequestWith(ctx, r.raw.Broker(leader))
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return nil, errEmptyFetch
-	}
-	got := &resp.Topics[0].Partitions[0]
-	if err = kerr.ErrorForCode(got.ErrorCode); err == nil && len(got.RecordBatches) == 0 {
-		err = errEmptyFetch
-	}
-	return got, err
-}
-
-// fetchMaxWaitMillis is the maximum time that a leader may wait for fetch memory or the object
-// store.
-const fetchMaxWaitMillis = 2000
-
-var errEmptyFetch = errors.New("partition leader is waiting for fetch memory or the object store; try again")
+// fetchMaxWait is the maximum time that a leader may wait for fetch memory or the object store.
+const fetchMaxWait = 2 * time.Second
 
 // decodeBatch returns the batch's matching records in [from, to), with a placeholder message if
 // decoding fails. It returns an error only if ctx expires first.

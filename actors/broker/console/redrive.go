@@ -108,7 +108,7 @@ func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redr
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithDeadline(ctx, deadline.Add(-c.options.PageTimeout/5))
 	defer cancel()
-	out, err := c.newRedriveClient(client.raw).Run(ctx, o, nil)
+	out, err := c.newRedriveClient(client.Raw).Run(ctx, o, nil)
 	if len(out.Failures) > 0 {
 		text := fmt.Sprintf("%s; %s redriven",
 			describeBlockedRedrive(out.Failures[0]), pluralize(out.Written, "record"))
@@ -230,7 +230,7 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 		return "", err
 	}
 	// The job needs its own client, because the session's client closes when idle.
-	client, err := kgo.NewClient(user.raw.Opts()...)
+	client, err := kgo.NewClient(user.Raw.Opts()...)
 	if err != nil {
 		return "", err
 	}

@@ -1,15 +1,20 @@
 package console
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 )
 
 // resetView is the template data for previewing a group's offset reset.
@@ -17,15 +22,10 @@ type resetView struct {
 	*group
 	To, At       string
 	Topic        string // empty for all of the group's topics
-	Rows         []resetRow
+	Rows         adminclient.ResetPlan
 	StartChoices []choice
 	// Unknown is the number of partitions skipped because their target offset is unavailable.
 	Unknown int
-}
-
-type resetRow struct {
-	topicPartition
-	Committed, New int64
 }
 
 // maxResetPartitions is the maximum number of partitions in one offset reset.
@@ -37,7 +37,7 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 	if err != nil {
 		return nil, err
 	}
-	g := &group{Name: r.FormValue("name")}
+	g := newGroup(kadm.ListedGroup{Group: r.FormValue("name")})
 	p := &resetView{
 		group: g,
 		To:    r.FormValue("to"),
@@ -48,12 +48,11 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 		},
 	}
 	v := &pageData{Title: "Reset offsets of " + g.Name, Section: "groups", Body: p}
-	describeGroups(ctx, client, []*group{g})
-	if err := loadOffsetLag(ctx, client, []*group{g}); err != nil {
+	if err := loadOffsetLag(ctx, client, g); err != nil {
 		return nil, err
 	}
-	if g.err != nil && len(g.Partitions) == 0 {
-		return nil, g.err
+	if g.Err != nil && len(g.Partitions) == 0 {
+		return nil, g.Err
 	}
 	if p.To == "" {
 		return v, nil
@@ -62,59 +61,55 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 	return v, nil
 }
 
+// buildPreview plans the reset of the partitions that the group has committed or is assigned.
 func (p *resetView) buildPreview(ctx context.Context, client *userClient) error {
-	targetOffset, err := p.targetOffsetFunc(ctx, client)
+	to, err := p.position()
 	if err != nil {
 		return err
 	}
-	for _, part := range p.Partitions {
-		if p.Topic != "" && p.Topic != part.Topic {
-			continue
-		}
-		to := targetOffset(part)
-		if to < 0 || part.Start < 0 || part.End < 0 {
-			p.Unknown++
-			continue
-		}
-		p.Rows = append(p.Rows, resetRow{part.topicPartition, part.Committed, min(max(to, part.Start), part.End)})
-	}
-	if n := len(p.Rows); n > maxResetPartitions {
-		p.Rows = nil
+	selected := slices.DeleteFunc(slices.Clone(p.Partitions), func(g groupPartition) bool {
+		return p.Topic != "" && p.Topic != g.Topic
+	})
+	if n := len(selected); n > maxResetPartitions {
 		return badInput(fmt.Sprintf("too many partitions (%d); reset one topic at a time or use troupe group reset", n))
 	}
+	plan, err := client.PlanReset(ctx, &p.Group, adminclient.ResetRequest{Topics: topicsOf(selected), To: to})
+	if err := ignorePartialFailure(err, len(plan)); err != nil {
+		return err
+	}
+	wanted := kadm.TopicsSet{}
+	for _, g := range selected {
+		wanted.Add(g.Topic, g.Partition)
+	}
+	p.Rows = slices.DeleteFunc(plan, func(c adminclient.OffsetChange) bool {
+		return c.Err != nil || !wanted.Lookup(c.Topic, c.Partition)
+	})
+	p.Unknown = len(selected) - len(p.Rows)
 	return nil
 }
 
-// targetOffsetFunc returns a function that computes a partition's new offset, not yet clamped to
-// the log's range, or -1 if it is unavailable.
-func (p *resetView) targetOffsetFunc(ctx context.Context, client *userClient) (func(groupPartition) int64, error) {
+// position parses the reset target in the form.
+func (p *resetView) position() (to adminclient.Position, err error) {
 	switch p.To {
 	case "start":
-		return func(part groupPartition) int64 { return part.Start }, nil
 	case "newest":
-		return func(part groupPartition) int64 { return part.End }, nil
+		to.From = adminclient.FromEnd
 	case "offset":
-		offset, err := strconv.ParseInt(p.At, 10, 64)
-		if err != nil || offset < 0 {
-			return nil, badInput("invalid target offset " + strconv.Quote(p.At) + ": must be a non-negative integer")
+		to.From = adminclient.AtOffset
+		if to.N, err = strconv.ParseInt(p.At, 10, 64); err != nil || to.N < 0 {
+			return to, badInput("invalid target offset " + strconv.Quote(p.At) + ": must be a non-negative integer")
 		}
-		return func(groupPartition) int64 { return offset }, nil
 	case "time":
 		timestamp, ok := parseTimeInput(p.At, time.Now())
 		if !ok {
-			return nil, badInput("invalid target time " + strconv.Quote(p.At) +
+			return to, badInput("invalid target time " + strconv.Quote(p.At) +
 				": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
 		}
-		topics := map[string]bool{}
-		for _, part := range p.Partitions {
-			topics[part.Topic] = true
-		}
-		found, err := client.ListOffsetsAfterMilli(ctx, timestamp.UnixMilli(), sortedKeys(topics)...)
-		return func(part groupPartition) int64 {
-			return offsetAt(found, part.topicPartition)
-		}, ignorePartialFailure(err, len(found))
+		to = adminclient.Position{From: adminclient.AtTime, N: timestamp.UnixMilli()}
+	default:
+		return to, badInput("reset target must be start, newest, time or offset")
 	}
-	return nil, badInput("reset target must be start, newest, time or offset")
+	return to, nil
 }
 
 // applyOffsetReset commits the previewed offsets. The group must have no members.
@@ -123,30 +118,29 @@ func (c *Console) applyOffsetReset(ctx context.Context, r *http.Request) (string
 	if err != nil {
 		return "", err
 	}
-	to, err := parseResetRows(r.PostForm["row"])
+	plan, err := parseResetRows(r.PostForm["row"])
 	if err != nil {
 		return "", err
 	}
-	g := &group{Name: r.FormValue("name")}
-	describeGroups(ctx, client, []*group{g})
-	switch {
-	case g.err != nil:
-		return "", g.err
-	case len(g.Members) > 0:
-		return "", httpError{
-			http.StatusConflict, "cannot reset offsets while the group has active members; stop them first",
-		}
+	g, err := client.DescribeAnyGroup(ctx, r.FormValue("name"))
+	if err == nil {
+		err = client.ApplyReset(ctx, g, plan)
 	}
-	return Path + "group?name=" + url.QueryEscape(g.Name), g.resetOffsets(ctx, client, to)
+	switch {
+	case errors.Is(err, adminclient.ErrGroupNotFound):
+		return "", errNoGroup
+	case errors.Is(err, adminclient.ErrGroupActive):
+		return "", httpError{http.StatusConflict, err.Error()}
+	}
+	return Path + "group?name=" + url.QueryEscape(g.Name), cmp.Or(err, plan.Err())
 }
 
 // parseResetRows parses form rows of the form topic/partition/offset.
-func parseResetRows(rows []string) (kadm.Offsets, error) {
+func parseResetRows(rows []string) (plan adminclient.ResetPlan, _ error) {
 	if len(rows) == 0 || len(rows) > maxResetPartitions {
 		return nil, badInput(fmt.Sprintf("offset reset must include between 1 and %d partitions; got %d",
 			maxResetPartitions, len(rows)))
 	}
-	to := kadm.Offsets{}
 	for _, row := range rows {
 		topic, at, _ := strings.Cut(row, "/")
 		number, offset, _ := strings.Cut(at, "/")
@@ -155,7 +149,8 @@ func parseResetRows(rows []string) (kadm.Offsets, error) {
 		if topic == "" || err != nil || err2 != nil {
 			return nil, badInput("invalid offset reset row, expected topic/partition/offset: " + strconv.Quote(row))
 		}
-		to.AddOffset(topic, int32(partition), int64(next), -1)
+		target := adminclient.Target{Topic: topic, Partition: int32(partition), Offset: int64(next)}
+		plan = append(plan, adminclient.OffsetChange{Target: target})
 	}
-	return to, nil
+	return plan, nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
@@ -40,16 +41,20 @@ func (l *SASLListener) AcceptsPasswords() bool {
 
 // userClient is a Kafka client that acts on behalf of a console user.
 type userClient struct {
-	*kadm.Client
-	raw   *kgo.Client // for requests that kadm does not support
-	owner string      // identifies the user independently of the authentication method
+	adminclient.Client
+	owner string // identifies the user independently of the authentication method
+}
+
+// newUserClient returns a client without coordinator retries, which would delay the rest of a page.
+func newUserClient(k *kgo.Client) *userClient {
+	return &userClient{Client: adminclient.Client{Client: kadm.NewClient(k), Raw: k}}
 }
 
 // fetchAllTopicMetadata returns all topics that the user may describe, sorted by name. It queries
 // the local broker directly to bypass the client's metadata cache, which is slower to update than
 // the request itself for thousands of topics.
 func (a *userClient) fetchAllTopicMetadata(ctx context.Context) ([]*kmsg.MetadataResponseTopic, error) {
-	resp, err := a.raw.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+	resp, err := a.Raw.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +76,7 @@ func (a *userClient) refreshMetadata(ctx context.Context, topics ...string) erro
 	for i := range topics {
 		r.Topics[i].Topic = &topics[i]
 	}
-	_, err := r.RequestWith(ctx, a.raw)
+	_, err := r.RequestWith(ctx, a.Raw)
 	return err
 }
 
@@ -321,7 +326,7 @@ func (c *Console) loadOrStoreSession(key sessionKey, client *kgo.Client) (*userC
 		v.idleTimer = time.AfterFunc(sessionIdleTimeout,
 			panics.Guard("console", c.logPanic, func() { c.expireSession(key, v) }))
 		c.sessions[key] = v
-		return &userClient{Client: kadm.NewClient(client), raw: client}, nil
+		return newUserClient(client), nil
 	}
 	if client != nil {
 		client.Close() // rejected, or a concurrent request stored a client first
@@ -330,7 +335,7 @@ func (c *Console) loadOrStoreSession(key sessionKey, client *kgo.Client) (*userC
 		return nil, err
 	}
 	v.idleTimer.Reset(sessionIdleTimeout)
-	return &userClient{Client: kadm.NewClient(v.client), raw: v.client}, nil
+	return newUserClient(v.client), nil
 }
 
 func (c *Console) expireSession(key sessionKey, v *session) {

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 )
 
 // maxGroupsSearched bounds the cost of a topic page. The Kafka API cannot list groups by topic.
@@ -19,14 +19,12 @@ func (p *topicView) loadGroups(ctx context.Context, client *userClient, logs *lo
 	listed, err := client.ListGroups(ctx)
 	var all []*group
 	for _, g := range listed.Sorted()[:min(len(listed), maxGroupsSearched)] {
-		all = append(all, &group{Name: g.Group, State: g.State, Kind: g.ProtocolType})
+		all = append(all, newGroup(g))
 	}
 	p.GroupsNotSearched = len(listed) - len(all)
-	describeGroups(ctx, client, all)
-	committed := fetchCommittedOffsets(ctx, client, all)
+	err = cmp.Or(err, loadGroups(ctx, client, all...))
 	for _, g := range all {
-		c := committed[g.Name]
-		if err = cmp.Or(err, c.Err); c.Err == nil && g.setTopicLag(p.Name, c.Fetched, logs) {
+		if g.CommittedErr == nil && g.setTopicLag(p.Name, logs) {
 			p.Groups = append(p.Groups, g)
 		}
 	}
@@ -34,27 +32,18 @@ func (p *topicView) loadGroups(ctx context.Context, client *userClient, logs *lo
 }
 
 // setTopicLag sets g.Lag to the lag in one topic and reports whether the group consumes that topic.
-func (g *group) setTopicLag(topic string, committed kadm.OffsetResponses, logs *logOffsets) bool {
-	offsets := map[int32]int64{}
-	for tp := range g.owners {
-		if tp.Topic == topic {
-			offsets[tp.Partition] = -1
-		}
-	}
-	for partition, o := range committed[topic] {
-		if o.Err == nil {
-			offsets[partition] = o.At
-		}
-	}
-	for partition, offset := range offsets {
-		stats := logs.statsFor(topicPartition{topic, partition})
+func (g *group) setTopicLag(topic string, logs *logOffsets) bool {
+	partitions := slices.DeleteFunc(g.Progress(), func(p adminclient.Progress) bool { return p.Topic != topic })
+	g.Lag = 0
+	for _, p := range partitions {
+		stats := logs.statsFor(topicPartition{topic, p.Partition})
 		if stats.offsetCount() < 0 {
 			g.Lag = -1
 			break
 		}
-		g.Lag += max(stats.End-max(offset, stats.Start), 0)
+		g.Lag += max(stats.End-max(p.Committed, stats.Start), 0)
 	}
-	return len(offsets) > 0
+	return len(partitions) > 0
 }
 
 // topicsOf returns the distinct topics of a sorted partition list.

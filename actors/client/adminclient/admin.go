@@ -1,5 +1,3 @@
-// Package adminclient is a Kafka admin client that retries group and transaction requests during
-// coordinator elections. The CLI and dead-letter redrive use it.
 package adminclient
 
 import (
@@ -17,24 +15,29 @@ import (
 // Client wraps kadm.Client with coordinator retries. franz-go looks up coordinators only once for
 // requests that cover several groups or transactions, so these requests can fail during a
 // leadership transfer.
-type Client struct{ *kadm.Client }
+type Client struct {
+	*kadm.Client
+	// Raw sends the requests that kadm does not support.
+	Raw *kgo.Client
+	// CoordinatorTimeout limits the retries of one request. Zero disables them.
+	CoordinatorTimeout time.Duration
+}
 
 // New returns a Client that sends requests through k.
-func New(k *kgo.Client) Client { return Client{kadm.NewClient(k)} }
+func New(k *kgo.Client) Client { return Client{kadm.NewClient(k), k, coordinatorTimeout} }
 
 // coordinatorTimeout limits retries to a few election timeouts, leaving the command time for its
 // other requests.
 const coordinatorTimeout = 5 * time.Second
 
-// IsCoordinatorUnavailable reports whether err is COORDINATOR_NOT_AVAILABLE.
-func IsCoordinatorUnavailable(err error) bool { return errors.Is(err, kerr.CoordinatorNotAvailable) }
-
-// withCoordinatorRetry retries call while the coordinator is unavailable, until coordinatorTimeout
-// elapses or ctx is done.
-func withCoordinatorRetry[K, T any](ctx context.Context, call func(context.Context, K) (T, error), key K) (T, error) {
-	for deadline := time.Now().Add(coordinatorTimeout); ; {
+// withCoordinatorRetry retries call while the coordinator is unavailable, until
+// a.CoordinatorTimeout elapses or ctx is done.
+func withCoordinatorRetry[K, T any](
+	ctx context.Context, a Client, call func(context.Context, K) (T, error), key K,
+) (T, error) {
+	for deadline := time.Now().Add(a.CoordinatorTimeout); ; {
 		resp, err := call(ctx, key)
-		if !IsCoordinatorUnavailable(err) || time.Now().After(deadline) {
+		if !errors.Is(err, kerr.CoordinatorNotAvailable) || !time.Now().Before(deadline) {
 			return resp, err
 		}
 		select {
@@ -47,56 +50,48 @@ func withCoordinatorRetry[K, T any](ctx context.Context, call func(context.Conte
 
 // withCoordinatorRetryMulti is withCoordinatorRetry for variadic calls.
 func withCoordinatorRetryMulti[T any](
-	ctx context.Context, call func(context.Context, ...string) (T, error), names []string,
+	ctx context.Context, a Client, call func(context.Context, ...string) (T, error), names []string,
 ) (T, error) {
-	return withCoordinatorRetry(ctx,
+	return withCoordinatorRetry(ctx, a,
 		func(ctx context.Context, names []string) (T, error) { return call(ctx, names...) }, names)
 }
 
 // DescribeGroups describes classic groups.
 func (a Client) DescribeGroups(ctx context.Context, groups ...string) (kadm.DescribedGroups, error) {
-	return withCoordinatorRetryMulti(ctx, a.Client.DescribeGroups, groups)
+	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeGroups, groups)
 }
 
 // DescribeConsumerGroups describes groups of the consumer protocol.
 func (a Client) DescribeConsumerGroups(ctx context.Context, groups ...string) (kadm.DescribedConsumerGroups, error) {
-	return withCoordinatorRetryMulti(ctx, a.Client.DescribeConsumerGroups, groups)
+	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeConsumerGroups, groups)
 }
 
 // DescribeShareGroups describes share groups.
 func (a Client) DescribeShareGroups(ctx context.Context, groups ...string) (kadm.DescribedShareGroups, error) {
-	return withCoordinatorRetryMulti(ctx, a.Client.DescribeShareGroups, groups)
+	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeShareGroups, groups)
 }
 
 // DescribeShareGroupOffsets returns the start offsets of share groups.
 func (a Client) DescribeShareGroupOffsets(
 	ctx context.Context, groups ...string,
 ) (kadm.DescribedShareGroupsOffsets, error) {
-	return withCoordinatorRetryMulti(ctx, a.Client.DescribeShareGroupOffsets, groups)
+	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeShareGroupOffsets, groups)
 }
 
 // DescribeTransactions describes the transactions of transactional ids.
 func (a Client) DescribeTransactions(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error) {
-	return withCoordinatorRetryMulti(ctx, a.Client.DescribeTransactions, ids)
+	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeTransactions, ids)
 }
 
 // FetchOffsets returns a group's committed offsets.
 func (a Client) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
-	return withCoordinatorRetry(ctx, a.Client.FetchOffsets, group)
-}
-
-// Coordinator returns a group's coordinator.
-func (a Client) Coordinator(ctx context.Context, group string) (kadm.FindCoordinatorResponse, error) {
-	return withCoordinatorRetry(ctx, func(ctx context.Context, group string) (kadm.FindCoordinatorResponse, error) {
-		at := a.FindGroupCoordinators(ctx, group)[group]
-		return at, at.Err
-	}, group)
+	return withCoordinatorRetry(ctx, a, a.Client.FetchOffsets, group)
 }
 
 // DeleteGroups deletes groups. Retries exclude groups that already have a result.
 func (a Client) DeleteGroups(ctx context.Context, groups ...string) (kadm.DeleteGroupResponses, error) {
 	all := kadm.DeleteGroupResponses{}
-	return withCoordinatorRetry(ctx, func(ctx context.Context, groups []string) (kadm.DeleteGroupResponses, error) {
+	return withCoordinatorRetry(ctx, a, func(ctx context.Context, groups []string) (kadm.DeleteGroupResponses, error) {
 		remaining := slices.DeleteFunc(slices.Clone(groups), func(name string) bool {
 			_, done := all[name]
 			return done

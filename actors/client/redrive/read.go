@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -101,35 +102,20 @@ func isPermanent(err error) bool {
 	return errors.As(err, &kafkaErr) && !kafkaErr.Retriable
 }
 
-var errEmptyFetch = errors.New("partition leader returned no records; it may be low on fetch memory")
-
 func (r *execution) fetch(ctx context.Context, p Position, bytes int32) ([]byte, error) {
 	t, err := r.lookupTopic(ctx, p.Topic)
 	leader, exists := t.leaders[p.Partition]
-	switch {
-	case err != nil || !exists:
-		return nil, err
-	case leader < 0:
-		return nil, kerr.LeaderNotAvailable
-	}
-	request, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	request.MaxBytes, request.MaxWaitMillis = bytes, 2000 // waits for broker memory, not for new records
-	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, p.Offset, bytes
-	request.Topics = []kmsg.FetchRequestTopic{
-		{Topic: p.Topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{partition}},
-	}
-	response, err := request.RequestWith(ctx, r.Kafka.Broker(int(leader)))
-	if err != nil {
+	if err != nil || !exists {
 		return nil, err
 	}
-	if len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 {
-		return nil, cmp.Or(kerr.ErrorForCode(response.ErrorCode), errEmptyFetch)
+	got, err := adminclient.New(r.Kafka).ReadRange(ctx, adminclient.Range{
+		Partition: kadm.PartitionDetail{Topic: p.Topic, Partition: p.Partition, Leader: leader},
+		TopicID:   t.id, Offset: p.Offset, MaxBytes: bytes, MaxWait: 2 * time.Second,
+	})
+	if errors.Is(err, adminclient.ErrNoRecords) && p.Offset >= got.HighWatermark {
+		return nil, nil
 	}
-	got := &response.Topics[0].Partitions[0]
-	if got.ErrorCode == 0 && len(got.RecordBatches) == 0 && p.Offset < got.HighWatermark {
-		return nil, errEmptyFetch
-	}
-	return got.RecordBatches, kerr.ErrorForCode(got.ErrorCode)
+	return got.RecordBatches, err
 }
 
 // logStartOffset returns the earliest offset of a dead-letter partition.

@@ -1,21 +1,11 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strconv"
 	"unicode/utf8"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// Connect returns a client after at least one broker has responded. brokers is a comma-separated
-// list of host:port; if empty, the environment and profile apply. The name=value pairs in set
-// override both.
-func Connect(ctx context.Context, version, brokers string, set []string, extraOpts ...kgo.Opt) (*kgo.Client, error) {
-	return (&Tool{Version: version, brokers: brokers, set: set}).Dial(ctx, extraOpts...)
-}
 
 // SanitizeRecord applies SanitizeForTerminal if out is a terminal, and returns text unchanged
 // otherwise.

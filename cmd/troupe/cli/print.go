@@ -264,6 +264,11 @@ func NewResult(name, action string, err error, message string) Result {
 	return Result{Name: name, Result: action}
 }
 
+// ItemError returns a Failure that attributes err to the named item, or nil if err is nil.
+func ItemError(name string, err error) error {
+	return JoinFailures([]Result{NewResult(name, "", err, "")})
+}
+
 // PrintResults sorts and prints the results, and returns an error if any item failed.
 func (p *Printer) PrintResults(all []Result) error {
 	slices.SortStableFunc(all, func(a, b Result) int { return strings.Compare(a.Name, b.Name) })

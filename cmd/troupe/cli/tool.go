@@ -24,6 +24,15 @@ type Tool struct {
 	Timeout time.Duration
 }
 
+const defaultTimeout = 30 * time.Second
+
+// NewTool returns a Tool for a command that has its own connection flags. brokers is a comma-separated
+// list of host:port; if empty, the environment and profile apply. The name=value pairs in set override
+// both.
+func NewTool(version, brokers string, set []string) *Tool {
+	return &Tool{Version: version, brokers: brokers, set: set, Timeout: defaultTimeout}
+}
+
 // AddConnectionFlags adds the flags that select a cluster to c and its subcommands.
 func (t *Tool) AddConnectionFlags(c *cobra.Command) {
 	f := c.PersistentFlags()
@@ -40,7 +49,7 @@ func (t *Tool) AddConnectionFlags(c *cobra.Command) {
 func (t *Tool) AddFlags(c *cobra.Command) {
 	t.AddConnectionFlags(c)
 	f := c.PersistentFlags()
-	f.DurationVar(&t.Timeout, "timeout", 30*time.Second, "maximum time to wait for the cluster")
+	f.DurationVar(&t.Timeout, "timeout", defaultTimeout, "maximum time to wait for the cluster")
 	if f.Lookup("format") == nil {
 		f.StringVarP(&t.format, "format", "o", "text", "output format: text, json or awk (tab-separated, no header)")
 	}
@@ -66,15 +75,20 @@ func (t *Tool) WithSession(
 		if _, err := OutputFormat(c); err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(SignalContext(c), t.Timeout)
-		defer cancel()
-		s, err := t.Connect(ctx, c)
-		if err != nil {
-			return err
-		}
-		defer s.Client.Close()
-		return s.CommandError(do(ctx, s, args))
+		return t.Run(c, func(ctx context.Context, s *Session) error { return do(ctx, s, args) })
 	}
+}
+
+// Run connects to the cluster and calls do with a context that expires after t.Timeout.
+func (t *Tool) Run(c *cobra.Command, do func(context.Context, *Session) error) error {
+	ctx, cancel := context.WithTimeout(SignalContext(c), t.Timeout)
+	defer cancel()
+	s, err := t.Connect(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer s.Client.Close()
+	return s.CommandError(do(ctx, s))
 }
 
 // Connect returns a session after at least one broker has responded. The caller must close its

@@ -47,7 +47,7 @@ func (s *Session) ResolvePartitions(ctx context.Context, only []int32, names ...
 	set := kadm.TopicsSet{}
 	for _, d := range details {
 		if d.Err != nil {
-			return nil, JoinFailures([]Result{NewResult(d.Topic, "", d.Err, "")})
+			return nil, ItemError(d.Topic, d.Err)
 		}
 		numbers := only
 		if only == nil {

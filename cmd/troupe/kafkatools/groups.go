@@ -1,14 +1,19 @@
 package kafkatools
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
 )
 
 // groupsOptions holds the kafka-consumer-groups flags.
@@ -20,6 +25,7 @@ type groupsOptions struct {
 	allGroups                     bool
 	members, offsets, verbose     bool
 	state, kind                   filterFlag
+	timeout                       int64 // milliseconds; 0 uses the default
 	resetOptions
 }
 
@@ -73,8 +79,10 @@ func (g *groupsOptions) run(c *cobra.Command) error {
 	case g.describe:
 		return g.describeGroups(c)
 	case g.remove:
-		if err := g.runNativeCommand(c, new([]any),
-			append([]string{"group", "delete", "--yes", "--"}, g.groups...)...); err != nil {
+		if err := g.request(c, func(ctx context.Context, s *cli.Session) error {
+			results, err := groups.Delete(ctx, s, g.groups)
+			return cmp.Or(err, cli.JoinFailures(results))
+		}); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.OutOrStdout(), "Deletion of requested consumer groups ('%s') was successful.\n",
@@ -87,6 +95,18 @@ func (g *groupsOptions) run(c *cobra.Command) error {
 	return g.resetOffsets(c)
 }
 
+// request connects to the cluster and calls do within --timeout.
+func (g *groupsOptions) request(c *cobra.Command, do func(context.Context, *cli.Session) error) error {
+	t, err := g.Tool()
+	if err != nil {
+		return err
+	}
+	if g.timeout > 0 {
+		t.Timeout = time.Duration(g.timeout) * time.Millisecond
+	}
+	return t.Run(c, do)
+}
+
 // runDeleteOffsets deletes the groups' committed offsets for the selected topics.
 func (g *groupsOptions) runDeleteOffsets(c *cobra.Command) (err error) {
 	if len(g.topics) == 0 {
@@ -95,15 +115,19 @@ func (g *groupsOptions) runDeleteOffsets(c *cobra.Command) (err error) {
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	printRow(w, "TOPIC", "PARTITION", "STATUS")
 	for _, name := range g.groups {
-		var done []struct{ Name, Error string }
-		err = errors.Join(err, g.runNativeCommand(c, &done,
-			"group", "offset-delete", "--yes", "--topic", strings.Join(g.topics, ","), "--", name))
-		for _, one := range done {
-			at := strings.LastIndexByte(one.Name, '-')
-			if one.Error == "" && at > 0 {
-				printRow(w, one.Name[:at], one.Name[at+1:], "Successful")
+		err = errors.Join(err, g.request(c, func(ctx context.Context, s *cli.Session) error {
+			done, err := groups.DeleteOffsets(ctx, s, name, strings.Split(strings.Join(g.topics, ","), ","), false)
+			if err != nil {
+				return err
 			}
-		}
+			slices.SortStableFunc(done, func(a, b cli.Result) int { return strings.Compare(a.Name, b.Name) })
+			for _, one := range done {
+				if at := strings.LastIndexByte(one.Name, '-'); one.Error == "" && at > 0 {
+					printRow(w, one.Name[:at], one.Name[at+1:], "Successful")
+				}
+			}
+			return cli.JoinFailures(done)
+		}))
 	}
 	return errors.Join(err, w.Flush())
 }

@@ -2,6 +2,7 @@ package kafkatools
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,46 +10,29 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
 )
 
-// groupDescription is one item of `troupe group describe` JSON output.
+// groupDescription is a described group with its lag.
 type groupDescription struct {
-	Group           string              `json:"Group"`
-	State           string              `json:"State"`
-	Assignor        string              `json:"Assignor"`
-	Coordinator     int32               `json:"Coordinator"`
-	Address         string              `json:"coordinator_address"`
-	Epoch           *int32              `json:"Epoch"` // nil for classic groups
-	AssignmentEpoch *int32              `json:"assignment_epoch"`
-	Members         []memberDescription `json:"Members"`
-	Lag             []struct {
-		Topic               string
-		Partition           int32
-		Epoch               *int32 `json:"committed_leader_epoch"`
-		Committed, End, Lag *int64
-		Member              string
-	} `json:"Lag"`
-}
-
-type memberDescription struct {
-	Member   string   `json:"Member"`
-	Client   string   `json:"Client"`
-	Host     string   `json:"Host"`
-	Instance *string  `json:"Instance"`
-	Assigned []string `json:"Assigned"`
-	Target   []string `json:"Target"`
-	Epoch    *int32   `json:"Epoch"`
-	Classic  *bool    `json:"Classic"`
+	*adminclient.Group
+	lag []groups.LagRow
 }
 
 func (g *groupsOptions) describeGroups(c *cobra.Command) error {
 	var all []groupDescription
-	err := g.runNativeCommand(c, &all, append([]string{"group", "describe", "--no-time-lag", "--"}, g.groups...)...)
+	err := g.request(c, func(ctx context.Context, s *cli.Session) error {
+		return groups.Describe(ctx, s, g.groups, false, func(d *adminclient.Group, lag []groups.LagRow) {
+			all = append(all, groupDescription{d, lag})
+		})
+	})
 	for _, one := range all {
 		if len(one.Members) == 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "\nConsumer group '%s' has no active members.\n", cli.Sanitize(one.Group))
+			fmt.Fprintf(c.ErrOrStderr(), "\nConsumer group '%s' has no active members.\n", cli.Sanitize(one.Name))
 		}
 		w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w)
@@ -76,21 +60,21 @@ func cellsIf(wanted bool, cells ...any) []any {
 func (t *groupDescription) printState(w *tabwriter.Writer, verbose bool) {
 	printRow(w, slices.Concat([]any{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE"},
 		cellsIf(verbose, "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"), []any{"#MEMBERS"})...)
-	at := fmt.Sprintf("%s  (%d)", t.Address, t.Coordinator)
-	printRow(w, slices.Concat([]any{t.Group, at, cmp.Or(t.Assignor, "-"), t.State},
+	at := fmt.Sprintf("%s  (%d)", t.CoordinatorAddress(), t.Coordinator.NodeID)
+	printRow(w, slices.Concat([]any{t.Name, at, cmp.Or(t.Assignor, "-"), t.State},
 		cellsIf(verbose, numberOrDash(t.Epoch), numberOrDash(t.AssignmentEpoch)), []any{len(t.Members)})...)
 }
 
 func (t *groupDescription) printMembers(w *tabwriter.Writer, verbose bool) {
-	named := slices.ContainsFunc(t.Members, func(m memberDescription) bool { return m.Instance != nil })
+	named := slices.ContainsFunc(t.Members, func(m adminclient.Member) bool { return m.Instance != nil })
 	mixed := verbose && t.hasMemberWithProtocol(true) && t.hasMemberWithProtocol(false)
 	printRow(w, slices.Concat([]any{"GROUP", "CONSUMER-ID"}, cellsIf(named, "GROUP-INSTANCE-ID"),
 		[]any{"HOST", "CLIENT-ID", "#PARTITIONS"},
 		cellsIf(verbose, "CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"),
 		cellsIf(mixed, "UPGRADED"))...)
 	for _, m := range t.Members {
-		printRow(w, slices.Concat([]any{t.Group, m.Member}, cellsIf(named, *cmp.Or(m.Instance, new(""))),
-			[]any{m.Host, cmp.Or(m.Client, "-"), len(m.Assigned)},
+		printRow(w, slices.Concat([]any{t.Name, m.ID}, cellsIf(named, *cmp.Or(m.Instance, new(""))),
+			[]any{m.Host, cmp.Or(m.Client, "-"), m.NumAssigned()},
 			cellsIf(verbose, numberOrDash(m.Epoch), formatPartitions(m.Assigned), numberOrDash(t.AssignmentEpoch),
 				formatPartitions(m.Target)), cellsIf(mixed, !*cmp.Or(m.Classic, new(true))))...)
 	}
@@ -99,42 +83,36 @@ func (t *groupDescription) printMembers(w *tabwriter.Writer, verbose bool) {
 // hasMemberWithProtocol reports whether any member uses the classic protocol or, if classic is
 // false, the consumer protocol.
 func (t *groupDescription) hasMemberWithProtocol(classic bool) bool {
-	return slices.ContainsFunc(t.Members, func(m memberDescription) bool {
+	return slices.ContainsFunc(t.Members, func(m adminclient.Member) bool {
 		return m.Classic != nil && *m.Classic == classic
 	})
 }
 
-// formatPartitions formats orders-0 and orders-1 as orders:0,1, with semicolons between topics.
-func formatPartitions(names []string) string {
-	var b strings.Builder
-	last := ""
-	for _, name := range names {
-		at := strings.LastIndexByte(name, '-')
-		if topic := name[:at]; topic == last {
-			b.WriteByte(',')
-		} else {
-			b.WriteString(cli.IfElse(last == "", "", ";") + topic + ":")
-			last = topic
+// formatPartitions formats a set as orders:0,1, with semicolons between topics.
+func formatPartitions(set kadm.TopicsSet) string {
+	var topics []string
+	for _, t := range set.Sorted() {
+		if numbers := strings.Trim(fmt.Sprint(t.Partitions), "[]"); numbers != "" {
+			topics = append(topics, t.Topic+":"+strings.ReplaceAll(numbers, " ", ","))
 		}
-		b.WriteString(name[at+1:])
 	}
-	return cmp.Or(b.String(), "-")
+	return cmp.Or(strings.Join(topics, ";"), "-")
 }
 
 func (t *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
 	printRow(w, slices.Concat([]any{"GROUP", "TOPIC", "PARTITION"}, cellsIf(verbose, "LEADER-EPOCH"),
 		[]any{"CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"})...)
-	for _, p := range t.Lag {
+	for _, p := range t.lag {
 		host, name := "-", "-"
 		for _, m := range t.Members {
-			if m.Member == p.Member {
+			if m.ID == p.Member {
 				host, name = m.Host, cmp.Or(m.Client, "-")
 			}
 		}
 		if p.Committed == nil {
 			p.Lag = nil // match Kafka's output
 		}
-		printRow(w, slices.Concat([]any{t.Group, p.Topic, p.Partition}, cellsIf(verbose, numberOrDash(p.Epoch)), []any{
+		printRow(w, slices.Concat([]any{t.Name, p.Topic, p.Partition}, cellsIf(verbose, numberOrDash(p.Epoch)), []any{
 			numberOrDash(p.Committed), numberOrDash(p.End), numberOrDash(p.Lag), cmp.Or(p.Member, "-"), host, name,
 		})...)
 	}

@@ -1,6 +1,7 @@
 package kafkatools
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
 )
 
 // filterFlag is a flag with an optional comma-separated list of values to filter by.
@@ -97,27 +101,22 @@ func (g *groupsOptions) validate() error {
 	return nil
 }
 
-// groupListing is one item of `troupe group list` JSON output.
-type groupListing struct {
-	Group    string `json:"Group"`
-	State    string `json:"State"`
-	Type     string `json:"Type"`
-	Protocol string `json:"protocol_type"`
-}
-
 // isConsumerGroup reports whether l is a consumer group. The script ignores other groups.
-func (l groupListing) isConsumerGroup() bool { return l.Protocol == "" || l.Protocol == "consumer" }
+func isConsumerGroup(l groups.Listing) bool { return l.Protocol == "" || l.Protocol == "consumer" }
 
 // listGroups returns the names of matching consumer groups and, with --list, prints them.
 func (g *groupsOptions) listGroups(c *cobra.Command) (names []string, err error) {
-	var all []groupListing
-	err = g.runNativeCommand(c, &all, "group", "list", "--")
+	var all []groups.Listing
+	err = g.request(c, func(ctx context.Context, s *cli.Session) (err error) {
+		all, err = groups.List(ctx, s, nil, nil)
+		return err
+	})
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	if g.list && (g.state.given || g.kind.given) {
 		printRow(w, g.listColumns("GROUP", "TYPE", "STATE")...)
 	}
 	for _, one := range all {
-		if !one.isConsumerGroup() || !g.state.matches(one.State) || !g.kind.matches(one.Type) {
+		if !isConsumerGroup(one) || !g.state.matches(one.State) || !g.kind.matches(one.Type) {
 			continue
 		}
 		names = append(names, one.Group)

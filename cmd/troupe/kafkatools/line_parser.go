@@ -2,16 +2,12 @@ package kafkatools
 
 import (
 	"bufio"
-	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
 
 // lineParser splits kafka-console-producer input lines into headers, key and value.
@@ -142,31 +138,19 @@ func (f *lineParser) bytesOrNull(text string) []byte {
 	return []byte(text)
 }
 
-// jsonLineReader converts input lines to the format of `troupe produce --format json`.
-type jsonLineReader struct {
-	*lineParser
-	in   *bufio.Reader
-	next bytes.Reader
-	line int
-}
-
-// Read implements io.Reader.
-func (t *jsonLineReader) Read(b []byte) (int, error) {
-	if t.next.Len() == 0 {
-		line, err := t.in.ReadString('\n')
+// newSource returns a function that parses the next line of in, or returns io.EOF.
+func (f *lineParser) newSource(in io.Reader) func() (*kgo.Record, error) {
+	lines, number := bufio.NewReader(in), 0
+	return func() (*kgo.Record, error) {
+		line, err := lines.ReadString('\n')
 		if line == "" {
-			return 0, cmp.Or(err, io.ErrNoProgress)
+			return nil, err
 		}
-		t.line++
-		r, err := t.parseRecord(strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))
+		number++
+		r, err := f.parseRecord(strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))
 		if err != nil {
-			return 0, fmt.Errorf("line %d: %w", t.line, err)
+			return nil, fmt.Errorf("line %d: %w", number, err)
 		}
-		text, err := records.AppendJSON(nil, r)
-		if err != nil {
-			return 0, err
-		}
-		t.next.Reset(text)
+		return r, nil
 	}
-	return t.next.Read(b)
 }

@@ -1,12 +1,13 @@
 package kafkatools
 
 import (
-	"bufio"
 	"errors"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
@@ -29,18 +30,20 @@ func newConsoleProducerCommand(s *script) *cobra.Command {
 			if err != nil {
 				return cli.UsageError(err)
 			}
-			inputFormat := "text"
+			var next func() (*kgo.Record, error)
 			if !form.isValueOnly() {
-				inputFormat = "json"
-				c.SetIn(&jsonLineReader{lineParser: form, in: bufio.NewReader(c.InOrStdin())})
+				next = form.newSource(c.InOrStdin())
 			}
 			settings, err := s.Settings()
 			if err = errors.Join(err, settings.SetFlagDefault(c.Flags(), "compression-codec", "compression.type"),
 				settings.SetFlagDefault(c.Flags(), "request-required-acks", "acks")); err != nil {
 				return err
 			}
-			return s.runNativeCommand(c, nil, "produce", "--format", inputFormat, "--compression", codec,
-				"--acks", acks, "--", topic)
+			t, err := s.Tool()
+			if err != nil {
+				return err
+			}
+			return records.Produce(t, c, topic, codec, acks, next)
 		},
 	}
 	f := c.Flags()

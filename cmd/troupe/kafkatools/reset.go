@@ -2,7 +2,7 @@ package kafkatools
 
 import (
 	"bytes"
-	"cmp"
+	"context"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -11,12 +11,15 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
-	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
@@ -54,18 +57,10 @@ var resetScenarioFlags = []string{
 	"to-earliest", "to-latest", "to-current", "to-datetime", "by-duration", "to-offset", "shift-by", "from-file",
 }
 
-// resetTarget holds the committed and new offsets of one partition.
-type resetTarget struct {
-	Topic     string
-	Partition int32
-	Committed *int64
-	New       int64
-}
-
 // resetOffsets runs --reset-offsets for each selected group.
 func (g *groupsOptions) resetOffsets(c *cobra.Command) error {
 	g.shifted = c.Flags().Changed("shift-by")
-	args, err := g.resetArgs()
+	request, err := g.resetRequest()
 	if err != nil {
 		return cli.UsageError(err)
 	}
@@ -75,21 +70,27 @@ func (g *groupsOptions) resetOffsets(c *cobra.Command) error {
 	}
 	show, end := g.newResetPrinter(c.OutOrStdout())
 	for _, name := range g.groups {
-		all, failure := g.resetGroup(c, name, args, fromFile)
-		for _, p := range all {
-			show(name, p)
+		if request.Offsets = fromFile[name]; fromFile != nil && request.Offsets == nil {
+			err = errors.Join(err, cli.Failf("No reset plan for group %s found", cli.Sanitize(name)))
+			continue
 		}
-		err = errors.Join(err, failure)
+		err = errors.Join(err, g.request(c, func(ctx context.Context, s *cli.Session) error {
+			rows, err := g.resetGroup(ctx, s, name, request)
+			for _, row := range rows {
+				show(name, row)
+			}
+			return err
+		}))
 	}
 	return errors.Join(err, end())
 }
 
 // newResetPrinter returns functions that print a target, as a table row or CSV, and flush the
 // output.
-func (g *groupsOptions) newResetPrinter(out io.Writer) (show func(group string, p resetTarget), end func() error) {
+func (g *groupsOptions) newResetPrinter(out io.Writer) (show func(string, groups.ResetRow), end func() error) {
 	if g.export {
 		w := csv.NewWriter(out)
-		return func(group string, p resetTarget) {
+		return func(group string, p groups.ResetRow) {
 			cells := []string{group, p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.New, 10)}
 			if len(g.groups) == 1 {
 				cells = cells[1:]
@@ -99,78 +100,45 @@ func (g *groupsOptions) newResetPrinter(out io.Writer) (show func(group string, 
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	printRow(w, "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
-	return func(group string, p resetTarget) { printRow(w, group, p.Topic, p.Partition, p.New) }, w.Flush
+	return func(group string, p groups.ResetRow) { printRow(w, group, p.Topic, p.Partition, p.New) }, w.Flush
 }
 
 // resetGroup applies or previews one group's reset and returns the new offsets.
 func (g *groupsOptions) resetGroup(
-	c *cobra.Command, name string, args []string, fromFile map[string][]resetTarget,
-) (all []resetTarget, err error) {
-	if fromFile == nil {
-		all, err = g.planReset(c, name, args)
-	} else if all = fromFile[name]; len(all) == 0 {
-		err = cli.Failf("No reset plan for group %s found", cli.Sanitize(name))
+	ctx context.Context, s *cli.Session, name string, request adminclient.ResetRequest,
+) ([]groups.ResetRow, error) {
+	group, plan, err := groups.PlanReset(ctx, s, name, request)
+	if err != nil {
+		return nil, err
+	}
+	plan = slices.DeleteFunc(plan, func(p adminclient.OffsetChange) bool { return !g.selectsPartition(p) })
+	if len(plan) == 0 {
+		err = cli.Failf("no partitions selected: they do not exist or group %s has no committed offsets for them",
+			cli.Sanitize(name))
+	}
+	for _, p := range plan {
+		if g.shifted && p.Committed == nil { // Assuming a base offset could skip unconsumed records.
+			err = errors.Join(err, cli.Failf("cannot shift %s: the group has no committed offset",
+				cli.Sanitize(cli.PartitionName(p.Topic, p.Partition))))
+		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	var offsets bytes.Buffer
-	w := csv.NewWriter(&offsets) // writes to a buffer cannot fail
-	for _, p := range all {
-		_ = w.Write([]string{p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.New, 10)})
-	}
-	w.Flush()
-	c.SetIn(&offsets)
-	all = nil
-	err = g.runNativeCommand(c, &all, "group", "reset", "--offsets", "-", g.executionFlag(), "--", name)
-	return all, err
+	return groups.FinishReset(ctx, s, group, plan, g.execute)
 }
 
-// planReset computes new offsets with a dry run of `troupe group reset`. That command covers entire
-// topics, including partitions without committed offsets, so the result is filtered.
-func (g *groupsOptions) planReset(c *cobra.Command, name string, args []string) (all []resetTarget, err error) {
-	stderr := c.ErrOrStderr()
-	c.SetErr(io.Discard) // the second invocation repeats any warnings
-	err = g.runNativeCommand(c, &all, append(args, "--dry-run", "--", name)...)
-	c.SetErr(stderr)
-	all = slices.DeleteFunc(all, func(p resetTarget) bool { return !g.selectsPartition(p) })
-	if err == nil && len(all) == 0 {
-		err = cli.Failf("no partitions selected: they do not exist or group %s has no committed offsets for them",
-			cli.Sanitize(name))
-	}
-	for i := range all {
-		err = errors.Join(err, g.resolveRelativeTarget(&all[i]))
-	}
-	return all, err
-}
-
-// resolveRelativeTarget computes the new offset for --to-current and --shift-by.
-func (g *groupsOptions) resolveRelativeTarget(p *resetTarget) error {
-	switch {
-	case g.current:
-		p.New = *cmp.Or(p.Committed, &p.New)
-	case g.shifted && p.Committed == nil: // assuming a base offset could skip unconsumed records
-		return cli.Failf("cannot shift %s: the group has no committed offset",
-			cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)))
-	case g.shifted:
-		p.New = records.ShiftOffset(*p.Committed, g.shift)
-	}
-	return nil
-}
-
-func (g *groupsOptions) executionFlag() string { return cli.IfElse(g.execute, "--yes", "--dry-run") }
-
-// selectsPartition reports whether --topic or --all-topics includes p.
-func (g *groupsOptions) selectsPartition(p resetTarget) bool {
-	return g.allTopics && p.Committed != nil || slices.ContainsFunc(g.topics, func(t string) bool {
+// selectsPartition reports whether --from-file, --all-topics or --topic includes p.
+func (g *groupsOptions) selectsPartition(p adminclient.OffsetChange) bool {
+	return g.file != "" || g.allTopics && p.Committed != nil || slices.ContainsFunc(g.topics, func(t string) bool {
 		topic, partitions, some := strings.Cut(t, ":")
 		return topic == p.Topic &&
 			(!some || slices.Contains(strings.Split(partitions, ","), strconv.Itoa(int(p.Partition))))
 	})
 }
 
-// readResetFile returns the --from-file targets by group, or nil if the flag is unset.
-func (g *groupsOptions) readResetFile(in io.Reader) (map[string][]resetTarget, error) {
+// readResetFile returns the --from-file offsets by group, or nil if the flag is unset.
+func (g *groupsOptions) readResetFile(in io.Reader) (map[string]kadm.Offsets, error) {
 	if g.file == "" {
 		return nil, nil
 	}
@@ -182,7 +150,7 @@ func (g *groupsOptions) readResetFile(in io.Reader) (map[string][]resetTarget, e
 	if err != nil {
 		return nil, err
 	}
-	all := map[string][]resetTarget{}
+	all := map[string]kadm.Offsets{}
 	for _, line := range lines {
 		if len(line) == 3 && len(g.groups) == 1 {
 			line = append([]string{g.groups[0]}, line...)
@@ -196,42 +164,42 @@ func (g *groupsOptions) readResetFile(in io.Reader) (map[string][]resetTarget, e
 		if err := errors.Join(partitionErr, err); err != nil {
 			return nil, err
 		}
-		all[line[0]] = append(all[line[0]], resetTarget{Topic: line[1], Partition: int32(partition), New: offset})
+		offsets := all[line[0]]
+		offsets.AddOffset(line[1], int32(partition), offset, -1)
+		all[line[0]] = offsets
 	}
 	return all, nil
 }
 
-// resetArgs returns the `troupe group reset` arguments, excluding the group name and execution
-// flag.
-func (g *groupsOptions) resetArgs() ([]string, error) {
-	args := []string{"group", "reset"}
+// resetRequest converts the flags to a request. For --from-file, the caller must add the offsets.
+func (g *groupsOptions) resetRequest() (r adminclient.ResetRequest, err error) {
 	if g.file != "" {
-		return args, nil
+		return r, nil
 	}
-	if (len(g.topics) > 0) == g.allTopics {
-		return nil, errors.New("specify exactly one of --topic or --all-topics")
+	if r.AllTopics = g.allTopics; (len(g.topics) > 0) == g.allTopics {
+		return r, errors.New("specify exactly one of --topic or --all-topics")
 	}
 	for _, t := range g.topics {
 		topic, _, _ := strings.Cut(t, ":")
-		args = append(args, "--topic", topic)
+		r.Topics = append(r.Topics, topic)
 	}
 	switch {
 	case g.earliest:
-		return append(args, "--to", "start"), nil
-	case g.latest, g.current, g.shifted: // fall back to the end if no offset is committed
-		return append(args, "--to", "end"), nil
+	case g.latest:
+		r.To.From = adminclient.FromEnd
+	case g.current, g.shifted: // --to-current selects the end if no offset is committed.
+		r.To.From, r.Shift = adminclient.FromEnd, &g.shift
 	case g.offset != "":
-		// Clamp negative offsets, which `group reset` would interpret relative to the log end.
-		n, err := strconv.ParseInt(g.offset, 10, 64)
-		if err != nil {
-			return nil, fmt.Errorf("--to-offset must be a number, got %q", g.offset)
+		r.To.From = adminclient.AtOffset
+		if r.To.N, err = strconv.ParseInt(g.offset, 10, 64); err != nil {
+			err = fmt.Errorf("--to-offset must be a number, got %q", g.offset)
 		}
-		return append(args, "--to", strconv.FormatInt(max(n, 0), 10)), nil
 	case g.datetime != "":
-		return append(args, "--to", "@"+g.datetime), javacompat.CheckDatetime(g.datetime)
+		r.To, err = javacompat.ParseDatetime(g.datetime)
 	case g.duration != "":
-		ago, err := javacompat.ConvertISODuration(g.duration)
-		return append(args, "--to", "@"+ago), err
+		r.To, err = javacompat.ParseDuration(g.duration, time.Now())
+	default:
+		err = errors.New("specify a reset target: --" + strings.Join(resetScenarioFlags, ", --"))
 	}
-	return nil, errors.New("specify a reset target: --" + strings.Join(resetScenarioFlags, ", --"))
+	return r, err
 }

@@ -21,10 +21,7 @@ import (
 )
 
 // script holds the flags common to all scripts.
-type script struct {
-	javacompat.Client
-	timeout int64 // milliseconds; 0 uses the command's default
-}
+type script struct{ javacompat.Client }
 
 // Commands returns a command for each supported Kafka script.
 func Commands(version string) []*cobra.Command {

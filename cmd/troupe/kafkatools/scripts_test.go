@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -193,9 +194,11 @@ func TestGroupStateAndTypeFilters(t *testing.T) {
 }
 
 func TestFormatPartitions(t *testing.T) {
-	for names, want := range map[string]string{"": "-", "a-0": "a:0", "a-b-0 a-b-2 c-1": "a-b:0,2;c:1"} {
-		if got := formatPartitions(strings.Fields(names)); got != want {
-			t.Errorf("%s: %s, want %s", names, got, want)
+	for want, set := range map[string]kadm.TopicsSet{
+		"-": nil, "a:0": {"a": {0: {}}, "b": {}}, "a-b:0,2;c:1": {"a-b": {2: {}, 0: {}}, "c": {1: {}}},
+	} {
+		if got := formatPartitions(set); got != want {
+			t.Errorf("%v: %s, want %s", set, got, want)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/evidence"
 	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
@@ -75,20 +76,22 @@ func explainLag(
 func sampleGroup(ctx context.Context, s *cli.Session, name string) (diagnosis.Group, error) {
 	coordinatorCtx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
 	defer cancel()
-	d, err := groups.DescribeGroup(coordinatorCtx, s, name)
+	d, err := s.Admin.DescribeAnyGroup(coordinatorCtx, name)
 	if err == nil {
-		err = groups.AddPositions(coordinatorCtx, s, d)
+		err = s.Admin.LoadCommitted(coordinatorCtx, d)
 	}
 	if err != nil {
 		return diagnosis.Group{}, err
 	}
-	g := diagnosis.Group{Name: name, State: d.State, Members: d.MemberCount, Waiting: d.Reconciling, Time: time.Now()}
-	for _, r := range d.Partitions {
-		p := diagnosis.PartitionOffsets{Member: r.Member}
-		p.Topic, p.Partition, p.Committed = r.Topic, r.Partition, -1
-		if r.Committed != nil {
-			p.Committed = *r.Committed
+	g := diagnosis.Group{Name: name, State: d.State, Members: len(d.Members), Time: time.Now()}
+	for _, m := range d.Members {
+		if m.Epoch != nil && *m.Epoch < *d.AssignmentEpoch {
+			g.Waiting = append(g.Waiting, groups.MemberLabels(m)...)
 		}
+	}
+	for _, r := range d.Progress() {
+		p := diagnosis.PartitionOffsets{Member: r.Members}
+		p.Topic, p.Partition, p.Committed = r.Topic, r.Partition, r.Committed
 		g.Partitions = append(g.Partitions, p)
 	}
 	return g, evidence.LoadOffsets(ctx, s.Client, g.Partitions)
@@ -98,14 +101,14 @@ func sampleGroup(ctx context.Context, s *cli.Session, name string) (diagnosis.Gr
 func explainUnavailableGroup(
 	ctx context.Context, survey *evidence.Survey, name string, cause error,
 ) (*Explanation, error) {
-	if !errors.Is(cause, groups.ErrGroupNotFound) && !errors.Is(cause, kerr.GroupAuthorizationFailed) {
+	if !errors.Is(cause, adminclient.ErrGroupNotFound) && !errors.Is(cause, kerr.GroupAuthorizationFailed) {
 		_ = survey.LoadPartitions(ctx, "__consumer_offsets") // node findings do not need the partitions
 		if findings := survey.Diagnose(); len(findings) > 0 {
 			summary := "cannot be described: " + cli.DescribeError(cause, "")
 			return &Explanation{Subject: name, Summary: summary, Causes: findings}, nil
 		}
 	}
-	return nil, cli.JoinFailures([]cli.Result{cli.NewResult(name, "", cause, "")})
+	return nil, cli.ItemError(name, cause)
 }
 
 // readNextRecords sets HasRecord and returns the age of the oldest uncommitted record, or -1 if no

@@ -48,7 +48,7 @@ func explainStuck(ctx context.Context, s *cli.Session, survey *evidence.Survey, 
 		return p.TopicPartition == name
 	})
 	if err != nil {
-		return nil, cli.JoinFailures([]cli.Result{cli.NewResult(name.Topic, "", err, "")})
+		return nil, cli.ItemError(name.Topic, err)
 	}
 	if len(survey.Partitions) == 0 {
 		return nil, cli.Failf("%s has no partition %d (partition count: %d)",

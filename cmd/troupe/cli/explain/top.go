@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
-	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
 )
 
 // topOptions holds the flags of `troupe top`.
@@ -108,7 +108,7 @@ func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 // equivalentCommittedOffsets returns the offsets at which a consumer group would have the same lag
 // as share group g, which may have completed records after its start offset.
 func equivalentCommittedOffsets(g kadm.DescribedShareGroupOffsets, ends kadm.ListedOffsets) kadm.OffsetResponses {
-	all := groups.ShareStartOffsets(g)
+	all := adminclient.ShareStartOffsets(g)
 	for _, o := range all.Sorted() {
 		if end, ok := ends.Lookup(o.Topic, o.Partition); ok && o.At >= 0 && g.Offsets[o.Topic][o.Partition].Lag >= 0 {
 			o.At = max(o.At, end.Offset-g.Offsets[o.Topic][o.Partition].Lag)

@@ -23,7 +23,7 @@ func txnCommand(t *cli.Tool) *cobra.Command {
 				err = all[id].Err
 			}
 			if err != nil {
-				return nil, cli.JoinFailures([]cli.Result{cli.NewResult(id, "", err, "")})
+				return nil, cli.ItemError(id, err)
 			}
 			return explainTransaction(ctx, s, all[id], time.Now())
 		}),

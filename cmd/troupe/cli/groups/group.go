@@ -1,12 +1,11 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,7 +30,8 @@ func Command(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-type groupRow struct {
+// Listing is one group in the result of List.
+type Listing struct {
 	Group       string `json:"group"`
 	State       string `json:"state"`
 	Type        string `json:"type"` // empty before Kafka 3.7
@@ -44,7 +44,7 @@ func listCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List groups", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			rows, err := listGroups(ctx, s, states, types)
+			rows, err := List(ctx, s, states, types)
 			if err != nil && len(rows) == 0 {
 				return err
 			}
@@ -56,9 +56,9 @@ func listCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// listGroups lists the groups on all brokers. If some brokers fail, it returns partial results and
+// List lists the groups on all brokers. If some brokers fail, it returns partial results and
 // an error.
-func listGroups(ctx context.Context, s *cli.Session, states, types []string) (rows []groupRow, err error) {
+func List(ctx context.Context, s *cli.Session, states, types []string) (rows []Listing, err error) {
 	request := kmsg.NewPtrListGroupsRequest()
 	request.StatesFilter, request.TypesFilter = states, types
 	for _, result := range s.Client.RequestSharded(ctx, request) {
@@ -69,10 +69,10 @@ func listGroups(ctx context.Context, s *cli.Session, states, types []string) (ro
 		}
 		err = errors.Join(err, kerr.ErrorForCode(resp.ErrorCode))
 		for _, g := range resp.Groups {
-			rows = append(rows, groupRow{g.Group, g.GroupState, g.GroupType, g.ProtocolType, result.Meta.NodeID})
+			rows = append(rows, Listing{g.Group, g.GroupState, g.GroupType, g.ProtocolType, result.Meta.NodeID})
 		}
 	}
-	slices.SortFunc(rows, func(a, b groupRow) int { return strings.Compare(a.Group, b.Group) })
+	slices.SortFunc(rows, func(a, b Listing) int { return strings.Compare(a.Group, b.Group) })
 	return rows, err
 }
 
@@ -85,33 +85,20 @@ func CompleteGroups(t *cli.Tool) cobra.CompletionFunc {
 	}
 }
 
-// GroupDescription describes a classic, consumer, streams or share group.
-type GroupDescription struct {
-	Group       string      `json:"group"`
-	State       string      `json:"state"`
-	Type        string      `json:"type"` // classic, consumer, streams or share
-	Assignor    string      `json:"assignor"`
-	Coordinator int32       `json:"coordinator"`
-	MemberCount int         `json:"member_count"`
-	Lag         int64       `json:"total_lag"`
-	Members     []memberRow `json:"members" table:"-"`
-	Partitions  []LagRow    `json:"lag" table:"-"`
-	Address     string      `json:"coordinator_address" table:"-"` // host:port
-	*Epochs
-	// Reconciling lists the members that have not reached the latest assignment epoch (KIP-848
-	// only).
-	Reconciling []string `json:"-" table:"-"`
-	// Topology is the topology registered by a streams group.
-	Topology *kmsg.StreamsGroupDescribeResponseGroupTopology `json:"-" table:"-"`
-
-	assigned     map[string]map[int32]string // member IDs by topic and partition
-	shareOffsets kadm.ShareOffsets           // set by fetchCommitted for a share group
-}
-
-// Epochs contains the group epoch and target assignment epoch of a KIP-848 consumer group.
-type Epochs struct {
-	Epoch           int32 `json:"epoch"`
-	AssignmentEpoch int32 `json:"assignment_epoch"`
+// groupReport is the output of `group describe` for one group.
+type groupReport struct {
+	Group           string      `json:"group"`
+	State           string      `json:"state"`
+	Type            string      `json:"type"` // classic, consumer, streams or share
+	Assignor        string      `json:"assignor"`
+	Coordinator     int32       `json:"coordinator"`
+	MemberCount     int         `json:"member_count"`
+	Lag             int64       `json:"total_lag"`
+	Members         []memberRow `json:"members" table:"-"`
+	Partitions      []LagRow    `json:"lag" table:"-"`
+	Address         string      `json:"coordinator_address" table:"-"` // host:port
+	Epoch           *int32      `json:"epoch,omitempty" table:"-"`     // consumer groups only
+	AssignmentEpoch *int32      `json:"assignment_epoch,omitempty" table:"-"`
 }
 
 type memberRow struct {
@@ -130,24 +117,6 @@ type consumerMemberDetails struct {
 	Classic *bool    `json:"classic"` // uses the classic protocol; nil if unknown
 }
 
-func (g *GroupDescription) addMember(m memberRow, assigned kadm.TopicsSet) {
-	m.Assigned = partitionNames(assigned)
-	for _, tp := range assigned.Sorted() {
-		for _, p := range tp.Partitions {
-			if g.assigned[tp.Topic] == nil {
-				g.assigned[tp.Topic] = map[int32]string{}
-			}
-			if other := g.assigned[tp.Topic][p]; other != "" { // Share group members can share a partition.
-				g.assigned[tp.Topic][p] = other + ", " + m.Member
-			} else {
-				g.assigned[tp.Topic][p] = m.Member
-			}
-		}
-	}
-	g.Members = append(g.Members, m)
-	g.MemberCount++
-}
-
 func partitionNames(set kadm.TopicsSet) []string {
 	all := []string{}
 	for _, tp := range set.Sorted() {
@@ -158,77 +127,43 @@ func partitionNames(set kadm.TopicsSet) []string {
 	return all
 }
 
-// setCoordinator records the ID and address of the group coordinator.
-func (g *GroupDescription) setCoordinator(b kadm.BrokerDetail) {
-	g.Coordinator, g.Address = b.NodeID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
+	r := &groupReport{
+		Group: g.Name, State: g.State, Type: g.Type, Assignor: g.Assignor, Coordinator: g.Coordinator.NodeID,
+		MemberCount: len(g.Members), Members: []memberRow{}, Partitions: lag, Address: g.CoordinatorAddress(),
+		Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch,
+	}
+	for _, m := range g.Members {
+		row := memberRow{m.ID, m.Instance, m.Client, m.Host, partitionNames(m.Assigned), nil}
+		if m.Epoch != nil {
+			row.consumerMemberDetails = &consumerMemberDetails{*m.Epoch, partitionNames(m.Target), m.Classic}
+		}
+		r.Members = append(r.Members, row)
+	}
+	for _, p := range lag {
+		r.Lag += *cmp.Or(p.Lag, new(int64))
+	}
+	return r
 }
 
-// DescribeGroup returns the state and members of a group of any type.
-func DescribeGroup(ctx context.Context, s *cli.Session, name string) (*GroupDescription, error) {
-	g := &GroupDescription{
-		Group:      name,
-		Members:    []memberRow{},
-		Partitions: []LagRow{},
-		assigned:   map[string]map[int32]string{},
-	}
-	classic, err := s.Admin.DescribeGroups(ctx, name)
-	c := classic[name]
-	if err == nil {
-		err = c.Err
-	}
-	if err == nil && c.State != "Dead" {
-		g.State, g.Type, g.Assignor = c.State, "classic", c.Protocol
-		g.setCoordinator(c.Coordinator)
-		for _, m := range c.Members {
-			assigned := kadm.TopicsSet{}
-			if a, ok := m.Assigned.AsConsumer(); ok {
-				for _, t := range a.Topics {
-					assigned.Add(t.Topic, t.Partitions...)
-				}
-			}
-			g.addMember(memberRow{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, nil}, assigned)
+// Describe calls found with the state and lag of each group, and returns a Failure that lists the
+// groups that could not be described.
+func Describe(
+	ctx context.Context, s *cli.Session, names []string, withTimeLag bool, found func(*adminclient.Group, []LagRow),
+) error {
+	var results []cli.Result
+	for _, name := range names {
+		var lag []LagRow
+		g, err := s.Admin.DescribeAnyGroup(ctx, name)
+		if err == nil {
+			lag, err = loadLag(ctx, s, g, withTimeLag)
 		}
-		return g, nil
-	}
-	if adminclient.IsCoordinatorUnavailable(err) {
-		return nil, err
-	}
-	// DescribeGroups covers only classic groups, so try the other types, starting with KIP-848.
-	consumerGroups, consumerErr := s.Admin.DescribeConsumerGroups(ctx, name)
-	d, ok := consumerGroups[name]
-	if consumerErr != nil || !ok || d.Err != nil {
-		if describeStreams(ctx, s, g) || describeShare(ctx, s, g) {
-			return g, nil
+		if results = append(results, cli.NewResult(name, "", err, "")); err == nil {
+			found(g, lag)
 		}
-		if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
-			return nil, ErrGroupNotFound
-		}
-		return nil, err
 	}
-	g.fillFromConsumerGroup(d)
-	return g, nil
+	return cli.JoinFailures(results)
 }
-
-// fillFromConsumerGroup populates g from a ConsumerGroupDescribe result.
-func (g *GroupDescription) fillFromConsumerGroup(d kadm.DescribedConsumerGroup) {
-	g.State, g.Type, g.Assignor, g.Epochs = d.State, "consumer", d.AssignorName, &Epochs{d.Epoch, d.AssignmentEpoch}
-	g.setCoordinator(d.Coordinator)
-	for _, m := range d.Members {
-		row := memberRow{
-			m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil,
-			&consumerMemberDetails{m.MemberEpoch, partitionNames(m.TargetAssignment), nil},
-		}
-		if m.MemberType >= 0 {
-			row.Classic = new(m.MemberType == 0)
-		}
-		if g.addMember(row, m.Assignment); m.MemberEpoch < d.AssignmentEpoch {
-			g.Reconciling = append(g.Reconciling, row.label())
-		}
-	}
-}
-
-// ErrGroupNotFound is returned by DescribeGroup for an unknown group.
-var ErrGroupNotFound = errors.New("group not found (run `troupe group list` to list groups)")
 
 func describeCommand(t *cli.Tool) *cobra.Command {
 	var section string
@@ -243,33 +178,24 @@ markers and compacted records. LAG-SECONDS is the age of the first record at or 
 		ValidArgsFunction: CompleteGroups(t),
 		Example:           "  troupe group describe billing\n  troupe group describe billing --section lag --format json",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			var all []*GroupDescription
-			var failed []cli.Result
-			for _, name := range args {
-				g, err := DescribeGroup(ctx, s, name)
-				if err == nil {
-					err = AddLag(ctx, s, g, !skipTimeLag)
-				}
-				if err != nil {
-					failed = append(failed, cli.NewResult(name, "", err, ""))
-					continue
-				}
-				all = append(all, g)
-			}
+			var all []*groupReport
+			failed := Describe(ctx, s, args, !skipTimeLag, func(g *adminclient.Group, lag []LagRow) {
+				all = append(all, newGroupReport(g, lag))
+			})
 			if s.JSON {
-				return errors.Join(s.PrintRows(all), cli.JoinFailures(failed))
+				return errors.Join(s.PrintRows(all), failed)
 			}
 			for i, g := range all {
 				if i > 0 {
 					fmt.Fprintln(s.Out)
 				}
-				if err := s.PrintSections(g, section, cli.Section{Name: "summary", Rows: []GroupDescription{*g}},
+				if err := s.PrintSections(g, section, cli.Section{Name: "summary", Rows: []groupReport{*g}},
 					cli.Section{Name: "members", Rows: g.Members},
 					cli.Section{Name: "lag", Rows: g.Partitions}); err != nil {
-					return errors.Join(err, cli.JoinFailures(failed))
+					return errors.Join(err, failed)
 				}
 			}
-			return cli.JoinFailures(failed)
+			return failed
 		}),
 	}
 	c.Flags().StringVar(&section, "section", "", "print only this section: summary, members or lag")
@@ -287,25 +213,19 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 		ValidArgsFunction: CompleteGroups(t),
 		Example:           "  troupe group delete billing --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			var all []cli.Result
 			if a.PlanOnly() {
+				var all []cli.Result
 				for _, name := range args {
-					g, err := DescribeGroup(ctx, s, name)
-					action := ""
-					if err == nil {
-						action = cli.IfElse(g.MemberCount == 0, "would be deleted",
-							"would be rejected, has members: "+strings.Join(MemberLabels(g), ", "))
-					}
+					g, err := s.Admin.DescribeAnyGroup(ctx, name)
+					action := cli.IfElse(len(g.Members) == 0, "would be deleted",
+						"would be rejected, has members: "+strings.Join(MemberLabels(g.Members...), ", "))
 					all = append(all, cli.NewResult(name, action, err, ""))
 				}
 				return errors.Join(s.PrintResults(all), a.FinishPlan())
 			}
-			deleted, err := s.Admin.DeleteGroups(ctx, args...)
-			if len(deleted) == 0 && err != nil {
+			all, err := Delete(ctx, s, args)
+			if err != nil {
 				return err
-			}
-			for _, r := range deleted.Sorted() {
-				all = append(all, cli.NewResult(r.Group, "deleted", r.Err, ""))
 			}
 			return s.PrintResults(all)
 		}),
@@ -314,14 +234,22 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// MemberLabels returns a display string with the client ID, host and member ID of each member.
-func MemberLabels(g *GroupDescription) (all []string) {
-	for _, m := range g.Members {
-		all = append(all, m.label())
+// Delete deletes groups and returns their results, sorted by name.
+func Delete(ctx context.Context, s *cli.Session, names []string) (all []cli.Result, err error) {
+	deleted, err := s.Admin.DeleteGroups(ctx, names...)
+	if len(deleted) == 0 {
+		return nil, err
 	}
-	return all
+	for _, r := range deleted.Sorted() {
+		all = append(all, cli.NewResult(r.Group, "deleted", r.Err, ""))
+	}
+	return all, nil
 }
 
-func (m *memberRow) label() string {
-	return cli.Sanitize(fmt.Sprintf("%s at %s (%s)", m.Client, strings.TrimPrefix(m.Host, "/"), m.Member))
+// MemberLabels returns a display string with the client ID, host and member ID of each member.
+func MemberLabels(members ...adminclient.Member) (all []string) {
+	for _, m := range members {
+		all = append(all, cli.Sanitize(fmt.Sprintf("%s at %s (%s)", m.Client, m.Address(), m.ID)))
+	}
+	return all
 }

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
@@ -29,29 +29,42 @@ type LagRow struct {
 // maxTimeLagPartitions limits the number of partitions fetched to compute time lag.
 const maxTimeLagPartitions = 256
 
-// AddLag adds to g the lag of each partition that has a committed offset or is assigned to a
-// member.
-func AddLag(ctx context.Context, s *cli.Session, g *GroupDescription, withTimeLag bool) error {
-	if err := AddPositions(ctx, s, g); err != nil {
-		return err
+// loadLag returns the lag of each partition that has a committed offset or is assigned to a member.
+func loadLag(ctx context.Context, s *cli.Session, g *adminclient.Group, withTimeLag bool) ([]LagRow, error) {
+	if err := s.Admin.LoadCommitted(ctx, g); err != nil {
+		return nil, err
 	}
-	b, err := records.ListBounds(ctx, s, false, topicsOfRows(g.Partitions)...)
+	rows := []LagRow{}
+	for _, p := range g.Progress() {
+		row := LagRow{Topic: p.Topic, Partition: p.Partition, Member: p.Members}
+		if p.Committed >= 0 {
+			row.Committed = &p.Committed
+		}
+		if p.LeaderEpoch >= 0 {
+			row.Epoch = &p.LeaderEpoch
+		}
+		rows = append(rows, row)
+	}
+	b, err := s.Admin.ListBounds(ctx, false, topicsOfRows(rows)...)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for i := range g.Partitions {
-		r := &g.Partitions[i]
+	for i := range rows {
+		r := &rows[i]
 		r.Start = cli.LookupOffset(b.Starts, r.Topic, r.Partition)
 		r.End = cli.LookupOffset(b.Ends, r.Topic, r.Partition)
 		if from := cmp.Or(r.Committed, r.Start); from != nil && r.End != nil {
-			lag := g.partitionLag(r.Topic, r.Partition, *from, *r.End)
-			r.Lag, g.Lag = &lag, g.Lag+lag
+			r.Lag = new(max(*r.End-*from, 0))
+			// The broker's value for a share group excludes completed records after the start offset.
+			if o, ok := g.ShareOffsets[r.Topic][r.Partition]; ok && o.Err == nil && o.Lag >= 0 {
+				r.Lag = &o.Lag
+			}
 		}
 	}
 	if withTimeLag {
-		return AddTimeLag(ctx, s, g.Partitions)
+		err = AddTimeLag(ctx, s, rows)
 	}
-	return nil
+	return rows, err
 }
 
 // topicsOfRows returns the distinct topics of rows, which must be sorted.
@@ -60,37 +73,6 @@ func topicsOfRows(rows []LagRow) (topics []string) {
 		topics = append(topics, r.Topic)
 	}
 	return slices.Compact(topics)
-}
-
-// AddPositions is like AddLag, but sets only the committed offsets and members. It does not contact
-// the partition leaders.
-func AddPositions(ctx context.Context, s *cli.Session, g *GroupDescription) error {
-	committed, err := fetchCommitted(ctx, s, g)
-	if err != nil {
-		return err
-	}
-	add := func(topic string, partition int32) {
-		row := LagRow{Topic: topic, Partition: partition, Member: g.assigned[topic][partition]}
-		if c, ok := committed.Lookup(topic, partition); ok && c.Err == nil && c.At >= 0 {
-			row.Committed = &c.At
-			if c.LeaderEpoch >= 0 {
-				row.Epoch = &c.LeaderEpoch
-			}
-		}
-		g.Partitions = append(g.Partitions, row)
-	}
-	committed.Each(func(o kadm.OffsetResponse) { add(o.Topic, o.Partition) })
-	for topic, partitions := range g.assigned {
-		for p := range partitions {
-			if _, known := committed.Lookup(topic, p); !known {
-				add(topic, p)
-			}
-		}
-	}
-	slices.SortFunc(g.Partitions, func(a, b LagRow) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return nil
 }
 
 // AddTimeLag sets each row's time lag to the age of the first unconsumed record. It leaves the
@@ -113,9 +95,8 @@ func AddTimeLag(ctx context.Context, s *cli.Session, rows []LagRow) error {
 			}
 		}
 		remaining--
-		d := details[r.Topic]
-		if at := firstRecordTime(ctx, s, d, d.Partitions[r.Partition], max(*cmp.Or(r.Committed, r.Start), *r.Start),
-			*r.End); !at.IsZero() {
+		from := max(*cmp.Or(r.Committed, r.Start), *r.Start)
+		if at := firstRecordTime(ctx, s, details[r.Topic], r.Partition, from, *r.End); !at.IsZero() {
 			seconds := max(time.Since(at).Round(100*time.Millisecond).Seconds(), 0)
 			r.LagSeconds = &seconds
 		}
@@ -126,10 +107,10 @@ func AddTimeLag(ctx context.Context, s *cli.Session, rows []LagRow) error {
 // firstRecordTime returns the timestamp of the first record at or after offset, or the zero time if
 // none can be read.
 func firstRecordTime(
-	ctx context.Context, s *cli.Session, d kadm.TopicDetail, p kadm.PartitionDetail, offset, end int64,
+	ctx context.Context, s *cli.Session, d kadm.TopicDetail, partition int32, offset, end int64,
 ) time.Time {
-	for p.Leader >= 0 && offset < end {
-		records, next, err := records.Peek(ctx, s, p, d.ID, offset)
+	for offset < end {
+		records, next, err := records.Peek(ctx, s, d, partition, offset)
 		switch {
 		case err != nil || len(records) == 0 && next <= offset:
 			return time.Time{}

@@ -3,10 +3,13 @@ package groups
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -26,41 +29,14 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 			if len(topics) == 0 {
 				return cli.Usagef("--topic is required")
 			}
-			group, err := DescribeGroup(ctx, s, args[0])
-			if err != nil {
-				return cli.JoinFailures([]cli.Result{cli.NewResult(args[0], "", err, "")})
-			}
-			committed, err := fetchCommitted(ctx, s, group)
+			all, err := DeleteOffsets(ctx, s, args[0], topics, a.PlanOnly())
 			if err != nil {
 				return err
-			}
-			set, all := kadm.TopicsSet{}, []cli.Result{}
-			for _, topic := range topics {
-				for partition := range committed[topic] {
-					set.Add(topic, partition)
-				}
-				if len(committed[topic]) == 0 {
-					all = append(all, cli.Result{
-						Name:   topic,
-						Result: "failed",
-						Error:  "the group has no committed offsets for this topic",
-					})
-				}
 			}
 			if a.PlanOnly() {
-				set.Each(func(topic string, partition int32) {
-					all = append(all, cli.Result{Name: cli.PartitionName(topic, partition), Result: "would be deleted"})
-				})
 				return errors.Join(s.PrintResults(all), a.FinishPlan())
 			}
-			if len(set) == 0 {
-				return s.PrintResults(all)
-			}
-			deleted, err := deleteOffsets(ctx, s, group, set)
-			if err != nil {
-				return err
-			}
-			return s.PrintResults(append(all, deleted...))
+			return s.PrintResults(all)
 		}),
 	}
 	c.Flags().StringSliceVarP(&topics, "topic", "t", nil, "topics whose offsets to delete")
@@ -68,19 +44,40 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// deleteOffsets deletes the group's committed offsets for set. For a share group, it deletes the
-// offsets of entire topics.
-func deleteOffsets(
-	ctx context.Context, s *cli.Session, g *GroupDescription, set kadm.TopicsSet,
+// DeleteOffsets deletes a group's committed offsets for topics, unless planOnly is set. It returns a
+// result for each partition or, after deleting the offsets of a share group, for each topic.
+func DeleteOffsets(
+	ctx context.Context, s *cli.Session, name string, topics []string, planOnly bool,
 ) (all []cli.Result, err error) {
-	if g.Type == shareType {
-		deleted, err := s.Admin.DeleteShareGroupOffsets(ctx, g.Group, set.Topics()...)
+	g, err := s.Admin.DescribeAnyGroup(ctx, name)
+	if err != nil {
+		return nil, cli.ItemError(name, err)
+	}
+	if err := s.Admin.LoadCommitted(ctx, g); err != nil {
+		return nil, err
+	}
+	set := kadm.TopicsSet{}
+	for _, topic := range topics {
+		if len(g.Committed[topic]) == 0 {
+			all = append(all, cli.NewResult(topic, "", errNoCommittedOffsets, ""))
+			continue
+		}
+		set.Add(topic, slices.Collect(maps.Keys(g.Committed[topic]))...)
+	}
+	if planOnly || len(set) == 0 {
+		for _, partition := range partitionNames(set) {
+			all = append(all, cli.Result{Name: partition, Result: "would be deleted"})
+		}
+		return all, nil
+	}
+	if g.Type == adminclient.ShareGroup {
+		deleted, err := s.Admin.DeleteShareGroupOffsets(ctx, name, set.Topics()...)
 		for topic, err := range deleted {
 			all = append(all, cli.NewResult(topic, "deleted", err, ""))
 		}
 		return all, err
 	}
-	deleted, err := s.Admin.DeleteOffsets(ctx, g.Group, set)
+	deleted, err := s.Admin.DeleteOffsets(ctx, name, set)
 	for topic, partitions := range deleted {
 		for partition, err := range partitions {
 			all = append(all, cli.NewResult(cli.PartitionName(topic, partition), "deleted", err, ""))
@@ -88,3 +85,5 @@ func deleteOffsets(
 	}
 	return all, err
 }
+
+var errNoCommittedOffsets = errors.New("the group has no committed offsets for this topic")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,14 +12,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
 
-// resetRow describes the offset change for one partition.
-type resetRow struct {
+// ResetRow describes the offset change for one partition.
+type ResetRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Committed *int64 `json:"committed"`
@@ -91,31 +90,33 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 		return cli.Usagef("specify exactly one target: --to POSITION (such as start, 42 or " +
 			"@2026-01-31T12:00:00Z), --shift N, --to-group GROUP or --offsets FILE")
 	}
-	group, err := DescribeGroup(ctx, s, name)
-	if errors.Is(err, ErrGroupNotFound) && (len(r.topics) > 0 || r.toGroup != "" || r.offsetsFile != "") {
-		group, err = &GroupDescription{Group: name}, nil // The commit creates the group.
-	}
-	if err != nil {
-		return cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, "")})
-	}
-	rows, to, err := r.planReset(ctx, s, group)
+	request, err := r.request(ctx, s)
 	if err != nil {
 		return err
 	}
-	if len(rows) == 0 {
+	g, plan, err := PlanReset(ctx, s, name, request)
+	if err != nil {
+		return err
+	}
+	plan = slices.DeleteFunc(plan, func(c adminclient.OffsetChange) bool {
+		skip := r.shiftSet && c.Committed == nil // Guessing a base offset could skip unconsumed records.
+		if skip {
+			s.Notef("skipping %s: no committed offset to shift (use --to instead)",
+				cli.Sanitize(cli.PartitionName(c.Topic, c.Partition)))
+		}
+		return skip
+	})
+	if len(plan) == 0 {
 		return r.emptyPlanError(name)
 	}
-	if group.MemberCount > 0 {
-		s.Notef("%s has members that would overwrite the new offsets. Stop them first:\n  %s",
-			cli.Sanitize(name), strings.Join(MemberLabels(group), "\n  "))
+	rows, err := FinishReset(ctx, s, g, plan, !r.PlanOnly())
+	if rows == nil {
+		return err
 	}
 	if r.PlanOnly() {
-		return errors.Join(s.PrintRows(rows), r.FinishPlan())
+		err = r.FinishPlan()
 	}
-	if group.MemberCount > 0 {
-		return cli.Failf("%s was not reset: it has %d members", cli.Sanitize(name), group.MemberCount)
-	}
-	return applyReset(ctx, s, group, rows, to)
+	return errors.Join(s.PrintRows(rows), err)
 }
 
 // emptyPlanError explains why the plan contains no offsets.
@@ -126,106 +127,81 @@ func (r *resetOptions) emptyPlanError(name string) error {
 	case r.offsetsFile != "":
 		return cli.Failf("no offsets found in --offsets %s", r.offsetsFile)
 	}
+	return noOffsetsError(name)
+}
+
+func noOffsetsError(name string) error {
 	return cli.Failf("%s has no committed offsets: specify topics with --topic", cli.Sanitize(name))
 }
 
-// planReset returns the planned changes and the offsets to commit.
-func (r *resetOptions) planReset(
-	ctx context.Context, s *cli.Session, group *GroupDescription,
-) (rows []resetRow, to kadm.Offsets, err error) {
-	committed, err := fetchCommitted(ctx, s, group)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, nil, err
-	}
-	if r.toGroup != "" {
-		return r.planFromGroup(ctx, s, committed)
-	}
-	if r.offsetsFile != "" {
-		return r.planFromFile(ctx, s, committed)
-	}
-	topics := r.topics
-	if topics == nil {
-		topics = slices.Sorted(maps.Keys(committed))
-	}
-	b, err := records.ListBounds(ctx, s, false, topics...)
-	if err != nil {
-		return nil, nil, err
-	}
-	p := records.Position{From: 's'}
-	if r.to != "" {
-		if p, err = records.ParsePosition(r.to, time.Now()); err != nil {
-			return nil, nil, cli.UsageError(err)
+// request converts the flags to a reset request.
+func (r *resetOptions) request(ctx context.Context, s *cli.Session) (req adminclient.ResetRequest, err error) {
+	req.Topics, req.AllTopics = r.topics, r.topics == nil
+	switch {
+	case r.shiftSet:
+		req.Shift = &r.shift
+	case r.to != "":
+		if req.To, err = records.ParsePosition(r.to, time.Now()); err != nil {
+			return req, cli.UsageError(err)
 		}
-	}
-	targets, err := records.ResolveOffsets(ctx, s, nil, p, b, topics)
-	if err != nil {
-		return nil, nil, err
-	}
-	to = kadm.Offsets{}
-	for _, o := range targets.Sorted() {
-		row := newResetRow(committed, o)
-		if r.shiftSet && row.Committed == nil {
-			// Guessing a base offset could skip unconsumed records.
-			s.Notef("skipping %s: no committed offset to shift (use --to instead)",
-				cli.Sanitize(cli.PartitionName(o.Topic, o.Partition)))
-			continue
+	case r.offsetsFile != "":
+		if req.Offsets, err = ReadOffsets(r.offsetsFile, r.in); err != nil {
+			return req, cli.Usagef("--offsets: %w", err)
 		}
-		if r.shiftSet {
-			start, end :=
-				cli.LookupOffset(b.Starts, o.Topic, o.Partition), cli.LookupOffset(b.Ends, o.Topic, o.Partition)
-			o.At = min(max(records.ShiftOffset(*row.Committed, r.shift), *start), *end)
+	default:
+		other, err := s.Admin.DescribeAnyGroup(ctx, r.toGroup)
+		if err != nil {
+			return req, cli.ItemError(r.toGroup, err)
 		}
-		row.New = o.At
-		rows = append(rows, row)
-		to.AddOffset(o.Topic, o.Partition, o.At, -1)
+		if err := s.Admin.LoadCommitted(ctx, other); err != nil {
+			return req, err
+		}
+		other.Committed.KeepFunc(func(o kadm.OffsetResponse) bool { return o.Err == nil && o.At >= 0 })
+		req.Offsets, req.Unclamped = other.Committed.Offsets(), true
 	}
-	return rows, to, nil
+	req.Offsets.KeepFunc(func(o kadm.Offset) bool { return r.topics == nil || slices.Contains(r.topics, o.Topic) })
+	return req, nil
 }
 
-// planFromGroup plans a reset to another group's committed offsets.
-func (r *resetOptions) planFromGroup(
-	ctx context.Context, s *cli.Session, current kadm.OffsetResponses,
-) (rows []resetRow, to kadm.Offsets, err error) {
-	other, err := DescribeGroup(ctx, s, r.toGroup)
-	if err != nil {
-		return nil, nil, cli.JoinFailures([]cli.Result{cli.NewResult(r.toGroup, "", err, "")})
+// PlanReset describes a group and plans its reset. It fails if any partition is unavailable. The
+// group must exist only if the request selects its committed topics; otherwise the commit creates it.
+func PlanReset(
+	ctx context.Context, s *cli.Session, name string, r adminclient.ResetRequest,
+) (*adminclient.Group, adminclient.ResetPlan, error) {
+	needsOffsets := r.AllTopics && r.Offsets == nil
+	g, err := s.Admin.DescribeAnyGroup(ctx, name)
+	if err != nil && (needsOffsets || !errors.Is(err, adminclient.ErrGroupNotFound)) {
+		return nil, nil, cli.ItemError(name, err)
 	}
-	sourceOffsets, err := fetchCommitted(ctx, s, other)
-	if err != nil {
-		return nil, nil, err
+	plan, err := s.Admin.PlanReset(ctx, g, r)
+	if err == nil && needsOffsets && len(plan) == 0 {
+		err = noOffsetsError(name)
 	}
-	to = kadm.Offsets{}
-	for _, o := range sourceOffsets.Sorted() {
-		if o.Err == nil && o.At >= 0 && (r.topics == nil || slices.Contains(r.topics, o.Topic)) {
-			row := newResetRow(current, o.Offset)
-			row.New = o.At
-			rows = append(rows, row)
-			to.AddOffset(o.Topic, o.Partition, o.At, -1)
-		}
-	}
-	return rows, to, nil
+	return g, plan, cmp.Or(err, plan.Err())
 }
 
-func newResetRow(committed kadm.OffsetResponses, o kadm.Offset) resetRow {
-	row := resetRow{Topic: o.Topic, Partition: o.Partition}
-	if prev, known := committed.Lookup(o.Topic, o.Partition); known && prev.At >= 0 {
-		row.Committed = &prev.At
+// FinishReset warns about active members and, if apply is set, commits the plan. It returns the rows
+// to print, which can accompany an error for some partitions.
+func FinishReset(
+	ctx context.Context, s *cli.Session, g *adminclient.Group, plan adminclient.ResetPlan, apply bool,
+) (rows []ResetRow, err error) {
+	if len(g.Members) > 0 {
+		s.Notef("%s has members that would overwrite the new offsets. Stop them first:\n  %s",
+			cli.Sanitize(g.Name), strings.Join(MemberLabels(g.Members...), "\n  "))
 	}
-	return row
-}
-
-func applyReset(ctx context.Context, s *cli.Session, group *GroupDescription, rows []resetRow, to kadm.Offsets) error {
-	outcome, err := commitOffsets(ctx, s, group, to)
+	if apply {
+		err = s.Admin.ApplyReset(ctx, g, plan)
+	}
+	if errors.Is(err, adminclient.ErrGroupActive) {
+		err = cli.Failf("%s was not reset: it has %d members", cli.Sanitize(g.Name), len(g.Members))
+	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var failed []cli.Result
-	for i := range rows {
-		r := &rows[i]
-		if err := outcome(r.Topic, r.Partition); err != nil {
-			r.Error = cli.DescribeError(err, "")
-			failed = append(failed, cli.Result{Name: cli.PartitionName(r.Topic, r.Partition), Error: r.Error})
-		}
+	results := make([]cli.Result, len(plan))
+	for i, c := range plan {
+		results[i] = cli.NewResult(cli.PartitionName(c.Topic, c.Partition), "", c.Err, "")
+		rows = append(rows, ResetRow{c.Topic, c.Partition, c.Committed, c.Offset, results[i].Error})
 	}
-	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
+	return rows, cli.JoinFailures(results)
 }

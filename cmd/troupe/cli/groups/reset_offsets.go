@@ -2,20 +2,17 @@ package groups
 
 import (
 	"bytes"
-	"context"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
-	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
 
 // ReadOffsets reads offsets from the named file, or from in if name is "-".
@@ -82,40 +79,4 @@ func parseOffsetLines(in io.Reader) (to kadm.Offsets, err error) {
 		}
 		to.AddOffset(line[0], int32(partition), offset, -1)
 	}
-}
-
-// planFromFile plans a reset to the offsets in a file, clamped to each log's range.
-func (r *resetOptions) planFromFile(
-	ctx context.Context, s *cli.Session, committed kadm.OffsetResponses,
-) (rows []resetRow, to kadm.Offsets, err error) {
-	requested, err := ReadOffsets(r.offsetsFile, r.in)
-	if err != nil {
-		return nil, nil, cli.Usagef("--offsets: %w", err)
-	}
-	if r.topics != nil {
-		requested.KeepFunc(func(o kadm.Offset) bool { return slices.Contains(r.topics, o.Topic) })
-	}
-	var topics []string
-	for topic := range requested {
-		topics = append(topics, topic)
-	}
-	if len(topics) == 0 { // No offsets were selected.
-		return nil, nil, nil
-	}
-	b, err := records.ListBounds(ctx, s, false, topics...)
-	if err != nil {
-		return nil, nil, err
-	}
-	to = kadm.Offsets{}
-	for _, o := range requested.Sorted() {
-		start, end := cli.LookupOffset(b.Starts, o.Topic, o.Partition), cli.LookupOffset(b.Ends, o.Topic, o.Partition)
-		if start == nil || end == nil {
-			return nil, nil, cli.Failf("partition %s not found", cli.PartitionName(o.Topic, o.Partition))
-		}
-		row := newResetRow(committed, o)
-		row.New = min(max(o.At, *start), *end)
-		rows = append(rows, row)
-		to.AddOffset(o.Topic, o.Partition, row.New, -1)
-	}
-	return rows, to, nil
 }

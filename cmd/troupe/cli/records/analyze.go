@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -87,17 +88,17 @@ func parseTimeRange(text string, now time.Time) (from, to Position, seconds floa
 	if err != nil {
 		return from, to, 0, err
 	}
-	to, last := Position{From: 'e'}, now.UnixMilli()
+	to, last := Position{From: adminclient.FromEnd}, now.UnixMilli()
 	if until != nil && *until != to {
-		to, last = *until, min(until.n, last)
-		if to.From != 't' {
+		to, last = *until, min(until.N, last)
+		if to.From != adminclient.AtTime {
 			return from, to, 0, errors.New("TO must be a time or end, as in 1h:end")
 		}
 	}
-	if last <= from.n {
+	if last <= from.N {
 		return from, to, 0, errors.New("FROM must be in the past and before TO, as in 2h:1h")
 	}
-	return from, to, float64(last-from.n) / 1000, nil
+	return from, to, float64(last-from.N) / 1000, nil
 }
 
 // analyzeTraffic samples up to maxBytes of each partition and computes rates over the given number
@@ -111,7 +112,7 @@ func (r *rangeReader) analyzeTraffic(
 		for _, p := range slices.Sorted(maps.Keys(r.next[topic])) {
 			stats, err := r.samplePartition(ctx, r.topics[topic], p, maxBytes)
 			if err != nil {
-				return all, cli.JoinFailures([]cli.Result{cli.NewResult(cli.PartitionName(topic, p), "", err, "")})
+				return all, cli.ItemError(cli.PartitionName(topic, p), err)
 			}
 			all.Partitions = append(all.Partitions, stats.toRow(topic, &p, seconds))
 			topicTotal.add(stats)

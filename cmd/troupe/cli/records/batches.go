@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
@@ -113,7 +114,7 @@ func listBatches(ctx context.Context, s *cli.Session, o *consumeOptions, topic s
 		return cli.Usagef("--offset: %w", err)
 	}
 	if to == nil {
-		to = &Position{From: 'e'}
+		to = &Position{From: adminclient.FromEnd}
 	}
 	r, err := newRangeReader(ctx, s, o, from, to, []string{topic})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -193,7 +194,7 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	}
 	defer s.Client.Close()
 	if o.exit && to == nil {
-		to = &Position{From: 'e'}
+		to = &Position{From: adminclient.FromEnd}
 	}
 	p, err := newRangeReader(ctx, s, o, from, to, topics)
 	if err != nil {
@@ -212,13 +213,13 @@ func consumeInGroup(
 	topics []string,
 ) error {
 	reset := kgo.NewOffset()
-	switch {
-	case from.From == 's':
-		reset = reset.AtStart().Relative(from.n)
-	case from.From == 'e':
-		reset = reset.AtEnd().Relative(from.n)
-	case from.From == 't':
-		reset = reset.AfterMilli(from.n)
+	switch from.From {
+	case adminclient.FromStart:
+		reset = reset.AtStart().Relative(from.N)
+	case adminclient.FromEnd:
+		reset = reset.AtEnd().Relative(from.N)
+	case adminclient.AtTime:
+		reset = reset.AfterMilli(from.N)
 	default:
 		return errors.New("with --group, --offset must be start, end or @TIME and applies only without " +
 			"committed offsets; use `troupe group reset` to set exact offsets")

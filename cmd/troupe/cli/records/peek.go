@@ -3,11 +3,12 @@ package records
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -15,39 +16,27 @@ import (
 // offset to fetch. The offset can advance without any records because of transaction markers or
 // compaction.
 func Peek(
-	ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64,
+	ctx context.Context, s *cli.Session, d kadm.TopicDetail, partition int32, offset int64,
 ) (records []*kgo.Record, next int64, err error) {
-	resp, err := fetchPartition(ctx, s, p, id, offset, 1)
+	got, err := readRange(ctx, s, d, partition, offset, 1)
 	if err != nil {
 		return nil, offset, err
 	}
-	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
-		Topic: p.Topic, Partition: p.Partition, Offset: offset,
-	},
-		resp, kgo.DefaultDecompressor(), nil)
+	opts := kgo.ProcessFetchPartitionOpts{Topic: d.Topic, Partition: partition, Offset: offset}
+	read, next := kgo.ProcessFetchPartition(opts, &got.FetchResponseTopicPartition, kgo.DefaultDecompressor(), nil)
 	return read.Records, next, read.Err
 }
 
-// fetchPartition sends a Fetch request to the partition leader, which waits for the object store
-// but not for new records. The first batch is returned in full even if it exceeds maxBytes.
-func fetchPartition(
-	ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64, maxBytes int32,
-) (*kmsg.FetchResponseTopicPartition, error) {
-	request := kmsg.NewPtrFetchRequest()
-	request.MaxBytes, request.MaxWaitMillis = 1<<20, 5000
-	topic := kmsg.NewFetchRequestTopic()
-	topic.Topic, topic.TopicID = p.Topic, id
-	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, offset, maxBytes
-	topic.Partitions = append(topic.Partitions, partition)
-	request.Topics = append(request.Topics, topic)
-	resp, err := request.RequestWith(ctx, s.Client.Broker(int(p.Leader)))
-	if err != nil {
-		return nil, err
+// readRange reads about maxBytes at offset. An empty result is not an error, because compaction can
+// remove the end of a range.
+func readRange(
+	ctx context.Context, s *cli.Session, d kadm.TopicDetail, partition int32, offset int64, maxBytes int32,
+) (adminclient.Read, error) {
+	got, err := s.Admin.ReadRange(ctx, adminclient.Range{
+		Partition: d.Partitions[partition], TopicID: d.ID, Offset: offset, MaxBytes: maxBytes, MaxWait: 5 * time.Second,
+	})
+	if errors.Is(err, adminclient.ErrNoRecords) {
+		err = nil
 	}
-	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return nil, errors.New("the leader omitted the partition from its response, possibly because the client is " +
-			"throttled: try again later")
-	}
-	return &resp.Topics[0].Partitions[0], nil
+	return got, err
 }

@@ -51,7 +51,13 @@ An Avro union uses the first matching branch unless you write the value as {"typ
   troupe produce orders --key 42 --tombstone      # write a null value so that compaction deletes the key
   troupe produce orders --registry http://localhost:8081 --schema orders-value '{"total": 9}'
   troupe consume orders --exit --format json | troupe produce copy --format json`,
-		RunE: func(c *cobra.Command, args []string) error { return runProduce(t, c, p, args[0], args[1:]) },
+		RunE: func(c *cobra.Command, args []string) error {
+			next, err := p.newSource(c.InOrStdin(), args[1:])
+			if err != nil {
+				return err
+			}
+			return p.run(t, c, args[0], next)
+		},
 	}
 	f := c.Flags()
 	f.StringVarP(&p.format, "format", "f", "text", "input format: text, json or a template")
@@ -122,17 +128,22 @@ func (p *produceOptions) newSource(in io.Reader, values []string) (func() (*kgo.
 	}, nil
 }
 
-// runProduce produces all input records to topic.
-func runProduce(t *cli.Tool, c *cobra.Command, p *produceOptions, topic string, values []string) error {
+// Produce writes the records from next, which ends with io.EOF, and waits for their acknowledgements.
+// If next is nil, each line of standard input is a value.
+func Produce(t *cli.Tool, c *cobra.Command, topic, compression, acks string, next func() (*kgo.Record, error)) error {
+	if next == nil {
+		next = newLineSource(c.InOrStdin())
+	}
+	return (&produceOptions{partition: -1, compression: compression, acks: acks}).run(t, c, topic, next)
+}
+
+// run produces the records from next to topic.
+func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next func() (*kgo.Record, error)) error {
 	opts, err := p.clientOptions()
 	if err != nil {
 		return err
 	}
 	extraHeaders, err := parseHeaders(p.headers)
-	if err != nil {
-		return err
-	}
-	next, err := p.newSource(c.InOrStdin(), values)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -43,44 +45,43 @@ func newRangeReader(
 	}
 	for _, d := range details {
 		if d.Err != nil {
-			return nil, cli.JoinFailures([]cli.Result{cli.NewResult(d.Topic, "", d.Err, "")})
+			return nil, cli.ItemError(d.Topic, d.Err)
 		}
 	}
 	r := &rangeReader{Session: s, topics: details}
-	bounds, err := ListBounds(ctx, s, o.readCommitted, topics...)
+	bounds, err := s.Admin.ListBounds(ctx, o.readCommitted, topics...)
 	if err != nil {
 		return nil, err
 	}
-	if r.next, err = ResolveOffsets(ctx, s, o.partitions, from, bounds, topics); err != nil {
+	if r.next, err = ResolveOffsets(ctx, s, o.partitions, from, bounds); err != nil {
 		return nil, err
 	}
 	if to != nil {
-		r.stop, err = ResolveOffsets(ctx, s, o.partitions, *to, bounds, topics)
+		r.stop, err = ResolveOffsets(ctx, s, o.partitions, *to, bounds)
 	}
 	return r, err
 }
 
-// ResolveOffsets resolves p in the given partitions of each topic, or in all partitions if only is
-// nil.
+// ResolveOffsets resolves p in the given partitions of each topic in b, or in all partitions if only
+// is nil.
 func ResolveOffsets(
-	ctx context.Context, s *cli.Session, only []int32, p Position, b Bounds, topics []string,
+	ctx context.Context, s *cli.Session, only []int32, p Position, b adminclient.Bounds,
 ) (kadm.Offsets, error) {
-	listed, err := resolvePosition(ctx, s, p, b, topics...)
+	targets, err := s.Admin.Resolve(ctx, p, b)
+	found := kadm.Offsets{}
+	for _, t := range targets {
+		if err = cmp.Or(err, t.Err); only == nil || slices.Contains(only, t.Partition) {
+			found.AddOffset(t.Topic, t.Partition, t.Offset, -1)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	if err := listed.Error(); err != nil {
-		return nil, err
-	}
-	found := listed.Offsets()
-	if only != nil {
-		found.KeepFunc(func(at kadm.Offset) bool { return slices.Contains(only, at.Partition) })
-		for topic := range listed {
-			for _, p := range only {
-				if _, ok := found.Lookup(topic, p); !ok {
-					return nil, cli.Usagef("%s has no partition %d (partition count: %d)",
-						cli.Sanitize(topic), p, len(listed[topic]))
-				}
+	for topic, partitions := range b.Starts {
+		for _, p := range only {
+			if _, ok := partitions[p]; !ok {
+				return nil, cli.Usagef("%s has no partition %d (partition count: %d)",
+					cli.Sanitize(topic), p, len(partitions))
 			}
 		}
 	}
@@ -190,7 +191,7 @@ func (r *rangeReader) skipGaps(ctx context.Context) error {
 		}
 		d := r.topics[o.Topic]
 		for o.At < stop.At {
-			records, next, err := Peek(ctx, r.Session, d.Partitions[o.Partition], d.ID, o.At)
+			records, next, err := Peek(ctx, r.Session, d, o.Partition, o.At)
 			if errors.Is(err, kerr.KafkaStorageError) {
 				r.reportUnreadable(o)
 			} else if err != nil {

@@ -60,8 +60,8 @@ func fieldBytes(s *string, b []byte) []byte {
 	return []byte(*s)
 }
 
-// AppendJSON appends a record as a line of JSON.
-func AppendJSON(b []byte, r *kgo.Record) ([]byte, error) {
+// appendJSON appends a record as a line of JSON.
+func appendJSON(b []byte, r *kgo.Record) ([]byte, error) {
 	j := recordJSON{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset}
 	if !r.Timestamp.IsZero() {
 		utc := r.Timestamp.UTC()
@@ -84,7 +84,7 @@ func AppendJSON(b []byte, r *kgo.Record) ([]byte, error) {
 // newRecordFormatter returns a function that appends a record as text, JSON or a franz-go template.
 func newRecordFormatter(format string) (func([]byte, *kgo.Record) ([]byte, error), error) {
 	if format == "json" {
-		return AppendJSON, nil
+		return appendJSON, nil
 	}
 	if format == "text" {
 		format = `%v\n`

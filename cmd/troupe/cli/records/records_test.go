@@ -7,31 +7,34 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 )
 
 func TestParseRange(t *testing.T) {
+	origins := map[byte]adminclient.Origin{
+		's': adminclient.FromStart, 'e': adminclient.FromEnd, 'o': adminclient.AtOffset, 't': adminclient.AtTime,
+	}
+	at := func(origin byte, n int64) Position { return Position{From: origins[origin], N: n} }
 	now := time.UnixMilli(1_800_000_000_000).UTC()
 	hour := now.Add(-time.Hour).UnixMilli()
 	noon := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC).UnixMilli()
-	end := &Position{'e', 0}
+	end := new(at('e', 0))
 	for s, want := range map[string]struct {
 		from Position
 		to   *Position
 	}{
-		"start":                {Position{'s', 0}, nil},
-		"9223372036854775807":  {Position{'o', 1<<63 - 1}, nil},
-		"+3":                   {Position{'s', 3}, nil},
-		"-3":                   {Position{'e', -3}, nil},
-		"3:7":                  {Position{'o', 3}, &Position{'o', 7}},
-		":end":                 {Position{'s', 0}, end},
-		"@1h":                  {Position{'t', hour}, nil},
-		"@-1h:end":             {Position{'t', hour}, end},
-		"@1h:0s":               {Position{'t', hour}, &Position{'t', now.UnixMilli()}},
-		"@2026-01-31T12:00:00": {Position{'t', noon}, nil},
-		"@2026-01-31T12:00:00Z:2026-01-31T12:00:01Z": {Position{'t', noon}, &Position{'t', noon + 1000}},
-		"@1769860800000:@1769860801000":              {Position{'t', noon}, &Position{'t', noon + 1000}},
+		"start":                {at('s', 0), nil},
+		"9223372036854775807":  {at('o', 1<<63-1), nil},
+		"+3":                   {at('s', 3), nil},
+		"-3":                   {at('e', -3), nil},
+		"3:7":                  {at('o', 3), new(at('o', 7))},
+		":end":                 {at('s', 0), end},
+		"@1h":                  {at('t', hour), nil},
+		"@-1h:end":             {at('t', hour), end},
+		"@1h:0s":               {at('t', hour), new(at('t', now.UnixMilli()))},
+		"@2026-01-31T12:00:00": {at('t', noon), nil},
+		"@2026-01-31T12:00:00Z:2026-01-31T12:00:01Z": {at('t', noon), new(at('t', noon+1000))},
+		"@1769860800000:@1769860801000":              {at('t', noon), new(at('t', noon+1000))},
 	} {
 		from, to, err := parseRange(s, now)
 		if err != nil || from != want.from || (to == nil) != (want.to == nil) || to != nil && *to != *want.to {
@@ -73,23 +76,5 @@ func TestLineSource(t *testing.T) {
 	if _, err := newLineSource(strings.NewReader(strings.Repeat("x", maxRecordBytes+1)))(); err == nil ||
 		!strings.Contains(err.Error(), "60 MiB") {
 		t.Error(err)
-	}
-}
-
-// Only LEADER_NOT_AVAILABLE, as returned for new partitions, causes a retry.
-func TestHasLeaderlessPartition(t *testing.T) {
-	withErr := func(err error) kadm.ListedOffsets {
-		return kadm.ListedOffsets{"t": {0: {Topic: "t", Err: err}}}
-	}
-	for _, c := range []struct {
-		starts, ends, err error
-		want              bool
-	}{
-		{nil, nil, nil, false}, {kerr.LeaderNotAvailable, nil, nil, true}, {nil, kerr.LeaderNotAvailable, nil, true},
-		{nil, nil, kerr.LeaderNotAvailable, true}, {kerr.TopicAuthorizationFailed, nil, nil, false},
-	} {
-		if got := (Bounds{withErr(c.starts), withErr(c.ends)}).hasLeaderlessPartition(c.err); got != c.want {
-			t.Errorf("%+v: %t", c, got)
-		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/redrive"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
@@ -101,7 +102,7 @@ func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 		}
 	}
 	if to == nil {
-		to = &Position{From: 'e'}
+		to = &Position{From: adminclient.FromEnd}
 	}
 	p, err := newRangeReader(ctx, s, &r.consumeOptions, from, to, []string{r.deadLetterTopic})
 	if err != nil {

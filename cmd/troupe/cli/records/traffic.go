@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
@@ -59,25 +58,12 @@ func (r *rangeReader) samplePartition(
 // records.
 func (r *rangeReader) fetchBatches(
 	ctx context.Context, d kadm.TopicDetail, partition int32, offset int64,
-) (all []batch.Batch, err error) {
-	resp, err := fetchPartition(ctx, r.Session, d.Partitions[partition], d.ID, offset, 1<<20)
-	if err != nil {
-		return nil, err
+) ([]batch.Batch, error) {
+	got, err := readRange(ctx, r.Session, d, partition, offset, 1<<20)
+	if err == nil && len(got.Batches) == 0 && len(got.RecordBatches) > 0 { // The first batch is never truncated.
+		err = fmt.Errorf(
+			"data at offset %d is not in the record batch format of Kafka 0.11 or later: start at a later offset",
+			offset)
 	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, err
-	}
-	for rest := resp.RecordBatches; len(rest) > 0; {
-		b, after, complete := batch.Next(rest)
-		if !complete && len(all) > 0 {
-			break // The last batch may be truncated, but the first never is.
-		}
-		if !complete {
-			return nil, fmt.Errorf(
-				"data at offset %d is not in the record batch format of Kafka 0.11 or later: start at a later offset",
-				offset)
-		}
-		all, rest = append(all, b), after
-	}
-	return all, nil
+	return got.Batches, err
 }

@@ -92,7 +92,7 @@ func loadTopicTemplate(ctx context.Context, s *cli.Session, name string) (m topi
 		err = details.Error()
 	}
 	if err != nil {
-		return m, cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, "")})
+		return m, cli.ItemError(name, err)
 	}
 	all, err := s.Admin.DescribeTopicConfigs(ctx, name)
 	if err != nil {

@@ -113,7 +113,7 @@ func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []str
 	b := newReplicaPlacer(all.Brokers, details)
 	for _, d := range details.Sorted() {
 		if d.Err != nil {
-			return nil, cli.JoinFailures([]cli.Result{cli.NewResult(d.Topic, "", d.Err, "")})
+			return nil, cli.ItemError(d.Topic, d.Err)
 		}
 		for _, n := range o.partitions {
 			if _, ok := d.Partitions[n]; !ok {

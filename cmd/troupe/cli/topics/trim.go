@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
@@ -44,11 +45,11 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return cli.UsageError(err)
 			}
-			b, err := records.ListBounds(ctx, s, false, args...)
+			b, err := s.Admin.ListBounds(ctx, false, args...)
 			if err != nil {
 				return err
 			}
-			targets, err := records.ResolveOffsets(ctx, s, partitions, p, b, args)
+			targets, err := records.ResolveOffsets(ctx, s, partitions, p, b)
 			if err != nil {
 				return err
 			}
@@ -69,10 +70,10 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 }
 
 // checkWithinLogEnd rejects an offset after the log end, so that a typo cannot delete all records.
-func checkWithinLogEnd(p records.Position, targets kadm.Offsets, b records.Bounds) error {
+func checkWithinLogEnd(p records.Position, targets kadm.Offsets, b adminclient.Bounds) error {
 	var failed []cli.Result
 	targets.Each(func(o kadm.Offset) {
-		if end, _ := b.Ends.Lookup(o.Topic, o.Partition); p.IsAfter(end.Offset) {
+		if end, _ := b.Ends.Lookup(o.Topic, o.Partition); p.From == adminclient.AtOffset && p.N > end.Offset {
 			failed = append(failed, cli.Result{Name: cli.PartitionName(o.Topic, o.Partition),
 				Error: fmt.Sprintf("offset exceeds the log end offset %d: select partitions with --partition, or use "+
 					"--to end to delete all records", end.Offset)})
@@ -81,7 +82,7 @@ func checkWithinLogEnd(p records.Position, targets kadm.Offsets, b records.Bound
 	return cli.JoinFailures(failed)
 }
 
-func trimRows(targets kadm.Offsets, b records.Bounds) (rows []trimRow) {
+func trimRows(targets kadm.Offsets, b adminclient.Bounds) (rows []trimRow) {
 	for _, o := range targets.Sorted() {
 		start, _ := b.Starts.Lookup(o.Topic, o.Partition)
 		rows = append(rows, trimRow{

@@ -186,7 +186,7 @@ func abortCommand(t *cli.Tool) *cobra.Command {
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			open, err := describeOngoing(ctx, s, args[0])
 			if err != nil {
-				return cli.JoinFailures([]cli.Result{cli.NewResult(args[0], "", err, "")})
+				return cli.ItemError(args[0], err)
 			}
 			if a.PlanOnly() {
 				return errors.Join(s.PrintRows([]txnRow{newTxnRow(open)}), a.FinishPlan())

@@ -38,13 +38,19 @@ func (s *Client) AddFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.property, "command-property", nil, "client property as name=value; overrides --command-config")
 }
 
+// Tool returns a cli.Tool with the script's connection settings.
+func (s *Client) Tool() (*cli.Tool, error) {
+	set, err := s.ConnectionSettings()
+	return cli.NewTool(s.Version, s.Servers, set), err
+}
+
 // Connect returns a client after verifying that a broker responds.
 func (s *Client) Connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
-	set, err := s.ConnectionSettings()
+	t, err := s.Tool()
 	if err != nil {
 		return nil, err
 	}
-	return cli.Connect(ctx, s.Version, s.Servers, set, more...)
+	return t.Dial(ctx, more...)
 }
 
 // ParsePairs parses name=value arguments. flag names the flag in errors, which omit a malformed

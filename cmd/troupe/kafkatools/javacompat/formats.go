@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
 
 // FormatDouble formats a non-negative number like Java's Double.toString.
@@ -29,11 +32,11 @@ func FormatDouble(v float64) string {
 
 var isoDuration = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$`)
 
-// ConvertISODuration converts an ISO 8601 duration to Go's duration syntax.
-func ConvertISODuration(iso string) (string, error) {
+// ParseDuration returns the position at an ISO 8601 duration before now.
+func ParseDuration(iso string, now time.Time) (p adminclient.Position, err error) {
 	m := isoDuration.FindStringSubmatch(strings.ToUpper(iso))
 	if m == nil || m[1]+m[2]+m[3]+m[4] == "" {
-		return "", fmt.Errorf("--by-duration: invalid duration %q: use a value such as P1D or PT1H30M", iso)
+		return p, fmt.Errorf("--by-duration: invalid duration %q: use a value such as P1D or PT1H30M", iso)
 	}
 	var seconds float64
 	for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
@@ -41,10 +44,10 @@ func ConvertISODuration(iso string) (string, error) {
 		seconds += n * unit.Seconds()
 	}
 	if seconds > maxDays*24*time.Hour.Seconds() {
-		return "", fmt.Errorf("--by-duration must not exceed P%dD, got %q; use --to-earliest for the oldest record",
+		return p, fmt.Errorf("--by-duration must not exceed P%dD, got %q; use --to-earliest for the oldest record",
 			maxDays, iso)
 	}
-	return (time.Duration(seconds) * time.Second).String(), nil
+	return adminclient.Position{From: adminclient.AtTime, N: now.UnixMilli() - 1000*int64(seconds)}, nil
 }
 
 // maxDays limits durations so that the resulting time is after the Unix epoch.
@@ -52,13 +55,13 @@ const maxDays = 20_000
 
 var datePrefix = regexp.MustCompile(`^\d{4}-\d\d-\d\d`)
 
-// CheckDatetime requires text to start with YYYY-MM-DD. Native commands would interpret 20260131 as
-// Unix milliseconds.
-func CheckDatetime(text string) error {
+// ParseDatetime returns the position at a timestamp. text must start with YYYY-MM-DD, because
+// 20260131 would be parsed as Unix milliseconds.
+func ParseDatetime(text string) (p adminclient.Position, err error) {
 	if !datePrefix.MatchString(text) {
-		return fmt.Errorf("--to-datetime: invalid timestamp %q: use the format 2026-01-31T12:00:00.000", text)
+		return p, fmt.Errorf("--to-datetime: invalid timestamp %q: use the format 2026-01-31T12:00:00.000", text)
 	}
-	return nil
+	return records.ParsePosition("@"+text, time.Now())
 }
 
 var datePart = regexp.MustCompile(`'[^']*'|y+|M+|d+|H+|m+|s+|S+|(?s:.)`)

@@ -49,18 +49,19 @@ func TestCommandConfig(t *testing.T) {
 	}
 }
 
-func TestConvertISODuration(t *testing.T) {
+func TestParseDuration(t *testing.T) {
+	now := time.UnixMilli(1_800_000_000_000)
 	for iso, want := range map[string]string{"PT1H": "1h0m0s", "P2DT3M4S": "48h3m4s", "pt5s": "5s"} {
-		if got, err := ConvertISODuration(iso); got != want || err != nil {
-			t.Errorf("%s: %s %v, want %s", iso, got, err, want)
+		if got, err := ParseDuration(iso, now); now.Sub(time.UnixMilli(got.N)).String() != want || err != nil {
+			t.Errorf("%s: %v %v, want %s", iso, got, err, want)
 		}
 	}
 	for _, wrong := range []string{
 		"", "P", "1h", "PT", "PT1.5H", "P99999999999999999999D", "PT99999999999999999999H",
 		"P768614336404564651D", "P20001D",
 	} {
-		if got, err := ConvertISODuration(wrong); err == nil {
-			t.Errorf("convert %q: got %s, want an error", wrong, got)
+		if got, err := ParseDuration(wrong, now); err == nil {
+			t.Errorf("parse %q: got %v, want an error", wrong, got)
 		}
 	}
 }

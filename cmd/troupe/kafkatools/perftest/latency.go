@@ -16,7 +16,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
-	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
@@ -139,7 +138,7 @@ func (l *latencyTest) consumeFromEnd(ctx context.Context, out io.Writer, s *cli.
 	if err != nil {
 		return err
 	}
-	b, err := records.ListBounds(ctx, s, false, l.topic)
+	b, err := s.Admin.ListBounds(ctx, false, l.topic)
 	if err = cmp.Or(err, b.Ends.Error()); err == nil {
 		s.Client.AddConsumePartitions(b.Ends.KOffsets())
 	}

@@ -9,21 +9,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
 )
 
 // describeGroup returns the application's group, or an empty description if it does not exist. If
 // the group was listed, a not-found response is an error because it may have members.
-func (r *resetter) describeGroup(ctx context.Context, listed bool) (*groups.GroupDescription, error) {
-	g, err := groups.DescribeGroup(ctx, r.Session, r.id)
+func (r *resetter) describeGroup(ctx context.Context, listed bool) (*adminclient.Group, error) {
+	g, err := r.Admin.DescribeAnyGroup(ctx, r.id)
 	switch {
-	case errors.Is(err, groups.ErrGroupNotFound) && listed:
+	case errors.Is(err, adminclient.ErrGroupNotFound) && listed:
 		return nil, cli.Failf("group %s exists, but its coordinator could not describe it: try again",
 			cli.Sanitize(r.id))
-	case errors.Is(err, groups.ErrGroupNotFound):
-		return &groups.GroupDescription{Group: r.id}, nil
-	case err == nil && g.Type == "share":
+	case errors.Is(err, adminclient.ErrGroupNotFound):
+		return g, nil
+	case err == nil && g.Type == adminclient.ShareGroup:
 		return nil, cli.Failf("%s is a share group, not a Kafka Streams application: use `troupe group reset`",
 			cli.Sanitize(r.id))
 	}
@@ -31,15 +32,15 @@ func (r *resetter) describeGroup(ctx context.Context, listed bool) (*groups.Grou
 }
 
 // activeGroupError returns the error for a group that still has members.
-func (r *resetter) activeGroupError(g *groups.GroupDescription) error {
+func (r *resetter) activeGroupError(g *adminclient.Group) error {
 	return cli.Failf(
 		"Consumer group '%s' is still active and has following members: %s. Stop all instances of the application; --force removes members that have stopped without leaving",
-		cli.Sanitize(r.id), strings.Join(groups.MemberLabels(g), ", "))
+		cli.Sanitize(r.id), strings.Join(groups.MemberLabels(g.Members...), ", "))
 }
 
 // removeMembers removes all group members. Unlike in Kafka, a dry run only prints the action.
-func (r *resetter) removeMembers(ctx context.Context, g *groups.GroupDescription) error {
-	if g.MemberCount == 0 {
+func (r *resetter) removeMembers(ctx context.Context, g *adminclient.Group) error {
+	if len(g.Members) == 0 {
 		return nil
 	}
 	fmt.Fprintf(r.Out, "Force deleting all active members in the group: %s\n", cli.EscapeNonPrintable(r.id))
@@ -47,15 +48,16 @@ func (r *resetter) removeMembers(ctx context.Context, g *groups.GroupDescription
 		return nil
 	}
 	leave := r.leaveClassic
-	if g.Type == "streams" {
+	if g.Type == adminclient.StreamsGroup {
 		leave = r.leaveStreams
 	}
 	for _, m := range g.Members {
-		if err := leave(ctx, r.Client.Broker(int(g.Coordinator)), m.Member); err != nil &&
+		if err := leave(ctx, r.Client.Broker(int(g.Coordinator.NodeID)), m.ID); err != nil &&
 			!errors.Is(err, kerr.UnknownMemberID) {
-			return cli.Failf("cannot remove member %s: %s", cli.Sanitize(m.Member), cli.DescribeError(err, ""))
+			return cli.Failf("cannot remove member %s: %s", cli.Sanitize(m.ID), cli.DescribeError(err, ""))
 		}
 	}
+	g.Members = nil
 	return nil
 }
 

@@ -17,7 +17,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
-	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
@@ -99,8 +98,8 @@ func (r *resetter) checkTopicFlags(c *cobra.Command) error {
 
 // resetPlan lists the changes to apply.
 type resetPlan struct {
-	group    *groups.GroupDescription
-	offsets  kadm.Offsets
+	group    *adminclient.Group
+	offsets  adminclient.ResetPlan
 	report   strings.Builder // description of the offset changes
 	missing  []string        // requested topics that do not exist
 	toDelete []string
@@ -120,7 +119,7 @@ func (r *resetter) run(ctx context.Context) error {
 	}
 	fmt.Fprint(r.Out, p.report.String())
 	if len(p.offsets) > 0 {
-		if err := r.commitOffsets(ctx, p.offsets); err != nil {
+		if err := r.commitOffsets(ctx, p); err != nil {
 			return err
 		}
 		fmt.Fprintln(r.Out, "Done.")
@@ -147,7 +146,7 @@ func (r *resetter) buildPlan(ctx context.Context) (*resetPlan, error) {
 	if p.group, err = r.describeGroup(ctx, existing); err != nil {
 		return nil, err
 	}
-	if p.group.MemberCount > 0 && !r.force {
+	if len(p.group.Members) > 0 && !r.force {
 		return nil, r.activeGroupError(p.group)
 	}
 	committed, err := r.Admin.FetchOffsets(ctx, r.id)
@@ -172,7 +171,7 @@ func (r *resetter) buildPlan(ctx context.Context) (*resetPlan, error) {
 	inputs := p.filterExisting(r.inputs, topics, "input", "Topic: ")
 	intermediate := slices.DeleteFunc(p.filterExisting(r.intermediate, topics, "intermediate", "Topic:"),
 		func(t string) bool { return slices.Contains(inputs, t) })
-	p.offsets, err = r.planOffsets(ctx, &p.report, inputs, intermediate, committed)
+	p.offsets, err = r.planOffsets(ctx, &p.report, p.group, inputs, intermediate)
 	return p, err
 }
 
@@ -207,11 +206,12 @@ func (p *resetPlan) filterExisting(named []string, all kadm.TopicDetails, kind, 
 	return existing
 }
 
-func (r *resetter) commitOffsets(ctx context.Context, to kadm.Offsets) error {
+func (r *resetter) commitOffsets(ctx context.Context, p *resetPlan) error {
 	if r.dryRun {
 		return nil
 	}
-	if err := r.Admin.CommitAllOffsets(ctx, r.id, to); err != nil {
+	err := r.Admin.ApplyReset(ctx, p.group, p.offsets)
+	if err = cmp.Or(err, p.offsets.Err()); err != nil {
 		return cli.Failf("not all offsets were set, and no topic was deleted: %s", cli.DescribeError(err, ""))
 	}
 	return nil

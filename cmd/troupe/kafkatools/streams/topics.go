@@ -63,7 +63,7 @@ func (r *resetter) deleteTopics(ctx context.Context, topics []string) error {
 	if err != nil {
 		return err
 	}
-	if g.MemberCount > 0 {
+	if len(g.Members) > 0 {
 		return r.activeGroupError(g)
 	}
 	deleted, err := r.Admin.DeleteTopics(ctx, topics...)

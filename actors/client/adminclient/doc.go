@@ -1,0 +1,10 @@
+// Package adminclient provides typed Kafka client operations. The CLI, the Kafka-compatible scripts
+// and the console parse their input, call these operations and format the results.
+//
+//   - groups.go: describing groups of any type, and their committed offsets.
+//   - position.go: converting log positions to offsets.
+//   - reset.go: PlanReset and ApplyReset.
+//   - read.go: ReadRange, which reads stored batches from a partition leader.
+//
+// Client also retries group and transaction requests during coordinator elections.
+package adminclient

@@ -1,0 +1,302 @@
+package adminclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/group/topology"
+)
+
+// Group types.
+const (
+	ClassicGroup  = "classic"
+	ConsumerGroup = "consumer" // KIP-848
+	ShareGroup    = "share"    // KIP-932
+	StreamsGroup  = "streams"  // KIP-1071
+)
+
+// ErrGroupNotFound reports that no describe API knows a group.
+var ErrGroupNotFound = errors.New("group not found (run `troupe group list` to list groups)")
+
+// Group describes a group of any type. The caller sets Name, DescribeAnyGroups sets the state and
+// members, and LoadCommitted sets the offsets.
+type Group struct {
+	Name, State, Type, Assignor string
+	Coordinator                 kadm.BrokerDetail
+	Members                     []Member
+	Epoch, AssignmentEpoch      *int32                                          // consumer groups only
+	Topology                    *kmsg.StreamsGroupDescribeResponseGroupTopology // streams groups only
+	Err                         error                                           // failure to describe the group
+
+	Committed    kadm.OffsetResponses // start offsets for a share group
+	ShareOffsets kadm.ShareOffsets
+	CommittedErr error
+}
+
+// Member is a member of a group of any type.
+type Member struct {
+	ID       string
+	Instance *string
+	Client   string
+	Host     string // as reported, usually with a leading slash
+	Assigned kadm.TopicsSet
+
+	// The remaining fields are set only in consumer groups.
+	Epoch   *int32
+	Target  kadm.TopicsSet
+	Classic *bool // uses the classic protocol; nil if unknown
+}
+
+// Address returns the member's host without the leading slash.
+func (m Member) Address() string { return strings.TrimPrefix(m.Host, "/") }
+
+// NumAssigned returns the number of partitions that are assigned to the member.
+func (m Member) NumAssigned() (n int) {
+	for _, partitions := range m.Assigned {
+		n += len(partitions)
+	}
+	return n
+}
+
+// CoordinatorAddress returns the host:port of the group's coordinator.
+func (g *Group) CoordinatorAddress() string {
+	return net.JoinHostPort(g.Coordinator.Host, strconv.Itoa(int(g.Coordinator.Port)))
+}
+
+// DescribeAnyGroup returns the state and members of a group. On failure, the group has only a name.
+func (a Client) DescribeAnyGroup(ctx context.Context, name string) (*Group, error) {
+	g := &Group{Name: name}
+	a.DescribeAnyGroups(ctx, g)
+	return g, g.Err
+}
+
+// DescribeAnyGroups sets the state and members of each group, or its Err.
+func (a Client) DescribeAnyGroups(ctx context.Context, all ...*Group) {
+	a.describeOnce(ctx, all)
+	// The client's broker list can include a node that has stopped, and franz-go does not retry a failed
+	// connection to find or reach a coordinator. Metadata refreshes the list.
+	failed := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !isConnectionFailure(g.Err) })
+	if len(failed) == 0 {
+		return
+	}
+	refresh := kmsg.NewPtrMetadataRequest()
+	refresh.Topics = []kmsg.MetadataRequestTopic{} // nil would list all topics
+	if _, err := refresh.RequestWith(ctx, a.Raw); err == nil {
+		a.describeOnce(ctx, failed)
+	}
+}
+
+func isConnectionFailure(err error) bool {
+	shards, ok := errors.AsType[*kadm.ShardErrors](err)
+	return ok && slices.ContainsFunc(shards.Errs, func(s kadm.ShardError) bool {
+		return !errors.As(s.Err, new(*kerr.Error))
+	})
+}
+
+// describeOnce tries the describe API of each group type in sequence, because none finds the other
+// types. The error of the classic API persists unless another API finds the group.
+func (a Client) describeOnce(ctx context.Context, all []*Group) {
+	all = slices.Clone(all)
+	for _, describe := range []func(context.Context, []*Group){
+		a.describeClassic, a.describeConsumer, a.describeShare, a.describeStreams,
+	} {
+		if len(all) == 0 {
+			return // An empty request would describe all groups.
+		}
+		describe(ctx, all)
+		all = slices.DeleteFunc(all, func(g *Group) bool {
+			return g.Err == nil || errors.Is(g.Err, kerr.CoordinatorNotAvailable)
+		})
+	}
+}
+
+func (a Client) describeClassic(ctx context.Context, all []*Group) {
+	described, err := a.DescribeGroups(ctx, groupNames(all)...)
+	for _, g := range all {
+		d, ok := described[g.Name]
+		if !ok || d.Err != nil || d.State == "Dead" {
+			if g.Err = cmp.Or(d.Err, err); g.Err == nil || errors.Is(g.Err, kerr.GroupIDNotFound) {
+				g.Err = ErrGroupNotFound
+			}
+			continue
+		}
+		g.setDescription(ClassicGroup, d.State, d.Protocol, d.Coordinator)
+		for _, m := range d.Members {
+			assigned := kadm.TopicsSet{}
+			if assignment, ok := m.Assigned.AsConsumer(); ok {
+				for _, t := range assignment.Topics {
+					assigned.Add(t.Topic, t.Partitions...)
+				}
+			}
+			g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned)
+		}
+	}
+}
+
+func (a Client) describeConsumer(ctx context.Context, all []*Group) {
+	described, _ := a.DescribeConsumerGroups(ctx, groupNames(all)...)
+	for _, g := range all {
+		d, ok := described[g.Name]
+		if !ok || d.Err != nil {
+			continue
+		}
+		g.setDescription(ConsumerGroup, d.State, d.AssignorName, d.Coordinator)
+		g.Epoch, g.AssignmentEpoch = &d.Epoch, &d.AssignmentEpoch
+		for _, m := range d.Members {
+			added := g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, m.Assignment)
+			added.Epoch, added.Target = &m.MemberEpoch, m.TargetAssignment
+			if m.MemberType >= 0 {
+				added.Classic = new(m.MemberType == 0)
+			}
+		}
+	}
+}
+
+func (a Client) describeShare(ctx context.Context, all []*Group) {
+	described, _ := a.DescribeShareGroups(ctx, groupNames(all)...)
+	for _, g := range all {
+		if d, ok := described[g.Name]; ok && d.Err == nil {
+			g.setDescription(ShareGroup, d.GroupState, d.Assignor, d.Coordinator)
+			for _, m := range d.Members {
+				g.addMember(m.MemberID, nil, m.ClientID, m.ClientHost, m.Assignment)
+			}
+		}
+	}
+}
+
+func (a Client) describeStreams(ctx context.Context, all []*Group) {
+	coordinators, _ := withCoordinatorRetry(ctx, a,
+		func(ctx context.Context, names []string) (kadm.FindCoordinatorResponses, error) {
+			found := a.FindGroupCoordinators(ctx, names...)
+			return found, found.Error()
+		}, groupNames(all))
+	byNode := map[int32][]*Group{}
+	for _, g := range all {
+		if c, ok := coordinators[g.Name]; ok && c.Err == nil {
+			byNode[c.NodeID] = append(byNode[c.NodeID], g)
+		}
+	}
+	for node, groups := range byNode {
+		r := kmsg.NewPtrStreamsGroupDescribeRequest()
+		r.Groups = groupNames(groups)
+		resp, err := a.Raw.Broker(int(node)).RetriableRequest(ctx, r)
+		if err != nil {
+			continue
+		}
+		for _, d := range resp.(*kmsg.StreamsGroupDescribeResponse).Groups {
+			if i := slices.Index(r.Groups, d.Group); i >= 0 && d.ErrorCode == 0 && d.Topology != nil {
+				c := coordinators[d.Group]
+				groups[i].setStreamsDescription(&d, kadm.BrokerDetail{NodeID: node, Host: c.Host, Port: c.Port})
+			}
+		}
+	}
+}
+
+func (g *Group) setStreamsDescription(d *kmsg.StreamsGroupDescribeResponseGroup, coordinator kadm.BrokerDetail) {
+	g.setDescription(StreamsGroup, d.State, *cmp.Or(d.AssignorName, new("")), coordinator)
+	g.Topology = d.Topology
+	for i := range d.Members {
+		m, assigned := &d.Members[i], kadm.TopicsSet{}
+		topology.ForEachAssignedSource(d, m, assigned.Add)
+		g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned)
+	}
+}
+
+func (g *Group) setDescription(kind, state, assignor string, coordinator kadm.BrokerDetail) {
+	g.Type, g.State, g.Assignor, g.Coordinator, g.Members, g.Err = kind, state, assignor, coordinator, nil, nil
+}
+
+func (g *Group) addMember(id string, instance *string, client, host string, assigned kadm.TopicsSet) *Member {
+	g.Members = append(g.Members, Member{ID: id, Instance: instance, Client: client, Host: host, Assigned: assigned})
+	return &g.Members[len(g.Members)-1]
+}
+
+func groupNames(all []*Group) (names []string) {
+	for _, g := range all {
+		names = append(names, g.Name)
+	}
+	return names
+}
+
+// LoadCommitted sets the Committed offsets or the CommittedErr of each described group, and returns
+// the first error.
+func (a Client) LoadCommitted(ctx context.Context, all ...*Group) error {
+	_, err := withCoordinatorRetry(ctx, a, func(ctx context.Context, all []*Group) (_ struct{}, first error) {
+		isShare := func(g *Group) bool { return g.Type == ShareGroup }
+		fetched := a.FetchManyOffsets(ctx, groupNames(slices.DeleteFunc(slices.Clone(all), isShare))...)
+		var shares kadm.DescribedShareGroupsOffsets
+		var sharesErr error
+		if names := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !isShare(g) }); len(names) > 0 {
+			shares, sharesErr = a.Client.DescribeShareGroupOffsets(ctx, groupNames(names)...)
+		}
+		for _, g := range all {
+			if d, ok := shares[g.Name]; ok {
+				g.Committed, g.ShareOffsets, g.CommittedErr = ShareStartOffsets(d), d.Offsets, d.Err
+			} else if isShare(g) {
+				g.CommittedErr = sharesErr
+			} else {
+				g.Committed, g.CommittedErr = fetched[g.Name].Fetched, fetched[g.Name].Err
+			}
+			first = cmp.Or(first, g.CommittedErr)
+		}
+		return struct{}{}, first
+	}, all)
+	return err
+}
+
+// ShareStartOffsets converts a share group's start offsets, before which all records are complete,
+// to committed offsets.
+func ShareStartOffsets(d kadm.DescribedShareGroupOffsets) kadm.OffsetResponses {
+	committed := kadm.OffsetResponses{}
+	for _, o := range d.Offsets.Sorted() {
+		committed.Add(kadm.OffsetResponse{
+			Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset, LeaderEpoch: -1},
+			Err:    o.Err,
+		})
+	}
+	return committed
+}
+
+// Progress is a group's position in one partition.
+type Progress struct {
+	Topic       string
+	Partition   int32
+	Committed   int64  // -1 if no offset is committed, or it could not be fetched
+	LeaderEpoch int32  // of the committed offset; -1 if unknown
+	Members     string // IDs of the assigned members; only a share group can have more than one
+}
+
+// Progress returns the sorted partitions that have a committed offset or are assigned to a member.
+func (g *Group) Progress() (all []Progress) {
+	members := map[string]map[int32][]string{}
+	add := func(topic string, partition int32, ids ...string) {
+		if members[topic] == nil {
+			members[topic] = map[int32][]string{}
+		}
+		members[topic][partition] = append(members[topic][partition], ids...)
+	}
+	g.Committed.Each(func(o kadm.OffsetResponse) { add(o.Topic, o.Partition) })
+	for _, m := range g.Members {
+		m.Assigned.Each(func(topic string, partition int32) { add(topic, partition, m.ID) })
+	}
+	for _, topic := range slices.Sorted(maps.Keys(members)) {
+		for _, partition := range slices.Sorted(maps.Keys(members[topic])) {
+			p := Progress{topic, partition, -1, -1, strings.Join(members[topic][partition], ", ")}
+			if o, ok := g.Committed.Lookup(topic, partition); ok && o.Err == nil && o.At >= 0 {
+				p.Committed, p.LeaderEpoch = o.At, o.LeaderEpoch
+			}
+			all = append(all, p)
+		}
+	}
+	return all
+}

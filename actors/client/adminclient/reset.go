@@ -1,0 +1,127 @@
+package adminclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ResetRequest selects the partitions and the new offsets of a reset.
+type ResetRequest struct {
+	Topics    []string
+	AllTopics bool // selects the topics with committed offsets instead of Topics
+	To        Position
+	// Shift, if set, is added to each committed offset. To applies to the other partitions.
+	Shift *int64
+	// Offsets, if non-nil, lists the partitions and their offsets, and replaces the fields above.
+	Offsets kadm.Offsets
+	// Unclamped applies Offsets even if they are outside the log bounds.
+	Unclamped bool
+}
+
+// OffsetChange is the reset of one partition.
+type OffsetChange struct {
+	Target
+	Committed *int64 // nil if no offset is committed
+}
+
+// ResetPlan lists the changes of a reset, sorted by partition. Callers may remove changes before they
+// apply it.
+type ResetPlan []OffsetChange
+
+// Err returns the first error of a partition.
+func (p ResetPlan) Err() error {
+	for _, c := range p {
+		if c.Err != nil {
+			return c.Err
+		}
+	}
+	return nil
+}
+
+// ErrGroupActive rejects a reset of a group whose members would overwrite the new offsets.
+var ErrGroupActive = errors.New("cannot reset offsets while the group has active members; stop them first")
+
+// PlanReset computes the new offsets of g, which need not exist, without changing them. The caller
+// must check the errors in the plan. If some brokers fail, it returns a partial plan and a
+// *kadm.ShardErrors.
+func (a Client) PlanReset(ctx context.Context, g *Group, r ResetRequest) (plan ResetPlan, err error) {
+	if err := a.LoadCommitted(ctx, g); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, err
+	}
+	var targets []Target
+	if r.Offsets != nil {
+		targets, err = a.explicitTargets(ctx, r)
+	} else {
+		if r.AllTopics {
+			r.Topics = slices.Sorted(maps.Keys(g.Committed))
+		}
+		b, boundsErr := a.ListBounds(ctx, false, r.Topics...)
+		targets, err = a.Resolve(ctx, r.To, b)
+		err = cmp.Or(boundsErr, err)
+	}
+	for _, t := range targets {
+		c := OffsetChange{Target: t}
+		if o, ok := g.Committed.Lookup(t.Topic, t.Partition); ok && o.Err != nil {
+			c.Err = cmp.Or(c.Err, o.Err)
+		} else if ok && o.At >= 0 {
+			if c.Committed = &o.At; r.Shift != nil {
+				c.Seek(shiftOffset(o.At, *r.Shift))
+			}
+		}
+		plan = append(plan, c)
+	}
+	return plan, err
+}
+
+// explicitTargets returns the targets for r.Offsets.
+func (a Client) explicitTargets(ctx context.Context, r ResetRequest) (all []Target, err error) {
+	var b Bounds
+	if !r.Unclamped {
+		b, err = a.ListBounds(ctx, false, slices.Sorted(maps.Keys(r.Offsets))...)
+	}
+	for _, o := range r.Offsets.Sorted() {
+		t := b.target(o.Topic, o.Partition)
+		if r.Unclamped {
+			t.Start, t.End, t.Err = o.At, o.At, nil
+		} else if t.Err != nil {
+			t.Err = fmt.Errorf("partition %s-%d not found", o.Topic, o.Partition)
+		}
+		t.Seek(o.At)
+		all = append(all, t)
+	}
+	return all, err
+}
+
+// ApplyReset commits the planned offsets of a described group. It stores the outcome of each change
+// in its Err, and returns an error only if the plan or the entire request fails.
+func (a Client) ApplyReset(ctx context.Context, g *Group, plan ResetPlan) error {
+	if len(g.Members) > 0 {
+		return ErrGroupActive
+	}
+	if err := plan.Err(); err != nil {
+		return err
+	}
+	to := kadm.Offsets{}
+	for _, c := range plan {
+		to.AddOffset(c.Topic, c.Partition, c.Offset, -1)
+	}
+	if g.Type == ShareGroup {
+		results, err := a.AlterShareGroupOffsets(ctx, g.Name, to)
+		for i, c := range plan {
+			plan[i].Err, _ = results.Lookup(c.Topic, c.Partition)
+		}
+		return err
+	}
+	results, err := a.CommitOffsets(ctx, g.Name, to)
+	for i, c := range plan {
+		plan[i].Err = results[c.Topic][c.Partition].Err
+	}
+	return err
+}
