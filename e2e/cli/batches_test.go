@@ -78,9 +78,10 @@ func TestTopicBatchesReportsCorruption(t *testing.T) {
 	corrupt[len(corrupt)-2]++
 	s.cluster.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		resp := r.ResponseKind().(*kmsg.FetchResponse)
-		resp.Topics = []kmsg.FetchResponseTopic{
-			{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: corrupt}}},
-		}
+		resp.Topics = []kmsg.FetchResponseTopic{{
+			TopicID:    r.(*kmsg.FetchRequest).Topics[0].TopicID,
+			Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: corrupt}},
+		}}
 		return resp, nil, true
 	})
 	s.checkCommands(expect{

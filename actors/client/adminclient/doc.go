@@ -4,7 +4,8 @@
 //   - groups.go: describing groups of any type, and their committed offsets.
 //   - position.go: converting log positions to offsets.
 //   - reset.go: PlanReset and ApplyReset.
-//   - read.go: ReadRange, which reads stored batches from a partition leader.
+//   - read.go: ReadRange, which reads the stored batches of one partition.
+//   - fetch.go: the Fetch request behind ReadRange, which mirrors also use.
 //
 // Client also retries group and transaction requests during coordinator elections.
 package adminclient

@@ -36,8 +36,7 @@ var (
 	// ErrNoRecords is also the result at the log end.
 	ErrNoRecords = errors.New("the partition leader returned no records, possibly because it is waiting for fetch " +
 		"memory or the object store: try again")
-	errOmitted = errors.New("the leader omitted the partition from its response, possibly because the client is " +
-		"throttled: try again later")
+	errOmitted = errors.New("the leader omitted the partition from its response: try again")
 )
 
 // ReadRange sends one Fetch request to the partition leader. If the partition fails, the result
@@ -46,24 +45,14 @@ func (a Client) ReadRange(ctx context.Context, r Range) (got Read, err error) {
 	if r.Partition.Leader < 0 {
 		return got, kerr.LeaderNotAvailable
 	}
-	request, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	request.MaxBytes, request.MaxWaitMillis = r.MaxBytes, int32(r.MaxWait.Milliseconds())
-	if r.Committed {
-		request.IsolationLevel = 1
+	all, err := Fetch(ctx, a.Raw.Broker(int(r.Partition.Leader)), FetchRequest{
+		Positions: []FetchPosition{{r.Partition.Topic, r.TopicID, r.Partition.Partition, -1, r.Offset}},
+		MaxBytes:  r.MaxBytes, MaxWait: r.MaxWait, Committed: r.Committed,
+	})
+	if len(all) == 0 {
+		return got, cmp.Or(err, errOmitted)
 	}
-	partition.Partition, partition.FetchOffset = r.Partition.Partition, r.Offset
-	partition.PartitionMaxBytes = r.MaxBytes
-	request.Topics = []kmsg.FetchRequestTopic{
-		{Topic: r.Partition.Topic, TopicID: r.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}},
-	}
-	resp, err := request.RequestWith(ctx, a.Raw.Broker(int(r.Partition.Leader)))
-	if err != nil {
-		return got, err
-	}
-	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return got, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errOmitted)
-	}
-	got.FetchResponseTopicPartition = resp.Topics[0].Partitions[0]
+	got.FetchResponseTopicPartition = all[0].FetchResponseTopicPartition
 	for b, rest, ok := batch.Next(got.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
 		got.Batches = append(got.Batches, b)
 	}

@@ -1,25 +1,25 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // ErrUnusableBatch is matched by errors for stored data that cannot be mirrored.
 var ErrUnusableBatch = errors.New("unusable record batch")
 
-// ErrThrottled reports that a quota delayed a fetch. The client waits before it sends the next
-// request.
-var ErrThrottled = errors.New("the fetch exceeded a quota")
+// ErrThrottled reports that a quota delayed a fetch.
+var ErrThrottled = adminclient.ErrThrottled
 
 // Position is a fetch offset in a partition.
 type Position struct {
@@ -44,94 +44,24 @@ type Fetched struct {
 	Aborted                             []kmsg.FetchResponseTopicPartitionAbortedTransaction
 }
 
-const (
-	// partitionOverheadBytes limits the response fields of one partition, including its topic name.
-	partitionOverheadBytes = 512
-	lastFetchVersionByName = 12
-)
-
-// checkedFetch is a Fetch request whose response is validated before it is decoded.
-type checkedFetch struct {
-	*kmsg.FetchRequest
-	maxVersion  int16
-	maxOverhead int
-}
-
-func (r checkedFetch) MaxVersion() int16 { return r.maxVersion }
-
-func (r checkedFetch) ResponseKind() kmsg.Response {
-	return checkedResponse{&kmsg.FetchResponse{Version: r.Version}, r.maxOverhead}
-}
-
-type checkedResponse struct {
-	*kmsg.FetchResponse
-	maxOverhead int
-}
-
-func (r checkedResponse) ReadFrom(body []byte) error {
-	if err := protocol.CheckFetchResponse(r.Version, body, r.maxOverhead); err != nil {
-		return fmt.Errorf("invalid Fetch response: %w", err)
-	}
-	return r.FetchResponse.ReadFrom(body)
-}
-
-func newFetch(positions []Position, o FetchOptions) checkedFetch {
-	req := checkedFetch{
-		kmsg.NewPtrFetchRequest(), protocol.MaxCheckedFetchVersion, (len(positions) + 1) * partitionOverheadBytes,
-	}
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, int32(o.MaxBytes), int32(o.MaxWait.Milliseconds())
-	if o.Committed {
-		req.IsolationLevel, req.maxOverhead = 1, protocol.MaxControlBytes
-	}
-	for i, at := range positions {
-		if at.TopicID == (metadata.TopicID{}) {
-			req.maxVersion = lastFetchVersionByName
-		}
-		if i == 0 || at.Topic != positions[i-1].Topic {
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: at.Topic, TopicID: at.TopicID})
-		}
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = at.Index, at.Epoch, at.Offset
-		p.PartitionMaxBytes = req.MaxBytes / int32(min(len(positions), 4)) // A backlog must not starve the others.
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, p)
-	}
-	return req
-}
-
 // Fetch reads stored batches from the leader of all positions, and returns one result per position.
 // Earlier positions have priority.
 func Fetch(ctx context.Context, leader kmsg.Requestor, positions []Position, o FetchOptions) []Fetched {
-	raw, err := leader.Request(ctx, newFetch(positions, o))
-	resp, _ := raw.(checkedResponse)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
+	request := adminclient.FetchRequest{
+		MinBytes: 1, MaxBytes: int32(o.MaxBytes), MaxWait: o.MaxWait, Committed: o.Committed,
 	}
-	if err == nil && resp.ThrottleMillis > 0 && len(resp.Topics) == 0 {
-		err = ErrThrottled
+	for _, at := range positions {
+		request.Positions = append(request.Positions, adminclient.FetchPosition{
+			Topic: at.Topic, TopicID: at.TopicID, Partition: at.Index, LeaderEpoch: at.Epoch, Offset: at.Offset,
+		})
 	}
-	results := make([]Fetched, len(positions))
-	indexes, names := make(map[Key]int, len(positions)), make(map[metadata.TopicID]string)
-	for i, at := range positions {
-		indexes[at.Key], names[at.TopicID] = i, at.Topic
-		if results[i].Err = err; err == nil {
-			results[i].Err = ErrOmitted
-		}
-	}
-	if err != nil {
-		return results
-	}
+	partitions, err := adminclient.Fetch(ctx, leader, request)
+	results := slices.Repeat([]Fetched{{Err: cmp.Or(err, ErrOmitted)}}, len(positions))
 	first := true
-	for _, t := range resp.Topics {
-		if resp.Version > lastFetchVersionByName {
-			t.Topic = names[t.TopicID]
-		}
-		for _, p := range t.Partitions {
-			if i, ok := indexes[Key{t.Topic, p.Partition}]; ok {
-				results[i] = parseFetched(p, positions[i].Offset, o.MaxBatchBytes, first)
-				first = first && len(p.RecordBatches) == 0
-			}
-		}
+	for _, p := range partitions {
+		offset := positions[p.Index].Offset
+		results[p.Index] = parseFetched(p.FetchResponseTopicPartition, offset, o.MaxBatchBytes, first)
+		first = first && len(p.RecordBatches) == 0
 	}
 	return results
 }
