@@ -81,7 +81,6 @@
 //	E2E_LONG=1             use the full test durations and sizes (several minutes)
 //	E2E_RACE=1             build the server with the race detector
 //	E2E_BIN=path           test this binary instead of building one
-//	E2E_BIN_PREVIOUS=path  upgrade from this binary instead of the build named in .ci/previous-commit
 //	E2E_KEEP=1             retain the data directories and logs of passing tests
 //	E2E_COMPARE_FETCH=1    compare replicas through Fetch, for binaries without /debug
 //	E2E_KAFKA=dir          validate the tests against Apache Kafka, using the JARs in dir

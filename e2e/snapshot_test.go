@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
-	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -22,56 +21,6 @@ func TestSnapshotDeliveredByProtoactorRemoting(t *testing.T) {
 	expectSnapshotMessages(t, "actor", "chunk", r.victim)
 	expectSnapshotMessages(t, "actor", "chunk_request", r.c.Node(1), r.c.Node(2))
 	r.stopAndVerify()
-}
-
-// A node changes its version while it is down, then needs snapshots from the other version.
-func TestSnapshotTransferBetweenVersions(t *testing.T) {
-	longtest.Require(t)
-	previous, err := cluster.PreviousBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	current, err := cluster.Binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Run("OldToNew", func(t *testing.T) {
-		r := startRejoin(t, cluster.FirstBinary(previous))
-		r.victim.UseBinary(current)
-		r.rejoinFromSnapshot()
-		delivery := supportedSnapshotDelivery(t, r.c.Node(1))
-		expectSnapshotMessages(t, delivery, "offer", r.victim)
-		expectSnapshotMessages(t, delivery, "chunk", r.victim)
-		r.stopAndVerify()
-	})
-	t.Run("NewToOld", func(t *testing.T) {
-		// Bootstrap with the previous version so that the cluster's feature level permits a rollback.
-		r := startRejoin(t, cluster.FirstBinary(previous))
-		for _, n := range r.c.Nodes {
-			n.Stop()
-			n.UseBinary(current)
-			n.Restart()
-			waitHealthy(t, n)
-		}
-		r.victim.UseBinary(previous)
-		r.rejoinFromSnapshot()
-		expectSnapshotMessages(t, supportedSnapshotDelivery(t, r.victim), "chunk_request", r.c.Node(1), r.c.Node(2))
-		r.stopAndVerify()
-	})
-}
-
-// supportedSnapshotDelivery returns the delivery method that peers must negotiate with n. Only
-// versions with snapshot actors export the metric.
-func supportedSnapshotDelivery(t *testing.T, n *cluster.Node) string {
-	t.Helper()
-	m, err := n.Metrics(timeoutContext(t, 30*time.Second))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if m.Has(snapshotMessagesMetric) {
-		return "actor"
-	}
-	return "frame"
 }
 
 // expectSnapshotMessages checks that the nodes together received at least one message of the given

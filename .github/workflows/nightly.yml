@@ -40,7 +40,6 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # Upgrade tests build earlier commits.
           persist-credentials: false
       - name: Make root the owner of the checkout, as Git requires
         run: chown -R root:root .

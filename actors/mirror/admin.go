@@ -99,9 +99,6 @@ func (s *Service) Status(ctx context.Context, name string) (Status, error) {
 
 // Create implements Admin.
 func (s *Service) Create(ctx context.Context, name string, d Definition) error {
-	if err := s.host.Image().RequireLevel8("Mirrors"); err != nil {
-		return err
-	}
 	if d.Source == nil || d.Options == nil {
 		return invalidf("a mirror requires a source and options")
 	}

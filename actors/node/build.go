@@ -234,7 +234,7 @@ func (n *builder) initMembership() error {
 	n.register(component{
 		name: "membership", rpcs: n.members.RegisterRPCs,
 		run:         tasks{n.join, n.members.PruneQuarantinedStores, n.members.SendRunReports},
-		runAsMember: tasks{n.members.PreventDowngrade, n.members.WatchForRemoval, n.members.MarkIDsSkipped},
+		runAsMember: tasks{n.members.WatchForRemoval, n.members.MarkIDsSkipped},
 	})
 	probeDisk := n.env.ProbeDisk
 	if probeDisk == nil {

@@ -84,7 +84,8 @@ func (n *services) bootstrapUsers() {
 	if file == "" {
 		return
 	}
-	if !n.waitForUserSupport() {
+	formed := func() bool { return n.Image().ClusterID != "" }
+	if n.nodeCtx.WaitUntil(n.nodeCtx.Context, &n.nodeCtx.ImageChanged, formed) != nil {
 		return
 	}
 	for !n.nodeCtx.Stopped() && !n.Image().HadUsers() {
@@ -95,22 +96,6 @@ func (n *services) bootstrapUsers() {
 		n.nodeCtx.Log.Warn("failed to create initial users; retrying", "file", file, "error", err)
 		n.nodeCtx.Sleep(nodectx.CommandTimeout)
 	}
-}
-
-// waitForUserSupport blocks until the cluster is bootstrapped and its feature level supports users.
-// It returns false if the node stops first.
-func (n *services) waitForUserSupport() bool {
-	await := func(ok func() bool) bool {
-		return n.nodeCtx.WaitUntil(n.nodeCtx.Context, &n.nodeCtx.ImageChanged, ok) == nil
-	}
-	if !await(func() bool { return n.Image().ClusterID != "" }) {
-		return false
-	}
-	if err := n.Image().RequireExtended("users"); err != nil {
-		n.nodeCtx.Log.Warn("deferring creation of initial users until the cluster feature level supports them",
-			"error", err)
-	}
-	return await(func() bool { return n.Image().AtLevelExtended() })
 }
 
 // createUsersFromFile submits SCRAM credentials for the users in file to the metadata Raft group.

@@ -62,7 +62,7 @@ func (b *Budget) reserveReplicas(c Cluster, added int) error {
 		b.replicas, b.counted = countReplicas(image), true
 	}
 	nodes, limit := image.NumEligibleNodes(), c.MaxReplicasPerNode()
-	tenant, capacity := image.ChargedTenant(b.Caller), int64(limit*max(nodes, 1))
+	tenant, capacity := b.Caller, int64(limit*max(nodes, 1))
 	if b.replicas.Load(tenant, capacity)+int64(added) > capacity {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"The cluster's %d nodes hold %d replicas; adding %d would exceed the memory-based "+

@@ -35,7 +35,7 @@ func checkTieringConfig(c Cluster, current *metadata.Topic, configs map[string]s
 		return protocol.Errorf(kerr.InvalidConfig, "Remote log storage only supports topics with "+
 			"cleanup.policy=delete or cleanup.policy being an empty list.")
 	}
-	return cmp.Or(c.Image().RequireLevel8("Tiered topics"),
+	return cmp.Or(
 		checkTieringLimits("bytes", tier.LagBytes, tier.LocalBytes, policy.RetentionBytes, tier.CopyDisabled),
 		checkTieringLimits("ms", tier.LagMS, tier.LocalMS, policy.RetentionMS, tier.CopyDisabled))
 }

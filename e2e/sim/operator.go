@@ -233,9 +233,6 @@ func (o *operator) restart(m *world.Machine) error {
 // unpinAll resumes automatic balancing of all manually assigned partitions.
 func (o *operator) unpinAll() error {
 	return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error {
-		if !n.Image().AtLevel6() {
-			return nil
-		}
 		return n.SubmitAdminCommand(ctx, metadata.Command{UnpinReplicas: &metadata.UnpinReplicas{}})
 	})
 }

@@ -36,13 +36,6 @@ func parseISODuration(text string) (time.Duration, bool) {
 	return time.Duration(seconds * float64(time.Second)), true
 }
 
-// SetsResetByDuration reports whether a config change sets share.auto.offset.reset to a by_duration
-// value.
-func SetsResetByDuration(set map[string]*string) bool {
-	value := set[shareStart]
-	return value != nil && strings.HasPrefix(*value, byDuration)
-}
-
 // refineShareStart parses share.auto.offset.reset for Value.ShareStart.
 func refineShareStart(v Value) (Value, *protocol.Error) {
 	if v.text == "earliest" || v.text == "latest" {

@@ -72,7 +72,7 @@ var TopicSettings = []Setting{
 		"Troupe limits the decompressed size of the whole batch instead")),
 	{Name: "max.message.bytes", Type: kmsg.ConfigTypeInt, Default: "1048588", Broker: "message.max.bytes",
 		Doc: "Maximum size of a record batch after compression, in bytes. Must not exceed " +
-			"62914536. Batches above 32 MiB need feature level 6 and 20 times their size in node memory.",
+			"62914536. Batches above 32 MiB need 20 times their size in node memory.",
 		validate: inRange(0, batch.MaxBytes)},
 	longSetting("message.timestamp.after.max.ms", "3600000", "log.message.timestamp.after.max.ms", 0, maxLong,
 		"Maximum time in milliseconds by which a record timestamp can be later than the broker's clock."),

@@ -122,26 +122,17 @@ func (a *ACLs) adjustTotals(list []ACL, sign int) {
 	}
 }
 
-// CreateACLs atomically adds ACLs, ignoring duplicates. It requires the extended feature level.
+// CreateACLs atomically adds ACLs, ignoring duplicates.
 type CreateACLs struct {
 	ACLs []ACL `json:"ACLs"`
 }
 
-// DeleteACLs removes ACLs, ignoring missing ACLs. It requires the extended feature level.
+// DeleteACLs removes ACLs, ignoring missing ACLs.
 type DeleteACLs struct {
 	ACLs []ACL `json:"ACLs"`
 }
 
-// RequireExtended returns an error with upgrade instructions if the cluster is below the extended
-// feature level. feature names the requested functionality.
-func (i *Image) RequireExtended(feature string) *protocol.Error {
-	return i.requireLevel(LevelExtended, feature)
-}
-
 func (c *CreateACLs) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.RequireExtended("ACLs"); err != nil {
-		return err
-	}
 	for _, acl := range c.ACLs {
 		if n := acl.nameBytes(); n > MaxACLBytes {
 			return protocol.Errorf(kerr.PolicyViolation, "ACL names total %d bytes, exceeding the maximum of %d",
@@ -160,9 +151,6 @@ func (c *CreateACLs) apply(i *Image, _ *Result) *protocol.Error {
 }
 
 func (c *DeleteACLs) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.RequireExtended("ACLs"); err != nil {
-		return err
-	}
 	i.ACLs = i.ACLs.withChanges(nil, c.ACLs)
 	return nil
 }

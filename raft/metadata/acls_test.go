@@ -16,21 +16,8 @@ func newACL(name, principal string) ACL {
 	return ACL{Kind: 2, Pattern: 3, Name: name, Principal: principal, Host: "*", Operation: 3, Permission: 3}
 }
 
-// newExtendedFixture returns a fixture at LevelExtended whose nodes support no higher level,
-// matching the golden snapshots.
-func newExtendedFixture(t *testing.T) *fixture {
-	now := Features
-	t.Cleanup(func() { Features = now })
-	Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: LevelExtended}}
-	h := newLevel2Fixture(t, 1)
-	h.mustApply(Command{
-		UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended}}},
-	})
-	return h
-}
-
 func TestACLs(t *testing.T) {
-	h := newExtendedFixture(t)
+	h := newFixture(t, 1)
 	a, b, c := newACL("a", "User:x"), newACL("b", "User:y"), newACL("c", "User:x")
 	h.mustApply(Command{CreateACLs: &CreateACLs{[]ACL{b, a, a}}})
 	before := h.m.Image().ACLs
@@ -60,19 +47,8 @@ func TestACLs(t *testing.T) {
 	}
 }
 
-// ACLs are rejected while the cluster may contain older versions.
-func TestACLsRequireFeatureLevel(t *testing.T) {
-	h := newLevel2Fixture(t, 1)
-	for _, c := range []Command{{CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x")}}}, {DeleteACLs: &DeleteACLs{}}} {
-		if err := h.mustReject(c); !errors.Is(err, kerr.UnsupportedVersion) ||
-			!strings.Contains(err.Detail, "troupe.version=3") {
-			t.Errorf("%v", err)
-		}
-	}
-}
-
 func TestACLsAreBounded(t *testing.T) {
-	h := newExtendedFixture(t)
+	h := newFixture(t, 1)
 	if err := h.mustReject(Command{
 		CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x"), newACL(strings.Repeat("n", MaxACLBytes), "User:x")}},
 	}); !errors.Is(err, kerr.PolicyViolation) {
@@ -102,7 +78,7 @@ func TestACLsAreBounded(t *testing.T) {
 
 // Random creations and deletions match a set model and never mutate an earlier image.
 func TestRandomACLs(t *testing.T) {
-	h := newExtendedFixture(t)
+	h := newFixture(t, 1)
 	some := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) ACL {
 		return newACL(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"),
 			rapid.SampledFrom([]string{"User:x", "User:y", "User:*"}).Draw(t, "principal"))

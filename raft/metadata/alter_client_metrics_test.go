@@ -10,7 +10,7 @@ import (
 )
 
 func TestAlterClientMetrics(t *testing.T) {
-	h := newLevel4Fixture(t, 1)
+	h := newFixture(t, 1)
 	value := func(s string) *string { return &s }
 	alter := func(name string, set map[string]*string) Command {
 		return Command{AlterClientMetrics: &AlterClientMetrics{Name: name, Set: set}}
@@ -35,8 +35,5 @@ func TestAlterClientMetrics(t *testing.T) {
 	h.mustReject(alter("", map[string]*string{"metrics": value("*")}))
 	if len(h.mustApply(alter("s", map[string]*string{"metrics": nil})).ClientMetrics) != maxClientMetrics-1 {
 		t.Error("empty subscription was not deleted")
-	}
-	if err := newLevel2Fixture(t, 1).mustReject(alter("s", nil)); !errors.Is(err, kerr.UnsupportedVersion) {
-		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
 	}
 }

@@ -1,15 +1,12 @@
 package metadata
 
 import (
-	"errors"
 	"maps"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 func TestAlterGroupConfigs(t *testing.T) {
-	h := newExtendedFixture(t)
+	h := newFixture(t, 1)
 	value := func(s string) *string { return &s }
 	const session, heartbeat = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
 	for _, step := range []struct {
@@ -36,9 +33,5 @@ func TestAlterGroupConfigs(t *testing.T) {
 		AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{heartbeat: nil}},
 	}).GroupConfigs != nil {
 		t.Error("GroupConfigs is non-nil after deleting all configs")
-	}
-	if err := newLevel2Fixture(t, 1).mustReject(Command{AlterGroup: &AlterGroup{Group: "g"}}); !errors.Is(err,
-		kerr.UnsupportedVersion) {
-		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
 	}
 }

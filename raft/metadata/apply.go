@@ -74,12 +74,7 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 		}
 		return protocol.Errorf(kerr.TopicAlreadyExists, "topic %q already exists", c.Name)
 	}
-	if i.validatesOnApply() {
-		if err := i.ValidateCreateTopic(c); err != nil {
-			return err
-		}
-	}
-	if err := ValidateTopicName(c.Name); err != nil {
+	if err := i.ValidateCreateTopic(c); err != nil {
 		return err
 	}
 	if err := i.checkMirrorCanGrow(c.Mirror); err != nil {
@@ -88,15 +83,10 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 	if c.ID == (TopicID{}) || i.ByID[c.ID] != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "topic ID must be nonzero and unique")
 	}
-	if len(c.Placement) == 0 {
-		return protocol.Errorf(kerr.InvalidPartitions, "a topic needs at least one partition")
-	}
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal, Configs: maps.Clone(c.Configs)}
 	t.Mirror = c.Mirror
 	t.RestoredFrom, t.Restoring = c.RestoredFrom, c.RestoredFrom != ""
-	if err := i.addPartitions(t, c.Placement, c.TargetVoters, c.Pin); err != nil {
-		return err
-	}
+	i.addPartitions(t, c.Placement, c.TargetVoters, c.Pin)
 	r.TopicID = c.ID
 	return nil
 }
@@ -110,22 +100,21 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidPartitions, "topic %q has %d partitions, but the request expected %d",
 			t.Name, len(t.Partitions), c.From)
 	}
-	if i.validatesOnApply() {
-		if err := i.ValidatePlacement(c.Placement, len(c.Placement[0])); err != nil {
-			return err
-		}
+	if err := i.ValidatePlacement(c.Placement, len(c.Placement[0])); err != nil {
+		return err
 	}
 	if err := i.checkMirrorCanGrow(t.Mirror); err != nil {
 		return err
 	}
 	updated := *t
 	updated.Partitions = slices.Clone(t.Partitions)
-	return i.addPartitions(&updated, c.Placement, c.TargetVoters, c.Pin)
+	i.addPartitions(&updated, c.Placement, c.TargetVoters, c.Pin)
+	return nil
 }
 
 // addPartitions appends partitions to t, allocating their Raft group and replica IDs, and stores t
-// in the image.
-func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor int, pin bool) *protocol.Error {
+// in the image. The placement must have passed ValidatePlacement.
+func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor int, pin bool) {
 	i.RaftGroups = maps.Clone(i.RaftGroups)
 	for _, nodes := range placement {
 		p := &Partition{
@@ -134,23 +123,15 @@ func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor 
 			Index:     int32(len(t.Partitions)),
 			RaftGroup: i.NextRaftGroup,
 			Version:   i.Index,
-			Pinned:    pin && i.AtLevel6(),
+			Pinned:    pin,
 		}
 		i.NextRaftGroup++
-		for at, n := range nodes {
-			node := i.Nodes[n]
-			if node == nil || slices.Contains(nodes[:at], n) {
-				return protocol.Errorf(kerr.InvalidReplicaAssignment,
-					"partition %d is assigned to node %d, which is unregistered or listed twice", p.Index, n)
-			}
+		for _, n := range nodes {
 			p.Replicas = append(p.Replicas, Replica{
-				ID: i.NextReplica, Node: n, Incarnation: node.Incarnation, Bootstrap: true,
+				ID: i.NextReplica, Node: n, Incarnation: i.Nodes[n].Incarnation, Bootstrap: true,
 			})
 			p.InitialReplicas = append(p.InitialReplicas, i.NextReplica)
 			i.NextReplica++
-		}
-		if len(p.Replicas) == 0 {
-			return protocol.Errorf(kerr.InvalidReplicationFactor, "partition %d has no replicas", p.Index)
 		}
 		if replicationFactor > len(p.Replicas) {
 			p.TargetVoters = replicationFactor
@@ -159,7 +140,6 @@ func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor 
 		i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
 	}
 	i.setTopic(t)
-	return nil
 }
 
 func (i *Image) setTopic(t *Topic) {
@@ -192,7 +172,7 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 		if t == nil {
 			return protocol.Errorf(kerr.UnknownTopicOrPartition, "the topic was deleted")
 		}
-		if err := c.Precondition.check(i, t.Configs); err != nil {
+		if err := c.Precondition.check(t.Configs); err != nil {
 			return err
 		}
 		altered := *t
@@ -208,11 +188,11 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 
 func (c *AlterConfigs) alterNode(i *Image) *protocol.Error {
 	before := i.NodeConfigs[*c.Node]
-	if err := c.Precondition.check(i, before); err != nil {
+	if err := c.Precondition.check(before); err != nil {
 		return err
 	}
 	after := MergeConfigs(before, c.Set, c.Replace)
-	if i.atLevel5() && len(after) > max(maxNodeSettings, len(before)) {
+	if len(after) > maxNodeSettings {
 		return protocol.Errorf(kerr.InvalidConfig, "a broker can have at most %d dynamic settings", maxNodeSettings)
 	}
 	i.setNodeConfigs(*c.Node, after)
@@ -249,10 +229,8 @@ func (c *AllocateProducerIDs) apply(i *Image, r *Result) *protocol.Error {
 	}
 	r.FirstProducerID = i.NextProducerID
 	i.NextProducerID += c.Count
-	if i.validatesOnApply() {
-		i.NextRaftGroup += c.SkipRaftGroups
-		i.NextReplica += c.SkipReplicas
-	}
+	i.NextRaftGroup += c.SkipRaftGroups
+	i.NextReplica += c.SkipReplicas
 	return nil
 }
 

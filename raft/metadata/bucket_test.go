@@ -7,12 +7,8 @@ import (
 )
 
 func TestBucketStateIsBoundedAndPersisted(t *testing.T) {
-	h := newFixtureWithMaxLevel(t, 1, Level8)
+	h := newFixture(t, 1)
 	mark := Command{UpdateBucket: &UpdateBucket{Claim: BucketClaim{OwnerID: "cluster", Sequence: 1}}}
-	if h.mustApply(setLevelCommand(Level7)).CheckCommandSupported(&mark) == nil {
-		t.Error("UpdateBucket is accepted below level 8")
-	}
-	h.mustApply(setLevelCommand(Level8))
 	h.mustApply(mark)
 	for i := range 2 * (maxRecordedPoints + 1) {
 		h.mustApply(Command{UpdateBucket: &UpdateBucket{Point: strconv.Itoa(i / 2)}})

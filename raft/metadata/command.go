@@ -69,14 +69,14 @@ type CreateTopic struct {
 	ID        TopicID    `json:"ID"`
 	Internal  bool       `json:"Internal"`
 	Placement [][]NodeID `json:"Placement"` // nodes per partition, preferred leader first
-	// RestoredFrom sets Topic.RestoredFrom and Topic.Restoring. It requires Level8.
+	// RestoredFrom sets Topic.RestoredFrom and Topic.Restoring.
 	RestoredFrom string `json:"RestoredFrom,omitempty"`
 	// TargetVoters is the desired replication factor if there are not yet enough nodes for it. 0
 	// means the number of placed replicas.
 	TargetVoters int               `json:"TargetVoters,omitempty"`
-	Mirror       *TopicMirror      `json:"Mirror,omitempty"` // requires Level8
+	Mirror       *TopicMirror      `json:"Mirror,omitempty"`
 	Configs      map[string]string `json:"Configs"`
-	Pin          bool              `json:"Pin,omitempty"` // sets Partition.Pinned; ignored below Level6
+	Pin          bool              `json:"Pin,omitempty"` // sets Partition.Pinned
 }
 
 // DeleteTopic deletes a topic by id.
@@ -111,7 +111,7 @@ type AllocateProducerIDs struct {
 	Count int64 `json:"Count"`
 	// Random, unless it is 0, selects the number of unused IDs that precede the reserved IDs.
 	Random         uint64              `json:"Random,omitempty"`
-	SkipRaftGroups storage.RaftGroupID `json:"SkipRaftGroups,omitempty"` // requires feature level 2
+	SkipRaftGroups storage.RaftGroupID `json:"SkipRaftGroups,omitempty"`
 	SkipReplicas   storage.ReplicaID   `json:"SkipReplicas,omitempty"`
 }
 
@@ -139,8 +139,8 @@ func ProducerIDBlockCommand(random uint64) Command {
 	return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: ProducerIDBlockSize, Random: max(random, 1)}}
 }
 
-// BarrierCommand returns a command that only consumes a producer ID and is valid at every feature
-// level. Once it is applied, the image includes all earlier commits.
+// BarrierCommand returns a command that only consumes a producer ID. Once it is applied, the
+// image includes all earlier commits.
 func BarrierCommand() Command { return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1}} }
 
 // SkipIDsCommand returns the first command after a forced recovery of the metadata Raft group. It
@@ -161,14 +161,14 @@ type AlterReplicas struct {
 	Targets          []Target            `json:"Targets"` // the preferred leader first
 	// TargetVoters is the new replication factor requested by the operator. 0 leaves it unchanged.
 	TargetVoters int `json:"TargetVoters,omitempty"`
-	// Pin sets Partition.Pinned. It is ignored below Level6.
+	// Pin sets Partition.Pinned.
 	Pin bool `json:"Pin,omitempty"`
 	// UnlessPinned rejects the command if the partition is pinned. ExpectedReplicas does not detect a concurrent
 	// command that pinned the existing assignment.
 	UnlessPinned bool `json:"UnlessPinned,omitempty"`
 }
 
-// UnpinReplicas clears Partition.Pinned, which resumes automatic balancing. It requires Level6.
+// UnpinReplicas clears Partition.Pinned, which resumes automatic balancing.
 type UnpinReplicas struct {
 	Topic string `json:"Topic,omitempty"` // empty selects all topics
 }

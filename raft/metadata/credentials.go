@@ -37,8 +37,7 @@ const (
 	maxSaltBytes   = 1 << 10
 )
 
-// AlterCredentials upserts and deletes credentials. Deleting a missing credential is a no-op. It
-// requires LevelExtended.
+// AlterCredentials upserts and deletes credentials. Deleting a missing credential is a no-op.
 type AlterCredentials struct {
 	Set    []Credential    `json:"Set,omitempty"`
 	Delete []CredentialKey `json:"Delete,omitempty"`
@@ -54,9 +53,6 @@ type AlterCredentials struct {
 const minSecretBytes = 16
 
 func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.RequireExtended("users"); err != nil {
-		return err
-	}
 	if c.Bootstrap && i.HadUsers() {
 		return nil
 	}

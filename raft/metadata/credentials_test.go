@@ -21,8 +21,7 @@ func newCredential(user string, iterations int) Credential {
 	}
 }
 
-// Credentials can be set and deleted and survive a snapshot. Invalid credentials and commands below
-// LevelExtended are rejected.
+// Credentials can be set and deleted and survive a snapshot. Invalid credentials are rejected.
 func TestCredentials(t *testing.T) {
 	m, index := NewMachine(), uint64(0)
 	apply := func(c Command) *kerr.Error {
@@ -42,12 +41,7 @@ func TestCredentials(t *testing.T) {
 		return nil
 	}
 	alter := func(c AlterCredentials) *kerr.Error { return apply(Command{AlterCredentials: &c}) }
-	if err := alter(AlterCredentials{Set: []Credential{newCredential("a", 4096)}}); err != kerr.UnsupportedVersion {
-		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
-	}
-	if err := apply(Command{
-		FormCluster: &FormCluster{ClusterID: "id", Levels: map[string]int16{ClusterVersion: LevelExtended}},
-	}); err != nil {
+	if err := apply(Command{FormCluster: &FormCluster{ClusterID: "id"}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := alter(AlterCredentials{

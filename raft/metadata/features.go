@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // LevelRange is the inclusive range of feature levels that a build supports.
@@ -22,109 +21,26 @@ type LevelRange struct {
 
 // ClusterVersion is the feature that gates new formats of metadata commands, log entries and
 // inter-node messages. The operator raises it once every node supports the new level.
+//
+// Level 1 is the initial level. Each later level has a constant that is named after the feature it
+// enables. Check the level before proposing a new command type: a node stops at an entry that it
+// cannot decode, even if the command would be rejected.
 const ClusterVersion = "troupe.version"
 
 // Features lists the levels that this build supports. A new cluster starts at the highest levels
 // supported by all bootstrap nodes. An upgraded cluster retains its levels until the operator
 // raises them.
-var Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: Level8}}
-
-// LevelExtended is the ClusterVersion level that enables transactions, ACLs, credentials, client
-// quotas and the non-classic group protocols. Older versions cannot read their data, so at lower
-// levels such requests fail with upgrade instructions.
-const LevelExtended int16 = 3
-
-// Level4 is the ClusterVersion level that enables client metrics subscriptions, protects a leaving
-// replica that has the only copy of the log, and resets the membership report index after a forced
-// recovery.
-const Level4 int16 = 4
-
-// Level5 is the ClusterVersion level that enforces ConfigPrecondition and the per-node setting
-// limit on apply.
-const Level5 int16 = 5
-
-// Level6 is the ClusterVersion level that enables pinned replica assignments, metadata owners and record batches
-// above 32 MiB.
-const Level6 int16 = 6
-
-// Level7 is the ClusterVersion level that enables extent files in the store.
-const Level7 int16 = 7
-
-// Level8 is the ClusterVersion level that enables tiered storage, backup, restore and mirroring.
-const Level8 int16 = 8
-
-// AtLevelExtended reports whether the cluster's feature level is at least LevelExtended.
-func (i *Image) AtLevelExtended() bool { return i.Feature(ClusterVersion) >= LevelExtended }
-
-// AtLevel4 reports whether the cluster's feature level is at least Level4.
-func (i *Image) AtLevel4() bool { return i.Feature(ClusterVersion) >= Level4 }
-
-func (i *Image) atLevel5() bool { return i.Feature(ClusterVersion) >= Level5 }
-
-// AtLevel6 reports whether the cluster's feature level is at least Level6.
-func (i *Image) AtLevel6() bool { return i.Feature(ClusterVersion) >= Level6 }
-
-// AtLevel7 reports whether the cluster's feature level is at least Level7.
-func (i *Image) AtLevel7() bool { return i.Feature(ClusterVersion) >= Level7 }
-
-// AtLevel8 reports whether the cluster's feature level is at least Level8.
-func (i *Image) AtLevel8() bool { return i.Feature(ClusterVersion) >= Level8 }
-
-// RequireLevel8 returns an error with upgrade instructions below Level8. feature names the
-// requested functionality in the plural.
-func (i *Image) RequireLevel8(feature string) *protocol.Error { return i.requireLevel(Level8, feature) }
-
-// CheckCommandSupported returns an error if c requires a higher feature level. Call it before
-// proposing: older versions stop on an unknown command type, even if the command would be rejected.
-func (i *Image) CheckCommandSupported(c *Command) *protocol.Error {
-	if c.CreateACLs != nil || c.DeleteACLs != nil || c.AlterClientQuotas != nil || c.AlterCredentials != nil ||
-		c.AlterGroup != nil || c.AlterTokens != nil {
-		if err := i.RequireExtended("ACLs, quotas, users, delegation tokens and group configs"); err != nil {
-			return err
-		}
-	}
-	if c.AlterGroup != nil && configdef.SetsResetByDuration(c.AlterGroup.Set) {
-		// Older versions would start from the latest offset.
-		return i.requireLevel(Level4, "Share groups with a by_duration offset reset")
-	}
-	if c.UnpinReplicas != nil {
-		return i.requireLevel(Level6, "Pinned replica assignments")
-	}
-	if c.AlterMirror != nil {
-		return i.RequireLevel8("Mirrors")
-	}
-	if c.isBackupOrRestore() {
-		return i.RequireLevel8("Backups")
-	}
-	if c.AlterClientMetrics != nil {
-		return i.requireLevel(Level4, "Client metrics subscriptions")
-	}
-	return nil
-}
-
-// requireLevel returns an error with upgrade instructions if ClusterVersion is below level. feature
-// names the requested functionality in the plural.
-func (i *Image) requireLevel(level int16, feature string) *protocol.Error {
-	current := i.Feature(ClusterVersion)
-	if current >= level {
-		return nil
-	}
-	return protocol.Errorf(kerr.UnsupportedVersion,
-		"%s need %s %d, but the cluster is at level %d: upgrade every node, then raise the "+
-			"level (kafka-features.sh upgrade --feature %s=%d)",
-		feature, ClusterVersion, level, current, ClusterVersion, level)
-}
+var Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: 1 + nextLevels}}
 
 // LatestLevels returns the initial feature levels of a cluster whose bootstrap nodes all run this
 // build.
 func LatestLevels() map[string]int16 { return CommonLevels() }
 
 // CommonLevels returns the highest feature levels supported by this build and all other bootstrap
-// nodes, so that all apply FormCluster and later commands identically. A nil map denotes a level 1
-// version. Features at their base level are omitted, because level 1 versions ignore
-// FormCluster.Levels.
+// nodes, so that all apply FormCluster and later commands identically. A nil map denotes a node
+// whose levels are unknown. Features without a common level are omitted.
 func CommonLevels(peers ...map[string]LevelRange) map[string]int16 {
-	var levels map[string]int16
+	levels := make(map[string]int16, len(Features))
 	for name, own := range Features {
 		level := own.Max
 		for _, supported := range peers {
@@ -133,17 +49,14 @@ func CommonLevels(peers ...map[string]LevelRange) map[string]int16 {
 			}
 			level = min(level, supported[name].Max)
 		}
-		if level > max(baseFeatures[name].Min, own.Min-1) {
-			if levels == nil {
-				levels = make(map[string]int16, len(Features))
-			}
+		if level >= own.Min {
 			levels[name] = level
 		}
 	}
 	return levels
 }
 
-// baseFeatures is the default for nodes that report no features and for clusters with no level set.
+// baseFeatures is the default for nodes whose levels are unknown and for clusters with no level set.
 var baseFeatures = map[string]LevelRange{ClusterVersion: {Min: 1, Max: 1}}
 
 // Feature returns the cluster's level for a feature, or 0 if it is disabled.
@@ -284,12 +197,11 @@ func (i *Image) validateFeatureUpdate(u FeatureUpdate) *protocol.Error {
 		return protocol.Errorf(kerr.FeatureUpdateFailed,
 			"%s is at level %d: lowering it to %d requires an explicit downgrade", u.Name, current, u.Level)
 	}
-	if u.Name == ClusterVersion && u.Level < current && current >= LevelExtended {
+	if u.Name == ClusterVersion && u.Level < current {
 		// Even deleted objects remain in the logs until they are trimmed.
 		return protocol.Errorf(kerr.FeatureUpdateFailed,
-			"%s cannot be downgraded from %d to %d: a level %d build cannot read newer log "+
-				"entries (since level 3: ACLs, users, tokens, quotas, groups and transactions)", u.Name, current,
-			u.Level, u.Level)
+			"%s cannot be downgraded from %d to %d: a level %d build cannot read newer log entries",
+			u.Name, current, u.Level, u.Level)
 	}
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		n := i.Nodes[id]

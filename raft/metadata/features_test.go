@@ -3,13 +3,14 @@ package metadata
 import (
 	"strings"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// newMixedVersionMachine returns a cluster in which node 1 supports levels 1-3 and node 2 levels
-// 1-2.
-func newMixedVersionMachine() *Machine {
+// newMixedVersionMachine returns a cluster in which this build and node 1 support levels 1-3 and
+// node 2 supports levels 1-2. It changes Features, so the test must not be parallel.
+func newMixedVersionMachine(t *testing.T) *Machine {
+	supported := Features
+	t.Cleanup(func() { Features = supported })
+	Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: 3}}
 	m := NewMachine()
 	m.image = m.image.cloneAt(7)
 	m.image.ClusterID = "c"
@@ -34,7 +35,7 @@ func applyCommand(t *testing.T, m *Machine, c Command) Result {
 }
 
 func TestUpdateFeaturesRequiresSupportOnAllNodes(t *testing.T) {
-	m := newMixedVersionMachine()
+	m := newMixedVersionMachine(t)
 	set := func(wantErr string, updates ...FeatureUpdate) {
 		t.Helper()
 		before := m.Image()
@@ -56,7 +57,7 @@ func TestUpdateFeaturesRequiresSupportOnAllNodes(t *testing.T) {
 		t.Errorf("got LevelsAt %d, want %d", at, m.Image().Index)
 	}
 	set("requires an explicit downgrade", FeatureUpdate{Name: ClusterVersion, Level: 1})
-	set("supports troupe.version from 1", FeatureUpdate{Name: ClusterVersion, Level: 0, Downgrade: true})
+	set("cannot be downgraded from 2 to 1", FeatureUpdate{Name: ClusterVersion, Level: 1, Downgrade: true})
 
 	restored := NewMachine()
 	if err := restored.Restore(m.Snapshot()); err != nil {
@@ -66,28 +67,10 @@ func TestUpdateFeaturesRequiresSupportOnAllNodes(t *testing.T) {
 		t.Errorf("snapshot restored incorrect level %d or LevelsAt %d",
 			restored.Image().Feature(ClusterVersion), restored.Image().LevelsAt)
 	}
-	set("", FeatureUpdate{Name: ClusterVersion, Level: 1, Downgrade: true})
-}
-
-// An older version would stop at any ACL command in the log, even for deleted ACLs, and would not
-// enforce existing ACLs.
-func TestDowngradeFromLevelExtendedRejected(t *testing.T) {
-	h := newExtendedFixture(t)
-	acls := []ACL{newACL("a", "User:p")}
-	h.mustApply(Command{CreateACLs: &CreateACLs{acls}})
-	h.mustApply(Command{DeleteACLs: &DeleteACLs{acls}})
-	downgrade := Command{
-		UpdateFeatures: &UpdateFeatures{
-			[]FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended - 1, Downgrade: true}},
-		},
-	}
-	if err := h.mustReject(downgrade); err.Kafka != kerr.FeatureUpdateFailed {
-		t.Error(err)
-	}
 }
 
 func TestRegisterRejectsIncompatibleNode(t *testing.T) {
-	m := newMixedVersionMachine()
+	m := newMixedVersionMachine(t)
 	applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: 2}}}})
 	old := Node{ID: 3, Incarnation: 3, Version: "v1"}
 	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: old}}); r.Err == nil ||
@@ -162,7 +145,7 @@ func TestMachineStopsAtUnsupportedLevel(t *testing.T) {
 
 // An update that no node supports is rejected without stopping the state machine.
 func TestUpdateFeaturesRejectsUnknownFeature(t *testing.T) {
-	m := newMixedVersionMachine()
+	m := newMixedVersionMachine(t)
 	if r := applyCommand(t, m, Command{
 		UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}},
 	}); r.Err == nil {

@@ -23,7 +23,9 @@ func newFixture(t testing.TB, n int) *fixture {
 	for id := range n {
 		initialNodes[NodeID(id+1)] = initialIncarnation(NodeID(id + 1))
 	}
-	h.mustApply(Command{FormCluster: &FormCluster{ClusterID: "cluster", InitialNodes: initialNodes}})
+	h.mustApply(Command{
+		FormCluster: &FormCluster{ClusterID: "cluster", InitialNodes: initialNodes, Levels: LatestLevels()},
+	})
 	var nodes []NodeID
 	for id := range n {
 		h.mustApply(registerCommand(NodeID(id+1), initialIncarnation(NodeID(id+1))))
@@ -38,7 +40,9 @@ func initialIncarnation(n NodeID) uint64 { return uint64(n) * 100 }
 
 func registerCommand(n NodeID, incarnation uint64) Command {
 	return Command{
-		RegisterNode: &RegisterNode{Node{ID: n, Incarnation: incarnation, Control: fmt.Sprintf("host%d:9093", n)}},
+		RegisterNode: &RegisterNode{Node{
+			ID: n, Incarnation: incarnation, Control: fmt.Sprintf("host%d:9093", n), Features: Features,
+		}},
 	}
 }
 

@@ -251,10 +251,7 @@ func TestGoldenCommands(t *testing.T) {
 	}
 }
 
-// The snapshot encoding matches that of a level 2 version.
 func TestGoldenSnapshot(t *testing.T) {
-	defer func(now map[string]LevelRange) { Features = now }(Features)
-	Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: 2}}
 	b := checkGolden(t, "snapshot", newPopulatedFixture(t).m.Snapshot())
 	m := NewMachine()
 	if err := m.Restore(b); err != nil || !bytes.Equal(m.Snapshot(), b) {

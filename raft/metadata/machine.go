@@ -72,7 +72,6 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 		if err := next.checkBuildCompatible(); err != nil {
 			return nil, err
 		}
-		next.resolveAllSettings() // The maximum batch size depends on the level.
 	}
 	m.image = next
 	return result, nil

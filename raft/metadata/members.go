@@ -65,7 +65,7 @@ func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	if c.TargetVoters > 0 {
 		p.TargetVoters = c.TargetVoters
 	}
-	p.Pinned = c.leavesPinned(i, before)
+	p.Pinned = before.Pinned || c.Pin
 	moved := !slices.Equal(p.Replicas, before.Replicas) || !slices.Equal(p.Leaving, before.Leaving)
 	if !moved {
 		p.Version = before.Version
@@ -74,11 +74,6 @@ func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 		i.setPartition(&p)
 	}
 	return nil
-}
-
-// leavesPinned reports whether p is pinned after the command.
-func (c *AlterReplicas) leavesPinned(i *Image, p *Partition) bool {
-	return p.Pinned || c.Pin && i.AtLevel6()
 }
 
 func (c *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
@@ -215,8 +210,7 @@ func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Pa
 }
 
 // CheckReplaceable returns an error unless a voter other than r has the log. ReplaceReplica
-// enforces this on apply, except for leaving replicas below Level4, where the proposer must check:
-// older versions skip the check, and images must not diverge.
+// enforces this on apply.
 func (i *Image) CheckReplaceable(p *Partition, r storage.ReplicaID) *protocol.Error {
 	if slices.ContainsFunc(p.Members(), func(o Replica) bool {
 		return o.ID != r && o.Role == Voter && !o.Pending && !i.IsReplicaLost(o)
@@ -234,7 +228,7 @@ func (c *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
 	p := *before
 	p.Version = i.Index
 	if at := slices.IndexFunc(p.Leaving, func(r Replica) bool { return r.ID == c.Replica }); at >= 0 {
-		if err := i.CheckReplaceable(before, c.Replica); err != nil && i.AtLevel4() {
+		if err := i.CheckReplaceable(before, c.Replica); err != nil {
 			return err
 		}
 		p.Leaving = slices.Clone(p.Leaving)

@@ -118,10 +118,9 @@ func TestCheckReplaceableDuringReassignment(t *testing.T) {
 	}
 }
 
-// From Level4, apply protects the last copy even if the proposer skipped the check or used a stale
-// image.
+// Apply protects the last copy even if the proposer skipped the check or used a stale image.
 func TestReplaceReplicaRejectsLeavingLastCopy(t *testing.T) {
-	h := newLevel4Fixture(t, 3)
+	h := newFixture(t, 3)
 	h.reportMembers(20, replicaIDs(h.reassign(1).Replicas), nil)
 	p := h.reassign(2)
 	replace := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Leaving[0].ID}}
@@ -136,7 +135,7 @@ func TestReplaceReplicaRejectsLeavingLastCopy(t *testing.T) {
 // A recovered log may end before the last reported index. New reports must be accepted and delayed
 // older reports ignored.
 func TestRecoveryResetsReportedIndex(t *testing.T) {
-	h := newLevel4Fixture(t, 3)
+	h := newFixture(t, 3)
 	p := h.reportMembers(1000, replicaIDs(h.reassign(1, 2, 3).Replicas[:2]), nil)
 	late := MembershipReport{
 		RaftGroup: p.RaftGroup,

@@ -82,7 +82,7 @@ type MirrorOptions struct {
 	Unknown Unknown `json:"-"`
 }
 
-// AlterMirror creates, changes or deletes a mirror. It requires Level8.
+// AlterMirror creates, changes or deletes a mirror.
 type AlterMirror struct {
 	Name   string  `json:"Name"`
 	Create *Mirror `json:"Create,omitempty"`

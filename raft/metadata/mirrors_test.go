@@ -19,12 +19,8 @@ func sampleMirror() *Mirror {
 }
 
 func TestMirrorLifeCycle(t *testing.T) {
-	h := newFixtureWithMaxLevel(t, 1, Level8)
+	h := newFixture(t, 1)
 	create := Command{AlterMirror: &AlterMirror{Name: "m", Create: sampleMirror()}}
-	if h.mustApply(setLevelCommand(Level7)).CheckCommandSupported(&create) == nil {
-		t.Error("level 7 supports mirrors")
-	}
-	h.mustApply(setLevelCommand(Level8))
 	m := h.mustApply(create).Mirrors["m"]
 	h.mustReject(create)
 	if text := fmt.Sprintf("%+v", m); strings.Contains(text, "secret") {

@@ -23,8 +23,7 @@ const (
 const maxNodeSettings = 1000
 
 // ConfigPrecondition contains the config values from which a change was computed; nil means unset.
-// From Level5, the change fails with ErrConfigConflict if any value differs on apply. Lower levels
-// ignore it.
+// The change fails with ErrConfigConflict if any value differs on apply.
 type ConfigPrecondition map[string]*string
 
 // ErrConfigConflict is the error code for a failed ConfigPrecondition. The change had no effect,
@@ -43,9 +42,9 @@ func (b ConfigPrecondition) Record(configs map[string]string, name string) {
 }
 
 // check returns ErrConfigConflict if configs no longer match the recorded values.
-func (b ConfigPrecondition) check(i *Image, configs map[string]string) *protocol.Error {
+func (b ConfigPrecondition) check(configs map[string]string) *protocol.Error {
 	for name, expected := range b {
-		if actual, set := configs[name]; i.atLevel5() && (set != (expected != nil) || set && actual != *expected) {
+		if actual, set := configs[name]; set != (expected != nil) || set && actual != *expected {
 			return protocol.Errorf(ErrConfigConflict, "the settings were changed concurrently")
 		}
 	}
@@ -53,7 +52,7 @@ func (b ConfigPrecondition) check(i *Image, configs map[string]string) *protocol
 }
 
 // AlterGroup changes a group's configs. The group need not exist. The caller must validate the
-// values; nil removes a setting. It requires LevelExtended.
+// values; nil removes a setting.
 type AlterGroup struct {
 	Group   string             `json:"Group"`
 	Set     map[string]*string `json:"Set"`
@@ -61,9 +60,6 @@ type AlterGroup struct {
 }
 
 func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.RequireExtended("Group configs"); err != nil {
-		return err
-	}
 	if c.Group == "" || len(c.Group) > maxGroupBytes {
 		return protocol.Errorf(kerr.InvalidRequest, "group ID must be 1 to %d bytes", maxGroupBytes)
 	}
@@ -93,8 +89,7 @@ func withAlteredConfigs(
 }
 
 // AlterClientMetrics changes a client metrics subscription (KIP-714). The caller must validate the
-// values; nil removes a setting, and removing all settings deletes the subscription. It requires
-// Level4.
+// values; nil removes a setting, and removing all settings deletes the subscription.
 type AlterClientMetrics struct {
 	Name         string             `json:"Name"`
 	Set          map[string]*string `json:"Set"`
@@ -103,13 +98,10 @@ type AlterClientMetrics struct {
 }
 
 func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.requireLevel(Level4, "Client metrics subscriptions"); err != nil {
-		return err
-	}
 	if c.Name == "" || len(c.Name) > maxClientMetricsName {
 		return protocol.Errorf(kerr.InvalidRequest, "subscription name must be 1 to %d bytes", maxClientMetricsName)
 	}
-	if err := c.Precondition.check(i, i.ClientMetrics[c.Name]); err != nil {
+	if err := c.Precondition.check(i.ClientMetrics[c.Name]); err != nil {
 		return err
 	}
 	all := withAlteredConfigs(i.ClientMetrics, c.Name, &AlterConfigs{Set: c.Set, Replace: c.Replace})

@@ -7,3 +7,6 @@ package metadata
 type nextFields struct {
 	Zone string `json:",omitempty"`
 }
+
+// nextLevels is the number of simulated future ClusterVersion levels.
+const nextLevels = 1

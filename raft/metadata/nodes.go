@@ -182,7 +182,7 @@ func (c *ReplaceNode) apply(i *Image, _ *Result) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"cannot replace node %d: it is the only node, so no other copy of its data exists", c.Node)
 	}
-	staysDraining := i.validatesOnApply() && node.State == Draining
+	staysDraining := node.State == Draining
 	if staysDraining && i.IsRetired(c.Node, node.Incarnation) {
 		return nil
 	}

@@ -41,7 +41,7 @@ func (c *AlterConfigs) isNoop(i *Image) bool {
 func (c *AlterReplicas) isNoop(i *Image) bool {
 	p := i.RaftGroup(c.RaftGroup)
 	if p == nil || len(c.Targets) != len(p.Replicas) || c.TargetVoters > 0 && c.TargetVoters != p.TargetVoters ||
-		c.leavesPinned(i, p) != p.Pinned {
+		c.Pin && !p.Pinned {
 		return false
 	}
 	for at, t := range c.Targets {

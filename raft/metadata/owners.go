@@ -23,38 +23,28 @@ func CallerOf(ctx context.Context) fairshare.Tenant {
 	return caller
 }
 
-// ChargedTenant returns the tenant whose limits apply to caller's changes. Below Level6, owners are not recorded,
-// so all callers share the limits of the zero tenant.
-func (i *Image) ChargedTenant(caller fairshare.Tenant) fairshare.Tenant {
-	if !i.AtLevel6() {
-		return fairshare.Tenant{}
-	}
-	return caller
-}
-
 // chargeCaller records the caller as the owner of the objects that c created or reconfigured. after is the
 // unpublished result of applying c to before.
 func (c *Command) chargeCaller(before, after *Image) *protocol.Error {
-	caller := before.ChargedTenant(c.Caller)
 	switch op := c.operation().(type) {
 	case *CreateTopic:
 		if t := after.ByID[op.ID]; before.ByID[op.ID] == nil { // not a retry
-			t.Owner = caller.ID
-			t.setPartitionOwners(0, caller.ID)
+			t.Owner = c.Caller.ID
+			t.setPartitionOwners(0, c.Caller.ID)
 		}
 	case *CreatePartitions:
-		after.ByID[op.ID].setPartitionOwners(op.From, caller.ID)
+		after.ByID[op.ID].setPartitionOwners(op.From, c.Caller.ID)
 	case *AlterConfigs:
 		if op.Topic != nil {
-			after.ByID[*op.Topic].Owner = caller.ID
+			after.ByID[*op.Topic].Owner = c.Caller.ID
 		}
 	case *AlterGroup:
-		if len(after.GroupConfigs) > len(before.GroupConfigs) && !before.admitsGroupConfig(caller) {
+		if len(after.GroupConfigs) > len(before.GroupConfigs) && !before.admitsGroupConfig(c.Caller) {
 			return protocol.Errorf(kerr.PolicyViolation,
 				"the maximum of %d groups with config overrides is reached: use the broker "+
 					"group.consumer.* settings instead", maxGroupsWithConfigs)
 		}
-		after.setGroupOwner(op.Group, caller.ID)
+		after.setGroupOwner(op.Group, c.Caller.ID)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func newQuotas(all []Quota) *Quotas {
 	return q
 }
 
-// AlterClientQuotas atomically changes quotas. It requires LevelExtended.
+// AlterClientQuotas atomically changes quotas.
 type AlterClientQuotas struct {
 	Entries []QuotaChange `json:"Entries"`
 }
@@ -85,9 +85,6 @@ type QuotaChange struct {
 }
 
 func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.RequireExtended("Client quotas"); err != nil {
-		return err
-	}
 	next := &Quotas{ByEntity: make(map[QuotaEntity]Quota)}
 	if i.Quotas != nil {
 		next.ByEntity = maps.Clone(i.Quotas.ByEntity)

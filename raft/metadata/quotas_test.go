@@ -14,7 +14,7 @@ func alterQuotaCommand(user string, set map[string]*float64) Command {
 }
 
 func TestClientQuotas(t *testing.T) {
-	h, rate := newExtendedFixture(t), 1024.5
+	h, rate := newFixture(t, 1), 1024.5
 	h.mustApply(alterQuotaCommand("a", map[string]*float64{"producer_byte_rate": &rate, "consumer_byte_rate": &rate}))
 	h.mustApply(alterQuotaCommand(DefaultEntity, map[string]*float64{"producer_byte_rate": &rate}))
 	before := h.m.Image().Quotas
@@ -44,9 +44,6 @@ func TestClientQuotas(t *testing.T) {
 		many.Entries[at] = QuotaChange{Entity: QuotaEntity{User: fmt.Sprint(at)}, Set: map[string]*float64{"x": &rate}}
 	}
 	if err := h.mustReject(Command{AlterClientQuotas: many}); !errors.Is(err, kerr.PolicyViolation) {
-		t.Error(err)
-	}
-	if err := newLevel2Fixture(t, 1).mustReject(alterQuotaCommand("a", nil)); !errors.Is(err, kerr.UnsupportedVersion) {
 		t.Error(err)
 	}
 }

@@ -46,13 +46,9 @@ func newClusterModel(t *rapid.T) *clusterModel {
 	for n := range NodeID(3) {
 		w.incarnations[n], initialNodes[n] = uint64(n)+1, uint64(n)+1
 	}
-	form := &FormCluster{ClusterID: "c", InitialNodes: initialNodes}
-	if rapid.Bool().Draw(t, "newest level") {
-		form.Levels = LatestLevels()
-	}
-	w.apply(Command{FormCluster: form})
+	w.apply(Command{FormCluster: &FormCluster{ClusterID: "c", InitialNodes: initialNodes, Levels: LatestLevels()}})
 	for n := range NodeID(3) {
-		w.apply(registerThisBuild(n, w.incarnations[n]))
+		w.apply(registerCommand(n, w.incarnations[n]))
 	}
 	return w
 }
@@ -66,7 +62,7 @@ func (w *clusterModel) step() {
 		if rapid.IntRange(0, 3).Draw(w.t, "another disk") == 0 {
 			w.incarnations[n] += 10
 		}
-		w.apply(registerThisBuild(n, max(w.incarnations[n], uint64(n)+1)))
+		w.apply(registerCommand(n, max(w.incarnations[n], uint64(n)+1)))
 	case 1:
 		w.topics++
 		w.apply(Command{
@@ -157,7 +153,7 @@ func (w *clusterModel) apply(c Command) {
 	if r := result.(Result); r.Err != nil && !before.cloneAt(w.index).Equal(after) {
 		w.t.Fatalf("%s was rejected (%v) but changed the image", data, r.Err)
 	}
-	if c.CreateTopic != nil && result.(Result).Err == nil && after.validatesOnApply() {
+	if c.CreateTopic != nil && result.(Result).Err == nil {
 		for _, r := range after.Topics[c.CreateTopic.Name].Partitions[0].Replicas {
 			if after.CheckNodeEligible(r.Node) != nil {
 				w.t.Fatalf("%s placed a replica on an ineligible node", data)

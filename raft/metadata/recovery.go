@@ -45,10 +45,8 @@ func (c *RecordRecovery) apply(i *Image, r *Result) *protocol.Error {
 		}
 	}
 	i.Recoveries = append(slices.Clone(i.Recoveries), c.Recovery)
-	if i.AtLevel4() {
-		for _, s := range c.Recovery.RaftGroups {
-			i.resetReportedIndex(s.RaftGroup)
-		}
+	for _, s := range c.Recovery.RaftGroups {
+		i.resetReportedIndex(s.RaftGroup)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// FinishRestore atomically clears Topic.Restoring. It is idempotent and requires Level8.
+// FinishRestore atomically clears Topic.Restoring. It is idempotent.
 type FinishRestore struct {
 	Topics []TopicID `json:"Topics"`
 }
@@ -25,10 +25,6 @@ func (c *FinishRestore) apply(i *Image, _ *Result) *protocol.Error {
 		i.Topics[t.Name], i.ByID[id] = &t, &t
 	}
 	return nil
-}
-
-func (c *Command) isBackupOrRestore() bool {
-	return c.UpdateBucket != nil || c.FinishRestore != nil || c.CreateTopic != nil && c.CreateTopic.RestoredFrom != ""
 }
 
 // CheckAvailable returns a retriable error if clients may neither read nor write the topic.

@@ -3,15 +3,10 @@ package metadata
 import "testing"
 
 func TestRestoringTopicIsSuspendedUntilFinish(t *testing.T) {
-	h := newFixtureWithMaxLevel(t, 1, Level8)
+	h := newFixture(t, 1)
 	id := TopicID{2}
 	create := Command{CreateTopic: &CreateTopic{Name: "u", ID: id, Placement: [][]NodeID{{1}}, RestoredFrom: "p/t"}}
 	finish := Command{FinishRestore: &FinishRestore{Topics: []TopicID{id}}}
-	old := h.mustApply(setLevelCommand(Level7))
-	if old.CheckCommandSupported(&create) == nil || old.CheckCommandSupported(&finish) == nil {
-		t.Error("restore commands are accepted below level 8")
-	}
-	h.mustApply(setLevelCommand(Level8))
 	before := h.mustApply(create)
 	h.mustReject(Command{FinishRestore: &FinishRestore{Topics: []TopicID{id, {9}}}})
 	reloaded := NewMachine()

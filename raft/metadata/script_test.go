@@ -29,7 +29,7 @@ func TestScripts(t *testing.T) {
 				if _, err := fmt.Sscan(d.CmdArgs[0].Key, &n); err != nil {
 					d.Fatalf(t, "%v", err)
 				}
-				h = newLevel2Fixture(t, n)
+				h = newFixture(t, n)
 			case "do":
 				var c Command
 				if err := json.Unmarshal([]byte(d.Input), &c); err != nil {

@@ -9,7 +9,6 @@ import (
 func TestStoredSettingsWithPadding(t *testing.T) {
 	const backoff = "troupe.share.retry.backoff.ms"
 	m, do := newSettingsMachine(t, nil)
-	m.image.Levels = LatestLevels()
 	do(setConfigCommand(DefaultNode, nil, "log.cleaner.backoff.ms", "20000 "))
 	do(setConfigCommand(1, nil, "replica.selector.class", " "))
 	do(setConfigCommand(0, &TopicID{2}, "errors.deadletterqueue.group.enable", "true\n"))

@@ -65,7 +65,7 @@ func (t *Token) CheckSize() *protocol.Error {
 	return checkEncodedSize("a token", maxTokenBytes, append([]string{t.Owner, t.Requester}, t.Renewers...)...)
 }
 
-// AlterTokens atomically creates, renews and deletes delegation tokens. It requires LevelExtended.
+// AlterTokens atomically creates, renews and deletes delegation tokens.
 type AlterTokens struct {
 	Create []Token `json:"Create,omitempty"`
 	// Expire sets new expiry times by token ID. The command is rejected if a token does not exist.
@@ -75,9 +75,6 @@ type AlterTokens struct {
 }
 
 func (c *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.RequireExtended("Delegation tokens"); err != nil {
-		return err
-	}
 	next := maps.Clone(i.Tokens)
 	if next == nil {
 		next = make(map[string]Token)

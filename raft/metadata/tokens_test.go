@@ -20,15 +20,10 @@ func newToken(id string, expires int64) Token {
 	}
 }
 
-// Tokens can be created, renewed and deleted, survive a snapshot and require LevelExtended. A
-// delayed renewal does not restore a deleted token.
+// Tokens can be created, renewed and deleted and survive a snapshot. A delayed renewal does not
+// restore a deleted token.
 func TestTokens(t *testing.T) {
-	if err := newFixture(t, 1).mustReject(Command{
-		AlterTokens: &AlterTokens{Create: []Token{newToken("x", 10)}},
-	}); err.Kafka != kerr.UnsupportedVersion {
-		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
-	}
-	h := newExtendedFixture(t)
+	h := newFixture(t, 1)
 	alter := func(c AlterTokens) map[string]Token { return h.mustApply(Command{AlterTokens: &c}).Tokens }
 	alter(AlterTokens{Create: []Token{newToken("x", 10), newToken("y", 20), newToken("z", 30)}})
 	if got := alter(AlterTokens{Expire: map[string]int64{"x": 2000, "y": 5}}); got["x"].Expires != 1000 ||

@@ -95,14 +95,11 @@ type LocalConfig struct {
 const batchMemoryDivisor = 20
 
 // MaxBatchBytes returns the size of the largest batch that this node accepts.
-func (i *Image) MaxBatchBytes() int { return int(i.local.maxBatchBytes(i)) }
+func (i *Image) MaxBatchBytes() int { return int(i.local.maxBatchBytes()) }
 
 // maxBatchBytes returns the node's upper bound for max.message.bytes.
-func (l LocalConfig) maxBatchBytes(i *Image) int64 {
-	switch {
-	case !i.AtLevel6():
-		return batch.BaseMaxBytes
-	case l.Memory == 0:
+func (l LocalConfig) maxBatchBytes() int64 {
+	if l.Memory == 0 {
 		return batch.MaxBytes
 	}
 	return min(max(l.Memory/batchMemoryDivisor, batch.BaseMaxBytes), batch.MaxBytes)
@@ -169,7 +166,7 @@ func (l LocalConfig) legacyTimeSetting(i *Image, c *configdef.Setting) configdef
 const maxInternalSegmentBytes = 64 << 10
 
 func (l LocalConfig) topicSettings(i *Image, t *Topic) *TopicSettings {
-	s := newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) }, l.maxBatchBytes(i))
+	s := newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) }, l.maxBatchBytes())
 	if t.Internal {
 		s.Policy.SegmentBytes = min(s.Policy.SegmentBytes, maxInternalSegmentBytes)
 	}

@@ -3,6 +3,7 @@ package metadata
 import (
 	"testing"
 
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -107,7 +108,7 @@ func TestTopicSettingsParsing(t *testing.T) {
 		"max.message.bytes": "2147483647",
 	}}).Settings()
 	want := TopicSettings{
-		MaxMessageBytes: 33_554_408,
+		MaxMessageBytes: batch.MaxBytes,
 		MinInSync:       2,
 		AppendTime:      true,
 		BeforeMS:        5,
@@ -124,21 +125,18 @@ func TestTopicSettingsParsing(t *testing.T) {
 	}
 }
 
-// Older versions cannot store batches above 32 MiB, and small nodes cannot replicate them.
-func TestMaxMessageBytesDependsOnLevelAndMemory(t *testing.T) {
+// Small nodes cannot replicate batches above 32 MiB.
+func TestMaxMessageBytesDependsOnMemory(t *testing.T) {
 	const base, configured = 33_554_408, 52_428_800
 	for memory, want := range map[int64]int{0: configured, 1 << 30: configured, 800 << 20: 40 << 20, 256 << 20: base} {
-		h := newFixtureWithMaxLevel(t, 1, Level6)
+		h := newFixture(t, 1)
 		h.m.image.local.Memory = memory
 		value := "52428800"
 		h.mustApply(Command{
 			AlterConfigs: &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"max.message.bytes": &value}},
 		})
-		if got := h.mustApply(setLevelCommand(Level5)).Topics["t"].Settings().MaxMessageBytes; got != base {
-			t.Errorf("level 5, memory %d: got %d, want %d", memory, got, base)
-		}
-		if got := h.mustApply(setLevelCommand(Level6)).Topics["t"].Settings().MaxMessageBytes; got != want {
-			t.Errorf("level 6, memory %d: got %d, want %d", memory, got, want)
+		if got := h.m.Image().Topics["t"].Settings().MaxMessageBytes; got != want {
+			t.Errorf("memory %d: got %d, want %d", memory, got, want)
 		}
 	}
 }

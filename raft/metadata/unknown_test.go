@@ -73,9 +73,9 @@ func sameJSON(t *testing.T, a, b []byte) bool {
 // newPopulatedFixture returns a fixture with nodes, listeners, a reassignment, configs and a
 // recovery.
 func newPopulatedFixture(t *testing.T) *fixture {
-	h := newLevel2Fixture(t, 4)
+	h := newFixture(t, 4)
 	value, node := "1000", NodeID(2)
-	c := registerThisBuild(5, 500)
+	c := registerCommand(5, 500)
 	c.RegisterNode.Node.Listeners = []Listener{{Name: "PLAINTEXT", Host: "h", Port: 9092}}
 	h.mustApply(c)
 	h.reassign(1, 2, 5)
@@ -166,8 +166,8 @@ func TestUnknownFieldsPreservedInCommand(t *testing.T) {
 			t.Errorf("%s: round trip changed %s to %s (%v)", name, newer, again, err)
 		}
 	}
-	h := newLevel2Fixture(t, 3)
-	data, err := new(registerThisBuild(2, initialIncarnation(2))).Encode()
+	h := newFixture(t, 3)
+	data, err := new(registerCommand(2, initialIncarnation(2))).Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +182,7 @@ func TestUnknownFieldsPreservedInCommand(t *testing.T) {
 		t.Errorf("%+v", n)
 	}
 	// A registration after a downgrade replaces the node's unknown fields.
-	h.mustApply(registerThisBuild(2, initialIncarnation(2)))
+	h.mustApply(registerCommand(2, initialIncarnation(2)))
 	if n := h.m.Image().Nodes[2]; n.Unknown != "" {
 		t.Errorf("%+v", n)
 	}

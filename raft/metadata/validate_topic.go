@@ -8,13 +8,6 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// levelValidateOnApply is the feature level that adds name and placement validation on apply, ID
-// skipping, and continued draining of a node whose disk is declared lost. Level 1 versions lack
-// these, so enabling them earlier would make images diverge.
-const levelValidateOnApply int16 = 2
-
-func (i *Image) validatesOnApply() bool { return i.Feature(ClusterVersion) >= levelValidateOnApply }
-
 // ValidateCreateTopic returns an error if the topic cannot be created. It runs both on the request
 // and on apply, so validate-only and real requests return the same errors.
 func (i *Image) ValidateCreateTopic(c *CreateTopic) *protocol.Error {

@@ -7,42 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// newLevel2Fixture returns a fixture at feature level 2 whose nodes run this build.
-func newLevel2Fixture(t *testing.T, n int) *fixture {
-	h := newFixture(t, n)
-	for id := range h.m.Image().Nodes {
-		h.mustApply(registerThisBuild(id, initialIncarnation(id)))
-	}
-	h.mustApply(Command{
-		UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: levelValidateOnApply}}},
-	})
-	return h
-}
-
-// registerThisBuild registers a node as this build does.
-func registerThisBuild(n NodeID, incarnation uint64) Command {
-	c := registerCommand(n, incarnation)
-	c.RegisterNode.Node.Features = Features
-	return c
-}
-
-// newLevel4Fixture returns a fixture at Level4 whose nodes support no higher level.
-func newLevel4Fixture(t *testing.T, n int) *fixture { return newFixtureWithMaxLevel(t, n, Level4) }
-
-// newFixtureWithMaxLevel returns a fixture at Level4 whose nodes support up to maxLevel.
-func newFixtureWithMaxLevel(t *testing.T, n int, maxLevel int16) *fixture {
-	h := newFixture(t, n)
-	for id := range h.m.Image().Nodes {
-		c := registerCommand(id, initialIncarnation(id))
-		c.RegisterNode.Node.Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: maxLevel}}
-		h.mustApply(c)
-	}
-	h.mustApply(Command{
-		UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: Level4}}},
-	})
-	return h
-}
-
 func createTopicCommand(name string, id byte, placement ...[]NodeID) Command {
 	return Command{CreateTopic: &CreateTopic{Name: name, ID: TopicID{id}, Placement: placement}}
 }
@@ -50,7 +14,7 @@ func createTopicCommand(name string, id byte, placement ...[]NodeID) Command {
 // No command may place a replica on an ineligible node. The replica could be lost from the start,
 // leaving a single-replica partition permanently leaderless.
 func TestPlacementRejectsIneligibleNodes(t *testing.T) {
-	h := newLevel2Fixture(t, 4)
+	h := newFixture(t, 4)
 	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 4}})
 	h.mustApply(Command{CreateTopic: &CreateTopic{Name: "u", ID: TopicID{9}, Placement: [][]NodeID{{1, 2}}}})
 	h.mustApply(Command{CreateTopic: &CreateTopic{Name: "one", ID: TopicID{8}, Placement: [][]NodeID{{1}}}})
@@ -79,7 +43,7 @@ func TestPlacementRejectsIneligibleNodes(t *testing.T) {
 
 // As in Kafka, topic names that collide in metric names are rejected. Internal topics are exempt.
 func TestTopicNameCollision(t *testing.T) {
-	h := newLevel2Fixture(t, 3)
+	h := newFixture(t, 3)
 	h.mustApply(createTopicCommand("a.b_c", 2, []NodeID{1}))
 	for _, name := range []string{"a_b_c", "a.b.c", "a_b.c"} {
 		if err := h.mustReject(createTopicCommand(name, 3, []NodeID{1})); err.Kafka != kerr.InvalidTopicException ||
@@ -96,44 +60,10 @@ func TestTopicNameCollision(t *testing.T) {
 	})
 }
 
-// At level 1, apply must skip the checks that older versions lack, or images would diverge.
-func TestLevel1SkipsValidationOnApply(t *testing.T) {
-	h := newFixture(t, 3)
-	h.mustApply(createTopicCommand("a.b", 2, []NodeID{1}))
-	h.mustApply(createTopicCommand("a_b", 3, []NodeID{1}))
-	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 3}})
-	h.mustApply(createTopicCommand("c", 4, []NodeID{3}))
-	before := h.m.Image()
-	h.mustApply(SkipIDsCommand())
-	if after := h.m.Image(); after.NextRaftGroup != before.NextRaftGroup || after.NextReplica != before.NextReplica ||
-		after.NextProducerID == before.NextProducerID {
-		t.Errorf("%+v", after)
-	}
-}
-
-// A new cluster starts at the latest level and rejects level 1 nodes.
-func TestFormClusterUsesLatestLevel(t *testing.T) {
-	h := &fixture{t: t, m: NewMachine()}
-	h.mustApply(Command{
-		FormCluster: &FormCluster{
-			ClusterID:    "c",
-			InitialNodes: map[NodeID]uint64{1: 100, 2: 200},
-			Levels:       LatestLevels(),
-		},
-	})
-	if !h.m.Image().validatesOnApply() {
-		t.Errorf("levels %v", h.m.Image().Levels)
-	}
-	if err := h.mustReject(registerCommand(1, 100)); err.Kafka != kerr.UnsupportedVersion {
-		t.Error(err)
-	}
-	h.mustApply(registerThisBuild(2, 200))
-}
-
 // After SkipIDsCommand, a state machine restored from an earlier index allocates no ID used by the
 // lost entries.
 func TestSkipIDsPreventsReuseAfterRecovery(t *testing.T) {
-	h := newLevel2Fixture(t, 3)
+	h := newFixture(t, 3)
 	h.mustApply(ProducerIDBlockCommand(1))
 	kept := h.m.Snapshot()
 	first := h.m.Image()
@@ -160,7 +90,7 @@ func TestSkipIDsPreventsReuseAfterRecovery(t *testing.T) {
 
 // A draining node continues to drain after its disk is declared lost.
 func TestDecommissionContinuesAfterDiskLoss(t *testing.T) {
-	h := newLevel2Fixture(t, 4)
+	h := newFixture(t, 4)
 	h.mustApply(Command{DeleteTopic: &DeleteTopic{TopicID{1}}})
 	for name, lost := range map[string]Command{
 		"declared lost":       {ReplaceNode: &ReplaceNode{Node: 4}},
@@ -180,7 +110,7 @@ func TestDecommissionContinuesAfterDiskLoss(t *testing.T) {
 // If a lost, draining node registers with a new disk, the error must suggest canceling the
 // decommission. Declaring the disk lost again would not help.
 func TestRegisterDrainingNodeSuggestsCancel(t *testing.T) {
-	h := newLevel2Fixture(t, 4)
+	h := newFixture(t, 4)
 	h.mustApply(Command{DeleteTopic: &DeleteTopic{TopicID{1}}})
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 4}})
 	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 4}})

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// TopicMirror marks a topic as the read-only destination of a mirror. It requires Level8.
+// TopicMirror marks a topic as the read-only destination of a mirror.
 type TopicMirror struct {
 	Name     string  `json:"Name"`
 	SourceID TopicID `json:"SourceID"` // zero if the source has no topic IDs

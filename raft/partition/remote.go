@@ -30,7 +30,7 @@ const (
 	RemoteAdopt     RemoteOp = 4 // initializes an empty partition with the manifest Refs and the log start Offset
 )
 
-// RemoteUpdate is the content of a KindRemote entry. It requires feature level 8. An update that no
+// RemoteUpdate is the content of a KindRemote entry. An update that no
 // longer fits the state when it is applied has no effect.
 type RemoteUpdate struct {
 	Op     RemoteOp

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// ImportRequest is one step of an import. It requires feature level 8.
+// ImportRequest is one step of an import.
 type ImportRequest struct {
 	// Session is positive and increases with each import into a partition. The first request of a
 	// session makes the partition read-only, and fails while local transactions are open. Requests

@@ -36,7 +36,7 @@ type sizeLimiter struct {
 func (s *sizeLimiter) admit(c *metadata.Command, image func() *metadata.Image) (release func(), _ *protocol.Error) {
 	resource := configResource(c)
 	changing, before := s.trackConfigChange(resource, 1) > 1, image()
-	tenant := chargedTenant(before, c)
+	tenant := chargedTenant(c)
 	if changing { // a pending change may delete the current settings, so count every value as new
 		before = &metadata.Image{}
 	}
@@ -53,10 +53,10 @@ func (s *sizeLimiter) admit(c *metadata.Command, image func() *metadata.Image) (
 
 // chargedTenant returns the tenant whose limit applies to c. Changes that require a cluster permission record no owner,
 // so they share the limit of the zero tenant unless the caller is an administrator.
-func chargedTenant(i *metadata.Image, c *metadata.Command) fairshare.Tenant {
+func chargedTenant(c *metadata.Command) fairshare.Tenant {
 	if c.Caller.Admin || c.CreateTopic != nil || c.CreatePartitions != nil || c.AlterGroup != nil ||
 		c.AlterTokens != nil || c.AlterConfigs != nil && c.AlterConfigs.Topic != nil {
-		return i.ChargedTenant(c.Caller)
+		return c.Caller
 	}
 	return fairshare.Tenant{}
 }

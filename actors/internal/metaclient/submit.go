@@ -151,13 +151,9 @@ func (m *Client) AwaitOutcome(ctx context.Context, start func(done func(Outcome)
 	return out, nil
 }
 
-// Propose proposes a command of size bytes to the local metadata replica, provided that every node
-// can decode it and it fits the size limits.
+// Propose proposes a command of size bytes to the local metadata replica, provided that it fits
+// the size limits.
 func (m *Client) Propose(c metadata.Command, size int, done func(Outcome)) {
-	if err := m.node.Image().CheckCommandSupported(&c); err != nil {
-		done(Outcome{Code: err.Kafka.Code, Detail: err.Detail})
-		return
-	}
 	release, err := m.sizeLimiter.admit(&c, m.node.Image)
 	if err != nil {
 		done(Outcome{Code: err.Kafka.Code, Detail: err.Detail})

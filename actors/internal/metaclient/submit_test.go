@@ -13,30 +13,6 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Older versions crash on an unknown command, even if it would be rejected. Such a command must not
-// enter the log while older nodes may exist.
-func TestProposeRejectsCommandsAboveFeatureLevel(t *testing.T) {
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
-	o := New(nodeCtx, 1<<20)
-	for _, w := range []struct {
-		level    int16
-		command  metadata.Command
-		rejected bool
-	}{
-		{2, metadata.Command{AlterCredentials: &metadata.AlterCredentials{Bootstrap: true}}, true},
-		{2, metadata.Command{DeleteACLs: &metadata.DeleteACLs{}}, true},
-		{2, metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}, false},
-		{3, metadata.Command{AlterCredentials: &metadata.AlterCredentials{Bootstrap: true}}, false},
-	} {
-		nodeCtx.SetImage(&metadata.Image{Levels: map[string]int16{metadata.ClusterVersion: w.level}})
-		var got Outcome
-		o.Propose(w.command, 1, func(out Outcome) { got = out })
-		if rejected := got.Code == kerr.UnsupportedVersion.Code; rejected != w.rejected || rejected == got.NotLeader {
-			t.Errorf("%+v at level %d: %+v", w.command, w.level, got)
-		}
-	}
-}
-
 // A change must not be applied after its client was notified that it expired before submission.
 func TestSubmitRejectsExpiredContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())

@@ -11,7 +11,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 const metricsResource = kmsg.ConfigResourceTypeClientMetrics
@@ -128,28 +127,5 @@ func TestTelemetryAPIsNotAdvertisedWithoutReceiver(t *testing.T) {
 	if len(table.versions) != len(apis)-2 || !table.Supports(int16(kmsg.PushTelemetry), 0) {
 		t.Errorf("%d of %d APIs are advertised, want the two telemetry APIs served but not advertised",
 			len(table.versions), len(apis))
-	}
-}
-
-// Settings that older nodes cannot read are rejected, even in validate-only requests.
-func TestAlterConfigsRequiresFeatureLevel(t *testing.T) {
-	c := newACLCluster(t, map[string]int16{metadata.ClusterVersion: metadata.Level4 - 1})
-	for _, tc := range []struct {
-		kind        kmsg.ConfigResourceType
-		name, value string
-		want        *kerr.Error
-	}{
-		{metricsResource, "metrics", "a.", kerr.UnsupportedVersion},
-		{kmsg.ConfigResourceTypeGroupConfig, "share.auto.offset.reset", "by_duration:P7D", kerr.UnsupportedVersion},
-		{kmsg.ConfigResourceTypeGroupConfig, "share.auto.offset.reset", "earliest", nil},
-	} {
-		for _, validateOnly := range []bool{true, false} {
-			r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
-			r.Version, r.ValidateOnly, resource.ResourceType, resource.ResourceName = 1, validateOnly, tc.kind, "s"
-			resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: tc.name, Value: &tc.value}}
-			r.Resources = append(r.Resources, resource)
-			got := callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0]
-			assertKafkaError(t, tc.name+"="+tc.value, responseError(got.ErrorCode, got.ErrorMessage), tc.want, "")
-		}
 	}
 }

@@ -106,9 +106,6 @@ func alterClientQuotas(c *Call) {
 	request := c.Body.(*kmsg.AlterClientQuotasRequest)
 	r := request.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	requestErr := c.AuthorizeCluster(authz.AlterConfigs)
-	if requestErr == nil {
-		requestErr = c.Cluster.Image().RequireExtended("Client quotas")
-	}
 	var changes []metadata.QuotaChange
 	seen := make(map[metadata.QuotaEntity]bool)
 	for _, e := range request.Entries {

@@ -13,7 +13,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // quotaEntry returns a request entry that sets one quota. A nil name selects the default entity.
@@ -25,7 +24,7 @@ func quotaEntry(kind string, name *string, key string, value float64) kmsg.Alter
 }
 
 func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
-	c, id := newACLCluster(t, metadata.LatestLevels()), "c"
+	c, id := newACLCluster(t), "c"
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{
 		quotaEntry("client-id", &id, "producer_byte_rate", 100),
@@ -84,7 +83,7 @@ func (q quotaCluster) Quotas() *quota.Manager { return q.tracker }
 // Requests over the mutation quota are rejected if their version supports KIP-599, and are
 // otherwise throttled.
 func TestMutationQuotaThrottlesOrRejects(t *testing.T) {
-	c := quotaCluster{newACLCluster(t, metadata.LatestLevels()), quota.NewManager()}
+	c := quotaCluster{newACLCluster(t), quota.NewManager()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "controller_mutation_rate", 1)}
 	callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
@@ -113,7 +112,7 @@ func TestMutationQuotaThrottlesOrRejects(t *testing.T) {
 
 // Unauthenticated clients share one principal, so a quota would let one client block all logins.
 func TestQuotaNotAppliedBeforeAuthentication(t *testing.T) {
-	c := quotaCluster{newACLCluster(t, metadata.LatestLevels()), quota.NewManager()}
+	c := quotaCluster{newACLCluster(t), quota.NewManager()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "request_percentage", 1)}
 	callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
@@ -140,7 +139,7 @@ func TestQuotaNotAppliedBeforeAuthentication(t *testing.T) {
 // A fetch can wait indefinitely. If it used the quotas from its arrival time, each retry would
 // erase the debt accrued under a newer, lower quota.
 func TestWaitingFetchUsesCurrentQuota(t *testing.T) {
-	c := quotaCluster{newACLCluster(t, metadata.LatestLevels()), quota.NewManager()}
+	c := quotaCluster{newACLCluster(t), quota.NewManager()}
 	alter := func(rate float64, remove bool) {
 		r := kmsg.NewPtrAlterClientQuotasRequest()
 		r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "consumer_byte_rate", rate)}
@@ -173,7 +172,7 @@ func TestWaitingFetchUsesCurrentQuota(t *testing.T) {
 // expanded form.
 func TestDescribeClientQuotasNormalizesIP(t *testing.T) {
 	for _, ip := range []string{"2001:db8:0:0:0:0:0:1", "2001:DB8::1", "::ffff:10.0.0.1", "10.0.0.1"} {
-		c := newACLCluster(t, metadata.LatestLevels())
+		c := newACLCluster(t)
 		set := &kmsg.AlterClientQuotasRequest{
 			Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("ip", &ip, "connection_creation_rate", 1)},
 		}

@@ -19,53 +19,34 @@ func addFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
 	for _, name := range slices.Sorted(maps.Keys(metadata.Features)) {
 		r.SupportedFeatures = append(r.SupportedFeatures, supportedFeature(name, metadata.Features[name]))
 	}
-	addKafkaFeatures(r, image)
+	addKafkaFeatures(r)
 	for _, name := range image.FeaturesInUse() {
 		r.FinalizedFeatures = append(r.FinalizedFeatures, finalizedFeature(name, image.Feature(name)))
 	}
 	r.FinalizedFeaturesEpoch = int64(image.LevelsAt)
 }
 
-// kafkaFeature is the supported level range of a feature that Kafka clients and tools check. Its
-// finalized level cannot be set. The level is max, or 0 if the feature requires metadata.LevelExtended
-// and the cluster is below that level.
-type kafkaFeature struct {
-	min, max         int16
-	requiresExtended bool
-}
-
-func (f kafkaFeature) level(image *metadata.Image) int16 {
-	if f.requiresExtended && !image.AtLevelExtended() {
-		return 0
-	}
-	return f.max
-}
-
-// kafkaFeatures lists the advertised Kafka features:
+// kafkaFeatures lists the features that Kafka clients and tools check. Each is finalized at its
+// maximum level, which cannot be changed:
 //   - metadata.version indicates general broker capabilities (33 is 4.4-IV2).
 //   - transaction.version allows a producer epoch bump per transaction, depending on the request
 //     version.
 //   - group.version, share.version and streams.version enable the corresponding group types.
 //   - share.version 2 adds dead-letter topics.
-var kafkaFeatures = map[string]kafkaFeature{
-	"metadata.version": {min: 33, max: 33}, "group.version": {max: 1, requiresExtended: true},
-	"transaction.version": {max: 2, requiresExtended: true},
-	"share.version":       {max: 2, requiresExtended: true}, "streams.version": {max: 1, requiresExtended: true},
+var kafkaFeatures = map[string]metadata.LevelRange{
+	"metadata.version": {Min: 33, Max: 33}, "transaction.version": {Max: 2},
+	"group.version": {Max: 1}, "share.version": {Max: 2}, "streams.version": {Max: 1},
 }
 
 // addKafkaFeatures adds kafkaFeatures to r. Ranges that start at 0 are omitted before version 4,
-// because older clients cannot parse them. A feature at level 0 is disabled and is not listed as
-// finalized (KIP-1022).
-func addKafkaFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
+// because older clients cannot parse them.
+func addKafkaFeatures(r *kmsg.ApiVersionsResponse) {
 	for _, name := range slices.Sorted(maps.Keys(kafkaFeatures)) {
 		f := kafkaFeatures[name]
-		if f.min > 0 || r.Version >= 4 {
-			r.SupportedFeatures = append(r.SupportedFeatures,
-				supportedFeature(name, metadata.LevelRange{Min: f.min, Max: f.max}))
+		if f.Min > 0 || r.Version >= 4 {
+			r.SupportedFeatures = append(r.SupportedFeatures, supportedFeature(name, f))
 		}
-		if level := f.level(image); level > 0 {
-			r.FinalizedFeatures = append(r.FinalizedFeatures, finalizedFeature(name, level))
-		}
+		r.FinalizedFeatures = append(r.FinalizedFeatures, finalizedFeature(name, f.Max))
 	}
 }
 
@@ -127,10 +108,10 @@ func updateFeatures(c *Call) {
 		}
 		for _, u := range request.FeatureUpdates {
 			if f, ok := kafkaFeatures[u.Feature]; ok {
-				if level := f.level(c.Cluster.Image()); u.MaxVersionLevel != level && err == nil {
+				if u.MaxVersionLevel != f.Max && err == nil {
 					err = protocol.Errorf(kerr.InvalidUpdateVersion,
 						"Invalid update version %d for feature %s. Local controller %d only supports versions %d-%d",
-						u.MaxVersionLevel, u.Feature, c.Cluster.Self(), level, level)
+						u.MaxVersionLevel, u.Feature, c.Cluster.Self(), f.Max, f.Max)
 				}
 				continue
 			}

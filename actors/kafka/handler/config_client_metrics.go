@@ -69,9 +69,6 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 			Name: name, Set: a.set, Replace: a.replace, Precondition: a.precondition,
 		},
 	}
-	if rejected := c.Cluster.Image().CheckCommandSupported(&change); rejected != nil {
-		return rejected
-	}
 	if a.validateOnly {
 		return nil
 	}

@@ -89,9 +89,6 @@ func (c *Call) alterGroupConfigs(
 		return err
 	}
 	change := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: id, Set: set, Replace: replace}}
-	if rejected := c.Cluster.Image().CheckCommandSupported(&change); rejected != nil {
-		return rejected
-	}
 	if validateOnly {
 		return nil
 	}

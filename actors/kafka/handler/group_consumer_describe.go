@@ -36,11 +36,6 @@ func consumerGroupDescribe(c *Call) {
 			return out
 		},
 	}
-	if !image.AtLevelExtended() {
-		r.Groups = groupErrorEntries(request.Groups, describer, errClassicOnly)
-		c.Respond(r)
-		return
-	}
 	describeEachGroup(c, request.Groups, describer, func(all []kmsg.ConsumerGroupDescribeResponseGroup) {
 		r.Groups = all
 		c.Respond(r)

@@ -21,12 +21,6 @@ import (
 //
 //	1  client-generated member IDs (KIP-1082); regex subscriptions
 
-// errClassicOnly is returned while the feature level permits older nodes, which cannot read
-// consumer group records.
-var errClassicOnly = protocol.Errorf(kerr.UnsupportedVersion,
-	"The consumer group protocol is not enabled: feature %s is below level %d. Raise it "+
-		"after upgrading all nodes, or set group.protocol=classic.", metadata.ClusterVersion, metadata.LevelExtended)
-
 // consumerGroupHeartbeat handles ConsumerGroupHeartbeat (KIP-848). It renews the member's session
 // and returns its assignment.
 func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
@@ -36,15 +30,10 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 	}
-	image := c.Cluster.Image()
-	switch {
-	case !image.AtLevelExtended():
-		reject(errClassicOnly)
-		return
-	case c.isAllowed(authz.Read, authz.Group, request.Group) &&
+	if c.isAllowed(authz.Read, authz.Group, request.Group) &&
 		slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool {
 			return !c.authorize(authz.Describe, authz.Topic, name)
-		}):
+		}) {
 		reject(errTopicDenied)
 		return
 	}

@@ -47,11 +47,3 @@ func describeEachGroup[G any](c *Call, ids []string, describer groupDescriber[G]
 	}
 	all.collect(func() {})
 }
-
-// groupErrorEntries returns an error entry for each distinct group ID.
-func groupErrorEntries[G any](ids []string, describer groupDescriber[G], cause *protocol.Error) (out []G) {
-	for _, id := range distinct(ids, func(id string) string { return id }) {
-		out = append(out, describer.errorEntry(id, cause))
-	}
-	return out
-}

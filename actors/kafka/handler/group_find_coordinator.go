@@ -41,8 +41,7 @@ const internalTopicTimeoutMS = 10_000
 func findCoordinator(c *Call) {
 	request := c.Body.(*kmsg.FindCoordinatorRequest)
 	kind := coordinatorTypes[request.CoordinatorType]
-	if kind == nil || !c.canDescribeAnyKey(kind, request) ||
-		kind == &transactionCoordinators && !c.Cluster.Image().AtLevelExtended() {
+	if kind == nil || !c.canDescribeAnyKey(kind, request) {
 		c.Respond(buildFindCoordinatorResponse(c, request))
 		return
 	}
@@ -110,8 +109,6 @@ func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, me
 		return metadata.Listener{}, -1, errGroupDenied
 	case keyType == 1 && c.AuthorizeTransactionalID(key, authz.Describe) != nil:
 		return metadata.Listener{}, -1, errTransactionalDenied
-	case keyType == 1 && !image.AtLevelExtended():
-		return metadata.Listener{}, -1, errNoTransactions
 	case kind == nil:
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.InvalidRequest, "unsupported coordinator type %d", keyType)
 	case key == "" && keyType == 0:

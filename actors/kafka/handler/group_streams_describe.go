@@ -48,11 +48,6 @@ func streamsGroupDescribe(c *Call) {
 			return out
 		},
 	}
-	if !c.Cluster.Image().AtLevelExtended() {
-		r.Groups = groupErrorEntries(request.Groups, describer, errClassicOnly)
-		c.Respond(r)
-		return
-	}
 	describeEachGroup(c, request.Groups, describer, func(all []kmsg.StreamsGroupDescribeResponseGroup) {
 		r.Groups = all
 		c.Respond(r)
@@ -104,10 +99,6 @@ func streamsGroupTopologyDescriptionUpdate(c *Call) {
 		r := request.ResponseKind().(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
-	}
-	if !c.Cluster.Image().AtLevelExtended() {
-		reject(errClassicOnly)
-		return
 	}
 	c.Group(request.Group, authz.Read).Do(func(_ int64, coord *group.Coordinator) {
 		coord.Streams.UpdateDescription(request, c.Respond)

@@ -30,10 +30,6 @@ import (
 func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.StreamsGroupHeartbeatRequest)
 	reject := func(err *protocol.Error) { c.Respond(streams.HeartbeatErrorResponse(request, err)) }
-	if !c.Cluster.Image().AtLevelExtended() {
-		reject(errClassicOnly)
-		return
-	}
 	if request.Topology != nil && c.isAllowed(authz.Read, authz.Group, request.Group) {
 		if err := c.checkTopologyTopics(topology.Topics(request.Topology)); err != nil {
 			reject(err)
@@ -83,10 +79,6 @@ func (c *Call) checkTopologyTopics(topics []string) *protocol.Error {
 func newStreamsGroupEnv(c *Call, tracker *coordinator.TopicTracker, id string) streams.HeartbeatContext {
 	image := c.Cluster.Image()
 	warmups := int(GroupSetting(c.Cluster, id, "streams.num.warmup.replicas"))
-	if !image.AtLevel4() {
-		// An older node could become coordinator and would never complete the warm-up tasks.
-		warmups = 0
-	}
 	return streams.HeartbeatContext{
 		RequestContext: member.RequestContext{
 			Version: tracker.Version(image), Topics: uncheckedTopicLookup(image),

@@ -86,7 +86,7 @@ func (d *batchValidator) checkSize(b batch.Batch) *protocol.Error {
 	if limit := d.settings.MaxMessageBytes; len(b) > limit {
 		hint := ""
 		if limit >= batch.BaseMaxBytes {
-			hint = " (values above 32 MiB need troupe.version 6 and are limited to 1/20 of the node's memory)"
+			hint = " (values above 32 MiB are limited to 1/20 of the node's memory)"
 		}
 		return protocol.Errorf(kerr.MessageTooLarge, "the batch is %d bytes, max.message.bytes is %d%s",
 			len(b), limit, hint)

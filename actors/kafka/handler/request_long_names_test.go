@@ -37,14 +37,14 @@ func TestNameLimitsUseEncodedSize(t *testing.T) {
 		for _, name := range []string{
 			strings.Repeat("<", 4000), strings.Repeat("\x01", 4000), strings.Repeat("a", 1<<20),
 		} {
-			c := newACLCluster(t, metadata.LatestLevels())
+			c := newACLCluster(t)
 			before := c.Image()
 			if code := send(t, c, name); code != kerr.PolicyViolation.Code || c.Image() != before {
 				t.Errorf("%s with %d of %q: code %d, %d entries, a snapshot of %d bytes",
 					kind, len(name), name[0], code, c.Image().Index-before.Index, len(c.machine.Snapshot()))
 			}
 		}
-		if code := send(t, newACLCluster(t, metadata.LatestLevels()), strings.Repeat("é", 2000)); code != 0 {
+		if code := send(t, newACLCluster(t), strings.Repeat("é", 2000)); code != 0 {
 			t.Errorf("%s with a long name: %v", kind, kerr.ErrorForCode(code))
 		}
 	}

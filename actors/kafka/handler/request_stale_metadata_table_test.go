@@ -28,19 +28,21 @@ type dependentRequest struct {
 }
 
 // newUpgradingCluster returns a four-node cluster with topic t, in which only node 4 lacks support
-// for the next feature level.
+// for feature level 2. It changes metadata.Features, so the test must not be parallel.
 func newUpgradingCluster(t *testing.T) *limitedCluster {
 	t.Helper()
+	supported := metadata.Features
+	t.Cleanup(func() { metadata.Features = supported })
+	metadata.Features = map[string]metadata.LevelRange{metadata.ClusterVersion: {Min: 1, Max: 2}}
 	b := &limitedCluster{&fakeCluster{machine: metadata.NewMachine()}, 1000}
 	b.mustSubmit(t, metadata.Command{FormCluster: &metadata.FormCluster{
 		ClusterID:    "c",
 		InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3},
-		Levels:       map[string]int16{metadata.ClusterVersion: metadata.Level4},
 	}})
 	for id := range metadata.NodeID(3) {
-		b.mustSubmit(t, registerNodeCommand(id+1, metadata.Level5))
+		b.mustSubmit(t, registerNodeCommand(id+1, 2))
 	}
-	b.mustSubmit(t, registerNodeCommand(4, metadata.Level4))
+	b.mustSubmit(t, registerNodeCommand(4, 1))
 	b.mustSubmit(t, metadata.Command{
 		CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: singleNodePlacement(1, 1)},
 	})
@@ -91,13 +93,13 @@ func dependentRequests() []dependentRequest {
 				TimeoutMillis: ms,
 				Topics:        []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}},
 			}},
-		{registerNodeCommand(5, metadata.Level5), unregisterBroker, &kmsg.UnregisterBrokerRequest{BrokerID: 5}},
+		{registerNodeCommand(5, 2), unregisterBroker, &kmsg.UnregisterBrokerRequest{BrokerID: 5}},
 		{voting(1, 2), addRaftVoter, &kmsg.AddRaftVoterRequest{TimeoutMillis: ms, VoterID: 3}},
 		{voting(1, 2, 4), removeRaftVoter, &kmsg.RemoveRaftVoterRequest{VoterID: 4}},
-		{registerNodeCommand(4, metadata.Level5), updateFeatures, &kmsg.UpdateFeaturesRequest{
+		{registerNodeCommand(4, 2), updateFeatures, &kmsg.UpdateFeaturesRequest{
 			TimeoutMillis: ms,
 			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-				{Feature: metadata.ClusterVersion, MaxVersionLevel: metadata.Level5},
+				{Feature: metadata.ClusterVersion, MaxVersionLevel: 2},
 			},
 		}},
 	}
@@ -171,12 +173,12 @@ func TestValidateOnlySucceedsWithZeroTimeout(t *testing.T) {
 		{handle: updateFeatures, request: &kmsg.UpdateFeaturesRequest{
 			ValidateOnly: true,
 			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-				{Feature: metadata.ClusterVersion, MaxVersionLevel: metadata.Level5},
+				{Feature: metadata.ClusterVersion, MaxVersionLevel: 2},
 			},
 		}},
 	} {
 		current := newUpgradingCluster(t)
-		current.mustSubmit(t, registerNodeCommand(4, metadata.Level5))
+		current.mustSubmit(t, registerNodeCommand(4, 2))
 		if err := s.sendTo(t, deadlineCheckingCluster{newStaleCluster(current)}); err != nil {
 			t.Errorf("%T: %v", s.request, err)
 		}

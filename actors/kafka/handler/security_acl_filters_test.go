@@ -17,7 +17,7 @@ func deleteWithMaxFilters(
 	t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL),
 ) (code int16, deleted int) {
 	t.Helper()
-	c, acls := newACLCluster(t, metadata.LatestLevels()), make([]metadata.ACL, metadata.MaxACLs)
+	c, acls := newACLCluster(t), make([]metadata.ACL, metadata.MaxACLs)
 	for n := range acls {
 		acls[n] = metadata.ACL{
 			Kind:       2,

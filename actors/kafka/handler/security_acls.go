@@ -130,8 +130,8 @@ func createACLs(c *Call) {
 	})
 }
 
-// checkACLChange checks the permission, size limit and feature level for a request with n ACL
-// creations or deletion filters.
+// checkACLChange checks the permission and size limit for a request with n ACL creations or
+// deletion filters.
 func (c *Call) checkACLChange(n int) *protocol.Error {
 	if err := c.authorizeACLAccess(authz.Alter); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (c *Call) checkACLChange(n int) *protocol.Error {
 	if n > maxACLsPerRequest {
 		return errTooManyACLs
 	}
-	return c.Cluster.Image().RequireExtended("ACLs")
+	return nil
 }
 
 // deleteACLs deletes the ACLs that match the filters and lists them in the response.

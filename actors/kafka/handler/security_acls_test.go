@@ -22,14 +22,14 @@ type aclCluster struct {
 
 func (g aclCluster) Authorizer() authz.Authorizer { return g.rules.RulesFor(g.Image().ACLs) }
 
-func newACLCluster(t *testing.T, levels map[string]int16) aclCluster {
+func newACLCluster(t *testing.T) aclCluster {
 	t.Helper()
 	g := aclCluster{
 		&fakeCluster{machine: metadata.NewMachine()}, authz.NewRulesCache(authz.Settings{AllowEveryone: true}),
 	}
 	form := metadata.Command{
 		FormCluster: &metadata.FormCluster{
-			ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: levels,
+			ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels(),
 		},
 	}
 	if r, err := g.Submit(context.Background(), form); err != nil || r.Err != nil {
@@ -74,7 +74,7 @@ func describeTopicACLs(t *testing.T, c Cluster, pattern kmsg.ACLResourcePatternT
 }
 
 func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
-	c := newACLCluster(t, metadata.LatestLevels())
+	c := newACLCluster(t)
 	other := createACLsRequest("orders")
 	other.Creations[0].Principal = "User:q"
 	for _, r := range []*kmsg.CreateACLsRequest{createACLsRequest("orders", "*", "or*", "x"), other} {
@@ -125,7 +125,7 @@ func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
 
 // An invalid ACL does not prevent creation of the valid ACLs in the same request.
 func TestACLsAreChecked(t *testing.T) {
-	c := newACLCluster(t, metadata.LatestLevels())
+	c := newACLCluster(t)
 	r := createACLsRequest("good", "", "kind", "cluster", "pattern", "operation", "permission", "host",
 		"principal", "network")
 	r.Creations[2].ResourceType = 8
@@ -147,21 +147,17 @@ func TestACLsAreChecked(t *testing.T) {
 	}
 }
 
-func TestACLChangesRejectedWhenUnsupported(t *testing.T) {
-	for want, c := range map[kerr.Error]Cluster{
-		*kerr.SecurityDisabled:   newFakeCluster(t, 3),
-		*kerr.UnsupportedVersion: newACLCluster(t, nil),
-	} {
-		if got := callHandler[*kmsg.CreateACLsResponse](t, c, createACLs,
-			createACLsRequest("a")).Results[0]; got.ErrorCode != want.Code || got.ErrorMessage == nil {
-			t.Errorf("created: %+v, want %s", got, want.Message)
-		}
-		r := kmsg.NewPtrDeleteACLsRequest()
-		r.Filters = make([]kmsg.DeleteACLsRequestFilter, 1)
-		if got := callHandler[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results[0]; got.ErrorCode != want.Code ||
-			got.ErrorMessage == nil {
-			t.Errorf("deleted: %+v, want %s", got, want.Message)
-		}
+func TestACLRequestsRejectedWithoutAuthorizer(t *testing.T) {
+	c, want := newFakeCluster(t, 3), kerr.SecurityDisabled
+	if got := callHandler[*kmsg.CreateACLsResponse](t, c, createACLs,
+		createACLsRequest("a")).Results[0]; got.ErrorCode != want.Code || got.ErrorMessage == nil {
+		t.Errorf("created: %+v, want %s", got, want.Message)
+	}
+	r := kmsg.NewPtrDeleteACLsRequest()
+	r.Filters = make([]kmsg.DeleteACLsRequestFilter, 1)
+	if got := callHandler[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results[0]; got.ErrorCode != want.Code ||
+		got.ErrorMessage == nil {
+		t.Errorf("deleted: %+v, want %s", got, want.Message)
 	}
 	if got := describeTopicACLs(t, newFakeCluster(t, 3), kmsg.ACLResourcePatternTypeAny,
 		nil); got != "SECURITY_DISABLED" {

@@ -146,19 +146,10 @@ func (c *Call) AuthorizeTransactionalID(id string, o authz.Operation) *protocol.
 	return nil
 }
 
-// errNoTransactions is returned while the feature level permits older nodes, which cannot read
-// transaction records.
-var errNoTransactions = protocol.Errorf(kerr.UnsupportedVersion,
-	"transactions require level %d of %s: upgrade every node, then raise the feature level",
-	metadata.LevelExtended, metadata.ClusterVersion)
-
 // Transaction authorizes operation o on a transactional ID and returns a handle to its coordinator.
 func (c *Call) Transaction(id string, o authz.Operation) TxnHandle {
 	if err := c.AuthorizeTransactionalID(id, o); err != nil {
 		return TxnHandle{err: err}
-	}
-	if !c.Cluster.Image().AtLevelExtended() {
-		return TxnHandle{err: errNoTransactions}
 	}
 	return TxnHandle{id: id, transactions: c.transactions, tenant: c.Tenant}
 }

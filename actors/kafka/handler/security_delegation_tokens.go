@@ -167,9 +167,6 @@ func (c *Call) withToken(secret []byte, force bool, f func(context.Context, meta
 // cluster grants access to any token. Kafka has no such option, but administrators need it to
 // revoke a token holder's access.
 func (c *Call) findRenewableToken(ctx context.Context, secret []byte, force bool) (t metadata.Token, err error) {
-	if err := c.Cluster.Image().RequireExtended("Delegation tokens"); err != nil {
-		return t, err
-	}
 	if err := syncMetadata(ctx, c.Cluster); err != nil {
 		return t, err
 	}

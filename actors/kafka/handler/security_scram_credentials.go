@@ -75,9 +75,6 @@ func describeUser(image *metadata.Image, user string) kmsg.DescribeUserSCRAMCred
 func alterUserSCRAMCredentials(c *Call) {
 	request := c.Body.(*kmsg.AlterUserSCRAMCredentialsRequest)
 	rejected := c.AuthorizeCluster(authz.Alter)
-	if rejected == nil {
-		rejected = c.Cluster.Image().RequireExtended("users")
-	}
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()

@@ -57,8 +57,6 @@ func (r *shareAckState) addAcks(key topicIDPartition, batches []ackBatch) {
 // Invalid acknowledgements fail only their partition.
 func (r *shareAckState) validate(group, id *string, allowRenew bool) *protocol.Error {
 	switch {
-	case !r.call.Cluster.Image().AtLevelExtended():
-		return errShareGroupsDisabled
 	case group != nil && !r.call.authorize(authz.Read, authz.Group, *group):
 		return errGroupDenied // Takes precedence over validation errors.
 	case group == nil || id == nil:

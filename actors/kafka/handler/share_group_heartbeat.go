@@ -21,11 +21,7 @@ func shareGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 	}
-	image := c.Cluster.Image()
 	switch {
-	case !image.AtLevelExtended():
-		reject(errShareGroupsDisabled)
-		return
 	case !c.authorize(authz.Read, authz.Group, request.GroupID):
 		reject(errGroupDenied)
 		return

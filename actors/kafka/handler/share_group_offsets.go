@@ -177,11 +177,7 @@ func alterShareGroupOffsets(c *Call) {
 		r.Topics, r.ErrorCode, r.ErrorMessage = nil, err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 	}
-	switch {
-	case !c.Cluster.Image().AtLevelExtended():
-		reject(errShareGroupsDisabled)
-		return
-	case !c.authorize(authz.Read, authz.Group, request.GroupID):
+	if !c.authorize(authz.Read, authz.Group, request.GroupID) {
 		reject(errGroupDenied)
 		return
 	}

@@ -1,12 +1,9 @@
 package handler
 
 import (
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
-	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -28,12 +25,6 @@ type Shares interface {
 
 // shareCoordinators describes the coordinators that persist share-partition state.
 var shareCoordinators = coordinatorType{metadata.ShareGroupState, authz.Group, "share partition"}
-
-// errShareGroupsDisabled is returned while the feature level permits older nodes, which cannot read
-// share group records.
-var errShareGroupsDisabled = protocol.Errorf(kerr.UnsupportedVersion,
-	"Share groups are not enabled: feature %s is below level %d. Raise it after upgrading all nodes.",
-	metadata.ClusterVersion, metadata.LevelExtended)
 
 // shareGroupSettings returns the effective delivery settings of a share group.
 func shareGroupSettings(c Cluster, group string) sharepartition.Settings {

@@ -109,11 +109,6 @@ func (c *Call) planAndCreate(ctx context.Context, n *topicadmin.NewTopic, valida
 			return id, err
 		}
 	}
-	if n.Name == metadata.TransactionState || n.Name == metadata.ShareGroupState {
-		if err := c.Cluster.Image().RequireExtended("transactions and share groups"); err != nil {
-			return id, err
-		}
-	}
 	n.ApplyInternalDefaults(c.Cluster)
 	if err := n.Plan(c.Cluster); err != nil || validateOnly {
 		return id, err

@@ -244,7 +244,7 @@ func TestListTransactionsLimitsPattern(t *testing.T) {
 	for _, pattern := range []string{strings.Repeat("a", 2000), "(?:a{1000}|b{1000})", "a)|(b"} {
 		r := kmsg.NewPtrListTransactionsRequest()
 		r.Version, r.TransactionalIDPattern = 2, &pattern
-		if got := callHandler[*kmsg.ListTransactionsResponse](t, newACLCluster(t, metadata.LatestLevels()),
+		if got := callHandler[*kmsg.ListTransactionsResponse](t, newACLCluster(t),
 			listTransactions, r); got.ErrorCode != kerr.InvalidRegularExpression.Code {
 			t.Errorf("%.20s: %+v", pattern, got)
 		}

@@ -166,9 +166,6 @@ func (c *Call) addTxnPartitionsForClient(a txn.AddPartitionsRequest, verifyOnly 
 func (c *Call) addOrVerifyTxnPartitions(a txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
 	handle := TxnHandle{id: a.TransactionalID, transactions: c.transactions}
 	image := c.Cluster.Image()
-	if !image.AtLevelExtended() {
-		handle = TxnHandle{err: errNoTransactions}
-	}
 	for _, t := range a.Topics { // Recording the Raft group now saves a coordinator write on the first batch.
 		topic, _ := topicByName(image, t.Name)
 		a.RaftGroup = max(a.RaftGroup, firstRaftGroup(topic))

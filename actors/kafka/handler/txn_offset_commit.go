@@ -61,10 +61,6 @@ type txnOffsetCommitState struct {
 // joinAndCommit commits the offsets. If the group's partition is not yet in the transaction, it
 // first contacts the transaction coordinator.
 func (t *txnOffsetCommitState) joinAndCommit(now int64, coord *group.Coordinator) {
-	if !t.Cluster.Image().AtLevelExtended() {
-		t.reject(errNoTransactions)
-		return
-	}
 	guard, rejected := coord.BeginTxnCommit(t.request)
 	switch {
 	case rejected != nil:

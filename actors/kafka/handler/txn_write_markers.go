@@ -50,18 +50,12 @@ func writeTxnMarkers(c *Call) {
 	})
 }
 
-// authorizeWriteTxnMarkers requires Alter or ClusterAction on the cluster, and a feature level that
-// supports transactions.
+// authorizeWriteTxnMarkers requires Alter or ClusterAction on the cluster.
 func (c *Call) authorizeWriteTxnMarkers() *protocol.Error {
-	if !c.isAllowedOnCluster(authz.Alter) {
-		if err := c.AuthorizeCluster(authz.ClusterAction); err != nil {
-			return err
-		}
+	if c.isAllowedOnCluster(authz.Alter) {
+		return nil
 	}
-	if !c.Cluster.Image().AtLevelExtended() {
-		return errNoTransactions
-	}
-	return nil
+	return c.AuthorizeCluster(authz.ClusterAction)
 }
 
 // buildWriteTxnMarkersResponse builds the response, calling code for the result of each marker and

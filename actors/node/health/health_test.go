@@ -44,8 +44,11 @@ func newTestCluster(t *testing.T) *testCluster {
 		CreateTopic: &metadata.CreateTopic{
 			Name:      "t",
 			ID:        metadata.TopicID{1},
-			Placement: [][]metadata.NodeID{{1, 2, 3}, {2, 3, 1}, {3}},
+			Placement: [][]metadata.NodeID{{1, 2, 3}, {2, 3, 1}},
 		},
+	})
+	apply(metadata.Command{
+		CreatePartitions: &metadata.CreatePartitions{ID: metadata.TopicID{1}, From: 2, Placement: [][]metadata.NodeID{{3}}},
 	})
 	s := &testCluster{leaders: map[storage.RaftGroupID]Leader{}}
 	s.Snapshot = Snapshot{

@@ -22,15 +22,14 @@ import (
 type Cluster struct {
 	Nodes []*Node // ordered by ID, starting at 1
 
-	t             testing.TB
-	dir           string
-	flavor        Flavor
-	settings      map[string]string
-	peers         []*Node // initial members
-	verify        bool
-	initialBinary string                 // empty selects Binary
-	machine       func(id int32) Machine // nil runs all nodes on the local host
-	cleanups      []func()               // called after all nodes have stopped
+	t        testing.TB
+	dir      string
+	flavor   Flavor
+	settings map[string]string
+	peers    []*Node // initial members
+	verify   bool
+	machine  func(id int32) Machine // nil runs all nodes on the local host
+	cleanups []func()               // called after all nodes have stopped
 
 	once  sync.Once
 	admin *kadm.Client
@@ -44,11 +43,6 @@ func Set(name, value string) Option { return func(c *Cluster) { c.settings[name]
 
 // WithFlavor overrides the broker implementation selected by the environment.
 func WithFlavor(f Flavor) Option { return func(c *Cluster) { c.flavor = f } }
-
-// FirstBinary sets the binary that each node runs until UseBinary is called.
-func FirstBinary(path string) Option {
-	return func(c *Cluster) { c.initialBinary = path }
-}
 
 // NoVerify skips the final replica comparison, for tests that leave replicas lost or unreachable.
 func NoVerify() Option { return func(c *Cluster) { c.verify = false } }
@@ -112,13 +106,12 @@ func (c *Cluster) Add() *Node {
 	c.t.Helper()
 	id := int32(len(c.Nodes) + 1)
 	n := &Node{
-		ID:     id,
-		Dir:    filepath.Join(c.dir, fmt.Sprintf("node%d", id)),
-		Ports:  defaultPorts,
-		t:      c.t,
-		c:      c,
-		peers:  c.peers,
-		binary: c.initialBinary,
+		ID:    id,
+		Dir:   filepath.Join(c.dir, fmt.Sprintf("node%d", id)),
+		Ports: defaultPorts,
+		t:     c.t,
+		c:     c,
+		peers: c.peers,
 	}
 	if c.machine != nil {
 		n.machine = c.machine(id)

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // RunAdmin repeatedly creates, writes to and deletes two side topics, and deletes records from the
@@ -137,17 +135,4 @@ func (c *Client) newDeleteRecordsRequest(p Partition, to int64) *kmsg.DeleteReco
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 	return r
-}
-
-// upgradeFeatureLevel raises the cluster feature level. A cluster that bootstraps while an initial
-// member is unreachable starts at the lowest level and rejects newer features.
-func (c *Client) upgradeFeatureLevel() { c.requestFeatureLevel(metadata.LevelExtended) }
-
-func (c *Client) requestFeatureLevel(level int16) {
-	r := kmsg.NewPtrUpdateFeaturesRequest()
-	r.Version, r.TimeoutMillis = 1, 5000
-	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = metadata.ClusterVersion, level, 1
-	r.FeatureUpdates = append(r.FeatureUpdates, u)
-	c.Request(c.RandomNode(), r)
 }

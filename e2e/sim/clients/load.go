@@ -24,8 +24,7 @@ type Load struct {
 	Replicas      int         // replication factor of created topics
 	transactional bool        // the workload includes transactions
 	OffsetsExpire bool        // committed offsets expire after offsetRetention
-	// TopicDefaults are added to the settings of uncompacted topics. They may require the latest
-	// feature level.
+	// TopicDefaults are added to the settings of uncompacted topics.
 	TopicDefaults map[string]string
 
 	connections     []*connection

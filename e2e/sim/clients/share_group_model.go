@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/sharepartition"
@@ -176,11 +175,7 @@ func (c *Client) configureShareGroup() bool {
 	if err != nil {
 		return false
 	}
-	code := resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
-	if code == kerr.UnsupportedVersion.Code {
-		c.upgradeFeatureLevel()
-	}
-	return code == 0
+	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode == 0
 }
 
 // CheckShareGroup consumes the remaining records and verifies that every record was accepted or

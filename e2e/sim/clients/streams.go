@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/sim/world"
@@ -101,9 +100,6 @@ func (k *streamsMember) heartbeat() {
 		return
 	}
 	a := resp.(*kmsg.StreamsGroupHeartbeatResponse)
-	if a.ErrorCode == kerr.UnsupportedVersion.Code {
-		k.upgradeFeatureLevel()
-	}
 	if a.ErrorCode != 0 {
 		if k.coordinator = 0; !isRetriable(a.ErrorCode) {
 			k.epoch = 0

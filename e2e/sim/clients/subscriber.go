@@ -211,8 +211,6 @@ func (s *subscriber) heartbeat() {
 		s.clearAssignment()
 		s.epoch = groupmember.JoinEpoch
 	case code == kerr.UnreleasedInstanceID.Code: // retry until the previous session expires
-	case code == kerr.UnsupportedVersion.Code:
-		s.upgradeFeatureLevel()
 	case isRetriable(code):
 		s.coordinator = -1
 	default:

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // TopicPlan describes a topic that exists for the entire run.
@@ -93,9 +91,6 @@ func (w *Load) CreateTopics(c *Client) {
 			w.TopicsCreated = true
 			w.Tracef(w.Clients, "topics created")
 			return
-		}
-		if w.TopicDefaults != nil {
-			c.requestFeatureLevel(metadata.Features[metadata.ClusterVersion].Max)
 		}
 		c.SleepUpTo(300 * time.Millisecond)
 	}

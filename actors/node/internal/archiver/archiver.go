@@ -213,7 +213,7 @@ func (a *Archiver) trackPartitions() bool {
 	for _, ref := range refs {
 		v := ref.View()
 		t, part := a.topicOf(ref)
-		if t == nil || v.Role != replica.Leader || !image.AtLevel8() {
+		if t == nil || v.Role != replica.Leader {
 			continue
 		}
 		// Tiering may have been disabled during the first upload, which leaves an orphan.

@@ -156,9 +156,6 @@ func (m *Manager) checkSupported() error {
 	if m.options.Owner == nil {
 		return backup.ErrNoBucket
 	}
-	if err := m.node.Image().RequireLevel8("Backups"); err != nil {
-		return err
-	}
 	return nil
 }
 

@@ -26,7 +26,7 @@ type handshake struct {
 	// RemovedIncarnation, in a request, notifies the receiver that this disk incarnation is no
 	// longer a member. Zero means unset.
 	RemovedIncarnation uint64 `json:"RemovedIncarnation,omitempty"`
-	// Features lists the feature levels that the sender supports. The earliest versions send nil.
+	// Features lists the feature levels that the sender supports.
 	Features map[string]metadata.LevelRange `json:"Features,omitempty"`
 }
 

@@ -46,7 +46,7 @@ func (m *Manager) initialFeatureLevels() map[string]int16 {
 }
 
 // commonFeatureLevels returns the feature levels supported by all initial members. A member without
-// a handshake is assumed to run the oldest version.
+// a handshake is assumed to support only level 1.
 func commonFeatureLevels(initialMembers []metadata.NodeID, handshakes map[metadata.NodeID]handshake) map[string]int16 {
 	var builds []map[string]metadata.LevelRange
 	for _, id := range initialMembers {

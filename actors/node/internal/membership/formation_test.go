@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"maps"
 	"strings"
@@ -17,47 +16,30 @@ import (
 // A cluster must start at feature levels that all initial members support. Otherwise a member would
 // apply commands differently and could not register.
 func TestCommonFeatureLevels(t *testing.T) {
-	// Handshakes of the earliest, the current and a future version.
-	var first, same, next handshake
-	for text, h := range map[string]*handshake{
-		`{"Node":2,"Incarnation":102,"Peers":"1,2,3"}`:                                                   &first,
-		`{"Node":2,"Incarnation":102,"Features":{"troupe.version":{"Min":1,"Max":99},"more":{"Min":1}}}`: &next,
-	} {
-		if err := json.Unmarshal([]byte(text), h); err != nil {
-			t.Fatal(err)
-		}
+	upTo := func(level int16) map[string]metadata.LevelRange {
+		return map[string]metadata.LevelRange{metadata.ClusterVersion: {Min: 1, Max: level}}
 	}
-	body, err := json.Marshal(handshake{Node: 2, Features: metadata.Features})
-	if err != nil || json.Unmarshal(body, &same) != nil {
-		t.Fatal(err)
-	}
-	newest := metadata.LatestLevels()
-	if len(newest) == 0 {
-		t.Fatal("this version defines no feature levels")
-	}
+	defer func(supported map[string]metadata.LevelRange) { metadata.Features = supported }(metadata.Features)
+	metadata.Features = upTo(3)
+	older, same, newer := handshake{Features: upTo(2)}, handshake{Features: upTo(3)}, handshake{Features: upTo(99)}
+	newer.Features["more"] = metadata.LevelRange{Min: 1, Max: 1}
 	for name, c := range map[string]struct {
-		two, three *handshake
-		want       map[string]int16
+		handshakes map[metadata.NodeID]handshake
+		want       int16
 	}{
-		"all peers on the current build":        {&same, &same, newest},
-		"one peer on a newer build":             {&same, &next, newest},
-		"one peer on the oldest build":          {&same, &first, nil},
-		"two peers on the oldest build":         {&first, &first, nil},
-		"peers on the oldest and a newer build": {&first, &next, nil},
-		"missing handshake":                     {&same, nil, nil},
+		"all peers on the current build":      {map[metadata.NodeID]handshake{2: same, 3: same}, 3},
+		"one peer on a newer build":           {map[metadata.NodeID]handshake{2: same, 3: newer}, 3},
+		"one peer on an older build":          {map[metadata.NodeID]handshake{2: same, 3: older}, 2},
+		"peers on an older and a newer build": {map[metadata.NodeID]handshake{2: older, 3: newer}, 2},
+		"missing handshake":                   {map[metadata.NodeID]handshake{2: same}, 1},
 	} {
-		handshakes := map[metadata.NodeID]handshake{}
-		for id, h := range map[metadata.NodeID]*handshake{2: c.two, 3: c.three} {
-			if h != nil {
-				handshakes[id] = *h
-			}
-		}
-		if got := commonFeatureLevels([]metadata.NodeID{2, 3}, handshakes); !maps.Equal(got, c.want) {
-			t.Errorf("%s: got levels %v, want %v", name, got, c.want)
+		want := map[string]int16{metadata.ClusterVersion: c.want}
+		if got := commonFeatureLevels([]metadata.NodeID{2, 3}, c.handshakes); !maps.Equal(got, want) {
+			t.Errorf("%s: got levels %v, want %v", name, got, want)
 		}
 	}
-	if got := commonFeatureLevels(nil, nil); !maps.Equal(got, newest) {
-		t.Errorf("single node: got levels %v, want %v", got, newest)
+	if got := commonFeatureLevels(nil, nil); got[metadata.ClusterVersion] != 3 {
+		t.Errorf("single node: got levels %v, want level 3", got)
 	}
 }
 

@@ -127,8 +127,13 @@ func imageOf(t *testing.T, placement [][]metadata.NodeID) *metadata.Image {
 		})
 	}
 	apply(metadata.Command{
-		CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: placement},
+		CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: placement[:1]},
 	})
+	for n := 1; n < len(placement); n++ { // The partitions of one command must have equal replica counts.
+		apply(metadata.Command{
+			CreatePartitions: &metadata.CreatePartitions{ID: metadata.TopicID{1}, From: n, Placement: placement[n : n+1]},
+		})
+	}
 	return m.Image()
 }
 

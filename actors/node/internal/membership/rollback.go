@@ -135,8 +135,7 @@ func (m *Manager) updateRecord(change func(*storage.Node)) error {
 	id := *m.nodeCtx.Identity()
 	change(&id)
 	id.Peers = m.peerRuns.snapshot()
-	id.Extended = id.Extended || m.nodeCtx.Image().AtLevelExtended()
-	id.Extents = id.Extents || m.nodeCtx.Image().AtLevel7()
+	id.Extended, id.Extents = true, true
 	version := m.Disk.DurableVersion()
 	if err := m.Disk.WriteNode(id); err != nil {
 		return fmt.Errorf("write the node's record: %w", err)
@@ -153,24 +152,6 @@ func (m *Manager) MarkIDsSkipped() {
 	}
 	if err := m.updateRecord(func(id *storage.Node) { id.Rewound = false }); err != nil {
 		m.nodeCtx.FatalUnlessStopping(err)
-	}
-}
-
-// PreventDowngrade marks the disk when the cluster reaches a feature level that changes the stored
-// data, so that older versions do not open it. They would treat the data as corrupt and discard it.
-func (m *Manager) PreventDowngrade() {
-	outdated := func() bool {
-		id, image := m.nodeCtx.Identity(), m.nodeCtx.Image()
-		return !id.Extended && image.AtLevelExtended() || !id.Extents && image.AtLevel7()
-	}
-	for !m.nodeCtx.Identity().Extents {
-		if m.nodeCtx.WaitUntil(m.nodeCtx.Context, &m.nodeCtx.ImageChanged, outdated) != nil {
-			return
-		}
-		if err := m.updateRecord(func(*storage.Node) {}); err != nil {
-			m.nodeCtx.FatalUnlessStopping(err)
-			return
-		}
 	}
 }
 

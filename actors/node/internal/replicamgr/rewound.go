@@ -14,8 +14,7 @@ import (
 // previous one. After a forced recovery the log may end before that index, and on an idle topic it
 // may never pass it. Such a report is therefore submitted with the previous index plus one.
 //
-// From troupe.version level 4, recovery resets the reported index, and only reports at exactly the
-// previous index take this path.
+// Recovery resets the reported index, so only reports at exactly the previous index take this path.
 //
 // The index then no longer orders reports. Instead, the membership is read after this node has seen
 // the previous report, and a quorum confirms the leadership afterwards. The metadata Raft group

@@ -23,7 +23,7 @@ func Command(t *cli.Tool) *cobra.Command {
 			"node details and\n" +
 			"`troupe config describe broker` for broker settings.",
 		Example: "  troupe broker list\n  troupe broker storage orders\n" +
-			"  troupe broker features --set troupe.version=8 --yes   # finalize an upgrade",
+			"  troupe broker features --set troupe.version=2 --yes   # finalize an upgrade",
 	}
 	c.AddCommand(listCommand(t), storageCommand(t), apisCommand(t), featuresCommand(t), quorumCommand(t),
 		requestCommand(t))

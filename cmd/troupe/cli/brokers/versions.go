@@ -108,7 +108,7 @@ func featuresCommand(t *cli.Tool) *cobra.Command {
 		Use: "features", Short: "Show or change cluster feature levels", Args: cobra.NoArgs,
 		Long: "Show the finalized and supported feature levels. After upgrading all nodes, use " +
 			"--set to finalize the upgrade.\nYou cannot roll back to a build that does not support the new level.",
-		Example: "  troupe broker features\n  troupe broker features --set troupe.version=8 --yes",
+		Example: "  troupe broker features\n  troupe broker features --set troupe.version=2 --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			if len(set) > 0 {
 				if err := setFeatures(ctx, s, set, downgrade, a.PlanOnly()); err != nil || !a.PlanOnly() {
