@@ -386,28 +386,6 @@ func TestHeartbeatBatchedWithEntriesIsAccepted(t *testing.T) {
 	}
 }
 
-func TestParseChunkDetectsCorruption(t *testing.T) {
-	c := &Chunk{RaftGroup: 7, To: 3, Stream: 2, Seq: 1, First: 30, Entries: []*raftpb.Entry{
-		{Type: raftpb.EntryNormal.Enum(), Term: new(uint64(5)), Index: new(uint64(30)), Data: []byte("some data")},
-		{Type: raftpb.EntryConfChangeV2.Enum(), Term: new(uint64(6)), Index: new(uint64(31))},
-	}}
-	b := c.Encode()
-	got, err := ParseChunk(b)
-	if err != nil || fmt.Sprint(got) != fmt.Sprint(c) {
-		t.Fatalf("%v, %v", got, err)
-	}
-	for i := range b {
-		corrupted := append([]byte(nil), b...)
-		corrupted[i] ^= 1
-		if got, err := ParseChunk(corrupted); err == nil {
-			t.Fatalf("chunk with byte %d flipped was accepted: %v", i, got)
-		}
-		if got, err := ParseChunk(b[:i]); err == nil {
-			t.Fatalf("chunk truncated to %d bytes was accepted: %v", i, got)
-		}
-	}
-}
-
 // The leader trims past an in-flight snapshot, as can happen within one Ready. The follower must
 // catch up before the pin timeout.
 func TestSnapshotObsoleteOnArrivalIsResent(t *testing.T) {
@@ -449,14 +427,4 @@ func TestSnapshotObsoleteOnArrivalIsResent(t *testing.T) {
 		w.advanceTicks(1)
 	}
 	t.Fatalf("replica did not catch up: %+v; leader: %+v", lagging.replica.Status(), leader.replica.Status())
-}
-
-// An empty chunk would panic in advanceDownload.
-func TestParseChunkRejectsEmptyChunk(t *testing.T) {
-	if _, err := ParseChunk((&Chunk{First: 1}).Encode()); err == nil {
-		t.Error("chunk without entries was accepted")
-	}
-	if _, err := ParseChunk((&Chunk{Unavailable: true}).Encode()); err != nil {
-		t.Errorf("chunk that reports an unavailable log was rejected: %v", err)
-	}
 }

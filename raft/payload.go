@@ -28,7 +28,7 @@ const (
 	payloadHeaderSize = 21
 )
 
-var errUnknownFormat = errors.New("raft: malformed or unsupported snapshot or chunk encoding")
+var errUnknownFormat = errors.New("raft: malformed or unsupported snapshot encoding")
 
 // isComplete reports whether the payload contains the entire log up to the snapshot index at.
 func (p *snapshotPayload) isComplete(at uint64) bool {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -343,18 +344,16 @@ func (w *simGroup) receivePacket(to *member, payload any) error {
 		}
 		return to.replica.Step(m)
 	case *Chunk:
-		parsed, err := ParseChunk(m.Encode())
-		if err != nil {
-			return err
+		received := *m
+		received.Entries = nil
+		for _, e := range m.Entries {
+			received.Entries = append(received.Entries, proto.CloneOf(e))
 		}
-		return to.replica.ReceiveChunk(parsed)
+		return to.replica.ReceiveChunk(&received)
 	case *ChunkRequest:
-		parsed, err := ParseChunkRequest(m.Encode())
-		if err != nil {
-			return err
-		}
-		to.replica.RenewLogPin(parsed.From, parsed.Next)
-		to.source.HandleRequest(parsed)
+		request := *m
+		to.replica.RenewLogPin(request.From, request.Next)
+		to.source.HandleRequest(&request)
 		for to.source.HasPending() {
 			c, _, err := to.source.Next(to.disk)
 			if err != nil {

@@ -24,7 +24,7 @@ import (
 // The incarnation is the sender's. The body depends on the kind:
 //
 //   - ping: reply address
-//   - pong: feature flags (see featureSnapshotActors)
+//   - pong: empty
 //   - credit: session:8, bytes:8
 //   - request: id:8, kind length:1, kind, address length:1, reply address, payload
 //   - response: id:8, failed:1, payload or error text

@@ -35,7 +35,6 @@ type GRPCTransport struct {
 	receiver           Receiver
 	started            time.Time
 	bootID             uint64 // random odd number that identifies this process
-	features           []byte // feature flags advertised in pongs
 
 	mu      sync.RWMutex
 	peers   map[metadata.NodeID]*peer
@@ -69,7 +68,6 @@ func New(o Options) (*GRPCTransport, error) {
 		log:      o.Logger,
 		started:  time.Now(),
 		bootID:   rand.Uint64() | 1,
-		features: []byte{featureSnapshotActors},
 		peers:    make(map[metadata.NodeID]*peer),
 		metrics:  make(map[metadata.NodeID]*peerMetrics),
 		wake:     make(chan struct{}, 1),

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -127,9 +126,6 @@ func (i *inbound) handleRaftFrame(p *peer, a *receiveState, f frame) error {
 	n := 0
 	for _, m := range messages {
 		n += estimateMessageBytes(m.Message)
-		if m.Message.GetType() == raftpb.MsgSnap {
-			p.countSnapshotMessage(typeOffer, viaFrame)
-		}
 	}
 	i.deliverAndCredit(p, a, f, n, func() { i.transport.receiver.HandleRaft(f.from, messages) })
 	return nil
@@ -154,9 +150,9 @@ func (i *inbound) handleNotification(p *peer, a *receiveState, f frame) error {
 		return err
 	}
 	i.deliverAndCredit(p, a, f, notification{kind, body}.windowBytes(), func() {
-		err = i.deliverNotification(p, f.from, kind, body)
+		i.transport.receiver.HandleNotification(f.from, kind, body)
 	})
-	return err
+	return nil
 }
 
 // deliverAndCredit calls deliver and grants n bytes of flow control credit. It drops frames from an
@@ -200,7 +196,7 @@ func (r *GRPCTransport) sendPong(to metadata.NodeID, address string) {
 	}
 	f := r.newFrame(framePong, control, to)
 	f.session = r.bootIDFor(to)
-	r.sendReply(address, append(f.newBuffer(len(r.features)), r.features...))
+	r.sendReply(address, f.newBuffer(0))
 }
 
 // nonPeerBootIDBit is the only bit in which the two results of bootIDFor differ.

@@ -36,8 +36,6 @@ type peer struct {
 	lost         atomic.Bool   // disconnected or restarted since the last updatePeerState
 	connected    atomic.Bool   // the outgoing control connection is established
 	lastProbe    atomic.Int64  // time of the ping queued while disconnected, or 0
-	// snapshotActorsBootID is the boot ID of the last peer process that advertised snapshot actors.
-	snapshotActorsBootID atomic.Uint64
 
 	mu        sync.Mutex
 	snapshots map[snapshotKey]struct{} // sent in the current bulk session; guarded by mu
@@ -53,9 +51,6 @@ type snapshotKey struct {
 // observeControlFrame updates liveness and reports whether the peer's state may have changed. Only
 // a pong marks a peer as up, because it confirms both directions. Any frame extends liveness.
 func (p *peer) observeControlFrame(f frame, now int64) bool {
-	if f.kind == framePong {
-		p.recordFeatures(f)
-	}
 	if f.kind == framePing || f.kind == framePong {
 		if before := p.bootID.Swap(f.session); before != 0 && before != f.session {
 			p.lost.Store(true) // the peer restarted, even if no disconnect was observed
@@ -196,16 +191,10 @@ func (o *outbound) encodeNotification(t notification) []byte {
 
 // Notify implements Transport.
 func (r *GRPCTransport) Notify(to metadata.NodeID, kind string, body []byte) {
-	r.enqueueNotification(control, to, notification{kind, body})
-}
-
-func (r *GRPCTransport) enqueueNotification(l trafficClass, to metadata.NodeID, t notification) bool {
-	p := r.peer(to)
-	if p == nil || !p.up.Load() || !p.windows[l].tryAcquire(t.windowBytes()) {
-		return false
+	p, n := r.peer(to), notification{kind, body}
+	if p != nil && p.up.Load() && p.windows[control].tryAcquire(n.windowBytes()) {
+		p.out[control].Send(n)
 	}
-	p.out[l].Send(t)
-	return true
 }
 
 // send writes a frame to the peer's stream. Without a stream it queues the frame in protoactor,
@@ -297,10 +286,8 @@ func (r *GRPCTransport) Send(to metadata.NodeID, m RaftMessage) {
 		p.mu.Lock()
 		p.snapshots[snapshotKey{m.RaftGroup, storage.ReplicaID(m.Message.GetTo())}] = struct{}{}
 		p.mu.Unlock()
-		if p.hasSnapshotActors() {
-			p.out[l].Send(snapshotpb.NewOffer(m.RaftGroup, m.Message))
-			return
-		}
+		p.out[l].Send(snapshotpb.NewOffer(m.RaftGroup, m.Message))
+		return
 	}
 	p.out[l].Send(m)
 }

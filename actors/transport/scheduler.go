@@ -38,8 +38,7 @@ func (s *bulkScheduler) HandleBatch(messages []any) {
 	}
 }
 
-// classifyBulk returns the flow and size of a bulk message. Snapshot chunks for older peers are
-// already encoded and share flow 0.
+// classifyBulk returns the flow and size of a bulk message.
 func classifyBulk(m any) (storage.RaftGroupID, int) {
 	switch m := m.(type) {
 	case RaftMessage:
@@ -48,8 +47,6 @@ func classifyBulk(m any) (storage.RaftGroupID, int) {
 		return storage.RaftGroupID(m.Group), snapshotWeight(m)
 	case *snapshotpb.Chunk:
 		return storage.RaftGroupID(m.Group), snapshotWeight(m)
-	case notification:
-		return 0, m.windowBytes()
 	}
 	return 0, estimateMessageBytes(nil)
 }

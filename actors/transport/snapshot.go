@@ -1,8 +1,6 @@
 package transport
 
 import (
-	"fmt"
-
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -25,45 +23,17 @@ var snapshotActors = [numClasses]struct {
 	bulk:    {"snapshot-receiver", []string{"troupe.snapshot.v1.Offer", "troupe.snapshot.v1.Chunk"}},
 }
 
-// featureSnapshotActors is a flag in the first byte of a pong body. It indicates that the sender
-// runs the snapshot actors. Older versions send an empty body and ignore a received body.
-const featureSnapshotActors byte = 1 << 0
-
-// Notification kinds that carry chunk requests and chunks if either node lacks snapshot actors.
-const (
-	legacyChunkRequest = "pull"
-	legacyChunk        = "chunk"
-)
-
-// recordFeatures stores the features that the peer advertised in a pong.
-func (p *peer) recordFeatures(pong frame) {
-	if len(pong.body) > 0 && pong.body[0]&featureSnapshotActors != 0 {
-		p.snapshotActorsBootID.Store(pong.session)
-	}
-}
-
-// hasSnapshotActors reports whether the peer's current process advertised featureSnapshotActors.
-// An advertisement expires when the peer restarts, because it may have been downgraded.
-func (p *peer) hasSnapshotActors() bool {
-	bootID := p.bootID.Load()
-	return bootID != 0 && bootID|nonPeerBootIDBit == p.snapshotActorsBootID.Load()|nonPeerBootIDBit
-}
-
 // RequestChunks implements Transport.
 func (r *GRPCTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
-	if p := r.peer(to); p != nil && p.hasSnapshotActors() {
+	if p := r.peer(to); p != nil {
 		p.enqueueSnapshotMessage(control, snapshotpb.NewChunkRequest(request))
-		return
 	}
-	r.enqueueNotification(control, to, notification{legacyChunkRequest, request.Encode()})
 }
 
 // SendChunk implements Transport.
 func (r *GRPCTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
-	if p := r.peer(to); p != nil && p.hasSnapshotActors() {
-		return p.enqueueSnapshotMessage(bulk, snapshotpb.NewChunk(chunk))
-	}
-	return r.enqueueNotification(bulk, to, notification{legacyChunk, chunk.Encode()})
+	p := r.peer(to)
+	return p != nil && p.enqueueSnapshotMessage(bulk, snapshotpb.NewChunk(chunk))
 }
 
 // enqueueSnapshotMessage passes m to the outbound actor. It returns false if the peer is down or
@@ -155,42 +125,18 @@ func (s snapshotActor) deliver(p *peer, from metadata.NodeID, m snapshotpb.Messa
 		if err != nil {
 			return err
 		}
-		p.countSnapshotMessage(typeOffer, viaActor)
+		p.countSnapshotMessage(typeOffer)
 		receiver.HandleRaft(from, []RaftMessage{{RaftGroup: storage.RaftGroupID(m.Group), Message: offer}})
 	case *snapshotpb.ChunkRequest:
-		p.countSnapshotMessage(typeChunkRequest, viaActor)
+		p.countSnapshotMessage(typeChunkRequest)
 		receiver.HandleChunkRequest(from, m.ToRaft())
 	case *snapshotpb.Chunk:
 		chunk, err := m.ToRaft()
 		if err != nil {
 			return err
 		}
-		p.countSnapshotMessage(typeChunk, viaActor)
+		p.countSnapshotMessage(typeChunk)
 		receiver.HandleChunk(from, chunk)
-	}
-	return nil
-}
-
-// deliverNotification passes a notification to the Receiver, decoding legacy snapshot messages.
-func (i *inbound) deliverNotification(p *peer, from metadata.NodeID, kind string, body []byte) error {
-	receiver := i.transport.receiver
-	switch kind {
-	case legacyChunkRequest:
-		request, err := raft.ParseChunkRequest(body)
-		if err != nil {
-			return fmt.Errorf("decode chunk request from node %d: %w", from, err)
-		}
-		p.countSnapshotMessage(typeChunkRequest, viaFrame)
-		receiver.HandleChunkRequest(from, request)
-	case legacyChunk:
-		chunk, err := raft.ParseChunk(body)
-		if err != nil {
-			return fmt.Errorf("decode chunk from node %d: %w", from, err)
-		}
-		p.countSnapshotMessage(typeChunk, viaFrame)
-		receiver.HandleChunk(from, chunk)
-	default:
-		receiver.HandleNotification(from, kind, body)
 	}
 	return nil
 }

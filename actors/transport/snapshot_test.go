@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/hex"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -63,7 +62,7 @@ func (n *snapshotNode) expect(t *testing.T, want string) {
 	}
 }
 
-func startSnapshotNode(t *testing.T, id metadata.NodeID, features []byte, s Security) *snapshotNode {
+func startSnapshotNode(t *testing.T, id metadata.NodeID, s Security) *snapshotNode {
 	t.Helper()
 	r, err := New(Options{
 		Self: id, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Window: minWindow, Security: s,
@@ -72,7 +71,6 @@ func startSnapshotNode(t *testing.T, id metadata.NodeID, features []byte, s Secu
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.features = features
 	n := &snapshotNode{transport: r, received: make(chan string, 1000)}
 	if err := r.Start(n); err != nil {
 		t.Fatal(err)
@@ -81,12 +79,12 @@ func startSnapshotNode(t *testing.T, id metadata.NodeID, features []byte, s Secu
 	return n
 }
 
-// startSnapshotPair connects nodes 1 and 2 with mutual TLS. Both advertise the given features.
-func startSnapshotPair(t *testing.T, features ...byte) (a, b *snapshotNode) {
+// startSnapshotPair connects nodes 1 and 2 with mutual TLS.
+func startSnapshotPair(t *testing.T) (a, b *snapshotNode) {
 	t.Helper()
 	ca := newAuthority(t)
-	a = startSnapshotNode(t, 1, features, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
-	b = startSnapshotNode(t, 2, features, Security{Identity: newTestIdentity(t, ca, ca, "here", 2)})
+	a = startSnapshotNode(t, 1, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
+	b = startSnapshotNode(t, 2, Security{Identity: newTestIdentity(t, ca, ca, "here", 2)})
 	a.transport.SetPeer(2, b.transport.advertised)
 	b.transport.SetPeer(1, a.transport.advertised)
 	connected := func(r, to *GRPCTransport) bool {
@@ -122,54 +120,25 @@ func snapshotBatch(t *testing.T, target string, from, to int32, m snapshotpb.Mes
 	return batchOf(typeName, target, data)
 }
 
-func TestSnapshotDeliveryIsNegotiated(t *testing.T) {
-	for delivery, features := range map[string][]byte{"actor": {featureSnapshotActors}, "frame": nil} {
-		t.Run(delivery, func(t *testing.T) {
-			a, b := startSnapshotPair(t, features...)
-			a.transport.Send(2, RaftMessage{RaftGroup: 7, Message: testOffer()})
-			b.expect(t, "offer 7 from 1: state")
-			a.transport.RequestChunks(2, &raft.ChunkRequest{Seq: 4})
-			b.expect(t, "request 4 from 1")
-			a.transport.SendChunk(2, testChunk(4, 8*mebi)) // larger than the window and gRPC's default limit
-			b.expect(t, "chunk 4 from 1")
+func TestSnapshotMessagesAreDeliveredAndCounted(t *testing.T) {
+	a, b := startSnapshotPair(t)
+	a.transport.Send(2, RaftMessage{RaftGroup: 7, Message: testOffer()})
+	b.expect(t, "offer 7 from 1: state")
+	a.transport.RequestChunks(2, &raft.ChunkRequest{Seq: 4})
+	b.expect(t, "request 4 from 1")
+	a.transport.SendChunk(2, testChunk(4, 8*mebi)) // larger than the window and gRPC's default limit
+	b.expect(t, "chunk 4 from 1")
 
-			isZero := func(s SnapshotStats) bool { return s.Received == 0 }
-			got := slices.DeleteFunc(b.transport.Stats()[0].Snapshots, isZero)
-			want := []SnapshotStats{{"offer", delivery, 1}, {"chunk_request", delivery, 1}, {"chunk", delivery, 1}}
-			if !slices.Equal(got, want) {
-				t.Errorf("received %v, want %v", got, want)
-			}
-		})
-	}
-}
-
-func TestSnapshotFeatureExpiresOnPeerRestart(t *testing.T) {
-	p := &peer{}
-	for _, step := range []struct {
-		name  string
-		frame frame
-		want  bool
-	}{
-		{"no pong yet", frame{kind: frameCredit}, false},
-		{"old version", frame{kind: framePong, session: 21}, false},
-		{"upgrade", frame{kind: framePong, session: 3, body: []byte{1}}, true},
-		{"ping from the same process", frame{kind: framePing, session: 3}, true},
-		{"same process, new peer list", frame{kind: framePing, session: 3 ^ nonPeerBootIDBit}, true},
-		{"ping after downgrade", frame{kind: framePing, session: 5, body: []byte("127.0.0.1:1")}, false},
-		{"pong after downgrade", frame{kind: framePong, session: 5}, false},
-		{"unknown features only", frame{kind: framePong, session: 7, body: []byte{2}}, false},
-		{"additional features", frame{kind: framePong, session: 9, body: []byte{3, 1}}, true},
-	} {
-		p.observeControlFrame(step.frame, 1)
-		if got := p.hasSnapshotActors(); got != step.want {
-			t.Errorf("%s: hasSnapshotActors() = %t, want %t", step.name, got, step.want)
-		}
+	got := b.transport.Stats()[0].Snapshots
+	want := []SnapshotStats{{"offer", 1}, {"chunk_request", 1}, {"chunk", 1}}
+	if !slices.Equal(got, want) {
+		t.Errorf("received %v, want %v", got, want)
 	}
 }
 
 func TestSnapshotChunksRespectWindow(t *testing.T) {
 	const size = minWindow / 4
-	a, b := startSnapshotPair(t, featureSnapshotActors)
+	a, b := startSnapshotPair(t)
 	b.paused.Lock()
 	var sent uint64
 	for sent < 100 && a.transport.SendChunk(2, testChunk(sent, size)) {
@@ -197,7 +166,7 @@ func TestSnapshotChunksRespectWindow(t *testing.T) {
 
 func TestSnapshotSenderCannotBeForged(t *testing.T) {
 	ca := newAuthority(t)
-	n := startSnapshotNode(t, 1, nil, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
+	n := startSnapshotNode(t, 1, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
 	conn, err := grpc.NewClient(n.transport.advertised.Bulk,
 		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{
 			InsecureSkipVerify: true, Certificates: []tls.Certificate{*issueCertificate(t, ca, "here", 3)},
@@ -335,23 +304,4 @@ func TestGuardWaitsForSnapshotActor(t *testing.T) {
 			t.Fatalf("read %d batches after the actor ran, want 2", len(read))
 		}
 	})
-}
-
-// Versions without snapshot actors depend on these encodings.
-func TestSnapshotLegacyGoldenEncodings(t *testing.T) {
-	request := &raft.ChunkRequest{RaftGroup: 1, From: 2, To: 3, Stream: 4, Seq: 5, Next: 6, Upto: 7, Credit: 8}
-	for _, c := range []struct {
-		message notification
-		want    string
-	}{
-		{notification{legacyChunkRequest, request.Encode()}, "pull " +
-			"0000000000000001000000000000000200000000000000030000000000000004" +
-			"0000000000000005000000000000000600000000000000070000000000000008"},
-		{notification{legacyChunk, testChunk(4, 1).Encode()}, "chunk fa8e5ae7" +
-			"0000000000000007000000000000000200000000000000030000000000000004" + "00000000000000000500060178"},
-	} {
-		if got := c.message.kind + " " + hex.EncodeToString(c.message.body); got != c.want {
-			t.Errorf("got %s, want %s", got, c.want)
-		}
-	}
 }

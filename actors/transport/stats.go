@@ -17,14 +17,13 @@ type PeerStats struct {
 	Up      bool
 	Classes [numClasses]ClassStats
 	RPCs    []RPCStats
-	// Snapshots has one element per message type and delivery method.
+	// Snapshots has one element per message type.
 	Snapshots []SnapshotStats
 }
 
 // SnapshotStats counts the snapshot messages received from a peer.
 type SnapshotStats struct {
 	Type     string // "offer", "chunk_request" or "chunk"
-	Delivery string // "actor" for protoactor remoting, "frame" for the legacy encoding
 	Received uint64
 }
 
@@ -36,22 +35,12 @@ const (
 	typeChunk
 )
 
-type deliveryMethod int
-
-const (
-	viaActor deliveryMethod = iota
-	viaFrame
-)
-
-var (
-	snapshotTypeNames = [...]string{typeOffer: "offer", typeChunkRequest: "chunk_request", typeChunk: "chunk"}
-	deliveryNames     = [...]string{viaActor: "actor", viaFrame: "frame"}
-)
+var snapshotTypeNames = [...]string{typeOffer: "offer", typeChunkRequest: "chunk_request", typeChunk: "chunk"}
 
 // countSnapshotMessage counts a received message. p is nil if the sender is not a known peer.
-func (p *peer) countSnapshotMessage(t snapshotType, d deliveryMethod) {
+func (p *peer) countSnapshotMessage(t snapshotType) {
 	if p != nil {
-		p.metrics.snapshots[t][d].Add(1)
+		p.metrics.snapshots[t].Add(1)
 	}
 }
 
@@ -79,7 +68,7 @@ type peerMetrics struct {
 		framesOut, bytesOut, framesIn, bytesIn, dropped atomic.Uint64
 	}
 	rpcs      sync.Map // kind → *rpcMetrics
-	snapshots [len(snapshotTypeNames)][len(deliveryNames)]atomic.Uint64
+	snapshots [len(snapshotTypeNames)]atomic.Uint64
 }
 
 type rpcMetrics struct {
@@ -149,9 +138,7 @@ func (p *peer) collectStats() PeerStats {
 		}
 	}
 	for t, typeName := range snapshotTypeNames {
-		for d, delivery := range deliveryNames {
-			out.Snapshots = append(out.Snapshots, SnapshotStats{typeName, delivery, p.metrics.snapshots[t][d].Load()})
-		}
+		out.Snapshots = append(out.Snapshots, SnapshotStats{typeName, p.metrics.snapshots[t].Load()})
 	}
 	p.metrics.rpcs.Range(func(k, v any) bool {
 		a := v.(*rpcMetrics)

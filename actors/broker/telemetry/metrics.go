@@ -329,13 +329,12 @@ var remoteFamilies = []metricFamily{
 		"Number of bytes sent to the peer but not yet acknowledged.", readPerTrafficClass(func(l *classStats) float64 {
 			return float64(l.InFlightBytes)
 		})},
-	{"troupe.peer.snapshot_messages_received", counter, "{message}", []string{"peer", "type", "delivery"},
-		"Total number of snapshot messages received from the peer, by type (offer, chunk_request, chunk) and " +
-			"delivery method (actor: protoactor remoting; frame: the fallback for older versions).",
+	{"troupe.peer.snapshot_messages_received", counter, "{message}", []string{"peer", "type"},
+		"Total number of snapshot messages received from the peer, by type (offer, chunk_request, chunk).",
 		func(r *scrapeData, p *pointSet) {
 			for _, peer := range r.Peers {
 				for _, s := range peer.Snapshots {
-					p.addValue(float64(s.Received), strconv.Itoa(int(peer.Peer)), s.Type, s.Delivery)
+					p.addValue(float64(s.Received), strconv.Itoa(int(peer.Peer)), s.Type)
 				}
 			}
 		}},

@@ -66,7 +66,7 @@ func newObservation(partitions int) *node.Observation {
 	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, Unpacked: 1000, Reclaimed: 2000}
 	o.Meters.TailReads.Store(7)
 	o.Peers[0].Classes[0].Name, o.Peers[0].Classes[1].Name = "control", "bulk"
-	o.Peers[0].Snapshots = []transport.SnapshotStats{{Type: "offer", Delivery: "actor", Received: 1}}
+	o.Peers[0].Snapshots = []transport.SnapshotStats{{Type: "offer", Received: 1}}
 	for i := range partitions {
 		r := node.ReplicaStats{
 			Topic:     fmt.Sprintf("topic-%03d", i/10),

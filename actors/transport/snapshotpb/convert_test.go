@@ -3,6 +3,7 @@ package snapshotpb
 import (
 	"bytes"
 	"encoding/hex"
+	"reflect"
 	"testing"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -67,7 +68,7 @@ func TestConversionRoundTrip(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	for _, want := range []*raft.Chunk{testChunk(), {RaftGroup: 7, Unavailable: true}} {
-		if got, err := NewChunk(want).ToRaft(); err != nil || !bytes.Equal(got.Encode(), want.Encode()) {
+		if got, err := NewChunk(want).ToRaft(); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
 	}

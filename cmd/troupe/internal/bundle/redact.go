@@ -26,7 +26,7 @@ var (
 		"cluster_id", "code", "kind", "metadata_role", "state", "version",
 	}
 	allowedLabels = []string{
-		"api", "cluster_id", "delivery", "direction", "error", "follower_id", "goversion",
+		"api", "cluster_id", "direction", "error", "follower_id", "goversion",
 		"le", "mechanism", "node_id", "outcome", "partition", "peer", "quantile", "quota", "result",
 		"redelivery", "resource", "rpc_type", "source", "stage", "state", "target_node", "traffic_class", "type",
 		"version",
