@@ -65,12 +65,14 @@ const (
 )
 
 const (
-	frameVersion = 1
+	// frameVersion changes only if two builds cannot interoperate. The header and the request and
+	// response bodies never change, so that each version can reject the others with an error.
+	frameVersion = 2
 	frameHeader  = 27
 	raftHeader   = 12
 )
 
-var errFrame = errors.New("transport: malformed or unsupported frame")
+var errFrame = errors.New("transport: malformed frame")
 
 // newBuffer returns the encoded header with capacity bytes reserved for the body.
 func (f *frame) newBuffer(capacity int) []byte {
@@ -95,8 +97,10 @@ func (f *frame) writeHeader(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(b, f.session)
 }
 
+// parseFrame decodes a frame of any version. The caller must check the version before it uses the
+// body.
 func parseFrame(b []byte) (frame, error) {
-	if len(b) < frameHeader || b[0] != frameVersion || b[2] >= byte(numClasses) {
+	if len(b) < frameHeader || b[2] >= byte(numClasses) {
 		return frame{}, errFrame
 	}
 	return frame{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
@@ -42,7 +43,8 @@ type GRPCTransport struct {
 	// spawned generates unique actor names, because a stopping actor briefly retains its name.
 	spawned atomic.Uint64
 
-	calls callTable
+	calls      callTable
+	versionLog rate.Sometimes // throttles the log of rejectVersion
 
 	wake     chan struct{} // signals a connection change to monitorPeers
 	stop     sync.Once
@@ -73,6 +75,7 @@ func New(o Options) (*GRPCTransport, error) {
 		wake:     make(chan struct{}, 1),
 		stopping: make(chan struct{}),
 	}
+	r.versionLog.Interval = 10 * time.Second
 	r.calls.init()
 	r.calls.lastID = r.bootID // avoid matching responses addressed to a previous process
 	if i := o.Security.Identity; i != nil {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"encoding/binary"
+	"fmt"
 	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -73,6 +74,10 @@ func (i *inbound) dispatchFrame(b []byte) error {
 		return err
 	}
 	r := i.transport
+	if b[0] != frameVersion {
+		r.rejectVersion(f, b[0])
+		return nil
+	}
 	if f.to != r.options.Self && !(f.to == anyNode && f.kind == frameRequest) {
 		return nil // addressed to a previous owner of this address
 	}
@@ -99,6 +104,19 @@ func (i *inbound) dispatchFrame(b []byte) error {
 		return errFrame
 	}
 	return nil
+}
+
+// rejectVersion reports a frame of an incompatible version, and fails it if it is a request. Pings
+// get no pong, so the sender never considers this node up.
+func (r *GRPCTransport) rejectVersion(f frame, version byte) {
+	cause := fmt.Errorf("node %d uses peer protocol version %d, but node %d requires version %d: "+
+		"run compatible Troupe builds on all nodes", f.from, version, r.options.Self, frameVersion)
+	r.versionLog.Do(func() { r.log.Error("rejected incompatible peer", "peer", f.from, "error", cause) })
+	if q, err := parseRequest(f.body); f.kind == frameRequest && err == nil {
+		b := r.newFrame(frameResponse, control, f.from).newBuffer(0)
+		b[0] = version // Otherwise the sender would drop the response.
+		r.sendReply(q.replyAddress, appendResponse(b, q.id, nil, cause))
+	}
 }
 
 // handleOrderedFrame handles the frame kinds that require serial delivery.
