@@ -11,8 +11,7 @@ import (
 // etcd/raft announces each new commit index with an empty append, which every follower
 // acknowledges. For a single record this is half of all messages. The next append or heartbeat also
 // carries the commit index, so the leader defers the empty append unless the follower has active
-// readers. Followers report this in every append response. Readers on older versions, which do not
-// set the flag, wait at most one heartbeat interval.
+// readers. Followers report this in every append response.
 
 // hasReadersContext is the MsgAppResp context of a replica with active readers. etcd/raft ignores
 // the context of this message type.

@@ -156,8 +156,7 @@ func (r *Replica) maybeStepTimeoutNow() error {
 	switch {
 	case m == nil:
 		return nil
-	case m.GetTerm() != r.term(), m.GetIndex() != 0 && m.GetIndex() < r.last:
-		// The message is stale. Older versions leave the index at 0.
+	case m.GetTerm() != r.term(), m.GetIndex() < r.last: // the message is stale
 		r.timeoutNow = pendingTimeoutNow{}
 		return nil
 	case r.applied.Index < r.commit(), r.Restoring(), !r.isVoter():

@@ -152,7 +152,7 @@ func (n *builder) initServices() error {
 	n.meta = metaclient.New(n.nodeCtx, n.config.maxProposalBytes())
 	n.register(component{
 		name: "metadata client", rpcs: n.meta.RegisterRPCs,
-		runAsMember: tasks{func() { n.meta.Monitor(n.members.TakeCommitBound) }},
+		runAsMember: tasks{n.meta.Monitor},
 	})
 	n.clock = clustertime.New(n.nodeCtx)
 	n.register(component{name: "cluster clock", rpcs: n.clock.RegisterRPCs})

@@ -120,15 +120,15 @@ type Command struct {
 	// State is, for Write, the last returned state with an updated snapshot. Read uses only
 	// LeaderEpoch, and Set uses only Start.
 	State State `json:"State"`
-	// MustExist prevents Read from creating a state. Older builds ignore it.
+	// MustExist prevents Read from creating a state.
 	MustExist bool `json:"MustExist,omitempty"`
-	// Caller is the tenant to which new state is charged. RPCs transmit it separately.
-	Caller fairshare.Tenant `json:"-"`
+	// Caller is the tenant to which new state is charged.
+	Caller fairshare.Tenant `json:"Caller"`
 }
 
 // Execute runs command and calls done after commit.
 func (c *Coordinator) Execute(now int64, command Command, done Callback) {
-	if command.Caller == (fairshare.Tenant{}) { // possibly sent by an older node, so retain the owner
+	if command.Caller == (fairshare.Tenant{}) { // an internal command retains the owner
 		c.execute(now, command, done)
 		return
 	}
@@ -301,7 +301,7 @@ func (c *Coordinator) ApplyRetention(now int64) {
 const maxOrphanChecks = 100
 
 // checkOrphans checks the next batch of idle states, round-robin. Orphans result from a crash
-// during group deletion, or from older builds that created states for any group name.
+// during group deletion.
 func (c *Coordinator) checkOrphans(idle []Key) {
 	next, _ := slices.BinarySearchFunc(idle, c.lastChecked, func(k, last Key) int {
 		return cmp.Or(k.compare(last), -1) // resume after lastChecked

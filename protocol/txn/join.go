@@ -18,7 +18,6 @@ type JoinRequest struct {
 	// (KIP-890 part 1).
 	VerifyOnly bool `json:"VerifyOnly,omitempty"`
 	// RaftGroup is the Raft group ID of the topic's first partition; see AddPartitionsRequest.
-	// Older versions omit it.
 	RaftGroup uint64 `json:"RaftGroup,omitempty"`
 	// BatchSizeHint is the number of local partitions, including this partition, expected to join
 	// for the same Produce request, or 0 if unknown. It is not transmitted.

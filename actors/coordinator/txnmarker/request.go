@@ -14,7 +14,7 @@ type Request struct {
 	// is one higher than that of the transaction's batches.
 	Version int8    `json:"Version"`
 	Topics  []Topic `json:"Topics"`
-	// TimeoutMillis is the time the sender waits for the markers. Older versions omit it.
+	// TimeoutMillis is the time the sender waits for the markers.
 	TimeoutMillis int64 `json:"TimeoutMillis,omitempty"`
 }
 

@@ -16,21 +16,14 @@ const (
 )
 
 // Monitor fences the node while its metadata is stale. It returns when the node stops.
-//
-// takeCommitBound substitutes for the read index if the reachable peers run an older build. It
-// returns an index that the quorum was seen to have committed since the last call, or 0.
-func (m *Client) Monitor(takeCommitBound func() uint64) {
+func (m *Client) Monitor() {
 	var d staleDetector
 	ticks := 0
 	m.node.Every(checkInterval, func(time.Time) {
 		if ticks++; ticks%idleIntervals != 0 && d.missing == 0 && m.node.MetaLeader() >= 0 {
 			return
 		}
-		bound := takeCommitBound()
-		committed, err := m.readIndex()
-		if err != nil {
-			committed = bound
-		}
+		committed, _ := m.readIndex() // 0 if the quorum is unreachable
 		applied := m.node.Image().Index
 		d.observe(applied, committed, m.node.MetaLeader() >= 0)
 		if d.stale() == m.node.Fenced() {

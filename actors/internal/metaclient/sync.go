@@ -21,7 +21,7 @@ const (
 
 var errNoReadIndex = errors.New("the metadata quorum is unreachable; check the nodes and the network between them")
 
-// readIndexRPC obtains a read index through a peer. Older builds reject it.
+// readIndexRPC obtains a read index through a peer.
 var readIndexRPC = rpc.Method[rpc.Empty, uint64]{Name: "metadata-read-index"}
 
 // Sync blocks until the image contains every change that was committed before the call. It retries

@@ -32,11 +32,10 @@ type Survivor struct {
 	Learners       []storage.ReplicaID `json:"Learners"`
 	OutgoingVoters []storage.ReplicaID `json:"OutgoingVoters"` // set during joint consensus
 	// CommittedVoters and CommittedOutgoingVoters are the configuration at the known commit index.
-	// Raft uses it for quorums regardless of later entries. Older versions omit both.
+	// Raft uses it for quorums regardless of later entries.
 	CommittedVoters         []storage.ReplicaID `json:"CommittedVoters,omitempty"`
 	CommittedOutgoingVoters []storage.ReplicaID `json:"CommittedOutgoingVoters,omitempty"`
-	// OutOfService marks a corrupt replica that has not been replaced; only its IDs are set. Older
-	// versions do not report such replicas and treat them as blank.
+	// OutOfService marks a corrupt replica that has not been replaced; only its IDs are set.
 	OutOfService bool `json:"OutOfService,omitempty"`
 }
 
@@ -67,7 +66,7 @@ type Step struct {
 	Uncommitted uint64 `json:"Uncommitted"`
 	Term        uint64 `json:"Term"`
 	// ExtraCommands are metadata commands appended atomically with the forced membership change.
-	// They are set only during execution. Older versions ignore them.
+	// They are set only during execution.
 	ExtraCommands [][]byte `json:"ExtraCommands,omitempty"`
 }
 

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/supervisor"
-	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -16,14 +14,10 @@ import (
 
 type outcome = metaclient.Outcome
 
-// placeRPC forwards a placement request to the metadata leader. The handler reports every failure in the outcome, so
-// a transport.RemoteError means that the request did not reach the handler and had no effect.
-var placeRPC = rpc.Method[supervisor.Request, outcome]{Name: "place"}
+// placeRPC forwards a placement request to the metadata leader. The handler reports every failure in the outcome.
+var placeRPC = rpc.Method[placeRequest, outcome]{Name: "place"}
 
-// tenantPlaceRPC is placeRPC for a request of an authenticated client.
-var tenantPlaceRPC = rpc.Method[tenantPlaceRequest, outcome]{Name: "place-tenant"}
-
-type tenantPlaceRequest struct {
+type placeRequest struct {
 	Request supervisor.Request `json:"Request"`
 	Caller  fairshare.Tenant   `json:"Caller"`
 }
@@ -46,27 +40,12 @@ func (o *Placer) placeOnce(ctx context.Context, r supervisor.Request) (outcome, 
 		if _, err := (&metadata.Command{CreateTopic: r.CreateTopic}).Encode(); err != nil {
 			return failedOutcome(err), nil
 		}
-		got, err := o.callPlace(ctx, leader, r)
-		if errors.As(err, new(*transport.RemoteError)) {
-			return o.placeAndForward(ctx, r)
-		}
-		return got, err
+		return placeRPC.Call(ctx, o.nodeCtx.Transport, leader, placeRequest{r, metadata.CallerOf(ctx)})
 	}
 }
 
-func (o *Placer) callPlace(ctx context.Context, leader metadata.NodeID, r supervisor.Request) (outcome, error) {
-	if caller := metadata.CallerOf(ctx); caller != (fairshare.Tenant{}) {
-		return tenantPlaceRPC.Call(ctx, o.nodeCtx.Transport, leader, tenantPlaceRequest{r, caller})
-	}
-	return placeRPC.Call(ctx, o.nodeCtx.Transport, leader, r)
-}
-
-func (o *Placer) handleTenantPlace(_ metadata.NodeID, r tenantPlaceRequest, reply func(outcome, error)) {
+func (o *Placer) handlePlace(_ metadata.NodeID, r placeRequest, reply func(outcome, error)) {
 	o.placeAsLeader(metadata.WithCaller(o.nodeCtx.Context, r.Caller), r.Request, func(got outcome) { reply(got, nil) })
-}
-
-func (o *Placer) handlePlace(_ metadata.NodeID, r supervisor.Request, reply func(outcome, error)) {
-	o.placeAsLeader(o.nodeCtx.Context, r, func(got outcome) { reply(got, nil) })
 }
 
 // placeAsLeader places r and proposes the command to the local metadata replica. It does not block.
@@ -92,37 +71,6 @@ func (o *Placer) placeAsLeader(ctx context.Context, r supervisor.Request, done f
 			o.Metadata.Propose(c, len(body), finish)
 		}
 	})
-}
-
-// placeAndForward is the fallback for a metadata leader that does not support placeRPC. The local supervisor places
-// r, and the complete command is forwarded to the leader.
-func (o *Placer) placeAndForward(ctx context.Context, r supervisor.Request) (outcome, error) {
-	actor := o.supervisor.Load()
-	if actor == nil {
-		return outcome{NotLeader: true}, nil
-	}
-	var (
-		command metadata.Command
-		release func()
-		err     error
-	)
-	// This wait is bounded: the actor never blocks, and it responds even after it has stopped.
-	actors.AwaitAll(o.nodeCtx, func(done func()) {
-		actor.Place(r, func(c metadata.Command, rel func(), e error) { command, release, err = c, rel, e; done() })
-	})
-	if err != nil {
-		return failedOutcome(err), nil
-	}
-	defer release()
-	if err := ctx.Err(); err != nil {
-		return outcome{}, err
-	}
-	// Submit holds the reservation until the local image includes the command.
-	result, err := o.Metadata.Submit(ctx, command)
-	if result.Err != nil {
-		return failedOutcome(result.Err), err
-	}
-	return outcome{Index: result.Index, TopicID: result.TopicID}, err
 }
 
 // failedOutcome returns the outcome of a request that failed before its command was proposed.

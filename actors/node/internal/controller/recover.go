@@ -72,8 +72,8 @@ func (o *Controller) collectSurvivors(
 		switch {
 		case err == nil && !slices.ContainsFunc(remote, isInitializedMetaReplica):
 			return nil, nil,
-				invalidRequestf("node %d has no metadata yet and cannot list its replicas: restart it with this "+
-					"node's version or, if its disk is permanently lost, stop it and list it as lost", id)
+				invalidRequestf("node %d has no metadata yet and cannot list its replicas: wait for it to "+
+					"start or, if its disk is permanently lost, stop it and list it as lost", id)
 		case err == nil:
 			survivors = append(survivors, remote...)
 		case !errors.As(err, new(*transport.RemoteError)):
@@ -92,8 +92,7 @@ func (o *Controller) collectSurvivors(
 }
 
 // isInitializedMetaReplica reports whether s is a non-blank metadata replica. Every complete
-// survivor list includes one. Older versions respond without it if they have not opened their other
-// replicas yet.
+// survivor list includes one.
 func isInitializedMetaReplica(s recovery.Survivor) bool {
 	return s.RaftGroup == metadata.MetaRaftGroup && !s.IsBlank()
 }
@@ -206,7 +205,7 @@ func (o *Controller) executePlan(ctx context.Context, p recovery.Plan, submit su
 }
 
 // recoveryRecordTimeout is the time to wait for the record appended by recoverMeta to reach the
-// local image. Older versions do not append the record.
+// local image.
 const recoveryRecordTimeout = 10 * time.Second
 
 // recoverMeta forces recovery of the metadata Raft group and appends the recovery record in the

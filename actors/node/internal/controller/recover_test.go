@@ -179,7 +179,7 @@ func onlyMeta(r storage.ReplicaID, n metadata.NodeID) []recovery.Survivor {
 	}
 }
 
-// An older node with a blank metadata replica has not opened or reported its other replicas, which
+// A node with a blank metadata replica has not opened or reported its other replicas, which
 // may hold the latest data.
 func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 	all := []storage.ReplicaID{2, 3, 4}

@@ -45,7 +45,6 @@ func NewPlacer(nodeCtx *nodectx.Node, o PlacerOptions) *Placer {
 // RegisterRPCs registers the supervisor's RPC handlers.
 func (o *Placer) RegisterRPCs(t *rpc.Registry) {
 	placeRPC.HandleAsync(t, o.handlePlace)
-	tenantPlaceRPC.HandleAsync(t, o.handleTenantPlace)
 	movesRPC.Handle(t, o.handleMoves)
 	planRPC.Handle(t, o.handlePlan)
 }

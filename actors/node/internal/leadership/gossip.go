@@ -94,14 +94,13 @@ func (l *Manager) handleAnnounce(from metadata.NodeID, announcements []announcem
 	return empty, nil
 }
 
-// peerState is the encoded body of a stoppingRPC. Older builds read only the first byte, so they treat
-// an unhealthy node as stopping.
+// peerState is the encoded body of a stoppingRPC.
 type peerState string
 
 const (
-	peerEligible  peerState = "\x00"
-	peerStopping  peerState = "\x01"
-	peerUnhealthy peerState = "\x01\x01"
+	peerEligible  peerState = "eligible"
+	peerStopping  peerState = "stopping"
+	peerUnhealthy peerState = "unhealthy"
 )
 
 // stoppingRPC reports whether the sender accepts leadership.
@@ -114,7 +113,7 @@ var stoppingRPC = rpc.Method[peerState, rpc.Empty]{
 }
 
 func (l *Manager) handleStopping(from metadata.NodeID, s peerState) (empty rpc.Empty, err error) {
-	l.stopping.Set(from, len(s) > 0 && s[0] == 1)
+	l.stopping.Set(from, s != peerEligible)
 	l.shuttingDown.Set(from, s == peerStopping)
 	return empty, nil
 }

@@ -34,7 +34,7 @@ func TestCompactionRespectsReservations(t *testing.T) {
 		{"enough space for both", map[metadata.NodeID]spaceReport{2: {headroom: 20 * mib, reserved: 10 * mib}},
 			0, true},
 		{"follower lacks space", map[metadata.NodeID]spaceReport{2: {headroom: 9 * mib}}, 0, false},
-		{"a follower of an older build", map[metadata.NodeID]spaceReport{2: {headroom: math.MaxInt64}}, 0, true},
+		{"a follower with unlimited space", map[metadata.NodeID]spaceReport{2: {headroom: math.MaxInt64}}, 0, true},
 	} {
 		s := testReplicas{newTestLeader(t, 256)}
 		worker := s.newWorker(20 * mib)
@@ -99,22 +99,16 @@ func TestConcurrentCompactionsDoNotOvercommit(t *testing.T) {
 	}
 }
 
-// Older versions send and read only the level byte.
-func TestSpaceReportDecodesOldFormat(t *testing.T) {
-	w := spaceReport{diskspace.Low, -5, 7}
-	b, err := spaceRPC.Request.Encode(w)
-	if err != nil || b[0] != byte(diskspace.Low) {
-		t.Fatalf("% x, %v", b, err)
+func TestSpaceReportEncoding(t *testing.T) {
+	want := spaceReport{diskspace.Low, -5, 7}
+	b, err := spaceRPC.Request.Encode(want)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, c := range []struct {
-		encoded []byte
-		want    spaceReport
-	}{
-		{b, w}, {b[:1], spaceReport{diskspace.Low, math.MaxInt64, 0}},
-		{nil, spaceReport{diskspace.OK, math.MaxInt64, 0}},
-	} {
-		if got, err := spaceRPC.Request.Decode(c.encoded); got != c.want || err != nil {
-			t.Errorf("% x: %+v, %v", c.encoded, got, err)
-		}
+	if got, err := spaceRPC.Request.Decode(append(b, "a future field"...)); got != want || err != nil {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	}
+	if got, err := spaceRPC.Request.Decode(b[:len(b)-1]); err == nil {
+		t.Errorf("truncated report was decoded as %+v", got)
 	}
 }

@@ -2,7 +2,7 @@ package logmgr
 
 import (
 	"encoding/binary"
-	"math"
+	"fmt"
 
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -17,8 +17,7 @@ type spaceReport struct {
 	reserved int64
 }
 
-// spaceReportSize is the encoded size: a level byte and two int64 values. Older versions send and
-// read only the level.
+// spaceReportSize is the encoded size: a level byte and two int64 values.
 const spaceReportSize = 1 + 2*8
 
 // spaceRPC carries the sender's disk space report.
@@ -30,14 +29,14 @@ var spaceRPC = rpc.Method[spaceReport, rpc.Empty]{
 			return binary.BigEndian.AppendUint64(b, uint64(w.reserved)), nil
 		},
 		Decode: func(b []byte) (spaceReport, error) {
-			w := spaceReport{headroom: math.MaxInt64}
-			if len(b) > 0 {
-				w.level = diskspace.Level(b[0])
+			if len(b) < spaceReportSize {
+				return spaceReport{}, fmt.Errorf("space report has %d bytes, need %d", len(b), spaceReportSize)
 			}
-			if len(b) >= spaceReportSize {
-				w.headroom, w.reserved = int64(binary.BigEndian.Uint64(b[1:])), int64(binary.BigEndian.Uint64(b[9:]))
-			}
-			return w, nil
+			return spaceReport{
+				level:    diskspace.Level(b[0]),
+				headroom: int64(binary.BigEndian.Uint64(b[1:])),
+				reserved: int64(binary.BigEndian.Uint64(b[9:])),
+			}, nil
 		},
 	},
 }

@@ -26,10 +26,9 @@ type joinRequest struct {
 	BootstrapMembers map[metadata.NodeID]uint64 `json:"BootstrapMembers,omitempty"`
 	// RetiredIncarnation is a previous disk incarnation that the node itself declares lost.
 	RetiredIncarnation uint64 `json:"RetiredIncarnation,omitempty"`
-	// LostMeta requests a replacement for an unusable metadata replica. Lost identifies that
-	// replica, so that a delayed request cannot replace its successor. Older versions send 0.
-	LostMeta bool              `json:"LostMeta,omitempty"`
-	Lost     storage.ReplicaID `json:"Lost,omitempty"`
+	// LostMetaReplica, if nonzero, requests a replacement for this unusable metadata replica. The ID
+	// prevents a delayed request from replacing its successor.
+	LostMetaReplica storage.ReplicaID `json:"LostMetaReplica,omitempty"`
 }
 
 // joinResponse contains the information that a node needs to start replicating the metadata.
@@ -108,7 +107,7 @@ func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Comman
 	}
 	commands = append(commands, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: req.Node}})
 	p, ok := m.nodeCtx.Image().MetaReplicaOnNode(req.Node.ID, req.Node.Incarnation)
-	if ok && req.LostMeta && (req.Lost == 0 || req.Lost == p.Replica.ID) {
+	if ok && req.LostMetaReplica == p.Replica.ID {
 		commands = append(commands, metadata.Command{
 			ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: metadata.MetaRaftGroup, Replica: p.Replica.ID},
 		})
@@ -149,8 +148,7 @@ func (m *Manager) newJoinRequest(lost storage.ReplicaID) joinRequest {
 		Node:               m.nodeCtx.Registration(),
 		BootstrapMembers:   id.BootstrapMembers,
 		RetiredIncarnation: id.RetiredIncarnation,
-		LostMeta:           lost != 0,
-		Lost:               lost,
+		LostMetaReplica:    lost,
 	}
 }
 
@@ -280,7 +278,6 @@ func (m *Manager) confirmMembership() {
 // discoverPeers sends one join request to learn the peers' addresses when no leader is known. A
 // removed node is rejected and fails.
 func (m *Manager) discoverPeers() {
-	applied := m.nodeCtx.Image().Index
 	resp, err := m.requestJoin(m.newJoinRequest(0))
 	var rejected *transport.RemoteError
 	switch {
@@ -288,15 +285,8 @@ func (m *Manager) discoverPeers() {
 		m.nodeCtx.FatalUnlessStopping(fmt.Errorf("this node is no longer a cluster member: %s", rejected.Text))
 	case err == nil:
 		m.connectToNewPeers(resp.Nodes)
-		if resp.RetryReason == "" { // the peer committed a RegisterNode command
-			m.commitBound.Store(applied + 1)
-		}
 	}
 }
-
-// TakeCommitBound returns a lower bound of the metadata commit index if the node has registered
-// through a peer since the last call, and 0 otherwise.
-func (m *Manager) TakeCommitBound() uint64 { return m.commitBound.Swap(0) }
 
 // connectToNewPeers connects to nodes that joined while this node was down. One of them may be the
 // leader, and replication needs a connection in both directions.

@@ -38,7 +38,7 @@ func (d *seedTransport) CallAddress(_ context.Context, address, _ string, body [
 	if err := json.Unmarshal(body, &e); err != nil {
 		return nil, err
 	}
-	d.called, d.lost = append(d.called, address), append(d.lost, e.Lost)
+	d.called, d.lost = append(d.called, address), append(d.lost, e.LostMetaReplica)
 	switch answer := d.responses[address].(type) {
 	case error:
 		return nil, answer
@@ -160,10 +160,9 @@ func TestAdmissionReplacesOnlyLostMetaReplica(t *testing.T) {
 		e        joinRequest
 		replaced bool
 	}{
-		"lost":                     {joinRequest{LostMeta: true, Lost: 12}, true},
-		"lost and replaced since":  {joinRequest{LostMeta: true, Lost: 11}, false},
-		"lost by an older version": {joinRequest{LostMeta: true}, true},
-		"no data loss":             {joinRequest{}, false},
+		"lost":                    {joinRequest{LostMetaReplica: 12}, true},
+		"lost and replaced since": {joinRequest{LostMetaReplica: 11}, false},
+		"no data loss":            {joinRequest{}, false},
 	} {
 		c.e.Node = metadata.Node{ID: 4, Incarnation: 7}
 		commands, retry := New(nodeCtx, Options{}).admissionCommands(c.e)

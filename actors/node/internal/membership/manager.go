@@ -64,8 +64,7 @@ type Manager struct {
 	missingMembersLog logThrottle // throttles logMissingMembers
 	// lastJoinError is the error of the last join attempt, or nil if it succeeded.
 	lastJoinError atomic.Pointer[string]
-	sawMetaLeader atomic.Bool   // a metadata leader was known at some point in this run
-	commitBound   atomic.Uint64 // see TakeCommitBound
+	sawMetaLeader atomic.Bool // a metadata leader was known at some point in this run
 
 	removed     chan struct{} // closed once the node was removed from the cluster
 	markRemoved func()        // closes removed; idempotent

@@ -44,8 +44,8 @@ const (
 )
 
 // MaintainRegistration registers the node again whenever its metadata record is outdated, until the
-// node stops. An older leader drops unknown fields every time, so it retries with exponential
-// backoff until a newer version leads.
+// node stops. It retries with exponential backoff, so that a record that never matches cannot flood
+// the metadata log.
 func (m *Manager) MaintainRegistration() {
 	backoff := minReregisterBackoff
 	for m.nodeCtx.Wait(backoff, m.nodeCtx.Stopping) != 0 {
@@ -55,9 +55,7 @@ func (m *Manager) MaintainRegistration() {
 			continue
 		}
 		if backoff = min(2*backoff, maxReregisterBackoff); backoff > 2*minReregisterBackoff {
-			m.nodeCtx.Log.Warn(
-				"node registration is incomplete because the metadata leader ran an older version; retrying",
-				"backoff", backoff)
+			m.nodeCtx.Log.Warn("node registration is incomplete; retrying", "backoff", backoff)
 		}
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 		_, err := m.Metadata.Submit(ctx, m.registerCommand())

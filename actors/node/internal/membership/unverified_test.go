@@ -65,15 +65,15 @@ func TestQueuedRPCsDispatchedInOrder(t *testing.T) {
 	space.RegisterRPCs(table)
 	m, order := New(nodeCtx, Options{}), []int(nil)
 	m.RegisterRPCs(table)
-	body := []byte{1}
+	body := []byte("stopping")
 	m.HandleRPC(7, "stopping", body, func([]byte, error) { order = append(order, 1) })
-	body[0] = 0 // the buffer is used again
+	copy(body, "eligible") // the buffer is used again
 	m.HandleRPC(7, "disk-space", []byte{0}, func([]byte, error) { order = append(order, 2) })
 	m.verified.Set(7, true)
 	if m.dispatchQueuedRPCs(7); len(order) != 2 || order[0] != 1 || !leaders.IsIneligible(7) {
 		t.Errorf("got order %v, ineligible %v; want [1 2], true", order, leaders.IsIneligible(7))
 	}
-	m.HandleRPC(7, "stopping", []byte{0}, func([]byte, error) { order = append(order, 3) })
+	m.HandleRPC(7, "stopping", []byte("eligible"), func([]byte, error) { order = append(order, 3) })
 	if len(order) != 3 || leaders.IsIneligible(7) {
 		t.Errorf("RPC from a verified peer was not dispatched immediately")
 	}

@@ -161,7 +161,7 @@ func (mgr *Manager) handleSurvivors(metadata.NodeID, rpc.Empty) ([]recovery.Surv
 }
 
 // MetaLostRPC reports whether the receiver is a member whose metadata replica is unusable or blank.
-// Such a node opens no replica until a metadata leader exists. Older versions reject the RPC.
+// Such a node opens no replica until a metadata leader exists.
 var MetaLostRPC = rpc.Method[rpc.Empty, bool]{Name: "meta-lost"}
 
 func (mgr *Manager) handleMetaLost(metadata.NodeID, rpc.Empty) (bool, error) {

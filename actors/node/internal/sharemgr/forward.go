@@ -1,15 +1,12 @@
 package sharemgr
 
 import (
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -68,7 +65,7 @@ func (s *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, don
 		Manager: s, topic: metadata.ShareGroupState, key: c.Key.String(), deadline: deadline, done: done,
 		local: func(done func(sharestate.State, *kerr.Error)) { s.executeLocal(c, done) },
 		remote: func(node metadata.NodeID) (sharestate.State, *kerr.Error) {
-			got, err := s.callStateRPC(node, c, deadline)
+			got, err := callCoordinator(s, shareStateRPC, node, c, deadline)
 			if err != nil {
 				return sharestate.State{}, kerr.CoordinatorNotAvailable
 			}
@@ -76,18 +73,6 @@ func (s *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, don
 		},
 	}
 	e.run(initialRetryBackoff)
-}
-
-// callStateRPC sends a command to a remote share coordinator. It omits the caller for an older peer.
-func (s *Manager) callStateRPC(node metadata.NodeID, c sharestate.Command, deadline time.Time) (stateResponse, error) {
-	if c.Caller != (fairshare.Tenant{}) {
-		var unsupported *transport.RemoteError
-		resp, err := callCoordinator(s, tenantStateRPC, node, tenantStateRequest{c, c.Caller}, deadline)
-		if !errors.As(err, &unsupported) {
-			return resp, err
-		}
-	}
-	return callCoordinator(s, shareStateRPC, node, c, deadline)
 }
 
 // coordinatorCall is a retried request to the local or remote coordinator of a key.

@@ -14,7 +14,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -104,32 +103,11 @@ type stateResponse struct {
 // shareStateRPC executes a command on the receiver's share coordinator.
 var shareStateRPC = rpc.Method[sharestate.Command, stateResponse]{Name: "share-state"}
 
-// tenantStateRPC is shareStateRPC for a command with a Caller.
-var tenantStateRPC = rpc.Method[tenantStateRequest, stateResponse]{Name: "share-state-tenant"}
-
-type tenantStateRequest struct {
-	Command sharestate.Command `json:"Command"`
-	Caller  fairshare.Tenant   `json:"Caller"`
-}
-
 // RegisterRPCs registers the share group RPC handlers.
 func (s *Manager) RegisterRPCs(table *rpc.Registry) {
 	deadLetterRPC.HandleAsync(table, s.handleDeadLetterAppend)
-	legacyPartitionInitRPC.HandleAsync(table, func(_ metadata.NodeID, k sharestate.Key, reply func(int16, error)) {
-		s.queryPartitionInitLocal(k, func(_ bool, err *kerr.Error) {
-			if err != nil {
-				reply(err.Code, nil)
-				return
-			}
-			reply(0, nil)
-		})
-	})
 	partitionInitRPC.HandleAsync(table, s.handlePartitionInit)
 	shareStateRPC.HandleAsync(table, s.handleStateCommand)
-	tenantStateRPC.HandleAsync(table, func(n metadata.NodeID, r tenantStateRequest, reply func(stateResponse, error)) {
-		r.Command.Caller = r.Caller
-		s.handleStateCommand(n, r.Command, reply)
-	})
 }
 
 func (s *Manager) handleStateCommand(_ metadata.NodeID, c sharestate.Command, reply func(stateResponse, error)) {

@@ -1,14 +1,12 @@
 package sharemgr
 
 import (
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/group"
 	sharegroup "github.com/troupe-mq/troupe/protocol/group/share"
@@ -16,15 +14,12 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// legacyPartitionInitRPC queries the group coordinator whether a share group consumes a partition.
-// The response is a Kafka error code: INVALID_REQUEST if it does not.
-var legacyPartitionInitRPC = rpc.Method[sharestate.Key, int16]{Name: "share-begun"}
-
-// partitionInitRPC supersedes legacyPartitionInitRPC. Its response also specifies where the group starts.
+// partitionInitRPC queries the group coordinator whether a share group consumes a partition, and
+// where it starts.
 var partitionInitRPC = rpc.Method[sharestate.Key, partitionInitResponse]{Name: "share-partition-init"}
 
 type partitionInitResponse struct {
-	Code  int16 `json:"Code"`  // Kafka error code, as for legacyPartitionInitRPC
+	Code  int16 `json:"Code"`  // Kafka error code; INVALID_REQUEST if the group does not consume it
 	Added bool  `json:"Added"` // see sharegroup.InitializedTopic.IsAdded
 }
 
@@ -45,15 +40,8 @@ func (s *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done 
 		Manager: s, topic: metadata.ConsumerOffsets, key: k.Group, deadline: deadline, done: done,
 		local: func(done func(bool, *kerr.Error)) { s.queryPartitionInitLocal(k, done) },
 		remote: func(node metadata.NodeID) (bool, *kerr.Error) {
-			var unsupported *transport.RemoteError
 			resp, err := callCoordinator(s, partitionInitRPC, node, k, deadline)
-			if errors.As(err, &unsupported) {
-				resp.Code, err = callCoordinator(s, legacyPartitionInitRPC, node, k, deadline)
-			}
-			switch {
-			case errors.As(err, &unsupported): // the peer predates both RPCs
-				return false, nil
-			case err != nil:
+			if err != nil {
 				return false, kerr.CoordinatorNotAvailable
 			}
 			return resp.Added, kerr.TypedErrorForCode(resp.Code)

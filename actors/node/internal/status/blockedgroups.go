@@ -59,7 +59,7 @@ func (o *Observer) fetchBlockedGroups(
 		found, _ := o.handleBlockedGroups(id, raftGroups)
 		return found
 	}
-	found, _ := blockedGroupsRPC.Call(ctx, o.nodeCtx.Transport, id, raftGroups) // older versions reject the RPC
+	found, _ := blockedGroupsRPC.Call(ctx, o.nodeCtx.Transport, id, raftGroups)
 	return found
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// historyRPC returns the receiver's recent samples and events. Older versions reject it.
+// historyRPC returns the receiver's recent samples and events.
 var historyRPC = rpc.Method[history.Query, history.Report]{Name: "history"}
 
 func (o *Observer) handleHistory(_ metadata.NodeID, q history.Query) (history.Report, error) {

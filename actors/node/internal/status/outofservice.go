@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/node/health"
-	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -49,17 +47,12 @@ func (o *Observer) handleQuarantined(metadata.NodeID, rpc.Empty) ([]health.Quara
 	return o.quarantined(), nil
 }
 
-// fetchQuarantined returns a node's out-of-service replicas. It falls back to a full report for
-// older versions.
+// fetchQuarantined returns a node's out-of-service replicas.
 func (o *Observer) fetchQuarantined(ctx context.Context, id metadata.NodeID) (_ []health.Quarantined, ok bool) {
 	if id == o.nodeCtx.ID {
 		return o.quarantined(), true
 	}
 	all, err := quarantinedRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
-	if errors.As(err, new(*transport.RemoteError)) {
-		r, ok := o.fetchReport(ctx, id)
-		return r.Quarantined, ok
-	}
 	return all, err == nil
 }
 

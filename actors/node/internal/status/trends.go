@@ -47,7 +47,6 @@ func (o *Observer) Trends(ctx context.Context, coordinator metadata.NodeID, grou
 	} else if o.nodeCtx.Alive(coordinator) {
 		ctx, cancel := o.nodeCtx.Timeout(ctx, observeTimeout)
 		defer cancel()
-		// older versions reject the RPC
 		all, _ = trendsRPC.Call(ctx, o.nodeCtx.Transport, coordinator, groups)
 	}
 	if len(all) != len(groups) {

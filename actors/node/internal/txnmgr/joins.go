@@ -1,15 +1,11 @@
 package txnmgr
 
 import (
-	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -130,31 +126,12 @@ func (t *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline t
 	} else {
 		code, err = joinBatchRPC.Call(ctx, t.nodeCtx.Transport, node, mergeJoins(all))
 	}
-	if older := new(transport.RemoteError); len(all) > 1 && errors.As(err, &older) {
-		return t.joinRemoteIndividually(node, all, deadline)
-	}
 	if err != nil {
 		t.nodeCtx.Log.Debug("transaction coordinator RPC failed",
 			"node", node, "transactional_id", all[0].TransactionalID, "error", err)
 		return kerr.CoordinatorNotAvailable
 	}
 	return kerr.TypedErrorForCode(code)
-}
-
-// joinRemoteIndividually sends one RPC per partition, for older versions without joinBatchRPC. It
-// returns the first error.
-func (t *Manager) joinRemoteIndividually(node metadata.NodeID, all []pendingJoin, deadline time.Time) *kerr.Error {
-	errs := make([]*kerr.Error, len(all))
-	calls := make([]func(), len(all))
-	for i := range all {
-		calls[i] = func() { errs[i] = t.joinRemote(node, all[i:i+1], deadline) }
-	}
-	actors.RunConcurrently(t.nodeCtx.Runtime, calls...)
-	first := slices.IndexFunc(errs, func(err *kerr.Error) bool { return err != nil })
-	if first < 0 {
-		return nil
-	}
-	return errs[first]
 }
 
 // isRetriable reports whether the error indicates a moving, loading or unavailable coordinator.
