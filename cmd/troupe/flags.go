@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 )
 
-// addFormatFlags adds --format, which matches the client commands, and the older --json shorthand.
+// addFormatFlags adds --format, which matches the client commands, and the --json shorthand.
 func addFormatFlags(c *cobra.Command, asJSON *bool) {
 	c.Flags().VarP((*formatFlag)(asJSON), "format", "o", "output format: text or json")
 	c.Flags().BoolVar(asJSON, "json", false, "shorthand for --format json")

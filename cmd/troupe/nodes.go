@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -78,15 +77,12 @@ The empty node is then removed and its process exits. It cannot rejoin with its 
 
 func (a *adminClient) printDecommissionPlan(c *cobra.Command, id string) error {
 	var p adminapi.DecommissionPlan
-	switch err := a.requestJSON(c.Context(), http.MethodGet, "/admin/decommission", url.Values{"node": {id}}, &p); {
-	case errors.Is(err, errUnsupported):
-		fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed; older nodes cannot validate this\n", id)
-	case err != nil:
+	err := a.requestJSON(c.Context(), http.MethodGet, "/admin/decommission", url.Values{"node": {id}}, &p)
+	if err != nil {
 		return err
-	default:
-		fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed from cluster %s; replicas to move: %d\n",
-			id, p.ClusterID, p.Replicas)
 	}
+	fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed from cluster %s; replicas to move: %d\n",
+		id, p.ClusterID, p.Replicas)
 	return nil
 }
 

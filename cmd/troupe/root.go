@@ -90,20 +90,11 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	for _, s := range config.Settings {
 		c.Flags().String(s.Flag(), s.Default, s.Doc)
 	}
-	for old, current := range config.DeprecatedNames {
-		c.Flags().String(old, "", "deprecated alias for --"+current)
-		c.Flags().Lookup(old).Hidden = true
-	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		flags := map[string]string{}
 		for _, s := range config.Settings {
 			if f := c.Flags().Lookup(s.Flag()); f.Changed {
 				flags[s.Name] = f.Value.String()
-			}
-		}
-		for old := range config.DeprecatedNames {
-			if f := c.Flags().Lookup(old); f.Changed {
-				flags[old] = f.Value.String()
 			}
 		}
 		cfg, err := config.Load(config.Sources{

@@ -116,13 +116,6 @@ func TestInsecurePeerListenerRejectedOnNewNode(t *testing.T) {
 	}
 }
 
-func TestServerAcceptsDeprecatedFlag(t *testing.T) {
-	output, err := runCheckConfig(t, "--security.insecure=true", "--metrics.open=true")
-	if want := `metrics.allow.anonymous: "true"`; err != nil || !strings.Contains(output, want) {
-		t.Errorf("got %q, %v, want %q", output, err, want)
-	}
-}
-
 // The shipped configurations validate without warnings.
 func TestExampleConfigsAreValid(t *testing.T) {
 	for _, file := range []string{"troupe.yaml", "packages/troupe.yaml"} {

@@ -284,13 +284,13 @@ func TestLocalTokenBoundToAddress(t *testing.T) {
 		if got := ReadLocalToken(resp, peer); (got != "") != c.read {
 			t.Errorf("node bound to %s, peer %s: unexpected token %q", c.bound, c.peer, got)
 		}
-		// Older CLI builds send the file's entire contents.
+		// Scripts send the file's entire contents.
 		text, err := os.ReadFile(localToken.File)
 		if got := sendRequest(g.RequireAlter,
 			withBearerToken(strings.TrimSpace(string(text)))).StatusCode; err != nil || got != http.StatusOK {
 			t.Errorf("token file for %s: got status %d and error %v, want 200", c.bound, got, err)
 		}
-		if err := os.WriteFile(localToken.File, []byte(localTokenPrefix+"OLDER\n"), 0o600); err != nil ||
+		if err := os.WriteFile(localToken.File, []byte(localTokenPrefix+"NOADDRESS\n"), 0o600); err != nil ||
 			ReadLocalToken(resp, peer) != "" {
 			t.Errorf("token without an address was accepted for %s: %v", c.peer, err)
 		}

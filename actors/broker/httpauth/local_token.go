@@ -89,8 +89,7 @@ func ReadLocalToken(resp *http.Response, peer netip.AddrPort) string {
 	return ""
 }
 
-// tokenMatchesAddress reports whether the token's node listens on the local address peer. It
-// returns false for tokens from older builds, which have no address.
+// tokenMatchesAddress reports whether the token's node listens on the local address peer.
 func tokenMatchesAddress(token string, peer netip.AddrPort) bool {
 	_, text, _ := strings.Cut(token, "@")
 	bound, err := netip.ParseAddrPort(text)

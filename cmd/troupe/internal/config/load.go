@@ -129,7 +129,7 @@ func (r *resolver) addErrorf(format string, a ...any) {
 
 // isKnown reports whether name is a Troupe, Kafka or config provider setting.
 func (r *resolver) isKnown(name string) bool {
-	_, native := Find(canonicalName(name))
+	_, native := Find(name)
 	return native || configprovider.IsSetting(name) || r.catalog.isKnown(name)
 }
 
@@ -137,10 +137,6 @@ func (r *resolver) set(name, value, source string) {
 	if !r.isKnown(name) {
 		r.addErrorf("%s: unknown setting %q%s", source, name, suggestSetting(name))
 		return
-	}
-	if current := canonicalName(name); current != name {
-		r.warnf("%s: %s is deprecated; use %s", source, name, current)
-		name = current
 	}
 	r.values[name], r.sources[name] = value, source
 }
@@ -155,7 +151,7 @@ func (r *resolver) explicitValue(name string) string {
 
 // setFromFile sets a value unless a flag or variable has already set it.
 func (r *resolver) setFromFile(name, value, path string) {
-	if r.sources[canonicalName(name)] == "" {
+	if r.sources[name] == "" {
 		r.set(name, value, path)
 	}
 }

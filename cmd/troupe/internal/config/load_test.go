@@ -62,37 +62,6 @@ func TestLoadSourcePrecedence(t *testing.T) {
 	}
 }
 
-// Deprecated names work in every source, cause a warning and follow the usual precedence.
-func TestLoadAcceptsDeprecatedNames(t *testing.T) {
-	for old, current := range DeprecatedNames {
-		want := testValue(Setting{Name: current})
-		for source, from := range map[string]Sources{
-			"YAML":       {File: writeConfig(t, "a.yaml", old+": "+want)},
-			"properties": {File: writeConfig(t, "a.properties", old+"="+want)},
-			"variable":   {Environ: []string{Setting{Name: old}.Env() + "=" + want}},
-			"flag":       {Flags: map[string]string{old: want}},
-			"--set":      {Set: []string{old + "=" + want}, File: writeConfig(t, "a.yaml", current+": overridden")},
-		} {
-			c, err := Load(from)
-			if err != nil {
-				t.Fatalf("%s from %s: %v", old, source, err)
-			}
-			if got := c.effective[current]; got != want || len(c.Warnings) != 1 ||
-				!strings.Contains(c.Warnings[0], "use "+current) {
-				t.Errorf("%s from %s: got %q and warnings %q, want %q and a deprecation warning",
-					old, source, got, c.Warnings, want)
-			}
-		}
-		c, err := Load(Sources{
-			File:  writeConfig(t, "a.yaml", old+": overridden"),
-			Flags: map[string]string{current: want},
-		})
-		if err != nil || c.effective[current] != want {
-			t.Errorf("--%s did not override %s in the file: %v", current, old, err)
-		}
-	}
-}
-
 func TestLoadReportsAllErrors(t *testing.T) {
 	_, err := Load(Sources{
 		Environ: []string{"TROUPE_NODE_ID=-1"}, Set: []string{"log.levl=info"},

@@ -255,23 +255,6 @@ var Settings = []Setting{
 	},
 }
 
-// DeprecatedNames maps former setting names to their replacements. The former names are still
-// accepted in files, flags and environment variables, with a warning.
-var DeprecatedNames = map[string]string{
-	"audit.allowed":        "audit.allowed.operations",
-	"disk.slow.sync":       "disk.slow.sync.threshold",
-	"metrics.open":         "metrics.allow.anonymous",
-	"peer.tls.authorities": "peer.tls.ca",
-}
-
-// canonicalName returns the replacement for a deprecated name, and any other name unchanged.
-func canonicalName(name string) string {
-	if current, ok := DeprecatedNames[name]; ok {
-		return current
-	}
-	return name
-}
-
 // Find looks up a setting by name.
 func Find(name string) (Setting, bool) {
 	for _, s := range Settings {
