@@ -89,7 +89,7 @@ func TestReconfigureRetriesDroppedAutoLeave(t *testing.T) {
 	d, leader := newGroupWithLeader(t)
 	d.want = TargetMembers{Voters: ids{1, 2, d.addEmptyReplica()}}
 	d.proposeJointChange(leader)
-	leader.replica.node.TransferLeader(2) // unconditionally, as older versions do
+	leader.replica.node.TransferLeader(2) // bypasses canTransferTo
 	d.processReady(leader)
 	d.runTicks(30, 2)
 	if s, c := leader.replica.Status(), leader.replica.Members(); s.Role != Leader || s.Transferee != 0 ||

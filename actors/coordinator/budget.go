@@ -41,7 +41,7 @@ func (b *budget) totalBytes() int64 {
 }
 
 // ownerHeader is the record header that persists coordination.Record.Owner as 8 big-endian bytes. It is
-// omitted for the anonymous principal. Older builds ignore it.
+// omitted for the anonymous principal.
 const ownerHeader = "owner"
 
 func encodeOwner(owner fairshare.ID) []batch.Header {

@@ -42,7 +42,7 @@ func encodeRecord(delta int64, key string, n int) []byte {
 	return append(binary.AppendVarint(nil, int64(len(body))), body...)
 }
 
-// appendUnvalidated appends batches without validating their records, as older versions did.
+// appendUnvalidated appends batches without validating their records.
 func (n *singleNode) appendUnvalidated(batches ...batch.Batch) {
 	n.t.Helper()
 	for _, b := range batches {

@@ -7,8 +7,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Under-replicated partitions gain voters with ReasonFill as nodes join. Internal topics created by
-// older versions use the configured replication factor.
+// Under-replicated partitions gain voters with ReasonFill as nodes join. Internal topics without
+// TargetVoters use the configured replication factor.
 func TestMissingVotersAddedWhenNodesJoin(t *testing.T) {
 	h := newTestCluster(t, testNodes(2, 0)...)
 	h.mustApply(metadata.Command{

@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Earlier builds could fence a producer's coordinator from a partition. This test follows the
+// A forged marker can fence a producer's coordinator from a partition. This test follows the
 // documented recovery: complete the hanging transactions manually and switch to a new transactional
 // ID.
 func TestRecoveryFromMaxCoordinatorEpoch(t *testing.T) {

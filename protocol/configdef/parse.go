@@ -47,10 +47,9 @@ func (s *Setting) Parse(text string) (Value, *protocol.Error) {
 }
 
 // ParseStored converts a value from the cluster metadata. It does not validate the range, because
-// the version that stored the value may have had other limits. Earlier versions also stored
-// surrounding Unicode white space.
+// the version that stored the value may have had other limits.
 func (s *Setting) ParseStored(text string) (Value, *protocol.Error) {
-	return s.convert(strings.TrimSpace(text))
+	return s.convert(text)
 }
 
 // Stored returns the setting's value in configs, which come from the cluster metadata. A malformed

@@ -19,7 +19,7 @@ func TestParseEverySetting(t *testing.T) {
 			if v, err := s.Parse("\t " + s.Default + " \r\n"); err != nil || v != s.DefaultValue() {
 				t.Errorf("%s with padding: got %q, %v, want %q", s.Name, v.Text(), err, s.Default)
 			}
-			if v, err := s.ParseStored(" " + s.Default + "\u00a0"); err != nil || v != s.DefaultValue() {
+			if v, err := s.ParseStored(" " + s.Default + "\t"); err != nil || v != s.DefaultValue() {
 				t.Errorf("%s stored with padding: got %q, %v, want %q", s.Name, v.Text(), err, s.Default)
 			}
 		}

@@ -60,11 +60,10 @@ const lastEpochTag = 1000
 
 // unusedTag is an empty Troupe-specific tagged field that marks an ID that was initialized
 // repeatedly but never had a transaction. After a single initialization, isInitial implies this.
-// Older versions drop the tag on rewrite, after which the ID counts as used.
 const unusedTag = 1001
 
-// raftGroupTag is a Troupe-specific tagged field that stores raftGroup. If an older version omitted
-// it, marker topics are resolved using the coordinator node's current metadata.
+// raftGroupTag is a Troupe-specific tagged field that stores raftGroup. If it is absent,
+// marker topics are resolved using the coordinator node's current metadata.
 const raftGroupTag = 1002
 
 // isInitial reports whether e is the result of the ID's first InitProducerId request.

@@ -3,7 +3,7 @@
 // allocates any Raft group, replica and producer IDs.
 //
 // Invariants: images are immutable; a command's result depends only on the command and the previous
-// image; commands and snapshots from older versions remain readable (see testdata).
+// image; golden files in testdata fix the encodings of commands and snapshots.
 //
 // Start with image.go, command.go and apply.go. reassignment.go and membership_report.go describe
 // partition reassignment.

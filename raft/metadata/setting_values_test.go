@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Earlier versions stored values exactly as the client sent them.
+// The state machine stores values as they were proposed, and trims them when it parses them.
 func TestStoredSettingsWithPadding(t *testing.T) {
 	const backoff = "troupe.share.retry.backoff.ms"
 	m, do := newSettingsMachine(t, nil)

@@ -5,10 +5,9 @@ import (
 	"slices"
 )
 
-// clockEntry records the leader's time in the log. It is encoded as a no-op KindTrim entry with
-// flagClock, which older versions ignore. It is the only time source for producer expiration and
-// for aging records without timestamps, so replicas agree regardless of local clocks and client
-// timestamps.
+// clockEntry records the leader's time in the log. It is the only time source for producer
+// expiration and for aging records without timestamps, so replicas agree regardless of local clocks
+// and client timestamps.
 type clockEntry struct {
 	time       int64 // ms since the epoch
 	expiration int64 // producer idle timeout in ms
@@ -19,7 +18,7 @@ const clockBytes = HeaderBytes + 2*8
 // encode returns the entry: the header followed by time and expiration.
 func (c clockEntry) encode() []byte {
 	b := make([]byte, HeaderBytes, clockBytes)
-	Header{Kind: KindTrim, Clock: true, MaxTimestamp: -1}.encodeTo(b)
+	Header{Kind: KindClock, MaxTimestamp: -1}.encodeTo(b)
 	b = binary.BigEndian.AppendUint64(b, uint64(c.time))
 	return binary.BigEndian.AppendUint64(b, uint64(c.expiration))
 }

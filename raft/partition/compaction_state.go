@@ -125,9 +125,8 @@ func (p *Partition) applyCompactionEntry(e tailEntry) error {
 
 // updateObsoleteIndex makes everything before the first retained entry of a fully compacted log
 // reclaimable. That range contains only the output of superseded or abandoned compactions, and an
-// idle log has no later compaction to release it. The index is derived and not stored in snapshots,
-// so replicated state matches older versions. It must not be called while a compaction is reading
-// the log.
+// idle log has no later compaction to release it. The index is derived and not stored in snapshots.
+// It must not be called while a compaction is reading the log.
 func (p *Partition) updateObsoleteIndex() {
 	c := &p.compaction
 	if c.Upto == 0 || p.segments.lastRecordsIndex > c.Index {

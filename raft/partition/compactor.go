@@ -201,8 +201,8 @@ func (s *Compactor) indexKey(k keyDigest, offset int64) {
 	s.offsets[k] = offset
 }
 
-// isReadable reports whether b's records can be decoded. Older versions accepted batches without
-// decoding them. An unreadable batch is retained unchanged and supersedes nothing.
+// isReadable reports whether b's records can be decoded. An unreadable batch is retained unchanged
+// and supersedes nothing.
 func isReadable(b batch.Batch) bool {
 	return b.EachRecordInfo(func(batch.RecordInfo) bool { return true }) == nil
 }

@@ -26,6 +26,7 @@ const (
 	KindCompactionEnd = 4 // replaces the compacted range with the retained entries
 	KindImport        = 5 // replaces the ImportState
 	KindRemote        = 6 // contains a RemoteUpdate
+	KindClock         = 7 // contains the leader's time
 )
 
 const entryVersion = 1
@@ -37,15 +38,10 @@ type Header struct {
 	BaseOffset   int64
 	MaxTimestamp int64 // ms since the epoch, -1 before the first record
 	First        bool  // first retained entry of a compaction
-	// Clock marks a KindTrim entry that contains a clockEntry.
-	Clock bool
 }
 
-// Flags of a header, by kind.
-const (
-	flagFirst = 1 // for KindRetained
-	flagClock = 2 // for KindTrim
-)
+// flagFirst is the header flag that encodes Header.First.
+const flagFirst = 1
 
 var errInvalidEntry = errors.New("partition: malformed or unsupported log entry")
 
@@ -54,7 +50,7 @@ func ParseHeader(data []byte) (h Header, ok bool, err error) {
 	if len(data) == 0 {
 		return h, false, nil
 	}
-	if len(data) < HeaderBytes || data[1] != entryVersion || data[0] < KindRecords || data[0] > KindRemote {
+	if len(data) < HeaderBytes || data[1] != entryVersion || data[0] < KindRecords || data[0] > KindClock {
 		return h, false, errInvalidEntry
 	}
 	return Header{
@@ -63,7 +59,6 @@ func ParseHeader(data []byte) (h Header, ok bool, err error) {
 		BaseOffset:   int64(binary.BigEndian.Uint64(data[8:])),
 		MaxTimestamp: int64(binary.BigEndian.Uint64(data[16:])),
 		First:        data[2] == flagFirst,
-		Clock:        data[0] == KindTrim && data[2] == flagClock,
 	}, true, nil
 }
 
@@ -72,11 +67,8 @@ func Payload(data []byte) []byte { return data[HeaderBytes:] }
 
 func (h Header) encodeTo(data []byte) {
 	data[0], data[1] = h.Kind, entryVersion
-	switch {
-	case h.First:
+	if h.First {
 		data[2] = flagFirst
-	case h.Clock:
-		data[2] = flagClock
 	}
 	binary.BigEndian.PutUint32(data[4:], h.Batches)
 	binary.BigEndian.PutUint64(data[8:], uint64(h.BaseOffset))

@@ -103,10 +103,10 @@ func (p *Partition) applyImport(e tailEntry) {
 // producerAfter returns a producer's state after b. During an import, only producers with an open
 // transaction are tracked. Promotion aborts those, so no foreign sequence number or epoch can
 // affect a local producer with the same ID.
-func (s ImportState) producerAfter(before *producer, b batch.Batch, logTime int64) *producer {
+func (s ImportState) producerAfter(before *producer, b batch.Batch) *producer {
 	switch {
 	case !s.ReadOnly() || hasTransactionalRecords(b):
-		return before.withBatch(b, logTime)
+		return before.withBatch(b)
 	case endsTransaction(b):
 		return nil
 	}

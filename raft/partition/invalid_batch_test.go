@@ -65,7 +65,7 @@ func newUnreadableBatch(offset int64, payload []byte) batch.Batch {
 	return b
 }
 
-// Older versions accepted undecodable batches. Compaction retains them, and even their readable
+// The log may contain undecodable batches. Compaction retains them, and even their readable
 // records supersede nothing.
 func TestCompactorRetainsUnreadableBatches(t *testing.T) {
 	keyed := func(offset int64, key, value string) batch.Batch {

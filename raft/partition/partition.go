@@ -167,7 +167,7 @@ func (p *Partition) parseEntry(index, term uint64, data []byte) (tailEntry, erro
 		return e, err
 	}
 	e.header = h
-	if h.Clock && len(data) < clockBytes {
+	if h.Kind == KindClock && len(data) < clockBytes {
 		return e, errInvalidEntry
 	}
 	if h.Kind == KindImport {
@@ -210,11 +210,9 @@ func (p *Partition) Apply(index, term uint64, _ []byte) (any, error) {
 	case KindRemote:
 		p.applyRemote(e)
 	case KindTrim:
-		if e.header.Clock {
-			p.applyClock(parseClock(e.data))
-		} else {
-			p.trim(e.header.BaseOffset)
-		}
+		p.trim(e.header.BaseOffset)
+	case KindClock:
+		p.applyClock(parseClock(e.data))
 	case KindRetained, KindCompactionEnd:
 		if err := p.applyCompactionEntry(e); err != nil {
 			return nil, err
@@ -248,7 +246,7 @@ func (p *Partition) applyRecords(e tailEntry) {
 func (p *Partition) applyProducerBatch(id int64, b batch.Batch) {
 	p.staged.releaseApplied(id, p.next)
 	before := p.producers[id]
-	after := p.imports.producerAfter(before, b, p.maxTime)
+	after := p.imports.producerAfter(before, b)
 	if after == nil {
 		delete(p.producers, id)
 	} else {

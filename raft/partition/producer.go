@@ -17,7 +17,7 @@ type producer struct {
 	n     int8 // valid elements of recent; at least 1
 	// coordinatorEpoch is the epoch in the last transaction marker, or -1.
 	coordinatorEpoch int32
-	activity         int64 // see idleTimeBase
+	idleSinceMS      int64 // see idleSince; notIdle after a write
 	// txnStart is the first offset of the open transaction, which belongs to this epoch, or
 	// noTransaction.
 	txnStart int64
@@ -35,18 +35,17 @@ type batchMetadata struct {
 // nextOffset returns the offset after the batch. Sequences wrap to 0 after 2³¹-1.
 func (s batchMetadata) nextOffset() int64 { return s.base + int64((s.last-s.first)&0x7fffffff) + 1 }
 
-// withBatch returns the state after b. logTime is the log's maximum timestamp including b, and p is
-// nil for an unknown producer. It returns nil if b ends the transaction of a producer without
-// sequences. Such producers only commit offsets, may be numerous, and are tracked by the group
-// coordinator.
-func (p *producer) withBatch(b batch.Batch, logTime int64) *producer {
+// withBatch returns the state after b. p is nil for an unknown producer. It returns nil if b ends
+// the transaction of a producer without sequences. Such producers only commit offsets, may be
+// numerous, and are tracked by the group coordinator.
+func (p *producer) withBatch(b batch.Batch) *producer {
 	if b.Control() && !p.hasSequences() && p.openTxnStart() != noTransaction {
 		return nil
 	}
 	next := &producer{
 		epoch:            b.ProducerEpoch(),
 		coordinatorEpoch: -1,
-		activity:         min(logTime, idleTimeBase-1),
+		idleSinceMS:      notIdle,
 		txnStart:         noTransaction,
 	}
 	if p != nil {
@@ -101,24 +100,19 @@ func (p *producer) openTxnStart() int64 {
 	return p.txnStart
 }
 
-// After a write, producer.activity is the log's maximum timestamp. The next clock entry sets it to
-// idleTimeBase plus the clock time. Older versions, which expire producers by this field alone,
-// interpret that as a write in the distant future.
-const (
-	idleTimeBase = 1 << 52
-	idleTimeEnd  = idleTimeBase + 1<<48
-)
+// notIdle marks a producer that has written since the last clock entry.
+const notIdle = -1
 
 // idleSince returns the time, in Unix milliseconds, of the first clock entry after the producer's
 // last write. idle is false if no such entry exists.
 func (p *producer) idleSince() (ms int64, idle bool) {
-	return p.activity - idleTimeBase, p.activity >= idleTimeBase && p.activity < idleTimeEnd
+	return p.idleSinceMS, p.idleSinceMS != notIdle
 }
 
 // withIdleSince returns a copy of the producer marked as idle since at.
 func (p *producer) withIdleSince(at int64) *producer {
 	next := *p
-	next.activity = idleTimeBase + min(max(at, 0), idleTimeEnd-idleTimeBase-1)
+	next.idleSinceMS = max(at, 0)
 	return &next
 }
 

@@ -143,7 +143,7 @@ func TestProducerExpiresByLeaderClock(t *testing.T) {
 	}
 }
 
-// Producers do not expire because of a clock regression or an older version's activity timestamp.
+// Producers do not expire because of a clock regression.
 func TestProducerExpirationToleratesClockRegression(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.commit(batchSpec{producer: 1, time: 7})
@@ -154,10 +154,7 @@ func TestProducerExpirationToleratesClockRegression(t *testing.T) {
 			t.Fatalf("producer expired at time %d", now)
 		}
 	}
-	if _, idle := (&producer{activity: 1_700_000_000_000}).idleSince(); idle {
-		t.Fatal("log timestamp was interpreted as an idle time")
-	}
-	if _, idle := (*producer)(nil).withBatch(batchSpec{producer: 1, time: 1 << 60}.batch(), 1<<60).idleSince(); idle {
+	if _, idle := (*producer)(nil).withBatch(batchSpec{producer: 1, time: 1 << 60}.batch()).idleSince(); idle {
 		t.Fatal("far-future timestamp was interpreted as an idle time")
 	}
 }

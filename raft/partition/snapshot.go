@@ -7,15 +7,8 @@ import (
 	"slices"
 )
 
-// Snapshot versions. The lowest sufficient version is written, for compatibility with older builds.
-// Version 3 adds transaction state. Version 4 is required once aborted transactions have been
-// evicted, because an older build would treat them as committed.
-const (
-	plainSnapshot         = 2
-	transactionalSnapshot = 3
-	boundedSnapshot       = 4
-	sectionedSnapshot     = 5
-)
+// snapshotVersion is the first byte of a snapshot.
+const snapshotVersion = 1
 
 var errInvalidSnapshot = errors.New("partition: malformed or unsupported snapshot")
 
@@ -24,28 +17,22 @@ var errInvalidSnapshot = errors.New("partition: malformed or unsupported snapsho
 //
 //	header      index, next, start, maxTime, clockTime
 //	epochs      [epoch, start]
-//	producers   [id, epoch, activity, [first and last sequence, base offset, max timestamp]]
+//	producers   [id, epoch, idle since, [first and last sequence, base offset, max timestamp]]
 //	segments    [index, next, bytes, first and largest timestamp], targetBytes, bytes,
 //	            activeBytes, activeTimes (two values), lastRecordsIndex, reclaimable
 //	compaction  upto, index, originalBytes, tombstones, tombstonesPurgedTo,
 //	            retained [base, index, bytes], passes [upto, time],
 //	            pending term, pending retained [base, index, bytes],
 //	            runs [from, to], open run (from, to)
-//
-// Version 3 appends the transaction state:
-//
-//	producers   [id, coordinator epoch, first offset of the open transaction]
-//	aborted     [producer, first offset, last offset, last stable offset]
-//
-// Version 4 appends the offset from which the aborted list is complete.
-//
-// Version 5, which requires feature level 8, appends one or more tagged sections (see
-// encodeSections).
+//	txn state   [producer, coordinator epoch, first offset of the open transaction]
+//	aborted     [producer, first offset, last offset, last stable offset],
+//	            offset from which this list is complete
+//	sections    optional and tagged; see writeSections
 //
 // Producers are sorted by ID, so replicas at the same index produce identical snapshots. The
 // producer limit in StageOptions bounds the size.
 func (p *Partition) Snapshot() []byte {
-	w := &varintWriter{b: []byte{plainSnapshot}}
+	w := &varintWriter{b: []byte{snapshotVersion}}
 	w.put(int64(p.index), p.next, p.start, p.maxTime, p.clockTime)
 	w.put(int64(len(p.epochs)))
 	for _, e := range p.epochs {
@@ -58,19 +45,10 @@ func (p *Partition) Snapshot() []byte {
 	}
 	p.segments.write(w)
 	p.compaction.write(w)
-	sections := p.encodeSections()
-	if txnProducers := p.transactionalProducerIDs(); len(txnProducers)+len(p.transactions.aborted)+len(sections) > 0 {
-		w.b[0] = transactionalSnapshot
-		p.writeTransactions(w, txnProducers)
-	}
-	if p.transactions.abortedFrom > 0 || len(sections) > 0 {
-		w.b[0] = boundedSnapshot
-		w.put(p.transactions.abortedFrom)
-	}
-	if len(sections) > 0 {
-		w.b[0] = sectionedSnapshot
-	}
-	return append(w.b, sections...)
+	p.writeTransactions(w, p.transactionalProducerIDs())
+	w.put(p.transactions.abortedFrom)
+	p.writeSections(w)
+	return w.b
 }
 
 // Restore implements raft.Machine.
@@ -81,7 +59,7 @@ func (p *Partition) Restore(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	if b[0] < plainSnapshot || b[0] > sectionedSnapshot {
+	if b[0] != snapshotVersion {
 		return errInvalidSnapshot
 	}
 	r := &varintReader{b: b[1:]}
@@ -95,15 +73,9 @@ func (p *Partition) Restore(b []byte) error {
 	}
 	p.segments = readSegmentIndex(r)
 	p.compaction = readCompactionState(r)
-	if b[0] >= transactionalSnapshot {
-		p.readTransactions(r)
-	}
-	if b[0] >= boundedSnapshot {
-		p.transactions.abortedFrom = r.next()
-	}
-	if b[0] >= sectionedSnapshot {
-		p.readSections(r)
-	}
+	p.readTransactions(r)
+	p.transactions.abortedFrom = r.next()
+	p.readSections(r)
 	p.transactions.limitAborted(p.limits.Aborted)
 	if r.bad || len(r.b) > 0 {
 		return errInvalidSnapshot
@@ -113,14 +85,14 @@ func (p *Partition) Restore(b []byte) error {
 }
 
 func (p *producer) write(w *varintWriter) {
-	w.put(int64(p.epoch), p.activity, int64(p.n))
+	w.put(int64(p.epoch), p.idleSinceMS, int64(p.n))
 	for _, s := range p.recent[:p.n] {
 		w.put(int64(s.first), int64(s.last), s.base, s.time)
 	}
 }
 
 func readProducer(r *varintReader) *producer {
-	p := &producer{epoch: int16(r.next()), coordinatorEpoch: -1, activity: r.next(), txnStart: noTransaction}
+	p := &producer{epoch: int16(r.next()), coordinatorEpoch: -1, idleSinceMS: r.next(), txnStart: noTransaction}
 	n := r.readCount()
 	if n < 1 || n > maxRecentBatches {
 		r.bad = true

@@ -6,9 +6,8 @@ const (
 	remoteSection = 2
 )
 
-// encodeSections returns the sections that differ from their zero state, in tag order.
-func (p *Partition) encodeSections() []byte {
-	w := &varintWriter{}
+// writeSections writes the sections that differ from their zero state, in tag order.
+func (p *Partition) writeSections(w *varintWriter) {
 	if p.imports != (ImportState{}) {
 		w.put(importSection)
 		p.imports.write(w)
@@ -17,12 +16,11 @@ func (p *Partition) encodeSections() []byte {
 		w.put(remoteSection)
 		p.remote.write(w)
 	}
-	return w.b
 }
 
 // readSections decodes the remainder of a snapshot.
 func (p *Partition) readSections(r *varintReader) {
-	for more := true; more; more = len(r.b) > 0 && !r.bad {
+	for len(r.b) > 0 && !r.bad {
 		switch r.next() {
 		case importSection:
 			p.imports = readImportState(r)

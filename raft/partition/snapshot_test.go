@@ -102,14 +102,14 @@ func TestRestoreRejectsMalformedSnapshot(t *testing.T) {
 	if New(Limits{}).Restore(append(bytes.Clone(valid), 0)) == nil {
 		t.Fatal("snapshot with a trailing byte was accepted")
 	}
-	if New(Limits{}).Restore([]byte{boundedSnapshot + 1, 0}) == nil {
+	if New(Limits{}).Restore([]byte{snapshotVersion + 1, 0}) == nil {
 		t.Fatal("unknown snapshot version was accepted")
 	}
 }
 
 func FuzzRestore(f *testing.F) {
 	f.Add(newPopulatedReplica(f).p.Snapshot())
-	f.Add([]byte{plainSnapshot})
+	f.Add([]byte{snapshotVersion})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p := New(Limits{})
 		if p.Restore(b) != nil || len(b) == 0 {

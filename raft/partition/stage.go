@@ -111,18 +111,18 @@ func (p *Partition) DiscardStagedEntries() {
 		if !e.hasRecords {
 			continue
 		}
-		e.header.forEachBatch(e.data, func(b batch.Batch) { s.trackProducer(b, e.maxTime, p) })
+		e.header.forEachBatch(e.data, func(b batch.Batch) { s.trackProducer(b, p) })
 	}
 	p.rejectUnstaged(previous)
 }
 
 // trackProducer updates the staged state of b's producer.
-func (s *stagedState) trackProducer(b batch.Batch, logTime int64, p *Partition) {
+func (s *stagedState) trackProducer(b batch.Batch, p *Partition) {
 	id := b.ProducerID()
 	if id < 0 {
 		return
 	}
-	s.producers[id] = stagedProducer{s.imports.producerAfter(p.producer(id), b, logTime), b.NextOffset()}
+	s.producers[id] = stagedProducer{s.imports.producerAfter(p.producer(id), b), b.NextOffset()}
 }
 
 // releaseApplied discards a producer's staged state once its last batch is applied. s may be nil.
@@ -253,7 +253,7 @@ func (s *stagedState) appendBatches(batches []byte, count uint32, o StageOptions
 		if !b.Control() { // Exclude markers, because a timestamp lookup would find no record.
 			s.maxTime = max(s.maxTime, b.MaxTimestamp())
 		}
-		s.trackProducer(b, s.maxTime, p)
+		s.trackProducer(b, p)
 	}
 	s.open = append(s.open, batches...)
 	s.header.Batches += count

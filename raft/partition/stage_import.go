@@ -196,7 +196,7 @@ func (p *Partition) stageCopy(b batch.Batch) {
 	if !b.Control() && b.Count() > 0 {
 		s.maxTime = max(s.maxTime, b.MaxTimestamp())
 	}
-	s.trackProducer(b, s.maxTime, p)
+	s.trackProducer(b, p)
 }
 
 // stagePromotion stages the remaining steps of a promotion. The Promoting entry precedes the

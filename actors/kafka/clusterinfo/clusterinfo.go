@@ -49,7 +49,7 @@ type DiskUsage struct {
 }
 
 // DiagnosisTag is a private tagged field for state that the Kafka protocol cannot express (ADR 82).
-// A response contains it only if the request does. Kafka and older nodes ignore it.
+// A response contains it only if the request does. Kafka ignores it.
 //
 //   - Metadata partition: the number of read replicas at the end of the replica list, as an unsigned varint.
 //   - DescribeLogDirs directory: one byte, which is 1 if DiskUsage.Low is set and 0 otherwise.

@@ -154,9 +154,7 @@ func parseQuotaChange(e kmsg.AlterClientQuotasRequestEntry) (metadata.QuotaChang
 	}
 	entity, err := quota.ParseEntity(parts)
 	change := metadata.QuotaChange{Entity: entity, Set: make(map[string]*float64)}
-	isSet := func(o kmsg.AlterClientQuotasRequestEntryOp) bool { return !o.Remove }
-	// Oversized entities accepted by older versions must remain removable.
-	if err == nil && slices.ContainsFunc(e.Ops, isSet) {
+	if err == nil {
 		err = entity.CheckSize()
 	}
 	for _, o := range e.Ops {

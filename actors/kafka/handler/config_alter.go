@@ -217,8 +217,7 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 	return submitCommand(ctx, c.Cluster, metadata.Command{AlterConfigs: &command})
 }
 
-// canonicalize validates *text and replaces it with the canonical form, which older nodes in a
-// mixed cluster also read correctly.
+// canonicalize validates *text and replaces it with the canonical form.
 func canonicalize(d *configdef.Setting, text *string) *protocol.Error {
 	v, err := d.Parse(*text)
 	if err == nil {
@@ -235,7 +234,7 @@ func checkBrokerSetting(name string, value *string) *protocol.Error {
 	case d == nil && name == "":
 		return protocol.Errorf(kerr.InvalidRequest, "the setting name must not be empty")
 	case value == nil:
-		return nil // An earlier version may have stored a setting that is now read-only.
+		return nil // Any setting may be deleted.
 	case configdef.IsStartupOnly(name):
 		return protocol.Errorf(kerr.InvalidRequest,
 			"Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)

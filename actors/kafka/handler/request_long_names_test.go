@@ -6,8 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // nameStoringRequests each send a request that stores a name in the metadata, and return its error
@@ -47,21 +45,5 @@ func TestNameLimitsUseEncodedSize(t *testing.T) {
 		if code := send(t, newACLCluster(t), strings.Repeat("é", 2000)); code != 0 {
 			t.Errorf("%s with a long name: %v", kind, kerr.ErrorForCode(code))
 		}
-	}
-}
-
-// Older versions accepted oversized names.
-func TestQuotaWithOversizedNameCanBeRemoved(t *testing.T) {
-	c, name, rate := &limitedCluster{newFakeCluster(t, 3), 1000}, strings.Repeat("<", 4000), 1.0
-	c.mustSubmit(t, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: []metadata.QuotaChange{
-		{Entity: metadata.QuotaEntity{User: name}, Set: map[string]*float64{"producer_byte_rate": &rate}},
-	}}})
-	r := &kmsg.AlterClientQuotasRequest{
-		Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 0)},
-	}
-	r.Entries[0].Ops[0].Remove = true
-	if code := callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas,
-		r).Entries[0].ErrorCode; code != 0 || c.Image().Quotas != nil {
-		t.Errorf("got error %v, quota remaining %v; want nil, false", kerr.ErrorForCode(code), c.Image().Quotas != nil)
 	}
 }

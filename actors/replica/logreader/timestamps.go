@@ -104,8 +104,8 @@ func maxTimestampRecord(b batch.Batch, from int64) (at TimestampOffset, found bo
 	return at, found && err == nil, ignoreMalformedRecords(err)
 }
 
-// ignoreMalformedRecords suppresses batch.ErrRecords. Older versions accepted batches without
-// validating their records, and searches must continue past them.
+// ignoreMalformedRecords suppresses batch.ErrRecords, so that searches continue past an undecodable
+// batch.
 func ignoreMalformedRecords(err error) error {
 	if errors.Is(err, batch.ErrRecords) {
 		return nil

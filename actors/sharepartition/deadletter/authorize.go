@@ -18,7 +18,7 @@ const copySetting = "errors.deadletterqueue.copy.record.enable"
 
 // ownerPrefix begins the name of the hidden group config entry that records which client last
 // changed a dead-letter setting. The entry's format is "VALUE HOST PRINCIPAL". It repeats the
-// setting's value because older versions change the setting without updating the entry.
+// setting's value so that the owner does not carry over to a value that was set by other means.
 const ownerPrefix = "troupe.owner."
 
 // RecordOwner extends a validated group config change so that owner becomes the owner of the
@@ -71,8 +71,8 @@ func DestinationOf(image *metadata.Image, group string) Destination {
 type permissions struct{ copyRecords, createTopic bool }
 
 // authorize checks a write of records from source against the current ACLs of the settings' owners.
-// A topic setting without an owner predates the authorizer or this check. It permits only records
-// without a copy, so that an upgrade neither discloses nor loses records.
+// A topic setting without an owner predates the authorizer. It permits only records without a copy,
+// so that enabling the authorizer neither discloses nor loses records.
 func (d Destination) authorize(a authz.Authorizer, source string) (permissions, error) {
 	if _, disabled := a.(authz.AllowAll); disabled {
 		return permissions{copyRecords: true, createTopic: true}, nil

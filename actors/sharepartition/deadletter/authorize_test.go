@@ -75,7 +75,7 @@ func setAs(configs map[string]string, name, value string, owner *authz.Client) {
 	}
 }
 
-func TestOwnerNotInheritedByChangeOnOlderNode(t *testing.T) {
+func TestOwnerNotInheritedByAnotherValue(t *testing.T) {
 	configs := map[string]string{}
 	setAs(configs, configdef.DeadLetterTopic, target, &authz.Client{Principal: authz.Anonymous})
 	configs[configdef.DeadLetterTopic] = "dlq.other"

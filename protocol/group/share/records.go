@@ -86,7 +86,7 @@ type InitializedTopic struct {
 }
 
 // firstAddedTag is the tagged field for InitializedTopic.FirstAdded. It is a Troupe extension,
-// which Kafka's tools and older Troupe versions skip.
+// which Kafka's tools skip.
 const firstAddedTag = 1000
 
 // AppendTo implements member.Value.
