@@ -113,12 +113,6 @@ type Node struct {
 	// yet advanced its ID counters. Until then, the metadata could reallocate IDs that exist on
 	// some disks.
 	Rewound bool `json:"Rewound,omitempty"`
-	// Extended is true once the cluster has reached a feature level that stores data unreadable by
-	// older builds (metadata.LevelExtended). Those builds must not open the store.
-	Extended bool `json:"Extended,omitempty"`
-	// Extents is true once the cluster has reached the feature level that allows extent files
-	// (metadata.Level7). Writing it permanently locks older builds out of the store.
-	Extents bool `json:"Extents,omitempty"`
 }
 
 // Restored returns the node record to use after a cluster-wide restore from backups. It clears the
@@ -144,6 +138,10 @@ type Run struct {
 
 // ErrClosed is returned by operations on a closed store.
 var ErrClosed = errors.New("storage: closed")
+
+// ErrUnsupportedFormat is matched by the error for a store that another build wrote in a different
+// format. Such a store is not corrupt, and must be left unchanged.
+var ErrUnsupportedFormat = errors.New("unsupported data directory format")
 
 // ErrNotFound is returned if a replica, checkpoint or node record does not exist.
 var ErrNotFound = errors.New("storage: not found")

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,7 +19,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
@@ -107,6 +111,19 @@ func TestStartFailureReleasesResources(t *testing.T) {
 	}
 	occupied.Close()
 	checkLeaks()
+}
+
+func TestStartRejectsUnsupportedFormatUnchanged(t *testing.T) {
+	dir := t.TempDir()
+	store := filepath.Join(dir, "store")
+	if err := errors.Join(os.Mkdir(store, 0o750), os.WriteFile(filepath.Join(store, "MANIFEST"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	storagetest.CheckUnchanged(t, dir, func() {
+		if _, err := broker.Start(t.Context(), newConfig(1, dir)); !errors.Is(err, storage.ErrUnsupportedFormat) {
+			t.Errorf("got %v, want ErrUnsupportedFormat", err)
+		}
+	})
 }
 
 // The HTTP server is optional.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,6 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/dev"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
@@ -162,10 +165,8 @@ func (l *devFlags) run(c *cobra.Command) error {
 	if !l.verbose && l.Ready == nil {
 		l.LogFile = filepath.Join(l.Dir, "nodes.log")
 	}
-	if l.fresh {
-		if err := deleteNodeData(l.Dir, l.Out); err != nil {
-			return runtimeError{err}
-		}
+	if err := l.prepareData(); err != nil {
+		return runtimeError{err}
 	}
 	if l.secure {
 		l.security = dev.SecurityOptions{TLS: true, SASL: true, ACLs: true}
@@ -204,15 +205,31 @@ func useColor(f *os.File) bool {
 	return isTerminal(f) && os.Getenv("NO_COLOR") == ""
 }
 
-// deleteNodeData deletes the node directories under dir and prints their paths.
-func deleteNodeData(dir string, out io.Writer) error {
-	nodes, err := filepath.Glob(filepath.Join(dir, "node-*"))
+// prepareData deletes the node directories if --fresh is set, and otherwise rejects those in an
+// unsupported format. It must run before anything is written to the data directory.
+func (l *devFlags) prepareData() error {
+	dirs, err := filepath.Glob(filepath.Join(l.Dir, "node-*"))
 	if err != nil {
 		return err
 	}
-	for _, n := range nodes {
-		fmt.Fprintln(out, "deleting", n)
-		if err := os.RemoveAll(n); err != nil {
+	for _, dir := range dirs {
+		err := badger.CheckFormat(filepath.Join(dir, "store"))
+		if !errors.Is(err, storage.ErrUnsupportedFormat) {
+			continue
+		}
+		if !l.fresh {
+			return fmt.Errorf("%s: %w\nTo delete this cluster's data and bucket, add --fresh: "+
+				"./task run-cluster -- --fresh", dir, err)
+		}
+		dirs = append(dirs, filepath.Join(l.Dir, "bucket")) // The same build wrote the bucket.
+		break
+	}
+	if !l.fresh {
+		return nil
+	}
+	for _, dir := range dirs {
+		fmt.Fprintln(l.Out, "deleting", dir)
+		if err := os.RemoveAll(dir); err != nil {
 			return err
 		}
 	}

@@ -40,12 +40,14 @@ func TestWriter(t *testing.T) {
 		t.Skip("runs only as a subprocess of other tests")
 	}
 	size, _ := strconv.Atoi(os.Getenv(writerSizeEnv))
-	s, err := wal.Open(storeOptions(dir, func(err error) {
+	o := storeOptions(dir, func(err error) {
 		fmt.Fprintln(os.Stderr, "fatal:", err)
 		os.Exit(1)
-	}))
+	})
+	o.DisableExtents = size != mixedSizes && size != extentSize
+	s, err := wal.Open(o)
 	if err == nil {
-		err = s.WriteNode(storage.Node{NodeID: 1, Extents: size == mixedSizes || size == extentSize})
+		err = s.WriteNode(storage.Node{NodeID: 1})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "open:", err)

@@ -396,7 +396,8 @@ func TestQuarantine(t *testing.T) {
 // incarnation.
 func TestEmptyStoreIgnoresStaleIdentityFile(t *testing.T) {
 	dir := t.TempDir()
-	if err := writeIdentity(dir, storage.Node{NodeID: 3, Incarnation: 77, Run: storage.Run{Number: 4}}, 1); err != nil {
+	if err := writeIdentity(dir, storage.Node{NodeID: 3, Incarnation: 77, Run: storage.Run{Number: 4}},
+		false); err != nil {
 		t.Fatal(err)
 	}
 	s := mustOpen(t, dir)
@@ -437,20 +438,5 @@ func TestIdentityFileTracksNodeRecord(t *testing.T) {
 		if written := !reflect.DeepEqual(before, after); err != nil || written != c.written {
 			t.Errorf("change %d: written %v, want %v (%v)", i, written, c.written, err)
 		}
-	}
-}
-
-// A NODE file from a newer build must not cause the store to be quarantined.
-func TestNewerFormatIsNotCorruption(t *testing.T) {
-	dir := closedStore(t)
-	body := fmt.Appendf(nil, `{"NodeID":3,"Format":%d}`, extentWALFormat+1)
-	if err := errors.Join(
-		os.WriteFile(filepath.Join(dir, identityName), sealValue(append(newValueBuffer(len(body)), body...)), 0o600),
-		os.WriteFile(filepath.Join(dir, "MANIFEST"), []byte("written in another way"), 0o600),
-	); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Open(testOptions(t, dir)); !errors.Is(err, errNewerFormat) || errors.Is(err, storage.ErrCorrupt) {
-		t.Fatalf("open: %v", err)
 	}
 }

@@ -101,12 +101,8 @@ func decodeEntry(value []byte, index uint64) (*raftpb.Entry, error) {
 	return e, nil
 }
 
-// recordWords is the number of integers in a replica record. Builds that predate State.Next wrote
-// only the first oldRecordWords.
-const (
-	recordWords    = 18
-	oldRecordWords = 13
-)
+// recordWords is the number of integers in a replica record.
+const recordWords = 18
 
 // replicaRecord is a replica's metadata, stored under its 'H' key and cached in memory.
 type replicaRecord struct {
@@ -153,12 +149,8 @@ func decodeRecord(value []byte) (h replicaRecord, err error) {
 	if err != nil {
 		return h, err
 	}
-	if len(body) >= 8*oldRecordWords && len(body) < 8*recordWords {
-		body = append(body[:len(body):len(body)], make([]byte, 8*recordWords-len(body))...)
-	}
 	if len(body) < 8*recordWords {
-		return h, fmt.Errorf("%w: replica record has unexpected length %d; it may have been written by a newer version",
-			storage.ErrCorrupt, len(body))
+		return h, fmt.Errorf("%w: replica record has unexpected length %d", storage.ErrCorrupt, len(body))
 	}
 	v := func(i int) uint64 { return binary.BigEndian.Uint64(body[8*i:]) }
 	h.Known = true

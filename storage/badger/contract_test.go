@@ -22,12 +22,14 @@ func TestMain(m *testing.M) {
 }
 
 // testOptions returns options with small files and a Fatal handler that fails the test.
+// testOptions disables extents, so that tests exercise the value log. See extentOptions.
 func testOptions(t testing.TB, dir string) Options {
 	return Options{
 		Dir:             dir,
 		Logger:          slog.New(slog.DiscardHandler),
 		Fatal:           func(err error) { t.Errorf("fatal: %v", err) },
 		ExtentFileBytes: 64 << 20,
+		DisableExtents:  true,
 	}
 }
 

@@ -2,13 +2,12 @@
 //
 // Each Write commits with one synced Badger transaction. An entry is either loose, stored under its
 // own key, or packed with its neighbors into an extent. Extents are stored in append-only files and
-// indexed in Badger. Large appends are packed immediately and smaller appends in the background,
-// once storage.Node.Extents is set. Badger silently discards unreadable data, so every value carries
-// its own length and checksum, and every log is checked for gaps on open. See ADRs 3 and 79.
+// indexed in Badger. Large appends are packed immediately and smaller appends in the background.
+// Badger silently discards unreadable data, so every value carries its own length and checksum, and
+// every log is checked for gaps on open. See ADRs 3 and 79.
 //
 // Keys (integers big-endian):
 //
-//	'F'                                      → the format, 4 bytes; written with the node record
 //	'N'                                      → the node record, JSON
 //	'H' replica:8                            → record of a replica
 //	'C' replica:8 chunk:4                    → checkpoint, in chunks of 4 MiB
@@ -53,7 +52,8 @@
 //	| index:8  | term:8   | conf bytes:4 | ConfState, JSON    | machine   |
 //	+----------+----------+--------------+--------------------+-----------+
 //
-// The FLOOR file records the minimum version that the store must contain. See floor.go.
+// The FLOOR file records the minimum version that the store must contain. See floor.go. The name
+// of the empty FORMAT-N file records the store format. See format.go.
 //
 // Key versions are transaction sequence numbers. An entry is never newer than its replica record,
 // unless an update of that record was lost.

@@ -18,10 +18,16 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest"
 )
 
+func extentOptions(t *testing.T, dir string) Options {
+	o := testOptions(t, dir)
+	o.DisableExtents = false
+	return o
+}
+
 func openWithExtents(t *testing.T, dir string) *Store {
 	t.Helper()
-	s := mustOpen(t, dir)
-	if err := s.WriteNode(storage.Node{NodeID: 1, Extents: true}); err != nil {
+	s, err := Open(extentOptions(t, dir))
+	if err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -96,11 +102,10 @@ func (s auditedStore) Close() error {
 
 func TestContractWithExtents(t *testing.T) {
 	storagetest.Run(t, func(dir string) (storage.Store, error) {
-		s, err := Open(testOptions(t, dir))
+		s, err := Open(extentOptions(t, dir))
 		if err != nil {
 			return nil, err
 		}
-		s.enableExtents() // the contract requires a store without a node record
 		return auditedStore{s, t}, nil
 	})
 }
@@ -158,8 +163,8 @@ func TestPackingStartsEarlierWithManyReplicas(t *testing.T) {
 	}
 }
 
-// The upgrade is repeatedly interrupted between writing extents and indexing them.
-func TestUpgradePacksExistingEntries(t *testing.T) {
+// Packing is repeatedly interrupted between writing extents and indexing them.
+func TestEnablingExtentsPacksExistingEntries(t *testing.T) {
 	dir := t.TempDir()
 	s, l := mustOpen(t, dir), newLogGenerator(1, 1<<40, 0)
 	var want []*raftpb.Entry
@@ -169,7 +174,7 @@ func TestUpgradePacksExistingEntries(t *testing.T) {
 	reclaimAll(t, s)
 	if _, err := os.Stat(filepath.Join(dir, extentDirName)); err == nil ||
 		len(encodeRecord(s.records[1])) != sealBytes+8*recordWords {
-		t.Fatal("the format changed before the upgrade")
+		t.Fatal("extents were written although they are disabled")
 	}
 	for range 2 {
 		mustClose(t, s)
@@ -185,23 +190,6 @@ func TestUpgradePacksExistingEntries(t *testing.T) {
 		t.Errorf("got layout %v and error %v, want one span and no entry keys", s.records[1].layout, err)
 	}
 	checkLog(t, s, 1, want)
-}
-
-// Both copies of the format must exceed 3, the highest format of builds without extents.
-func TestExtentFormatIsPermanent(t *testing.T) {
-	dir := t.TempDir()
-	mustClose(t, openWithExtents(t, dir))
-	s := mustOpen(t, dir)
-	defer mustClose(t, s)
-	var stored uint32
-	err := errors.Join(s.WriteNode(storage.Node{NodeID: 1}),
-		s.view(s.DurableVersion(), func(txn *badger.Txn) (err error) {
-			stored, err = readFormat(txn)
-			return err
-		}))
-	if file, _ := readIdentityFile(dir); err != nil || stored != 4 || file.Format != 4 {
-		t.Errorf("got formats %d and %d, %v, want 4", stored, file.Format, err)
-	}
 }
 
 func TestPackingDiscardsReplacedEntries(t *testing.T) {
@@ -220,8 +208,7 @@ func TestPackingDiscardsReplacedEntries(t *testing.T) {
 
 // Packing is paused, so the log alternates between packed and loose entries.
 func TestLayoutIsBoundedAndReadableOnLowDisk(t *testing.T) {
-	o := testOptions(t, t.TempDir())
-	mustClose(t, openWithExtents(t, o.Dir))
+	o := extentOptions(t, t.TempDir())
 	o.Watermarks.FreePercent = 100
 	s, err := Open(o)
 	if err != nil {
@@ -262,7 +249,7 @@ func TestLayoutSurvivesManyTruncations(t *testing.T) {
 	}
 	want = append(want, writeDistinct(t, s, l, 1, 10)...)
 	mustClose(t, s)
-	s = mustOpen(t, dir)
+	s = openWithExtents(t, dir)
 	defer mustClose(t, s)
 	checkLog(t, s, 1, want)
 	if n := len(encodeRecord(s.records[1])); n < valueThreshold {

@@ -32,7 +32,6 @@ func (l *loader) loadExtent(item *badger.Item) {
 		l.markSuspect(r, err)
 		return
 	}
-	l.extents.enabled = true // even if the format key was lost
 	err = l.extents.dir.Retain(x.at)
 	s, live := h.spanOf(x.span)
 	if h.Known && item.Version() > l.versions[r] {

@@ -34,27 +34,21 @@ const (
 // extentState is the writer's view of the extent files.
 type extentState struct {
 	dir      *extent.Dir // safe for concurrent use
-	enabled  bool        // the store has extentFormat; never reset
-	writable atomic.Bool // enabled, and the file system can free extents
+	writable atomic.Bool // not disabled, and the file system can free extents
 	// direct is used by the writer and packed by the maintenance job. Separate files prevent
 	// low-rate logs from delaying the deletion of bulk data files.
 	direct, packed *extent.Appender
 }
 
-// startExtents starts freeing space after the index has been loaded.
+// startExtents starts freeing and writing extents after the index has been loaded.
 func (s *Store) startExtents() {
 	if len(s.suspect) == 0 && !s.lost { // otherwise the index may be incomplete
 		s.extents.dir.ReleaseUnreferenced()
 	}
 	s.extents.dir.StartReclaimer(s.options.Logger, s.options.Fatal, func() bool { return s.spareBytes() <= 0 })
-	if s.extents.enabled {
-		s.enableExtents()
+	if s.options.DisableExtents {
+		return
 	}
-}
-
-// enableExtents starts using extents. The store must already have extentFormat on disk.
-func (s *Store) enableExtents() {
-	s.extents.enabled = true
 	s.extents.writable.Store(extent.Supported(s.options.Dir))
 	if !s.extents.writable.Load() {
 		s.options.Logger.Info("hole punching is unavailable; storing new log entries in Badger's value log",

@@ -28,8 +28,6 @@ import (
 //	offset 8192   version at the last clean close; zeroed while the store is open
 //	offset 12288  storage.Store.MaxCreatedReplica
 //
-// Older builds that ignore the later slots can still use the file.
-//
 // The version is written after every transaction and synced periodically. It is exact after a
 // process crash, may lag by floorSyncInterval after power loss, and is never too high.
 //
@@ -69,17 +67,14 @@ type floorState struct {
 
 func readFloor(file io.ReaderAt) (r floorState, err error) {
 	b := make([]byte, maxReplicaSlot+slotSize)
-	n, err := file.ReadAt(b, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
+	if _, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return r, err
 	}
 	first, valid := decodeSlot(b)
 	second, secondValid := decodeSlot(b[secondSlot:])
-	// Older builds wrote only the first slot.
-	singleSlot := n < secondSlot+slotSize || [slotSize]byte(b[secondSlot:]) == [slotSize]byte{}
 	r.known = valid || secondValid
 	r.number = max(first, second)
-	r.slotCorrupt = r.known && (!valid || !secondValid && !singleSlot)
+	r.slotCorrupt = r.known && (!valid || !secondValid)
 	closed, closedValid := decodeSlot(b[closedSlot:])
 	r.closed = r.known && closedValid && closed == r.number
 	maxReplica, _ := decodeSlot(b[maxReplicaSlot:])

@@ -1,7 +1,6 @@
 package badger
 
 import (
-	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
@@ -50,41 +49,6 @@ func TestFloorSurvivesBitFlip(t *testing.T) {
 		}
 		mustWrite(t, s, newLogGenerator(storage.ReplicaID(10+at), 8, 100).nextAppend(1))
 		mustClose(t, s)
-	}
-}
-
-// The test covers both upgrade from and downgrade to builds that use a single slot.
-func TestFloorCompatibleWithSingleSlotFormat(t *testing.T) {
-	dir := populatedDir(t)
-	path := filepath.Join(dir, floorName)
-	older := make([]byte, slotSize)
-	putSlot(older, 3)
-	if err := os.WriteFile(path, older, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s := mustOpen(t, dir)
-	if len(s.SuspectReplicas())+len(s.Repairs()) > 0 || s.Floor() != 3 {
-		t.Fatalf("suspect %v, repairs %v, floor %d", s.SuspectReplicas(), s.Repairs(), s.Floor())
-	}
-	mustWrite(t, s, newLogGenerator(9, 8, 100).nextAppend(1))
-	mustClose(t, s)
-	now, err := os.ReadFile(path)
-	if err != nil || binary.BigEndian.Uint64(now) != s.version {
-		t.Fatalf("an older build would read %x (%v)", now[:slotSize], err)
-	}
-	putSlot(now, s.version+5) // an older build updates only the first slot
-	if r, err := readFloor(strings.NewReader(string(now))); err != nil || r.number != s.version+5 ||
-		r.slotCorrupt || r.closed {
-		t.Errorf("unexpected floor after a single-slot update: %+v, %v", r, err)
-	}
-	putSlot(older, 99)
-	if err := os.WriteFile(path, older, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s = mustOpen(t, dir)
-	defer mustClose(t, s)
-	if len(s.SuspectReplicas()) != 4 {
-		t.Errorf("store is below a single-slot floor: suspect %v, want 4 replicas", s.SuspectReplicas())
 	}
 }
 

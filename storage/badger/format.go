@@ -1,66 +1,107 @@
 package badger
 
 import (
-	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
-
-	"github.com/dgraph-io/badger/v4"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// maxFormat is the newest storage format that this build reads. Increment it for any change that
-// older builds would misread as corruption, causing them to discard intact logs. The format key and
-// its encoding never change; a store without the key has format 1. A store is written in the oldest
-// sufficient format; see formatOf.
-const maxFormat = extentFormat
+// storeFormat is the only store format that this build reads and writes. Increment it for any change
+// that a previous build would misread as corruption, causing it to discard intact logs. Lower numbers
+// belong to unreleased builds.
+//
+// The format is recorded in two places that can be read without opening Badger, which modifies the
+// directory: the Format field of the NODE file, and the name of an empty marker file. Either is
+// sufficient, so a corrupt store is still recognized. Neither representation may ever change.
+const storeFormat = 6
 
-// extentFormat adds extent files and the layout in replica records. Formats 3 and 5 appear only in
-// the NODE file; see walFormat.
-const extentFormat = 4
+// formatMarkerPrefix is followed by the format in the name of the marker file.
+const formatMarkerPrefix = "FORMAT-"
 
-// formatOf returns the format required by a node's store. Formats 1 and 2 share a layout, but older
-// builds would treat the data of an Extended cluster as corrupt.
-func formatOf(n storage.Node) int {
-	if n.Extents {
-		return extentFormat
+// CheckFormat returns an error that wraps storage.ErrUnsupportedFormat if dir contains a store that
+// does not have this build's format. It accepts a missing or empty store, and never modifies dir.
+func CheckFormat(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		dir += nextSuffix // Open would complete an interrupted quarantine.
+		entries, err = os.ReadDir(dir)
 	}
-	if n.Extended {
-		return 2
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return 1
+	if err != nil {
+		return err
+	}
+	formats, err := recordedFormats(dir, entries)
+	if err != nil {
+		return err
+	}
+	const rebuild = "start this node with the build that wrote it, or move the data directory away to start empty"
+	switch {
+	case len(formats) == 0 && slices.ContainsFunc(entries, isStoreFile):
+		return formatErrorf("does not record its format", rebuild)
+	case len(formats) == 0:
+		return nil
+	case slices.Max(formats) > storeFormat:
+		return formatErrorf(fmt.Sprint("was written by a newer build in format ", slices.Max(formats)),
+			"start this node with that build or a newer one")
+	case slices.Min(formats) < storeFormat:
+		return formatErrorf(fmt.Sprint("was written by an older build in format ", slices.Min(formats)), rebuild)
+	}
+	return nil
 }
 
-// requiredFormat is like formatOf, but never reverts extentFormat.
-func (s *Store) requiredFormat(n storage.Node) int {
-	n.Extents = n.Extents || s.extents.enabled
-	return formatOf(n)
+func formatErrorf(problem, remedy string) error {
+	return fmt.Errorf("%w: the store %s, and this build requires format %d; no file was changed: %s",
+		storage.ErrUnsupportedFormat, problem, storeFormat, remedy)
 }
 
-var formatKey = []byte{'F'}
-
-// readFormat returns the stored format, or an error if it is unreadable or unsupported.
-func readFormat(txn *badger.Txn) (uint32, error) {
-	value, err := getValue(txn, formatKey)
-	if errors.Is(err, storage.ErrNotFound) {
-		return 1, nil
+// recordedFormats returns the formats in the marker files and in the NODE file, if it is intact.
+func recordedFormats(dir string, entries []fs.DirEntry) (formats []int, _ error) {
+	for _, e := range entries {
+		if number, ok := strings.CutPrefix(e.Name(), formatMarkerPrefix); ok {
+			if format, err := strconv.Atoi(number); err == nil {
+				formats = append(formats, format)
+			}
+		}
 	}
-	var body []byte
-	if err == nil {
-		body, err = unsealValue(value)
+	body, err := readIdentityBody(dir)
+	if errors.Is(err, errTransient) {
+		return nil, err
 	}
-	if err != nil || len(body) != 4 {
-		return 0, fmt.Errorf("cannot read the data directory format: %w", errors.Join(err, storage.ErrCorrupt))
+	var stored struct { // Other formats may give the remaining fields different types.
+		Format int `json:"Format"`
 	}
-	f := binary.BigEndian.Uint32(body)
-	if f > maxFormat {
-		return 0, fmt.Errorf("the data directory has format %d, written by a newer build; this build reads formats "+
-			"up to %d: start this node with that build or a newer one", f, maxFormat)
+	if err == nil && json.Unmarshal(body, &stored) == nil {
+		formats = append(formats, stored.Format)
 	}
-	return f, nil
+	return formats, nil
 }
 
-func writeFormat(txn *badger.Txn, format int) error {
-	return txn.Set(formatKey, sealValue(binary.BigEndian.AppendUint32(newValueBuffer(4), uint32(format))))
+// isStoreFile reports whether e shows that its directory has been used as a store.
+func isStoreFile(e fs.DirEntry) bool {
+	return slices.Contains([]string{identityName, floorName, extentDirName, "MANIFEST"}, e.Name()) ||
+		slices.Contains([]string{".sst", ".vlog", ".mem", ".log"}, filepath.Ext(e.Name()))
+}
+
+// writeFormatMarker durably creates the marker file if it is missing. It must precede all other
+// files of a new store.
+func writeFormatMarker(dir string) error {
+	path := filepath.Join(dir, formatMarkerPrefix+strconv.Itoa(storeFormat))
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		return err
+	}
+	return files.SyncDir(dir)
 }

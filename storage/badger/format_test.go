@@ -1,98 +1,91 @@
 package badger
 
 import (
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/dgraph-io/badger/v4"
-
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest"
 )
 
-// A store with a newer format is rejected and remains intact.
-func TestOpenRejectsNewerFormat(t *testing.T) {
+var formatMarker = fmt.Sprint(formatMarkerPrefix, storeFormat)
+
+// replaceFormat returns a store whose marker and NODE files have the given name and content. An
+// empty value removes the file.
+func replaceFormat(t *testing.T, marker string, node []byte) string {
+	t.Helper()
 	dir := populatedDir(t)
-	s := mustOpen(t, dir)
-	if err := s.WriteNode(storage.Node{NodeID: 1, Incarnation: 7}); err != nil {
+	err := errors.Join(os.Remove(filepath.Join(dir, formatMarker)), os.RemoveAll(filepath.Join(dir, identityName)),
+		os.WriteFile(filepath.Join(dir, ballastName), []byte("ballast"), 0o600))
+	if marker != "" {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, marker), nil, 0o600))
+	}
+	if node != nil {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, identityName), node, 0o600))
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
-	mustClose(t, s)
-	set := func(f uint32) {
-		updateRawDB(t, dir, func(txn *badger.Txn) error {
-			return txn.Set(formatKey, sealValue(binary.BigEndian.AppendUint32(newValueBuffer(4), f)))
-		})
-	}
-	set(maxFormat + 1)
-	for range 2 {
-		if _, err := Open(testOptions(t, dir)); err == nil ||
-			!strings.Contains(err.Error(), "has format 5, written by a newer build") {
-			t.Fatalf("open store with unsupported format %d: got error %v", maxFormat+1, err)
-		}
-	}
-	set(maxFormat)
-	s = mustOpen(t, dir)
-	defer mustClose(t, s)
-	if all, err := s.Replicas(); err != nil || len(all) != 3 || len(s.SuspectReplicas()) > 0 {
-		t.Fatalf("afterwards: %v, %v, suspect %v", all, err, s.SuspectReplicas())
-	}
+	return dir
 }
 
-// Early builds wrote no format key. The key is added by the first WriteNode.
-func TestMissingFormatKeyMeansFormat1(t *testing.T) {
-	dir := populatedDir(t)
-	s := mustOpen(t, dir)
-	hasFormatKey := func() (found bool) {
-		t.Helper()
-		err := s.view(s.DurableVersion(), func(txn *badger.Txn) error {
-			_, err := txn.Get(formatKey)
-			found = err == nil
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return found
-	}
-	if hasFormatKey() {
-		t.Fatal("format key exists before WriteNode")
-	}
-	if err := s.WriteNode(storage.Node{NodeID: 1, Incarnation: 7}); err != nil {
-		t.Fatal(err)
-	}
-	if !hasFormatKey() {
-		t.Fatal("format key is missing after WriteNode")
-	}
-	mustClose(t, s)
-	mustClose(t, mustOpen(t, dir))
+func sealedIdentity(format int) []byte {
+	return sealValue(fmt.Appendf(newValueBuffer(0), `{"NodeID":3,"Format":%d}`, format))
 }
 
-// The store keeps format 1, for older builds, until Node.Extended is set.
-func TestFormatRaisedForExtendedCluster(t *testing.T) {
-	s := mustOpen(t, populatedDir(t))
-	defer mustClose(t, s)
-	for _, extended := range []bool{false, true} {
-		n := storage.Node{NodeID: 1, Incarnation: 7, Extended: extended}
-		if err := s.WriteNode(n); err != nil {
-			t.Fatal(err)
-		}
-		var inStore uint32
-		err := s.view(s.DurableVersion(), func(txn *badger.Txn) error {
-			value, err := getValue(txn, formatKey)
-			if err != nil {
-				return err
+func TestUnsupportedFormatIsRejectedUnchanged(t *testing.T) {
+	newerMarker, corrupt := fmt.Sprint(formatMarkerPrefix, storeFormat+1), []byte("corrupt")
+	retyped := sealValue(append(newValueBuffer(0), `{"NodeID":"three","Format":99}`...))
+	for name, c := range map[string]struct {
+		marker string
+		node   []byte
+		want   string
+	}{
+		"older":                   {"", sealedIdentity(storeFormat - 1), "older build in format 5"},
+		"no NODE":                 {"", nil, "does not record its format"},
+		"corrupt NODE":            {"", corrupt, "does not record its format"},
+		"newer with other fields": {"", retyped, "newer build in format 99"},
+		"newer with corrupt NODE": {newerMarker, corrupt, "newer build in format 7"},
+		"only marker upgraded":    {newerMarker, sealedIdentity(storeFormat), "newer build in format 7"},
+		"only NODE upgraded":      {formatMarker, sealedIdentity(storeFormat + 1), "newer build in format 7"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := replaceFormat(t, c.marker, c.node)
+			check := func(_ *Store, err error) {
+				t.Helper()
+				if !errors.Is(err, storage.ErrUnsupportedFormat) || errors.Is(err, storage.ErrCorrupt) ||
+					!strings.Contains(err.Error(), c.want) {
+					t.Errorf("got error %v, want an unsupported format error with %q", err, c.want)
+				}
 			}
-			body, err := unsealValue(value)
-			inStore = binary.BigEndian.Uint32(body)
-			return err
+			storagetest.CheckUnchanged(t, dir, func() {
+				check(Open(testOptions(t, dir)))
+				check(Inspect(dir, nil))
+			})
+			// The other build was interrupted between the two renames of a quarantine.
+			if err := os.Rename(dir, dir+nextSuffix); err != nil {
+				t.Fatal(err)
+			}
+			storagetest.CheckUnchanged(t, filepath.Dir(dir), func() { check(Open(testOptions(t, dir))) })
 		})
-		file, bad := os.ReadFile(filepath.Join(s.options.Dir, identityName))
-		if want := formatOf(n); err != nil || bad != nil || int(inStore) != want ||
-			!strings.Contains(string(file), fmt.Sprintf(`"Format":%d`, want)) {
-			t.Errorf("extended %v: format %d, %v; %s, %v", extended, inStore, err, file, bad)
+	}
+}
+
+func TestEitherFormatRecordIsSufficient(t *testing.T) {
+	for _, dir := range []string{
+		replaceFormat(t, formatMarker, []byte("corrupt")), replaceFormat(t, "", sealedIdentity(storeFormat)),
+	} {
+		s := mustOpen(t, dir)
+		if all, err := s.Replicas(); err != nil || len(all) != 3 {
+			t.Errorf("got replicas %v and error %v, want 3 replicas", all, err)
+		}
+		mustClose(t, s)
+		if _, err := os.Stat(filepath.Join(dir, formatMarker)); err != nil {
+			t.Error(err)
 		}
 	}
 }

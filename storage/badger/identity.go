@@ -20,15 +20,13 @@ const identityName = "NODE"
 // identity is the JSON body of the NODE file.
 type identity struct {
 	storage.Node
-	Format int `json:"Format"`
+	Format int `json:"Format"` // see storeFormat
+	// WALActive is set while the WAL may hold unflushed writes. A clean close clears it.
+	WALActive bool `json:"WALActive"`
 }
 
-// errNewerFormat indicates that the store uses a format from a newer build.
-var errNewerFormat = errors.New("store was written by a newer build in an unsupported format: start this node with " +
-	"that build or a newer one")
-
-func writeIdentity(dir string, n storage.Node, format int) error {
-	body, err := json.Marshal(identity{n, format})
+func writeIdentity(dir string, n storage.Node, walActive bool) error {
+	body, err := json.Marshal(identity{n, storeFormat, walActive})
 	if err != nil {
 		return err
 	}
@@ -45,21 +43,22 @@ func readIdentity(dir string) (storage.Node, error) {
 }
 
 func readIdentityFile(dir string) (i identity, err error) {
-	value, err := readFile(filepath.Join(dir, identityName))
-	if err != nil {
-		return i, err
-	}
-	body, err := unsealValue(value)
+	body, err := readIdentityBody(dir)
 	if err != nil {
 		return i, err
 	}
 	if err := json.Unmarshal(body, &i); err != nil {
 		return identity{}, err
 	}
-	if i.Format > extentWALFormat {
-		return identity{}, errNewerFormat
-	}
 	return i, nil
+}
+
+func readIdentityBody(dir string) ([]byte, error) {
+	value, err := readFile(filepath.Join(dir, identityName))
+	if err != nil {
+		return nil, err
+	}
+	return unsealValue(value)
 }
 
 // withoutVersions returns n normalized for comparison, with all durable versions cleared.
@@ -112,17 +111,17 @@ func (s *Store) Node() (storage.Node, error) {
 	return stored, nil
 }
 
-// updateIdentityFile rewrites the NODE file if the format or n has changed, ignoring durable
+// updateIdentityFile rewrites the NODE file if the WAL state or n has changed, ignoring durable
 // versions. The caller must have exclusive write access.
 func (s *Store) updateIdentityFile(n storage.Node) error {
-	now, format := withoutVersions(n), s.currentFormat(n)
-	if reflect.DeepEqual(now, s.identityNode) && format == s.identityFormat {
+	now, walActive := withoutVersions(n), s.walActive && s.options.WAL != nil && !s.closed
+	if reflect.DeepEqual(now, s.identityNode) && walActive == s.identityWALActive {
 		return nil
 	}
-	if err := writeIdentity(s.options.Dir, n, format); err != nil {
+	if err := writeIdentity(s.options.Dir, n, walActive); err != nil {
 		return err
 	}
-	s.identityNode, s.identityFormat = now, format
+	s.identityNode, s.identityWALActive = now, walActive
 	return nil
 }
 
@@ -130,7 +129,7 @@ func (s *Store) updateIdentityFile(n storage.Node) error {
 func (s *Store) repairIdentityFile() error {
 	n, err := s.nodeRecord()
 	stored, fileErr := readIdentityFile(s.options.Dir)
-	s.walActive = fileErr != nil || isWALFormat(stored.Format) // until SetWALActive
+	s.walActive = fileErr != nil || stored.WALActive // until SetWALActive
 	switch {
 	case errors.Is(err, storage.ErrCorrupt) && fileErr == nil:
 		s.repairs = append(s.repairs,
@@ -142,7 +141,7 @@ func (s *Store) repairIdentityFile() error {
 		s.repairs = append(s.repairs,
 			fmt.Sprintf("%s was corrupt and was rewritten from the stored node record: %v", identityName, fileErr))
 	case fileErr == nil:
-		s.identityNode, s.identityFormat = withoutVersions(stored.Node), stored.Format
+		s.identityNode, s.identityWALActive = withoutVersions(stored.Node), stored.WALActive
 	}
 	return s.updateIdentityFile(n)
 }

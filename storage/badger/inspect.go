@@ -52,7 +52,7 @@ func inspect(dir, shadow string, wal WAL) (*Store, error) {
 		WAL:      wal,
 	}
 	o.setDefaults()
-	if _, err := readIdentity(dir); errors.Is(err, errNewerFormat) {
+	if err := CheckFormat(dir); err != nil {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
 	}
 	s, err := o.openShadow(dir)

@@ -132,7 +132,7 @@ func (h *replicaRecord) looseRanges() []indexRange {
 	return h.looseWithin(h.logRange(h.State.Generation), h.logRange(h.State.Generation+1))
 }
 
-// appendLayout encodes l. The zero layout is omitted, as older builds require.
+// appendLayout encodes l. The zero layout is omitted.
 func appendLayout(b []byte, l layout) []byte {
 	if l.epoch == 0 && len(l.spans) == 0 {
 		return b
@@ -163,8 +163,7 @@ func decodeLayout(b []byte) (l layout, err error) {
 		l.spans = append(l.spans, span{indexRange{generation, from, from + count}, epoch})
 	}
 	if !valid || slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) {
-		return layout{}, fmt.Errorf("%w: replica record has an invalid layout; it may have been written by a "+
-			"newer version", storage.ErrCorrupt)
+		return layout{}, fmt.Errorf("%w: replica record has an invalid layout", storage.ErrCorrupt)
 	}
 	return l, nil
 }

@@ -45,11 +45,6 @@ func (s *Store) load() error {
 		return err
 	}
 	return s.view(s.version, func(txn *badger.Txn) error {
-		format, err := readFormat(txn)
-		if err != nil {
-			return err
-		}
-		s.extents.enabled = format >= extentFormat
 		l := &loader{
 			Store:      s,
 			txn:        txn,

@@ -29,6 +29,9 @@ type Options struct {
 	ValueLogBytes int64
 	// ExtentFileBytes is the size of extent files, from 64 MiB to 1 GiB. It defaults to 128 MiB.
 	ExtentFileBytes int64
+	// DisableExtents stores new entries only in Badger, as on a file system without hole punching.
+	// Existing extents remain readable.
+	DisableExtents bool
 	// BallastBytes is the size of the ballast file, which is deleted if the disk is too full to
 	// open the store. Zero disables it. See RestoreBallast.
 	BallastBytes int64

@@ -50,11 +50,11 @@ type Store struct {
 	maintenance maintenanceState
 	floor       *floorFile
 	floorAtOpen uint64 // see Floor
-	// identityNode and identityFormat cache the NODE file, without durable versions.
-	identityNode   storage.Node
-	identityFormat int
-	walActive      bool          // the WAL may hold unflushed writes
-	scratch        scratchBuffer // holds the values of the current Write
+	// identityNode and identityWALActive cache the NODE file, without durable versions.
+	identityNode      storage.Node
+	identityWALActive bool
+	walActive         bool          // the WAL may hold unflushed writes
+	scratch           scratchBuffer // holds the values of the current Write
 
 	cleanupPending atomic.Bool            // see HasPendingCleanup
 	residency      files.ResidencySampler // predicts whether reads hit the page cache
@@ -76,7 +76,7 @@ var (
 
 // Open opens or creates the store in o.Dir and verifies every replica log. The caller must close
 // the store. If it is too corrupt to read, the error wraps a *storage.UnreadableError. With an
-// unsupported Badger version, Open fails before it accesses the directory.
+// unsupported Badger version or store format (see CheckFormat), Open does not modify the directory.
 func Open(o Options) (*Store, error) {
 	o.setDefaults()
 	if err := errors.Join(files.CheckPlatform(), o.validate()); err != nil {
@@ -98,13 +98,13 @@ func Open(o Options) (*Store, error) {
 }
 
 func (o *Options) open() (*Store, error) {
+	if err := CheckFormat(o.Dir); err != nil {
+		return nil, err
+	}
 	if err := finishQuarantine(o.Dir); err != nil {
 		return nil, err
 	}
-	if _, err := readIdentity(o.Dir); errors.Is(err, errNewerFormat) || errors.Is(err, errTransient) {
-		return nil, err
-	}
-	if err := errors.Join(os.MkdirAll(o.Dir, 0o750), o.dropBallast()); err != nil {
+	if err := errors.Join(os.MkdirAll(o.Dir, 0o750), o.dropBallast(), writeFormatMarker(o.Dir)); err != nil {
 		return nil, err
 	}
 	files.WarnIfDescriptorLimitLow(o.Dir, o.Logger)
@@ -358,19 +358,7 @@ func (s *Store) WriteNode(n storage.Node) error {
 	if err := s.commit(func(txn *badger.Txn) error { return s.putNode(txn, n) }, func() {}); err != nil {
 		return err
 	}
-	return s.afterNodeCommit(n)
-}
-
-// afterNodeCommit updates the NODE file. It enables extents only after both copies of the format
-// lock out older builds.
-func (s *Store) afterNodeCommit(n storage.Node) error {
-	if err := s.updateIdentityFile(n); err != nil {
-		return err
-	}
-	if n.Extents && !s.extents.enabled {
-		s.enableExtents()
-	}
-	return nil
+	return s.updateIdentityFile(n)
 }
 
 func (s *Store) putNode(txn *badger.Txn, n storage.Node) error {
@@ -378,8 +366,7 @@ func (s *Store) putNode(txn *badger.Txn, n storage.Node) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(writeFormat(txn, s.requiredFormat(n)),
-		txn.Set(nodeKey, sealValue(append(newValueBuffer(len(body)), body...))))
+	return txn.Set(nodeKey, sealValue(append(newValueBuffer(len(body)), body...)))
 }
 
 // Replicas implements storage.Store.
@@ -466,7 +453,7 @@ func (s *Store) closeFiles() error {
 		return errors.Join(err, s.onClose())
 	}
 	if err == nil {
-		err = errors.Join(s.floor.markClosed(s.version), s.clearWALFormat())
+		err = errors.Join(s.floor.markClosed(s.version), s.markWALFlushed())
 	}
 	return errors.Join(err, s.floor.close())
 }

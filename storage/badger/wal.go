@@ -21,16 +21,6 @@ type WAL interface {
 	Scan(from uint64) (recovered, maxSeen uint64, err error)
 }
 
-// walFormat is the store format while the WAL may hold unflushed writes. It locks out builds
-// without WAL support, which would report lost writes. A clean close restores the previous format.
-// It is recorded only in the NODE file, which every build reads first.
-const walFormat = 3
-
-// extentWALFormat replaces walFormat in a store that has extentFormat.
-const extentWALFormat = 5
-
-func isWALFormat(format int) bool { return format == walFormat || format == extentWALFormat }
-
 func (o *Options) walFiles() []string {
 	if o.WAL == nil {
 		return nil
@@ -62,7 +52,7 @@ func (s *Store) checkRecoveredVersion(recorded floorState) error {
 // The FLOOR file loses this information if a startup is interrupted.
 func (s *Store) walWasEmpty() bool {
 	stored, err := readIdentityFile(s.options.Dir)
-	return err == nil && !isWALFormat(stored.Format)
+	return err == nil && !stored.WALActive
 }
 
 // SetWALActive durably records whether the WAL may hold unflushed writes. It is called once, after
@@ -81,20 +71,9 @@ func (s *Store) SetWALActive(active bool) error {
 	return s.updateIdentityFile(n)
 }
 
-// currentFormat returns the format to record in the NODE file.
-func (s *Store) currentFormat(n storage.Node) int {
-	switch format := s.requiredFormat(n); {
-	case !s.walActive || s.options.WAL == nil || s.closed:
-		return format
-	case format == extentFormat:
-		return extentWALFormat
-	}
-	return walFormat
-}
-
-// clearWALFormat restores the regular format on close, if the WAL is fully flushed.
-func (s *Store) clearWALFormat() error {
-	if !isWALFormat(s.identityFormat) || s.floor.number > s.version {
+// markWALFlushed clears identity.WALActive on close, if the WAL is fully flushed.
+func (s *Store) markWALFlushed() error {
+	if !s.identityWALActive || s.floor.number > s.version {
 		return nil
 	}
 	n, err := readIdentity(s.options.Dir)
@@ -149,7 +128,7 @@ func (s *Store) WriteAtVersion(number uint64, appends []storage.Append, n *stora
 	if err := s.write(number, appends, n); err != nil || n == nil {
 		return err
 	}
-	return s.afterNodeCommit(*n)
+	return s.updateIdentityFile(*n)
 }
 
 // RaiseFloor records that all versions up to number are durable in the WAL.

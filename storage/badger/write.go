@@ -58,11 +58,9 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 		return err
 	}
 	var batch extentBatch
-	if s.extents.enabled {
-		minBytes := directThreshold(updates)
-		for r, u := range updates {
-			s.placeEntries(r, u, minBytes, &batch)
-		}
+	minBytes := directThreshold(updates)
+	for r, u := range updates {
+		s.placeEntries(r, u, minBytes, &batch)
 	}
 	refs, err := batch.write(s.extents.direct)
 	if err != nil {
@@ -196,9 +194,7 @@ func (s *Store) putRemoval(txn *badger.Txn, p *plannedAppend) error {
 		return err
 	}
 	s.discardCheckpoint(r)
-	if s.extents.enabled {
-		s.queueReleaseAll(r)
-	}
+	s.queueReleaseAll(r)
 	s.releaseQuarantined(r)
 	return txn.Set(replicaKey('X', r), sealValue(newValueBuffer(0)))
 }

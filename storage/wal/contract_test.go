@@ -22,12 +22,15 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// testOptions disables extents, whose background maintenance would hide pending deletions. The
+// layout, kill and system call tests enable them.
 func testOptions(t testing.TB, dir string) badger.Options {
 	return badger.Options{
 		Dir:             dir,
 		Logger:          slog.New(slog.DiscardHandler),
 		Fatal:           func(err error) { t.Errorf("fatal: %v", err) },
 		ExtentFileBytes: 64 << 20,
+		DisableExtents:  true,
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -352,6 +353,13 @@ func TestStoreWorksWithoutWAL(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed := t.TempDir()
+	base, err := badger.Open(testOptions(t, closed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := base.Close(); err != nil {
+		t.Fatal(err)
+	}
 	for _, name := range segmentNames {
 		if err := os.Symlink("/nowhere/at/all", filepath.Join(closed, name)); err != nil {
 			t.Fatal(err)

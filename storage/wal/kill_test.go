@@ -131,19 +131,27 @@ func killChildMain(dir string) {
 	}
 	fmt.Println("begun")
 	o := badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: exitOnError, ExtentFileBytes: 64 << 20}
+	o.DisableExtents = done < extentsStep
 	s, err := Open(o)
 	exitOnError(err)
+	reopen := func() {
+		exitOnError(s.Close())
+		o.DisableExtents = done < extentsStep
+		s, err = Open(o)
+		exitOnError(err)
+	}
 	for {
 		done++
 		do := randomStep(model, done)
 		exitOnError(do(s))
 		exitOnError(do(model))
 		fmt.Println(done)
+		if done == extentsStep {
+			reopen()
+		}
 		switch rand.IntN(400) {
 		case 0:
-			exitOnError(s.Close())
-			s, err = Open(o)
-			exitOnError(err)
+			reopen()
 		case 1:
 			_ = s.Usage()
 		case 2, 3, 4:
@@ -162,16 +170,15 @@ func applyStep(t *testing.T, model *memory.Store, step uint64) {
 	}
 }
 
-// upgradeStep enables extents. The earlier steps leave more than one value log file to be packed
-// and reclaimed during fault injection.
-const upgradeStep = 62
+// extentsStep is the step after which the store is reopened with extents. The earlier steps leave
+// more than one value log file to be packed and reclaimed during fault injection.
+const extentsStep = 62
 
 // randomStep returns an operation that is determined by the step number and the model's state.
 func randomStep(model *memory.Store, step uint64) func(storage.Store) error {
 	random := rand.New(rand.NewPCG(step, 7))
-	if step == 1 || step == upgradeStep || random.IntN(12) == 0 {
+	if step == 1 || step == extentsStep || random.IntN(12) == 0 {
 		n := storage.Node{NodeID: 3, Incarnation: 7 + step/1000, Peers: map[storage.NodeID]storage.Run{}}
-		n.Extents = step >= upgradeStep
 		for id := range storage.NodeID(4 + step/500%4*40) {
 			n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63, Number: 3, DurableVersion: step << 40}
 		}

@@ -72,9 +72,9 @@ type layoutFixture struct {
 
 func newLayoutFixture(t testing.TB, extents bool) *layoutFixture {
 	f := &layoutFixture{t: t, options: testOptions(t, t.TempDir())}
+	f.options.DisableExtents = !extents
 	f.open()
 	t.Cleanup(func() { f.check(f.Close()) })
-	f.check(f.WriteNode(storage.Node{NodeID: 1, Extents: extents}))
 	return f
 }
 

@@ -116,8 +116,8 @@ func TestWritesRejectedAfterWALFailure(t *testing.T) {
 		t.Error("Close succeeded, want an error")
 	}
 	if identity, err := os.ReadFile(filepath.Join(dirOf(s), "NODE")); err != nil ||
-		!bytes.Contains(identity, []byte(`"Format":3`)) {
-		t.Errorf("NODE = %.200q, %v; want format 3 while the WAL has unflushed writes", identity, err)
+		!bytes.Contains(identity, []byte(`"WALActive":true`)) {
+		t.Errorf("NODE = %.200q, %v; want WALActive while the WAL has unflushed writes", identity, err)
 	}
 	if ends, suspect := openAndVerify(t, dirOf(s), 100); !slices.Equal(ends, []uint64{11, 11, 11}) || suspect > 0 {
 		t.Errorf("got last indexes %v and %d suspect replicas", ends, suspect)

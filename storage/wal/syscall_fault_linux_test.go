@@ -60,7 +60,7 @@ func faultChildMain(dir string) {
 	for n := range done {
 		exitOnError(heavyStep(model, n+1)(model))
 	}
-	s := openInChild(dir, exitOnError)
+	s := openInChild(dir, done, exitOnError)
 	for done < until {
 		done++
 		do := heavyStep(model, done)
@@ -73,8 +73,10 @@ func faultChildMain(dir string) {
 		}
 		if done == failReopen {
 			waitForReclaim(s, exitOnError)
+		}
+		if done == failReopen || done == extentsStep {
 			exitOnError(s.Close())
-			s = openInChild(dir, exitOnError)
+			s = openInChild(dir, done, exitOnError)
 		}
 	}
 	if killed {
@@ -87,12 +89,13 @@ func faultChildMain(dir string) {
 // corruptPrefix starts an output line in which the child reports corruption.
 const corruptPrefix = "corrupt: "
 
-func openInChild(dir string, exitOnError func(error)) *Store {
+func openInChild(dir string, done uint64, exitOnError func(error)) *Store {
 	s, err := Open(badger.Options{
 		Dir:             dir,
 		Logger:          slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Fatal:           exitOnError,
 		ExtentFileBytes: 64 << 20,
+		DisableExtents:  done < extentsStep,
 	})
 	if errors.Is(err, storage.ErrCorrupt) {
 		fmt.Printf("%s%q\n", corruptPrefix, err)

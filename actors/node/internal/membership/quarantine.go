@@ -17,7 +17,7 @@ import (
 func quarantineBlocker(nodeCtx *nodectx.Node, join []string, u *storage.UnreadableError) string {
 	switch {
 	case !u.HasNode:
-		return "its owner is unknown because its NODE file is missing, corrupt or from a newer version"
+		return "its owner is unknown because its NODE file is missing or corrupt"
 	case u.Node.NodeID != nodeCtx.ID:
 		return fmt.Sprintf("it belongs to node %d, but this node is %d: check node.id and the directory",
 			u.Node.NodeID, nodeCtx.ID)

@@ -135,7 +135,6 @@ func (m *Manager) updateRecord(change func(*storage.Node)) error {
 	id := *m.nodeCtx.Identity()
 	change(&id)
 	id.Peers = m.peerRuns.snapshot()
-	id.Extended, id.Extents = true, true
 	version := m.Disk.DurableVersion()
 	if err := m.Disk.WriteNode(id); err != nil {
 		return fmt.Errorf("write the node's record: %w", err)

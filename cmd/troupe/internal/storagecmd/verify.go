@@ -43,6 +43,9 @@ func VerifyOffline(ctx context.Context, dir string, r *Report) error {
 		return fmt.Errorf("%w: at its next start, the node quarantines this store and rebuilds it from its "+
 			"peers, provided that they can operate without it", ErrCorrupt)
 	}
+	if errors.Is(err, store.ErrUnsupportedFormat) {
+		return err
+	}
 	if err != nil {
 		return fmt.Errorf("%w: if the node is running, verify it online with --address", err)
 	}

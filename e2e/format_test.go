@@ -1,0 +1,48 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest"
+)
+
+// Every command that opens a data directory rejects an unsupported format without modifying the
+// directory. Only troupe dev --fresh deletes it.
+func TestUnsupportedDataDirectoryIsRejectedUnchanged(t *testing.T) {
+	t.Parallel()
+	base, data := cluster.FreeRange(t, 10), t.TempDir()
+	node := filepath.Join(data, "node-1")
+	for _, file := range []string{"bucket/object", "node-1/store/MANIFEST", "node-1/store/000001.vlog"} {
+		path := filepath.Join(data, file)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), os.WriteFile(path, []byte("old"), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dev := []string{"dev", "--nodes", "1", "--base-port", fmt.Sprint(base), "--data", data}
+	storagetest.CheckUnchanged(t, data, func() {
+		for _, args := range [][]string{
+			{"server", "--data.dir", node, "--listeners", fmt.Sprint("PLAINTEXT://127.0.0.1:", base)},
+			{"storage", "verify", "--dir", node},
+			{"storage", "mark-restored", "--dir", node},
+			append(dev, "--secure"),
+		} {
+			p := startProcess(t, t.TempDir(), args...)
+			p.waitExit(time.Minute, 1)
+			p.waitOutput("unsupported data directory format", time.Minute)
+			if args[0] == "dev" {
+				p.waitOutput("./task run-cluster -- --fresh", time.Minute)
+			}
+		}
+	})
+	p := startProcess(t, t.TempDir(), append(dev, "--fresh")...)
+	p.waitOutput("deleting "+filepath.Join(data, "bucket"), time.Minute)
+	p.waitOutput("ready in", time.Minute)
+	p.cmd.Process.Signal(os.Interrupt)
+	p.waitExit(time.Minute, 0)
+}
