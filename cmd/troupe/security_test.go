@@ -26,7 +26,7 @@ func TestInsecureClientListenerRejectedOnNewNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	quarantined := t.TempDir()
-	if err := os.Mkdir(filepath.Join(quarantined, "store.damaged-1"), 0o700); err != nil {
+	if err := os.Mkdir(filepath.Join(quarantined, "store.quarantined-1"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	empty, none := t.TempDir(), filepath.Join(t.TempDir(), "data")

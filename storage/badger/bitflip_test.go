@@ -354,7 +354,7 @@ func TestQuarantine(t *testing.T) {
 	}
 	begin := storage.Node{NodeID: 3, Incarnation: 78, RetiredIncarnation: 77}
 	where, err := Quarantine(dir, unreadable.Cause, begin)
-	if err != nil || where != dir+".damaged-1" {
+	if err != nil || where != dir+".quarantined-1" {
 		t.Fatalf("Quarantine = %s, %v", where, err)
 	}
 	if got, err := os.ReadFile(filepath.Join(where, filepath.Base(table))); err != nil || !bytes.Equal(got, content) {
@@ -377,7 +377,7 @@ func TestQuarantine(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustClose(t, s)
-	if where, err = Quarantine(dir, storage.ErrCorrupt, begin); err != nil || where != dir+".damaged-2" {
+	if where, err = Quarantine(dir, storage.ErrCorrupt, begin); err != nil || where != dir+".quarantined-2" {
 		t.Fatalf("second Quarantine = %s, %v", where, err)
 	}
 	s = mustOpen(t, dir)

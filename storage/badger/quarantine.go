@@ -14,12 +14,12 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// An unreadable store is renamed, for example from "store" to "store.damaged-1", and its DAMAGE
+// An unreadable store is renamed, for example from "store" to "store.quarantined-1", and its CAUSE
 // file records the cause. The empty store that replaces it starts with a node record that
 // identifies the retired incarnation.
 const (
-	quarantineInfix = ".damaged-"
-	causeFileName   = "DAMAGE"
+	quarantineInfix = ".quarantined-"
+	causeFileName   = "CAUSE"
 	nextSuffix      = ".new"
 )
 

@@ -13,9 +13,9 @@
 // after a flush. They are zero-filled in advance, so that a sync writes no file system metadata.
 // Integers are little-endian:
 //
-//	file:    0                   16       24       28      4096
+//	file:    0                   10       18       22      4096
 //	         +-------------------+--------+--------+-------+----------+----------+----
-//	         | "troupe commitlog"| salt:8 | crc:4  | zeros | record   | record   | …
+//	         | "troupe wal"      | salt:8 | crc:4  | zeros | record   | record   | …
 //	         +-------------------+--------+--------+-------+----------+----------+----
 //
 //	record:  0        8          16         20      24

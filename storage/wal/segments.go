@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	magic             = "troupe commitlog"
+	magic             = "troupe wal"
 	blockBytes        = 4 << 10
 	recordHeaderBytes = 24
 )
@@ -24,7 +24,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // segmentNames are the WAL file names.
-var segmentNames = []string{"commit-0.log", "commit-1.log"}
+var segmentNames = []string{"wal-0.log", "wal-1.log"}
 
 // segmentWriter appends to the two WAL segments. It is not safe for concurrent use, and must not be
 // used after a write error.

@@ -131,7 +131,7 @@ func (n *Node) Repair(quarantined string, f BitFlip) {
 // QuarantinedStores returns the paths of the node's quarantined stores.
 func (n *Node) QuarantinedStores() []string {
 	n.t.Helper()
-	found, err := filepath.Glob(filepath.Join(n.Data(), "store.damaged-*"))
+	found, err := filepath.Glob(filepath.Join(n.Data(), "store.quarantined-*"))
 	if err != nil {
 		n.t.Fatal(err)
 	}
