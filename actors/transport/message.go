@@ -29,8 +29,9 @@ type messageType struct {
 
 var frameMessageType = registerMessageType()
 
-// messageName is the name of the type on the wire.
-const messageName = "troupe.peer.Frame"
+// messageName is the name of the type on the wire. It must match the descriptor, and must not change:
+// other versions could not be told that they are incompatible.
+const messageName = "troupe.remote.Frame"
 
 func registerMessageType() messageType {
 	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
