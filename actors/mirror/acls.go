@@ -63,15 +63,15 @@ func (b *aclBarrier) check(ctx context.Context) error {
 	if err := s.syncACLs(ctx, nil); err != nil {
 		return err
 	}
-	image := s.host.Image()
+	image := s.node.Image()
 	if image.ACLs == b.enforced {
 		return nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		if !s.host.Alive(id) {
+		if !s.node.Alive(id) {
 			continue
 		}
-		if _, err := s.host.Report(ctx, id, ReportRequest{s.mirror.Name, image.Index}); err != nil {
+		if _, err := s.reportOf(ctx, id, reportRequest{s.mirror.Name, image.Index}); err != nil {
 			return fmt.Errorf("copying waits until node %d applies the ACLs: %w", id, err)
 		}
 	}
@@ -93,7 +93,7 @@ func (s *syncer) syncACLs(ctx context.Context, newTopics []string) error {
 	}
 	missing, err := s.missingACLs(ctx, newTopics)
 	if len(missing) > 0 && !s.dryRun {
-		err = s.host.SubmitAdminCommand(ctx, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: missing}})
+		err = s.options.Metadata.Commit(ctx, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: missing}})
 	}
 	if err != nil {
 		return fmt.Errorf("copying waits for the source's ACLs: %w", err)
@@ -105,7 +105,7 @@ func (s *syncer) syncACLs(ctx context.Context, newTopics []string) error {
 // access.
 func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadata.ACL, error) {
 	all, err := s.client.ACLs(ctx)
-	local, enforced, _ := authz.ReadSettings(s.host.Setting) // The node validated them at startup.
+	local, enforced, _ := authz.ReadSettings(s.node.Setting) // The node validated them at startup.
 	switch {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return nil, stopf("the source denied access: grant Describe on the cluster to the mirror's user")
@@ -114,7 +114,7 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 	case len(all) > 0 && !enforced:
 		return nil, stopf("this cluster cannot enforce them: set authorizer.class.name, or use --acls=false")
 	}
-	image := s.host.Image()
+	image := s.node.Image()
 	topics, existing := slices.Clone(newTopics), make(map[metadata.ACL]bool)
 	for _, t := range image.MirrorTopics(s.mirror.Name) {
 		topics = append(topics, t.Name)
@@ -145,7 +145,7 @@ func (s *syncer) coversOtherResources(a metadata.ACL) bool {
 	case a.Name == "*" || a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed):
 		return true
 	case kind == kmsg.ACLResourceTypeTopic:
-		t := s.host.Image().Topics[a.Name]
+		t := s.node.Image().Topics[a.Name]
 		return t != nil && t.Mirror == nil
 	default:
 		return kind == kmsg.ACLResourceTypeGroup && !s.selector.MatchesGroup(a.Name)

@@ -63,10 +63,10 @@ func invalidf(format string, args ...any) error {
 
 // find returns the latest version of a mirror.
 func (s *Service) find(name string) (*metadata.Image, *metadata.Mirror, error) {
-	if err := s.host.SyncMetadata(); err != nil {
+	if err := s.options.Metadata.Sync(); err != nil {
 		return nil, nil, err
 	}
-	image := s.host.Image()
+	image := s.node.Image()
 	m, err := image.FindMirror(name)
 	if err != nil {
 		return nil, nil, err
@@ -76,12 +76,12 @@ func (s *Service) find(name string) (*metadata.Image, *metadata.Mirror, error) {
 
 func (s *Service) alter(ctx context.Context, m *metadata.Mirror, c metadata.AlterMirror) error {
 	c.Name, c.ID = m.Name, m.ID
-	return s.host.SubmitAdminCommand(ctx, metadata.Command{AlterMirror: &c})
+	return s.options.Metadata.Commit(ctx, metadata.Command{AlterMirror: &c})
 }
 
 // List implements Admin. It works without a metadata leader.
 func (s *Service) List(ctx context.Context) ([]Summary, error) {
-	image, all := s.host.Image(), []Summary{}
+	image, all := s.node.Image(), []Summary{}
 	for _, name := range slices.Sorted(maps.Keys(image.Mirrors)) {
 		all = append(all, s.collectStatus(ctx, image, image.Mirrors[name]).Summary)
 	}
@@ -110,7 +110,7 @@ func (s *Service) Create(ctx context.Context, name string, d Definition) error {
 		return err
 	}
 	m := &metadata.Mirror{
-		Name: name, Created: s.host.Now().UnixMilli(), State: pausedState(d.Paused),
+		Name: name, Created: s.node.Now().UnixMilli(), State: pausedState(d.Paused),
 		SourceClusterID: layout.ClusterID, Source: *d.Source, Options: *d.Options,
 	}
 	return s.alter(ctx, m, metadata.AlterMirror{Create: m})
@@ -190,10 +190,10 @@ func (s *Service) SetPaused(ctx context.Context, name string, paused bool) error
 
 // Attach implements Admin.
 func (s *Service) Attach(ctx context.Context, name string, a Attachment) error {
-	if err := s.host.SyncMetadata(); err != nil {
+	if err := s.options.Metadata.Sync(); err != nil {
 		return err
 	}
-	image := s.host.Image()
+	image := s.node.Image()
 	attach := &metadata.AttachTopic{
 		ID: metadata.TopicID(a.ID), SourceID: metadata.TopicID(a.SourceID),
 		Shared: a.SharedOffsets, Cutover: a.CutoverID,

@@ -61,7 +61,7 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) error {
 	}
 	var outOfRange []*task
 	results := source.Fetch(ctx, f.broker, positions, f.fetchOptions())
-	now := f.host.Now()
+	now := f.node.Now()
 	aclErr := f.approve(ctx, tasks, results, now)
 	for i, result := range results {
 		switch t := tasks[i]; {
@@ -113,14 +113,14 @@ func (f *fetcher) fetchOptions() source.FetchOptions {
 	if rate := f.mirror.Options.BytesPerSecond; rate > 0 {
 		size = int(min(int64(size), max(rate/4, 1<<10)))
 	}
-	return source.FetchOptions{MaxBytes: size, MaxBatchBytes: f.host.Image().MaxBatchBytes(), MaxWait: fetchMaxWait}
+	return source.FetchOptions{MaxBytes: size, MaxBatchBytes: f.node.Image().MaxBatchBytes(), MaxWait: fetchMaxWait}
 }
 
 // reserveMemory charges a response to the node's budget until the round ends. It runs when the
 // response begins to arrive, so fetches that wait for an idle or unreachable broker do not delay
 // other fetches.
 func (f *fetcher) reserveMemory(bytes int) error {
-	if limit := f.host.Image().MaxBatchBytes(); bytes > limit+maxFetchBytes {
+	if limit := f.node.Image().MaxBatchBytes(); bytes > limit+maxFetchBytes {
 		return stopf("a source broker returned %d bytes, but batches are limited to %d: find the batch with `troupe "+
 			"mirror check --scan`, then increase --memory, or exclude its topic and delete the copy", bytes, limit)
 	}

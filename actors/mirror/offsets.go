@@ -27,7 +27,7 @@ func (s *syncer) syncOffsets(ctx context.Context, final bool) {
 	if s.mirror.Options.Groups == "" || len(s.topics) == 0 || !s.hasACLs {
 		return
 	}
-	image, admin := s.host.Image(), kadm.NewClient(s.client.Client)
+	image, admin := s.node.Image(), kadm.NewClient(s.client.Client)
 	ends := make(map[source.Key]int64)
 	for _, p := range s.collectStatus(ctx, image, s.mirror).Partitions {
 		if p.State == Copying {
@@ -111,7 +111,7 @@ func (s *syncer) commitGroups(ctx context.Context, groups []offsets.MirroredGrou
 	for i, g := range groups {
 		pending.Go(func() {
 			for range commitAttempts {
-				if results[i] = s.host.CommitOffsets(ctx, g); !kerr.IsRetriable(results[i]) || !sleep(ctx, minBackoff) {
+				if results[i] = s.commitOffsets(ctx, g); !kerr.IsRetriable(results[i]) || !sleep(ctx, minBackoff) {
 					return
 				}
 			}

@@ -23,7 +23,7 @@ type localPartition struct {
 func (s *Service) ledPartitions(topics []*metadata.Topic) (all []localPartition) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			if ref := s.host.Replica(p.RaftGroup); ref != nil {
+			if ref := s.options.Replicas.Get(p.RaftGroup); ref != nil {
 				if view := ref.View(); view.Role == replica.Leader {
 					all = append(all, localPartition{source.Key{Topic: t.Name, Index: p.Index}, t, ref, view})
 				}
@@ -35,7 +35,7 @@ func (s *Service) ledPartitions(topics []*metadata.Topic) (all []localPartition)
 
 // topics returns the mirror's topics, or nil if the mirror was deleted.
 func (r *run) topics() []*metadata.Topic {
-	image := r.host.Image()
+	image := r.node.Image()
 	if m := image.Mirrors[r.mirror.Name]; m == nil || m.ID != r.mirror.ID {
 		return nil
 	}

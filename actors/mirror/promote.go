@@ -76,7 +76,7 @@ func (s *Service) promotePlanned(ctx context.Context, m *metadata.Mirror, o Prom
 	final.dryRun = o.DryRun
 	final.report("source", s.guard(func() error { return final.prepareCutover(ctx, o) }))
 	if o.DryRun || len(final.status.Problems) > 0 {
-		status := s.collectStatus(ctx, s.host.Image(), m)
+		status := s.collectStatus(ctx, s.node.Image(), m)
 		status.Blockers = final.status.Problems
 		return status, nil
 	}
@@ -88,7 +88,7 @@ func (s *Service) promotePlanned(ctx context.Context, m *metadata.Mirror, o Prom
 	ends := final.sourceOffsets(ctx, source.HighWatermark)
 	final.report("check the source after the cutover", ends.Err())
 	status.Sync, status.Lag, status.LagUnknown = final.status, 0, 0
-	status.Sync.At = s.host.Now().UnixMilli()
+	status.Sync.At = s.node.Now().UnixMilli()
 	for i := range status.Partitions {
 		p := &status.Partitions[i]
 		p.SourceEnd = max(p.SourceEnd, ends[p.Key()].Offset)
@@ -125,13 +125,13 @@ func (s *syncer) prepareCutover(ctx context.Context, o PromoteOptions) error {
 			return err
 		}
 	}
-	partitions := s.collectStatus(ctx, s.host.Image(), s.mirror).Partitions
+	partitions := s.collectStatus(ctx, s.node.Image(), s.mirror).Partitions
 	if len(partitions) == 0 {
 		return errors.New("no topic is mirrored")
 	}
 	elapsed := time.Since(started)
 	if !s.dryRun { // Advance the metadata index, so that these offsets supersede those of any pass in progress.
-		if err := s.host.SubmitAdminCommand(ctx, metadata.BarrierCommand()); err != nil {
+		if err := s.options.Metadata.Commit(ctx, metadata.BarrierCommand()); err != nil {
 			return err
 		}
 	}
@@ -178,7 +178,7 @@ func (s *Service) cutOver(ctx context.Context, m *metadata.Mirror) (Status, erro
 		return Status{}, err
 	}
 	for ok := true; ok; ok = sleep(ctx, pollInterval) {
-		image := s.host.Image()
+		image := s.node.Image()
 		current, err := image.FindMirror(m.Name)
 		if err != nil {
 			return Status{}, err
@@ -197,7 +197,7 @@ func (s *Service) cutOver(ctx context.Context, m *metadata.Mirror) (Status, erro
 // its import.
 func (r *run) runPromotion(ctx context.Context) {
 	for delay := pollInterval / 2; sleep(ctx, delay); delay = min(delay+pollInterval/2, time.Second) {
-		if !r.host.IsMetaLeader() || !r.collectStatus(ctx, r.host.Image(), r.mirror).Complete() {
+		if !r.node.IsMetaLeader() || !r.collectStatus(ctx, r.node.Image(), r.mirror).Complete() {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, source.RequestTimeout)

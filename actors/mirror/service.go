@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -12,35 +11,33 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/coordinator"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/protocol/configdef"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
+	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Host provides access to the local node and its cluster. All methods are safe for concurrent use.
-type Host interface {
-	Now() time.Time
-	Image() *metadata.Image
-	// SyncMetadata blocks until the image contains all committed changes.
-	SyncMetadata() error
-	IsMetaLeader() bool
-	Alive(metadata.NodeID) bool
-	// Replica returns the local replica of a Raft group, or nil.
-	Replica(storage.RaftGroupID) *replica.Ref
-	Setting(name string) configdef.Value
-	TopicSetting(t *metadata.Topic, name string) configdef.Value
-	SubmitAdminCommand(context.Context, metadata.Command) error
-	CreateTopic(
-		ctx context.Context, name string, partitions int, settings map[string]string, link metadata.TopicMirror,
-	) error
-	GrowTopic(ctx context.Context, t *metadata.Topic, partitions int) error
-	AlterTopic(ctx context.Context, t *metadata.Topic, settings map[string]string) error
-	// Report returns a node's Service.LocalReport.
-	Report(ctx context.Context, from metadata.NodeID, r ReportRequest) (Report, error)
-	// CommitOffsets calls offsets.Manager.CommitMirrored on the group's coordinator.
-	CommitOffsets(context.Context, offsets.MirroredGroup) error
+// Replicas provides the local replicas.
+type Replicas interface {
+	// Get returns the local replica of a Raft group, or nil.
+	Get(storage.RaftGroupID) *replica.Ref
+}
+
+// Options contains the dependencies of a Service.
+type Options struct {
+	Metadata *metaclient.Client
+	RPCs     rpc.Transport
+	Topics   topicadmin.Cluster
+	Replicas Replicas
+	Groups   *coordinator.Host[*group.Coordinator]
+	// MemoryBytes is the budget for fetch responses. 0 selects the default.
+	MemoryBytes int64
 }
 
 const (
@@ -51,8 +48,8 @@ const (
 
 // Service runs the mirrors on one node and implements Admin.
 type Service struct {
-	host        Host
-	log         *slog.Logger
+	node        *nodectx.Node
+	options     Options
 	memory      *semaphore.Weighted // fetched bytes that are not yet committed
 	memoryBytes int
 	loops       sync.WaitGroup
@@ -76,22 +73,31 @@ type observations struct {
 	partitions sync.Map // progress by storage.RaftGroupID
 }
 
-// NewService returns a Service with a budget for fetch responses. A budget of 0 selects the
-// default.
-func NewService(h Host, log *slog.Logger, memoryBytes int64) *Service {
-	memoryBytes = cmp.Or(memoryBytes, defaultMemoryBytes)
+// NewService returns a Service, which starts no mirror until Run is called.
+func NewService(node *nodectx.Node, o Options) *Service {
+	budget := cmp.Or(o.MemoryBytes, defaultMemoryBytes)
 	return &Service{
-		host: h, log: log, memory: semaphore.NewWeighted(memoryBytes), memoryBytes: int(memoryBytes),
+		node: node, options: o, memory: semaphore.NewWeighted(budget), memoryBytes: int(budget),
 		runs: make(map[string]*run),
 	}
 }
 
-// Reconcile restarts the loops of each mirror that changed. It does not block. Old and new loops
+// Run starts and stops mirror workers to match the metadata, until the node stops.
+func (s *Service) Run() {
+	defer s.close()
+	for !s.node.Stopped() {
+		changed := s.node.ImageChanged.Changed()
+		s.reconcile()
+		s.node.Wait(actors.Forever, changed, s.node.Stopping)
+	}
+}
+
+// reconcile restarts the loops of each mirror that changed. It does not block. Old and new loops
 // may overlap, which is safe because imports are conditional on the log end offset and the session.
-func (s *Service) Reconcile() {
+func (s *Service) reconcile() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	mirrors := s.host.Image().Mirrors
+	mirrors := s.node.Image().Mirrors
 	for name, r := range s.runs {
 		if m := mirrors[name]; m == nil || m.ID != r.mirror.ID {
 			r.cancel()
@@ -125,9 +131,8 @@ func (s *Service) start(m *metadata.Mirror, observed *observations) *run {
 	return r
 }
 
-// Close stops all loops and waits for them. Reconcile must not be called concurrently or
-// afterwards.
-func (s *Service) Close() {
+// close stops all loops and waits for them.
+func (s *Service) close() {
 	s.mu.Lock()
 	for _, r := range s.runs {
 		r.cancel()
@@ -151,7 +156,7 @@ func (s *Service) observationsOf(m *metadata.Mirror) *observations {
 func (s *Service) guard(f func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			s.log.Error("panic while processing a mirror source response", "panic", cause, "stack",
+			s.node.Log.Error("panic while processing a mirror source response", "panic", cause, "stack",
 				string(debug.Stack()))
 			err = fmt.Errorf("process a response from the source: %v", cause)
 		}

@@ -101,27 +101,27 @@ type SyncStatus struct {
 	Problems    []string `json:"problems"`
 }
 
-// ReportRequest requests a Report from a node whose metadata has reached MinIndex.
-type ReportRequest struct {
+// reportRequest requests a report from a node whose metadata has reached MinIndex.
+type reportRequest struct {
 	Mirror   string `json:"Mirror"`
 	MinIndex uint64 `json:"MinIndex"`
 }
 
-// Report is one node's part of a Status.
-type Report struct {
+// report is one node's part of a Status.
+type report struct {
 	Partitions []PartitionStatus `json:"Partitions"`
 	Sync       SyncStatus        `json:"Sync"`
 }
 
-// LocalReport describes the partitions of a mirror that this node leads.
-func (s *Service) LocalReport(name string) (r Report) {
-	image := s.host.Image()
+// localReport describes the partitions of a mirror that this node leads.
+func (s *Service) localReport(name string) (r report) {
+	image := s.node.Image()
 	m := image.Mirrors[name]
 	if m == nil {
 		return r
 	}
-	observed, now := s.observationsOf(m), s.host.Now().UnixMilli()
-	if last := observed.lastSync.Load(); last != nil && s.host.IsMetaLeader() && m.State == metadata.MirrorRunning {
+	observed, now := s.observationsOf(m), s.node.Now().UnixMilli()
+	if last := observed.lastSync.Load(); last != nil && s.node.IsMetaLeader() && m.State == metadata.MirrorRunning {
 		r.Sync = *last
 	}
 	for _, l := range s.ledPartitions(image.MirrorTopics(name)) {
@@ -177,14 +177,14 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 		Summary:   Summary{Name: m.Name, State: m.State, Source: m.Source.String()},
 		ClusterID: image.ClusterID, SourceClusterID: m.SourceClusterID, Options: m.Options, ID: m.ID,
 	}
-	reports := make([]Report, len(image.Nodes))
+	reports := make([]report, len(image.Nodes))
 	var pending sync.WaitGroup
 	for i, id := range slices.Collect(maps.Keys(image.Nodes)) {
 		pending.Go(func() {
-			if !s.host.Alive(id) {
+			if !s.node.Alive(id) {
 				return
 			}
-			if r, err := s.host.Report(ctx, id, ReportRequest{m.Name, image.Index}); err == nil {
+			if r, err := s.reportOf(ctx, id, reportRequest{m.Name, image.Index}); err == nil {
 				reports[i] = r
 			}
 		})
@@ -242,13 +242,13 @@ type Stats struct {
 
 // Stats returns the metrics of the mirrors that are not promoted, sorted by name.
 func (s *Service) Stats() (all []Stats) {
-	mirrors := s.host.Image().Mirrors
+	mirrors := s.node.Image().Mirrors
 	for _, name := range slices.Sorted(maps.Keys(mirrors)) {
 		m := mirrors[name]
 		if m.State == metadata.MirrorPromoted {
 			continue
 		}
-		r := s.LocalReport(name)
+		r := s.localReport(name)
 		stats := Stats{Bytes: s.observationsOf(m).bytes.Load(), SyncProblems: len(r.Sync.Problems)}
 		stats.Name = name
 		for _, p := range r.Partitions {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -52,13 +53,13 @@ func (s *Service) newSyncer(m *metadata.Mirror) (*syncer, error) {
 func (r *run) runSyncer(ctx context.Context) {
 	s, err := r.newSyncer(r.mirror)
 	if err != nil {
-		r.observed.lastSync.Store(&SyncStatus{At: r.host.Now().UnixMilli(), Problems: []string{describe(err)}})
+		r.observed.lastSync.Store(&SyncStatus{At: r.node.Now().UnixMilli(), Problems: []string{describe(err)}})
 		return
 	}
 	defer s.client.Close()
 	interval := cmp.Or(time.Duration(r.mirror.Options.SyncIntervalMS)*time.Millisecond, DefaultSyncInterval)
 	for ok := true; ok; ok = sleep(ctx, interval) {
-		if !r.host.IsMetaLeader() {
+		if !r.node.IsMetaLeader() {
 			continue
 		}
 		status := s.syncOnce(ctx)
@@ -67,7 +68,7 @@ func (r *run) runSyncer(ctx context.Context) {
 		}
 		old := r.observed.lastSync.Swap(&status)
 		if len(status.Problems) > 0 && (old == nil || len(old.Problems) == 0) {
-			r.log.Warn("failed to synchronize mirror metadata", "mirror", r.mirror.Name, "error", status.Problems[0])
+			r.node.Log.Warn("failed to synchronize mirror metadata", "mirror", r.mirror.Name, "error", status.Problems[0])
 		}
 	}
 }
@@ -83,7 +84,7 @@ func (s *syncer) syncOnce(ctx context.Context) SyncStatus {
 		s.syncOffsets(ctx, false)
 		return nil
 	}))
-	s.status.At = s.host.Now().UnixMilli()
+	s.status.At = s.node.Now().UnixMilli()
 	return s.status
 }
 
@@ -104,7 +105,7 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 	if err := checkCluster(s.mirror, s.layout); err != nil {
 		return err
 	}
-	image := s.host.Image()
+	image := s.node.Image()
 	var names []string
 	for _, name := range s.selector.Topics(s.layout) {
 		switch t := image.Topics[name]; {
@@ -146,15 +147,20 @@ func (s *syncer) syncTopic(ctx context.Context, name string, settings source.Set
 	case s.dryRun:
 		return nil
 	case t == nil:
-		return s.host.CreateTopic(ctx, name, len(from.Partitions), s.changedSettings(&metadata.Topic{}, settings),
-			metadata.TopicMirror{Name: s.mirror.Name, SourceID: from.ID})
+		_, err := topicadmin.Create(ctx, s.options.Topics, topicadmin.NewTopic{
+			Name: name, Partitions: len(from.Partitions), Replicas: -1,
+			Configs: s.changedSettings(&metadata.Topic{}, settings),
+			Mirror:  &metadata.TopicMirror{Name: s.mirror.Name, SourceID: from.ID},
+		})
+		return err
 	case len(t.Partitions) < len(from.Partitions):
-		if err := s.host.GrowTopic(ctx, t, len(from.Partitions)); err != nil {
+		err := topicadmin.AddPartitions(ctx, s.options.Topics, t, len(from.Partitions), nil, nil, false)
+		if err != nil {
 			return err
 		}
 	}
 	if changed := s.changedSettings(t, settings); len(changed) > 0 {
-		return s.host.AlterTopic(ctx, t, changed)
+		return topicadmin.SetConfigs(ctx, s.options.Topics, t, changed)
 	}
 	return nil
 }
@@ -165,7 +171,7 @@ func (s *syncer) changedSettings(t *metadata.Topic, settings source.Settings) ma
 	for name, value := range settings.Values {
 		current, overridden := t.Configs[name]
 		if !overridden {
-			current = s.host.TopicSetting(t, name).Text()
+			current = s.node.TopicSetting(t, name).Text()
 		}
 		if current != value || !overridden && slices.Contains(source.RetentionSettings, name) {
 			changed[name] = value

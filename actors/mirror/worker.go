@@ -69,7 +69,7 @@ type task struct {
 func (r *run) runWorker(ctx context.Context) {
 	s, err := r.newSyncer(r.mirror)
 	if err != nil {
-		r.log.Error("invalid mirror source settings", "mirror", r.mirror.Name, "error", err)
+		r.node.Log.Error("invalid mirror source settings", "mirror", r.mirror.Name, "error", err)
 		return
 	}
 	w := &worker{
@@ -295,7 +295,7 @@ func (w *worker) publish(t *task) {
 	old, _ := w.observed.partitions.Swap(t.group, t.progress)
 	before, _ := old.(progress)
 	if stop, ok := errors.AsType[stopError](t.err); ok && !errors.Is(before.err, stop) {
-		w.log.Warn("mirror partition stopped", "event", "mirror.stopped", "mirror", w.mirror.Name,
+		w.node.Log.Warn("mirror partition stopped", "event", "mirror.stopped", "mirror", w.mirror.Name,
 			"topic", t.key.Topic, "partition", t.key.Index, "error", t.err)
 	}
 }

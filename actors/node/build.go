@@ -318,8 +318,8 @@ func (n *builder) initManagers() (err error) {
 	})
 	n.backups = n.newBackupManager()
 	n.register(component{name: "backups", rpcs: n.backups.RegisterRPCs, runAsMember: tasks{n.backups.Run}})
-	n.mirrors = mirror.NewService(mirrorHost{n}, n.nodeCtx.Log, n.config.Memory/mirrorMemoryDivisor)
-	n.register(component{name: "mirrors", rpcs: mirrorHost{n}.registerRPCs, runAsMember: tasks{n.runMirrors}})
+	n.mirrors = n.newMirrorService()
+	n.register(component{name: "mirrors", rpcs: n.mirrors.RegisterRPCs, runAsMember: tasks{n.mirrors.Run}})
 	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
 		Metadata:          n.meta,
 		Clock:             n.clock,
