@@ -105,7 +105,7 @@ func (s *Service) Create(ctx context.Context, name string, d Definition) error {
 	if err := checkOptions(*d.Options); err != nil {
 		return err
 	}
-	layout, err := probe(ctx, *d.Source, d.SourceClusterID)
+	layout, err := s.probe(ctx, *d.Source, d.SourceClusterID)
 	if err != nil {
 		return err
 	}
@@ -140,8 +140,10 @@ func isCommaList(pattern string) bool {
 
 // probe returns the layout of the given source topics. It checks the cluster ID unless clusterID is
 // empty.
-func probe(ctx context.Context, from metadata.MirrorSource, clusterID string, topics ...string) (source.Layout, error) {
-	client, err := source.New(from)
+func (s *Service) probe(
+	ctx context.Context, from metadata.MirrorSource, clusterID string, topics ...string,
+) (source.Layout, error) {
+	client, err := s.dial(source.DialOptions{Source: from})
 	if err != nil {
 		return source.Layout{}, invalidf("%v", err)
 	}
@@ -164,7 +166,7 @@ func (s *Service) Update(ctx context.Context, name string, d Definition) error {
 		err = checkOptions(*d.Options)
 	}
 	if err == nil && d.Source != nil {
-		_, err = probe(ctx, *d.Source, m.SourceClusterID)
+		_, err = s.probe(ctx, *d.Source, m.SourceClusterID)
 	}
 	if err != nil {
 		return err
@@ -212,7 +214,7 @@ func (s *Service) Attach(ctx context.Context, name string, a Attachment) error {
 	if missing != nil {
 		return missing
 	}
-	layout, err := probe(ctx, m.Source, m.SourceClusterID, t.Name)
+	layout, err := s.probe(ctx, m.Source, m.SourceClusterID, t.Name)
 	if err != nil {
 		return err
 	}

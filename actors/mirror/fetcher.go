@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/protocol"
@@ -32,8 +31,7 @@ type fetcherKey struct {
 type fetcher struct {
 	*run
 	acls      *aclBarrier
-	client    source.Client
-	broker    kmsg.Requestor
+	client    source.Remote
 	lastBytes int // received in the latest round
 	// round is the context of the latest round. It ends after the fetched batches are committed.
 	round atomic.Pointer[context.Context]
@@ -60,7 +58,7 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) error {
 		positions[i] = source.Position{Partition: t.leader, Offset: t.fetchOffset()}
 	}
 	var outOfRange []*task
-	results := source.Fetch(ctx, f.broker, positions, f.fetchOptions())
+	results := f.client.Fetch(ctx, positions, f.fetchOptions())
 	now := f.node.Now()
 	aclErr := f.approve(ctx, tasks, results, now)
 	for i, result := range results {
@@ -158,7 +156,7 @@ func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
 			unchecked, epochs[t.key] = append(unchecked, t.leader), epoch
 		}
 	}
-	ends := source.EpochEnds(ctx, f.broker, unchecked, epochs)
+	ends := f.client.EpochEnds(ctx, unchecked, epochs)
 	for _, t := range tasks {
 		epoch, checked := epochs[t.key]
 		switch end := ends[t.key]; {
@@ -183,8 +181,8 @@ func (f *fetcher) resolveOutOfRange(ctx context.Context, tasks []*task) {
 	for i, t := range tasks {
 		partitions[i] = t.leader
 	}
-	starts := source.ListOffsets(ctx, f.broker, partitions, source.LogStart)
-	ends := source.ListOffsets(ctx, f.broker, partitions, source.HighWatermark)
+	starts := f.client.ListOffsets(ctx, partitions, source.LogStart)
+	ends := f.client.ListOffsets(ctx, partitions, source.HighWatermark)
 	for _, t := range tasks {
 		start, end := starts[t.key], ends[t.key]
 		if err := errors.Join(start.Err, end.Err); err != nil {

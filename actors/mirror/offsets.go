@@ -27,7 +27,7 @@ func (s *syncer) syncOffsets(ctx context.Context, final bool) {
 	if s.mirror.Options.Groups == "" || len(s.topics) == 0 || !s.hasACLs {
 		return
 	}
-	image, admin := s.node.Image(), kadm.NewClient(s.client.Client)
+	image := s.node.Image()
 	ends := make(map[source.Key]int64)
 	for _, p := range s.collectStatus(ctx, image, s.mirror).Partitions {
 		if p.State == Copying {
@@ -36,16 +36,13 @@ func (s *syncer) syncOffsets(ctx context.Context, final bool) {
 			s.report(p.Key().String(), fmt.Errorf("cannot copy offsets: the partition is %s", p.State))
 		}
 	}
-	if final {
-		ctx = kadm.RequireStable(ctx)
-	}
-	listed, err := admin.ListGroups(ctx) // If a broker fails, the result contains the other brokers' groups.
+	listed, err := s.client.ListGroups(ctx) // If a broker fails, the result contains the other brokers' groups.
 	s.report("list groups", errors.Join(err, checkCoordinators(s.layout)))
 	ids := slices.DeleteFunc(listed.Groups(), func(id string) bool {
 		return !s.selector.MatchesGroup(id) || listed[id].ProtocolType == offsets.Share
 	})
 	for chunk := range slices.Chunk(ids, groupsPerRequest) {
-		fetched := admin.FetchManyOffsets(ctx, chunk...)
+		fetched := s.client.GroupOffsets(ctx, chunk, final)
 		var groups []offsets.MirroredGroup
 		for _, id := range chunk {
 			translated, err := s.translate(fetched[id], ends)

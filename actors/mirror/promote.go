@@ -74,7 +74,7 @@ func (s *Service) promotePlanned(ctx context.Context, m *metadata.Mirror, o Prom
 	}
 	defer final.client.Close()
 	final.dryRun = o.DryRun
-	final.report("source", s.guard(func() error { return final.prepareCutover(ctx, o) }))
+	final.report("source", final.prepareCutover(ctx, o))
 	if o.DryRun || len(final.status.Problems) > 0 {
 		status := s.collectStatus(ctx, s.node.Image(), m)
 		status.Blockers = final.status.Problems
@@ -103,7 +103,7 @@ func (s *syncer) sourceOffsets(ctx context.Context, bound source.Bound) source.O
 	for name := range s.topics {
 		partitions = append(partitions, s.layout.Topics[name].Partitions...)
 	}
-	return source.ListOffsets(ctx, s.client, partitions, bound)
+	return s.client.ListOffsets(ctx, partitions, bound)
 }
 
 // prepareCutover performs the final synchronization, and reports each reason why a promotion could

@@ -3,8 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol/group"
@@ -36,6 +35,7 @@ type Options struct {
 	Topics   topicadmin.Cluster
 	Replicas Replicas
 	Groups   *coordinator.Host[*group.Coordinator]
+	Dial     source.Dialer
 	// MemoryBytes is the budget for fetch responses. 0 selects the default.
 	MemoryBytes int64
 }
@@ -151,17 +151,10 @@ func (s *Service) observationsOf(m *metadata.Mirror) *observations {
 	return &observations{}
 }
 
-// guard converts a panic in f to an error. The client library does not expect inconsistent
-// responses, and a source must not be able to stop this node.
-func (s *Service) guard(f func() error) (err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			s.node.Log.Error("panic while processing a mirror source response", "panic", cause, "stack",
-				string(debug.Stack()))
-			err = fmt.Errorf("process a response from the source: %v", cause)
-		}
-	}()
-	return f()
+// dial returns a Remote, which the caller must close.
+func (s *Service) dial(o source.DialOptions) (source.Remote, error) {
+	o.Log = s.node.Log
+	return s.options.Dial(o)
 }
 
 // sleep waits for d and returns false if ctx ends first.

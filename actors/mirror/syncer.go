@@ -28,7 +28,7 @@ const (
 type syncer struct {
 	*Service
 	mirror   *metadata.Mirror
-	client   source.Client
+	client   source.Remote
 	selector source.Selector
 	dryRun   bool // change nothing
 
@@ -46,7 +46,7 @@ func (s *Service) newSyncer(m *metadata.Mirror) (*syncer, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := source.New(m.Source)
+	client, err := s.dial(source.DialOptions{Source: m.Source})
 	return &syncer{Service: s, mirror: m, client: client, selector: selector}, err
 }
 
@@ -77,13 +77,10 @@ func (s *syncer) syncOnce(ctx context.Context) SyncStatus {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	s.status, s.activeGroups = SyncStatus{}, nil
-	s.report("source", s.guard(func() error {
-		if err := s.syncTopics(ctx); err != nil {
-			return err
-		}
+	err := s.syncTopics(ctx)
+	if s.report("source", err); err == nil {
 		s.syncOffsets(ctx, false)
-		return nil
-	}))
+	}
 	s.status.At = s.node.Now().UnixMilli()
 	return s.status
 }

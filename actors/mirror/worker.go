@@ -31,7 +31,7 @@ const (
 // mailbox.
 type worker struct {
 	*run
-	client     source.Client
+	client     source.Remote
 	acls       *aclBarrier
 	mailbox    chan func()
 	operations sync.WaitGroup
@@ -112,7 +112,7 @@ func (w *worker) spawn(ctx context.Context, tasks []*task, operation func() erro
 		t.busy = true
 	}
 	w.operations.Go(func() {
-		err := w.guard(operation)
+		err := operation()
 		finish := func() {
 			for _, t := range tasks {
 				if t.busy = false; err != nil {
@@ -278,14 +278,12 @@ func (w *worker) fetcherFor(key fetcherKey) (*fetcher, error) {
 		return nil, stopf("the topics are on more than %d source brokers: divide them among several mirrors",
 			maxFetchers/fetchersPerBroker)
 	}
-	settings := w.mirror.Source
-	settings.Brokers = []string{key.address}
 	f := &fetcher{run: w.run, acls: w.acls}
-	client, err := source.NewLimited(settings, f.reserveMemory)
+	client, err := w.dial(source.DialOptions{Source: w.mirror.Source, Leader: key.address, AdmitFetch: f.reserveMemory})
 	if err != nil {
 		return nil, err
 	}
-	f.client, f.broker = client, client.SeedBrokers()[0]
+	f.client = client
 	w.fetchers[key] = f
 	return f, nil
 }

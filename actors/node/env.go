@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
@@ -30,6 +31,8 @@ type Env struct {
 	Host            func(actors.Options) Host
 	Transport       func(transport.Options) (transport.Transport, error)
 	Server          func(server.Options) (Server, error)
+	// DialMirror connects to the source of a mirror.
+	DialMirror source.Dialer
 	// Bucket, if set, replaces objstore.Open. It is called only if object.store.url is set.
 	Bucket func(ctx context.Context, url string) (objstore.Bucket, error)
 	// ProbeDisk, if set, replaces the write that measures disk latency. It blocks for one sync.
@@ -81,10 +84,11 @@ func DefaultEnv() Env {
 		QuarantineStore: func(c Config, cause error, initial storage.Node) (string, error) {
 			return badger.Quarantine(storeDir(c), cause, initial)
 		},
-		Writer:    func(s storage.Store, o groupcommit.Options) GroupCommitWriter { return groupcommit.New(s, o) },
-		Host:      func(o actors.Options) Host { return actors.NewSystem(o) },
-		Transport: newTransport,
-		Server:    listen,
+		Writer:     func(s storage.Store, o groupcommit.Options) GroupCommitWriter { return groupcommit.New(s, o) },
+		Host:       func(o actors.Options) Host { return actors.NewSystem(o) },
+		Transport:  newTransport,
+		Server:     listen,
+		DialMirror: source.Dial,
 
 		ScratchFiles: true,
 	}

@@ -12,6 +12,7 @@ func (n *builder) newMirrorService() *mirror.Service {
 		Topics:      n.cluster(),
 		Replicas:    n.replicas,
 		Groups:      n.groups,
+		Dial:        n.env.DialMirror,
 		MemoryBytes: n.config.Memory / mirrorMemoryDivisor,
 	})
 }

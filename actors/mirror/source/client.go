@@ -38,11 +38,11 @@ const maxResponseBytes = batch.MaxBytes + 8<<20
 type Client struct{ *kgo.Client }
 
 // New returns a client that connects on first use. Errors contain no credentials.
-func New(s metadata.MirrorSource) (Client, error) { return NewLimited(s, nil) }
+func New(s metadata.MirrorSource) (Client, error) { return newLimited(s, nil) }
 
-// NewLimited is like New, but calls admitFetch before it allocates memory for a Fetch response.
+// newLimited is like New, but calls admitFetch before it allocates memory for a Fetch response.
 // admitFetch may block, and its error fails the fetch.
-func NewLimited(s metadata.MirrorSource, admitFetch func(bytes int) error) (Client, error) {
+func newLimited(s metadata.MirrorSource, admitFetch func(bytes int) error) (Client, error) {
 	if len(s.Brokers) == 0 || strings.Contains(s.String(), "@") {
 		return Client{}, errors.New("the source brokers must be a list of host:port addresses")
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"strconv"
@@ -175,5 +176,19 @@ func TestSelectorMatchesWholeNames(t *testing.T) {
 	}})
 	if !slices.Equal(got, []string{"_schemas", "a"}) || s.MatchesGroup("g") {
 		t.Errorf("selected topics %v, group %t", got, s.MatchesGroup("g"))
+	}
+}
+
+type panickingBroker struct{}
+
+func (panickingBroker) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+	panic("inconsistent")
+}
+
+func TestRemoteConvertsPanicToError(t *testing.T) {
+	r := &networkRemote{leader: panickingBroker{}, log: slog.New(slog.DiscardHandler)}
+	if r.Fetch(t.Context(), make([]Position, 2), FetchOptions{})[1].Err == nil ||
+		r.ListOffsets(t.Context(), make([]Partition, 1), LogStart).Err() == nil {
+		t.Error("a request succeeded despite a panic")
 	}
 }
