@@ -36,22 +36,19 @@ type aclBarrier struct {
 
 // await returns the result of a check that begins after the call.
 func (b *aclBarrier) await(ctx context.Context) error {
-	before := b.begun.Load()
-	select {
-	case <-b.running:
-	case <-ctx.Done():
+	s, before := b.syncer, b.begun.Load()
+	if s.node.Wait(actors.Forever, b.running, ctx.Done()) == 1 {
 		return ctx.Err()
 	}
 	defer b.running.Release()
 	if b.begun.Load() > before {
 		return b.err
 	}
-	if !sleep(ctx, time.Until(b.nextAt)) {
+	if !s.sleep(ctx, b.nextAt.Sub(s.node.Now())) {
 		return ctx.Err()
 	}
 	b.begun.Add(1)
-	b.nextAt = time.Now().Add(minACLInterval)
-	b.err = errors.New("the check of the source's ACLs was interrupted") // in case of a panic
+	b.nextAt = s.node.Now().Add(minACLInterval)
 	b.err = b.check(ctx)
 	return b.err
 }

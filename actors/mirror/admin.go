@@ -127,8 +127,8 @@ func checkOptions(o metadata.MirrorOptions) error {
 		return invalidf("topic patterns are regular expressions: separate names with | instead of a comma")
 	case o.BytesPerSecond < 0:
 		return invalidf("the bandwidth limit must not be negative")
-	case interval != 0 && (interval < pollInterval.Milliseconds() || interval > time.Hour.Milliseconds()):
-		return invalidf("the sync interval must be between %v and 1h", pollInterval)
+	case interval != 0 && (interval < minSyncInterval.Milliseconds() || interval > time.Hour.Milliseconds()):
+		return invalidf("the sync interval must be between %v and 1h", minSyncInterval)
 	}
 	return nil
 }

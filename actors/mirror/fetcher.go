@@ -1,15 +1,16 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -18,6 +19,8 @@ import (
 const (
 	maxFetchBytes = 8 << 20
 	fetchMaxWait  = 250 * time.Millisecond
+	// roundTimeout allows for the check for truncation, the fetch and the commit.
+	roundTimeout = 3 * source.RequestTimeout
 	// minIdleRound prevents a busy loop if the source responds immediately without data.
 	minIdleRound = 50 * time.Millisecond
 )
@@ -27,6 +30,10 @@ type fetcherKey struct {
 	slot    int
 }
 
+func (k fetcherKey) compare(other fetcherKey) int {
+	return cmp.Or(cmp.Compare(k.address, other.address), cmp.Compare(k.slot, other.slot))
+}
+
 // fetcher is a connection to one source broker. It runs one round at a time.
 type fetcher struct {
 	*run
@@ -34,7 +41,8 @@ type fetcher struct {
 	client    source.Remote
 	lastBytes int // received in the latest round
 	// round is the context of the latest round. It ends after the fetched batches are committed.
-	round atomic.Pointer[context.Context]
+	round    atomic.Pointer[context.Context]
+	reserved atomic.Int64 // bytes of the node's budget
 
 	busy   bool      // owned by the worker
 	usedAt time.Time // start of the latest round; owned by the worker
@@ -42,22 +50,22 @@ type fetcher struct {
 
 // copyOnce fetches once for all tasks and commits the results. It records partition errors in the
 // tasks.
-func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) error {
+func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	f.lastBytes = 0
 	if tasks = f.validate(ctx, tasks); len(tasks) == 0 {
-		return nil
+		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*source.RequestTimeout)
+	ctx, cancel := context.WithCancel(ctx)
+	defer f.releaseMemory()
 	defer cancel()
 	f.round.Store(&ctx)
-	var commits sync.WaitGroup
-	defer commits.Wait()
 
-	positions, started := make([]source.Position, len(tasks)), time.Now()
+	positions, started := make([]source.Position, len(tasks)), f.node.Now()
 	for i, t := range tasks {
 		positions[i] = source.Position{Partition: t.leader, Offset: t.fetchOffset()}
 	}
 	var outOfRange []*task
+	var commits []func()
 	results := f.client.Fetch(ctx, positions, f.fetchOptions())
 	now := f.node.Now()
 	aclErr := f.approve(ctx, tasks, results, now)
@@ -74,17 +82,19 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) error {
 		default:
 			f.lastBytes += len(result.Batches)
 			if request, needed := t.planImport(result, f.mirror.Options.FollowLogStart, now.UnixMilli()); needed {
-				commits.Go(func() { f.commitFetched(ctx, t, request, result, now) })
+				commits = append(commits, func() { f.commitFetched(ctx, t, request, result, now) })
 			} else {
 				t.advance(result, now)
 			}
 		}
 	}
-	f.resolveOutOfRange(ctx, outOfRange)
-	if f.lastBytes == 0 {
-		sleep(ctx, minIdleRound-time.Since(started))
+	if len(outOfRange) > 0 {
+		commits = append(commits, func() { f.resolveOutOfRange(ctx, outOfRange) })
 	}
-	return nil
+	actors.RunConcurrently(f.node, commits...)
+	if f.lastBytes == 0 {
+		f.sleep(ctx, minIdleRound-f.node.Now().Sub(started))
+	}
 }
 
 // approve waits for the source's ACLs if any result requires it. After an error, no batch may be
@@ -126,9 +136,13 @@ func (f *fetcher) reserveMemory(bytes int) error {
 	if err := f.memory.Acquire(round, reserved); err != nil {
 		return err
 	}
-	context.AfterFunc(round, func() { f.memory.Release(reserved) })
+	if f.reserved.Add(reserved); round.Err() != nil { // The round may have released its memory already.
+		f.releaseMemory()
+	}
 	return nil
 }
+
+func (f *fetcher) releaseMemory() { f.memory.Release(f.reserved.Swap(0)) }
 
 func (f *fetcher) commitFetched(
 	ctx context.Context, t *task, request partition.ImportRequest, result source.Fetched, now time.Time,
@@ -147,7 +161,7 @@ func (f *fetcher) commitFetched(
 // validate checks for source truncation after each error or leader change, and returns the tasks
 // that may fetch. Fetches specify the validated leader epoch, so they fail after another election.
 func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
-	ctx, cancel := context.WithTimeout(ctx, source.RequestTimeout)
+	ctx, cancel := f.node.Timeout(ctx, source.RequestTimeout)
 	defer cancel()
 	var unchecked []source.Partition
 	epochs := make(map[source.Key]int32)

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -104,17 +104,17 @@ func (s *syncer) commitGroups(ctx context.Context, groups []offsets.MirroredGrou
 	if s.dryRun {
 		return results
 	}
-	var pending sync.WaitGroup
+	commits := make([]func(), len(groups))
 	for i, g := range groups {
-		pending.Go(func() {
+		commits[i] = func() {
 			for range commitAttempts {
-				if results[i] = s.commitOffsets(ctx, g); !kerr.IsRetriable(results[i]) || !sleep(ctx, minBackoff) {
+				if results[i] = s.commitOffsets(ctx, g); !kerr.IsRetriable(results[i]) || !s.sleep(ctx, minBackoff) {
 					return
 				}
 			}
-		})
+		}
 	}
-	pending.Wait()
+	actors.RunConcurrently(s.node, commits...)
 	return results
 }
 

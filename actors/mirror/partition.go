@@ -2,8 +2,8 @@ package mirror
 
 import (
 	"context"
-	"sync"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
@@ -58,41 +58,22 @@ func (l localPartition) importedEnd(m *metadata.Mirror) int64 {
 	return l.view.HighWatermark
 }
 
-// commit sends an import request to the replica and waits for the result.
+// commit sends an import request to the replica and waits for the result. ctx must have a deadline.
 func (r *run) commit(ctx context.Context, l localPartition, request partition.ImportRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, source.RequestTimeout)
-	defer cancel()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	request.Session = r.mirror.ID
-	done := make(chan *protocol.Error, 1)
+	var result *protocol.Error
+	done := make(chan struct{})
 	l.ref.Send(&replica.Import{
-		ImportRequest: request, Epoch: l.view.Epoch, Done: func(e *protocol.Error) { done <- e },
+		ImportRequest: request, Epoch: l.view.Epoch, Done: func(e *protocol.Error) { result = e; close(done) },
 	})
-	select {
-	case <-ctx.Done():
+	if r.node.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return ctx.Err()
-	case err := <-done:
-		if err != nil {
-			return err
-		}
-		return nil
 	}
-}
-
-// runTransitions begins the import session of each led partition and, during a promotion, ends it.
-// It replaces the worker in the states that must not contact the source.
-func (r *run) runTransitions(ctx context.Context) {
-	promote := r.mirror.State == metadata.MirrorPromoting
-	for ok := true; ok; ok = sleep(ctx, pollInterval) {
-		var pending sync.WaitGroup
-		for _, l := range r.ledPartitions(r.topics()) {
-			if state := l.view.Import; state.Session < r.mirror.ID || promote && state.ReadOnly() {
-				// The next pass retries after a failure.
-				pending.Go(func() { _ = r.commit(ctx, l, partition.ImportRequest{Promote: promote}) })
-			}
-		}
-		pending.Wait()
+	if result != nil {
+		return result
 	}
+	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/mirror/source"
@@ -100,7 +102,7 @@ func (s *Service) promotePlanned(ctx context.Context, m *metadata.Mirror, o Prom
 
 func (s *syncer) sourceOffsets(ctx context.Context, bound source.Bound) source.Offsets {
 	var partitions []source.Partition
-	for name := range s.topics {
+	for _, name := range slices.Sorted(maps.Keys(s.topics)) {
 		partitions = append(partitions, s.layout.Topics[name].Partitions...)
 	}
 	return s.client.ListOffsets(ctx, partitions, bound)
@@ -109,7 +111,7 @@ func (s *syncer) sourceOffsets(ctx context.Context, bound source.Bound) source.O
 // prepareCutover performs the final synchronization, and reports each reason why a promotion could
 // lose data.
 func (s *syncer) prepareCutover(ctx context.Context, o PromoteOptions) error {
-	started := time.Now()
+	started := s.node.Now()
 	if err := s.syncTopics(ctx); err != nil {
 		return err
 	}
@@ -117,7 +119,7 @@ func (s *syncer) prepareCutover(ctx context.Context, o PromoteOptions) error {
 	if err := before.Err(); err != nil {
 		return err
 	}
-	if !sleep(ctx, max(time.Duration(o.QuietMS)*time.Millisecond, MinQuietPeriod)) {
+	if !s.sleep(ctx, max(time.Duration(o.QuietMS)*time.Millisecond, MinQuietPeriod)) {
 		return ctx.Err()
 	}
 	if len(s.status.Problems) == 0 { // Writes to a new topic or partition also violate the quiet period.
@@ -129,7 +131,7 @@ func (s *syncer) prepareCutover(ctx context.Context, o PromoteOptions) error {
 	if len(partitions) == 0 {
 		return errors.New("no topic is mirrored")
 	}
-	elapsed := time.Since(started)
+	elapsed := s.node.Now().Sub(started)
 	if !s.dryRun { // Advance the metadata index, so that these offsets supersede those of any pass in progress.
 		if err := s.options.Metadata.Commit(ctx, metadata.BarrierCommand()); err != nil {
 			return err
@@ -177,7 +179,7 @@ func (s *Service) cutOver(ctx context.Context, m *metadata.Mirror) (Status, erro
 	if err := s.alter(ctx, m, metadata.AlterMirror{State: metadata.MirrorPromoting}); err != nil {
 		return Status{}, err
 	}
-	for ok := true; ok; ok = sleep(ctx, pollInterval) {
+	for ok := true; ok; ok = s.sleep(ctx, minBackoff) {
 		image := s.node.Image()
 		current, err := image.FindMirror(m.Name)
 		if err != nil {
@@ -193,16 +195,13 @@ func (s *Service) cutOver(ctx context.Context, m *metadata.Mirror) (Status, erro
 		"see `troupe mirror status %s`, or repeat the command", m.Name)
 }
 
-// runPromotion makes all topics writable in one metadata change, after every partition has ended
+// completePromotion makes all topics writable in one metadata change, if every partition has ended
 // its import.
-func (r *run) runPromotion(ctx context.Context) {
-	for delay := pollInterval / 2; sleep(ctx, delay); delay = min(delay+pollInterval/2, time.Second) {
-		if !r.node.IsMetaLeader() || !r.collectStatus(ctx, r.node.Image(), r.mirror).Complete() {
-			continue
-		}
-		attempt, cancel := context.WithTimeout(ctx, source.RequestTimeout)
-		// Success ends this run, and the next iteration retries after a failure.
-		_ = r.alter(attempt, r.mirror, metadata.AlterMirror{State: metadata.MirrorPromoted})
-		cancel()
+func (r *run) completePromotion(ctx context.Context) {
+	if r.collectStatus(ctx, r.node.Image(), r.mirror).Complete() {
+		ctx, cancel := r.node.Timeout(ctx, source.RequestTimeout)
+		defer cancel()
+		// Success ends this run, and the next pass retries after a failure.
+		_ = r.alter(ctx, r.mirror, metadata.AlterMirror{State: metadata.MirrorPromoted})
 	}
 }

@@ -3,6 +3,9 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,21 +33,20 @@ type Replicas interface {
 
 // Options contains the dependencies of a Service.
 type Options struct {
+	Host     actors.Host
 	Metadata *metaclient.Client
 	RPCs     rpc.Transport
 	Topics   topicadmin.Cluster
 	Replicas Replicas
 	Groups   *coordinator.Host[*group.Coordinator]
 	Dial     source.Dialer
+	// LeadersChanged fires after a local replica becomes a leader, and when a new leader is announced.
+	LeadersChanged *nodectx.Signal
 	// MemoryBytes is the budget for fetch responses. 0 selects the default.
 	MemoryBytes int64
 }
 
-const (
-	defaultMemoryBytes = 128 << 20
-	// pollInterval is the interval at which leadership and the progress of a promotion are checked.
-	pollInterval = 100 * time.Millisecond
-)
+const defaultMemoryBytes = 128 << 20
 
 // Service runs the mirrors on one node and implements Admin.
 type Service struct {
@@ -52,10 +54,9 @@ type Service struct {
 	options     Options
 	memory      *semaphore.Weighted // fetched bytes that are not yet committed
 	memoryBytes int
-	loops       sync.WaitGroup
 
 	mu   sync.Mutex
-	runs map[string]*run
+	runs map[string]*run // written only by Run
 }
 
 // run is the execution of one version of a mirror.
@@ -63,7 +64,9 @@ type run struct {
 	*Service
 	mirror   *metadata.Mirror
 	observed *observations
+	ctx      context.Context // ends when this version is replaced or the node stops
 	cancel   context.CancelFunc
+	address  actors.Address // of the worker; nil if this version needs no worker
 }
 
 // observations is the volatile status of a mirror on this node. It outlives changes to the mirror.
@@ -78,70 +81,62 @@ func NewService(node *nodectx.Node, o Options) *Service {
 	budget := cmp.Or(o.MemoryBytes, defaultMemoryBytes)
 	return &Service{
 		node: node, options: o, memory: semaphore.NewWeighted(budget), memoryBytes: int(budget),
-		runs: make(map[string]*run),
 	}
 }
 
-// Run starts and stops mirror workers to match the metadata, until the node stops.
+// Run starts and stops workers to match the metadata, and notifies them of metadata and leadership
+// changes, until the node stops.
 func (s *Service) Run() {
-	defer s.close()
 	for !s.node.Stopped() {
-		changed := s.node.ImageChanged.Changed()
-		s.reconcile()
-		s.node.Wait(actors.Forever, changed, s.node.Stopping)
+		imageChanged, leadersChanged := s.node.ImageChanged.Changed(), s.options.LeadersChanged.Changed()
+		if !s.reconcile(s.node.Image()) {
+			leadersChanged = nil
+		}
+		s.node.Wait(actors.Forever, imageChanged, leadersChanged, s.node.Stopping)
 	}
 }
 
-// reconcile restarts the loops of each mirror that changed. It does not block. Old and new loops
-// may overlap, which is safe because imports are conditional on the log end offset and the session.
-func (s *Service) reconcile() {
+// reconcile replaces the worker of each mirror that changed, notifies all workers, and reports
+// whether any exists. An old and a new worker may overlap, which is safe because imports are
+// conditional on the log end offset and the session.
+func (s *Service) reconcile(image *metadata.Image) (hasWorkers bool) {
+	runs := make(map[string]*run, len(image.Mirrors))
+	for name, r := range s.runs {
+		if image.Mirrors[name] != r.mirror {
+			r.cancel()
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(image.Mirrors)) {
+		m, r := image.Mirrors[name], s.runs[name]
+		if r == nil || r.mirror != m {
+			r = s.start(m, image.Index, s.observationsOf(m))
+		}
+		if runs[name] = r; r.address != nil {
+			hasWorkers = true
+			r.address.Send(leadershipMsg{})
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	mirrors := s.node.Image().Mirrors
-	for name, r := range s.runs {
-		if m := mirrors[name]; m == nil || m.ID != r.mirror.ID {
-			r.cancel()
-			delete(s.runs, name)
-		}
-	}
-	for name, m := range mirrors {
-		switch old := s.runs[name]; {
-		case old == nil:
-			s.runs[name] = s.start(m, &observations{})
-		case old.mirror != m:
-			old.cancel()
-			s.runs[name] = s.start(m, old.observed)
-		}
-	}
+	s.runs = runs
+	return hasWorkers
 }
 
-func (s *Service) start(m *metadata.Mirror, observed *observations) *run {
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &run{s, m, observed, cancel}
-	switch m.State {
-	case metadata.MirrorRunning:
-		s.loops.Go(func() { r.runWorker(ctx) })
-		s.loops.Go(func() { r.runSyncer(ctx) })
-	case metadata.MirrorPaused:
-		s.loops.Go(func() { r.runTransitions(ctx) })
-	case metadata.MirrorPromoting:
-		s.loops.Go(func() { r.runTransitions(ctx) })
-		s.loops.Go(func() { r.runPromotion(ctx) })
+// start begins the version of a mirror that the image with the given index contains.
+func (s *Service) start(m *metadata.Mirror, index uint64, observed *observations) *run {
+	r := &run{Service: s, mirror: m, observed: observed}
+	r.ctx, r.cancel = context.WithCancel(s.node.Context)
+	if m.State == metadata.MirrorPromoted {
+		return r
+	}
+	if err := r.spawnWorker(fmt.Sprintf("mirror-%s-%d", m.Name, index)); err != nil {
+		s.node.Log.Error("failed to start a mirror", "mirror", m.Name, "error", err)
+		observed.lastSync.Store(&SyncStatus{At: s.node.Now().UnixMilli(), Problems: []string{describe(err)}})
 	}
 	return r
 }
 
-// close stops all loops and waits for them.
-func (s *Service) close() {
-	s.mu.Lock()
-	for _, r := range s.runs {
-		r.cancel()
-	}
-	s.mu.Unlock()
-	s.loops.Wait()
-}
-
-// observationsOf never returns nil.
+// observationsOf returns the observations of a mirror, which are empty if it has not run on this node.
 func (s *Service) observationsOf(m *metadata.Mirror) *observations {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,11 +153,6 @@ func (s *Service) dial(o source.DialOptions) (source.Remote, error) {
 }
 
 // sleep waits for d and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
+func (s *Service) sleep(ctx context.Context, d time.Duration) bool {
+	return s.node.Wait(max(d, 0), ctx.Done()) < 0
 }

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/google/uuid"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -178,18 +178,18 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 		ClusterID: image.ClusterID, SourceClusterID: m.SourceClusterID, Options: m.Options, ID: m.ID,
 	}
 	reports := make([]report, len(image.Nodes))
-	var pending sync.WaitGroup
-	for i, id := range slices.Collect(maps.Keys(image.Nodes)) {
-		pending.Go(func() {
-			if !s.node.Alive(id) {
-				return
-			}
+	var requests []func()
+	for i, id := range slices.Sorted(maps.Keys(image.Nodes)) {
+		if !s.node.Alive(id) {
+			continue
+		}
+		requests = append(requests, func() {
 			if r, err := s.reportOf(ctx, id, reportRequest{m.Name, image.Index}); err == nil {
 				reports[i] = r
 			}
 		})
 	}
-	pending.Wait()
+	actors.RunConcurrently(s.node, requests...)
 	latest := make(map[source.Key]PartitionStatus)
 	for _, r := range reports {
 		if r.Sync.At > status.Sync.At {

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +17,8 @@ import (
 const DefaultSyncInterval = 5 * time.Second
 
 const (
-	syncTimeout = 2 * time.Minute
+	minSyncInterval = 100 * time.Millisecond
+	syncTimeout     = 2 * time.Minute
 	// maxListed limits each list of problems or groups in a status.
 	maxListed = 100
 )
@@ -50,32 +50,7 @@ func (s *Service) newSyncer(m *metadata.Mirror) (*syncer, error) {
 	return &syncer{Service: s, mirror: m, client: client, selector: selector}, err
 }
 
-func (r *run) runSyncer(ctx context.Context) {
-	s, err := r.newSyncer(r.mirror)
-	if err != nil {
-		r.observed.lastSync.Store(&SyncStatus{At: r.node.Now().UnixMilli(), Problems: []string{describe(err)}})
-		return
-	}
-	defer s.client.Close()
-	interval := cmp.Or(time.Duration(r.mirror.Options.SyncIntervalMS)*time.Millisecond, DefaultSyncInterval)
-	for ok := true; ok; ok = sleep(ctx, interval) {
-		if !r.node.IsMetaLeader() {
-			continue
-		}
-		status := s.syncOnce(ctx)
-		if ctx.Err() != nil {
-			return
-		}
-		old := r.observed.lastSync.Swap(&status)
-		if len(status.Problems) > 0 && (old == nil || len(old.Problems) == 0) {
-			r.node.Log.Warn("failed to synchronize mirror metadata", "mirror", r.mirror.Name, "error", status.Problems[0])
-		}
-	}
-}
-
 func (s *syncer) syncOnce(ctx context.Context) SyncStatus {
-	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
-	defer cancel()
 	s.status, s.activeGroups = SyncStatus{}, nil
 	err := s.syncTopics(ctx)
 	if s.report("source", err); err == nil {

@@ -1,306 +1,204 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/raft/metadata"
-	"github.com/troupe-mq/troupe/raft/partition"
-	"github.com/troupe-mq/troupe/storage"
 )
 
+// The interval between attempts to complete a promotion grows by promotionStep.
 const (
-	// fetchersPerBroker lets one fetch proceed while the result of another is being committed.
-	fetchersPerBroker = 2
-	maxFetchers       = 256
-	layoutMaxAge      = 10 * time.Second
-	minBackoff        = 100 * time.Millisecond
-	maxBackoff        = 5 * time.Second
-	// deletionGrace is the time for which a topic without an ID must be missing before it is
-	// considered deleted.
-	deletionGrace = 10 * time.Second
+	promotionStep        = 50 * time.Millisecond
+	maxPromotionInterval = time.Second
 )
 
-// worker is the actor that copies one mirror's locally led partitions. Only its goroutine accesses
-// its fields. It performs no I/O: operations run concurrently and send their completion to the
-// mailbox.
+// worker is the actor that executes one version of a mirror on one node. It performs no I/O: each
+// operation runs as a node task and sends its result to the mailbox.
 type worker struct {
 	*run
-	client     source.Remote
-	acls       *aclBarrier
-	mailbox    chan func()
-	operations sync.WaitGroup
+	// syncer and acls are nil unless the mirror is running, because no other state may contact the
+	// source.
+	syncer *syncer
+	acls   *aclBarrier
 
 	tasks    []*task // sorted by partition
 	fetchers map[fetcherKey]*fetcher
+	resumeAt time.Time // enforces the bandwidth limit
 
-	layout     source.Layout
-	layoutErr  error
-	layoutAt   time.Time // start of the request that returned layout
+	layout     layoutMsg
 	refreshing bool
-	resumeAt   time.Time // enforces the bandwidth limit
+
+	// The following fields schedule the passes of the metadata leader.
+	inPass            bool
+	nextPassAt        time.Time
+	promotionInterval time.Duration
+
+	wakeAt time.Time // earliest deadline found in the current batch, or zero
+	timer  actors.Timer
 }
 
-// task copies one partition during one local leader epoch.
-type task struct {
-	group storage.RaftGroupID
-	epoch int32
-	busy  bool // an operation owns all of the following fields
-
-	localPartition
-	progress
-	leader    source.Partition
-	validated bool  // the local log is a prefix of leader's log
-	startAt   int64 // fetch offset while the local log has no position
-	// The source's ACLs were checked at approvedAt for the records below approvedEnd.
-	approvedEnd int64
-	approvedAt  time.Time
-	// notBefore delays the task until a layout has been requested after this time.
-	notBefore    time.Time
-	backoff      time.Duration
-	missingSince time.Time
-}
-
-func (r *run) runWorker(ctx context.Context) {
-	s, err := r.newSyncer(r.mirror)
-	if err != nil {
-		r.node.Log.Error("invalid mirror source settings", "mirror", r.mirror.Name, "error", err)
-		return
+// Actor messages.
+type (
+	// leadershipMsg reports that the mirror's partitions or their leaders may have changed.
+	leadershipMsg struct{}
+	// tickMsg reports that a deadline has passed.
+	tickMsg struct{}
+	// layoutMsg is the result of a request for the source's layout.
+	layoutMsg struct {
+		source.Layout
+		err error
+		at  time.Time // start of the request
 	}
-	w := &worker{
-		run: r, client: s.client, acls: &aclBarrier{syncer: s, running: actors.NewSemaphore()},
-		mailbox: make(chan func()), fetchers: make(map[fetcherKey]*fetcher),
+	// committedMsg is the result of an import request without batches.
+	committedMsg struct {
+		task *task
+		err  error
 	}
-	defer w.close()
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
-	for w.updateTasks(); ctx.Err() == nil; {
-		var throttled <-chan time.Time
-		if delay := time.Until(w.resumeAt); delay > 0 {
-			throttled = time.After(delay)
-		} else {
-			w.dispatch(ctx)
+	// roundMsg ends a fetcher's round, which has recorded its results in the tasks.
+	roundMsg struct {
+		fetcher *fetcher
+		tasks   []*task
+	}
+	// passMsg ends a pass of the metadata leader. status is nil during a promotion.
+	passMsg struct{ status *SyncStatus }
+)
+
+// spawnWorker starts the actor, which stops when the run's context ends.
+func (r *run) spawnWorker(name string) (err error) {
+	w := &worker{run: r, fetchers: make(map[fetcherKey]*fetcher)}
+	if r.mirror.State == metadata.MirrorRunning {
+		if w.syncer, err = r.newSyncer(r.mirror); err != nil {
+			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-throttled:
-		case <-ticker.C:
-			w.updateTasks()
-		case complete := <-w.mailbox:
-			complete()
-		}
+		w.acls = &aclBarrier{syncer: w.syncer, running: actors.NewSemaphore()}
 	}
+	if r.address, err = r.options.Host.Spawn(name, w); err != nil {
+		r.cancel()
+	}
+	if !r.node.StartTask(w.closeWhenCanceled) {
+		w.closeWhenCanceled() // The node is stopping.
+	}
+	return err
 }
 
-func (w *worker) close() {
-	w.client.Close()
+// closeWhenCanceled stops the actor and then closes its connections, which can block.
+func (w *worker) closeWhenCanceled() {
+	w.node.Wait(actors.Forever, w.ctx.Done())
+	if w.address != nil {
+		actors.AwaitAll(w.node, w.address.Stop)
+	}
+	if w.syncer != nil {
+		w.syncer.client.Close()
+	}
 	for _, f := range w.fetchers {
 		f.client.Close()
 	}
-	w.operations.Wait()
 }
 
-// spawn runs operation concurrently and lends it tasks. Afterwards, it calls complete on the
-// worker's goroutine.
-func (w *worker) spawn(ctx context.Context, tasks []*task, operation func() error, complete func(error)) {
-	for _, t := range tasks {
-		t.busy = true
+// HandleBatch implements actors.Actor.
+func (w *worker) HandleBatch(messages []any) {
+	if w.ctx.Err() != nil { // Errors caused by the cancellation are not reported.
+		return
 	}
-	w.operations.Go(func() {
-		err := operation()
-		finish := func() {
-			for _, t := range tasks {
-				if t.busy = false; err != nil {
-					t.fail(err)
-				}
-				w.publish(t)
-			}
-			complete(err)
+	leadershipChanged := false
+	for _, m := range messages {
+		switch m := m.(type) {
+		case leadershipMsg:
+			leadershipChanged = true
+		case layoutMsg:
+			w.layout, w.refreshing = m, false
+		case committedMsg:
+			w.finishTask(m.task, m.err)
+		case roundMsg:
+			w.finishRound(m)
+		case passMsg:
+			w.finishPass(m.status)
 		}
-		if ctx.Err() == nil { // Errors caused by cancellation are not reported.
-			select {
-			case w.mailbox <- finish:
-			case <-ctx.Done():
-			}
-		}
-	})
+	}
+	if leadershipChanged {
+		w.updateTasks()
+	}
+	w.dispatch(w.node.Now())
 }
 
-// updateTasks matches the tasks to the partitions that this node leads, and closes unused fetchers.
-func (w *worker) updateTasks() {
-	previous := make(map[storage.RaftGroupID]*task, len(w.tasks))
-	for _, t := range w.tasks {
-		previous[t.group] = t
-	}
-	w.tasks = nil
-	for _, l := range w.ledPartitions(w.topics()) {
-		t := previous[l.ref.RaftGroup]
-		if t == nil || t.epoch != l.view.Epoch {
-			t = &task{
-				group: l.ref.RaftGroup, epoch: l.view.Epoch, notBefore: time.Now(),
-				progress: w.observed.progressOf(w.mirror, l),
-			}
-		}
-		if !t.busy {
-			t.localPartition = l
-		}
-		delete(previous, t.group)
-		w.tasks = append(w.tasks, t)
-	}
-	for group := range previous {
-		w.observed.partitions.Delete(group)
-	}
-	for key, f := range w.fetchers {
-		if !f.busy && time.Since(f.usedAt) > layoutMaxAge {
-			delete(w.fetchers, key)
-			w.operations.Go(f.client.Close)
-		}
+// Stopped implements actors.Actor.
+func (w *worker) Stopped() { w.stopTimer() }
+
+func (w *worker) stopTimer() {
+	if w.timer != nil {
+		w.timer.Stop()
 	}
 }
 
-// dispatch starts the next operation of each idle task.
-func (w *worker) dispatch(ctx context.Context) {
-	now := time.Now()
-	stale := len(w.tasks) > 0 && now.Sub(w.layoutAt) > layoutMaxAge
-	ready := make(map[fetcherKey][]*task)
-	for _, t := range w.tasks {
-		if t.busy || now.Before(t.notBefore) {
-			continue
-		}
-		switch t.view = t.ref.View(); {
-		case t.view.Epoch != t.epoch: // updateTasks replaces the task.
-		case t.view.Import.Session != w.mirror.ID:
-			w.spawnFor(ctx, t, func() error { return w.commit(ctx, t.localPartition, partition.ImportRequest{}) })
-		case t.permanentFault(w.mirror) != nil:
-			t.fail(t.permanentFault(w.mirror))
-			w.publish(t)
-		case w.layoutAt.Before(t.notBefore):
-			stale = true
-		case w.route(ctx, t):
-			key := fetcherKey{t.leader.Address, int(t.group % fetchersPerBroker)}
-			ready[key] = append(ready[key], t)
-		}
+// dispatch starts all operations that are due, and sets the timer for the earliest remaining one.
+func (w *worker) dispatch(now time.Time) {
+	w.wakeAt = time.Time{}
+	w.dispatchPass(now)
+	if w.mirror.State != metadata.MirrorRunning {
+		w.dispatchTransitions(now)
+	} else if w.isDue(now, w.resumeAt) {
+		w.dispatchCopies(now)
 	}
-	for key, tasks := range ready {
-		w.startFetch(ctx, key, tasks)
-	}
-	if stale && !w.refreshing && now.Sub(w.layoutAt) >= minBackoff {
-		w.refreshLayout(ctx)
+	w.closeIdleFetchers(now)
+	if w.stopTimer(); !w.wakeAt.IsZero() {
+		w.timer = w.node.After(w.wakeAt.Sub(now), func() { w.address.Send(tickMsg{}) })
 	}
 }
 
-func (w *worker) spawnFor(ctx context.Context, t *task, operation func() error) {
-	w.spawn(ctx, []*task{t}, operation, func(error) {})
+// isDue reports whether a deadline has been reached. Otherwise, it requests a tick for it.
+func (w *worker) isDue(now, deadline time.Time) bool {
+	if !now.Before(deadline) {
+		return true
+	}
+	w.requestTick(deadline)
+	return false
 }
 
-// route sets the task's source leader and reports whether the task can fetch.
-func (w *worker) route(ctx context.Context, t *task) bool {
-	err := w.layoutErr
-	if err == nil {
-		err = checkTopic(t.topic, w.layout)
+func (w *worker) requestTick(at time.Time) {
+	if w.wakeAt.IsZero() || at.Before(w.wakeAt) {
+		w.wakeAt = at
 	}
-	switch {
-	case err != errDeleted || t.topic.Mirror.SourceID != metadata.TopicID{}:
-		t.missingSince = time.Time{}
-	case t.missingSince.IsZero():
-		t.missingSince = w.layoutAt
-	case w.layoutAt.Sub(t.missingSince) > deletionGrace:
-		w.spawnFor(ctx, t, func() error { return w.commit(ctx, t.localPartition, t.faultRequest(faultDeleted, 0)) })
-		return false
-	}
-	var leader source.Partition
-	if err == nil {
-		leader, err = w.layout.Locate(t.key)
-	}
-	if err != nil {
-		t.fail(err)
-		w.publish(t)
-		return false
-	}
-	t.leader, t.validated = leader, t.validated && leader == t.leader
-	return true
 }
 
-func (w *worker) refreshLayout(ctx context.Context) {
-	names, started := []string{}, time.Now()
-	for _, t := range w.topics() {
-		names = append(names, t.Name)
-	}
-	var layout source.Layout
-	w.refreshing = true
-	w.spawn(ctx, nil, func() (err error) {
-		ctx, cancel := context.WithTimeout(ctx, source.RequestTimeout)
+// startOperation runs operation as a node task, and sends its result to the mailbox.
+func (w *worker) startOperation(timeout time.Duration, operation func(context.Context) any) {
+	w.node.StartTask(func() {
+		ctx, cancel := w.node.Timeout(w.ctx, timeout)
 		defer cancel()
-		if layout, err = w.client.Layout(ctx, names); err != nil {
-			return err
-		}
-		return checkCluster(w.mirror, layout)
-	}, func(err error) { w.layout, w.layoutErr, w.layoutAt, w.refreshing = layout, err, started, false })
-}
-
-// startFetch starts a round for tasks unless their fetcher is busy.
-func (w *worker) startFetch(ctx context.Context, key fetcherKey, tasks []*task) {
-	f, err := w.fetcherFor(key)
-	if err != nil {
-		for _, t := range tasks {
-			t.fail(err)
-			w.publish(t)
-		}
-		return
-	}
-	if f.busy {
-		return
-	}
-	f.busy, f.usedAt = true, time.Now()
-	// Partitions that received data go last, so that every partition eventually fits in a response.
-	slices.SortStableFunc(tasks, func(a, b *task) int { return a.receivedAt.Compare(b.receivedAt) })
-	w.spawn(ctx, tasks, func() error { return f.copyOnce(ctx, tasks) }, func(error) {
-		f.busy = false
-		if rate := w.mirror.Options.BytesPerSecond; rate > 0 {
-			if w.resumeAt.Before(f.usedAt) {
-				w.resumeAt = f.usedAt
-			}
-			w.resumeAt = w.resumeAt.Add(time.Duration(f.lastBytes) * time.Second / time.Duration(rate))
-		}
+		w.address.Send(operation(ctx))
 	})
 }
 
-func (w *worker) fetcherFor(key fetcherKey) (*fetcher, error) {
-	if f := w.fetchers[key]; f != nil {
-		return f, nil
+// dispatchPass starts the work of the metadata leader: it synchronizes the metadata of a running
+// mirror, or attempts to complete a promotion.
+func (w *worker) dispatchPass(now time.Time) {
+	if w.inPass || w.mirror.State == metadata.MirrorPaused || !w.node.IsMetaLeader() || !w.isDue(now, w.nextPassAt) {
+		return
 	}
-	if len(w.fetchers) >= maxFetchers {
-		return nil, stopf("the topics are on more than %d source brokers: divide them among several mirrors",
-			maxFetchers/fetchersPerBroker)
-	}
-	f := &fetcher{run: w.run, acls: w.acls}
-	client, err := w.dial(source.DialOptions{Source: w.mirror.Source, Leader: key.address, AdmitFetch: f.reserveMemory})
-	if err != nil {
-		return nil, err
-	}
-	f.client = client
-	w.fetchers[key] = f
-	return f, nil
+	w.inPass = true
+	w.startOperation(syncTimeout, func(ctx context.Context) any {
+		if w.mirror.State == metadata.MirrorRunning {
+			return passMsg{new(w.syncer.syncOnce(ctx))}
+		}
+		w.completePromotion(ctx)
+		return passMsg{}
+	})
 }
 
-// publish makes the task's progress visible to status requests, and logs a new reason for stopping.
-func (w *worker) publish(t *task) {
-	old, _ := w.observed.partitions.Swap(t.group, t.progress)
-	before, _ := old.(progress)
-	if stop, ok := errors.AsType[stopError](t.err); ok && !errors.Is(before.err, stop) {
-		w.node.Log.Warn("mirror partition stopped", "event", "mirror.stopped", "mirror", w.mirror.Name,
-			"topic", t.key.Topic, "partition", t.key.Index, "error", t.err)
+func (w *worker) finishPass(status *SyncStatus) {
+	if w.inPass = false; status == nil {
+		w.promotionInterval = min(w.promotionInterval+promotionStep, maxPromotionInterval)
+		w.nextPassAt = w.node.Now().Add(w.promotionInterval)
+		return
 	}
-}
-
-// fail records an error. The task continues after a backoff, with a new layout and a new check for
-// truncation.
-func (t *task) fail(err error) {
-	t.backoff = min(max(2*t.backoff, minBackoff), maxBackoff)
-	t.err, t.validated, t.approvedEnd, t.notBefore = withRemedy(err), false, 0, time.Now().Add(t.backoff)
+	interval := cmp.Or(time.Duration(w.mirror.Options.SyncIntervalMS)*time.Millisecond, DefaultSyncInterval)
+	w.nextPassAt = w.node.Now().Add(interval)
+	old := w.observed.lastSync.Swap(status)
+	if len(status.Problems) > 0 && (old == nil || len(old.Problems) == 0) {
+		w.node.Log.Warn("failed to synchronize mirror metadata", "mirror", w.mirror.Name, "error", status.Problems[0])
+	}
 }

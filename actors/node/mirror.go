@@ -7,12 +7,14 @@ func (n *Node) Mirrors() mirror.Admin { return n.mirrors }
 
 func (n *builder) newMirrorService() *mirror.Service {
 	return mirror.NewService(n.nodeCtx, mirror.Options{
-		Metadata:    n.meta,
-		RPCs:        n.rpcs,
-		Topics:      n.cluster(),
-		Replicas:    n.replicas,
-		Groups:      n.groups,
-		Dial:        n.env.DialMirror,
-		MemoryBytes: n.config.Memory / mirrorMemoryDivisor,
+		Host:           n.host,
+		Metadata:       n.meta,
+		RPCs:           n.rpcs,
+		Topics:         n.cluster(),
+		Replicas:       n.replicas,
+		Groups:         n.groups,
+		Dial:           n.env.DialMirror,
+		LeadersChanged: n.leaders.Updates(),
+		MemoryBytes:    n.config.Memory / mirrorMemoryDivisor,
 	})
 }

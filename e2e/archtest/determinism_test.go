@@ -22,7 +22,11 @@ var (
 	simulatedRoots = []string{
 		"actors/coordinator", "actors/kafka/handler", "actors/node", "actors/security/authn",
 		"actors/security/filewatch", "actors/supervisor", "actors/backup", "actors/topicadmin", "actors/internal",
+		"actors/mirror",
 	}
+
+	// unsimulatedPackages are the packages in simulatedRoots that the simulator replaces.
+	unsimulatedPackages = []string{"actors/mirror/source"}
 
 	clockFuncs = []string{
 		"time.After", "time.AfterFunc", "time.NewTicker", "time.NewTimer", "time.Now", "time.Since", "time.Sleep",
@@ -59,6 +63,9 @@ func TestStateMachinesAreDeterministic(t *testing.T) {
 
 func TestSimulatedCodeUsesRuntime(t *testing.T) {
 	for _, f := range productionFiles(t, simulatedRoots...) {
+		if slices.Contains(unsimulatedPackages, f.dir) {
+			continue
+		}
 		for n := range ast.Preorder(f.syntax) {
 			switch n := n.(type) {
 			case *ast.GoStmt:

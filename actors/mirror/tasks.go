@@ -1,0 +1,261 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+const (
+	// fetchersPerBroker lets one fetch proceed while the result of another is being committed.
+	fetchersPerBroker = 2
+	maxFetchers       = 256
+	layoutMaxAge      = 10 * time.Second
+	minBackoff        = 100 * time.Millisecond
+	maxBackoff        = 5 * time.Second
+	// deletionGrace is the time for which a topic without an ID must be missing before it is
+	// considered deleted.
+	deletionGrace = 10 * time.Second
+)
+
+// task copies one partition during one local leader epoch.
+type task struct {
+	group storage.RaftGroupID
+	epoch int32
+	busy  bool // an operation owns all of the following fields
+
+	localPartition
+	progress
+	leader    source.Partition
+	validated bool  // the local log is a prefix of leader's log
+	startAt   int64 // fetch offset while the local log has no position
+	// The source's ACLs were checked at approvedAt for the records below approvedEnd.
+	approvedEnd int64
+	approvedAt  time.Time
+	// notBefore delays the task until a layout has been requested after this time.
+	notBefore    time.Time
+	failed       bool // the current operation failed, so the task must back off
+	backoff      time.Duration
+	missingSince time.Time
+}
+
+// updateTasks matches the tasks to the partitions that this node leads.
+func (w *worker) updateTasks() {
+	previous := make(map[storage.RaftGroupID]*task, len(w.tasks))
+	for _, t := range w.tasks {
+		previous[t.group] = t
+	}
+	w.tasks = nil
+	for _, l := range w.ledPartitions(w.topics()) {
+		t := previous[l.ref.RaftGroup]
+		if t == nil || t.epoch != l.view.Epoch {
+			t = &task{
+				group: l.ref.RaftGroup, epoch: l.view.Epoch, notBefore: w.node.Now(),
+				progress: w.observed.progressOf(w.mirror, l),
+			}
+		}
+		if !t.busy {
+			t.localPartition = l
+		}
+		delete(previous, t.group)
+		w.tasks = append(w.tasks, t)
+	}
+	for group := range previous {
+		w.observed.partitions.Delete(group)
+	}
+}
+
+// isReady reports whether a task can start an operation, and updates its topic and view. If the
+// task has lost its leadership, the next leadershipMsg replaces it.
+func (w *worker) isReady(t *task, now time.Time) bool {
+	if t.busy || !w.isDue(now, t.notBefore) {
+		return false
+	}
+	t.topic, t.view = cmp.Or(w.node.Image().ByID[t.topic.ID], t.topic), t.ref.View()
+	return t.topic.Mirror != nil && t.view.Role == replica.Leader && t.view.Epoch == t.epoch
+}
+
+// dispatchTransitions begins the import session of each partition and, during a promotion, ends it.
+func (w *worker) dispatchTransitions(now time.Time) {
+	promote := w.mirror.State == metadata.MirrorPromoting
+	for _, t := range w.tasks {
+		if w.isReady(t, now) && (t.view.Import.Session < w.mirror.ID || promote && t.view.Import.ReadOnly()) {
+			w.startCommit(t, partition.ImportRequest{Promote: promote})
+		}
+	}
+}
+
+// dispatchCopies starts the next operation of each idle task of a running mirror.
+func (w *worker) dispatchCopies(now time.Time) {
+	stale := len(w.tasks) > 0 && w.isDue(now, w.layout.at.Add(layoutMaxAge))
+	ready := make(map[fetcherKey][]*task)
+	for _, t := range w.tasks {
+		switch {
+		case !w.isReady(t, now):
+		case t.view.Import.Session != w.mirror.ID:
+			w.startCommit(t, partition.ImportRequest{})
+		case t.permanentFault(w.mirror) != nil:
+			w.finishTask(t, t.permanentFault(w.mirror))
+		case w.layout.at.Before(t.notBefore):
+			stale = true
+		case w.route(t):
+			key := fetcherKey{t.leader.Address, int(t.group % fetchersPerBroker)}
+			ready[key] = append(ready[key], t)
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(ready), fetcherKey.compare) {
+		w.startRound(key, ready[key])
+	}
+	if stale && !w.refreshing && w.isDue(now, w.layout.at.Add(minBackoff)) {
+		w.refreshLayout(now)
+	}
+}
+
+// startCommit lends a task to an operation that commits a request without batches.
+func (w *worker) startCommit(t *task, request partition.ImportRequest) {
+	t.busy = true
+	w.startOperation(source.RequestTimeout, func(ctx context.Context) any {
+		return committedMsg{t, w.commit(ctx, t.localPartition, request)}
+	})
+}
+
+// finishTask makes a task idle, records err unless it is nil, and publishes the task's progress for
+// status requests. It logs a new reason for stopping.
+func (w *worker) finishTask(t *task, err error) {
+	if t.busy = false; err != nil {
+		t.fail(err)
+	}
+	if t.failed {
+		t.failed, t.backoff = false, min(max(2*t.backoff, minBackoff), maxBackoff)
+		t.notBefore = w.node.Now().Add(t.backoff)
+		w.requestTick(t.notBefore)
+	}
+	old, _ := w.observed.partitions.Swap(t.group, t.progress)
+	before, _ := old.(progress)
+	if stop, ok := errors.AsType[stopError](t.err); ok && !errors.Is(before.err, stop) {
+		w.node.Log.Warn("mirror partition stopped", "event", "mirror.stopped", "mirror", w.mirror.Name,
+			"topic", t.key.Topic, "partition", t.key.Index, "error", t.err)
+	}
+}
+
+// fail records an error. The task continues after a backoff, with a new layout and new checks for
+// truncation and ACLs.
+func (t *task) fail(err error) {
+	t.err, t.failed, t.validated, t.approvedEnd = withRemedy(err), true, false, 0
+}
+
+// route sets the task's source leader and reports whether the task can fetch.
+func (w *worker) route(t *task) bool {
+	err := w.layout.err
+	if err == nil {
+		err = checkTopic(t.topic, w.layout.Layout)
+	}
+	switch {
+	case err != errDeleted || t.topic.Mirror.SourceID != metadata.TopicID{}:
+		t.missingSince = time.Time{}
+	case t.missingSince.IsZero():
+		t.missingSince = w.layout.at
+	case w.layout.at.Sub(t.missingSince) > deletionGrace:
+		w.startCommit(t, t.faultRequest(faultDeleted, 0))
+		return false
+	}
+	var leader source.Partition
+	if err == nil {
+		leader, err = w.layout.Locate(t.key)
+	}
+	if err != nil {
+		w.finishTask(t, err)
+		return false
+	}
+	t.leader, t.validated = leader, t.validated && leader == t.leader
+	return true
+}
+
+func (w *worker) refreshLayout(now time.Time) {
+	names := []string{}
+	for _, t := range w.topics() {
+		names = append(names, t.Name)
+	}
+	w.refreshing = true
+	w.startOperation(source.RequestTimeout, func(ctx context.Context) any {
+		layout, err := w.syncer.client.Layout(ctx, names)
+		if err == nil {
+			err = checkCluster(w.mirror, layout)
+		}
+		return layoutMsg{layout, err, now}
+	})
+}
+
+// startRound lends tasks to their fetcher, unless it is busy.
+func (w *worker) startRound(key fetcherKey, tasks []*task) {
+	f, err := w.fetcherFor(key)
+	if err != nil {
+		for _, t := range tasks {
+			w.finishTask(t, err)
+		}
+		return
+	}
+	if f.busy {
+		return
+	}
+	f.busy, f.usedAt = true, w.node.Now()
+	for _, t := range tasks {
+		t.busy = true
+	}
+	// Partitions that received data go last, so that every partition eventually fits in a response.
+	slices.SortStableFunc(tasks, func(a, b *task) int { return a.receivedAt.Compare(b.receivedAt) })
+	w.startOperation(roundTimeout, func(ctx context.Context) any {
+		f.copyOnce(ctx, tasks)
+		return roundMsg{f, tasks}
+	})
+}
+
+func (w *worker) finishRound(m roundMsg) {
+	for _, t := range m.tasks {
+		w.finishTask(t, nil)
+	}
+	f := m.fetcher
+	f.busy = false
+	if rate := w.mirror.Options.BytesPerSecond; rate > 0 {
+		if w.resumeAt.Before(f.usedAt) {
+			w.resumeAt = f.usedAt
+		}
+		w.resumeAt = w.resumeAt.Add(time.Duration(f.lastBytes) * time.Second / time.Duration(rate))
+	}
+}
+
+func (w *worker) closeIdleFetchers(now time.Time) {
+	for _, key := range slices.SortedFunc(maps.Keys(w.fetchers), fetcherKey.compare) {
+		f := w.fetchers[key]
+		if !f.busy && w.isDue(now, f.usedAt.Add(layoutMaxAge)) && w.node.StartTask(f.client.Close) {
+			delete(w.fetchers, key)
+		}
+	}
+}
+
+func (w *worker) fetcherFor(key fetcherKey) (*fetcher, error) {
+	if f := w.fetchers[key]; f != nil {
+		return f, nil
+	}
+	if len(w.fetchers) >= maxFetchers {
+		return nil, stopf("the topics are on more than %d source brokers: divide them among several mirrors",
+			maxFetchers/fetchersPerBroker)
+	}
+	f := &fetcher{run: w.run, acls: w.acls}
+	client, err := w.dial(source.DialOptions{Source: w.mirror.Source, Leader: key.address, AdmitFetch: f.reserveMemory})
+	if err != nil {
+		return nil, err
+	}
+	f.client = client
+	w.fetchers[key] = f
+	return f, nil
+}
