@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
@@ -86,9 +87,10 @@ func (w *World) nodeEnv(p *Process) node.Env {
 			p.writer = &simWriter{p: p, disk: p.Machine.Disk, fatal: o.Fatal}
 			return p.writer
 		},
-		ProbeDisk: p.probeDisk,
-		Bucket:    func(context.Context, string) (objstore.Bucket, error) { return bucketClient{p}, nil },
-		Host:      func(actors.Options) node.Host { return simHost{p} },
+		ProbeDisk:  p.probeDisk,
+		Bucket:     func(context.Context, string) (objstore.Bucket, error) { return bucketClient{p}, nil },
+		DialMirror: func(source.DialOptions) (source.Remote, error) { return w.MirrorSource(Runtime{p}), nil },
+		Host:       func(actors.Options) node.Host { return simHost{p} },
 		Transport: func(transport.Options) (transport.Transport, error) {
 			p.transport = &simTransport{p: p, peers: make(map[metadata.NodeID]*peerConn)}
 			return p.transport, nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -69,6 +70,9 @@ type World struct {
 	Healed             bool
 	Stopped            bool
 	RestoredFromBackup bool // an operator restored every disk from backup
+
+	// MirrorSource connects a process to the source of all mirrors. Set it before creating a mirror.
+	MirrorSource func(Runtime) source.Remote
 
 	Trace      []string
 	Violations []Violation
