@@ -10,4 +10,37 @@
 //
 // The package blocks only through the node's Runtime and reaches the source only through
 // source.Remote, so the simulator can run it.
+//
+// # Files
+//
+//   - service.go: starts and stops workers
+//   - worker.go, tasks.go: the actor, and its scheduling of partitions
+//   - fetcher.go, progress.go, partition.go: fetches and imports
+//   - faults.go: conditions that stop a partition
+//   - syncer.go, offsets.go: topics, settings and group offsets
+//   - acls.go: ACLs, which must precede the data that they protect
+//   - admin.go, promote.go, status.go, rpc.go: administration and status
+//   - source: the client of the source cluster
+//
+// # Code in other packages
+//
+// Replicated state belongs to the deterministic state machines:
+//
+//   - raft/metadata/mirrors.go, raft/metadata/writable.go: definitions and read-only topics
+//   - raft/partition/stage_import.go, raft/partition/import_state.go: imports, also used by restores
+//   - actors/replica/import.go: the replica message for an import
+//   - protocol/group/offsets/mirror.go: copied offsets in the group coordinator
+//
+// Checking, verification and failback use the operator's credentials, so they run in the client:
+//
+//   - actors/client/migration
+//
+// The remaining code connects or displays the Service:
+//
+//   - actors/node/mirror.go: construction
+//   - actors/broker/httpapi/mirrors.go, protocol/adminapi/mirror.go: admin API
+//   - actors/broker/console/mirrors.go, actors/broker/telemetry/mirrors.go: console and metrics
+//   - cmd/troupe/mirror.go, cmd/troupe/cli/mirrors: commands
+//
+// The end-to-end tests are in e2e/mirror and e2e/sim/mirror_test.go.
 package mirror
