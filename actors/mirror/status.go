@@ -95,8 +95,8 @@ type AbortedTransaction struct {
 // SyncStatus is the result of synchronizing topics, settings, offsets and ACLs. Its lists are
 // limited in length.
 type SyncStatus struct {
-	At          int64    `json:"time_ms"` // Unix ms; 0 if the metadata leader has not completed a pass
-	Groups      int      `json:"groups"`  // groups whose offsets are copied
+	At          int64    `json:"at"`     // Unix ms; 0 if the metadata leader has not completed a pass
+	Groups      int      `json:"groups"` // groups whose offsets are copied
 	MovedGroups []string `json:"moved_groups"`
 	Problems    []string `json:"problems"`
 }

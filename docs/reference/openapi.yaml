@@ -884,7 +884,7 @@ components:
     MirrorSync:
       type: object
       properties:
-        time_ms: {type: integer, format: int64}
+        at: {type: integer, format: int64}
         groups: {type: integer, format: int64}
         moved_groups: {type: [array, "null"], items: {type: string}}
         problems: {type: [array, "null"], items: {type: string}}

@@ -83,8 +83,8 @@ type MirrorStatus struct {
 
 // MirrorSync is the result of synchronizing topics, settings, offsets and ACLs.
 type MirrorSync struct {
-	TimeMS      int64    `json:"time_ms"` // 0 before the first pass
-	Groups      int      `json:"groups"`  // groups whose offsets are copied
+	At          int64    `json:"at"`     // Unix ms; 0 before the first pass
+	Groups      int      `json:"groups"` // groups whose offsets are copied
 	MovedGroups []string `json:"moved_groups"`
 	Problems    []string `json:"problems"`
 }

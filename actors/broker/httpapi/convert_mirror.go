@@ -72,7 +72,7 @@ func toMirrorStatus(s mirror.Status) adminapi.MirrorStatus {
 		MirrorSummary: toMirrorSummary(s.Summary), ID: s.ID, ClusterID: s.ClusterID, Blockers: s.Blockers,
 		SourceClusterID: s.SourceClusterID, Options: toMirrorOptions(s.Options),
 		Sync: adminapi.MirrorSync{
-			TimeMS: s.Sync.At, Groups: s.Sync.Groups, MovedGroups: s.Sync.MovedGroups, Problems: s.Sync.Problems,
+			At: s.Sync.At, Groups: s.Sync.Groups, MovedGroups: s.Sync.MovedGroups, Problems: s.Sync.Problems,
 		},
 		Partitions: convertAll(s.Partitions, toMirrorPartition),
 		Topics: convertAll(s.Topics, func(t mirror.TopicStatus) adminapi.MirrorTopic {
@@ -87,7 +87,7 @@ func FromMirrorStatus(s adminapi.MirrorStatus) mirror.Status {
 		Summary: FromMirrorSummary(s.MirrorSummary), ID: s.ID, ClusterID: s.ClusterID, Blockers: s.Blockers,
 		SourceClusterID: s.SourceClusterID, Options: fromMirrorOptions(s.Options),
 		Sync: mirror.SyncStatus{
-			At: s.Sync.TimeMS, Groups: s.Sync.Groups, MovedGroups: s.Sync.MovedGroups, Problems: s.Sync.Problems,
+			At: s.Sync.At, Groups: s.Sync.Groups, MovedGroups: s.Sync.MovedGroups, Problems: s.Sync.Problems,
 		},
 		Partitions: convertAll(s.Partitions, fromMirrorPartition),
 		Topics: convertAll(s.Topics, func(t adminapi.MirrorTopic) mirror.TopicStatus {
