@@ -216,7 +216,7 @@ func compactionCommand() *cobra.Command {
 	return c
 }
 
-var compactionFinished = regexp.MustCompile(`log compaction finished.* upto=(\d+) bytes_read=(\d+)`)
+var compactionFinished = regexp.MustCompile(`log compaction finished.* end=(\d+) bytes_read=(\d+)`)
 
 // measureCompaction writes each key twice, enables compaction and waits until it reaches the log end.
 // It returns a row of the compaction table.
