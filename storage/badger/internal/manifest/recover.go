@@ -16,7 +16,7 @@ import (
 // backupName is a hard link to the manifest. After 10,000 deletions, Badger replaces the manifest
 // with a rewritten file that already includes the pending, unverified change. The link preserves
 // the old manifest in case of a failure or crash.
-const backupName = badger.ManifestFilename + ".kept"
+const backupName = badger.ManifestFilename + ".backup"
 
 // linkBackup points backupName at the current manifest. It does nothing if hard links are
 // unsupported.
