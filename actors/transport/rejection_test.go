@@ -137,6 +137,9 @@ func TestPortProbeNotCountedAsRejection(t *testing.T) {
 
 // A peer with another protocol version reaches no handler, and its request fails in its own version.
 func TestIncompatibleProtocolVersionRejected(t *testing.T) {
+	if batch := batchOf("troupe.remote.Frame", "link", nil); !isFrame(batch, batch.Envelopes[0]) {
+		t.Error("the guard drops the envelope that all versions use for frames")
+	}
 	var logs [2]logBuffer
 	var nodes [2]*snapshotNode
 	for i := range nodes {
