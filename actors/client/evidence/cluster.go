@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"sync"
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Survey is the result of contacting every node. Its observer is the node with the most peer
@@ -38,7 +38,7 @@ func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
 		address := net.JoinHostPort(brokers[i].Host, strconv.Itoa(int(brokers[i].Port)))
 		return kgo.NewClient(append(slices.Clone(client.Opts()), kgo.SeedBrokers(address))...)
 	}
-	var wg sync.WaitGroup
+	var wg panics.Group
 	for i, b := range brokers {
 		wg.Go(func() {
 			s.Nodes[i].ID = b.NodeID

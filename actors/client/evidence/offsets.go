@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/diagnosis"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // brokerTimeout limits the wait for one broker.
@@ -72,7 +72,7 @@ func LoadOffsets(ctx context.Context, client *kgo.Client, partitions []diagnosis
 			byLeader[m.Leader].add(p)
 		}
 	}
-	var wg sync.WaitGroup
+	var wg panics.Group
 	for leader, led := range byLeader {
 		wg.Go(func() { led.load(ctx, client.Broker(int(leader))) })
 	}

@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Report describes the effects of a failback.
@@ -199,26 +199,31 @@ const concurrentComparisons = 8
 // writes do not invalidate a confirmed prefix.
 func (s *survey) comparePrefixes(ctx context.Context) error {
 	settings := s.primary.Settings(ctx, slices.Collect(maps.Keys(s.topics)))
-	pending, ctx := errgroup.WithContext(ctx)
-	pending.SetLimit(concurrentComparisons)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var pending panics.Group
+	slots := make(chan struct{}, concurrentComparisons)
 	for name, t := range s.topics {
 		compacted := strings.Contains(settings[name].Values["cleanup.policy"], "compact")
 		for i := range min(len(t.cutover), len(s.local.layout.Topics[name].Partitions)) {
-			pending.Go(func() error {
+			slots <- struct{}{}
+			pending.Go(func() {
+				defer func() { <-slots }()
 				p, same := &t.cutover[i], false
 				err := retryRead(ctx, func() (err error) {
 					same, err = sharesPrefix(ctx, s.local, s.primary, *p, compacted)
 					return err
 				})
 				if err = errors.Join(settings[name].Err, err); err != nil {
-					return fmt.Errorf("compare %s with the promoted cluster: %w", p.Key(), err)
+					fail(fmt.Errorf("compare %s with the promoted cluster: %w", p.Key(), err))
+					return
 				}
 				p.Diverged = p.Diverged || !same
-				return nil
 			})
 		}
 	}
-	return pending.Wait()
+	pending.Wait()
+	return context.Cause(ctx)
 }
 
 // sharesPrefix reports whether the primary's log continues the local log at p.End. It compares only

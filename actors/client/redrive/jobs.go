@@ -6,6 +6,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Jobs runs a limited number of redrives in the background, at most one per group. The zero value
@@ -53,12 +55,13 @@ func (j *Jobs) Start(owner string, c Client, o Request) error {
 	ctx, stop := context.WithCancel(context.Background())
 	entry := &job{Job{Request: o}, stop}
 	j.all[jobKey{owner, o.Group}] = entry
-	j.running.Go(func() {
+	fail := func(err error) { j.setStatus(entry, Job{Request: o, Ended: time.Now(), Err: err}) }
+	j.running.Go(panics.Guard("redrive", fail, func() {
 		defer c.Kafka.Close()
 		defer stop()
 		out, err := c.Run(ctx, o, func(out Result) { j.setStatus(entry, Job{Request: o, Result: out}) })
 		j.setStatus(entry, Job{o, out, time.Now(), err})
-	})
+	}))
 	return nil
 }
 
