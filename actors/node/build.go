@@ -301,8 +301,7 @@ func (n *builder) initManagers() (err error) {
 
 			RemoteCache: n.tiered.cache,
 		},
-		CacheBytes:            n.cacheBytes,
-		IsWriteBacklogFull:    n.isWriteBacklogFull,
+		Memory:                n,
 		RebuildBytesPerSecond: n.config.RebuildBytesPerSecond,
 	})
 	if err != nil {

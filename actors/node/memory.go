@@ -9,7 +9,7 @@ import (
 
 // Each memory budget is Config.Memory divided by one of these constants. The first five cover
 // in-flight requests (queued.max.request.bytes), unsent fetch responses, entries waiting for the
-// disk (see isWriteBacklogFull), the replicas' tail caches, and the send window of each peer (up to
+// disk (see IsWriteBacklogFull), the replicas' tail caches, and the send window of each peer (up to
 // maxWindowBytes). The remaining memory is for entries being written, storage tables and garbage
 // collector headroom.
 const (
@@ -127,8 +127,8 @@ func (n *services) SessionBytes() int64 {
 // minReplicaLimit is the number of replicas that a node may host regardless of its memory limit.
 const minReplicaLimit = 1000
 
-// cacheBytes returns the tail cache size per replica, given the number of local replicas.
-func (n *services) cacheBytes(replicas int64) int {
+// CacheBytes returns the tail cache size per replica, given the number of local replicas.
+func (n *services) CacheBytes(replicas int64) int {
 	replicas = max(replicas, 1)
 	if n.config.Memory == 0 {
 		return maxCacheBytes
@@ -145,13 +145,13 @@ func (n *services) requestBytes() int64 {
 	return n.config.Memory / requestMemoryDivisor
 }
 
-// isWriteBacklogFull reports whether unwritten entries exceed their memory budget. While they do,
+// IsWriteBacklogFull reports whether unwritten entries exceed their memory budget. While they do,
 // appends from remote leaders are dropped, and the leaders retry them one at a time. Otherwise a
 // node with a slower disk than the quorum would buffer entries without bound.
-func (n *builder) isWriteBacklogFull() bool {
+func (n *builder) IsWriteBacklogFull() bool {
 	return n.config.Memory > 0 && n.writer.UnwrittenBytes() > n.config.Memory/backlogMemoryDivisor
 }
 
 // shouldDelayRequests reports whether large requests must wait for the write backlog. An evacuated
 // node admits them: they cannot add to the backlog, and the responses redirect the producers.
-func (n *builder) shouldDelayRequests() bool { return n.isWriteBacklogFull() && !n.leaders.Evacuated() }
+func (n *builder) shouldDelayRequests() bool { return n.IsWriteBacklogFull() && !n.leaders.Evacuated() }

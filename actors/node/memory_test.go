@@ -17,12 +17,12 @@ func TestCacheBudgetDividedAmongReplicas(t *testing.T) {
 	}{
 		{0, maxCacheBytes}, {16, maxCacheBytes}, {64, maxCacheBytes}, {1000, 1 << 27 / 1000}, {100_000, minCacheBytes},
 	} {
-		if got := n.cacheBytes(c.replicas); got != c.want {
-			t.Errorf("cacheBytes(%d) = %d, want %d", c.replicas, got, c.want)
+		if got := n.CacheBytes(c.replicas); got != c.want {
+			t.Errorf("CacheBytes(%d) = %d, want %d", c.replicas, got, c.want)
 		}
 	}
-	if got := (&services{}).cacheBytes(1); got != maxCacheBytes {
-		t.Errorf("cacheBytes without a memory limit = %d, want maxCacheBytes", got)
+	if got := (&services{}).CacheBytes(1); got != maxCacheBytes {
+		t.Errorf("CacheBytes without a memory limit = %d, want maxCacheBytes", got)
 	}
 }
 
@@ -41,11 +41,11 @@ func TestWriteBacklogLimit(t *testing.T) {
 		waits int64
 		want  bool
 	}{{0, false}, {1 << 27, false}, {1<<27 + 1, true}} {
-		if waits.bytes = c.waits; n.isWriteBacklogFull() != c.want {
-			t.Errorf("backlog of %d bytes: unexpected isWriteBacklogFull = %t", c.waits, !c.want)
+		if waits.bytes = c.waits; n.IsWriteBacklogFull() != c.want {
+			t.Errorf("backlog of %d bytes: unexpected IsWriteBacklogFull = %t", c.waits, !c.want)
 		}
 	}
-	if n.config.Memory = 0; n.isWriteBacklogFull() {
+	if n.config.Memory = 0; n.IsWriteBacklogFull() {
 		t.Error("backlog reported full without a memory limit")
 	}
 	entries := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Entries: []*raftpb.Entry{{}}}

@@ -12,7 +12,7 @@ import (
 // shouldDropAppends reports whether the disk or the write backlog is full. Entries and snapshots
 // from peers are then dropped, and the senders retry.
 func (mgr *Manager) shouldDropAppends() bool {
-	return mgr.Space.LocalLevel() == diskspace.Full || mgr.IsWriteBacklogFull()
+	return mgr.Space.LocalLevel() == diskspace.Full || mgr.Memory.IsWriteBacklogFull()
 }
 
 // DispatchRaftMessages delivers a peer's messages to the local replicas. It responds to heartbeats

@@ -60,7 +60,7 @@ func newManagerWithStubReplica(
 		nodeCtx:  nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: tr}),
 		replicas: &Replicas{},
 	}
-	mgr.Space, mgr.IsWriteBacklogFull, mgr.Leaders = d, func() bool { return false }, noopLeaderTracker{}
+	mgr.Space, mgr.Memory, mgr.Leaders = d, noBudget{}, noopLeaderTracker{}
 	store, box, state := memory.New(), &mailbox{}, initial.State
 	if err := store.Write([]storage.Append{initial}); err != nil {
 		t.Fatal(err)

@@ -61,6 +61,14 @@ type Membership interface {
 	IsReplicaExpendable(s storage.RaftGroupID) (expendable, known bool)
 }
 
+// MemoryBudget limits the memory of the replicas.
+type MemoryBudget interface {
+	// CacheBytes returns the tail cache size per replica, given the replica count.
+	CacheBytes(replicas int64) int
+	// IsWriteBacklogFull reports whether appends from peers must be dropped.
+	IsWriteBacklogFull() bool
+}
+
 // Options holds the dependencies of a Manager.
 type Options struct {
 	Disk         storage.Store
@@ -74,9 +82,8 @@ type Options struct {
 
 	// Replica holds the options common to all replicas. The Manager sets the per-replica fields.
 	Replica               replica.Options
-	CacheBytes            func(replicas int64) int // tail cache size per replica, given the replica count
-	IsWriteBacklogFull    func() bool              // if true, appends from peers are dropped
-	RebuildBytesPerSecond int64                    // rate limit for sending log chunks
+	Memory                MemoryBudget
+	RebuildBytesPerSecond int64 // rate limit for sending log chunks
 }
 
 // Manager runs the replicas that the metadata assigns to this node. It is safe for concurrent use

@@ -13,7 +13,7 @@ func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica
 	o := mgr.Replica
 	o.RaftGroup, o.Replica, o.Self, o.Members, o.Version =
 		state.RaftGroup, state.Replica, mgr.nodeCtx.ID, h.members, h.version
-	o.TailCacheBytes = func() int { return mgr.CacheBytes(mgr.AssignedCount()) }
+	o.TailCacheBytes = func() int { return mgr.Memory.CacheBytes(mgr.AssignedCount()) }
 	if o.Limits.CacheBytes == 0 {
 		// mostly the same entries as the tail cache
 		o.Limits.CacheBytes = uint64(o.TailCacheBytes())

@@ -62,7 +62,7 @@ func newTestManager(nodeCtx *nodectx.Node, disk storage.Store, host actors.Host)
 			Space:        ampleSpace{},
 			Leaders:      stubLeaderTracker{},
 			Coordinators: noopCoordinators{},
-			CacheBytes:   func(int64) int { return 0 },
+			Memory:       noBudget{},
 		},
 		nodeCtx: nodeCtx, replicas: &Replicas{}, lost: newLossTracker(),
 	}
@@ -227,3 +227,8 @@ func TestWaitersNotifiedOfLeaderElectedBeforePublish(t *testing.T) {
 		t.Errorf("got role %v, seen by waiter %v; want leader, true", role, found)
 	}
 }
+
+type noBudget struct{}
+
+func (noBudget) CacheBytes(int64) int     { return 0 }
+func (noBudget) IsWriteBacklogFull() bool { return false }
