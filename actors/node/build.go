@@ -106,6 +106,7 @@ func (n *builder) build() (*Node, error) {
 		{"store", n.openStore},
 		{"membership", n.initMembership},
 		{"peer transport", n.openTransport},
+		{"archiver", withoutError(n.initArchiver)},
 		{"coordinators", n.openCoordinators},
 		{"replica manager", n.initManagers},
 		{"Kafka server", n.openServer},

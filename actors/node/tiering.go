@@ -24,31 +24,31 @@ const (
 	defaultTieringBytes  = 128 << 20
 )
 
-// openTieredStorage creates the object store client without contacting the bucket.
-func (n *builder) openTieredStorage() error {
-	memory := int64(defaultTieringBytes)
+func (n *builder) tieringMemory() int64 {
 	if n.config.Memory > 0 {
-		memory = n.config.Memory / tieringMemoryDivisor
+		return n.config.Memory / tieringMemoryDivisor
 	}
-	if err := n.openBucket(memory); err != nil {
-		return err
-	}
-	n.tiered.archiver = archiver.New(n.nodeCtx, archiver.Options{
-		Replicas:     n.replicas.All,
-		Settings:     n.Setting,
-		Memory:       memory,
-		ClusterTime:  func() int64 { return n.clock.Measure().MS },
-		SyncMetadata: n.meta.Sync,
-		Submit:       n.meta.Commit,
-	})
-	n.register(component{
-		name: "archiver", rpcs: n.tiered.archiver.RegisterRPCs, runAsMember: tasks{n.tiered.archiver.Run},
-	})
-	return nil
+	return defaultTieringBytes
 }
 
-// openBucket creates the client and the read cache if the node has an object store.
-func (n *builder) openBucket(memory int64) error {
+// initArchiver creates the archiver. Without an object store, it only reports the tiered partitions
+// that it cannot serve.
+func (n *builder) initArchiver() {
+	o := archiver.Options{
+		Host: n.host, Metadata: n.meta, Clock: n.clock, Replicas: n.replicas, Leaders: n.leaders,
+		Memory: n.tieringMemory(),
+	}
+	if n.tiered.bucket != nil { // avoids a typed nil in the interface
+		o.Bucket = n.tiered.bucket
+	}
+	a := archiver.New(n.nodeCtx, o)
+	n.tiered.archiver = a
+	n.register(component{name: "archiver", rpcs: a.RegisterRPCs, runAsMember: tasks{a.Run}})
+}
+
+// openTieredStorage creates the object store client and the read cache without contacting the
+// bucket.
+func (n *builder) openTieredStorage() error {
 	url := n.Setting("object.store.url").Text()
 	if url == "" {
 		if n.Setting("remote.log.storage.system.enable").Bool() {
@@ -67,14 +67,13 @@ func (n *builder) openBucket(memory int64) error {
 	n.tiered.bucket = tiering.NewMeteredBucket(bucket, n.nodeCtx,
 		n.nodeCtx.Settings().Millis("object.store.request.timeout.ms"))
 	n.register(component{name: "object store", close: n.tiered.bucket.Close})
-	n.nodeCtx.Bucket = n.tiered.bucket
 	n.tiered.cache = remotecache.New(remotecache.Options{
 		Runtime:  n.nodeCtx,
 		Context:  n.nodeCtx.Context,
 		Go:       n.nodeCtx.StartTask,
 		Bucket:   n.tiered.bucket,
 		Logger:   n.nodeCtx.Log,
-		MaxBytes: memory,
+		MaxBytes: n.tieringMemory(),
 		Limits: func() remotecache.Limits {
 			return remotecache.Limits{
 				Loads:          int(n.nodeCtx.Settings().Number("remote.log.reader.threads")),

@@ -17,7 +17,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Options configures a Node.
@@ -45,7 +44,6 @@ type Node struct {
 	ID        metadata.NodeID
 	Log       *slog.Logger
 	Transport transport.Transport
-	Bucket    objstore.Bucket      // applies deadlines and counts requests; nil without an object store
 	Config    metadata.LocalConfig // resolves the node's effective settings
 	StartTime time.Time            // periodic tasks are aligned to this time
 	// InitialMembers are the configured initial members of the cluster. The map is read-only.

@@ -1,25 +1,7 @@
-// Package archiver moves the records of locally led partitions to the object store (ADR 88).
-//
-// A scheduler queues each tiered partition once per interval, and a bounded set of workers
-// processes the queue one segment at a time. A separate collector deletes objects. The archiver has
-// no durable state: it exchanges messages with the replica actors, and a new leader continues from
-// the replicated manifest.
-//
-// Invariants:
-//   - An object is added to the manifest only after its upload succeeded, and only in the epoch in
-//     its name.
-//   - Uploads start only after a majority of the replicas has read an object from this node's
-//     bucket.
-//   - Objects are written and deleted only through tiering.Owner.
-//   - No segment or page key is written twice.
-//   - An idle partition causes no requests after one orphan sweep per leader epoch.
-//
-// Start reading in upload.go, then collect.go.
 package archiver
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -28,6 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/clustertime"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/tiering"
@@ -39,65 +24,80 @@ import (
 
 // Options holds the dependencies of an Archiver.
 type Options struct {
-	Replicas func() []*replica.Ref
-	Settings nodectx.Settings
+	Host     actors.Host
+	Bucket   objstore.Bucket // nil without an object store
+	Metadata *metaclient.Client
+	Clock    *clustertime.Clock
+	Replicas interface{ All() []*replica.Ref }
+	Leaders  interface{ Updates() *nodectx.Signal }
 	Memory   int64 // budget for upload buffers, in bytes
-	// ClusterTime returns the time that a majority of the nodes has reached, in Unix milliseconds,
-	// or 0. It blocks.
-	ClusterTime func() int64
-	// SyncMetadata blocks until the image contains all committed changes. No data may be deleted if
-	// it fails.
-	SyncMetadata func() error
-	Submit       func(context.Context, metadata.Command) error
 }
 
-// Archiver runs a node's tiered storage tasks. It is safe for concurrent use.
-type Archiver struct {
+// services is the part of an Archiver that its tasks share. It is safe for concurrent use.
+type services struct {
 	Options
 	node         *nodectx.Node
 	owner        *tiering.Owner  // nil without an object store
 	buffers      sync.Pool       // of *[]byte
 	sharesBucket nodectx.NodeSet // peers that have read a probe object of this process
-	pass         atomic.Int64    // number of the latest collector pass
+}
 
-	mu          sync.Mutex
-	partitions  map[storage.RaftGroupID]*ledPartition
-	queue       []*ledPartition
-	workers     int
-	maxWorkers  int
-	clusterTime int64 // as of the latest interval
-	nonce       uint64
-	pacer       uploadPacer
+// Archiver is a node's tiered storage actor. Status and Owner are safe for concurrent use and do
+// not block.
+type Archiver struct {
+	*services
+	address   actors.Address
+	published atomic.Pointer[publishedState]
+
+	// Only HandleBatch accesses the remaining fields.
+	partitions  []*ledPartition // sorted by Raft group; replaced, but never modified
+	queue       []*ledPartition // partitions that are due for a check
+	pacer       uploadPacer     // partitions that are due for an upload
+	uploadsTurn bool            // alternates between queue and pacer, so that neither starves
+	wakeTimer   actors.Timer    // set while an upload waits for the rate limit
+	jobs        int             // number of running jobs
+	measuring   bool            // a task is measuring the cluster time
+	clusterTime int64           // Unix milliseconds as of the latest round, or 0 if unknown
+	collector   collector
 	bucketErr   error // result of the startup check or the latest collection
 	renewErr    error // result of the latest claim renewal
 }
 
 // ledPartition is the state of one partition during one leader epoch and under one owner ID.
 type ledPartition struct {
+	target
+	status atomic.Pointer[PartitionStatus]
+
+	queued, running bool
+	uploadBytes     int // size of the upload that waits in the pacer, or 0
+	uploads         uploadState
+	sweeps          sweepState
+}
+
+// target identifies a led partition and its objects.
+type target struct {
 	ref   *replica.Ref
 	epoch int32
 	dir   string
-
-	orphansDue atomic.Int64 // collector pass by which all abandoned uploads have ended
-
-	// Accessed only by the worker that dequeued the partition.
-	loadPage     remotelog.PageLoader
-	pendingSince time.Time // first observation of the records that await upload
-	denied       bool      // the rate limit denied an upload during the latest call to archive
-	mayOrphan    bool      // an upload was started but is not known to be in the manifest
-
-	// Accessed only by the collector.
-	sweptTo      int64         // log start at the latest sweep
-	orphansSwept int64         // pass of the latest orphan sweep
-	orphansHeld  bool          // that sweep found protected objects
-	heldBy       tiering.Holds // holds in effect when a sweep last found protected objects
-
-	// Guarded by Archiver.mu.
-	queued    bool   // in the queue or being processed
-	throttled bool   // waiting in Archiver.pacer
-	decided   uint64 // see tiering.Sweep
-	status    PartitionStatus
 }
+
+// leaderView returns the current view, or nil if the partition's epoch has ended.
+func (t target) leaderView() *replica.View {
+	if v := t.ref.View(); v.Role == replica.Leader && v.Epoch == t.epoch {
+		return v
+	}
+	return nil
+}
+
+// Actor messages. A finished *job or *collection is its own result message.
+type (
+	tickMsg        struct{}
+	leadershipMsg  struct{}
+	wakeMsg        struct{}
+	clusterTimeMsg struct{ ms int64 }
+	checkedMsg     struct{ err error }
+	renewedMsg     struct{ err error }
+)
 
 // PartitionStatus describes the uploads of a locally led partition.
 type PartitionStatus struct {
@@ -111,60 +111,58 @@ type Status struct {
 	BucketErr  error // set while the startup check, claim renewal or object deletion fails
 }
 
+// publishedState is the input of Status, which reads only each partition's target and status.
+type publishedState struct {
+	partitions []*ledPartition
+	bucketErr  error
+}
+
 // New returns an idle Archiver.
 func New(node *nodectx.Node, o Options) *Archiver {
-	a := &Archiver{Options: o, node: node}
-	if node.Bucket != nil {
-		a.owner = tiering.NewOwner(node.Bucket, ownerCluster{node, a}, node.Log, a.interval())
+	a := &Archiver{services: &services{Options: o, node: node}}
+	if o.Bucket != nil {
+		a.owner = tiering.NewOwner(o.Bucket, ownerCluster{node, a.services}, node.Log, a.interval())
 	}
+	a.published.Store(&publishedState{})
 	return a
 }
 
+// Owner returns the bucket through which the node writes and deletes objects, or nil if the node
+// has no object store.
+func (a *Archiver) Owner() *tiering.Owner { return a.owner }
+
 // Status returns the current status.
 func (a *Archiver) Status() Status {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	s := Status{make(map[storage.RaftGroupID]PartitionStatus, len(a.partitions)), cmp.Or(a.bucketErr, a.renewErr)}
-	for id, p := range a.partitions {
-		s.Partitions[id] = p.status
+	state := a.published.Load()
+	s := Status{make(map[storage.RaftGroupID]PartitionStatus, len(state.partitions)), state.bucketErr}
+	for _, p := range state.partitions {
+		s.Partitions[p.ref.RaftGroup] = *p.status.Load()
 	}
 	return s
 }
 
-func (a *Archiver) interval() time.Duration {
-	return a.Settings.Millis("remote.log.manager.task.interval.ms")
+func (s *services) interval() time.Duration {
+	return s.node.Settings().Millis("remote.log.manager.task.interval.ms")
 }
 
-func (a *Archiver) requestTimeout() time.Duration {
-	return a.Settings.Millis("object.store.request.timeout.ms")
+func (s *services) requestTimeout() time.Duration {
+	return s.node.Settings().Millis("object.store.request.timeout.ms")
 }
 
-// orphanDelay is the number of collector passes after which an abandoned upload is assumed to have
-// ended. An object that appears later remains until the next sweep. Unlike a deadline, a count is
-// unaffected by clock changes.
-func (a *Archiver) orphanDelay() int64 { return int64(2*a.requestTimeout()/a.interval()) + 2 }
-
-// scheduleOrphanSweep requests a sweep of the partition's whole directory after the current uploads
-// have ended.
-func (a *Archiver) scheduleOrphanSweep(p *ledPartition) {
-	p.orphansDue.Store(a.pass.Load() + a.orphanDelay())
-}
-
-// Run archives partitions until the node stops.
+// Run runs the actor and sends its ticks until the node stops.
 func (a *Archiver) Run() {
-	if a.node.Bucket != nil {
-		a.node.StartTask(a.renewClaim)
-		a.node.StartTask(func() {
-			a.checkBucket()
-			c := &collector{Archiver: a}
-			a.node.Every(a.interval(), func(time.Time) { a.setBucketError(&a.bucketErr, c.collect()) })
-		})
+	var err error
+	if a.address, err = a.Host.Spawn("archiver", a); err != nil {
+		a.node.FatalUnlessStopping(err)
+		return
 	}
-	a.node.Every(a.interval(), func(time.Time) {
-		if a.trackPartitions() {
-			a.enqueueAll(a.ClusterTime())
-		}
-	})
+	if a.Bucket != nil {
+		a.node.StartTask(a.checkBucket)
+		a.node.StartTask(a.renewClaim)
+		a.node.StartTask(a.watchLeadership)
+	}
+	a.node.Every(a.interval(), func(time.Time) { a.address.Send(tickMsg{}) })
+	actors.AwaitAll(a.node, a.address.Stop)
 }
 
 // checkBucket repeats the startup check until it passes. The node serves clients meanwhile, so that
@@ -174,28 +172,83 @@ func (a *Archiver) checkBucket() {
 	for ; !a.node.Stopped(); a.node.Sleep(a.interval()) {
 		err := a.owner.CheckFormat(a.node.Context)
 		if err == nil {
-			err = objstore.Check(a.node.Context, a.node.Bucket, key)
+			err = objstore.Check(a.node.Context, a.Bucket, key)
 		}
-		if a.setBucketError(&a.bucketErr, err); err == nil {
+		if a.address.Send(checkedMsg{err}); err == nil {
 			return
 		}
 	}
 }
 
-func (a *Archiver) setBucketError(field *error, err error) {
-	a.mu.Lock()
-	before := *field
-	*field = err
-	a.mu.Unlock()
-	if before == nil && err != nil && !a.node.Stopped() {
-		a.node.Log.Error("object store check or cleanup failed; verify object.store.url, credentials and permissions",
-			"error", err)
+// renewClaim renews the cluster's claim to its objects until the node stops.
+func (a *Archiver) renewClaim() {
+	for ; !a.node.Stopped(); a.node.Sleep(a.owner.Interval()) {
+		err := a.owner.Renew(a.node.Context)
+		if !a.node.IsMetaLeader() {
+			err = nil // The next leader continues.
+		}
+		a.address.Send(renewedMsg{err})
 	}
 }
 
+// watchLeadership reports leadership changes, at most once per second.
+func (a *Archiver) watchLeadership() {
+	for changed := a.Leaders.Updates().Changed(); a.node.Wait(actors.Forever, a.node.Stopping, changed) == 1; {
+		changed = a.Leaders.Updates().Changed()
+		a.address.Send(leadershipMsg{})
+		a.node.Sleep(time.Second)
+	}
+}
+
+// HandleBatch implements actors.Actor.
+func (a *Archiver) HandleBatch(messages []any) {
+	for _, m := range messages {
+		switch m := m.(type) {
+		case tickMsg:
+			a.trackPartitions()
+			a.startRound()
+			a.startCollection()
+		case leadershipMsg:
+			if a.trackPartitions() {
+				a.startRound()
+			}
+		case clusterTimeMsg:
+			a.enqueueAll(m.ms)
+		case wakeMsg:
+			a.wakeTimer = nil
+		case *job:
+			a.finishJob(m)
+		case *collection:
+			a.collector.finish(m)
+			a.setBucketError(&a.bucketErr, m.err)
+		case checkedMsg:
+			a.collector.ready = m.err == nil
+			a.setBucketError(&a.bucketErr, m.err)
+		case renewedMsg:
+			a.setBucketError(&a.renewErr, m.err)
+		}
+	}
+	a.startJobs()
+	a.published.Store(&publishedState{a.partitions, cmp.Or(a.bucketErr, a.renewErr)})
+}
+
+// Stopped implements actors.Actor.
+func (a *Archiver) Stopped() {
+	if a.wakeTimer != nil {
+		a.wakeTimer.Stop()
+	}
+}
+
+func (a *Archiver) setBucketError(field *error, err error) {
+	if *field == nil && err != nil && !a.node.Stopped() {
+		a.node.Log.Error("object store check or cleanup failed; verify object.store.url, credentials and permissions",
+			"error", err)
+	}
+	*field = err
+}
+
 // topicOf returns the metadata of a replica. The topic is nil if it was deleted.
-func (a *Archiver) topicOf(ref *replica.Ref) (*metadata.Topic, *metadata.Partition) {
-	image := a.node.Image()
+func topicOf(image *metadata.Image, ref *replica.Ref) (*metadata.Topic, *metadata.Partition) {
 	p := image.RaftGroup(ref.RaftGroup)
 	if p == nil {
 		return nil, nil
@@ -204,134 +257,130 @@ func (a *Archiver) topicOf(ref *replica.Ref) (*metadata.Topic, *metadata.Partiti
 }
 
 // trackPartitions updates the set of led partitions that may have remote data, and reports whether
-// any exists.
-func (a *Archiver) trackPartitions() bool {
-	image, refs := a.node.Image(), a.Replicas()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	led := make(map[storage.RaftGroupID]*ledPartition)
-	for _, ref := range refs {
+// it added any.
+func (a *Archiver) trackPartitions() (added bool) {
+	image := a.node.Image()
+	known, led := make(map[*replica.Ref]*ledPartition), make(map[storage.RaftGroupID]*ledPartition)
+	for _, p := range a.partitions {
+		known[p.ref] = p
+	}
+	for _, ref := range a.Replicas.All() {
 		v := ref.View()
-		t, part := a.topicOf(ref)
+		t, part := topicOf(image, ref)
 		if t == nil || v.Role != replica.Leader {
 			continue
 		}
-		// Tiering may have been disabled during the first upload, which leaves an orphan.
-		if tier := t.Settings().Tier; !tier.Enabled && !tier.DeleteOnDisable && !v.Source().Remote.Used {
+		// Tiering may have been disabled during the first upload, which leaves an orphan. A known
+		// partition is retained for its whole epoch, because a second instance could upload
+		// concurrently with the first.
+		p, tier := known[ref], t.Settings().Tier
+		if (p == nil || p.epoch != v.Epoch) && !tier.Enabled && !tier.DeleteOnDisable && !v.Source().Remote.Used {
 			continue
 		}
-		p, dir := a.partitions[ref.RaftGroup], remotelog.PartitionDir(image.BucketOwnerID(), t.ID, part.Index)
-		if p == nil || p.ref != ref || p.epoch != v.Epoch || p.dir != dir {
-			p = &ledPartition{
-				ref: ref, epoch: v.Epoch, dir: dir, loadPage: tiering.PageLoader(a.node.Context, a.node.Bucket),
-			}
+		current := target{ref, v.Epoch, remotelog.PartitionDir(image.BucketOwnerID(), t.ID, part.Index)}
+		if p == nil || p.target != current {
+			p, added = &ledPartition{target: current}, true
+			p.status.Store(&PartitionStatus{})
+			p.uploads.loadPage = tiering.PageLoader(a.node.Context, a.Bucket)
 			a.scheduleOrphanSweep(p)
 		}
 		led[ref.RaftGroup] = p
 	}
-	// Retain every partition for its whole epoch. A second instance could upload concurrently with
-	// the first.
-	for id, p := range a.partitions {
-		if led[id] == nil && p.leaderView() != nil && slices.Contains(refs, p.ref) {
-			led[id] = p
+	a.partitions = slices.SortedFunc(maps.Values(led), func(p, q *ledPartition) int {
+		return cmp.Compare(p.ref.RaftGroup, q.ref.RaftGroup)
+	})
+	return added
+}
+
+// startRound measures the cluster time, after which all partitions are checked.
+func (a *Archiver) startRound() {
+	if len(a.partitions) > 0 && !a.measuring {
+		a.measuring = a.node.StartTask(func() { a.address.Send(clusterTimeMsg{a.Clock.Measure().MS}) })
+	}
+}
+
+func (a *Archiver) enqueueAll(clusterTime int64) {
+	a.measuring, a.clusterTime = false, clusterTime
+	for _, p := range a.partitions {
+		if !p.queued && !p.running {
+			p.queued, a.queue = true, append(a.queue, p)
 		}
 	}
-	a.partitions = led
-	return len(led) > 0
-}
-
-// leaderView returns the current view, or nil if the partition's epoch has ended.
-func (p *ledPartition) leaderView() *replica.View {
-	if v := p.ref.View(); v.Role == replica.Leader && v.Epoch == p.epoch {
-		return v
-	}
-	return nil
-}
-
-// sortedLocked returns the partitions in a deterministic order. The caller must hold a.mu.
-func (a *Archiver) sortedLocked() (all []*ledPartition) {
-	for _, id := range slices.Sorted(maps.Keys(a.partitions)) {
-		all = append(all, a.partitions[id])
-	}
-	return all
 }
 
 // A segment can be in memory twice during its upload, because some storage clients copy it. Its
-// size is chosen so that targetWorkers uploads fit in the budget.
+// size is chosen so that targetJobs uploads fit in the budget.
 const (
 	segmentCopies   = 2
-	targetWorkers   = 4
+	targetJobs      = 4
 	minSegmentBytes = 1 << 20
 	maxSegmentBytes = 12 << 20 // must be uploaded within one request deadline
 )
 
-func (a *Archiver) segmentBytes() int64 {
-	return min(max(a.Memory/segmentCopies/targetWorkers, minSegmentBytes), maxSegmentBytes)
+func (s *services) segmentBytes() int64 {
+	return min(max(s.Memory/segmentCopies/targetJobs, minSegmentBytes), maxSegmentBytes)
 }
 
-func (a *Archiver) enqueueAll(clusterTime int64) {
-	maxWorkers := min(a.Settings.Number("remote.log.manager.copier.thread.pool.size"),
+// startJobs starts checks and uploads, as far as the concurrency and rate limits allow.
+func (a *Archiver) startJobs() {
+	if len(a.queue)+len(a.pacer.waiting) == 0 || a.node.Stopped() {
+		return
+	}
+	settings, now := a.node.Settings(), a.node.Now()
+	maxJobs := min(settings.Number("remote.log.manager.copier.thread.pool.size"),
 		max(a.Memory/segmentCopies/a.segmentBytes(), 1))
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.clusterTime = clusterTime
-	for _, p := range a.sortedLocked() {
-		if !p.queued {
-			p.queued, a.queue = true, append(a.queue, p)
-		}
-	}
-	a.maxWorkers = int(maxWorkers)
-	for range min(a.maxWorkers-a.workers, len(a.queue)) {
-		if a.node.StartTask(a.work) {
-			a.workers++
-		}
-	}
-}
-
-// work processes the queue until it is empty and no upload waits for the rate limit. A partition
-// with a backlog returns to the end of the queue.
-func (a *Archiver) work() {
-	for p, now := a.dequeue(); p != nil; p, now = a.dequeue() {
-		p.denied = false
-		more, err := a.archive(p, now)
-		a.mu.Lock()
-		if !p.denied {
-			a.pacer.remove(p)
-		}
-		// A denied upload does not show that an earlier failure is resolved.
-		if !errors.Is(err, errLeadershipLost) && (err != nil || !p.denied) {
-			p.status.Err = err
-		}
-		if p.queued = more; more {
-			a.queue = append(a.queue, p)
-		}
-		a.mu.Unlock()
-	}
-}
-
-// dequeue returns the next partition and the cluster time, or nil if the worker must exit. It
-// blocks while the only remaining work is waiting for the rate limit.
-func (a *Archiver) dequeue() (*ledPartition, int64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for a.workers <= a.maxWorkers && !a.node.Stopped() {
-		a.pacer.limiter.SetRate(float64(a.Settings.Number("remote.log.manager.copy.max.bytes.per.second")))
-		p, delay := a.pacer.next(a.node.Now())
-		if p == nil && len(a.queue) > 0 {
-			p = a.queue[0]
-			a.queue[0], a.queue = nil, a.queue[1:]
-		}
-		if p != nil {
-			p.queued = true
-			return p, a.clusterTime
-		}
-		if delay == 0 {
+	a.pacer.limiter.SetRate(float64(settings.Number("remote.log.manager.copy.max.bytes.per.second")))
+	for int64(a.jobs) < maxJobs {
+		p, reserved := a.nextPartition(now)
+		if p == nil {
 			break
 		}
-		a.mu.Unlock()
-		a.node.Sleep(min(delay, a.interval(), time.Second)) // Follows the queue and changes of the limit.
-		a.mu.Lock()
+		j := &job{
+			services: a.services, target: p.target, uploadState: p.uploads, partition: p,
+			now: a.clusterTime, reserved: reserved, pendingBytes: p.status.Load().PendingBytes,
+		}
+		p.running = true
+		a.jobs++
+		a.node.StartTask(func() {
+			j.err = j.run()
+			a.address.Send(j)
+		})
 	}
-	a.workers--
-	return nil, 0
+	if delay := a.pacer.limiter.Delay(now); delay > 0 && len(a.pacer.waiting) > 0 && a.wakeTimer == nil {
+		// The limit can change during a long delay.
+		a.wakeTimer = a.node.After(min(delay, time.Second), func() { a.address.Send(wakeMsg{}) })
+	}
+}
+
+// nextPartition returns a partition without a running job, or nil, and the bytes that it may upload.
+func (a *Archiver) nextPartition(now time.Time) (p *ledPartition, reserved int) {
+	if a.uploadsTurn = !a.uploadsTurn; a.uploadsTurn {
+		if p, reserved = a.pacer.admit(now); p != nil {
+			return p, reserved
+		}
+	}
+	for len(a.queue) > 0 {
+		p, a.queue[0], a.queue = a.queue[0], nil, a.queue[1:]
+		if p.queued = false; !p.running {
+			return p, 0
+		}
+	}
+	return a.pacer.admit(now)
+}
+
+func (a *Archiver) finishJob(j *job) {
+	p := j.partition
+	p.running, p.uploads = false, j.uploadState
+	a.jobs--
+	a.pacer.limiter.Reserve(a.node.Now(), j.uploaded-j.reserved)
+	a.pacer.request(p, j.nextUpload)
+	if j.leftOrphans {
+		a.scheduleOrphanSweep(p)
+	}
+	status := PartitionStatus{j.pendingBytes, j.err}
+	// A check that only requests an upload does not show that an earlier failure is resolved.
+	if errors.Is(j.err, errLeadershipLost) || j.err == nil && j.reserved == 0 && j.nextUpload > 0 {
+		status.Err = p.status.Load().Err
+	}
+	p.status.Store(&status)
 }

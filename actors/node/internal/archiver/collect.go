@@ -8,11 +8,10 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// holdPollIntervals is the number of intervals between checks for released holds, while holds
-// protect any object.
-const holdPollIntervals = 10
-
 const (
+	// holdPollIntervals is the number of intervals between checks for released holds, while holds
+	// protect any object.
+	holdPollIntervals = 10
 	// retainedDeletions is the number of deleted topics that remain in the metadata after their
 	// sweep, so that later sweeps find the uploads of a node that was paused or isolated.
 	retainedDeletions = 256
@@ -20,129 +19,207 @@ const (
 	maxForgottenTopics = 1024
 )
 
-// collector deletes unneeded objects. It contacts the bucket only after an event that can have made
-// objects obsolete.
+// collector decides when to delete objects. It requests a collection only after an event that can
+// have made objects obsolete.
 type collector struct {
-	*Archiver
+	ready    bool          // the startup check has passed, and no collection is running
+	pass     int64         // number of ticks at which the collector was ready
 	holds    tiering.Holds // as last loaded
 	holdsDue int64         // pass of the next check for released holds
-
-	// State of the sweep for deleted topics, which runs on the metadata leader.
-	topicsSwept  []metadata.TopicID
-	topicsAging  []metadata.TopicID // await a second sweep, which finds the uploads that were in flight
-	topicsDue    int64              // pass of that sweep
-	topicsHeldBy tiering.Holds
+	topics   topicSweepState
 }
 
-func (c *collector) collect() error {
-	pass := c.pass.Add(1)
-	c.mu.Lock()
-	partitions := c.sortedLocked()
-	c.mu.Unlock()
-	isHeld := func(p *ledPartition) bool { return p.heldBy != nil }
-	if pass >= c.holdsDue && (c.topicsHeldBy != nil || slices.ContainsFunc(partitions, isHeld)) {
-		if err := c.loadHolds(); err != nil {
-			return err
+// sweepState is the collector's state for one partition.
+type sweepState struct {
+	sweptTo      int64         // log start at the latest sweep
+	orphansDue   int64         // pass by which all abandoned uploads have ended
+	orphansSwept int64         // pass of the latest orphan sweep
+	orphansHeld  bool          // that sweep found protected objects
+	heldBy       tiering.Holds // holds in effect when a sweep last found protected objects
+}
+
+// topicSweepState is the collector's state for the deleted topics, which the metadata leader sweeps.
+type topicSweepState struct {
+	swept  []metadata.TopicID
+	aging  []metadata.TopicID // await a second sweep, which finds the uploads that were in flight
+	due    int64              // pass of that sweep
+	heldBy tiering.Holds
+}
+
+// collection is the blocking work of one pass.
+type collection struct {
+	loadHolds  bool
+	partitions []*partitionSweep
+	ownerID    string
+	deleted    []metadata.TopicID // topics to sweep
+	aged       []metadata.TopicID // topics for which this is the second sweep
+	agingDue   int64              // pass of the second sweep for the other topics
+
+	// Results.
+	holds       tiering.Holds // valid if holdsLoaded
+	holdsLoaded bool
+	topicsSwept bool
+	topicsHeld  bool
+	err         error
+}
+
+type partitionSweep struct {
+	tiering.Sweep
+	state      *sweepState // accessed only by the actor
+	done, held bool
+}
+
+// orphanDelay is the number of passes after which an abandoned upload is assumed to have ended. An
+// object that appears later remains until the next sweep. Unlike a deadline, a count is unaffected
+// by clock changes.
+func (a *Archiver) orphanDelay() int64 { return int64(2*a.requestTimeout()/a.interval()) + 2 }
+
+// scheduleOrphanSweep requests a sweep of the partition's whole directory after the current uploads
+// have ended.
+func (a *Archiver) scheduleOrphanSweep(p *ledPartition) {
+	p.sweeps.orphansDue = a.collector.pass + a.orphanDelay()
+}
+
+func (a *Archiver) startCollection() {
+	c, image := &a.collector, a.node.Image()
+	if !c.ready {
+		return
+	}
+	c.pass++
+	work := &collection{ownerID: image.BucketOwnerID(), agingDue: c.pass + a.orphanDelay()}
+	if a.node.IsMetaLeader() {
+		c.planTopics(work, image.Bucket.DeletedTopics)
+	} else {
+		c.topics = topicSweepState{}
+	}
+	anyHeld := c.topics.heldBy != nil
+	for _, p := range a.partitions {
+		anyHeld = anyHeld || p.sweeps.heldBy != nil
+		if s, due := c.planSweep(p); due {
+			work.partitions = append(work.partitions, &partitionSweep{Sweep: s, state: &p.sweeps})
 		}
-		c.holdsDue = pass + holdPollIntervals
 	}
-	return cmp.Or(c.sweepPartitions(partitions, pass), c.sweepTopics(pass))
+	work.loadHolds = work.partitions != nil || anyHeld && c.pass >= c.holdsDue
+	if !work.loadHolds && work.deleted == nil {
+		a.bucketErr = nil
+		return
+	}
+	c.ready = false
+	a.node.StartTask(func() {
+		work.err = cmp.Or(a.sweepPartitions(work), a.sweepTopics(work))
+		a.address.Send(work)
+	})
 }
 
-func (c *collector) loadHolds() error {
-	holds, err := tiering.LoadHolds(c.node.Context, c.node.Bucket)
-	if err == nil {
-		c.holds = holds
-	}
-	return err
-}
-
-// planSweep captures the state of a partition and reports whether it needs a sweep.
-func (c *collector) planSweep(p *ledPartition, pass int64) (_ tiering.Sweep, due bool) {
-	c.mu.Lock()
-	decided, orphansDue := p.decided, p.orphansDue.Load()
-	c.mu.Unlock()
-	v := p.leaderView() // Read after decided, so that it reflects the decided uploads.
+// planSweep captures the state of a partition and reports whether it needs a sweep. The view
+// reflects all decided uploads, because their jobs have finished.
+func (c *collector) planSweep(p *ledPartition) (_ tiering.Sweep, due bool) {
+	v, state := p.leaderView(), p.sweeps
 	if v == nil || v.HighWatermark == 0 {
 		return tiering.Sweep{}, false
 	}
-	released := p.heldBy != nil && !slices.Equal(p.heldBy, c.holds.Under(p.dir))
-	s := tiering.Sweep{Dir: p.dir, Manifest: v.Remote(), LogStart: v.LogStart, Epoch: p.epoch, Decided: decided}
+	released := state.heldBy != nil && !slices.Equal(state.heldBy, c.holds.Under(p.dir))
+	s := tiering.Sweep{
+		Dir: p.dir, Manifest: v.Remote(), LogStart: v.LogStart, Epoch: p.epoch, Decided: p.uploads.decided,
+	}
 	// Without a manifest, the directory contains only garbage, so a full listing costs nothing
 	// extra.
-	s.Orphans = pass >= orphansDue && p.orphansSwept < orphansDue || released && len(s.Manifest) == 0
-	return s, s.Orphans || released || v.LogStart > p.sweptTo
+	s.Orphans = c.pass >= state.orphansDue && state.orphansSwept < state.orphansDue || released && len(s.Manifest) == 0
+	return s, s.Orphans || released || v.LogStart > state.sweptTo
 }
 
-func (c *collector) sweepPartitions(partitions []*ledPartition, pass int64) (firstErr error) {
-	var due []*ledPartition
-	var sweeps []tiering.Sweep
-	for _, p := range partitions {
-		if s, ok := c.planSweep(p, pass); ok {
-			due, sweeps = append(due, p), append(sweeps, s)
+// planTopics adds the deleted topics to work if they need a sweep.
+func (c *collector) planTopics(work *collection, deleted []metadata.TopicID) {
+	t := c.topics
+	if c.pass >= t.due {
+		work.aged = t.aging
+	}
+	released := t.heldBy != nil && !slices.Equal(t.heldBy, c.holds)
+	if len(deleted) > 0 && (work.aged != nil || released || !slices.Equal(deleted, t.swept)) {
+		work.deleted = deleted
+	}
+}
+
+// finish applies the results of a collection.
+func (c *collector) finish(work *collection) {
+	if c.ready = true; work.holdsLoaded {
+		c.holds, c.holdsDue = work.holds, c.pass+holdPollIntervals
+	}
+	for _, s := range work.partitions {
+		if s.done {
+			c.finishSweep(s)
 		}
 	}
-	if len(due) == 0 {
+	if !work.topicsSwept {
+		return
+	}
+	t := &c.topics
+	covered := t.swept // topics that have had, or are scheduled for, their second sweep
+	if work.aged != nil {
+		covered, t.aging = work.aged, nil
+	}
+	if t.aging == nil && !slices.Equal(covered, work.deleted) {
+		t.aging, t.due = work.deleted, work.agingDue
+	}
+	if t.swept, t.heldBy = work.deleted, nil; work.topicsHeld {
+		t.heldBy = work.holds
+	}
+}
+
+func (c *collector) finishSweep(s *partitionSweep) {
+	state := s.state
+	if s.Orphans {
+		state.orphansSwept, state.orphansHeld = c.pass, s.held
+	}
+	state.sweptTo = s.LogStart
+	if !s.held && !state.orphansHeld {
+		state.heldBy = nil
+	} else if state.heldBy = c.holds.Under(s.Dir); state.heldBy == nil {
+		state.orphansSwept = 0 // Repeats the orphan sweep, because the last hold was released.
+	}
+}
+
+// sweepPartitions loads the holds, which must follow the capture of the partitions' states.
+func (s *services) sweepPartitions(work *collection) (firstErr error) {
+	if !work.loadHolds {
 		return nil
 	}
-	if err := c.loadHolds(); err != nil {
-		return err
+	if work.holds, firstErr = tiering.LoadHolds(s.node.Context, s.Bucket); firstErr != nil {
+		return firstErr
 	}
-	for i, p := range due {
-		held, err := sweeps[i].Run(c.node.Context, c.owner, c.holds)
-		if firstErr = cmp.Or(firstErr, err); err != nil {
-			continue
-		}
-		if sweeps[i].Orphans {
-			p.orphansSwept, p.orphansHeld = pass, held
-		}
-		p.sweptTo = sweeps[i].LogStart
-		if !held && !p.orphansHeld {
-			p.heldBy = nil
-		} else if p.heldBy = c.holds.Under(p.dir); p.heldBy == nil {
-			p.orphansSwept = 0 // Repeats the orphan sweep, because the last hold was released.
-		}
+	work.holdsLoaded = true
+	for _, p := range work.partitions {
+		held, err := p.Run(s.node.Context, s.owner, work.holds)
+		p.done, p.held, firstErr = err == nil, held, cmp.Or(firstErr, err)
 	}
 	return firstErr
 }
 
-func (c *collector) sweepTopics(pass int64) error {
-	image := c.node.Image()
-	deleted := image.Bucket.DeletedTopics
-	if !c.node.IsMetaLeader() || len(deleted) == 0 {
-		c.topicsSwept, c.topicsAging, c.topicsHeldBy = nil, nil, nil
+// sweepTopics deletes the objects of deleted topics, and removes the finished topics from the
+// metadata.
+func (s *services) sweepTopics(work *collection) error {
+	if work.deleted == nil {
 		return nil
 	}
-	changed, repeat := !slices.Equal(deleted, c.topicsSwept), c.topicsAging != nil && pass >= c.topicsDue
-	if !changed && !repeat && (c.topicsHeldBy == nil || slices.Equal(c.topicsHeldBy, c.holds)) {
-		return nil
-	}
-	held, holds, err := tiering.SweepDeletedTopics(c.node.Context, c.owner, image.BucketOwnerID(), deleted)
+	held, holds, err := tiering.SweepDeletedTopics(s.node.Context, s.owner, work.ownerID, work.deleted)
 	if err != nil {
 		return err
 	}
-	if c.topicsSwept, c.topicsHeldBy = deleted, nil; held != nil {
-		c.holds, c.topicsHeldBy = holds, holds
+	if work.topicsSwept = true; held != nil {
+		work.holds, work.holdsLoaded, work.topicsHeld = holds, true, true
 	}
-	if aged := c.topicsAging; repeat {
-		c.topicsAging, changed = nil, !slices.Equal(aged, deleted)
-		err = c.forgetTopics(aged, held)
-	}
-	if changed && c.topicsAging == nil {
-		c.topicsAging, c.topicsDue = deleted, pass+c.orphanDelay()
-	}
-	return err
-}
-
-// forgetTopics removes deleted topics without objects from the metadata, except for the latest.
-func (c *collector) forgetTopics(swept, held []metadata.TopicID) error {
-	swept = slices.Clone(swept[:max(len(swept)-retainedDeletions, 0)])
-	swept = slices.DeleteFunc(swept, func(id metadata.TopicID) bool { return slices.Contains(held, id) })
-	if len(swept) == 0 {
+	finished := finishedTopics(work.aged, held)
+	if len(finished) == 0 {
 		return nil
 	}
-	ctx, cancel := c.node.Timeout(c.node.Context, replicaTimeout)
+	ctx, cancel := s.node.Timeout(s.node.Context, replicaTimeout)
 	defer cancel()
-	update := &metadata.UpdateBucket{SweptTopics: swept[:min(len(swept), maxForgottenTopics)]}
-	return c.Submit(ctx, metadata.Command{UpdateBucket: update})
+	return s.Metadata.Commit(ctx, metadata.Command{UpdateBucket: &metadata.UpdateBucket{SweptTopics: finished}})
+}
+
+// finishedTopics returns the aged topics that the metadata need no longer list.
+func finishedTopics(aged, held []metadata.TopicID) []metadata.TopicID {
+	finished := slices.Clone(aged[:max(len(aged)-retainedDeletions, 0)])
+	finished = slices.DeleteFunc(finished, func(id metadata.TopicID) bool { return slices.Contains(held, id) })
+	return finished[:min(len(finished), maxForgottenTopics)]
 }

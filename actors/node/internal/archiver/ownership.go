@@ -9,24 +9,20 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Owner returns the bucket through which the node writes and deletes objects, or nil if the node
-// has no object store.
-func (a *Archiver) Owner() *tiering.Owner { return a.owner }
-
 // ownerCluster implements tiering.Cluster.
 type ownerCluster struct {
 	*nodectx.Node
-	archiver *Archiver
+	services *services
 }
 
-func (c ownerCluster) Sync() error { return c.archiver.SyncMetadata() }
+func (c ownerCluster) Sync() error { return c.services.Metadata.Sync() }
 
 func (c ownerCluster) Commit(ctx context.Context, command metadata.Command) error {
-	return c.archiver.Submit(ctx, command)
+	return c.services.Metadata.Commit(ctx, command)
 }
 
 func (c ownerCluster) RequireSharedBucket() error {
-	return c.archiver.requireSharedBucket(metadata.MetaRaftGroup)
+	return c.services.requireSharedBucket(metadata.MetaRaftGroup)
 }
 
 func (c ownerCluster) MetaStatus() tiering.MetaStatus {
@@ -36,15 +32,4 @@ func (c ownerCluster) MetaStatus() tiering.MetaStatus {
 	}
 	v := ref.View()
 	return tiering.MetaStatus{Term: v.Epoch, HasLeader: v.Leader != 0, IsLeader: v.Role == replica.Leader}
-}
-
-// renewClaim renews the cluster's claim to its objects until the node stops.
-func (a *Archiver) renewClaim() {
-	for ; !a.node.Stopped(); a.node.Sleep(a.owner.Interval()) {
-		err := a.owner.Renew(a.node.Context)
-		if !a.node.IsMetaLeader() {
-			err = nil // The next leader continues.
-		}
-		a.setBucketError(&a.renewErr, err)
-	}
 }

@@ -7,49 +7,35 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 )
 
-// busyDelay is the polling interval while the next partition is held by another worker.
-const busyDelay = 10 * time.Millisecond
-
-// uploadPacer applies the node's upload rate limit without blocking, so that retention continues
-// while uploads are delayed. It admits the delayed partitions in FIFO order. The caller must hold
-// Archiver.mu.
+// uploadPacer admits uploads in FIFO order at the node's rate limit. A waiting partition occupies
+// no job, so that retention continues while uploads are delayed.
 type uploadPacer struct {
 	limiter ratelimit.Limiter
 	waiting []*ledPartition
 }
 
-// reserve reports whether p may start an upload, and if so, deducts its size. Otherwise, p waits
-// until it is admitted or removed.
-func (u *uploadPacer) reserve(p *ledPartition, bytes int, now time.Time) bool {
-	if u.limiter.Delay(now) == 0 && (len(u.waiting) == 0 || u.waiting[0] == p) {
-		u.remove(p)
-		u.limiter.Reserve(now, bytes)
-		return true
-	}
-	if !p.throttled {
-		p.throttled, u.waiting = true, append(u.waiting, p)
-	}
-	return false
-}
-
-func (u *uploadPacer) remove(p *ledPartition) {
-	if p.throttled {
+// request sets the size of p's next upload. A waiting partition retains its position, unless the
+// size is 0.
+func (u *uploadPacer) request(p *ledPartition, bytes int) {
+	if p.uploadBytes == 0 && bytes > 0 {
+		u.waiting = append(u.waiting, p)
+	} else if p.uploadBytes > 0 && bytes == 0 {
 		i := slices.Index(u.waiting, p)
-		p.throttled, u.waiting = false, slices.Delete(u.waiting, i, i+1)
+		u.waiting = slices.Delete(u.waiting, i, i+1)
 	}
+	p.uploadBytes = bytes
 }
 
-// next returns the waiting partition that reserve would admit, or else the time after which to call
-// it again. Both results are zero if no partition is waiting.
-func (u *uploadPacer) next(now time.Time) (*ledPartition, time.Duration) {
-	if len(u.waiting) == 0 {
+// admit removes the first waiting partition without a running job, and reserves the size of its
+// upload. It returns nil if no such partition exists or the limit is exhausted.
+func (u *uploadPacer) admit(now time.Time) (_ *ledPartition, reserved int) {
+	i := slices.IndexFunc(u.waiting, func(p *ledPartition) bool { return !p.running })
+	if i < 0 || u.limiter.Delay(now) > 0 {
 		return nil, 0
 	}
-	if delay := u.limiter.Delay(now); delay > 0 {
-		return nil, delay
-	}
-	if u.waiting[0].queued {
-		return nil, busyDelay
-	}
-	return u.waiting[0], 0
+	p := u.waiting[i]
+	reserved = p.uploadBytes
+	u.request(p, 0)
+	u.limiter.Reserve(now, reserved)
+	return p, reserved
 }

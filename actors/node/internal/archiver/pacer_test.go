@@ -6,35 +6,49 @@ import (
 )
 
 func TestPacerAdmitsUploadsInOrderAtConfiguredRate(t *testing.T) {
-	const size = 1000
+	const size, uploads = 1000, 30
 	var u uploadPacer
 	u.limiter.SetRate(size)
 	start := time.Unix(1, 0)
 	now, partitions := start, []*ledPartition{{}, {}, {}}
-	for i, p := range partitions {
-		if admitted := u.reserve(p, size, now); admitted != (i == 0) {
-			t.Fatalf("concurrent upload %d: admitted = %t", i, admitted)
-		}
+	for _, p := range partitions {
+		u.request(p, size)
 	}
-	const uploads = 30
-	for i := 1; i <= uploads; i++ {
-		previous, want := partitions[(i-1)%3], partitions[i%3]
-		_, delay := u.next(now)
-		now = now.Add(delay)
-		if u.reserve(previous, size, now) {
-			t.Fatalf("upload %d overtook the waiting partitions", i)
+	for i := range uploads + 1 {
+		now = now.Add(u.limiter.Delay(now))
+		p, reserved := u.admit(now)
+		if p != partitions[i%3] || reserved != size {
+			t.Fatalf("upload %d was not admitted in order", i)
 		}
-		if p, _ := u.next(now); p != want || !u.reserve(p, size, now) {
-			t.Fatalf("upload %d was not admitted after %s", i, delay)
+		u.request(p, size)
+		u.request(partitions[(i+1)%3], size) // A repeated request retains its position.
+		if p, _ := u.admit(now); p != nil {
+			t.Fatalf("an upload was admitted concurrently with upload %d", i)
 		}
 	}
 	if elapsed := now.Sub(start); elapsed.Round(time.Second) != uploads*time.Second {
 		t.Errorf("%d uploads took %s, want one second each", uploads, elapsed)
 	}
-	for _, p := range partitions {
-		u.remove(p)
+	partitions[0].running = true
+	for _, p := range partitions[1:] {
+		u.request(p, 0)
 	}
-	if p, delay := u.next(now); p != nil || delay != 0 {
-		t.Errorf("without waiting partitions, next = %v, %s", p, delay)
+	if p, _ := u.admit(now.Add(time.Hour)); p != nil {
+		t.Error("a running or withdrawn partition was admitted")
+	}
+}
+
+func TestChecksAndUploadsAlternate(t *testing.T) {
+	var a Archiver
+	checked, uploading := &ledPartition{}, &ledPartition{}
+	counts := make(map[*ledPartition]int)
+	for range 10 {
+		a.queue = []*ledPartition{{running: true}, checked}
+		a.pacer.request(uploading, 1)
+		p, _ := a.nextPartition(time.Time{})
+		counts[p]++
+	}
+	if counts[checked] != 5 || counts[uploading] != 5 {
+		t.Errorf("got %d checks and %d uploads, want 5 each", counts[checked], counts[uploading])
 	}
 }

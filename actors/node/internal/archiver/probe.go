@@ -1,6 +1,8 @@
 package archiver
 
 import (
+	"crypto/rand"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -23,10 +25,10 @@ func (r probeRequest) key(writer metadata.NodeID) string {
 // RegisterRPCs registers the handler for the peers' bucket probes.
 func (a *Archiver) RegisterRPCs(t *rpc.Registry) {
 	probeRPC.HandleInGoroutine(t, func(from metadata.NodeID, r probeRequest) (rpc.Empty, error) {
-		if a.node.Bucket == nil {
+		if a.Bucket == nil {
 			return rpc.Empty{}, errNoObjectStore
 		}
-		_, err := a.node.Bucket.Get(a.node.Context, r.key(from), 0, -1)
+		_, err := a.Bucket.Get(a.node.Context, r.key(from), 0, -1)
 		return rpc.Empty{}, err
 	})
 }
@@ -34,23 +36,25 @@ func (a *Archiver) RegisterRPCs(t *rpc.Registry) {
 // requireSharedBucket returns an error unless a majority of the group's replicas use this node's
 // bucket (ADR 93). Otherwise, local retention could replace the replicated records with an object
 // that only this node can read.
-func (a *Archiver) requireSharedBucket(group storage.RaftGroupID) error {
-	peers := a.peersToProbe(group)
+func (s *services) requireSharedBucket(group storage.RaftGroupID) error {
+	peers := s.peersToProbe(group)
 	if len(peers) == 0 {
 		return nil
 	}
-	if err := a.owner.CheckFormat(a.node.Context); err != nil {
+	if err := s.owner.CheckFormat(s.node.Context); err != nil {
 		return err
 	}
-	probe := probeRequest{a.nextNonce()}
-	key := probe.key(a.node.ID)
-	if err := a.node.Bucket.Put(a.node.Context, key, []byte(key)); err != nil {
+	var nonce [8]byte
+	rand.Read(nonce[:]) // never fails
+	probe := probeRequest{binary.BigEndian.Uint64(nonce[:])}
+	key := probe.key(s.node.ID)
+	if err := s.Bucket.Put(s.node.Context, key, []byte(key)); err != nil {
 		return err
 	}
-	errs := a.probePeers(peers, probe)
-	_ = a.node.Bucket.Delete(a.node.Context, key) // The startup check and the collector report failing deletions.
+	errs := s.probePeers(peers, probe)
+	_ = s.Bucket.Delete(s.node.Context, key) // The startup check and the collector report failing deletions.
 	for i, err := range errs {
-		if err != nil && len(a.peersToProbe(group)) > 0 {
+		if err != nil && len(s.peersToProbe(group)) > 0 {
 			return fmt.Errorf("uploads are paused until a majority of the replicas can read this node's objects; "+
 				"object.store.url must identify the same bucket on all nodes: node %d: %w", peers[i], err)
 		}
@@ -59,10 +63,10 @@ func (a *Archiver) requireSharedBucket(group storage.RaftGroupID) error {
 }
 
 // peersToProbe returns the unconfirmed nodes of a Raft group, or nil if a majority is confirmed.
-func (a *Archiver) peersToProbe(group storage.RaftGroupID) (peers []metadata.NodeID) {
-	members := a.node.Members(group)
+func (s *services) peersToProbe(group storage.RaftGroupID) (peers []metadata.NodeID) {
+	members := s.node.Members(group)
 	for _, m := range members {
-		if m.Node != a.node.ID && !a.sharesBucket.Has(m.Node) {
+		if m.Node != s.node.ID && !s.sharesBucket.Has(m.Node) {
 			peers = append(peers, m.Node)
 		}
 	}
@@ -74,17 +78,17 @@ func (a *Archiver) peersToProbe(group storage.RaftGroupID) (peers []metadata.Nod
 
 // probePeers records the peers that can read the probe object, and returns the result for each
 // peer.
-func (a *Archiver) probePeers(peers []metadata.NodeID, probe probeRequest) []error {
-	ctx, cancel := a.node.Timeout(a.node.Context, a.requestTimeout())
+func (s *services) probePeers(peers []metadata.NodeID, probe probeRequest) []error {
+	ctx, cancel := s.node.Timeout(s.node.Context, s.requestTimeout())
 	defer cancel()
 	errs, calls := make([]error, len(peers)), make([]func(), len(peers))
 	for i, peer := range peers {
 		calls[i] = func() {
-			if _, errs[i] = probeRPC.Call(ctx, a.node.Transport, peer, probe); errs[i] == nil {
-				a.sharesBucket.Set(peer, true)
+			if _, errs[i] = probeRPC.Call(ctx, s.node.Transport, peer, probe); errs[i] == nil {
+				s.sharesBucket.Set(peer, true)
 			}
 		}
 	}
-	actors.RunConcurrently(a.node, calls...)
+	actors.RunConcurrently(s.node, calls...)
 	return errs
 }
