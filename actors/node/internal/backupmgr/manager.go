@@ -14,6 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/coordinator"
+	"github.com/troupe-mq/troupe/actors/internal/clustertime"
+	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
@@ -29,22 +31,43 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Options holds the dependencies of a Manager. All functions must be safe for concurrent use.
+// Options holds the dependencies of a Manager. All must be safe for concurrent use.
 type Options struct {
-	Local        metadata.LocalConfig
 	Owner        *tiering.Owner // nil without an object store
-	LeaderOf     func(storage.RaftGroupID) clusterinfo.LeaderAndISR
-	Replica      func(storage.RaftGroupID) *replica.Ref
+	Metadata     *metaclient.Client
+	Clock        *clustertime.Clock
+	RPCs         rpc.Transport // must also reach the local node
+	Topics       topicadmin.Cluster
 	Groups       *coordinator.Host[*group.Coordinator]
 	Transactions *coordinator.Host[*txn.Coordinator]
-	ShareState   func(sharestate.Command, sharestate.Callback)
-	SyncMetadata func() error
-	Submit       func(context.Context, metadata.Command) (metadata.Result, error)
-	RPCs         rpc.Transport // must also reach the local node
-	ClusterTime  func(now int64) (_ int64, known bool)
-	FreeBytes    func(context.Context) int64 // see backup.Target
-	CheckSpace   func() error                // fails if the local disk cannot accept restored records
-	Topics       topicadmin.Cluster
+	Leaders      Leaders
+	Replicas     Replicas
+	Shares       Shares
+	Space        Space
+}
+
+// Leaders locates partition leaders.
+type Leaders interface {
+	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
+}
+
+// Replicas contains the local replicas.
+type Replicas interface {
+	// Get returns nil if the node has no replica of the Raft group.
+	Get(storage.RaftGroupID) *replica.Ref
+}
+
+// Shares routes commands to the share coordinators.
+type Shares interface {
+	ExecuteStateCommand(sharestate.Command, sharestate.Callback)
+}
+
+// Space describes the local disk.
+type Space interface {
+	// Free returns the free bytes, including the reserve.
+	Free() int64
+	// CheckRestoreSpace fails if the disk cannot accept restored records.
+	CheckRestoreSpace() error
 }
 
 const (
@@ -91,7 +114,7 @@ var (
 	describeRPC = rpc.Method[backup.DescribeRequest, backup.Position]{Name: "backup-describe"}
 	uploadRPC   = rpc.Method[backup.UploadRequest, backup.UploadResult]{Name: "backup-upload"}
 	importRPC   = rpc.Method[backup.ImportRequest, restoreResult]{Name: "backup-import"}
-	spaceRPC    = rpc.Method[rpc.Empty, restoreResult]{Name: "backup-space"}
+	spaceRPC    = rpc.Method[rpc.Empty, spaceResult]{Name: "backup-space"}
 	groupRPC    = rpc.Method[backup.GroupRequest, restoreResult]{Name: "backup-group"}
 )
 
@@ -164,7 +187,7 @@ func (m *Manager) repository() backup.Repository {
 }
 
 func (m *Manager) currentImage() (*metadata.Image, error) {
-	if err := m.options.SyncMetadata(); err != nil {
+	if err := m.options.Metadata.Sync(); err != nil {
 		return nil, err
 	}
 	return m.node.Image(), nil
@@ -268,7 +291,7 @@ func (m *Manager) Restore(ctx context.Context, req backup.RestoreRequest, t *bac
 	}
 	defer release()
 	to := target{m, new(topicadmin.Budget)}
-	r := backup.Restorer{Repository: m.repository(), Runtime: m.node, Target: to, Local: m.options.Local}
+	r := backup.Restorer{Repository: m.repository(), Runtime: m.node, Target: to, Local: m.node.Config}
 	report, err := r.Restore(ctx, req, t)
 	switch {
 	case req.DryRun:

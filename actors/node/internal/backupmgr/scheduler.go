@@ -11,7 +11,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/backup"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 const (
@@ -91,18 +90,14 @@ func (m *Manager) Stats() Stats {
 	return out
 }
 
-func (m *Manager) setting(name string) configdef.Value {
-	return m.options.Local.Setting(m.node.Image(), name)
-}
-
-func (m *Manager) enabled() bool { return m.setting("backup.enable").Bool() }
+func (m *Manager) enabled() bool { return m.node.Setting("backup.enable").Bool() }
 
 func (m *Manager) interval() time.Duration {
-	return time.Duration(m.setting("backup.interval.ms").Int()) * time.Millisecond
+	return time.Duration(m.node.Setting("backup.interval.ms").Int()) * time.Millisecond
 }
 
 func (m *Manager) topicFilter() func(topic string) bool {
-	include, exclude := m.setting("backup.topics").List(), m.setting("backup.topics.exclude").List()
+	include, exclude := m.node.Setting("backup.topics").List(), m.node.Setting("backup.topics.exclude").List()
 	return func(topic string) bool {
 		matches := func(pattern string) bool {
 			ok, _ := path.Match(pattern, topic) // The settings reject malformed patterns.
@@ -214,7 +209,7 @@ func (m *Manager) createPoint(ctx context.Context, full bool) (backup.PointInfo,
 	}
 	if s.writer == nil {
 		s.writer = &backup.Writer{
-			Repository: m.repository(), Runtime: m.node, Source: source{m}, Local: m.options.Local,
+			Repository: m.repository(), Runtime: m.node, Source: source{m}, Local: m.node.Config,
 		}
 	}
 	if full {
@@ -236,8 +231,8 @@ func (m *Manager) expireIfDue(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	now, retention := m.node.Now(), m.options.Local.Setting(image, "backup.retention.ms").Int()
-	clusterTime, known := m.options.ClusterTime(now.UnixMilli())
+	now, retention := m.node.Now(), m.node.Config.Setting(image, "backup.retention.ms").Int()
+	clusterTime, known := m.options.Clock.At(now.UnixMilli())
 	if !known || retention < 0 ||
 		now.Sub(s.lastExpire).Milliseconds() < min(retention, maxExpireInterval.Milliseconds()) {
 		return nil

@@ -48,7 +48,7 @@ func (s source) Submit(ctx context.Context, c metadata.Command) error {
 }
 
 func (s source) Leader(group storage.RaftGroupID) (metadata.NodeID, bool) {
-	l := s.m.options.LeaderOf(group)
+	l := s.m.options.Leaders.LeaderOf(group)
 	return l.Node, l.Known && s.m.node.Alive(l.Node)
 }
 
@@ -146,7 +146,7 @@ func (m *Manager) onCoordinators(
 
 // leaderView returns the local replica and its view, or nil if the replica is not the leader.
 func (m *Manager) leaderView(group storage.RaftGroupID) (*replica.Ref, *replica.View) {
-	if ref := m.options.Replica(group); ref != nil {
+	if ref := m.options.Replicas.Get(group); ref != nil {
 		if v := ref.View(); v.Role == replica.Leader {
 			return ref, v
 		}
@@ -184,7 +184,7 @@ func (m *Manager) markLogs(ctx context.Context, r backup.StepRequest) error {
 
 func (m *Manager) handleDescribe(ctx context.Context, r backup.DescribeRequest) (backup.Position, error) {
 	k, ok := m.marks.get(r.Token, m.node.Now(), r.RaftGroup)
-	ref := m.options.Replica(r.RaftGroup)
+	ref := m.options.Replicas.Get(r.RaftGroup)
 	if !ok || ref == nil {
 		return backup.Position{}, errNoMark
 	}
@@ -202,7 +202,7 @@ func (m *Manager) handleUpload(ctx context.Context, r backup.UploadRequest) (out
 	}
 	defer release()
 	_, ok := m.marks.get(r.Token, m.node.Now(), r.RaftGroup)
-	ref := m.options.Replica(r.RaftGroup)
+	ref := m.options.Replicas.Get(r.RaftGroup)
 	if !ok || ref == nil {
 		return out, errNoMark
 	}
@@ -216,7 +216,7 @@ func (m *Manager) handleUpload(ctx context.Context, r backup.UploadRequest) (out
 		return out, err
 	}
 	m.marks.setUploaded(r.Token, r.RaftGroup, segment.End == r.To)
-	m.uploadRate.SetRate(float64(m.setting("backup.upload.max.bytes.per.second").Int()))
+	m.uploadRate.SetRate(float64(m.node.Setting("backup.upload.max.bytes.per.second").Int()))
 	delay := m.uploadRate.Reserve(m.node.Now(), len(object))
 	if delay > 0 && m.node.Wait(delay, ctx.Done()) == 0 {
 		return out, fmt.Errorf("wait for backup.upload.max.bytes.per.second: %w", ctx.Err())

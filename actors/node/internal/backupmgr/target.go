@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -63,7 +65,12 @@ func (t target) AcquireBucket(ctx context.Context) (string, error) {
 	return t.m.options.Owner.Acquire(ctx)
 }
 
-func (t target) FreeBytes(ctx context.Context) int64 { return t.m.options.FreeBytes(ctx) }
+func (t target) FreeBytes(ctx context.Context) (free int64) {
+	for _, node := range slices.Sorted(maps.Keys(t.m.node.Image().Nodes)) {
+		free += t.m.spaceOf(ctx, node).FreeBytes
+	}
+	return free
+}
 
 func (t target) ValidateTopic(topic backup.NewTopic) error {
 	n := newTopic(topic)
@@ -87,11 +94,7 @@ func (t target) CreateTopic(ctx context.Context, topic backup.NewTopic) (metadat
 func (t target) Submit(ctx context.Context, c metadata.Command) error {
 	ctx, cancel := t.m.node.Timeout(ctx, retryTimeout)
 	defer cancel()
-	result, err := t.m.options.Submit(ctx, c)
-	if err == nil && result.Err != nil {
-		return result.Err
-	}
-	return err
+	return t.m.options.Metadata.Commit(ctx, c)
 }
 
 // retry repeats step while the topic is being restored.
@@ -115,7 +118,7 @@ func (t target) retry(ctx context.Context, id metadata.TopicID, step func(*metad
 func callLeader[Req any](
 	ctx context.Context, m *Manager, method rpc.Method[Req, restoreResult], p *metadata.Partition, r Req,
 ) (end int64, _ error) {
-	l := m.options.LeaderOf(p.RaftGroup)
+	l := m.options.Leaders.LeaderOf(p.RaftGroup)
 	if !l.Known {
 		return 0, fmt.Errorf("partition %s-%d has no leader", p.Topic, p.Index)
 	}
@@ -169,7 +172,7 @@ func (t target) RestoreShare(ctx context.Context, key sharestate.Key, s sharedel
 		ctx, cancel := t.m.node.Timeout(ctx, controlTimeout)
 		defer cancel()
 		return await(ctx, t.m, func(done func(*kerr.Error)) {
-			t.m.options.ShareState(command, func(_ sharestate.State, err *kerr.Error) { done(err) })
+			t.m.options.Shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) { done(err) })
 		})
 	})
 }
@@ -242,19 +245,31 @@ func (m *Manager) importBatches(
 // reports. Nodes that do not respond are ignored, so that a restore needs only a majority.
 func (m *Manager) checkReplicaSpace(ctx context.Context, p *metadata.Partition) error {
 	for _, node := range p.Nodes() {
-		if !m.node.Alive(node) {
-			continue
-		}
-		if got, _ := call(ctx, m, spaceRPC, spaceTimeout, node, rpc.Empty{}); got.Permanent != "" {
-			return permanentError(got.Permanent)
+		if shortage := m.spaceOf(ctx, node).Shortage; shortage != "" {
+			return permanentError(shortage)
 		}
 	}
 	return nil
 }
 
-func (m *Manager) handleSpace(context.Context, rpc.Empty) (r restoreResult, _ error) {
-	if err := m.options.CheckSpace(); err != nil {
-		r.Permanent = err.Error()
+// spaceResult describes a node's disk.
+type spaceResult struct {
+	FreeBytes int64  `json:"FreeBytes"`
+	Shortage  string `json:"Shortage,omitempty"` // reason that the disk cannot accept restored records
+}
+
+// spaceOf returns the zero value if the node does not respond.
+func (m *Manager) spaceOf(ctx context.Context, node metadata.NodeID) (r spaceResult) {
+	if m.node.Alive(node) {
+		r, _ = call(ctx, m, spaceRPC, spaceTimeout, node, rpc.Empty{})
+	}
+	return r
+}
+
+func (m *Manager) handleSpace(context.Context, rpc.Empty) (spaceResult, error) {
+	r := spaceResult{FreeBytes: max(m.options.Space.Free(), 0)}
+	if err := m.options.Space.CheckRestoreSpace(); err != nil {
+		r.Shortage = err.Error()
 	}
 	return r, nil
 }
