@@ -5,7 +5,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
-	"github.com/troupe-mq/troupe/actors/replica/remotecache"
+	"github.com/troupe-mq/troupe/actors/tiering/remotecache"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft"
