@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/backup/manager"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
@@ -16,7 +17,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/mirror"
-	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/controller"
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
 	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
@@ -56,7 +56,7 @@ type builder struct {
 	transactions *txnmgr.Manager
 	shares       *sharemgr.Manager
 	replicaMgr   *replicamgr.Manager
-	backups      *backupmgr.Manager
+	backups      *manager.Manager
 	mirrors      *mirror.Service
 	logMgr       *logmgr.Manager
 	security     *authn.Security

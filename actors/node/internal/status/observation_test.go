@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/backup/manager"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
@@ -16,7 +17,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node/health"
-	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
@@ -88,7 +88,7 @@ func (stubDeps) LastJoinError() string { return "" }
 
 type noBackups struct{}
 
-func (noBackups) Stats() backupmgr.Stats { return backupmgr.Stats{} }
+func (noBackups) Stats() manager.Stats { return manager.Stats{} }
 
 type noMirrors struct{}
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/backup/manager"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
@@ -17,7 +18,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/history"
-	"github.com/troupe-mq/troupe/actors/node/internal/backupmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
@@ -76,7 +76,7 @@ type GroupCommitWriter interface {
 type Server interface{ Stats() server.Stats }
 
 // Backups provides the state of scheduled backups.
-type Backups interface{ Stats() backupmgr.Stats }
+type Backups interface{ Stats() manager.Stats }
 
 // Shares provides the statistics of share-partitions and dead-letter writes.
 type Shares interface {

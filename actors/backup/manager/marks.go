@@ -1,4 +1,4 @@
-package backupmgr
+package manager
 
 import (
 	"maps"
