@@ -6,6 +6,20 @@
 // manager implements both interfaces with RPCs. All durable backup state is in the bucket, in the
 // format of docs/reference/backup-format.md.
 //
+// # Related code
+//
+//   - actors/tiering provides the holds and the ownership check, and protocol/remotelog the segment
+//     format.
+//   - protocol/configdef/backup.go defines the settings.
+//   - protocol/txn/pause.go pauses transaction commits for a cut.
+//   - protocol/group/offsets/backup.go decodes and restores group offsets.
+//   - raft/partition/stage_import.go appends restored batches at their original offsets.
+//   - raft/metadata/bucket.go records the points, and restore.go makes restored topics available.
+//   - actors/node/backup.go constructs the manager.
+//   - actors/broker/httpapi/backup.go and cmd/troupe/backup.go provide the API and the commands.
+//
+// docs/internals/request-paths.md follows a backup and a restore.
+//
 // # Invariants
 //
 //   - A point contains either all commit markers of a transaction or none.

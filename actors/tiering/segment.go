@@ -1,6 +1,3 @@
-// Package tiering contains the bucket operations that tiered storage and backups share: building
-// segments, loading manifest pages, protecting objects with holds and deleting unreferenced objects
-// (ADR 87).
 package tiering
 
 import (
