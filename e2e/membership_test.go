@@ -61,7 +61,7 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	c.CreateTopic("moved", 6, 3)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{
-		Topic: "moved", Partitions: 6, Producers: 2, Interval: 2 * time.Millisecond,
+		Topic: "moved", Partitions: 6, Producers: 2, Interval: 2 * time.Millisecond, Linger: backgroundLinger,
 	})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "moved", Topic: "moved", Members: 2})
 	unwatch := load.Watch(t, c, rec, "moved")

@@ -123,7 +123,7 @@ func checkAvailableAfterKill(t *testing.T, c *cluster.Cluster, name string, vict
 	rec := history.NewRecorder()
 	topic := fmt.Sprintf("life%d", victim.ID)
 	c.CreateTopic(topic, 3, 3)
-	producers := load.Start(t, c, rec, load.Config{Topic: topic, Partitions: 3})
+	producers := load.Start(t, c, rec, load.Config{Topic: topic, Partitions: 3, Linger: backgroundLinger})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: topic, Topic: topic, Members: 2})
 	unwatch := load.Watch(t, c, rec, topic)
 	producers.Wait(100, 30*time.Second)

@@ -79,6 +79,7 @@ func (r *rejoinFixture) startLoad() kadm.ListedOffsets {
 		Partitions: 3,
 		Producers:  3,
 		Interval:   r.produceInterval,
+		Linger:     backgroundLinger,
 		Size:       1000,
 		Options:    []kgo.Opt{noCompression},
 	})

@@ -140,7 +140,7 @@ func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, su
 	if _, err := c.Admin().DeleteTopic(ctx, "gone"); err != nil { // This topic is unrecoverable.
 		t.Fatal(err)
 	}
-	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3})
+	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Linger: backgroundLinger})
 	third := c.Node(3)
 	if err := os.Rename(third.Data()+".old", third.Data()); err != nil {
 		t.Fatal(err)

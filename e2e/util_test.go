@@ -19,6 +19,9 @@ import (
 
 const mib = 1 << 20
 
+// backgroundLinger batches a load that runs during slow cluster operations.
+const backgroundLinger = 50 * time.Millisecond
+
 // allocatedBytes returns the disk space allocated to a file.
 func allocatedBytes(info fs.FileInfo) int64 { return info.Sys().(*syscall.Stat_t).Blocks * 512 }
 

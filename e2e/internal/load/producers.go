@@ -22,6 +22,7 @@ type Config struct {
 	Partitions    int32         // written round-robin
 	Producers     int           // number of clients; default 1
 	Interval      time.Duration // time between records per producer; default 5 ms
+	Linger        time.Duration // batching delay, which reduces the CPU cost of the load
 	Limit         int           // records per producer; 0 is unlimited
 	Size          int           // minimum value size in bytes
 	NonIdempotent bool          // disables idempotent writes
@@ -75,7 +76,7 @@ func producerOptions(cfg Config) []kgo.Opt {
 	o := []kgo.Opt{
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.StopProducerOnDataLossDetected(),
-		kgo.ProducerLinger(0),
+		kgo.ProducerLinger(cfg.Linger),
 		kgo.ProduceRequestTimeout(5 * time.Second),
 		kgo.MaxBufferedRecords(2000),
 	}

@@ -13,6 +13,9 @@ const (
 	untilTimeout = time.Minute
 	// maxInterval is short enough for one-second assertions, with negligible CPU cost.
 	maxInterval = 25 * time.Millisecond
+	// maxSlowInterval limits the longer pause after a slow check. Without that pause, a check that
+	// starts a process would occupy a CPU.
+	maxSlowInterval = 150 * time.Millisecond
 )
 
 // Until polls condition and fails the test if it is still false after one minute.
@@ -41,7 +44,7 @@ func Poll(timeout time.Duration, check func(context.Context) error) error {
 	defer cancel()
 	var last error
 	for interval := time.Millisecond; ; interval = min(2*interval, maxInterval) {
-		next := time.After(interval)
+		start := time.Now()
 		if err := check(ctx); err == nil {
 			return nil
 		} else if last == nil || ctx.Err() == nil {
@@ -50,7 +53,7 @@ func Poll(timeout time.Duration, check func(context.Context) error) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("timed out after %s: %w", timeout, last)
-		case <-next:
+		case <-time.After(max(interval, min(3*time.Since(start), maxSlowInterval))):
 		}
 	}
 }
