@@ -16,8 +16,7 @@ import (
 )
 
 // frameActorName is the name of the actor that receives frames in each traffic class. It is part of
-// the wire format.
-// Like messageName, it must not change.
+// the wire format and, like messageName, must not change.
 const frameActorName = "link"
 
 // peer is the connection state for a remote node. Each traffic class has an outbound actor and a

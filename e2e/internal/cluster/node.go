@@ -164,8 +164,7 @@ func (n *Node) launch(cmd *exec.Cmd) error {
 }
 
 // environment returns the test's environment without TROUPE_ variables. Only nodes on separate
-// machines get TROUPE_SECURITY_INSECURE, because the old builds used in benchmarks reject unknown
-// variables.
+// machines get TROUPE_SECURITY_INSECURE.
 func (n *Node) environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "TROUPE_") })
 	if n.machine == nil {

@@ -43,7 +43,7 @@ func testAppends() []store.Append {
 	return all
 }
 
-// newDataDir creates the data directory of a stopped node.
+// newDataDir creates the data directory of a stopped node, with its entries in the value log.
 func newDataDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -51,7 +51,7 @@ func newDataDir(t *testing.T) string {
 	if err := os.Mkdir(at, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	s, err := badger.Open(badger.Options{Dir: at, Fatal: func(err error) { t.Fatal(err) }})
+	s, err := badger.Open(badger.Options{Dir: at, DisableExtents: true, Fatal: func(err error) { t.Fatal(err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
