@@ -20,7 +20,8 @@ func TestUnsupportedDataDirectoryIsRejectedUnchanged(t *testing.T) {
 	node := filepath.Join(data, "node-1")
 	for _, file := range []string{"bucket/object", "node-1/store/MANIFEST", "node-1/store/000001.vlog"} {
 		path := filepath.Join(data, file)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), os.WriteFile(path, []byte("old"), 0o600)); err != nil {
+		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), os.WriteFile(path, []byte("old"), 0o600))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

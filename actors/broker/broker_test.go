@@ -116,7 +116,8 @@ func TestStartFailureReleasesResources(t *testing.T) {
 func TestStartRejectsUnsupportedFormatUnchanged(t *testing.T) {
 	dir := t.TempDir()
 	store := filepath.Join(dir, "store")
-	if err := errors.Join(os.Mkdir(store, 0o750), os.WriteFile(filepath.Join(store, "MANIFEST"), nil, 0o600)); err != nil {
+	err := errors.Join(os.Mkdir(store, 0o750), os.WriteFile(filepath.Join(store, "MANIFEST"), nil, 0o600))
+	if err != nil {
 		t.Fatal(err)
 	}
 	storagetest.CheckUnchanged(t, dir, func() {

@@ -48,7 +48,9 @@ func newTestCluster(t *testing.T) *testCluster {
 		},
 	})
 	apply(metadata.Command{
-		CreatePartitions: &metadata.CreatePartitions{ID: metadata.TopicID{1}, From: 2, Placement: [][]metadata.NodeID{{3}}},
+		CreatePartitions: &metadata.CreatePartitions{
+			ID: metadata.TopicID{1}, From: 2, Placement: [][]metadata.NodeID{{3}},
+		},
 	})
 	s := &testCluster{leaders: map[storage.RaftGroupID]Leader{}}
 	s.Snapshot = Snapshot{
