@@ -12,7 +12,7 @@ builds:
     tags: [cloud, disable_grpc_modules]
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
-    goos: [linux, darwin, windows] # Windows builds cannot run the server (ADR 61)
+    goos: [linux, darwin, windows] # Windows builds cannot run the server (ADR 7)
     goarch: [amd64, arm64]
   - <<: *build
     id: troupe-sim

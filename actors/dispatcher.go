@@ -11,7 +11,7 @@ import (
 // slotLease is the maximum time for which a running mailbox can keep a waiting mailbox from starting.
 const slotLease = 5 * time.Millisecond
 
-// dispatcher gives each running mailbox its own goroutine, and paces their start during bursts (ADR 21).
+// dispatcher gives each running mailbox its own goroutine, and paces their start during bursts (ADR 2).
 //
 // A node failure activates thousands of mailboxes together. If all became runnable, the transport and disk goroutines
 // would wait behind them, and peers would time out. A mailbox therefore needs a slot to start. While mailboxes wait,

@@ -21,7 +21,7 @@ const maxIdleQueueCapacity = 256
 const batchesPerYield = 8
 
 // mailbox is a protoactor mailbox that delivers all queued messages as one batch. An active mailbox runs on its own
-// goroutine, provided by the dispatcher; an idle mailbox has none (ADR 21). System messages have
+// goroutine, provided by the dispatcher; an idle mailbox has none (ADR 2). System messages have
 // priority. A PoisonPill is delivered separately, after the messages that precede it.
 type mailbox struct {
 	mu     sync.Mutex

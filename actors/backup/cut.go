@@ -65,7 +65,7 @@ type Position struct {
 	ProbeEpoch int32              `json:"ProbeEpoch"` // leader epoch at DescribeRequest.Probe
 }
 
-// cut records consistent log positions on the partition leaders. ADR 89 explains why it is correct.
+// cut records consistent log positions on the partition leaders. ADR 27 explains why it is correct.
 type cut struct {
 	runtime actors.Runtime
 	source  Source

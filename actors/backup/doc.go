@@ -1,5 +1,5 @@
 // Package backup creates, expires, verifies and restores transactionally consistent restore points
-// (ADRs 89 and 90).
+// (ADR 27).
 //
 // A Point lists the topics of a cluster and the segments of their logs up to a consistent cut. A
 // Writer creates points through a Source, and a Restorer applies them through a Target. Package

@@ -1,5 +1,5 @@
 // Package diagnosis derives causes and remedies from evidence about a cluster or a consumer group.
-// `troupe explain`, `troupe cluster status` and the console share these rules (ADR 82).
+// `troupe explain`, `troupe cluster status` and the console share these rules (ADR 30).
 //
 // All functions are pure. Package evidence collects the input through the Kafka protocol, and package
 // health collects it from node reports. A rule that lacks evidence returns an [Inconclusive] finding.

@@ -13,7 +13,7 @@ const (
 	bulkBytes = 1 << 20
 )
 
-// Queue selects the writes of each group commit by deficit round robin among Raft groups (ADR 80).
+// Queue selects the writes of each group commit by deficit round robin among Raft groups (ADR 3).
 // The writes of one Raft group stay in order. A fence, which is a barrier or a write added by
 // PushOrdered, is not reordered with any other write.
 //

@@ -1,4 +1,4 @@
-// Package mirror copies topics from another cluster at their original offsets (ADR 92).
+// Package mirror copies topics from another cluster at their original offsets (ADR 28).
 //
 // Each node has a Service, which runs one worker actor per mirror. Leadership changes, deadlines and
 // the results of I/O are messages to the worker. It fetches batches for the partitions that the node

@@ -7,5 +7,5 @@
 //   - Supervisor (supervisor.go, plan.go) plans the reassignments that repair and rebalance existing partitions.
 //
 // Every decision takes the form of a metadata command. After the command commits, each node's replica manager starts
-// and stops the affected replicas. See ADR 69.
+// and stops the affected replicas. See ADR 15.
 package supervisor

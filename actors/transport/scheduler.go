@@ -8,7 +8,7 @@ import (
 )
 
 // bulkScheduler wraps a peer's bulk outbound actor. It forwards messages by deficit round robin among
-// Raft groups (ADR 80). Sending blocks on a saturated connection, so it returns to the mailbox after
+// Raft groups (ADR 3). Sending blocks on a saturated connection, so it returns to the mailbox after
 // each frameTarget bytes to admit new messages. The send window bounds its queue.
 type bulkScheduler struct {
 	actors.Actor

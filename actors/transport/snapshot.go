@@ -13,8 +13,8 @@ import (
 )
 
 // snapshotActors lists the snapshot actor of each traffic class and the message types that peers
-// may send to it. The guard enforces this allowlist. All names are part of the wire format (ADR
-// 68).
+// may send to it. The guard enforces this allowlist. All names are part of the wire format
+// (ADR 4).
 var snapshotActors = [numClasses]struct {
 	name  string
 	types []string

@@ -44,7 +44,7 @@ type rateLimitError string
 func (e rateLimitError) Error() string { return string(e) }
 
 // adminEndpoint performs one admin API request on one node. It does not follow redirects, which could
-// disclose credentials. ADR 86 explains the choice of scheme and credentials.
+// disclose credentials. ADR 31 explains the choice of scheme and credentials.
 type adminEndpoint struct {
 	settings       cli.AdminSettings
 	url            *url.URL

@@ -103,7 +103,7 @@ func checkInsecureListeners(c *config.Config, s *authn.Security) error {
 }
 
 // rejectInsecure returns an error if a new node has insecure listeners. An existing node only gets
-// a warning, so that an upgrade does not lock out its clients and peers (ADR 38). errFormat takes
+// a warning, so that an upgrade does not lock out its clients and peers (ADR 23). errFormat takes
 // the problem description and the node ID.
 func rejectInsecure(c *config.Config, insecure []string, errFormat string) error {
 	if len(insecure) == 0 || c.Insecure {

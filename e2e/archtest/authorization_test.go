@@ -55,7 +55,7 @@ var transactionsFieldAllowlist = map[string]string{
 	"txn_coordinator.go":    "only waits for producer IDs",
 }
 
-// Handlers must access topics, groups and transactions through lookups that check ACLs (ADR 36).
+// Handlers must access topics, groups and transactions through lookups that check ACLs (ADR 24).
 func TestHandlersUseAuthorizedLookups(t *testing.T) {
 	requireDeclared(t, "raft/metadata", imageLookups...)
 	requireDeclared(t, handlerDir, append(slices.Clone(uncheckedLookups), groupsField, transactionsField)...)

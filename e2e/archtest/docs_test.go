@@ -89,11 +89,13 @@ func TestDocumentedTestsExist(t *testing.T) {
 			}
 		}
 	}
-	docs, err := fs.Glob(repo, "docs/internals/*.md")
-	if err != nil || len(docs) == 0 {
-		t.Fatalf("listing docs/internals: found %d files, error %v", len(docs), err)
+	docs, err := findFiles(".md", func(dir string) bool {
+		return dir != "docs" && !within(dir, "docs/adr", "docs/internals")
+	})
+	if err != nil || !slices.Contains(docs, "ARCHITECTURE.md") {
+		t.Fatalf("listing documents: found %v, error %v", docs, err)
 	}
-	for _, doc := range append(docs, "ARCHITECTURE.md") {
+	for _, doc := range docs {
 		for _, name := range testName.FindAllString(readFile(t, doc), -1) {
 			if !declared[name] {
 				t.Errorf("%s: test %s does not exist", doc, name)

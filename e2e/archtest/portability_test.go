@@ -13,7 +13,7 @@ import (
 // to exist on Windows.
 var portableSyscallNames = []string{"Conn", "Errno", "SIGHUP", "SIGINT", "SIGPIPE", "SIGTERM"}
 
-// The CLI and troupetest support Windows (ADR 61). Cross-compiling takes minutes, so this test
+// The CLI and troupetest support Windows (ADR 7). Cross-compiling takes minutes, so this test
 // checks for the most common cause of a broken Windows build.
 func TestWindowsBuildAvoidsUnixAPIs(t *testing.T) {
 	windows := build.Default

@@ -91,7 +91,7 @@ func nextAppend(state *storage.State, size int) storage.Append {
 }
 
 // mixedSizes selects mostly small writes, with every eleventh write large. Some large writes are
-// appended to the WAL, and the largest bypass it (ADR 51).
+// appended to the WAL, and the largest bypass it (ADR 7).
 const mixedSizes = 0
 
 // extentSize selects writes that reach extent files through the WAL. Sizes other than extentSize and

@@ -1,3 +1,3 @@
 // Package helm tests the Helm chart against a real Kubernetes control plane, with pods emulated as
-// processes (ADR 85). Run it as root with ./task e2e:helm.
+// processes (ADR 32). Run it as root with ./task e2e:helm.
 package helm

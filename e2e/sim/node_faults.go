@@ -32,7 +32,7 @@ func (w *simulation) diskFaultNode() metadata.NodeID {
 	return w.NodeIDs[int(w.Options.Seed)%len(w.NodeIDs)]
 }
 
-// witnessPeriod is the time that a peer needs to persist a node's store progress (ADR 11).
+// witnessPeriod is the time that a peer needs to persist a node's store progress (ADR 10).
 const witnessPeriod = 3 * time.Second
 
 // witnessChecks is the number of reachability checks per period.

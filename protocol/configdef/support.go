@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Support classifies the handling of a Kafka setting (ADR 74).
+// Support classifies the handling of a Kafka setting (ADR 25).
 type Support int8
 
 const (

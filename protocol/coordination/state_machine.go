@@ -26,7 +26,7 @@ type StateMachine interface {
 	// durations.
 	ShiftDeadlines(deltaMS int64)
 	// ApplyRetention deletes expired state. It is called periodically with cluster time, which does
-	// not depend on a single node's clock (ADR 25).
+	// not depend on a single node's clock (ADR 12).
 	ApplyRetention(now int64)
 	// Abandon fails all pending requests with cause, a result of TranslateAppendError, and releases
 	// all memory.

@@ -1,4 +1,4 @@
-// Package fairshare divides a shared resource pool among tenants (ADR 72).
+// Package fairshare divides a shared resource pool among tenants (ADR 21).
 //
 // A pool records its allocations in a Usage. If allocations cannot be revoked, the pool compares
 // Usage.Load with its capacity before it allocates. Otherwise a full pool evicts an allocation of

@@ -6,7 +6,7 @@ const MaxPauseMS = 2000
 // pauseKey is the wait queue key of paused commits. It is not a valid transactional ID.
 const pauseKey = ""
 
-// commitPause delays commit decisions while a backup reads the log end offsets (ADR 89). It is not
+// commitPause delays commit decisions while a backup reads the log end offsets (ADR 27). It is not
 // persisted. The zero value means that commits are not paused.
 type commitPause struct {
 	token    string

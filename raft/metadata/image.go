@@ -176,7 +176,7 @@ type Partition struct {
 	// TargetVoters is the desired replication factor. It exceeds the voter count if too few nodes
 	// existed at creation. 0 means the current count.
 	TargetVoters int `json:"TargetVoters,omitempty"`
-	// Pinned is set if a client chose the assignment. The supervisor then changes it only for repairs (ADR 76).
+	// Pinned is set if a client chose the assignment. The supervisor then changes it only for repairs (ADR 15).
 	Pinned bool `json:"Pinned,omitempty"`
 	// Version is the metadata index of the last assignment change. Membership reports that only
 	// confirm the assignment do not update it.

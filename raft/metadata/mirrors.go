@@ -31,7 +31,7 @@ const (
 // CutOver reports whether promotion has begun or completed.
 func (s MirrorState) CutOver() bool { return s == MirrorPromoting || s == MirrorPromoted }
 
-// Mirror copies topics from another cluster (ADR 92). It is immutable.
+// Mirror copies topics from another cluster (ADR 28). It is immutable.
 type Mirror struct {
 	Name string `json:"Name"`
 	// ID is the metadata index at creation. It is also the import session of the mirror's

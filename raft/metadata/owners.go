@@ -12,7 +12,7 @@ import (
 
 type callerKey struct{}
 
-// WithCaller returns a context whose metadata changes are charged to caller (ADR 78).
+// WithCaller returns a context whose metadata changes are charged to caller (ADR 21).
 func WithCaller(ctx context.Context, caller fairshare.Tenant) context.Context {
 	return context.WithValue(ctx, callerKey{}, caller)
 }

@@ -14,7 +14,7 @@
 // KindTrim entry has the new log start as its base offset and no payload. A KindClock entry
 // carries the leader's time (see clockEntry).
 //
-// Log compaction only appends (ADR 9). The leader scans the records below an offset, appends the
+// Log compaction only appends (ADR 11). The leader scans the records below an offset, appends the
 // survivors with their original offsets as KindRetained entries, and finishes with a
 // KindCompactionEnd entry. Once that is applied, the retained entries replace the scanned range,
 // which becomes reclaimable. A retained entry's base offset is the first offset that it covers, and
@@ -22,7 +22,7 @@
 // scanned range, and five 8-byte integers follow its header (see compactionEnd.encode).
 //
 // A KindImport entry contains an ImportState as varints, and its base offset is the log end offset.
-// Imported batches are stored in ordinary KindRecords entries (ADR 91).
+// Imported batches are stored in ordinary KindRecords entries (ADR 28).
 //
 // A KindRemote entry contains the operation byte and the references of a RemoteUpdate, whose offset
 // is the base offset.

@@ -18,7 +18,7 @@ const (
 )
 
 // ImportState is the replicated state of a partition's latest import session. An import copies
-// batches from another log at their original offsets (ADR 91). The zero value describes a partition
+// batches from another log at their original offsets (ADR 28). The zero value describes a partition
 // that never imported.
 type ImportState struct {
 	Session uint64

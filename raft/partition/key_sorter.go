@@ -50,7 +50,7 @@ func compareKeyRefs(a, b keyRef) int {
 }
 
 // keySorter is an external merge sort that holds about limit keyRefs in memory. It writes and reads
-// each keyRef once (ADR 81).
+// each keyRef once (ADR 11).
 type keySorter struct {
 	scratch Scratch
 	limit   int

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 )
 
-// RemoteState is the replicated state of a partition's remote log (ADR 88). Manifest covers every
+// RemoteState is the replicated state of a partition's remote log (ADR 26). Manifest covers every
 // offset from the log start to LocalStart. The zero value describes a partition that never used
 // tiered storage.
 type RemoteState struct {

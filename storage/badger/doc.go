@@ -4,7 +4,7 @@
 // own key, or packed with its neighbors into an extent. Extents are stored in append-only files and
 // indexed in Badger. Large appends are packed immediately and smaller appends in the background.
 // Badger silently discards unreadable data, so every value carries its own length and checksum, and
-// every log is checked for gaps on open. See ADRs 3 and 79.
+// every log is checked for gaps on open. See ADRs 7 and 8.
 //
 // Keys (integers big-endian):
 //

@@ -40,7 +40,7 @@ func (l *failStopLogger) Errorf(format string, v ...any) {
 		l.fail(line)
 	case compat.FlushFailed:
 		l.fail(line)
-		// An embedded broker's process continues (ADR 35) and must be able to close the store.
+		// An embedded broker's process continues (ADR 16) and must be able to close the store.
 		compat.ExitFlushLoop(l.db.Load())
 	}
 }

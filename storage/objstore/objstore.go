@@ -1,4 +1,4 @@
-// Package objstore defines the object store that holds tiered segments and backups (ADR 87).
+// Package objstore defines the object store that holds tiered segments and backups (ADR 26).
 //
 // It implements file:// URLs and an in-memory bucket for tests. The cloud subpackage adds
 // S3, Google Cloud Storage and Azure Blob Storage.

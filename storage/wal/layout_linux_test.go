@@ -228,7 +228,7 @@ func TestLayoutWritesManyBusyPartitionsOnce(t *testing.T) {
 	}
 }
 
-// BenchmarkLayout produces the measurements in ADR 79. Run it with -benchtime 1x.
+// BenchmarkLayout produces the measurements in ADR 8. Run it with -benchtime 1x.
 func BenchmarkLayout(b *testing.B) {
 	for _, c := range []struct {
 		name  string

@@ -2,7 +2,7 @@ package wal
 
 import "github.com/troupe-mq/troupe/storage"
 
-// This file defines all thresholds of the write-ahead log. ADR 51 has the measurements.
+// This file defines all thresholds of the write-ahead log. ADR 7 has the measurements.
 
 // Routing. A write is appended to the WAL unless it is large. A large write bypasses the WAL and
 // commits directly to Badger, so that bulk data is written only once.

@@ -48,7 +48,7 @@ type DiskUsage struct {
 	Low         bool   // free space is below the reserve, so the node rejects writes
 }
 
-// DiagnosisTag is a private tagged field for state that the Kafka protocol cannot express (ADR 82).
+// DiagnosisTag is a private tagged field for state that the Kafka protocol cannot express (ADR 30).
 // A response contains it only if the request does. Kafka ignores it.
 //
 //   - Metadata partition: the number of read replicas at the end of the replica list, as an unsigned varint.

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// adminChange describes an administrative change for the node log (ADR 82). It must contain no secrets.
+// adminChange describes an administrative change for the node log (ADR 30). It must contain no secrets.
 type adminChange struct {
 	event, message string
 	attrs          []any

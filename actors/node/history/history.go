@@ -1,5 +1,5 @@
 // Package history stores a node's recent performance samples and cluster events for the console
-// (ADR 84). Both are bounded and held only in memory. Exported types are sent between nodes as JSON.
+// (ADR 30). Both are bounded and held only in memory. Exported types are sent between nodes as JSON.
 package history
 
 import (

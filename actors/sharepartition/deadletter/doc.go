@@ -14,6 +14,6 @@
 //     becomes empty.
 //   - A failing write is abandoned and logged within a bounded time. The group continues, and the
 //     source record stays in its topic.
-//   - Every write is authorized for the clients that configured the destination (ADR 73).
+//   - Every write is authorized for the clients that configured the destination (ADR 24).
 //   - Producer-supplied headers with the reserved prefix are never copied.
 package deadletter

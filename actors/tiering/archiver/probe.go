@@ -34,7 +34,7 @@ func (a *Archiver) RegisterRPCs(t *rpc.Registry) {
 }
 
 // requireSharedBucket returns an error unless a majority of the group's replicas use this node's
-// bucket (ADR 93). Otherwise, local retention could replace the replicated records with an object
+// bucket (ADR 26). Otherwise, local retention could replace the replicated records with an object
 // that only this node can read.
 func (s *services) requireSharedBucket(group storage.RaftGroupID) error {
 	peers := s.peersToProbe(group)

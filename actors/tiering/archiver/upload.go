@@ -224,7 +224,7 @@ func (j *job) uploadAndRecord(object []byte, ref remotelog.Ref) error {
 }
 
 // confirmSettings reports whether s contains the topic's latest committed settings. It must precede
-// every deletion that a setting causes (ADR 65).
+// every deletion that a setting causes (ADR 13).
 func (j *job) confirmSettings(s *metadata.TopicSettings) (bool, error) {
 	if err := j.Metadata.Sync(); err != nil {
 		return false, err

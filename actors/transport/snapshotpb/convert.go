@@ -1,4 +1,4 @@
-// Package snapshotpb defines the protobuf messages of the snapshot protocol (ADR 68), validates
+// Package snapshotpb defines the protobuf messages of the snapshot protocol (ADR 4), validates
 // them, and converts them to and from the types of package raft.
 package snapshotpb
 

@@ -8,7 +8,7 @@ import (
 
 // Advisor applies madvise to the files that Badger writes through memory maps. With large folios,
 // writing one byte dirties and syncs a whole folio; random-access advice on a new file keeps folios
-// page-sized. Full files revert to the default advice, so that cold scans get readahead. See ADR 3.
+// page-sized. Full files revert to the default advice, so that cold scans get readahead. See ADR 7.
 // An Advisor is owned by the store's writer.
 type Advisor struct {
 	dir     string

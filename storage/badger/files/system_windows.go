@@ -8,7 +8,7 @@ import (
 )
 
 // Windows cannot sync directories, or rename, truncate and delete open or mapped files, as the
-// store requires. These stubs allow building programs that do not open a store (ADR 61).
+// store requires. These stubs allow building programs that do not open a store (ADR 7).
 var errWindows = errors.New("disk storage is supported on Linux and macOS only: on Windows, run nodes in WSL 2 or " +
 	"in a container (docs/guides/installation.md)")
 

@@ -16,7 +16,7 @@ import (
 // next power failure. Writeback of a killed process's dirty pages can fail in the same way,
 // unreported. Rewriting the pages in place does not help, because ext4 still treats their blocks as
 // unwritten. Recovery therefore evicts the files from the page cache and rereads them from disk.
-// Any data that disappears was never acknowledged. See ADR 31.
+// Any data that disappears was never acknowledged. See ADR 7.
 //
 // This is skipped if the FLOOR file records a clean close.
 

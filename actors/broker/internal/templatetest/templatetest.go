@@ -1,5 +1,5 @@
 // Package templatetest type-checks every branch of an HTML template. Without it, a reference to a
-// renamed field would fail only when its branch executes, for example during an outage (ADR 56).
+// renamed field would fail only when its branch executes, for example during an outage (ADR 30).
 package templatetest
 
 import (

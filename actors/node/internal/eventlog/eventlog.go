@@ -1,4 +1,4 @@
-// Package eventlog logs changes in the state of peers, partitions and groups (ADR 82). Each record has
+// Package eventlog logs changes in the state of peers, partitions and groups (ADR 30). Each record has
 // an "event" attribute with a stable name. Changes to many partitions are summarized in one record.
 package eventlog
 

@@ -1,6 +1,6 @@
 // Package liveness detects partial failures that Raft heartbeats do not reveal: a hung or very slow
 // disk, blocked replication traffic, and a broken link between two running nodes. It marks the local
-// node as impaired, and package leadership then moves its leaderships away (ADR 71).
+// node as impaired, and package leadership then moves its leaderships away (ADR 6).
 //
 // A healthy node sends no probes. Impairment is always relative to the peers, so a cluster that is
 // uniformly slow or overloaded has no impaired node.

@@ -10,7 +10,7 @@ import (
 )
 
 // An unreadable store is quarantined and the node continues with an empty disk. Its replicas are
-// replaced if the cluster does not need their data; otherwise the node waits. See ADR 19.
+// replaced if the cluster does not need their data; otherwise the node waits. See ADR 10.
 
 // quarantineBlocker returns the reason why an unreadable store must not be quarantined
 // automatically, or "" if it may be. join is Options.Join.

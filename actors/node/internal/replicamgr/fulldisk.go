@@ -34,7 +34,7 @@ func (mgr *Manager) hasSpaceForRecords(raftGroup storage.RaftGroupID) bool {
 }
 
 // quorumNeedsLowDisk reports whether commits depend on a voter with a low disk. More records would
-// fill that disk, and the partition could then never commit the uploads that free it (ADR 88).
+// fill that disk, and the partition could then never commit the uploads that free it (ADR 26).
 func (mgr *Manager) quorumNeedsLowDisk(p *metadata.Partition, inSync []storage.ReplicaID) bool {
 	voters, anyLow, healthy := p.CurrentVoters(), false, 0
 	for _, m := range voters {
@@ -59,7 +59,7 @@ type localRange struct {
 }
 
 // replaceObsolete frees a full disk by replacing the replicas whose records have moved to the
-// bucket (ADR 88). A full node receives no entries, so it cannot apply local retention.
+// bucket (ADR 26). A full node receives no entries, so it cannot apply local retention.
 func (mgr *Manager) replaceObsolete() {
 	if mgr.Space.LocalLevel() != diskspace.Full || !mgr.upToDate.Load() {
 		return

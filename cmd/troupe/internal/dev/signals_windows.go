@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// Windows has no equivalent signals and does not run nodes (ADR 61).
+// Windows has no equivalent signals and does not run nodes (ADR 7).
 var pauseSignal, resumeSignal os.Signal
 
 func childAttributes() *syscall.SysProcAttr { return nil }

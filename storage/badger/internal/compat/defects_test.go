@@ -17,7 +17,7 @@ import (
 func expectDefect(t *testing.T, present bool, err error) {
 	t.Helper()
 	if !present {
-		t.Errorf("the Badger defect no longer reproduces (error: %v); review its workaround in ADR 70", err)
+		t.Errorf("the Badger defect no longer reproduces (error: %v); review its workaround in ADR 9", err)
 	}
 }
 

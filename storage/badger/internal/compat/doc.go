@@ -6,6 +6,6 @@
 // function. Importing the package is safe with any version: initialization records a mismatch as an
 // error and leaves Badger unmodified.
 //
-// defects_test.go reproduces the Badger defects that the store works around. ADR 70 describes the
+// defects_test.go reproduces the Badger defects that the store works around. ADR 9 describes the
 // defects, the proposed upstream fixes and the procedure for upgrading Badger.
 package compat

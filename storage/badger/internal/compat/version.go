@@ -15,7 +15,7 @@ import (
 
 const (
 	badgerModule = "github.com/dgraph-io/badger/v4"
-	// testedVersion is the only supported Badger version. Follow ADR 70 before changing it.
+	// testedVersion is the only supported Badger version. Follow ADR 9 before changing it.
 	testedVersion = "v4.9.6"
 )
 

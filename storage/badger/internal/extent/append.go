@@ -9,7 +9,7 @@ import (
 
 const (
 	// MaxCachedColdBytes is the amount of recent cold data that stays in the page cache, for
-	// followers that lag in applying entries and for newly elected leaders. See ADR 60.
+	// followers that lag in applying entries and for newly elected leaders. See ADR 8.
 	MaxCachedColdBytes = 32 << 20
 	// maxBufferBytes is the maximum size of the buffer retained between appends.
 	maxBufferBytes = 4 << 20
@@ -22,7 +22,7 @@ type Source struct {
 }
 
 // Appender writes extents to its own sequence of files. It never extends a file after a failure or
-// a restart, because the page cache may then differ from the disk (ADR 31). It is not safe for
+// a restart, because the page cache may then differ from the disk (ADR 7). It is not safe for
 // concurrent use.
 type Appender struct {
 	dir       *Dir

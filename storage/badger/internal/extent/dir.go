@@ -1,5 +1,5 @@
 // Package extent stores immutable byte strings, called extents, in append-only files, and frees
-// their space without reading or moving any data. See ADR 79.
+// their space without reading or moving any data. See ADR 8.
 //
 // The package persists no metadata. The caller stores each [Location] in its own index, and reports
 // the indexed locations with [Dir.Retain] after a restart. It relies on three invariants:

@@ -10,5 +10,5 @@
 // also fails the store, because Badger would delete new tables that the on-disk manifest may
 // reference.
 //
-// See ADR 57.
+// See ADR 9.
 package manifest
