@@ -90,7 +90,7 @@ linters:
       key-naming-case: snake
     staticcheck:
       # QF checks are optional editor refactorings. The excluded ST checks are off by default in staticcheck.
-      checks: [all, -QF*, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, -ST1023]
+      checks: [all, -QF*, -ST1003, -ST1020, -ST1021, -ST1022, -ST1023]
 
   exclusions:
     rules:

@@ -20,21 +20,21 @@ type recordingActor struct {
 	stopped int
 }
 
-func (m *recordingActor) HandleBatch(messages []any) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (a *recordingActor) HandleBatch(messages []any) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	for _, v := range messages {
 		if err, ok := v.(error); ok {
 			panic(err)
 		}
-		m.got = append(m.got, v)
+		a.got = append(a.got, v)
 	}
 }
 
-func (m *recordingActor) Stopped() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.stopped++
+func (a *recordingActor) Stopped() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.stopped++
 }
 
 // A panic invalidates the actor's state, so the actor must not run again even if Fatal returns.
@@ -82,9 +82,9 @@ func TestStopTwiceAndSendAfterwards(t *testing.T) {
 // echoActor returns each message to the sender, so that every batch starts from an idle mailbox.
 type echoActor struct{ back chan any }
 
-func (p *echoActor) HandleBatch(messages []any) {
+func (a *echoActor) HandleBatch(messages []any) {
 	for _, m := range messages {
-		p.back <- m
+		a.back <- m
 	}
 }
 func (*echoActor) Stopped() {}

@@ -17,7 +17,7 @@ import (
 // countingRequest counts the responses it receives from the actor or through OnUndelivered.
 type countingRequest struct{ responses *atomic.Int64 }
 
-func (q *countingRequest) OnUndelivered() { q.responses.Add(1) }
+func (r *countingRequest) OnUndelivered() { r.responses.Add(1) }
 
 type responder struct{}
 

@@ -168,7 +168,7 @@ func NewSemaphore() Semaphore {
 }
 
 // AcquireBlocking blocks until the caller holds the semaphore.
-func (t Semaphore) AcquireBlocking(r Runtime) { r.Wait(Forever, t) }
+func (s Semaphore) AcquireBlocking(r Runtime) { r.Wait(Forever, s) }
 
 // Release releases the semaphore.
-func (t Semaphore) Release() { t <- struct{}{} }
+func (s Semaphore) Release() { s <- struct{}{} }

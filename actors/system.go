@@ -161,40 +161,40 @@ type actorAdapter struct {
 }
 
 // signalStopped fails pending requests and wakes the callers of Stop.
-func (s *actorAdapter) signalStopped() {
-	s.mailbox.close()
-	close(s.done)
+func (a *actorAdapter) signalStopped() {
+	a.mailbox.close()
+	close(a.done)
 }
 
 // Receive implements protoactor's actor.
-func (s *actorAdapter) Receive(c actor.Context) {
-	defer s.reportPanic()
+func (a *actorAdapter) Receive(c actor.Context) {
+	defer a.reportPanic()
 	switch m := c.Message().(type) {
 	case *batch:
-		s.actor.HandleBatch(m.messages)
+		a.actor.HandleBatch(m.messages)
 	case *actor.Stopping:
-		if !s.panicked {
-			s.stopping = true
-			s.actor.Stopped()
-			s.stopping = false
+		if !a.panicked {
+			a.stopping = true
+			a.actor.Stopped()
+			a.stopping = false
 		}
 	case *actor.Stopped:
-		s.signalStopped()
+		a.signalStopped()
 	case actor.SystemMessage, actor.AutoReceiveMessage:
 	default: // a single message delivered in an envelope
-		s.actor.HandleBatch([]any{m})
+		a.actor.HandleBatch([]any{m})
 	}
 }
 
 // reportPanic passes a panic to Options.Fatal and panics again so that protoactor stops the actor.
 // It must be deferred.
-func (s *actorAdapter) reportPanic() {
+func (a *actorAdapter) reportPanic() {
 	if cause := recover(); cause != nil {
-		s.panicked = true
+		a.panicked = true
 		stack := debug.Stack()
-		s.system.options.Fatal(s.name, cause, stack)
-		if s.stopping {
-			s.signalStopped()
+		a.system.options.Fatal(a.name, cause, stack)
+		if a.stopping {
+			a.signalStopped()
 		}
 		panic(cause)
 	}

@@ -130,12 +130,12 @@ func (s *sink) Stopped()            {}
 // countingPanicActor panics on every batch and counts calls to its methods.
 type countingPanicActor struct{ called atomic.Int64 }
 
-func (f *countingPanicActor) HandleBatch([]any) {
-	f.called.Add(1)
+func (a *countingPanicActor) HandleBatch([]any) {
+	a.called.Add(1)
 	panic("boom")
 }
 
-func (f *countingPanicActor) Stopped() { f.called.Add(1) }
+func (a *countingPanicActor) Stopped() { a.called.Add(1) }
 
 // If Fatal returns, the actor is not called again, requests to it fail, and Stop still completes.
 func TestPanickedActorFailsRequests(t *testing.T) {

@@ -74,50 +74,50 @@ func startDevCluster(t *testing.T, args ...string) *devCluster {
 }
 
 // post calls the fault API and checks the status code. headers alternates between names and values.
-func (s *devCluster) post(path string, want int, headers ...string) {
-	s.Helper()
-	r, err := http.NewRequestWithContext(timeoutContext(s.T, time.Minute), http.MethodPost, s.Faults+path, nil)
+func (c *devCluster) post(path string, want int, headers ...string) {
+	c.Helper()
+	r, err := http.NewRequestWithContext(timeoutContext(c.T, time.Minute), http.MethodPost, c.Faults+path, nil)
 	if err != nil {
-		s.Fatal(err)
+		c.Fatal(err)
 	}
-	if s.Token != "" {
-		r.Header.Set("Authorization", "Bearer "+s.Token)
+	if c.Token != "" {
+		r.Header.Set("Authorization", "Bearer "+c.Token)
 	}
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
-		s.Fatal(err)
+		c.Fatal(err)
 	}
 	defer resp.Body.Close()
 	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != want {
-		s.Errorf("%s: %s %s, want %d", path, resp.Status, body, want)
+		c.Errorf("%s: %s %s, want %d", path, resp.Status, body, want)
 	}
 }
 
-func (s *devCluster) client(opts ...kgo.Opt) *kgo.Client {
-	s.Helper()
-	if s.Secure.Protocol == "SASL_SSL" {
+func (c *devCluster) client(opts ...kgo.Opt) *kgo.Client {
+	c.Helper()
+	if c.Secure.Protocol == "SASL_SSL" {
 		opts = append(opts, kgo.DialTLSConfig(&tls.Config{InsecureSkipVerify: true}),
-			kgo.SASL(scram.Auth{User: s.Secure.User, Pass: s.Secure.Password}.AsSha512Mechanism()))
+			kgo.SASL(scram.Auth{User: c.Secure.User, Pass: c.Secure.Password}.AsSha512Mechanism()))
 	}
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.Brokers...), kgo.AlwaysRetryEOF())...)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Brokers...), kgo.AlwaysRetryEOF())...)
 	if err != nil {
-		s.Fatal(err)
+		c.Fatal(err)
 	}
-	s.Cleanup(client.Close)
+	c.Cleanup(client.Close)
 	return client
 }
 
 // produceOne produces a record and returns the latency and the error.
-func (s *devCluster) produceOne(timeout time.Duration) (time.Duration, error) {
-	s.Helper()
+func (c *devCluster) produceOne(timeout time.Duration) (time.Duration, error) {
+	c.Helper()
 	// Without cancellation, an in-flight record is retried indefinitely.
-	client := s.client(kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(timeout),
+	client := c.client(kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(timeout),
 		kgo.AllowIdempotentProduceCancellation())
 	from := time.Now()
-	err := client.ProduceSync(s.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr()
+	err := client.ProduceSync(c.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr()
 	return time.Since(from), err
 }
 

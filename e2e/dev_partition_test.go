@@ -18,8 +18,8 @@ import (
 )
 
 // reachableNodes returns the sorted IDs of the brokers that node reports as live, including itself.
-func (s *devCluster) reachableNodes(ctx context.Context, node int) (ids []int32, err error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.Brokers[node-1]))
+func (c *devCluster) reachableNodes(ctx context.Context, node int) (ids []int32, err error) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers[node-1]))
 	if err != nil {
 		return nil, err
 	}
@@ -36,11 +36,11 @@ func (s *devCluster) reachableNodes(ctx context.Context, node int) (ids []int32,
 }
 
 // waitReachable waits until node reports exactly the given brokers.
-func (s *devCluster) waitReachable(node int, want ...int32) {
-	s.Helper()
-	polltest.Eventually(s.T, time.Minute, fmt.Sprintf("node %d reaches %v", node, want),
+func (c *devCluster) waitReachable(node int, want ...int32) {
+	c.Helper()
+	polltest.Eventually(c.T, time.Minute, fmt.Sprintf("node %d reaches %v", node, want),
 		func(ctx context.Context) error {
-			got, err := s.reachableNodes(ctx, node)
+			got, err := c.reachableNodes(ctx, node)
 			if err == nil && !slices.Equal(got, want) {
 				err = fmt.Errorf("reachable nodes: %v", got)
 			}
@@ -50,11 +50,11 @@ func (s *devCluster) waitReachable(node int, want ...int32) {
 
 // waitMetricLines waits until the node's metrics contain all of the given lines, ignoring the
 // cluster ID.
-func (s *devCluster) waitMetricLines(node int, lines ...string) {
-	s.Helper()
-	polltest.Eventually(s.T, time.Minute, fmt.Sprintf("node %d exports %q", node, lines),
+func (c *devCluster) waitMetricLines(node int, lines ...string) {
+	c.Helper()
+	polltest.Eventually(c.T, time.Minute, fmt.Sprintf("node %d exports %q", node, lines),
 		func(ctx context.Context) error {
-			req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Nodes[node-1].HTTP+"/metrics", nil)
+			req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Nodes[node-1].HTTP+"/metrics", nil)
 			if err != nil {
 				return err
 			}

@@ -122,23 +122,23 @@ func startSaturatingLoad(t *testing.T, c *cluster.Cluster, topic string, clients
 	return f
 }
 
-func (f *saturatingLoad) onProduced(r *kgo.Record, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (l *saturatingLoad) onProduced(r *kgo.Record, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if err != nil {
-		f.errs = append(f.errs, err)
+		l.errs = append(l.errs, err)
 		return
 	}
-	f.acked.Add(1)
-	f.ends[r.Partition] = max(f.ends[r.Partition], r.Offset+1)
+	l.acked.Add(1)
+	l.ends[r.Partition] = max(l.ends[r.Partition], r.Offset+1)
 }
 
 // wait waits until n more records are acknowledged.
-func (f *saturatingLoad) wait(n int64, limit time.Duration) {
-	f.t.Helper()
-	want := f.acked.Load() + n
-	polltest.Eventually(f.t, limit, fmt.Sprintf("%d more records acknowledged", n), func(context.Context) error {
-		if got := f.acked.Load(); got < want {
+func (l *saturatingLoad) wait(n int64, limit time.Duration) {
+	l.t.Helper()
+	want := l.acked.Load() + n
+	polltest.Eventually(l.t, limit, fmt.Sprintf("%d more records acknowledged", n), func(context.Context) error {
+		if got := l.acked.Load(); got < want {
 			return fmt.Errorf("%d of %d", got, want)
 		}
 		return nil
@@ -147,38 +147,38 @@ func (f *saturatingLoad) wait(n int64, limit time.Duration) {
 
 // stopAndVerify flushes the producers and checks that the topic's record count equals the
 // acknowledged count.
-func (f *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
-	f.t.Helper()
-	f.stop()
-	f.done.Wait()
-	for _, cl := range f.clients {
-		if err := cl.Flush(timeoutContext(f.t, 2*time.Minute)); err != nil {
-			f.t.Fatalf("flush records for %s: %v", f.topic, err)
+func (l *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
+	l.t.Helper()
+	l.stop()
+	l.done.Wait()
+	for _, cl := range l.clients {
+		if err := cl.Flush(timeoutContext(l.t, 2*time.Minute)); err != nil {
+			l.t.Fatalf("flush records for %s: %v", l.topic, err)
 		}
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.errs) > 0 {
-		f.t.Fatalf("%d records of %s failed, the first: %v", len(f.errs), f.topic, f.errs[0])
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.errs) > 0 {
+		l.t.Fatalf("%d records of %s failed, the first: %v", len(l.errs), l.topic, l.errs[0])
 	}
 	var ends kadm.ListedOffsets
-	polltest.Eventually(f.t, time.Minute, "end offsets of "+f.topic, func(ctx context.Context) (err error) {
-		if ends, err = c.Admin().ListEndOffsets(ctx, f.topic); err == nil {
+	polltest.Eventually(l.t, time.Minute, "end offsets of "+l.topic, func(ctx context.Context) (err error) {
+		if ends, err = c.Admin().ListEndOffsets(ctx, l.topic); err == nil {
 			err = ends.Error()
 		}
 		return err
 	})
 	var all int64
-	for p, end := range ends[f.topic] {
+	for p, end := range ends[l.topic] {
 		all += end.Offset
-		if end.Offset < f.ends[p] {
-			f.t.Errorf("%s/%d ends at %d, offset %d was acknowledged", f.topic, p, end.Offset, f.ends[p]-1)
+		if end.Offset < l.ends[p] {
+			l.t.Errorf("%s/%d ends at %d, offset %d was acknowledged", l.topic, p, end.Offset, l.ends[p]-1)
 		}
 	}
-	if all != f.acked.Load() {
-		f.t.Errorf("%s holds %d records, %d were acknowledged", f.topic, all, f.acked.Load())
+	if all != l.acked.Load() {
+		l.t.Errorf("%s holds %d records, %d were acknowledged", l.topic, all, l.acked.Load())
 	}
-	f.t.Logf("%d MiB were acknowledged", f.acked.Load()*saturatingRecordBytes/mib)
+	l.t.Logf("%d MiB were acknowledged", l.acked.Load()*saturatingRecordBytes/mib)
 }
 
 // Duration of each load phase, with and without E2E_LONG.
@@ -188,10 +188,10 @@ const (
 )
 
 // requireProgress checks that acknowledgements continue throughout one load phase.
-func (f *saturatingLoad) requireProgress() {
-	f.t.Helper()
+func (l *saturatingLoad) requireProgress() {
+	l.t.Helper()
 	for end := time.Now().Add(testDuration(saturationDuration, saturationShortDuration)); time.Now().Before(end); {
-		f.wait(50, 30*time.Second)
+		l.wait(50, 30*time.Second)
 	}
 }
 

@@ -19,10 +19,10 @@ import (
 )
 
 // waitSameValue waits until n and other report the same value for a partition metric.
-func (w *partitionMetrics) waitSameValue(n, other *cluster.Node, name string) {
-	w.t.Helper()
-	polltest.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s at node %d", name, n.ID), func(ctx context.Context) error {
-		if got, want := w.value(n, name), w.value(other, name); got != want {
+func (pm *partitionMetrics) waitSameValue(n, other *cluster.Node, name string) {
+	pm.t.Helper()
+	polltest.Eventually(pm.t, 45*time.Second, fmt.Sprintf("%s at node %d", name, n.ID), func(ctx context.Context) error {
+		if got, want := pm.value(n, name), pm.value(other, name); got != want {
 			return fmt.Errorf("got %g, but node %d reports %g", got, other.ID, want)
 		}
 		return nil
@@ -31,9 +31,9 @@ func (w *partitionMetrics) waitSameValue(n, other *cluster.Node, name string) {
 
 // nodesByLeaderCount sorts the nodes by ascending preferred leader count. Using this order for a
 // new topic avoids a rebalance, which could move the monitored partition's leadership off node 1.
-func (w *partitionMetrics) nodesByLeaderCount(t *testing.T) []int32 {
+func (pm *partitionMetrics) nodesByLeaderCount(t *testing.T) []int32 {
 	t.Helper()
-	all, err := w.c.Admin().ListTopicsWithInternal(timeoutContext(t, 10*time.Second))
+	all, err := pm.c.Admin().ListTopicsWithInternal(timeoutContext(t, 10*time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func (w *partitionMetrics) nodesByLeaderCount(t *testing.T) []int32 {
 
 // testStorageMetrics writes 4 MiB to a new topic, fetches the first and last records, and deletes
 // the topic.
-func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
+func (pm *partitionMetrics) testStorageMetrics(t *testing.T) {
 	const sent, slack = 8 * 512 << 10, 128 << 10
 	live := func(n *cluster.Node, minBytes, maxBytes float64) {
 		t.Helper()
@@ -61,19 +61,19 @@ func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
 			return nil
 		})
 	}
-	w.c.CreateTopicAt("stored", w.nodesByLeaderCount(t))
+	pm.c.CreateTopicAt("stored", pm.nodesByLeaderCount(t))
 	before := map[int32]cluster.Metrics{}
-	for _, n := range w.c.Nodes {
-		before[n.ID] = w.scrape(n)
+	for _, n := range pm.c.Nodes {
+		before[n.ID] = pm.scrape(n)
 	}
-	cl := w.c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := pm.c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 8 {
 		produce(t, cl, &kgo.Record{Topic: "stored", Value: make([]byte, 512<<10)})
 	}
-	for _, n := range w.c.Nodes {
+	for _, n := range pm.c.Nodes {
 		baseline := before[n.ID].Value("troupe_storage_live_bytes")
 		live(n, baseline+sent, baseline+sent+slack)
-		m := w.scrape(n)
+		m := pm.scrape(n)
 		if disk := m.Value("troupe_storage_disk_bytes"); disk < baseline+sent ||
 			m.Value("troupe_storage_free_bytes") <= 0 {
 			t.Errorf("%g bytes of the disk are used at node %d and %g are free, %d were sent",
@@ -84,30 +84,30 @@ func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
 			t.Errorf("got %g cached bytes on node %d, want between one record and 4 MiB", cached, n.ID)
 		}
 	}
-	leader := w.c.Leader("stored", 0)
+	leader := pm.c.Leader("stored", 0)
 	reads := func(description string, offset int64, memory, store float64) {
 		t.Helper()
 		valueOf := func(source string) float64 {
-			return w.scrape(leader).Value("troupe_storage_reads_total", "source", source)
+			return pm.scrape(leader).Value("troupe_storage_reads_total", "source", source)
 		}
 		m, s := valueOf("memory"), valueOf("store")
-		w.fetchBatch(t, leader, "stored", offset, 512<<10)
+		pm.fetchBatch(t, leader, "stored", offset, 512<<10)
 		checkEqual(t, description+" in memory", valueOf("memory")-m, memory)
 		checkEqual(t, description+" in the store", valueOf("store")-s, store)
 	}
 	reads("the first record", 0, 0, 1)
 	reads("the last record", 7, 1, 0)
-	if _, err := w.c.Admin().DeleteTopics(timeoutContext(t, 20*time.Second), "stored"); err != nil {
+	if _, err := pm.c.Admin().DeleteTopics(timeoutContext(t, 20*time.Second), "stored"); err != nil {
 		t.Fatal(err)
 	}
-	for _, n := range w.c.Nodes {
+	for _, n := range pm.c.Nodes {
 		baseline := before[n.ID].Value("troupe_storage_live_bytes")
 		live(n, baseline-slack, baseline+slack)
 	}
 }
 
 // fetchBatch fetches one batch and requires at least size bytes.
-func (w *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic string, offset int64, size int) {
+func (pm *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic string, offset int64, size int) {
 	t.Helper()
 	known, err := n.Topic(timeoutContext(t, 10*time.Second), topic)
 	if err != nil {
@@ -130,16 +130,16 @@ func (w *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic strin
 
 // testReassignmentMetrics replaces one of two replicas. This requires three configuration changes:
 // add a learner, enter joint consensus and leave it.
-func (w *partitionMetrics) testReassignmentMetrics(t *testing.T) {
-	at := w.nodesByLeaderCount(t)
-	w.c.CreateTopicAt("moved", at[:2])
-	leader, removed, added := w.c.Node(at[0]), w.c.Node(at[1]), w.c.Node(at[2])
-	m := newPartitionMetrics(t, w.c, "moved")
+func (pm *partitionMetrics) testReassignmentMetrics(t *testing.T) {
+	at := pm.nodesByLeaderCount(t)
+	pm.c.CreateTopicAt("moved", at[:2])
+	leader, removed, added := pm.c.Node(at[0]), pm.c.Node(at[1]), pm.c.Node(at[2])
+	m := newPartitionMetrics(t, pm.c, "moved")
 	m.waitValue(leader, 1, "troupe_raft_node_state", "node_id", nodeLabel(leader))
 	checkEqual(t, "initial configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 0)
 	var req kadm.AlterPartitionAssignmentsReq
 	req.Assign("moved", 0, []int32{leader.ID, added.ID})
-	resp, err := w.c.Admin().AlterPartitionAssignments(timeoutContext(t, 30*time.Second), req)
+	resp, err := pm.c.Admin().AlterPartitionAssignments(timeoutContext(t, 30*time.Second), req)
 	if err = errors.Join(err, resp.Error()); err != nil {
 		t.Fatal(err)
 	}
@@ -162,13 +162,13 @@ func (w *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 
 // testRPCTimeoutMetrics creates a topic while the metadata leader is paused. This must count one
 // call and one error for that node, and no error for the third node.
-func (w *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
-	paused := w.c.Controller()
-	caller, other := w.c.Node(paused.ID%3+1), w.c.Node((paused.ID+1)%3+1)
+func (pm *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
+	paused := pm.c.Controller()
+	caller, other := pm.c.Node(paused.ID%3+1), pm.c.Node((paused.ID+1)%3+1)
 	valueOf := func(m cluster.Metrics, name string, n *cluster.Node) float64 {
 		return m.Value(name, "rpc_type", "submit", "target_node", nodeLabel(n))
 	}
-	before := w.scrape(caller)
+	before := pm.scrape(caller)
 	paused.Pause()
 	reqTopic := kmsg.NewCreateTopicsRequestTopic()
 	reqTopic.Topic, reqTopic.NumPartitions, reqTopic.ReplicationFactor = "unanswered", 1, 2
@@ -180,7 +180,7 @@ func (w *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
 	} else {
 		checkEqual(t, "CreateTopics error", kerr.ErrorForCode(resp.Topics[0].ErrorCode), error(kerr.RequestTimedOut))
 	}
-	after := w.scrape(caller)
+	after := pm.scrape(caller)
 	paused.Resume()
 	checkEqual(t, "calls",
 		valueOf(after, "troupe_raft_rpc_calls_total", paused)-valueOf(before, "troupe_raft_rpc_calls_total", paused), 1)
@@ -188,8 +188,8 @@ func (w *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
 		"troupe_raft_rpc_errors_total", paused), 1)
 	checkEqual(t, "errors for the third node",
 		valueOf(after, "troupe_raft_rpc_errors_total", other)-valueOf(before, "troupe_raft_rpc_errors_total", other), 0)
-	w.c.WaitReady()
-	w.c.WaitInSync(w.topic)
+	pm.c.WaitReady()
+	pm.c.WaitInSync(pm.topic)
 }
 
 // The default /metrics of a node with thousands of replicas stays small and quick.

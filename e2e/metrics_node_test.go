@@ -15,22 +15,22 @@ import (
 
 // testNodeMetrics produces and fetches one 64 KiB record, then checks the request, group commit,
 // peer and process metrics.
-func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
+func (pm *partitionMetrics) testNodeMetrics(t *testing.T) {
 	const size = 64 << 10
-	leader, follower := w.c.Node(1), w.c.Node(2)
-	offset := int64(w.value(leader, "troupe_partition_high_watermark"))
-	before, followerBefore := w.scrape(leader), w.scrape(follower)
+	leader, follower := pm.c.Node(1), pm.c.Node(2)
+	offset := int64(pm.value(leader, "troupe_partition_high_watermark"))
+	before, followerBefore := pm.scrape(leader), pm.scrape(follower)
 	delta := func(name string, labels ...string) float64 {
-		return w.scrape(leader).Value(name, labels...) - before.Value(name, labels...)
+		return pm.scrape(leader).Value(name, labels...) - before.Value(name, labels...)
 	}
 	cl := leader.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	produce(t, cl, &kgo.Record{Topic: w.topic, Value: make([]byte, size)})
-	w.fetchBatch(t, leader, w.topic, offset, size)
-	batch := delta("troupe_produce_bytes_total", w.labels...)
+	produce(t, cl, &kgo.Record{Topic: pm.topic, Value: make([]byte, size)})
+	pm.fetchBatch(t, leader, pm.topic, offset, size)
+	batch := delta("troupe_produce_bytes_total", pm.labels...)
 	if batch < size || batch > size+200 {
 		t.Errorf("got %g produced bytes for a %d-byte record", batch, size)
 	}
-	checkEqual(t, "bytes fetched", delta("troupe_fetch_bytes_total", w.labels...), batch)
+	checkEqual(t, "bytes fetched", delta("troupe_fetch_bytes_total", pm.labels...), batch)
 	for _, name := range []string{"troupe_request_bytes_total", "troupe_response_bytes_total"} {
 		if n := delta(name); n < batch || n > 2*batch {
 			t.Errorf("%s increased by %g for a %g-byte batch", name, n, batch)
@@ -41,39 +41,39 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 			before.Count("troupe_produce_stage_duration_seconds", "stage", stage))
 	}
 	for _, stage := range []string{"check", "response", "request"} {
-		w.waitEqual(leader, "produce requests in the stage "+stage, func(m cluster.Metrics) (got, want float64) {
+		pm.waitEqual(leader, "produce requests in the stage "+stage, func(m cluster.Metrics) (got, want float64) {
 			return stageCount(m, stage), 1
 		})
 	}
 	// Internal writes also pass through these stages.
 	for _, stage := range []string{"queue", "stage", "wait", "sync", "replicate", "apply"} {
-		if n := stageCount(w.scrape(leader), stage); n < 1 {
+		if n := stageCount(pm.scrape(leader), stage); n < 1 {
 			t.Errorf("%g produce requests in the stage %s", n, stage)
 		}
 	}
-	w.checkGroupCommitMetrics(t, leader, before, batch)
-	w.checkPeerMetrics(t, follower, followerBefore, before, batch)
-	checkEqual(t, "log start offset", w.value(leader, "troupe_partition_log_start_offset"), 0)
+	pm.checkGroupCommitMetrics(t, leader, before, batch)
+	pm.checkPeerMetrics(t, follower, followerBefore, before, batch)
+	checkEqual(t, "log start offset", pm.value(leader, "troupe_partition_log_start_offset"), 0)
 	empty := 0.0
-	for _, n := range w.c.Nodes {
+	for _, n := range pm.c.Nodes {
 		for _, name := range []string{"troupe_partitions_leaderless", "troupe_replicas_quarantined",
 			"troupe_node_draining", "troupe_request_bytes_in_flight",
 			"troupe_partition_requests_waiting", "troupe_spans_total", "troupe_spans_dropped_total"} {
-			w.waitEqual(n, name, func(m cluster.Metrics) (got, want float64) { return m.Value(name), 0 })
+			pm.waitEqual(n, name, func(m cluster.Metrics) (got, want float64) { return m.Value(name), 0 })
 		}
-		empty += w.scrape(n).Value("troupe_groups", "state", "Empty")
-		w.checkProcessMetrics(t, n)
+		empty += pm.scrape(n).Value("troupe_groups", "state", "Empty")
+		pm.checkProcessMetrics(t, n)
 	}
 	checkEqual(t, "groups without members", empty, 1)
-	w.checkConnectionMetrics(t, leader)
+	pm.checkConnectionMetrics(t, leader)
 }
 
 // waitEqual polls a node's metrics until evaluate returns equal values.
-func (w *partitionMetrics) waitEqual(
+func (pm *partitionMetrics) waitEqual(
 	n *cluster.Node, description string, evaluate func(cluster.Metrics) (got, want float64),
 ) {
-	w.t.Helper()
-	polltest.Eventually(w.t, 30*time.Second, fmt.Sprintf("%s at node %d", description, n.ID),
+	pm.t.Helper()
+	polltest.Eventually(pm.t, 30*time.Second, fmt.Sprintf("%s at node %d", description, n.ID),
 		func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
@@ -88,10 +88,10 @@ func (w *partitionMetrics) waitEqual(
 
 // checkGroupCommitMetrics checks that a batch of the given size in bytes was written since
 // baseline.
-func (w *partitionMetrics) checkGroupCommitMetrics(
+func (pm *partitionMetrics) checkGroupCommitMetrics(
 	t *testing.T, n *cluster.Node, baseline cluster.Metrics, batch float64,
 ) {
-	m := w.scrape(n)
+	m := pm.scrape(n)
 	groups, writes := m.Value("troupe_group_commit_batches_total"), m.Value("troupe_group_commit_batch_writes")
 	if groups <= baseline.Value("troupe_group_commit_batches_total") ||
 		float64(m.Count("troupe_group_commit_sync_duration_seconds")) < groups ||
@@ -100,7 +100,7 @@ func (w *partitionMetrics) checkGroupCommitMetrics(
 			groups, m.Count("troupe_group_commit_sync_duration_seconds"),
 			m.Value("troupe_group_commit_sync_duration_seconds"))
 	}
-	if waited := w.scrape(n).Count("troupe_group_commit_wait_duration_seconds"); writes < groups-1 ||
+	if waited := pm.scrape(n).Count("troupe_group_commit_wait_duration_seconds"); writes < groups-1 ||
 		float64(waited) < writes {
 		t.Errorf("inconsistent metrics: %g writes, %g group commits, %d wait samples", writes, groups, waited)
 	}
@@ -110,14 +110,14 @@ func (w *partitionMetrics) checkGroupCommitMetrics(
 		t.Errorf("group commits wrote %g bytes for a %g-byte batch", bytes, batch)
 	}
 	for _, name := range []string{"troupe_group_commit_queue_writes", "troupe_group_commit_queue_bytes"} {
-		w.waitEqual(n, name, func(m cluster.Metrics) (got, want float64) { return m.Value(name), 0 })
+		pm.waitEqual(n, name, func(m cluster.Metrics) (got, want float64) { return m.Value(name), 0 })
 	}
 }
 
 // checkPeerMetrics checks that follower n received the batch as bulk traffic since baseline, and no
 // more than node 1 sent. before is an earlier sample from node 1. Deltas are compared because a
 // node does not count responses sent before it knows its peers.
-func (w *partitionMetrics) checkPeerMetrics(
+func (pm *partitionMetrics) checkPeerMetrics(
 	t *testing.T, n *cluster.Node, baseline, before cluster.Metrics, batch float64,
 ) {
 	from := []string{"peer", "1", "traffic_class", ""}
@@ -130,13 +130,13 @@ func (w *partitionMetrics) checkPeerMetrics(
 			// Wait for the next heartbeat.
 			polltest.Eventually(t, 20*time.Second, unit+" received for traffic class "+class,
 				func(context.Context) error {
-					if delta = w.scrape(n).Value(name, from...) - baseline.Value(name, from...); delta < minimum {
+					if delta = pm.scrape(n).Value(name, from...) - baseline.Value(name, from...); delta < minimum {
 						return fmt.Errorf("%g, want %g", delta, minimum)
 					}
 					return nil
 				})
 			name = "troupe_peer_" + unit + "_sent_total"
-			if sent := w.scrape(w.c.Node(1)).Value(name, to...) - before.Value(name, to...); sent < delta {
+			if sent := pm.scrape(pm.c.Node(1)).Value(name, to...) - before.Value(name, to...); sent < delta {
 				t.Errorf("received %g %s for traffic class %s, but only %g were sent", delta, unit, class, sent)
 			}
 		}
@@ -144,11 +144,11 @@ func (w *partitionMetrics) checkPeerMetrics(
 }
 
 // checkProcessMetrics checks a node's process and cluster membership metrics.
-func (w *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
-	w.waitEqual(n, "metadata log index", func(m cluster.Metrics) (got, want float64) {
-		return m.Value("troupe_metadata_index"), w.scrape(w.c.Controller()).Value("troupe_metadata_index")
+func (pm *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
+	pm.waitEqual(n, "metadata log index", func(m cluster.Metrics) (got, want float64) {
+		return m.Value("troupe_metadata_index"), pm.scrape(pm.c.Controller()).Value("troupe_metadata_index")
 	})
-	m := w.scrape(n)
+	m := pm.scrape(n)
 	for name, value := range map[string]float64{
 		"troupe_peer_up":     2,
 		"troupe_nodes":       3,
@@ -157,7 +157,7 @@ func (w *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
 	} {
 		checkEqual(t, fmt.Sprintf("%s at node %d", name, n.ID), m.Value(name), value)
 	}
-	checkEqual(t, "topics", m.Value("troupe_topics"), w.scrape(w.c.Node(1)).Value("troupe_topics"))
+	checkEqual(t, "topics", m.Value("troupe_topics"), pm.scrape(pm.c.Node(1)).Value("troupe_topics"))
 	for _, name := range []string{
 		"troupe_process_cpu_seconds_total", "troupe_process_goroutines", "go_goroutines", "process_open_fds",
 	} {
@@ -173,8 +173,8 @@ func (w *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
 
 // checkConnectionMetrics opens three connections and sends an invalid frame on one. Other clients
 // may connect concurrently.
-func (w *partitionMetrics) checkConnectionMetrics(t *testing.T, n *cluster.Node) {
-	before := w.scrape(n)
+func (pm *partitionMetrics) checkConnectionMetrics(t *testing.T, n *cluster.Node) {
+	before := pm.scrape(n)
 	var last net.Conn
 	for range 3 {
 		c, err := net.Dial("tcp", n.Addr())

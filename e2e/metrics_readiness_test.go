@@ -31,39 +31,39 @@ func newPartitionMetrics(t *testing.T, c *cluster.Cluster, topic string) *partit
 }
 
 // scrape returns a node's metrics or fails the test.
-func (w *partitionMetrics) scrape(n *cluster.Node) cluster.Metrics {
-	w.t.Helper()
-	m, err := n.Metrics(timeoutContext(w.t, 5*time.Second))
+func (pm *partitionMetrics) scrape(n *cluster.Node) cluster.Metrics {
+	pm.t.Helper()
+	m, err := n.Metrics(timeoutContext(pm.t, 5*time.Second))
 	if err != nil {
-		w.t.Fatal(err)
+		pm.t.Fatal(err)
 	}
 	return m
 }
 
 // value returns a partition metric from n and fails the test if it is missing.
-func (w *partitionMetrics) value(n *cluster.Node, name string, labels ...string) float64 {
-	w.t.Helper()
-	m := w.scrape(n)
-	if labels = append(labels, w.labels...); !m.Has(name, labels...) {
-		w.t.Fatalf("node %d does not export %s %v", n.ID, name, labels)
+func (pm *partitionMetrics) value(n *cluster.Node, name string, labels ...string) float64 {
+	pm.t.Helper()
+	m := pm.scrape(n)
+	if labels = append(labels, pm.labels...); !m.Has(name, labels...) {
+		pm.t.Fatalf("node %d does not export %s %v", n.ID, name, labels)
 	}
 	return m.Value(name, labels...)
 }
 
 // sumOverNodes sums a partition metric over all running nodes.
-func (w *partitionMetrics) sumOverNodes(name string, labels ...string) (sum float64) {
-	w.t.Helper()
-	for _, n := range w.c.Running() {
-		sum += w.scrape(n).Value(name, append(labels, w.labels...)...)
+func (pm *partitionMetrics) sumOverNodes(name string, labels ...string) (sum float64) {
+	pm.t.Helper()
+	for _, n := range pm.c.Running() {
+		sum += pm.scrape(n).Value(name, append(labels, pm.labels...)...)
 	}
 	return sum
 }
 
 // waitValue waits until a partition metric on n equals want.
-func (w *partitionMetrics) waitValue(n *cluster.Node, want float64, name string, labels ...string) {
-	w.t.Helper()
-	labels = append(labels, w.labels...)
-	polltest.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID),
+func (pm *partitionMetrics) waitValue(n *cluster.Node, want float64, name string, labels ...string) {
+	pm.t.Helper()
+	labels = append(labels, pm.labels...)
+	polltest.Eventually(pm.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID),
 		func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
@@ -103,24 +103,24 @@ func TestMetricsMatchWorkload(t *testing.T) {
 
 // testProduceMetrics sends ten sequential requests, each of which causes one proposal, entry and
 // commit.
-func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
-	leader := w.c.Node(1)
+func (pm *partitionMetrics) testProduceMetrics(t *testing.T) {
+	leader := pm.c.Node(1)
 	cl := leader.Client(manualPartitioner(), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
 	before := map[int32]cluster.Metrics{}
-	for _, n := range w.c.Nodes {
-		w.waitSameValue(n, leader, "troupe_raft_commit_index")
-		before[n.ID] = w.scrape(n)
+	for _, n := range pm.c.Nodes {
+		pm.waitSameValue(n, leader, "troupe_raft_commit_index")
+		before[n.ID] = pm.scrape(n)
 	}
-	records, _ := numberedRecords(w.topic, 0, "r", 10)
+	records, _ := numberedRecords(pm.topic, 0, "r", 10)
 	begin := time.Now()
 	produce(t, cl, records...)
 	took := time.Since(begin)
 	delta := func(name string, labels ...string) float64 {
-		return w.scrape(leader).Value(name, labels...) - before[leader.ID].Value(name, labels...)
+		return pm.scrape(leader).Value(name, labels...) - before[leader.ID].Value(name, labels...)
 	}
-	checkEqual(t, "records", delta("troupe_produce_records_total", w.labels...), 10)
-	checkEqual(t, "commits", delta("troupe_raft_commits_total", w.labels...), 10)
-	samples := w.scrape(leader).Count("troupe_raft_commit_duration_seconds") - before[leader.ID].Count(
+	checkEqual(t, "records", delta("troupe_produce_records_total", pm.labels...), 10)
+	checkEqual(t, "commits", delta("troupe_raft_commits_total", pm.labels...), 10)
+	samples := pm.scrape(leader).Count("troupe_raft_commit_duration_seconds") - before[leader.ID].Count(
 		"troupe_raft_commit_duration_seconds")
 	seconds := delta("troupe_raft_commit_duration_seconds")
 	if metadataCommits := delta("troupe_raft_commits_total", "topic", "__meta"); samples < 10 ||
@@ -132,7 +132,7 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 		t.Errorf("ten commits took %g s, the client waited for them %s", seconds, took)
 	}
 	// A request is counted after its response is sent.
-	w.waitEqual(leader, "produce requests", func(m cluster.Metrics) (got, want float64) {
+	pm.waitEqual(leader, "produce requests", func(m cluster.Metrics) (got, want float64) {
 		successLabels := []string{"api", "Produce", "error", "NONE"}
 		return m.Value("troupe_requests_total", successLabels...),
 			before[leader.ID].Value("troupe_requests_total", successLabels...) + 10
@@ -142,19 +142,19 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 		t.Errorf("ten requests took %g s with their commits, the client waited %s", all, took)
 	}
 	// Both metrics are totals over all Raft groups since startup.
-	w.waitEqual(leader, "sum of commit batch sizes", func(m cluster.Metrics) (got, want float64) {
+	pm.waitEqual(leader, "sum of commit batch sizes", func(m cluster.Metrics) (got, want float64) {
 		return m.Value("troupe_raft_commit_batch_size"), m.Value("troupe_raft_commits_total")
 	})
-	checkEqual(t, "appends rejected", delta("troupe_raft_append_entries_rejected_total", w.labels...), 0)
+	checkEqual(t, "appends rejected", delta("troupe_raft_append_entries_rejected_total", pm.labels...), 0)
 	// Each entry is sent before the next is proposed, but appends to a slow follower may be
 	// batched.
-	withEntries := float64(w.scrape(leader).Count("troupe_raft_append_entries_size_bytes") - before[leader.ID].Count(
+	withEntries := float64(pm.scrape(leader).Count("troupe_raft_append_entries_size_bytes") - before[leader.ID].Count(
 		"troupe_raft_append_entries_size_bytes"))
 	if sent := delta("troupe_raft_append_entries_sent_total"); withEntries < 10 || sent < withEntries {
 		t.Errorf("%g appends were sent, %g with entries, want ten at least", sent, withEntries)
 	}
 	// An entry is the record batch and 24 bytes; each went to two followers.
-	bytes := 2 * (delta("troupe_produce_bytes_total", w.labels...) + 10*24)
+	bytes := 2 * (delta("troupe_produce_bytes_total", pm.labels...) + 10*24)
 	polltest.Eventually(t, 30*time.Second, "all entries are sent", func(context.Context) error {
 		if got := delta("troupe_raft_append_entries_size_bytes"); got < bytes ||
 			withEntries == 20 && samples == 10 && got != bytes {
@@ -163,11 +163,11 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 		return nil
 	})
 	polltest.Eventually(t, 10*time.Second, "all appends sent are received", func(context.Context) error {
-		sent := delta("troupe_raft_append_entries_sent_total", w.labels...)
+		sent := delta("troupe_raft_append_entries_sent_total", pm.labels...)
 		received := 0.0
-		for _, n := range w.c.Nodes[1:] {
-			received += w.scrape(n).Value("troupe_raft_append_entries_received_total",
-				w.labels...) - before[n.ID].Value("troupe_raft_append_entries_received_total", w.labels...)
+		for _, n := range pm.c.Nodes[1:] {
+			received += pm.scrape(n).Value("troupe_raft_append_entries_received_total",
+				pm.labels...) - before[n.ID].Value("troupe_raft_append_entries_received_total", pm.labels...)
 		}
 		// One message per peer may have been in flight at the baseline.
 		if off := sent - received; off < -2 || off > 2 {
@@ -175,51 +175,51 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 		}
 		return nil
 	})
-	for _, n := range w.c.Nodes[1:] {
-		w.waitValue(n, before[n.ID].Value("troupe_raft_commits_total", w.labels...)+10, "troupe_raft_commits_total")
+	for _, n := range pm.c.Nodes[1:] {
+		pm.waitValue(n, before[n.ID].Value("troupe_raft_commits_total", pm.labels...)+10, "troupe_raft_commits_total")
 	}
 }
 
 // testSteadyStateMetrics compares an idle partition's metrics across its three replicas.
-func (w *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
-	leader := w.c.Node(1)
-	commit := w.value(leader, "troupe_raft_commit_index")
+func (pm *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
+	leader := pm.c.Node(1)
+	commit := pm.value(leader, "troupe_raft_commit_index")
 	states := map[int32]float64{1: 1, 2: 3, 3: 3}
-	for _, n := range w.c.Nodes {
-		w.waitValue(n, commit, "troupe_raft_commit_index")
-		w.waitValue(n, commit, "troupe_raft_last_applied")
-		checkEqual(t, "term", w.value(n, "troupe_raft_current_term"), w.value(leader, "troupe_raft_current_term"))
-		checkEqual(t, "state of node "+nodeLabel(n), w.value(n, "troupe_raft_node_state", "node_id", nodeLabel(n)),
+	for _, n := range pm.c.Nodes {
+		pm.waitValue(n, commit, "troupe_raft_commit_index")
+		pm.waitValue(n, commit, "troupe_raft_last_applied")
+		checkEqual(t, "term", pm.value(n, "troupe_raft_current_term"), pm.value(leader, "troupe_raft_current_term"))
+		checkEqual(t, "state of node "+nodeLabel(n), pm.value(n, "troupe_raft_node_state", "node_id", nodeLabel(n)),
 			states[n.ID])
-		checkEqual(t, "entries", w.value(n, "troupe_raft_log_size_entries"), commit-bootstrapIndex)
-		checkEqual(t, "bytes", w.value(n, "troupe_raft_log_size_bytes"),
-			w.scrape(leader).Value("troupe_produce_bytes_total", w.labels...))
-		checkEqual(t, "members", w.value(n, "troupe_raft_cluster_size"), 3)
-		checkEqual(t, "quorum", w.value(n, "troupe_raft_quorum_size"), 2)
-		checkEqual(t, "high watermark", w.value(n, "troupe_partition_high_watermark"), 10)
-		checkEqual(t, "configuration changes", w.value(n, "troupe_raft_config_changes_total"), 0)
-		m := w.scrape(n)
+		checkEqual(t, "entries", pm.value(n, "troupe_raft_log_size_entries"), commit-bootstrapIndex)
+		checkEqual(t, "bytes", pm.value(n, "troupe_raft_log_size_bytes"),
+			pm.scrape(leader).Value("troupe_produce_bytes_total", pm.labels...))
+		checkEqual(t, "members", pm.value(n, "troupe_raft_cluster_size"), 3)
+		checkEqual(t, "quorum", pm.value(n, "troupe_raft_quorum_size"), 2)
+		checkEqual(t, "high watermark", pm.value(n, "troupe_partition_high_watermark"), 10)
+		checkEqual(t, "configuration changes", pm.value(n, "troupe_raft_config_changes_total"), 0)
+		m := pm.scrape(n)
 		// Each node hosts the partition and the metadata Raft group.
 		checkEqual(t, "roles", m.Value("troupe_raft_leader_count")+m.Value("troupe_raft_follower_count"), 2)
 		checkEqual(t, "leaders", m.Value("troupe_raft_leader_count"),
 			m.Value("troupe_metadata_leader")+map[bool]float64{true: 1}[n.ID == 1])
 		checkEqual(t, "nodes", m.Value("troupe_nodes_up"), 3)
 	}
-	w.waitValue(leader, 3, "troupe_raft_isr_size") // A follower may lag by one heartbeat.
-	for _, n := range w.c.Nodes[1:] {
-		w.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", nodeLabel(n))
-		w.waitValue(leader, 0, "troupe_raft_follower_lag_seconds", "follower_id", nodeLabel(n))
-		if w.scrape(n).Has("troupe_raft_isr_size", w.labels...) {
+	pm.waitValue(leader, 3, "troupe_raft_isr_size") // A follower may lag by one heartbeat.
+	for _, n := range pm.c.Nodes[1:] {
+		pm.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", nodeLabel(n))
+		pm.waitValue(leader, 0, "troupe_raft_follower_lag_seconds", "follower_id", nodeLabel(n))
+		if pm.scrape(n).Has("troupe_raft_isr_size", pm.labels...) {
 			t.Errorf("follower node %d exports the ISR size", n.ID)
 		}
 	}
 	// Each RPC is counted once. Creating a topic on a metadata follower requires two: one to catch
 	// up and one to create the topic.
-	caller := w.c.Node(w.c.Controller().ID%3 + 1)
-	controller := nodeLabel(w.c.Controller())
-	before := w.scrape(caller)
+	caller := pm.c.Node(pm.c.Controller().ID%3 + 1)
+	controller := nodeLabel(pm.c.Controller())
+	before := pm.scrape(caller)
 	createAt(t, caller, "asked", 3)
-	after := w.scrape(caller)
+	after := pm.scrape(caller)
 	for _, rpc := range []string{"submit", "place"} {
 		labels := []string{"rpc_type", rpc, "target_node", controller}
 		increase := func(name string) float64 { return after.Value(name, labels...) - before.Value(name, labels...) }
@@ -231,22 +231,22 @@ func (w *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 }
 
 // testGroupLagMetrics commits offset 4 of 10 and checks the lag in records and seconds.
-func (w *partitionMetrics) testGroupLagMetrics(t *testing.T) {
-	admin := w.c.Admin()
+func (pm *partitionMetrics) testGroupLagMetrics(t *testing.T) {
+	admin := pm.c.Admin()
 	ctx := timeoutContext(t, 30*time.Second)
 	var offsets kadm.Offsets
-	offsets.Add(kadm.Offset{Topic: w.topic, Partition: 0, At: 4, LeaderEpoch: -1})
+	offsets.Add(kadm.Offset{Topic: pm.topic, Partition: 0, At: 4, LeaderEpoch: -1})
 	polltest.Eventually(t, 30*time.Second, "an offset is committed", func(context.Context) error {
 		_, err := admin.CommitOffsets(ctx, "slow", offsets)
 		return err
 	})
-	consumer := w.c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.topic: {0: kgo.NewOffset().At(4)}}))
+	consumer := pm.c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{pm.topic: {0: kgo.NewOffset().At(4)}}))
 	timestamp := consumer.PollFetches(ctx).Records()[0].Timestamp
 	consumer.Close() // Later subtests count fetched bytes.
-	labels := append([]string{"group", "slow"}, w.labels...)
+	labels := append([]string{"group", "slow"}, pm.labels...)
 	polltest.Eventually(t, 10*time.Second, "the group's coordinator shows its lag", func(ctx context.Context) error {
 		exporters := 0
-		for _, n := range w.c.Nodes {
+		for _, n := range pm.c.Nodes {
 			m, err := n.Metrics(ctx)
 			if err != nil {
 				return err
@@ -269,29 +269,29 @@ func (w *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 }
 
 // testSnapshotMetrics produces 2 MiB to trigger a snapshot on every replica.
-func (w *partitionMetrics) testSnapshotMetrics(t *testing.T) {
+func (pm *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 	large := make([]byte, 512<<10)
-	cl := w.c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := pm.c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 4 {
-		produce(t, cl, &kgo.Record{Topic: w.topic, Partition: 0, Value: large})
+		produce(t, cl, &kgo.Record{Topic: pm.topic, Partition: 0, Value: large})
 	}
-	for _, n := range w.c.Nodes {
+	for _, n := range pm.c.Nodes {
 		polltest.Eventually(t, 20*time.Second, "a snapshot is taken at node "+nodeLabel(n),
 			func(context.Context) error {
-				taken := w.value(n, "troupe_raft_snapshots_total")
+				taken := pm.value(n, "troupe_raft_snapshots_total")
 				// A snapshot is persisted with the next write. A follower that received all entries in
 				// one batch needs another record.
 				if taken == 0 {
-					produce(t, cl, &kgo.Record{Topic: w.topic, Partition: 0, Value: []byte("next")})
+					produce(t, cl, &kgo.Record{Topic: pm.topic, Partition: 0, Value: []byte("next")})
 					return fmt.Errorf("no snapshot yet")
 				}
-				m := w.scrape(n)
+				m := pm.scrape(n)
 				if created := m.Count("troupe_raft_snapshot_create_duration_seconds"); float64(created) < taken ||
 					m.Value("troupe_raft_snapshot_create_duration_seconds") <= 0 {
 					return fmt.Errorf("%g taken, %d durable", taken, created)
 				}
-				last, applied := w.value(n, "troupe_raft_snapshot_last_index"), w.value(n, "troupe_raft_last_applied")
-				if last <= bootstrapIndex || last > applied || w.value(n, "troupe_raft_snapshot_size_bytes") <= 0 {
+				last, applied := pm.value(n, "troupe_raft_snapshot_last_index"), pm.value(n, "troupe_raft_last_applied")
+				if last <= bootstrapIndex || last > applied || pm.value(n, "troupe_raft_snapshot_size_bytes") <= 0 {
 					t.Errorf("invalid snapshot metrics: last index %g, applied index %g", last, applied)
 				}
 				return nil
@@ -302,21 +302,21 @@ func (w *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 // testLagAndElectionMetrics pauses a follower and appends seven entries, expecting a lag of 7 and
 // an ISR of 2. It then kills the leader and resumes the follower. The third node must win one
 // election with two votes and see a rejected append.
-func (w *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
-	leader, successor, follower := w.c.Node(1), w.c.Node(2), w.c.Node(3)
-	w.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", nodeLabel(follower))
+func (pm *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
+	leader, successor, follower := pm.c.Node(1), pm.c.Node(2), pm.c.Node(3)
+	pm.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", nodeLabel(follower))
 	follower.Pause()
-	records, _ := numberedRecords(w.topic, 0, "lag", 7)
+	records, _ := numberedRecords(pm.topic, 0, "lag", 7)
 	cl := leader.Client(manualPartitioner(), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
 	begin := time.Now()
 	produce(t, cl, records[0])
 	first := time.Now()
 	produce(t, cl, records[1:]...)
-	w.waitValue(leader, 2, "troupe_raft_isr_size")
+	pm.waitValue(leader, 2, "troupe_raft_isr_size")
 	minLag := time.Since(first)
-	m := w.scrape(leader)
+	m := pm.scrape(leader)
 	maxLag := time.Since(begin)
-	labels := append([]string{"follower_id", nodeLabel(follower)}, w.labels...)
+	labels := append([]string{"follower_id", nodeLabel(follower)}, pm.labels...)
 	checkEqual(t, "lag in entries", m.Value("troupe_raft_follower_lag_entries", labels...), 7)
 	if lag := m.Value("troupe_raft_follower_lag_seconds",
 		labels...); lag < minLag.Truncate(time.Millisecond).Seconds() ||
@@ -325,44 +325,44 @@ func (w *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	}
 	checkEqual(t, "under-replicated partitions", m.Value("troupe_partitions_under_replicated") >= 1, true)
 
-	term := w.value(successor, "troupe_raft_current_term")
-	won := w.value(successor, "troupe_raft_elections_total", "result", "won")
-	elected := w.scrape(successor).Count("troupe_raft_election_duration_seconds")
+	term := pm.value(successor, "troupe_raft_current_term")
+	won := pm.value(successor, "troupe_raft_elections_total", "result", "won")
+	elected := pm.scrape(successor).Count("troupe_raft_election_duration_seconds")
 	leader.Kill()
 	follower.Resume()
-	w.waitValue(successor, 1, "troupe_raft_node_state", "node_id", nodeLabel(successor))
-	w.waitValue(successor, 2, "troupe_raft_isr_size")
+	pm.waitValue(successor, 1, "troupe_raft_node_state", "node_id", nodeLabel(successor))
+	pm.waitValue(successor, 2, "troupe_raft_isr_size")
 	checkEqual(t, "elections won by the successor",
-		w.value(successor, "troupe_raft_elections_total", "result", "won"), won+1)
-	checkEqual(t, "elections won by the follower", w.value(follower, "troupe_raft_elections_total", "result", "won"), 0)
-	checkEqual(t, "votes", w.value(successor, "troupe_raft_votes_received"), 2)
-	if now := w.value(successor, "troupe_raft_current_term"); now <= term {
+		pm.value(successor, "troupe_raft_elections_total", "result", "won"), won+1)
+	checkEqual(t, "elections won by the follower", pm.value(follower, "troupe_raft_elections_total", "result", "won"), 0)
+	checkEqual(t, "votes", pm.value(successor, "troupe_raft_votes_received"), 2)
+	if now := pm.value(successor, "troupe_raft_current_term"); now <= term {
 		t.Errorf("the term is %g after the election, it was %g", now, term)
 	}
-	m = w.scrape(successor)
+	m = pm.scrape(successor)
 	if n := m.Count("troupe_raft_election_duration_seconds"); n <= elected {
 		t.Errorf("got %d election latency samples, want more than %d", n, elected)
 	}
-	if n := w.value(successor, "troupe_raft_append_entries_rejected_total"); n < 1 {
+	if n := pm.value(successor, "troupe_raft_append_entries_rejected_total"); n < 1 {
 		t.Error("lagging follower rejected no appends")
 	}
 	for _, n := range []*cluster.Node{successor, follower} {
-		checkEqual(t, "nodes up", w.scrape(n).Value("troupe_nodes_up"), 2)
+		checkEqual(t, "nodes up", pm.scrape(n).Value("troupe_nodes_up"), 2)
 	}
 	leader.Restart()
-	w.c.WaitInSync(w.topic)
+	pm.c.WaitInSync(pm.topic)
 	// The preferred leader regains leadership.
-	w.waitValue(leader, 1, "troupe_raft_node_state", "node_id", nodeLabel(leader))
-	w.waitValue(leader, 3, "troupe_raft_isr_size")
+	pm.waitValue(leader, 1, "troupe_raft_node_state", "node_id", nodeLabel(leader))
+	pm.waitValue(leader, 3, "troupe_raft_isr_size")
 }
 
 // testMetadataSnapshotMetrics trims the metadata log while a node is down, so that the node needs a
 // snapshot.
-func (w *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
-	offline := w.c.Node(w.c.Controller().ID%3 + 1)
-	meta := &partitionMetrics{t, w.c, "__meta", []string{"topic", "__meta", "partition", "0"}}
+func (pm *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
+	offline := pm.c.Node(pm.c.Controller().ID%3 + 1)
+	meta := &partitionMetrics{t, pm.c, "__meta", []string{"topic", "__meta", "partition", "0"}}
 	offline.Stop()
-	cl := w.c.Controller().Client()
+	cl := pm.c.Controller().Client()
 	var all sync.WaitGroup
 	for range 32 {
 		all.Go(func() {
@@ -370,7 +370,7 @@ func (w *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 				value := "1000"
 				req := kadm.AlterConfig{Op: kadm.SetConfig, Name: "segment.ms", Value: &value}
 				if _, err := kadm.NewClient(cl).AlterTopicConfigs(context.Background(), []kadm.AlterConfig{req},
-					w.topic); err != nil {
+					pm.topic); err != nil {
 					t.Error(err)
 					return
 				}
@@ -378,7 +378,7 @@ func (w *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 		})
 	}
 	all.Wait()
-	leader := w.c.Controller()
+	leader := pm.c.Controller()
 	if n := meta.value(leader, "troupe_raft_log_compactions_total"); n < 1 {
 		t.Errorf("%g compactions of __meta after 2,240 changes", n)
 	}
@@ -403,7 +403,7 @@ func (w *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 	if last := meta.value(offline, "troupe_raft_snapshot_last_index"); last <= bootstrapIndex || last > commit {
 		t.Errorf("invalid snapshot index %g for commit index %g", last, commit)
 	}
-	w.c.WaitInSync(w.topic)
+	pm.c.WaitInSync(pm.topic)
 }
 
 // A node is live but not ready before it joins a cluster, and becomes unready while draining.

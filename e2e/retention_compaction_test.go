@@ -166,21 +166,21 @@ type compactionModel struct {
 	records map[int64]*kgo.Record
 }
 
-func (k *compactionModel) add(r *kgo.Record) {
-	if k.last == nil {
-		k.last, k.records = map[string]int64{}, map[int64]*kgo.Record{}
+func (m *compactionModel) add(r *kgo.Record) {
+	if m.last == nil {
+		m.last, m.records = map[string]int64{}, map[int64]*kgo.Record{}
 	}
-	k.records[r.Offset] = r
-	k.last[string(r.Key)] = max(k.last[string(r.Key)], r.Offset)
+	m.records[r.Offset] = r
+	m.last[string(r.Key)] = max(m.last[string(r.Key)], r.Offset)
 }
 
 // check verifies that got contains only acknowledged records, in order, including the latest record
 // of every key that is not deleted.
-func (k *compactionModel) check(got []*kgo.Record) error {
+func (m *compactionModel) check(got []*kgo.Record) error {
 	last := int64(-1)
 	found := map[string]int64{}
 	for _, r := range got {
-		want := k.records[r.Offset]
+		want := m.records[r.Offset]
 		switch {
 		case r.Offset <= last:
 			return fmt.Errorf("offset %d comes after %d", r.Offset, last)
@@ -192,8 +192,8 @@ func (k *compactionModel) check(got []*kgo.Record) error {
 		}
 		last, found[string(r.Key)] = r.Offset, r.Offset
 	}
-	for key, at := range k.last {
-		if found[key] != at && (k.records[at].Value != nil || found[key] != 0) {
+	for key, at := range m.last {
+		if found[key] != at && (m.records[at].Value != nil || found[key] != 0) {
 			return fmt.Errorf("latest record of key %s: want offset %d, got %d", key, at, found[key])
 		}
 	}

@@ -45,25 +45,25 @@ type capturedOutput struct {
 	all map[string]string
 }
 
-func (s *capturedOutput) add(source, text string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.all[source] += text
+func (o *capturedOutput) add(source, text string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.all[source] += text
 }
 
 // ServeHTTP captures OTLP traces and metrics.
-func (s *capturedOutput) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (o *capturedOutput) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	s.add(r.URL.Path, string(body))
+	o.add(r.URL.Path, string(body))
 	w.Header().Set("Content-Type", "application/x-protobuf")
 }
 
 // checkNoSecrets fails the test for each source that contains a secret or is empty.
-func (s *capturedOutput) checkNoSecrets(t *testing.T, secrets ...string) {
+func (o *capturedOutput) checkNoSecrets(t *testing.T, secrets ...string) {
 	t.Helper()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for source, text := range s.all {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for source, text := range o.all {
 		if text == "" {
 			t.Errorf("no output captured from %s", source)
 		}
@@ -152,9 +152,9 @@ func writeConfigWithSecrets(
 // saslListener is the address of a SASL listener.
 type saslListener string
 
-func (d saslListener) client(t *testing.T, mechanism sasl.Mechanism) *kgo.Client {
+func (l saslListener) client(t *testing.T, mechanism sasl.Mechanism) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(string(d)), kgo.SASL(mechanism), kgo.RequestRetries(0))
+	client, err := kgo.NewClient(kgo.SeedBrokers(string(l)), kgo.SASL(mechanism), kgo.RequestRetries(0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,17 +164,17 @@ func (d saslListener) client(t *testing.T, mechanism sasl.Mechanism) *kgo.Client
 
 // mustAuthenticate retries until authentication succeeds, because initial users and issuer keys
 // load asynchronously.
-func (d saslListener) mustAuthenticate(t *testing.T, mechanism sasl.Mechanism) *kadm.Client {
+func (l saslListener) mustAuthenticate(t *testing.T, mechanism sasl.Mechanism) *kadm.Client {
 	t.Helper()
-	client := d.client(t, mechanism)
+	client := l.client(t, mechanism)
 	polltest.Eventually(t, time.Minute, "a login by "+mechanism.Name(), client.Ping)
 	return kadm.NewClient(client)
 }
 
 // mustReject checks that authentication fails and returns the error text.
-func (d saslListener) mustReject(t *testing.T, mechanism sasl.Mechanism) string {
+func (l saslListener) mustReject(t *testing.T, mechanism sasl.Mechanism) string {
 	t.Helper()
-	err := d.client(t, mechanism).Ping(timeoutContext(t, time.Minute))
+	err := l.client(t, mechanism).Ping(timeoutContext(t, time.Minute))
 	if err == nil {
 		t.Errorf("%s accepted invalid credentials", mechanism.Name())
 	}

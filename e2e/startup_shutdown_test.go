@@ -39,16 +39,16 @@ type process struct {
 	out  bytes.Buffer
 }
 
-func (r *process) Write(b []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.out.Write(b)
+func (p *process) Write(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.out.Write(b)
 }
 
-func (r *process) output() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.out.String()
+func (p *process) output() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.out.String()
 }
 
 func startProcess(t *testing.T, dir string, args ...string) *process {
@@ -74,10 +74,10 @@ func startProcess(t *testing.T, dir string, args ...string) *process {
 	return r
 }
 
-func (r *process) waitOutput(text string, limit time.Duration) {
-	r.t.Helper()
-	polltest.Eventually(r.t, limit, fmt.Sprintf("output contains %q", text), func(context.Context) error {
-		if out := r.output(); !strings.Contains(out, text) {
+func (p *process) waitOutput(text string, limit time.Duration) {
+	p.t.Helper()
+	polltest.Eventually(p.t, limit, fmt.Sprintf("output contains %q", text), func(context.Context) error {
+		if out := p.output(); !strings.Contains(out, text) {
 			return fmt.Errorf("got output:\n%s", out)
 		}
 		return nil
@@ -85,36 +85,36 @@ func (r *process) waitOutput(text string, limit time.Duration) {
 }
 
 // waitExit waits for the process to exit and checks its exit code.
-func (r *process) waitExit(limit time.Duration, want int) {
-	r.t.Helper()
+func (p *process) waitExit(limit time.Duration, want int) {
+	p.t.Helper()
 	select {
-	case <-r.done:
-		if code := r.cmd.ProcessState.ExitCode(); code != want {
-			r.t.Errorf("got exit code %d, want %d; output:\n%s", code, want, r.output())
+	case <-p.done:
+		if code := p.cmd.ProcessState.ExitCode(); code != want {
+			p.t.Errorf("got exit code %d, want %d; output:\n%s", code, want, p.output())
 		}
 	case <-time.After(limit):
-		r.t.Fatalf("process still running after %s; output:\n%s", limit, r.output())
+		p.t.Fatalf("process still running after %s; output:\n%s", limit, p.output())
 	}
 }
 
 // signal sends s to a node of the development cluster.
-func (r *process) signal(node int, s syscall.Signal) {
-	r.t.Helper()
-	if err := syscall.Kill(r.nodePID(node), s); err != nil {
-		r.t.Fatal(err)
+func (p *process) signal(node int, s syscall.Signal) {
+	p.t.Helper()
+	if err := syscall.Kill(p.nodePID(node), s); err != nil {
+		p.t.Fatal(err)
 	}
 }
 
 // nodePID parses a node's process ID from the startup banner.
-func (r *process) nodePID(node int) (pid int) {
-	r.t.Helper()
-	found := regexp.MustCompile(fmt.Sprintf(`node %d: .* process (\d+)`, node)).FindStringSubmatch(r.output())
+func (p *process) nodePID(node int) (pid int) {
+	p.t.Helper()
+	found := regexp.MustCompile(fmt.Sprintf(`node %d: .* process (\d+)`, node)).FindStringSubmatch(p.output())
 	if found == nil {
-		r.t.Fatalf("output lacks the PID of node %d:\n%s", node, r.output())
+		p.t.Fatalf("output lacks the PID of node %d:\n%s", node, p.output())
 	}
 	pid, err := strconv.Atoi(found[1])
 	if err != nil {
-		r.t.Fatal(err)
+		p.t.Fatal(err)
 	}
 	return pid
 }
@@ -221,9 +221,9 @@ func TestSecondSignalForcesExit(t *testing.T) {
 }
 
 // leadershipTransfers sums the leadership transfers that nodes logged during shutdown.
-func (r *process) leadershipTransfers() (sum int) {
+func (p *process) leadershipTransfers() (sum int) {
 	for _, found := range regexp.MustCompile(`leadership drain finished.* transferred=(\d+)`).FindAllStringSubmatch(
-		r.output(), -1) {
+		p.output(), -1) {
 		n, _ := strconv.Atoi(found[1])
 		sum += n
 	}

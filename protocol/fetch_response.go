@@ -23,8 +23,8 @@ type FetchResponse struct {
 type RecordChunks [][]byte
 
 // Len returns the total size in bytes.
-func (p RecordChunks) Len() (n int) {
-	for _, chunk := range p {
+func (c RecordChunks) Len() (n int) {
+	for _, chunk := range c {
 		n += len(chunk)
 	}
 	return n

@@ -28,31 +28,31 @@ type borrowedChunk struct {
 }
 
 // Len returns the total number of bytes to send.
-func (e *ResponseBuffer) Len() int { return len(e.Buf) + e.borrowedBytes }
+func (b *ResponseBuffer) Len() int { return len(b.Buf) + b.borrowedBytes }
 
 // Append encodes the size, header and body of a response. The records of a FetchResponse must not
 // be modified until Reset.
-func (e *ResponseBuffer) Append(correlationID int32, r kmsg.Response) {
-	at, before := len(e.Buf), e.Len()
-	e.Buf = slices.Grow(e.Buf, e.EstimateSize(r)) // avoid repeated reallocation
-	e.Buf = append(e.Buf, 0, 0, 0, 0)
-	e.Buf = binary.BigEndian.AppendUint32(e.Buf, uint32(correlationID))
+func (b *ResponseBuffer) Append(correlationID int32, r kmsg.Response) {
+	at, before := len(b.Buf), b.Len()
+	b.Buf = slices.Grow(b.Buf, b.EstimateSize(r)) // avoid repeated reallocation
+	b.Buf = append(b.Buf, 0, 0, 0, 0)
+	b.Buf = binary.BigEndian.AppendUint32(b.Buf, uint32(correlationID))
 	// The ApiVersions response header is never flexible, so all clients can parse it (KIP-511).
 	if r.IsFlexible() && kmsg.Key(r.Key()) != kmsg.ApiVersions {
-		e.Buf = append(e.Buf, 0) // no tags
+		b.Buf = append(b.Buf, 0) // no tags
 	}
 	if f, ok := r.(*FetchResponse); ok {
-		f.encode(e)
+		f.encode(b)
 	} else {
-		e.Buf = r.AppendTo(e.Buf)
+		b.Buf = r.AppendTo(b.Buf)
 	}
-	binary.BigEndian.PutUint32(e.Buf[at:], uint32(e.Len()-before-4))
+	binary.BigEndian.PutUint32(b.Buf[at:], uint32(b.Len()-before-4))
 }
 
 // EstimateSize returns the approximate number of bytes that a Fetch response adds to Buf. It
 // returns 0 for other APIs.
-func (e *ResponseBuffer) EstimateSize(r kmsg.Response) int {
-	if f, ok := r.(*FetchResponse); ok && !e.CopyRecords {
+func (b *ResponseBuffer) EstimateSize(r kmsg.Response) int {
+	if f, ok := r.(*FetchResponse); ok && !b.CopyRecords {
 		return f.estimateCopiedBytes()
 	}
 	return ResponseBytes(r)
@@ -60,33 +60,33 @@ func (e *ResponseBuffer) EstimateSize(r kmsg.Response) int {
 
 // appendRecords adds a record chunk by reference, or copies it if it is small or CopyRecords is
 // set.
-func (e *ResponseBuffer) appendRecords(chunk []byte) {
-	if e.CopyRecords || len(chunk) < minZeroCopyBytes {
-		e.Buf = append(e.Buf, chunk...)
+func (b *ResponseBuffer) appendRecords(chunk []byte) {
+	if b.CopyRecords || len(chunk) < minZeroCopyBytes {
+		b.Buf = append(b.Buf, chunk...)
 		return
 	}
-	e.borrowed = append(e.borrowed, borrowedChunk{len(e.Buf), chunk})
-	e.borrowedBytes += len(chunk)
+	b.borrowed = append(b.borrowed, borrowedChunk{len(b.Buf), chunk})
+	b.borrowedBytes += len(chunk)
 }
 
 // AppendBuffers appends the byte slices to send, in wire order, and returns the extended slice.
-func (e *ResponseBuffer) AppendBuffers(into [][]byte) [][]byte {
+func (b *ResponseBuffer) AppendBuffers(into [][]byte) [][]byte {
 	from := 0
-	for _, l := range e.borrowed {
+	for _, l := range b.borrowed {
 		if l.position > from {
-			into = append(into, e.Buf[from:l.position])
+			into = append(into, b.Buf[from:l.position])
 		}
 		into = append(into, l.data)
 		from = l.position
 	}
-	if from < len(e.Buf) {
-		into = append(into, e.Buf[from:])
+	if from < len(b.Buf) {
+		into = append(into, b.Buf[from:])
 	}
 	return into
 }
 
 // Reset empties the buffer and drops references to borrowed chunks. Buf retains its capacity.
-func (e *ResponseBuffer) Reset() {
-	clear(e.borrowed)
-	e.Buf, e.borrowed, e.borrowedBytes = e.Buf[:0], e.borrowed[:0], 0
+func (b *ResponseBuffer) Reset() {
+	clear(b.borrowed)
+	b.Buf, b.borrowed, b.borrowedBytes = b.Buf[:0], b.borrowed[:0], 0
 }

@@ -11,13 +11,13 @@ import (
 // noopMachine is a state machine that records only the applied index.
 type noopMachine struct{ applied uint64 }
 
-func (c *noopMachine) Append(uint64, uint64, []byte) error { return nil }
-func (c *noopMachine) Apply(index, _ uint64, _ []byte) (any, error) {
-	c.applied = index
+func (m *noopMachine) Append(uint64, uint64, []byte) error { return nil }
+func (m *noopMachine) Apply(index, _ uint64, _ []byte) (any, error) {
+	m.applied = index
 	return nil, nil
 }
-func (c *noopMachine) Snapshot() []byte     { return nil }
-func (c *noopMachine) Restore([]byte) error { return nil }
+func (m *noopMachine) Snapshot() []byte     { return nil }
+func (m *noopMachine) Restore([]byte) error { return nil }
 
 // benchGroup is a synchronous three-member group that measures only the cost of etcd/raft and this
 // package.
@@ -65,30 +65,30 @@ func newBenchGroup(b testing.TB, read func() bool) *benchGroup {
 }
 
 // stabilize executes effects, starting at member id, until none remain.
-func (t *benchGroup) stabilize(id storage.ReplicaID) {
-	fx, err := t.members[id].Ready()
+func (g *benchGroup) stabilize(id storage.ReplicaID) {
+	fx, err := g.members[id].Ready()
 	if err != nil {
-		t.b.Fatal(err)
+		g.b.Fatal(err)
 	}
 	if len(fx.Writes) == 0 && len(fx.Messages) == 0 {
 		return
 	}
-	t.sent += len(fx.Messages)
+	g.sent += len(fx.Messages)
 	for _, m := range fx.Messages {
-		if err := t.members[storage.ReplicaID(m.GetTo())].Step(m); err != nil {
-			t.b.Fatal(err)
+		if err := g.members[storage.ReplicaID(m.GetTo())].Step(m); err != nil {
+			g.b.Fatal(err)
 		}
 	}
 	for _, w := range fx.Writes {
-		if err := t.disks[id].Write([]storage.Append{w}); err != nil {
-			t.b.Fatal(err)
+		if err := g.disks[id].Write([]storage.Append{w}); err != nil {
+			g.b.Fatal(err)
 		}
-		if err := t.members[id].Written(); err != nil {
-			t.b.Fatal(err)
+		if err := g.members[id].Written(); err != nil {
+			g.b.Fatal(err)
 		}
 	}
-	for other := range t.members {
-		t.stabilize(other)
+	for other := range g.members {
+		g.stabilize(other)
 	}
 }
 

@@ -13,7 +13,7 @@ type largeStateMachine struct {
 	state []byte
 }
 
-func (h *largeStateMachine) Snapshot() []byte { return h.state }
+func (m *largeStateMachine) Snapshot() []byte { return m.state }
 
 // A large state must be checkpointed less often to bound write amplification.
 func TestCheckpointIntervalScalesWithStateSize(t *testing.T) {

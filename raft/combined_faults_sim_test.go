@@ -53,40 +53,40 @@ func newCombinedFaultSim(t testing.TB, seed int64) *combinedFaultSim {
 }
 
 // step performs one random action.
-func (w *combinedFaultSim) step() {
-	m := w.members[w.rng.Intn(len(w.members))]
-	switch p := w.rng.Intn(1000); {
+func (s *combinedFaultSim) step() {
+	m := s.members[s.rng.Intn(len(s.members))]
+	switch p := s.rng.Intn(1000); {
 	case p < 6:
-		w.stalled[m.id] = !w.stalled[m.id]
+		s.stalled[m.id] = !s.stalled[m.id]
 	case p < 10:
-		w.randomizePartition()
+		s.randomizePartition()
 	case p < 22 && m.replica != nil:
-		w.campaign(m)
+		s.campaign(m)
 	case p < 26 && m.replica != nil:
-		m.replica.TransferLeadership(storage.ReplicaID(1 + w.rng.Intn(len(w.members))))
-		w.processReady(m)
+		m.replica.TransferLeadership(storage.ReplicaID(1 + s.rng.Intn(len(s.members))))
+		s.processReady(m)
 	default:
-		w.reconfigSim.step(true)
+		s.reconfigSim.step(true)
 	}
 }
 
 // randomizePartition splits or heals the network.
-func (w *combinedFaultSim) randomizePartition() {
-	healed := w.rng.Intn(2) == 0
-	for _, m := range w.members {
-		w.partitionSide[m.id] = !healed && w.rng.Intn(2) == 0
+func (s *combinedFaultSim) randomizePartition() {
+	healed := s.rng.Intn(2) == 0
+	for _, m := range s.members {
+		s.partitionSide[m.id] = !healed && s.rng.Intn(2) == 0
 	}
 }
 
 // campaign starts an election on m after clearing the leader of random members.
-func (w *combinedFaultSim) campaign(m *member) {
-	for _, other := range w.members {
-		if other.replica != nil && w.rng.Intn(2) == 0 {
+func (s *combinedFaultSim) campaign(m *member) {
+	for _, other := range s.members {
+		if other.replica != nil && s.rng.Intn(2) == 0 {
 			other.replica.ForgetLeader()
-			w.processReady(other)
+			s.processReady(other)
 		}
 	}
 	m.replica.ForgetLeader()
 	m.replica.Campaign()
-	w.processReady(m)
+	s.processReady(m)
 }

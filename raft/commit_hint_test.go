@@ -27,18 +27,18 @@ func TestCommitHintDoesNotAbortTransfereeElection(t *testing.T) {
 }
 
 // drainDropping is like drain but drops the messages for which lost returns true.
-func (w *simGroup) drainDropping(lost func(*raftpb.Message) bool) {
+func (g *simGroup) drainDropping(lost func(*raftpb.Message) bool) {
 	for moved := true; moved; {
-		w.network = slices.DeleteFunc(w.network, func(p packet) bool {
+		g.network = slices.DeleteFunc(g.network, func(p packet) bool {
 			m, ok := p.payload.(*raftpb.Message)
 			return ok && lost(m)
 		})
-		moved = len(w.network) > 0
-		w.deliver(false)
-		for _, m := range w.members {
+		moved = len(g.network) > 0
+		g.deliver(false)
+		for _, m := range g.members {
 			for len(m.queue) > 0 {
-				w.sync(m)
-				w.processReady(m)
+				g.sync(m)
+				g.processReady(m)
 				moved = true
 			}
 		}

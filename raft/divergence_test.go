@@ -27,18 +27,18 @@ func newGroupFromStaggeredBackups(t *testing.T, lengths [3]int, commit uint64) *
 }
 
 // electStaleLeader elects replica 2 with the vote of replica 1, then crashes replica 1.
-func (w *simGroup) electStaleLeader() (leader, last *member) {
-	w.t.Helper()
-	leader, last = w.members[1], w.members[2]
+func (g *simGroup) electStaleLeader() (leader, last *member) {
+	g.t.Helper()
+	leader, last = g.members[1], g.members[2]
 	leader.replica.Campaign()
-	w.processReady(leader)
-	w.drainDropping(func(m *raftpb.Message) bool {
+	g.processReady(leader)
+	g.drainDropping(func(m *raftpb.Message) bool {
 		return m.GetFrom() == 3 || m.GetTo() == 3 || m.GetType() == raftpb.MsgApp
 	})
 	if s := leader.replica.Status(); s.Role != Leader {
-		w.t.Fatalf("not elected: %+v", w.states())
+		g.t.Fatalf("not elected: %+v", g.states())
 	}
-	w.crash(w.members[0])
+	g.crash(g.members[0])
 	return leader, last
 }
 

@@ -80,42 +80,42 @@ func (r *Replica) containsPosition(p storage.Position) bool {
 
 // startOrResume starts or resumes the download for snapshot m. stored is the range already written
 // to the next generation.
-func (p *logDownload) startOrResume(m *raftpb.Message, at, start storage.Position, stored storage.LogRange) {
-	same := p.snapshot != nil && p.snapshot.GetFrom() == m.GetFrom()
+func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Position, stored storage.LogRange) {
+	same := d.snapshot != nil && d.snapshot.GetFrom() == m.GetFrom()
 	switch {
-	case same && at.Index < p.target.Index:
+	case same && at.Index < d.target.Index:
 		return // delayed older snapshot
-	case same && start == p.start && at == p.target:
+	case same && start == d.start && at == d.target:
 		return // duplicate
 	}
-	p.snapshot, p.start, p.target = m, start, at
+	d.snapshot, d.start, d.target = m, start, at
 	if stored.Start.Index > start.Index || stored.Last.Index < start.Index || stored.Last.Index > at.Index ||
 		stored == (storage.LogRange{}) {
 		stored.Last, same = start, false // the stored range is unusable
 	}
-	p.requestDue, p.idleTicks, p.retries = true, 0, 0
-	if !same || p.lastReceived != stored.Last {
-		p.restartStream(stored.Last)
+	d.requestDue, d.idleTicks, d.retries = true, 0, 0
+	if !same || d.lastReceived != stored.Last {
+		d.restartStream(stored.Last)
 	}
 }
 
 // restartStream starts a new stream after the given position.
-func (p *logDownload) restartStream(after storage.Position) {
-	p.lastReceived, p.received = after, nil
-	p.stream++
-	p.seq, p.grantedCredit, p.requestDue, p.idleTicks = 0, 0, true, 0
+func (d *logDownload) restartStream(after storage.Position) {
+	d.lastReceived, d.received = after, nil
+	d.stream++
+	d.seq, d.grantedCredit, d.requestDue, d.idleTicks = 0, 0, true, 0
 }
 
 // retry requests the missing entries again, or abandons the snapshot after maxChunkRetries.
-func (p *logDownload) retry(stored storage.LogRange) {
-	if p.retries++; p.retries > maxChunkRetries {
-		p.snapshot, p.received = nil, nil
+func (d *logDownload) retry(stored storage.LogRange) {
+	if d.retries++; d.retries > maxChunkRetries {
+		d.snapshot, d.received = nil, nil
 		return
 	}
-	if stored.Last.Index > p.start.Index && stored.Start.Index <= p.start.Index && stored.Last.Index <= p.target.Index {
-		p.restartStream(stored.Last)
+	if stored.Last.Index > d.start.Index && stored.Start.Index <= d.start.Index && stored.Last.Index <= d.target.Index {
+		d.restartStream(stored.Last)
 	} else {
-		p.restartStream(p.start)
+		d.restartStream(d.start)
 	}
 }
 

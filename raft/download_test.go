@@ -13,19 +13,19 @@ import (
 )
 
 // commitValues proposes and replicates n values in batches of four.
-func (w *simGroup) commitValues(leader *member, n int) {
-	w.t.Helper()
+func (g *simGroup) commitValues(leader *member, n int) {
+	g.t.Helper()
 	for range n / 4 {
 		var data [][]byte
 		for range 4 {
-			w.next++
-			data = append(data, binary.BigEndian.AppendUint64(nil, w.next))
+			g.next++
+			data = append(data, binary.BigEndian.AppendUint64(nil, g.next))
 		}
 		if _, ok := leader.replica.Propose(data...); !ok {
-			w.t.Fatal("a proposal was dropped")
+			g.t.Fatal("a proposal was dropped")
 		}
-		w.processReady(leader)
-		w.drain()
+		g.processReady(leader)
+		g.drain()
 	}
 }
 
@@ -47,29 +47,29 @@ func newGroupWithLaggingMember(t *testing.T, values int) (w *simGroup, leader, l
 }
 
 // advanceTicks ticks all running members and drains the effects after each tick.
-func (w *simGroup) advanceTicks(ticks int) {
+func (g *simGroup) advanceTicks(ticks int) {
 	for range ticks {
-		for _, m := range w.members {
+		for _, m := range g.members {
 			if m.replica != nil {
 				m.replica.Tick()
-				w.processReady(m)
+				g.processReady(m)
 			}
 		}
-		w.drain()
+		g.drain()
 	}
 }
 
 // waitForCatchUp ticks until m has applied the leader's entire log, then compares the logs.
-func (w *simGroup) waitForCatchUp(leader, m *member) {
-	w.t.Helper()
+func (g *simGroup) waitForCatchUp(leader, m *member) {
+	g.t.Helper()
 	for range 1000 {
 		if m.replica.Status().Applied == leader.replica.Status().Last {
-			w.checkLogs()
+			g.checkLogs()
 			return
 		}
-		w.advanceTicks(1)
+		g.advanceTicks(1)
 	}
-	w.t.Fatalf("replica did not catch up: %+v; leader: %+v", m.replica.Status(), leader.replica.Status())
+	g.t.Fatalf("replica did not catch up: %+v; leader: %+v", m.replica.Status(), leader.replica.Status())
 }
 
 func TestSnapshotLogIsDownloaded(t *testing.T) {
@@ -123,26 +123,26 @@ func TestDownloadResumesAfterReceiverCrash(t *testing.T) {
 	w.waitForCatchUp(leader, lagging)
 }
 
-func (w *simGroup) tickAll() {
-	for _, m := range w.members {
+func (g *simGroup) tickAll() {
+	for _, m := range g.members {
 		m.replica.Tick()
-		w.processReady(m)
+		g.processReady(m)
 	}
 }
 
 // syncNextDownloadWrite delivers messages until m has a download write and syncs that write. It
 // returns false if none occurs.
-func (w *simGroup) syncNextDownloadWrite(m *member) bool {
-	for n := 0; n < 1000 && len(w.network) > 0; n++ {
-		w.deliver(false)
-		for _, other := range w.members {
-			for len(other.queue) > 0 && (other != m || !isDownloadWrite(w.storedState(m), other.queue[0])) {
-				w.sync(other)
-				w.processReady(other)
+func (g *simGroup) syncNextDownloadWrite(m *member) bool {
+	for n := 0; n < 1000 && len(g.network) > 0; n++ {
+		g.deliver(false)
+		for _, other := range g.members {
+			for len(other.queue) > 0 && (other != m || !isDownloadWrite(g.storedState(m), other.queue[0])) {
+				g.sync(other)
+				g.processReady(other)
 			}
 		}
 		if len(m.queue) > 0 {
-			w.sync(m)
+			g.sync(m)
 			return true
 		}
 	}

@@ -88,11 +88,11 @@ func runForcedRecovery(t *testing.T, seed int64, n int) {
 const extraEntryValue = 1 << 60
 
 // forceRecovery applies Force to the most up-to-date survivor, as the recovery command does.
-func (w *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) {
-	w.t.Helper()
+func (g *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) {
+	g.t.Helper()
 	best, term := survivors[0], uint64(0)
 	for _, m := range survivors {
-		s, b := w.storedState(m), w.storedState(best)
+		s, b := g.storedState(m), g.storedState(best)
 		if s.Last.Term > b.Last.Term || s.Last.Term == b.Last.Term && s.Last.Index > b.Last.Index {
 			best = m
 		}
@@ -100,10 +100,10 @@ func (w *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) 
 	}
 	checkpoint, err := best.disk.Checkpoint(best.id)
 	if err != nil {
-		w.t.Fatal(err)
+		g.t.Fatal(err)
 	}
 	a, err := Force(ForceOptions{
-		State:        w.storedState(best),
+		State:        g.storedState(best),
 		Checkpoint:   checkpoint,
 		Entries:      best.disk,
 		Lost:         lost,
@@ -111,9 +111,9 @@ func (w *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) 
 		ExtraEntries: [][]byte{binary.BigEndian.AppendUint64(nil, extraEntryValue)},
 	})
 	if err != nil {
-		w.t.Fatal(err)
+		g.t.Fatal(err)
 	}
-	w.write(best, a)
+	g.write(best, a)
 }
 
 // A learner that is the only survivor becomes the voter.

@@ -18,14 +18,14 @@ type IdleHeartbeat struct {
 
 // Absent reports whether the peer has been unresponsive for more than an election timeout. It still
 // receives heartbeats, and any message from it must be stepped.
-func (b *IdleHeartbeat) Absent() bool { return b.In == nil }
+func (h *IdleHeartbeat) Absent() bool { return h.In == nil }
 
 // Expects reports whether m is the expected idle message, which would only update the sender's last
 // contact time. A heartbeat with a read context never matches.
-func (b *IdleHeartbeat) Expects(m *raftpb.Message) bool {
-	return !b.Absent() && m.GetType() == b.In.GetType() && m.GetFrom() == b.In.GetFrom() && m.GetTo() == b.In.GetTo() &&
-		m.GetTerm() == b.In.GetTerm() &&
-		m.GetCommit() <= b.In.GetCommit() && len(m.Context) == 0 && !m.GetReject()
+func (h *IdleHeartbeat) Expects(m *raftpb.Message) bool {
+	return !h.Absent() && m.GetType() == h.In.GetType() && m.GetFrom() == h.In.GetFrom() && m.GetTo() == h.In.GetTo() &&
+		m.GetTerm() == h.In.GetTerm() &&
+		m.GetCommit() <= h.In.GetCommit() && len(m.Context) == 0 && !m.GetReject()
 }
 
 // IdleHeartbeats returns the replica's heartbeat exchanges, or nil if it is not idle. A replica is

@@ -10,50 +10,50 @@ import (
 
 // handleIdleHeartbeat consumes m and returns true if it is an expected idle heartbeat. It randomly
 // either steps m to verify that it is a no-op, or defers it and responds directly, as a node does.
-func (w *simGroup) handleIdleHeartbeat(to *member, m *raftpb.Message) bool {
+func (g *simGroup) handleIdleHeartbeat(to *member, m *raftpb.Message) bool {
 	for _, b := range to.idleHeartbeats {
 		if !b.Expects(m) {
 			continue
 		}
-		if w.rng.Intn(2) == 0 {
-			w.checkHeartbeatIsNoop(to, b, m)
+		if g.rng.Intn(2) == 0 {
+			g.checkHeartbeatIsNoop(to, b, m)
 			return true
 		}
-		w.deferredHeartbeats++
+		g.deferredHeartbeats++
 		to.deferredHeartbeats = append(to.deferredHeartbeats, b.In)
 		if to.replica.Status().Role != Leader {
-			w.network = append(w.network, packet{b.Peer, b.Out})
+			g.network = append(g.network, packet{b.Peer, b.Out})
 		}
 		return true
 	}
 	return false
 }
 
-func (w *simGroup) checkHeartbeatIsNoop(to *member, b IdleHeartbeat, m *raftpb.Message) {
+func (g *simGroup) checkHeartbeatIsNoop(to *member, b IdleHeartbeat, m *raftpb.Message) {
 	before := to.replica.Status()
 	if err := to.replica.Step(m); err != nil {
-		w.t.Fatalf("replica %d: %v", to.id, err)
+		g.t.Fatalf("replica %d: %v", to.id, err)
 	}
 	fx, err := to.replica.Ready()
 	if err != nil || len(fx.Writes)+len(fx.Applied)+len(fx.ChunkRequests) > 0 || to.replica.Status() != before {
-		w.t.Fatalf("idle replica %d with status %+v: %v was not a no-op: status %+v, effects %+v, error %v",
+		g.t.Fatalf("idle replica %d with status %+v: %v was not a no-op: status %+v, effects %+v, error %v",
 			to.id, before, m, to.replica.Status(), fx, err)
 	}
 	switch n := len(fx.Messages); {
 	case before.Role == Leader && n == 0:
 	case before.Role != Leader && n == 1 && proto.Equal(fx.Messages[0], b.Out):
-		w.network = append(w.network, packet{b.Peer, b.Out})
+		g.network = append(g.network, packet{b.Peer, b.Out})
 	default:
-		w.t.Fatalf("idle replica %d with status %+v: response to %v: got %v, want %v",
+		g.t.Fatalf("idle replica %d with status %+v: response to %v: got %v, want %v",
 			to.id, before, m, fx.Messages, b.Out)
 	}
 }
 
 // tick steps the member's deferred heartbeats and then ticks it.
-func (w *simGroup) tick(m *member) {
+func (g *simGroup) tick(m *member) {
 	for _, h := range m.deferredHeartbeats {
 		if err := m.replica.Step(h); err != nil {
-			w.t.Fatalf("replica %d: %v", m.id, err)
+			g.t.Fatalf("replica %d: %v", m.id, err)
 		}
 	}
 	m.deferredHeartbeats = nil
@@ -61,20 +61,20 @@ func (w *simGroup) tick(m *member) {
 }
 
 // runUntilIdle runs without faults or proposals until all members are idle.
-func (w *simGroup) runUntilIdle() {
+func (g *simGroup) runUntilIdle() {
 	for range 200_000 {
-		w.step(false)
+		g.step(false)
 		idle := 0
-		for _, m := range w.members {
+		for _, m := range g.members {
 			if m.replica != nil && m.idleHeartbeats != nil {
 				idle++
 			}
 		}
-		if idle == len(w.members) {
+		if idle == len(g.members) {
 			return
 		}
 	}
-	w.t.Fatalf("members did not become idle: %v", w.states())
+	g.t.Fatalf("members did not become idle: %v", g.states())
 }
 
 func TestMembersBecomeIdle(t *testing.T) {
@@ -167,19 +167,19 @@ func countAbsent(heartbeats []IdleHeartbeat) (n int) {
 }
 
 // checkIdleHeartbeats verifies that the leader's next heartbeats match IdleHeartbeats.
-func (w *simGroup) checkIdleHeartbeats(leader *member) {
+func (g *simGroup) checkIdleHeartbeats(leader *member) {
 	heartbeats := leader.idleHeartbeats
-	w.network = nil
+	g.network = nil
 	for range leader.replica.limits.HeartbeatTicks {
-		w.tick(leader)
-		w.processReady(leader)
+		g.tick(leader)
+		g.processReady(leader)
 	}
 	for _, b := range heartbeats {
-		if !slices.ContainsFunc(w.network, func(p packet) bool {
+		if !slices.ContainsFunc(g.network, func(p packet) bool {
 			m, _ := p.payload.(*raftpb.Message)
 			return proto.Equal(m, b.Out)
 		}) {
-			w.t.Fatalf("idle heartbeat %v not found in sent messages %v", b.Out, w.network)
+			g.t.Fatalf("idle heartbeat %v not found in sent messages %v", b.Out, g.network)
 		}
 	}
 }

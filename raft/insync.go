@@ -22,15 +22,15 @@ type followerTracker struct {
 	nearCommit []storage.ReplicaID // result of ReadableFollowers
 }
 
-func (q *followerTracker) tick() { q.now++ }
+func (t *followerTracker) tick() { t.now++ }
 
-func (q *followerTracker) reset() { q.lastContact, q.commit, q.since = nil, 0, q.now }
+func (t *followerTracker) reset() { t.lastContact, t.commit, t.since = nil, 0, t.now }
 
-func (q *followerTracker) recordContact(from storage.ReplicaID) {
-	if q.lastContact == nil {
-		q.lastContact = make(map[storage.ReplicaID]uint64)
+func (t *followerTracker) recordContact(from storage.ReplicaID) {
+	if t.lastContact == nil {
+		t.lastContact = make(map[storage.ReplicaID]uint64)
 	}
-	q.lastContact[from] = q.now
+	t.lastContact[from] = t.now
 }
 
 // InSync returns Kafka's ISR: the recently active voters that have all entries committed as of the

@@ -10,7 +10,7 @@ import (
 
 // runTicks advances time, completing all writes and delivering all messages except to or from
 // isolated members.
-func (d *reconfigSim) runTicks(ticks int, isolated ...storage.ReplicaID) {
+func (rs *reconfigSim) runTicks(ticks int, isolated ...storage.ReplicaID) {
 	lost := func(p packet) bool {
 		for _, c := range isolated {
 			m, ok := p.payload.(*raftpb.Message)
@@ -21,34 +21,34 @@ func (d *reconfigSim) runTicks(ticks int, isolated ...storage.ReplicaID) {
 		return false
 	}
 	for range ticks {
-		for _, m := range d.members {
+		for _, m := range rs.members {
 			m.replica.Tick()
-			d.processReady(m)
+			rs.processReady(m)
 		}
-		d.deliverAll(lost)
+		rs.deliverAll(lost)
 	}
 }
 
-func (d *reconfigSim) deliverAll(lost func(packet) bool) {
+func (rs *reconfigSim) deliverAll(lost func(packet) bool) {
 	for busy := true; busy; {
-		busy = len(d.network) > 0
-		all := d.network
-		d.network = nil
+		busy = len(rs.network) > 0
+		all := rs.network
+		rs.network = nil
 		for _, p := range all {
 			if lost(p) {
 				continue
 			}
-			to := d.members[p.to-1]
-			if err := d.receivePacket(to, p.payload); err != nil {
-				d.t.Fatal(err)
+			to := rs.members[p.to-1]
+			if err := rs.receivePacket(to, p.payload); err != nil {
+				rs.t.Fatal(err)
 			}
-			d.processReady(to)
+			rs.processReady(to)
 		}
-		for _, m := range d.members {
+		for _, m := range rs.members {
 			for len(m.queue) > 0 {
 				busy = true
-				d.sync(m)
-				d.processReady(m)
+				rs.sync(m)
+				rs.processReady(m)
 			}
 		}
 	}
@@ -70,17 +70,17 @@ func newGroupWithLeader(t *testing.T) (*reconfigSim, *member) {
 }
 
 // proposeJointChange calls Reconfigure until the leader proposes the joint change.
-func (d *reconfigSim) proposeJointChange(leader *member) {
-	d.t.Helper()
+func (rs *reconfigSim) proposeJointChange(leader *member) {
+	rs.t.Helper()
 	for range 100 {
-		r := leader.replica.Reconfigure(d.want)
+		r := leader.replica.Reconfigure(rs.want)
 		if r.Proposed && len(leader.replica.Members().GetLearners()) > 0 {
 			return
 		}
-		d.processReady(leader)
-		d.runTicks(2)
+		rs.processReady(leader)
+		rs.runTicks(2)
 	}
-	d.t.Fatalf("no joint change proposed: %v", leader.replica.Members())
+	rs.t.Fatalf("no joint change proposed: %v", leader.replica.Members())
 }
 
 // etcd/raft drops its proposal to leave a joint configuration during a leadership transfer. The

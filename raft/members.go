@@ -95,17 +95,17 @@ func newConfChange(t raftpb.ConfChangeType, r storage.ReplicaID) *raftpb.ConfCha
 // learnerChanges returns the changes that do not affect the quorum: adding new members as learners
 // and removing unwanted learners. Previously removed replicas are skipped; the metadata assigns
 // replacements.
-func (m *reconfigPlanner) learnerChanges() (changes []*raftpb.ConfChangeSingle) {
-	for _, wanted := range [][]storage.ReplicaID{m.target.Voters, m.target.Learners} {
+func (p *reconfigPlanner) learnerChanges() (changes []*raftpb.ConfChangeSingle) {
+	for _, wanted := range [][]storage.ReplicaID{p.target.Voters, p.target.Learners} {
 		for _, r := range wanted {
-			if !slices.Contains(m.voters, r) && !slices.Contains(m.learners, r) &&
-				!slices.Contains(m.target.Joined, r) {
+			if !slices.Contains(p.voters, r) && !slices.Contains(p.learners, r) &&
+				!slices.Contains(p.target.Joined, r) {
 				changes = append(changes, newConfChange(raftpb.ConfChangeAddLearnerNode, r))
 			}
 		}
 	}
-	for _, r := range m.learners {
-		if !slices.Contains(m.target.Voters, r) && !slices.Contains(m.target.Learners, r) {
+	for _, r := range p.learners {
+		if !slices.Contains(p.target.Voters, r) && !slices.Contains(p.target.Learners, r) {
 			changes = append(changes, newConfChange(raftpb.ConfChangeRemoveNode, r))
 		}
 	}
@@ -114,11 +114,11 @@ func (m *reconfigPlanner) learnerChanges() (changes []*raftpb.ConfChangeSingle) 
 
 // promotableLearners returns the learners ready for promotion and the number of target voters still
 // catching up.
-func (m *reconfigPlanner) promotableLearners() (promote []storage.ReplicaID, missing int) {
-	for _, r := range m.target.Voters {
+func (p *reconfigPlanner) promotableLearners() (promote []storage.ReplicaID, missing int) {
+	for _, r := range p.target.Voters {
 		switch {
-		case slices.Contains(m.voters, r):
-		case m.health[r].Promotable:
+		case slices.Contains(p.voters, r):
+		case p.health[r].Promotable:
 			promote = append(promote, r)
 		default:
 			missing++
@@ -129,17 +129,17 @@ func (m *reconfigPlanner) promotableLearners() (promote []storage.ReplicaID, mis
 
 // removableVoters returns the voters to remove along with n promotions, unreachable voters first.
 // While target voters are missing, it preserves the target voter count.
-func (m *reconfigPlanner) removableVoters(n, missing int) (drop []storage.ReplicaID) {
-	for _, r := range m.voters {
-		if !slices.Contains(m.target.Voters, r) && r != m.self {
+func (p *reconfigPlanner) removableVoters(n, missing int) (drop []storage.ReplicaID) {
+	for _, r := range p.voters {
+		if !slices.Contains(p.target.Voters, r) && r != p.self {
 			drop = append(drop, r)
 		}
 	}
 	slices.SortStableFunc(drop, func(a, b storage.ReplicaID) int {
-		return boolToInt(m.health[a].Reachable) - boolToInt(m.health[b].Reachable)
+		return boolToInt(p.health[a].Reachable) - boolToInt(p.health[b].Reachable)
 	})
 	if missing > 0 {
-		drop = drop[:min(len(drop), max(0, len(m.voters)+n-len(m.target.Voters)))]
+		drop = drop[:min(len(drop), max(0, len(p.voters)+n-len(p.target.Voters)))]
 	}
 	return drop
 }
@@ -153,14 +153,14 @@ func boolToInt(b bool) int {
 
 // changeVoters returns a single change that promotes the learners in promote and demotes or removes
 // the voters in drop. It waits if the new voters lack a reachable quorum.
-func (m *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconfigStep {
+func (p *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconfigStep {
 	voters, reachable := 0, 0
-	for _, r := range append(slices.Clone(m.voters), promote...) {
+	for _, r := range append(slices.Clone(p.voters), promote...) {
 		if slices.Contains(drop, r) {
 			continue
 		}
 		voters++
-		if r == m.self || m.health[r].Reachable {
+		if r == p.self || p.health[r].Reachable {
 			reachable++
 		}
 	}
@@ -175,7 +175,7 @@ func (m *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconf
 	}
 	for _, r := range drop {
 		kind := raftpb.ConfChangeRemoveNode
-		if slices.Contains(m.target.Learners, r) {
+		if slices.Contains(p.target.Learners, r) {
 			kind = raftpb.ConfChangeAddLearnerNode
 		}
 		c.Changes = append(c.Changes, newConfChange(kind, r))
@@ -184,9 +184,9 @@ func (m *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconf
 }
 
 // chooseTransferee selects a reachable voter to succeed a departing or removed leader.
-func (m *reconfigPlanner) chooseTransferee() reconfigStep {
-	for _, r := range append(slices.Clone(m.target.Voters), m.voters...) {
-		if slices.Contains(m.voters, r) && m.health[r].Reachable && r != m.self {
+func (p *reconfigPlanner) chooseTransferee() reconfigStep {
+	for _, r := range append(slices.Clone(p.target.Voters), p.voters...) {
+		if slices.Contains(p.voters, r) && p.health[r].Reachable && r != p.self {
 			return reconfigStep{transfer: r}
 		}
 	}

@@ -25,26 +25,26 @@ type reassignmentModel struct {
 	reports    []metadata.MembershipReport // in flight
 }
 
-func (s *reassignmentModel) applyCommand(c metadata.Command) metadata.Result {
+func (rm *reassignmentModel) applyCommand(c metadata.Command) metadata.Result {
 	data, err := c.Encode()
 	if err != nil {
-		s.t.Fatal(err)
+		rm.t.Fatal(err)
 	}
-	s.index++
-	r, err := s.meta.Apply(s.index, 1, data)
+	rm.index++
+	r, err := rm.meta.Apply(rm.index, 1, data)
 	if err != nil {
-		s.t.Fatal(err)
+		rm.t.Fatal(err)
 	}
 	return r.(metadata.Result)
 }
 
-func (s *reassignmentModel) partition() *metadata.Partition {
-	return s.meta.Image().RaftGroup(s.raftGroup)
+func (rm *reassignmentModel) partition() *metadata.Partition {
+	return rm.meta.Image().RaftGroup(rm.raftGroup)
 }
 
 // targetMembers derives the target from the leader's view of the metadata.
-func (s *reassignmentModel) targetMembers() (w TargetMembers) {
-	for _, r := range s.leaderView.Replicas {
+func (rm *reassignmentModel) targetMembers() (w TargetMembers) {
+	for _, r := range rm.leaderView.Replicas {
 		w.Voters = append(w.Voters, r.ID)
 		if !r.Pending || r.Reinstated {
 			w.Joined = append(w.Joined, r.ID)
@@ -55,29 +55,29 @@ func (s *reassignmentModel) targetMembers() (w TargetMembers) {
 
 // stepLeader performs one reconfiguration step. All members are reachable and changes commit
 // immediately.
-func (s *reassignmentModel) stepLeader() {
+func (rm *reassignmentModel) stepLeader() {
 	health := map[storage.ReplicaID]MemberHealth{}
-	for _, r := range append(toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)...) {
+	for _, r := range append(toReplicaIDs(rm.conf.Voters), toReplicaIDs(rm.conf.Learners)...) {
 		health[r] = MemberHealth{Reachable: true, Promotable: true}
 	}
-	s.applied++
-	leader := storage.ReplicaID(s.conf.Voters[0])
-	switch next := nextReconfigStep(s.conf, s.targetMembers(), leader, health); {
+	rm.applied++
+	leader := storage.ReplicaID(rm.conf.Voters[0])
+	switch next := nextReconfigStep(rm.conf, rm.targetMembers(), leader, health); {
 	case next.change != nil:
-		s.conf = applyChange(s.t, s.conf, next.change, health)
+		rm.conf = applyChange(rm.t, rm.conf, next.change, health)
 	case next.transfer != 0:
-		at := slices.Index(s.conf.Voters, uint64(next.transfer))
-		s.conf.Voters[0], s.conf.Voters[at] = s.conf.Voters[at], s.conf.Voters[0]
+		at := slices.Index(rm.conf.Voters, uint64(next.transfer))
+		rm.conf.Voters[0], rm.conf.Voters[at] = rm.conf.Voters[at], rm.conf.Voters[0]
 	}
 }
 
-func (s *reassignmentModel) queueReport() {
-	voters, learners := toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)
-	if s.leaderView.NeedsMembershipReport(voters, learners) {
-		s.reports = append(s.reports, metadata.MembershipReport{
-			RaftGroup: s.raftGroup,
-			Version:   s.leaderView.Version,
-			Index:     s.applied,
+func (rm *reassignmentModel) queueReport() {
+	voters, learners := toReplicaIDs(rm.conf.Voters), toReplicaIDs(rm.conf.Learners)
+	if rm.leaderView.NeedsMembershipReport(voters, learners) {
+		rm.reports = append(rm.reports, metadata.MembershipReport{
+			RaftGroup: rm.raftGroup,
+			Version:   rm.leaderView.Version,
+			Index:     rm.applied,
 			Voters:    voters,
 			Learners:  learners,
 		})
@@ -149,11 +149,11 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 	})
 }
 
-func (s *reassignmentModel) checkMembersInMetadata(t *rapid.T) {
-	members := s.partition().Members()
-	for _, r := range append(toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)...) {
+func (rm *reassignmentModel) checkMembersInMetadata(t *rapid.T) {
+	members := rm.partition().Members()
+	for _, r := range append(toReplicaIDs(rm.conf.Voters), toReplicaIDs(rm.conf.Learners)...) {
 		if !slices.ContainsFunc(members, func(m metadata.Replica) bool { return m.ID == r }) {
-			t.Fatalf("replica %d is a member of %v but missing from metadata %+v", r, s.conf, members)
+			t.Fatalf("replica %d is a member of %v but missing from metadata %+v", r, rm.conf, members)
 		}
 	}
 }

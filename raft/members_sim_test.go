@@ -50,25 +50,25 @@ func newReconfigSim(w *simGroup) *reconfigSim {
 	return d
 }
 
-func (d *reconfigSim) step(faults bool) {
-	switch p := d.rng.Intn(1000); {
-	case p < 2 && faults && len(d.members) < 12:
-		d.mutateTarget()
+func (rs *reconfigSim) step(faults bool) {
+	switch p := rs.rng.Intn(1000); {
+	case p < 2 && faults && len(rs.members) < 12:
+		rs.mutateTarget()
 	case p < 40:
-		d.reconfigure(d.members[d.rng.Intn(len(d.members))])
+		rs.reconfigure(rs.members[rs.rng.Intn(len(rs.members))])
 	default:
-		d.simGroup.step(faults)
+		rs.simGroup.step(faults)
 	}
 }
 
 // mutateTarget randomly adds, replaces, removes or promotes a target member.
-func (d *reconfigSim) mutateTarget() {
-	w := TargetMembers{slices.Clone(d.want.Voters), slices.Clone(d.want.Learners), nil}
-	switch at := d.rng.Intn(len(w.Voters)); d.rng.Intn(6) {
+func (rs *reconfigSim) mutateTarget() {
+	w := TargetMembers{slices.Clone(rs.want.Voters), slices.Clone(rs.want.Learners), nil}
+	switch at := rs.rng.Intn(len(w.Voters)); rs.rng.Intn(6) {
 	case 0, 1, 2:
-		w.Voters[at] = d.addEmptyReplica()
+		w.Voters[at] = rs.addEmptyReplica()
 	case 3:
-		w.Learners = append(w.Learners, d.addEmptyReplica())
+		w.Learners = append(w.Learners, rs.addEmptyReplica())
 	case 4:
 		if n := len(w.Learners); n > 0 {
 			w.Voters, w.Learners = append(w.Voters, w.Learners[n-1]), w.Learners[:n-1]
@@ -78,100 +78,100 @@ func (d *reconfigSim) mutateTarget() {
 			w.Voters = slices.Delete(w.Voters, at, at+1)
 		}
 	}
-	d.want = w
+	rs.want = w
 }
 
 // addEmptyReplica starts an uninitialized replica and returns its ID.
-func (d *reconfigSim) addEmptyReplica() storage.ReplicaID {
-	id := storage.ReplicaID(len(d.members) + 1)
-	m := d.addMember(Join(7, id))
-	d.start(m)
+func (rs *reconfigSim) addEmptyReplica() storage.ReplicaID {
+	id := storage.ReplicaID(len(rs.members) + 1)
+	m := rs.addMember(Join(7, id))
+	rs.start(m)
 	if s := m.replica.Status(); s.Role != Learner {
-		d.t.Fatalf("got status %+v for an empty replica, want a learner", s)
+		rs.t.Fatalf("got status %+v for an empty replica, want a learner", s)
 	}
 	return id
 }
 
-func (d *reconfigSim) reconfigure(m *member) {
+func (rs *reconfigSim) reconfigure(m *member) {
 	if m.replica == nil {
 		return
 	}
-	r := m.replica.Reconfigure(d.want)
+	r := m.replica.Reconfigure(rs.want)
 	if r.Proposed {
-		d.changes++
+		rs.changes++
 	}
 	if r.Rejected {
-		d.rejected++
+		rs.rejected++
 	}
-	if r.Done && d.isMembershipDurable() {
-		d.stopRemovedMembers()
+	if r.Done && rs.isMembershipDurable() {
+		rs.stopRemovedMembers()
 	}
-	d.processReady(m)
+	rs.processReady(m)
 }
 
 // isMembershipDurable reports whether a quorum has persisted the target membership.
-func (d *reconfigSim) isMembershipDurable() bool {
+func (rs *reconfigSim) isMembershipDurable() bool {
 	n := 0
-	for _, v := range d.want.Voters {
-		if m := d.members[v-1]; m.replica != nil {
-			if g := m.replica.Membership(); g.Durable && d.want.Matches(g.Conf) {
+	for _, v := range rs.want.Voters {
+		if m := rs.members[v-1]; m.replica != nil {
+			if g := m.replica.Membership(); g.Durable && rs.want.Matches(g.Conf) {
 				n++
 			}
 		}
 	}
-	return n > len(d.want.Voters)/2
+	return n > len(rs.want.Voters)/2
 }
 
 // stopRemovedMembers permanently stops the replicas outside the target.
-func (d *reconfigSim) stopRemovedMembers() {
-	for _, m := range d.members {
-		if !d.isTarget(m) {
-			d.crash(m)
+func (rs *reconfigSim) stopRemovedMembers() {
+	for _, m := range rs.members {
+		if !rs.isTarget(m) {
+			rs.crash(m)
 			m.removed = true
 		}
 	}
 }
 
-func (d *reconfigSim) isTarget(m *member) bool {
-	return slices.Contains(d.want.Voters, m.id) || slices.Contains(d.want.Learners, m.id)
+func (rs *reconfigSim) isTarget(m *member) bool {
+	return slices.Contains(rs.want.Voters, m.id) || slices.Contains(rs.want.Learners, m.id)
 }
 
 // heal runs without faults until the target members converge, then verifies their state.
-func (d *reconfigSim) heal() {
+func (rs *reconfigSim) heal() {
 	for range 400_000 {
-		d.step(false)
-		if d.converged() {
+		rs.step(false)
+		if rs.converged() {
 			break
 		}
 	}
-	if !d.converged() {
-		for _, m := range d.members {
+	if !rs.converged() {
+		for _, m := range rs.members {
 			if m.replica == nil {
-				d.t.Logf("replica %d is down, removed=%v", m.id, m.removed)
+				rs.t.Logf("replica %d is down, removed=%v", m.id, m.removed)
 				continue
 			}
-			d.t.Logf("%d %+v %v, %d writes", m.id, m.replica.Status(), m.replica.Members(), len(m.queue))
+			rs.t.Logf("%d %+v %v, %d writes", m.id, m.replica.Status(), m.replica.Members(), len(m.queue))
 		}
-		d.t.Fatalf("group did not converge to %v; %d messages in flight", d.want, len(d.network))
+		rs.t.Fatalf("group did not converge to %v; %d messages in flight", rs.want, len(rs.network))
 	}
 	var left []*member
-	for _, m := range d.members {
-		if !d.isTarget(m) {
+	for _, m := range rs.members {
+		if !rs.isTarget(m) {
 			continue
 		}
 		left = append(left, m)
 	}
-	d.members = left
-	d.checkAcked()
+	rs.members = left
+	rs.checkAcked()
 }
 
-func (d *reconfigSim) converged() bool {
+func (rs *reconfigSim) converged() bool {
 	index := uint64(0)
-	for _, m := range d.members {
+	for _, m := range rs.members {
 		switch {
-		case !d.isTarget(m):
+		case !rs.isTarget(m):
 			continue
-		case m.replica == nil || len(m.queue) > 0 || !d.want.Matches(m.replica.Members()) ||
+		case m.replica == nil || len(m.queue) > 0 || !rs.want.Matches(m.replica.Members()) ||
 			m.replica.Status().Last != m.machine.index:
 			return false
 		case index != 0 && index != m.machine.index:

@@ -36,11 +36,11 @@ func (r *Replica) servesReads() bool {
 }
 
 // addReadState records the response to a ReadIndex or ConfirmLeadership call.
-func (fx *Effects) addReadState(s raft.ReadState) {
+func (e *Effects) addReadState(s raft.ReadState) {
 	id := binary.BigEndian.Uint64(s.RequestCtx)
 	if len(s.RequestCtx) == readContextBytes {
-		fx.Reads = append(fx.Reads, ReadState{ID: id, Index: s.Index})
+		e.Reads = append(e.Reads, ReadState{ID: id, Index: s.Index})
 		return
 	}
-	fx.Confirmed = max(fx.Confirmed, id)
+	e.Confirmed = max(e.Confirmed, id)
 }

@@ -119,9 +119,9 @@ func (r *Replica) checkMemberHealth() map[storage.ReplicaID]MemberHealth {
 }
 
 // Matches reports whether conf is non-joint and has exactly the target voters and learners.
-func (w TargetMembers) Matches(conf *raftpb.ConfState) bool {
-	return len(conf.GetVotersOutgoing()) == 0 && sameReplicas(w.Voters, conf.GetVoters()) &&
-		sameReplicas(w.Learners, conf.GetLearners())
+func (m TargetMembers) Matches(conf *raftpb.ConfState) bool {
+	return len(conf.GetVotersOutgoing()) == 0 && sameReplicas(m.Voters, conf.GetVoters()) &&
+		sameReplicas(m.Learners, conf.GetLearners())
 }
 
 // sameReplicas reports whether two duplicate-free lists contain the same IDs.

@@ -55,26 +55,26 @@ func TestCommitIndexUpdateIsNotSynced(t *testing.T) {
 }
 
 // elect elects and returns the first member.
-func (w *simGroup) elect() *member {
-	m := w.members[0]
+func (g *simGroup) elect() *member {
+	m := g.members[0]
 	m.replica.Campaign()
-	w.processReady(m)
-	w.drain()
+	g.processReady(m)
+	g.drain()
 	if m.replica.Status().Role != Leader {
-		w.t.Fatalf("no leader: %+v", m.replica.Status())
+		g.t.Fatalf("no leader: %+v", m.replica.Status())
 	}
 	return m
 }
 
 // drain delivers messages and syncs writes until quiescent. It returns the number of writes.
-func (w *simGroup) drain() (writes int) {
+func (g *simGroup) drain() (writes int) {
 	for moved := true; moved; {
-		moved = len(w.network) > 0
-		w.deliver(false)
-		for _, m := range w.members {
+		moved = len(g.network) > 0
+		g.deliver(false)
+		for _, m := range g.members {
 			for len(m.queue) > 0 {
-				w.sync(m)
-				w.processReady(m)
+				g.sync(m)
+				g.processReady(m)
 				writes++
 				moved = true
 			}

@@ -9,42 +9,42 @@ import (
 
 // interceptSnapshot runs until a snapshot is sent to m and returns it undelivered. It clears the
 // commit index of heartbeats to m meanwhile.
-func (w *simGroup) interceptSnapshot(m *member) *raftpb.Message {
-	w.t.Helper()
+func (g *simGroup) interceptSnapshot(m *member) *raftpb.Message {
+	g.t.Helper()
 	for range 1000 {
-		for i, p := range w.network {
+		for i, p := range g.network {
 			msg, ok := p.payload.(*raftpb.Message)
 			switch {
 			case !ok || p.to != m.id:
 			case msg.GetType() == raftpb.MsgSnap:
-				w.network = slices.Delete(w.network, i, i+1)
+				g.network = slices.Delete(g.network, i, i+1)
 				return msg
 			case msg.GetType() == raftpb.MsgHeartbeat:
 				msg.Commit = new(uint64(0))
 			}
 		}
-		if len(w.network) == 0 {
-			w.tickAll()
+		if len(g.network) == 0 {
+			g.tickAll()
 		}
-		w.deliver(false)
-		for _, other := range w.members {
+		g.deliver(false)
+		for _, other := range g.members {
 			for len(other.queue) > 0 {
-				w.sync(other)
-				w.processReady(other)
+				g.sync(other)
+				g.processReady(other)
 			}
 		}
 	}
-	w.t.Fatal("no snapshot was sent")
+	g.t.Fatal("no snapshot was sent")
 	return nil
 }
 
 // newAppendAfter returns a MsgApp with the leader's entries after index.
-func (w *simGroup) newAppendAfter(leader *member, m *member, index uint64) *raftpb.Message {
-	w.t.Helper()
+func (g *simGroup) newAppendAfter(leader *member, m *member, index uint64) *raftpb.Message {
+	g.t.Helper()
 	s := leader.replica.Status()
 	entries, err := leader.disk.Entries(leader.id, index, s.Last+1, 1<<40)
 	if err != nil {
-		w.t.Fatal(err)
+		g.t.Fatal(err)
 	}
 	return &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(leader.id)), To: new(uint64(m.id)), Term: new(s.Term),
@@ -53,26 +53,26 @@ func (w *simGroup) newAppendAfter(leader *member, m *member, index uint64) *raft
 }
 
 // downloadUntilLastWrite runs m's download until only the last chunk is not durable.
-func (w *simGroup) downloadUntilLastWrite(m *member) {
-	w.t.Helper()
+func (g *simGroup) downloadUntilLastWrite(m *member) {
+	g.t.Helper()
 	p := &m.replica.download
 	for range 10_000 {
 		last := p.snapshot != nil && p.lastReceived == p.target && p.pendingWrites == 1 && len(m.queue) == 1
 		if last {
 			return
 		}
-		if len(w.network) == 0 {
-			w.tickAll()
+		if len(g.network) == 0 {
+			g.tickAll()
 		}
-		w.deliver(false)
-		for _, other := range w.members {
+		g.deliver(false)
+		for _, other := range g.members {
 			if len(other.queue) > 0 && (other != m || p.lastReceived != p.target || len(m.queue) > 1) {
-				w.sync(other)
-				w.processReady(other)
+				g.sync(other)
+				g.processReady(other)
 			}
 		}
 	}
-	w.t.Fatalf("download did not reach its last chunk: %+v", m.replica.Status())
+	g.t.Fatalf("download did not reach its last chunk: %+v", m.replica.Status())
 }
 
 // A snapshot and its following entries produce two writes in one Ready. After a crash between them,

@@ -28,7 +28,7 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-func (d *reconfigSim) runCommand(t *testing.T, c *datadriven.TestData) {
+func (rs *reconfigSim) runCommand(t *testing.T, c *datadriven.TestData) {
 	n, err := strconv.Atoi(c.CmdArgs[0].Key)
 	if err != nil {
 		c.Fatalf(t, "%v", err)
@@ -36,10 +36,10 @@ func (d *reconfigSim) runCommand(t *testing.T, c *datadriven.TestData) {
 	if c.Cmd == "live" {
 		cut := 0
 		c.MaybeScanArgs(t, "cut", &cut)
-		d.runTicks(n, storage.ReplicaID(cut))
+		rs.runTicks(n, storage.ReplicaID(cut))
 		return
 	}
-	m := d.members[n-1]
+	m := rs.members[n-1]
 	switch c.Cmd {
 	case "campaign":
 		m.replica.Campaign()
@@ -52,13 +52,13 @@ func (d *reconfigSim) runCommand(t *testing.T, c *datadriven.TestData) {
 	default:
 		c.Fatalf(t, "unknown command %s", c.Cmd)
 	}
-	d.processReady(m)
+	rs.processReady(m)
 }
 
-func (d *reconfigSim) formatStatus() string {
+func (rs *reconfigSim) formatStatus() string {
 	roles := map[Role]string{Follower: "follower", Candidate: "candidate", Leader: "leader", Learner: "learner"}
 	var out []string
-	for _, m := range d.members {
+	for _, m := range rs.members {
 		s := m.replica.Status()
 		out = append(out,
 			fmt.Sprintf("%d %s in term %d, last index %d, committed %d", m.id, roles[s.Role], s.Term, s.Last, s.Commit))

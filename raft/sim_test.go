@@ -24,52 +24,52 @@ type recordingMachine struct {
 	reclaimable uint64 // highest reclaimable index
 }
 
-func (l *recordingMachine) Append(index, _ uint64, _ []byte) error {
-	if index > l.last+1 || index <= l.index {
-		return fmt.Errorf("invalid append at %d: last index %d, applied %d", index, l.last, l.index)
+func (m *recordingMachine) Append(index, _ uint64, _ []byte) error {
+	if index > m.last+1 || index <= m.index {
+		return fmt.Errorf("invalid append at %d: last index %d, applied %d", index, m.last, m.index)
 	}
-	l.last = index
+	m.last = index
 	return nil
 }
 
-func (l *recordingMachine) Apply(index, _ uint64, data []byte) (any, error) {
-	if index != l.index+1 || index > l.last {
-		return nil, fmt.Errorf("apply %d after %d, appended %d", index, l.index, l.last)
+func (m *recordingMachine) Apply(index, _ uint64, data []byte) (any, error) {
+	if index != m.index+1 || index > m.last {
+		return nil, fmt.Errorf("apply %d after %d, appended %d", index, m.index, m.last)
 	}
-	l.index = index
+	m.index = index
 	if index%7 == 0 && index > 20 {
-		l.reclaimable = index - 20
+		m.reclaimable = index - 20
 	}
 	if data != nil {
-		l.applied = append(l.applied, binary.BigEndian.Uint64(data))
+		m.applied = append(m.applied, binary.BigEndian.Uint64(data))
 	}
-	return len(l.applied), nil
+	return len(m.applied), nil
 }
 
 // Reclaimable implements Reclaimer.
-func (l *recordingMachine) Reclaimable() uint64 { return l.reclaimable }
+func (m *recordingMachine) Reclaimable() uint64 { return m.reclaimable }
 
-func (l *recordingMachine) Snapshot() []byte {
-	b := binary.BigEndian.AppendUint64(nil, l.index)
-	b = binary.BigEndian.AppendUint64(b, l.reclaimable)
-	for _, v := range l.applied {
+func (m *recordingMachine) Snapshot() []byte {
+	b := binary.BigEndian.AppendUint64(nil, m.index)
+	b = binary.BigEndian.AppendUint64(b, m.reclaimable)
+	for _, v := range m.applied {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	return b
 }
 
-func (l *recordingMachine) Restore(b []byte) error {
-	*l = recordingMachine{index: BootstrapPosition.Index, last: BootstrapPosition.Index}
+func (m *recordingMachine) Restore(b []byte) error {
+	*m = recordingMachine{index: BootstrapPosition.Index, last: BootstrapPosition.Index}
 	if b == nil {
 		return nil
 	}
 	if len(b)%8 != 0 || len(b) < 16 {
 		return errors.New("truncated snapshot")
 	}
-	l.index, l.reclaimable = binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
-	l.last = l.index
+	m.index, m.reclaimable = binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
+	m.last = m.index
 	for b = b[16:]; len(b) > 0; b = b[8:] {
-		l.applied = append(l.applied, binary.BigEndian.Uint64(b))
+		m.applied = append(m.applied, binary.BigEndian.Uint64(b))
 	}
 	return nil
 }
@@ -166,180 +166,180 @@ func newSimGroupOfSize(t testing.TB, n int, seed int64, compact bool) *simGroup 
 
 // seedElectionTimeouts makes etcd/raft's timeouts deterministic by replacing crypto/rand.Reader.
 // Simulations therefore must not run in parallel.
-func (w *simGroup) seedElectionTimeouts() {
+func (g *simGroup) seedElectionTimeouts() {
 	before := crypto.Reader
-	crypto.Reader = rand.New(rand.NewSource(w.rng.Int63()))
-	w.t.Cleanup(func() { crypto.Reader = before })
+	crypto.Reader = rand.New(rand.NewSource(g.rng.Int63()))
+	g.t.Cleanup(func() { crypto.Reader = before })
 }
 
 // checkApplied verifies that all members apply the same entry at each index.
-func (w *simGroup) checkApplied(m *member, a Applied) {
-	if w.applied == nil {
-		w.applied = map[uint64]string{}
+func (g *simGroup) checkApplied(m *member, a Applied) {
+	if g.applied == nil {
+		g.applied = map[uint64]string{}
 	}
 	entry := fmt.Sprintf("term %d, %x", a.Term, a.Data)
-	if first, ok := w.applied[a.Index]; ok && first != entry {
-		w.t.Fatalf("replica %d at index %d: applied %s, but another replica applied %s", m.id, a.Index, entry, first)
+	if first, ok := g.applied[a.Index]; ok && first != entry {
+		g.t.Fatalf("replica %d at index %d: applied %s, but another replica applied %s", m.id, a.Index, entry, first)
 	}
-	w.applied[a.Index] = entry
+	g.applied[a.Index] = entry
 }
 
 // addMember adds a stopped member whose disk contains a.
-func (w *simGroup) addMember(a storage.Append) *member {
+func (g *simGroup) addMember(a storage.Append) *member {
 	m := &member{id: a.State.Replica, disk: memory.New()}
-	w.write(m, a)
-	w.members = append(w.members, m)
+	g.write(m, a)
+	g.members = append(g.members, m)
 	return m
 }
 
-func (w *simGroup) write(m *member, a storage.Append) {
+func (g *simGroup) write(m *member, a storage.Append) {
 	if err := m.disk.Write([]storage.Append{a}); err != nil {
-		w.t.Fatalf("replica %d: %v", m.id, err)
+		g.t.Fatalf("replica %d: %v", m.id, err)
 	}
 }
 
 // storedState returns the member's persisted state.
-func (w *simGroup) storedState(m *member) storage.State {
+func (g *simGroup) storedState(m *member) storage.State {
 	all, err := m.disk.Replicas()
 	if err != nil || len(all) != 1 {
-		w.t.Fatalf("replica %d: %v, %v", m.id, all, err)
+		g.t.Fatalf("replica %d: %v, %v", m.id, all, err)
 	}
 	return all[0]
 }
 
-func (w *simGroup) start(m *member) {
+func (g *simGroup) start(m *member) {
 	m.machine, m.source = &recordingMachine{}, ChunkSource{ChunkBytes: testChunkBytes}
 	checkpoint, err := m.disk.Checkpoint(m.id)
 	if err != nil {
-		w.t.Fatalf("replica %d: %v", m.id, err)
+		g.t.Fatalf("replica %d: %v", m.id, err)
 	}
 	r, err := Open(Config{
-		State: w.storedState(m), Checkpoint: checkpoint, Entries: m.disk, Machine: m.machine, Compact: w.compact,
-		SyncCommit: w.compact, Limits: w.limits,
-		HasReaders: func() bool { return w.readerPeriod > 0 && w.next/w.readerPeriod%2 == 0 },
+		State: g.storedState(m), Checkpoint: checkpoint, Entries: m.disk, Machine: m.machine, Compact: g.compact,
+		SyncCommit: g.compact, Limits: g.limits,
+		HasReaders: func() bool { return g.readerPeriod > 0 && g.next/g.readerPeriod%2 == 0 },
 	})
 	if err != nil {
-		w.t.Fatalf("open replica %d: %v", m.id, err)
+		g.t.Fatalf("open replica %d: %v", m.id, err)
 	}
 	m.replica = r
-	w.pending[m.id] = map[uint64]uint64{}
+	g.pending[m.id] = map[uint64]uint64{}
 }
 
-func (w *simGroup) crash(m *member) {
+func (g *simGroup) crash(m *member) {
 	m.replica, m.queue, m.durable, m.idleHeartbeats, m.deferredHeartbeats = nil, nil, 0, nil, nil
 }
 
 // processReady calls Ready on m, queues its messages and writes, and checks its applied entries.
-func (w *simGroup) processReady(m *member) {
+func (g *simGroup) processReady(m *member) {
 	fx, err := m.replica.Ready()
 	if err != nil {
-		w.t.Fatalf("replica %d: %v", m.id, err)
+		g.t.Fatalf("replica %d: %v", m.id, err)
 	}
 	m.confirmed = max(m.confirmed, fx.Confirmed)
 	m.reads = append(m.reads, fx.Reads...)
 	for _, msg := range fx.Messages {
-		w.network = append(w.network, packet{storage.ReplicaID(msg.GetTo()), msg})
+		g.network = append(g.network, packet{storage.ReplicaID(msg.GetTo()), msg})
 	}
-	w.chunkRequests += len(fx.ChunkRequests)
+	g.chunkRequests += len(fx.ChunkRequests)
 	for _, p := range fx.ChunkRequests {
-		w.network = append(w.network, packet{p.To, p})
+		g.network = append(g.network, packet{p.To, p})
 	}
 	m.queue = append(m.queue, fx.Writes...)
 	if m.replica.Status().Role != Leader {
-		clear(w.pending[m.id])
+		clear(g.pending[m.id])
 	}
 	for _, a := range fx.Applied {
-		w.checkApplied(m, a)
-		if v, ok := w.pending[m.id][a.Index]; ok && a.Data != nil && binary.BigEndian.Uint64(a.Data) == v {
-			w.acked = append(w.acked, v)
+		g.checkApplied(m, a)
+		if v, ok := g.pending[m.id][a.Index]; ok && a.Data != nil && binary.BigEndian.Uint64(a.Data) == v {
+			g.acked = append(g.acked, v)
 		}
 	}
 	if !m.replica.Restoring() && len(m.machine.applied) > len(m.published) {
 		m.published = m.machine.applied // append-only: Restore allocates a new slice
 	}
-	if w.compact && len(fx.Applied) > 0 {
-		if applied, stored := m.replica.Status().Applied, w.storedState(m).Commit; applied > stored {
-			w.t.Fatalf("replica %d applied index %d, but would restart at commit index %d", m.id, applied, stored)
+	if g.compact && len(fx.Applied) > 0 {
+		if applied, stored := m.replica.Status().Applied, g.storedState(m).Commit; applied > stored {
+			g.t.Fatalf("replica %d applied index %d, but would restart at commit index %d", m.id, applied, stored)
 		}
 	}
 	m.idleHeartbeats = m.replica.IdleHeartbeats()
 }
 
 // step performs one random action.
-func (w *simGroup) step(faults bool) {
-	m := w.members[w.rng.Intn(len(w.members))]
+func (g *simGroup) step(faults bool) {
+	m := g.members[g.rng.Intn(len(g.members))]
 	if m.replica == nil {
-		if !m.removed && (!faults || w.rng.Intn(w.meanDowntimeSteps) == 0) {
-			w.start(m)
+		if !m.removed && (!faults || g.rng.Intn(g.meanDowntimeSteps) == 0) {
+			g.start(m)
 		}
 		return
 	}
-	switch p := w.rng.Intn(1000); {
+	switch p := g.rng.Intn(1000); {
 	case p < 50:
-		w.tick(m)
+		g.tick(m)
 	case p < 600:
-		w.deliver(faults)
+		g.deliver(faults)
 		return
-	case p < 850 && w.stalled[m.id]:
+	case p < 850 && g.stalled[m.id]:
 	case p < 700 && m.durable < len(m.queue):
-		w.persistNextWrite(m)
+		g.persistNextWrite(m)
 	case p < 850:
-		w.sync(m)
+		g.sync(m)
 	case p < 990 && faults:
-		w.propose(m)
+		g.propose(m)
 	case p <= 991 && faults:
-		w.crash(m)
+		g.crash(m)
 		return
 	case p == 993 && faults && m.replica.Status().Role == Leader:
-		m.replica.TransferLeadership(storage.ReplicaID(1 + w.rng.Intn(len(w.members))))
+		m.replica.TransferLeadership(storage.ReplicaID(1 + g.rng.Intn(len(g.members))))
 	}
-	w.processReady(m)
+	g.processReady(m)
 }
 
-func (w *simGroup) deliver(faults bool) {
-	if len(w.network) == 0 {
+func (g *simGroup) deliver(faults bool) {
+	if len(g.network) == 0 {
 		return
 	}
 	i := 0
-	if faults && w.rng.Intn(4) == 0 {
-		i = w.rng.Intn(len(w.network))
+	if faults && g.rng.Intn(4) == 0 {
+		i = g.rng.Intn(len(g.network))
 	}
-	p := w.network[i]
-	w.network = append(w.network[:i:i], w.network[i+1:]...)
-	if faults && w.rng.Intn(40) == 0 {
-		w.network = append(w.network, p) // duplicate
+	p := g.network[i]
+	g.network = append(g.network[:i:i], g.network[i+1:]...)
+	if faults && g.rng.Intn(40) == 0 {
+		g.network = append(g.network, p) // duplicate
 	}
-	if w.crossesPartition(p) {
+	if g.crossesPartition(p) {
 		return
 	}
-	to := w.members[p.to-1]
-	if _, isChunkRequest := p.payload.(*ChunkRequest); to.replica == nil || isChunkRequest && w.dropChunkRequests ||
-		faults && w.rng.Intn(30) == 0 {
+	to := g.members[p.to-1]
+	if _, isChunkRequest := p.payload.(*ChunkRequest); to.replica == nil || isChunkRequest && g.dropChunkRequests ||
+		faults && g.rng.Intn(30) == 0 {
 		return
 	}
-	if err := w.receivePacket(to, p.payload); err != nil {
-		w.t.Fatalf("replica %d: %v", to.id, err)
+	if err := g.receivePacket(to, p.payload); err != nil {
+		g.t.Fatalf("replica %d: %v", to.id, err)
 	}
-	w.processReady(to)
+	g.processReady(to)
 }
 
 // crossesPartition reports whether a network partition drops p. Chunks have no sender field and
 // always pass.
-func (w *simGroup) crossesPartition(p packet) bool {
+func (g *simGroup) crossesPartition(p packet) bool {
 	switch m := p.payload.(type) {
 	case *raftpb.Message:
-		return w.partitionSide[storage.ReplicaID(m.GetFrom())] != w.partitionSide[p.to]
+		return g.partitionSide[storage.ReplicaID(m.GetFrom())] != g.partitionSide[p.to]
 	case *ChunkRequest:
-		return w.partitionSide[m.From] != w.partitionSide[p.to]
+		return g.partitionSide[m.From] != g.partitionSide[p.to]
 	}
 	return false
 }
 
 // receivePacket dispatches a packet's payload to a member.
-func (w *simGroup) receivePacket(to *member, payload any) error {
+func (g *simGroup) receivePacket(to *member, payload any) error {
 	switch m := payload.(type) {
 	case *raftpb.Message:
-		if w.handleIdleHeartbeat(to, m) {
+		if g.handleIdleHeartbeat(to, m) {
 			return nil
 		}
 		return to.replica.Step(m)
@@ -362,69 +362,69 @@ func (w *simGroup) receivePacket(to *member, payload any) error {
 			if c.Unavailable {
 				to.replica.ReportSnapshot(c.To, false)
 			}
-			w.network = append(w.network, packet{c.To, c})
+			g.network = append(g.network, packet{c.To, c})
 		}
 	}
 	return nil
 }
 
 // persistNextWrite writes the next queued write to disk without notifying the replica.
-func (w *simGroup) persistNextWrite(m *member) {
+func (g *simGroup) persistNextWrite(m *member) {
 	a := m.queue[m.durable]
-	if a.State.Generation > w.storedState(m).Generation && len(a.Entries) == 0 {
-		w.downloads++
+	if a.State.Generation > g.storedState(m).Generation && len(a.Entries) == 0 {
+		g.downloads++
 	}
-	w.write(m, a)
+	g.write(m, a)
 	m.durable++
 }
 
 // sync persists the oldest queued write if necessary and calls Written.
-func (w *simGroup) sync(m *member) {
+func (g *simGroup) sync(m *member) {
 	if len(m.queue) == 0 {
 		return
 	}
 	if m.durable == 0 {
-		w.persistNextWrite(m)
+		g.persistNextWrite(m)
 	}
 	m.queue, m.durable = m.queue[1:], m.durable-1
 	if err := m.replica.Written(); err != nil {
-		w.t.Fatalf("replica %d: %v", m.id, err)
+		g.t.Fatalf("replica %d: %v", m.id, err)
 	}
 }
 
-func (w *simGroup) propose(m *member) {
+func (g *simGroup) propose(m *member) {
 	if m.replica.Status().Role != Leader {
 		return
 	}
 	var data [][]byte
-	for range 1 + w.rng.Intn(3) {
-		w.next++
-		data = append(data, binary.BigEndian.AppendUint64(nil, w.next))
+	for range 1 + g.rng.Intn(3) {
+		g.next++
+		data = append(data, binary.BigEndian.AppendUint64(nil, g.next))
 	}
 	first, ok := m.replica.Propose(data...)
 	if !ok {
 		return
 	}
 	for i, d := range data {
-		w.pending[m.id][first+uint64(i)] = binary.BigEndian.Uint64(d)
+		g.pending[m.id][first+uint64(i)] = binary.BigEndian.Uint64(d)
 	}
 }
 
 // heal runs without faults until all members converge, then verifies their state.
-func (w *simGroup) heal() {
+func (g *simGroup) heal() {
 	for range 200_000 {
-		w.step(false)
-		if w.converged() {
-			w.checkAcked()
+		g.step(false)
+		if g.converged() {
+			g.checkAcked()
 			return
 		}
 	}
-	w.t.Fatalf("group did not converge: %v", w.states())
+	g.t.Fatalf("group did not converge: %v", g.states())
 }
 
-func (w *simGroup) converged() bool {
-	for _, m := range w.members {
-		if m.replica == nil || m.machine.index != w.members[0].machine.index ||
+func (g *simGroup) converged() bool {
+	for _, m := range g.members {
+		if m.replica == nil || m.machine.index != g.members[0].machine.index ||
 			m.replica.Status().Last != m.machine.index || len(m.queue) > 0 {
 			return false
 		}
@@ -432,8 +432,8 @@ func (w *simGroup) converged() bool {
 	return true
 }
 
-func (w *simGroup) states() (s []Status) {
-	for _, m := range w.members {
+func (g *simGroup) states() (s []Status) {
+	for _, m := range g.members {
 		if m.replica != nil {
 			s = append(s, m.replica.Status())
 		}
@@ -442,13 +442,13 @@ func (w *simGroup) states() (s []Status) {
 }
 
 // checkLogs verifies that the stored logs match and that only reclaimable entries were deleted.
-func (w *simGroup) checkLogs() {
+func (g *simGroup) checkLogs() {
 	var from, last uint64
-	for _, m := range w.members {
-		s := w.storedState(m)
+	for _, m := range g.members {
+		s := g.storedState(m)
 		from, last = max(from, s.Start.Index), s.Last.Index
-		if !w.compact && s.Start.Index > max(m.machine.reclaimable, BootstrapPosition.Index) {
-			w.t.Fatalf("replica %d: log start %d exceeds reclaimable index %d",
+		if !g.compact && s.Start.Index > max(m.machine.reclaimable, BootstrapPosition.Index) {
+			g.t.Fatalf("replica %d: log start %d exceeds reclaimable index %d",
 				m.id, s.Start.Index, m.machine.reclaimable)
 		}
 	}
@@ -456,10 +456,10 @@ func (w *simGroup) checkLogs() {
 		return
 	}
 	var first string
-	for _, m := range w.members {
+	for _, m := range g.members {
 		entries, err := m.disk.Entries(m.id, from+1, last+1, 1<<40)
 		if err != nil {
-			w.t.Fatalf("replica %d: %v", m.id, err)
+			g.t.Fatalf("replica %d: %v", m.id, err)
 		}
 		var log string
 		for _, e := range entries {
@@ -469,26 +469,26 @@ func (w *simGroup) checkLogs() {
 			first = log
 		}
 		if log != first {
-			w.t.Fatalf("the logs of replicas 1 and %d differ:\n%s\n%s", m.id, first, log)
+			g.t.Fatalf("the logs of replicas 1 and %d differ:\n%s\n%s", m.id, first, log)
 		}
 	}
 }
 
 // checkAcked verifies that every member applied each acknowledged value exactly once.
-func (w *simGroup) checkAcked() {
-	for _, m := range w.members {
-		if fmt.Sprint(m.machine.applied) != fmt.Sprint(w.members[0].machine.applied) {
-			w.t.Fatalf("replicas 1 and %d applied different values", m.id)
+func (g *simGroup) checkAcked() {
+	for _, m := range g.members {
+		if fmt.Sprint(m.machine.applied) != fmt.Sprint(g.members[0].machine.applied) {
+			g.t.Fatalf("replicas 1 and %d applied different values", m.id)
 		}
 	}
-	w.checkLogs()
+	g.checkLogs()
 	have := map[uint64]int{}
-	for _, v := range w.members[0].machine.applied {
+	for _, v := range g.members[0].machine.applied {
 		have[v]++
 	}
-	for _, v := range w.acked {
+	for _, v := range g.acked {
 		if have[v] != 1 {
-			w.t.Fatalf("acknowledged value %d was applied %d times", v, have[v])
+			g.t.Fatalf("acknowledged value %d was applied %d times", v, have[v])
 		}
 	}
 }

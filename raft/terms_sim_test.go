@@ -55,14 +55,14 @@ func newTermSim(t *testing.T, seed int64) *termSim {
 }
 
 // randomPeer returns a random member other than m.
-func (w *termSim) randomPeer(m *member) *member {
-	return w.members[(int(m.id)+w.rng.Intn(len(w.members)-1))%len(w.members)]
+func (s *termSim) randomPeer(m *member) *member {
+	return s.members[(int(m.id)+s.rng.Intn(len(s.members)-1))%len(s.members)]
 }
 
 // unstalledMembers returns the members with working disks.
-func (w *termSim) unstalledMembers() (all []uint64) {
-	for _, m := range w.members {
-		if !w.stalled[m.id] {
+func (s *termSim) unstalledMembers() (all []uint64) {
+	for _, m := range s.members {
+		if !s.stalled[m.id] {
 			all = append(all, uint64(m.id))
 		}
 	}
@@ -71,57 +71,57 @@ func (w *termSim) unstalledMembers() (all []uint64) {
 
 // runTerm starts an election on a random member. The winner replicates either to all unstalled
 // members or to a single member, whose disk may stall.
-func (w *termSim) runTerm() {
-	m := w.members[w.rng.Intn(len(w.members))]
-	delete(w.stalled, m.id) // campaigning requires a write
-	w.run(onlyBetween())
-	recipients := w.unstalledMembers()
-	if !w.tryElect(m.id, recipients...) {
+func (s *termSim) runTerm() {
+	m := s.members[s.rng.Intn(len(s.members))]
+	delete(s.stalled, m.id) // campaigning requires a write
+	s.run(onlyBetween())
+	recipients := s.unstalledMembers()
+	if !s.tryElect(m.id, recipients...) {
 		return
 	}
-	if w.rng.Intn(3) > 0 {
-		one := w.randomPeer(m)
-		w.stalled[one.id] = w.stalled[one.id] || len(recipients) > 3 && w.rng.Intn(2) == 0
+	if s.rng.Intn(3) > 0 {
+		one := s.randomPeer(m)
+		s.stalled[one.id] = s.stalled[one.id] || len(recipients) > 3 && s.rng.Intn(2) == 0
 		recipients = []uint64{uint64(m.id), uint64(one.id)}
 	}
-	w.simGroup.propose(m)
-	w.processReady(m)
-	w.tickMembers(4, onlyBetween(recipients...), m.id)
-	if w.rng.Intn(2) == 0 {
-		w.crash(m)
-		w.start(m)
+	s.simGroup.propose(m)
+	s.processReady(m)
+	s.tickMembers(4, onlyBetween(recipients...), m.id)
+	if s.rng.Intn(2) == 0 {
+		s.crash(m)
+		s.start(m)
 	}
 }
 
 // sendHintToAll sends each member a hint for an applied entry and isolates the member until the
 // hint takes effect.
-func (w *termSim) sendHintToAll() {
-	for _, m := range w.members {
-		candidates := slices.DeleteFunc(slices.Sorted(maps.Keys(w.applied)), func(i uint64) bool {
+func (s *termSim) sendHintToAll() {
+	for _, m := range s.members {
+		candidates := slices.DeleteFunc(slices.Sorted(maps.Keys(s.applied)), func(i uint64) bool {
 			return i <= m.replica.commit() || i > m.replica.Status().Last
 		})
 		m.replica.ForgetLeader()
 		if len(candidates) > 0 {
-			w.sendHint(m, candidates[w.rng.Intn(len(candidates))])
+			s.sendHint(m, candidates[s.rng.Intn(len(candidates))])
 		}
-		w.tickMembers(2*m.replica.limits.ElectionTicks, onlyBetween(), m.id)
+		s.tickMembers(2*m.replica.limits.ElectionTicks, onlyBetween(), m.id)
 	}
 }
 
-func (w *termSim) sendHint(m *member, index uint64) {
+func (s *termSim) sendHint(m *member, index uint64) {
 	var term uint64
-	if _, err := fmt.Sscanf(w.applied[index], "term %d", &term); err != nil {
-		w.t.Fatal(err)
+	if _, err := fmt.Sscanf(s.applied[index], "term %d", &term); err != nil {
+		s.t.Fatal(err)
 	}
 	if onDisk, err := m.replica.log.Term(index); err == nil && onDisk == term &&
 		slices.ContainsFunc(m.queue, func(a storage.Append) bool {
 			return len(a.Entries) > 0 && a.Entries[0].GetIndex() <= index
 		}) {
-		w.misleading++
+		s.misleading++
 	}
 	err := m.replica.Step(&raftpb.Message{
 		Type:    raftpb.MsgPreVoteResp.Enum(),
-		From:    new(uint64(w.randomPeer(m).id)),
+		From:    new(uint64(s.randomPeer(m).id)),
 		To:      new(uint64(m.id)),
 		Term:    new(m.replica.term()),
 		Reject:  new(true),
@@ -129,7 +129,7 @@ func (w *termSim) sendHint(m *member, index uint64) {
 		LogTerm: new(term),
 	})
 	if err != nil {
-		w.t.Fatalf("replica %d: %v", m.id, err)
+		s.t.Fatalf("replica %d: %v", m.id, err)
 	}
-	w.processReady(m)
+	s.processReady(m)
 }

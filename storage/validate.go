@@ -33,29 +33,29 @@ type ReplicaStatus struct {
 
 // AfterAppend validates a and returns the resulting status. Errors wrap ErrInvalidAppend,
 // ErrRemoved or ErrCorrupt. All stores use it to enforce the Append contract.
-func (h ReplicaStatus) AfterAppend(a *Append) (ReplicaStatus, error) {
+func (r ReplicaStatus) AfterAppend(a *Append) (ReplicaStatus, error) {
 	switch {
 	case a.State.RaftGroup == 0 || a.State.Replica == 0:
-		return h, invalidAppendf("Raft group ID and replica ID must be nonzero")
-	case h.Removed && a.Remove:
-		return h, nil // removal is idempotent
-	case h.Removed:
-		return h, ErrRemoved
+		return r, invalidAppendf("Raft group ID and replica ID must be nonzero")
+	case r.Removed && a.Remove:
+		return r, nil // removal is idempotent
+	case r.Removed:
+		return r, ErrRemoved
 	case a.Remove:
 		return ReplicaStatus{State: State{RaftGroup: a.State.RaftGroup, Replica: a.State.Replica}, Removed: true}, nil
-	case a.Quarantine && !h.Known && !h.Suspect:
-		return h, invalidAppendf("cannot quarantine an unknown replica")
+	case a.Quarantine && !r.Known && !r.Suspect:
+		return r, invalidAppendf("cannot quarantine an unknown replica")
 	case a.Quarantine:
-		h.Suspect = true
-		return h, nil
-	case h.Suspect:
-		return h, fmt.Errorf("%w: replica is quarantined and can only be removed", ErrCorrupt)
+		r.Suspect = true
+		return r, nil
+	case r.Suspect:
+		return r, fmt.Errorf("%w: replica is quarantined and can only be removed", ErrCorrupt)
 	}
-	if err := errors.Join(validateAppend(a), h.checkContiguous(a), h.checkNextGeneration(a),
-		h.checkCheckpointInLog(a)); err != nil {
-		return h, err
+	if err := errors.Join(validateAppend(a), r.checkContiguous(a), r.checkNextGeneration(a),
+		r.checkCheckpointInLog(a)); err != nil {
+		return r, err
 	}
-	after := ReplicaStatus{State: a.State, Checkpoint: h.Checkpoint, Known: true}
+	after := ReplicaStatus{State: a.State, Checkpoint: r.Checkpoint, Known: true}
 	if a.Checkpoint != nil {
 		after.Checkpoint = a.Checkpoint.Position
 	}
@@ -104,13 +104,13 @@ func validateEntries(entries []*raftpb.Entry, bounds LogRange) error {
 func entryPosition(e *raftpb.Entry) Position { return Position{e.GetIndex(), e.GetTerm()} }
 
 // checkContiguous checks that a continues the stored log without a gap.
-func (h ReplicaStatus) checkContiguous(a *Append) error {
-	s, before := a.State, h.State
-	log, exists := h.logRange(s.Generation)
+func (r ReplicaStatus) checkContiguous(a *Append) error {
+	s, before := a.State, r.State
+	log, exists := r.logRange(s.Generation)
 	switch {
-	case h.Known && s.RaftGroup != before.RaftGroup:
+	case r.Known && s.RaftGroup != before.RaftGroup:
 		return invalidAppendf("replica belongs to Raft group %d", before.RaftGroup)
-	case h.Known && s.Generation < before.Generation:
+	case r.Known && s.Generation < before.Generation:
 		return invalidAppendf("generation %d is older than stored generation %d", s.Generation, before.Generation)
 	case exists && s.Generation == before.Generation && s.Start.Index < log.Start.Index:
 		return invalidAppendf("log start regresses from %d to %d", log.Start.Index, s.Start.Index)
@@ -137,20 +137,20 @@ func (h ReplicaStatus) checkContiguous(a *Append) error {
 }
 
 // logRange returns the stored range of a log generation and whether the generation exists.
-func (h ReplicaStatus) logRange(generation uint32) (LogRange, bool) {
+func (r ReplicaStatus) logRange(generation uint32) (LogRange, bool) {
 	switch {
-	case h.Known && generation == h.State.Generation:
-		return LogRange{h.State.Start, h.State.Last}, true
-	case h.Known && generation == h.State.Generation+1 && h.State.Next != LogRange{}:
-		return h.State.Next, true
+	case r.Known && generation == r.State.Generation:
+		return LogRange{r.State.Start, r.State.Last}, true
+	case r.Known && generation == r.State.Generation+1 && r.State.Next != LogRange{}:
+		return r.State.Next, true
 	}
 	return LogRange{}, false
 }
 
 // checkNextGeneration checks that a is consistent with the stored part of the next generation.
-func (h ReplicaStatus) checkNextGeneration(a *Append) error {
-	next, before := a.State.Next, h.State.Next
-	fresh := !h.Known || a.State.Generation != h.State.Generation
+func (r ReplicaStatus) checkNextGeneration(a *Append) error {
+	next, before := a.State.Next, r.State.Next
+	fresh := !r.Known || a.State.Generation != r.State.Generation
 	switch {
 	case fresh && (next != LogRange{} || len(a.NextEntries) > 0):
 		return invalidAppendf("cannot start a generation and write the next generation in the same append")
@@ -166,8 +166,8 @@ func (h ReplicaStatus) checkNextGeneration(a *Append) error {
 }
 
 // checkCheckpointInLog checks that the checkpoint is within the log after a is applied.
-func (h ReplicaStatus) checkCheckpointInLog(a *Append) error {
-	at := h.Checkpoint
+func (r ReplicaStatus) checkCheckpointInLog(a *Append) error {
+	at := r.Checkpoint
 	if a.Checkpoint != nil {
 		if a.Checkpoint.Conf == nil {
 			return invalidAppendf("checkpoint has no Raft membership configuration")

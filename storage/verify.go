@@ -20,7 +20,7 @@ type ReplicaReport struct {
 }
 
 // IsIntact reports whether verification found no corruption.
-func (p *ReplicaReport) IsIntact() bool { return len(p.Corruptions) == 0 }
+func (r *ReplicaReport) IsIntact() bool { return len(r.Corruptions) == 0 }
 
 // VerifyProgress reports the progress of Verify.
 type VerifyProgress struct {
@@ -171,11 +171,11 @@ func (v *verifier) refreshBounds(p *ReplicaReport, next *uint64) bool {
 	return false
 }
 
-func (p *ReplicaReport) addCorruptionf(format string, args ...any) {
-	switch n := len(p.Corruptions); {
+func (r *ReplicaReport) addCorruptionf(format string, args ...any) {
+	switch n := len(r.Corruptions); {
 	case n < maxReportedCorruptions:
-		p.Corruptions = append(p.Corruptions, fmt.Sprintf(format, args...))
+		r.Corruptions = append(r.Corruptions, fmt.Sprintf(format, args...))
 	case n == maxReportedCorruptions:
-		p.Corruptions = append(p.Corruptions, "further corruptions omitted")
+		r.Corruptions = append(r.Corruptions, "further corruptions omitted")
 	}
 }

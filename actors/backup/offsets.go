@@ -50,8 +50,8 @@ type topicIndex struct {
 	byID   map[[16]byte]*topicRestore
 }
 
-func (x topicIndex) lookup(name string) (id [16]byte, partitions int) {
-	if t := x.byName[name]; t != nil {
+func (i topicIndex) lookup(name string) (id [16]byte, partitions int) {
+	if t := i.byName[name]; t != nil {
 		return t.source.topicID(), t.Partitions
 	}
 	return id, 0
@@ -108,9 +108,9 @@ func (r *Restorer) restoreGroups(ctx context.Context, log Partition, x topicInde
 	})
 }
 
-func (x topicIndex) groupRequests(c *group.Coordinator, id string) (all []GroupRequest, _ error) {
-	for _, o := range c.FetchAll(id, x.lookup) {
-		t := x.byName[o.Topic]
+func (i topicIndex) groupRequests(c *group.Coordinator, id string) (all []GroupRequest, _ error) {
+	for _, o := range c.FetchAll(id, i.lookup) {
+		t := i.byName[o.Topic]
 		if o.Corrupt {
 			return nil, fmt.Errorf("the offset of group %q for %s-%d is unreadable", id, o.Topic, o.Partition)
 		}
@@ -126,7 +126,7 @@ func (x topicIndex) groupRequests(c *group.Coordinator, id string) (all []GroupR
 	}
 	consumed, _ := c.Share.InitializedTopics(id)
 	for _, s := range consumed {
-		if t := x.byID[s.ID]; t != nil {
+		if t := i.byID[s.ID]; t != nil {
 			all = append(all, GroupRequest{
 				Group: []byte(id), Topic: t.id, SharePartitions: slices.Clone(s.Partitions),
 				ShareFirstAdded: s.FirstAdded,

@@ -39,11 +39,11 @@ func TestConsoleAllocationsPerTopic(t *testing.T) {
 }
 
 // measurePageAllocations returns the bytes that the process allocates while serving a page.
-func (c *manyTopicsBroker) measurePageAllocations(t *testing.T, path string) int64 {
+func (b *manyTopicsBroker) measurePageAllocations(t *testing.T, path string) int64 {
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	getPage(t, c.Broker, "/console/"+path)
+	getPage(t, b.Broker, "/console/"+path)
 	runtime.ReadMemStats(&after)
 	return int64(after.TotalAlloc - before.TotalAlloc)
 }

@@ -46,14 +46,14 @@ func newManyTopicsBroker(t testing.TB) *manyTopicsBroker {
 }
 
 // createTopicsUpTo creates topics until at least total exist.
-func (c *manyTopicsBroker) createTopicsUpTo(t testing.TB, total int) {
+func (b *manyTopicsBroker) createTopicsUpTo(t testing.TB, total int) {
 	t.Helper()
-	for ; c.topics < total; c.topics += topicsPerRequest {
+	for ; b.topics < total; b.topics += topicsPerRequest {
 		names := make([]string, topicsPerRequest)
 		for i := range names {
-			names[i] = fmt.Sprintf("topic-%05d", c.topics+i)
+			names[i] = fmt.Sprintf("topic-%05d", b.topics+i)
 		}
-		created, err := c.admin.CreateTopics(t.Context(), 1, 1, nil, names...)
+		created, err := b.admin.CreateTopics(t.Context(), 1, 1, nil, names...)
 		if err == nil {
 			err = created.Error()
 		}

@@ -80,13 +80,13 @@ func newTestNode(t *testing.T) *testNode {
 }
 
 // openLeader creates a topic and waits until its replica is the leader.
-func (l *testNode) openLeader(topic string, raftGroup storage.RaftGroupID, replicaID storage.ReplicaID) *replica.Ref {
-	l.t.Helper()
+func (n *testNode) openLeader(topic string, raftGroup storage.RaftGroupID, replicaID storage.ReplicaID) *replica.Ref {
+	n.t.Helper()
 	bootstrap := raft.Bootstrap(raftGroup, replicaID, []storage.ReplicaID{replicaID}, nil)
-	if err := l.store.Write([]storage.Append{bootstrap}); err != nil {
-		l.t.Fatal(err)
+	if err := n.store.Write([]storage.Append{bootstrap}); err != nil {
+		n.t.Fatal(err)
 	}
-	l.image.Topics[topic] = &metadata.Topic{
+	n.image.Topics[topic] = &metadata.Topic{
 		Name: topic, Partitions: []*metadata.Partition{{Topic: topic, RaftGroup: raftGroup}},
 	}
 	ref, err := replica.OpenPartition(replica.Options{
@@ -95,17 +95,17 @@ func (l *testNode) openLeader(topic string, raftGroup storage.RaftGroupID, repli
 		Self:         1,
 		Members:      replica.Members{{Replica: replicaID, Node: 1}},
 		State:        bootstrap.State,
-		Store:        l.store,
-		Node:         stubNode{l.writer},
+		Store:        n.store,
+		Node:         stubNode{n.writer},
 		Now:          func() int64 { return time.Now().UnixMilli() },
-		HasDiskSpace: func() bool { return !l.diskFull.Load() },
+		HasDiskSpace: func() bool { return !n.diskFull.Load() },
 	}, func(a *replica.Actor) (replica.Mailbox, error) {
-		address, err := l.system.Spawn(a.Name(), a)
+		address, err := n.system.Spawn(a.Name(), a)
 		if err != nil {
 			return nil, err
 		}
 		return func(m any) {
-			if c, ok := m.(*replica.ConfirmLeadership); ok && l.deposed.Load() {
+			if c, ok := m.(*replica.ConfirmLeadership); ok && n.deposed.Load() {
 				c.Done(protocol.Errorf(kerr.NotLeaderForPartition, "another replica leads"))
 				return
 			}
@@ -113,7 +113,7 @@ func (l *testNode) openLeader(topic string, raftGroup storage.RaftGroupID, repli
 		}, nil
 	})
 	if err != nil {
-		l.t.Fatal(err)
+		n.t.Fatal(err)
 	}
 	changed := make(chan struct{}, 1)
 	defer ref.Watch(func() {
@@ -126,32 +126,32 @@ func (l *testNode) openLeader(topic string, raftGroup storage.RaftGroupID, repli
 		select {
 		case <-changed:
 		case <-limit:
-			l.t.Fatalf("replica did not become leader: %+v", ref.View())
+			n.t.Fatalf("replica did not become leader: %+v", ref.View())
 		}
 	}
 	return ref
 }
 
-func (o *groupFixture) newHost() *Host[*group.Coordinator] {
+func (f *groupFixture) newHost() *Host[*group.Coordinator] {
 	kind := GroupKind(func() group.Config {
 		return group.Config{
-			Offsets: offsets.Config{MaxMetadataBytes: 100, RetentionMS: cmp.Or(o.retention, 1e9)},
+			Offsets: offsets.Config{MaxMetadataBytes: 100, RetentionMS: cmp.Or(f.retention, 1e9)},
 			Classic: classic.Config{MinSessionTimeoutMS: 1, MaxSessionTimeoutMS: 60_000, MaxSize: 10},
 		}
-	}, cmp.Or(o.retentionInterval, time.Hour), 0)
-	c := New(kind, o.options())
-	o.t.Cleanup(c.Close)
+	}, cmp.Or(f.retentionInterval, time.Hour), 0)
+	c := New(kind, f.options())
+	f.t.Cleanup(c.Close)
 	return c
 }
 
 // options returns the Host options for this node.
-func (o *groupFixture) options() Options {
+func (f *groupFixture) options() Options {
 	return Options{
-		Host: o.system, Runtime: actors.Goroutines{},
-		Image:        func() *metadata.Image { return o.image },
-		Replica:      func(storage.RaftGroupID) *replica.Ref { return o.ref },
-		ClusterTime:  o.clusterTime,
-		SyncMetadata: o.syncMeta,
+		Host: f.system, Runtime: actors.Goroutines{},
+		Image:        func() *metadata.Image { return f.image },
+		Replica:      func(storage.RaftGroupID) *replica.Ref { return f.ref },
+		ClusterTime:  f.clusterTime,
+		SyncMetadata: f.syncMeta,
 		Logger:       slog.New(slog.DiscardHandler),
 	}
 }
@@ -224,9 +224,9 @@ func TestCoordinatorLoadsCommittedOffsets(t *testing.T) {
 }
 
 // restartHost closes c and returns a new Host.
-func (o *groupFixture) restartHost(c *Host[*group.Coordinator]) *Host[*group.Coordinator] {
+func (f *groupFixture) restartHost(c *Host[*group.Coordinator]) *Host[*group.Coordinator] {
 	c.Close()
-	return o.newHost()
+	return f.newHost()
 }
 
 func TestStoppedCoordinatorReloads(t *testing.T) {

@@ -23,7 +23,7 @@ type offsetClock struct {
 }
 
 // Now implements actors.Runtime.
-func (r *offsetClock) Now() time.Time { return time.Now().Add(time.Duration(r.offset.Load())) }
+func (c *offsetClock) Now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
 
 // A member whose heartbeat is queued must survive a mailbox batch that outlasts its session.
 func TestSlowBatchDoesNotExpireMember(t *testing.T) {
@@ -67,8 +67,8 @@ type wallJumpClock struct {
 }
 
 // Now implements actors.Runtime. It uses unsafe because package time cannot shift only one clock.
-func (r *wallJumpClock) Now() time.Time {
-	by := r.offset.Load()
+func (c *wallJumpClock) Now() time.Time {
+	by := c.offset.Load()
 	now := time.Now().Add(time.Duration(by))
 	(*struct{ wall, monotonic int64 })(unsafe.Pointer(&now)).monotonic -= by
 	return now

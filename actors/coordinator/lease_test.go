@@ -18,7 +18,7 @@ type manualClock struct {
 	elapsed atomic.Int64
 }
 
-func (s *manualClock) Now() time.Time { return s.began.Add(time.Duration(s.elapsed.Load())) }
+func (c *manualClock) Now() time.Time { return c.began.Add(time.Duration(c.elapsed.Load())) }
 
 // readWithoutWrite runs a read-only request and returns its error.
 func readWithoutWrite(t *testing.T, h *Host[*counters]) *kerr.Error {

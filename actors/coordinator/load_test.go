@@ -12,7 +12,7 @@ import (
 // fixedLog returns the same chunks for every read.
 type fixedLog []logreader.Chunk
 
-func (c fixedLog) Read(int64, logreader.Limits) ([]logreader.Chunk, error) { return c, nil }
+func (l fixedLog) Read(int64, logreader.Limits) ([]logreader.Chunk, error) { return l, nil }
 
 // An unreadable log must fail the load. Stopping silently would lose commits, and retrying would
 // loop indefinitely.

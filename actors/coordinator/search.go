@@ -39,14 +39,14 @@ const searchSliceMillis = 1
 // Client-supplied expressions can take a second to evaluate, so coordinator actors must not call
 // Search. Searches run one at a time in short time slices, with at most one active search per
 // client. Concurrent equal queries share one search.
-func (s *TopicTracker) Search(
+func (t *TopicTracker) Search(
 	r actors.Runtime, query TopicQuery, canceled <-chan struct{}, isAuthorized func(name string) bool,
 ) []string {
 	for {
-		search, running := s.joinSearch(query)
+		search, running := t.joinSearch(query)
 		if !running {
-			search.found, search.complete = s.runForClient(r, query, canceled, isAuthorized)
-			s.finishSearch(query, search)
+			search.found, search.complete = t.runForClient(r, query, canceled, isAuthorized)
+			t.finishSearch(query, search)
 			return search.found
 		}
 		if r.Wait(actors.Forever, search.finished, canceled) == 1 {
@@ -60,71 +60,71 @@ func (s *TopicTracker) Search(
 
 // joinSearch returns the search for query, creating it if necessary, and whether it was already
 // running.
-func (s *TopicTracker) joinSearch(query TopicQuery) (search *topicSearch, running bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.semaphore == nil {
-		s.semaphore, s.searches, s.clients =
+func (t *TopicTracker) joinSearch(query TopicQuery) (search *topicSearch, running bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.semaphore == nil {
+		t.semaphore, t.searches, t.clients =
 			actors.NewSemaphore(), make(map[TopicQuery]*topicSearch), make(map[any]*searchClient)
 	}
-	if search, running = s.searches[query]; !running {
+	if search, running = t.searches[query]; !running {
 		search = &topicSearch{finished: make(chan struct{})}
-		s.searches[query] = search
+		t.searches[query] = search
 	}
 	return search, running
 }
 
-func (s *TopicTracker) finishSearch(query TopicQuery, search *topicSearch) {
-	s.mu.Lock()
-	delete(s.searches, query)
-	s.mu.Unlock()
+func (t *TopicTracker) finishSearch(query TopicQuery, search *topicSearch) {
+	t.mu.Lock()
+	delete(t.searches, query)
+	t.mu.Unlock()
 	close(search.finished)
 }
 
 // runForClient runs query after the client's earlier searches finish. It allocates no search state
 // while waiting, because a client can queue thousands.
-func (s *TopicTracker) runForClient(
+func (t *TopicTracker) runForClient(
 	r actors.Runtime, query TopicQuery, canceled <-chan struct{}, isAuthorized func(name string) bool,
 ) (found []string, done bool) {
-	client := s.acquireClient(query.Client)
-	defer s.releaseClient(query.Client, client)
+	client := t.acquireClient(query.Client)
+	defer t.releaseClient(query.Client, client)
 	if r.Wait(actors.Forever, client.semaphore, canceled) == 1 {
 		return nil, false
 	}
 	defer client.semaphore.Release()
-	return query.matchTopics(r, s.semaphore, canceled, isAuthorized)
+	return query.matchTopics(r, t.semaphore, canceled, isAuthorized)
 }
 
-func (s *TopicTracker) acquireClient(key any) *searchClient {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	client := s.clients[key]
+func (t *TopicTracker) acquireClient(key any) *searchClient {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	client := t.clients[key]
 	if client == nil {
 		client = &searchClient{semaphore: actors.NewSemaphore()}
-		s.clients[key] = client
+		t.clients[key] = client
 	}
 	client.searches++
 	return client
 }
 
-func (s *TopicTracker) releaseClient(key any, client *searchClient) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (t *TopicTracker) releaseClient(key any, client *searchClient) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if client.searches--; client.searches == 0 {
-		delete(s.clients, key)
+		delete(t.clients, key)
 	}
 }
 
 // matchTopics scans all topics, holding semaphore for one time slice at a time. done is false if
 // the scan was canceled.
-func (w TopicQuery) matchTopics(
+func (q TopicQuery) matchTopics(
 	r actors.Runtime, semaphore actors.Semaphore, canceled <-chan struct{}, isAuthorized func(name string) bool,
 ) (found []string, done bool) {
-	pattern, err := consumer.CompileAnchoredRegex(w.Regex)
+	pattern, err := consumer.CompileAnchoredRegex(q.Regex)
 	if err != nil {
 		return nil, true // the group coordinator reports invalid expressions
 	}
-	names := slices.Collect(maps.Keys(w.Image.Topics))
+	names := slices.Collect(maps.Keys(q.Image.Topics))
 	for len(names) > 0 {
 		if r.Wait(actors.Forever, semaphore, canceled) == 1 {
 			return nil, false

@@ -22,17 +22,17 @@ type TopicTracker struct {
 
 // Version returns the index of the earliest observed image since which the topics of image are
 // unchanged.
-func (s *TopicTracker) Version(image *metadata.Image) uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.image != nil && image.Index < s.image.Index {
-		return min(s.version, image.Index) // must not exceed the version of a later image
+func (t *TopicTracker) Version(image *metadata.Image) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.image != nil && image.Index < t.image.Index {
+		return min(t.version, image.Index) // must not exceed the version of a later image
 	}
-	if s.image == nil || !sameTopics(s.image, image) {
-		s.version = image.Index
+	if t.image == nil || !sameTopics(t.image, image) {
+		t.version = image.Index
 	}
-	s.image = image
-	return s.version
+	t.image = image
+	return t.version
 }
 
 // sameTopics reports whether two images have the same topics and partition counts.

@@ -287,7 +287,7 @@ type deferredRuntime struct {
 	work chan func()
 }
 
-func (l *deferredRuntime) Go(f func()) { l.work <- f }
+func (r *deferredRuntime) Go(f func()) { r.work <- f }
 
 // A load that finishes after its coordinator stops must release its memory.
 func TestAbandonedLoadReleasesMemory(t *testing.T) {

@@ -18,13 +18,13 @@ func (w Write) isLogWrite() bool { return !w.Append.Remove && !w.Append.Quaranti
 
 // filterRejected fails the log writes of previously rejected replicas and returns the remaining
 // writes.
-func (j *Writer) filterRejected(g []Write) []Write {
-	if len(j.rejected) == 0 {
+func (wr *Writer) filterRejected(g []Write) []Write {
+	if len(wr.rejected) == 0 {
 		return g
 	}
 	accepted := make([]Write, 0, len(g))
 	for _, w := range g {
-		if err := j.rejected[w.Append.State.Replica]; err != nil && w.OnRejected != nil && w.isLogWrite() {
+		if err := wr.rejected[w.Append.State.Replica]; err != nil && w.OnRejected != nil && w.isLogWrite() {
 			w.OnRejected(err)
 			continue
 		}
@@ -35,14 +35,14 @@ func (j *Writer) filterRejected(g []Write) []Write {
 
 // writeGroup persists g and returns the writes that became durable. If the store rejects the group,
 // it retries each replica separately, so that one invalid append does not affect other Raft groups.
-func (j *Writer) writeGroup(g []Write) ([]Write, error) {
-	err := j.writeMerged(g)
+func (wr *Writer) writeGroup(g []Write) ([]Write, error) {
+	err := wr.writeMerged(g)
 	if !isRejection(err) {
 		return g, err
 	}
 	rejected := make([]bool, len(g))
 	for _, r := range replicaIDs(g) {
-		if err := j.retryReplica(g, r, rejected); err != nil {
+		if err := wr.retryReplica(g, r, rejected); err != nil {
 			return nil, err
 		}
 	}
@@ -57,9 +57,9 @@ func (j *Writer) writeGroup(g []Write) ([]Write, error) {
 
 // retryReplica persists the writes of replica r. On rejection it fails the log writes and retries
 // the rest; if those are rejected too, it fails them. Failed writes are marked in rejected.
-func (j *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) error {
+func (wr *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) error {
 	for logWritesOnly := true; ; logWritesOnly = false {
-		err := j.writeMerged(writesForReplica(g, r, rejected))
+		err := wr.writeMerged(writesForReplica(g, r, rejected))
 		if !isRejection(err) {
 			return err
 		}
@@ -73,21 +73,21 @@ func (j *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) e
 			rejected[i] = true
 			w.OnRejected(err)
 		}
-		j.markRejected(r, err)
+		wr.markRejected(r, err)
 	}
 }
 
-func (j *Writer) markRejected(r storage.ReplicaID, err error) {
-	if j.rejected == nil {
-		j.rejected = make(map[storage.ReplicaID]error)
+func (wr *Writer) markRejected(r storage.ReplicaID, err error) {
+	if wr.rejected == nil {
+		wr.rejected = make(map[storage.ReplicaID]error)
 	}
-	j.rejected[r] = err
+	wr.rejected[r] = err
 }
 
 // writeMerged merges g and writes the resulting transactions.
-func (j *Writer) writeMerged(g []Write) error {
+func (wr *Writer) writeMerged(g []Write) error {
 	for _, appends := range Merge(g) {
-		if err := j.writeTransaction(appends, g); err != nil {
+		if err := wr.writeTransaction(appends, g); err != nil {
 			return err
 		}
 	}

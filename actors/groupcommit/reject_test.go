@@ -18,17 +18,17 @@ type outcomeRecorder struct {
 	rejected []string
 }
 
-func (l *outcomeRecorder) write(name string, a storage.Append) Write {
+func (r *outcomeRecorder) write(name string, a storage.Append) Write {
 	note := func(to *[]string) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
+		r.mu.Lock()
+		defer r.mu.Unlock()
 		*to = append(*to, name)
 	}
-	return Write{Append: a, Done: func() { note(&l.durable) }, OnRejected: func(err error) {
+	return Write{Append: a, Done: func() { note(&r.durable) }, OnRejected: func(err error) {
 		if !isRejection(err) {
 			panic(err)
 		}
-		note(&l.rejected)
+		note(&r.rejected)
 	}}
 }
 

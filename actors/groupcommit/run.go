@@ -9,22 +9,22 @@ import (
 
 // run is the writer goroutine. It commits queued writes, reclaims space when idle, and exits after
 // Close or a store failure.
-func (j *Writer) run() {
-	defer close(j.done)
+func (wr *Writer) run() {
+	defer close(wr.done)
 	var pending Queue
 	for needsReclaim := true; ; {
-		closed := j.drainQueue(&pending)
+		closed := wr.drainQueue(&pending)
 		switch {
 		case pending.Len() > 0:
-			if !j.commit(pending.NextGroup(j.options.MaxGroupBytes)) {
+			if !wr.commit(pending.NextGroup(wr.options.MaxGroupBytes)) {
 				return
 			}
 			needsReclaim = true
 		case closed:
 			return
-		case j.waitForWork(needsReclaim):
+		case wr.waitForWork(needsReclaim):
 			var ok bool
-			if needsReclaim, ok = j.reclaimSpace(); !ok {
+			if needsReclaim, ok = wr.reclaimSpace(); !ok {
 				return
 			}
 		}
@@ -32,11 +32,11 @@ func (j *Writer) run() {
 }
 
 // drainQueue appends newly queued writes to pending and reports whether the Writer is closed.
-func (j *Writer) drainQueue(pending *Queue) (closed bool) {
-	j.mu.Lock()
-	writes, closed := j.queue, j.closed
-	j.queue = nil
-	j.mu.Unlock()
+func (wr *Writer) drainQueue(pending *Queue) (closed bool) {
+	wr.mu.Lock()
+	writes, closed := wr.queue, wr.closed
+	wr.queue = nil
+	wr.mu.Unlock()
 	for _, w := range writes {
 		pending.Push(w)
 	}
@@ -45,15 +45,15 @@ func (j *Writer) drainQueue(pending *Queue) (closed bool) {
 
 // waitForWork blocks until it is signaled and returns false. If needsReclaim is set, it returns
 // true after ReclaimDelay without a signal.
-func (j *Writer) waitForWork(needsReclaim bool) bool {
+func (wr *Writer) waitForWork(needsReclaim bool) bool {
 	if !needsReclaim {
-		<-j.wake
+		<-wr.wake
 		return false
 	}
-	t := time.NewTimer(j.options.ReclaimDelay)
+	t := time.NewTimer(wr.options.ReclaimDelay)
 	defer t.Stop()
 	select {
-	case <-j.wake:
+	case <-wr.wake:
 		return false
 	case <-t.C:
 		return true
@@ -62,41 +62,41 @@ func (j *Writer) waitForWork(needsReclaim bool) bool {
 
 // reclaimSpace runs the store's deferred cleanup until it finishes or a write arrives. more reports
 // whether cleanup remains; ok is false if the store failed.
-func (j *Writer) reclaimSpace() (more, ok bool) {
-	t, supported := j.store.(storage.Reclaimer)
+func (wr *Writer) reclaimSpace() (more, ok bool) {
+	t, supported := wr.store.(storage.Reclaimer)
 	if !supported {
 		return false, true
 	}
 	for {
-		j.commitStart.Store(int64(latency.Now())) // new writes wait for this step, as for a commit
+		wr.commitStart.Store(int64(latency.Now())) // new writes wait for this step, as for a commit
 		more, err := t.Reclaim()
-		j.commitStart.Store(0)
+		wr.commitStart.Store(0)
 		if err != nil {
-			j.fail(err)
+			wr.fail(err)
 			return false, false
 		}
-		if !more || j.hasPendingWork() {
+		if !more || wr.hasPendingWork() {
 			return more, true
 		}
 	}
 }
 
 // hasPendingWork reports whether a wakeup is pending, without consuming it.
-func (j *Writer) hasPendingWork() bool { return len(j.wake) > 0 }
+func (wr *Writer) hasPendingWork() bool { return len(wr.wake) > 0 }
 
 // commit persists g and calls its callbacks. It returns false if the store failed.
-func (j *Writer) commit(g []Write) bool {
+func (wr *Writer) commit(g []Write) bool {
 	begin := latency.Now()
-	j.commitStart.Store(int64(begin))
-	defer j.commitStart.Store(0)
+	wr.commitStart.Store(int64(begin))
+	defer wr.commitStart.Store(0)
 	totalBytes := dataBytes(g)
-	g, err := j.writeGroup(j.filterRejected(g))
+	g, err := wr.writeGroup(wr.filterRejected(g))
 	if err != nil {
-		j.fail(err)
+		wr.fail(err)
 		return false
 	}
-	j.unwritten.Add(-totalBytes)
-	j.recordMetrics(g, begin)
+	wr.unwritten.Add(-totalBytes)
+	wr.recordMetrics(g, begin)
 	for _, w := range g {
 		if w.Times != nil {
 			w.Times.Set(Times{begin, latency.Now()})
@@ -109,15 +109,15 @@ func (j *Writer) commit(g []Write) bool {
 }
 
 // recordMetrics records a completed group commit that started at begin.
-func (j *Writer) recordMetrics(g []Write, begin latency.Timestamp) {
-	if j.options.Observe == nil && j.options.Stages == nil {
+func (wr *Writer) recordMetrics(g []Write, begin latency.Timestamp) {
+	if wr.options.Observe == nil && wr.options.Stages == nil {
 		return
 	}
 	took, bytes := begin.NanosUntil(latency.Now()), dataBytes(g)
-	if j.options.Observe != nil {
-		j.options.Observe(CommitStats{len(g), bytes, time.Duration(took)})
+	if wr.options.Observe != nil {
+		wr.options.Observe(CommitStats{len(g), bytes, time.Duration(took)})
 	}
-	if c := j.options.Stages; c != nil {
+	if c := wr.options.Stages; c != nil {
 		for i := range g {
 			c.Wait.Record(g[i].queuedAt.NanosUntil(begin))
 		}
@@ -128,11 +128,11 @@ func (j *Writer) recordMetrics(g []Write, begin latency.Timestamp) {
 }
 
 // fail closes the Writer, drops the queued writes without acknowledging them, and calls Fatal.
-func (j *Writer) fail(err error) {
-	j.mu.Lock()
-	j.closed, j.queue = true, nil
-	j.mu.Unlock()
-	j.options.Fatal(err)
+func (wr *Writer) fail(err error) {
+	wr.mu.Lock()
+	wr.closed, wr.queue = true, nil
+	wr.mu.Unlock()
+	wr.options.Fatal(err)
 }
 
 func dataBytes(g []Write) (n int64) {

@@ -18,21 +18,21 @@ type Stall struct {
 
 // UnwrittenBytes returns the size of submitted entry data that is not yet durable, including the
 // current transaction.
-func (j *Writer) UnwrittenBytes() int64 { return j.unwritten.Load() }
+func (wr *Writer) UnwrittenBytes() int64 { return wr.unwritten.Load() }
 
 // writeTransaction writes appends to the store and calls OnStall if that is slow.
-func (j *Writer) writeTransaction(appends []storage.Append, g []Write) error {
-	if j.options.StallThreshold == 0 || j.options.OnStall == nil {
-		return j.store.Write(appends)
+func (wr *Writer) writeTransaction(appends []storage.Append, g []Write) error {
+	if wr.options.StallThreshold == 0 || wr.options.OnStall == nil {
+		return wr.store.Write(appends)
 	}
 	begin := time.Now()
 	stall := func(ended bool) {
 		bytes := dataBytes(g)
-		j.options.OnStall(Stall{len(g), bytes, j.UnwrittenBytes() - bytes, time.Since(begin), ended})
+		wr.options.OnStall(Stall{len(g), bytes, wr.UnwrittenBytes() - bytes, time.Since(begin), ended})
 	}
-	timer := time.AfterFunc(j.options.StallThreshold,
-		panics.Guard("group commit writer", j.options.Fatal, func() { stall(false) }))
-	err := j.store.Write(appends)
+	timer := time.AfterFunc(wr.options.StallThreshold,
+		panics.Guard("group commit writer", wr.options.Fatal, func() { stall(false) }))
+	err := wr.store.Write(appends)
 	if !timer.Stop() {
 		stall(true)
 	}

@@ -124,51 +124,51 @@ func New(store storage.Store, o Options) *Writer {
 
 // Write queues w without blocking. The queue is bounded indirectly by request admission control.
 // Writes after Close are dropped.
-func (j *Writer) Write(w Write) {
+func (wr *Writer) Write(w Write) {
 	w.queuedAt = latency.Now()
-	j.mu.Lock()
-	if !j.closed {
-		j.unwritten.Add(w.Append.DataBytes())
-		j.queue = append(j.queue, w)
+	wr.mu.Lock()
+	if !wr.closed {
+		wr.unwritten.Add(w.Append.DataBytes())
+		wr.queue = append(wr.queue, w)
 	}
-	j.mu.Unlock()
-	j.signal()
+	wr.mu.Unlock()
+	wr.signal()
 }
 
 // WriteAll queues the writes consecutively. They become durable in order, after all earlier writes
 // and before all later writes of any Raft group. It does not retain the slice.
-func (j *Writer) WriteAll(all []Write) {
-	j.mu.Lock()
-	if !j.closed {
+func (wr *Writer) WriteAll(all []Write) {
+	wr.mu.Lock()
+	if !wr.closed {
 		now := latency.Now()
 		for _, w := range all {
 			w.queuedAt, w.ordered = now, true
-			j.unwritten.Add(w.Append.DataBytes())
-			j.queue = append(j.queue, w)
+			wr.unwritten.Add(w.Append.DataBytes())
+			wr.queue = append(wr.queue, w)
 		}
 	}
-	j.mu.Unlock()
-	j.signal()
+	wr.mu.Unlock()
+	wr.signal()
 }
 
-func (j *Writer) signal() {
+func (wr *Writer) signal() {
 	select {
-	case j.wake <- struct{}{}:
+	case wr.wake <- struct{}{}:
 	default:
 	}
 }
 
 // Queued returns the number of writes not yet dequeued by the writer goroutine, and their entry
 // bytes.
-func (j *Writer) Queued() (writes int, bytes int64) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return len(j.queue), dataBytes(j.queue)
+func (wr *Writer) Queued() (writes int, bytes int64) {
+	wr.mu.Lock()
+	defer wr.mu.Unlock()
+	return len(wr.queue), dataBytes(wr.queue)
 }
 
 // CommitElapsed returns the elapsed time of the current commit or cleanup step, or 0 if idle.
-func (j *Writer) CommitElapsed() time.Duration {
-	if began := latency.Timestamp(j.commitStart.Load()); began != 0 {
+func (wr *Writer) CommitElapsed() time.Duration {
+	if began := latency.Timestamp(wr.commitStart.Load()); began != 0 {
 		return time.Duration(began.NanosUntil(latency.Now()))
 	}
 	return 0
@@ -176,10 +176,10 @@ func (j *Writer) CommitElapsed() time.Duration {
 
 // Close commits the queued writes and stops the Writer, leaving the store open. It must not be
 // called from a Done callback.
-func (j *Writer) Close() {
-	j.mu.Lock()
-	j.closed = true
-	j.mu.Unlock()
-	j.signal()
-	<-j.done
+func (wr *Writer) Close() {
+	wr.mu.Lock()
+	wr.closed = true
+	wr.mu.Unlock()
+	wr.signal()
+	<-wr.done
 }

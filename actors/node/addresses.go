@@ -28,10 +28,10 @@ func (n *Node) Addresses() Addresses {
 }
 
 // setBoundAddresses updates the listener configuration with the addresses that were actually bound.
-func (n *services) setBoundAddresses(addrs []net.Addr) {
-	n.config.Listeners = slices.Clone(n.config.Listeners)
+func (svc *services) setBoundAddresses(addrs []net.Addr) {
+	svc.config.Listeners = slices.Clone(svc.config.Listeners)
 	for i, a := range addrs {
-		l := &n.config.Listeners[i]
+		l := &svc.config.Listeners[i]
 		l.Listen = a.String()
 		advertised := net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort)))
 		host, port, _ := net.SplitHostPort(transport.Advertise(advertised, l.Listen))

@@ -8,18 +8,18 @@ import (
 // Backups returns the cluster's backup and restore operations.
 func (n *Node) Backups() backup.Service { return n.backups }
 
-func (n *builder) newBackupManager() *manager.Manager {
-	return manager.New(n.nodeCtx, manager.Options{
-		Owner:        n.tiered.archiver.Owner(),
-		Metadata:     n.meta,
-		Clock:        n.clock,
-		RPCs:         n.rpcs,
-		Topics:       n,
-		Groups:       n.groups,
-		Transactions: n.transactions.Host,
-		Leaders:      n.leaders,
-		Replicas:     n.replicas,
-		Shares:       n.shares,
-		Space:        n.space,
+func (b *builder) newBackupManager() *manager.Manager {
+	return manager.New(b.nodeCtx, manager.Options{
+		Owner:        b.tiered.archiver.Owner(),
+		Metadata:     b.meta,
+		Clock:        b.clock,
+		RPCs:         b.rpcs,
+		Topics:       b,
+		Groups:       b.groups,
+		Transactions: b.transactions.Host,
+		Leaders:      b.leaders,
+		Replicas:     b.replicas,
+		Shares:       b.shares,
+		Space:        b.space,
 	})
 }

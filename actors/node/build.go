@@ -96,278 +96,278 @@ func newNode(w Env, c Config) (*Node, error) {
 	return n.build()
 }
 
-func (n *builder) build() (*Node, error) {
+func (b *builder) build() (*Node, error) {
 	for _, step := range []struct {
 		name string // labels the goroutines that the step starts
 		run  func() error
 	}{
-		{"services", n.initServices},
-		{"object store", n.openTieredStorage},
-		{"store", n.openStore},
-		{"membership", n.initMembership},
-		{"peer transport", n.openTransport},
-		{"archiver", withoutError(n.initArchiver)},
-		{"coordinators", n.openCoordinators},
-		{"replica manager", n.initManagers},
-		{"Kafka server", n.openServer},
-		{"status", withoutError(n.initObserver)},
+		{"services", b.initServices},
+		{"object store", b.openTieredStorage},
+		{"store", b.openStore},
+		{"membership", b.initMembership},
+		{"peer transport", b.openTransport},
+		{"archiver", withoutError(b.initArchiver)},
+		{"coordinators", b.openCoordinators},
+		{"replica manager", b.initManagers},
+		{"Kafka server", b.openServer},
+		{"status", withoutError(b.initObserver)},
 	} {
-		if err := n.nodeCtx.RunAs(step.name, step.run); err != nil {
-			return nil, errors.Join(err, n.lifecycle.close())
+		if err := b.nodeCtx.RunAs(step.name, step.run); err != nil {
+			return nil, errors.Join(err, b.lifecycle.close())
 		}
 	}
 	return &Node{
-		State:   n.cluster(),
-		Monitor: n.observer,
-		Admin: controller.New(n.nodeCtx, controller.Options{
-			Metadata: n.meta, Placer: n.placer, Leaders: n.leaders, ReplicaMgr: n.replicaMgr, Quorums: n.LeaderClient,
+		State:   b.cluster(),
+		Monitor: b.observer,
+		Admin: controller.New(b.nodeCtx, controller.Options{
+			Metadata: b.meta, Placer: b.placer, Leaders: b.leaders, ReplicaMgr: b.replicaMgr, Quorums: b.LeaderClient,
 		}),
-		local:     n.services,
-		lifecycle: n.lifecycle,
-		receiver:  receiver{n.services, n.liveness, n.replicaMgr, n.observer},
-		server:    n.server,
-		security:  n.security,
-		backups:   n.backups,
-		mirrors:   n.mirrors,
-		store:     n.replicaMgr.Store(),
-		stages:    &n.stages,
-		ready:     n.ready,
+		local:     b.services,
+		lifecycle: b.lifecycle,
+		receiver:  receiver{b.services, b.liveness, b.replicaMgr, b.observer},
+		server:    b.server,
+		security:  b.security,
+		backups:   b.backups,
+		mirrors:   b.mirrors,
+		store:     b.replicaMgr.Store(),
+		stages:    &b.stages,
+		ready:     b.ready,
 	}, nil
 }
 
-func (n *builder) register(c component) { n.lifecycle.register(c) }
+func (b *builder) register(c component) { b.lifecycle.register(c) }
 
-func (n *builder) cluster() handler.Cluster { return cluster{n.services, n.transactions, n.replicaMgr} }
+func (b *builder) cluster() handler.Cluster { return cluster{b.services, b.transactions, b.replicaMgr} }
 
 // initServices creates the services that depend on no other component.
-func (n *builder) initServices() error {
-	acls, enabled, err := authz.ReadSettings(n.Setting)
+func (b *builder) initServices() error {
+	acls, enabled, err := authz.ReadSettings(b.Setting)
 	if err != nil {
 		return err
 	}
 	if enabled {
-		n.guard = authz.NewRulesCache(acls)
+		b.guard = authz.NewRulesCache(acls)
 	}
-	n.replicas, n.quotas = &replicamgr.Replicas{}, quota.NewManager()
-	n.clientMetrics = clientmetrics.NewManager(n.config.ClientMetrics, &n.counters)
-	n.meta = metaclient.New(n.nodeCtx, n.config.maxProposalBytes())
-	n.register(component{
-		name: "metadata client", rpcs: n.meta.RegisterRPCs,
-		runAsMember: tasks{n.meta.Monitor},
+	b.replicas, b.quotas = &replicamgr.Replicas{}, quota.NewManager()
+	b.clientMetrics = clientmetrics.NewManager(b.config.ClientMetrics, &b.counters)
+	b.meta = metaclient.New(b.nodeCtx, b.config.maxProposalBytes())
+	b.register(component{
+		name: "metadata client", rpcs: b.meta.RegisterRPCs,
+		runAsMember: tasks{b.meta.Monitor},
 	})
-	n.clock = clustertime.New(n.nodeCtx)
-	n.register(component{name: "cluster clock", rpcs: n.clock.RegisterRPCs})
-	n.host = n.env.Host(actors.Options{Logger: n.nodeCtx.Log, Fatal: n.onActorPanic})
-	n.register(component{name: "actor system", close: withoutError(n.host.Shutdown)})
+	b.clock = clustertime.New(b.nodeCtx)
+	b.register(component{name: "cluster clock", rpcs: b.clock.RegisterRPCs})
+	b.host = b.env.Host(actors.Options{Logger: b.nodeCtx.Log, Fatal: b.onActorPanic})
+	b.register(component{name: "actor system", close: withoutError(b.host.Shutdown)})
 	return nil
 }
 
-func (n *builder) openStore() error {
-	store, err := n.env.Store(n.config)
+func (b *builder) openStore() error {
+	store, err := b.env.Store(b.config)
 	// A write failure during open is fatal and stops the node. The resulting error is no evidence
 	// of corruption, so the store must not be quarantined in that case.
-	if u := (*storage.UnreadableError)(nil); errors.As(err, &u) && !n.nodeCtx.Stopped() {
+	if u := (*storage.UnreadableError)(nil); errors.As(err, &u) && !b.nodeCtx.Stopped() {
 		replace := func(initial storage.Node) (string, error) {
-			return n.env.QuarantineStore(n.config, u.Cause, initial)
+			return b.env.QuarantineStore(b.config, u.Cause, initial)
 		}
-		if err = membership.QuarantineStore(n.nodeCtx, n.config.Dir, n.config.Join, u, replace); err == nil {
-			store, err = n.env.Store(n.config)
+		if err = membership.QuarantineStore(b.nodeCtx, b.config.Dir, b.config.Join, u, replace); err == nil {
+			store, err = b.env.Store(b.config)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	n.store = store
-	n.register(component{name: "store", close: store.Close})
+	b.store = store
+	b.register(component{name: "store", close: store.Close})
 	for r, cause := range store.SuspectReplicas() {
-		n.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service",
+		b.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service",
 			"replica", r, "error", cause)
 	}
-	n.writer = n.env.Writer(store, groupcommit.Options{
-		Fatal:          n.config.Fatal,
-		Stages:         &n.stages,
-		StallThreshold: n.config.Disk.SlowSync,
-		OnStall:        func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) },
+	b.writer = b.env.Writer(store, groupcommit.Options{
+		Fatal:          b.config.Fatal,
+		Stages:         &b.stages,
+		StallThreshold: b.config.Disk.SlowSync,
+		OnStall:        func(s groupcommit.Stall) { logmgr.LogStall(b.nodeCtx.Log, s) },
 	})
-	n.register(component{name: "group commit writer", close: withoutError(n.writer.Close)})
-	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{
-		Disk:   n.config.Disk,
-		Dir:    n.config.Dir,
+	b.register(component{name: "group commit writer", close: withoutError(b.writer.Close)})
+	b.space = logmgr.NewSpaceMonitor(b.nodeCtx, logmgr.SpaceOptions{
+		Disk:   b.config.Disk,
+		Dir:    b.config.Dir,
 		Store:  store,
-		Writer: n.writer,
+		Writer: b.writer,
 	})
-	n.register(component{
-		name: "disk monitor", rpcs: n.space.RegisterRPCs, run: tasks{n.space.Run, n.space.MaintainBallast},
+	b.register(component{
+		name: "disk monitor", rpcs: b.space.RegisterRPCs, run: tasks{b.space.Run, b.space.MaintainBallast},
 	})
 	return nil
 }
 
 // onActorPanic fails the node, because the actor's state is lost and its pending operations cannot
 // complete.
-func (n *builder) onActorPanic(actor string, cause any, stack []byte) {
-	n.config.Fatal(&panics.Error{Component: "actor " + actor, Value: cause, Stack: stack})
+func (b *builder) onActorPanic(actor string, cause any, stack []byte) {
+	b.config.Fatal(&panics.Error{Component: "actor " + actor, Value: cause, Stack: stack})
 }
 
 // initMembership creates the components that track and place nodes and leaders, and loads or creates
 // the node's identity on disk.
-func (n *builder) initMembership() error {
-	n.leaders = leadership.New(n.nodeCtx, n.replicas, n.space)
-	n.register(component{
-		name: "leadership", rpcs: n.leaders.RegisterRPCs,
-		run: tasks{n.leaders.RunGossip}, runAsMember: tasks{n.leaders.RunBalancer},
+func (b *builder) initMembership() error {
+	b.leaders = leadership.New(b.nodeCtx, b.replicas, b.space)
+	b.register(component{
+		name: "leadership", rpcs: b.leaders.RegisterRPCs,
+		run: tasks{b.leaders.RunGossip}, runAsMember: tasks{b.leaders.RunBalancer},
 	})
-	n.LeaderClient = status.NewLeaderClient(n.nodeCtx, n.leaders, n.replicas)
-	n.register(component{name: "leader client", rpcs: n.LeaderClient.RegisterRPCs})
-	n.placer = controller.NewPlacer(n.nodeCtx, controller.PlacerOptions{
-		Host: n.host, Metadata: n.meta, Leaders: n.leaders, Replicas: n.replicas, Space: n.space,
+	b.LeaderClient = status.NewLeaderClient(b.nodeCtx, b.leaders, b.replicas)
+	b.register(component{name: "leader client", rpcs: b.LeaderClient.RegisterRPCs})
+	b.placer = controller.NewPlacer(b.nodeCtx, controller.PlacerOptions{
+		Host: b.host, Metadata: b.meta, Leaders: b.leaders, Replicas: b.replicas, Space: b.space,
 	})
-	n.register(component{name: "supervisor", rpcs: n.placer.RegisterRPCs, runAsMember: tasks{n.placer.Supervise}})
-	n.members = membership.New(n.nodeCtx, membership.Options{
-		Join:     n.config.Join,
-		Dir:      n.config.Dir,
-		Disk:     n.store,
-		Space:    n.space,
-		Leaders:  n.leaders,
-		Replicas: n.replicas,
-		Writer:   n.writer,
-		Metadata: n.meta,
+	b.register(component{name: "supervisor", rpcs: b.placer.RegisterRPCs, runAsMember: tasks{b.placer.Supervise}})
+	b.members = membership.New(b.nodeCtx, membership.Options{
+		Join:     b.config.Join,
+		Dir:      b.config.Dir,
+		Disk:     b.store,
+		Space:    b.space,
+		Leaders:  b.leaders,
+		Replicas: b.replicas,
+		Writer:   b.writer,
+		Metadata: b.meta,
 	})
-	n.register(component{
-		name: "membership", rpcs: n.members.RegisterRPCs,
-		run:         tasks{n.join, n.members.PruneQuarantinedStores, n.members.SendRunReports},
-		runAsMember: tasks{n.members.WatchForRemoval, n.members.MarkIDsSkipped},
+	b.register(component{
+		name: "membership", rpcs: b.members.RegisterRPCs,
+		run:         tasks{b.join, b.members.PruneQuarantinedStores, b.members.SendRunReports},
+		runAsMember: tasks{b.members.WatchForRemoval, b.members.MarkIDsSkipped},
 	})
-	probeDisk := n.env.ProbeDisk
+	probeDisk := b.env.ProbeDisk
 	if probeDisk == nil {
-		probeDisk = n.members.RewriteRecord
+		probeDisk = b.members.RewriteRecord
 	}
-	n.liveness = liveness.New(n.nodeCtx, liveness.Options{Writer: n.writer, Leaders: n.leaders, ProbeDisk: probeDisk})
-	n.register(component{name: "liveness", rpcs: n.liveness.RegisterRPCs, runAsMember: tasks{n.liveness.Run}})
-	return n.members.LoadIdentity()
+	b.liveness = liveness.New(b.nodeCtx, liveness.Options{Writer: b.writer, Leaders: b.leaders, ProbeDisk: probeDisk})
+	b.register(component{name: "liveness", rpcs: b.liveness.RegisterRPCs, runAsMember: tasks{b.liveness.Run}})
+	return b.members.LoadIdentity()
 }
 
 // join bootstraps or joins the cluster, opens the metadata replica and starts the remaining tasks.
-func (n *builder) join() {
-	err := n.members.Start()
+func (b *builder) join() {
+	err := b.members.Start()
 	if err == nil {
-		err = n.replicaMgr.OpenMeta()
+		err = b.replicaMgr.OpenMeta()
 	}
 	if err != nil {
-		n.nodeCtx.FatalUnlessStopping(err)
+		b.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
-	n.lifecycle.startAsMember()
+	b.lifecycle.startAsMember()
 }
 
-func (n *builder) openTransport() error {
-	tr, err := n.env.Transport(transport.Options{
-		Self:        n.nodeCtx.ID,
-		Incarnation: n.nodeCtx.Identity().Incarnation,
-		Listen:      transport.Address{Control: n.config.Control.Listen, Bulk: n.config.Bulk.Listen},
-		Advertised:  transport.Address{Control: n.config.Control.Advertised, Bulk: n.config.Bulk.Advertised},
-		Window:      n.windowBytes(),
-		Logger:      n.nodeCtx.Log,
-		Fatal:       n.config.Fatal,
-		Origin:      n.nodeCtx.StartTime,
-		Security:    n.config.Security,
+func (b *builder) openTransport() error {
+	tr, err := b.env.Transport(transport.Options{
+		Self:        b.nodeCtx.ID,
+		Incarnation: b.nodeCtx.Identity().Incarnation,
+		Listen:      transport.Address{Control: b.config.Control.Listen, Bulk: b.config.Bulk.Listen},
+		Advertised:  transport.Address{Control: b.config.Control.Advertised, Bulk: b.config.Bulk.Advertised},
+		Window:      b.windowBytes(),
+		Logger:      b.nodeCtx.Log,
+		Fatal:       b.config.Fatal,
+		Origin:      b.nodeCtx.StartTime,
+		Security:    b.config.Security,
 	})
 	if err != nil {
 		return fmt.Errorf("create peer transport: %w", err)
 	}
-	n.nodeCtx.Transport = tr
-	n.register(component{name: "peer transport", close: withoutError(tr.Stop)})
+	b.nodeCtx.Transport = tr
+	b.register(component{name: "peer transport", close: withoutError(tr.Stop)})
 	// Replicas stop after the coordinators, which use them, and before the transport.
-	n.register(component{name: "replicas", close: withoutError(func() { n.replicas.Stop(n.nodeCtx) })})
+	b.register(component{name: "replicas", close: withoutError(func() { b.replicas.Stop(b.nodeCtx) })})
 	return nil
 }
 
 // initManagers creates the components that manage the local replicas and their logs.
-func (n *builder) initManagers() (err error) {
-	n.replicaMgr, err = replicamgr.New(n.nodeCtx, n.replicas, replicamgr.Options{
-		Disk:         n.store,
-		Writer:       n.writer,
-		Host:         n.host,
-		Leaders:      n.leaders,
-		Coordinators: coordinators{n.groups, n.transactions, n.shares},
-		Space:        n.space,
-		Membership:   n.members,
-		Metadata:     n.meta,
+func (b *builder) initManagers() (err error) {
+	b.replicaMgr, err = replicamgr.New(b.nodeCtx, b.replicas, replicamgr.Options{
+		Disk:         b.store,
+		Writer:       b.writer,
+		Host:         b.host,
+		Leaders:      b.leaders,
+		Coordinators: coordinators{b.groups, b.transactions, b.shares},
+		Space:        b.space,
+		Membership:   b.members,
+		Metadata:     b.meta,
 		Replica: replica.Options{
-			Limits:    n.raftLimits(),
-			Stages:    &n.stages,
-			Producers: replica.NewProducerLimiter(maxProducers(n.config.Memory)),
-			Metrics:   &n.meters,
-			Tracer:    n.config.Tracer,
-			VerifyTxn: n.transactions.Join,
+			Limits:    b.raftLimits(),
+			Stages:    &b.stages,
+			Producers: replica.NewProducerLimiter(maxProducers(b.config.Memory)),
+			Metrics:   &b.meters,
+			Tracer:    b.config.Tracer,
+			VerifyTxn: b.transactions.Join,
 
-			RemoteCache: n.tiered.cache,
+			RemoteCache: b.tiered.cache,
 		},
-		Memory:                n,
-		RebuildBytesPerSecond: n.config.RebuildBytesPerSecond,
+		Memory:                b,
+		RebuildBytesPerSecond: b.config.RebuildBytesPerSecond,
 	})
 	if err != nil {
 		return err
 	}
-	n.register(component{
-		name: "replica manager", rpcs: n.replicaMgr.RegisterRPCs,
-		run: tasks{n.replicaMgr.RunTicker},
+	b.register(component{
+		name: "replica manager", rpcs: b.replicaMgr.RegisterRPCs,
+		run: tasks{b.replicaMgr.RunTicker},
 		runAsMember: tasks{
-			n.replicaMgr.Reconcile, n.replicaMgr.ReplaceLost, n.replicaMgr.ReportMembershipChanges,
-			n.replicaMgr.ServeMemberRefreshes,
+			b.replicaMgr.Reconcile, b.replicaMgr.ReplaceLost, b.replicaMgr.ReportMembershipChanges,
+			b.replicaMgr.ServeMemberRefreshes,
 		},
 	})
-	n.backups = n.newBackupManager()
-	n.register(component{name: "backups", rpcs: n.backups.RegisterRPCs, runAsMember: tasks{n.backups.Run}})
-	n.mirrors = n.newMirrorService()
-	n.register(component{name: "mirrors", rpcs: n.mirrors.RegisterRPCs, runAsMember: tasks{n.mirrors.Run}})
-	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
-		Metadata:          n.meta,
-		Clock:             n.clock,
-		Membership:        n.members,
-		Backups:           n.backups,
-		Replicas:          n.replicas,
-		Space:             n.space,
-		Disk:              n.store,
-		Store:             n.replicaMgr.RetryingStore(),
-		ScratchDir:        n.scratchDir(),
-		Scrub:             n.config.Scrub,
-		MaxCompactionKeys: n.config.maxCompactionKeys(),
+	b.backups = b.newBackupManager()
+	b.register(component{name: "backups", rpcs: b.backups.RegisterRPCs, runAsMember: tasks{b.backups.Run}})
+	b.mirrors = b.newMirrorService()
+	b.register(component{name: "mirrors", rpcs: b.mirrors.RegisterRPCs, runAsMember: tasks{b.mirrors.Run}})
+	b.logMgr = logmgr.New(b.nodeCtx, logmgr.Options{
+		Metadata:          b.meta,
+		Clock:             b.clock,
+		Membership:        b.members,
+		Backups:           b.backups,
+		Replicas:          b.replicas,
+		Space:             b.space,
+		Disk:              b.store,
+		Store:             b.replicaMgr.RetryingStore(),
+		ScratchDir:        b.scratchDir(),
+		Scrub:             b.config.Scrub,
+		MaxCompactionKeys: b.config.maxCompactionKeys(),
 	})
-	n.register(component{
-		name: "log manager", runAsMember: tasks{n.logMgr.RunRetention, n.logMgr.RunCompaction, n.logMgr.RunScrubber},
+	b.register(component{
+		name: "log manager", runAsMember: tasks{b.logMgr.RunRetention, b.logMgr.RunCompaction, b.logMgr.RunScrubber},
 	})
 	return nil
 }
 
-func (n *builder) initObserver() {
-	n.observer = status.New(n.nodeCtx, status.Options{
-		LeaderClient:  n.LeaderClient,
-		Server:        n.server,
-		Mirrors:       n.mirrors,
-		Version:       n.config.Version,
-		Leaders:       n.leaders,
-		ReplicaMgr:    n.replicaMgr,
-		Replicas:      n.replicas,
-		Space:         n.space,
-		LogMgr:        n.logMgr,
-		Writer:        n.writer,
-		Backups:       n.backups,
-		Groups:        n.groups,
-		Transactions:  n.transactions,
-		Shares:        n.shares,
-		Tiering:       n.tiered.stats,
-		Quotas:        n.quotas,
-		ClientMetrics: n.clientMetrics,
-		Disk:          n.store,
-		InFlight:      &n.counters,
-		Meters:        &n.meters,
-		Stages:        &n.stages,
-		Ready:         n.ready,
-		Membership:    n.members,
-		HistoryStore:  n.config.History,
+func (b *builder) initObserver() {
+	b.observer = status.New(b.nodeCtx, status.Options{
+		LeaderClient:  b.LeaderClient,
+		Server:        b.server,
+		Mirrors:       b.mirrors,
+		Version:       b.config.Version,
+		Leaders:       b.leaders,
+		ReplicaMgr:    b.replicaMgr,
+		Replicas:      b.replicas,
+		Space:         b.space,
+		LogMgr:        b.logMgr,
+		Writer:        b.writer,
+		Backups:       b.backups,
+		Groups:        b.groups,
+		Transactions:  b.transactions,
+		Shares:        b.shares,
+		Tiering:       b.tiered.stats,
+		Quotas:        b.quotas,
+		ClientMetrics: b.clientMetrics,
+		Disk:          b.store,
+		InFlight:      &b.counters,
+		Meters:        &b.meters,
+		Stages:        &b.stages,
+		Ready:         b.ready,
+		Membership:    b.members,
+		HistoryStore:  b.config.History,
 	})
-	n.register(component{
-		name: "status", rpcs: n.observer.RegisterRPCs,
-		runAsMember: tasks{n.observer.WatchStalls, n.observer.WatchOutOfService, n.observer.RecordHistory},
+	b.register(component{
+		name: "status", rpcs: b.observer.RegisterRPCs,
+		runAsMember: tasks{b.observer.WatchStalls, b.observer.WatchOutOfService, b.observer.RecordHistory},
 	})
 }

@@ -71,113 +71,113 @@ func (c cluster) EndTransactions(all []txnmarker.Request, done func([]txnmarker.
 }
 
 // Runtime implements handler.LocalNode.
-func (n *services) Runtime() actors.Runtime { return n.nodeCtx.Runtime }
+func (svc *services) Runtime() actors.Runtime { return svc.nodeCtx.Runtime }
 
 // Self implements handler.LocalNode.
-func (n *services) Self() metadata.NodeID { return n.nodeCtx.ID }
+func (svc *services) Self() metadata.NodeID { return svc.nodeCtx.ID }
 
 // Image implements handler.MetadataStore.
-func (n *services) Image() *metadata.Image { return n.nodeCtx.Image() }
+func (svc *services) Image() *metadata.Image { return svc.nodeCtx.Image() }
 
 // Alive implements handler.Topology.
-func (n *services) Alive(id metadata.NodeID) bool { return n.nodeCtx.Alive(id) }
+func (svc *services) Alive(id metadata.NodeID) bool { return svc.nodeCtx.Alive(id) }
 
 // Leadership implements handler.Topology.
-func (n *services) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
-	return n.leaders.LeaderOf(s)
+func (svc *services) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
+	return svc.leaders.LeaderOf(s)
 }
 
 // AwaitLeaderships implements handler.Topology.
-func (n *services) AwaitLeaderships(ctx context.Context, ok func() bool) error {
-	return n.leaders.WaitUntil(ctx, ok)
+func (svc *services) AwaitLeaderships(ctx context.Context, ok func() bool) error {
+	return svc.leaders.WaitUntil(ctx, ok)
 }
 
 // TransferLeadership implements handler.LeaderClient.
-func (n *services) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
-	return n.leaders.Transfer(ctx, s, to)
+func (svc *services) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
+	return svc.leaders.Transfer(ctx, s, to)
 }
 
 // MetaLeader implements handler.MetadataStore.
-func (n *services) MetaLeader() metadata.NodeID { return n.nodeCtx.MetaLeader() }
+func (svc *services) MetaLeader() metadata.NodeID { return svc.nodeCtx.MetaLeader() }
 
 // IsMetaLeader implements handler.MetadataStore.
-func (n *services) IsMetaLeader() bool { return n.nodeCtx.IsMetaLeader() }
+func (svc *services) IsMetaLeader() bool { return svc.nodeCtx.IsMetaLeader() }
 
 // Replica implements handler.LocalStorage.
-func (n *services) Replica(s storage.RaftGroupID) *replica.Ref { return n.replicas.Get(s) }
+func (svc *services) Replica(s storage.RaftGroupID) *replica.Ref { return svc.replicas.Get(s) }
 
 // StaticSetting implements handler.BrokerConfig.
-func (n *services) StaticSetting(name string) (string, bool) {
-	v, ok := n.config.Settings[name]
+func (svc *services) StaticSetting(name string) (string, bool) {
+	v, ok := svc.config.Settings[name]
 	return v, ok
 }
 
 // LogLevel implements handler.BrokerConfig.
-func (n *services) LogLevel() string {
-	if n.config.Level == nil {
+func (svc *services) LogLevel() string {
+	if svc.config.Level == nil {
 		return "info"
 	}
-	return strings.ToLower(n.config.Level.Level().String())
+	return strings.ToLower(svc.config.Level.Level().String())
 }
 
 // SetLogLevel implements handler.BrokerConfig.
-func (n *services) SetLogLevel(level string) {
-	if n.config.Level == nil || n.config.Level.UnmarshalText([]byte(level)) != nil {
+func (svc *services) SetLogLevel(level string) {
+	if svc.config.Level == nil || svc.config.Level.UnmarshalText([]byte(level)) != nil {
 		return
 	}
-	n.nodeCtx.Log.Warn("log level changed by client request", "level", level)
+	svc.nodeCtx.Log.Warn("log level changed by client request", "level", level)
 }
 
 // Setting implements handler.BrokerConfig.
-func (n *services) Setting(name string) configdef.Value {
-	return n.nodeCtx.Setting(name)
+func (svc *services) Setting(name string) configdef.Value {
+	return svc.nodeCtx.Setting(name)
 }
 
 // Authorizer implements handler.ClientServices.
-func (n *services) Authorizer() authz.Authorizer {
-	if n.guard == nil {
+func (svc *services) Authorizer() authz.Authorizer {
+	if svc.guard == nil {
 		return authz.AllowAll{}
 	}
-	return n.guard.RulesFor(n.nodeCtx.Image().ACLs)
+	return svc.guard.RulesFor(svc.nodeCtx.Image().ACLs)
 }
 
 // isSuperUser reports whether an authorizer is configured and p is one of its super users.
-func (n *services) isSuperUser(p authz.Principal) bool {
-	return n.guard != nil && n.guard.RulesFor(n.nodeCtx.Image().ACLs).IsSuperUser(p)
+func (svc *services) isSuperUser(p authz.Principal) bool {
+	return svc.guard != nil && svc.guard.RulesFor(svc.nodeCtx.Image().ACLs).IsSuperUser(p)
 }
 
 // Audit implements handler.ClientServices.
-func (n *services) Audit() *audit.Log { return n.config.Audit }
+func (svc *services) Audit() *audit.Log { return svc.config.Audit }
 
 // Quotas implements handler.ClientServices.
-func (n *services) Quotas() *quota.Manager { return n.quotas }
+func (svc *services) Quotas() *quota.Manager { return svc.quotas }
 
 // ClientMetrics implements handler.ClientServices.
-func (n *services) ClientMetrics() *clientmetrics.Manager { return n.clientMetrics }
+func (svc *services) ClientMetrics() *clientmetrics.Manager { return svc.clientMetrics }
 
 // admitConnection reports whether the connection quota allows a new connection from the address.
-func (n *services) admitConnection(from netip.Addr) bool {
-	q := n.nodeCtx.Image().Quotas
-	return q == nil || n.quotas.AllowConnection(q, n.nodeCtx.Now(), from)
+func (svc *services) admitConnection(from netip.Addr) bool {
+	q := svc.nodeCtx.Image().Quotas
+	return q == nil || svc.quotas.AllowConnection(q, svc.nodeCtx.Now(), from)
 }
 
 // TopicSetting implements handler.BrokerConfig.
-func (n *services) TopicSetting(t *metadata.Topic, name string) configdef.Value {
-	return n.nodeCtx.TopicSetting(t, name)
+func (svc *services) TopicSetting(t *metadata.Topic, name string) configdef.Value {
+	return svc.nodeCtx.TopicSetting(t, name)
 }
 
 // Disk implements handler.LocalStorage.
-func (n *services) Disk(context.Context) clusterinfo.DiskUsage { return n.space.DiskUsage() }
+func (svc *services) Disk(context.Context) clusterinfo.DiskUsage { return svc.space.DiskUsage() }
 
 // AwaitBootstrap implements topicadmin.Cluster.
-func (n *services) AwaitBootstrap(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
+func (svc *services) AwaitBootstrap(ctx context.Context) error { return svc.members.AwaitFormed(ctx) }
 
 // Submit implements handler.MetadataStore.
-func (n *services) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	return n.meta.Submit(ctx, c)
+func (svc *services) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	return svc.meta.Submit(ctx, c)
 }
 
 // Place implements topicadmin.Cluster.
-func (n *services) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	return n.placer.Place(ctx, r)
+func (svc *services) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return svc.placer.Place(ctx, r)
 }

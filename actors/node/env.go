@@ -111,11 +111,11 @@ func listen(o server.Options) (Server, error) {
 }
 
 // scratchDir returns the directory for temporary files, or "" if the node cannot use any.
-func (n *builder) scratchDir() string {
-	if !n.env.ScratchFiles {
+func (b *builder) scratchDir() string {
+	if !b.env.ScratchFiles {
 		return ""
 	}
-	return n.config.Dir
+	return b.config.Dir
 }
 
 func storeDir(c Config) string { return filepath.Join(c.Dir, "store") }

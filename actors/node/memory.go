@@ -67,15 +67,15 @@ func (c *Config) maxCompactionKeys() int {
 const maxWindowBytes = 64 << 20
 
 // windowBytes returns the maximum in-flight bytes per peer. Zero selects the transport default.
-func (n *services) windowBytes() int {
-	return int(min(n.config.Memory/windowMemoryDivisor, maxWindowBytes))
+func (svc *services) windowBytes() int {
+	return int(min(svc.config.Memory/windowMemoryDivisor, maxWindowBytes))
 }
 
 // raftLimits returns the flow control limits of a Raft group. In-flight bytes per follower default
 // to 1/8 of the send window; otherwise the transport would drop entries that Raft must then reread
 // and resend.
-func (n *services) raftLimits() raft.Limits {
-	l, window := n.config.Limits, n.windowBytes()
+func (svc *services) raftLimits() raft.Limits {
+	l, window := svc.config.Limits, svc.windowBytes()
 	if l.InflightBytes == 0 && window > 0 {
 		l.InflightBytes = uint64(max(window/8, 1<<20))
 	}
@@ -99,15 +99,15 @@ const maxReplicaLimit = 1_000_000
 
 // MaxReplicasPerNode implements topicadmin.Cluster. It reserves half of the memory for traffic and
 // assumes that all nodes have the same memory limit.
-func (n *services) MaxReplicasPerNode() int {
-	if n.config.Memory == 0 {
+func (svc *services) MaxReplicasPerNode() int {
+	if svc.config.Memory == 0 {
 		return maxReplicaLimit
 	}
-	return int(min(max(n.config.Memory/2/replicaBytes, minReplicaLimit), maxReplicaLimit))
+	return int(min(max(svc.config.Memory/2/replicaBytes, minReplicaLimit), maxReplicaLimit))
 }
 
 // InFlight implements handler.LocalNode.
-func (n *services) InFlight() *inflight.Counters { return &n.counters }
+func (svc *services) InFlight() *inflight.Counters { return &svc.counters }
 
 // The fetch session budget is Config.Memory/sessionMemoryDivisor, or defaultSessionBytes when no
 // memory limit is set.
@@ -117,41 +117,41 @@ const (
 )
 
 // SessionBytes implements handler.LocalNode.
-func (n *services) SessionBytes() int64 {
-	if n.config.Memory == 0 {
+func (svc *services) SessionBytes() int64 {
+	if svc.config.Memory == 0 {
 		return defaultSessionBytes
 	}
-	return n.config.Memory / sessionMemoryDivisor
+	return svc.config.Memory / sessionMemoryDivisor
 }
 
 // minReplicaLimit is the number of replicas that a node may host regardless of its memory limit.
 const minReplicaLimit = 1000
 
 // CacheBytes returns the tail cache size per replica, given the number of local replicas.
-func (n *services) CacheBytes(replicas int64) int {
+func (svc *services) CacheBytes(replicas int64) int {
 	replicas = max(replicas, 1)
-	if n.config.Memory == 0 {
+	if svc.config.Memory == 0 {
 		return maxCacheBytes
 	}
-	return int(min(max(n.config.Memory/cacheMemoryDivisor/replicas, minCacheBytes), maxCacheBytes))
+	return int(min(max(svc.config.Memory/cacheMemoryDivisor/replicas, minCacheBytes), maxCacheBytes))
 }
 
 // requestBytes returns the maximum total size of in-flight requests. Zero selects the server
 // default.
-func (n *services) requestBytes() int64 {
-	if set := n.nodeCtx.Settings().Number("queued.max.request.bytes"); set > 0 {
+func (svc *services) requestBytes() int64 {
+	if set := svc.nodeCtx.Settings().Number("queued.max.request.bytes"); set > 0 {
 		return set
 	}
-	return n.config.Memory / requestMemoryDivisor
+	return svc.config.Memory / requestMemoryDivisor
 }
 
 // IsWriteBacklogFull reports whether unwritten entries exceed their memory budget. While they do,
 // appends from remote leaders are dropped, and the leaders retry them one at a time. Otherwise a
 // node with a slower disk than the quorum would buffer entries without bound.
-func (n *builder) IsWriteBacklogFull() bool {
-	return n.config.Memory > 0 && n.writer.UnwrittenBytes() > n.config.Memory/backlogMemoryDivisor
+func (b *builder) IsWriteBacklogFull() bool {
+	return b.config.Memory > 0 && b.writer.UnwrittenBytes() > b.config.Memory/backlogMemoryDivisor
 }
 
 // shouldDelayRequests reports whether large requests must wait for the write backlog. An evacuated
 // node admits them: they cannot add to the backlog, and the responses redirect the producers.
-func (n *builder) shouldDelayRequests() bool { return n.IsWriteBacklogFull() && !n.leaders.Evacuated() }
+func (b *builder) shouldDelayRequests() bool { return b.IsWriteBacklogFull() && !b.leaders.Evacuated() }

@@ -28,72 +28,72 @@ import (
 
 // openServer binds the client listeners. Connections are not served until the node is a cluster
 // member.
-func (n *builder) openServer() error {
+func (b *builder) openServer() error {
 	security, err := authn.New(authn.Options{
-		Listeners:    n.config.listenerNames(),
-		Settings:     n.config.Settings,
-		HTTPS:        n.config.HTTPS,
-		PeerIdentity: n.config.Security.Identity,
-		Users:        &userStore{n: n.services},
-		Logger:       n.nodeCtx.Log,
-		Now:          n.nodeCtx.Now,
+		Listeners:    b.config.listenerNames(),
+		Settings:     b.config.Settings,
+		HTTPS:        b.config.HTTPS,
+		PeerIdentity: b.config.Security.Identity,
+		Users:        &userStore{n: b.services},
+		Logger:       b.nodeCtx.Log,
+		Now:          b.nodeCtx.Now,
 	})
 	if err != nil {
 		return err
 	}
-	n.security = security
-	n.register(component{
+	b.security = security
+	b.register(component{
 		name:        "security",
-		run:         tasks{func() { security.Watch(n.nodeCtx.Context, n.nodeCtx) }},
-		runAsMember: tasks{n.bootstrapUsers, n.expireTokens},
+		run:         tasks{func() { security.Watch(b.nodeCtx.Context, b.nodeCtx) }},
+		runAsMember: tasks{b.bootstrapUsers, b.expireTokens},
 	})
 	// Shutdown waits for the tasks after it closes the server, and before it closes anything that they use.
-	n.register(component{name: "tasks", close: withoutError(n.nodeCtx.WaitForTasks)})
+	b.register(component{name: "tasks", close: withoutError(b.nodeCtx.WaitForTasks)})
 	o := server.Options{
 		Security: security,
 		Handler: fencingHandler{
-			handler.NewTable(n.cluster(), n.groups, n.transactions, n.shares, n.nodeCtx.Log), n.nodeCtx,
+			handler.NewTable(b.cluster(), b.groups, b.transactions, b.shares, b.nodeCtx.Log), b.nodeCtx,
 		},
-		Logger:          n.nodeCtx.Log,
-		Fatal:           n.config.Fatal,
-		MaxRequestBytes: int(n.nodeCtx.Settings().Number("socket.request.max.bytes")),
-		InFlightBytes:   n.requestBytes(),
-		IsAdmin:         n.isSuperUser,
-		DiskBacklogged:  n.shouldDelayRequests,
-		AllowConnection: n.admitConnection,
-		ResponseBytes:   n.config.Memory / responseMemoryDivisor,
-		Counters:        &n.counters,
-		Stages:          &n.stages,
-		Tracer:          n.config.Tracer,
-		IdleTimeout:     n.nodeCtx.Settings().Millis("connections.max.idle.ms"),
+		Logger:          b.nodeCtx.Log,
+		Fatal:           b.config.Fatal,
+		MaxRequestBytes: int(b.nodeCtx.Settings().Number("socket.request.max.bytes")),
+		InFlightBytes:   b.requestBytes(),
+		IsAdmin:         b.isSuperUser,
+		DiskBacklogged:  b.shouldDelayRequests,
+		AllowConnection: b.admitConnection,
+		ResponseBytes:   b.config.Memory / responseMemoryDivisor,
+		Counters:        &b.counters,
+		Stages:          &b.stages,
+		Tracer:          b.config.Tracer,
+		IdleTimeout:     b.nodeCtx.Settings().Millis("connections.max.idle.ms"),
 	}
-	o.ConnectionLimits = n.connectionLimits
-	for _, l := range n.config.Listeners {
+	o.ConnectionLimits = b.connectionLimits
+	for _, l := range b.config.Listeners {
 		o.Listeners = append(o.Listeners, server.Listener{Name: l.Name, Listen: l.Listen})
 	}
-	s, err := n.env.Server(o)
+	s, err := b.env.Server(o)
 	if err != nil {
 		return err
 	}
-	n.server = s
-	n.register(component{name: "Kafka server", runAsMember: tasks{n.serve}, close: s.Close})
-	n.setBoundAddresses(s.Addresses())
+	b.server = s
+	b.register(component{name: "Kafka server", runAsMember: tasks{b.serve}, close: s.Close})
+	b.setBoundAddresses(s.Addresses())
 	return nil
 }
 
 // serve registers the node in the cluster metadata and then accepts clients.
-func (n *builder) serve() {
-	if !n.members.Register() {
+func (b *builder) serve() {
+	if !b.members.Register() {
 		return
 	}
-	n.warnMalformedSettings()
-	n.warnIgnoredSettings()
-	n.nodeCtx.Log.Info("node started", "event", "node.started", "version", n.config.Version,
-		"cluster_id", n.Image().ClusterID, "elapsed", n.nodeCtx.Now().Sub(n.nodeCtx.StartTime))
-	n.server.Start()
-	close(n.ready)
-	n.replicaMgr.ScheduleOrphanCleanup()
-	n.members.MaintainRegistration()
+	b.warnMalformedSettings()
+	b.warnIgnoredSettings()
+	b.nodeCtx.Log.Info("node started", "event", "node.started", "version", b.config.Version,
+		"cluster_id", b.Image().ClusterID, "elapsed", b.nodeCtx.Now().Sub(b.nodeCtx.StartTime))
+	b.server.Start()
+	close(b.ready)
+	b.replicaMgr.ScheduleOrphanCleanup()
+	b.members.MaintainRegistration()
 }
 
 // fencingHandler closes client connections while the node is fenced, because its ACLs, credentials
@@ -113,46 +113,46 @@ func (h fencingHandler) Handle(r *server.Request, p *server.Pending) {
 }
 
 // openCoordinators creates the group, transaction and share coordinators.
-func (n *builder) openCoordinators() error {
-	kind := coordinator.GroupKind(n.groupConfig, n.nodeCtx.Settings().Millis("offsets.retention.check.interval.ms"),
-		n.config.Memory/groupMemoryDivisor)
-	kind.AfterBatch = func(c *group.Coordinator, _ int32) { eventlog.Groups(n.nodeCtx.Log, c.TakeEvents()) }
+func (b *builder) openCoordinators() error {
+	kind := coordinator.GroupKind(b.groupConfig, b.nodeCtx.Settings().Millis("offsets.retention.check.interval.ms"),
+		b.config.Memory/groupMemoryDivisor)
+	kind.AfterBatch = func(c *group.Coordinator, _ int32) { eventlog.Groups(b.nodeCtx.Log, c.TakeEvents()) }
 	options := coordinator.Options{
-		Host:         n.host,
-		Runtime:      n.nodeCtx,
-		Image:        n.Image,
-		Replica:      n.Replica,
-		ClusterTime:  n.clock.At,
-		HasDiskSpace: n.space.HasSpace,
-		Logger:       n.nodeCtx.Log,
+		Host:         b.host,
+		Runtime:      b.nodeCtx,
+		Image:        b.Image,
+		Replica:      b.Replica,
+		ClusterTime:  b.clock.At,
+		HasDiskSpace: b.space.HasSpace,
+		Logger:       b.nodeCtx.Log,
 
-		SyncMetadata: n.meta.Sync,
+		SyncMetadata: b.meta.Sync,
 	}
-	n.groups = coordinator.New(kind, options)
+	b.groups = coordinator.New(kind, options)
 	// A coordinator treats its load time as the time of failover, when sessions restart and the initial
 	// rebalance delay is skipped, so loading must not wait for the first request.
-	loadGroups := func() { n.nodeCtx.Every(time.Second, func(time.Time) { n.groups.StartCoordinators() }) }
-	n.register(component{name: "groups", runAsMember: tasks{loadGroups}, close: withoutError(n.groups.Close)})
-	n.transactions = txnmgr.New(n.nodeCtx, txnmgr.Options{
+	loadGroups := func() { b.nodeCtx.Every(time.Second, func(time.Time) { b.groups.StartCoordinators() }) }
+	b.register(component{name: "groups", runAsMember: tasks{loadGroups}, close: withoutError(b.groups.Close)})
+	b.transactions = txnmgr.New(b.nodeCtx, txnmgr.Options{
 		Coordinator: options,
-		Leaders:     n.leaders,
-		Memory:      n.config.Memory / txnMemoryDivisor,
-		Metadata:    n.meta,
-		RPCs:        n.rpcs,
+		Leaders:     b.leaders,
+		Memory:      b.config.Memory / txnMemoryDivisor,
+		Metadata:    b.meta,
+		RPCs:        b.rpcs,
 	})
-	n.register(component{
-		name: "transactions", rpcs: n.transactions.RegisterRPCs,
-		runAsMember: tasks{n.transactions.RunCoordinators}, close: withoutError(n.transactions.Close),
+	b.register(component{
+		name: "transactions", rpcs: b.transactions.RegisterRPCs,
+		runAsMember: tasks{b.transactions.RunCoordinators}, close: withoutError(b.transactions.Close),
 	})
-	n.shares = sharemgr.New(n.nodeCtx, sharemgr.Options{
+	b.shares = sharemgr.New(b.nodeCtx, sharemgr.Options{
 		Coordinator: options,
-		Groups:      n.groups,
-		Leaders:     n.leaders,
-		Memory:      n.config.Memory / shareStateMemoryDivisor,
-		Client:      internalClient{n.services},
-		Tracer:      n.config.Tracer,
+		Groups:      b.groups,
+		Leaders:     b.leaders,
+		Memory:      b.config.Memory / shareStateMemoryDivisor,
+		Client:      internalClient{b.services},
+		Tracer:      b.config.Tracer,
 	})
-	n.register(component{name: "share groups", rpcs: n.shares.RegisterRPCs, close: withoutError(n.shares.Close)})
+	b.register(component{name: "share groups", rpcs: b.shares.RegisterRPCs, close: withoutError(b.shares.Close)})
 	return nil
 }
 
@@ -186,27 +186,27 @@ func (c coordinators) StopRaftGroup(s storage.RaftGroupID) {
 	c.shares.StopRaftGroup(s)
 }
 
-func (n *services) groupConfig() group.Config {
-	migration := n.Setting("group.consumer.migration.policy").Text()
+func (svc *services) groupConfig() group.Config {
+	migration := svc.Setting("group.consumer.migration.policy").Text()
 	groupSetting := func(setting string) func(group string) int64 {
-		return func(group string) int64 { return handler.GroupSetting(n, group, setting) }
+		return func(group string) int64 { return handler.GroupSetting(svc, group, setting) }
 	}
 	return group.Config{
 		Offsets: offsets.Config{
 			InitialEpoch:     1,
-			MaxMetadataBytes: int(n.nodeCtx.Settings().Number("offset.metadata.max.bytes")),
-			RetentionMS:      n.nodeCtx.Settings().Number("offsets.retention.minutes") * time.Minute.Milliseconds(),
+			MaxMetadataBytes: int(svc.nodeCtx.Settings().Number("offset.metadata.max.bytes")),
+			RetentionMS:      svc.nodeCtx.Settings().Number("offsets.retention.minutes") * time.Minute.Milliseconds(),
 		},
 		Classic: classic.Config{
-			InitialRebalanceDelayMS: n.nodeCtx.Settings().Number("group.initial.rebalance.delay.ms"),
-			MinSessionTimeoutMS:     int32(n.nodeCtx.Settings().Number("group.min.session.timeout.ms")),
-			MaxSessionTimeoutMS:     int32(n.nodeCtx.Settings().Number("group.max.session.timeout.ms")),
-			MaxSize:                 int(n.nodeCtx.Settings().Number("group.max.size")),
+			InitialRebalanceDelayMS: svc.nodeCtx.Settings().Number("group.initial.rebalance.delay.ms"),
+			MinSessionTimeoutMS:     int32(svc.nodeCtx.Settings().Number("group.min.session.timeout.ms")),
+			MaxSessionTimeoutMS:     int32(svc.nodeCtx.Settings().Number("group.max.session.timeout.ms")),
+			MaxSize:                 int(svc.nodeCtx.Settings().Number("group.max.size")),
 		},
 		Consumer: consumer.Config{
 			SessionTimeoutMS:   groupSetting("consumer.session.timeout.ms"),
-			MaxSize:            int(n.nodeCtx.Settings().Number("group.consumer.max.size")),
-			Assignors:          n.Setting("group.consumer.assignors").List(),
+			MaxSize:            int(svc.nodeCtx.Settings().Number("group.consumer.max.size")),
+			Assignors:          svc.Setting("group.consumer.assignors").List(),
 			DisableMixedGroups: migration == "disabled",
 			DisableUpgrade:     migration == "downgrade",
 			EnableDowngrade:    migration == "downgrade" || migration == "bidirectional",
@@ -214,13 +214,13 @@ func (n *services) groupConfig() group.Config {
 		},
 		Share: share.Config{
 			SessionTimeoutMS:   groupSetting("share.session.timeout.ms"),
-			MaxSize:            int(n.nodeCtx.Settings().Number("group.share.max.size")),
+			MaxSize:            int(svc.nodeCtx.Settings().Number("group.share.max.size")),
 			AssignmentInterval: groupSetting("share.assignment.interval.ms"),
-			Topics:             func(name string) ([16]byte, int) { return coordinator.TopicLookup(n.Image())(name) },
+			Topics:             func(name string) ([16]byte, int) { return coordinator.TopicLookup(svc.Image())(name) },
 		},
 		Streams: streams.Config{
 			SessionTimeoutMS:   groupSetting("streams.session.timeout.ms"),
-			MaxSize:            int(n.nodeCtx.Settings().Number("group.streams.max.size")),
+			MaxSize:            int(svc.nodeCtx.Settings().Number("group.streams.max.size")),
 			InitialDelay:       groupSetting("streams.initial.rebalance.delay.ms"),
 			AssignmentInterval: groupSetting("streams.assignment.interval.ms"),
 		},

@@ -61,17 +61,17 @@ func bracketIPv6(host string) string {
 }
 
 // warnMalformedSettings logs the dynamic settings that this version cannot parse.
-func (n *services) warnMalformedSettings() {
+func (svc *services) warnMalformedSettings() {
 	const maxLogged = 20
-	if found := n.nodeCtx.Image().MalformedSettings(); len(found) > 0 {
-		n.nodeCtx.Log.Warn("ignoring malformed settings in cluster metadata; set valid values or delete them",
+	if found := svc.nodeCtx.Image().MalformedSettings(); len(found) > 0 {
+		svc.nodeCtx.Log.Warn("ignoring malformed settings in cluster metadata; set valid values or delete them",
 			"count", len(found), "settings", found[:min(len(found), maxLogged)])
 	}
 }
 
 // warnIgnoredSettings logs the names of the static and dynamic settings that are not applicable.
-func (n *services) warnIgnoredSettings() {
-	image, names := n.nodeCtx.Image(), make(map[string]bool)
+func (svc *services) warnIgnoredSettings() {
+	image, names := svc.nodeCtx.Image(), make(map[string]bool)
 	collect := func(lookup func(string) *configdef.Setting, configs map[string]string) {
 		for name := range configs {
 			if s := lookup(name); s != nil && s.Support == configdef.NotApplicable {
@@ -79,8 +79,8 @@ func (n *services) warnIgnoredSettings() {
 			}
 		}
 	}
-	collect(configdef.Broker, n.config.Settings)
-	collect(configdef.Broker, image.NodeConfigs[n.nodeCtx.ID])
+	collect(configdef.Broker, svc.config.Settings)
+	collect(configdef.Broker, image.NodeConfigs[svc.nodeCtx.ID])
 	collect(configdef.Broker, image.NodeConfigs[metadata.DefaultNode])
 	for _, t := range image.Topics {
 		collect(configdef.Topic, t.Configs)
@@ -89,15 +89,15 @@ func (n *services) warnIgnoredSettings() {
 		collect(configdef.Group, configs)
 	}
 	if len(names) > 0 {
-		n.nodeCtx.Log.Warn("ignoring broker, topic or group settings that have no effect in Troupe",
+		svc.nodeCtx.Log.Warn("ignoring broker, topic or group settings that have no effect in Troupe",
 			"settings", slices.Sorted(maps.Keys(names)))
 	}
 }
 
 // connectionLimits returns the current limits for a new client connection.
-func (n *services) connectionLimits(from netip.Addr) server.ConnectionLimits {
+func (svc *services) connectionLimits(from netip.Addr) server.ConnectionLimits {
 	return server.ConnectionLimits{
-		Total:      int(n.Setting("max.connections").Int()),
-		PerAddress: configdef.AddressLimit(n.Setting, from),
+		Total:      int(svc.Setting("max.connections").Int()),
+		PerAddress: configdef.AddressLimit(svc.Setting, from),
 	}
 }

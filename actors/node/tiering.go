@@ -24,61 +24,61 @@ const (
 	defaultTieringBytes  = 128 << 20
 )
 
-func (n *builder) tieringMemory() int64 {
-	if n.config.Memory > 0 {
-		return n.config.Memory / tieringMemoryDivisor
+func (b *builder) tieringMemory() int64 {
+	if b.config.Memory > 0 {
+		return b.config.Memory / tieringMemoryDivisor
 	}
 	return defaultTieringBytes
 }
 
 // initArchiver creates the archiver. Without an object store, it only reports the tiered partitions
 // that it cannot serve.
-func (n *builder) initArchiver() {
+func (b *builder) initArchiver() {
 	o := archiver.Options{
-		Host: n.host, Metadata: n.meta, Clock: n.clock, Replicas: n.replicas, Leaders: n.leaders,
-		Memory: n.tieringMemory(),
+		Host: b.host, Metadata: b.meta, Clock: b.clock, Replicas: b.replicas, Leaders: b.leaders,
+		Memory: b.tieringMemory(),
 	}
-	if n.tiered.bucket != nil { // avoids a typed nil in the interface
-		o.Bucket = n.tiered.bucket
+	if b.tiered.bucket != nil { // avoids a typed nil in the interface
+		o.Bucket = b.tiered.bucket
 	}
-	a := archiver.New(n.nodeCtx, o)
-	n.tiered.archiver = a
-	n.register(component{name: "archiver", rpcs: a.RegisterRPCs, runAsMember: tasks{a.Run}})
+	a := archiver.New(b.nodeCtx, o)
+	b.tiered.archiver = a
+	b.register(component{name: "archiver", rpcs: a.RegisterRPCs, runAsMember: tasks{a.Run}})
 }
 
 // openTieredStorage creates the object store client and the read cache without contacting the
 // bucket.
-func (n *builder) openTieredStorage() error {
-	url := n.Setting("object.store.url").Text()
+func (b *builder) openTieredStorage() error {
+	url := b.Setting("object.store.url").Text()
 	if url == "" {
-		if n.Setting("remote.log.storage.system.enable").Bool() {
+		if b.Setting("remote.log.storage.system.enable").Bool() {
 			return errors.New("node: remote.log.storage.system.enable requires object.store.url")
 		}
 		return nil
 	}
-	open := n.env.Bucket
+	open := b.env.Bucket
 	if open == nil {
 		open = objstore.Open
 	}
-	bucket, err := open(n.nodeCtx.Context, url)
+	bucket, err := open(b.nodeCtx.Context, url)
 	if err != nil {
 		return err
 	}
-	n.tiered.bucket = tiering.NewMeteredBucket(bucket, n.nodeCtx,
-		n.nodeCtx.Settings().Millis("object.store.request.timeout.ms"))
-	n.register(component{name: "object store", close: n.tiered.bucket.Close})
-	n.tiered.cache = remotecache.New(remotecache.Options{
-		Runtime:  n.nodeCtx,
-		Context:  n.nodeCtx.Context,
-		Go:       n.nodeCtx.StartTask,
-		Bucket:   n.tiered.bucket,
-		Logger:   n.nodeCtx.Log,
-		MaxBytes: n.tieringMemory(),
+	b.tiered.bucket = tiering.NewMeteredBucket(bucket, b.nodeCtx,
+		b.nodeCtx.Settings().Millis("object.store.request.timeout.ms"))
+	b.register(component{name: "object store", close: b.tiered.bucket.Close})
+	b.tiered.cache = remotecache.New(remotecache.Options{
+		Runtime:  b.nodeCtx,
+		Context:  b.nodeCtx.Context,
+		Go:       b.nodeCtx.StartTask,
+		Bucket:   b.tiered.bucket,
+		Logger:   b.nodeCtx.Log,
+		MaxBytes: b.tieringMemory(),
 		Limits: func() remotecache.Limits {
 			return remotecache.Limits{
-				Loads:          int(n.nodeCtx.Settings().Number("remote.log.reader.threads")),
-				BytesPerSecond: n.nodeCtx.Settings().Number("remote.log.manager.fetch.max.bytes.per.second"),
-				WaitTimeout:    n.nodeCtx.Settings().Millis("remote.list.offsets.request.timeout.ms"),
+				Loads:          int(b.nodeCtx.Settings().Number("remote.log.reader.threads")),
+				BytesPerSecond: b.nodeCtx.Settings().Number("remote.log.manager.fetch.max.bytes.per.second"),
+				WaitTimeout:    b.nodeCtx.Settings().Millis("remote.list.offsets.request.timeout.ms"),
 			}
 		},
 	})

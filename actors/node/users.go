@@ -51,25 +51,25 @@ func (u *userStore) Token(id string) (metadata.Token, bool) {
 
 // expireTokens periodically deletes expired delegation tokens while this node is the metadata
 // leader.
-func (n *services) expireTokens() {
-	n.nodeCtx.Every(n.nodeCtx.Settings().Millis("delegation.token.expiry.check.interval.ms"), func(now time.Time) {
-		if n.MetaLeader() != n.nodeCtx.ID || !n.hasExpiredTokens(now.UnixMilli()) {
+func (svc *services) expireTokens() {
+	svc.nodeCtx.Every(svc.nodeCtx.Settings().Millis("delegation.token.expiry.check.interval.ms"), func(now time.Time) {
+		if svc.MetaLeader() != svc.nodeCtx.ID || !svc.hasExpiredTokens(now.UnixMilli()) {
 			return
 		}
-		ctx, cancel := n.nodeCtx.Timeout(n.nodeCtx.Context, nodectx.CommandTimeout)
+		ctx, cancel := svc.nodeCtx.Timeout(svc.nodeCtx.Context, nodectx.CommandTimeout)
 		defer cancel()
-		if _, err := n.Submit(ctx, metadata.Command{
+		if _, err := svc.Submit(ctx, metadata.Command{
 			AlterTokens: &metadata.AlterTokens{Before: now.UnixMilli()},
 		}); err != nil {
-			n.nodeCtx.Log.Warn(
+			svc.nodeCtx.Log.Warn(
 				"failed to delete expired delegation tokens; they remain invalid and deletion will be retried",
 				"error", err)
 		}
 	})
 }
 
-func (n *services) hasExpiredTokens(now int64) bool {
-	for _, t := range n.Image().Tokens {
+func (svc *services) hasExpiredTokens(now int64) bool {
+	for _, t := range svc.Image().Tokens {
 		if !t.IsValidAt(now) {
 			return true
 		}
@@ -79,27 +79,27 @@ func (n *services) hasExpiredTokens(now int64) bool {
 
 // bootstrapUsers creates the users in sasl.scram.bootstrap.users.file if the cluster has never had
 // users, so that an administrator can log in.
-func (n *services) bootstrapUsers() {
-	file := n.config.Settings["sasl.scram.bootstrap.users.file"]
+func (svc *services) bootstrapUsers() {
+	file := svc.config.Settings["sasl.scram.bootstrap.users.file"]
 	if file == "" {
 		return
 	}
-	formed := func() bool { return n.Image().ClusterID != "" }
-	if n.nodeCtx.WaitUntil(n.nodeCtx.Context, &n.nodeCtx.ImageChanged, formed) != nil {
+	formed := func() bool { return svc.Image().ClusterID != "" }
+	if svc.nodeCtx.WaitUntil(svc.nodeCtx.Context, &svc.nodeCtx.ImageChanged, formed) != nil {
 		return
 	}
-	for !n.nodeCtx.Stopped() && !n.Image().HadUsers() {
-		err := n.createUsersFromFile(file)
+	for !svc.nodeCtx.Stopped() && !svc.Image().HadUsers() {
+		err := svc.createUsersFromFile(file)
 		if err == nil {
 			return
 		}
-		n.nodeCtx.Log.Warn("failed to create initial users; retrying", "file", file, "error", err)
-		n.nodeCtx.Sleep(nodectx.CommandTimeout)
+		svc.nodeCtx.Log.Warn("failed to create initial users; retrying", "file", file, "error", err)
+		svc.nodeCtx.Sleep(nodectx.CommandTimeout)
 	}
 }
 
 // createUsersFromFile submits SCRAM credentials for the users in file to the metadata Raft group.
-func (n *services) createUsersFromFile(file string) error {
+func (svc *services) createUsersFromFile(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -118,14 +118,15 @@ func (n *services) createUsersFromFile(file string) error {
 			c.Set = append(c.Set, credential)
 		}
 	}
-	ctx, cancel := n.nodeCtx.Timeout(n.nodeCtx.Context, nodectx.CommandTimeout)
+	ctx, cancel := svc.nodeCtx.Timeout(svc.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	result, err := n.Submit(ctx, metadata.Command{AlterCredentials: &c})
+	result, err := svc.Submit(ctx, metadata.Command{AlterCredentials: &c})
 	if err == nil && result.Err != nil {
 		err = result.Err
 	}
 	if err == nil {
-		n.nodeCtx.Log.Info("created initial users; the users file is no longer needed", "file", file, "users", len(all))
+		svc.nodeCtx.Log.Info("created initial users; the users file is no longer needed",
+			"file", file, "users", len(all))
 	}
 	return err
 }

@@ -12,17 +12,17 @@ type Barrier struct {
 	Done func(*protocol.Error)
 }
 
-func (m *Barrier) stage(c *partitionHandler) {
-	if m.Epoch != c.epoch {
-		m.reject(notLeader(0))
+func (b *Barrier) stage(c *partitionHandler) {
+	if b.Epoch != c.epoch {
+		b.reject(notLeader(0))
 		return
 	}
 	until := c.machine.StagedEnd()
 	if until <= c.machine.HighWatermark() {
-		m.Done(nil)
+		b.Done(nil)
 		return
 	}
-	c.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { m.Done(a.Err) }})
+	c.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { b.Done(a.Err) }})
 }
 
-func (m *Barrier) reject(cause *protocol.Error) { m.Done(cause) }
+func (b *Barrier) reject(cause *protocol.Error) { b.Done(cause) }

@@ -81,56 +81,56 @@ type compactionRun struct {
 	readBeforeWrite int64 // bytes read before the write phase
 }
 
-func (p *compactionRun) run() error {
-	if err := p.scan(); err != nil {
+func (r *compactionRun) run() error {
+	if err := r.scan(); err != nil {
 		return err
 	}
-	if err := p.checkSpace(); err != nil {
+	if err := r.checkSpace(); err != nil {
 		return err
 	}
-	p.readBeforeWrite = p.read
-	return p.compaction.Write(p.forEachBatch, p.appendEntry)
+	r.readBeforeWrite = r.read
+	return r.compaction.Write(r.forEachBatch, r.appendEntry)
 }
 
 // scan finds the records to drop. It frees the scratch file before any output needs disk space.
-func (p *compactionRun) scan() error {
-	if p.ScratchDir != "" {
-		scratch := &scratchFile{run: p}
+func (r *compactionRun) scan() error {
+	if r.ScratchDir != "" {
+		scratch := &scratchFile{run: r}
 		defer scratch.close()
-		p.compaction.Scratch = scratch
+		r.compaction.Scratch = scratch
 	}
-	return p.compaction.Scan(p.forEachBatch)
+	return r.compaction.Scan(r.forEachBatch)
 }
 
 // checkSpace verifies that the output fits on disk. It computes the output size only if the entire
 // input would not fit.
-func (p *compactionRun) checkSpace() (err error) {
-	if p.maxOutputBytes = p.compaction.Bytes; p.HasSpace == nil || p.HasSpace(p.maxOutputBytes, false) {
+func (r *compactionRun) checkSpace() (err error) {
+	if r.maxOutputBytes = r.compaction.Bytes; r.HasSpace == nil || r.HasSpace(r.maxOutputBytes, false) {
 		return nil
 	}
-	if p.maxOutputBytes, err = p.compaction.MeasureOutputBytes(p.forEachBatch); err == nil &&
-		!p.HasSpace(p.maxOutputBytes, false) {
-		err = &InsufficientSpaceError{p.maxOutputBytes}
+	if r.maxOutputBytes, err = r.compaction.MeasureOutputBytes(r.forEachBatch); err == nil &&
+		!r.HasSpace(r.maxOutputBytes, false) {
+		err = &InsufficientSpaceError{r.maxOutputBytes}
 	}
 	return err
 }
 
 // remainingBytes returns an upper bound on the unwritten output, capped by the unread input.
-func (p *compactionRun) remainingBytes() int64 {
-	return max(0, min(p.maxOutputBytes-p.retained, p.compaction.Bytes-(p.read-p.readBeforeWrite)))
+func (r *compactionRun) remainingBytes() int64 {
+	return max(0, min(r.maxOutputBytes-r.retained, r.compaction.Bytes-(r.read-r.readBeforeWrite)))
 }
 
 // forEachBatch calls f, subject to the rate limit, for each batch that overlaps the offsets [from,
 // to).
-func (p *compactionRun) forEachBatch(from, to int64, f func(batch.Batch) error) error {
-	return p.view.ScanRange(from, to, func(b batch.Batch) error {
-		if err := p.checkAborted(); err != nil {
+func (r *compactionRun) forEachBatch(from, to int64, f func(batch.Batch) error) error {
+	return r.view.ScanRange(from, to, func(b batch.Batch) error {
+		if err := r.checkAborted(); err != nil {
 			return err
 		}
-		p.read += int64(len(b))
-		if p.Limiter != nil {
-			if wait := p.Limiter.Reserve(p.Runtime.Now(), len(b)); wait > 0 {
-				p.Runtime.Wait(wait, p.Stop)
+		r.read += int64(len(b))
+		if r.Limiter != nil {
+			if wait := r.Limiter.Reserve(r.Runtime.Now(), len(b)); wait > 0 {
+				r.Runtime.Wait(wait, r.Stop)
 			}
 		}
 		return f(b)
@@ -145,46 +145,46 @@ var (
 )
 
 // checkAborted returns an error if the compaction must stop.
-func (p *compactionRun) checkAborted() error {
+func (r *compactionRun) checkAborted() error {
 	select {
-	case <-p.Stop:
+	case <-r.Stop:
 		return errStopping
 	default:
 	}
-	if v := p.ref.View(); v.Epoch != p.epoch || v.Role != Leader {
+	if v := r.ref.View(); v.Epoch != r.epoch || v.Role != Leader {
 		return errLeadershipLost
 	}
-	if p.ShouldContinue != nil && !p.ShouldContinue() {
+	if r.ShouldContinue != nil && !r.ShouldContinue() {
 		return errPolicyChanged
 	}
 	return nil
 }
 
 // appendEntry proposes a compaction entry and waits until it is applied.
-func (p *compactionRun) appendEntry(entry []byte) error {
-	if p.SyncMetadata != nil {
-		if err := p.SyncMetadata(); err != nil {
+func (r *compactionRun) appendEntry(entry []byte) error {
+	if r.SyncMetadata != nil {
+		if err := r.SyncMetadata(); err != nil {
 			return err
 		}
 	}
-	if err := p.checkAborted(); err != nil {
+	if err := r.checkAborted(); err != nil {
 		return err
 	}
-	if p.retained > 0 && p.HasSpace != nil && !p.HasSpace(p.remainingBytes(), true) {
+	if r.retained > 0 && r.HasSpace != nil && !r.HasSpace(r.remainingBytes(), true) {
 		return errLowDiskSpace
 	}
 	var appendErr *protocol.Error
 	done := make(chan struct{})
-	p.ref.send(&AppendCompacted{Entry: entry, Epoch: p.epoch, Done: func(err *protocol.Error) {
+	r.ref.send(&AppendCompacted{Entry: entry, Epoch: r.epoch, Done: func(err *protocol.Error) {
 		appendErr = err
 		close(done)
 	}})
-	if p.Runtime.Wait(actors.Forever, done, p.Stop) != 0 {
+	if r.Runtime.Wait(actors.Forever, done, r.Stop) != 0 {
 		return errStopping
 	}
 	if appendErr != nil {
 		return appendErr
 	}
-	p.retained += int64(len(entry))
+	r.retained += int64(len(entry))
 	return nil
 }

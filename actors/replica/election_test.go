@@ -52,36 +52,36 @@ func newGroupWithPreferences(t *testing.T, orders ...[]int) *testGroup {
 }
 
 // electInLockstep ticks all nodes simultaneously until a leader is elected.
-func (w *testGroup) electInLockstep(maxTicks int) *testNode {
+func (g *testGroup) electInLockstep(maxTicks int) *testNode {
 	for range maxTicks {
-		for w.exchangeMessages() {
+		for g.exchangeMessages() {
 		}
-		if leader := w.leader(); leader != nil {
+		if leader := g.leader(); leader != nil {
 			return leader
 		}
-		for _, n := range w.nodes {
+		for _, n := range g.nodes {
 			n.ref.Send(&Tick{1})
 		}
 	}
-	w.t.Fatalf("no leader after %d ticks and %d elections",
-		maxTicks, w.nodes[0].actor.status.Term-raft.BootstrapPosition.Term)
+	g.t.Fatalf("no leader after %d ticks and %d elections",
+		maxTicks, g.nodes[0].actor.status.Term-raft.BootstrapPosition.Term)
 	return nil
 }
 
 // exchangeMessages runs every actor before delivering any message, so that messages cross in
 // flight. It reports whether any actor had work.
-func (w *testGroup) exchangeMessages() (progressed bool) {
-	for _, n := range w.nodes {
+func (g *testGroup) exchangeMessages() (progressed bool) {
+	for _, n := range g.nodes {
 		if all := n.mailbox; len(all) > 0 {
 			n.mailbox, progressed = nil, true
 			n.actor.HandleBatch(all)
 		}
 	}
-	for _, n := range w.nodes {
+	for _, n := range g.nodes {
 		all := n.sent
 		n.sent = nil
 		for _, s := range all {
-			w.deliverMessage(n.id, s)
+			g.deliverMessage(n.id, s)
 		}
 	}
 	return progressed

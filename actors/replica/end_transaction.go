@@ -22,26 +22,26 @@ type EndTransaction struct {
 	Done func(*protocol.Error)
 }
 
-func (m *EndTransaction) stage(c *partitionHandler) {
-	if m.Epoch != c.epoch {
-		m.reject(notLeader(0))
+func (t *EndTransaction) stage(c *partitionHandler) {
+	if t.Epoch != c.epoch {
+		t.reject(notLeader(0))
 		return
 	}
-	c.verifier.onMarker(m.Marker, m.Version)
-	until, err := c.machine.StageMarker(m.Marker, m.Version, c.producers.unreservedLimit(), c.now())
+	c.verifier.onMarker(t.Marker, t.Version)
+	until, err := c.machine.StageMarker(t.Marker, t.Version, c.producers.unreservedLimit(), c.now())
 	switch {
 	case err == nil && until <= c.machine.HighWatermark():
-		c.checks.add(func() { m.Done(nil) }, m.reject)
+		c.checks.add(func() { t.Done(nil) }, t.reject)
 	case err == nil:
-		c.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { m.Done(a.Err) }})
+		c.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { t.Done(a.Err) }})
 	case err.Kafka == kerr.NotLeaderForPartition:
-		m.Done(err)
+		t.Done(err)
 	default: // a stale leader may be unaware of the open transaction
-		c.checks.add(func() { m.Done(err) }, m.reject)
+		c.checks.add(func() { t.Done(err) }, t.reject)
 	}
 }
 
-func (m *EndTransaction) reject(cause *protocol.Error) { m.Done(cause) }
+func (t *EndTransaction) reject(cause *protocol.Error) { t.Done(cause) }
 
 // OnUndelivered implements actors.Request.
-func (m *EndTransaction) OnUndelivered() { m.reject(notLeader(0)) }
+func (t *EndTransaction) OnUndelivered() { t.reject(notLeader(0)) }

@@ -72,11 +72,11 @@ func (r *Ref) HandleIdleHeartbeat(m *transport.RaftMessage) (response IdleHeartb
 }
 
 // matchesHeartbeat reports whether m is the message expected from this peer.
-func (b *idlePeer) matchesHeartbeat(m *transport.RaftMessage) bool {
+func (p *idlePeer) matchesHeartbeat(m *transport.RaftMessage) bool {
 	if m.Message == nil {
-		return bytes.Equal(m.Wire, b.expectedWire)
+		return bytes.Equal(m.Wire, p.expectedWire)
 	}
-	return b.Expects(m.Message)
+	return p.Expects(m.Message)
 }
 
 // IsIdle reports whether the replica is idle. An idle replica always has a leader.

@@ -120,10 +120,10 @@ func newRaftGroup(t testing.TB, replicas int) *testGroup {
 }
 
 // run processes mailboxes and delivers messages until all queues are empty.
-func (w *testGroup) run() {
+func (g *testGroup) run() {
 	for again := true; again; {
 		again = false
-		for _, n := range w.nodes {
+		for _, n := range g.nodes {
 			if all := n.mailbox; len(all) > 0 {
 				n.mailbox, again = nil, true
 				n.batches++
@@ -133,17 +133,17 @@ func (w *testGroup) run() {
 			n.sent = nil
 			for _, s := range all {
 				again = true
-				w.deliverMessage(n.id, s)
+				g.deliverMessage(n.id, s)
 			}
 		}
 	}
 }
 
-func (w *testGroup) deliverMessage(from metadata.NodeID, s sentMessage) {
-	if s.to == w.isolated || from == w.isolated || int(s.to) > len(w.nodes) {
+func (g *testGroup) deliverMessage(from metadata.NodeID, s sentMessage) {
+	if s.to == g.isolated || from == g.isolated || int(s.to) > len(g.nodes) {
 		return
 	}
-	n := w.nodes[s.to-1]
+	n := g.nodes[s.to-1]
 	switch response, ok := n.ref.HandleIdleHeartbeat(&transport.RaftMessage{Message: s.m}); {
 	case !ok:
 		n.ref.Send(&Step{From: from, Message: s.m})
@@ -154,13 +154,13 @@ func (w *testGroup) deliverMessage(from metadata.NodeID, s sentMessage) {
 
 // advanceHeartbeat advances every node by one heartbeat interval and processes the resulting
 // messages.
-func (w *testGroup) advanceHeartbeat() {
-	w.now++
-	for _, n := range w.nodes {
+func (g *testGroup) advanceHeartbeat() {
+	g.now++
+	for _, n := range g.nodes {
 		if n.ref.View().Leader == 0 {
 			for range raft.HeartbeatTicks {
 				n.ref.Send(&Tick{1})
-				w.run()
+				g.run()
 			}
 			continue
 		}
@@ -172,30 +172,30 @@ func (w *testGroup) advanceHeartbeat() {
 			n.sent = append(n.sent, sentMessage{s.To, s.Message})
 		}
 	}
-	w.run()
+	g.run()
 }
 
 // runUntilIdle advances time until a leader exists and all replicas are idle.
-func (w *testGroup) runUntilIdle() {
+func (g *testGroup) runUntilIdle() {
 	for range 100 {
-		before := w.totalBatches()
-		if w.advanceHeartbeat(); w.totalBatches() == before && w.leader() != nil {
+		before := g.totalBatches()
+		if g.advanceHeartbeat(); g.totalBatches() == before && g.leader() != nil {
 			return
 		}
 	}
-	w.t.Fatal("the replicas do not become idle")
+	g.t.Fatal("the replicas do not become idle")
 }
 
-func (w *testGroup) totalBatches() (all int) {
-	for _, n := range w.nodes {
+func (g *testGroup) totalBatches() (all int) {
+	for _, n := range g.nodes {
 		all += n.batches
 	}
 	return all
 }
 
-func (w *testGroup) leader() *testNode {
-	for _, n := range w.nodes {
-		if n.id != w.isolated && n.ref.View().Role == Leader {
+func (g *testGroup) leader() *testNode {
+	for _, n := range g.nodes {
+		if n.id != g.isolated && n.ref.View().Role == Leader {
 			return n
 		}
 	}
@@ -451,8 +451,8 @@ func TestNewLeaderStartsWithFullISR(t *testing.T) {
 }
 
 // completeOldestWrites completes one delayed write per node and reports whether any was pending.
-func (w *testGroup) completeOldestWrites() (completed bool) {
-	for _, n := range w.nodes {
+func (g *testGroup) completeOldestWrites() (completed bool) {
+	for _, n := range g.nodes {
 		if len(n.pendingWrites) > 0 {
 			done := n.pendingWrites[0]
 			n.pendingWrites, completed = n.pendingWrites[1:], true
@@ -558,15 +558,15 @@ func TestIdleLeaderDetectsFollowerFailure(t *testing.T) {
 	w.runUntilIdle()
 }
 
-func (w *testGroup) advanceHeartbeats(n int) {
+func (g *testGroup) advanceHeartbeats(n int) {
 	for range n {
-		w.advanceHeartbeat()
+		g.advanceHeartbeat()
 	}
 }
 
 // connectedNodeBatches counts the mailbox batches of all nodes except the isolated node.
-func (w *testGroup) connectedNodeBatches() int {
-	return w.totalBatches() - w.nodes[w.isolated-1].batches
+func (g *testGroup) connectedNodeBatches() int {
+	return g.totalBatches() - g.nodes[g.isolated-1].batches
 }
 
 // The ISR is computed before a batch's messages are processed. If a follower returns in that batch,

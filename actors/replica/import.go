@@ -15,25 +15,25 @@ type Import struct {
 	Done func(*protocol.Error)
 }
 
-func (m *Import) stage(c *partitionHandler) {
-	if m.Epoch != c.epoch {
-		m.reject(notLeader(0))
+func (i *Import) stage(c *partitionHandler) {
+	if i.Epoch != c.epoch {
+		i.reject(notLeader(0))
 		return
 	}
-	if len(m.Batches) > 0 && c.hasDiskSpace != nil && !c.hasDiskSpace() {
-		m.reject(errDiskFull)
+	if len(i.Batches) > 0 && c.hasDiskSpace != nil && !c.hasDiskSpace() {
+		i.reject(errDiskFull)
 		return
 	}
-	at, err := c.machine.StageImport(m.ImportRequest, c.now())
+	at, err := c.machine.StageImport(i.ImportRequest, c.now())
 	if err != nil {
-		m.reject(err)
+		i.reject(err)
 		return
 	}
 	clear(c.verifier.owners) // Imported batches can reuse the IDs of local producers.
-	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: at, done: m.Done})
+	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: at, done: i.Done})
 }
 
-func (m *Import) reject(cause *protocol.Error) { m.Done(cause) }
+func (i *Import) reject(cause *protocol.Error) { i.Done(cause) }
 
 // OnUndelivered implements actors.Request.
-func (m *Import) OnUndelivered() { m.reject(notLeader(0)) }
+func (i *Import) OnUndelivered() { i.reject(notLeader(0)) }

@@ -27,62 +27,62 @@ type proposal struct {
 }
 
 // beginBatch records the start time of a mailbox batch.
-func (c *latencyTracker) beginBatch() { c.batchStart = latency.Now() }
+func (t *latencyTracker) beginBatch() { t.batchStart = latency.Now() }
 
 // onRequestDequeued records the time r spent in the mailbox.
-func (c *latencyTracker) onRequestDequeued(r *AppendRequest) {
-	if c.stages != nil && r.sent != 0 {
-		c.stages.Queue.Record(r.sent.NanosUntil(c.batchStart))
+func (t *latencyTracker) onRequestDequeued(r *AppendRequest) {
+	if t.stages != nil && r.sent != 0 {
+		t.stages.Queue.Record(r.sent.NanosUntil(t.batchStart))
 	}
 }
 
 // onProposed records that entries through last were submitted to the transport and to storage.
-func (c *latencyTracker) onProposed(last uint64, data [][]byte) {
-	c.proposals = append(c.proposals, proposal{last: last, proposedAt: c.batchStart})
-	if c.stages == nil {
+func (t *latencyTracker) onProposed(last uint64, data [][]byte) {
+	t.proposals = append(t.proposals, proposal{last: last, proposedAt: t.batchStart})
+	if t.stages == nil {
 		return
 	}
 	n := 0
 	for _, d := range data {
 		n += len(d)
 	}
-	c.stages.ProposalBytes.Record(int64(n))
-	c.stages.Stage.Record(c.batchStart.NanosUntil(latency.Now()))
+	t.stages.ProposalBytes.Record(int64(n))
+	t.stages.Stage.Record(t.batchStart.NanosUntil(latency.Now()))
 }
 
 // onWriteSubmitted records a write after which the log ends at index last.
-func (c *latencyTracker) onWriteSubmitted(last uint64, k writeKind) {
-	c.writes = append(c.writes, pendingWrite{last, k, c.batchStart})
+func (t *latencyTracker) onWriteSubmitted(last uint64, k writeKind) {
+	t.writes = append(t.writes, pendingWrite{last, k, t.batchStart})
 }
 
 // onWriteDurable completes the oldest pending write and returns its kind and submission time.
-func (c *latencyTracker) onWriteDurable() (writeKind, latency.Timestamp) {
-	if len(c.writes) == 0 {
+func (t *latencyTracker) onWriteDurable() (writeKind, latency.Timestamp) {
+	if len(t.writes) == 0 {
 		return plainWrite, 0
 	}
-	w := c.writes[0]
-	c.writes = c.writes[1:]
-	for i := range c.proposals {
-		if p := &c.proposals[i]; p.durableAt == 0 && p.last <= w.last {
-			p.durableAt = c.batchStart
+	w := t.writes[0]
+	t.writes = t.writes[1:]
+	for i := range t.proposals {
+		if p := &t.proposals[i]; p.durableAt == 0 && p.last <= w.last {
+			p.durableAt = t.batchStart
 		}
 	}
 	return w.kind, w.submittedAt
 }
 
 // onApplied records the latency of all proposals through index.
-func (c *latencyTracker) onApplied(index uint64) {
-	for len(c.proposals) > 0 && c.proposals[0].last <= index {
-		if p := c.proposals[0]; c.stages != nil && p.durableAt != 0 {
-			c.stages.Replicate.Record(p.durableAt.NanosUntil(c.batchStart))
-			c.stages.Apply.Record(c.batchStart.NanosUntil(latency.Now()))
+func (t *latencyTracker) onApplied(index uint64) {
+	for len(t.proposals) > 0 && t.proposals[0].last <= index {
+		if p := t.proposals[0]; t.stages != nil && p.durableAt != 0 {
+			t.stages.Replicate.Record(p.durableAt.NanosUntil(t.batchStart))
+			t.stages.Apply.Record(t.batchStart.NanosUntil(latency.Now()))
 		}
-		if c.metrics != nil {
-			c.metrics.CommitLatency.Record(c.proposals[0].proposedAt.NanosUntil(latency.Now()))
+		if t.metrics != nil {
+			t.metrics.CommitLatency.Record(t.proposals[0].proposedAt.NanosUntil(latency.Now()))
 		}
-		c.proposals = c.proposals[1:]
+		t.proposals = t.proposals[1:]
 	}
 }
 
 // onLeadershipLost discards pending proposals, whose outcome depends on the next leader.
-func (c *latencyTracker) onLeadershipLost() { c.proposals = nil }
+func (t *latencyTracker) onLeadershipLost() { t.proposals = nil }

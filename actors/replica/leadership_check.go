@@ -27,15 +27,15 @@ type ConfirmLeadership struct {
 	Done  func(*protocol.Error)
 }
 
-func (m *ConfirmLeadership) stage(c *partitionHandler) {
-	if m.Epoch != c.epoch {
-		m.reject(notLeader(0))
+func (l *ConfirmLeadership) stage(c *partitionHandler) {
+	if l.Epoch != c.epoch {
+		l.reject(notLeader(0))
 		return
 	}
-	c.checks.add(func() { m.Done(nil) }, m.reject)
+	c.checks.add(func() { l.Done(nil) }, l.reject)
 }
 
-func (m *ConfirmLeadership) reject(cause *protocol.Error) { m.Done(cause) }
+func (l *ConfirmLeadership) reject(cause *protocol.Error) { l.Done(cause) }
 
 // resetsProducer reports whether err causes a producer to reset its sequence state.
 func resetsProducer(err *protocol.Error) bool {
@@ -46,36 +46,36 @@ func resetsProducer(err *protocol.Error) bool {
 	return false
 }
 
-func (d *leadershipChecks) add(onConfirmed func(), onFailed func(*protocol.Error)) {
-	d.pending = append(d.pending, leadershipCheck{0, onConfirmed, onFailed})
+func (c *leadershipChecks) add(onConfirmed func(), onFailed func(*protocol.Error)) {
+	c.pending = append(c.pending, leadershipCheck{0, onConfirmed, onFailed})
 }
 
 // needsRound reports whether any check has no confirmation round yet.
-func (d *leadershipChecks) needsRound() bool {
-	return len(d.pending) > 0 && d.pending[len(d.pending)-1].round == 0
+func (c *leadershipChecks) needsRound() bool {
+	return len(c.pending) > 0 && c.pending[len(c.pending)-1].round == 0
 }
 
 // assignRound assigns round to all unassigned checks.
-func (d *leadershipChecks) assignRound(round uint64) {
-	for i := range d.pending {
-		if d.pending[i].round == 0 {
-			d.pending[i].round = round
+func (c *leadershipChecks) assignRound(round uint64) {
+	for i := range c.pending {
+		if c.pending[i].round == 0 {
+			c.pending[i].round = round
 		}
 	}
 }
 
 // completeThrough completes the checks confirmed by round or an earlier round.
-func (d *leadershipChecks) completeThrough(round uint64) {
-	for len(d.pending) > 0 && d.pending[0].round != 0 && d.pending[0].round <= round {
-		d.pending[0].onConfirmed()
-		d.pending = d.pending[1:]
+func (c *leadershipChecks) completeThrough(round uint64) {
+	for len(c.pending) > 0 && c.pending[0].round != 0 && c.pending[0].round <= round {
+		c.pending[0].onConfirmed()
+		c.pending = c.pending[1:]
 	}
 }
 
 // failAll fails all pending checks with the retriable error cause.
-func (d *leadershipChecks) failAll(cause *protocol.Error) {
-	for _, r := range d.pending {
+func (c *leadershipChecks) failAll(cause *protocol.Error) {
+	for _, r := range c.pending {
 		r.onFailed(cause)
 	}
-	d.pending = nil
+	c.pending = nil
 }

@@ -44,19 +44,19 @@ type leaderRequest interface {
 	reject(*protocol.Error)
 }
 
-func (m *AppendRequest) stage(c *partitionHandler) {
-	if m.Transaction == nil || !c.deferUntilVerified(m) {
-		c.stageRecords(m)
+func (r *AppendRequest) stage(c *partitionHandler) {
+	if r.Transaction == nil || !c.deferUntilVerified(r) {
+		c.stageRecords(r)
 	}
 }
 
-func (m *AppendRequest) reject(cause *protocol.Error) {
-	m.Done(AppendResult{Err: cause, BaseOffset: -1, LogAppendTime: -1, LogStart: -1})
+func (r *AppendRequest) reject(cause *protocol.Error) {
+	r.Done(AppendResult{Err: cause, BaseOffset: -1, LogAppendTime: -1, LogStart: -1})
 }
 
-func (m *Trim) stage(c *partitionHandler) { c.stageTrim(m) }
+func (t *Trim) stage(c *partitionHandler) { c.stageTrim(t) }
 
-func (m *Trim) reject(cause *protocol.Error) { m.Done(-1, cause) }
+func (t *Trim) reject(cause *protocol.Error) { t.Done(-1, cause) }
 
 func (m *Maintain) reject(cause *protocol.Error) {
 	m.Done(MaintenanceResult{Err: cause, NewLogStart: -1})
@@ -88,35 +88,35 @@ type pendingCompactionEntry struct {
 	done     func(*protocol.Error)
 }
 
-func (m *AppendCompacted) reject(cause *protocol.Error) { m.Done(cause) }
+func (a *AppendCompacted) reject(cause *protocol.Error) { a.Done(cause) }
 
-func (m *AppendCompacted) stage(c *partitionHandler) {
-	if m.Epoch != c.epoch {
-		m.reject(notLeader(0))
+func (a *AppendCompacted) stage(c *partitionHandler) {
+	if a.Epoch != c.epoch {
+		a.reject(notLeader(0))
 		return
 	}
-	at, err := c.machine.StageEntry(m.Entry)
+	at, err := c.machine.StageEntry(a.Entry)
 	if err != nil {
-		m.reject(notLeader(0))
+		a.reject(notLeader(0))
 		return
 	}
-	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: at, done: m.Done})
+	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: at, done: a.Done})
 }
 
 // assignCompactionIndexes sets the log indexes of the compaction entries in the proposal that
 // starts at first.
-func (c *partitionHandler) assignCompactionIndexes(first uint64) {
-	for i := range c.compactionEntries {
-		if k := &c.compactionEntries[i]; k.index == 0 {
+func (p *partitionHandler) assignCompactionIndexes(first uint64) {
+	for i := range p.compactionEntries {
+		if k := &p.compactionEntries[i]; k.index == 0 {
 			k.index = first + uint64(k.position)
 		}
 	}
 }
 
 // completeCompactionEntries completes the AppendCompacted requests through index applied.
-func (c *partitionHandler) completeCompactionEntries(applied uint64) {
-	for len(c.compactionEntries) > 0 && c.compactionEntries[0].index > 0 && c.compactionEntries[0].index <= applied {
-		c.compactionEntries[0].done(nil)
-		c.compactionEntries = c.compactionEntries[1:]
+func (p *partitionHandler) completeCompactionEntries(applied uint64) {
+	for len(p.compactionEntries) > 0 && p.compactionEntries[0].index > 0 && p.compactionEntries[0].index <= applied {
+		p.compactionEntries[0].done(nil)
+		p.compactionEntries = p.compactionEntries[1:]
 	}
 }

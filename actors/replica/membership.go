@@ -162,21 +162,21 @@ func (a *Actor) isMembershipPublished(now raft.Membership) bool {
 
 // isMembershipStale implements requestHandler. A partition log does not contain its target
 // membership.
-func (c *partitionHandler) isMembershipStale(uint64) bool { return false }
+func (p *partitionHandler) isMembershipStale(uint64) bool { return false }
 
 // isMembershipStale implements requestHandler. The metadata log contains its own target membership.
 // A busy node may deliver updates late at startup, and a leader that used a stale target would
 // remove newly added members.
-func (c *metadataHandler) isMembershipStale(version uint64) bool {
-	meta := c.machine.Image().Meta
+func (h *metadataHandler) isMembershipStale(version uint64) bool {
+	meta := h.machine.Image().Meta
 	return meta != nil && meta.Version != version
 }
 
 // logBytes implements requestHandler.
-func (c *partitionHandler) logBytes() int64 { return c.machine.Bytes() }
+func (p *partitionHandler) logBytes() int64 { return p.machine.Bytes() }
 
 // logBytes implements requestHandler. The metadata log size is negligible.
-func (c *metadataHandler) logBytes() int64 { return 0 }
+func (h *metadataHandler) logBytes() int64 { return 0 }
 
 // NodeOf returns the node that hosts replica r, or -1 if r is not a member.
 func (m Members) NodeOf(r storage.ReplicaID) metadata.NodeID {

@@ -85,4 +85,4 @@ type DescribeProducers struct {
 	Done func([]partition.ProducerState, *protocol.Error)
 }
 
-func (m *DescribeProducers) reject(cause *protocol.Error) { m.Done(nil, cause) }
+func (p *DescribeProducers) reject(cause *protocol.Error) { p.Done(nil, cause) }

@@ -30,36 +30,36 @@ type commandPosition struct {
 }
 
 // publishImage publishes the current image once the log is replayed.
-func (c *metadataHandler) publishImage() {
-	if i := c.machine.Image(); i.Index >= c.minIndex {
-		c.publish(i)
+func (h *metadataHandler) publishImage() {
+	if i := h.machine.Image(); i.Index >= h.minIndex {
+		h.publish(i)
 	}
 }
 
-func (c *metadataHandler) onRestored(uint64) { c.publishImage() }
+func (h *metadataHandler) onRestored(uint64) { h.publishImage() }
 
-func (c *metadataHandler) onBecomeLeader(uint64) {}
+func (h *metadataHandler) onBecomeLeader(uint64) {}
 
-func (c *metadataHandler) enqueueRequest(m any) bool {
+func (h *metadataHandler) enqueueRequest(m any) bool {
 	command, ok := m.(*Command)
 	if ok {
-		c.queued = append(c.queued, command)
+		h.queued = append(h.queued, command)
 	}
 	return ok
 }
 
-func (c *metadataHandler) buildEntries() [][]byte {
+func (h *metadataHandler) buildEntries() [][]byte {
 	var data [][]byte
-	for _, command := range c.queued {
+	for _, command := range h.queued {
 		encoded, err := command.Command.Encode()
 		if err != nil {
 			command.Done(CommandResult{Result: metadata.Result{Err: invalidCommandError(err)}})
 			continue
 		}
 		data = append(data, encoded)
-		c.proposing = append(c.proposing, command)
+		h.proposing = append(h.proposing, command)
 	}
-	c.queued = nil
+	h.queued = nil
 	return data
 }
 
@@ -73,56 +73,56 @@ func invalidCommandError(err error) *protocol.Error {
 	return protocol.Errorf(kerr.InvalidRequest, "%v", err)
 }
 
-func (c *metadataHandler) onProposed(first, _ uint64) {
-	for i, command := range c.proposing {
-		c.inLog = append(c.inLog, commandPosition{first + uint64(i), command})
+func (h *metadataHandler) onProposed(first, _ uint64) {
+	for i, command := range h.proposing {
+		h.inLog = append(h.inLog, commandPosition{first + uint64(i), command})
 	}
-	c.proposing = nil
+	h.proposing = nil
 }
 
-func (c *metadataHandler) leadershipChecks() *leadershipChecks { return &leadershipChecks{} }
+func (h *metadataHandler) leadershipChecks() *leadershipChecks { return &leadershipChecks{} }
 
-func (c *metadataHandler) recycleBuffers([][]byte) {}
+func (h *metadataHandler) recycleBuffers([][]byte) {}
 
-func (c *metadataHandler) onProposalDropped() {
-	for _, command := range c.proposing {
+func (h *metadataHandler) onProposalDropped() {
+	for _, command := range h.proposing {
 		command.Done(CommandResult{Failed: notLeader(0)})
 	}
-	c.proposing = nil
+	h.proposing = nil
 }
 
-func (c *metadataHandler) onApplied(e raft.Applied) {
-	c.publishImage()
-	if len(c.inLog) == 0 || c.inLog[0].index != e.Index {
+func (h *metadataHandler) onApplied(e raft.Applied) {
+	h.publishImage()
+	if len(h.inLog) == 0 || h.inLog[0].index != e.Index {
 		return
 	}
-	command := c.inLog[0].command
-	c.inLog = c.inLog[1:]
+	command := h.inLog[0].command
+	h.inLog = h.inLog[1:]
 	result, _ := e.Result.(metadata.Result)
 	command.Done(CommandResult{Result: result, Proposed: true})
 }
 
 // sendResponses is a no-op, because onApplied publishes the image and then responds.
-func (c *metadataHandler) sendResponses() {}
+func (h *metadataHandler) sendResponses() {}
 
-func (c *metadataHandler) failPending(cause *protocol.Error) {
-	for _, command := range c.queued {
+func (h *metadataHandler) failPending(cause *protocol.Error) {
+	for _, command := range h.queued {
 		command.Done(CommandResult{Failed: cause})
 	}
-	for _, p := range c.inLog {
+	for _, p := range h.inLog {
 		p.command.Done(CommandResult{Failed: cause, Proposed: true})
 	}
-	c.queued, c.inLog = nil, nil
+	h.queued, h.inLog = nil, nil
 }
 
-func (c *metadataHandler) onStopped() {}
+func (h *metadataHandler) onStopped() {}
 
-func (c *metadataHandler) fillStatus(s *Status) {
-	s.Waiting, s.LogBytes = len(c.queued)+len(c.inLog), -1
+func (h *metadataHandler) fillStatus(s *Status) {
+	s.Waiting, s.LogBytes = len(h.queued)+len(h.inLog), -1
 }
 
-func (c *metadataHandler) fillView(v *View, _ uint64) {
-	image := c.machine.Image()
+func (h *metadataHandler) fillView(v *View, _ uint64) {
+	image := h.machine.Image()
 	v.HighWatermark = int64(image.Index)
 	v.LastStable = v.HighWatermark
 }

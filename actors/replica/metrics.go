@@ -61,10 +61,10 @@ func (c Counters) Plus(d Counters) Counters {
 type FinalCounters struct{ counts atomic.Pointer[Counters] }
 
 // Store records the final counters.
-func (t *FinalCounters) Store(c Counters) { t.counts.Store(&c) }
+func (f *FinalCounters) Store(c Counters) { f.counts.Store(&c) }
 
 // Load returns the final counters, or nil while the replica is running.
-func (t *FinalCounters) Load() *Counters { return t.counts.Load() }
+func (f *FinalCounters) Load() *Counters { return f.counts.Load() }
 
 // CountRead implements logreader.ReadCounter.
 func (m *Metrics) CountRead(inMemory bool) {

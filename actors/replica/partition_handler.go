@@ -56,22 +56,22 @@ type pendingTrim struct {
 	done  func(int64, *protocol.Error)
 }
 
-func (c *partitionHandler) onRestored(applied uint64) {
-	c.last, c.maxTimestamp, c.tail = applied, c.machine.MaxTimestamp(), logreader.Tail{Limit: c.tail.Limit}
+func (p *partitionHandler) onRestored(applied uint64) {
+	p.last, p.maxTimestamp, p.tail = applied, p.machine.MaxTimestamp(), logreader.Tail{Limit: p.tail.Limit}
 }
 
-func (c *partitionHandler) onBecomeLeader(term uint64) {
-	c.machine.BecomeLeader(term)
-	c.epoch, c.isLeader = int32(term), true
+func (p *partitionHandler) onBecomeLeader(term uint64) {
+	p.machine.BecomeLeader(term)
+	p.epoch, p.isLeader = int32(term), true
 }
 
-func (c *partitionHandler) enqueueRequest(m any) bool {
+func (p *partitionHandler) enqueueRequest(m any) bool {
 	switch m := m.(type) {
 	case *DescribeProducers:
-		m.Done(c.machine.ProducerStates(), nil)
+		m.Done(p.machine.ProducerStates(), nil)
 		return true
 	case *partition.RejectedBatch:
-		c.machine.ExpectRetry(*m)
+		p.machine.ExpectRetry(*m)
 		return true
 	}
 	r, ok := m.(leaderRequest)
@@ -79,71 +79,71 @@ func (c *partitionHandler) enqueueRequest(m any) bool {
 		return false
 	}
 	if r, ok := m.(*AppendRequest); ok {
-		c.timings.onRequestDequeued(r)
+		p.timings.onRequestDequeued(r)
 	}
-	c.queued = append(c.queued, r)
+	p.queued = append(p.queued, r)
 	return true
 }
 
-func (c *partitionHandler) buildEntries() [][]byte {
-	if len(c.queued) == 0 {
+func (p *partitionHandler) buildEntries() [][]byte {
+	if len(p.queued) == 0 {
 		return nil
 	}
-	for _, m := range c.queued {
-		m.stage(c)
+	for _, m := range p.queued {
+		m.stage(p)
 	}
-	c.queued = nil
-	return c.machine.TakeStagedEntries()
+	p.queued = nil
+	return p.machine.TakeStagedEntries()
 }
 
 // stageRecords stages m for the next proposal. On failure it rejects m and returns the error.
-func (c *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
-	if m.Epoch >= 0 && m.Epoch != c.epoch {
+func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
+	if m.Epoch >= 0 && m.Epoch != p.epoch {
 		err := notLeader(0)
 		m.reject(err)
 		return err
 	}
-	if c.hasDiskSpace != nil && !c.hasDiskSpace() {
-		c.machine.RecordRejection(m.Batches)
+	if p.hasDiskSpace != nil && !p.hasDiskSpace() {
+		p.machine.RecordRejection(m.Batches)
 		m.reject(errDiskFull)
 		return errDiskFull
 	}
 	fresh := m.Transaction != nil && !m.Transaction.VerifyOnly
-	at, err := c.producers.stageRecords(c.machine, m,
-		partition.StageOptions{AppendTime: c.appendTime(m), RequireSequenceZero: fresh}, &c.producerUsage, c.now)
+	at, err := p.producers.stageRecords(p.machine, m,
+		partition.StageOptions{AppendTime: p.appendTime(m), RequireSequenceZero: fresh}, &p.producerUsage, p.now)
 	if err != nil {
-		c.rejectRecords(m, err)
+		p.rejectRecords(m, err)
 		return err
 	}
 	done := AppendResult{BaseOffset: at.BaseOffset, LogAppendTime: at.LogAppendTime}
-	if at.EndOffset <= c.machine.HighWatermark() {
-		done.LogStart = c.machine.Start()
+	if at.EndOffset <= p.machine.HighWatermark() {
+		done.LogStart = p.machine.Start()
 		m.Done(done)
 		return nil
 	}
-	c.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})
-	c.traces.onStaged(m, at.BaseOffset, at.EndOffset, c.timings.batchStart)
+	p.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})
+	p.traces.onStaged(m, at.BaseOffset, at.EndOffset, p.timings.batchStart)
 	return nil
 }
 
 // rejectRecords fails m with err. Errors that reset the producer wait for a leadership check.
-func (c *partitionHandler) rejectRecords(m *AppendRequest, err *protocol.Error) {
+func (p *partitionHandler) rejectRecords(m *AppendRequest, err *protocol.Error) {
 	if m.Transaction != nil {
 		err = toProduceError(err)
 	}
-	result := AppendResult{Err: err, BaseOffset: -1, LogAppendTime: -1, LogStart: c.machine.Start()}
+	result := AppendResult{Err: err, BaseOffset: -1, LogAppendTime: -1, LogStart: p.machine.Start()}
 	if resetsProducer(err) {
-		c.checks.add(func() { m.Done(result) }, m.reject)
+		p.checks.add(func() { m.Done(result) }, m.reject)
 		return
 	}
 	m.Done(result)
 }
 
-func (c *partitionHandler) appendTime(m *AppendRequest) int64 {
+func (p *partitionHandler) appendTime(m *AppendRequest) int64 {
 	if !m.UseLogAppendTime {
 		return -1
 	}
-	return c.now()
+	return p.now()
 }
 
 // errDiskFull uses an error code that causes clients to refresh metadata and retry, because
@@ -153,145 +153,145 @@ var errDiskFull = protocol.Errorf(kerr.KafkaStorageError,
 
 // awaitCommit inserts w in order of required high watermark. Only duplicate batches arrive out of
 // order.
-func (c *partitionHandler) awaitCommit(w pendingAppend) {
-	at := len(c.waiting)
-	if at > 0 && c.waiting[at-1].until > w.until {
-		at = sort.Search(len(c.waiting), func(i int) bool { return c.waiting[i].until > w.until })
+func (p *partitionHandler) awaitCommit(w pendingAppend) {
+	at := len(p.waiting)
+	if at > 0 && p.waiting[at-1].until > w.until {
+		at = sort.Search(len(p.waiting), func(i int) bool { return p.waiting[i].until > w.until })
 	}
-	c.waiting = append(c.waiting, pendingAppend{})
-	copy(c.waiting[at+1:], c.waiting[at:])
-	c.waiting[at] = w
+	p.waiting = append(p.waiting, pendingAppend{})
+	copy(p.waiting[at+1:], p.waiting[at:])
+	p.waiting[at] = w
 }
 
-func (c *partitionHandler) stageTrim(m *Trim) {
-	start, done, err := c.machine.StageTrim(m.Offset)
+func (p *partitionHandler) stageTrim(m *Trim) {
+	start, done, err := p.machine.StageTrim(m.Offset)
 	if err != nil || done {
 		m.Done(start, err)
 		return
 	}
-	c.trims = append(c.trims, pendingTrim{start, m.Done})
+	p.trims = append(p.trims, pendingTrim{start, m.Done})
 }
 
-func (c *partitionHandler) onProposed(first, _ uint64) { c.assignCompactionIndexes(first) }
+func (p *partitionHandler) onProposed(first, _ uint64) { p.assignCompactionIndexes(first) }
 
-func (c *partitionHandler) leadershipChecks() *leadershipChecks { return &c.checks }
+func (p *partitionHandler) leadershipChecks() *leadershipChecks { return &p.checks }
 
-func (c *partitionHandler) recycleBuffers(entries [][]byte) {
+func (p *partitionHandler) recycleBuffers(entries [][]byte) {
 	for _, e := range entries {
-		c.machine.Recycle(e)
+		p.machine.Recycle(e)
 	}
 }
 
 // onProposalDropped fails all staged requests. The next leader may still commit those already in
 // the log.
-func (c *partitionHandler) onProposalDropped() {
-	c.failStaged(notLeader(0))
-	c.machine.DiscardStagedEntries()
+func (p *partitionHandler) onProposalDropped() {
+	p.failStaged(notLeader(0))
+	p.machine.DiscardStagedEntries()
 }
 
-func (c *partitionHandler) onApplied(e raft.Applied) {
-	c.last = e.Index
+func (p *partitionHandler) onApplied(e raft.Applied) {
+	p.last = e.Index
 	a := e.Result.(partition.Applied)
-	if h, ok := c.tail.Push(e.Index, e.Data, a.Next); ok {
-		c.maxTimestamp = h.MaxTimestamp
-		c.countCommitted(a.Next-h.BaseOffset, len(e.Data)-partition.HeaderBytes)
+	if h, ok := p.tail.Push(e.Index, e.Data, a.Next); ok {
+		p.maxTimestamp = h.MaxTimestamp
+		p.countCommitted(a.Next-h.BaseOffset, len(e.Data)-partition.HeaderBytes)
 	}
-	c.tail.Trim(max(c.machine.LocalStart(), c.machine.CompactedRange().Upto))
+	p.tail.Trim(max(p.machine.LocalStart(), p.machine.CompactedRange().Upto))
 }
 
-func (c *partitionHandler) sendResponses() {
-	next, start, n := c.machine.HighWatermark(), c.machine.Start(), 0
-	for ; n < len(c.waiting) && c.waiting[n].until <= next; n++ {
-		w := c.waiting[n]
+func (p *partitionHandler) sendResponses() {
+	next, start, n := p.machine.HighWatermark(), p.machine.Start(), 0
+	for ; n < len(p.waiting) && p.waiting[n].until <= next; n++ {
+		w := p.waiting[n]
 		w.result.LogStart = start
 		w.done(w.result)
-		c.waiting[n] = pendingAppend{}
+		p.waiting[n] = pendingAppend{}
 	}
-	c.waiting = c.waiting[n:]
-	for len(c.trims) > 0 && c.trims[0].start <= start {
-		c.trims[0].done(start, nil)
-		c.trims = c.trims[1:]
+	p.waiting = p.waiting[n:]
+	for len(p.trims) > 0 && p.trims[0].start <= start {
+		p.trims[0].done(start, nil)
+		p.trims = p.trims[1:]
 	}
-	c.completeCompactionEntries(c.last)
+	p.completeCompactionEntries(p.last)
 }
 
-func (c *partitionHandler) countCommitted(records int64, bytes int) {
-	if c.isLeader {
-		c.records += uint64(records)
-		c.bytes += uint64(bytes)
+func (p *partitionHandler) countCommitted(records int64, bytes int) {
+	if p.isLeader {
+		p.records += uint64(records)
+		p.bytes += uint64(bytes)
 	}
 }
 
 // failPending fails all queued and staged requests and discards leader state.
-func (c *partitionHandler) failPending(cause *protocol.Error) {
-	for _, m := range c.queued {
+func (p *partitionHandler) failPending(cause *protocol.Error) {
+	for _, m := range p.queued {
 		if r, ok := m.(*AppendRequest); ok {
-			c.machine.RecordRejection(r.Batches) // this replica may soon lead again
+			p.machine.RecordRejection(r.Batches) // this replica may soon lead again
 		}
 		m.reject(cause)
 	}
-	c.queued = nil
-	c.failStaged(cause)
-	if c.isLeader {
-		c.machine.BecomeFollower()
-		c.isLeader = false
+	p.queued = nil
+	p.failStaged(cause)
+	if p.isLeader {
+		p.machine.BecomeFollower()
+		p.isLeader = false
 	}
 }
 
-func (c *partitionHandler) failStaged(cause *protocol.Error) {
-	for _, w := range c.waiting {
+func (p *partitionHandler) failStaged(cause *protocol.Error) {
+	for _, w := range p.waiting {
 		w.done(AppendResult{Err: cause, BaseOffset: -1, LogAppendTime: -1, LogStart: -1})
 	}
-	for _, t := range c.trims {
+	for _, t := range p.trims {
 		t.done(-1, cause)
 	}
-	for _, k := range c.compactionEntries {
+	for _, k := range p.compactionEntries {
 		k.done(cause)
 	}
-	c.waiting, c.trims, c.compactionEntries = nil, nil, nil
-	for _, j := range c.verifier.pending {
-		c.machine.RecordRejection(j.waiting[0].Batches)
+	p.waiting, p.trims, p.compactionEntries = nil, nil, nil
+	for _, j := range p.verifier.pending {
+		p.machine.RecordRejection(j.waiting[0].Batches)
 	}
-	c.verifier.failAll(cause)
-	c.checks.failAll(cause)
+	p.verifier.failAll(cause)
+	p.checks.failAll(cause)
 }
 
-func (c *partitionHandler) fillStatus(s *Status) {
-	s.Waiting = len(c.queued) + len(c.waiting) + len(c.trims)
-	s.Counts.Records, s.Counts.Bytes = c.records, c.bytes
-	s.LogBytes, s.TailBytes = c.machine.Bytes(), c.tail.Bytes()
+func (p *partitionHandler) fillStatus(s *Status) {
+	s.Waiting = len(p.queued) + len(p.waiting) + len(p.trims)
+	s.Counts.Records, s.Counts.Bytes = p.records, p.bytes
+	s.LogBytes, s.TailBytes = p.machine.Bytes(), p.tail.Bytes()
 }
 
-func (c *partitionHandler) onStopped() { c.producers.updateCount(&c.producerUsage, 0) }
+func (p *partitionHandler) onStopped() { p.producers.updateCount(&p.producerUsage, 0) }
 
-func (c *partitionHandler) fillView(v *View, first uint64) {
-	c.producers.updateCount(&c.producerUsage, c.machine.Producers())
-	v.traced = c.traces.committed
-	v.LogStart = c.machine.Start()
-	v.HighWatermark = c.machine.HighWatermark()
-	v.logEnd = c.machine.End()
-	v.LastStable = c.machine.LastStable()
-	v.Import = c.machine.ImportState()
-	v.OpenTransactions = c.machine.OpenTransactions()
+func (p *partitionHandler) fillView(v *View, first uint64) {
+	p.producers.updateCount(&p.producerUsage, p.machine.Producers())
+	v.traced = p.traces.committed
+	v.LogStart = p.machine.Start()
+	v.HighWatermark = p.machine.HighWatermark()
+	v.logEnd = p.machine.End()
+	v.LastStable = p.machine.LastStable()
+	v.Import = p.machine.ImportState()
+	v.OpenTransactions = p.machine.OpenTransactions()
 	v.SetSource(logreader.Source{
-		Store:            c.store,
-		Replica:          c.replica,
-		First:            max(first, c.machine.Reclaimable()+1),
-		Applied:          c.last,
-		LastRecordsIndex: c.machine.LastRecords(),
-		Cleaned:          c.machine.CompactedRange(),
-		Runs:             c.machine.RetainedRuns(),
-		Aborted:          c.machine.Aborted(),
-		AbortedFrom:      c.machine.AbortedFrom(),
-		Epochs:           c.machine.Epochs(),
-		MaxTimestamp:     c.maxTimestamp,
-		Written:          c.machine.Written(),
-		Counter:          c.timings.metrics,
-		Remote:           c.machine.Remote(),
-		Cache:            c.remoteCache,
+		Store:            p.store,
+		Replica:          p.replica,
+		First:            max(first, p.machine.Reclaimable()+1),
+		Applied:          p.last,
+		LastRecordsIndex: p.machine.LastRecords(),
+		Cleaned:          p.machine.CompactedRange(),
+		Runs:             p.machine.RetainedRuns(),
+		Aborted:          p.machine.Aborted(),
+		AbortedFrom:      p.machine.AbortedFrom(),
+		Epochs:           p.machine.Epochs(),
+		MaxTimestamp:     p.maxTimestamp,
+		Written:          p.machine.Written(),
+		Counter:          p.timings.metrics,
+		Remote:           p.machine.Remote(),
+		Cache:            p.remoteCache,
 		Waiter:           v.publisher,
 	})
-	v.SetCaches(&c.tail, &v.publisher.logs)
+	v.SetCaches(&p.tail, &v.publisher.logs)
 }
 
 // OpenPartition opens a partition's replica on this node.

@@ -117,24 +117,24 @@ type producerUsage struct {
 
 // limitWithReserve returns the limit for clients that may use the reserve, given the partition's
 // producer count. Even a partition over its limit admits some producers in each decay interval.
-func (s *producerUsage) limitWithReserve(count, limit int, now int64) int {
-	s.advanceWindow(now)
+func (u *producerUsage) limitWithReserve(count, limit int, now int64) int {
+	u.advanceWindow(now)
 	if count > limit {
-		limit = max(count-s.reserveUsed+limit/reserveDivisor, limit)
+		limit = max(count-u.reserveUsed+limit/reserveDivisor, limit)
 	}
 	return min(limit, maxUserProducers)
 }
 
 // hasAdminReserve reports whether an administrator may add a producer to a full partition.
-func (s *producerUsage) hasAdminReserve(limit int, now int64) bool {
-	s.advanceWindow(now)
-	return s.adminReserveUsed < limit/adminReserveDivisor
+func (u *producerUsage) hasAdminReserve(limit int, now int64) bool {
+	u.advanceWindow(now)
+	return u.adminReserveUsed < limit/adminReserveDivisor
 }
 
 // advanceWindow replenishes the reserves after each decay interval.
-func (s *producerUsage) advanceWindow(now int64) {
-	if elapsed := now - s.windowStart; elapsed <= -decayIntervalMillis || elapsed >= decayIntervalMillis {
-		s.reserveUsed, s.adminReserveUsed, s.windowStart = 0, 0, now
+func (u *producerUsage) advanceWindow(now int64) {
+	if elapsed := now - u.windowStart; elapsed <= -decayIntervalMillis || elapsed >= decayIntervalMillis {
+		u.reserveUsed, u.adminReserveUsed, u.windowStart = 0, 0, now
 	}
 }
 

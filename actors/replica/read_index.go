@@ -15,7 +15,7 @@ type ReadIndex struct {
 }
 
 // OnUndelivered implements actors.Request. A stopped replica drops the request, and the sender times out.
-func (m *ReadIndex) OnUndelivered() {}
+func (i *ReadIndex) OnUndelivered() {}
 
 // maxPendingReads bounds the requests that await a response. The oldest is dropped first.
 const maxPendingReads = 256

@@ -145,12 +145,12 @@ func (r *Ref) RecordFollowerRead() {
 	}
 }
 
-func (c *followerReadTracker) tick(ticks uint64) {
-	if c.readSinceTick.Swap(false) {
-		c.lastReadTick = ticks
+func (t *followerReadTracker) tick(ticks uint64) {
+	if t.readSinceTick.Swap(false) {
+		t.lastReadTick = ticks
 	}
 }
 
-func (c *followerReadTracker) wasReadRecently(ticks uint64) bool {
-	return c.readSinceTick.Load() || c.lastReadTick != 0 && ticks-c.lastReadTick < followerReadExpiryTicks
+func (t *followerReadTracker) wasReadRecently(ticks uint64) bool {
+	return t.readSinceTick.Load() || t.lastReadTick != 0 && ticks-t.lastReadTick < followerReadExpiryTicks
 }

@@ -13,12 +13,12 @@ type PlanTiering struct {
 	Done func(partition.TierPlan, *protocol.Error)
 }
 
-func (m *PlanTiering) stage(c *partitionHandler) { m.Done(c.machine.PlanTiering(m.Policy, m.Now), nil) }
+func (t *PlanTiering) stage(c *partitionHandler) { t.Done(c.machine.PlanTiering(t.Policy, t.Now), nil) }
 
-func (m *PlanTiering) reject(cause *protocol.Error) { m.Done(partition.TierPlan{}, cause) }
+func (t *PlanTiering) reject(cause *protocol.Error) { t.Done(partition.TierPlan{}, cause) }
 
 // OnUndelivered implements actors.Request.
-func (m *PlanTiering) OnUndelivered() { m.reject(notLeader(0)) }
+func (t *PlanTiering) OnUndelivered() { t.reject(notLeader(0)) }
 
 // UpdateRemote requests that the leader replicate a change to the remote log.
 type UpdateRemote struct {
@@ -31,23 +31,23 @@ type UpdateRemote struct {
 	Done func(*protocol.Error)
 }
 
-func (m *UpdateRemote) stage(c *partitionHandler) {
-	if m.Epoch >= 0 && m.Epoch != c.epoch {
-		m.reject(notLeader(0))
+func (r *UpdateRemote) stage(c *partitionHandler) {
+	if r.Epoch >= 0 && r.Epoch != c.epoch {
+		r.reject(notLeader(0))
 		return
 	}
-	position, err := c.machine.StageRemote(m.Update)
+	position, err := c.machine.StageRemote(r.Update)
 	if err != nil {
-		m.reject(err)
+		r.reject(err)
 		return
 	}
-	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: position, done: m.Done})
+	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: position, done: r.Done})
 }
 
-func (m *UpdateRemote) reject(cause *protocol.Error) { m.Done(cause) }
+func (r *UpdateRemote) reject(cause *protocol.Error) { r.Done(cause) }
 
 // OnUndelivered implements actors.Request.
-func (m *UpdateRemote) OnUndelivered() { m.reject(notLeader(0)) }
+func (r *UpdateRemote) OnUndelivered() { r.reject(notLeader(0)) }
 
 // OnLoaded implements remotecache.Waiter. It causes waiting fetches to read again.
 func (v *viewPublisher) OnLoaded() { v.notifyWatchers() }

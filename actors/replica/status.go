@@ -73,71 +73,71 @@ type replicaStats struct {
 }
 
 // onMessageReceived counts an incoming Raft message.
-func (g *replicaStats) onMessageReceived(m *raftpb.Message, applied uint64, batchStart latency.Timestamp) {
+func (s *replicaStats) onMessageReceived(m *raftpb.Message, applied uint64, batchStart latency.Timestamp) {
 	switch m.GetType() {
 	case raftpb.MsgApp:
-		g.counts.AppendsReceived++
+		s.counts.AppendsReceived++
 	case raftpb.MsgAppResp:
 		if m.GetReject() {
-			g.counts.AppendsRejected++
+			s.counts.AppendsRejected++
 		}
 	case raftpb.MsgVoteResp:
 		if !m.GetReject() {
-			g.startVoteCount(m.GetTerm())
-			g.votes++
+			s.startVoteCount(m.GetTerm())
+			s.votes++
 		}
 	case raftpb.MsgSnap:
-		if at := m.GetSnapshot().GetMetadata().GetIndex(); at > applied && at != g.pendingSnapshot {
-			g.pendingSnapshot, g.snapshotArrival = at, batchStart
+		if at := m.GetSnapshot().GetMetadata().GetIndex(); at > applied && at != s.pendingSnapshot {
+			s.pendingSnapshot, s.snapshotArrival = at, batchStart
 		}
 	}
 }
 
 // startVoteCount resets the count to the candidate's own vote if term is new.
-func (g *replicaStats) startVoteCount(term uint64) {
-	if g.voteTerm < term {
-		g.voteTerm, g.votes = term, 1
+func (s *replicaStats) startVoteCount(term uint64) {
+	if s.voteTerm < term {
+		s.voteTerm, s.votes = term, 1
 	}
 }
 
 // onMessageSent counts an outgoing Raft message.
-func (g *replicaStats) onMessageSent(m *raftpb.Message) {
+func (s *replicaStats) onMessageSent(m *raftpb.Message) {
 	switch m.GetType() {
 	case raftpb.MsgApp:
-		g.counts.AppendsSent++
-		if len(m.Entries) > 0 && g.metrics != nil {
+		s.counts.AppendsSent++
+		if len(m.Entries) > 0 && s.metrics != nil {
 			n := 0
 			for _, e := range m.Entries {
 				n += len(e.Data)
 			}
-			g.metrics.AppendBytes.Record(int64(n))
+			s.metrics.AppendBytes.Record(int64(n))
 		}
 	case raftpb.MsgSnap:
-		g.counts.SnapshotsSent++
+		s.counts.SnapshotsSent++
 	}
 }
 
 // onWriteSubmitted counts and classifies a storage write.
-func (g *replicaStats) onWriteSubmitted(w *storage.Append) writeKind {
-	if w.State.Start.Index > g.start {
-		g.start = w.State.Start.Index
-		if g.pendingSnapshot == 0 {
-			g.counts.Compactions++
+func (s *replicaStats) onWriteSubmitted(w *storage.Append) writeKind {
+	if w.State.Start.Index > s.start {
+		s.start = w.State.Start.Index
+		if s.pendingSnapshot == 0 {
+			s.counts.Compactions++
 		}
 	}
 	if w.Checkpoint == nil {
 		return plainWrite
 	}
-	g.snapshot, g.bytes = w.Checkpoint.Index, len(w.Checkpoint.Machine)
-	if g.metrics != nil {
-		g.metrics.SnapshotBytes.Record(int64(g.bytes))
+	s.snapshot, s.bytes = w.Checkpoint.Index, len(w.Checkpoint.Machine)
+	if s.metrics != nil {
+		s.metrics.SnapshotBytes.Record(int64(s.bytes))
 	}
-	if g.pendingSnapshot != 0 && w.Checkpoint.Index >= g.pendingSnapshot {
-		g.pendingSnapshot = 0
-		g.counts.SnapshotsReceived++
+	if s.pendingSnapshot != 0 && w.Checkpoint.Index >= s.pendingSnapshot {
+		s.pendingSnapshot = 0
+		s.counts.SnapshotsReceived++
 		return snapshotReceived
 	}
-	g.counts.Snapshots++
+	s.counts.Snapshots++
 	return snapshotTaken
 }
 
@@ -151,52 +151,52 @@ const (
 )
 
 // onWriteDurable records the latency of a completed snapshot write.
-func (g *replicaStats) onWriteDurable(k writeKind, submittedAt, now latency.Timestamp) {
-	if g.metrics == nil {
+func (s *replicaStats) onWriteDurable(k writeKind, submittedAt, now latency.Timestamp) {
+	if s.metrics == nil {
 		return
 	}
 	switch k {
 	case snapshotTaken:
-		g.metrics.SnapshotCreate.Record(submittedAt.NanosUntil(now))
+		s.metrics.SnapshotCreate.Record(submittedAt.NanosUntil(now))
 	case snapshotReceived:
-		g.metrics.SnapshotApply.Record(g.snapshotArrival.NanosUntil(now))
+		s.metrics.SnapshotApply.Record(s.snapshotArrival.NanosUntil(now))
 	}
 }
 
 // onApplied counts n committed entries and any resulting membership change.
-func (g *replicaStats) onApplied(n int, conf *raftpb.ConfState) {
-	if conf != g.conf {
-		if g.conf = conf; n > 0 {
-			g.counts.ConfigChanges++
+func (s *replicaStats) onApplied(n int, conf *raftpb.ConfState) {
+	if conf != s.conf {
+		if s.conf = conf; n > 0 {
+			s.counts.ConfigChanges++
 		}
 	}
 	if n > 0 {
-		g.counts.Commits += uint64(n)
-		if g.metrics != nil {
-			g.metrics.CommitEntries.Record(int64(n))
+		s.counts.Commits += uint64(n)
+		if s.metrics != nil {
+			s.metrics.CommitEntries.Record(int64(n))
 		}
 	}
 }
 
 // onRoleChange records election outcomes and durations.
-func (g *replicaStats) onRoleChange(before, after raft.Status, batchStart latency.Timestamp) {
+func (s *replicaStats) onRoleChange(before, after raft.Status, batchStart latency.Timestamp) {
 	switch {
 	case after.Role == raft.Leader && before.Role != raft.Leader:
-		g.counts.ElectionsWon++
-		g.startVoteCount(after.Term)
-		if g.campaignStart == 0 {
-			g.campaignStart = batchStart // single voter
+		s.counts.ElectionsWon++
+		s.startVoteCount(after.Term)
+		if s.campaignStart == 0 {
+			s.campaignStart = batchStart // single voter
 		}
-		if g.metrics != nil {
-			g.metrics.Election.Record(g.campaignStart.NanosUntil(latency.Now()))
+		if s.metrics != nil {
+			s.metrics.Election.Record(s.campaignStart.NanosUntil(latency.Now()))
 		}
-		g.campaignStart = 0
-		g.entryTimes.reset(batchStart)
-	case after.Role == raft.Candidate && g.campaignStart == 0:
-		g.campaignStart = batchStart
-	case after.Role != raft.Candidate && g.campaignStart != 0:
-		g.campaignStart = 0
-		g.counts.ElectionsLost++
+		s.campaignStart = 0
+		s.entryTimes.reset(batchStart)
+	case after.Role == raft.Candidate && s.campaignStart == 0:
+		s.campaignStart = batchStart
+	case after.Role != raft.Candidate && s.campaignStart != 0:
+		s.campaignStart = 0
+		s.counts.ElectionsLost++
 	}
 }
 
@@ -263,34 +263,34 @@ const (
 )
 
 // reset starts a new leadership term. Existing entries are treated as appended at now.
-func (g *entryTimes) reset(now latency.Timestamp) {
-	*g = entryTimes{samples: append(g.samples[:0], entryTime{0, now}), minInterval: initialSampleInterval}
+func (t *entryTimes) reset(now latency.Timestamp) {
+	*t = entryTimes{samples: append(t.samples[:0], entryTime{0, now}), minInterval: initialSampleInterval}
 }
 
 // recordAppend records that the entries from index first were appended at now.
-func (g *entryTimes) recordAppend(first uint64, now latency.Timestamp) {
-	n := len(g.samples)
-	if n == 0 || g.samples[n-1].at.NanosUntil(now) < g.minInterval {
+func (t *entryTimes) recordAppend(first uint64, now latency.Timestamp) {
+	n := len(t.samples)
+	if n == 0 || t.samples[n-1].at.NanosUntil(now) < t.minInterval {
 		return
 	}
 	if n == maxEntryTimes {
-		retained := g.samples[:1]
+		retained := t.samples[:1]
 		for i := 2; i < n; i += 2 {
-			retained = append(retained, g.samples[i])
+			retained = append(retained, t.samples[i])
 		}
-		g.samples, g.minInterval = retained, 2*g.minInterval
+		t.samples, t.minInterval = retained, 2*t.minInterval
 	}
-	g.samples = append(g.samples, entryTime{first, now})
+	t.samples = append(t.samples, entryTime{first, now})
 }
 
 // appendTime returns a lower bound on the time at which the entry at index was appended.
-func (g *entryTimes) appendTime(index uint64) latency.Timestamp {
-	if len(g.samples) == 0 {
+func (t *entryTimes) appendTime(index uint64) latency.Timestamp {
+	if len(t.samples) == 0 {
 		return latency.Now()
 	}
-	n := len(g.samples)
-	for n > 1 && g.samples[n-1].index > index {
+	n := len(t.samples)
+	for n > 1 && t.samples[n-1].index > index {
 		n--
 	}
-	return g.samples[n-1].at
+	return t.samples[n-1].at
 }

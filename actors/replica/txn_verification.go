@@ -58,54 +58,54 @@ var ownerSeed = maphash.MakeSeed()
 
 // isVerifiedOwner reports whether the coordinator confirmed that the producer's open transaction
 // belongs to transactionalID.
-func (j *txnVerifier) isVerifiedOwner(producer int64, transactionalID string) bool {
-	owner, known := j.owners[producer]
+func (v *txnVerifier) isVerifiedOwner(producer int64, transactionalID string) bool {
+	owner, known := v.owners[producer]
 	return known && owner == maphash.String(ownerSeed, transactionalID)
 }
 
 // recordOwner caches a successful verification until the transaction ends.
-func (j *txnVerifier) recordOwner(producer int64, transactionalID string) {
-	if j.owners == nil {
-		j.owners = make(map[int64]uint64)
+func (v *txnVerifier) recordOwner(producer int64, transactionalID string) {
+	if v.owners == nil {
+		v.owners = make(map[int64]uint64)
 	}
-	j.owners[producer] = maphash.String(ownerSeed, transactionalID)
+	v.owners[producer] = maphash.String(ownerSeed, transactionalID)
 }
 
 // deferUntilVerified queues a transactional batch if its producer is awaiting verification. It
 // starts verification if the batch opens a transaction or continues a transaction with an
 // unverified owner. It returns false if the caller should stage the batch immediately, and true if
 // the batch was queued or rejected.
-func (c *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
+func (p *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 	b, _, ok := batch.Next(m.Batches)
 	if !ok {
 		return false
 	}
-	id, continues := b.ProducerID(), c.machine.ContinuesTransaction(b)
-	if continues && c.verifier.isVerifiedOwner(id, m.Transaction.TransactionalID) {
+	id, continues := b.ProducerID(), p.machine.ContinuesTransaction(b)
+	if continues && p.verifier.isVerifiedOwner(id, m.Transaction.TransactionalID) {
 		return false
 	}
-	if j := c.verifier.pending[id]; j != nil {
+	if j := p.verifier.pending[id]; j != nil {
 		j.waiting = append(j.waiting, m)
 		return true
 	}
-	if !continues && !c.machine.BeginsTransaction(b) {
+	if !continues && !p.machine.BeginsTransaction(b) {
 		return false
 	}
-	rejected, wasRejected := c.verifier.rejected[id]
+	rejected, wasRejected := p.verifier.rejected[id]
 	switch {
-	case c.verifier.sendRequest == nil:
-		c.rejectRecords(m, errNoTransactions)
+	case p.verifier.sendRequest == nil:
+		p.rejectRecords(m, errNoTransactions)
 	case wasRejected && m.Transaction.VerifyOnly && m.Transaction.TransactionalID == rejected.transactionalID &&
 		b.BaseSequence() > rejected.sequence:
-		c.rejectRecords(m, protocol.Errorf(kerr.OutOfOrderSequenceNumber,
+		p.rejectRecords(m, protocol.Errorf(kerr.OutOfOrderSequenceNumber,
 			"producer %d sent sequence %d, but must first retry sequence %d", id, b.BaseSequence(), rejected.sequence))
 	default:
 		j := &pendingVerification{waiting: []*AppendRequest{m}}
-		if c.verifier.pending == nil {
-			c.verifier.pending = make(map[int64]*pendingVerification)
+		if p.verifier.pending == nil {
+			p.verifier.pending = make(map[int64]*pendingVerification)
 		}
-		c.verifier.pending[id] = j
-		c.requestVerification(id, j)
+		p.verifier.pending[id] = j
+		p.requestVerification(id, j)
 	}
 	return true
 }
@@ -119,39 +119,39 @@ var errNoTransactions = protocol.Errorf(kerr.InvalidTxnState, "transaction coord
 var errTxnEnded = protocol.Errorf(kerr.TransactionAbortable,
 	"transaction ended before the coordinator verified the partition")
 
-func (c *partitionHandler) requestVerification(id int64, j *pendingVerification) {
+func (p *partitionHandler) requestVerification(id int64, j *pendingVerification) {
 	j.markerSeen = false
-	sendToSelf := c.verifier.sendToSelf
-	c.verifier.sendRequest(*j.waiting[0].Transaction, func(err *protocol.Error) {
+	sendToSelf := p.verifier.sendToSelf
+	p.verifier.sendRequest(*j.waiting[0].Transaction, func(err *protocol.Error) {
 		sendToSelf(&verificationResult{id, j, err})
 	})
 }
 
 // stage resumes the requests that awaited this result. Requests from an earlier term have already
 // failed.
-func (m *verificationResult) stage(c *partitionHandler) {
-	j := m.verification
+func (v *verificationResult) stage(c *partitionHandler) {
+	j := v.verification
 	switch {
-	case c.verifier.pending[m.producer] != j:
+	case c.verifier.pending[v.producer] != j:
 		return
-	case m.err == nil && j.markerSeen && j.waiting[0].Transaction.VerifyOnly:
-		m.err = errTxnEnded
-	case m.err == nil && j.markerSeen:
-		c.requestVerification(m.producer, j)
+	case v.err == nil && j.markerSeen && j.waiting[0].Transaction.VerifyOnly:
+		v.err = errTxnEnded
+	case v.err == nil && j.markerSeen:
+		c.requestVerification(v.producer, j)
 		return
 	}
-	delete(c.verifier.pending, m.producer)
-	err := m.err
+	delete(c.verifier.pending, v.producer)
+	err := v.err
 	if err != nil {
 		c.rejectRecords(j.waiting[0], err)
 	} else {
 		err = c.stageRecords(j.waiting[0])
 	}
 	if err != nil {
-		c.verifier.recordRejected(m.producer, j.waiting[0])
+		c.verifier.recordRejected(v.producer, j.waiting[0])
 	} else {
-		delete(c.verifier.rejected, m.producer)
-		c.verifier.recordOwner(m.producer, j.waiting[0].Transaction.TransactionalID)
+		delete(c.verifier.rejected, v.producer)
+		c.verifier.recordOwner(v.producer, j.waiting[0].Transaction.TransactionalID)
 	}
 	for _, r := range j.waiting[1:] {
 		// A failure also fails the producer's later batches. It does not apply to a different
@@ -171,40 +171,40 @@ func sameProducer(a, b *txn.JoinRequest) bool {
 	return a.TransactionalID == b.TransactionalID && a.ProducerEpoch == b.ProducerEpoch
 }
 
-func (m *verificationResult) reject(*protocol.Error) {}
+func (v *verificationResult) reject(*protocol.Error) {}
 
 // OnUndelivered implements actors.Request: waiters already failed when the replica stopped.
-func (m *verificationResult) OnUndelivered() {}
+func (v *verificationResult) OnUndelivered() {}
 
 // recordRejected records that the producer must retry the first batch of its transaction.
-func (j *txnVerifier) recordRejected(id int64, m *AppendRequest) {
-	if len(j.rejected) >= maxRejectedBatches || j.rejected == nil {
-		j.rejected = make(map[int64]rejectedBatch)
+func (v *txnVerifier) recordRejected(id int64, m *AppendRequest) {
+	if len(v.rejected) >= maxRejectedBatches || v.rejected == nil {
+		v.rejected = make(map[int64]rejectedBatch)
 	}
 	b, _, _ := batch.Next(m.Batches)
-	j.rejected[id] = rejectedBatch{m.Transaction.TransactionalID, b.BaseSequence()}
+	v.rejected[id] = rejectedBatch{m.Transaction.TransactionalID, b.BaseSequence()}
 }
 
 // onMarker clears the producer's cached state and flags a pending verification if the marker may
 // have ended its transaction. In transaction version 2, such a marker has a higher epoch than the
 // batch. A batch with the marker's epoch belongs to the next transaction.
-func (j *txnVerifier) onMarker(m batch.Marker, version int8) {
-	delete(j.rejected, m.ProducerID)
-	delete(j.owners, m.ProducerID)
-	if pending := j.pending[m.ProducerID]; pending != nil &&
+func (v *txnVerifier) onMarker(m batch.Marker, version int8) {
+	delete(v.rejected, m.ProducerID)
+	delete(v.owners, m.ProducerID)
+	if pending := v.pending[m.ProducerID]; pending != nil &&
 		m.CanEndTransaction(pending.waiting[0].Transaction.ProducerEpoch, version) {
 		pending.markerSeen = true
 	}
 }
 
 // failAll fails all waiting requests and resets the verifier.
-func (j *txnVerifier) failAll(cause *protocol.Error) {
-	for _, pending := range j.pending {
+func (v *txnVerifier) failAll(cause *protocol.Error) {
+	for _, pending := range v.pending {
 		for _, m := range pending.waiting {
 			m.reject(cause)
 		}
 	}
-	j.pending, j.rejected, j.owners = nil, nil, nil
+	v.pending, v.rejected, v.owners = nil, nil, nil
 }
 
 // toProduceError maps a coordinator error to a Produce error, as Kafka does. Producers do not

@@ -32,36 +32,36 @@ func newTxnFixture(t *testing.T) *txnFixture {
 
 // sendBatch sends a transactional batch. Unless verify is set, it adds the partition to the
 // transaction implicitly.
-func (n *txnFixture) sendBatch(producer int64, sequence int32, verify bool) {
-	n.sendBatchWithEpoch(producer, 0, sequence, verify)
+func (f *txnFixture) sendBatch(producer int64, sequence int32, verify bool) {
+	f.sendBatchWithEpoch(producer, 0, sequence, verify)
 }
 
-func (n *txnFixture) sendBatchWithEpoch(producer int64, epoch int16, sequence int32, verify bool) {
+func (f *txnFixture) sendBatchWithEpoch(producer int64, epoch int16, sequence int32, verify bool) {
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(producer, epoch, sequence)
 	b.SetTransaction(true, false)
-	n.ref.Append(&AppendRequest{
+	f.ref.Append(&AppendRequest{
 		Batches:     b,
 		Epoch:       -1,
-		Transaction: &txn.JoinRequest{TransactionalID: n.transactionalID, ProducerEpoch: epoch, VerifyOnly: verify},
+		Transaction: &txn.JoinRequest{TransactionalID: f.transactionalID, ProducerEpoch: epoch, VerifyOnly: verify},
 		Done: func(a AppendResult) {
 			label := fmt.Sprint("at ", a.BaseOffset)
 			if a.Err != nil {
 				label = a.Err.Kafka.Message
 			}
-			n.responses = append(n.responses, fmt.Sprintf("%d/%d %s", producer, sequence, label))
+			f.responses = append(f.responses, fmt.Sprintf("%d/%d %s", producer, sequence, label))
 		},
 	})
 }
 
 // respondAsCoordinator completes the oldest coordinator request.
-func (n *txnFixture) respondAsCoordinator(err *kerr.Error) {
-	n.t.Helper()
-	if len(n.pending) == 0 {
-		n.t.Fatal("no pending coordinator request")
+func (f *txnFixture) respondAsCoordinator(err *kerr.Error) {
+	f.t.Helper()
+	if len(f.pending) == 0 {
+		f.t.Fatal("no pending coordinator request")
 	}
-	done := n.pending[0]
-	n.pending = n.pending[1:]
+	done := f.pending[0]
+	f.pending = f.pending[1:]
 	if err == nil {
 		done(nil)
 		return
@@ -69,24 +69,24 @@ func (n *txnFixture) respondAsCoordinator(err *kerr.Error) {
 	done(protocol.Errorf(err, "injected error"))
 }
 
-func (n *txnFixture) endTxn(producer int64, epoch int16, commit bool) (got *protocol.Error) {
+func (f *txnFixture) endTxn(producer int64, epoch int16, commit bool) (got *protocol.Error) {
 	got = protocol.Errorf(kerr.RequestTimedOut, "no response")
 	m := batch.Marker{ProducerID: producer, ProducerEpoch: epoch, Commit: commit}
-	n.ref.Send(&EndTransaction{
+	f.ref.Send(&EndTransaction{
 		Marker:  m,
 		Version: int8(2 * epoch),
-		Epoch:   n.ref.View().Epoch,
+		Epoch:   f.ref.View().Epoch,
 		Done:    func(err *protocol.Error) { got = err },
 	})
 	return got
 }
 
-func (n *txnFixture) expectResponses(want ...string) {
-	n.t.Helper()
-	if !slices.Equal(n.responses, want) {
-		n.t.Fatalf("got responses\n%s\nwant\n%s", strings.Join(n.responses, "\n"), strings.Join(want, "\n"))
+func (f *txnFixture) expectResponses(want ...string) {
+	f.t.Helper()
+	if !slices.Equal(f.responses, want) {
+		f.t.Fatalf("got responses\n%s\nwant\n%s", strings.Join(f.responses, "\n"), strings.Join(want, "\n"))
 	}
-	n.responses = nil
+	f.responses = nil
 }
 
 // Verification delays only the batches of its own producer, and only until the transaction is open.

@@ -19,35 +19,35 @@ var (
 )
 
 // OnUndelivered implements actors.Request.
-func (m *AppendRequest) OnUndelivered() { m.reject(notLeader(0)) }
+func (r *AppendRequest) OnUndelivered() { r.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
-func (m *Trim) OnUndelivered() { m.reject(notLeader(0)) }
+func (t *Trim) OnUndelivered() { t.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
 func (m *Maintain) OnUndelivered() { m.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
-func (m *AppendCompacted) OnUndelivered() { m.reject(notLeader(0)) }
+func (a *AppendCompacted) OnUndelivered() { a.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
-func (m *ConfirmLeadership) OnUndelivered() { m.reject(notLeader(0)) }
+func (l *ConfirmLeadership) OnUndelivered() { l.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
-func (m *Barrier) OnUndelivered() { m.reject(notLeader(0)) }
+func (b *Barrier) OnUndelivered() { b.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
-func (m *DescribeProducers) OnUndelivered() { m.reject(notLeader(0)) }
+func (p *DescribeProducers) OnUndelivered() { p.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
-func (m *Command) OnUndelivered() { m.Done(CommandResult{Failed: notLeader(0)}) }
+func (c *Command) OnUndelivered() { c.Done(CommandResult{Failed: notLeader(0)}) }
 
 // OnUndelivered implements actors.Request.
-func (m *Checkpoint) OnUndelivered() { m.Done() }
+func (c *Checkpoint) OnUndelivered() { c.Done() }
 
 // OnUndelivered implements actors.Request.
-func (m *GetStatus) OnUndelivered() {
-	if m.OnStopped != nil {
-		m.OnStopped()
+func (s *GetStatus) OnUndelivered() {
+	if s.OnStopped != nil {
+		s.OnStopped()
 	}
 }

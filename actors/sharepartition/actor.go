@@ -81,170 +81,170 @@ type request interface {
 }
 
 // HandleBatch implements actors.Actor.
-func (p *actor) HandleBatch(messages []any) {
-	p.checkLeadership()
-	now := p.host.now()
-	if p.isLoaded() {
-		p.syncClock(now)
+func (a *actor) HandleBatch(messages []any) {
+	a.checkLeadership()
+	now := a.host.now()
+	if a.isLoaded() {
+		a.syncClock(now)
 	}
 	for _, m := range messages {
 		switch m := m.(type) {
 		case request:
-			p.expire(m.arrivalTime().at)
-			p.handleRequest(now, m)
+			a.expire(m.arrivalTime().at)
+			a.handleRequest(now, m)
 			continue
 		case *stateResponse:
-			p.onStateResponse(m)
+			a.onStateResponse(m)
 		case *seekResult:
-			p.onSeekResult(m)
+			a.onSeekResult(m)
 		case *deadLetterResult:
-			p.onDeadLetterResult(m)
+			a.onDeadLetterResult(m)
 		case memberLeft:
-			if p.isLoaded() {
-				p.delivery.Release(now, m.member)
-				p.traces.onMemberLeft(m.member, &p.group)
+			if a.isLoaded() {
+				a.delivery.Release(now, m.member)
+				a.traces.onMemberLeft(m.member, &a.group)
 			}
 		case closeRequested:
-			p.demand = demandClosing
+			a.demand = demandClosing
 		case partitionUnused:
-			if p.demand == demandInUse {
-				p.demand = demandIdle
+			if a.demand == demandInUse {
+				a.demand = demandIdle
 			}
 		case timerFired:
-			p.timer = nil
-			p.expire(m.at)
+			a.timer = nil
+			a.expire(m.at)
 		}
-		p.wakeWaiters = true
+		a.wakeWaiters = true
 	}
-	p.progress.Store(nil)
-	if p.isLoaded() {
-		p.writeDeadLetters()
-		p.persistState(now)
-		progress := p.delivery.Progress()
-		p.progress.Store(&progress)
+	a.progress.Store(nil)
+	if a.isLoaded() {
+		a.writeDeadLetters()
+		a.persistState(now)
+		progress := a.delivery.Progress()
+		a.progress.Store(&progress)
 	}
-	p.scheduleTimer(now)
-	if p.wakeWaiters && p.shouldWakeWaiters() {
-		p.wake()
+	a.scheduleTimer(now)
+	if a.wakeWaiters && a.shouldWakeWaiters() {
+		a.wake()
 	}
-	p.wakeWaiters = false
-	p.stopIfUnused(now)
+	a.wakeWaiters = false
+	a.stopIfUnused(now)
 }
 
 // Stopped implements actors.Actor.
-func (p *actor) Stopped() {
-	p.unwatch()
-	p.unloadState(errNotLeader)
-	p.scheduleTimer(0)
-	p.wake()
+func (a *actor) Stopped() {
+	a.unwatch()
+	a.unloadState(errNotLeader)
+	a.scheduleTimer(0)
+	a.wake()
 }
 
 // checkLeadership unloads the state if the replica lost leadership or its epoch changed.
-func (p *actor) checkLeadership() {
-	if v := p.target.Replica.View(); v.Role != replica.Leader || v.Epoch != p.epoch {
-		p.unloadState(errNotLeader)
-		p.epoch = v.Epoch
+func (a *actor) checkLeadership() {
+	if v := a.target.Replica.View(); v.Role != replica.Leader || v.Epoch != a.epoch {
+		a.unloadState(errNotLeader)
+		a.epoch = v.Epoch
 	}
 }
 
 // unloadState discards the in-memory state and fails all pending acknowledgements with cause.
-func (p *actor) unloadState(cause *protocol.Error) {
-	p.requestID++
-	p.phase, p.delivery, p.stateWriteInFlight, p.loadErr = phaseUnloaded, nil, false, nil
-	p.traces.reset()
-	callbacks := append(p.writing, p.unsaved...)
-	for _, r := range p.queuedAcks {
+func (a *actor) unloadState(cause *protocol.Error) {
+	a.requestID++
+	a.phase, a.delivery, a.stateWriteInFlight, a.loadErr = phaseUnloaded, nil, false, nil
+	a.traces.reset()
+	callbacks := append(a.writing, a.unsaved...)
+	for _, r := range a.queuedAcks {
 		callbacks = append(callbacks, r.fail)
 	}
-	p.writing, p.unsaved, p.queuedAcks = nil, nil, nil
+	a.writing, a.unsaved, a.queuedAcks = nil, nil, nil
 	for _, fail := range callbacks {
 		fail(cause)
 	}
 }
 
 // isActive reports whether records may be delivered.
-func (p *actor) isActive() bool { return p.phase == phaseActive }
+func (a *actor) isActive() bool { return a.phase == phaseActive }
 
 // hasAvailableRecords reports whether a fetch could acquire records.
-func (p *actor) hasAvailableRecords() bool {
-	if !p.isActive() {
+func (a *actor) hasAvailableRecords() bool {
+	if !a.isActive() {
 		return false
 	}
-	next, ok := p.delivery.Next()
-	return ok && next < p.target.Replica.View().HighWatermark
+	next, ok := a.delivery.Next()
+	return ok && next < a.target.Replica.View().HighWatermark
 }
 
 // shouldWakeWaiters reports whether a repeated fetch could make progress, by acquiring records or
 // by triggering a state load.
-func (p *actor) shouldWakeWaiters() bool {
-	return p.phase == phaseUnloaded || p.hasAvailableRecords()
+func (a *actor) shouldWakeWaiters() bool {
+	return a.phase == phaseUnloaded || a.hasAvailableRecords()
 }
 
-func (p *actor) handleRequest(now int64, r request) {
-	p.group = r.settings()
+func (a *actor) handleRequest(now int64, r request) {
+	a.group = r.settings()
 	switch {
-	case p.target.Replica.View().Role != replica.Leader:
+	case a.target.Replica.View().Role != replica.Leader:
 		r.fail(errNotLeader)
-	case p.isActive():
-		p.delivery.Configure(p.group.Config)
-		r.run(now, p)
+	case a.isActive():
+		a.delivery.Configure(a.group.Config)
+		r.run(now, a)
 	default:
-		if r.onNotReady(p); p.phase == phaseUnloaded {
-			p.phase = phaseLoading
-			p.sendStateCommand(sharestate.Read, sharestate.State{LeaderEpoch: p.epoch})
+		if r.onNotReady(a); a.phase == phaseUnloaded {
+			a.phase = phaseLoading
+			a.sendStateCommand(sharestate.Read, sharestate.State{LeaderEpoch: a.epoch})
 		}
 	}
 }
 
 // sendStateCommand sends a command to the share coordinator. The result arrives as a stateResponse.
-func (p *actor) sendStateCommand(op sharestate.Op, state sharestate.State) {
-	p.requestID++
-	requestID, send := p.requestID, p.send
-	p.host.options.State(sharestate.Command{Op: op, Key: p.target.Key, State: state, Caller: p.target.Tenant},
+func (a *actor) sendStateCommand(op sharestate.Op, state sharestate.State) {
+	a.requestID++
+	requestID, send := a.requestID, a.send
+	a.host.options.State(sharestate.Command{Op: op, Key: a.target.Key, State: state, Caller: a.target.Tenant},
 		func(state sharestate.State, err *kerr.Error) {
 			send(&stateResponse{requestID, state, err})
 		})
 }
 
 // onStateResponse handles a completed state read or write.
-func (p *actor) onStateResponse(k *stateResponse) {
-	if k.requestID != p.requestID || !p.awaitingResponse() {
+func (a *actor) onStateResponse(k *stateResponse) {
+	if k.requestID != a.requestID || !a.awaitingResponse() {
 		return
 	}
-	p.stateWriteInFlight = false
-	if k.err == sharestate.ErrMemoryLimit && p.isLoaded() {
-		p.onMemoryLimit()
+	a.stateWriteInFlight = false
+	if k.err == sharestate.ErrMemoryLimit && a.isLoaded() {
+		a.onMemoryLimit()
 		return
 	}
 	if k.err != nil {
-		reading := p.phase == phaseLoading
-		if p.unloadState(translateStateError(k.err)); reading {
-			p.loadErr = translateStateError(k.err)
+		reading := a.phase == phaseLoading
+		if a.unloadState(translateStateError(k.err)); reading {
+			a.loadErr = translateStateError(k.err)
 		}
 		return
 	}
-	p.state = k.state
+	a.state = k.state
 	switch {
-	case p.isLoaded():
-		p.delivery.OnSaved()
-		p.phase = phaseActive
-	case p.needsSeek():
-		p.seekStartOffset(p.group.Lookback)
+	case a.isLoaded():
+		a.delivery.OnSaved()
+		a.phase = phaseActive
+	case a.needsSeek():
+		a.seekStartOffset(a.group.Lookback)
 	default:
-		p.initDelivery(p.defaultStartOffset())
+		a.initDelivery(a.defaultStartOffset())
 	}
-	done := p.writing
-	p.writing = nil
+	done := a.writing
+	a.writing = nil
 	for _, f := range done {
 		f(nil)
 	}
-	if !p.isActive() {
+	if !a.isActive() {
 		return
 	}
-	queued := p.queuedAcks
-	p.queuedAcks = nil
+	queued := a.queuedAcks
+	a.queuedAcks = nil
 	for _, r := range queued {
-		p.handleRequest(p.host.now(), r)
+		a.handleRequest(a.host.now(), r)
 	}
 }
 
@@ -254,11 +254,11 @@ const memoryLimitBackoffMS = 1000
 // onMemoryLimit fails the acknowledgements of a rejected write and schedules a retry. The in-memory
 // state stays valid, because no other writer has intervened, and it shrinks as out-of-order gaps
 // close.
-func (p *actor) onMemoryLimit() {
-	p.delivery.OnSaveFailed()
-	p.nextWriteAt = p.host.now() + memoryLimitBackoffMS
-	done := p.writing
-	p.writing = nil
+func (a *actor) onMemoryLimit() {
+	a.delivery.OnSaveFailed()
+	a.nextWriteAt = a.host.now() + memoryLimitBackoffMS
+	done := a.writing
+	a.writing = nil
 	for _, f := range done {
 		f(translateStateError(sharestate.ErrMemoryLimit))
 	}
@@ -266,25 +266,25 @@ func (p *actor) onMemoryLimit() {
 
 // initDelivery builds the delivery state from the persisted state, starting at first if no start
 // offset is set.
-func (p *actor) initDelivery(first int64) {
-	p.delivery = sharedelivery.New(p.group.Config, p.state.Snapshot)
-	p.syncClock(p.host.now())
+func (a *actor) initDelivery(first int64) {
+	a.delivery = sharedelivery.New(a.group.Config, a.state.Snapshot)
+	a.syncClock(a.host.now())
 	switch {
-	case p.state.Start == sharestate.Unset:
-		p.delivery.Trim(first)
-		p.phase = phaseInitializing
-	case p.state.Done != sharestate.Untouched && p.delivery.Truncate(p.target.Replica.View().HighWatermark):
+	case a.state.Start == sharestate.Unset:
+		a.delivery.Trim(first)
+		a.phase = phaseInitializing
+	case a.state.Done != sharestate.Untouched && a.delivery.Truncate(a.target.Replica.View().HighWatermark):
 		// The state extended beyond the log, so committed records were lost. A start offset set by an
 		// administrator (Untouched) is allowed to be beyond the log.
-		p.phase = phaseInitializing
+		a.phase = phaseInitializing
 	default:
-		p.phase = phaseActive
+		a.phase = phaseActive
 	}
 }
 
 // syncClock updates the delivery state's wall clock offset.
-func (p *actor) syncClock(now int64) {
-	p.delivery.SetClockOffset(p.host.options.Runtime.Now().UnixMilli() - now)
+func (a *actor) syncClock(now int64) {
+	a.delivery.SetClockOffset(a.host.options.Runtime.Now().UnixMilli() - now)
 }
 
 // translateStateError converts a share coordinator error to the error returned to members.
@@ -305,48 +305,48 @@ func translateStateError(err *kerr.Error) *protocol.Error {
 const stateBatchesPerMS = 200
 
 // persistState writes the state if it changed. At most one write is in flight.
-func (p *actor) persistState(now int64) {
-	if p.stateWriteInFlight || now < p.nextWriteAt {
+func (a *actor) persistState(now int64) {
+	if a.stateWriteInFlight || now < a.nextWriteAt {
 		return
 	}
-	saved, changed := p.delivery.Save()
-	done := p.unsaved
-	p.unsaved = nil
+	saved, changed := a.delivery.Save()
+	done := a.unsaved
+	a.unsaved = nil
 	if !changed {
 		for _, f := range done {
 			f(nil)
 		}
 		return
 	}
-	p.nextWriteAt = now + int64(len(saved.Batches))/stateBatchesPerMS
-	next := p.state
-	next.Snapshot, p.writing = saved, done
-	p.stateWriteInFlight = true
-	p.sendStateCommand(sharestate.Write, next)
+	a.nextWriteAt = now + int64(len(saved.Batches))/stateBatchesPerMS
+	next := a.state
+	next.Snapshot, a.writing = saved, done
+	a.stateWriteInFlight = true
+	a.sendStateCommand(sharestate.Write, next)
 }
 
 // maxTimerMS caps the timer duration, because delivery times can be centuries away.
 const maxTimerMS = 24 * 60 * 60 * 1000
 
 // scheduleTimer arms the timer for the next record deadline or permitted state write.
-func (p *actor) scheduleTimer(now int64) {
+func (a *actor) scheduleTimer(now int64) {
 	due := int64(0)
-	if p.isLoaded() {
-		if due = p.delivery.NextDeadline(); !p.stateWriteInFlight && p.nextWriteAt > now &&
-			(due == 0 || p.nextWriteAt < due) {
-			due = p.nextWriteAt
+	if a.isLoaded() {
+		if due = a.delivery.NextDeadline(); !a.stateWriteInFlight && a.nextWriteAt > now &&
+			(due == 0 || a.nextWriteAt < due) {
+			due = a.nextWriteAt
 		}
 	}
-	if due == p.timerDeadline && p.timer != nil {
+	if due == a.timerDeadline && a.timer != nil {
 		return
 	}
-	if p.timer != nil {
-		p.timer.Stop()
-		p.timer = nil
+	if a.timer != nil {
+		a.timer.Stop()
+		a.timer = nil
 	}
-	if p.timerDeadline = due; due > 0 {
-		host, send := p.host, p.send
-		p.timer = host.options.Runtime.After(time.Duration(min(max(due-now, 1), maxTimerMS))*time.Millisecond, func() {
+	if a.timerDeadline = due; due > 0 {
+		host, send := a.host, a.send
+		a.timer = host.options.Runtime.After(time.Duration(min(max(due-now, 1), maxTimerMS))*time.Millisecond, func() {
 			host.sendTimerFired(send)
 		})
 	}

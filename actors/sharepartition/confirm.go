@@ -14,7 +14,7 @@ import (
 //
 // The wait ends no later than the leadership. If confirmation fails but the replica stays leader,
 // the records are redelivered when their locks expire, as after a lost response.
-func (p *actor) confirmAndDeliver(t *FetchRequest, out FetchResult) {
+func (a *actor) confirmAndDeliver(t *FetchRequest, out FetchResult) {
 	if len(out.Acquired) == 0 {
 		t.Done(out)
 		return
@@ -22,8 +22,8 @@ func (p *actor) confirmAndDeliver(t *FetchRequest, out FetchResult) {
 	if t.OnAcquired != nil {
 		t.OnAcquired(out)
 	}
-	host := p.host
-	p.target.Replica.Send(&replica.ConfirmLeadership{Epoch: p.epoch, Done: func(err *protocol.Error) {
+	host := a.host
+	a.target.Replica.Send(&replica.ConfirmLeadership{Epoch: a.epoch, Done: func(err *protocol.Error) {
 		if err != nil {
 			t.fail(errNotLeader)
 			return
@@ -36,11 +36,11 @@ func (p *actor) confirmAndDeliver(t *FetchRequest, out FetchResult) {
 // confirmRenewal makes a request with renewals also wait for leadership confirmation, after its
 // other acknowledgements are durable. Renewals are not persisted, and a new leader does not know
 // the lock owners.
-func (p *actor) confirmRenewal(r *AckRequest) {
+func (a *actor) confirmRenewal(r *AckRequest) {
 	if !slices.ContainsFunc(r.Acks, hasRenewal) {
 		return
 	}
-	ref, epoch, done := p.target.Replica, p.epoch, r.Done
+	ref, epoch, done := a.target.Replica, a.epoch, r.Done
 	r.Done = func(err *protocol.Error) {
 		if err != nil {
 			done(err)

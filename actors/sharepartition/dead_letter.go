@@ -19,23 +19,23 @@ type deadLetterResult struct {
 }
 
 // writeDeadLetters starts writing the pending dead-letter records. At most one write is in flight.
-func (p *actor) writeDeadLetters() {
-	if p.deadLettersInFlight || !p.isActive() {
+func (a *actor) writeDeadLetters() {
+	if a.deadLettersInFlight || !a.isActive() {
 		return
 	}
-	pending := p.delivery.BeginDeadLetters()
-	if m := p.priorDeadLetters; m != nil && len(pending) > 0 {
-		p.delivery.CompleteDeadLetters(m.completedPrefix(pending))
-		pending = p.delivery.BeginDeadLetters()
+	pending := a.delivery.BeginDeadLetters()
+	if m := a.priorDeadLetters; m != nil && len(pending) > 0 {
+		a.delivery.CompleteDeadLetters(m.completedPrefix(pending))
+		pending = a.delivery.BeginDeadLetters()
 	}
-	if p.priorDeadLetters = nil; len(pending) == 0 {
+	if a.priorDeadLetters = nil; len(pending) == 0 {
 		return
 	}
-	p.deadLettersInFlight = true
-	ref, epoch := p.target.Replica, p.epoch
-	p.host.submitDeadLetters(p, p.delivery, deadletter.Request{
-		Key:    p.target.Key,
-		To:     p.group.DeadLetter,
+	a.deadLettersInFlight = true
+	ref, epoch := a.target.Replica, a.epoch
+	a.host.submitDeadLetters(a, a.delivery, deadletter.Request{
+		Key:    a.target.Key,
+		To:     a.group.DeadLetter,
 		Ranges: pending,
 		Read:   func(offset int64) (batch.Batch, error) { return batchAt(ref, offset) },
 		IsLeader: func() bool {
@@ -71,28 +71,28 @@ func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Parti
 
 // onDeadLetterResult applies a write result. If the state was reloaded meanwhile and still lists
 // the records as pending, the result is saved for the next writeDeadLetters call.
-func (p *actor) onDeadLetterResult(m *deadLetterResult) {
-	if p.deadLettersInFlight = false; m.delivery == p.delivery {
-		p.delivery.CompleteDeadLetters(m.upto)
-		p.traces.onDeadLetterResult(m)
+func (a *actor) onDeadLetterResult(m *deadLetterResult) {
+	if a.deadLettersInFlight = false; m.delivery == a.delivery {
+		a.delivery.CompleteDeadLetters(m.upto)
+		a.traces.onDeadLetterResult(m)
 		return
 	}
-	if p.priorDeadLetters = m; p.isLoaded() {
-		p.delivery.CompleteDeadLetters(0) // this state's ranges were not written; requeue them
+	if a.priorDeadLetters = m; a.isLoaded() {
+		a.delivery.CompleteDeadLetters(0) // this state's ranges were not written; requeue them
 	}
 }
 
-// completedPrefix returns the offset below which m covers all of pending.
-func (m *deadLetterResult) completedPrefix(pending []sharedelivery.DeadLetter) int64 {
+// completedPrefix returns the offset below which r covers all of pending.
+func (r *deadLetterResult) completedPrefix(pending []sharedelivery.DeadLetter) int64 {
 	for _, l := range pending {
 		for offset := l.First; offset <= l.Last; {
-			i := slices.IndexFunc(m.ranges, func(w sharedelivery.DeadLetter) bool {
+			i := slices.IndexFunc(r.ranges, func(w sharedelivery.DeadLetter) bool {
 				return w.First <= offset && offset <= w.Last
 			})
-			if i < 0 || offset >= m.upto {
+			if i < 0 || offset >= r.upto {
 				return offset
 			}
-			offset = min(m.ranges[i].Last+1, m.upto)
+			offset = min(r.ranges[i].Last+1, r.upto)
 		}
 	}
 	return pending[len(pending)-1].Last + 1

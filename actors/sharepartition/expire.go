@@ -15,11 +15,11 @@ func (h *Host) sendTimerFired(send func(message any)) {
 
 // expire processes the deadlines up to a message's arrival time. Using the processing time would
 // expire locks whose timely acknowledgements are still queued.
-func (p *actor) expire(arrivedAt int64) {
-	if !p.isLoaded() || arrivedAt <= p.expiredThrough {
+func (a *actor) expire(arrivedAt int64) {
+	if !a.isLoaded() || arrivedAt <= a.expiredThrough {
 		return
 	}
-	p.expiredThrough = arrivedAt
-	p.wakeWaiters = p.delivery.Expire(arrivedAt) || p.wakeWaiters
-	p.traces.onLocksExpired(arrivedAt, &p.group)
+	a.expiredThrough = arrivedAt
+	a.wakeWaiters = a.delivery.Expire(arrivedAt) || a.wakeWaiters
+	a.traces.onLocksExpired(arrivedAt, &a.group)
 }

@@ -72,9 +72,9 @@ type actorHandle struct {
 }
 
 // sortedActors returns the group's actors in start order, which keeps simulations deterministic.
-func (a *localGroup) sortedActors() []*actor {
-	all := make([]*actor, 0, len(a.actors))
-	for _, s := range a.actors {
+func (g *localGroup) sortedActors() []*actor {
+	all := make([]*actor, 0, len(g.actors))
+	for _, s := range g.actors {
 		all = append(all, s.actor)
 	}
 	slices.SortFunc(all, compareStartOrder)

@@ -135,8 +135,8 @@ func newTestHost(t *testing.T) *testHost {
 }
 
 // waitFor waits until condition is true, rechecking on each notification from watch.
-func (d *testHost) waitFor(what string, watch func(func()) func(), condition func() bool) {
-	d.Helper()
+func (h *testHost) waitFor(what string, watch func(func()) func(), condition func() bool) {
+	h.Helper()
 	changed := make(chan struct{}, 1)
 	defer watch(func() {
 		select {
@@ -148,26 +148,26 @@ func (d *testHost) waitFor(what string, watch func(func()) func(), condition fun
 		select {
 		case <-changed:
 		case <-limit:
-			d.Fatalf("condition not met within %v: %s", testTimeout, what)
+			h.Fatalf("condition not met within %v: %s", testTimeout, what)
 		}
 	}
 }
 
-func (d *testHost) executeStateCommand(c sharestate.Command, done sharestate.Callback) {
+func (h *testHost) executeStateCommand(c sharestate.Command, done sharestate.Callback) {
 	go func() {
-		if d.failing.Load() {
+		if h.failing.Load() {
 			done(sharestate.State{}, kerr.CoordinatorNotAvailable)
 			return
 		}
-		if d.memoryFull.Load() && c.Op == sharestate.Write {
+		if h.memoryFull.Load() && c.Op == sharestate.Write {
 			done(sharestate.State{}, sharestate.ErrMemoryLimit)
 			return
 		}
-		d.coordinatorLock.AcquireBlocking(actors.Goroutines{})
-		defer d.coordinatorLock.Release()
-		d.coordinator.Execute(1, c, done)
-		d.coordinator.Committed(1, len(d.coordinator.TakeWrites()))
-		if notify := d.onStateWrite.Load(); notify != nil && c.Op == sharestate.Write {
+		h.coordinatorLock.AcquireBlocking(actors.Goroutines{})
+		defer h.coordinatorLock.Release()
+		h.coordinator.Execute(1, c, done)
+		h.coordinator.Committed(1, len(h.coordinator.TakeWrites()))
+		if notify := h.onStateWrite.Load(); notify != nil && c.Op == sharestate.Write {
 			(*notify)()
 		}
 	}()
@@ -175,95 +175,95 @@ func (d *testHost) executeStateCommand(c sharestate.Command, done sharestate.Cal
 
 // watchStates calls notify after each state write. Host.Watch fires only when records are
 // available.
-func (d *testHost) watchStates(notify func()) (cancel func()) {
-	d.onStateWrite.Store(&notify)
-	return func() { d.onStateWrite.Store(nil) }
+func (h *testHost) watchStates(notify func()) (cancel func()) {
+	h.onStateWrite.Store(&notify)
+	return func() { h.onStateWrite.Store(nil) }
 }
 
-func (d *testHost) produce(n int) {
-	d.Helper()
+func (h *testHost) produce(n int) {
+	h.Helper()
 	done := make(chan replica.AppendResult, 1)
-	d.write(n, func(a replica.AppendResult) { done <- a })
+	h.write(n, func(a replica.AppendResult) { done <- a })
 	if a := <-done; a.Err != nil {
-		d.Fatal(a.Err)
+		h.Fatal(a.Err)
 	}
 }
 
-func (d *testHost) write(n int, done func(replica.AppendResult)) {
-	d.append(make([]batch.Record, n), done)
+func (h *testHost) write(n int, done func(replica.AppendResult)) {
+	h.append(make([]batch.Record, n), done)
 }
 
-func (d *testHost) append(records []batch.Record, done func(replica.AppendResult)) {
-	d.target.Replica.Append(&replica.AppendRequest{Batches: batch.Build(records), Epoch: -1, Done: done})
+func (h *testHost) append(records []batch.Record, done func(replica.AppendResult)) {
+	h.target.Replica.Append(&replica.AppendRequest{Batches: batch.Build(records), Epoch: -1, Done: done})
 }
 
-func (d *testHost) settings() Settings {
+func (h *testHost) settings() Settings {
 	return Settings{
 		Config: sharedelivery.Config{
-			LockMS:          d.lockMS,
+			LockMS:          h.lockMS,
 			MaxRecords:      100,
 			MaxDeliveries:   5,
 			DeadLetters:     true,
 			DelayedDelivery: true,
 		},
-		Earliest:   d.lookback == 0,
-		Lookback:   d.lookback,
+		Earliest:   h.lookback == 0,
+		Lookback:   h.lookback,
 		DeadLetter: deadletter.Destination{Topic: "dlq"},
 	}
 }
 
 // join adds a member and waits until the partition is active.
-func (d *testHost) join(member string) {
-	d.Helper()
-	d.AddMember("g", member)
-	d.Cleanup(d.Watch(d.target, member, func() {}))
-	d.awaitLoaded(member)
+func (h *testHost) join(member string) {
+	h.Helper()
+	h.AddMember("g", member)
+	h.Cleanup(h.Watch(h.target, member, func() {}))
+	h.awaitLoaded(member)
 }
 
 // awaitLoaded waits for the state to load by sending an empty acknowledgement, which blocks where a
 // fetch would not.
-func (d *testHost) awaitLoaded(member string) {
-	d.Helper()
-	none := func() error { return d.sendAcks(member, nil) }
+func (h *testHost) awaitLoaded(member string) {
+	h.Helper()
+	none := func() error { return h.sendAcks(member, nil) }
 	for limit := time.Now().Add(testTimeout); none() != nil; {
 		if time.Now().After(limit) {
-			d.Fatal("timed out waiting for the state to load")
+			h.Fatal("timed out waiting for the state to load")
 		}
 	}
 }
 
 // fetch returns the batches acquired for member.
-func (d *testHost) fetch(member string, maxValue int64) []sharedelivery.Batch {
-	d.Helper()
+func (h *testHost) fetch(member string, maxValue int64) []sharedelivery.Batch {
+	h.Helper()
 	got := make(chan FetchResult, 1)
-	d.Fetch(d.target, &FetchRequest{
+	h.Fetch(h.target, &FetchRequest{
 		Member:     member,
-		Settings:   d.settings(),
+		Settings:   h.settings(),
 		MaxBytes:   1 << 20,
 		MaxRecords: maxValue,
 		Done:       func(t FetchResult) { got <- t },
 	})
 	t := <-got
 	if t.Err != nil {
-		d.Fatalf("fetch for %s: %v", member, t.Err)
+		h.Fatalf("fetch for %s: %v", member, t.Err)
 	}
 	return t.Acquired
 }
 
 // accept accepts offsets [first, last] and returns the result.
-func (d *testHost) accept(member string, first, last int64) error {
-	return d.ackRange(member, sharedelivery.Accept, first, last)
+func (h *testHost) accept(member string, first, last int64) error {
+	return h.ackRange(member, sharedelivery.Accept, first, last)
 }
 
-func (d *testHost) ackRange(member string, v sharedelivery.AckType, first, last int64) error {
-	return d.sendAcks(member, []sharedelivery.AckBatch{{First: first, Last: last, Types: []int8{int8(v)}}})
+func (h *testHost) ackRange(member string, v sharedelivery.AckType, first, last int64) error {
+	return h.sendAcks(member, []sharedelivery.AckBatch{{First: first, Last: last, Types: []int8{int8(v)}}})
 }
 
-func (d *testHost) sendAcks(member string, all []sharedelivery.AckBatch) error {
+func (h *testHost) sendAcks(member string, all []sharedelivery.AckBatch) error {
 	got := make(chan *protocol.Error, 1)
-	d.Acknowledge(d.target, &AckRequest{
+	h.Acknowledge(h.target, &AckRequest{
 		Member:   member,
-		Settings: d.settings(),
+		Settings: h.settings(),
 		Acks:     all,
 		Done:     func(err *protocol.Error) { got <- err },
 	})
@@ -273,10 +273,10 @@ func (d *testHost) sendAcks(member string, all []sharedelivery.AckBatch) error {
 	return nil
 }
 
-func (d *testHost) checkBatches(what string, got []sharedelivery.Batch, want ...sharedelivery.Batch) {
-	d.Helper()
+func (h *testHost) checkBatches(what string, got []sharedelivery.Batch, want ...sharedelivery.Batch) {
+	h.Helper()
 	if !slices.Equal(got, want) {
-		d.Errorf("%s: got %+v, want %+v", what, got, want)
+		h.Errorf("%s: got %+v, want %+v", what, got, want)
 	}
 }
 

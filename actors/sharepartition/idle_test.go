@@ -34,20 +34,20 @@ func TestUnusedActorStops(t *testing.T) {
 }
 
 // awaitActorCount waits until want actors are running.
-func (d *testHost) awaitActorCount(what string, want int) {
-	d.Helper()
+func (h *testHost) awaitActorCount(what string, want int) {
+	h.Helper()
 	tick, limit := time.Tick(time.Millisecond), time.After(testTimeout)
 	for {
-		d.mu.Lock()
-		got := len(d.running)
-		d.mu.Unlock()
+		h.mu.Lock()
+		got := len(h.running)
+		h.mu.Unlock()
 		if got == want {
 			return
 		}
 		select {
 		case <-tick:
 		case <-limit:
-			d.Fatalf("got %d actors, want %d: %s", got, want, what)
+			h.Fatalf("got %d actors, want %d: %s", got, want, what)
 		}
 	}
 }

@@ -29,26 +29,26 @@ const (
 	demandClosing               // the group's last member has left this node; terminal
 )
 
-// isLoaded reports whether the delivery state is in memory, that is, whether p.delivery is non-nil.
-func (p *actor) isLoaded() bool { return p.phase == phaseInitializing || p.phase == phaseActive }
+// isLoaded reports whether the delivery state is in memory, that is, whether a.delivery is non-nil.
+func (a *actor) isLoaded() bool { return a.phase == phaseInitializing || a.phase == phaseActive }
 
 // awaitingResponse reports whether a state read, an offset lookup or a state write is in flight. At most
 // one of them is in flight at a time.
-func (p *actor) awaitingResponse() bool {
-	return p.phase == phaseLoading || p.phase == phaseSeeking || p.stateWriteInFlight
+func (a *actor) awaitingResponse() bool {
+	return a.phase == phaseLoading || a.phase == phaseSeeking || a.stateWriteInFlight
 }
 
 // stopIfUnused stops the actor if no member needs it and all writes have completed. Members that no
 // longer fetch from the partition can still acknowledge the records that they hold.
-func (p *actor) stopIfUnused(now int64) {
-	if p.awaitingResponse() || p.deadLettersInFlight || p.isLoaded() && p.nextWriteAt > now {
+func (a *actor) stopIfUnused(now int64) {
+	if a.awaitingResponse() || a.deadLettersInFlight || a.isLoaded() && a.nextWriteAt > now {
 		return
 	}
 	switch {
-	case p.demand == demandClosing:
-		p.host.stopActor(p)
-	case p.demand == demandIdle && (!p.isLoaded() || p.delivery.Progress().Locked == 0):
-		p.demand = demandInUse // the actor keeps running if a member has returned
-		p.host.stopIfStillUnused(p)
+	case a.demand == demandClosing:
+		a.host.stopActor(a)
+	case a.demand == demandIdle && (!a.isLoaded() || a.delivery.Progress().Locked == 0):
+		a.demand = demandInUse // the actor keeps running if a member has returned
+		a.host.stopIfStillUnused(a)
 	}
 }

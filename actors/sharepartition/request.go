@@ -63,30 +63,30 @@ type AckRequest struct {
 	arrival
 }
 
-func (t *FetchRequest) settings() Settings { return t.Settings }
+func (r *FetchRequest) settings() Settings { return r.Settings }
 
 // fail completes the fetch without records. Transient errors become an empty result, because
 // clients treat errors that Kafka does not return here as fatal.
-func (t *FetchRequest) fail(err *protocol.Error) {
+func (r *FetchRequest) fail(err *protocol.Error) {
 	switch err.Kafka {
 	case kerr.CoordinatorNotAvailable, kerr.OffsetNotAvailable, kerr.OffsetOutOfRange:
 		err = nil
 	}
-	t.Done(FetchResult{Err: err})
+	r.Done(FetchResult{Err: err})
 }
 
 // OnUndelivered implements actors.Request.
-func (t *FetchRequest) OnUndelivered() { t.fail(errNotLeader) }
+func (r *FetchRequest) OnUndelivered() { r.fail(errNotLeader) }
 
 // onNotReady completes the fetch immediately, because the member's locks on other partitions would
 // expire while it waited. Watch signals when records are available.
-func (t *FetchRequest) onNotReady(p *actor) {
+func (r *FetchRequest) onNotReady(p *actor) {
 	err := p.loadErr
 	if p.loadErr = nil; err != nil {
-		t.fail(err)
+		r.fail(err)
 		return
 	}
-	t.Done(FetchResult{})
+	r.Done(FetchResult{})
 }
 
 func (r *AckRequest) settings() Settings       { return r.Settings }
@@ -111,34 +111,34 @@ func (r *AckRequest) run(now int64, p *actor) {
 // maxReadsPerFetch limits the log reads of a fetch that finds no deliverable records.
 const maxReadsPerFetch = 16
 
-func (t *FetchRequest) run(now int64, p *actor) {
+func (r *FetchRequest) run(now int64, p *actor) {
 	v := p.target.Replica.View()
 	p.delivery.Trim(v.LogStart)
 	p.traces.trim(v.LogStart)
 	var out FetchResult
 	for range maxReadsPerFetch {
-		more, err := t.readAndAcquire(now, p, v, &out)
+		more, err := r.readAndAcquire(now, p, v, &out)
 		if err != nil {
-			t.fail(err)
+			r.fail(err)
 			return
 		}
 		if !more || len(out.Acquired) > 0 {
-			p.traces.onAcquired(now, t, v, &out)
-			p.confirmAndDeliver(t, out)
+			p.traces.onAcquired(now, r, v, &out)
+			p.confirmAndDeliver(r, out)
 			return
 		}
 	}
 	p.wakeWaiters = true // the next fetch continues the scan
-	t.Done(out)
+	r.Done(out)
 }
 
 // readAndAcquire reads from the next available offset and adds acquired records to out. It reports
 // whether more records may follow.
-func (t *FetchRequest) readAndAcquire(
+func (r *FetchRequest) readAndAcquire(
 	now int64, p *actor, v *replica.View, out *FetchResult,
 ) (more bool, _ *protocol.Error) {
-	limits := logreader.Limits{MaxBytes: t.MaxBytes, MinOne: true, Upto: v.HighWatermark}
-	if t.ReadCommitted {
+	limits := logreader.Limits{MaxBytes: r.MaxBytes, MinOne: true, Upto: v.HighWatermark}
+	if r.ReadCommitted {
 		limits.Upto = v.LastStable
 	}
 	next, ok := p.delivery.Next()
@@ -148,7 +148,7 @@ func (t *FetchRequest) readAndAcquire(
 	var chunks []logreader.Chunk
 	var aborted []partition.Aborted
 	var err error
-	if t.ReadCommitted {
+	if r.ReadCommitted {
 		chunks, aborted, err = v.ReadCommitted(next, limits)
 	} else {
 		chunks, err = v.Read(next, limits)
@@ -159,12 +159,12 @@ func (t *FetchRequest) readAndAcquire(
 	if err != nil {
 		return false, protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err)
 	}
-	fetch := &sharedelivery.Fetch{Member: t.Member}
+	fetch := &sharedelivery.Fetch{Member: r.Member}
 	for _, c := range chunks {
 		for rest := []byte(c); len(rest) > 0; {
 			b, after, whole := batch.Next(rest)
-			if !whole || !t.acquireFromBatch(now, p.delivery, fetch, b, next, aborted, out) {
-				return whole && t.remainingRecords(out) > 0, nil
+			if !whole || !r.acquireFromBatch(now, p.delivery, fetch, b, next, aborted, out) {
+				return whole && r.remainingRecords(out) > 0, nil
 			}
 			next, rest = b.NextOffset(), after
 		}
@@ -173,8 +173,8 @@ func (t *FetchRequest) readAndAcquire(
 }
 
 // remainingRecords returns the number of records that the fetch may still acquire.
-func (t *FetchRequest) remainingRecords(out *FetchResult) int64 {
-	remaining := t.MaxRecords
+func (r *FetchRequest) remainingRecords(out *FetchResult) int64 {
+	remaining := r.MaxRecords
 	for _, a := range out.Acquired {
 		remaining -= a.Last - a.First + 1
 	}
@@ -183,7 +183,7 @@ func (t *FetchRequest) remainingRecords(out *FetchResult) int64 {
 
 // acquireFromBatch acquires the available records of b starting at offset from. It returns false if
 // the fetch is full or b needs another scan.
-func (t *FetchRequest) acquireFromBatch(
+func (r *FetchRequest) acquireFromBatch(
 	now int64, delivery *sharedelivery.Partition, fetch *sharedelivery.Fetch,
 	b batch.Batch, from int64, aborted []partition.Aborted, out *FetchResult,
 ) bool {
@@ -196,11 +196,11 @@ func (t *FetchRequest) acquireFromBatch(
 		return true
 	}
 	upto := scanDeliveryTimes(now, delivery, b, from)
-	remaining := t.remainingRecords(out)
+	remaining := r.remainingRecords(out)
 	if remaining <= 0 {
 		return false
 	}
-	if t.Aligned {
+	if r.Aligned {
 		remaining = max(remaining, b.LastOffset()-from+1)
 	}
 	if got := delivery.Acquire(now, fetch, from, upto-1, remaining); len(got) > 0 {

@@ -18,12 +18,12 @@ type seekResult struct {
 
 // seekStartOffset finds the first record within lookback of now. The search can be slow, so it runs
 // in the background and sends a seekResult.
-func (p *actor) seekStartOffset(lookback time.Duration) {
-	p.requestID++
-	p.phase = phaseSeeking
-	requestID, send, v := p.requestID, p.send, p.target.Replica.View()
-	since := p.host.options.Runtime.Now().Add(-lookback).UnixMilli()
-	p.host.options.Runtime.Go(func() {
+func (a *actor) seekStartOffset(lookback time.Duration) {
+	a.requestID++
+	a.phase = phaseSeeking
+	requestID, send, v := a.requestID, a.send, a.target.Replica.View()
+	since := a.host.options.Runtime.Now().Add(-lookback).UnixMilli()
+	a.host.options.Runtime.Go(func() {
 		at, found, err := v.OffsetForTime(since, nil)
 		if !found {
 			at.Offset = v.HighWatermark
@@ -33,28 +33,28 @@ func (p *actor) seekStartOffset(lookback time.Duration) {
 }
 
 // onSeekResult initializes delivery at the found offset. After a failure, the next request retries.
-func (p *actor) onSeekResult(s *seekResult) {
-	if s.requestID != p.requestID || p.phase != phaseSeeking {
+func (a *actor) onSeekResult(s *seekResult) {
+	if s.requestID != a.requestID || a.phase != phaseSeeking {
 		return
 	}
 	if s.err != nil {
 		err := protocol.Errorf(kerr.CoordinatorNotAvailable, "failed to look up the share group start offset: %v",
 			s.err)
-		p.unloadState(err)
-		p.loadErr = err
+		a.unloadState(err)
+		a.loadErr = err
 		return
 	}
-	p.initDelivery(s.offset)
+	a.initDelivery(s.offset)
 }
 
 // defaultStartOffset returns the start offset for the earliest or latest reset policy.
-func (p *actor) defaultStartOffset() int64 {
-	v := p.target.Replica.View()
-	if p.group.Earliest {
+func (a *actor) defaultStartOffset() int64 {
+	v := a.target.Replica.View()
+	if a.group.Earliest {
 		return v.LogStart
 	}
 	return v.HighWatermark
 }
 
 // needsSeek reports whether the start offset must be looked up by timestamp.
-func (p *actor) needsSeek() bool { return p.state.Start == sharestate.Unset && p.group.Lookback > 0 }
+func (a *actor) needsSeek() bool { return a.state.Start == sharestate.Unset && a.group.Lookback > 0 }

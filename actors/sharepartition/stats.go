@@ -72,13 +72,13 @@ type offsetTimestamp struct{ offset, ms int64 }
 
 // timestampAt returns the timestamp of the first record at or after offset, if any. It caches the
 // last result, so a stalled partition causes no reads.
-func (p *actor) timestampAt(ctx context.Context, offset int64) (ms int64, ok bool) {
-	v := p.target.Replica.View()
+func (a *actor) timestampAt(ctx context.Context, offset int64) (ms int64, ok bool) {
+	v := a.target.Replica.View()
 	if offset >= v.HighWatermark {
 		return 0, false
 	}
 	offset = max(offset, v.LogStart)
-	if known := p.oldestTimestamp.Load(); known != nil && known.offset == offset {
+	if known := a.oldestTimestamp.Load(); known != nil && known.offset == offset {
 		return known.ms, true
 	}
 	if ctx.Err() != nil {
@@ -88,6 +88,6 @@ func (p *actor) timestampAt(ctx context.Context, offset int64) (ms int64, ok boo
 	if !ok || err != nil {
 		return 0, false
 	}
-	p.oldestTimestamp.Store(&offsetTimestamp{offset, ms})
+	a.oldestTimestamp.Store(&offsetTimestamp{offset, ms})
 	return ms, true
 }

@@ -44,24 +44,24 @@ const (
 )
 
 // add appends entry and enforces the size limit.
-func (h *tracedRanges) add(entry tracedRange) {
-	*h = append(*h, entry)
-	h.enforceLimit()
+func (r *tracedRanges) add(entry tracedRange) {
+	*r = append(*r, entry)
+	r.enforceLimit()
 }
 
-func (h *tracedRanges) enforceLimit() {
-	if more := len(*h) - maxTracedRanges; more > 0 {
-		*h = slices.Delete(*h, 0, more)
+func (r *tracedRanges) enforceLimit() {
+	if more := len(*r) - maxTracedRanges; more > 0 {
+		*r = slices.Delete(*r, 0, more)
 	}
 }
 
 // removeRange removes and returns the parts within [first, last].
-func (h *tracedRanges) removeRange(first, last int64) (out []tracedRange) {
+func (r *tracedRanges) removeRange(first, last int64) (out []tracedRange) {
 	if last < first {
 		return nil
 	}
-	for i := 0; i < len(*h); i++ {
-		entry := (*h)[i]
+	for i := 0; i < len(*r); i++ {
+		entry := (*r)[i]
 		if entry.last < first || entry.first > last {
 			continue
 		}
@@ -73,16 +73,16 @@ func (h *tracedRanges) removeRange(first, last int64) (out []tracedRange) {
 			rest = append(rest, entry.slice(last+1, entry.last))
 		}
 		out = append(out, entry.slice(max(entry.first, first), min(entry.last, last)))
-		*h = slices.Replace(*h, i, i+1, rest...)
+		*r = slices.Replace(*r, i, i+1, rest...)
 		i += len(rest) - 1
 	}
-	h.enforceLimit()
+	r.enforceLimit()
 	return out
 }
 
 // removeFunc removes and returns the matching ranges.
-func (h *tracedRanges) removeFunc(matches func(*tracedRange) bool) (out []tracedRange) {
-	*h = slices.DeleteFunc(*h, func(entry tracedRange) bool {
+func (r *tracedRanges) removeFunc(matches func(*tracedRange) bool) (out []tracedRange) {
+	*r = slices.DeleteFunc(*r, func(entry tracedRange) bool {
 		taken := matches(&entry)
 		if taken {
 			out = append(out, entry)
@@ -94,19 +94,19 @@ func (h *tracedRanges) removeFunc(matches func(*tracedRange) bool) (out []traced
 
 // forEachAck calls f for the acknowledged ranges from the lowest tracked offset on. It skips lower
 // offsets, of which a request can contain any number.
-func (h tracedRanges) forEachAck(all []sharedelivery.AckBatch, f func(first, last int64, v sharedelivery.AckType)) {
+func (r tracedRanges) forEachAck(all []sharedelivery.AckBatch, f func(first, last int64, v sharedelivery.AckType)) {
 	from := int64(math.MaxInt64)
-	for i := range h {
-		from = min(from, h[i].first)
+	for i := range r {
+		from = min(from, r[i].first)
 	}
 	for _, j := range all {
 		j.ForEachRange(from, f)
 	}
 }
 
-func (h tracedRange) slice(first, last int64) tracedRange {
-	h.first, h.last = first, last
-	return h
+func (r tracedRange) slice(first, last int64) tracedRange {
+	r.first, r.last = first, last
+	return r
 }
 
 // reset drops all tracked ranges. Their records will be acquired again.
@@ -173,22 +173,22 @@ type spanBatch struct {
 	all  []tracing.Span
 }
 
-func (e *spanBatch) add(name string, h tracedRange) {
-	for i := range e.all {
-		if s := &e.all[i]; s.Parent == h.parent.Span && s.Name == name {
+func (b *spanBatch) add(name string, h tracedRange) {
+	for i := range b.all {
+		if s := &b.all[i]; s.Parent == h.parent.Span && s.Name == name {
 			s.Location.Offset, s.Delivery.Last = min(s.Location.Offset, h.first), max(s.Delivery.Last, h.last)
 			s.Delivery.Records += h.last - h.first + 1
 			return
 		}
 	}
-	e.all = append(e.all, e.newSpan(&h, name))
+	b.all = append(b.all, b.newSpan(&h, name))
 }
 
-func (e *spanBatch) record(failed string) {
+func (b *spanBatch) record(failed string) {
 	now := latency.Now()
-	for _, s := range e.all {
-		s.Kind, s.End, s.Error = e.kind, now, failed
-		e.tracer.Record(s)
+	for _, s := range b.all {
+		s.Kind, s.End, s.Error = b.kind, now, failed
+		b.tracer.Record(s)
 	}
 }
 

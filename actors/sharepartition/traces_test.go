@@ -44,24 +44,24 @@ func (r *spanRecorder) drainSummaries(parents map[tracing.SpanID]string) (summar
 }
 
 // produceTraced appends n records in the trace context root.
-func (d *testHost) produceTraced(n int, root tracing.Context) {
-	d.Helper()
+func (h *testHost) produceTraced(n int, root tracing.Context) {
+	h.Helper()
 	done := make(chan replica.AppendResult, 1)
-	d.target.Replica.Append(&replica.AppendRequest{
+	h.target.Replica.Append(&replica.AppendRequest{
 		Batches: batch.Build(make([]batch.Record, n)), Epoch: -1, Done: func(a replica.AppendResult) { done <- a },
-		Trace: &tracing.RequestTrace{Context: root, Name: "produce", Tracer: d.spans.tracer},
+		Trace: &tracing.RequestTrace{Context: root, Name: "produce", Tracer: h.spans.tracer},
 	})
 	if a := <-done; a.Err != nil {
-		d.Fatal(a.Err)
+		h.Fatal(a.Err)
 	}
 }
 
 // fetchSpans fetches for member and returns the acquire spans.
-func (d *testHost) fetchSpans(member string) []tracing.Span {
+func (h *testHost) fetchSpans(member string) []tracing.Span {
 	got := make(chan FetchResult, 1)
-	d.Fetch(d.target, &FetchRequest{
+	h.Fetch(h.target, &FetchRequest{
 		Member:     member,
-		Settings:   d.settings(),
+		Settings:   h.settings(),
 		MaxBytes:   1 << 20,
 		MaxRecords: 100,
 		Done:       func(t FetchResult) { got <- t },

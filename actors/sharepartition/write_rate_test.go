@@ -31,28 +31,28 @@ type fakeTimer struct {
 	fire  func()
 }
 
-func (s *fakeClock) Now() time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.now
+func (c *fakeClock) Now() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.now
 }
 
-func (s *fakeClock) After(d time.Duration, f func()) actors.Timer {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.timers = append(s.timers, fakeTimer{d, f})
+func (c *fakeClock) After(d time.Duration, f func()) actors.Timer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.timers = append(c.timers, fakeTimer{d, f})
 	return time.NewTimer(0)
 }
 
-func (s *fakeClock) advance(d time.Duration) { s.advanceAndFire(d, math.MaxInt64) }
+func (c *fakeClock) advance(d time.Duration) { c.advanceAndFire(d, math.MaxInt64) }
 
 // advanceAndFire advances the clock by d and fires the timers with a delay of at most maxValue.
-func (s *fakeClock) advanceAndFire(d, maxValue time.Duration) {
-	s.mu.Lock()
-	s.now = s.now.Add(d)
-	all := s.timers
-	s.timers = slices.DeleteFunc(slices.Clone(all), func(b fakeTimer) bool { return b.after <= maxValue })
-	s.mu.Unlock()
+func (c *fakeClock) advanceAndFire(d, maxValue time.Duration) {
+	c.mu.Lock()
+	c.now = c.now.Add(d)
+	all := c.timers
+	c.timers = slices.DeleteFunc(slices.Clone(all), func(b fakeTimer) bool { return b.after <= maxValue })
+	c.mu.Unlock()
 	for _, b := range all {
 		if b.after <= maxValue {
 			b.fire()
@@ -62,11 +62,11 @@ func (s *fakeClock) advanceAndFire(d, maxValue time.Duration) {
 
 // advanceAndKeepFiring advances the clock by d and fires timers with a delay of at most d until the
 // test ends. A mailbox batch that began earlier can set a timer just after the advance.
-func (s *fakeClock) advanceAndKeepFiring(t testing.TB, d time.Duration) {
-	s.advanceAndFire(d, d)
+func (c *fakeClock) advanceAndKeepFiring(t testing.TB, d time.Duration) {
+	c.advanceAndFire(d, d)
 	go func() {
 		for tick := time.Tick(time.Millisecond); t.Context().Err() == nil; <-tick {
-			s.advanceAndFire(0, d)
+			c.advanceAndFire(0, d)
 		}
 	}()
 }

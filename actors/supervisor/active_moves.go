@@ -35,23 +35,23 @@ func (s *Supervisor) countActiveMoves(in Input) *activeMoves {
 }
 
 // addMove counts a move to the given destination nodes.
-func (u *activeMoves) addMove(to []metadata.NodeID, isRestore bool, remainingBytes int64) {
-	u.moves++
-	u.remainingBytes += remainingBytes
+func (m *activeMoves) addMove(to []metadata.NodeID, isRestore bool, remainingBytes int64) {
+	m.moves++
+	m.remainingBytes += remainingBytes
 	for _, n := range to {
-		u.incoming[n]++
+		m.incoming[n]++
 		if isRestore {
-			u.restored[n]++
+			m.restored[n]++
 		}
 	}
 }
 
 // canStart reports whether another move fits within l.
-func (u *activeMoves) canStart(l Limits, reason Reason, to []metadata.NodeID) bool {
-	incoming := u.incoming
+func (m *activeMoves) canStart(l Limits, reason Reason, to []metadata.NodeID) bool {
+	incoming := m.incoming
 	if reason == ReasonRestore {
-		incoming = u.restored
-	} else if u.moves >= l.Moves || u.remainingBytes > l.Bytes || u.pinned && reason.isOptional() {
+		incoming = m.restored
+	} else if m.moves >= l.Moves || m.remainingBytes > l.Bytes || m.pinned && reason.isOptional() {
 		return false
 	}
 	return !slices.ContainsFunc(to, func(n metadata.NodeID) bool { return incoming[n] >= l.PerNode })

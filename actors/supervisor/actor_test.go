@@ -46,7 +46,7 @@ type reachabilityStub struct {
 	reachable metadata.NodeID
 }
 
-func (n *reachabilityStub) Alive(id metadata.NodeID) bool { return id == n.reachable }
+func (s *reachabilityStub) Alive(id metadata.NodeID) bool { return id == s.reachable }
 
 // A node that has just restarted or is low on disk space accepts no moves, but it is up.
 func TestStatusReportsCurrentReachability(t *testing.T) {

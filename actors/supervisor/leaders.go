@@ -58,10 +58,10 @@ func (s *planState) moveCoordinator(from *planNode) bool {
 	return false
 }
 
-// needsCoordinatorFrom reports whether h has at least two fewer leaders than from and substantially
+// needsCoordinatorFrom reports whether pn has at least two fewer leaders than from and substantially
 // fewer coordinators. The margin tolerates the small imbalance left by initial placement.
-func (h *planNode) needsCoordinatorFrom(from *planNode) bool {
-	return h.usable && h.leaders+2 <= from.leaders && h.coordinators+h.coordinators/4+2 <= from.coordinators
+func (pn *planNode) needsCoordinatorFrom(from *planNode) bool {
+	return pn.usable && pn.leaders+2 <= from.leaders && pn.coordinators+pn.coordinators/4+2 <= from.coordinators
 }
 
 // leaderMover returns a function that calls moveOneLeader with the given move kind.

@@ -11,13 +11,13 @@ import (
 )
 
 // createOffsetsTopic creates a balanced __consumer_offsets topic.
-func (h *testCluster) createOffsetsTopic(partitions int) {
-	h.t.Helper()
-	placement, err := newClusterLoad(h.image(), h.usable).placePartitions(partitions, 3)
+func (tc *testCluster) createOffsetsTopic(partitions int) {
+	tc.t.Helper()
+	placement, err := newClusterLoad(tc.image(), tc.usable).placePartitions(partitions, 3)
 	if err != nil {
-		h.t.Fatalf("%v", err)
+		tc.t.Fatalf("%v", err)
 	}
-	h.mustApply(metadata.Command{
+	tc.mustApply(metadata.Command{
 		CreateTopic: &metadata.CreateTopic{
 			Name:      metadata.ConsumerOffsets,
 			ID:        metadata.TopicID{0, 2},
@@ -25,12 +25,12 @@ func (h *testCluster) createOffsetsTopic(partitions int) {
 			Placement: placement,
 		},
 	})
-	h.completeMoves()
+	tc.completeMoves()
 }
 
 // coordinators returns the preferred leader of each __consumer_offsets partition.
-func (h *testCluster) coordinators() (all []metadata.NodeID) {
-	for _, p := range h.image().Topics[metadata.ConsumerOffsets].Partitions {
+func (tc *testCluster) coordinators() (all []metadata.NodeID) {
+	for _, p := range tc.image().Topics[metadata.ConsumerOffsets].Partitions {
 		all = append(all, p.Replicas[0].Node)
 	}
 	return all
@@ -80,12 +80,12 @@ func newExpandedCluster(t *testing.T, partitions int) *testCluster {
 }
 
 // topicLoad counts the replicas and the preferred leaders of a topic, by node.
-func (h *testCluster) topicLoad(topic string) (replicas, leaders map[metadata.NodeID]int) {
+func (tc *testCluster) topicLoad(topic string) (replicas, leaders map[metadata.NodeID]int) {
 	replicas, leaders = map[metadata.NodeID]int{}, map[metadata.NodeID]int{}
-	for id := range h.image().Nodes {
+	for id := range tc.image().Nodes {
 		replicas[id], leaders[id] = 0, 0
 	}
-	for _, p := range h.image().Topics[topic].Partitions {
+	for _, p := range tc.image().Topics[topic].Partitions {
 		leaders[p.Replicas[0].Node]++
 		for _, r := range p.Replicas {
 			replicas[r.Node]++

@@ -16,21 +16,21 @@ func topicRequest(id byte, partitions int) Request {
 	return Request{CreateTopic: topic, Partitions: partitions, ReplicationFactor: 1}
 }
 
-func (h *testCluster) reserve(p *Placer, r Request) *metadata.Command {
-	h.t.Helper()
-	c, err := p.Place(h.image(), h.usable, r)
+func (tc *testCluster) reserve(p *Placer, r Request) *metadata.Command {
+	tc.t.Helper()
+	c, err := p.Place(tc.image(), tc.usable, r)
 	if err != nil {
-		h.t.Fatalf("Place: %v", err)
+		tc.t.Fatalf("Place: %v", err)
 	}
 	return c
 }
 
 // expectPlacement reserves a topic with one single-replica partition per expected node.
-func (h *testCluster) expectPlacement(p *Placer, id byte, want ...metadata.NodeID) {
-	h.t.Helper()
-	c := h.reserve(p, topicRequest(id, len(want)))
+func (tc *testCluster) expectPlacement(p *Placer, id byte, want ...metadata.NodeID) {
+	tc.t.Helper()
+	c := tc.reserve(p, topicRequest(id, len(want)))
 	if got := slices.Concat(c.CreateTopic.Placement...); !slices.Equal(got, want) {
-		h.t.Fatalf("placement = %v, want %v", got, want)
+		tc.t.Fatalf("placement = %v, want %v", got, want)
 	}
 }
 

@@ -136,18 +136,18 @@ type planNode struct {
 }
 
 // addReplicas adjusts the node's replica counts for p by n (1 or -1).
-func (h *planNode) addReplicas(p *planPartition, n int) {
-	h.replicas += n
+func (pn *planNode) addReplicas(p *planPartition, n int) {
+	pn.replicas += n
 	if p.internal {
-		h.internal += n
+		pn.internal += n
 	}
 }
 
 // addLeaders adjusts the node's preferred leader counts for p by n (1 or -1).
-func (h *planNode) addLeaders(p *planPartition, n int) {
-	h.leaders += n
+func (pn *planNode) addLeaders(p *planPartition, n int) {
+	pn.leaders += n
 	if p.internal {
-		h.coordinators += n
+		pn.coordinators += n
 	}
 }
 

@@ -30,19 +30,19 @@ func newTestCluster(t *testing.T, nodes ...metadata.Node) *testCluster {
 	return h
 }
 
-func (h *testCluster) bootstrap(nodes []metadata.Node) {
-	h.m, h.down = metadata.NewMachine(), map[metadata.NodeID]bool{}
+func (tc *testCluster) bootstrap(nodes []metadata.Node) {
+	tc.m, tc.down = metadata.NewMachine(), map[metadata.NodeID]bool{}
 	initialNodes := map[metadata.NodeID]uint64{}
 	for _, n := range nodes[:min(3, len(nodes))] {
 		initialNodes[n.ID] = n.Incarnation
 	}
-	h.mustApply(metadata.Command{
+	tc.mustApply(metadata.Command{
 		FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialNodes, Levels: metadata.LatestLevels()},
 	})
 	for _, n := range nodes {
-		h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
+		tc.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
 	}
-	h.completeMoves()
+	tc.completeMoves()
 }
 
 // testNodes returns n nodes distributed over the given number of racks. Zero means no racks.
@@ -57,62 +57,62 @@ func testNodes(n, racks int) (all []metadata.Node) {
 	return all
 }
 
-func (h *testCluster) image() *metadata.Image { return h.m.Image() }
+func (tc *testCluster) image() *metadata.Image { return tc.m.Image() }
 
-func (h *testCluster) usable(n metadata.NodeID) bool { return !h.down[n] }
+func (tc *testCluster) usable(n metadata.NodeID) bool { return !tc.down[n] }
 
 // applyCommand applies c. Registered nodes default to this build's features.
-func (h *testCluster) applyCommand(c metadata.Command) metadata.Result {
-	h.t.Helper()
+func (tc *testCluster) applyCommand(c metadata.Command) metadata.Result {
+	tc.t.Helper()
 	if c.RegisterNode != nil && c.RegisterNode.Node.Features == nil {
 		c.RegisterNode.Node.Features = metadata.Features
 	}
 	data, err := c.Encode()
 	if err != nil {
-		h.t.Fatalf("%v", err)
+		tc.t.Fatalf("%v", err)
 	}
-	h.index++
-	r, err := h.m.Apply(h.index, 1, data)
+	tc.index++
+	r, err := tc.m.Apply(tc.index, 1, data)
 	if err != nil {
-		h.t.Fatalf("%v", err)
+		tc.t.Fatalf("%v", err)
 	}
 	return r.(metadata.Result)
 }
 
-func (h *testCluster) mustApply(c metadata.Command) {
-	h.t.Helper()
-	if r := h.applyCommand(c); r.Err != nil {
-		h.t.Fatalf("%+v: %v", c, r.Err)
+func (tc *testCluster) mustApply(c metadata.Command) {
+	tc.t.Helper()
+	if r := tc.applyCommand(c); r.Err != nil {
+		tc.t.Fatalf("%+v: %v", c, r.Err)
 	}
 }
 
-func (h *testCluster) createTopic(name string, placement ...[]metadata.NodeID) {
-	h.t.Helper()
-	id := metadata.TopicID{byte(len(h.image().Topics) + 1), 1}
-	h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: id, Placement: placement}})
+func (tc *testCluster) createTopic(name string, placement ...[]metadata.NodeID) {
+	tc.t.Helper()
+	id := metadata.TopicID{byte(len(tc.image().Topics) + 1), 1}
+	tc.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: id, Placement: placement}})
 }
 
 // placeTopic creates a topic with automatic placement.
-func (h *testCluster) placeTopic(name string, partitions, replicas int) {
-	h.t.Helper()
-	placement, err := newClusterLoad(h.image(), h.usable).placePartitions(partitions, replicas)
+func (tc *testCluster) placeTopic(name string, partitions, replicas int) {
+	tc.t.Helper()
+	placement, err := newClusterLoad(tc.image(), tc.usable).placePartitions(partitions, replicas)
 	if err != nil {
-		h.t.Fatalf("%v", err)
+		tc.t.Fatalf("%v", err)
 	}
-	h.createTopic(name, placement...)
+	tc.createTopic(name, placement...)
 }
 
 // completeMoves completes all reassignments, except those with a pending voter on a failed node.
-func (h *testCluster) completeMoves() {
-	h.t.Helper()
-	h.log++
-	all := slices.Collect(allPartitions(h.image()))
-	if h.image().Meta != nil {
-		all = append(all, h.image().Meta)
+func (tc *testCluster) completeMoves() {
+	tc.t.Helper()
+	tc.log++
+	all := slices.Collect(allPartitions(tc.image()))
+	if tc.image().Meta != nil {
+		all = append(all, tc.image().Meta)
 	}
 	for _, p := range all {
 		if !p.IsReconfiguring() || slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool {
-			return r.Pending && r.Role == metadata.Voter && h.down[r.Node]
+			return r.Pending && r.Role == metadata.Voter && tc.down[r.Node]
 		}) {
 			continue
 		}
@@ -124,7 +124,7 @@ func (h *testCluster) completeMoves() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.mustApply(metadata.Command{
+		tc.mustApply(metadata.Command{
 			ReportMembership: &metadata.ReportMembership{RaftGroups: []metadata.MembershipReport{s}},
 		})
 	}
@@ -132,23 +132,23 @@ func (h *testCluster) completeMoves() {
 
 // runUntilStable applies supervisor commands until none remain, and returns the number of new
 // replicas.
-func (h *testCluster) runUntilStable() (placed int) {
-	h.t.Helper()
+func (tc *testCluster) runUntilStable() (placed int) {
+	tc.t.Helper()
 	s := New(Limits{Moves: 6, PerNode: 2, Bytes: 1 << 30, LeaderChanges: 3})
 	for round := 0; ; round++ {
 		if round > 5_000 {
-			h.t.Fatalf("not converged after %d rounds: %+v", round, Plan(h.image(), h.usable))
+			tc.t.Fatalf("not converged after %d rounds: %+v", round, Plan(tc.image(), tc.usable))
 		}
-		before := h.image().NextReplica
-		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
+		before := tc.image().NextReplica
+		out := s.RunRound(Input{Image: tc.image(), Usable: tc.usable, Seconds: 1})
 		for _, c := range out.Commands {
-			h.mustApply(c)
+			tc.mustApply(c)
 		}
-		if a := countMoves(h.image()); a.moves > 6 || a.perNode > 2 {
-			h.t.Fatalf("got %d concurrent moves and %d per node, want at most 6 and 2", a.moves, a.perNode)
+		if a := countMoves(tc.image()); a.moves > 6 || a.perNode > 2 {
+			tc.t.Fatalf("got %d concurrent moves and %d per node, want at most 6 and 2", a.moves, a.perNode)
 		}
-		placed += int(h.image().NextReplica - before)
-		h.completeMoves()
+		placed += int(tc.image().NextReplica - before)
+		tc.completeMoves()
 		if len(out.Commands) == 0 {
 			return placed
 		}
@@ -181,14 +181,14 @@ func countMoves(i *metadata.Image) (u moveCounts) {
 }
 
 // loadByNode counts the replicas and preferred leaders on each eligible, usable node.
-func (h *testCluster) loadByNode() (replicas, leaders map[metadata.NodeID]int) {
+func (tc *testCluster) loadByNode() (replicas, leaders map[metadata.NodeID]int) {
 	replicas, leaders = map[metadata.NodeID]int{}, map[metadata.NodeID]int{}
-	for id, n := range h.image().Nodes {
-		if n.AcceptsReplicas() && h.usable(id) {
+	for id, n := range tc.image().Nodes {
+		if n.AcceptsReplicas() && tc.usable(id) {
 			replicas[id], leaders[id] = 0, 0
 		}
 	}
-	for p := range allPartitions(h.image()) {
+	for p := range allPartitions(tc.image()) {
 		for i, r := range p.Replicas {
 			if _, counts := replicas[r.Node]; !counts {
 				continue
@@ -357,14 +357,14 @@ func TestPlanInvariants(t *testing.T) {
 }
 
 // createRandomTopics creates topics with random placement.
-func (h *testCluster) createRandomTopics(t *rapid.T) {
-	n := len(h.image().Nodes)
+func (tc *testCluster) createRandomTopics(t *rapid.T) {
+	n := len(tc.image().Nodes)
 	for i := range rapid.IntRange(0, 4).Draw(t, "topics") {
 		replicas := rapid.IntRange(1, min(n, 4)).Draw(t, "replicas")
 		var placement [][]metadata.NodeID
 		for range rapid.IntRange(1, 12).Draw(t, "partitions") {
 			all := rapid.Permutation(slices.Sorted(func(yield func(metadata.NodeID) bool) {
-				for id := range h.image().Nodes {
+				for id := range tc.image().Nodes {
 					if !yield(id) {
 						return
 					}
@@ -372,7 +372,7 @@ func (h *testCluster) createRandomTopics(t *rapid.T) {
 			})).Draw(t, "order")
 			placement = append(placement, all[:replicas])
 		}
-		h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{
+		tc.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{
 			Name:      fmt.Sprint("t", i),
 			ID:        metadata.TopicID{byte(i + 1), 1},
 			Internal:  rapid.Bool().Draw(t, "internal"),
@@ -418,13 +418,13 @@ func applyRandomNodeChanges(t *rapid.T, h *testCluster) {
 }
 
 // countMisplaced counts the replicas that are lost or on ineligible nodes.
-func (h *testCluster) countMisplaced() (n int) {
-	for p := range allPartitions(h.image()) {
+func (tc *testCluster) countMisplaced() (n int) {
+	for p := range allPartitions(tc.image()) {
 		for _, r := range p.Replicas {
-			if n := h.image().Nodes[r.Node]; n.State == metadata.Replacing {
+			if n := tc.image().Nodes[r.Node]; n.State == metadata.Replacing {
 				continue // awaiting node replacement
 			}
-			if h.image().IsReplicaLost(r) || !h.image().Nodes[r.Node].AcceptsReplicas() {
+			if tc.image().IsReplicaLost(r) || !tc.image().Nodes[r.Node].AcceptsReplicas() {
 				n++
 			}
 		}
@@ -432,8 +432,8 @@ func (h *testCluster) countMisplaced() (n int) {
 	return n
 }
 
-func (h *testCluster) checkInvariants(t *rapid.T, racks int) {
-	image := h.image()
+func (tc *testCluster) checkInvariants(t *rapid.T, racks int) {
+	image := tc.image()
 	for p := range allPartitions(image) {
 		in := map[string]bool{}
 		if slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool {
@@ -458,11 +458,11 @@ func (h *testCluster) checkInvariants(t *rapid.T, racks int) {
 				p.Topic, p.Index, len(in), len(all), len(p.Replicas))
 		}
 	}
-	replicas, leaders := h.loadByNode()
+	replicas, leaders := tc.loadByNode()
 	if racks == 0 && len(rackSizes(image)) == 1 && imbalance(replicas) > 1 {
 		t.Fatalf("unbalanced replicas: %v", replicas)
 	}
-	if isFullyReplicated(h) && imbalance(leaders) > 1 {
+	if isFullyReplicated(tc) && imbalance(leaders) > 1 {
 		t.Fatalf("unbalanced leaders: %v", leaders)
 	}
 	for id, n := range image.Nodes {

@@ -139,18 +139,18 @@ func (s *planState) findPartition(w searchKey) *planPartition {
 	return cursor.firstCandidate(w.from)
 }
 
-func (f *searchCursor) addCandidate(p *planPartition) {
-	if at, exists := slices.BinarySearchFunc(f.candidates, p, byRaftGroup); !exists {
-		f.candidates = slices.Insert(f.candidates, at, p)
+func (c *searchCursor) addCandidate(p *planPartition) {
+	if at, exists := slices.BinarySearchFunc(c.candidates, p, byRaftGroup); !exists {
+		c.candidates = slices.Insert(c.candidates, at, p)
 	}
 }
 
-func (f *searchCursor) firstCandidate(from *planNode) (best *planPartition) {
-	if len(f.candidates) > 0 {
-		best = f.candidates[0]
+func (c *searchCursor) firstCandidate(from *planNode) (best *planPartition) {
+	if len(c.candidates) > 0 {
+		best = c.candidates[0]
 	}
-	if f.next < len(from.partitions) && (best == nil || byRaftGroup(from.partitions[f.next], best) < 0) {
-		best = from.partitions[f.next]
+	if c.next < len(from.partitions) && (best == nil || byRaftGroup(from.partitions[c.next], best) < 0) {
+		best = from.partitions[c.next]
 	}
 	return best
 }

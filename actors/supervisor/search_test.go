@@ -15,10 +15,10 @@ import (
 // linearPlanner is a reference planner that scans all partitions at every step.
 type linearPlanner struct{ *planState }
 
-func (s linearPlanner) moveOneLinear(nodes []*planNode) bool {
+func (l linearPlanner) moveOneLinear(nodes []*planNode) bool {
 	full := slices.Clone(nodes)
 	slices.SortStableFunc(full, func(a, b *planNode) int { return cmp.Compare(b.replicas, a.replicas) })
-	if slices.ContainsFunc(full, s.retargetLinear) {
+	if slices.ContainsFunc(full, l.retargetLinear) {
 		return true
 	}
 	for _, from := range full {
@@ -26,8 +26,8 @@ func (s linearPlanner) moveOneLinear(nodes []*planNode) bool {
 			if from.replicas < to.replicas+2 {
 				break
 			}
-			if p, i := s.findMovableLinear(from, to); p != nil {
-				s.moveTarget(p, i, to, ReasonBalance)
+			if p, i := l.findMovableLinear(from, to); p != nil {
+				l.moveTarget(p, i, to, ReasonBalance)
 				return true
 			}
 		}
@@ -35,7 +35,7 @@ func (s linearPlanner) moveOneLinear(nodes []*planNode) bool {
 	return false
 }
 
-func (s linearPlanner) retargetLinear(from *planNode) bool {
+func (l linearPlanner) retargetLinear(from *planNode) bool {
 	reachedBy := map[*planNode]replicaHop{from: {}}
 	queue := []*planNode{from}
 	for len(queue) > 0 {
@@ -44,18 +44,18 @@ func (s linearPlanner) retargetLinear(from *planNode) bool {
 		if at.replicas+2 <= from.replicas {
 			for at != from {
 				h := reachedBy[at]
-				s.moveTarget(h.p, h.i, at, ReasonBalance)
+				l.moveTarget(h.p, h.i, at, ReasonBalance)
 				at = h.from
 			}
 			return true
 		}
-		for _, p := range s.partitions {
+		for _, p := range l.partitions {
 			i := p.targetIndex(at.id)
 			if i < 0 || !p.isNewTarget(i) {
 				continue
 			}
-			for _, to := range s.nodes {
-				if _, seen := reachedBy[to]; !seen && to.usable && s.canPlaceTarget(p, i, at, to) {
+			for _, to := range l.nodes {
+				if _, seen := reachedBy[to]; !seen && to.usable && l.canPlaceTarget(p, i, at, to) {
 					reachedBy[to] = replicaHop{p, i, at}
 					queue = append(queue, to)
 				}
@@ -65,13 +65,13 @@ func (s linearPlanner) retargetLinear(from *planNode) bool {
 	return false
 }
 
-func (s linearPlanner) findMovableLinear(from, to *planNode) (*planPartition, int) {
+func (l linearPlanner) findMovableLinear(from, to *planNode) (*planPartition, int) {
 	for _, kind := range movePriority(from, to) {
 		internal, leads := kind == moveInternalFollower || kind == moveInternalLeader, kind == moveUserLeader ||
 			kind == moveInternalLeader
-		for _, p := range s.partitions {
+		for _, p := range l.partitions {
 			i := p.targetIndex(from.id)
-			if i >= 0 && (p.stable || p.changed) && s.canPlaceTarget(p, i, from, to) && p.internal == internal &&
+			if i >= 0 && (p.stable || p.changed) && l.canPlaceTarget(p, i, from, to) && p.internal == internal &&
 				(i == 0) == leads {
 				return p, i
 			}
@@ -80,21 +80,21 @@ func (s linearPlanner) findMovableLinear(from, to *planNode) (*planPartition, in
 	return nil, 0
 }
 
-func (s linearPlanner) balanceLeadersLinear() {
+func (l linearPlanner) balanceLeadersLinear() {
 	ordinary, all := func(h *planNode) bool {
-		return s.moveLeaderLinear(h, false)
-	}, func(h *planNode) bool { return s.moveLeaderLinear(h, true) }
-	known := !slices.ContainsFunc(s.partitions, s.hasIncomingReplica)
-	for s.offloadBusiestNode(s.moveCoordinatorLinear) || s.offloadBusiestNode(ordinary) ||
-		known && s.offloadBusiestNode(all) {
+		return l.moveLeaderLinear(h, false)
+	}, func(h *planNode) bool { return l.moveLeaderLinear(h, true) }
+	known := !slices.ContainsFunc(l.partitions, l.hasIncomingReplica)
+	for l.offloadBusiestNode(l.moveCoordinatorLinear) || l.offloadBusiestNode(ordinary) ||
+		known && l.offloadBusiestNode(all) {
 	}
 }
 
-func (s linearPlanner) moveCoordinatorLinear(from *planNode) bool {
-	for _, to := range s.nodes {
-		for _, p := range s.partitions {
+func (l linearPlanner) moveCoordinatorLinear(from *planNode) bool {
+	for _, to := range l.nodes {
+		for _, p := range l.partitions {
 			if to.needsCoordinatorFrom(from) && p.internal && p.canTransferLeader(from, to) {
-				s.applyLeaderPath(from, to, map[*planNode]leaderHop{to: {p, p.targetIndex(to.id)}})
+				l.applyLeaderPath(from, to, map[*planNode]leaderHop{to: {p, p.targetIndex(to.id)}})
 				return true
 			}
 		}
@@ -102,22 +102,22 @@ func (s linearPlanner) moveCoordinatorLinear(from *planNode) bool {
 	return false
 }
 
-func (s linearPlanner) moveLeaderLinear(from *planNode, internal bool) bool {
+func (l linearPlanner) moveLeaderLinear(from *planNode, internal bool) bool {
 	reachedBy := map[*planNode]leaderHop{} // breadth-first search tree
 	queue := []*planNode{from}
 	for len(queue) > 0 {
 		at := queue[0]
 		queue = queue[1:]
 		if at != from && at.leaders+2 <= from.leaders {
-			s.applyLeaderPath(from, at, reachedBy)
+			l.applyLeaderPath(from, at, reachedBy)
 			return true
 		}
-		for _, p := range s.partitions {
+		for _, p := range l.partitions {
 			if !p.hasMovableLeaderOn(at.id) || p.internal && !internal {
 				continue
 			}
 			for i, t := range p.targets {
-				to := s.byID[t.Node]
+				to := l.byID[t.Node]
 				if _, seen := reachedBy[to]; i == 0 || to == nil || !to.usable || to == from || seen ||
 					t.Role != metadata.Voter || p.isNewTarget(i) {
 					continue

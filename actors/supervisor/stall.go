@@ -30,11 +30,11 @@ type movePosition struct {
 }
 
 // update advances the timers by one round.
-func (w *stallTracker) update(in Input, m *transferTracker) {
+func (t *stallTracker) update(in Input, m *transferTracker) {
 	downSeconds := make(map[metadata.NodeID]float64)
 	for id := range in.Image.Nodes {
 		if !in.Usable(id) {
-			downSeconds[id] = w.downSeconds[id] + in.Seconds
+			downSeconds[id] = t.downSeconds[id] + in.Seconds
 		}
 	}
 	moves := make(map[storage.RaftGroupID]moveProgress)
@@ -43,16 +43,16 @@ func (w *stallTracker) update(in Input, m *transferTracker) {
 			continue
 		}
 		now := moveProgress{position: m.positionOf(p)}
-		if before, known := w.moves[p.RaftGroup]; known && before.position == now.position {
+		if before, known := t.moves[p.RaftGroup]; known && before.position == now.position {
 			now.seconds = before.seconds + in.Seconds
 		}
 		moves[p.RaftGroup] = now
 	}
-	w.downSeconds, w.moves = downSeconds, moves
+	t.downSeconds, t.moves = downSeconds, moves
 }
 
 // positionOf returns the current position of the reassignment of p.
-func (m *transferTracker) positionOf(p *metadata.Partition) movePosition {
+func (t *transferTracker) positionOf(p *metadata.Partition) movePosition {
 	pending := pendingReplicas(p)
 	at := movePosition{
 		version:       p.Version,
@@ -61,8 +61,8 @@ func (m *transferTracker) positionOf(p *metadata.Partition) movePosition {
 		leaving:       len(p.Leaving),
 	}
 	for _, id := range pending {
-		upto := m.snapshotIndex[id]
-		for _, match := range m.reports[p.RaftGroup].Matches {
+		upto := t.snapshotIndex[id]
+		for _, match := range t.reports[p.RaftGroup].Matches {
 			if match.Replica == id {
 				upto = max(upto, match.Upto)
 			}
@@ -74,9 +74,9 @@ func (m *transferTracker) positionOf(p *metadata.Partition) movePosition {
 
 // longDownNodes returns the nodes that have been unusable for at least timeoutSeconds. Their
 // pending replicas are redirected.
-func (w *stallTracker) longDownNodes(timeoutSeconds float64) map[metadata.NodeID]bool {
+func (t *stallTracker) longDownNodes(timeoutSeconds float64) map[metadata.NodeID]bool {
 	longDown := make(map[metadata.NodeID]bool)
-	for id, seconds := range w.downSeconds {
+	for id, seconds := range t.downSeconds {
 		longDown[id] = seconds >= timeoutSeconds
 	}
 	maps.DeleteFunc(longDown, func(_ metadata.NodeID, over bool) bool { return !over })

@@ -11,19 +11,19 @@ import (
 
 // runDefaultRounds runs planning rounds with DefaultLimits, completes all possible moves and
 // returns the number of applied commands.
-func (h *testCluster) runDefaultRounds(rounds int) (commands int) {
+func (tc *testCluster) runDefaultRounds(rounds int) (commands int) {
 	s := New(DefaultLimits)
 	for range rounds {
-		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
+		out := s.RunRound(Input{Image: tc.image(), Usable: tc.usable, Seconds: 1})
 		for _, c := range out.Commands {
-			if r := h.applyCommand(c); r.Err != nil {
+			if r := tc.applyCommand(c); r.Err != nil {
 				s.RecordResult(c, r.Err)
 				continue
 			}
 			s.RecordResult(c, nil)
 			commands++
 		}
-		h.completeMoves()
+		tc.completeMoves()
 	}
 	return commands
 }

@@ -10,23 +10,23 @@ import (
 )
 
 // convergeMetadataVoters applies PlanMeta until it returns no change.
-func (h *testCluster) convergeMetadataVoters() {
-	h.t.Helper()
+func (tc *testCluster) convergeMetadataVoters() {
+	tc.t.Helper()
 	for round := 0; ; round++ {
-		h.completeMoves()
-		m, ok := PlanMeta(h.image(), h.usable)
+		tc.completeMoves()
+		m, ok := PlanMeta(tc.image(), tc.usable)
 		if !ok {
 			return
 		}
 		if round > 20 {
-			h.t.Fatalf("metadata voters did not converge: %+v", m)
+			tc.t.Fatalf("metadata voters did not converge: %+v", m)
 		}
-		h.mustApply(m.command())
+		tc.mustApply(m.command())
 	}
 }
 
-func (h *testCluster) isMetadataVoter(n metadata.NodeID) bool {
-	return slices.ContainsFunc(h.image().Meta.Replicas, func(r metadata.Replica) bool {
+func (tc *testCluster) isMetadataVoter(n metadata.NodeID) bool {
+	return slices.ContainsFunc(tc.image().Meta.Replicas, func(r metadata.Replica) bool {
 		return r.Node == n && r.Role == metadata.Voter
 	})
 }
@@ -58,19 +58,19 @@ func TestChosenVotersStay(t *testing.T) {
 }
 
 // checkVoterChange adds or removes a voter and verifies that an accepted change persists.
-func (h *testCluster) checkVoterChange(t *rapid.T, id metadata.NodeID, add bool) {
+func (tc *testCluster) checkVoterChange(t *rapid.T, id metadata.NodeID, add bool) {
 	change := RemoveVoter
 	if add {
 		change = AddVoter
 	}
-	c, err := change(h.image(), h.usable, id)
+	c, err := change(tc.image(), tc.usable, id)
 	if err != nil {
 		return
 	}
-	h.mustApply(metadata.Command{AlterReplicas: &c})
-	h.convergeMetadataVoters()
-	if h.isMetadataVoter(id) != add {
-		t.Fatalf("voter change for node %d (add = %v) was reverted: %+v", id, add, h.image().Meta.Replicas)
+	tc.mustApply(metadata.Command{AlterReplicas: &c})
+	tc.convergeMetadataVoters()
+	if tc.isMetadataVoter(id) != add {
+		t.Fatalf("voter change for node %d (add = %v) was reverted: %+v", id, add, tc.image().Meta.Replicas)
 	}
 }
 

@@ -35,20 +35,20 @@ func newConnTracker() *connTracker {
 }
 
 // interceptStream is a grpc.StreamClientInterceptor that tracks cc before the stream is created.
-func (d *connTracker) interceptStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
+func (t *connTracker) interceptStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
 	streamer grpc.Streamer,
 	opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	if !d.trackConn(cc) {
+	if !t.trackConn(cc) {
 		_ = cc.Close() // fails only if it is closed already
-		return &clientStream{conns: d}, nil
+		return &clientStream{conns: t}, nil
 	}
 	s, err := streamer(ctx, desc, cc, method, opts...)
-	if err != nil && d.isClosed() {
-		return &clientStream{conns: d}, nil
+	if err != nil && t.isClosed() {
+		return &clientStream{conns: t}, nil
 	}
 	panicIfAbandoned(cc, err)
-	return &clientStream{ClientStream: s, conns: d, conn: cc, address: cc.Target()}, err
+	return &clientStream{ClientStream: s, conns: t, conn: cc, address: cc.Target()}, err
 }
 
 // errDialAbandoned is the panic value that stops protoactor's dialing actor.
@@ -64,53 +64,53 @@ func panicIfAbandoned(cc *grpc.ClientConn, err error) {
 }
 
 // establishedStream returns the stream to address, or nil if no handshake has completed.
-func (d *connTracker) establishedStream(address string) *clientStream {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.established[address]
+func (t *connTracker) establishedStream(address string) *clientStream {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.established[address]
 }
 
 // setEstablished records whether s is usable.
-func (d *connTracker) setEstablished(s *clientStream, established bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (t *connTracker) setEstablished(s *clientStream, established bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	switch {
-	case established && !d.closed:
-		d.established[s.address], d.all[s.conn] = s, time.Time{}
-	case d.established[s.address] == s:
-		delete(d.established, s.address)
+	case established && !t.closed:
+		t.established[s.address], t.all[s.conn] = s, time.Time{}
+	case t.established[s.address] == s:
+		delete(t.established, s.address)
 	}
 }
 
 // trackConn registers cc and prunes closed connections. It returns false after shutdown.
-func (d *connTracker) trackConn(cc *grpc.ClientConn) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for c := range d.all {
+func (t *connTracker) trackConn(cc *grpc.ClientConn) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for c := range t.all {
 		if c.GetState() == connectivity.Shutdown {
-			delete(d.all, c)
+			delete(t.all, c)
 		}
 	}
-	if d.closed {
+	if t.closed {
 		return false
 	}
-	d.latest[cc.Target()] = cc
-	d.all[cc] = time.Now()
+	t.latest[cc.Target()] = cc
+	t.all[cc] = time.Now()
 	return true
 }
 
 // expiredDials returns the addresses whose latest dial has timed out. It closes superseded expired
 // dials without reporting them.
-func (d *connTracker) expiredDials(now time.Time) (addresses []string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for cc, since := range d.all {
+func (t *connTracker) expiredDials(now time.Time) (addresses []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for cc, since := range t.all {
 		switch {
 		case since.IsZero() || now.Sub(since) < dialTimeout || cc.GetState() == connectivity.Shutdown:
-		case d.latest[cc.Target()] == cc:
+		case t.latest[cc.Target()] == cc:
 			addresses = append(addresses, cc.Target())
 		default:
-			d.closeAsyncLocked(cc)
+			t.closeAsyncLocked(cc)
 		}
 	}
 	return addresses
@@ -118,70 +118,70 @@ func (d *connTracker) expiredDials(now time.Time) (addresses []string) {
 
 // reservePong reports whether to respond to a ping from address. At most one pong may be queued
 // while connecting.
-func (d *connTracker) reservePong(address string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.closed || d.established[address] != nil {
-		return !d.closed
+func (t *connTracker) reservePong(address string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed || t.established[address] != nil {
+		return !t.closed
 	}
-	_, pending := d.pendingPongs[address]
-	d.pendingPongs[address] = struct{}{}
+	_, pending := t.pendingPongs[address]
+	t.pendingPongs[address] = struct{}{}
 	return !pending
 }
 
 // clearPendingPong records that no pong is queued for address.
-func (d *connTracker) clearPendingPong(address string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	delete(d.pendingPongs, address)
+func (t *connTracker) clearPendingPong(address string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.pendingPongs, address)
 }
 
-func (d *connTracker) isClosed() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.closed
+func (t *connTracker) isClosed() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.closed
 }
 
 // disconnect closes the connection or dial attempt to address. It calls notify after removing the
 // connection and before closing it, so that a connection that protoactor dials in response stays
 // open.
-func (d *connTracker) disconnect(address string, notify func(established bool)) {
-	cc, established := d.removeLatest(address)
+func (t *connTracker) disconnect(address string, notify func(established bool)) {
+	cc, established := t.removeLatest(address)
 	notify(established)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if cc != nil && !d.closed {
-		d.closeAsyncLocked(cc)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if cc != nil && !t.closed {
+		t.closeAsyncLocked(cc)
 	}
 }
 
 // removeLatest unregisters and returns the most recent connection to address.
-func (d *connTracker) removeLatest(address string) (cc *grpc.ClientConn, established bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	cc = d.latest[address]
-	s := d.established[address]
-	delete(d.latest, address)
-	delete(d.established, address)
+func (t *connTracker) removeLatest(address string) (cc *grpc.ClientConn, established bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	cc = t.latest[address]
+	s := t.established[address]
+	delete(t.latest, address)
+	delete(t.established, address)
 	return cc, s != nil && s.conn == cc
 }
 
 // closeAsyncLocked closes cc in the background, because an unresponsive peer can block Close for
-// seconds. The caller must hold d.mu.
-func (d *connTracker) closeAsyncLocked(cc *grpc.ClientConn) {
-	d.closing.Go(func() { _ = cc.Close() }) // fails only if it is closed already
+// seconds. The caller must hold t.mu.
+func (t *connTracker) closeAsyncLocked(cc *grpc.ClientConn) {
+	t.closing.Go(func() { _ = cc.Close() }) // fails only if it is closed already
 }
 
 // close closes all connections and waits for them. Later dials are closed immediately.
-func (d *connTracker) close() {
-	d.mu.Lock()
-	for cc := range d.all {
-		d.closeAsyncLocked(cc)
+func (t *connTracker) close() {
+	t.mu.Lock()
+	for cc := range t.all {
+		t.closeAsyncLocked(cc)
 	}
-	d.closed = true
-	d.all, d.latest, d.established, d.pendingPongs = nil, nil, nil, nil
-	d.mu.Unlock()
-	d.closing.Wait()
+	t.closed = true
+	t.all, t.latest, t.established, t.pendingPongs = nil, nil, nil, nil
+	t.mu.Unlock()
+	t.closing.Wait()
 }
 
 // clientStream wraps an outgoing stream. After shutdown it simulates a successful handshake

@@ -26,17 +26,17 @@ type blockedConn struct {
 	close  func()
 }
 
-func (s *blockedConn) Write(b []byte) (int, error) {
-	if s.full.Load() {
-		<-s.closed
+func (c *blockedConn) Write(b []byte) (int, error) {
+	if c.full.Load() {
+		<-c.closed
 		return 0, net.ErrClosed
 	}
-	return s.Conn.Write(b)
+	return c.Conn.Write(b)
 }
 
-func (s *blockedConn) Close() error {
-	s.close()
-	return s.Conn.Close()
+func (c *blockedConn) Close() error {
+	c.close()
+	return c.Conn.Close()
 }
 
 // newBlockedConns returns a tracker with count connections whose writes block.

@@ -188,11 +188,11 @@ type rpcRequest struct {
 	body         []byte
 }
 
-func (q rpcRequest) appendTo(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, q.id)
-	b = append(append(b, byte(len(q.kind))), q.kind...)
-	b = append(append(b, byte(len(q.replyAddress))), q.replyAddress...)
-	return append(b, q.body...)
+func (r rpcRequest) appendTo(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, r.id)
+	b = append(append(b, byte(len(r.kind))), r.kind...)
+	b = append(append(b, byte(len(r.replyAddress))), r.replyAddress...)
+	return append(b, r.body...)
 }
 
 func parseRequest(b []byte) (q rpcRequest, err error) {

@@ -153,12 +153,12 @@ func (i *inbound) handleRaftFrame(p *peer, a *receiveState, f frame) error {
 const maxReusedMessages = 4096
 
 // recycleMessages clears the delivered messages and saves the slice for reuse.
-func (a *receiveState) recycleMessages(messages []RaftMessage) {
+func (s *receiveState) recycleMessages(messages []RaftMessage) {
 	clear(messages)
 	if cap(messages) > maxReusedMessages {
 		messages = nil
 	}
-	a.messages = messages
+	s.messages = messages
 }
 
 // handleNotification delivers a one-way message.

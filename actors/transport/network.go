@@ -132,39 +132,39 @@ type memoryTransport struct {
 var _ Transport = (*memoryTransport)(nil)
 
 // enqueueLocked schedules f on the node's goroutine. The caller must hold network.mu.
-func (l *memoryTransport) enqueueLocked(f func()) {
-	l.queue = append(l.queue, f)
+func (t *memoryTransport) enqueueLocked(f func()) {
+	t.queue = append(t.queue, f)
 	select {
-	case l.wake <- struct{}{}:
+	case t.wake <- struct{}{}:
 	default:
 	}
 }
 
 // Start implements Transport.
-func (l *memoryTransport) Start(r Receiver) error {
-	l.network.mu.Lock()
-	defer l.network.mu.Unlock()
-	if l.network.nodes[l.self] != nil {
-		return fmt.Errorf("transport: node %d is already running in this network; stop it first", l.self)
+func (t *memoryTransport) Start(r Receiver) error {
+	t.network.mu.Lock()
+	defer t.network.mu.Unlock()
+	if t.network.nodes[t.self] != nil {
+		return fmt.Errorf("transport: node %d is already running in this network; stop it first", t.self)
 	}
-	l.receiver = r
-	l.network.nodes[l.self] = l
-	l.done.Go(panics.Guard(componentName, l.fatal, l.run))
-	l.network.updateConnectivityLocked()
+	t.receiver = r
+	t.network.nodes[t.self] = t
+	t.done.Go(panics.Guard(componentName, t.fatal, t.run))
+	t.network.updateConnectivityLocked()
 	return nil
 }
 
-func (l *memoryTransport) run() {
+func (t *memoryTransport) run() {
 	for {
 		select {
-		case <-l.wake:
-		case <-l.stopping:
+		case <-t.wake:
+		case <-t.stopping:
 			return
 		}
-		l.network.mu.Lock()
-		queue := l.queue
-		l.queue = nil
-		l.network.mu.Unlock()
+		t.network.mu.Lock()
+		queue := t.queue
+		t.queue = nil
+		t.network.mu.Unlock()
 		for _, f := range queue {
 			f()
 		}
@@ -172,149 +172,149 @@ func (l *memoryTransport) run() {
 }
 
 // Addresses implements Transport.
-func (l *memoryTransport) Addresses() (listen, advertised Address) { return listen, advertised }
+func (t *memoryTransport) Addresses() (listen, advertised Address) { return listen, advertised }
 
 // SetPeer implements Transport. The network finds nodes by their id.
-func (l *memoryTransport) SetPeer(n metadata.NodeID, a Address) {
-	l.network.mu.Lock()
-	defer l.network.mu.Unlock()
-	l.network.byAddress[a.Control] = n
-	if _, known := l.peers[n]; !known {
-		l.peers[n] = false
-		l.network.updateConnectivityLocked()
+func (t *memoryTransport) SetPeer(n metadata.NodeID, a Address) {
+	t.network.mu.Lock()
+	defer t.network.mu.Unlock()
+	t.network.byAddress[a.Control] = n
+	if _, known := t.peers[n]; !known {
+		t.peers[n] = false
+		t.network.updateConnectivityLocked()
 	}
 }
 
 // RemovePeer implements Transport.
-func (l *memoryTransport) RemovePeer(n metadata.NodeID) {
-	l.network.mu.Lock()
-	defer l.network.mu.Unlock()
-	if l.peers[n] {
-		l.calls.failCallsTo(n)
-		l.enqueueLocked(func() { l.receiver.OnPeerStateChange(n, false) })
+func (t *memoryTransport) RemovePeer(n metadata.NodeID) {
+	t.network.mu.Lock()
+	defer t.network.mu.Unlock()
+	if t.peers[n] {
+		t.calls.failCallsTo(n)
+		t.enqueueLocked(func() { t.receiver.OnPeerStateChange(n, false) })
 	}
-	delete(l.peers, n)
+	delete(t.peers, n)
 }
 
 // Send implements Transport.
-func (l *memoryTransport) Send(to metadata.NodeID, m RaftMessage) {
+func (t *memoryTransport) Send(to metadata.NodeID, m RaftMessage) {
 	b, err := appendRaft(nil, m)
 	if err != nil {
 		panic(err)
 	}
-	sent := l.Up(to) && l.network.routeMessage(l.self, to, func(other *memoryTransport) {
+	sent := t.Up(to) && t.network.routeMessage(t.self, to, func(other *memoryTransport) {
 		messages, err := parseRaft(nil, b)
 		if err != nil {
 			panic(err)
 		}
-		other.receiver.HandleRaft(l.self, messages)
+		other.receiver.HandleRaft(t.self, messages)
 	})
 	if !sent {
-		l.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
+		t.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 	}
 }
 
 // Stats implements Transport. No statistics are collected.
-func (l *memoryTransport) Stats() []PeerStats { return nil }
+func (t *memoryTransport) Stats() []PeerStats { return nil }
 
 // RejectedConnections implements Transport. In-memory peers are not authenticated.
-func (l *memoryTransport) RejectedConnections() uint64 { return 0 }
+func (t *memoryTransport) RejectedConnections() uint64 { return 0 }
 
 // SendHeartbeats implements Transport.
-func (l *memoryTransport) SendHeartbeats(to metadata.NodeID, heartbeats []RaftMessage) {
+func (t *memoryTransport) SendHeartbeats(to metadata.NodeID, heartbeats []RaftMessage) {
 	for _, m := range heartbeats {
-		l.Send(to, m)
+		t.Send(to, m)
 	}
 }
 
 // Flush implements Transport.
-func (l *memoryTransport) Flush() {}
+func (t *memoryTransport) Flush() {}
 
 // Call implements Transport.
-func (l *memoryTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
-	id, ch, err := l.calls.registerCall(to)
+func (t *memoryTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+	id, ch, err := t.calls.registerCall(to)
 	if err != nil {
 		return nil, err
 	}
-	defer l.calls.removeCall(id)
-	if !l.Up(to) { // Check after registering, so that either this check or failCallsTo detects a disconnect.
+	defer t.calls.removeCall(id)
+	if !t.Up(to) { // Check after registering, so that either this check or failCallsTo detects a disconnect.
 		return nil, errUnreachable(to)
 	}
-	l.sendRequest(to, id, kind, body)
+	t.sendRequest(to, id, kind, body)
 	return awaitResponse(ctx, to, kind, ch)
 }
 
-func (l *memoryTransport) sendRequest(to metadata.NodeID, id uint64, kind string, body []byte) {
+func (t *memoryTransport) sendRequest(to metadata.NodeID, id uint64, kind string, body []byte) {
 	request := append([]byte(nil), body...)
-	l.network.routeMessage(l.self, to, func(other *memoryTransport) {
-		other.receiver.HandleRPC(l.self, kind, request, func(body []byte, err error) {
+	t.network.routeMessage(t.self, to, func(other *memoryTransport) {
+		other.receiver.HandleRPC(t.self, kind, request, func(body []byte, err error) {
 			b := appendResponse(nil, id, body, err)
-			l.network.routeMessage(to, l.self, func(caller *memoryTransport) { _ = caller.calls.handleResponse(to, b) })
+			t.network.routeMessage(to, t.self, func(caller *memoryTransport) { _ = caller.calls.handleResponse(to, b) })
 		})
 	})
 }
 
 // CallAddress implements Transport.
-func (l *memoryTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
-	l.network.mu.Lock()
-	to, known := l.network.byAddress[address]
-	l.network.mu.Unlock()
-	id, ch, err := l.calls.registerCall(anyNode)
+func (t *memoryTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
+	t.network.mu.Lock()
+	to, known := t.network.byAddress[address]
+	t.network.mu.Unlock()
+	id, ch, err := t.calls.registerCall(anyNode)
 	if err != nil {
 		return nil, err
 	}
-	defer l.calls.removeCall(id)
+	defer t.calls.removeCall(id)
 	if known {
-		l.sendRequest(to, id, kind, body)
+		t.sendRequest(to, id, kind, body)
 	}
 	return awaitResponse(ctx, anyNode, kind, ch)
 }
 
 // Notify implements Transport.
-func (l *memoryTransport) Notify(to metadata.NodeID, kind string, body []byte) {
+func (t *memoryTransport) Notify(to metadata.NodeID, kind string, body []byte) {
 	b := append([]byte(nil), body...)
-	l.deliver(to, func(r Receiver) { r.HandleNotification(l.self, kind, b) })
+	t.deliver(to, func(r Receiver) { r.HandleNotification(t.self, kind, b) })
 }
 
 // RequestChunks implements Transport.
-func (l *memoryTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
+func (t *memoryTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	m := snapshotpb.NewChunkRequest(request)
-	l.deliver(to, func(r Receiver) { r.HandleChunkRequest(l.self, m.ToRaft()) })
+	t.deliver(to, func(r Receiver) { r.HandleChunkRequest(t.self, m.ToRaft()) })
 }
 
 // SendChunk implements Transport.
-func (l *memoryTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
+func (t *memoryTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	received, err := proto.CloneOf(snapshotpb.NewChunk(chunk)).ToRaft()
 	if err != nil {
 		panic(err)
 	}
-	return l.deliver(to, func(r Receiver) { r.HandleChunk(l.self, received) })
+	return t.deliver(to, func(r Receiver) { r.HandleChunk(t.self, received) })
 }
 
 // deliver schedules f on the peer's goroutine. It returns false if the peer is unreachable.
-func (l *memoryTransport) deliver(to metadata.NodeID, f func(Receiver)) bool {
-	return l.Up(to) && l.network.routeMessage(l.self, to, func(other *memoryTransport) { f(other.receiver) })
+func (t *memoryTransport) deliver(to metadata.NodeID, f func(Receiver)) bool {
+	return t.Up(to) && t.network.routeMessage(t.self, to, func(other *memoryTransport) { f(other.receiver) })
 }
 
 // Up implements Transport.
-func (l *memoryTransport) Up(n metadata.NodeID) bool {
-	l.network.mu.Lock()
-	defer l.network.mu.Unlock()
-	return l.peers[n]
+func (t *memoryTransport) Up(n metadata.NodeID) bool {
+	t.network.mu.Lock()
+	defer t.network.mu.Unlock()
+	return t.peers[n]
 }
 
 // Stop implements Transport.
-func (l *memoryTransport) Stop() {
-	l.network.mu.Lock()
-	running := l.network.nodes[l.self] == l
+func (t *memoryTransport) Stop() {
+	t.network.mu.Lock()
+	running := t.network.nodes[t.self] == t
 	if running {
-		delete(l.network.nodes, l.self)
-		l.network.updateConnectivityLocked()
+		delete(t.network.nodes, t.self)
+		t.network.updateConnectivityLocked()
 	}
-	l.network.mu.Unlock()
-	l.calls.close()
+	t.network.mu.Unlock()
+	t.calls.close()
 	if running {
-		close(l.stopping)
-		l.done.Wait()
+		close(t.stopping)
+		t.done.Wait()
 	}
 }

@@ -27,13 +27,13 @@ func newChannelReceiver() *channelReceiver {
 	}
 }
 
-func (p *channelReceiver) HandleRaft(_ metadata.NodeID, messages []RaftMessage) {
+func (r *channelReceiver) HandleRaft(_ metadata.NodeID, messages []RaftMessage) {
 	for _, m := range messages {
-		p.raft <- m
+		r.raft <- m
 	}
 }
 
-func (p *channelReceiver) HandleRPC(_ metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
+func (r *channelReceiver) HandleRPC(_ metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
 	switch kind {
 	case "echo":
 		reply(body, nil)
@@ -41,18 +41,18 @@ func (p *channelReceiver) HandleRPC(_ metadata.NodeID, kind string, body []byte,
 		reply(nil, errors.New("not here"))
 	}
 }
-func (p *channelReceiver) HandleNotification(_ metadata.NodeID, kind string, body []byte) {
-	p.notifications <- kind + " " + string(body)
+func (r *channelReceiver) HandleNotification(_ metadata.NodeID, kind string, body []byte) {
+	r.notifications <- kind + " " + string(body)
 }
-func (p *channelReceiver) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest) {
-	p.notifications <- "chunk request"
+func (r *channelReceiver) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest) {
+	r.notifications <- "chunk request"
 }
-func (p *channelReceiver) HandleChunk(_ metadata.NodeID, c *raft.Chunk) {
-	p.notifications <- string(c.Entries[0].Data)
+func (r *channelReceiver) HandleChunk(_ metadata.NodeID, c *raft.Chunk) {
+	r.notifications <- string(c.Entries[0].Data)
 }
-func (p *channelReceiver) OnPeerStateChange(_ metadata.NodeID, up bool) { p.peerStates <- up }
-func (p *channelReceiver) Unreachable(_ storage.RaftGroupID, to storage.ReplicaID) {
-	p.unreachable <- to
+func (r *channelReceiver) OnPeerStateChange(_ metadata.NodeID, up bool) { r.peerStates <- up }
+func (r *channelReceiver) Unreachable(_ storage.RaftGroupID, to storage.ReplicaID) {
+	r.unreachable <- to
 }
 
 // expectValue requires want to be the next value received, within five seconds.

@@ -116,35 +116,35 @@ type frameBuilder struct {
 
 // add appends m. remaining starts with m and is used to size a new buffer. A large message gets its
 // own frame, so that the receiver need not copy its entries.
-func (p *frameBuilder) add(m RaftMessage, remaining []any) {
+func (b *frameBuilder) add(m RaftMessage, remaining []any) {
 	n := m.windowBytes()
 	if n >= largeMessage {
-		p.flush()
+		b.flush()
 		remaining = remaining[:1]
 	}
 	if len(m.Traces) > 0 {
-		p.traces = p.o.addTraces(p.traces, m)
+		b.traces = b.o.addTraces(b.traces, m)
 	}
-	if p.b == nil {
-		f := p.o.transport.newFrame(frameRaft, p.o.class, p.o.peer.id)
-		f.session = p.o.peer.windows[p.o.class].currentSession()
-		p.b = f.newPooledBuffer(estimateFrameBytes(remaining))
+	if b.b == nil {
+		f := b.o.transport.newFrame(frameRaft, b.o.class, b.o.peer.id)
+		f.session = b.o.peer.windows[b.o.class].currentSession()
+		b.b = f.newPooledBuffer(estimateFrameBytes(remaining))
 	}
-	next, err := appendRaft(p.b, m)
+	next, err := appendRaft(b.b, m)
 	if err != nil {
-		p.o.transport.options.Fatal(err) // Raft produced an unencodable message
+		b.o.transport.options.Fatal(err) // Raft produced an unencodable message
 		return
 	}
-	if p.b = next; n >= largeMessage || len(p.b) >= frameTarget {
-		p.flush()
+	if b.b = next; n >= largeMessage || len(b.b) >= frameTarget {
+		b.flush()
 	}
 }
 
 // flush sends the pending frame, if any.
-func (p *frameBuilder) flush() {
-	if p.b != nil {
-		p.o.sendWithTraces(p.traces, p.b)
-		p.b, p.traces = nil, nil
+func (b *frameBuilder) flush() {
+	if b.b != nil {
+		b.o.sendWithTraces(b.traces, b.b)
+		b.b, b.traces = nil, nil
 	}
 }
 
@@ -179,7 +179,7 @@ type notification struct {
 	body []byte
 }
 
-func (t notification) windowBytes() int { return 96 + len(t.body) }
+func (n notification) windowBytes() int { return 96 + len(n.body) }
 
 func (o *outbound) encodeNotification(t notification) []byte {
 	f := o.transport.newFrame(frameNotification, o.class, o.peer.id)

@@ -36,30 +36,30 @@ type callResult struct {
 	err  error
 }
 
-func (a *callTable) init() { a.pending = make(map[uint64]pendingCall) }
+func (t *callTable) init() { t.pending = make(map[uint64]pendingCall) }
 
 // registerCall allocates an RPC ID and its result channel. It returns ErrStopped after shutdown.
-func (a *callTable) registerCall(to metadata.NodeID) (uint64, chan callResult, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.closed {
+func (t *callTable) registerCall(to metadata.NodeID) (uint64, chan callResult, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed {
 		return 0, nil, ErrStopped
 	}
-	a.lastID++
+	t.lastID++
 	ch := make(chan callResult, 1)
-	a.pending[a.lastID] = pendingCall{to, ch}
-	return a.lastID, ch, nil
+	t.pending[t.lastID] = pendingCall{to, ch}
+	return t.lastID, ch, nil
 }
 
-func (a *callTable) removeCall(id uint64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.pending, id)
+func (t *callTable) removeCall(id uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.pending, id)
 }
 
 // handleResponse completes the RPC identified by response body b. It ignores unknown IDs and
 // responses from the wrong node.
-func (a *callTable) handleResponse(from metadata.NodeID, b []byte) error {
+func (t *callTable) handleResponse(from metadata.NodeID, b []byte) error {
 	if len(b) < 9 {
 		return errFrame
 	}
@@ -67,23 +67,23 @@ func (a *callTable) handleResponse(from metadata.NodeID, b []byte) error {
 	if b[8] != 0 {
 		got = callResult{err: &RemoteError{string(b[9:])}}
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	id := binary.BigEndian.Uint64(b)
-	if w, ok := a.pending[id]; ok && (w.to == from || w.to == anyNode) {
-		delete(a.pending, id)
+	if w, ok := t.pending[id]; ok && (w.to == from || w.to == anyNode) {
+		delete(t.pending, id)
 		w.result <- got
 	}
 	return nil
 }
 
 // failCallsTo fails all pending RPCs to a disconnected node.
-func (a *callTable) failCallsTo(to metadata.NodeID) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for id, w := range a.pending {
+func (t *callTable) failCallsTo(to metadata.NodeID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, w := range t.pending {
 		if w.to == to {
-			delete(a.pending, id)
+			delete(t.pending, id)
 			w.result <- callResult{
 				err: fmt.Errorf(
 					"transport: connection to node %d lost before it responded; the request may have been executed",
@@ -93,12 +93,12 @@ func (a *callTable) failCallsTo(to metadata.NodeID) {
 	}
 }
 
-func (a *callTable) close() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.closed = true
-	for id, w := range a.pending {
-		delete(a.pending, id)
+func (t *callTable) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+	for id, w := range t.pending {
+		delete(t.pending, id)
 		w.result <- callResult{err: ErrStopped}
 	}
 }

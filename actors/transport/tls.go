@@ -82,11 +82,11 @@ type authenticatedConn struct {
 }
 
 // Close implements net.Conn.
-func (p *authenticatedConn) Close() error {
-	p.owner.mu.Lock()
-	delete(p.owner.open, p)
-	p.owner.mu.Unlock()
-	return p.Conn.Close()
+func (c *authenticatedConn) Close() error {
+	c.owner.mu.Lock()
+	delete(c.owner.open, c)
+	c.owner.mu.Unlock()
+	return c.Conn.Close()
 }
 
 // peerAuthInfo exposes the authenticated peer identity to gRPC handlers.
@@ -154,7 +154,7 @@ func ValidateReplacement(current, next *certs.Identity, self metadata.NodeID) er
 }
 
 // authenticatePeer verifies that chain identifies a member of this cluster and returns the member.
-func (s *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Member, error) {
+func (pc *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Member, error) {
 	if len(chain) == 0 {
 		return certs.Member{}, errors.New("the peer has no certificate")
 	}
@@ -162,7 +162,7 @@ func (s *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Mem
 	for _, c := range chain[1:] {
 		rest = append(rest, c.Raw)
 	}
-	now := s.security.Identity.Get()
+	now := pc.security.Identity.Get()
 	if err := verifyChain(chain[0], rest, now.Authorities); err != nil {
 		return certs.Member{}, err
 	}
@@ -179,39 +179,39 @@ func (s *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Mem
 
 // tlsConfig returns the TLS configuration for one connection. Peers are verified by certificate
 // identity instead of host name.
-func (s *peerCredentials) tlsConfig() *tls.Config {
-	own := s.security.Identity.Get().Certificate
+func (pc *peerCredentials) tlsConfig() *tls.Config {
+	own := pc.security.Identity.Get().Certificate
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"}, Certificates: []tls.Certificate{*own},
 		ClientAuth: tls.RequireAnyClientCert, InsecureSkipVerify: true, SessionTicketsDisabled: true,
 		VerifyConnection: func(c tls.ConnectionState) error {
-			_, err := s.authenticatePeer(c.PeerCertificates)
+			_, err := pc.authenticatePeer(c.PeerCertificates)
 			return err
 		},
 	}
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (s *peerCredentials) ClientHandshake(
+func (pc *peerCredentials) ClientHandshake(
 	ctx context.Context, address string, raw net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
-	if s.security.Stage == TLSAccepted {
+	if pc.security.Stage == TLSAccepted {
 		return insecure.NewCredentials().ClientHandshake(ctx, address, raw)
 	}
-	conn := tls.Client(raw, s.tlsConfig())
+	conn := tls.Client(raw, pc.tlsConfig())
 	if err := conn.HandshakeContext(ctx); err != nil {
-		s.recordRejection("outgoing peer TLS handshake failed", address, err)
+		pc.recordRejection("outgoing peer TLS handshake failed", address, err)
 		return nil, nil, err
 	}
-	p, m, err := s.registerConn(conn)
+	p, m, err := pc.registerConn(conn)
 	if err != nil {
 		return nil, nil, err
 	}
 	is := func(n metadata.NodeID) bool { return m.Matches(m.Cluster, n) }
-	if expected := s.nodesAt(address); len(expected) > 0 && !slices.ContainsFunc(expected, is) {
+	if expected := pc.nodesAt(address); len(expected) > 0 && !slices.ContainsFunc(expected, is) {
 		err := fmt.Errorf("expected node %d at this address, but the certificate identifies node %d",
 			expected[0], m.Node)
-		s.recordRejection("outgoing peer TLS handshake failed", address, err)
+		pc.recordRejection("outgoing peer TLS handshake failed", address, err)
 		_ = p.Close() // return the original error
 		return nil, nil, err
 	}
@@ -219,17 +219,17 @@ func (s *peerCredentials) ClientHandshake(
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (s *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	from, scheduled := raw.RemoteAddr().String(), s.handshakes.WrapHandshake(raw)
+func (pc *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	from, scheduled := raw.RemoteAddr().String(), pc.handshakes.WrapHandshake(raw)
 	defer scheduled.End()
 	// gRPC's deadline does not interrupt the scheduler wait
 	defer time.AfterFunc(handshakeTimeout, scheduled.End).Stop()
 	raw = scheduled
-	if out, full := s.unauthenticated.Add(raw, preauth.AddressOf(raw)); full {
+	if out, full := pc.unauthenticated.Add(raw, preauth.AddressOf(raw)); full {
 		_ = out.Close() // evicted by the limiter
 	}
-	defer s.unauthenticated.Remove(raw)
-	if s.security.Stage != TLSRequired {
+	defer pc.unauthenticated.Remove(raw)
+	if pc.security.Stage != TLSRequired {
 		peeked, plain, err := detectPlaintext(raw)
 		if err != nil {
 			return nil, nil, err
@@ -238,16 +238,16 @@ func (s *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.A
 			return insecure.NewCredentials().ServerHandshake(raw)
 		}
 	}
-	conn := tls.Server(raw, s.tlsConfig())
+	conn := tls.Server(raw, pc.tlsConfig())
 	err := conn.Handshake() // gRPC has set a deadline
 	scheduled.End()         // release the slot before logging
 	if err != nil {
 		if err != io.EOF { // Do not count port probes as rejections.
-			s.recordRejection("rejected incoming peer connection: TLS authentication failed", from, err)
+			pc.recordRejection("rejected incoming peer connection: TLS authentication failed", from, err)
 		}
 		return nil, nil, err
 	}
-	p, m, err := s.registerConn(conn)
+	p, m, err := pc.registerConn(conn)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -256,17 +256,17 @@ func (s *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.A
 
 // registerConn authenticates the peer of c and tracks the connection for revalidation. It closes c
 // on failure.
-func (s *peerCredentials) registerConn(c *tls.Conn) (*authenticatedConn, peerAuthInfo, error) {
+func (pc *peerCredentials) registerConn(c *tls.Conn) (*authenticatedConn, peerAuthInfo, error) {
 	state := c.ConnectionState()
-	m, err := s.authenticatePeer(state.PeerCertificates)
+	m, err := pc.authenticatePeer(state.PeerCertificates)
 	if err != nil {
 		_ = c.Close() // return the original error
 		return nil, peerAuthInfo{}, err
 	}
-	p := &authenticatedConn{Conn: c, owner: s, chain: state.PeerCertificates}
-	s.mu.Lock()
-	s.open[p] = struct{}{}
-	s.mu.Unlock()
+	p := &authenticatedConn{Conn: c, owner: pc, chain: state.PeerCertificates}
+	pc.mu.Lock()
+	pc.open[p] = struct{}{}
+	pc.mu.Unlock()
 	return p, peerAuthInfo{
 		credentials.TLSInfo{
 			State:          state,
@@ -277,49 +277,49 @@ func (s *peerCredentials) registerConn(c *tls.Conn) (*authenticatedConn, peerAut
 
 // closeUntrustedConns revalidates open connections after an identity change. It closes untrusted
 // connections through spawn, because an unresponsive peer can block Close for seconds.
-func (s *peerCredentials) closeUntrustedConns(spawn func(func())) {
-	if s == nil {
+func (pc *peerCredentials) closeUntrustedConns(spawn func(func())) {
+	if pc == nil {
 		return
 	}
-	now := s.security.Identity.Get()
-	s.mu.Lock()
+	now := pc.security.Identity.Get()
+	pc.mu.Lock()
 	var untrusted []*authenticatedConn
-	if now != s.checkedIdentity {
-		for p := range s.open {
-			if _, err := s.authenticatePeer(p.chain); err != nil {
+	if now != pc.checkedIdentity {
+		for p := range pc.open {
+			if _, err := pc.authenticatePeer(p.chain); err != nil {
 				untrusted = append(untrusted, p)
 			}
 		}
 	}
-	s.checkedIdentity = now
-	s.mu.Unlock()
+	pc.checkedIdentity = now
+	pc.mu.Unlock()
 	for _, p := range untrusted {
-		s.rejected.Add(1)
-		s.log.Warn("closing peer connection: certificate is no longer trusted", "address", p.RemoteAddr())
+		pc.rejected.Add(1)
+		pc.log.Warn("closing peer connection: certificate is no longer trusted", "address", p.RemoteAddr())
 		spawn(func() { _ = p.Close() }) // best effort
 	}
 }
 
 // recordRejection counts a rejected connection. It logs at most every five seconds, because
 // rejected peers retry.
-func (s *peerCredentials) recordRejection(msg, address string, cause error) {
-	s.rejected.Add(1)
-	now, last := time.Now().UnixNano(), s.lastLogged.Load()
-	if time.Duration(now-last) >= 5*time.Second && s.lastLogged.CompareAndSwap(last, now) {
-		s.log.Warn(msg, "address", address, "error", cause)
+func (pc *peerCredentials) recordRejection(msg, address string, cause error) {
+	pc.rejected.Add(1)
+	now, last := time.Now().UnixNano(), pc.lastLogged.Load()
+	if time.Duration(now-last) >= 5*time.Second && pc.lastLogged.CompareAndSwap(last, now) {
+		pc.log.Warn(msg, "address", address, "error", cause)
 	}
 }
 
 // Info implements credentials.TransportCredentials.
-func (s *peerCredentials) Info() credentials.ProtocolInfo {
+func (pc *peerCredentials) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
 }
 
 // Clone implements credentials.TransportCredentials. Clones share all state.
-func (s *peerCredentials) Clone() credentials.TransportCredentials { return s }
+func (pc *peerCredentials) Clone() credentials.TransportCredentials { return pc }
 
 // OverrideServerName implements credentials.TransportCredentials.
-func (s *peerCredentials) OverrideServerName(string) error { return nil }
+func (pc *peerCredentials) OverrideServerName(string) error { return nil }
 
 // detectPlaintext reads one byte to determine whether c uses plaintext. The returned connection
 // replays that byte.
@@ -340,13 +340,13 @@ type prefixedConn struct {
 }
 
 // Read implements net.Conn.
-func (b *prefixedConn) Read(p []byte) (int, error) {
-	if len(b.first) > 0 && len(p) > 0 {
-		n := copy(p, b.first)
-		b.first = b.first[n:]
+func (c *prefixedConn) Read(p []byte) (int, error) {
+	if len(c.first) > 0 && len(p) > 0 {
+		n := copy(p, c.first)
+		c.first = c.first[n:]
 		return n, nil
 	}
-	return b.Conn.Read(p)
+	return c.Conn.Read(p)
 }
 
 // memberOf returns the authenticated peer of a stream, or false for plaintext.

@@ -31,18 +31,18 @@ import (
 // testIdentity is a replaceable Identity.
 type testIdentity struct{ atomic.Pointer[certs.Identity] }
 
-func (p *testIdentity) Get() *certs.Identity { return p.Load() }
+func (i *testIdentity) Get() *certs.Identity { return i.Load() }
 
 // rotate replaces the trusted CAs and, if own is non-nil, the certificate.
-func (p *testIdentity) rotate(own *tls.Certificate, trusted ...*certs.Authority) {
+func (i *testIdentity) rotate(own *tls.Certificate, trusted ...*certs.Authority) {
 	next := certs.Identity{Certificate: own, Authorities: x509.NewCertPool()}
 	if own == nil {
-		next.Certificate = p.Load().Certificate
+		next.Certificate = i.Load().Certificate
 	}
 	for _, a := range trusted {
 		next.Authorities.AddCert(a.Certificate)
 	}
-	p.Store(&next)
+	i.Store(&next)
 }
 
 func newAuthority(t *testing.T) *certs.Authority {

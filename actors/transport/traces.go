@@ -65,21 +65,21 @@ func (o *outbound) sendWithTraces(traces, raft []byte) {
 }
 
 // handleTraceFrame stores the trace contexts for the peer's next Raft frame.
-func (a *receiveState) handleTraceFrame(f frame) error {
+func (s *receiveState) handleTraceFrame(f frame) error {
 	traces, err := parseTraces(f.body)
 	if err == nil {
-		a.traces = traces
+		s.traces = traces
 	}
 	return err
 }
 
 // attachTraces assigns the stored trace contexts to the messages that contain their entries.
-func (a *receiveState) attachTraces(messages []RaftMessage) {
-	if a.traces == nil {
+func (s *receiveState) attachTraces(messages []RaftMessage) {
+	if s.traces == nil {
 		return
 	}
-	traces := a.traces
-	a.traces = nil
+	traces := s.traces
+	s.traces = nil
 	now := latency.Now()
 	for n := range messages {
 		m := &messages[n]

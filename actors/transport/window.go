@@ -104,22 +104,22 @@ const staleSessionRange = 1 << 20
 
 // acceptSession returns false for a recently superseded session. Any other session becomes current,
 // because a restarted peer starts at a random number.
-func (i *receiveWindow) acceptSession(session uint64) bool {
-	if age := i.session - session; age > 0 && age < staleSessionRange {
+func (w *receiveWindow) acceptSession(session uint64) bool {
+	if age := w.session - session; age > 0 && age < staleSessionRange {
 		return false
 	}
-	if session != i.session {
-		*i = receiveWindow{session: session}
+	if session != w.session {
+		*w = receiveWindow{session: session}
 	}
 	return true
 }
 
 // addReceived counts n bytes and reports whether credit is due.
-func (i *receiveWindow) addReceived(n int) bool {
-	i.received += int64(n)
-	if i.received-i.credited < creditIntervalBytes {
+func (w *receiveWindow) addReceived(n int) bool {
+	w.received += int64(n)
+	if w.received-w.credited < creditIntervalBytes {
 		return false
 	}
-	i.credited = i.received
+	w.credited = w.received
 	return true
 }

@@ -34,29 +34,29 @@ type fakeCluster struct {
 	statuses []supervisor.NodeStatus // successive results of Cluster, if set
 }
 
-func (s *fakeCluster) Health(context.Context) health.Cluster {
+func (f *fakeCluster) Health(context.Context) health.Cluster {
 	return health.Cluster{ClusterID: "theid", MetaLeader: -1, Nodes: []health.Node{{ID: 7, State: "active"}},
 		Problems: []health.Problem{
 			{Kind: health.NodeDown, Node: 7, Partition: "t-0", MS: 61_000, Reason: "test failure"},
 		}}
 }
 
-func (s *fakeCluster) StopBlockers(_ context.Context, n metadata.NodeID) []string {
+func (f *fakeCluster) StopBlockers(_ context.Context, n metadata.NodeID) []string {
 	if n == 7 {
 		return []string{"t-0: no other replica"}
 	}
 	return nil
 }
 
-func (s *fakeCluster) SetMaintenance(_ context.Context, n metadata.NodeID, on bool) error {
-	s.requests = append(s.requests, fmt.Sprint(n, on))
+func (f *fakeCluster) SetMaintenance(_ context.Context, n metadata.NodeID, on bool) error {
+	f.requests = append(f.requests, fmt.Sprint(n, on))
 	if n == 9 {
 		return protocol.Errorf(kerr.BrokerIDNotRegistered, "node 9 is not registered")
 	}
 	return nil
 }
 
-func (s *fakeCluster) PlanRecovery(_ context.Context, lost []metadata.NodeID) (recovery.Plan, error) {
+func (f *fakeCluster) PlanRecovery(_ context.Context, lost []metadata.NodeID) (recovery.Plan, error) {
 	p := recovery.Plan{ID: "theplan", Lost: lost, Unrecoverable: []string{"t-9"}, Intact: 4}
 	if len(lost) != 1 {
 		p.Steps = []recovery.Step{
@@ -75,29 +75,29 @@ func (s *fakeCluster) PlanRecovery(_ context.Context, lost []metadata.NodeID) (r
 	return p, nil
 }
 
-func (s *fakeCluster) Recover(_ context.Context, lost []metadata.NodeID, plan string) (recovery.Plan, error) {
-	s.requests = append(s.requests, fmt.Sprint(lost, plan))
+func (f *fakeCluster) Recover(_ context.Context, lost []metadata.NodeID, plan string) (recovery.Plan, error) {
+	f.requests = append(f.requests, fmt.Sprint(lost, plan))
 	return recovery.Plan{}, nil
 }
 
-func (s *fakeCluster) Topic(_ context.Context, topic string) ([]node.ReplicaStatus, error) {
+func (f *fakeCluster) Topic(_ context.Context, topic string) ([]node.ReplicaStatus, error) {
 	return []node.ReplicaStatus{{Partition: 1, Node: 7, Role: "reader", Pending: true, Lag: -1}}, nil
 }
 
-func (s *fakeCluster) SetReadOnlyReplicas(_ context.Context, topic string, n int) error {
-	s.requests = append(s.requests, fmt.Sprint(topic, n))
+func (f *fakeCluster) SetReadOnlyReplicas(_ context.Context, topic string, n int) error {
+	f.requests = append(f.requests, fmt.Sprint(topic, n))
 	return nil
 }
 
-func (s *fakeCluster) Promote(_ context.Context, topic string, partition int32, n metadata.NodeID) error {
-	s.requests = append(s.requests, fmt.Sprint(topic, partition, n))
+func (f *fakeCluster) Promote(_ context.Context, topic string, partition int32, n metadata.NodeID) error {
+	f.requests = append(f.requests, fmt.Sprint(topic, partition, n))
 	return nil
 }
 
-func (s *fakeCluster) Cluster(context.Context) (node.ClusterStatus, error) {
-	if len(s.statuses) > 0 {
-		now := s.statuses[0]
-		s.statuses = s.statuses[1:]
+func (f *fakeCluster) Cluster(context.Context) (node.ClusterStatus, error) {
+	if len(f.statuses) > 0 {
+		now := f.statuses[0]
+		f.statuses = f.statuses[1:]
 		return node.ClusterStatus{Status: supervisor.Status{Nodes: []supervisor.NodeStatus{now}}}, nil
 	}
 	return node.ClusterStatus{Status: supervisor.Status{
@@ -118,19 +118,19 @@ func (s *fakeCluster) Cluster(context.Context) (node.ClusterStatus, error) {
 	}}, nil
 }
 
-func (s *fakeCluster) SubmitAdminCommand(_ context.Context, c metadata.Command) error {
+func (f *fakeCluster) SubmitAdminCommand(_ context.Context, c metadata.Command) error {
 	body, err := c.Encode()
 	if err != nil {
 		return err
 	}
-	s.requests = append(s.requests, string(body[1:]))
+	f.requests = append(f.requests, string(body[1:]))
 	if c.DrainNode != nil && c.DrainNode.Node == 9 {
 		return protocol.Errorf(kerr.InvalidReplicationFactor, "node 9 is the last one")
 	}
 	return nil
 }
 
-func (s *fakeCluster) PlanReplacement(n metadata.NodeID) (node.Replacement, error) {
+func (f *fakeCluster) PlanReplacement(n metadata.NodeID) (node.Replacement, error) {
 	switch n {
 	case 7:
 		return node.Replacement{Consequences: []string{"t-0: no other replica"}}, nil

@@ -11,7 +11,7 @@ import (
 )
 
 // Image returns a cluster in which only node 7 can host replicas and partition t-1 is pinned.
-func (s *fakeCluster) Image() *metadata.Image {
+func (f *fakeCluster) Image() *metadata.Image {
 	return &metadata.Image{ClusterID: "theid", Nodes: map[metadata.NodeID]*metadata.Node{
 		7: {ID: 7}, 8: {ID: 8, State: metadata.Draining},
 	}, Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{

@@ -112,91 +112,91 @@ func devNodeCommand() *cobra.Command {
 }
 
 // resolveOptions validates the flags and derives the cluster options from them.
-func (l *devFlags) resolveOptions() (err error) {
-	if l.Binary, err = os.Executable(); err != nil {
+func (f *devFlags) resolveOptions() (err error) {
+	if f.Binary, err = os.Executable(); err != nil {
 		return err
 	}
-	if l.Memory, err = config.MemoryPerNode(l.memory, l.Nodes); err != nil {
-		return fmt.Errorf("--memory = %q: %w", l.memory, err)
+	if f.Memory, err = config.MemoryPerNode(f.memory, f.Nodes); err != nil {
+		return fmt.Errorf("--memory = %q: %w", f.memory, err)
 	}
-	if l.Topics, err = dev.ParseTopics(l.topics); err != nil {
+	if f.Topics, err = dev.ParseTopics(f.topics); err != nil {
 		return fmt.Errorf("--topic: %w", err)
 	}
-	if l.Release != "" {
-		if _, err := faultinject.ParseRelease(l.Release); err != nil {
+	if f.Release != "" {
+		if _, err := faultinject.ParseRelease(f.Release); err != nil {
 			return fmt.Errorf("--as-version: %w", err)
 		}
 	}
 	out := os.Stdout
-	switch l.print {
+	switch f.print {
 	case "text":
 	case "json":
-		l.Ready, out = os.Stdout, os.Stderr
+		f.Ready, out = os.Stdout, os.Stderr
 	default:
-		return fmt.Errorf("--print must be text or json, got %q", l.print)
+		return fmt.Errorf("--print must be text or json, got %q", f.print)
 	}
-	l.Out, l.Color = out, useColor(out)
-	if l.ports != "" && l.ports != "auto" {
-		return fmt.Errorf("--ports must be auto, got %q; use --base-port to select specific ports", l.ports)
+	f.Out, f.Color = out, useColor(out)
+	if f.ports != "" && f.ports != "auto" {
+		return fmt.Errorf("--ports must be auto, got %q; use --base-port to select specific ports", f.ports)
 	}
 	return nil
 }
 
-func (l *devFlags) run(c *cobra.Command) error {
+func (f *devFlags) run(c *cobra.Command) error {
 	if err := files.CheckPlatform(); err != nil {
 		return runtimeError{err}
 	}
-	if err := l.resolveOptions(); err != nil {
+	if err := f.resolveOptions(); err != nil {
 		return err
 	}
-	if l.ports == "auto" {
-		base, err := dev.FindFreeBasePort(l.Nodes)
+	if f.ports == "auto" {
+		base, err := dev.FindFreeBasePort(f.Nodes)
 		if err != nil {
 			return runtimeError{err}
 		}
-		l.BasePort = base
+		f.BasePort = base
 		if !c.Flags().Changed("data") {
-			if l.Dir, err = os.MkdirTemp("", "troupe-dev-"); err != nil {
+			if f.Dir, err = os.MkdirTemp("", "troupe-dev-"); err != nil {
 				return runtimeError{err}
 			}
-			defer os.RemoveAll(l.Dir)
+			defer os.RemoveAll(f.Dir)
 		}
 	}
-	if !l.verbose && l.Ready == nil {
-		l.LogFile = filepath.Join(l.Dir, "nodes.log")
+	if !f.verbose && f.Ready == nil {
+		f.LogFile = filepath.Join(f.Dir, "nodes.log")
 	}
-	if err := l.prepareData(); err != nil {
+	if err := f.prepareData(); err != nil {
 		return runtimeError{err}
 	}
-	if l.secure {
-		l.security = dev.SecurityOptions{TLS: true, SASL: true, ACLs: true}
+	if f.secure {
+		f.security = dev.SecurityOptions{TLS: true, SASL: true, ACLs: true}
 	}
-	if l.security != (dev.SecurityOptions{}) {
-		if err := l.setUpSecurity(); err != nil {
+	if f.security != (dev.SecurityOptions{}) {
+		if err := f.setUpSecurity(); err != nil {
 			return runtimeError{err}
 		}
 	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if l.untilStdin {
+	if f.untilStdin {
 		go func() {
 			_, _ = io.Copy(io.Discard, c.InOrStdin()) // Stop on EOF or any read error.
 			signals <- os.Interrupt
 		}()
 	}
-	if err := dev.Run(context.Background(), l.Options, signals); err != nil {
+	if err := dev.Run(context.Background(), f.Options, signals); err != nil {
 		return runtimeError{err}
 	}
 	return nil
 }
 
 // setUpSecurity prepares credentials and adds connection instructions to the welcome message.
-func (l *devFlags) setUpSecurity() (err error) {
-	if l.Secure, err = dev.LoadOrCreateCredentials(filepath.Join(l.Dir, "secure"), l.security); err != nil {
+func (f *devFlags) setUpSecurity() (err error) {
+	if f.Secure, err = dev.LoadOrCreateCredentials(filepath.Join(f.Dir, "secure"), f.security); err != nil {
 		return err
 	}
-	help, err := l.Secure.WriteClientConfigs(l.BasePort)
-	l.FirstMessage = func(address string) string { return quickStartHelp(address) + help }
+	help, err := f.Secure.WriteClientConfigs(f.BasePort)
+	f.FirstMessage = func(address string) string { return quickStartHelp(address) + help }
 	return err
 }
 
@@ -207,8 +207,8 @@ func useColor(f *os.File) bool {
 
 // prepareData deletes the node directories if --fresh is set, and otherwise rejects those in an
 // unsupported format. It must run before anything is written to the data directory.
-func (l *devFlags) prepareData() error {
-	dirs, err := filepath.Glob(filepath.Join(l.Dir, "node-*"))
+func (f *devFlags) prepareData() error {
+	dirs, err := filepath.Glob(filepath.Join(f.Dir, "node-*"))
 	if err != nil {
 		return err
 	}
@@ -217,18 +217,18 @@ func (l *devFlags) prepareData() error {
 		if !errors.Is(err, storage.ErrUnsupportedFormat) {
 			continue
 		}
-		if !l.fresh {
+		if !f.fresh {
 			return fmt.Errorf("%s: %w\nTo delete this cluster's data and bucket, add --fresh: "+
 				"./task run-cluster -- --fresh", dir, err)
 		}
-		dirs = append(dirs, filepath.Join(l.Dir, "bucket")) // The same build wrote the bucket.
+		dirs = append(dirs, filepath.Join(f.Dir, "bucket")) // The same build wrote the bucket.
 		break
 	}
-	if !l.fresh {
+	if !f.fresh {
 		return nil
 	}
 	for _, dir := range dirs {
-		fmt.Fprintln(l.Out, "deleting", dir)
+		fmt.Fprintln(f.Out, "deleting", dir)
 		if err := os.RemoveAll(dir); err != nil {
 			return err
 		}

@@ -80,4 +80,4 @@ func checkSubcommand(parent *cobra.Command, args []string) error {
 type runtimeError struct{ error }
 
 // Unwrap returns the underlying error.
-func (f runtimeError) Unwrap() error { return f.error }
+func (e runtimeError) Unwrap() error { return e.error }

@@ -52,7 +52,7 @@ type fixedHealth struct {
 	cluster health.Cluster
 }
 
-func (n fixedHealth) Health(context.Context) health.Cluster { return n.cluster }
+func (h fixedHealth) Health(context.Context) health.Cluster { return h.cluster }
 
 // Problems caused by a failed node are counted instead of listed individually.
 func TestStatusGroupsProblemsByCause(t *testing.T) {

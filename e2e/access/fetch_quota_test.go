@@ -82,40 +82,40 @@ func TestFetchSizeLimitedToTenSecondsOfQuota(t *testing.T) {
 }
 
 // write writes a batch of one record.
-func (u quotaClient) write() {
-	if err := u.client.ProduceSync(u.Context(), &kgo.Record{
-		Topic: u.topic.Topic, Value: make([]byte, recordBytes),
+func (c quotaClient) write() {
+	if err := c.client.ProduceSync(c.Context(), &kgo.Record{
+		Topic: c.topic.Topic, Value: make([]byte, recordBytes),
 	}).FirstErr(); err != nil {
-		u.Fatal(err)
+		c.Fatal(err)
 	}
 }
 
-func (u quotaClient) fetchReturnsRecords() bool { return u.fetch(1) > 0 }
+func (c quotaClient) fetchReturnsRecords() bool { return c.fetch(1) > 0 }
 
 // fetch reads from offset 0 and returns the number of record bytes received.
-func (u quotaClient) fetch(maxBytes int32) int {
+func (c quotaClient) fetch(maxBytes int32) int {
 	r, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	r.MaxBytes, r.MinBytes, r.MaxWaitMillis, r.SessionEpoch, p.PartitionMaxBytes = maxBytes, 1, 500, -1, maxBytes
 	r.Topics = []kmsg.FetchRequestTopic{
-		{Topic: u.topic.Topic, TopicID: u.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+		{Topic: c.topic.Topic, TopicID: c.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
 	}
-	got := must(r.RequestWith(u.Context(), u.client.Broker(1)))(u.T).Topics[0].Partitions[0]
+	got := must(r.RequestWith(c.Context(), c.client.Broker(1)))(c.T).Topics[0].Partitions[0]
 	if got.ErrorCode != 0 || got.HighWatermark == 0 {
-		u.Fatalf("%+v", got)
+		c.Fatalf("%+v", got)
 	}
 	return len(got.RecordBatches)
 }
 
-func (u quotaClient) shareFetchReturnsRecords() bool {
+func (c quotaClient) shareFetchReturnsRecords() bool {
 	r := kmsg.NewPtrShareFetchRequest()
 	r.GroupID, r.MemberID = kmsg.StringPtr(group), kmsg.StringPtr(rand.Text())
 	r.MaxBytes, r.MinBytes, r.MaxRecords, r.BatchSize, r.MaxWaitMillis = 1, 1, 1, 1, 30_000
 	r.Topics = []kmsg.ShareFetchRequestTopic{
-		{TopicID: u.topic.ID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)},
+		{TopicID: c.topic.ID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)},
 	}
-	got := must(r.RequestWith(u.Context(), u.client.Broker(1)))(u.T)
+	got := must(r.RequestWith(c.Context(), c.client.Broker(1)))(c.T)
 	if got.ErrorCode != 0 || got.Topics[0].Partitions[0].ErrorCode != 0 {
-		u.Fatalf("%+v", got)
+		c.Fatalf("%+v", got)
 	}
 	return len(got.Topics[0].Partitions[0].Records) > 0
 }

@@ -21,8 +21,8 @@ import (
 // throttleRecorder records a client's maximum throttle time in nanoseconds.
 type throttleRecorder struct{ maxThrottle atomic.Int64 }
 
-func (h *throttleRecorder) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
-	h.maxThrottle.Store(max(h.maxThrottle.Load(), int64(d)))
+func (r *throttleRecorder) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
+	r.maxThrottle.Store(max(r.maxThrottle.Load(), int64(d)))
 }
 
 // A client that exceeds its produce quota is throttled, and other clients are unaffected.

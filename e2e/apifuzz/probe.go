@@ -26,18 +26,18 @@ func newLatencyProbe(ctx context.Context, address string) (*latencyProbe, error)
 }
 
 // watch sends probes until ctx is done. It returns an error if a request fails or exceeds limit.
-func (w *latencyProbe) watch(ctx context.Context, limit time.Duration, inFlight func() string) error {
-	defer w.Close()
-	w.Timeout = limit
+func (p *latencyProbe) watch(ctx context.Context, limit time.Duration, inFlight func() string) error {
+	defer p.Close()
+	p.Timeout = limit
 	for i := 0; ctx.Err() == nil; i++ {
 		began := time.Now()
-		if err := w.sendProbe(i); err != nil && ctx.Err() == nil {
+		if err := p.sendProbe(i); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("probe request did not succeed within %s (%w); cases in flight: %s",
 				limit, err, inFlight())
 		}
-		if took := int64(time.Since(began)); took > w.maxLatency.Load() {
-			w.maxLatency.Store(took)
-			w.maxLatencyCases.Store(inFlight())
+		if took := int64(time.Since(began)); took > p.maxLatency.Load() {
+			p.maxLatency.Store(took)
+			p.maxLatencyCases.Store(inFlight())
 		}
 		select {
 		case <-ctx.Done():
@@ -48,13 +48,13 @@ func (w *latencyProbe) watch(ctx context.Context, limit time.Duration, inFlight 
 }
 
 // sendProbe sends an empty Metadata request, or a Produce request on every tenth iteration.
-func (w *latencyProbe) sendProbe(i int) error {
+func (p *latencyProbe) sendProbe(i int) error {
 	if i%10 == 0 {
-		_, err := w.DoOnce(w.ProduceRequest())
+		_, err := p.DoOnce(p.ProduceRequest())
 		return err
 	}
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version, r.Topics = 1, []kmsg.MetadataRequestTopic{}
-	_, err := w.DoOnce(r)
+	_, err := p.DoOnce(r)
 	return err
 }

@@ -17,22 +17,22 @@ type validRequestStats struct {
 	rejected map[string]int // keyed by request and error
 }
 
-func (h *validRequestStats) record(s requestShape, err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.total++
+func (v *validRequestStats) record(s requestShape, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.total++
 	if err == nil {
 		return
 	}
-	if h.rejected == nil {
-		h.rejected = make(map[string]int)
+	if v.rejected == nil {
+		v.rejected = make(map[string]int)
 	}
-	h.rejected[fmt.Sprintf("%s%s: %v", s.key.Name(), s.variant, err)]++
+	v.rejected[fmt.Sprintf("%s%s: %v", s.key.Name(), s.variant, err)]++
 }
 
-// rejectionCount returns the number of rejections. The caller must hold h.mu.
-func (h *validRequestStats) rejectionCount() (n int) {
-	for _, times := range h.rejected {
+// rejectionCount returns the number of rejections. The caller must hold v.mu.
+func (v *validRequestStats) rejectionCount() (n int) {
+	for _, times := range v.rejected {
 		n += times
 	}
 	return n
@@ -41,27 +41,27 @@ func (h *validRequestStats) rejectionCount() (n int) {
 // maxReportedReasons limits the rejection reasons that String lists.
 const maxReportedReasons = 20
 
-func (h *validRequestStats) String() string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	text := fmt.Sprintf("%d valid requests, %d rejected", h.total, h.rejectionCount())
-	reasons := slices.SortedFunc(maps.Keys(h.rejected), func(a, b string) int {
-		return cmp.Or(cmp.Compare(h.rejected[b], h.rejected[a]), strings.Compare(a, b))
+func (v *validRequestStats) String() string {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	text := fmt.Sprintf("%d valid requests, %d rejected", v.total, v.rejectionCount())
+	reasons := slices.SortedFunc(maps.Keys(v.rejected), func(a, b string) int {
+		return cmp.Or(cmp.Compare(v.rejected[b], v.rejected[a]), strings.Compare(a, b))
 	})
 	for _, reason := range reasons[:min(maxReportedReasons, len(reasons))] {
-		text += fmt.Sprintf("\n  %d times %s", h.rejected[reason], reason)
+		text += fmt.Sprintf("\n  %d times %s", v.rejected[reason], reason)
 	}
 	return text
 }
 
 // checkRejectionRate returns an error if more than ten and more than half of the valid requests
 // were rejected.
-func (h *validRequestStats) checkRejectionRate() error {
-	h.mu.Lock()
-	total, rejected := h.total, h.rejectionCount()
-	h.mu.Unlock()
+func (v *validRequestStats) checkRejectionRate() error {
+	v.mu.Lock()
+	total, rejected := v.total, v.rejectionCount()
+	v.mu.Unlock()
 	if rejected > 10 && rejected > total/2 {
-		return fmt.Errorf("too many valid requests were rejected for the run to be meaningful: %s", h)
+		return fmt.Errorf("too many valid requests were rejected for the run to be meaningful: %s", v)
 	}
 	return nil
 }

@@ -18,14 +18,14 @@ type powerLossStats struct {
 }
 
 // check logs the counts and fails the test if no power cut discarded unsynced data.
-func (c powerLossStats) check(t testing.TB) {
+func (s powerLossStats) check(t testing.TB) {
 	t.Helper()
-	if c.losses > 0 {
+	if s.losses > 0 {
 		t.Logf("%d disk power cuts: all synced control files survived, %d unsynced control files were lost",
-			c.losses, c.lost)
+			s.losses, s.lost)
 	}
-	if c.losses > 0 && c.lost == 0 {
-		t.Errorf("test is inconclusive: %d disk power cuts discarded no unsynced file", c.losses)
+	if s.losses > 0 && s.lost == 0 {
+		t.Errorf("test is inconclusive: %d disk power cuts discarded no unsynced file", s.losses)
 	}
 }
 

@@ -140,16 +140,16 @@ func (s shell) checkJSONOutput(x expect, got commandResult) {
 	}
 }
 
-// isReadOnly reports whether x is a list or describe command that should succeed. Such commands are
+// isReadOnly reports whether e is a list or describe command that should succeed. Such commands are
 // retried because they may reach a broker with stale metadata.
-func (x expect) isReadOnly() bool {
-	words := splitArgs(x.line)
-	return x.code == 0 && len(words) > 1 &&
+func (e expect) isReadOnly() bool {
+	words := splitArgs(e.line)
+	return e.code == 0 && len(words) > 1 &&
 		slices.Contains([]string{"list", "ls", "describe", "--list", "--describe"}, words[1])
 }
 
-func (x expect) matches(got commandResult) bool {
-	return got.code == x.code && contains(got.out, x.out) && contains(got.err, x.err)
+func (e expect) matches(got commandResult) bool {
+	return got.code == e.code && contains(got.out, e.out) && contains(got.err, e.err)
 }
 
 // awaitOutput reruns a command for up to a minute until its result matches x.

@@ -51,10 +51,10 @@ type kafkaVersionFlavor struct {
 }
 
 // Command implements cluster.Flavor.
-func (p kafkaVersionFlavor) Command(c *cluster.Cluster, n *cluster.Node) (*exec.Cmd, error) {
-	cmd, err := p.Troupe.Command(c, n)
+func (f kafkaVersionFlavor) Command(c *cluster.Cluster, n *cluster.Node) (*exec.Cmd, error) {
+	cmd, err := f.Troupe.Command(c, n)
 	if err == nil {
-		cmd.Args = slices.Concat(cmd.Args[:1], []string{"dev", "node", "--as-version", p.release}, cmd.Args[2:])
+		cmd.Args = slices.Concat(cmd.Args[:1], []string{"dev", "node", "--as-version", f.release}, cmd.Args[2:])
 	}
 	return cmd, err
 }

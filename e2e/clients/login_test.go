@@ -41,7 +41,7 @@ type secureCluster struct {
 }
 
 // Seeds returns the SASL_SSL bootstrap addresses.
-func (h *secureCluster) Seeds() []string { return h.addresses }
+func (c *secureCluster) Seeds() []string { return c.addresses }
 
 const password = "secret of alice"
 
@@ -85,58 +85,58 @@ func startSecureCluster(t *testing.T, more ...troupetest.Option) *secureCluster 
 }
 
 // createCredentials adds a login for user alice with each mechanism.
-func (h *secureCluster) createCredentials(admin *kadm.Client, tokens *oauthserver.Issuer) {
-	h.t.Helper()
+func (c *secureCluster) createCredentials(admin *kadm.Client, tokens *oauthserver.Issuer) {
+	c.t.Helper()
 	var set []kadm.UpsertSCRAM
 	for _, by := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
 		set = append(set, kadm.UpsertSCRAM{User: "alice", Mechanism: by, Iterations: 4096, Password: password})
 	}
-	if all, err := admin.AlterUserSCRAMs(h.t.Context(), nil, set); err != nil || all["alice"].Err != nil {
-		h.t.Fatal(all, err)
+	if all, err := admin.AlterUserSCRAMs(c.t.Context(), nil, set); err != nil || all["alice"].Err != nil {
+		c.t.Fatal(all, err)
 	}
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
-		h.logins = append(h.logins, h.newLogin(mechanism, "alice", password))
+		c.logins = append(c.logins, c.newLogin(mechanism, "alice", password))
 	}
-	bearer := h.newLogin("OAUTHBEARER", "alice", oauthserver.Secret, "SASL_TOKEN="+tokens.Token("alice"),
+	bearer := c.newLogin("OAUTHBEARER", "alice", oauthserver.Secret, "SASL_TOKEN="+tokens.Token("alice"),
 		"SASL_TOKEN_URL="+tokens.TokenURL())
-	h.logins = append(h.logins, bearer, h.newDelegationTokenLogin())
+	c.logins = append(c.logins, bearer, c.newDelegationTokenLogin())
 }
 
-func (h *secureCluster) newLogin(mechanism, user, password string, more ...string) login {
+func (c *secureCluster) newLogin(mechanism, user, password string, more ...string) login {
 	return login{
 		mechanism, append(more, "SASL_MECHANISM="+mechanism, "SASL_USER="+user, "SASL_PASSWORD="+password,
-			"SSL_CA="+h.caFile),
+			"SSL_CA="+c.caFile),
 	}
 }
 
 // newDelegationTokenLogin creates a delegation token for alice and returns a login that uses it.
-func (h *secureCluster) newDelegationTokenLogin() login {
-	h.t.Helper()
-	text, err := os.ReadFile(h.caFile)
+func (c *secureCluster) newDelegationTokenLogin() login {
+	c.t.Helper()
+	text, err := os.ReadFile(c.caFile)
 	if err != nil {
-		h.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(text)
-	alice, err := kgo.NewClient(kgo.SeedBrokers(h.addresses...),
+	alice, err := kgo.NewClient(kgo.SeedBrokers(c.addresses...),
 		kgo.SASL(plain.Auth{User: "alice", Pass: password}.AsMechanism()),
 		kgo.DialTLSConfig(&tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}))
 	if err != nil {
-		h.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	defer alice.Close()
-	token, err := kadm.NewClient(alice).CreateDelegationToken(h.t.Context(),
+	token, err := kadm.NewClient(alice).CreateDelegationToken(c.t.Context(),
 		kadm.CreateDelegationToken{MaxLifetime: time.Hour})
 	if err != nil {
-		h.t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	l := h.newLogin("SCRAM-SHA-256", token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC), "SASL_BY_TOKEN=true")
+	l := c.newLogin("SCRAM-SHA-256", token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC), "SASL_BY_TOKEN=true")
 	l.name = "delegation-token"
 	return l
 }
 
 // checkLogin checks that cl can produce and consume in a group when authenticated with l.
-func (h *secureCluster) checkLogin(t *testing.T, cl client, l login, topic string) {
+func (c *secureCluster) checkLogin(t *testing.T, cl client, l login, topic string) {
 	t.Helper()
 	withLogin := func(cmd *exec.Cmd) *exec.Cmd {
 		if cmd.Env == nil {
@@ -145,7 +145,7 @@ func (h *secureCluster) checkLogin(t *testing.T, cl client, l login, topic strin
 		cmd.Env = append(cmd.Env, l.env...)
 		return cmd
 	}
-	h.CreateTopic(topic, 2)
+	c.CreateTopic(topic, 2)
 	sent := makeRecords(l.name, 20)
 	mustRun(t, withLogin(cl.produce(topic, "none")), formatProducerInput(sent))
 	m := startClient(t, withLogin(cl.consume(topic, strings.ReplaceAll(t.Name(), "/", "-"))))

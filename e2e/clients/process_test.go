@@ -90,16 +90,16 @@ func startClient(t *testing.T, cmd *exec.Cmd) *clientProcess {
 	return m
 }
 
-func (m *clientProcess) readOutput(out io.Reader) {
+func (p *clientProcess) readOutput(out io.Reader) {
 	for s := bufio.NewScanner(out); s.Scan(); {
 		r, ok := parseRecord(s.Text())
-		m.mu.Lock()
+		p.mu.Lock()
 		if ok {
-			m.got = append(m.got, r)
+			p.got = append(p.got, r)
 		} else {
-			m.otherLines = append(m.otherLines, s.Text())
+			p.otherLines = append(p.otherLines, s.Text())
 		}
-		m.mu.Unlock()
+		p.mu.Unlock()
 	}
 }
 
@@ -118,52 +118,52 @@ func parseRecord(line string) (r record, ok bool) {
 // stderrWriter collects a client's standard error.
 type stderrWriter clientProcess
 
-func (m *stderrWriter) Write(b []byte) (int, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.stderr.Write(b)
+func (w *stderrWriter) Write(b []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.stderr.Write(b)
 }
 
 // records returns the records received so far.
-func (m *clientProcess) records() []record {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.got[:len(m.got):len(m.got)]
+func (p *clientProcess) records() []record {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.got[:len(p.got):len(p.got)]
 }
 
 // nonRecordLines returns the output lines that are not records.
-func (m *clientProcess) nonRecordLines() []string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.otherLines[:len(m.otherLines):len(m.otherLines)]
+func (p *clientProcess) nonRecordLines() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.otherLines[:len(p.otherLines):len(p.otherLines)]
 }
 
-func (m *clientProcess) hasExited() bool { return m.done.Err() != nil }
+func (p *clientProcess) hasExited() bool { return p.done.Err() != nil }
 
 // stop signals the client to commit and leave its group, then waits for it to exit.
-func (m *clientProcess) stop() {
-	m.t.Helper()
-	if err := m.cmd.Process.Signal(stopSignal); err != nil {
-		m.t.Fatalf("%s: %v", m, err)
+func (p *clientProcess) stop() {
+	p.t.Helper()
+	if err := p.cmd.Process.Signal(stopSignal); err != nil {
+		p.t.Fatalf("%s: %v", p, err)
 	}
-	limit := time.AfterFunc(waitTimeout, func() { _ = m.cmd.Process.Signal(syscall.SIGKILL) })
-	<-m.done.Done()
+	limit := time.AfterFunc(waitTimeout, func() { _ = p.cmd.Process.Signal(syscall.SIGKILL) })
+	<-p.done.Done()
 	if !limit.Stop() {
-		m.t.Fatalf("client did not exit within %s: %s", waitTimeout, m)
+		p.t.Fatalf("client did not exit within %s: %s", waitTimeout, p)
 	}
 	// A JVM exits with 128 plus the signal number after running its shutdown hooks.
-	if code := m.cmd.ProcessState.ExitCode(); code != 0 && code != 128+int(stopSignal) {
-		m.t.Errorf("exit code %d: %s", code, m)
+	if code := p.cmd.ProcessState.ExitCode(); code != 0 && code != 128+int(stopSignal) {
+		p.t.Errorf("exit code %d: %s", code, p)
 	}
 }
 
 // String summarizes the command and its output for failure messages.
-func (m *clientProcess) String() string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	errs := m.stderr.String()
-	return fmt.Sprintf("%s: %d records, %v\n%s\n%s", strings.Join(m.cmd.Args, " "), len(m.got), m.err,
-		strings.Join(m.otherLines, "\n"), errs[max(0, len(errs)-4000):])
+func (p *clientProcess) String() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	errs := p.stderr.String()
+	return fmt.Sprintf("%s: %d records, %v\n%s\n%s", strings.Join(p.cmd.Args, " "), len(p.got), p.err,
+		strings.Join(p.otherLines, "\n"), errs[max(0, len(errs)-4000):])
 }
 
 // commandInDir returns a command with working directory dir.

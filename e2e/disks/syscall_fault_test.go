@@ -34,9 +34,9 @@ type syscallFault struct {
 	errno  unix.Errno
 }
 
-func (r syscallFault) String() string {
+func (f syscallFault) String() string {
 	return strings.NewReplacer(" ", "_", "/", "").Replace(fmt.Sprintf("%s %d %s",
-		r.kind, r.number, unix.ErrnoName(r.errno)))
+		f.kind, f.number, unix.ErrnoName(f.errno)))
 }
 
 var numbers = regexp.MustCompile(`[0-9]+`)
@@ -49,17 +49,17 @@ type faultInjector struct {
 	counts map[string]int
 }
 
-func (m *faultInjector) start(cmd *exec.Cmd) error {
+func (i *faultInjector) start(cmd *exec.Cmd) error {
 	return syscallfault.Start(cmd, func(c syscallfault.Call) unix.Errno {
-		file, ours := strings.CutPrefix(c.Path, m.dir)
+		file, ours := strings.CutPrefix(c.Path, i.dir)
 		if !ours {
 			return 0
 		}
 		kind := c.Name + " " + numbers.ReplaceAllString(file, "N")
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if m.counts[kind]++; kind == m.kind && m.counts[kind] == m.number {
-			return m.errno
+		i.mu.Lock()
+		defer i.mu.Unlock()
+		if i.counts[kind]++; kind == i.kind && i.counts[kind] == i.number {
+			return i.errno
 		}
 		return 0
 	})
@@ -67,11 +67,11 @@ func (m *faultInjector) start(cmd *exec.Cmd) error {
 
 // checkDurability injects the fault while a single node starts, accepts records and stops twice. It
 // then verifies the acknowledged records and returns the call counts.
-func (r syscallFault) checkDurability(t *testing.T) map[string]int {
+func (f syscallFault) checkDurability(t *testing.T) map[string]int {
 	t.Helper()
 	c := cluster.New(t, 1, cluster.NoVerify())
 	n := c.Nodes[0]
-	m := &faultInjector{syscallFault: r, dir: n.Data(), counts: map[string]int{}}
+	m := &faultInjector{syscallFault: f, dir: n.Data(), counts: map[string]int{}}
 	n.SetStartFunc(m.start)
 	var acked []string
 	for range 2 {

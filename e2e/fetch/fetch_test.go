@@ -85,84 +85,84 @@ func newFixture(t *testing.T) *fixture {
 var valueSizes = []int{minValueBytes, 500, 5 << 10, 40 << 10, 300 << 10, 800 << 10}
 
 // produceLoop produces batches of random size until ctx is done.
-func (s *fixture) produceLoop(ctx context.Context, random *rand.Rand) {
+func (f *fixture) produceLoop(ctx context.Context, random *rand.Rand) {
 	for ctx.Err() == nil {
 		size := valueSizes[random.IntN(len(valueSizes))]
 		var records []*kgo.Record
 		for range 1 + random.IntN(1+(1<<20)/(size+10_000)) {
 			p := random.Int32N(partitions)
 			records = append(records, &kgo.Record{
-				Topic: topic, Partition: p, Value: recordValue(s.written.Add(1), p, size),
+				Topic: topic, Partition: p, Value: recordValue(f.written.Add(1), p, size),
 			})
 		}
-		_ = s.client.ProduceSync(ctx, records...) // The leader may be down.
+		_ = f.client.ProduceSync(ctx, records...) // The leader may be down.
 	}
 }
 
 // startClients starts producers and readers that run until ctx is done.
-func (s *fixture) startClients(ctx context.Context) {
-	described, err := s.admin.ListTopics(ctx, topic)
+func (f *fixture) startClients(ctx context.Context) {
+	described, err := f.admin.ListTopics(ctx, topic)
 	if err != nil {
-		s.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	for range 2 {
-		random := rand.New(rand.NewPCG(s.random.Uint64(), 0))
-		s.workers.Go(func() { s.produceLoop(ctx, random) })
+		random := rand.New(rand.NewPCG(f.random.Uint64(), 0))
+		f.workers.Go(func() { f.produceLoop(ctx, random) })
 	}
 	for range readers {
 		r := &reader{
-			verifier:       s.verifier,
+			verifier:       f.verifier,
 			topic:          topic,
 			id:             described[topic].ID,
-			plaintextAddrs: s.cluster.Addresses(),
-			tlsAddrs:       s.cluster.ListenerAddresses("SSL"),
-			random:         rand.New(rand.NewPCG(s.random.Uint64(), 0)),
+			plaintextAddrs: f.cluster.Addresses(),
+			tlsAddrs:       f.cluster.ListenerAddresses("SSL"),
+			random:         rand.New(rand.NewPCG(f.random.Uint64(), 0)),
 		}
-		s.workers.Go(func() { r.run(ctx) })
+		f.workers.Go(func() { r.run(ctx) })
 	}
 }
 
 // awaitResponses waits for more verified responses and fails the test on any verification error.
-func (s *fixture) awaitResponses(more int) {
-	s.t.Helper()
-	before, _ := s.results()
+func (f *fixture) awaitResponses(more int) {
+	f.t.Helper()
+	before, _ := f.results()
 	for end := time.Now().Add(progressTimeout); ; <-time.After(5 * time.Millisecond) {
-		responses, errs := s.results()
+		responses, errs := f.results()
 		for i, err := range errs {
 			if i < 10 {
-				s.t.Error(err)
+				f.t.Error(err)
 			}
 		}
 		switch {
 		case len(errs) > 0:
-			s.t.FailNow()
+			f.t.FailNow()
 		case responses >= before+more:
 			return
 		case time.Now().After(end):
-			s.t.Fatalf("got %d responses, want %d", responses-before, more)
+			f.t.Fatalf("got %d responses, want %d", responses-before, more)
 		}
 	}
 }
 
 // trimRandomPartition deletes the first half of a random partition's records.
-func (s *fixture) trimRandomPartition() {
-	p := s.random.Int32N(partitions)
-	start, end := s.bounds(p)
+func (f *fixture) trimRandomPartition() {
+	p := f.random.Int32N(partitions)
+	start, end := f.bounds(p)
 	to := make(kadm.Offsets)
 	to.Add(kadm.Offset{Topic: topic, Partition: p, At: start + (end-start)/2})
-	_, _ = s.admin.DeleteRecords(s.t.Context(), to) // The partition may be leaderless.
+	_, _ = f.admin.DeleteRecords(f.t.Context(), to) // The partition may be leaderless.
 }
 
 // reassignRandomPartition assigns a random partition to two random nodes.
-func (s *fixture) reassignRandomPartition() {
-	at := s.random.Perm(3)[:2]
+func (f *fixture) reassignRandomPartition() {
+	at := f.random.Perm(3)[:2]
 	request := make(kadm.AlterPartitionAssignmentsReq)
-	request.Assign(topic, s.random.Int32N(partitions), []int32{int32(at[0] + 1), int32(at[1] + 1)})
+	request.Assign(topic, f.random.Int32N(partitions), []int32{int32(at[0] + 1), int32(at[1] + 1)})
 	// A reassignment may already be in progress.
-	_, _ = s.admin.AlterPartitionAssignments(s.t.Context(), request)
+	_, _ = f.admin.AlterPartitionAssignments(f.t.Context(), request)
 }
 
-func (s *fixture) restartRandomNode() { s.cluster.Restart(1 + s.random.IntN(3)) }
+func (f *fixture) restartRandomNode() { f.cluster.Restart(1 + f.random.IntN(3)) }
 
 // Every fetched byte must match the produced data, regardless of consumer behavior, trimming,
 // reassignment and restarts.

@@ -69,7 +69,7 @@ func newVerifier(partitions int32) *verifier {
 }
 
 // verifyRecords checks the batches returned by a fetch at offset.
-func (t *verifier) verifyRecords(partition int32, offset int64, records []byte) error {
+func (v *verifier) verifyRecords(partition int32, offset int64, records []byte) error {
 	numbers := make(map[int64]uint64)
 	next := offset
 	for first := true; len(records) > 0; first = false {
@@ -88,7 +88,7 @@ func (t *verifier) verifyRecords(partition int32, offset int64, records []byte) 
 		}
 		next, records = b.NextOffset(), rest
 	}
-	return t.checkConsistent(partition, numbers)
+	return v.checkConsistent(partition, numbers)
 }
 
 func collectRecordNumbers(b batch.Batch, partition int32, numbers map[int64]uint64) (err error) {
@@ -108,10 +108,10 @@ func collectRecordNumbers(b batch.Batch, partition int32, numbers map[int64]uint
 }
 
 // checkConsistent verifies that all readers see the same record at each offset.
-func (t *verifier) checkConsistent(partition int32, numbers map[int64]uint64) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	l := &t.partitions[partition]
+func (v *verifier) checkConsistent(partition int32, numbers map[int64]uint64) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	l := &v.partitions[partition]
 	for at, number := range numbers {
 		if before, seen := l.numbers[at]; seen && before != number {
 			return fmt.Errorf("offset %d: got record %d, previously record %d", at, number, before)
@@ -122,32 +122,32 @@ func (t *verifier) checkConsistent(partition int32, numbers map[int64]uint64) er
 }
 
 // updateBounds advances a partition's known start offset and high watermark.
-func (t *verifier) updateBounds(partition int32, start, end int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	l := &t.partitions[partition]
+func (v *verifier) updateBounds(partition int32, start, end int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	l := &v.partitions[partition]
 	l.start, l.end = max(l.start, start), max(l.end, end)
 }
 
-func (t *verifier) bounds(partition int32) (start, end int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.partitions[partition].start, t.partitions[partition].end
+func (v *verifier) bounds(partition int32) (start, end int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.partitions[partition].start, v.partitions[partition].end
 }
 
 // recordResult stores a verification error, or counts a valid response if err is nil.
-func (t *verifier) recordResult(err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (v *verifier) recordResult(err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	if err != nil {
-		t.errs = append(t.errs, err)
+		v.errs = append(v.errs, err)
 		return
 	}
-	t.responses++
+	v.responses++
 }
 
-func (t *verifier) results() (responses int, errs []error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.responses, t.errs
+func (v *verifier) results() (responses int, errs []error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.responses, v.errs
 }

@@ -52,7 +52,7 @@ type deliveryTracker struct {
 
 // startMember starts a member that releases each record on its first delivery and accepts it
 // afterwards.
-func (j *deliveryTracker) startMember(c *troupetest.Cluster) (stop func()) {
+func (t *deliveryTracker) startMember(c *troupetest.Cluster) (stop func()) {
 	var failed atomic.Bool
 	client := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group),
 		kgo.ShareAckCallback(func(_ *kgo.Client, all kgo.ShareAckResults) {
@@ -69,7 +69,7 @@ func (j *deliveryTracker) startMember(c *troupetest.Cluster) (stop func()) {
 		for ctx.Err() == nil {
 			var accepted []string
 			client.PollRecords(ctx, 10).EachRecord(func(r *kgo.Record) {
-				if j.recordDelivery(r) {
+				if t.recordDelivery(r) {
 					r.Ack(kgo.AckRelease)
 				} else {
 					r.Ack(kgo.AckAccept)
@@ -77,7 +77,7 @@ func (j *deliveryTracker) startMember(c *troupetest.Cluster) (stop func()) {
 				}
 			})
 			err := client.FlushAcks(ctx)
-			j.recordAccepted(accepted, !failed.Swap(false) && err == nil)
+			t.recordAccepted(accepted, !failed.Swap(false) && err == nil)
 		}
 	}()
 	return func() {
@@ -87,29 +87,29 @@ func (j *deliveryTracker) startMember(c *troupetest.Cluster) (stop func()) {
 	}
 }
 
-func (j *deliveryTracker) recordDelivery(r *kgo.Record) (first bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+func (t *deliveryTracker) recordDelivery(r *kgo.Record) (first bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	v := string(r.Value)
-	if j.confirmed[v] {
-		j.redelivered = append(j.redelivered, v)
+	if t.confirmed[v] {
+		t.redelivered = append(t.redelivered, v)
 	}
-	j.deliveries[v] = max(j.deliveries[v], r.DeliveryCount())
+	t.deliveries[v] = max(t.deliveries[v], r.DeliveryCount())
 	return r.DeliveryCount() == 1
 }
 
-func (j *deliveryTracker) recordAccepted(all []string, confirmed bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+func (t *deliveryTracker) recordAccepted(all []string, confirmed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, v := range all {
-		j.accepted[v], j.confirmed[v] = true, j.confirmed[v] || confirmed
+		t.accepted[v], t.confirmed[v] = true, t.confirmed[v] || confirmed
 	}
 }
 
-func (j *deliveryTracker) len() int {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return len(j.accepted)
+func (t *deliveryTracker) len() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.accepted)
 }
 
 // Across a broker failure, records are redelivered until accepted and never after a confirmed

@@ -24,16 +24,16 @@ type streamsMember struct {
 }
 
 // heartbeat locates the coordinator, sends a heartbeat and reports whether it succeeded.
-func (w *streamsMember) heartbeat(t *testing.T, client *kgo.Client) bool {
+func (m *streamsMember) heartbeat(t *testing.T, client *kgo.Client) bool {
 	t.Helper()
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	r.Group, r.MemberID, r.MemberEpoch = w.group, w.id, w.epoch
+	r.Group, r.MemberID, r.MemberEpoch = m.group, m.id, m.epoch
 	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks =
-		append([]kmsg.TaskIDs{}, w.activeTasks...), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
-	if w.epoch == 0 {
-		words, changelog := w.group+"-words-repartition", w.group+"-count-changelog"
+		append([]kmsg.TaskIDs{}, m.activeTasks...), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	if m.epoch == 0 {
+		words, changelog := m.group+"-words-repartition", m.group+"-count-changelog"
 		r.ActiveTasks = []kmsg.TaskIDs{}
-		r.RebalanceTimeoutMillis, r.ProcessID = 10_000, &w.id
+		r.RebalanceTimeoutMillis, r.ProcessID = 10_000, &m.id
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 				{SubtopologyID: "0", SourceTopics: []string{topic}, RepartitionSinkTopics: []string{words}},
@@ -56,32 +56,32 @@ func (w *streamsMember) heartbeat(t *testing.T, client *kgo.Client) bool {
 	switch kerr.ErrorForCode(got.ErrorCode) {
 	case nil:
 	case kerr.UnknownMemberID, kerr.FencedMemberEpoch:
-		w.epoch, w.activeTasks = 0, nil
+		m.epoch, m.activeTasks = 0, nil
 		return false
 	default:
 		return false
 	}
-	w.coordinator = int(coordinator.NodeID)
-	w.descriptionRequested = w.descriptionRequested || got.TopologyDescriptionRequired
-	if w.epoch = got.MemberEpoch; got.ActiveTasks != nil {
-		w.activeTasks = got.ActiveTasks
+	m.coordinator = int(coordinator.NodeID)
+	m.descriptionRequested = m.descriptionRequested || got.TopologyDescriptionRequired
+	if m.epoch = got.MemberEpoch; got.ActiveTasks != nil {
+		m.activeTasks = got.ActiveTasks
 	}
 	return true
 }
 
 // sendToCoordinator sends r to the member's last coordinator. It does not use FindCoordinator,
 // because other nodes may not know the new coordinator yet after a failover.
-func (w *streamsMember) sendToCoordinator(t *testing.T, client *kgo.Client, r kmsg.Request) kmsg.Response {
+func (m *streamsMember) sendToCoordinator(t *testing.T, client *kgo.Client, r kmsg.Request) kmsg.Response {
 	t.Helper()
-	resp, err := client.Broker(w.coordinator).RetriableRequest(t.Context(), r)
+	resp, err := client.Broker(m.coordinator).RetriableRequest(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return resp
 }
 
-func (w *streamsMember) taskCount() (n int) {
-	for _, t := range w.activeTasks {
+func (m *streamsMember) taskCount() (n int) {
+	for _, t := range m.activeTasks {
 		n += len(t.Partitions)
 	}
 	return n

@@ -33,13 +33,13 @@ type toolFixture struct {
 
 // createTopics creates and populates the topics. Retention is disabled because the timestamps are
 // old.
-func (s *toolFixture) createTopics(t *testing.T) {
+func (f *toolFixture) createTopics(t *testing.T) {
 	t.Helper()
-	s.admin = kadm.NewClient(s.client())
+	f.admin = kadm.NewClient(f.client())
 	forever := "-1"
-	producer := s.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer := f.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for name, n := range map[string]int32{topic: partitions, secondTopic: 1} {
-		created, err := s.admin.CreateTopic(t.Context(), n, 1, map[string]*string{"retention.ms": &forever}, name)
+		created, err := f.admin.CreateTopic(t.Context(), n, 1, map[string]*string{"retention.ms": &forever}, name)
 		if err := errors.Join(err, created.Err); err != nil {
 			t.Fatal(err)
 		}
@@ -54,29 +54,29 @@ func (s *toolFixture) createTopics(t *testing.T) {
 	}
 	var to kadm.Offsets
 	to.AddOffset(topic, 2, deleted, -1)
-	all, err := s.admin.DeleteRecords(t.Context(), to)
+	all, err := f.admin.DeleteRecords(t.Context(), to)
 	if err := errors.Join(err, all.Error()); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // commitSimpleOffsets commits offsets without joining the group.
-func (s *toolFixture) commitSimpleOffsets(t *testing.T, group string) {
+func (f *toolFixture) commitSimpleOffsets(t *testing.T, group string) {
 	t.Helper()
 	var all kadm.Offsets
 	all.AddOffset(topic, 0, 3, -1)
 	all.AddOffset(topic, 1, records, -1)
 	all.AddOffset(topic, 2, 5, -1)
 	all.AddOffset(secondTopic, 0, 0, -1)
-	if err := s.admin.CommitAllOffsets(t.Context(), group, all); err != nil {
+	if err := f.admin.CommitAllOffsets(t.Context(), group, all); err != nil {
 		t.Fatal(group, err)
 	}
 }
 
 // startConsumer starts a member that consumes and commits an entire topic.
-func (s *toolFixture) startConsumer(t *testing.T, group, from string, more ...kgo.Opt) *kgo.Client {
+func (f *toolFixture) startConsumer(t *testing.T, group, from string, more ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c := s.client(append([]kgo.Opt{
+	c := f.client(append([]kgo.Opt{
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics(from), kgo.ClientID("reads-" + from), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Balancers(kgo.RangeBalancer()),
 	}, more...)...)
@@ -88,7 +88,7 @@ func (s *toolFixture) startConsumer(t *testing.T, group, from string, more ...kg
 }
 
 // startShareConsumer starts a share group member that accepts every record in a topic.
-func (s *toolFixture) startShareConsumer(t *testing.T, group, from string) *kgo.Client {
+func (f *toolFixture) startShareConsumer(t *testing.T, group, from string) *kgo.Client {
 	t.Helper()
 	r, resource, set := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource(),
 		kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
@@ -97,10 +97,10 @@ func (s *toolFixture) startShareConsumer(t *testing.T, group, from string) *kgo.
 		kmsg.ConfigResourceTypeGroupConfig, group, "share.auto.offset.reset", &earliest
 	resource.Configs = append(resource.Configs, set)
 	r.Resources = append(r.Resources, resource)
-	if got, err := r.RequestWith(t.Context(), s.client()); err != nil || got.Resources[0].ErrorCode != 0 {
+	if got, err := r.RequestWith(t.Context(), f.client()); err != nil || got.Resources[0].ErrorCode != 0 {
 		t.Fatal(group, err, got)
 	}
-	c := s.client(kgo.ShareGroup(group), kgo.ConsumeTopics(from), kgo.ClientID("shares-"+from))
+	c := f.client(kgo.ShareGroup(group), kgo.ConsumeTopics(from), kgo.ClientID("shares-"+from))
 	pollToEnd(t, c, group, from)
 	if err := c.FlushAcks(t.Context()); err != nil {
 		t.Fatal(group, err)
@@ -128,9 +128,9 @@ func pollToEnd(t *testing.T, c *kgo.Client, group, from string) {
 
 // startStreamsApp starts a single streams member that owns all tasks and sends heartbeats until
 // stopped.
-func (s *toolFixture) startStreamsApp(t *testing.T, group string) (stop func()) {
+func (f *toolFixture) startStreamsApp(t *testing.T, group string) (stop func()) {
 	t.Helper()
-	w, client := &streamsMember{group: group, id: "one"}, s.client(kgo.ClientID("streams"))
+	w, client := &streamsMember{group: group, id: "one"}, f.client(kgo.ClientID("streams"))
 	polltest.Until(t, "the application to have its tasks", func() bool {
 		return w.heartbeat(t, client) && w.taskCount() == 2*partitions
 	})
@@ -158,26 +158,26 @@ func (s *toolFixture) startStreamsApp(t *testing.T, group string) (stop func()) 
 }
 
 // createGroups creates an active and an empty group of each type. leave stops the active members.
-func (s *toolFixture) createGroups(t *testing.T) (leave func()) {
+func (f *toolFixture) createGroups(t *testing.T) (leave func()) {
 	t.Helper()
 	consumerProtocol, static := kgo.ServerSideBalancer(), kgo.InstanceID("still")
-	s.commitSimpleOffsets(t, "simple")
+	f.commitSimpleOffsets(t, "simple")
 	all := []*kgo.Client{
-		s.startConsumer(t, "classic", topic), s.startConsumer(t, "classic", secondTopic, static),
-		s.startConsumer(t, "consumer", topic, consumerProtocol),
-		s.startConsumer(t, "consumer", secondTopic, consumerProtocol, static),
-		s.startConsumer(t, "mixed", topic), s.startConsumer(t, "mixed", secondTopic, consumerProtocol),
-		s.startShareConsumer(t, "share", topic), s.startShareConsumer(t, "share", secondTopic),
+		f.startConsumer(t, "classic", topic), f.startConsumer(t, "classic", secondTopic, static),
+		f.startConsumer(t, "consumer", topic, consumerProtocol),
+		f.startConsumer(t, "consumer", secondTopic, consumerProtocol, static),
+		f.startConsumer(t, "mixed", topic), f.startConsumer(t, "mixed", secondTopic, consumerProtocol),
+		f.startShareConsumer(t, "share", topic), f.startShareConsumer(t, "share", secondTopic),
 	}
 	for _, departing := range []*kgo.Client{
-		s.startConsumer(t, "classic-left", topic), s.startConsumer(t, "consumer-left", topic, consumerProtocol),
-		s.startShareConsumer(t, "share-left", topic),
+		f.startConsumer(t, "classic-left", topic), f.startConsumer(t, "consumer-left", topic, consumerProtocol),
+		f.startShareConsumer(t, "share-left", topic),
 	} {
 		departing.Close()
 	}
-	s.startStreamsApp(t, "streams-left")()
-	s.commitSimpleOffsets(t, "streams-left")
-	stop := s.startStreamsApp(t, "streams")
+	f.startStreamsApp(t, "streams-left")()
+	f.commitSimpleOffsets(t, "streams-left")
+	stop := f.startStreamsApp(t, "streams")
 	return func() {
 		stop()
 		for _, c := range all {

@@ -188,8 +188,8 @@ func maskBrokerSpecificColumns(out string) string {
 	return strings.Join(lines, "\n")
 }
 
-func (s *toolFixture) runNormalized(line string) string {
-	out, code := s.Run(line)
+func (f *toolFixture) runNormalized(line string) string {
+	out, code := f.Run(line)
 	return javatools.NormalizeOutput(maskBrokerSpecificColumns(out), code, masks...)
 }
 

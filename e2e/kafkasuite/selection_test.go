@@ -128,11 +128,11 @@ func parseExclusions(text string, catalog []string) (exclusions, error) {
 }
 
 // reason returns the reason for excluding a test by name, or "" if the test must run.
-func (x exclusions) reason(test string) string { return x.reasons[test] }
+func (e exclusions) reason(test string) string { return e.reasons[test] }
 
 // invocationStatus reclassifies a failure as excluded if its cause is a listed requirement.
-func (x exclusions) invocationStatus(i invocation) status {
-	for _, pattern := range x.requirements {
+func (e exclusions) invocationStatus(i invocation) status {
+	for _, pattern := range e.requirements {
 		if ok, _ := path.Match(pattern, i.Needs); ok && i.Needs != "" {
 			return statusExcluded
 		}
@@ -141,12 +141,12 @@ func (x exclusions) invocationStatus(i invocation) status {
 }
 
 // statusOf combines the invocations of a test method. r is zero if the test has no result.
-func (x exclusions) statusOf(test string, r result) status {
-	if x.reason(test) != "" {
+func (e exclusions) statusOf(test string, r result) status {
+	if e.reason(test) != "" {
 		return statusExcluded
 	}
 	for _, s := range []status{statusFailed, statusPassed, statusExcluded, statusSkipped} {
-		if slices.ContainsFunc(r.Invocations, func(i invocation) bool { return x.invocationStatus(i) == s }) {
+		if slices.ContainsFunc(r.Invocations, func(i invocation) bool { return e.invocationStatus(i) == s }) {
 			return s
 		}
 	}

@@ -78,11 +78,11 @@ type afterAttach struct {
 	hook func() error
 }
 
-func (h afterAttach) Attach(ctx context.Context, name string, a mirror.Attachment) error {
-	if err := h.Admin.Attach(ctx, name, a); err != nil || a.DryRun {
+func (aa afterAttach) Attach(ctx context.Context, name string, a mirror.Attachment) error {
+	if err := aa.Admin.Attach(ctx, name, a); err != nil || a.DryRun {
 		return err
 	}
-	return h.hook()
+	return aa.hook()
 }
 
 func TestFailbackSavesConcurrentCommit(t *testing.T) {

@@ -70,27 +70,27 @@ func (classic) leaveRequest(m *Member) kmsg.Request {
 }
 
 // handleResponse implements groupProtocol.
-func (k classic) handleResponse(m *Member, now time.Time, a kmsg.Response) time.Duration {
+func (c classic) handleResponse(m *Member, now time.Time, a kmsg.Response) time.Duration {
 	switch r := a.(type) {
 	case *kmsg.JoinGroupResponse:
-		return k.handleJoin(m, now, r)
+		return c.handleJoin(m, now, r)
 	case *kmsg.SyncGroupResponse:
-		return k.handleSync(m, now, r)
+		return c.handleSync(m, now, r)
 	}
 	if code := a.(*kmsg.HeartbeatResponse).ErrorCode; code != 0 {
-		return k.handleError(m, now, code)
+		return c.handleError(m, now, code)
 	}
 	m.setAssignment(now, m.assignment)
 	return classicHeartbeatInterval
 }
 
-func (k classic) handleJoin(m *Member, now time.Time, r *kmsg.JoinGroupResponse) time.Duration {
+func (c classic) handleJoin(m *Member, now time.Time, r *kmsg.JoinGroupResponse) time.Duration {
 	if r.ErrorCode == kerr.MemberIDRequired.Code {
 		m.id, m.known = r.MemberID, true
 		return 0
 	}
 	if r.ErrorCode != 0 {
-		return k.handleError(m, now, r.ErrorCode)
+		return c.handleError(m, now, r.ErrorCode)
 	}
 	m.id, m.known, m.epoch, m.synced, m.peers = r.MemberID, true, r.Generation, false, nil
 	for _, other := range r.Members {
@@ -100,9 +100,9 @@ func (k classic) handleJoin(m *Member, now time.Time, r *kmsg.JoinGroupResponse)
 	return 0
 }
 
-func (k classic) handleSync(m *Member, now time.Time, r *kmsg.SyncGroupResponse) time.Duration {
+func (c classic) handleSync(m *Member, now time.Time, r *kmsg.SyncGroupResponse) time.Duration {
 	if r.ErrorCode != 0 {
-		return k.handleError(m, now, r.ErrorCode)
+		return c.handleError(m, now, r.ErrorCode)
 	}
 	var assigned kmsg.ConsumerMemberAssignment
 	var all []int32

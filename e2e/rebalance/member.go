@@ -95,14 +95,14 @@ type heartbeatResult struct {
 }
 
 // leaveRequest implements groupProtocol.
-func (k heartbeatProtocol) leaveRequest(m *Member) kmsg.Request {
+func (p heartbeatProtocol) leaveRequest(m *Member) kmsg.Request {
 	m.epoch, m.sendFull = -1, false
-	return k.nextRequest(m)
+	return p.nextRequest(m)
 }
 
 // handleResponse implements groupProtocol.
-func (k heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Response) time.Duration {
-	b := k.parseResponse(r)
+func (p heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Response) time.Duration {
+	b := p.parseResponse(r)
 	switch err := kerr.TypedErrorForCode(b.code); err {
 	case nil:
 	case kerr.FencedMemberEpoch, kerr.UnknownMemberID, kerr.GroupIDNotFound:
@@ -117,7 +117,7 @@ func (k heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Respo
 	if slices.Sort(b.assignment); !b.hasAssignment {
 		b.assignment = m.assignment
 	}
-	if m.setAssignment(now, b.assignment) && !k.sharesPartitions() {
+	if m.setAssignment(now, b.assignment) && !p.sharesPartitions() {
 		m.sendFull = true // Acknowledge immediately: another member may be waiting for the revoked partitions.
 		return 0
 	}

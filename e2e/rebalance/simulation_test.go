@@ -46,7 +46,7 @@ func newSimulation(t rebalance.Topic) *simulation {
 }
 
 // newCoordinator returns a coordinator with a node's default timing.
-func (w *simulation) newCoordinator() *group.Coordinator {
+func (s *simulation) newCoordinator() *group.Coordinator {
 	session := func(string) int64 { return rebalance.SessionTimeout.Milliseconds() }
 	return group.New(group.Config{
 		Classic: classic.Config{
@@ -72,21 +72,21 @@ func (w *simulation) newCoordinator() *group.Coordinator {
 			InitialDelay:       member.FixedInterval(3000),
 			AssignmentInterval: member.FixedInterval(1000),
 		},
-	}, func() string { w.ids++; return fmt.Sprint(w.ids) })
+	}, func() string { s.ids++; return fmt.Sprint(s.ids) })
 }
 
 // failOver replaces the coordinator and replays the committed log.
-func (w *simulation) failOver() error {
-	w.incarnation++
-	w.uncommitted = nil
-	w.coord.Abandon(kerr.NotCoordinator)
-	w.coord = w.newCoordinator()
-	for _, r := range w.log {
-		if err := w.coord.Replay(coordination.NoProducer, r); err != nil {
+func (s *simulation) failOver() error {
+	s.incarnation++
+	s.uncommitted = nil
+	s.coord.Abandon(kerr.NotCoordinator)
+	s.coord = s.newCoordinator()
+	for _, r := range s.log {
+		if err := s.coord.Replay(coordination.NoProducer, r); err != nil {
 			return err
 		}
 	}
-	w.coord.OnLoaded(w.now)
+	s.coord.OnLoaded(s.now)
 	return nil
 }
 
@@ -111,102 +111,102 @@ func (e *events) Pop() any {
 	return last
 }
 
-func (w *simulation) after(ms int64, do func()) {
-	w.eventSeq++
-	heap.Push(&w.next, event{w.now + ms, w.eventSeq, do})
+func (s *simulation) after(ms int64, do func()) {
+	s.eventSeq++
+	heap.Push(&s.next, event{s.now + ms, s.eventSeq, do})
 }
 
 // run advances virtual time by ms milliseconds.
-func (w *simulation) run(ms int64) {
-	end := w.now + ms
+func (s *simulation) run(ms int64) {
+	end := s.now + ms
 	for {
-		due, next := w.coord.NextDeadline(), end+1
-		if len(w.next) > 0 {
-			next = w.next[0].at
+		due, next := s.coord.NextDeadline(), end+1
+		if len(s.next) > 0 {
+			next = s.next[0].at
 		}
 		switch {
 		case due != 0 && due <= min(next, end):
-			w.now = max(w.now, due)
-			w.coord.Expire(w.now)
+			s.now = max(s.now, due)
+			s.coord.Expire(s.now)
 		case next <= end:
-			w.now = next
-			heap.Pop(&w.next).(event).do()
+			s.now = next
+			heap.Pop(&s.next).(event).do()
 		default:
-			w.now = end
+			s.now = end
 			return
 		}
-		w.scheduleCommit()
+		s.scheduleCommit()
 	}
 }
 
 // scheduleCommit commits the coordinator's pending writes after commitMS, unless a failover occurs
 // first.
-func (w *simulation) scheduleCommit() {
-	writes, incarnation := w.coord.TakeWrites(), w.incarnation
+func (s *simulation) scheduleCommit() {
+	writes, incarnation := s.coord.TakeWrites(), s.incarnation
 	if len(writes) == 0 {
 		return
 	}
-	w.uncommitted = append(w.uncommitted, writes...)
-	w.after(commitMS, func() {
-		if incarnation != w.incarnation {
+	s.uncommitted = append(s.uncommitted, writes...)
+	s.after(commitMS, func() {
+		if incarnation != s.incarnation {
 			return
 		}
 		for _, one := range writes {
-			w.log = append(w.log, one.Records...)
+			s.log = append(s.log, one.Records...)
 		}
-		w.uncommitted = w.uncommitted[len(writes):]
-		w.coord.Committed(w.now, len(writes))
+		s.uncommitted = s.uncommitted[len(writes):]
+		s.coord.Committed(s.now, len(writes))
 	})
 }
 
 // driveMember runs a member's request loop until it leaves.
-func (w *simulation) driveMember(m *rebalance.Member) {
-	if w.departed[m] {
+func (s *simulation) driveMember(m *rebalance.Member) {
+	if s.departed[m] {
 		return
 	}
-	w.dispatch(m.NextRequest(), func(r kmsg.Response) {
-		w.after(networkDelayMS, func() {
-			if !w.departed[m] {
-				w.after(networkDelayMS+m.HandleResponse(time.UnixMilli(w.now), r).Milliseconds(),
-					func() { w.driveMember(m) })
+	s.dispatch(m.NextRequest(), func(r kmsg.Response) {
+		s.after(networkDelayMS, func() {
+			if !s.departed[m] {
+				s.after(networkDelayMS+m.HandleResponse(time.UnixMilli(s.now), r).Milliseconds(),
+					func() { s.driveMember(m) })
 			}
 		})
 	})
 }
 
 // dispatch passes a request to the coordinator.
-func (w *simulation) dispatch(r kmsg.Request, reply coordination.Reply) {
-	client, requestContext := member.Client{ID: "storm", Host: "/127.0.0.1"}, w.requestContext
+func (s *simulation) dispatch(r kmsg.Request, reply coordination.Reply) {
+	client, requestContext := member.Client{ID: "storm", Host: "/127.0.0.1"}, s.requestContext
 	switch r := r.(type) {
 	case *kmsg.JoinGroupRequest:
-		w.coord.Consumer.ClassicJoin(w.now, client, r, requestContext, reply)
+		s.coord.Consumer.ClassicJoin(s.now, client, r, requestContext, reply)
 	case *kmsg.SyncGroupRequest:
-		w.coord.Consumer.ClassicSync(w.now, r, reply)
+		s.coord.Consumer.ClassicSync(s.now, r, reply)
 	case *kmsg.HeartbeatRequest:
-		w.coord.Consumer.ClassicHeartbeat(w.now, r, requestContext, reply)
+		s.coord.Consumer.ClassicHeartbeat(s.now, r, requestContext, reply)
 	case *kmsg.LeaveGroupRequest:
-		w.coord.Consumer.ClassicLeave(w.now, r, reply)
+		s.coord.Consumer.ClassicLeave(s.now, r, reply)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		w.coord.Consumer.Heartbeat(w.now, client, r, requestContext(), reply)
+		s.coord.Consumer.Heartbeat(s.now, client, r, requestContext(), reply)
 	case *kmsg.ShareGroupHeartbeatRequest:
-		w.coord.Share.Heartbeat(w.now, client, r, requestContext(), reply)
+		s.coord.Share.Heartbeat(s.now, client, r, requestContext(), reply)
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		w.coord.Streams.Heartbeat(w.now, client, r, streams.HeartbeatContext{RequestContext: requestContext()},
+		s.coord.Streams.Heartbeat(s.now, client, r, streams.HeartbeatContext{RequestContext: requestContext()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r) })
 	}
 }
 
-func (w *simulation) requestContext() member.RequestContext {
+func (s *simulation) requestContext() member.RequestContext {
 	return member.RequestContext{
 		Version:             1,
 		SessionTimeoutMS:    rebalance.SessionTimeout.Milliseconds(),
 		HeartbeatIntervalMS: 5000,
-		AuthorizedTopics:    func() []string { return []string{w.topic.Name} },
+		AuthorizedTopics:    func() []string { return []string{s.topic.Name} },
 		Topics: func(name string) ([16]byte, int) {
-			if name != w.topic.Name {
+			if name != s.topic.Name {
 				return [16]byte{}, 0
 			}
-			return w.topic.ID, int(w.topic.Partitions)
+			return s.topic.ID, int(s.topic.Partitions)
 		},
 	}
 }

@@ -50,50 +50,50 @@ func TestRebalanceStormConverges(t *testing.T) {
 }
 
 // join schedules n new members per group over one second.
-func (c *stormFixture) join(n int) {
-	for i, g := range c.groups {
+func (f *stormFixture) join(n int) {
+	for i, g := range f.groups {
 		for k := range n {
-			m := g.Join(fmt.Sprintf("%s-%d-%d", g.Name, c.now, k))
-			c.members[i] = append(c.members[i], m)
-			c.after(int64(1000*k/n), func() { c.driveMember(m) })
+			m := g.Join(fmt.Sprintf("%s-%d-%d", g.Name, f.now, k))
+			f.members[i] = append(f.members[i], m)
+			f.after(int64(1000*k/n), func() { f.driveMember(m) })
 		}
 	}
 }
 
 // leave schedules leave requests for n members per group over 20 ms.
-func (c *stormFixture) leave(n int) {
-	for i, g := range c.groups {
-		for k, m := range c.members[i][:n] {
-			c.after(int64(20*k/n), func() {
+func (f *stormFixture) leave(n int) {
+	for i, g := range f.groups {
+		for k, m := range f.members[i][:n] {
+			f.after(int64(20*k/n), func() {
 				g.Remove(m)
-				c.departed[m] = true
-				c.dispatch(m.LeaveRequest(), func(kmsg.Response) {})
+				f.departed[m] = true
+				f.dispatch(m.LeaveRequest(), func(kmsg.Response) {})
 			})
 		}
-		c.members[i] = c.members[i][n:]
+		f.members[i] = f.members[i][n:]
 	}
 }
 
 // runUntilAssigned advances virtual time until all members and partitions are assigned.
-func (c *stormFixture) runUntilAssigned(after string, timeout time.Duration) {
-	c.t.Helper()
-	since, wrote, began := c.now, len(c.log), time.Now()
+func (f *stormFixture) runUntilAssigned(after string, timeout time.Duration) {
+	f.t.Helper()
+	since, wrote, began := f.now, len(f.log), time.Now()
 	took := make(map[string]int64)
 	for idle := 1; idle > 0; {
 		idle = 0
-		for i, g := range c.groups {
+		for i, g := range f.groups {
 			n, err := g.CountUnassigned(time.Time{})
 			if err != nil {
-				c.t.Fatal(err)
+				f.t.Fatal(err)
 			}
 			if idle += n; n > 0 {
-				took[rebalance.Kinds()[i%len(rebalance.Kinds())]] = c.now - since
+				took[rebalance.Kinds()[i%len(rebalance.Kinds())]] = f.now - since
 			}
 		}
-		if c.now-since > timeout.Milliseconds() {
-			c.t.Fatalf("%s after members %s, %d members or partitions are unassigned: %v", timeout, after, idle, took)
+		if f.now-since > timeout.Milliseconds() {
+			f.t.Fatalf("%s after members %s, %d members or partitions are unassigned: %v", timeout, after, idle, took)
 		}
-		c.run(100)
+		f.run(100)
 	}
-	c.t.Logf("converged %v ms after members %s: %d records, %s", took, after, len(c.log)-wrote, time.Since(began))
+	f.t.Logf("converged %v ms after members %s: %d records, %s", took, after, len(f.log)-wrote, time.Since(began))
 }

@@ -18,20 +18,20 @@ import (
 )
 
 // awaitConnection returns an authenticated connection to the first node, retrying as needed.
-func (s tokenCluster) awaitConnection(auth sasl.Mechanism) *kgo.Broker {
-	s.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.addrs[0]), kgo.SASL(auth))
+func (c tokenCluster) awaitConnection(auth sasl.Mechanism) *kgo.Broker {
+	c.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.addrs[0]), kgo.SASL(auth))
 	if err != nil {
-		s.Fatal(err)
+		c.Fatal(err)
 	}
-	s.Cleanup(client.Close)
+	c.Cleanup(client.Close)
 	node := client.SeedBrokers()[0]
-	polltest.Until(s, "authentication succeeds", func() bool { return s.isResponsive(node) })
+	polltest.Until(c, "authentication succeeds", func() bool { return c.isResponsive(node) })
 	return node
 }
 
-func (s tokenCluster) isResponsive(node *kgo.Broker) bool {
-	_, err := node.Request(s.Context(), kmsg.NewPtrMetadataRequest())
+func (c tokenCluster) isResponsive(node *kgo.Broker) bool {
+	_, err := node.Request(c.Context(), kmsg.NewPtrMetadataRequest())
 	return err == nil
 }
 

@@ -64,21 +64,21 @@ func startSecuredBroker(t *testing.T) securedBroker {
 }
 
 // dialTLS opens a TLS connection without sending a request.
-func (a securedBroker) dialTLS(address string, config *tls.Config) rawConn {
-	a.Helper()
+func (b securedBroker) dialTLS(address string, config *tls.Config) rawConn {
+	b.Helper()
 	conn, err := tls.Dial("tcp", address, config)
 	if err != nil {
-		a.Fatal(err)
+		b.Fatal(err)
 	}
-	a.Cleanup(func() { conn.Close() })
-	return rawConn{conn, a}
+	b.Cleanup(func() { conn.Close() })
+	return rawConn{conn, b}
 }
 
 // tryWrongPassword returns the authentication error, or a connection error if the broker
 // disconnects without checking the password.
-func (a securedBroker) tryWrongPassword(user string) error {
-	a.Helper()
-	r := a.dialTLS(a.saslAddr, a.ca.clientTLSConfig())
+func (b securedBroker) tryWrongPassword(user string) error {
+	b.Helper()
+	r := b.dialTLS(b.saslAddr, b.ca.clientTLSConfig())
 	defer r.Close()
 	r.handshake(1)
 	q := kmsg.NewPtrSASLAuthenticateRequest()
@@ -92,32 +92,32 @@ func (a securedBroker) tryWrongPassword(user string) error {
 
 // testPasswordGuessing checks that failed logins are rate limited. A previously authenticated user
 // must not be locked out.
-func (a securedBroker) testPasswordGuessing() {
-	if err := logIn(a.T, a.saslAddr, a.alice, a.tlsOpt); err != nil {
-		a.Fatal(err)
+func (b securedBroker) testPasswordGuessing() {
+	if err := logIn(b.T, b.saslAddr, b.alice, b.tlsOpt); err != nil {
+		b.Fatal(err)
 	}
 	const maxAttempts = 1000
 	checked := 0
-	for ; checked < maxAttempts && errors.Is(a.tryWrongPassword("mallory"), kerr.SaslAuthenticationFailed); checked++ {
+	for ; checked < maxAttempts && errors.Is(b.tryWrongPassword("mallory"), kerr.SaslAuthenticationFailed); checked++ {
 	}
 	if checked < 10 || checked == maxAttempts {
-		a.Errorf("broker checked %d guesses, want at least 10 followed by rate limiting", checked)
+		b.Errorf("broker checked %d guesses, want at least 10 followed by rate limiting", checked)
 	}
 }
 
 // testForgedTokens checks that OAuth tokens forged from public information are rejected.
-func (a securedBroker) testForgedTokens() {
-	keys, err := http.Get(a.issuer.Settings()["sasl.oauthbearer.jwks.endpoint.url"])
+func (b securedBroker) testForgedTokens() {
+	keys, err := http.Get(b.issuer.Settings()["sasl.oauthbearer.jwks.endpoint.url"])
 	if err != nil {
-		a.Fatal(err)
+		b.Fatal(err)
 	}
 	defer keys.Body.Close()
 	public, err := io.ReadAll(keys.Body)
 	if err != nil {
-		a.Fatal(err)
+		b.Fatal(err)
 	}
 	text := base64.RawURLEncoding.EncodeToString
-	real := strings.Split(a.issuer.Token("bob"), ".")
+	real := strings.Split(b.issuer.Token("bob"), ".")
 	claims := text(fmt.Appendf(nil, `{"iss":%q,"aud":%q,"sub":"alice","exp":%d}`, oauthserver.Name,
 		oauthserver.Audience, time.Now().Add(time.Hour).Unix()))
 	byKey := text([]byte(`{"alg":"HS256","kid":"key-0"}`)) + "." + claims
@@ -128,62 +128,62 @@ func (a securedBroker) testForgedTokens() {
 		"an HMAC keyed by the public key": byKey + "." + text(mac.Sum(nil)),
 		"another token's signature":       real[0] + "." + claims + "." + real[2],
 	} {
-		if err := logIn(a.T, a.saslAddr, oauth.Auth{Token: token}.AsMechanism(), a.tlsOpt); !errors.Is(err,
+		if err := logIn(b.T, b.saslAddr, oauth.Auth{Token: token}.AsMechanism(), b.tlsOpt); !errors.Is(err,
 			kerr.SaslAuthenticationFailed) {
-			a.Errorf("a token with %s: %v", name, err)
+			b.Errorf("a token with %s: %v", name, err)
 		}
 	}
 }
 
 // testOversizedToken checks that an oversized raw SASL token closes the connection.
-func (a securedBroker) testOversizedToken() {
-	r := a.dialTLS(a.saslAddr, a.ca.clientTLSConfig())
+func (b securedBroker) testOversizedToken() {
+	r := b.dialTLS(b.saslAddr, b.ca.clientTLSConfig())
 	r.handshake(0)
 	if _, err := r.Write(binary.BigEndian.AppendUint32(nil, 600<<10)); err != nil {
-		a.Fatal(err)
+		b.Fatal(err)
 	}
 	if n, err := r.Read(make([]byte, 1)); n > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
-		a.Errorf("a token of 600 KiB: %d, %v", n, err)
+		b.Errorf("a token of 600 KiB: %d, %v", n, err)
 	}
 }
 
 // tryClientCertificate reports whether the broker accepts the client and whether the TLS session
 // was resumed.
-func (a securedBroker) tryClientCertificate(config *tls.Config) (accepted, resumed bool) {
-	a.Helper()
-	conn, err := tls.Dial("tcp", a.mtlsAddr, config)
+func (b securedBroker) tryClientCertificate(config *tls.Config) (accepted, resumed bool) {
+	b.Helper()
+	conn, err := tls.Dial("tcp", b.mtlsAddr, config)
 	if err != nil {
 		return false, false
 	}
 	defer conn.Close()
 	// The client observes a certificate rejection only after the handshake.
-	_, err = rawConn{conn, a}.roundTrip(kmsg.NewPtrApiVersionsRequest())
+	_, err = rawConn{conn, b}.roundTrip(kmsg.NewPtrApiVersionsRequest())
 	return err == nil, conn.ConnectionState().DidResume
 }
 
 // testRemovedCA checks that a certificate is rejected after its CA is removed, even with session
 // resumption.
-func (a securedBroker) testRemovedCA() {
-	other := newTestCA(a)
+func (b securedBroker) testRemovedCA() {
+	other := newTestCA(b)
 	_, foreign := other.issue(certs.Request{Name: "client"})
-	if accepted, _ := a.tryClientCertificate(a.ca.clientTLSConfig(foreign)); accepted {
-		a.Error("certificate from an untrusted CA was accepted")
+	if accepted, _ := b.tryClientCertificate(b.ca.clientTLSConfig(foreign)); accepted {
+		b.Error("certificate from an untrusted CA was accepted")
 	}
-	_, own := a.ca.issue(certs.Request{Name: "client"})
-	attacker := a.ca.clientTLSConfig(own)
+	_, own := b.ca.issue(certs.Request{Name: "client"})
+	attacker := b.ca.clientTLSConfig(own)
 	attacker.ClientSessionCache = tls.NewLRUClientSessionCache(1)
-	a.tryClientCertificate(attacker)
-	if accepted, resumed := a.tryClientCertificate(attacker); !accepted || !resumed {
-		a.Fatalf("valid certificate: got accepted=%t, resumed=%t, want both true", accepted, resumed)
+	b.tryClientCertificate(attacker)
+	if accepted, resumed := b.tryClientCertificate(attacker); !accepted || !resumed {
+		b.Fatalf("valid certificate: got accepted=%t, resumed=%t, want both true", accepted, resumed)
 	}
 	next, _ := other.PEM()
-	a.ca.write("ca.pem", next)
-	polltest.Until(a.T, "new CA is loaded", func() bool {
-		accepted, _ := a.tryClientCertificate(a.ca.clientTLSConfig(foreign))
+	b.ca.write("ca.pem", next)
+	polltest.Until(b.T, "new CA is loaded", func() bool {
+		accepted, _ := b.tryClientCertificate(b.ca.clientTLSConfig(foreign))
 		return accepted
 	})
-	if accepted, resumed := a.tryClientCertificate(attacker); accepted {
-		a.Errorf("certificate from the removed CA was accepted (resumed=%t)", resumed)
+	if accepted, resumed := b.tryClientCertificate(attacker); accepted {
+		b.Errorf("certificate from the removed CA was accepted (resumed=%t)", resumed)
 	}
 }
 

@@ -46,26 +46,26 @@ const addonOneIn = 4
 
 // withAddon returns the scenario with an added workload. It ignores an add-on that duplicates the
 // scenario or is incompatible with its offset expiry.
-func (k Scenario) withAddon(addon Scenario) Scenario {
-	if base, _, _ := strings.Cut(k.Name, "+"); base == addon.Name || addon.needsOffsets && k.expiresOffsets() ||
+func (s Scenario) withAddon(addon Scenario) Scenario {
+	if base, _, _ := strings.Cut(s.Name, "+"); base == addon.Name || addon.needsOffsets && s.expiresOffsets() ||
 		strings.HasPrefix(base, tieredScenario.Name) && addon.transactional {
-		return k
+		return s
 	}
-	k.Name += "+" + addon.Name
-	k.transactional = k.transactional || addon.transactional
-	k.topics = append(slices.Clone(k.topics), addon.topics...)
-	k.workloads = append(slices.Clone(k.workloads), addon.workloads...)
+	s.Name += "+" + addon.Name
+	s.transactional = s.transactional || addon.transactional
+	s.topics = append(slices.Clone(s.topics), addon.topics...)
+	s.workloads = append(slices.Clone(s.workloads), addon.workloads...)
 	settings := maps.Clone(addon.settings)
 	if settings == nil {
 		settings = make(map[string]string)
 	}
-	maps.Copy(settings, k.settings)
-	k.settings = settings
-	return k
+	maps.Copy(settings, s.settings)
+	s.settings = settings
+	return s
 }
 
 // expiresOffsets reports whether the scenario shortens offset retention.
-func (k Scenario) expiresOffsets() bool { return k.settings["offsets.retention.minutes"] != "" }
+func (s Scenario) expiresOffsets() bool { return s.settings["offsets.retention.minutes"] != "" }
 
 // randomAddonSuffix selects the add-ons for a seed. The caller decides on transactions; the group
 // add-ons use a separate generator so that existing seeds are unaffected.

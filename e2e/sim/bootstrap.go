@@ -43,21 +43,21 @@ func newAutoCreateRequest(topic string) *kmsg.MetadataRequest {
 }
 
 // startWithBootstrapFaults staggers node startup and may crash a node during bootstrap.
-func (w *simulation) startWithBootstrapFaults() {
-	w.Spawn("impatient", runBootstrapClient)
-	for _, id := range w.NodeIDs {
-		m := w.Machines[id]
-		w.After(w.RandDuration(8*time.Second), func() { w.Start(m) })
+func (sim *simulation) startWithBootstrapFaults() {
+	sim.Spawn("impatient", runBootstrapClient)
+	for _, id := range sim.NodeIDs {
+		m := sim.Machines[id]
+		sim.After(sim.RandDuration(8*time.Second), func() { sim.Start(m) })
 	}
-	w.killUnregistered(4)
+	sim.killUnregistered(4)
 }
 
 // killUnregistered waits until some node is serving, then crashes an initial member that has not
 // yet registered. One in skipOneIn runs skips the crash.
-func (w *simulation) killUnregistered(skipOneIn int) {
-	w.After(time.Millisecond, func() {
+func (sim *simulation) killUnregistered(skipOneIn int) {
+	sim.After(time.Millisecond, func() {
 		serving, starting := 0, []*world.Machine(nil)
-		for _, m := range w.RunningMachines() {
+		for _, m := range sim.RunningMachines() {
 			if m.Process.Serving {
 				serving++
 			} else {
@@ -65,21 +65,21 @@ func (w *simulation) killUnregistered(skipOneIn int) {
 			}
 		}
 		switch {
-		case w.Healed || serving > 0 && len(starting) == 0:
-		case serving == 0 || len(w.RunningMachines()) < len(w.NodeIDs):
-			w.killUnregistered(skipOneIn)
-		case !w.OneIn(skipOneIn):
-			m := starting[w.RandIntN(len(starting))]
-			w.Crash(m, world.KeepUnsyncedPrefix, "killed during bootstrap")
-			w.After(w.RandDuration(10*time.Second), func() { w.Start(m) })
+		case sim.Healed || serving > 0 && len(starting) == 0:
+		case serving == 0 || len(sim.RunningMachines()) < len(sim.NodeIDs):
+			sim.killUnregistered(skipOneIn)
+		case !sim.OneIn(skipOneIn):
+			m := starting[sim.RandIntN(len(starting))]
+			sim.Crash(m, world.KeepUnsyncedPrefix, "killed during bootstrap")
+			sim.After(sim.RandDuration(10*time.Second), func() { sim.Start(m) })
 		}
 	})
 }
 
 // describeUnderReplicated describes an internal or auto-created partition with fewer than min(3,
 // nodes) replicas, or returns "".
-func (w *simulation) describeUnderReplicated(image *metadata.Image) string {
-	want := min(3, w.Options.Nodes)
+func (sim *simulation) describeUnderReplicated(image *metadata.Image) string {
+	want := min(3, sim.Options.Nodes)
 	for _, name := range clients.SortedKeys(image.Topics) {
 		t := image.Topics[name]
 		if !t.Internal && !strings.HasPrefix(name, autoTopicPrefix) {

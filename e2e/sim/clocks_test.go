@@ -55,7 +55,7 @@ func TestDelayedDeliveryWithLaggingClocks(t *testing.T) {
 
 // checkLogStarts verifies that m's logs were trimmed only on request. For node 0, it returns the
 // number of non-empty partitions led.
-func (w *simulation) checkLogStarts(t *testing.T, m *world.Machine) (led int) {
+func (sim *simulation) checkLogStarts(t *testing.T, m *world.Machine) (led int) {
 	t.Helper()
 	for name, topic := range m.Process.Node.Image().Topics {
 		for i, part := range topic.Partitions {
@@ -65,11 +65,11 @@ func (w *simulation) checkLogStarts(t *testing.T, m *world.Machine) (led int) {
 				continue
 			}
 			v := ref.View()
-			if v.LogStart > w.Trimmed[p] {
+			if v.LogStart > sim.Trimmed[p] {
 				t.Fatalf("%s-%d: got log start %d on %s, want at most %d",
-					p.Topic, p.Number, v.LogStart, m.Name(), w.Trimmed[p])
+					p.Topic, p.Number, v.LogStart, m.Name(), sim.Trimmed[p])
 			}
-			if m == w.Machines[0] && v.HighWatermark > 0 && v.InSync != nil {
+			if m == sim.Machines[0] && v.HighWatermark > 0 && v.InSync != nil {
 				led++
 			}
 		}

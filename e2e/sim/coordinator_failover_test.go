@@ -23,98 +23,98 @@ type reconnectingMember struct {
 	commits     int // acknowledged
 }
 
-func (p *reconnectingMember) runLoop() {
-	p.generation = -1
-	for !p.World.Stopping {
-		if p.findCoordinator() && (p.generation >= 0 || p.join()) {
-			for p.commit() && p.heartbeat() {
-				p.Wait(500 * time.Millisecond)
+func (rm *reconnectingMember) runLoop() {
+	rm.generation = -1
+	for !rm.World.Stopping {
+		if rm.findCoordinator() && (rm.generation >= 0 || rm.join()) {
+			for rm.commit() && rm.heartbeat() {
+				rm.Wait(500 * time.Millisecond)
 			}
 		}
-		p.Wait(100 * time.Millisecond)
+		rm.Wait(100 * time.Millisecond)
 	}
 }
 
-func (p *reconnectingMember) findCoordinator() bool {
+func (rm *reconnectingMember) findCoordinator() bool {
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorKey = 3, "patients"
-	resp, err := p.Request(p.RandomNode(), r)
+	resp, err := rm.Request(rm.RandomNode(), r)
 	if err != nil || resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
 		return false
 	}
-	p.coordinator = metadata.NodeID(resp.(*kmsg.FindCoordinatorResponse).NodeID)
+	rm.coordinator = metadata.NodeID(resp.(*kmsg.FindCoordinatorResponse).NodeID)
 	return true
 }
 
 // handleErrorCode resets the member state as code requires, and reports whether the request
 // succeeded.
-func (p *reconnectingMember) handleErrorCode(code int16) bool {
+func (rm *reconnectingMember) handleErrorCode(code int16) bool {
 	switch kerr.ErrorForCode(code) {
 	case nil:
 		return true
 	case kerr.UnknownMemberID:
-		p.id, p.generation = "", -1
+		rm.id, rm.generation = "", -1
 	case kerr.IllegalGeneration, kerr.RebalanceInProgress:
-		p.generation = -1
+		rm.generation = -1
 	}
 	return false
 }
 
-func (p *reconnectingMember) join() bool {
+func (rm *reconnectingMember) join() bool {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version, r.Group, r.MemberID, r.ProtocolType, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis =
-		5, "patients", p.id, "consumer", 45_000, 300_000
+		5, "patients", rm.id, "consumer", 45_000, 300_000
 	protocol := kmsg.NewJoinGroupRequestProtocol()
 	protocol.Name = "range"
 	r.Protocols = append(r.Protocols, protocol)
-	resp, err := p.Await(p.Send(p.coordinator, r), 305*time.Second)
+	resp, err := rm.Await(rm.Send(rm.coordinator, r), 305*time.Second)
 	if err != nil {
 		return false
 	}
 	a := resp.(*kmsg.JoinGroupResponse)
 	if a.ErrorCode == kerr.MemberIDRequired.Code {
-		p.id = a.MemberID
-		return p.join()
+		rm.id = a.MemberID
+		return rm.join()
 	}
-	if !p.handleErrorCode(a.ErrorCode) {
+	if !rm.handleErrorCode(a.ErrorCode) {
 		return false
 	}
-	p.id = a.MemberID
+	rm.id = a.MemberID
 	s := kmsg.NewPtrSyncGroupRequest()
-	s.Version, s.Group, s.MemberID, s.Generation = 3, "patients", p.id, a.Generation
+	s.Version, s.Group, s.MemberID, s.Generation = 3, "patients", rm.id, a.Generation
 	for _, m := range a.Members {
 		assignment := kmsg.NewSyncGroupRequestGroupAssignment()
 		assignment.MemberID, assignment.MemberAssignment = m.MemberID, []byte("all")
 		s.GroupAssignment = append(s.GroupAssignment, assignment)
 	}
-	resp, err = p.Await(p.Send(p.coordinator, s), 305*time.Second)
-	if err != nil || !p.handleErrorCode(resp.(*kmsg.SyncGroupResponse).ErrorCode) {
+	resp, err = rm.Await(rm.Send(rm.coordinator, s), 305*time.Second)
+	if err != nil || !rm.handleErrorCode(resp.(*kmsg.SyncGroupResponse).ErrorCode) {
 		return false
 	}
-	p.generation = a.Generation
+	rm.generation = a.Generation
 	return true
 }
 
-func (p *reconnectingMember) commit() bool {
+func (rm *reconnectingMember) commit() bool {
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation, r.MemberID = 7, "patients", p.generation, p.id
+	r.Version, r.Group, r.Generation, r.MemberID = 7, "patients", rm.generation, rm.id
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic, t.Partitions =
 		clients.MainTopic, []kmsg.OffsetCommitRequestTopicPartition{kmsg.NewOffsetCommitRequestTopicPartition()}
 	r.Topics = append(r.Topics, t)
-	resp, err := p.Request(p.coordinator, r)
-	if err != nil || !p.handleErrorCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) {
+	resp, err := rm.Request(rm.coordinator, r)
+	if err != nil || !rm.handleErrorCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) {
 		return false
 	}
-	p.commits++
+	rm.commits++
 	return true
 }
 
-func (p *reconnectingMember) heartbeat() bool {
+func (rm *reconnectingMember) heartbeat() bool {
 	r := kmsg.NewPtrHeartbeatRequest()
-	r.Version, r.Group, r.Generation, r.MemberID = 3, "patients", p.generation, p.id
-	resp, err := p.Request(p.coordinator, r)
-	return err == nil && p.handleErrorCode(resp.(*kmsg.HeartbeatResponse).ErrorCode)
+	r.Version, r.Group, r.Generation, r.MemberID = 3, "patients", rm.generation, rm.id
+	resp, err := rm.Request(rm.coordinator, r)
+	return err == nil && rm.handleErrorCode(resp.(*kmsg.HeartbeatResponse).ErrorCode)
 }
 
 // A node is killed every three seconds, so coordinators are short-lived. All members, including a

@@ -110,21 +110,21 @@ func allClientIndexes() (all []int) {
 
 // setUpFailoverTopic starts the cluster, creates the topic and returns its leaders. The first node
 // must lead a third of the partitions.
-func (w *simulation) setUpFailoverTopic(t *testing.T) map[storage.RaftGroupID]metadata.NodeID {
-	w.startCluster()
-	w.Run(world.Instant(8 * time.Second))
-	w.Spawn("creator", func(c *clients.Client) {
+func (sim *simulation) setUpFailoverTopic(t *testing.T) map[storage.RaftGroupID]metadata.NodeID {
+	sim.startCluster()
+	sim.Run(world.Instant(8 * time.Second))
+	sim.Spawn("creator", func(c *clients.Client) {
 		topic := kmsg.NewCreateTopicsRequestTopic()
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = failoverTopic, failoverPartitions, 3
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.TimeoutMillis, r.Topics = 7, 5000, append(r.Topics, topic)
-		for w.Image().Topics[failoverTopic] == nil {
+		for sim.Image().Topics[failoverTopic] == nil {
 			c.Request(c.RandomNode(), r)
 			c.SleepUpTo(time.Second)
 		}
 	})
-	w.Run(world.Instant(20 * time.Second))
-	led := w.leaders()
+	sim.Run(world.Instant(20 * time.Second))
+	led := sim.leaders()
 	if len(led) != failoverPartitions {
 		t.Fatalf("got %d partitions with a leader, want %d", len(led), failoverPartitions)
 	}
@@ -132,16 +132,16 @@ func (w *simulation) setUpFailoverTopic(t *testing.T) map[storage.RaftGroupID]me
 	for _, n := range led {
 		each[n]++
 	}
-	if n := each[w.NodeIDs[0]]; n != failoverPartitions/3 {
-		t.Fatalf("n%d leads %d of %d partitions", w.NodeIDs[0], n, failoverPartitions)
+	if n := each[sim.NodeIDs[0]]; n != failoverPartitions/3 {
+		t.Fatalf("n%d leads %d of %d partitions", sim.NodeIDs[0], n, failoverPartitions)
 	}
 	return led
 }
 
 // leaders returns the leader node of each partition of failoverTopic.
-func (w *simulation) leaders() map[storage.RaftGroupID]metadata.NodeID {
+func (sim *simulation) leaders() map[storage.RaftGroupID]metadata.NodeID {
 	led := make(map[storage.RaftGroupID]metadata.NodeID)
-	for _, m := range w.RunningMachines() {
+	for _, m := range sim.RunningMachines() {
 		topic := m.Process.Node.Image().Topics[failoverTopic]
 		if topic == nil {
 			continue

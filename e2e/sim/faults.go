@@ -43,10 +43,10 @@ func (f Fault) String() string {
 
 // buildPlan generates all faults and operations before the run, so that minimization can exclude
 // some.
-func (w *simulation) buildPlan() []Fault {
-	plan := w.planOperations()
-	if w.Options.Operations == 0 {
-		plan = append(plan, w.planFaults(plan)...)
+func (sim *simulation) buildPlan() []Fault {
+	plan := sim.planOperations()
+	if sim.Options.Operations == 0 {
+		plan = append(plan, sim.planFaults(plan)...)
 		slices.SortStableFunc(plan, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 	}
 	for i := range plan {
@@ -56,57 +56,57 @@ func (w *simulation) buildPlan() []Fault {
 }
 
 // planFaults generates random faults, accounting for nodes that the operations add.
-func (w *simulation) planFaults(operations []Fault) (plan []Fault) {
+func (sim *simulation) planFaults(operations []Fault) (plan []Fault) {
 	// Fault frequency varies by seed.
-	gap := (1500*time.Millisecond + w.RandDuration(9*time.Second)) * time.Duration(w.TimeScale)
-	for at := 4*time.Second + w.RandDuration(gap); at < w.Options.Duration; at += w.RandDuration(2 * gap) {
-		nodes := slices.Clone(w.NodeIDs)
+	gap := (1500*time.Millisecond + sim.RandDuration(9*time.Second)) * time.Duration(sim.TimeScale)
+	for at := 4*time.Second + sim.RandDuration(gap); at < sim.Options.Duration; at += sim.RandDuration(2 * gap) {
+		nodes := slices.Clone(sim.NodeIDs)
 		for _, f := range operations {
 			if f.operation.Kind == "join" && f.At < at {
 				nodes = append(nodes, metadata.NodeID(f.operation.Node))
 			}
 		}
-		f := w.randomFault(nodes)
+		f := sim.randomFault(nodes)
 		f.At = at
 		plan = append(plan, f)
 	}
-	if f, ok := w.randomFinalFault(); ok {
-		f.At = w.Options.Duration
+	if f, ok := sim.randomFinalFault(); ok {
+		f.At = sim.Options.Duration
 		plan = append(plan, f)
 	}
 	return plan
 }
 
 // randomFault selects one of the scenario's fault types and targets the given nodes.
-func (w *simulation) randomFault(nodes []metadata.NodeID) Fault {
-	n := nodes[w.RandIntN(len(nodes))]
-	other := nodes[w.RandIntN(len(nodes))]
-	duration := 200*time.Millisecond + w.RandDuration(12*time.Second)
-	faultTypes := w.scenario.faults
+func (sim *simulation) randomFault(nodes []metadata.NodeID) Fault {
+	n := nodes[sim.RandIntN(len(nodes))]
+	other := nodes[sim.RandIntN(len(nodes))]
+	duration := 200*time.Millisecond + sim.RandDuration(12*time.Second)
+	faultTypes := sim.scenario.faults
 	if faultTypes == nil {
 		faultTypes = defaultFaults
 	}
-	if w.scenario.transactional && w.OneIn(6) {
-		return txnCrashFault(w)
+	if sim.scenario.transactional && sim.OneIn(6) {
+		return txnCrashFault(sim)
 	}
-	switch t := faultTypes[w.RandIntN(len(faultTypes))]; {
-	case t == faultPowerLoss, t.losesDurableData() && !w.toleratesDiskLoss():
+	switch t := faultTypes[sim.RandIntN(len(faultTypes))]; {
+	case t == faultPowerLoss, t.losesDurableData() && !sim.toleratesDiskLoss():
 		return crashFault(n, world.LoseUnsynced, duration)
 	case t == faultKill:
 		return crashFault(n, world.KeepUnsyncedPrefix, duration)
 	case t == faultPartition:
-		return partitionFault(w, nodes, duration)
+		return partitionFault(sim, nodes, duration)
 	case t == faultOneWayPartition:
 		return oneWayPartitionFault(n, other, duration)
-	case t == faultClockJump && !w.scenario.noClockJumps:
-		return clockJumpFault(w, n, duration)
+	case t == faultClockJump && !sim.scenario.noClockJumps:
+		return clockJumpFault(sim, n, duration)
 	default:
-		return w.newSimpleFault(t, n, duration)
+		return sim.newSimpleFault(t, n, duration)
 	}
 }
 
 // newSimpleFault builds a single-node or cluster-wide fault.
-func (w *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration time.Duration) Fault {
+func (sim *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration time.Duration) Fault {
 	switch t {
 	case faultClusterPowerLoss:
 		return clusterPowerLossFault(duration)
@@ -114,33 +114,33 @@ func (w *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration tim
 		return flappingFault(n, duration)
 	case faultUnreliableNetwork:
 		return unreliableNetworkFault(world.Noise{
-			Loss:    w.RandIntN(60),
-			Repeat:  w.RandIntN(40),
-			Reorder: w.RandIntN(100),
-			Delay:   w.RandDuration(30 * time.Millisecond),
+			Loss:    sim.RandIntN(60),
+			Repeat:  sim.RandIntN(40),
+			Reorder: sim.RandIntN(100),
+			Delay:   sim.RandDuration(30 * time.Millisecond),
 		}, duration)
 	case faultSlowDisk:
 		return slowDiskFault(n, duration)
 	case faultFullDisk:
 		return fullDiskFault(n, duration)
 	case faultResponseLoss:
-		return responseLossFault(20+w.RandIntN(300), duration)
+		return responseLossFault(20+sim.RandIntN(300), duration)
 	case faultCorruption:
-		return corruptionFault(w, duration)
+		return corruptionFault(sim, duration)
 	case faultCrashLoop:
-		return crashLoopFault(w, duration)
+		return crashLoopFault(sim, duration)
 	case faultMisconfiguredNode:
-		return misconfiguredNodeFault(w, duration)
+		return misconfiguredNodeFault(sim, duration)
 	case faultHold:
-		return holdFault(w.RandIntN(math.MaxInt32), 4*duration)
+		return holdFault(sim.RandIntN(math.MaxInt32), 4*duration)
 	case faultBucket:
-		return bucketFault(min(100+w.RandIntN(1400), 1000), duration)
+		return bucketFault(min(100+sim.RandIntN(1400), 1000), duration)
 	case faultPause:
 		return pauseFault(n, duration)
 	case faultCrashOnWrite:
 		return crashOnWriteFault(n, world.KeepUnsyncedPrefix, duration)
 	case faultTornWrite:
-		return crashOnWriteFault(w.diskFaultNode(), world.TornWrite, duration)
+		return crashOnWriteFault(sim.diskFaultNode(), world.TornWrite, duration)
 	case faultShutdown:
 		return shutdownFault(n, duration)
 	default:
@@ -149,26 +149,26 @@ func (w *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration tim
 }
 
 // schedulePlan schedules the start and end of each timed fault that is not excluded.
-func (w *simulation) schedulePlan(plan []Fault) {
+func (sim *simulation) schedulePlan(plan []Fault) {
 	for _, f := range plan {
-		if w.IsExcluded(f.Number) || f.afterHealing || f.At == unscheduled {
+		if sim.IsExcluded(f.Number) || f.afterHealing || f.At == unscheduled {
 			continue
 		}
-		w.After(f.At, func() {
-			if w.Healed {
+		sim.After(f.At, func() {
+			if sim.Healed {
 				return
 			}
-			w.RecordEvent(w.Clients, "fault begins")
-			w.Tracef(w.Clients, "FAULT %s", f)
-			f.begin(w)
+			sim.RecordEvent(sim.Clients, "fault begins")
+			sim.Tracef(sim.Clients, "FAULT %s", f)
+			f.begin(sim)
 			if f.end != nil {
-				w.After(f.Duration, func() {
-					if w.Healed {
+				sim.After(f.Duration, func() {
+					if sim.Healed {
 						return
 					}
-					w.RecordEvent(w.Clients, "fault ends")
-					w.Tracef(w.Clients, "end of fault #%d: %s", f.Number, f.Description)
-					f.end(w)
+					sim.RecordEvent(sim.Clients, "fault ends")
+					sim.Tracef(sim.Clients, "end of fault #%d: %s", f.Number, f.Description)
+					f.end(sim)
 				})
 			}
 		})

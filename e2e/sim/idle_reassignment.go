@@ -38,35 +38,35 @@ func idleReassignmentFault() Fault {
 	}
 }
 
-func (w *simulation) setAllDisksSlow(slow bool) {
-	for _, m := range w.Members() {
+func (sim *simulation) setAllDisksSlow(slow bool) {
+	for _, m := range sim.Members() {
 		m.Disk.Slow = slow
 	}
 }
 
 // randomAssignment selects eligible nodes for one partition's replicas.
-func (w *simulation) randomAssignment() (nodes []int) {
+func (sim *simulation) randomAssignment() (nodes []int) {
 	var eligible []metadata.NodeID
-	image := w.LatestImage()
-	for _, id := range w.NodeIDs {
+	image := sim.LatestImage()
+	for _, id := range sim.NodeIDs {
 		if n := image.Nodes[id]; n != nil && n.AcceptsReplicas() {
 			eligible = append(eligible, id)
 		}
 	}
-	for _, i := range w.Random.Perm(len(eligible))[:min(w.Replicas, len(eligible))] {
+	for _, i := range sim.Random.Perm(len(eligible))[:min(sim.Replicas, len(eligible))] {
 		nodes = append(nodes, int(eligible[i]))
 	}
 	return nodes
 }
 
 // transferLeadership requests a leadership transfer from the partition's leader.
-func (w *simulation) transferLeadership(at clients.Partition) {
-	for _, m := range w.RunningMachines() {
+func (sim *simulation) transferLeadership(at clients.Partition) {
+	for _, m := range sim.RunningMachines() {
 		p := m.Process
 		if p.Node == nil || p.Paused {
 			continue
 		}
-		w.RunInProcess(p, func() {
+		sim.RunInProcess(p, func() {
 			part := p.Node.Image().Partition(at.Topic, at.Number)
 			if part == nil {
 				return

@@ -72,15 +72,15 @@ func TestWriteGapDuringPlannedOperations(t *testing.T) {
 
 // monitorWriteGaps writes to each main topic partition until *done is set, and fails the test if a
 // gap exceeds maxWriteGap.
-func (w *simulation) monitorWriteGaps(t *testing.T, done *bool) {
+func (sim *simulation) monitorWriteGaps(t *testing.T, done *bool) {
 	for n := range int32(clients.MainPartitions) {
-		w.Spawn("pulse", func(c *clients.Client) {
+		sim.Spawn("pulse", func(c *clients.Client) {
 			maxGap, gapEnd := measureWriteGap(c, clients.Partition{Topic: clients.MainTopic, Number: n}, done)
 			t.Logf("seed %d: partition %d: longest write gap was %s, ending at %s",
-				w.Options.Seed, n, maxGap, time.Duration(gapEnd))
+				sim.Options.Seed, n, maxGap, time.Duration(gapEnd))
 			if maxGap > maxWriteGap {
 				t.Errorf("seed %d: partition %d: write gap of %s ending at %s exceeds the limit",
-					w.Options.Seed, n, maxGap, time.Duration(gapEnd))
+					sim.Options.Seed, n, maxGap, time.Duration(gapEnd))
 			}
 		})
 	}

@@ -25,97 +25,97 @@ const (
 )
 
 // runPersistentFaults injects one fault at a time and checks the cluster while the fault lasts.
-func (w *simulation) runPersistentFaults() (plan []Fault) {
-	faults := w.planPersistentFaults()
-	w.startCluster()
-	probes := w.StartProbes()
+func (sim *simulation) runPersistentFaults() (plan []Fault) {
+	faults := sim.planPersistentFaults()
+	sim.startCluster()
+	probes := sim.StartProbes()
 	for _, f := range faults {
 		plan = append(plan, f.Fault)
-		w.Run(max(w.Now, world.Instant(f.At)))
-		if w.Stopped || w.IsExcluded(f.Number) {
+		sim.Run(max(sim.Now, world.Instant(f.At)))
+		if sim.Stopped || sim.IsExcluded(f.Number) {
 			continue
 		}
-		w.expectStatus("without a fault", w.describeIncompleteRecovery)
-		w.RecordEvent(w.Clients, "fault begins")
-		w.Tracef(w.Clients, "FAULT %s", f.Fault)
-		f.begin(w)
+		sim.expectStatus("without a fault", sim.describeIncompleteRecovery)
+		sim.RecordEvent(sim.Clients, "fault begins")
+		sim.Tracef(sim.Clients, "FAULT %s", f.Fault)
+		f.begin(sim)
 		if f.affected == nil {
-			w.checkUniformFault(f)
+			sim.checkUniformFault(f)
 		} else {
-			w.checkPartialFault(f, probes)
+			sim.checkPartialFault(f, probes)
 		}
-		f.end(w)
-		w.Run(w.Now.Plus(faultFreeDuration))
+		f.end(sim)
+		sim.Run(sim.Now.Plus(faultFreeDuration))
 	}
-	if !w.Stopped {
-		w.expectStatus("without a fault", w.describeIncompleteRecovery)
-		w.heal()
-		w.converge()
+	if !sim.Stopped {
+		sim.expectStatus("without a fault", sim.describeIncompleteRecovery)
+		sim.heal()
+		sim.converge()
 	}
 	return plan
 }
 
-func (w *simulation) planPersistentFaults() (plan []persistentFault) {
-	for at := faultFreeDuration; at < w.Options.Duration; at += persistentFaultDuration + faultFreeDuration {
-		order := w.Random.Perm(len(w.NodeIDs))
-		types := w.persistentFaultTypes(w.NodeIDs[order[0]], w.NodeIDs[order[len(order)-1]])
-		f := types[(w.Options.Seed+uint64(len(plan)))%uint64(len(types))]
-		f.Number, f.At, f.Duration = len(plan)+1, at+w.RandDuration(time.Second), persistentFaultDuration
+func (sim *simulation) planPersistentFaults() (plan []persistentFault) {
+	for at := faultFreeDuration; at < sim.Options.Duration; at += persistentFaultDuration + faultFreeDuration {
+		order := sim.Random.Perm(len(sim.NodeIDs))
+		types := sim.persistentFaultTypes(sim.NodeIDs[order[0]], sim.NodeIDs[order[len(order)-1]])
+		f := types[(sim.Options.Seed+uint64(len(plan)))%uint64(len(types))]
+		f.Number, f.At, f.Duration = len(plan)+1, at+sim.RandDuration(time.Second), persistentFaultDuration
 		plan = append(plan, f)
 	}
 	return plan
 }
 
 // checkUniformFault verifies that a uniformly slow cluster does not fail over, and that nodes rejoin.
-func (w *simulation) checkUniformFault(f persistentFault) {
-	before := w.probeEpochs(w.healthyMachine(nil))
-	w.Run(w.Now.Plus(f.Duration))
-	if after := w.probeEpochs(w.healthyMachine(nil)); !f.restarts && !slices.Equal(before, after) {
-		w.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v", f.Description, before, after)
+func (sim *simulation) checkUniformFault(f persistentFault) {
+	before := sim.probeEpochs(sim.healthyMachine(nil))
+	sim.Run(sim.Now.Plus(f.Duration))
+	if after := sim.probeEpochs(sim.healthyMachine(nil)); !f.restarts && !slices.Equal(before, after) {
+		sim.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v", f.Description, before, after)
 	}
 	if f.restarts {
-		w.expectStatus(f.Description, func() string { return w.describeUnready(nil) })
+		sim.expectStatus(f.Description, func() string { return sim.describeUnready(nil) })
 	}
 }
 
 // checkPartialFault verifies that writes resume and continue, and that the status shows the fault.
-func (w *simulation) checkPartialFault(f persistentFault, probes []*clients.Probe) {
-	start := w.Now
-	w.Run(start.Plus(failoverLimit))
-	witness := w.healthyMachine(f.affected)
-	before := w.probeEpochs(witness)
-	for ; w.Now < start.Plus(f.Duration) && !w.Stopped; w.Run(w.Now.Plus(time.Second)) {
+func (sim *simulation) checkPartialFault(f persistentFault, probes []*clients.Probe) {
+	start := sim.Now
+	sim.Run(start.Plus(failoverLimit))
+	witness := sim.healthyMachine(f.affected)
+	before := sim.probeEpochs(witness)
+	for ; sim.Now < start.Plus(f.Duration) && !sim.Stopped; sim.Run(sim.Now.Plus(time.Second)) {
 		for _, p := range probes {
-			if gap := time.Duration(w.Now - p.LastSuccess); gap > maxProbeGap {
-				w.ReportViolation(world.Available, "%s: after %s, %s has accepted no write for %s",
-					f.Description, time.Duration(w.Now-start), p.Name, gap)
+			if gap := time.Duration(sim.Now - p.LastSuccess); gap > maxProbeGap {
+				sim.ReportViolation(world.Available, "%s: after %s, %s has accepted no write for %s",
+					f.Description, time.Duration(sim.Now-start), p.Name, gap)
 			}
 		}
 	}
-	if after := w.probeEpochs(witness); f.evicts && !slices.Equal(before, after) {
-		w.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v after the failover",
+	if after := sim.probeEpochs(witness); f.evicts && !slices.Equal(before, after) {
+		sim.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v after the failover",
 			f.Description, before, after)
 	}
-	w.expectStatus(f.Description, func() string { return w.describeUnready(f.affected) })
-	w.expectStatus(f.Description, func() string { return w.describeHiddenFault(f, witness) })
+	sim.expectStatus(f.Description, func() string { return sim.describeUnready(f.affected) })
+	sim.expectStatus(f.Description, func() string { return sim.describeHiddenFault(f, witness) })
 }
 
 // expectStatus reports a violation unless describe returns "" within statusGrace.
-func (w *simulation) expectStatus(situation string, describe func() string) {
-	for deadline := w.Now.Plus(statusGrace); !w.Stopped; w.Run(w.Now.Plus(100 * time.Millisecond)) {
+func (sim *simulation) expectStatus(situation string, describe func() string) {
+	for deadline := sim.Now.Plus(statusGrace); !sim.Stopped; sim.Run(sim.Now.Plus(100 * time.Millisecond)) {
 		problem := describe()
 		if problem == "" {
 			return
 		}
-		if w.Now > deadline {
-			w.ReportViolation(world.AccurateStatus, "%s: %s", situation, problem)
+		if sim.Now > deadline {
+			sim.ReportViolation(world.AccurateStatus, "%s: %s", situation, problem)
 		}
 	}
 }
 
 // describeUnready returns the reason that a node outside except is not ready, or "".
-func (w *simulation) describeUnready(except []metadata.NodeID) string {
-	for _, m := range w.RunningMachines() {
+func (sim *simulation) describeUnready(except []metadata.NodeID) string {
+	for _, m := range sim.RunningMachines() {
 		if err := m.Process.Node.CheckReady(); err != nil && !slices.Contains(except, m.ID) {
 			return fmt.Sprintf("%s is not ready: %v", m.Name(), err)
 		}
@@ -124,9 +124,9 @@ func (w *simulation) describeUnready(except []metadata.NodeID) string {
 }
 
 // describeIncompleteRecovery returns "" if the cluster is healthy, ready and balanced.
-func (w *simulation) describeIncompleteRecovery() string {
-	witness := w.healthyMachine(nil).Process
-	if h := w.assessHealth(witness); !h.Healthy {
+func (sim *simulation) describeIncompleteRecovery() string {
+	witness := sim.healthyMachine(nil).Process
+	if h := sim.assessHealth(witness); !h.Healthy {
 		return fmt.Sprintf("the cluster is unhealthy: %+v", h.Problems)
 	}
 	for _, p := range probePartitions(witness.Node) {
@@ -134,27 +134,27 @@ func (w *simulation) describeIncompleteRecovery() string {
 			return fmt.Sprintf("%s is not led by its preferred replica", health.PartitionName(p))
 		}
 	}
-	return w.describeUnready(nil)
+	return sim.describeUnready(nil)
 }
 
 // describeHiddenFault returns "" if readiness, cluster health and the ISR reflect the fault.
-func (w *simulation) describeHiddenFault(f persistentFault, witness *world.Machine) string {
-	h := w.assessHealth(witness.Process)
-	if w.Stopped {
+func (sim *simulation) describeHiddenFault(f persistentFault, witness *world.Machine) string {
+	h := sim.assessHealth(witness.Process)
+	if sim.Stopped {
 		return ""
 	}
 	for _, id := range f.affected {
 		reported := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
 			return p.Node == id && slices.Contains(nodeProblems, p.Kind)
 		})
-		p := w.Machines[id].Process
+		p := sim.Machines[id].Process
 		ready := p != nil && !p.Paused && p.Node.CheckReady() == nil
 		if reported && (ready || h.Healthy) || !ready && h.Healthy || f.evicts && !reported {
 			return fmt.Sprintf("n%d has ready=%t, but cluster healthy=%t: %+v", id, ready, h.Healthy, h.Problems)
 		}
 	}
 	if f.evicts {
-		return w.describeStaleLeadership(witness.Process.Node, f.affected[0])
+		return sim.describeStaleLeadership(witness.Process.Node, f.affected[0])
 	}
 	return ""
 }
@@ -163,8 +163,8 @@ var nodeProblems = []health.Kind{health.NodeDown, health.NodeImpaired, health.No
 
 // describeStaleLeadership returns "" if the evicted node leads no probe partition, and is in an ISR
 // only if it can still replicate.
-func (w *simulation) describeStaleLeadership(witness *node.Node, evicted metadata.NodeID) string {
-	replicates := w.Network.BulkBlocked != nil // only its outgoing appends are blocked
+func (sim *simulation) describeStaleLeadership(witness *node.Node, evicted metadata.NodeID) string {
+	replicates := sim.Network.BulkBlocked != nil // only its outgoing appends are blocked
 	for _, p := range probePartitions(witness) {
 		l := witness.Leadership(p.RaftGroup)
 		if !l.Known || l.Node == evicted || !replicates && slices.Contains(l.InSync, evicted) {
@@ -175,24 +175,24 @@ func (w *simulation) describeStaleLeadership(witness *node.Node, evicted metadat
 }
 
 // assessHealth runs the simulation until the node has assessed the cluster health.
-func (w *simulation) assessHealth(p *world.Process) (h health.Cluster) {
+func (sim *simulation) assessHealth(p *world.Process) (h health.Cluster) {
 	done := false
-	w.RunInProcess(p, func() { world.Runtime{Process: p}.Go(func() { h, done = p.Node.Health(background), true }) })
-	for !done && !w.Stopped {
-		w.Run(w.Now.Plus(10 * time.Millisecond))
+	sim.RunInProcess(p, func() { world.Runtime{Process: p}.Go(func() { h, done = p.Node.Health(background), true }) })
+	for !done && !sim.Stopped {
+		sim.Run(sim.Now.Plus(10 * time.Millisecond))
 	}
 	return h
 }
 
 // healthyMachine returns the first running machine that is not affected, or any machine otherwise.
-func (w *simulation) healthyMachine(affected []metadata.NodeID) *world.Machine {
-	all := w.RunningMachines()
+func (sim *simulation) healthyMachine(affected []metadata.NodeID) *world.Machine {
+	all := sim.RunningMachines()
 	return all[max(0, slices.IndexFunc(all, func(m *world.Machine) bool { return !slices.Contains(affected, m.ID) }))]
 }
 
 // probeEpochs returns the leader epochs of the probe partitions, as known to a machine.
-func (w *simulation) probeEpochs(m *world.Machine) (epochs []int32) {
-	if w.Stopped {
+func (sim *simulation) probeEpochs(m *world.Machine) (epochs []int32) {
+	if sim.Stopped {
 		return nil // the node may have exited
 	}
 	for _, p := range probePartitions(m.Process.Node) {

@@ -12,24 +12,24 @@ import (
 
 // randomFinalFault optionally selects a fault to inject after healing. Whole-disk faults run only
 // then, because a concurrent node failure could destroy the quorum.
-func (w *simulation) randomFinalFault() (Fault, bool) {
-	n := w.diskFaultNode()
+func (sim *simulation) randomFinalFault() (Fault, bool) {
+	n := sim.diskFaultNode()
 	switch {
-	case w.scenario.frequentReassignment:
+	case sim.scenario.frequentReassignment:
 		return idleReassignmentFault(), true
-	case !w.toleratesDiskLoss():
+	case !sim.toleratesDiskLoss():
 		return Fault{}, false
-	case w.OneIn(4):
-		return diskRollbackFault(w, n), true
-	case w.OneIn(6):
+	case sim.OneIn(4):
+		return diskRollbackFault(sim, n), true
+	case sim.OneIn(6):
 		return diskWipeFault(n), true
 	}
 	return Fault{}, false
 }
 
 // diskFaultNode returns the only node whose disk may be corrupted in this run.
-func (w *simulation) diskFaultNode() metadata.NodeID {
-	return w.NodeIDs[int(w.Options.Seed)%len(w.NodeIDs)]
+func (sim *simulation) diskFaultNode() metadata.NodeID {
+	return sim.NodeIDs[int(sim.Options.Seed)%len(sim.NodeIDs)]
 }
 
 // witnessPeriod is the time that a peer needs to persist a node's store progress (ADR 10).
@@ -40,18 +40,18 @@ const witnessChecks = 12
 
 // afterWitnessed calls f after period if m and at least one peer stayed running and connected.
 // Rollback detection is not guaranteed if every peer crashed before persisting m's progress.
-func (w *simulation) afterWitnessed(m *world.Machine, period time.Duration, f func()) {
+func (sim *simulation) afterWitnessed(m *world.Machine, period time.Duration, f func()) {
 	p := m.Process
 	witnesses := make(map[metadata.NodeID]*world.Process)
-	for _, other := range w.RunningMachines() {
+	for _, other := range sim.RunningMachines() {
 		if other != m {
 			witnesses[other.ID] = other.Process
 		}
 	}
 	for k := range witnessChecks {
-		w.After(period*time.Duration(k+1)/witnessChecks, func() {
+		sim.After(period*time.Duration(k+1)/witnessChecks, func() {
 			for id, o := range witnesses {
-				if w.Machines[id].Process != o || !w.Reachable(m.ID, id) {
+				if sim.Machines[id].Process != o || !sim.Reachable(m.ID, id) {
 					delete(witnesses, id)
 				}
 			}
@@ -111,8 +111,8 @@ func diskWipeFault(n metadata.NodeID) Fault {
 
 // declareDiskLost performs "troupe cluster replace" so that the node can rejoin with its new disk,
 // unless it already has.
-func (w *simulation) declareDiskLost(m *world.Machine) {
-	p := w.mostCurrentPeer(m)
+func (sim *simulation) declareDiskLost(m *world.Machine) {
+	p := sim.mostCurrentPeer(m)
 	if p == nil {
 		return
 	}
@@ -120,16 +120,16 @@ func (w *simulation) declareDiskLost(m *world.Machine) {
 	if now, err := m.Disk.Store.Node(); lost == nil || err == nil && now.Incarnation == lost.Incarnation {
 		return // the old incarnation is no longer a member
 	}
-	w.RunInProcess(p, func() {
+	sim.RunInProcess(p, func() {
 		(world.Runtime{Process: p}).Go(func() {
 			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, 5*time.Second)
 			defer cancel()
 			r, err := p.Node.Submit(ctx, metadata.Command{
 				ReplaceNode: &metadata.ReplaceNode{Node: m.ID, Incarnation: lost.Incarnation},
 			})
-			w.Tracef(p, "the disk of n%d is declared lost: %v %v", m.ID, r.Err, err)
+			sim.Tracef(p, "the disk of n%d is declared lost: %v %v", m.ID, r.Err, err)
 			if err != nil {
-				w.After(time.Second, func() { w.declareDiskLost(m) })
+				sim.After(time.Second, func() { sim.declareDiskLost(m) })
 			}
 		})
 	})
@@ -137,8 +137,8 @@ func (w *simulation) declareDiskLost(m *world.Machine) {
 
 // mostCurrentPeer returns the serving process with the newest metadata on a machine other than
 // exclude, or nil.
-func (w *simulation) mostCurrentPeer(exclude *world.Machine) (p *world.Process) {
-	for _, other := range w.RunningMachines() {
+func (sim *simulation) mostCurrentPeer(exclude *world.Machine) (p *world.Process) {
+	for _, other := range sim.RunningMachines() {
 		q := other.Process
 		if other != exclude && q.Node != nil && q.Serving && (p == nil || q.Node.Image().Index > p.Node.Image().Index) {
 			p = q

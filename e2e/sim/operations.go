@@ -14,41 +14,41 @@ import (
 
 // planOperations generates operator actions and creates the machines that they add. If
 // Options.Operations is set, they form the entire plan.
-func (w *simulation) planOperations() []Fault {
-	if w.Options.Nodes < opsplan.MinNodes || w.Options.Nodes > opsplan.MaxNodes {
+func (sim *simulation) planOperations() []Fault {
+	if sim.Options.Nodes < opsplan.MinNodes || sim.Options.Nodes > opsplan.MaxNodes {
 		return nil
 	}
-	c := opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas}
-	for _, id := range w.NodeIDs {
+	c := opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: sim.Replicas}
+	for _, id := range sim.NodeIDs {
 		c.Members = append(c.Members, int(id))
 	}
-	if n := w.Options.Operations; n > 0 {
-		return w.operationsToFaults(opsplan.Plan(w.Random, c, n, opsplan.Names()))
+	if n := sim.Options.Operations; n > 0 {
+		return sim.operationsToFaults(opsplan.Plan(sim.Random, c, n, opsplan.Names()))
 	}
-	if w.OneIn(3) && !w.scenario.frequentReassignment {
+	if sim.OneIn(3) && !sim.scenario.frequentReassignment {
 		return nil
 	}
-	gap := (10*time.Second + w.RandDuration(30*time.Second)) * time.Duration(w.TimeScale)
+	gap := (10*time.Second + sim.RandDuration(30*time.Second)) * time.Duration(sim.TimeScale)
 	// Faults cover the other operation types.
 	kinds := []string{"join", "decommission", "cancel", "maintenance", "reassign", "readers"}
-	if w.scenario.frequentReassignment {
+	if sim.scenario.frequentReassignment {
 		gap /= 4
 		kinds = append(kinds, "reassign", "reassign", "reassign", "reassign")
 	}
-	plan := w.operationsToFaults(opsplan.Plan(w.Random, c, int(w.Options.Duration/gap), kinds))
+	plan := sim.operationsToFaults(opsplan.Plan(sim.Random, c, int(sim.Options.Duration/gap), kinds))
 	for i := range plan {
-		plan[i].At = 6*time.Second + gap*time.Duration(i) + w.RandDuration(gap)
+		plan[i].At = 6*time.Second + gap*time.Duration(i) + sim.RandDuration(gap)
 	}
 	return plan
 }
 
 // operationsToFaults converts operations to unscheduled plan entries.
-func (w *simulation) operationsToFaults(ops []opsplan.Operation) (plan []Fault) {
+func (sim *simulation) operationsToFaults(ops []opsplan.Operation) (plan []Fault) {
 	for _, op := range ops {
-		w.hasOperations = true
+		sim.hasOperations = true
 		id := metadata.NodeID(op.Node)
 		if op.Kind == "join" {
-			w.Machines[id] = &world.Machine{ID: id, Disk: world.NewDisk(), Absent: true, UseJoin: true}
+			sim.Machines[id] = &world.Machine{ID: id, Disk: world.NewDisk(), Absent: true, UseJoin: true}
 		}
 		plan = append(plan, Fault{
 			At:          unscheduled,
@@ -68,34 +68,34 @@ func (w *simulation) operationsToFaults(ops []opsplan.Operation) (plan []Fault) 
 
 // runOperations runs the plan sequentially and waits for the cluster to stabilize after each step.
 // It must be balanced at the end.
-func (w *simulation) runOperations(plan []Fault) {
+func (sim *simulation) runOperations(plan []Fault) {
 	done := false
-	w.Spawn("operator", func(c *clients.Client) {
-		o := &operator{Client: c, world: w, waitForCompletion: true, retryTimeout: longRetryTimeout}
+	sim.Spawn("operator", func(c *clients.Client) {
+		o := &operator{Client: c, world: sim, waitForCompletion: true, retryTimeout: longRetryTimeout}
 		for c.TopicIDs[clients.MainTopic] == [16]byte{} {
 			c.RefreshMetadata()
 			c.Wait(time.Second)
 		}
 		for i := range plan {
-			if f := &plan[i]; !w.IsExcluded(f.Number) {
-				f.At = time.Duration(w.Now)
-				w.RecordEvent(w.Clients, "operation")
-				w.Tracef(w.Clients, "OPERATION %s", *f)
+			if f := &plan[i]; !sim.IsExcluded(f.Number) {
+				f.At = time.Duration(sim.Now)
+				sim.RecordEvent(sim.Clients, "operation")
+				sim.Tracef(sim.Clients, "OPERATION %s", *f)
 				o.requireSuccess(f.Description, o.perform(*f.operation))
 				// A random delay lets some operations overlap the effects of their predecessors.
 				o.SleepUpTo(2 * time.Second)
 				o.requireSuccess("wait for stable cluster after "+f.String(), o.retry(o.checkStable))
 			}
 		}
-		if w.maintenanceNode != nil {
-			o.requireSuccess("end maintenance", o.toggleMaintenance(w.maintenanceNode))
+		if sim.maintenanceNode != nil {
+			o.requireSuccess("end maintenance", o.toggleMaintenance(sim.maintenanceNode))
 		}
 		o.requireSuccess("unpin reassigned partitions", o.retry(o.unpinAll))
 		o.requireSuccess("wait for balanced cluster", o.retry(o.checkBalanced))
 		done = true
 	})
-	for !done && !w.Stopped {
-		w.Run(w.Now.Plus(time.Second))
+	for !done && !sim.Stopped {
+		sim.Run(sim.Now.Plus(time.Second))
 	}
 }
 

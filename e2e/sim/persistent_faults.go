@@ -21,12 +21,12 @@ type persistentFault struct {
 
 // persistentFaultTypes returns one fault of each type. Link faults are between a and b, and node
 // faults are on a. Seed n starts with type n, which the mutants rely on.
-func (w *simulation) persistentFaultTypes(a, b metadata.NodeID) []persistentFault {
+func (sim *simulation) persistentFaultTypes(a, b metadata.NodeID) []persistentFault {
 	onNode := func(f Fault) persistentFault {
 		return persistentFault{Fault: f, affected: []metadata.NodeID{a}, evicts: true}
 	}
 	onLink := func(f Fault) persistentFault { return persistentFault{Fault: f, affected: []metadata.NodeID{a, b}} }
-	latency := time.Second + w.RandDuration(3*time.Second)
+	latency := time.Second + sim.RandDuration(3*time.Second)
 	var reconnect func()
 	return []persistentFault{
 		onNode(Fault{
@@ -41,7 +41,7 @@ func (w *simulation) persistentFaultTypes(a, b metadata.NodeID) []persistentFaul
 			begin:       func(w *simulation) { w.AdjustBlockCount(a, b, 1); w.AdjustBlockCount(b, a, 1) },
 			end:         func(w *simulation) { w.AdjustBlockCount(a, b, -1); w.AdjustBlockCount(b, a, -1) },
 		}),
-		{Fault: diskLatencyFault(latency, w.NodeIDs...)},
+		{Fault: diskLatencyFault(latency, sim.NodeIDs...)},
 		{Fault: slowRejoinFault(a), restarts: true},
 		onLink(oneWayPartitionFault(a, b, 0)),
 		{

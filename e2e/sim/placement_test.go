@@ -72,7 +72,7 @@ func runPlacement(t *testing.T, seed uint64, test func(*simulation)) {
 
 // growTopics starts one client per topic, distributed over nodes. Each client creates its single-replica topic (if
 // partitions is 1) or adds partitions to it, and retries until it succeeds.
-func (w *simulation) growTopics(nodes []metadata.NodeID, partitions int) {
+func (sim *simulation) growTopics(nodes []metadata.NodeID, partitions int) {
 	for i := range concurrentTopics {
 		name, node := fmt.Sprint("placed-", i), nodes[i%len(nodes)]
 		var request kmsg.Request = &kmsg.CreateTopicsRequest{
@@ -85,10 +85,10 @@ func (w *simulation) growTopics(nodes []metadata.NodeID, partitions int) {
 				Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: int32(partitions)}},
 			}
 		}
-		w.Spawn(fmt.Sprint(name, "-", partitions), func(c *clients.Client) {
+		sim.Spawn(fmt.Sprint(name, "-", partitions), func(c *clients.Client) {
 			for {
 				c.Request(node, request)
-				topic := w.Machines[node].Process.Node.Image().Topics[name]
+				topic := sim.Machines[node].Process.Node.Image().Topics[name]
 				if topic != nil && len(topic.Partitions) == partitions {
 					return
 				}
@@ -99,13 +99,13 @@ func (w *simulation) growTopics(nodes []metadata.NodeID, partitions int) {
 }
 
 // checkInitialPlacement verifies that all nodes have the same number of replicas and that no replica was reassigned.
-func (w *simulation) checkInitialPlacement(t *testing.T, nodes []metadata.NodeID, partitions int) {
+func (sim *simulation) checkInitialPlacement(t *testing.T, nodes []metadata.NodeID, partitions int) {
 	t.Helper()
 	got, want := make(map[metadata.NodeID]int), make(map[metadata.NodeID]int)
 	for _, id := range nodes {
 		want[id] = concurrentTopics * partitions / len(nodes)
 	}
-	for _, topic := range w.Image().Topics {
+	for _, topic := range sim.Image().Topics {
 		for _, p := range topic.Partitions {
 			if r := p.Replicas[0]; slices.Contains(p.InitialReplicas, r.ID) {
 				got[r.Node]++
@@ -113,6 +113,6 @@ func (w *simulation) checkInitialPlacement(t *testing.T, nodes []metadata.NodeID
 		}
 	}
 	if !maps.Equal(got, want) {
-		t.Errorf("seed %d: initially placed replicas by node = %v, want %v", w.Options.Seed, got, want)
+		t.Errorf("seed %d: initially placed replicas by node = %v, want %v", sim.Options.Seed, got, want)
 	}
 }

@@ -23,26 +23,26 @@ func pauseFault(n metadata.NodeID, d time.Duration) Fault {
 }
 
 // resumeProcess unpauses p and schedules the events that it missed.
-func (w *simulation) resumeProcess(p *world.Process) {
+func (sim *simulation) resumeProcess(p *world.Process) {
 	if p == nil || !p.Paused {
 		return
 	}
 	p.Paused = false
 	for _, e := range p.Delayed {
-		e.At = w.Now
-		w.Events.Add(e)
+		e.At = sim.Now
+		sim.Events.Add(e)
 	}
 	p.Delayed = nil
 	if p.Alive {
-		w.scheduleAllPeerChecks(p.Machine.ID)
+		sim.scheduleAllPeerChecks(p.Machine.ID)
 	}
 }
 
-func (w *simulation) scheduleAllPeerChecks(n metadata.NodeID) {
-	for _, other := range w.NodeIDs {
+func (sim *simulation) scheduleAllPeerChecks(n metadata.NodeID) {
+	for _, other := range sim.NodeIDs {
 		if other != n {
-			w.SchedulePeerCheck(n, other)
-			w.SchedulePeerCheck(other, n)
+			sim.SchedulePeerCheck(n, other)
+			sim.SchedulePeerCheck(other, n)
 		}
 	}
 }
@@ -65,21 +65,21 @@ func shutdownFault(n metadata.NodeID, d time.Duration) Fault {
 
 // stopGracefully drains and stops a node. It restarts the node if faults are healed or
 // shouldRestart returns true.
-func (w *simulation) stopGracefully(m *world.Machine, shouldRestart func() bool) {
+func (sim *simulation) stopGracefully(m *world.Machine, shouldRestart func() bool) {
 	p := m.Process
 	if p == nil || p.Node == nil || p.Paused {
 		return
 	}
-	w.RunInProcess(p, func() {
+	sim.RunInProcess(p, func() {
 		(world.Runtime{Process: p}).Go(func() {
 			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, 5*time.Second)
 			defer cancel()
 			p.Node.Drain(ctx)
-			w.After(0, func() {
+			sim.After(0, func() {
 				if p.Alive {
-					w.Crash(m, world.KeepUnsyncedPrefix, "shutdown")
-					if w.Healed || shouldRestart() {
-						w.After(time.Second, func() { w.Start(m) })
+					sim.Crash(m, world.KeepUnsyncedPrefix, "shutdown")
+					if sim.Healed || shouldRestart() {
+						sim.After(time.Second, func() { sim.Start(m) })
 					}
 				}
 			})

@@ -110,11 +110,11 @@ func restoreAll(t *testing.T, seed uint64) {
 }
 
 // createTopicAndWait creates a topic and runs until it appears in the metadata.
-func (w *simulation) createTopicAndWait(name string) {
-	exists := func() bool { return w.Image().Topics[name] != nil }
-	w.Spawn("creator", func(c *clients.Client) {
+func (sim *simulation) createTopicAndWait(name string) {
+	exists := func() bool { return sim.Image().Topics[name] != nil }
+	sim.Spawn("creator", func(c *clients.Client) {
 		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 3, int16(w.Replicas)
+		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 3, int16(sim.Replicas)
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.TimeoutMillis, r.Topics = 7, 5000, append(r.Topics, topic)
 		for !exists() {
@@ -122,20 +122,20 @@ func (w *simulation) createTopicAndWait(name string) {
 			c.SleepUpTo(time.Second)
 		}
 	})
-	for !exists() && !w.Stopped {
-		w.Run(w.Now.Plus(time.Second))
+	for !exists() && !sim.Stopped {
+		sim.Run(sim.Now.Plus(time.Second))
 	}
 }
 
 // checkReplicasIdentical verifies that all replicas of p are running and have matching entries.
-func (w *simulation) checkReplicasIdentical(t *testing.T, p *metadata.Partition) {
+func (sim *simulation) checkReplicasIdentical(t *testing.T, p *metadata.Partition) {
 	entries := map[uint64]string{}
 	for _, r := range p.Replicas {
-		store := w.Machines[r.Node].Disk.Store
+		store := sim.Machines[r.Node].Disk.Store
 		s, ok := store.State(memory.Live, r.ID)
-		if ref := w.Machines[r.Node].Process.Node.Replica(p.RaftGroup); !ok || ref == nil || ref.Replica != r.ID {
+		if ref := sim.Machines[r.Node].Process.Node.Replica(p.RaftGroup); !ok || ref == nil || ref.Replica != r.ID {
 			t.Errorf("seed %d: replica %d of Raft group %d is not running on n%d",
-				w.Options.Seed, r.ID, p.RaftGroup, r.Node)
+				sim.Options.Seed, r.ID, p.RaftGroup, r.Node)
 			continue
 		}
 		for i := s.Start.Index + 1; i <= s.Last.Index; i++ {
@@ -143,7 +143,7 @@ func (w *simulation) checkReplicasIdentical(t *testing.T, p *metadata.Partition)
 			entry := fmt.Sprintf("term %d, CRC %08x", info.Term, info.CRC)
 			if first, known := entries[i]; known && entry != first {
 				t.Errorf("seed %d: entry %d of Raft group %d has %s on n%d, but %s on another node",
-					w.Options.Seed, i, p.RaftGroup, entry, r.Node, first)
+					sim.Options.Seed, i, p.RaftGroup, entry, r.Node, first)
 				return
 			}
 			entries[i] = entry

@@ -48,7 +48,7 @@ var runMu sync.Mutex
 // seededReader is a deterministic replacement for crypto/rand.Reader.
 type seededReader struct{ source *mathrand.ChaCha8 }
 
-func (e seededReader) Read(b []byte) (int, error) { return e.source.Read(b) }
+func (r seededReader) Read(b []byte) (int, error) { return r.source.Read(b) }
 
 // Run runs one simulation. Concurrent calls are serialized, because etcd/raft reads election
 // timeouts from the global crypto/rand.Reader.
@@ -113,182 +113,182 @@ func newSimulation(o world.Options) *simulation {
 }
 
 // runPlan injects the planned faults, heals them and runs the final checks.
-func (w *simulation) runPlan() []Fault {
-	if w.scenario.persistentFaults {
-		return w.runPersistentFaults()
+func (sim *simulation) runPlan() []Fault {
+	if sim.scenario.persistentFaults {
+		return sim.runPersistentFaults()
 	}
-	plan := w.buildPlan()
-	w.startCluster()
-	w.schedulePlan(plan)
-	if w.Options.Operations > 0 {
-		w.runOperations(plan)
+	plan := sim.buildPlan()
+	sim.startCluster()
+	sim.schedulePlan(plan)
+	if sim.Options.Operations > 0 {
+		sim.runOperations(plan)
 	} else {
-		w.Run(world.Instant(w.Options.Duration))
+		sim.Run(world.Instant(sim.Options.Duration))
 	}
-	if !w.Stopped {
-		w.heal()
+	if !sim.Stopped {
+		sim.heal()
 		for _, f := range plan {
-			if f.afterHealing && !w.IsExcluded(f.Number) {
-				w.RecordEvent(w.Clients, "late fault")
-				w.Tracef(w.Clients, "FAULT %s", f)
-				f.begin(w)
+			if f.afterHealing && !sim.IsExcluded(f.Number) {
+				sim.RecordEvent(sim.Clients, "late fault")
+				sim.Tracef(sim.Clients, "FAULT %s", f)
+				f.begin(sim)
 			}
 		}
-		w.converge()
+		sim.converge()
 	}
 	return plan
 }
 
 // startCluster starts the machines and clients.
-func (w *simulation) startCluster() {
-	if w.scenario.bootstrapFaults {
-		w.startWithBootstrapFaults()
+func (sim *simulation) startCluster() {
+	if sim.scenario.bootstrapFaults {
+		sim.startWithBootstrapFaults()
 	} else {
-		for _, id := range w.NodeIDs {
-			w.After(w.RandDuration(2*time.Second), func() { w.Start(w.Machines[id]) })
+		for _, id := range sim.NodeIDs {
+			sim.After(sim.RandDuration(2*time.Second), func() { sim.Start(sim.Machines[id]) })
 		}
 	}
-	w.startClients()
+	sim.startClients()
 }
 
 // teardown kills all processes and releases their resources.
-func (w *simulation) teardown() {
-	for _, m := range w.RunningMachines() {
+func (sim *simulation) teardown() {
+	for _, m := range sim.RunningMachines() {
 		m.Process.Kill()
 		m.Process = nil
 	}
-	w.Clients.Kill()
-	w.Close()
+	sim.Clients.Kill()
+	sim.Close()
 }
 
 // hasClient reports whether the named client is in the scenario and not excluded.
-func (w *simulation) hasClient(client string) bool {
-	i := slices.Index(w.clientNames(), client)
-	return i >= 0 && !w.IsExcluded(-1-i)
+func (sim *simulation) hasClient(client string) bool {
+	i := slices.Index(sim.clientNames(), client)
+	return i >= 0 && !sim.IsExcluded(-1-i)
 }
 
-func (w *simulation) clientNames() (all []string) {
-	for _, c := range w.scenario.workloads {
+func (sim *simulation) clientNames() (all []string) {
+	for _, c := range sim.scenario.workloads {
 		all = append(all, c.name)
 	}
 	return all
 }
 
 // startClients creates the topics, then starts every client that is not excluded.
-func (w *simulation) startClients() {
-	w.Spawn("setup", func(c *clients.Client) {
-		w.CreateTopics(c)
-		for i, member := range w.scenario.workloads {
-			if !w.IsExcluded(-1 - i) {
-				w.Spawn(member.name, member.run)
+func (sim *simulation) startClients() {
+	sim.Spawn("setup", func(c *clients.Client) {
+		sim.CreateTopics(c)
+		for i, member := range sim.scenario.workloads {
+			if !sim.IsExcluded(-1 - i) {
+				sim.Spawn(member.name, member.run)
 			}
 		}
 	})
 }
 
 // heal ends every fault.
-func (w *simulation) heal() {
-	w.RecordEvent(w.Clients, "all faults healed")
-	w.Healed = true
-	clear(w.Network.Blocked)
-	w.Network.Noise = nil
-	w.ResponseLossPermille = 0
-	w.healBucket()
-	for _, id := range w.NodeIDs {
-		m := w.Machines[id]
+func (sim *simulation) heal() {
+	sim.RecordEvent(sim.Clients, "all faults healed")
+	sim.Healed = true
+	clear(sim.Network.Blocked)
+	sim.Network.Noise = nil
+	sim.ResponseLossPermille = 0
+	sim.healBucket()
+	for _, id := range sim.NodeIDs {
+		m := sim.Machines[id]
 		m.Disk.Slow, m.Disk.CrashOnWrite = false, false
 		m.Disk.SetFull(false)
 		if m.Process != nil {
-			w.resumeProcess(m.Process)
+			sim.resumeProcess(m.Process)
 		}
-		w.Start(m)
+		sim.Start(m)
 	}
-	for _, id := range w.NodeIDs {
-		w.scheduleAllPeerChecks(id)
+	for _, id := range sim.NodeIDs {
+		sim.scheduleAllPeerChecks(id)
 	}
-	if m := w.maintenanceNode; m != nil {
-		w.Spawn("operator", func(c *clients.Client) {
-			(&operator{Client: c, world: w, retryTimeout: longRetryTimeout}).toggleMaintenance(m)
+	if m := sim.maintenanceNode; m != nil {
+		sim.Spawn("operator", func(c *clients.Client) {
+			(&operator{Client: c, world: sim, retryTimeout: longRetryTimeout}).toggleMaintenance(m)
 		})
 	}
 }
 
 // converge waits for the healed cluster to stabilize and runs the final checks.
-func (w *simulation) converge() {
-	w.waitForClientRecovery()
-	w.Stopping = true
-	w.Run(w.Now.Plus(2 * clients.RequestTimeout)) // let clients finish
-	if !w.waitForConvergence() {
+func (sim *simulation) converge() {
+	sim.waitForClientRecovery()
+	sim.Stopping = true
+	sim.Run(sim.Now.Plus(2 * clients.RequestTimeout)) // let clients finish
+	if !sim.waitForConvergence() {
 		return
 	}
-	w.CheckTransactions()
-	w.CheckShareGroup()
-	w.CheckStreamsGroup()
-	w.CheckConsumerGroup()
-	if !w.waitForConvergence() { // a paused client may have sent its last batches during the checks
+	sim.CheckTransactions()
+	sim.CheckShareGroup()
+	sim.CheckStreamsGroup()
+	sim.CheckConsumerGroup()
+	if !sim.waitForConvergence() { // a paused client may have sent its last batches during the checks
 		return
 	}
-	w.verifyHistory()
-	w.WaitForResponses()
-	w.CheckResourcesReleased()
-	w.WaitForCompaction()
-	w.checkBucket()
+	sim.verifyHistory()
+	sim.WaitForResponses()
+	sim.CheckResourcesReleased()
+	sim.WaitForCompaction()
+	sim.checkBucket()
 }
 
 // waitForConvergence waits for the cluster to stabilize. It returns false after a timeout or
 // violation.
-func (w *simulation) waitForConvergence() bool {
-	deadline, reason := w.Now.Plus(clients.ConvergenceTimeout), w.describeUnconverged()
-	for ; reason != "" && !w.Stopped && w.Now < deadline; reason = w.describeUnconverged() {
-		w.Run(w.Now.Plus(500 * time.Millisecond))
+func (sim *simulation) waitForConvergence() bool {
+	deadline, reason := sim.Now.Plus(clients.ConvergenceTimeout), sim.describeUnconverged()
+	for ; reason != "" && !sim.Stopped && sim.Now < deadline; reason = sim.describeUnconverged() {
+		sim.Run(sim.Now.Plus(500 * time.Millisecond))
 	}
-	if reason != "" && !w.Stopped {
-		w.traceReplicaStates()
-		w.ReportViolation(world.Converges, "%s", reason)
+	if reason != "" && !sim.Stopped {
+		sim.traceReplicaStates()
+		sim.ReportViolation(world.Converges, "%s", reason)
 	}
-	return reason == "" && !w.Stopped
+	return reason == "" && !sim.Stopped
 }
 
 // waitForClientRecovery runs the clients after healing until the classic group has rebalanced,
 // which may require sessions to expire.
-func (w *simulation) waitForClientRecovery() {
-	healed := w.Now
-	w.Run(healed.Plus(clients.RecoveryPeriod))
-	members := w.hasClient("member-a") || w.hasClient("member-b")
-	for w.TopicsCreated && members && w.LastAssignedAt < healed {
-		if w.Now > healed.Plus(clients.ConvergenceTimeout) {
-			w.ReportViolation(world.Converges,
+func (sim *simulation) waitForClientRecovery() {
+	healed := sim.Now
+	sim.Run(healed.Plus(clients.RecoveryPeriod))
+	members := sim.hasClient("member-a") || sim.hasClient("member-b")
+	for sim.TopicsCreated && members && sim.LastAssignedAt < healed {
+		if sim.Now > healed.Plus(clients.ConvergenceTimeout) {
+			sim.ReportViolation(world.Converges,
 				"no group member received an assignment within %s after faults were healed", clients.ConvergenceTimeout)
 		}
-		if w.Stopped {
+		if sim.Stopped {
 			return
 		}
-		w.Run(w.Now.Plus(time.Second))
+		sim.Run(sim.Now.Plus(time.Second))
 	}
 }
 
 // traceReplicaStates writes every replica's view to the trace.
-func (w *simulation) traceReplicaStates() {
-	for _, m := range w.RunningMachines() {
+func (sim *simulation) traceReplicaStates() {
+	for _, m := range sim.RunningMachines() {
 		image := m.Process.Node.Image()
-		for _, s := range slices.Sorted(maps.Keys(w.Checks.RaftGroups)) {
+		for _, s := range slices.Sorted(maps.Keys(sim.Checks.RaftGroups)) {
 			if ref := m.Process.Node.Replica(s); ref != nil {
 				v := ref.View()
-				w.Tracef(m.Process,
+				sim.Tracef(m.Process,
 					"Raft group %d: replica %d, role %d, epoch %d, leader %d, offsets %d-%d, applied %d, members %v",
 					s, v.Replica, v.Role, v.Epoch, v.Leader,
 					v.LogStart, v.HighWatermark, v.Applied(), v.Conf)
 			}
 			if p := image.RaftGroup(s); p != nil {
-				w.Tracef(m.Process, "Raft group %d metadata: %+v", s, *p)
+				sim.Tracef(m.Process, "Raft group %d metadata: %+v", s, *p)
 			}
 		}
 	}
 }
 
 // describeUnconverged returns the reason that the cluster is not stable, or "".
-func (w *simulation) describeUnconverged() string {
-	for _, m := range w.Members() {
+func (sim *simulation) describeUnconverged() string {
+	for _, m := range sim.Members() {
 		p := m.Process
 		switch {
 		case p == nil || p.Node == nil:
@@ -299,27 +299,27 @@ func (w *simulation) describeUnconverged() string {
 			return fmt.Sprintf("%s does not serve clients", m.Name())
 		}
 	}
-	image := w.Image()
+	image := sim.Image()
 	if image.Meta == nil {
 		return "the cluster has not bootstrapped"
 	}
-	if reason := w.describeUnderReplicated(image); reason != "" {
+	if reason := sim.describeUnderReplicated(image); reason != "" {
 		return reason
 	}
-	if reason := describeImbalance(image); reason != "" && w.hasOperations {
+	if reason := describeImbalance(image); reason != "" && sim.hasOperations {
 		return reason
 	}
-	if reason := w.describeDivergence(metadata.MetaRaftGroup, placement(image.Meta)); reason != "" {
+	if reason := sim.describeDivergence(metadata.MetaRaftGroup, placement(image.Meta)); reason != "" {
 		return reason
 	}
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		for _, p := range image.Topics[name].Partitions {
-			if reason := w.describeDivergence(p.RaftGroup, placement(p)); reason != "" {
+			if reason := sim.describeDivergence(p.RaftGroup, placement(p)); reason != "" {
 				return fmt.Sprintf("%s-%d: %s", name, p.Index, reason)
 			}
 		}
 	}
-	return w.DescribeHangingTxn()
+	return sim.DescribeHangingTxn()
 }
 
 // placement maps a partition's replicas to their nodes.
@@ -333,22 +333,24 @@ func placement(p *metadata.Partition) map[storage.ReplicaID]metadata.NodeID {
 
 // describeDivergence returns "" if a Raft group has one leader and its replicas have equal
 // progress. Otherwise it describes the problem.
-func (w *simulation) describeDivergence(s storage.RaftGroupID, replicas map[storage.ReplicaID]metadata.NodeID) string {
+func (sim *simulation) describeDivergence(
+	s storage.RaftGroupID, replicas map[storage.ReplicaID]metadata.NodeID,
+) string {
 	var first *replica.View
 	leaders := 0
 	for _, r := range slices.Sorted(maps.Keys(replicas)) {
 		n := replicas[r]
-		if w.Machines[n].Process == nil {
+		if sim.Machines[n].Process == nil {
 			return fmt.Sprintf("n%d is down and hosts replica %d of Raft group %d", n, r, s)
 		}
-		ref := w.Machines[n].Process.Node.Replica(s)
+		ref := sim.Machines[n].Process.Node.Replica(s)
 		if ref != nil && ref.View().Role == replica.Leader {
 			leaders++
 			if conf := ref.View().Conf; len(conf.GetVotersOutgoing()) > 0 {
 				return fmt.Sprintf("Raft group %d is in a joint configuration: %v", s, conf)
 			}
 		}
-		if w.IsReplicaCorrupt(r) {
+		if sim.IsReplicaCorrupt(r) {
 			continue // a replica with undetected corruption may still be the leader
 		}
 		if ref == nil {

@@ -287,4 +287,4 @@ func resolveScenario(o *world.Options) (k Scenario, replicas int) {
 
 // toleratesDiskLoss reports whether every topic survives the loss of one disk. Corruption is
 // injected only if it does.
-func (w *simulation) toleratesDiskLoss() bool { return w.Options.Nodes >= 3 && w.Replicas >= 3 }
+func (sim *simulation) toleratesDiskLoss() bool { return sim.Options.Nodes >= 3 && sim.Replicas >= 3 }

@@ -49,68 +49,68 @@ func runRetentionTest(t *testing.T, replicas int16, test func(retentionFixture))
 	}
 }
 
-func (s retentionFixture) advance(d time.Duration) { s.Run(s.Now.Plus(d)) }
+func (f retentionFixture) advance(d time.Duration) { f.Run(f.Now.Plus(d)) }
 
 // request returns the node's response, or nil if the request failed.
-func (s retentionFixture) request(to metadata.NodeID, r kmsg.Request) (response kmsg.Response) {
+func (f retentionFixture) request(to metadata.NodeID, r kmsg.Request) (response kmsg.Response) {
 	done := false
 	send := func(c *clients.Client) {
 		var err error
 		if response, err = c.Request(to, r); err != nil {
-			s.t.Logf("%T to node %d: %v", r, to, err)
+			f.t.Logf("%T to node %d: %v", r, to, err)
 		}
 		done = true
 	}
-	s.After(0, func() { s.Spawn("client", send) })
-	for !done && !s.Stopped {
-		s.advance(10 * time.Millisecond)
+	f.After(0, func() { f.Spawn("client", send) })
+	for !done && !f.Stopped {
+		f.advance(10 * time.Millisecond)
 	}
 	return response
 }
 
 // configure replaces the topic's configuration with one setting.
-func (s retentionFixture) configure(key, value string) {
-	s.t.Helper()
-	r, ok := s.request(s.metaLeader, &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+func (f retentionFixture) configure(key, value string) {
+	f.t.Helper()
+	r, ok := f.request(f.metaLeader, &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: failoverTopic,
 		Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
 	}}}).(*kmsg.AlterConfigsResponse)
 	if !ok || r.Resources[0].ErrorCode != 0 {
-		s.t.Fatalf("set %s: %+v", key, r)
+		f.t.Fatalf("set %s: %+v", key, r)
 	}
 }
 
-func (s retentionFixture) produceToAll() {
-	s.t.Helper()
-	for _, p := range s.Image().Topics[failoverTopic].Partitions {
-		records := batch.Build([]batch.Record{{Timestamp: s.Now.Time().UnixMilli(), Value: make([]byte, 65<<10)}})
-		r, ok := s.request(s.leaders()[p.RaftGroup], &kmsg.ProduceRequest{
+func (f retentionFixture) produceToAll() {
+	f.t.Helper()
+	for _, p := range f.Image().Topics[failoverTopic].Partitions {
+		records := batch.Build([]batch.Record{{Timestamp: f.Now.Time().UnixMilli(), Value: make([]byte, 65<<10)}})
+		r, ok := f.request(f.leaders()[p.RaftGroup], &kmsg.ProduceRequest{
 			Version: 9, Acks: -1, TimeoutMillis: 4000, Topics: []kmsg.ProduceRequestTopic{{
 				Topic:      failoverTopic,
 				Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Index, Records: records}},
 			}},
 		}).(*kmsg.ProduceResponse)
 		if !ok || r.Topics[0].Partitions[0].ErrorCode != 0 {
-			s.t.Errorf("produce to partition %d: %+v", p.Index, r)
+			f.t.Errorf("produce to partition %d: %+v", p.Index, r)
 		}
 	}
 }
 
 // sever cuts the link between two nodes if by is 1, and restores it if by is -1.
-func (s retentionFixture) sever(a, b metadata.NodeID, by int) {
-	s.AdjustBlockCount(a, b, by)
-	s.AdjustBlockCount(b, a, by)
+func (f retentionFixture) sever(a, b metadata.NodeID, by int) {
+	f.AdjustBlockCount(a, b, by)
+	f.AdjustBlockCount(b, a, by)
 }
 
-func (s retentionFixture) followerLeads() bool {
-	return slices.Contains(slices.Collect(maps.Values(s.leaders())), s.follower)
+func (f retentionFixture) followerLeads() bool {
+	return slices.Contains(slices.Collect(maps.Values(f.leaders())), f.follower)
 }
 
-func (s retentionFixture) expectLogStart(want int64) {
-	s.t.Helper()
-	for raftGroup, id := range s.leaders() {
-		if start := s.Machines[id].Process.Node.Replica(raftGroup).View().LogStart; start != want {
-			s.t.Errorf("Raft group %d starts at offset %d, want %d", raftGroup, start, want)
+func (f retentionFixture) expectLogStart(want int64) {
+	f.t.Helper()
+	for raftGroup, id := range f.leaders() {
+		if start := f.Machines[id].Process.Node.Replica(raftGroup).View().LogStart; start != want {
+			f.t.Errorf("Raft group %d starts at offset %d, want %d", raftGroup, start, want)
 		}
 	}
 }

@@ -84,8 +84,8 @@ func holdFault(id int, d time.Duration) Fault {
 }
 
 // manifestKeys returns the keys in the manifests of all running replicas.
-func (w *simulation) manifestKeys() (keys []string) {
-	for _, m := range w.RunningMachines() {
+func (sim *simulation) manifestKeys() (keys []string) {
+	for _, m := range sim.RunningMachines() {
 		if m.Process.Node == nil {
 			continue
 		}
@@ -110,58 +110,58 @@ func bucketFault(permille int, d time.Duration) Fault {
 }
 
 // healBucket ends the request faults and releases the holds of holdFault.
-func (w *simulation) healBucket() {
-	w.Bucket.FaultPermille = 0
-	for _, o := range w.Bucket.Objects(tiering.HoldsDir(holdOwner)) {
-		_ = w.Bucket.Delete(context.Background(), o.Key) // cannot fail
+func (sim *simulation) healBucket() {
+	sim.Bucket.FaultPermille = 0
+	for _, o := range sim.Bucket.Objects(tiering.HoldsDir(holdOwner)) {
+		_ = sim.Bucket.Delete(context.Background(), o.Key) // cannot fail
 	}
 }
 
 // checkBucket verifies that all records are uploaded, all garbage is deleted and requests cease.
-func (w *simulation) checkBucket() {
-	if w.scenario.topicDefaults["remote.storage.enable"] == "" {
+func (sim *simulation) checkBucket() {
+	if sim.scenario.topicDefaults["remote.storage.enable"] == "" {
 		return
 	}
 	const quietPeriod = 15 * time.Second
-	for deadline := w.Now.Plus(3 * clients.ConvergenceTimeout); !w.Stopped; {
-		before := w.Bucket.Requests
-		w.Run(w.Now.Plus(quietPeriod))
+	for deadline := sim.Now.Plus(3 * clients.ConvergenceTimeout); !sim.Stopped; {
+		before := sim.Bucket.Requests
+		sim.Run(sim.Now.Plus(quietPeriod))
 		reason := "the idle cluster continues to send object store requests"
-		if w.Bucket.Requests == before {
-			reason = w.describeBucketBacklog()
+		if sim.Bucket.Requests == before {
+			reason = sim.describeBucketBacklog()
 		}
 		if reason == "" {
 			return
 		}
-		if w.Now > deadline {
-			w.ReportViolation(world.Converges, "%s", reason)
+		if sim.Now > deadline {
+			sim.ReportViolation(world.Converges, "%s", reason)
 		}
 	}
 }
 
-func (w *simulation) describeBucketBacklog() string {
-	image, referenced := w.Image(), make(map[string]bool)
+func (sim *simulation) describeBucketBacklog() string {
+	image, referenced := sim.Image(), make(map[string]bool)
 	if id := image.BucketOwnerID(); id != image.ClusterID {
 		return "the cluster mistook itself for a copy and uses the owner ID " + id
 	}
 	for _, id := range slices.Sorted(maps.Keys(image.RaftGroups)) {
 		t := image.Topics[image.RaftGroups[id].Topic]
-		for _, m := range w.RunningMachines() {
+		for _, m := range sim.RunningMachines() {
 			ref := m.Process.Node.Replica(id)
 			if ref == nil || ref.View().Role != replica.Leader || t == nil || !t.Settings().Tier.Enabled {
 				continue
 			}
 			v := ref.View()
 			done := v.LocalStart()
-			if !w.scenario.noClockJumps { // Future timestamps delay local retention, but not uploads.
+			if !sim.scenario.noClockJumps { // Future timestamps delay local retention, but not uploads.
 				done = max(done, v.Remote().End())
 			}
-			if w.ReadRemoteLog(v, referenced); done < v.HighWatermark {
+			if sim.ReadRemoteLog(v, referenced); done < v.HighWatermark {
 				return fmt.Sprintf("Raft group %d retains offsets %d-%d locally", id, done, v.HighWatermark)
 			}
 		}
 	}
-	for _, o := range w.Bucket.Objects(remotelog.ClusterDir(image.ClusterID)) {
+	for _, o := range sim.Bucket.Objects(remotelog.ClusterDir(image.ClusterID)) {
 		if !referenced[o.Key] {
 			return fmt.Sprintf("unreferenced object %s was not deleted", o.Key)
 		}

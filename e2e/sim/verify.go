@@ -13,11 +13,11 @@ import (
 )
 
 // verifyHistory reads the final logs and checks the client history against them.
-func (w *simulation) verifyHistory() {
+func (sim *simulation) verifyHistory() {
 	var final []history.ConsumedRecord
-	image := w.Image()
+	image := sim.Image()
 	starts := make(map[history.Partition]int64)
-	for _, plan := range w.Topics() {
+	for _, plan := range sim.Topics() {
 		if plan.Dedicated {
 			continue
 		}
@@ -27,16 +27,16 @@ func (w *simulation) verifyHistory() {
 			if part == nil {
 				continue
 			}
-			start := w.compareReplicas(plan, p, part, &final)
+			start := sim.compareReplicas(plan, p, part, &final)
 			if !plan.Compacted {
 				starts[p.History()] = start
 			}
 		}
 	}
-	h := w.History
+	h := sim.History
 	h.Sends = retainedSends(h.Sends, starts)
 	for _, v := range history.Check(h, final) {
-		w.ReportViolation(world.NoDataLoss, "%v", v)
+		sim.ReportViolation(world.NoDataLoss, "%v", v)
 	}
 }
 
@@ -54,31 +54,31 @@ func retainedSends(all []history.Send, starts map[history.Partition]int64) []his
 
 // compareReplicas verifies that a partition's replicas are identical, adds its records to final and
 // returns the log start offset.
-func (w *simulation) compareReplicas(
+func (sim *simulation) compareReplicas(
 	plan clients.TopicPlan, p clients.Partition, part *metadata.Partition, final *[]history.ConsumedRecord,
 ) int64 {
 	var first []byte
 	start, from := int64(-1), metadata.NodeID(-1)
 	for _, r := range part.Replicas {
-		if w.IsReplicaCorrupt(r.ID) {
+		if sim.IsReplicaCorrupt(r.ID) {
 			continue
 		}
-		v := w.Machines[r.Node].Process.Node.Replica(part.RaftGroup).View()
+		v := sim.Machines[r.Node].Process.Node.Replica(part.RaftGroup).View()
 		if plan.Compacted {
-			w.CheckCompactedReplica(p, v, r.Node)
+			sim.CheckCompactedReplica(p, v, r.Node)
 		}
-		all, ok := w.readAll(p, v, r.Node)
+		all, ok := sim.readAll(p, v, r.Node)
 		switch {
 		case !ok:
 			return v.LogStart
 		case from < 0:
 			first, start, from = all, v.LogStart, r.Node
 		case !bytes.Equal(first, all):
-			w.ReportViolation(world.IdenticalReplicas, "%s-%d differs between n%d and n%d",
+			sim.ReportViolation(world.IdenticalReplicas, "%s-%d differs between n%d and n%d",
 				p.Topic, p.Number, from, r.Node)
 		}
 	}
-	for offset, value := range w.Observed[p] {
+	for offset, value := range sim.Observed[p] {
 		if offset >= start && !plan.Compacted {
 			*final = append(*final, history.ConsumedRecord{Partition: p.History(), Offset: offset, Value: value})
 		}
@@ -88,16 +88,16 @@ func (w *simulation) compareReplicas(
 
 // readAll returns a replica's local batches, and records the contents of its remote and local
 // batches.
-func (w *simulation) readAll(p clients.Partition, v *replica.View, n metadata.NodeID) (all []byte, ok bool) {
-	reader := w.NewClient("verify")
-	reader.RecordBatches(p, v.LogStart, w.ReadRemoteLog(v, map[string]bool{}),
+func (sim *simulation) readAll(p clients.Partition, v *replica.View, n metadata.NodeID) (all []byte, ok bool) {
+	reader := sim.NewClient("verify")
+	reader.RecordBatches(p, v.LogStart, sim.ReadRemoteLog(v, map[string]bool{}),
 		&clients.FetchResult{HighWatermark: v.HighWatermark, Next: v.LogStart})
 	for offset := v.LocalStart(); offset < v.HighWatermark; {
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
-			s, _ := w.Machines[n].Disk.Store.State(memory.Live, v.Replica)
-			w.Tracef(w.Clients, "view %+v state %+v", v, s)
-			w.ReportViolation(world.NoDataLoss, "%s-%d cannot be read at offset %d on n%d: %v",
+			s, _ := sim.Machines[n].Disk.Store.State(memory.Live, v.Replica)
+			sim.Tracef(sim.Clients, "view %+v state %+v", v, s)
+			sim.ReportViolation(world.NoDataLoss, "%s-%d cannot be read at offset %d on n%d: %v",
 				p.Topic, p.Number, offset, n, err)
 			return nil, false
 		}

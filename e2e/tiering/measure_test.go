@@ -35,10 +35,10 @@ func seconds(run func()) float64 {
 	return time.Since(start).Seconds()
 }
 
-func (c *processes) cpuSeconds() (total float64) {
-	for _, n := range c.Nodes {
+func (p *processes) cpuSeconds() (total float64) {
+	for _, n := range p.Nodes {
 		used, err := cluster.CPUTime(n.Pid())
-		must(c.t, err)
+		must(p.t, err)
 		total += used.Seconds()
 	}
 	return total

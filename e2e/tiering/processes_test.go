@@ -68,16 +68,16 @@ func startProcesses(t *testing.T, server *s3test.Server, nodeArgs ...[]string) *
 	return c
 }
 
-func (c *processes) startNode(n *cluster.Node) {
+func (p *processes) startNode(n *cluster.Node) {
 	n.Start()
-	c.pids[n.ID-1].Store(int64(n.Pid()))
+	p.pids[n.ID-1].Store(int64(n.Pid()))
 }
 
-func (c *processes) sampleMemory(ctx context.Context) {
+func (p *processes) sampleMemory(ctx context.Context) {
 	for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
-		for i := range c.pids {
-			used, _ := cluster.AnonymousMemory(int(c.pids[i].Load())) // 0 for a killed node
-			c.peakMemory.Store(max(c.peakMemory.Load(), used))
+		for i := range p.pids {
+			used, _ := cluster.AnonymousMemory(int(p.pids[i].Load())) // 0 for a killed node
+			p.peakMemory.Store(max(p.peakMemory.Load(), used))
 		}
 	}
 }
@@ -89,13 +89,13 @@ type dataset struct {
 	partitions, records int
 }
 
-func (c *processes) newDataset(topic string, partitions int, settings string) *dataset {
-	polltest.Eventually(c.t, timeout, "create "+topic, func(ctx context.Context) error {
-		_, err := c.Admin().CreateTopic(ctx, int32(partitions), nodes, parseSettings(settings), topic)
+func (p *processes) newDataset(topic string, partitions int, settings string) *dataset {
+	polltest.Eventually(p.t, timeout, "create "+topic, func(ctx context.Context) error {
+		_, err := p.Admin().CreateTopic(ctx, int32(partitions), nodes, parseSettings(settings), topic)
 		return err
 	})
-	c.WaitInSync(topic)
-	return &dataset{c: c, topic: topic, partitions: partitions}
+	p.WaitInSync(topic)
+	return &dataset{c: p, topic: topic, partitions: partitions}
 }
 
 // produce appends records and requires that all are acknowledged. It calls progress, if set, after
@@ -183,9 +183,9 @@ func (d *dataset) consume(t *testing.T, records int) {
 }
 
 // runAdmin repeats a troupe command against node 1 until it succeeds.
-func (c *processes) runAdmin(command string) {
-	polltest.Eventually(c.t, timeout, command, func(ctx context.Context) error {
-		_, err := c.Node(1).RunAdminCommand(ctx, strings.Fields(command)...)
+func (p *processes) runAdmin(command string) {
+	polltest.Eventually(p.t, timeout, command, func(ctx context.Context) error {
+		_, err := p.Node(1).RunAdminCommand(ctx, strings.Fields(command)...)
 		return err
 	})
 }

@@ -38,44 +38,44 @@ func eachTarget(t *testing.T, test func(*testing.T, *txnTarget)) {
 	}
 }
 
-func (w *txnTarget) requireNoError(description string, code int16) {
-	w.t.Helper()
+func (t *txnTarget) requireNoError(description string, code int16) {
+	t.t.Helper()
 	if code != 0 {
-		w.t.Fatalf("%s: %v", description, kerr.ErrorForCode(code))
+		t.t.Fatalf("%s: %v", description, kerr.ErrorForCode(code))
 	}
 }
 
 // writeInTransaction opens a transaction in the partition.
-func (w *txnTarget) writeInTransaction() {
-	w.t.Helper()
-	if w.topic != "t" {
-		w.requireNoError("AddOffsetsToTxn", w.addOffsets(w.producerIdentity, "g"))
-		w.requireNoError("TxnOffsetCommit", w.commitOffset(w.producerIdentity, 3, "g", "", 0))
+func (t *txnTarget) writeInTransaction() {
+	t.t.Helper()
+	if t.topic != "t" {
+		t.requireNoError("AddOffsetsToTxn", t.addOffsets(t.producerIdentity, "g"))
+		t.requireNoError("TxnOffsetCommit", t.commitOffset(t.producerIdentity, 3, "g", "", 0))
 		return
 	}
-	w.requireNoError("AddPartitionsToTxn", w.addPartitions(w.producerIdentity, "t", 0))
-	w.requireNoError("Produce", w.produce(w.producerIdentity, 11, w.sequence))
-	w.sequence++
+	t.requireNoError("AddPartitionsToTxn", t.addPartitions(t.producerIdentity, "t", 0))
+	t.requireNoError("Produce", t.produce(t.producerIdentity, 11, t.sequence))
+	t.sequence++
 }
 
 // completeTransaction sends EndTxn twice. The retry succeeds only after the coordinator completes
 // the transaction.
-func (w *txnTarget) completeTransaction(commit bool) {
-	w.t.Helper()
+func (t *txnTarget) completeTransaction(commit bool) {
+	t.t.Helper()
 	for range 2 {
-		w.requireNoError("EndTxn", w.endTxn(w.producerIdentity, 3, commit))
+		t.requireNoError("EndTxn", t.endTxn(t.producerIdentity, 3, commit))
 	}
 }
 
 // describeProducer returns whether the producer has an open transaction, and its coordinator epoch.
-func (w *txnTarget) describeProducer() (open bool, coordinator int32) {
-	w.t.Helper()
+func (t *txnTarget) describeProducer() (open bool, coordinator int32) {
+	t.t.Helper()
 	r := kmsg.NewPtrDescribeProducersRequest()
-	r.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: w.topic, Partitions: []int32{w.partition}}}
-	result := w.roundTrip(r, 0).(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0]
-	w.requireNoError("DescribeProducers", result.ErrorCode)
+	r.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: t.topic, Partitions: []int32{t.partition}}}
+	result := t.roundTrip(r, 0).(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0]
+	t.requireNoError("DescribeProducers", result.ErrorCode)
 	for _, p := range result.ActiveProducers {
-		if p.ProducerID == w.producer {
+		if p.ProducerID == t.producer {
 			return p.CurrentTxnStartOffset >= 0, p.CoordinatorEpoch
 		}
 	}

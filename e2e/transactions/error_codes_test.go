@@ -18,12 +18,12 @@ type errorCodeCase struct {
 	want *kerr.Error
 }
 
-func (x producerIdentity) withUnknownProducerID() producerIdentity { x.producer += 100_000; return x }
-func (x producerIdentity) withOlderEpoch() producerIdentity        { x.epoch--; return x }
-func (x producerIdentity) withNewerEpoch() producerIdentity        { x.epoch++; return x }
-func (x producerIdentity) withTransactionalID(id string) producerIdentity {
-	x.id = id
-	return x
+func (i producerIdentity) withUnknownProducerID() producerIdentity { i.producer += 100_000; return i }
+func (i producerIdentity) withOlderEpoch() producerIdentity        { i.epoch--; return i }
+func (i producerIdentity) withNewerEpoch() producerIdentity        { i.epoch++; return i }
+func (i producerIdentity) withTransactionalID(id string) producerIdentity {
+	i.id = id
+	return i
 }
 
 // openTransaction adds t-0 to a transaction and produces one record.
@@ -208,26 +208,26 @@ var errorCodeCases = []errorCodeCase{
 		func(w *rawClient, x producerIdentity) int16 { return w.listTransactions("(") }, kerr.InvalidRegularExpression},
 }
 
-func (w *rawClient) describeTransactions(id string) int16 {
+func (c *rawClient) describeTransactions(id string) int16 {
 	r := kmsg.NewPtrDescribeTransactionsRequest()
 	r.TransactionalIDs = []string{id}
 	return retryTransient(func() int16 {
-		return w.roundTrip(r, 0).(*kmsg.DescribeTransactionsResponse).TransactionStates[0].ErrorCode
+		return c.roundTrip(r, 0).(*kmsg.DescribeTransactionsResponse).TransactionStates[0].ErrorCode
 	})
 }
 
-func (w *rawClient) listTransactions(pattern string) int16 {
+func (c *rawClient) listTransactions(pattern string) int16 {
 	r := kmsg.NewPtrListTransactionsRequest()
 	r.DurationFilterMillis, r.TransactionalIDPattern = -1, &pattern
-	return retryTransient(func() int16 { return w.roundTrip(r, 2).(*kmsg.ListTransactionsResponse).ErrorCode })
+	return retryTransient(func() int16 { return c.roundTrip(r, 2).(*kmsg.ListTransactionsResponse).ErrorCode })
 }
 
-func (w *rawClient) findCoordinators() {
+func (c *rawClient) findCoordinators() {
 	for kind := range int8(2) { // The first lookup of each coordinator type creates its internal topic.
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.CoordinatorType, find.CoordinatorKeys = kind, []string{"right"}
 		retryTransient(func() int16 {
-			return w.roundTrip(find, 4).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode
+			return c.roundTrip(find, 4).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode
 		})
 	}
 }

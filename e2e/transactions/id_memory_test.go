@@ -156,19 +156,19 @@ type steadyProducer struct {
 	slowest time.Duration // maximum latency in commitInBackground
 }
 
-func (h *steadyProducer) commit(ctx context.Context) {
-	if err := transact(ctx, h.client, "t", 1, "honest", kgo.TryCommit); err != nil {
-		h.t.Errorf("steady producer failed after %d transactions: %v", h.commits, err)
+func (p *steadyProducer) commit(ctx context.Context) {
+	if err := transact(ctx, p.client, "t", 1, "honest", kgo.TryCommit); err != nil {
+		p.t.Errorf("steady producer failed after %d transactions: %v", p.commits, err)
 		return
 	}
-	h.commits++
+	p.commits++
 }
 
-func (h *steadyProducer) commitInBackground(ctx context.Context) (stop func()) {
+func (p *steadyProducer) commitInBackground(ctx context.Context) (stop func()) {
 	return runPeriodically(20*time.Millisecond, func() {
 		began := time.Now()
-		h.commit(ctx)
-		h.slowest = max(h.slowest, time.Since(began).Round(time.Millisecond))
+		p.commit(ctx)
+		p.slowest = max(p.slowest, time.Since(began).Round(time.Millisecond))
 	})
 }
 
@@ -233,14 +233,14 @@ func initIDsPipelined(conn net.Conn, ids []string) (again []string, _ error) {
 }
 
 // countTransactionalIDs returns the number of listed IDs, retrying transient errors.
-func (w *rawClient) countTransactionalIDs() (ids int) {
+func (c *rawClient) countTransactionalIDs() (ids int) {
 	r := kmsg.NewPtrListTransactionsRequest()
 	if code := retryTransient(func() int16 {
-		a := w.roundTrip(r, 2).(*kmsg.ListTransactionsResponse)
+		a := c.roundTrip(r, 2).(*kmsg.ListTransactionsResponse)
 		ids = len(a.TransactionStates)
 		return a.ErrorCode
 	}); code != 0 {
-		w.t.Errorf("ListTransactions: %v", kerr.ErrorForCode(code))
+		c.t.Errorf("ListTransactions: %v", kerr.ErrorForCode(code))
 	}
 	return ids
 }

@@ -69,7 +69,7 @@ func (c markerCluster) createTopicOn(via *rawClient, nodeID int) {
 }
 
 // latestOffset returns the high watermark or last stable offset of t-0, or -1 on error.
-func (w *rawClient) latestOffset(stable bool) int64 {
+func (c *rawClient) latestOffset(stable bool) int64 {
 	r := kmsg.NewPtrListOffsetsRequest()
 	if r.ReplicaID = -1; stable {
 		r.IsolationLevel = 1
@@ -77,7 +77,7 @@ func (w *rawClient) latestOffset(stable bool) int64 {
 	r.Topics = []kmsg.ListOffsetsRequestTopic{
 		{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}},
 	}
-	return w.roundTrip(r, 4).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
+	return c.roundTrip(r, 4).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
 }
 
 // A topic is recreated while the coordinator's node has stale metadata and hosts the old topic's

@@ -32,20 +32,20 @@ func dial(t *testing.T, address string) *rawClient {
 }
 
 // roundTrip sends r with the given version and returns the response.
-func (w *rawClient) roundTrip(r kmsg.Request, version int16) kmsg.Response {
-	w.t.Helper()
-	w.correlationID++
+func (c *rawClient) roundTrip(r kmsg.Request, version int16) kmsg.Response {
+	c.t.Helper()
+	c.correlationID++
 	r.SetVersion(version)
-	_ = w.conn.SetDeadline(time.Now().Add(time.Minute))
+	_ = c.conn.SetDeadline(time.Now().Add(time.Minute))
 	size := make([]byte, 4)
-	_, err := w.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("stranger")).AppendRequest(nil, r,
-		w.correlationID))
+	_, err := c.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("stranger")).AppendRequest(nil, r,
+		c.correlationID))
 	if err == nil {
-		_, err = io.ReadFull(w.conn, size)
+		_, err = io.ReadFull(c.conn, size)
 	}
 	body := make([]byte, binary.BigEndian.Uint32(size))
 	if err == nil {
-		_, err = io.ReadFull(w.conn, body)
+		_, err = io.ReadFull(c.conn, body)
 	}
 	resp := r.ResponseKind()
 	resp.SetVersion(version)
@@ -57,7 +57,7 @@ func (w *rawClient) roundTrip(r kmsg.Request, version int16) kmsg.Response {
 		err = resp.ReadFrom(body[header:])
 	}
 	if err != nil {
-		w.t.Fatalf("%s version %d: %v", kmsg.NameForKey(r.Key()), version, err)
+		c.t.Fatalf("%s version %d: %v", kmsg.NameForKey(r.Key()), version, err)
 	}
 	return resp
 }
@@ -84,55 +84,55 @@ type producerIdentity struct {
 }
 
 // newProducer initializes a transactional ID twice, so that an older epoch exists.
-func (w *rawClient) newProducer(id string) producerIdentity {
-	w.t.Helper()
+func (c *rawClient) newProducer(id string) producerIdentity {
+	c.t.Helper()
 	identity := producerIdentity{id: id}
 	for range 2 {
 		r := kmsg.NewPtrInitProducerIDRequest()
 		r.TransactionalID, r.TransactionTimeoutMillis = &id, 60_000
 		if code := retryTransient(func() int16 {
-			a := w.roundTrip(r, 5).(*kmsg.InitProducerIDResponse)
+			a := c.roundTrip(r, 5).(*kmsg.InitProducerIDResponse)
 			identity.producer, identity.epoch = a.ProducerID, a.ProducerEpoch
 			return a.ErrorCode
 		}); code != 0 {
-			w.t.Fatalf("InitProducerId for %s: %v", id, kerr.ErrorForCode(code))
+			c.t.Fatalf("InitProducerId for %s: %v", id, kerr.ErrorForCode(code))
 		}
 	}
 	return identity
 }
 
-func (w *rawClient) initProducerID(x producerIdentity, timeout int32) int16 {
+func (c *rawClient) initProducerID(x producerIdentity, timeout int32) int16 {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch = &x.id, timeout, x.producer, x.epoch
-	return retryTransient(func() int16 { return w.roundTrip(r, 5).(*kmsg.InitProducerIDResponse).ErrorCode })
+	return retryTransient(func() int16 { return c.roundTrip(r, 5).(*kmsg.InitProducerIDResponse).ErrorCode })
 }
 
-func (w *rawClient) addPartitions(x producerIdentity, topic string, partitions ...int32) int16 {
+func (c *rawClient) addPartitions(x producerIdentity, topic string, partitions ...int32) int16 {
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
 	r.TransactionalID, r.ProducerID, r.ProducerEpoch = x.id, x.producer, x.epoch
 	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: partitions}}
 	return retryTransient(func() int16 {
-		all := w.roundTrip(r, 3).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions // in any order
+		all := c.roundTrip(r, 3).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions // in any order
 		return all[slices.IndexFunc(all,
 			func(p kmsg.AddPartitionsToTxnResponseTopicPartition) bool { return p.Partition == partitions[0] })].ErrorCode
 	})
 }
 
-func (w *rawClient) addOffsets(x producerIdentity, group string) int16 {
+func (c *rawClient) addOffsets(x producerIdentity, group string) int16 {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
 	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = x.id, x.producer, x.epoch, group
-	return retryTransient(func() int16 { return w.roundTrip(r, 3).(*kmsg.AddOffsetsToTxnResponse).ErrorCode })
+	return retryTransient(func() int16 { return c.roundTrip(r, 3).(*kmsg.AddOffsetsToTxnResponse).ErrorCode })
 }
 
-func (w *rawClient) endTxn(x producerIdentity, version int16, commit bool) int16 {
+func (c *rawClient) endTxn(x producerIdentity, version int16, commit bool) int16 {
 	r := kmsg.NewPtrEndTxnRequest()
 	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = x.id, x.producer, x.epoch, commit
-	return retryTransient(func() int16 { return w.roundTrip(r, version).(*kmsg.EndTxnResponse).ErrorCode })
+	return retryTransient(func() int16 { return c.roundTrip(r, version).(*kmsg.EndTxnResponse).ErrorCode })
 }
 
 // commitOffset sends TxnOffsetCommit for a partition of t, as a group member if member is
 // non-empty.
-func (w *rawClient) commitOffset(x producerIdentity, version int16, group, member string, partition int32) int16 {
+func (c *rawClient) commitOffset(x producerIdentity, version int16, group, member string, partition int32) int16 {
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group, r.Generation = x.id, x.producer, x.epoch, group, -1
 	if r.MemberID = member; member != "" {
@@ -142,12 +142,12 @@ func (w *rawClient) commitOffset(x producerIdentity, version int16, group, membe
 		{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, LeaderEpoch: -1}}},
 	}
 	return retryTransient(func() int16 {
-		return w.roundTrip(r, version).(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+		return c.roundTrip(r, version).(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 	})
 }
 
 // produce writes a batch of a transaction to t-0.
-func (w *rawClient) produce(x producerIdentity, version int16, sequence int32) int16 {
+func (c *rawClient) produce(x producerIdentity, version int16, sequence int32) int16 {
 	b := batch.Build([]batch.Record{{Value: []byte("x"), Timestamp: time.Now().UnixMilli()}})
 	b.SetProducer(x.producer, x.epoch, sequence)
 	b.SetTransaction(true, false)
@@ -158,18 +158,18 @@ func (w *rawClient) produce(x producerIdentity, version int16, sequence int32) i
 	}
 	r.Topics = []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b}}}}
 	return retryTransient(func() int16 {
-		return w.roundTrip(r, version).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+		return c.roundTrip(r, version).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
 	})
 }
 
 // writeAbortMarker sends an administrative abort marker with the given coordinator epoch.
-func (w *rawClient) writeAbortMarker(x producerIdentity, coordinator int32, topic string, partition int32) int16 {
+func (c *rawClient) writeAbortMarker(x producerIdentity, coordinator int32, topic string, partition int32) int16 {
 	r := kmsg.NewPtrWriteTxnMarkersRequest()
 	m := kmsg.NewWriteTxnMarkersRequestMarker()
 	m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch = x.producer, x.epoch, coordinator
 	m.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: topic, Partitions: []int32{partition}}}
 	r.Markers = append(r.Markers, m)
 	return retryTransient(func() int16 {
-		return w.roundTrip(r, 1).(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode
+		return c.roundTrip(r, 1).(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode
 	})
 }

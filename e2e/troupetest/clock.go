@@ -114,12 +114,12 @@ func (c *adjustableClock) After(d time.Duration, f func()) actors.Timer {
 }
 
 // Stop implements actors.Timer.
-func (a *clockTimer) Stop() bool {
-	a.clock.mu.Lock()
-	defer a.clock.mu.Unlock()
-	_, pending := a.clock.timers[a]
-	delete(a.clock.timers, a)
-	a.timer.Stop()
+func (t *clockTimer) Stop() bool {
+	t.clock.mu.Lock()
+	defer t.clock.mu.Unlock()
+	_, pending := t.clock.timers[t]
+	delete(t.clock.timers, t)
+	t.timer.Stop()
 	return pending
 }
 

@@ -19,10 +19,10 @@ type barrier struct{ pending sync.WaitGroup }
 
 // addParticipant registers a participant, which must call wait or withdraw. Only the first call
 // counts.
-func (m *barrier) addParticipant() (wait, withdraw func()) {
-	m.pending.Add(1)
-	withdraw = sync.OnceFunc(m.pending.Done)
-	return func() { withdraw(); m.pending.Wait() }, withdraw
+func (b *barrier) addParticipant() (wait, withdraw func()) {
+	b.pending.Add(1)
+	withdraw = sync.OnceFunc(b.pending.Done)
+	return func() { withdraw(); b.pending.Wait() }, withdraw
 }
 
 // slowCompaction reduces the frequency of log compaction checks. Under the race detector, 40

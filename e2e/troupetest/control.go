@@ -72,24 +72,24 @@ type controlRegistry struct {
 	current *controlCall // running invocation, or nil
 }
 
-func (cs *controlRegistry) add(c *controlFunc) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	cs.funcs = append(cs.funcs, c)
+func (cr *controlRegistry) add(c *controlFunc) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	cr.funcs = append(cr.funcs, c)
 }
 
-func (cs *controlRegistry) remove(c *controlFunc) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	cs.funcs = slices.DeleteFunc(slices.Clone(cs.funcs), func(other *controlFunc) bool { return other == c })
+func (cr *controlRegistry) remove(c *controlFunc) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	cr.funcs = slices.DeleteFunc(slices.Clone(cr.funcs), func(other *controlFunc) bool { return other == c })
 }
 
 // funcsForKey returns the control functions for an API key, in call order.
-func (cs *controlRegistry) funcsForKey(key int16) (all []*controlFunc) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
+func (cr *controlRegistry) funcsForKey(key int16) (all []*controlFunc) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
 	for _, k := range []int16{key, -1} {
-		for _, c := range cs.funcs {
+		for _, c := range cr.funcs {
 			if c.key == k {
 				all = append(all, c)
 			}
@@ -98,39 +98,39 @@ func (cs *controlRegistry) funcsForKey(key int16) (all []*controlFunc) {
 	return all
 }
 
-// withCurrentCall applies f to the running invocation, if any, while holding cs.mu.
-func (cs *controlRegistry) withCurrentCall(f func(*controlCall)) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	if cs.current != nil {
-		f(cs.current)
+// withCurrentCall applies f to the running invocation, if any, while holding cr.mu.
+func (cr *controlRegistry) withCurrentCall(f func(*controlCall)) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	if cr.current != nil {
+		f(cr.current)
 	}
 }
 
 // enterCall acquires runMu to start or resume an invocation. leaveCall releases it.
-func (cs *controlRegistry) enterCall(s *controlCall) {
-	cs.runMu.Lock()
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	cs.current = s
+func (cr *controlRegistry) enterCall(s *controlCall) {
+	cr.runMu.Lock()
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	cr.current = s
 }
 
-func (cs *controlRegistry) leaveCall() {
-	cs.mu.Lock()
-	cs.current = nil
-	cs.mu.Unlock()
-	cs.runMu.Unlock()
+func (cr *controlRegistry) leaveCall() {
+	cr.mu.Lock()
+	cr.current = nil
+	cr.mu.Unlock()
+	cr.runMu.Unlock()
 }
 
-func (cs *controlRegistry) sleep(wakeup func()) {
+func (cr *controlRegistry) sleep(wakeup func()) {
 	var s *controlCall
-	if cs.withCurrentCall(func(current *controlCall) { s = current }); s == nil {
+	if cr.withCurrentCall(func(current *controlCall) { s = current }); s == nil {
 		return
 	}
-	cs.leaveCall()
-	defer cs.enterCall(s)
-	cs.sleeping.Add(1)
-	defer cs.sleeping.Add(-1)
+	cr.leaveCall()
+	defer cr.enterCall(s)
+	cr.sleeping.Add(1)
+	defer cr.sleeping.Add(-1)
 	awake := make(chan struct{})
 	go func() { defer close(awake); wakeup() }()
 	select {
@@ -140,9 +140,9 @@ func (cs *controlRegistry) sleep(wakeup func()) {
 }
 
 // interceptRequest passes a request to the control functions and reports whether any handled it.
-func (cs *controlRegistry) interceptRequest(id int, r *server.Request, p *server.Pending) bool {
-	for _, c := range cs.funcsForKey(r.Body.Key()) {
-		if response, err, handled := cs.invokeFunc(c, &controlCall{node: int32(id), disconnected: r.Connection.Closed},
+func (cr *controlRegistry) interceptRequest(id int, r *server.Request, p *server.Pending) bool {
+	for _, c := range cr.funcsForKey(r.Body.Key()) {
+		if response, err, handled := cr.invokeFunc(c, &controlCall{node: int32(id), disconnected: r.Connection.Closed},
 			r.Body); handled {
 			sendControlResponse(r.Body, p, response, err)
 			return true
@@ -151,16 +151,16 @@ func (cs *controlRegistry) interceptRequest(id int, r *server.Request, p *server
 	return false
 }
 
-func (cs *controlRegistry) invokeFunc(
+func (cr *controlRegistry) invokeFunc(
 	c *controlFunc, s *controlCall, r kmsg.Request,
 ) (response kmsg.Response, err error, handled bool) {
-	cs.enterCall(s)
-	defer cs.leaveCall()
-	if !slices.Contains(cs.funcsForKey(c.key), c) {
+	cr.enterCall(s)
+	defer cr.leaveCall()
+	if !slices.Contains(cr.funcsForKey(c.key), c) {
 		return nil, nil, false // removed while this request waited for runMu
 	}
 	if response, err, handled = c.fn(r); s.drop || handled && !s.keep {
-		cs.remove(c)
+		cr.remove(c)
 	}
 	return response, err, handled
 }
@@ -194,10 +194,10 @@ func (h controlHandler) Handle(r *server.Request, p *server.Pending) {
 }
 
 // wrapEnv returns a copy of w whose Kafka server runs the control functions.
-func (cs *controlRegistry) wrapEnv(w node.Env, id int) node.Env {
+func (cr *controlRegistry) wrapEnv(w node.Env, id int) node.Env {
 	wrapped := w
 	wrapped.Server = func(o server.Options) (node.Server, error) {
-		o.Handler = controlHandler{o.Handler, id, cs}
+		o.Handler = controlHandler{o.Handler, id, cr}
 		return w.Server(o)
 	}
 	return wrapped

@@ -44,20 +44,20 @@ func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
 var errEmptyLog = errors.New("log has no entries to corrupt")
 
 // corruptLastEntry corrupts a replica's last entry in the in-memory store.
-func (m *testNode) corruptLastEntry(r storage.ReplicaID) error {
-	state, ok := m.store.State(memory.Durable, r)
+func (n *testNode) corruptLastEntry(r storage.ReplicaID) error {
+	state, ok := n.store.State(memory.Durable, r)
 	if !ok || state.Last == state.Start {
 		return errEmptyLog
 	}
-	m.store.CorruptEntry(r, state.Last.Index)
+	n.store.CorruptEntry(r, state.Last.Index)
 	return nil
 }
 
 // markCorruptOnDisk marks a replica in the disk store as corrupt.
-func (m *testNode) markCorruptOnDisk(r storage.ReplicaID) error {
+func (n *testNode) markCorruptOnDisk(r storage.ReplicaID) error {
 	var fatalErr error
-	store, err := m.env.Store(node.Config{
-		Dir:    m.dir,
+	store, err := n.env.Store(node.Config{
+		Dir:    n.dir,
 		Logger: slog.New(slog.DiscardHandler),
 		Fatal:  func(err error) { fatalErr = err },
 	})

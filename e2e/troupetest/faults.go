@@ -108,10 +108,10 @@ func (c *Cluster) PowerLoss(id int) {
 }
 
 // setWriteError causes all subsequent store writes to fail. A nil error restores them.
-func (m *testNode) setWriteError(err error) {
-	m.faults.SetPowerOff(err != nil)
-	if m.store != nil {
-		m.store.FailWrites(err)
+func (n *testNode) setWriteError(err error) {
+	n.faults.SetPowerOff(err != nil)
+	if n.store != nil {
+		n.store.FailWrites(err)
 	}
 }
 

@@ -56,8 +56,8 @@ func (c *Cluster) checkNothingInFlight() {
 }
 
 // describeInFlight formats the broker's nonzero in-flight counters.
-func (m *testNode) describeInFlight() string {
-	return hooks.Node(m.broker).InFlight().Read().Outstanding()
+func (n *testNode) describeInFlight() string {
+	return hooks.Node(n.broker).InFlight().Read().Outstanding()
 }
 
 // defaultLeakTimeout is the time allowed for releasing resources on a busy machine.

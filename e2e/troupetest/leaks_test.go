@@ -27,22 +27,22 @@ func newRecordingTB(t *testing.T) *recordingTB {
 	return f
 }
 
-func (f *recordingTB) Logf(format string, args ...any) { fmt.Fprintf(&f.output, format+"\n", args...) }
+func (t *recordingTB) Logf(format string, args ...any) { fmt.Fprintf(&t.output, format+"\n", args...) }
 
-func (f *recordingTB) Errorf(format string, args ...any) {
-	f.failed = true
-	f.Logf(format, args...)
+func (t *recordingTB) Errorf(format string, args ...any) {
+	t.failed = true
+	t.Logf(format, args...)
 }
 
-func (f *recordingTB) Failed() bool { return f.failed }
+func (t *recordingTB) Failed() bool { return t.failed }
 
-func (f *recordingTB) Cleanup(cleanup func()) { f.cleanups = append(f.cleanups, cleanup) }
+func (t *recordingTB) Cleanup(cleanup func()) { t.cleanups = append(t.cleanups, cleanup) }
 
-func (f *recordingTB) runCleanups() {
-	for _, cleanup := range slices.Backward(f.cleanups) {
+func (t *recordingTB) runCleanups() {
+	for _, cleanup := range slices.Backward(t.cleanups) {
 		cleanup()
 	}
-	f.cleanups = nil
+	t.cleanups = nil
 }
 
 func leakGoroutine(release <-chan struct{}) { <-release }

@@ -39,8 +39,8 @@ type scheduledFault struct {
 	duration time.Duration
 }
 
-func (t scheduledFault) String() string {
-	return fmt.Sprintf("node %d %s for %s", t.node, t.kind.name, t.duration)
+func (f scheduledFault) String() string {
+	return fmt.Sprintf("node %d %s for %s", f.node, f.kind.name, f.duration)
 }
 
 // faultKind defines how to inject and revert one type of fault.

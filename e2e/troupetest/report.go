@@ -31,13 +31,13 @@ type nodeStatus struct {
 }
 
 // captureStatus saves the broker's status if it is running.
-func (m *testNode) captureStatus() {
-	if m.broker == nil {
+func (n *testNode) captureStatus() {
+	if n.broker == nil {
 		return
 	}
-	m.status = nodeStatus{Running: true, Paused: m.gate.isPaused(), Status: new(hooks.Node(m.broker).Status())}
-	if err := m.broker.CheckReady(); err != nil {
-		m.status.Unready = err.Error()
+	n.status = nodeStatus{Running: true, Paused: n.gate.isPaused(), Status: new(hooks.Node(n.broker).Status())}
+	if err := n.broker.CheckReady(); err != nil {
+		n.status.Unready = err.Error()
 	}
 }
 

@@ -16,10 +16,10 @@ type iterationTB struct {
 	cleanups []func()
 }
 
-func (r *iterationTB) Cleanup(f func()) { r.cleanups = append(r.cleanups, f) }
+func (t *iterationTB) Cleanup(f func()) { t.cleanups = append(t.cleanups, f) }
 
-func (r *iterationTB) runCleanups() {
-	for _, f := range slices.Backward(r.cleanups) {
+func (t *iterationTB) runCleanups() {
+	for _, f := range slices.Backward(t.cleanups) {
 		f()
 	}
 }

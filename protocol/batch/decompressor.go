@@ -92,15 +92,15 @@ const (
 
 var errFrame = errors.New("invalid LZ4 frame: must be version 1 with independent blocks")
 
-func (f *lz4Decompressor) start(compressed []byte, limit int) error {
+func (d *lz4Decompressor) start(compressed []byte, limit int) error {
 	if compressed == nil {
-		return f.streamDecompressor.start(nil, limit)
+		return d.streamDecompressor.start(nil, limit)
 	}
 	if len(compressed) < 5 || binary.LittleEndian.Uint32(compressed) != lz4Magic ||
 		compressed[4]&lz4FlagMask != lz4Flags {
 		return errFrame
 	}
-	return f.streamDecompressor.start(compressed, limit)
+	return d.streamDecompressor.start(compressed, limit)
 }
 
 // snappyDecompressor decodes a raw Snappy block or the Java client's xerial framing.

@@ -97,11 +97,11 @@ func saturatingAdd(base, delta int64) int64 {
 	return at
 }
 
-func (d *VerifyOptions) checkRecord(o RecordInfo, at int64) RejectReason {
+func (v *VerifyOptions) checkRecord(o RecordInfo, at int64) RejectReason {
 	switch {
-	case d.RequireKey && o.Key == nil:
+	case v.RequireKey && o.Key == nil:
 		return MissingKey
-	case at != -1 && (at < d.MinTimestamp || at > d.MaxTimestamp):
+	case at != -1 && (at < v.MinTimestamp || at > v.MaxTimestamp):
 		return InvalidTimestamp
 	}
 	return 0

@@ -97,7 +97,7 @@ func passwordSetting(name, doc string) Setting {
 }
 
 // Secret reports whether the setting's value must be omitted from logs and responses.
-func (c *Setting) Secret() bool { return c.Type == kmsg.ConfigTypePassword }
+func (s *Setting) Secret() bool { return s.Type == kmsg.ConfigTypePassword }
 
 func allReadOnly(configs []Setting) (all []Setting) {
 	for _, c := range configs {

@@ -236,8 +236,8 @@ func TestBatchesSplitByProducer(t *testing.T) {
 
 type fakeBudget struct{ left int64 }
 
-func (p *fakeBudget) Charge(_ fairshare.ID, n int64)   { p.left -= n }
-func (p *fakeBudget) Available(fairshare.Tenant) int64 { return p.left }
+func (b *fakeBudget) Charge(_ fairshare.ID, n int64)   { b.left -= n }
+func (b *fakeBudget) Available(fairshare.Tenant) int64 { return b.left }
 
 func TestAccountCloseReleasesMemory(t *testing.T) {
 	p := &fakeBudget{100}

@@ -133,8 +133,8 @@ func TestZeroRebalanceTimeoutDoesNotSpin(t *testing.T) {
 
 type fakeBudget struct{ available int64 }
 
-func (p *fakeBudget) Charge(_ fairshare.ID, n int64)   { p.available -= n }
-func (p *fakeBudget) Available(fairshare.Tenant) int64 { return p.available }
+func (b *fakeBudget) Charge(_ fairshare.ID, n int64)   { b.available -= n }
+func (b *fakeBudget) Available(fairshare.Tenant) int64 { return b.available }
 
 // BenchmarkNextBesideAFlood measures the deadline lookup while other groups have many pending
 // member IDs.

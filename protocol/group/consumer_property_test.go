@@ -102,12 +102,12 @@ type modelConsumer struct {
 }
 
 // GoString formats the consumer for failure reports.
-func (r *modelConsumer) GoString() string {
-	return fmt.Sprintf("%s at epoch %d with %d partitions of %v", r.id, r.epoch, len(r.owned), r.topics)
+func (c *modelConsumer) GoString() string {
+	return fmt.Sprintf("%s at epoch %d with %d partitions of %v", c.id, c.epoch, len(c.owned), c.topics)
 }
 
 // crash discards the consumer's membership state.
-func (r *modelConsumer) crash() { r.id, r.epoch, r.owned = "", 0, nil }
+func (c *modelConsumer) crash() { c.id, c.epoch, c.owned = "", 0, nil }
 
 type consumerModel struct {
 	*script
@@ -115,19 +115,19 @@ type consumerModel struct {
 	consumers []*modelConsumer
 }
 
-func (w *consumerModel) drawConsumer(t *rapid.T) *modelConsumer {
-	return rapid.SampledFrom(w.consumers).Draw(t, "consumer")
+func (c *consumerModel) drawConsumer(t *rapid.T) *modelConsumer {
+	return rapid.SampledFrom(c.consumers).Draw(t, "consumer")
 }
 
-func (w *consumerModel) flush() {
-	w.holdWrites = false
-	w.finishWrites(nil)
-	w.flushWrites()
+func (c *consumerModel) flush() {
+	c.holdWrites = false
+	c.finishWrites(nil)
+	c.flushWrites()
 }
 
 // sendHeartbeat sends a heartbeat for r. After a lost response, the next heartbeat includes all
 // fields.
-func (w *consumerModel) sendHeartbeat(r *modelConsumer, dropResponse bool) {
+func (c *consumerModel) sendHeartbeat(r *modelConsumer, dropResponse bool) {
 	q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	q.Version, q.Group = 1, "g"
 	if r.id == "" {
@@ -153,18 +153,18 @@ func (w *consumerModel) sendHeartbeat(r *modelConsumer, dropResponse bool) {
 	r.requestSeq++
 	id, seq := r.id, r.requestSeq
 	r.sendFullRequest = true
-	w.coordinator.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.requestContext(),
+	c.coordinator.Consumer.Heartbeat(c.now, member.Client{ID: r.name, Host: "/host"}, q, c.requestContext(),
 		func(resp kmsg.Response) {
 			if dropResponse || r.id != id || r.requestSeq != seq {
 				return
 			}
-			w.handleResponse(r, resp.(*kmsg.ConsumerGroupHeartbeatResponse))
+			c.handleResponse(r, resp.(*kmsg.ConsumerGroupHeartbeatResponse))
 		})
-	w.flushWrites()
+	c.flushWrites()
 }
 
 // handleResponse applies a heartbeat response to r.
-func (w *consumerModel) handleResponse(r *modelConsumer, o *kmsg.ConsumerGroupHeartbeatResponse) {
+func (c *consumerModel) handleResponse(r *modelConsumer, o *kmsg.ConsumerGroupHeartbeatResponse) {
 	switch kerr.ErrorForCode(o.ErrorCode) {
 	case nil:
 		r.sendFullRequest = false
@@ -186,28 +186,28 @@ func (w *consumerModel) handleResponse(r *modelConsumer, o *kmsg.ConsumerGroupHe
 		for _, i := range t.Partitions {
 			p := topicPartition{t.TopicID, i}
 			r.owned = append(r.owned, p)
-			w.checkSoleOwner(r, p)
+			c.checkSoleOwner(r, p)
 		}
 	}
 }
 
 // checkSoleOwner fails if another current member owns p.
-func (w *consumerModel) checkSoleOwner(r *modelConsumer, p topicPartition) {
-	for _, other := range w.consumers {
-		if other != r && slices.Contains(other.owned, p) && w.isMember(other) {
-			w.t.Fatalf("%s was assigned %v, which %s still owns", r.id, p, other.id)
+func (c *consumerModel) checkSoleOwner(r *modelConsumer, p topicPartition) {
+	for _, other := range c.consumers {
+		if other != r && slices.Contains(other.owned, p) && c.isMember(other) {
+			c.t.Fatalf("%s was assigned %v, which %s still owns", r.id, p, other.id)
 		}
 	}
 }
 
-func (w *consumerModel) isMember(r *modelConsumer) bool {
-	return slices.ContainsFunc(w.coordinator.Consumer.Describe("g", topicNameFromID).Members,
+func (c *consumerModel) isMember(r *modelConsumer) bool {
+	return slices.ContainsFunc(c.coordinator.Consumer.Describe("g", topicNameFromID).Members,
 		func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 			return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
 		})
 }
 
-func (w *consumerModel) leave(r *modelConsumer) {
+func (c *consumerModel) leave(r *modelConsumer) {
 	if r.id == "" {
 		return
 	}
@@ -216,66 +216,66 @@ func (w *consumerModel) leave(r *modelConsumer) {
 	if r.static {
 		q.InstanceID, q.MemberEpoch = &r.name, member.StaticLeaveEpoch
 	}
-	w.coordinator.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.requestContext(),
+	c.coordinator.Consumer.Heartbeat(c.now, member.Client{ID: r.name, Host: "/host"}, q, c.requestContext(),
 		func(kmsg.Response) {})
 	r.crash()
-	w.flushWrites()
+	c.flushWrites()
 }
 
 // commit commits an offset for r and checks that it is accepted only from the partition's owner.
-func (w *consumerModel) commit(r *modelConsumer) {
-	if r.id == "" || len(r.owned) == 0 || w.coordinator.Membership("g") == nil {
+func (c *consumerModel) commit(r *modelConsumer) {
+	if r.id == "" || len(r.owned) == 0 || c.coordinator.Membership("g") == nil {
 		return
 	}
 	p := r.owned[0]
-	if id := w.topicID(topicNameFromID(p.topic)); id != p.topic {
+	if id := c.topicID(topicNameFromID(p.topic)); id != p.topic {
 		return // the topic was recreated
 	}
-	id, owns, empty := r.id, w.isOwnedBy(fmt.Sprint(p), r.id), w.coordinator.Membership("g").IsEmpty()
-	w.coordinator.Commit(w.now, newCommitRequest(r.id, r.epoch, topicNameFromID(p.topic), p.index, 1), w.lookupTopic,
+	id, owns, empty := r.id, c.isOwnedBy(fmt.Sprint(p), r.id), c.coordinator.Membership("g").IsEmpty()
+	c.coordinator.Commit(c.now, newCommitRequest(r.id, r.epoch, topicNameFromID(p.topic), p.index, 1), c.lookupTopic,
 		func(resp kmsg.Response) {
 			if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !owns && !empty {
-				w.t.Fatalf("%s committed an offset for %v without owning it", id, p)
+				c.t.Fatalf("%s committed an offset for %v without owning it", id, p)
 			}
 		})
-	w.flushWrites()
+	c.flushWrites()
 }
 
-func (w *consumerModel) check() {
-	w.coordinator.NextDeadline()
-	if err := w.checkReplay(); err != nil {
-		w.t.Fatal(err)
+func (c *consumerModel) check() {
+	c.coordinator.NextDeadline()
+	if err := c.checkReplay(); err != nil {
+		c.t.Fatal(err)
 	}
 }
 
 // checkConvergence sends rounds of heartbeats and checks that the assignment is complete and
 // balanced.
-func (w *consumerModel) checkConvergence() {
-	w.advanceTime(100_000) // expire crashed members
-	w.flushWrites()
+func (c *consumerModel) checkConvergence() {
+	c.advanceTime(100_000) // expire crashed members
+	c.flushWrites()
 	for range 12 {
-		for _, r := range w.consumers {
+		for _, r := range c.consumers {
 			r.topics = subscribedTopics
 			r.sendFullRequest = true
-			w.sendHeartbeat(r, false)
+			c.sendHeartbeat(r, false)
 		}
-		w.advanceTime(1500)
-		w.flushWrites()
-		w.check()
+		c.advanceTime(1500)
+		c.flushWrites()
+		c.check()
 	}
-	total, assigned := w.partitionCounts["a"]+w.partitionCounts["b"], 0
-	d := w.coordinator.Consumer.Describe("g", topicNameFromID)
+	total, assigned := c.partitionCounts["a"]+c.partitionCounts["b"], 0
+	d := c.coordinator.Consumer.Describe("g", topicNameFromID)
 	for _, m := range d.Members {
 		for _, t := range m.Assignment.TopicPartitions {
 			assigned += len(t.Partitions)
 		}
 	}
 	if d.State != member.StableState || assigned != total {
-		w.t.Fatalf("want a stable group with %d assigned partitions, got %+v", total, d)
+		c.t.Fatalf("want a stable group with %d assigned partitions, got %+v", total, d)
 	}
-	for _, r := range w.consumers {
-		if n := len(r.owned); n < total/len(w.consumers) || n > total/len(w.consumers)+1 {
-			w.t.Fatalf("unbalanced assignment: %s owns %d of %d partitions", r.id, n, total)
+	for _, r := range c.consumers {
+		if n := len(r.owned); n < total/len(c.consumers) || n > total/len(c.consumers)+1 {
+			c.t.Fatalf("unbalanced assignment: %s owns %d of %d partitions", r.id, n, total)
 		}
 	}
 }

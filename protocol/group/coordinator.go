@@ -50,12 +50,12 @@ func (c *Coordinator) ApplyRetention(now int64) {
 type groupTypes struct{ c *Coordinator }
 
 // ResetMembership implements offsets.GroupTypes.
-func (k groupTypes) ResetMembership(g *offsets.Group, now int64) { k.c.Classic.ResetMembership(g, now) }
+func (t groupTypes) ResetMembership(g *offsets.Group, now int64) { t.c.Classic.ResetMembership(g, now) }
 
 // Decode implements offsets.GroupTypes.
-func (k groupTypes) Decode(r coordination.Record) (coordination.Change, error) {
+func (t groupTypes) Decode(r coordination.Record) (coordination.Change, error) {
 	for _, decode := range []func(coordination.Record) (coordination.Change, error){
-		k.c.Classic.Decode, k.c.Consumer.Decode, k.c.Share.Decode, k.c.Streams.Decode,
+		t.c.Classic.Decode, t.c.Consumer.Decode, t.c.Share.Decode, t.c.Streams.Decode,
 	} {
 		if change, err := decode(r); change != nil || err != nil {
 			return change, err

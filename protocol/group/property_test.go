@@ -111,25 +111,25 @@ type classicModel struct {
 	unanswered int   // number of outstanding requests
 }
 
-func (w *classicModel) drawMember(t *rapid.T) *modelMember {
-	return rapid.SampledFrom(w.members).Draw(t, "member")
+func (cm *classicModel) drawMember(t *rapid.T) *modelMember {
+	return rapid.SampledFrom(cm.members).Draw(t, "member")
 }
 
 // expectOneResponse wraps reply to check that it is called exactly once.
-func (w *classicModel) expectOneResponse(request string, reply coordination.Reply) coordination.Reply {
-	w.unanswered++
+func (cm *classicModel) expectOneResponse(request string, reply coordination.Reply) coordination.Reply {
+	cm.unanswered++
 	called := false
 	return func(r kmsg.Response) {
 		if called {
-			w.t.Fatalf("%s received two responses", request)
+			cm.t.Fatalf("%s received two responses", request)
 		}
 		called = true
-		w.unanswered--
+		cm.unanswered--
 		reply(r)
 	}
 }
 
-func (w *classicModel) join(p *modelMember, version int16) {
+func (cm *classicModel) join(p *modelMember, version int16) {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis, r.ProtocolType =
 		version, "g", p.id, 10_000, 20_000, "consumer"
@@ -141,14 +141,14 @@ func (w *classicModel) join(p *modelMember, version int16) {
 	subscription.Topics = []string{"t"}
 	rp.Name, rp.Metadata = "range", subscription.AppendTo(nil)
 	r.Protocols = append(r.Protocols, rp)
-	w.coordinator.Classic.Join(w.now, member.Client{ID: fmt.Sprint("player", p.index), Host: "/host"}, r,
-		w.expectOneResponse("a join", func(resp kmsg.Response) {
+	cm.coordinator.Classic.Join(cm.now, member.Client{ID: fmt.Sprint("player", p.index), Host: "/host"}, r,
+		cm.expectOneResponse("a join", func(resp kmsg.Response) {
 			o := resp.(*kmsg.JoinGroupResponse)
 			switch code := kerr.ErrorForCode(o.ErrorCode); code {
 			case nil:
 				p.id, p.generation, p.leader = o.MemberID, o.Generation, o.LeaderID == o.MemberID
 				if p.leader && !o.SkipAssignment {
-					w.checkSingleLeader(o)
+					cm.checkSingleLeader(o)
 				}
 			case kerr.MemberIDRequired:
 				p.id = o.MemberID
@@ -156,27 +156,27 @@ func (w *classicModel) join(p *modelMember, version int16) {
 				p.id, p.generation = "", -1
 			}
 		}))
-	w.flushWrites()
+	cm.flushWrites()
 }
 
 // impersonateInstance obtains a pending member ID and joins with the victim's instance ID. It then
 // leaves, to avoid blocking the rebalance.
-func (w *classicModel) impersonateInstance(victim *modelMember) {
+func (cm *classicModel) impersonateInstance(victim *modelMember) {
 	p := &modelMember{index: 9, generation: -1}
-	w.join(p, 9)
+	cm.join(p, 9)
 	id := p.id
 	p.instance = victim.instance
-	w.join(p, 9)
-	w.check()
-	w.leave(&modelMember{id: id})
+	cm.join(p, 9)
+	cm.check()
+	cm.leave(&modelMember{id: id})
 }
 
 // checkSingleLeader checks that a generation has one leader, allowing for a static leader's change
 // of member ID.
-func (w *classicModel) checkSingleLeader(o *kmsg.JoinGroupResponse) {
+func (cm *classicModel) checkSingleLeader(o *kmsg.JoinGroupResponse) {
 	key := o.Generation
-	before, known := w.leaders[key]
-	w.leaders[key] = o.MemberID
+	before, known := cm.leaders[key]
+	cm.leaders[key] = o.MemberID
 	if !known || before == o.MemberID {
 		return
 	}
@@ -185,133 +185,133 @@ func (w *classicModel) checkSingleLeader(o *kmsg.JoinGroupResponse) {
 			return
 		}
 		if m.MemberID == before {
-			w.t.Fatalf("generation %d has two leaders: %s and %s", key, before, o.MemberID)
+			cm.t.Fatalf("generation %d has two leaders: %s and %s", key, before, o.MemberID)
 		}
 	}
 }
 
-func (w *classicModel) sync(p *modelMember) {
+func (cm *classicModel) sync(p *modelMember) {
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 5, "g", p.id, p.generation, p.instance
 	if p.leader {
-		w.next++
-		for _, other := range w.members {
+		cm.next++
+		for _, other := range cm.members {
 			a := kmsg.NewSyncGroupRequestGroupAssignment()
-			a.MemberID, a.MemberAssignment = other.id, fmt.Append(nil, p.generation, "/", w.next)
+			a.MemberID, a.MemberAssignment = other.id, fmt.Append(nil, p.generation, "/", cm.next)
 			r.GroupAssignment = append(r.GroupAssignment, a)
 		}
 	}
 	generation := p.generation
-	w.coordinator.Classic.Sync(w.now, r, w.expectOneResponse("a sync", func(resp kmsg.Response) {
+	cm.coordinator.Classic.Sync(cm.now, r, cm.expectOneResponse("a sync", func(resp kmsg.Response) {
 		o := resp.(*kmsg.SyncGroupResponse)
 		if o.ErrorCode != 0 || len(o.MemberAssignment) == 0 {
 			return
 		}
-		key := fmt.Sprint(w.incarnation, " ", generation, " ", r.MemberID)
-		if before, ok := w.assigned[key]; ok && before != string(o.MemberAssignment) {
-			w.t.Fatalf("member %s has two assignments in generation %d: %s and %s",
+		key := fmt.Sprint(cm.incarnation, " ", generation, " ", r.MemberID)
+		if before, ok := cm.assigned[key]; ok && before != string(o.MemberAssignment) {
+			cm.t.Fatalf("member %s has two assignments in generation %d: %s and %s",
 				r.MemberID, generation, before, o.MemberAssignment)
 		}
-		w.assigned[key] = string(o.MemberAssignment)
+		cm.assigned[key] = string(o.MemberAssignment)
 	}))
-	w.flushWrites()
+	cm.flushWrites()
 }
 
-func (w *classicModel) sendHeartbeat(p *modelMember) {
+func (cm *classicModel) sendHeartbeat(p *modelMember) {
 	r := kmsg.NewPtrHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 4, "g", p.id, p.generation, p.instance
-	w.coordinator.Classic.Heartbeat(w.now, r, w.expectOneResponse("a heartbeat", func(kmsg.Response) {}))
-	w.flushWrites()
+	cm.coordinator.Classic.Heartbeat(cm.now, r, cm.expectOneResponse("a heartbeat", func(kmsg.Response) {}))
+	cm.flushWrites()
 }
 
-func (w *classicModel) leave(p *modelMember) {
+func (cm *classicModel) leave(p *modelMember) {
 	r := kmsg.NewPtrLeaveGroupRequest()
 	m := kmsg.NewLeaveGroupRequestMember()
 	r.Version, r.Group, m.MemberID, m.InstanceID = 5, "g", p.id, p.instance
 	r.Members = append(r.Members, m)
-	w.coordinator.Classic.Leave(w.now, r, w.expectOneResponse("a leave", func(kmsg.Response) {}))
+	cm.coordinator.Classic.Leave(cm.now, r, cm.expectOneResponse("a leave", func(kmsg.Response) {}))
 	p.id, p.generation, p.leader = "", -1, false
-	w.flushWrites()
+	cm.flushWrites()
 }
 
-func (w *classicModel) commit(p *modelMember, topic string) {
-	w.next++
-	offset, now := w.next, w.now
+func (cm *classicModel) commit(p *modelMember, topic string) {
+	cm.next++
+	offset, now := cm.next, cm.now
 	r := newCommitRequest(p.id, p.generation, topic, 0, offset)
 	r.InstanceID = p.instance
-	w.coordinator.Commit(w.now, r, w.script.lookupTopic, w.expectOneResponse("a commit", func(resp kmsg.Response) {
+	cm.coordinator.Commit(cm.now, r, cm.script.lookupTopic, cm.expectOneResponse("a commit", func(resp kmsg.Response) {
 		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
-			w.offsets[topic] = &ackedCommit{offset: offset, commitTime: now}
+			cm.offsets[topic] = &ackedCommit{offset: offset, commitTime: now}
 		}
 	}))
-	w.flushWrites()
+	cm.flushWrites()
 }
 
 var commitTopics = []string{"t", "u"} // members subscribe only to t
 
-func (w *classicModel) drawTopic(t *rapid.T) string {
+func (cm *classicModel) drawTopic(t *rapid.T) string {
 	return rapid.SampledFrom(commitTopics).Draw(t, "topic")
 }
 
 // deleteGroup deletes the group and resets the model on success.
-func (w *classicModel) deleteGroup() {
-	reply := w.expectOneResponse("a deletion", func(kmsg.Response) {})
-	w.coordinator.Delete("g", func(err *kerr.Error) {
+func (cm *classicModel) deleteGroup() {
+	reply := cm.expectOneResponse("a deletion", func(kmsg.Response) {})
+	cm.coordinator.Delete("g", func(err *kerr.Error) {
 		reply(nil)
 		if err == nil {
-			clear(w.offsets)
-			clear(w.leaders) // a recreated group restarts its generations
-			clear(w.assigned)
+			clear(cm.offsets)
+			clear(cm.leaders) // a recreated group restarts its generations
+			clear(cm.assigned)
 		}
 	})
-	w.flushWrites()
+	cm.flushWrites()
 }
 
 // deleteOffset sends OffsetDelete for topic.
-func (w *classicModel) deleteOffset(topic string) {
+func (cm *classicModel) deleteOffset(topic string) {
 	r := kmsg.NewPtrOffsetDeleteRequest()
 	t := kmsg.NewOffsetDeleteRequestTopic()
 	t.Topic, t.Partitions = topic, []kmsg.OffsetDeleteRequestTopicPartition{{}}
 	r.Group, r.Topics = "g", append(r.Topics, t)
-	w.coordinator.DeleteOffsets(r, w.lookupTopic, w.expectOneResponse("an offset's deletion", func(resp kmsg.Response) {
+	cm.coordinator.DeleteOffsets(r, cm.lookupTopic, cm.expectOneResponse("offset deletion", func(resp kmsg.Response) {
 		if o := resp.(*kmsg.OffsetDeleteResponse); o.ErrorCode == 0 && o.Topics[0].Partitions[0].ErrorCode == 0 {
-			delete(w.offsets, topic)
+			delete(cm.offsets, topic)
 		}
 	}))
-	w.flushWrites()
+	cm.flushWrites()
 }
 
 // applyRetention runs retention and marks the commits that it may have deleted.
-func (w *classicModel) applyRetention() {
-	w.coordinator.ApplyRetention(w.now)
-	w.flushWrites()
-	now := w.now
-	w.coordinator.AfterCommit("g", func(*kerr.Error) {
-		for _, c := range w.offsets {
-			c.mayBeExpired = c.mayBeExpired || c.commitTime+w.config.Offsets.RetentionMS < now
+func (cm *classicModel) applyRetention() {
+	cm.coordinator.ApplyRetention(cm.now)
+	cm.flushWrites()
+	now := cm.now
+	cm.coordinator.AfterCommit("g", func(*kerr.Error) {
+		for _, c := range cm.offsets {
+			c.mayBeExpired = c.mayBeExpired || c.commitTime+cm.config.Offsets.RetentionMS < now
 		}
 	})
 }
 
-func (w *classicModel) check() {
+func (cm *classicModel) check() {
 	for _, topic := range commitTopics {
-		w.checkOffset(topic)
+		cm.checkOffset(topic)
 	}
-	w.coordinator.NextDeadline()
-	if err := w.checkReplay(); err != nil {
-		w.t.Fatal(err)
+	cm.coordinator.NextDeadline()
+	if err := cm.checkReplay(); err != nil {
+		cm.t.Fatal(err)
 	}
 }
 
-func (w *classicModel) checkOffset(topic string) {
-	got := w.coordinator.Fetch("g", topic, w.topicID(topic), []int32{0})[0].Offset
-	w.coordinator.AfterCommit("g", func(err *kerr.Error) {
+func (cm *classicModel) checkOffset(topic string) {
+	got := cm.coordinator.Fetch("g", topic, cm.topicID(topic), []int32{0})[0].Offset
+	cm.coordinator.AfterCommit("g", func(err *kerr.Error) {
 		want := &ackedCommit{offset: -1}
-		if c := w.offsets[topic]; c != nil {
+		if c := cm.offsets[topic]; c != nil {
 			want = c
 		}
 		if err == nil && got != want.offset && !(got == -1 && want.mayBeExpired) {
-			w.t.Fatalf("topic %s: got offset %d, want last acknowledged offset %d", topic, got, want.offset)
+			cm.t.Fatalf("topic %s: got offset %d, want last acknowledged offset %d", topic, got, want.offset)
 		}
 	})
 }

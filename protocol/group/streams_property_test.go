@@ -130,9 +130,9 @@ func tasksFromResponse(o *kmsg.StreamsGroupHeartbeatResponse) modelTasks {
 }
 
 // taskIDs returns the tasks of role in heartbeat format.
-func (all modelTasks) taskIDs(role string) []kmsg.TaskIDs {
+func (m modelTasks) taskIDs(role string) []kmsg.TaskIDs {
 	out := []kmsg.TaskIDs{}
-	for t := range all {
+	for t := range m {
 		if t.role == role {
 			out = append(out, kmsg.TaskIDs{SubtopologyID: t.subtopology, Partitions: []int32{t.index}})
 		}
@@ -140,8 +140,8 @@ func (all modelTasks) taskIDs(role string) []kmsg.TaskIDs {
 	return out
 }
 
-func (all modelTasks) count(role string) (n int) {
-	for t := range all {
+func (m modelTasks) count(role string) (n int) {
+	for t := range m {
 		if t.role == role {
 			n++
 		}
@@ -150,8 +150,8 @@ func (all modelTasks) count(role string) (n int) {
 }
 
 // firstActive returns the lowest active task, or nil.
-func (all modelTasks) firstActive() (first *modelTask) {
-	for t := range all {
+func (m modelTasks) firstActive() (first *modelTask) {
+	for t := range m {
 		if t.role == "active" && (first == nil || t.subtopology < first.subtopology ||
 			t.subtopology == first.subtopology && t.index < first.index) {
 			first = &t
@@ -180,25 +180,25 @@ type streamsClient struct {
 const changelogEnd = 100
 
 // restore advances each of the client's stateful tasks by n offsets.
-func (r *streamsClient) restore(n int64) {
-	for t := range r.owned {
+func (c *streamsClient) restore(n int64) {
+	for t := range c.owned {
 		if t.subtopology == "1" {
-			r.restored[t.index] = min(changelogEnd, r.restored[t.index]+n)
+			c.restored[t.index] = min(changelogEnd, c.restored[t.index]+n)
 		}
 	}
 }
 
 // taskOffsets builds a report as Kafka's client does: offsets for all local state except running
 // tasks, and end offsets for the tasks being restored.
-func (r *streamsClient) taskOffsets() (offsets, ends []kmsg.TaskOffset) {
+func (c *streamsClient) taskOffsets() (offsets, ends []kmsg.TaskOffset) {
 	offsets, ends = []kmsg.TaskOffset{}, []kmsg.TaskOffset{}
-	for _, index := range slices.Sorted(maps.Keys(r.restored)) {
-		active := r.owned[modelTask{"active", "1", index}]
-		if active && r.restored[index] == changelogEnd {
+	for _, index := range slices.Sorted(maps.Keys(c.restored)) {
+		active := c.owned[modelTask{"active", "1", index}]
+		if active && c.restored[index] == changelogEnd {
 			continue
 		}
-		offsets = append(offsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: index, Offset: r.restored[index]})
-		if active || r.owned[modelTask{"standby", "1", index}] || r.owned[modelTask{"warm-up", "1", index}] {
+		offsets = append(offsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: index, Offset: c.restored[index]})
+		if active || c.owned[modelTask{"standby", "1", index}] || c.owned[modelTask{"warm-up", "1", index}] {
 			ends = append(ends, kmsg.TaskOffset{SubtopologyID: "1", Partition: index, Offset: changelogEnd})
 		}
 	}
@@ -206,12 +206,12 @@ func (r *streamsClient) taskOffsets() (offsets, ends []kmsg.TaskOffset) {
 }
 
 // GoString formats the client for failure reports.
-func (r *streamsClient) GoString() string {
-	return fmt.Sprintf("%s at %d with %v", r.id, r.epoch, r.owned)
+func (c *streamsClient) GoString() string {
+	return fmt.Sprintf("%s at %d with %v", c.id, c.epoch, c.owned)
 }
 
 // crash discards the client's membership state.
-func (r *streamsClient) crash() { r.id, r.epoch, r.owned = "", 0, modelTasks{} }
+func (c *streamsClient) crash() { c.id, c.epoch, c.owned = "", 0, modelTasks{} }
 
 type streamsModel struct {
 	*script
@@ -225,19 +225,19 @@ type streamsModel struct {
 	previousMaxWarmups int // earlier limit, whose warm-up tasks may still exist
 }
 
-func (w *streamsModel) flush() {
-	w.holdWrites = false
-	w.finishWrites(nil)
-	w.flushWrites()
+func (s *streamsModel) flush() {
+	s.holdWrites = false
+	s.finishWrites(nil)
+	s.flushWrites()
 }
 
-func (w *streamsModel) heartbeatContext() streams.HeartbeatContext {
-	return streams.HeartbeatContext{RequestContext: w.requestContext(), Standbys: w.standbys, Warmups: w.warmups}
+func (s *streamsModel) heartbeatContext() streams.HeartbeatContext {
+	return streams.HeartbeatContext{RequestContext: s.requestContext(), Standbys: s.standbys, Warmups: s.warmups}
 }
 
 // sendHeartbeat sends a heartbeat for r and creates any missing topics. After a lost response, the
 // next heartbeat includes all fields.
-func (w *streamsModel) sendHeartbeat(r *streamsClient, dropResponse bool) {
+func (s *streamsModel) sendHeartbeat(r *streamsClient, dropResponse bool) {
 	q := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	q.Version, q.Group = 1, "g"
 	if r.id == "" {
@@ -267,23 +267,23 @@ func (w *streamsModel) sendHeartbeat(r *streamsClient, dropResponse bool) {
 	r.requestSeq++
 	id, seq := r.id, r.requestSeq
 	r.sendFullRequest = true
-	w.coordinator.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.heartbeatContext(),
+	s.coordinator.Streams.Heartbeat(s.now, member.Client{ID: r.name, Host: "/host"}, q, s.heartbeatContext(),
 		func(o *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
 			for _, t := range missing {
-				if w.partitionCounts[t.Topic] == 0 {
-					w.partitionCounts[t.Topic] = int(t.NumPartitions)
-					w.version++
+				if s.partitionCounts[t.Topic] == 0 {
+					s.partitionCounts[t.Topic] = int(t.NumPartitions)
+					s.version++
 				}
 			}
 			if !dropResponse && r.id == id && r.requestSeq == seq {
-				w.handleResponse(r, o)
+				s.handleResponse(r, o)
 			}
 		})
-	w.flushWrites()
+	s.flushWrites()
 }
 
 // handleResponse applies a heartbeat response to r and checks the assignment.
-func (w *streamsModel) handleResponse(r *streamsClient, o *kmsg.StreamsGroupHeartbeatResponse) {
+func (s *streamsModel) handleResponse(r *streamsClient, o *kmsg.StreamsGroupHeartbeatResponse) {
 	switch kerr.ErrorForCode(o.ErrorCode) {
 	case nil:
 		r.sendFullRequest = false
@@ -304,31 +304,31 @@ func (w *streamsModel) handleResponse(r *streamsClient, o *kmsg.StreamsGroupHear
 	r.owned = tasksFromResponse(o)
 	warm := r.owned.count("warm-up")
 	if warm > 0 && !r.reportsOffsets {
-		w.t.Fatalf("%s received a warm-up task but does not report offsets", r.id)
+		s.t.Fatalf("%s received a warm-up task but does not report offsets", r.id)
 	}
-	for _, other := range w.clients {
-		if other == r || !w.isMember(other) {
+	for _, other := range s.clients {
+		if other == r || !s.isMember(other) {
 			continue
 		}
-		if warm += other.owned.count("warm-up"); warm > max(w.warmups.MaxTasks, w.previousMaxWarmups) {
-			w.t.Fatalf("found at least %d warm-up tasks, which exceeds the limit", warm)
+		if warm += other.owned.count("warm-up"); warm > max(s.warmups.MaxTasks, s.previousMaxWarmups) {
+			s.t.Fatalf("found at least %d warm-up tasks, which exceeds the limit", warm)
 		}
 		for t := range r.owned {
 			if t.role == "active" && other.owned[t] {
-				w.t.Fatalf("%s was assigned %v, which is still active on %s", r.id, t, other.id)
+				s.t.Fatalf("%s was assigned %v, which is still active on %s", r.id, t, other.id)
 			}
 		}
 	}
 }
 
-func (w *streamsModel) isMember(r *streamsClient) bool {
-	return slices.ContainsFunc(w.coordinator.Streams.Describe("g").Members,
+func (s *streamsModel) isMember(r *streamsClient) bool {
+	return slices.ContainsFunc(s.coordinator.Streams.Describe("g").Members,
 		func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool {
 			return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
 		})
 }
 
-func (w *streamsModel) leave(r *streamsClient) {
+func (s *streamsModel) leave(r *streamsClient) {
 	if r.id == "" {
 		return
 	}
@@ -337,82 +337,82 @@ func (w *streamsModel) leave(r *streamsClient) {
 	if r.static {
 		q.InstanceID, q.MemberEpoch = &r.name, member.StaticLeaveEpoch
 	}
-	w.coordinator.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.heartbeatContext(),
+	s.coordinator.Streams.Heartbeat(s.now, member.Client{ID: r.name, Host: "/host"}, q, s.heartbeatContext(),
 		func(*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {})
 	r.crash()
-	w.flushWrites()
+	s.flushWrites()
 }
 
 // commit commits an offset for r and checks that it is accepted only from the task's owner.
-func (w *streamsModel) commit(r *streamsClient) {
+func (s *streamsModel) commit(r *streamsClient) {
 	active := r.owned.firstActive()
-	if r.id == "" || active == nil || w.coordinator.Membership("g") == nil {
+	if r.id == "" || active == nil || s.coordinator.Membership("g") == nil {
 		return
 	}
 	name := map[string]string{"0": "in", "1": "between"}[active.subtopology]
-	id, own, empty := r.id, w.isOwnedBy(fmt.Sprintf("{%s %d}", active.subtopology, active.index), r.id),
-		w.coordinator.Membership("g").IsEmpty()
-	w.coordinator.Commit(w.now, newCommitRequest(r.id, r.epoch, name, active.index, 1), w.lookupTopic,
+	id, own, empty := r.id, s.isOwnedBy(fmt.Sprintf("{%s %d}", active.subtopology, active.index), r.id),
+		s.coordinator.Membership("g").IsEmpty()
+	s.coordinator.Commit(s.now, newCommitRequest(r.id, r.epoch, name, active.index, 1), s.lookupTopic,
 		func(resp kmsg.Response) {
 			if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !own && !empty {
-				w.t.Fatalf("%s committed an offset for %v without owning it", id, active)
+				s.t.Fatalf("%s committed an offset for %v without owning it", id, active)
 			}
 		})
-	w.flushWrites()
+	s.flushWrites()
 }
 
-func (w *streamsModel) check() {
-	w.coordinator.NextDeadline()
-	if err := w.checkReplay(); err != nil {
-		w.t.Fatal(err)
+func (s *streamsModel) check() {
+	s.coordinator.NextDeadline()
+	if err := s.checkReplay(); err != nil {
+		s.t.Fatal(err)
 	}
 }
 
 // checkConvergence sends rounds of heartbeats and checks that the assignment is complete and
 // balanced.
-func (w *streamsModel) checkConvergence() {
-	if w.partitionCounts["in"] == 0 {
-		w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] = 3, 0, 0
-		w.version++
+func (s *streamsModel) checkConvergence() {
+	if s.partitionCounts["in"] == 0 {
+		s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 3, 0, 0
+		s.version++
 	}
 	for _, name := range []string{"between", "state"} {
-		if w.partitionCounts[name] != w.partitionCounts["in"] {
-			w.partitionCounts[name] = 0 // as an operator would after recreating the source
-			w.version++
+		if s.partitionCounts[name] != s.partitionCounts["in"] {
+			s.partitionCounts[name] = 0 // as an operator would after recreating the source
+			s.version++
 		}
 	}
-	w.advanceTime(100_000) // expire crashed members
-	w.flushWrites()
+	s.advanceTime(100_000) // expire crashed members
+	s.flushWrites()
 	rounds := 20
-	if slices.ContainsFunc(w.clients, func(r *streamsClient) bool { return r.reportsOffsets }) {
+	if slices.ContainsFunc(s.clients, func(r *streamsClient) bool { return r.reportsOffsets }) {
 		rounds = 60 // warm-ups slow convergence without pausing tasks
 	}
 	for range rounds {
-		for _, r := range w.clients {
+		for _, r := range s.clients {
 			r.restore(changelogEnd)
 			r.sendFullRequest = true
-			w.sendHeartbeat(r, false)
+			s.sendHeartbeat(r, false)
 		}
-		w.advanceTime(1500)
-		w.flushWrites()
-		w.check()
+		s.advanceTime(1500)
+		s.flushWrites()
+		s.check()
 	}
-	processes, total, copies, done := make(map[string]bool), 2*w.partitionCounts["in"], 0, 0
-	d := w.coordinator.Streams.Describe("g")
-	for _, r := range w.clients {
+	processes, total, copies, done := make(map[string]bool), 2*s.partitionCounts["in"], 0, 0
+	d := s.coordinator.Streams.Describe("g")
+	for _, r := range s.clients {
 		processes[r.process] = true
 		copies += r.owned.count("standby")
 		done += r.owned.count("active")
 		if r.owned.count("warm-up") > 0 {
-			w.t.Fatalf("%s still has a warm-up task: %+v", r.id, d)
+			s.t.Fatalf("%s still has a warm-up task: %+v", r.id, d)
 		}
-		if n := r.owned.count("active"); n < total/len(w.clients) || n > total/len(w.clients)+1 {
-			w.t.Fatalf("unbalanced assignment: %s runs %d of %d tasks: %+v", r.id, n, total, d)
+		if n := r.owned.count("active"); n < total/len(s.clients) || n > total/len(s.clients)+1 {
+			s.t.Fatalf("unbalanced assignment: %s runs %d of %d tasks: %+v", r.id, n, total, d)
 		}
 	}
 	if d.State != member.StableState || done != total ||
-		copies != w.partitionCounts["in"]*min(w.standbys, len(processes)-1) {
-		w.t.Fatalf("group with %d tasks and %d standbys did not converge: %+v", total, copies, d)
+		copies != s.partitionCounts["in"]*min(s.standbys, len(processes)-1) {
+		s.t.Fatalf("group with %d tasks and %d standbys did not converge: %+v", total, copies, d)
 	}
 }
 

@@ -54,20 +54,20 @@ func NewBuilder(start int64, buf []byte) *Builder {
 }
 
 // Size returns the total size of the added batches.
-func (w *Builder) Size() int { return len(w.data) }
+func (bld *Builder) Size() int { return len(bld.data) }
 
 // End returns the offset after the last added batch, or the start offset if the segment is empty.
-func (w *Builder) End() int64 { return w.index.End }
+func (bld *Builder) End() int64 { return bld.index.End }
 
 // Add appends a copy of b. It fails if b does not follow the previous batch.
-func (w *Builder) Add(b batch.Batch) error {
-	x := &w.index
-	if b.NextOffset() <= x.End || len(w.data) > 0 && b.BaseOffset() < x.End {
+func (bld *Builder) Add(b batch.Batch) error {
+	x := &bld.index
+	if b.NextOffset() <= x.End || len(bld.data) > 0 && b.BaseOffset() < x.End {
 		return fmt.Errorf("batch with offsets [%d, %d) does not follow segment end %d",
 			b.BaseOffset(), b.NextOffset(), x.End)
 	}
 	if n := len(x.Blocks); n == 0 || x.Blocks[n-1].Bytes+int64(len(b)) > BlockBytes {
-		x.Blocks = append(x.Blocks, Block{Position: int64(len(w.data)), MaxTimestamp: -1})
+		x.Blocks = append(x.Blocks, Block{Position: int64(len(bld.data)), MaxTimestamp: -1})
 	}
 	if n := len(x.Epochs); n == 0 || x.Epochs[n-1].Epoch != b.LeaderEpoch() {
 		x.Epochs = append(x.Epochs, Epoch{b.LeaderEpoch(), max(b.BaseOffset(), x.Start)})
@@ -78,17 +78,17 @@ func (w *Builder) Add(b batch.Batch) error {
 	if !b.Control() {
 		block.MaxTimestamp = max(block.MaxTimestamp, b.MaxTimestamp())
 	}
-	w.data = append(w.data, b...)
+	bld.data = append(bld.data, b...)
 	return nil
 }
 
 // Finish returns the encoded segment, which covers the offsets up to end or the end of the last
 // batch, whichever is greater. The caller must set the Key and Created fields of the Ref and must
 // not use the Builder again.
-func (w *Builder) Finish(end int64, aborted []Aborted) ([]byte, Ref) {
-	x, size := &w.index, len(w.data)
+func (bld *Builder) Finish(end int64, aborted []Aborted) ([]byte, Ref) {
+	x, size := &bld.index, len(bld.data)
 	ref := Ref{Start: x.Start, End: max(end, x.End), Bytes: int64(size), MaxTimestamp: -1}
-	b := appendVarints(w.data, ref.Start, ref.End, int64(len(x.Blocks)))
+	b := appendVarints(bld.data, ref.Start, ref.End, int64(len(x.Blocks)))
 	for _, k := range x.Blocks {
 		ref.MaxTimestamp = max(ref.MaxTimestamp, k.MaxTimestamp)
 		b = appendVarints(b, k.Bytes, k.End, k.MaxTimestamp, int64(checksum(b[k.Position:k.Position+k.Bytes])))
@@ -164,14 +164,14 @@ func decodeIndex(section []byte, dataBytes int64) (*Index, error) {
 
 // Verify returns an error unless data is the block's content. Verified data consists of whole
 // batches.
-func (k Block) Verify(data []byte) error {
-	if int64(len(data)) != k.Bytes || checksum(data) != k.Checksum {
-		return corruptf("checksum mismatch in the block at position %d", k.Position)
+func (blk Block) Verify(data []byte) error {
+	if int64(len(data)) != blk.Bytes || checksum(data) != blk.Checksum {
+		return corruptf("checksum mismatch in the block at position %d", blk.Position)
 	}
 	for {
 		b, rest, ok := batch.Next(data)
-		if !ok || len(rest) == 0 && b.NextOffset() != k.End {
-			return corruptf("invalid batch in the block at position %d", k.Position)
+		if !ok || len(rest) == 0 && b.NextOffset() != blk.End {
+			return corruptf("invalid batch in the block at position %d", blk.Position)
 		}
 		if data = rest; len(data) == 0 {
 			return nil
@@ -181,6 +181,6 @@ func (k Block) Verify(data []byte) error {
 
 // FindBlock returns the position in Blocks of the first block that ends after offset, or
 // len(Blocks).
-func (x *Index) FindBlock(offset int64) int {
-	return sort.Search(len(x.Blocks), func(i int) bool { return x.Blocks[i].End > offset })
+func (idx *Index) FindBlock(offset int64) int {
+	return sort.Search(len(idx.Blocks), func(i int) bool { return idx.Blocks[i].End > offset })
 }

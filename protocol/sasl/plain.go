@@ -57,7 +57,7 @@ type AuthError struct {
 	Err  error
 }
 
-func (r *AuthError) Error() string { return r.Err.Error() }
+func (e *AuthError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the cause.
-func (r *AuthError) Unwrap() error { return r.Err }
+func (e *AuthError) Unwrap() error { return e.Err }

@@ -30,19 +30,19 @@ var errLargeValue = fmt.Errorf("decoded value exceeds %d MiB", maxDecodedBytes>>
 
 // chargeAvroValue deducts the size of v, excluding nested values. It fails if the budget is
 // exhausted.
-func (r *sizeBudget) chargeAvroValue(v any, _ *avro.SchemaNode) (any, error) {
+func (b *sizeBudget) chargeAvroValue(v any, _ *avro.SchemaNode) (any, error) {
 	switch v := v.(type) {
 	case map[string]any:
 		for name := range v {
-			r.remaining -= len(name) + 16
+			b.remaining -= len(name) + 16
 		}
-		r.remaining -= 16
+		b.remaining -= 16
 	case []any:
-		r.remaining -= 16 * (len(v) + 1)
+		b.remaining -= 16 * (len(v) + 1)
 	case string:
-		r.remaining -= len(v)
+		b.remaining -= len(v)
 	}
-	if r.remaining < 0 {
+	if b.remaining < 0 {
 		return nil, errLargeValue
 	}
 	return v, nil

@@ -31,10 +31,10 @@ type schemaFetcher struct {
 type transportError struct{ error }
 
 // Unwrap returns the underlying error.
-func (u *transportError) Unwrap() error { return u.error }
+func (e *transportError) Unwrap() error { return e.error }
 
 // fetchOne performs one registry request and enforces maxSchemaBytes on the running total.
-func (g *schemaFetcher) fetchOne(
+func (f *schemaFetcher) fetchOne(
 	ctx context.Context, request func(context.Context) (sr.Schema, error),
 ) (sr.Schema, error) {
 	s, err := request(ctx)
@@ -42,7 +42,7 @@ func (g *schemaFetcher) fetchOne(
 	if err != nil && !errors.As(err, &respErr) && !errors.As(err, new(*http.MaxBytesError)) {
 		return s, &transportError{err}
 	}
-	if g.size += len(s.Schema); g.size > maxSchemaBytes {
+	if f.size += len(s.Schema); f.size > maxSchemaBytes {
 		return s, errSchemaTooLarge
 	}
 	return s, err
@@ -50,37 +50,37 @@ func (g *schemaFetcher) fetchOne(
 
 var errSchemaTooLarge = fmt.Errorf("schema and its references exceed %d KiB", maxSchemaBytes>>10)
 
-// fetchWithReferences fetches a schema and stores its transitive references in g.parts.
-func (g *schemaFetcher) fetchWithReferences(
+// fetchWithReferences fetches a schema and stores its transitive references in f.parts.
+func (f *schemaFetcher) fetchWithReferences(
 	ctx context.Context, request func(context.Context) (sr.Schema, error),
 ) (sr.Schema, error) {
-	s, err := g.fetchOne(ctx, request)
+	s, err := f.fetchOne(ctx, request)
 	if err == nil {
-		g.seen = map[sr.SchemaReference]bool{}
-		err = g.fetchReferences(ctx, s.References)
+		f.seen = map[sr.SchemaReference]bool{}
+		err = f.fetchReferences(ctx, s.References)
 	}
 	return s, err
 }
 
-func (g *schemaFetcher) fetchReferences(ctx context.Context, all []sr.SchemaReference) error {
+func (f *schemaFetcher) fetchReferences(ctx context.Context, all []sr.SchemaReference) error {
 	for _, one := range all {
-		if g.seen[one] {
+		if f.seen[one] {
 			continue
 		}
-		if g.seen[one] = true; len(g.seen) > maxReferences {
+		if f.seen[one] = true; len(f.seen) > maxReferences {
 			return fmt.Errorf("schema has more than %d references", maxReferences)
 		}
-		s, err := g.fetchOne(ctx, func(ctx context.Context) (sr.Schema, error) {
-			found, err := g.client.SchemaByVersion(ctx, one.Subject, one.Version)
+		s, err := f.fetchOne(ctx, func(ctx context.Context) (sr.Schema, error) {
+			found, err := f.client.SchemaByVersion(ctx, one.Subject, one.Version)
 			return found.Schema, err
 		})
 		if err == nil {
-			err = g.fetchReferences(ctx, s.References)
+			err = f.fetchReferences(ctx, s.References)
 		}
 		if err != nil {
 			return fmt.Errorf("referenced schema %s: %w", one.Subject, err)
 		}
-		g.parts = append(g.parts, referencedSchema{one.Name, s.Schema})
+		f.parts = append(f.parts, referencedSchema{one.Name, s.Schema})
 	}
 	return nil
 }

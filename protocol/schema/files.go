@@ -167,22 +167,22 @@ type sizeEstimate struct{ bytes, maxNameLen int }
 
 // add accounts for a declaration and its children. Each stores its fully qualified name; scope is
 // the length of the enclosing name.
-func (w *sizeEstimate) add(m protoreflect.Message, scope int) {
+func (e *sizeEstimate) add(m protoreflect.Message, scope int) {
 	if f := m.Descriptor().Fields().ByName("name"); f != nil && f.Kind() == protoreflect.StringKind {
 		name := len(m.Get(f).String())
-		w.maxNameLen = max(w.maxNameLen, name)
+		e.maxNameLen = max(e.maxNameLen, name)
 		scope += name + 1
 	}
-	w.bytes += scope + 1000
+	e.bytes += scope + 1000
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.Message() == nil || f.IsMap():
 		case f.IsList():
 			for i := range v.List().Len() {
-				w.add(v.List().Get(i).Message(), scope)
+				e.add(v.List().Get(i).Message(), scope)
 			}
 		default:
-			w.add(v.Message(), scope)
+			e.add(v.Message(), scope)
 		}
 		return true
 	})

@@ -41,11 +41,11 @@ type limitedResolver struct {
 }
 
 // FindMessageByURL implements protoregistry.MessageTypeResolver.
-func (f *limitedResolver) FindMessageByURL(url string) (protoreflect.MessageType, error) {
-	if f.remaining--; f.remaining < 0 {
+func (r *limitedResolver) FindMessageByURL(url string) (protoreflect.MessageType, error) {
+	if r.remaining--; r.remaining < 0 {
 		return nil, errLargeValue
 	}
-	return f.typeResolver.FindMessageByURL(url)
+	return r.typeResolver.FindMessageByURL(url)
 }
 
 // ToJSON implements Schema.

@@ -8,7 +8,7 @@ import (
 
 // chargeMessage deducts the estimated JSON size of m, stopping when the budget is exhausted. JSON
 // repeats field names, so it can be much larger than the Protobuf encoding.
-func (r *sizeBudget) chargeMessage(m protoreflect.Message, resolver *limitedResolver) {
+func (b *sizeBudget) chargeMessage(m protoreflect.Message, resolver *limitedResolver) {
 	if of := m.Descriptor(); of.FullName() == "google.protobuf.Any" {
 		kind, value := m.Get(of.Fields().ByNumber(1)), m.Get(of.Fields().ByNumber(2))
 		one := &anypb.Any{TypeUrl: kind.String(), Value: value.Bytes()}
@@ -17,38 +17,38 @@ func (r *sizeBudget) chargeMessage(m protoreflect.Message, resolver *limitedReso
 		}
 	}
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		r.remaining -= len(f.TextName())
+		b.remaining -= len(f.TextName())
 		switch {
 		case f.IsList():
-			for i := 0; i < v.List().Len() && r.remaining >= 0; i++ {
-				r.chargeValue(f, v.List().Get(i), resolver)
+			for i := 0; i < v.List().Len() && b.remaining >= 0; i++ {
+				b.chargeValue(f, v.List().Get(i), resolver)
 			}
 		case f.IsMap():
 			v.Map().Range(func(key protoreflect.MapKey, v protoreflect.Value) bool {
-				r.remaining -= len(key.String())
-				r.chargeValue(f.MapValue(), v, resolver)
-				return r.remaining >= 0
+				b.remaining -= len(key.String())
+				b.chargeValue(f.MapValue(), v, resolver)
+				return b.remaining >= 0
 			})
 		default:
-			r.chargeValue(f, v, resolver)
+			b.chargeValue(f, v, resolver)
 		}
-		return r.remaining >= 0
+		return b.remaining >= 0
 	})
 }
 
 // chargeValue deducts the estimated JSON size of a field value.
-func (r *sizeBudget) chargeValue(f protoreflect.FieldDescriptor, v protoreflect.Value, resolver *limitedResolver) {
-	r.remaining -= 8
+func (b *sizeBudget) chargeValue(f protoreflect.FieldDescriptor, v protoreflect.Value, resolver *limitedResolver) {
+	b.remaining -= 8
 	switch v := v.Interface().(type) {
 	case string:
-		r.remaining -= len(v)
+		b.remaining -= len(v)
 	case []byte:
-		r.remaining -= len(v)
+		b.remaining -= len(v)
 	case protoreflect.EnumNumber:
 		if symbol := f.Enum().Values().ByNumber(v); symbol != nil {
-			r.remaining -= len(symbol.Name())
+			b.remaining -= len(symbol.Name())
 		}
 	case protoreflect.Message:
-		r.chargeMessage(v, resolver)
+		b.chargeMessage(v, resolver)
 	}
 }

@@ -21,20 +21,20 @@ type guardedTransport struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (w guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := w.RoundTripper.RoundTrip(r)
+func (t guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.RoundTripper.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(http.MaxBytesReader(nil, resp.Body, w.maxBytes))
+	body, err := io.ReadAll(http.MaxBytesReader(nil, resp.Body, t.maxBytes))
 	switch {
 	case err != nil:
 		return nil, err
 	case resp.StatusCode >= http.StatusMultipleChoices:
 		body = redactErrorBody(r, resp.StatusCode, body)
-	case countJSONSeparators(body) >= MaxJSONValues(w.maxBytes):
-		return nil, &http.MaxBytesError{Limit: w.maxBytes}
+	case countJSONSeparators(body) >= MaxJSONValues(t.maxBytes):
+		return nil, &http.MaxBytesError{Limit: t.maxBytes}
 	}
 	resp.Body, resp.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	return resp, nil

@@ -22,19 +22,19 @@ type AckBatch struct {
 }
 
 // typeAt returns the acknowledgement type of offset.
-func (j AckBatch) typeAt(offset int64) AckType {
-	if len(j.Types) == 1 {
-		return AckType(j.Types[0])
+func (b AckBatch) typeAt(offset int64) AckType {
+	if len(b.Types) == 1 {
+		return AckType(b.Types[0])
 	}
-	return AckType(j.Types[offset-j.First])
+	return AckType(b.Types[offset-b.First])
 }
 
 // ForEachRange calls f for each maximal range with a single type, skipping offsets below from.
-func (j AckBatch) ForEachRange(from int64, f func(first, last int64, v AckType)) {
-	for first := max(j.First, from); first <= j.Last; {
-		last, v := j.Last, j.typeAt(first)
-		if len(j.Types) > 1 {
-			for last = first; last < j.Last && j.typeAt(last+1) == v; last++ {
+func (b AckBatch) ForEachRange(from int64, f func(first, last int64, v AckType)) {
+	for first := max(b.First, from); first <= b.Last; {
+		last, v := b.Last, b.typeAt(first)
+		if len(b.Types) > 1 {
+			for last = first; last < b.Last && b.typeAt(last+1) == v; last++ {
 			}
 		}
 		f(first, last, v)

@@ -49,17 +49,17 @@ type testCoordinator struct {
 	log []coordination.Record
 }
 
-func (s *testCoordinator) executeAndCommit(execute func(Callback)) (state State, err *kerr.Error) {
+func (c *testCoordinator) executeAndCommit(execute func(Callback)) (state State, err *kerr.Error) {
 	responses := 0
 	execute(func(got State, failed *kerr.Error) { responses, state, err = responses+1, got, failed })
-	writes := s.TakeWrites()
+	writes := c.TakeWrites()
 	if len(writes) > 0 && responses > 0 {
 		panic("callback ran before commit")
 	}
 	for _, w := range writes {
-		s.log = append(s.log, w.Records...)
+		c.log = append(c.log, w.Records...)
 	}
-	if s.Committed(1, len(writes)); responses != 1 {
+	if c.Committed(1, len(writes)); responses != 1 {
 		panic("callback did not run exactly once")
 	}
 	return state, err
@@ -135,8 +135,8 @@ func TestWriteFencing(t *testing.T) {
 // fixedBudget is a memory budget that tests set directly.
 type fixedBudget struct{ available int64 }
 
-func (p *fixedBudget) Charge(_ fairshare.ID, bytes int64) { p.available -= bytes }
-func (p *fixedBudget) Available(fairshare.Tenant) int64   { return p.available }
+func (b *fixedBudget) Charge(_ fairshare.ID, bytes int64) { b.available -= bytes }
+func (b *fixedBudget) Available(fairshare.Tenant) int64   { return b.available }
 
 // A state can grow within the budget or up to guaranteedStateBytes, and can always shrink.
 func TestWriteRespectsMemoryBudget(t *testing.T) {

@@ -25,37 +25,37 @@ const minIdleRetentionMS = 600_000
 type evictionIndex map[fairshare.ID]*evictionLists
 
 // update moves t to the appropriate list after a metadata change.
-func (x evictionIndex) update(t *transaction, owner fairshare.ID) {
-	if x.remove(t); !t.isIdle() {
+func (i evictionIndex) update(t *transaction, owner fairshare.ID) {
+	if i.remove(t); !t.isIdle() {
 		return
 	}
-	if x[owner] == nil {
-		x[owner] = new(evictionLists)
+	if i[owner] == nil {
+		i[owner] = new(evictionLists)
 	}
-	lru := &x[owner].idle
+	lru := &i[owner].idle
 	if t.unused {
-		lru = &x[owner].unused
+		lru = &i[owner].unused
 	}
 	t.lruOwner, t.lruList, t.lruElement = owner, lru, lru.PushBack(t)
 }
 
-func (x evictionIndex) remove(t *transaction) {
+func (i evictionIndex) remove(t *transaction) {
 	if t.lruList == nil {
 		return
 	}
 	t.lruList.Remove(t.lruElement)
 	t.lruList, t.lruElement = nil, nil
-	if f := x[t.lruOwner]; f.unused.Len()+f.idle.Len() == 0 {
-		delete(x, t.lruOwner)
+	if f := i[t.lruOwner]; f.unused.Len()+f.idle.Len() == 0 {
+		delete(i, t.lruOwner)
 	}
 }
 
 // nextVictim returns the next ID to evict other than exclude, or nil. exclude may be nil.
-func (f *evictionLists) nextVictim(now int64, exclude *transaction) *transaction {
-	if t := oldestExcept(&f.unused, exclude); t != nil {
+func (l *evictionLists) nextVictim(now int64, exclude *transaction) *transaction {
+	if t := oldestExcept(&l.unused, exclude); t != nil {
 		return t
 	}
-	if t := oldestExcept(&f.idle, exclude); t != nil && now-t.updateTime >= minIdleRetentionMS {
+	if t := oldestExcept(&l.idle, exclude); t != nil && now-t.updateTime >= minIdleRetentionMS {
 		return t
 	}
 	return nil

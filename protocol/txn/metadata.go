@@ -66,9 +66,9 @@ const unusedTag = 1001
 // marker topics are resolved using the coordinator node's current metadata.
 const raftGroupTag = 1002
 
-// isInitial reports whether e is the result of the ID's first InitProducerId request.
-func (e *txnMetadata) isInitial() bool {
-	return e.state == empty && e.epoch == 0 && e.prevProducerID == None
+// isInitial reports whether m is the result of the ID's first InitProducerId request.
+func (m *txnMetadata) isInitial() bool {
+	return m.state == empty && m.epoch == 0 && m.prevProducerID == None
 }
 
 func recordKey(id string) []byte {
@@ -77,29 +77,29 @@ func recordKey(id string) []byte {
 	return k.AppendTo(nil)
 }
 
-// encodeRecord returns the log record for id, or a tombstone if e is nil.
-func (e *txnMetadata) encodeRecord(id string) coordination.Record {
-	if e == nil {
+// encodeRecord returns the log record for id, or a tombstone if m is nil.
+func (m *txnMetadata) encodeRecord(id string) coordination.Record {
+	if m == nil {
 		return coordination.Record{Key: recordKey(id)}
 	}
 	v := kmsg.NewTxnMetadataValue()
-	v.Version, v.State, v.ClientTransactionVersion = valueVersion, e.state, e.version
-	v.ProducerID, v.PreviousProducerID, v.NextProducerID = e.producerID, e.prevProducerID, e.nextProducerID
-	v.ProducerEpoch, v.TimeoutMillis = e.epoch, e.timeoutMS
-	v.LastUpdateTimestamp, v.StartTimestamp = e.updateTime, e.startTime
-	if e.lastProducerEpoch != None {
-		v.UnknownTags.Set(lastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(e.lastProducerEpoch)))
+	v.Version, v.State, v.ClientTransactionVersion = valueVersion, m.state, m.version
+	v.ProducerID, v.PreviousProducerID, v.NextProducerID = m.producerID, m.prevProducerID, m.nextProducerID
+	v.ProducerEpoch, v.TimeoutMillis = m.epoch, m.timeoutMS
+	v.LastUpdateTimestamp, v.StartTimestamp = m.updateTime, m.startTime
+	if m.lastProducerEpoch != None {
+		v.UnknownTags.Set(lastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(m.lastProducerEpoch)))
 	}
-	if e.unused && !e.isInitial() {
+	if m.unused && !m.isInitial() {
 		v.UnknownTags.Set(unusedTag, nil)
 	}
-	if e.raftGroup != 0 {
-		v.UnknownTags.Set(raftGroupTag, binary.BigEndian.AppendUint64(nil, e.raftGroup))
+	if m.raftGroup != 0 {
+		v.UnknownTags.Set(raftGroupTag, binary.BigEndian.AppendUint64(nil, m.raftGroup))
 	}
-	if e.state != empty {
-		v.Topics = make([]kmsg.TxnMetadataValueTopic, len(e.topics))
+	if m.state != empty {
+		v.Topics = make([]kmsg.TxnMetadataValueTopic, len(m.topics))
 	}
-	for i, t := range e.topics {
+	for i, t := range m.topics {
 		v.Topics[i].Topic, v.Topics[i].Partitions = t.Name, t.Partitions
 	}
 	return coordination.Record{Key: recordKey(id), Value: v.AppendTo(nil)}

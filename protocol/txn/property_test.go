@@ -91,26 +91,26 @@ type txnModel struct {
 	unanswered   int              // number of outstanding requests
 }
 
-func (w *txnModel) drawClient(t *rapid.T) *client {
-	return rapid.SampledFrom(w.clients).Draw(t, "client")
+func (m *txnModel) drawClient(t *rapid.T) *client {
+	return rapid.SampledFrom(m.clients).Draw(t, "client")
 }
 
 // expectOneResponse registers a request and returns a function that must be called exactly once.
-func (w *txnModel) expectOneResponse(request string) func() {
-	w.unanswered++
+func (m *txnModel) expectOneResponse(request string) func() {
+	m.unanswered++
 	called := false
 	return func() {
 		if called {
-			w.t.Fatalf("%s received two responses", request)
+			m.t.Fatalf("%s received two responses", request)
 		}
 		called = true
-		w.unanswered--
+		m.unanswered--
 	}
 }
 
 // acceptsResponse reports whether c receives a response and still has the identity that sent the
 // request.
-func (w *txnModel) acceptsResponse(c *client, previous identity) bool {
+func (m *txnModel) acceptsResponse(c *client, previous identity) bool {
 	if c.dropResponse {
 		c.dropResponse = false
 		return false
@@ -118,49 +118,49 @@ func (w *txnModel) acceptsResponse(c *client, previous identity) bool {
 	return c.identity == previous
 }
 
-func (w *txnModel) init(c *client, known bool) {
+func (m *txnModel) init(c *client, known bool) {
 	previous := c.identity
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version, r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch = 5, &c.id, 5000, None, None
 	if known {
 		r.ProducerID, r.ProducerEpoch = previous.producer, previous.epoch
 	}
-	answered := w.expectOneResponse("init")
-	w.coordinator.InitProducerID(w.now, r, func(r kmsg.Response) {
+	answered := m.expectOneResponse("init")
+	m.coordinator.InitProducerID(m.now, r, func(r kmsg.Response) {
 		answered()
 		out := r.(*kmsg.InitProducerIDResponse)
-		if out.ErrorCode == 0 && w.acceptsResponse(c, previous) {
-			w.assignIdentity(c, identity{out.ProducerID, out.ProducerEpoch})
+		if out.ErrorCode == 0 && m.acceptsResponse(c, previous) {
+			m.assignIdentity(c, identity{out.ProducerID, out.ProducerEpoch})
 		}
 	})
 }
 
 // assignIdentity gives c a producer ID and epoch, checking that they are valid and unique.
-func (w *txnModel) assignIdentity(c *client, assigned identity) {
-	if owner, has := w.epochOwners[assigned]; has && owner != c.index || assigned.epoch > maxProducerEpoch ||
+func (m *txnModel) assignIdentity(c *client, assigned identity) {
+	if owner, has := m.epochOwners[assigned]; has && owner != c.index || assigned.epoch > maxProducerEpoch ||
 		assigned.epoch < 0 {
-		w.t.Fatalf("client %d was assigned %v, which is invalid or owned by client %d", c.index, assigned, owner)
+		m.t.Fatalf("client %d was assigned %v, which is invalid or owned by client %d", c.index, assigned, owner)
 	}
-	w.epochOwners[assigned] = c.index
+	m.epochOwners[assigned] = c.index
 	c.identity, c.txn, c.added, c.requestedCommit = assigned, 0, false, nil
 }
 
-func (w *txnModel) add(c *client) {
+func (m *txnModel) add(c *client) {
 	if c.requestedCommit != nil {
 		return
 	}
 	if c.txn == 0 {
-		w.txns++
-		c.txn, c.added = w.txns, false
+		m.txns++
+		c.txn, c.added = m.txns, false
 	}
 	txn := c.txn
 	a := AddPartitionsRequest{c.id, c.identity.producer, c.identity.epoch, 0, []Topic{{"t", []int32{c.txn}}}, 0}
 	if c.usesV2 {
 		a.Version = 2
 	}
-	w.send(c.usesV2, func() {
-		answered := w.expectOneResponse("add")
-		w.coordinator.AddPartitions(w.now, a, func(err *kerr.Error) {
+	m.send(c.usesV2, func() {
+		answered := m.expectOneResponse("add")
+		m.coordinator.AddPartitions(m.now, a, func(err *kerr.Error) {
 			answered()
 			if err == nil && c.txn == txn {
 				c.added = true
@@ -170,20 +170,20 @@ func (w *txnModel) add(c *client) {
 }
 
 // send runs request and, if mayRedeliver is set, saves it for redelivery.
-func (w *txnModel) send(mayRedeliver bool, request func()) {
+func (m *txnModel) send(mayRedeliver bool, request func()) {
 	if mayRedeliver {
-		w.sent = append(w.sent, request)
+		m.sent = append(m.sent, request)
 	}
 	request()
 }
 
-func (w *txnModel) redeliver(which int) {
-	if len(w.sent) > 0 {
-		w.sent[which%len(w.sent)]()
+func (m *txnModel) redeliver(which int) {
+	if len(m.sent) > 0 {
+		m.sent[which%len(m.sent)]()
 	}
 }
 
-func (w *txnModel) end(c *client, commit bool) {
+func (m *txnModel) end(c *client, commit bool) {
 	previous, txn := c.identity, c.txn
 	if c.requestedCommit != nil {
 		commit = *c.requestedCommit
@@ -198,84 +198,85 @@ func (w *txnModel) end(c *client, commit bool) {
 		return // only a V2 abort is valid without partitions; it bumps the epoch
 	}
 	c.requestedCommit = &commit
-	w.send(c.usesV2, func() {
-		answered := w.expectOneResponse("end")
-		w.coordinator.EndTxn(w.now, r, func(r kmsg.Response) {
+	m.send(c.usesV2, func() {
+		answered := m.expectOneResponse("end")
+		m.coordinator.EndTxn(m.now, r, func(r kmsg.Response) {
 			answered()
 			out := r.(*kmsg.EndTxnResponse)
 			if out.ErrorCode != 0 {
 				return
 			}
-			w.finalChecks = append(w.finalChecks, func() {
-				if got, ended := w.outcomes[txn]; ended && got != commit || commit && txn != 0 && !ended {
-					w.t.Fatalf("client %d: transaction %d acknowledged with commit=%v, but marker has commit=%v, written=%v",
+			m.finalChecks = append(m.finalChecks, func() {
+				if got, ended := m.outcomes[txn]; ended && got != commit || commit && txn != 0 && !ended {
+					m.t.Fatalf(
+						"client %d: transaction %d acknowledged with commit=%v, but marker has commit=%v, written=%v",
 						c.index, txn, commit, got, ended)
 				}
 			})
-			if !w.acceptsResponse(c, previous) {
+			if !m.acceptsResponse(c, previous) {
 				return
 			}
 			if c.txn, c.requestedCommit = 0, nil; c.usesV2 {
-				w.assignIdentity(c, identity{out.ProducerID, out.ProducerEpoch})
+				m.assignIdentity(c, identity{out.ProducerID, out.ProducerEpoch})
 			}
 		})
 	})
 }
 
 // advanceEpoch raises the epoch of id if it has no open transaction.
-func (w *txnModel) advanceEpoch(id string, epoch int16) {
-	t := w.coordinator.transactions[id]
-	if t == nil || !t.isIdle() || t.epoch >= epoch || !w.coordinator.Writable() {
+func (m *txnModel) advanceEpoch(id string, epoch int16) {
+	t := m.coordinator.transactions[id]
+	if t == nil || !t.isIdle() || t.epoch >= epoch || !m.coordinator.Writable() {
 		return
 	}
 	to := *t.txnMetadata
 	to.epoch, to.lastProducerEpoch = epoch, None
-	if err := w.coordinator.writeMetadata(id, &to); err != nil {
-		w.t.Fatal(err)
+	if err := m.coordinator.writeMetadata(id, &to); err != nil {
+		m.t.Fatal(err)
 	}
 }
 
 // checkMarkers validates and records the pending markers.
-func (w *txnModel) checkMarkers() {
-	for _, e := range w.markers {
-		if e.ProducerEpoch < w.markerEpochs[e.ProducerID] {
-			w.t.Fatalf("marker epoch regressed to %d from %d", e.ProducerEpoch, w.markerEpochs[e.ProducerID])
+func (m *txnModel) checkMarkers() {
+	for _, e := range m.markers {
+		if e.ProducerEpoch < m.markerEpochs[e.ProducerID] {
+			m.t.Fatalf("marker epoch regressed to %d from %d", e.ProducerEpoch, m.markerEpochs[e.ProducerID])
 		}
-		w.markerEpochs[e.ProducerID] = e.ProducerEpoch
+		m.markerEpochs[e.ProducerID] = e.ProducerEpoch
 		for _, txn := range e.Topics[0].Partitions {
-			if got, ended := w.outcomes[txn]; ended && got != e.Commit {
-				w.t.Fatalf("transaction %d ended twice: commit=%v, then %v", txn, got, e.Commit)
+			if got, ended := m.outcomes[txn]; ended && got != e.Commit {
+				m.t.Fatalf("transaction %d ended twice: commit=%v, then %v", txn, got, e.Commit)
 			}
-			w.outcomes[txn] = e.Commit
+			m.outcomes[txn] = e.Commit
 		}
 	}
 }
 
-func (w *txnModel) check() {
-	w.flushWrites()
-	w.out = nil
-	w.checkMarkers()
-	if err := w.checkReplay(); err != nil {
-		w.t.Fatal(err)
+func (m *txnModel) check() {
+	m.flushWrites()
+	m.out = nil
+	m.checkMarkers()
+	if err := m.checkReplay(); err != nil {
+		m.t.Fatal(err)
 	}
 }
 
 // drainAndVerify clears all faults, lets transactions complete and runs the final checks.
-func (w *txnModel) drainAndVerify() {
-	w.holdWrites, w.noProducerIDs = false, false
-	w.coordinator.SetReadOnly(false)
-	w.finishWrites(nil)
+func (m *txnModel) drainAndVerify() {
+	m.holdWrites, m.noProducerIDs = false, false
+	m.coordinator.SetReadOnly(false)
+	m.finishWrites(nil)
 	for range 3 {
-		w.advanceTime(10_000) // exceeds every timeout
-		w.flushWrites()
-		w.checkMarkers()
-		w.script.completeMarkers()
+		m.advanceTime(10_000) // exceeds every timeout
+		m.flushWrites()
+		m.checkMarkers()
+		m.script.completeMarkers()
 	}
-	w.check()
-	if s := w.coordinator.Stats(math.MaxInt); s.OpenCount != 0 || w.unanswered != 0 {
-		w.t.Fatalf("got %d unanswered requests and open transactions %+v, want none", w.unanswered, s.Open)
+	m.check()
+	if s := m.coordinator.Stats(math.MaxInt); s.OpenCount != 0 || m.unanswered != 0 {
+		m.t.Fatalf("got %d unanswered requests and open transactions %+v, want none", m.unanswered, s.Open)
 	}
-	for _, check := range w.finalChecks {
+	for _, check := range m.finalChecks {
 		check()
 	}
 }

@@ -12,34 +12,34 @@ import (
 const maxProducerEpoch = math.MaxInt16 - 1
 
 // isPrepared reports whether the outcome is decided but the markers may not all be written.
-func (e *txnMetadata) isPrepared() bool { return e.state == prepareCommit || e.state == prepareAbort }
+func (m *txnMetadata) isPrepared() bool { return m.state == prepareCommit || m.state == prepareAbort }
 
 // isIdle reports whether the ID has no ongoing or prepared transaction.
-func (e *txnMetadata) isIdle() bool { return e.state != ongoing && !e.isPrepared() }
+func (m *txnMetadata) isIdle() bool { return m.state != ongoing && !m.isPrepared() }
 
 // clientIDAndEpoch returns the producer ID and epoch that the client must use next.
-func (e *txnMetadata) clientIDAndEpoch() (producer int64, epoch int16) {
-	if e.nextProducerID != None {
-		return e.nextProducerID, 0
+func (m *txnMetadata) clientIDAndEpoch() (producer int64, epoch int16) {
+	if m.nextProducerID != None {
+		return m.nextProducerID, 0
 	}
-	return e.producerID, e.epoch
+	return m.producerID, m.epoch
 }
 
 // isEpochBumpRetry reports whether producer and epoch identify the current producer before its last
 // epoch bump, which means that it missed the response.
-func (e *txnMetadata) isEpochBumpRetry(producer int64, epoch int16) bool {
-	if epoch == None || epoch != e.lastProducerEpoch {
+func (m *txnMetadata) isEpochBumpRetry(producer int64, epoch int16) bool {
+	if epoch == None || epoch != m.lastProducerEpoch {
 		return false
 	}
-	return producer == e.producerID && epoch+1 == e.epoch ||
-		producer == e.prevProducerID && epoch >= maxProducerEpoch && e.epoch == 0
+	return producer == m.producerID && epoch+1 == m.epoch ||
+		producer == m.prevProducerID && epoch >= maxProducerEpoch && m.epoch == 0
 }
 
 // prepareAddPartitions returns metadata with topics added, starting a transaction if necessary. It
 // clears lastProducerEpoch because the producer has used its current epoch.
-func (e *txnMetadata) prepareAddPartitions(now int64, version int16, topics []Topic) *txnMetadata {
-	n := *e
-	if e.state != ongoing {
+func (m *txnMetadata) prepareAddPartitions(now int64, version int16, topics []Topic) *txnMetadata {
+	n := *m
+	if m.state != ongoing {
 		n.state, n.startTime, n.topics, n.raftGroup = ongoing, now, nil, 0
 	}
 	n.version, n.lastProducerEpoch, n.updateTime, n.unused = version, None, now, false
@@ -47,23 +47,23 @@ func (e *txnMetadata) prepareAddPartitions(now int64, version int16, topics []To
 	return &n
 }
 
-// withMinRaftGroup returns a copy of e whose Raft group ID is at least raftGroup. See
+// withMinRaftGroup returns a copy of m whose Raft group ID is at least raftGroup. See
 // AddPartitionsRequest.RaftGroup.
-func (e *txnMetadata) withMinRaftGroup(raftGroup uint64) *txnMetadata {
-	n := *e
-	n.raftGroup = max(e.raftGroup, raftGroup)
+func (m *txnMetadata) withMinRaftGroup(raftGroup uint64) *txnMetadata {
+	n := *m
+	n.raftGroup = max(m.raftGroup, raftGroup)
 	return &n
 }
 
 // prepareInit returns metadata with a bumped epoch, or with producer ID nextID if the epoch is
 // exhausted. lastProducerEpoch is the requester's previous epoch, or None for a new producer
 // instance.
-func (e *txnMetadata) prepareInit(now int64, timeout int32, nextID int64, lastProducerEpoch int16) *txnMetadata {
-	n := *e
+func (m *txnMetadata) prepareInit(now int64, timeout int32, nextID int64, lastProducerEpoch int16) *txnMetadata {
+	n := *m
 	n.state, n.topics, n.startTime, n.updateTime = empty, nil, None, now
 	n.timeoutMS, n.lastProducerEpoch = timeout, lastProducerEpoch
-	if e.epoch >= maxProducerEpoch {
-		n.prevProducerID, n.producerID, n.epoch = e.producerID, nextID, 0
+	if m.epoch >= maxProducerEpoch {
+		n.prevProducerID, n.producerID, n.epoch = m.producerID, nextID, 0
 	} else {
 		n.epoch++
 	}
@@ -72,8 +72,8 @@ func (e *txnMetadata) prepareInit(now int64, timeout int32, nextID int64, lastPr
 
 // prepareEndV1 returns the PrepareCommit or PrepareAbort entry with an unchanged producer epoch. The
 // markers use protocol V1, regardless of the version with which the partitions were added.
-func (e *txnMetadata) prepareEndV1(now int64, commit bool) *txnMetadata {
-	n := *e
+func (m *txnMetadata) prepareEndV1(now int64, commit bool) *txnMetadata {
+	n := *m
 	n.state, n.version, n.updateTime = prepareAbort, 0, now
 	if commit {
 		n.state = prepareCommit
@@ -85,24 +85,24 @@ func (e *txnMetadata) prepareEndV1(now int64, commit bool) *txnMetadata {
 // become part of the next transaction. The coordinator also uses it to fence producers of either
 // version. nextID is the new producer ID if the epoch is exhausted. See prepareInit for
 // lastProducerEpoch.
-func (e *txnMetadata) prepareEndV2(now int64, commit bool, nextID int64, lastProducerEpoch int16) *txnMetadata {
-	n := e.prepareEndV1(now, commit)
+func (m *txnMetadata) prepareEndV2(now int64, commit bool, nextID int64, lastProducerEpoch int16) *txnMetadata {
+	n := m.prepareEndV1(now, commit)
 	n.version = 2
-	if n.lastProducerEpoch, n.epoch = lastProducerEpoch, e.epoch+1; e.epoch >= maxProducerEpoch {
+	if n.lastProducerEpoch, n.epoch = lastProducerEpoch, m.epoch+1; m.epoch >= maxProducerEpoch {
 		n.nextProducerID, n.epoch = nextID, math.MaxInt16
 	}
 	return n
 }
 
 // prepareComplete returns the CompleteCommit or CompleteAbort metadata for a prepared transaction.
-func (e *txnMetadata) prepareComplete(now int64) *txnMetadata {
-	n := *e
+func (m *txnMetadata) prepareComplete(now int64) *txnMetadata {
+	n := *m
 	n.state, n.topics, n.raftGroup, n.updateTime = completeAbort, nil, 0, now
-	if e.state == prepareCommit {
+	if m.state == prepareCommit {
 		n.state = completeCommit
 	}
-	if e.nextProducerID != None {
-		n.prevProducerID, n.producerID, n.nextProducerID, n.epoch = e.producerID, e.nextProducerID, None, 0
+	if m.nextProducerID != None {
+		n.prevProducerID, n.producerID, n.nextProducerID, n.epoch = m.producerID, m.nextProducerID, None, 0
 	}
 	return &n
 }
@@ -149,22 +149,22 @@ func normalizeTopics(topics []Topic) []Topic {
 }
 
 // hasPartition reports whether a partition is in the transaction.
-func (e *txnMetadata) hasPartition(topic string, partition int32) bool {
-	i, found := slices.BinarySearchFunc(e.topics, topic, func(t Topic, name string) int {
+func (m *txnMetadata) hasPartition(topic string, partition int32) bool {
+	i, found := slices.BinarySearchFunc(m.topics, topic, func(t Topic, name string) int {
 		return strings.Compare(t.Name, name)
 	})
 	if !found {
 		return false
 	}
-	_, found = slices.BinarySearch(e.topics[i].Partitions, partition)
+	_, found = slices.BinarySearch(m.topics[i].Partitions, partition)
 	return found
 }
 
 // hasAllPartitions reports whether every partition in topics is in the transaction.
-func (e *txnMetadata) hasAllPartitions(topics []Topic) bool {
+func (m *txnMetadata) hasAllPartitions(topics []Topic) bool {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			if !e.hasPartition(t.Name, p) {
+			if !m.hasPartition(t.Name, p) {
 				return false
 			}
 		}

@@ -148,8 +148,8 @@ func (i *Image) setTopic(t *Topic) {
 	i.Topics[t.Name], i.ByID[t.ID] = t, t
 }
 
-func (c *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
-	t := i.ByID[c.ID]
+func (d *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
+	t := i.ByID[d.ID]
 	if t == nil {
 		return protocol.Errorf(kerr.UnknownTopicID, "topic ID not found")
 	}
@@ -216,21 +216,21 @@ func MergeConfigs(before map[string]string, set map[string]*string, replace bool
 	return after
 }
 
-func (c *AllocateProducerIDs) apply(i *Image, r *Result) *protocol.Error {
-	if c.Count <= 0 {
-		return protocol.Errorf(kerr.InvalidRequest, "invalid producer ID count %d: must be positive", c.Count)
+func (a *AllocateProducerIDs) apply(i *Image, r *Result) *protocol.Error {
+	if a.Count <= 0 {
+		return protocol.Errorf(kerr.InvalidRequest, "invalid producer ID count %d: must be positive", a.Count)
 	}
 	switch {
-	case c.Random == 0:
+	case a.Random == 0:
 	case i.NextProducerID < minProducerID:
-		i.NextProducerID = minProducerID + int64(c.Random%firstProducerIDSpan)
+		i.NextProducerID = minProducerID + int64(a.Random%firstProducerIDSpan)
 	case i.NextProducerID < contiguousProducerIDs:
-		i.NextProducerID += int64(c.Random % maxProducerIDGap)
+		i.NextProducerID += int64(a.Random % maxProducerIDGap)
 	}
 	r.FirstProducerID = i.NextProducerID
-	i.NextProducerID += c.Count
-	i.NextRaftGroup += c.SkipRaftGroups
-	i.NextReplica += c.SkipReplicas
+	i.NextProducerID += a.Count
+	i.NextRaftGroup += a.SkipRaftGroups
+	i.NextReplica += a.SkipReplicas
 	return nil
 }
 

@@ -54,21 +54,21 @@ type UpdateBucket struct {
 	SweptTopics []TopicID `json:"SweptTopics,omitempty"`
 }
 
-func (c *UpdateBucket) apply(i *Image, _ *Result) *protocol.Error {
+func (u *UpdateBucket) apply(i *Image, _ *Result) *protocol.Error {
 	b := &i.Bucket
-	if c.Claim.Sequence == b.Claim.Sequence+1 {
-		if former := i.BucketOwnerID(); former != c.Claim.OwnerID {
+	if u.Claim.Sequence == b.Claim.Sequence+1 {
+		if former := i.BucketOwnerID(); former != u.Claim.OwnerID {
 			b.FormerOwnerIDs = append(slices.Clip(b.FormerOwnerIDs), former)
 		}
-		b.Claim = c.Claim
+		b.Claim = u.Claim
 	}
-	if c.Point != "" && !slices.Contains(b.Points, c.Point) {
-		points := append(slices.Clone(b.Points), c.Point)
+	if u.Point != "" && !slices.Contains(b.Points, u.Point) {
+		points := append(slices.Clone(b.Points), u.Point)
 		b.Points = points[max(len(points)-maxRecordedPoints, 0):]
 	}
-	if len(c.SweptTopics) > 0 {
+	if len(u.SweptTopics) > 0 {
 		b.DeletedTopics = slices.DeleteFunc(slices.Clone(b.DeletedTopics), func(id TopicID) bool {
-			return slices.Contains(c.SweptTopics, id)
+			return slices.Contains(u.SweptTopics, id)
 		})
 	}
 	return nil

@@ -137,7 +137,7 @@ var ErrUpgradeRequired = errors.New("this build is too old")
 // upgradeRequiredError is a detailed message that matches ErrUpgradeRequired.
 type upgradeRequiredError string
 
-func (b upgradeRequiredError) Error() string      { return string(b) }
+func (e upgradeRequiredError) Error() string      { return string(e) }
 func (upgradeRequiredError) Is(target error) bool { return target == ErrUpgradeRequired }
 
 func errUnsupportedLevel(feature string, level int16) error {
@@ -159,13 +159,13 @@ type FeatureUpdate struct {
 	Downgrade bool   `json:"Downgrade,omitempty"`
 }
 
-func (c *UpdateFeatures) apply(i *Image, _ *Result) *protocol.Error {
+func (f *UpdateFeatures) apply(i *Image, _ *Result) *protocol.Error {
 	levels := maps.Clone(i.Levels)
 	if levels == nil {
 		levels = make(map[string]int16)
 	}
-	for at, u := range c.Updates {
-		if slices.ContainsFunc(c.Updates[:at], func(o FeatureUpdate) bool { return o.Name == u.Name }) {
+	for at, u := range f.Updates {
+		if slices.ContainsFunc(f.Updates[:at], func(o FeatureUpdate) bool { return o.Name == u.Name }) {
 			return protocol.Errorf(kerr.InvalidRequest, "feature %s is listed twice", u.Name)
 		}
 		if err := i.validateFeatureUpdate(u); err != nil {

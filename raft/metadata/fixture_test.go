@@ -47,61 +47,61 @@ func registerCommand(n NodeID, incarnation uint64) Command {
 }
 
 // apply encodes and applies a command.
-func (h *fixture) apply(c Command) Result {
-	h.t.Helper()
+func (f *fixture) apply(c Command) Result {
+	f.t.Helper()
 	data, err := c.Encode()
 	if err != nil {
-		h.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	h.index++
-	r, err := h.m.Apply(h.index, 1, data)
+	f.index++
+	r, err := f.m.Apply(f.index, 1, data)
 	if err != nil {
-		h.t.Fatalf("%s: %v", data, err)
+		f.t.Fatalf("%s: %v", data, err)
 	}
 	return r.(Result)
 }
 
-func (h *fixture) mustApply(c Command) *Image {
-	h.t.Helper()
-	if r := h.apply(c); r.Err != nil {
-		h.t.Fatalf("command rejected: %v", r.Err)
+func (f *fixture) mustApply(c Command) *Image {
+	f.t.Helper()
+	if r := f.apply(c); r.Err != nil {
+		f.t.Fatalf("command rejected: %v", r.Err)
 	}
-	return h.m.Image()
+	return f.m.Image()
 }
 
 // mustReject verifies that c is rejected without changing the image, and returns the error.
-func (h *fixture) mustReject(c Command) *protocol.Error {
-	h.t.Helper()
-	before := h.m.Image()
-	r := h.apply(c)
+func (f *fixture) mustReject(c Command) *protocol.Error {
+	f.t.Helper()
+	before := f.m.Image()
+	r := f.apply(c)
 	if r.Err == nil {
-		h.t.Fatalf("command was accepted, want an error: %+v", c)
+		f.t.Fatalf("command was accepted, want an error: %+v", c)
 	}
-	if !before.cloneAt(h.index).Equal(h.m.Image()) {
-		h.t.Fatalf("rejected command (%v) changed the image", r.Err)
+	if !before.cloneAt(f.index).Equal(f.m.Image()) {
+		f.t.Fatalf("rejected command (%v) changed the image", r.Err)
 	}
 	return r.Err
 }
 
 // partition returns partition 0 of topic "t".
-func (h *fixture) partition() *Partition { return h.m.Image().Partition("t", 0) }
+func (f *fixture) partition() *Partition { return f.m.Image().Partition("t", 0) }
 
 // reportMembers reports the members of the partition at the given index of its log.
-func (h *fixture) reportMembers(index uint64, voters, learners []storage.ReplicaID) *Partition {
-	h.t.Helper()
-	p := h.partition()
-	h.mustApply(Command{
+func (f *fixture) reportMembers(index uint64, voters, learners []storage.ReplicaID) *Partition {
+	f.t.Helper()
+	p := f.partition()
+	f.mustApply(Command{
 		ReportMembership: &ReportMembership{[]MembershipReport{{p.RaftGroup, p.Version, index, voters, learners}}},
 	})
-	return h.partition()
+	return f.partition()
 }
 
-func (h *fixture) reassign(nodes ...NodeID) *Partition {
-	h.t.Helper()
-	h.mustApply(Command{
-		AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voterTargets(nodes...)},
+func (f *fixture) reassign(nodes ...NodeID) *Partition {
+	f.t.Helper()
+	f.mustApply(Command{
+		AlterReplicas: &AlterReplicas{RaftGroup: f.partition().RaftGroup, Targets: voterTargets(nodes...)},
 	})
-	return h.partition()
+	return f.partition()
 }
 
 func voterTargets(nodes ...NodeID) (targets []Target) {
@@ -136,9 +136,9 @@ func formatReplicas(p *Partition) string {
 	return s[1:]
 }
 
-func (h *fixture) expectReplicas(want string) {
-	h.t.Helper()
-	if got := formatReplicas(h.partition()); got != want {
-		h.t.Fatalf("got replicas %q, want %q", got, want)
+func (f *fixture) expectReplicas(want string) {
+	f.t.Helper()
+	if got := formatReplicas(f.partition()); got != want {
+		f.t.Fatalf("got replicas %q, want %q", got, want)
 	}
 }

@@ -29,27 +29,27 @@ func (i *Image) setPartition(p *Partition) {
 	i.setTopic(&t)
 }
 
-func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
-	before := i.RaftGroup(c.RaftGroup)
+func (a *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
+	before := i.RaftGroup(a.RaftGroup)
 	if before == nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition no longer exists")
 	}
-	if c.ExpectedReplicas != nil && !slices.Equal(c.ExpectedReplicas, replicaIDs(before.Replicas)) {
+	if a.ExpectedReplicas != nil && !slices.Equal(a.ExpectedReplicas, replicaIDs(before.Replicas)) {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"the replicas of %s-%d were changed concurrently: refresh the assignment and retry",
 			before.Topic, before.Index)
 	}
-	if c.UnlessPinned && before.Pinned {
+	if a.UnlessPinned && before.Pinned {
 		return protocol.Errorf(kerr.InvalidRequest, "cannot rebalance %s-%d: its assignment is pinned",
 			before.Topic, before.Index)
 	}
-	if err := c.validateTargets(i, before); err != nil {
+	if err := a.validateTargets(i, before); err != nil {
 		return err
 	}
 	p := *before
 	p.Version, p.Replicas, p.Leaving = i.Index, nil, nil
 	retained := make(map[storage.ReplicaID]bool)
-	for _, t := range c.Targets {
+	for _, t := range a.Targets {
 		r, ok := before.findReusableReplica(i, t)
 		if !ok {
 			r = i.allocateReplica(i.Nodes[t.Node], t.Role)
@@ -62,10 +62,10 @@ func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 			p.addLeaving(r, i.IsReplicaLost(r))
 		}
 	}
-	if c.TargetVoters > 0 {
-		p.TargetVoters = c.TargetVoters
+	if a.TargetVoters > 0 {
+		p.TargetVoters = a.TargetVoters
 	}
-	p.Pinned = before.Pinned || c.Pin
+	p.Pinned = before.Pinned || a.Pin
 	moved := !slices.Equal(p.Replicas, before.Replicas) || !slices.Equal(p.Leaving, before.Leaving)
 	if !moved {
 		p.Version = before.Version
@@ -76,14 +76,14 @@ func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	return nil
 }
 
-func (c *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
-	if c.Topic != "" && i.Topics[c.Topic] == nil {
-		return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", c.Topic)
+func (r *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
+	if r.Topic != "" && i.Topics[r.Topic] == nil {
+		return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", r.Topic)
 	}
 	before := i.Topics
 	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
 	for name, t := range before {
-		if c.Topic != "" && c.Topic != name ||
+		if r.Topic != "" && r.Topic != name ||
 			!slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.Pinned }) {
 			continue
 		}
@@ -100,16 +100,16 @@ func (c *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
 }
 
 // validateTargets returns an error if the targets are not a valid assignment for p.
-func (c *AlterReplicas) validateTargets(i *Image, p *Partition) *protocol.Error {
+func (a *AlterReplicas) validateTargets(i *Image, p *Partition) *protocol.Error {
 	voters := 0
-	for at, t := range c.Targets {
+	for at, t := range a.Targets {
 		node := i.Nodes[t.Node]
 		_, reused := p.findReusableReplica(i, t)
 		rejection := i.CheckNodeEligible(t.Node)
 		switch {
 		case node == nil:
 			return rejection
-		case slices.ContainsFunc(c.Targets[:at], func(o Target) bool { return o.Node == t.Node }):
+		case slices.ContainsFunc(a.Targets[:at], func(o Target) bool { return o.Node == t.Node }):
 			return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d is listed twice", t.Node)
 		case !reused && rejection != nil:
 			return rejection
@@ -122,10 +122,10 @@ func (c *AlterReplicas) validateTargets(i *Image, p *Partition) *protocol.Error 
 	switch {
 	case voters == 0:
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "at least one replica must be a voter")
-	case c.Targets[0].Role != Voter:
+	case a.Targets[0].Role != Voter:
 		return protocol.Errorf(kerr.InvalidReplicaAssignment,
 			"the first replica is the preferred leader: it must be a voter")
-	case p.RaftGroup == MetaRaftGroup && !slices.Equal(sortedNodes(c.Targets), sortedNodes(targetsOf(p))):
+	case p.RaftGroup == MetaRaftGroup && !slices.Equal(sortedNodes(a.Targets), sortedNodes(targetsOf(p))):
 		return protocol.Errorf(kerr.InvalidReplicaAssignment,
 			"the metadata Raft group must have a replica on every node")
 	}
@@ -174,8 +174,8 @@ func replicaIDs(replicas []Replica) []storage.ReplicaID {
 	return out
 }
 
-func (c *ReportMembership) apply(i *Image, _ *Result) *protocol.Error {
-	for _, s := range c.RaftGroups {
+func (m *ReportMembership) apply(i *Image, _ *Result) *protocol.Error {
+	for _, s := range m.RaftGroups {
 		if p := i.RaftGroup(s.RaftGroup); p != nil && s.Version == p.Version && s.Index > p.ReportedIndex {
 			i.setPartition(i.applyMembershipReport(p, s))
 		}
@@ -220,15 +220,15 @@ func (i *Image) CheckReplaceable(p *Partition, r storage.ReplicaID) *protocol.Er
 	return protocol.Errorf(kerr.KafkaStorageError, "cannot replace replica %d: it has the only copy of the log", r)
 }
 
-func (c *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
-	before := i.RaftGroup(c.RaftGroup)
+func (rr *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
+	before := i.RaftGroup(rr.RaftGroup)
 	if before == nil {
 		return nil
 	}
 	p := *before
 	p.Version = i.Index
-	if at := slices.IndexFunc(p.Leaving, func(r Replica) bool { return r.ID == c.Replica }); at >= 0 {
-		if err := i.CheckReplaceable(before, c.Replica); err != nil {
+	if at := slices.IndexFunc(p.Leaving, func(r Replica) bool { return r.ID == rr.Replica }); at >= 0 {
+		if err := i.CheckReplaceable(before, rr.Replica); err != nil {
 			return err
 		}
 		p.Leaving = slices.Clone(p.Leaving)
@@ -236,7 +236,7 @@ func (c *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
 		i.setPartition(&p)
 		return nil
 	}
-	at := slices.IndexFunc(p.Replicas, func(r Replica) bool { return r.ID == c.Replica })
+	at := slices.IndexFunc(p.Replicas, func(r Replica) bool { return r.ID == rr.Replica })
 	if at < 0 {
 		return nil // replaced already
 	}

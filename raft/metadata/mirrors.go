@@ -113,11 +113,11 @@ type Cutover struct {
 	Unknown Unknown `json:"-"`
 }
 
-// CheckCutover returns an error if t was promoted after the cutover to which c refers. The
+// CheckCutover returns an error if t was promoted after the cutover to which a refers. The
 // attachment would otherwise treat the records of the current primary as divergent.
-func (c *AttachTopic) CheckCutover(t *Topic) *protocol.Error {
+func (a *AttachTopic) CheckCutover(t *Topic) *protocol.Error {
 	last := t.Cutover
-	if last != nil && !t.Mirror.Active() && last.TopicID == c.SourceID && last.MirrorID >= c.Cutover {
+	if last != nil && !t.Mirror.Active() && last.TopicID == a.SourceID && last.MirrorID >= a.Cutover {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"the cutover report is outdated, because topic %q was promoted on this cluster afterwards: "+
 				"check which cluster is the primary, and use the report of the latest promotion", t.Name)
@@ -156,74 +156,74 @@ func (i *Image) checkMirrorCanGrow(link *TopicMirror) *protocol.Error {
 	return nil
 }
 
-func (c *AlterMirror) apply(i *Image, _ *Result) *protocol.Error {
-	if c.Create != nil {
-		return c.create(i)
+func (a *AlterMirror) apply(i *Image, _ *Result) *protocol.Error {
+	if a.Create != nil {
+		return a.create(i)
 	}
-	current, err := i.FindMirror(c.Name)
+	current, err := i.FindMirror(a.Name)
 	switch {
 	case err != nil:
 		return err
-	case current.ID != c.ID:
-		return protocol.Errorf(kerr.InvalidRequest, "mirror %q was recreated during the request", c.Name)
-	case c.Delete:
-		return i.deleteMirror(c.Name)
-	case c.State != "":
-		return i.setMirrorState(*current, c.State)
+	case current.ID != a.ID:
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q was recreated during the request", a.Name)
+	case a.Delete:
+		return i.deleteMirror(a.Name)
+	case a.State != "":
+		return i.setMirrorState(*current, a.State)
 	case current.State.CutOver():
-		return protocol.Errorf(kerr.InvalidRequest, "mirror %q is %s and cannot be changed", c.Name, current.State)
-	case c.Attach != nil:
-		return c.attach(i)
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q is %s and cannot be changed", a.Name, current.State)
+	case a.Attach != nil:
+		return a.attach(i)
 	}
 	m := *current
-	if c.Source != nil {
-		m.Source = *c.Source
+	if a.Source != nil {
+		m.Source = *a.Source
 	}
-	if c.Options != nil {
-		m.Options = *c.Options
+	if a.Options != nil {
+		m.Options = *a.Options
 	}
 	return i.setMirrorChecked(m)
 }
 
-func (c *AlterMirror) create(i *Image) *protocol.Error {
+func (a *AlterMirror) create(i *Image) *protocol.Error {
 	switch {
-	case ValidateTopicName(c.Name) != nil || len(c.Name) > maxMirrorNameBytes:
+	case ValidateTopicName(a.Name) != nil || len(a.Name) > maxMirrorNameBytes:
 		return protocol.Errorf(kerr.InvalidRequest,
 			"invalid mirror name: use 1 to %d letters, digits, periods, underscores or hyphens", maxMirrorNameBytes)
-	case i.Mirrors[c.Name] != nil:
-		return protocol.Errorf(kerr.InvalidRequest, "mirror %q already exists", c.Name)
+	case i.Mirrors[a.Name] != nil:
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q already exists", a.Name)
 	case len(i.Mirrors) >= maxMirrors:
 		return protocol.Errorf(kerr.PolicyViolation, "the maximum of %d mirrors is reached: delete one", maxMirrors)
-	case c.Create.SourceClusterID == i.ClusterID:
+	case a.Create.SourceClusterID == i.ClusterID:
 		return protocol.Errorf(kerr.InvalidRequest, "the source of a mirror must be another cluster")
 	}
-	m := *c.Create
-	m.Name, m.ID = c.Name, i.Index
+	m := *a.Create
+	m.Name, m.ID = a.Name, i.Index
 	return i.setMirrorChecked(m)
 }
 
-func (c *AlterMirror) attach(i *Image) *protocol.Error {
-	t := i.ByID[c.Attach.ID]
+func (a *AlterMirror) attach(i *Image) *protocol.Error {
+	t := i.ByID[a.Attach.ID]
 	switch {
 	case t == nil || t.Internal:
 		return protocol.Errorf(kerr.InvalidRequest, "the topic is internal, or it was deleted or recreated")
-	case t.Mirror.Active() && t.Mirror.Name == c.Name:
+	case t.Mirror.Active() && t.Mirror.Name == a.Name:
 		return nil // retry
-	case len(c.Attach.Shared) > len(t.Partitions):
+	case len(a.Attach.Shared) > len(t.Partitions):
 		return protocol.Errorf(kerr.InvalidPartitions, "topic %q has only %d partitions", t.Name, len(t.Partitions))
-	case t.Mirror != nil && t.Mirror.Promoted && i.Mirrors[t.Mirror.Name].ID > c.ID:
+	case t.Mirror != nil && t.Mirror.Promoted && i.Mirrors[t.Mirror.Name].ID > a.ID:
 		// The partitions would reject the older import session.
 		return protocol.Errorf(kerr.InvalidRequest, "a newer mirror promoted topic %q: create a new mirror", t.Name)
 	}
 	if err := t.CheckWritable(); err != nil {
 		return err
 	}
-	if err := c.Attach.CheckCutover(t); err != nil {
+	if err := a.Attach.CheckCutover(t); err != nil {
 		return err
 	}
 	attached := *t
-	attached.Cutover = &Cutover{TopicID: c.Attach.SourceID, MirrorID: c.Attach.Cutover}
-	attached.Mirror = &TopicMirror{Name: c.Name, SourceID: c.Attach.SourceID, Shared: c.Attach.Shared}
+	attached.Cutover = &Cutover{TopicID: a.Attach.SourceID, MirrorID: a.Attach.Cutover}
+	attached.Mirror = &TopicMirror{Name: a.Name, SourceID: a.Attach.SourceID, Shared: a.Attach.Shared}
 	i.setTopic(&attached)
 	return nil
 }

@@ -31,19 +31,19 @@ type ConfigPrecondition map[string]*string
 var ErrConfigConflict = kerr.InvalidUpdateVersion
 
 // Record adds the current value of a setting unless it is already recorded.
-func (b ConfigPrecondition) Record(configs map[string]string, name string) {
-	if _, ok := b[name]; ok {
+func (p ConfigPrecondition) Record(configs map[string]string, name string) {
+	if _, ok := p[name]; ok {
 		return
 	}
-	b[name] = nil
+	p[name] = nil
 	if value, set := configs[name]; set {
-		b[name] = &value
+		p[name] = &value
 	}
 }
 
 // check returns ErrConfigConflict if configs no longer match the recorded values.
-func (b ConfigPrecondition) check(configs map[string]string) *protocol.Error {
-	for name, expected := range b {
+func (p ConfigPrecondition) check(configs map[string]string) *protocol.Error {
+	for name, expected := range p {
 		if actual, set := configs[name]; set != (expected != nil) || set && actual != *expected {
 			return protocol.Errorf(ErrConfigConflict, "the settings were changed concurrently")
 		}
@@ -59,13 +59,13 @@ type AlterGroup struct {
 	Replace bool               `json:"Replace"` // as in AlterConfigs
 }
 
-func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
-	if c.Group == "" || len(c.Group) > maxGroupBytes {
+func (g *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
+	if g.Group == "" || len(g.Group) > maxGroupBytes {
 		return protocol.Errorf(kerr.InvalidRequest, "group ID must be 1 to %d bytes", maxGroupBytes)
 	}
-	all := withAlteredConfigs(i.GroupConfigs, c.Group, &AlterConfigs{Set: c.Set, Replace: c.Replace})
+	all := withAlteredConfigs(i.GroupConfigs, g.Group, &AlterConfigs{Set: g.Set, Replace: g.Replace})
 	i.GroupConfigs = all
-	i.groupValues = i.groupValues.with(c.Group, configdef.Group, all[c.Group])
+	i.groupValues = i.groupValues.with(g.Group, configdef.Group, all[g.Group])
 	return nil
 }
 

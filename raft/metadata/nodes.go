@@ -29,8 +29,8 @@ func (c *FormCluster) apply(i *Image, _ *Result) *protocol.Error {
 	return nil
 }
 
-func (c *RegisterNode) apply(i *Image, _ *Result) *protocol.Error {
-	node, existing := c.Node, i.Nodes[c.Node.ID]
+func (n *RegisterNode) apply(i *Image, _ *Result) *protocol.Error {
+	node, existing := n.Node, i.Nodes[n.Node.ID]
 	switch {
 	case i.IsRetired(node.ID, node.Incarnation):
 		return protocol.Errorf(kerr.DuplicateBrokerRegistration,
@@ -108,39 +108,39 @@ func (i *Image) setState(n NodeID, s NodeState) {
 	i.Nodes[n] = &node
 }
 
-func (c *SetMaintenance) apply(i *Image, _ *Result) *protocol.Error {
-	node := i.Nodes[c.Node]
+func (m *SetMaintenance) apply(i *Image, _ *Result) *protocol.Error {
+	node := i.Nodes[m.Node]
 	switch {
 	case node == nil:
-		return errNodeNotFound(c.Node)
+		return errNodeNotFound(m.Node)
 	case !node.AcceptsReplicas():
-		return protocol.Errorf(kerr.InvalidRequest, "cannot change maintenance mode: node %d is %s", c.Node, node.State)
-	case c.On:
-		i.setState(c.Node, Maintenance)
+		return protocol.Errorf(kerr.InvalidRequest, "cannot change maintenance mode: node %d is %s", m.Node, node.State)
+	case m.On:
+		i.setState(m.Node, Maintenance)
 	default:
-		i.setState(c.Node, Active)
+		i.setState(m.Node, Active)
 	}
 	return nil
 }
 
-func (c *DrainNode) apply(i *Image, _ *Result) *protocol.Error {
-	node := i.Nodes[c.Node]
+func (n *DrainNode) apply(i *Image, _ *Result) *protocol.Error {
+	node := i.Nodes[n.Node]
 	switch {
 	case node == nil:
-		return errNodeNotFound(c.Node)
-	case c.Cancel && node.State != Draining:
-		return protocol.Errorf(kerr.InvalidRequest, "node %d is not being decommissioned, it is %s", c.Node, node.State)
-	case c.Cancel && i.IsRetired(c.Node, node.Incarnation):
-		i.setState(c.Node, Replacing)
+		return errNodeNotFound(n.Node)
+	case n.Cancel && node.State != Draining:
+		return protocol.Errorf(kerr.InvalidRequest, "node %d is not being decommissioned, it is %s", n.Node, node.State)
+	case n.Cancel && i.IsRetired(n.Node, node.Incarnation):
+		i.setState(n.Node, Replacing)
 		return nil
-	case c.Cancel:
-		i.setState(c.Node, Active)
+	case n.Cancel:
+		i.setState(n.Node, Active)
 		return nil
 	}
-	if err := i.CheckCapacityWithout(c.Node); err != nil {
+	if err := i.CheckCapacityWithout(n.Node); err != nil {
 		return err
 	}
-	i.setState(c.Node, Draining)
+	i.setState(n.Node, Draining)
 	return nil
 }
 
@@ -168,27 +168,27 @@ func (i *Image) CheckCapacityWithout(n NodeID) *protocol.Error {
 	return nil
 }
 
-func (c *ReplaceNode) apply(i *Image, _ *Result) *protocol.Error {
-	node := i.Nodes[c.Node]
+func (n *ReplaceNode) apply(i *Image, _ *Result) *protocol.Error {
+	node := i.Nodes[n.Node]
 	switch {
 	case node == nil:
-		return errNodeNotFound(c.Node)
+		return errNodeNotFound(n.Node)
 	case node.State == Replacing:
 		return nil
-	case c.Incarnation != 0 && c.Incarnation != node.Incarnation:
+	case n.Incarnation != 0 && n.Incarnation != node.Incarnation:
 		return protocol.Errorf(kerr.InvalidRequest,
-			"node %d has registered with another data directory: check its status before declaring it lost", c.Node)
+			"node %d has registered with another data directory: check its status before declaring it lost", n.Node)
 	case len(i.Nodes) == 1:
 		return protocol.Errorf(kerr.InvalidRequest,
-			"cannot replace node %d: it is the only node, so no other copy of its data exists", c.Node)
+			"cannot replace node %d: it is the only node, so no other copy of its data exists", n.Node)
 	}
 	staysDraining := node.State == Draining
-	if staysDraining && i.IsRetired(c.Node, node.Incarnation) {
+	if staysDraining && i.IsRetired(n.Node, node.Incarnation) {
 		return nil
 	}
-	i.retireIncarnation(c.Node, node.Incarnation)
+	i.retireIncarnation(n.Node, node.Incarnation)
 	if !staysDraining { // A draining node is not expected to return.
-		i.setState(c.Node, Replacing)
+		i.setState(n.Node, Replacing)
 	}
 	return nil
 }
@@ -199,23 +199,23 @@ func (i *Image) retireIncarnation(n NodeID, incarnation uint64) {
 	i.RetiredIncarnations[n] = append(slices.Clone(i.RetiredIncarnations[n]), incarnation)
 }
 
-func (c *RemoveNode) apply(i *Image, _ *Result) *protocol.Error {
-	node := i.Nodes[c.Node]
+func (n *RemoveNode) apply(i *Image, _ *Result) *protocol.Error {
+	node := i.Nodes[n.Node]
 	switch {
 	case node == nil:
-		return errNodeNotFound(c.Node)
+		return errNodeNotFound(n.Node)
 	case node.State != Draining:
-		return protocol.Errorf(kerr.InvalidRequest, "node %d is %s: decommission it first", c.Node, node.State)
+		return protocol.Errorf(kerr.InvalidRequest, "node %d is %s: decommission it first", n.Node, node.State)
 	}
-	if err := i.checkDrained(c.Node); err != nil {
+	if err := i.checkDrained(n.Node); err != nil {
 		return err
 	}
-	i.removeMetaReplica(c.Node)
+	i.removeMetaReplica(n.Node)
 	i.Nodes = maps.Clone(i.Nodes)
-	delete(i.Nodes, c.Node)
-	i.setNodeConfigs(c.Node, nil)
-	if !i.IsRetired(c.Node, node.Incarnation) {
-		i.retireIncarnation(c.Node, node.Incarnation)
+	delete(i.Nodes, n.Node)
+	i.setNodeConfigs(n.Node, nil)
+	if !i.IsRetired(n.Node, node.Incarnation) {
+		i.retireIncarnation(n.Node, node.Incarnation)
 	}
 	return nil
 }

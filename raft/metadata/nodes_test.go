@@ -107,11 +107,11 @@ func TestDecommission(t *testing.T) {
 	h.mustApply(registerCommand(3, 999)) // a new incarnation may reuse the ID
 }
 
-func (h *fixture) reportMetaMembers(index uint64, voters, learners []storage.ReplicaID) {
-	h.t.Helper()
-	h.mustApply(Command{
+func (f *fixture) reportMetaMembers(index uint64, voters, learners []storage.ReplicaID) {
+	f.t.Helper()
+	f.mustApply(Command{
 		ReportMembership: &ReportMembership{
-			[]MembershipReport{{MetaRaftGroup, h.m.Image().Meta.Version, index, voters, learners}},
+			[]MembershipReport{{MetaRaftGroup, f.m.Image().Meta.Version, index, voters, learners}},
 		},
 	})
 }

@@ -38,13 +38,13 @@ func (c *AlterConfigs) isNoop(i *Image) bool {
 
 // isNoop ignores ExpectedReplicas, because only the resulting placement matters. It returns false
 // if a lost replica must still be replaced or marked as lost.
-func (c *AlterReplicas) isNoop(i *Image) bool {
-	p := i.RaftGroup(c.RaftGroup)
-	if p == nil || len(c.Targets) != len(p.Replicas) || c.TargetVoters > 0 && c.TargetVoters != p.TargetVoters ||
-		c.Pin && !p.Pinned {
+func (a *AlterReplicas) isNoop(i *Image) bool {
+	p := i.RaftGroup(a.RaftGroup)
+	if p == nil || len(a.Targets) != len(p.Replicas) || a.TargetVoters > 0 && a.TargetVoters != p.TargetVoters ||
+		a.Pin && !p.Pinned {
 		return false
 	}
-	for at, t := range c.Targets {
+	for at, t := range a.Targets {
 		if r := p.Replicas[at]; r.Node != t.Node || r.Role != t.Role || i.IsReplicaLost(r) {
 			return false
 		}

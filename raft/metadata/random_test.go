@@ -53,64 +53,64 @@ func newClusterModel(t *rapid.T) *clusterModel {
 	return w
 }
 
-func (w *clusterModel) step() {
-	i := w.m.Image()
-	node := func() NodeID { return NodeID(rapid.IntRange(0, 6).Draw(w.t, "node")) }
-	switch rapid.IntRange(0, 11).Draw(w.t, "action") {
+func (m *clusterModel) step() {
+	i := m.m.Image()
+	node := func() NodeID { return NodeID(rapid.IntRange(0, 6).Draw(m.t, "node")) }
+	switch rapid.IntRange(0, 11).Draw(m.t, "action") {
 	case 0:
 		n := node()
-		if rapid.IntRange(0, 3).Draw(w.t, "another disk") == 0 {
-			w.incarnations[n] += 10
+		if rapid.IntRange(0, 3).Draw(m.t, "another disk") == 0 {
+			m.incarnations[n] += 10
 		}
-		w.apply(registerCommand(n, max(w.incarnations[n], uint64(n)+1)))
+		m.apply(registerCommand(n, max(m.incarnations[n], uint64(n)+1)))
 	case 1:
-		w.topics++
-		w.apply(Command{
+		m.topics++
+		m.apply(Command{
 			CreateTopic: &CreateTopic{
-				Name:      fmt.Sprint("t", w.topics),
-				ID:        TopicID{byte(w.topics)},
-				Placement: [][]NodeID{w.drawNodes("placement")},
+				Name:      fmt.Sprint("t", m.topics),
+				ID:        TopicID{byte(m.topics)},
+				Placement: [][]NodeID{m.drawNodes("placement")},
 			},
 		})
 	case 2, 3, 4:
-		targets := voterTargets(w.drawNodes("targets")...)
+		targets := voterTargets(m.drawNodes("targets")...)
 		for at := range targets {
-			targets[at].Role = Role(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(w.t, "role"))
+			targets[at].Role = Role(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(m.t, "role"))
 		}
-		w.apply(Command{AlterReplicas: &AlterReplicas{RaftGroup: w.drawRaftGroup(), Targets: targets}})
+		m.apply(Command{AlterReplicas: &AlterReplicas{RaftGroup: m.drawRaftGroup(), Targets: targets}})
 	case 5, 6, 7:
-		w.advanceMembership()
+		m.advanceMembership()
 	case 8:
-		if p := i.RaftGroup(w.drawRaftGroup()); p != nil && len(p.Replicas) > 0 {
-			r := rapid.SampledFrom(p.Members()).Draw(w.t, "lost")
-			w.apply(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, r.ID}})
+		if p := i.RaftGroup(m.drawRaftGroup()); p != nil && len(p.Replicas) > 0 {
+			r := rapid.SampledFrom(p.Members()).Draw(m.t, "lost")
+			m.apply(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, r.ID}})
 		}
 	case 9:
-		w.apply(Command{DrainNode: &DrainNode{node(), rapid.Bool().Draw(w.t, "cancel")}})
+		m.apply(Command{DrainNode: &DrainNode{node(), rapid.Bool().Draw(m.t, "cancel")}})
 	case 10:
-		w.apply(Command{ReplaceNode: &ReplaceNode{Node: node()}})
+		m.apply(Command{ReplaceNode: &ReplaceNode{Node: node()}})
 	case 11:
-		w.apply(Command{RemoveNode: &RemoveNode{node()}})
+		m.apply(Command{RemoveNode: &RemoveNode{node()}})
 	}
 }
 
-func (w *clusterModel) drawNodes(label string) []NodeID {
+func (m *clusterModel) drawNodes(label string) []NodeID {
 	return rapid.SliceOfNDistinct(rapid.Map(rapid.IntRange(0, 6), func(n int) NodeID { return NodeID(n) }), 1, 4,
-		rapid.ID).Draw(w.t, label)
+		rapid.ID).Draw(m.t, label)
 }
 
-func (w *clusterModel) drawRaftGroup() storage.RaftGroupID {
-	return FirstRaftGroup + storage.RaftGroupID(rapid.IntRange(0, 4).Draw(w.t, "group"))
+func (m *clusterModel) drawRaftGroup() storage.RaftGroupID {
+	return FirstRaftGroup + storage.RaftGroupID(rapid.IntRange(0, 4).Draw(m.t, "group"))
 }
 
 // advanceMembership moves a group one step towards its target and reports its new or previous
 // membership.
-func (w *clusterModel) advanceMembership() {
-	p := w.m.Image().RaftGroup(w.drawRaftGroup())
+func (m *clusterModel) advanceMembership() {
+	p := m.m.Image().RaftGroup(m.drawRaftGroup())
 	if p == nil {
 		return
 	}
-	now := w.memberships[p.RaftGroup]
+	now := m.memberships[p.RaftGroup]
 	before := *now
 	next := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: now.Index + 1}
 	for _, r := range p.Replicas {
@@ -125,78 +125,78 @@ func (w *clusterModel) advanceMembership() {
 	}
 	*now = next
 	report := next
-	if rapid.Bool().Draw(w.t, "late") {
+	if rapid.Bool().Draw(m.t, "late") {
 		report = before
 	}
-	w.apply(Command{ReportMembership: &ReportMembership{[]MembershipReport{report}}})
+	m.apply(Command{ReportMembership: &ReportMembership{[]MembershipReport{report}}})
 }
 
 // apply applies a command and checks the invariants common to all commands.
-func (w *clusterModel) apply(c Command) {
+func (m *clusterModel) apply(c Command) {
 	data, err := c.Encode()
 	if err != nil {
-		w.t.Fatal(err)
+		m.t.Fatal(err)
 	}
-	before, snapshotBefore := w.m.Image(), w.m.Snapshot()
-	w.index++
-	result, err := w.m.Apply(w.index, 1, data)
+	before, snapshotBefore := m.m.Image(), m.m.Snapshot()
+	m.index++
+	result, err := m.m.Apply(m.index, 1, data)
 	if err != nil {
-		w.t.Fatal(err)
+		m.t.Fatal(err)
 	}
-	after := w.m.Image()
+	after := m.m.Image()
 	if old := (&Machine{image: before}).Snapshot(); !bytes.Equal(old, snapshotBefore) {
-		w.t.Fatalf("%s mutated the previous image", data)
+		m.t.Fatalf("%s mutated the previous image", data)
 	}
-	if c.IsNoop(before) && !before.cloneAt(w.index).Equal(after) {
-		w.t.Fatalf("%s changed the image although IsNoop was true", data)
+	if c.IsNoop(before) && !before.cloneAt(m.index).Equal(after) {
+		m.t.Fatalf("%s changed the image although IsNoop was true", data)
 	}
-	if r := result.(Result); r.Err != nil && !before.cloneAt(w.index).Equal(after) {
-		w.t.Fatalf("%s was rejected (%v) but changed the image", data, r.Err)
+	if r := result.(Result); r.Err != nil && !before.cloneAt(m.index).Equal(after) {
+		m.t.Fatalf("%s was rejected (%v) but changed the image", data, r.Err)
 	}
 	if c.CreateTopic != nil && result.(Result).Err == nil {
 		for _, r := range after.Topics[c.CreateTopic.Name].Partitions[0].Replicas {
 			if after.CheckNodeEligible(r.Node) != nil {
-				w.t.Fatalf("%s placed a replica on an ineligible node", data)
+				m.t.Fatalf("%s placed a replica on an ineligible node", data)
 			}
 		}
 	}
 	restored := NewMachine()
-	if err := restored.Restore(w.m.Snapshot()); err != nil || !restored.Image().Equal(after) {
-		w.t.Fatalf("after %s: snapshot round trip changed the image (%v)", data, err)
+	if err := restored.Restore(m.m.Snapshot()); err != nil || !restored.Image().Equal(after) {
+		m.t.Fatalf("after %s: snapshot round trip changed the image (%v)", data, err)
 	}
-	w.checkImage(after, data)
+	m.checkImage(after, data)
 }
 
 // checkImage checks the topic, partition and node invariants.
-func (w *clusterModel) checkImage(i *Image, last []byte) {
+func (m *clusterModel) checkImage(i *Image, last []byte) {
 	for _, t := range i.Topics {
 		if want := i.local.topicSettings(i, t); *t.settings != *want {
-			w.t.Fatalf("after %s topic %s has the settings %+v, want %+v", last, t.Name, *t.settings, *want)
+			m.t.Fatalf("after %s topic %s has the settings %+v, want %+v", last, t.Name, *t.settings, *want)
 		}
 		for _, p := range t.Partitions {
-			w.checkPartition(i, p, last)
+			m.checkPartition(i, p, last)
 		}
 	}
-	w.checkPartition(i, i.Meta, last)
+	m.checkPartition(i, i.Meta, last)
 	for id, n := range i.Nodes {
 		if _, ok := i.MetaReplicaOnNode(id, n.Incarnation); !ok && n.State != Replacing {
-			w.t.Fatalf("after %s node %d has no replica of the metadata", last, id)
+			m.t.Fatalf("after %s node %d has no replica of the metadata", last, id)
 		}
 		if i.IsRetired(id, n.Incarnation) && n.State != Replacing && n.State != Draining {
-			w.t.Fatalf("after %s: node %d is %s with a retired incarnation", last, id, n.State)
+			m.t.Fatalf("after %s: node %d is %s with a retired incarnation", last, id, n.State)
 		}
 	}
 }
 
-func (w *clusterModel) checkPartition(i *Image, p *Partition, last []byte) {
-	if w.memberships[p.RaftGroup] == nil {
-		w.memberships[p.RaftGroup] = &MembershipReport{RaftGroup: p.RaftGroup, Index: 10, Voters: p.InitialReplicas}
+func (m *clusterModel) checkPartition(i *Image, p *Partition, last []byte) {
+	if m.memberships[p.RaftGroup] == nil {
+		m.memberships[p.RaftGroup] = &MembershipReport{RaftGroup: p.RaftGroup, Index: 10, Voters: p.InitialReplicas}
 	}
 	taken := map[NodeID]bool{}
 	votes := 0
 	for _, r := range p.Replicas {
 		if taken[r.Node] || r.Lost {
-			w.t.Fatalf("after %s: %s has a duplicate node or a lost target replica: %+v", last, p.Topic, p.Replicas)
+			m.t.Fatalf("after %s: %s has a duplicate node or a lost target replica: %+v", last, p.Topic, p.Replicas)
 		}
 		taken[r.Node] = true
 		if r.Role == Voter {
@@ -204,29 +204,29 @@ func (w *clusterModel) checkPartition(i *Image, p *Partition, last []byte) {
 		}
 	}
 	if votes == 0 {
-		w.t.Fatalf("after %s: no voters: %+v", last, p.Replicas)
+		m.t.Fatalf("after %s: no voters: %+v", last, p.Replicas)
 	}
 	seen := map[storage.ReplicaID]bool{}
 	for _, r := range p.Members() {
 		owner := fmt.Sprint(p.RaftGroup, r.Node, r.Incarnation)
-		if seen[r.ID] || w.owners[r.ID] != "" && w.owners[r.ID] != owner ||
+		if seen[r.ID] || m.owners[r.ID] != "" && m.owners[r.ID] != owner ||
 			r.ID >= i.NextReplica && p.RaftGroup != MetaRaftGroup {
-			w.t.Fatalf("after %s replica id %d is used twice: %+v", last, r.ID, p.Members())
+			m.t.Fatalf("after %s replica id %d is used twice: %+v", last, r.ID, p.Members())
 		}
-		seen[r.ID], w.owners[r.ID] = true, owner
+		seen[r.ID], m.owners[r.ID] = true, owner
 	}
-	if p.IsReconfiguring() || !w.memberships[p.RaftGroup].isAppliedTo(p) {
+	if p.IsReconfiguring() || !m.memberships[p.RaftGroup].isAppliedTo(p) {
 		return
 	}
 	for _, r := range p.Replicas {
-		if !slices.Contains(w.memberships[p.RaftGroup].Voters, r.ID) &&
-			!slices.Contains(w.memberships[p.RaftGroup].Learners, r.ID) {
-			w.t.Fatalf("after %s: replica %d is neither pending nor a member", last, r.ID)
+		if !slices.Contains(m.memberships[p.RaftGroup].Voters, r.ID) &&
+			!slices.Contains(m.memberships[p.RaftGroup].Learners, r.ID) {
+			m.t.Fatalf("after %s: replica %d is neither pending nor a member", last, r.ID)
 		}
 	}
 }
 
-// isAppliedTo reports whether s is the latest report applied to p's current version.
-func (s *MembershipReport) isAppliedTo(p *Partition) bool {
-	return s.Version == p.Version && s.Index == p.ReportedIndex
+// isAppliedTo reports whether r is the latest report applied to p's current version.
+func (r *MembershipReport) isAppliedTo(p *Partition) bool {
+	return r.Version == p.Version && r.Index == p.ReportedIndex
 }

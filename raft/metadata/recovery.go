@@ -35,8 +35,8 @@ type RecordRecovery struct {
 	Recovery Recovery `json:"Recovery"`
 }
 
-func (c *RecordRecovery) apply(i *Image, r *Result) *protocol.Error {
-	for _, n := range c.Recovery.Lost {
+func (rr *RecordRecovery) apply(i *Image, r *Result) *protocol.Error {
+	for _, n := range rr.Recovery.Lost {
 		if i.Nodes[n] == nil || i.Nodes[n].State == Replacing {
 			continue
 		}
@@ -44,8 +44,8 @@ func (c *RecordRecovery) apply(i *Image, r *Result) *protocol.Error {
 			return err
 		}
 	}
-	i.Recoveries = append(slices.Clone(i.Recoveries), c.Recovery)
-	for _, s := range c.Recovery.RaftGroups {
+	i.Recoveries = append(slices.Clone(i.Recoveries), rr.Recovery)
+	for _, s := range rr.Recovery.RaftGroups {
 		i.resetReportedIndex(s.RaftGroup)
 	}
 	return nil

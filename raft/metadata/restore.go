@@ -13,9 +13,9 @@ type FinishRestore struct {
 	Topics []TopicID `json:"Topics"`
 }
 
-func (c *FinishRestore) apply(i *Image, _ *Result) *protocol.Error {
+func (r *FinishRestore) apply(i *Image, _ *Result) *protocol.Error {
 	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
-	for _, id := range c.Topics {
+	for _, id := range r.Topics {
 		if i.ByID[id] == nil {
 			return protocol.Errorf(kerr.UnknownTopicID, "a topic was deleted during its restore")
 		}

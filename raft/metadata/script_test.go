@@ -52,8 +52,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-func (h *fixture) parseTopicCommand(t *testing.T, d *datadriven.TestData) Command {
-	c := &CreateTopic{Name: d.CmdArgs[0].Key, ID: TopicID{byte(h.index)}}
+func (f *fixture) parseTopicCommand(t *testing.T, d *datadriven.TestData) Command {
+	c := &CreateTopic{Name: d.CmdArgs[0].Key, ID: TopicID{byte(f.index)}}
 	for _, arg := range d.CmdArgs[1:] {
 		var nodes []NodeID
 		if err := json.Unmarshal([]byte("["+arg.Key+"]"), &nodes); err != nil {
@@ -65,8 +65,8 @@ func (h *fixture) parseTopicCommand(t *testing.T, d *datadriven.TestData) Comman
 }
 
 // reportTargetMembers reports that every group has reached its target membership.
-func (h *fixture) reportTargetMembers() {
-	for _, p := range h.partitions() {
+func (f *fixture) reportTargetMembers() {
+	for _, p := range f.partitions() {
 		s := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1}
 		for _, r := range p.Replicas {
 			if r.Role == Voter {
@@ -75,12 +75,12 @@ func (h *fixture) reportTargetMembers() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{s}}})
+		f.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{s}}})
 	}
 }
 
-func (h *fixture) partitions() (all []*Partition) {
-	i := h.m.Image()
+func (f *fixture) partitions() (all []*Partition) {
+	i := f.m.Image()
 	all = append(all, i.Meta)
 	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
 		all = append(all, i.Topics[name].Partitions...)
@@ -88,16 +88,16 @@ func (h *fixture) partitions() (all []*Partition) {
 	return all
 }
 
-func (h *fixture) formatState() string {
+func (f *fixture) formatState() string {
 	var out []string
-	for _, p := range h.partitions() {
+	for _, p := range f.partitions() {
 		name := "__meta"
 		if p.RaftGroup != MetaRaftGroup {
 			name = fmt.Sprintf("%s-%d", p.Topic, p.Index)
 		}
 		out = append(out, name+": "+formatReplicas(p))
 	}
-	i := h.m.Image()
+	i := f.m.Image()
 	for _, n := range slices.Sorted(maps.Keys(i.Nodes)) {
 		if s := i.Nodes[n].State; s != Active {
 			out = append(out, fmt.Sprintf("node %d: %v", n, s))

@@ -74,15 +74,15 @@ type AlterTokens struct {
 	Before int64            `json:"Before,omitempty"` // deletes tokens that expired before this time
 }
 
-func (c *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
+func (a *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
 	next := maps.Clone(i.Tokens)
 	if next == nil {
 		next = make(map[string]Token)
 	}
 	maps.DeleteFunc(next, func(id string, t Token) bool {
-		return !t.IsValidAt(c.Before) || slices.Contains(c.Delete, id)
+		return !t.IsValidAt(a.Before) || slices.Contains(a.Delete, id)
 	})
-	for id, at := range c.Expire {
+	for id, at := range a.Expire {
 		t, ok := next[id]
 		if !ok {
 			return protocol.Errorf(kerr.DelegationTokenNotFound, "Delegation token not found")
@@ -90,7 +90,7 @@ func (c *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
 		t.Expires = min(at, t.MaxExpiry)
 		next[id] = t
 	}
-	for _, t := range c.Create {
+	for _, t := range a.Create {
 		next[t.ID] = t
 		if err := checkTokenLimits(next, t); err != nil {
 			return err

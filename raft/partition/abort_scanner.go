@@ -15,47 +15,47 @@ type AbortScanner struct {
 }
 
 // AddBatch processes the next batch of the range of interest, in offset order.
-func (t *AbortScanner) AddBatch(b batch.Batch) {
+func (s *AbortScanner) AddBatch(b batch.Batch) {
 	if !b.Transactional() || b.Control() {
-		t.AddTrailingBatch(b)
+		s.AddTrailingBatch(b)
 		return
 	}
-	if t.open == nil {
-		t.open = make(map[int64]int64)
+	if s.open == nil {
+		s.open = make(map[int64]int64)
 	}
-	if _, known := t.open[b.ProducerID()]; !known {
-		t.open[b.ProducerID()] = b.BaseOffset()
+	if _, known := s.open[b.ProducerID()]; !known {
+		s.open[b.ProducerID()] = b.BaseOffset()
 	}
 }
 
 // AddTrailingBatch processes a batch after the range of interest. Only markers have an effect.
-func (t *AbortScanner) AddTrailingBatch(b batch.Batch) {
+func (s *AbortScanner) AddTrailingBatch(b batch.Batch) {
 	m, ok := b.Marker()
 	if !ok {
 		return
 	}
-	first, open := t.open[m.ProducerID]
-	if delete(t.open, m.ProducerID); open && !m.Commit {
-		t.aborted = append(t.aborted, Aborted{m.ProducerID, first, b.BaseOffset(), 0})
+	first, open := s.open[m.ProducerID]
+	if delete(s.open, m.ProducerID); open && !m.Commit {
+		s.aborted = append(s.aborted, Aborted{m.ProducerID, first, b.BaseOffset(), 0})
 	}
 }
 
 // HasOpen reports whether any scanned transaction still lacks a marker.
-func (t *AbortScanner) HasOpen() bool { return len(t.open) > 0 }
+func (s *AbortScanner) HasOpen() bool { return len(s.open) > 0 }
 
 // Aborted returns the aborted transactions sorted by marker offset. Transactions whose marker was
 // not scanned are resolved from tracked.
-func (t *AbortScanner) Aborted(tracked []Aborted) []Aborted {
+func (s *AbortScanner) Aborted(tracked []Aborted) []Aborted {
 	for _, a := range tracked {
-		if len(t.open) == 0 {
+		if len(s.open) == 0 {
 			break
 		}
-		if first, open := t.open[a.ProducerID]; open && a.Last > first {
-			if delete(t.open, a.ProducerID); a.First <= first {
-				t.aborted = append(t.aborted, a)
+		if first, open := s.open[a.ProducerID]; open && a.Last > first {
+			if delete(s.open, a.ProducerID); a.First <= first {
+				s.aborted = append(s.aborted, a)
 			}
 		}
 	}
-	slices.SortFunc(t.aborted, func(a, b Aborted) int { return cmp.Compare(a.Last, b.Last) })
-	return t.aborted
+	slices.SortFunc(s.aborted, func(a, b Aborted) int { return cmp.Compare(a.Last, b.Last) })
+	return s.aborted
 }

@@ -72,27 +72,27 @@ type BatchIterator func(from, to int64, f func(batch.Batch) error) error
 //
 // If the dirty range's keys fit in memory, Write looks up the clean records in the offset map.
 // Otherwise, Scan sorts the keys of both ranges in Scratch.
-func (s *Compactor) Scan(iterate BatchIterator) error {
-	if err := s.scanAborted(iterate); err != nil {
+func (c *Compactor) Scan(iterate BatchIterator) error {
+	if err := c.scanAborted(iterate); err != nil {
 		return err
 	}
-	if err := iterate(s.Dirty, s.Upto, s.indexDirtyBatch); err != nil || s.sorter == nil {
+	if err := iterate(c.Dirty, c.Upto, c.indexDirtyBatch); err != nil || c.sorter == nil {
 		return err
 	}
-	s.spillOffsets()
-	s.offsets = nil
-	if s.Start < s.Dirty {
-		if err := iterate(s.Start, s.Dirty, s.spillCleanBatch); err != nil {
+	c.spillOffsets()
+	c.offsets = nil
+	if c.Start < c.Dirty {
+		if err := iterate(c.Start, c.Dirty, c.spillCleanBatch); err != nil {
 			return err
 		}
 	}
-	return s.markSpilledDuplicates()
+	return c.markSpilledDuplicates()
 }
 
 // MeasureOutputBytes returns the number of bytes that Write will produce. Call it after Scan; it
 // reads all batches.
-func (s *Compactor) MeasureOutputBytes(iterate BatchIterator) (bytes int64, err error) {
-	counting := *s
+func (c *Compactor) MeasureOutputBytes(iterate BatchIterator) (bytes int64, err error) {
+	counting := *c
 	counting.txnRetained = make(map[int64]bool)
 	err = counting.Write(iterate, func(entry []byte) error { bytes += int64(len(entry)); return nil })
 	return bytes, err
@@ -100,10 +100,10 @@ func (s *Compactor) MeasureOutputBytes(iterate BatchIterator) (bytes int64, err 
 
 // Write compacts the batches and passes each resulting entry to put, which must stage and commit
 // them in order. Call it after Scan.
-func (s *Compactor) Write(iterate BatchIterator, put func(entry []byte) error) error {
-	s.recordsScanned = 0
-	err := iterate(s.Start, s.Upto, func(b batch.Batch) error {
-		entry, err := s.CompactBatch(b)
+func (c *Compactor) Write(iterate BatchIterator, put func(entry []byte) error) error {
+	c.recordsScanned = 0
+	err := iterate(c.Start, c.Upto, func(b batch.Batch) error {
+		entry, err := c.CompactBatch(b)
 		if err != nil || entry == nil {
 			return err
 		}
@@ -112,7 +112,7 @@ func (s *Compactor) Write(iterate BatchIterator, put func(entry []byte) error) e
 	if err != nil {
 		return err
 	}
-	for _, entry := range s.Finish() {
+	for _, entry := range c.Finish() {
 		if err := put(entry); err != nil {
 			return err
 		}
@@ -122,15 +122,15 @@ func (s *Compactor) Write(iterate BatchIterator, put func(entry []byte) error) e
 
 // scanAborted finds aborted batches below AbortedFrom by reading the log. It holds a bounded number
 // of transactions at a time and records one bit per batch.
-func (s *Compactor) scanAborted(iterate BatchIterator) error {
-	for from, end := s.Dirty, min(s.AbortedFrom, s.Upto); from < end; {
-		to, aborts, err := s.scanAbortedRange(iterate, from, end)
+func (c *Compactor) scanAborted(iterate BatchIterator) error {
+	for from, end := c.Dirty, min(c.AbortedFrom, c.Upto); from < end; {
+		to, aborts, err := c.scanAbortedRange(iterate, from, end)
 		if err != nil {
 			return err
 		}
 		err = iterate(from, to, func(b batch.Batch) error {
 			if aborts.contains(b) {
-				s.scannedAborts.add(b.BaseOffset() - s.Dirty)
+				c.scannedAborts.add(b.BaseOffset() - c.Dirty)
 			}
 			return nil
 		})
@@ -146,16 +146,16 @@ var errScanComplete = errors.New("partition: aborted transaction scan is complet
 
 // scanAbortedRange returns the aborted transactions with batches in [from, to). to is end, or lower
 // if more than Keys/4 transactions were aborted.
-func (s *Compactor) scanAbortedRange(iterate BatchIterator, from, end int64) (to int64, _ abortedIndex, err error) {
+func (c *Compactor) scanAbortedRange(iterate BatchIterator, from, end int64) (to int64, _ abortedIndex, err error) {
 	var scanner AbortScanner
 	to = end
-	err = iterate(from, s.AbortedFrom, func(b batch.Batch) error {
+	err = iterate(from, c.AbortedFrom, func(b batch.Batch) error {
 		if b.BaseOffset() < to {
 			scanner.AddBatch(b)
 		} else {
 			scanner.AddTrailingBatch(b)
 		}
-		if s.Keys > 0 && to == end && len(scanner.aborted) > s.Keys/4 {
+		if c.Keys > 0 && to == end && len(scanner.aborted) > c.Keys/4 {
 			to = min(b.NextOffset(), end)
 		}
 		if b.NextOffset() >= to && !scanner.HasOpen() {
@@ -170,35 +170,35 @@ func (s *Compactor) scanAbortedRange(iterate BatchIterator, from, end int64) (to
 }
 
 // wasAborted reports whether b belongs to an aborted transaction.
-func (s *Compactor) wasAborted(b batch.Batch) bool {
-	return s.trackedAborts.contains(b) || s.scannedAborts.has(b.BaseOffset()-s.Dirty)
+func (c *Compactor) wasAborted(b batch.Batch) bool {
+	return c.trackedAborts.contains(b) || c.scannedAborts.has(b.BaseOffset()-c.Dirty)
 }
 
 // indexDirtyBatch adds the keys of an uncompacted batch to the offset map and marks their earlier
 // records as superseded.
-func (s *Compactor) indexDirtyBatch(b batch.Batch) error {
-	if b.Control() || s.wasAborted(b) || !isReadable(b) {
+func (c *Compactor) indexDirtyBatch(b batch.Batch) error {
+	if b.Control() || c.wasAborted(b) || !isReadable(b) {
 		return nil
 	}
 	err := b.EachRecordInfo(func(r batch.RecordInfo) bool {
-		if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto {
-			s.indexKey(digestKey(r.Key), r.Offset)
+		if r.Key != nil && r.Offset >= c.Dirty && r.Offset < c.Upto {
+			c.indexKey(digestKey(r.Key), r.Offset)
 		}
 		return true
 	})
-	if err == nil && s.sorter != nil {
-		return s.sorter.err
+	if err == nil && c.sorter != nil {
+		return c.sorter.err
 	}
 	return err
 }
 
-func (s *Compactor) indexKey(k keyDigest, offset int64) {
-	if before, found := s.offsets.lookup(k); found {
-		s.superseded.add(before - s.Dirty)
-	} else if s.Keys > 0 && len(s.offsets) == s.Keys {
-		s.spillOffsets()
+func (c *Compactor) indexKey(k keyDigest, offset int64) {
+	if before, found := c.offsets.lookup(k); found {
+		c.superseded.add(before - c.Dirty)
+	} else if c.Keys > 0 && len(c.offsets) == c.Keys {
+		c.spillOffsets()
 	}
-	s.offsets[k] = offset
+	c.offsets[k] = offset
 }
 
 // isReadable reports whether b's records can be decoded. An unreadable batch is retained unchanged
@@ -208,40 +208,40 @@ func isReadable(b batch.Batch) bool {
 }
 
 // spillOffsets moves the contents of the offset map to the sorter.
-func (s *Compactor) spillOffsets() {
-	if s.sorter == nil {
-		s.sorter = &keySorter{scratch: s.Scratch, limit: s.Keys}
+func (c *Compactor) spillOffsets() {
+	if c.sorter == nil {
+		c.sorter = &keySorter{scratch: c.Scratch, limit: c.Keys}
 	}
-	for k, offset := range s.offsets {
-		s.sorter.add(keyRef{k, offset - s.Dirty})
+	for k, offset := range c.offsets {
+		c.sorter.add(keyRef{k, offset - c.Dirty})
 	}
-	clear(s.offsets)
+	clear(c.offsets)
 }
 
 // spillCleanBatch adds the keys of a previously compacted batch to the sorter. It ignores decoding
 // errors, because marks in unreadable batches have no effect.
-func (s *Compactor) spillCleanBatch(b batch.Batch) error {
+func (c *Compactor) spillCleanBatch(b batch.Batch) error {
 	n := int64(0)
 	_ = b.EachRecordInfo(func(r batch.RecordInfo) bool {
-		if r.Offset < s.Dirty && n < int64(b.Count()) {
-			s.sorter.add(keyRef{digestKey(r.Key), s.bitPosition(r.Offset, n)})
+		if r.Offset < c.Dirty && n < int64(b.Count()) {
+			c.sorter.add(keyRef{digestKey(r.Key), c.bitPosition(r.Offset, n)})
 		}
 		n++
 		return true
 	})
-	s.countRecords(b)
-	return s.sorter.err
+	c.countRecords(b)
+	return c.sorter.err
 }
 
 // markSpilledDuplicates marks each spilled record whose key has a later record in the dirty range.
-func (s *Compactor) markSpilledDuplicates() error {
+func (c *Compactor) markSpilledDuplicates() error {
 	latest := keyRef{position: -1}
-	return s.sorter.merge(func(ref keyRef) error {
+	return c.sorter.merge(func(ref keyRef) error {
 		switch {
-		case ref.position < -s.recordsScanned || ref.position >= s.Upto-s.Dirty:
+		case ref.position < -c.recordsScanned || ref.position >= c.Upto-c.Dirty:
 			return errScratchCorrupt // would allocate unbounded memory before the checksum fails
 		case ref.digest == latest.digest && latest.position >= 0:
-			s.superseded.add(ref.position)
+			c.superseded.add(ref.position)
 		default:
 			latest = ref
 		}
@@ -252,47 +252,47 @@ func (s *Compactor) markSpilledDuplicates() error {
 // bitPosition returns the position in superseded of the current batch's nth record. Dirty records
 // usually have dense offsets and are indexed by offset, from 0. Clean records are sparse and are
 // counted down from -1.
-func (s *Compactor) bitPosition(offset, n int64) int64 {
-	if offset >= s.Dirty {
-		return offset - s.Dirty
+func (c *Compactor) bitPosition(offset, n int64) int64 {
+	if offset >= c.Dirty {
+		return offset - c.Dirty
 	}
-	return -1 - s.recordsScanned - n
+	return -1 - c.recordsScanned - n
 }
 
-func (s *Compactor) countRecords(b batch.Batch) { s.recordsScanned += int64(max(b.Count(), 0)) }
+func (c *Compactor) countRecords(b batch.Batch) { c.recordsScanned += int64(max(b.Count(), 0)) }
 
 // CompactBatch processes the next batch. It returns a completed entry, or nil if the open entry is
 // not full.
-func (s *Compactor) CompactBatch(b batch.Batch) (entry []byte, err error) {
-	retained, err := s.filterBatch(b)
+func (c *Compactor) CompactBatch(b batch.Batch) (entry []byte, err error) {
+	retained, err := c.filterBatch(b)
 	if err != nil {
 		return nil, err
 	}
-	s.countRecords(b)
-	s.emptyTail = nil
+	c.countRecords(b)
+	c.emptyTail = nil
 	if len(retained) > 0 {
-		entry = s.appendBatch(retained)
+		entry = c.appendBatch(retained)
 	} else {
-		s.emptyTail = b.WithoutRecords()
-		s.emptyTail.SetTransaction(false, false)
+		c.emptyTail = b.WithoutRecords()
+		c.emptyTail.SetTransaction(false, false)
 	}
-	s.next = b.NextOffset()
+	c.next = b.NextOffset()
 	return entry, nil
 }
 
 // filterBatch returns the retained part of b, or nil.
-func (s *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
+func (c *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
 	switch {
 	case b.Count() == 0: // Placeholder from an earlier compaction.
 		return nil, nil
 	case b.Control():
-		return s.filterMarker(b), nil
-	case s.wasAborted(b):
-		s.trackTxnBatch(b, false)
+		return c.filterMarker(b), nil
+	case c.wasAborted(b):
+		c.trackTxnBatch(b, false)
 		return nil, nil
 	}
-	before, n := s.tombstones, int64(-1)
-	retained, err := b.Filter(func(r batch.RecordInfo) bool { n++; return s.shouldRetain(r, n) })
+	before, n := c.tombstones, int64(-1)
+	retained, err := b.Filter(func(r batch.RecordInfo) bool { n++; return c.shouldRetain(r, n) })
 	if err != nil && !errors.Is(err, batch.ErrRecords) {
 		return nil, err
 	}
@@ -301,99 +301,99 @@ func (s *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
 		limit = MaxBatchBytes
 	}
 	if err != nil || len(retained) > limit { // Unreadable, or too large after recompression.
-		retained, s.tombstones = b, before
+		retained, c.tombstones = b, before
 	}
-	s.trackTxnBatch(b, len(retained) > 0)
+	c.trackTxnBatch(b, len(retained) > 0)
 	return retained, nil
 }
 
 // trackTxnBatch records whether a transactional batch had retained records.
-func (s *Compactor) trackTxnBatch(b batch.Batch, retained bool) {
+func (c *Compactor) trackTxnBatch(b batch.Batch, retained bool) {
 	if b.Transactional() {
-		s.txnRetained[b.ProducerID()] = s.txnRetained[b.ProducerID()] || retained
+		c.txnRetained[b.ProducerID()] = c.txnRetained[b.ProducerID()] || retained
 	}
 }
 
 // filterMarker returns the control batch b if it must be retained, or nil.
-func (s *Compactor) filterMarker(b batch.Batch) batch.Batch {
-	retained, seen := s.txnRetained[b.ProducerID()]
-	delete(s.txnRetained, b.ProducerID())
+func (c *Compactor) filterMarker(b batch.Batch) batch.Batch {
+	retained, seen := c.txnRetained[b.ProducerID()]
+	delete(c.txnRetained, b.ProducerID())
 	switch {
 	case retained:
 		return b
-	case !seen && b.BaseOffset() < s.Tombstones:
+	case !seen && b.BaseOffset() < c.Tombstones:
 		return nil
 	}
-	s.tombstones++
+	c.tombstones++
 	return b
 }
 
 // appendBatch adds b to the open entry. If b does not fit, it starts a new entry and returns the
 // completed entry.
-func (s *Compactor) appendBatch(b batch.Batch) (entry []byte) {
-	if len(s.open) > HeaderBytes && len(s.open)+len(b) > s.limit {
-		entry = s.finishEntry()
+func (c *Compactor) appendBatch(b batch.Batch) (entry []byte) {
+	if len(c.open) > HeaderBytes && len(c.open)+len(b) > c.limit {
+		entry = c.finishEntry()
 	}
-	if s.open == nil {
-		s.open = make([]byte, HeaderBytes)
+	if c.open == nil {
+		c.open = make([]byte, HeaderBytes)
 	}
-	s.open = append(s.open, b...)
+	c.open = append(c.open, b...)
 	if !b.Control() {
-		s.largest = max(s.largest, b.MaxTimestamp())
+		c.largest = max(c.largest, b.MaxTimestamp())
 	}
-	s.batches++
+	c.batches++
 	return entry
 }
 
 // shouldRetain reports whether to retain the current batch's nth record, and counts retained
 // tombstones.
-func (s *Compactor) shouldRetain(r batch.RecordInfo, n int64) bool {
-	if r.Key == nil || r.Offset < s.Start || s.superseded.has(s.bitPosition(r.Offset, n)) {
+func (c *Compactor) shouldRetain(r batch.RecordInfo, n int64) bool {
+	if r.Key == nil || r.Offset < c.Start || c.superseded.has(c.bitPosition(r.Offset, n)) {
 		return false
 	}
-	if last, ok := s.offsets.lookup(digestKey(r.Key)); ok && last > r.Offset {
+	if last, ok := c.offsets.lookup(digestKey(r.Key)); ok && last > r.Offset {
 		return false
 	}
 	if !r.Tombstone {
 		return true
 	}
-	if r.Offset < s.Tombstones {
+	if r.Offset < c.Tombstones {
 		return false
 	}
-	s.tombstones++
+	c.tombstones++
 	return true
 }
 
 // finishEntry completes and returns the open entry.
-func (s *Compactor) finishEntry() []byte {
-	entry := s.open
+func (c *Compactor) finishEntry() []byte {
+	entry := c.open
 	Header{
 		Kind:         KindRetained,
-		First:        s.first,
-		Batches:      s.batches,
-		BaseOffset:   s.base,
-		MaxTimestamp: s.largest,
+		First:        c.first,
+		Batches:      c.batches,
+		BaseOffset:   c.base,
+		MaxTimestamp: c.largest,
 	}.encodeTo(entry)
-	s.first, s.base, s.open, s.batches = false, s.next, nil, 0
-	s.entries++
+	c.first, c.base, c.open, c.batches = false, c.next, nil, 0
+	c.entries++
 	return entry
 }
 
 // Finish returns any remaining retained entries followed by the KindCompactionEnd entry.
-func (s *Compactor) Finish() [][]byte {
+func (c *Compactor) Finish() [][]byte {
 	var entries [][]byte
-	if s.emptyTail != nil {
-		s.next = s.emptyTail.BaseOffset() // base offset if the placeholder starts a new entry
-		if entry := s.appendBatch(s.emptyTail); entry != nil {
+	if c.emptyTail != nil {
+		c.next = c.emptyTail.BaseOffset() // base offset if the placeholder starts a new entry
+		if entry := c.appendBatch(c.emptyTail); entry != nil {
 			entries = append(entries, entry)
 		}
 	}
-	if s.open != nil {
-		entries = append(entries, s.finishEntry())
+	if c.open != nil {
+		entries = append(entries, c.finishEntry())
 	}
 	return append(entries, compactionEnd{
-		upto: uint64(s.Upto), index: s.index, entries: s.entries, originalBytes: s.originalBytes,
-		tombstones: s.tombstones, tombstonesPurgedTo: max(s.Tombstones, 0), time: s.Time,
+		upto: uint64(c.Upto), index: c.index, entries: c.entries, originalBytes: c.originalBytes,
+		tombstones: c.tombstones, tombstonesPurgedTo: max(c.Tombstones, 0), time: c.Time,
 	}.encode())
 }
 

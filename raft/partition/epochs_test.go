@@ -15,11 +15,11 @@ type recordEpoch struct {
 }
 
 // appliedRecords returns all records that h has applied, including trimmed records, in order.
-func (w *simGroup) appliedRecords(h *simReplica) (all []recordEpoch) {
+func (g *simGroup) appliedRecords(h *simReplica) (all []recordEpoch) {
 	for _, e := range h.log[:h.p.index] {
 		header, ok, err := ParseHeader(e.data)
 		if err != nil {
-			w.t.Fatal(err)
+			g.t.Fatal(err)
 		}
 		if !ok || header.Kind != KindRecords {
 			continue
@@ -34,8 +34,8 @@ func (w *simGroup) appliedRecords(h *simReplica) (all []recordEpoch) {
 }
 
 // checkEpochs verifies EpochEnd and EpochOf against h's applied records.
-func (w *simGroup) checkEpochs(h *simReplica) {
-	all := w.appliedRecords(h)
+func (g *simGroup) checkEpochs(h *simReplica) {
+	all := g.appliedRecords(h)
 	ends := map[int32]int64{} // end offset by epoch
 	for _, r := range all {
 		ends[r.epoch] = r.offset + 1
@@ -48,24 +48,24 @@ func (w *simGroup) checkEpochs(h *simReplica) {
 			want = end
 		}
 		if got, at := epochEnd(epoch); got != epoch || at != want {
-			w.t.Fatalf("epoch %d ends at (%d, %d), want (%d, %d): log [%d, %d), epochs %v",
+			g.t.Fatalf("epoch %d ends at (%d, %d), want (%d, %d): log [%d, %d), epochs %v",
 				epoch, got, at, epoch, want, h.p.Start(), end, h.p.Epochs())
 		}
 	}
 	for epoch := int32(0); epoch < current; epoch++ {
 		if got, at := epochEnd(epoch); got > epoch || got < 0 || at > end {
-			w.t.Fatalf("epoch %d: invalid result (%d, %d) for current epoch %d and log end %d",
+			g.t.Fatalf("epoch %d: invalid result (%d, %d) for current epoch %d and log end %d",
 				epoch, got, at, current, end)
 		}
 	}
 	for _, epoch := range []int32{-1, current + 1, current + 100} {
 		if got, at := epochEnd(epoch); got != -1 || at != -1 {
-			w.t.Fatalf("unknown epoch %d: got (%d, %d), want (-1, -1)", epoch, got, at)
+			g.t.Fatalf("unknown epoch %d: got (%d, %d), want (-1, -1)", epoch, got, at)
 		}
 	}
 	for _, r := range all {
 		if got := EpochOf(h.p.Epochs(), r.offset); r.offset >= h.p.Start() && got != r.epoch {
-			w.t.Fatalf("offset %d: want epoch %d, got %d", r.offset, r.epoch, got)
+			g.t.Fatalf("offset %d: want epoch %d, got %d", r.offset, r.epoch, got)
 		}
 	}
 }

@@ -28,30 +28,30 @@ func (p *producer) toExpired() (expiredProducer, bool) {
 }
 
 // containsBatch reports whether all records of b are known to be in the log.
-func (f expiredProducer) containsBatch(b batch.Batch) bool {
-	if b.ProducerEpoch() != f.epoch || b.BaseSequence() < 0 {
+func (p expiredProducer) containsBatch(b batch.Batch) bool {
+	if b.ProducerEpoch() != p.epoch || b.BaseSequence() < 0 {
 		return false
 	}
-	return f.containsSequence(b.BaseSequence()) &&
-		f.distanceFromLast(b.BaseSequence()) >= f.distanceFromLast(b.LastSequence())
+	return p.containsSequence(b.BaseSequence()) &&
+		p.distanceFromLast(b.BaseSequence()) >= p.distanceFromLast(b.LastSequence())
 }
 
 // containsSequence reports whether the sequence number is known to be in the log.
-func (f expiredProducer) containsSequence(sequence int32) bool {
-	return f.distanceFromLast(f.oldest) >= f.distanceFromLast(sequence)
+func (p expiredProducer) containsSequence(sequence int32) bool {
+	return p.distanceFromLast(p.oldest) >= p.distanceFromLast(sequence)
 }
 
 // distanceFromLast returns the last sequence number minus sequence, allowing for wraparound.
-func (f expiredProducer) distanceFromLast(sequence int32) int32 {
-	return (f.newest.last - sequence) & 0x7fffffff
+func (p expiredProducer) distanceFromLast(sequence int32) int32 {
+	return (p.newest.last - sequence) & 0x7fffffff
 }
 
 // duplicateResult returns the original offsets for a retry of the latest batch. The offsets of
 // earlier batches are unknown, so they yield DUPLICATE_SEQUENCE_NUMBER, which clients treat as
 // success.
-func (f expiredProducer) duplicateResult(b batch.Batch, o StageOptions) (Staged, *protocol.Error) {
-	if b.BaseSequence() == f.newest.first && b.LastSequence() == f.newest.last {
-		return f.newest.duplicateResult(o), nil
+func (p expiredProducer) duplicateResult(b batch.Batch, o StageOptions) (Staged, *protocol.Error) {
+	if b.BaseSequence() == p.newest.first && b.LastSequence() == p.newest.last {
+		return p.newest.duplicateResult(o), nil
 	}
 	return Staged{}, protocol.Errorf(kerr.DuplicateSequenceNumber,
 		"producer %d sent duplicate sequence %d, which is already in the log", b.ProducerID(), b.BaseSequence())

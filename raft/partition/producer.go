@@ -33,7 +33,7 @@ type batchMetadata struct {
 }
 
 // nextOffset returns the offset after the batch. Sequences wrap to 0 after 2³¹-1.
-func (s batchMetadata) nextOffset() int64 { return s.base + int64((s.last-s.first)&0x7fffffff) + 1 }
+func (m batchMetadata) nextOffset() int64 { return m.base + int64((m.last-m.first)&0x7fffffff) + 1 }
 
 // withBatch returns the state after b. p is nil for an unknown producer. It returns nil if b ends
 // the transaction of a producer without sequences. Such producers only commit offsets, may be

@@ -49,22 +49,22 @@ func (s *segmentTimes) fillMissing(time int64) {
 }
 
 // hasUntimedRecords reports whether any segment has a missing timestamp.
-func (m *segmentIndex) hasUntimedRecords() bool {
-	for i := range m.closed {
-		if m.closed[i].first < 0 || m.closed[i].largest < 0 {
+func (s *segmentIndex) hasUntimedRecords() bool {
+	for i := range s.closed {
+		if s.closed[i].first < 0 || s.closed[i].largest < 0 {
 			return true
 		}
 	}
-	return m.activeBytes > 0 && (m.activeTimes.first < 0 || m.activeTimes.largest < 0)
+	return s.activeBytes > 0 && (s.activeTimes.first < 0 || s.activeTimes.largest < 0)
 }
 
 // fillMissingTimes sets all missing segment timestamps to time.
-func (m *segmentIndex) fillMissingTimes(time int64) {
-	for i := range m.closed {
-		m.closed[i].fillMissing(time)
+func (s *segmentIndex) fillMissingTimes(time int64) {
+	for i := range s.closed {
+		s.closed[i].fillMissing(time)
 	}
-	if m.activeBytes > 0 {
-		m.activeTimes.fillMissing(time)
+	if s.activeBytes > 0 {
+		s.activeTimes.fillMissing(time)
 	}
 }
 
@@ -81,59 +81,59 @@ type segmentIndex struct {
 
 // addEntry adds an applied KindRecords entry to the active segment and closes the segment if it is
 // full.
-func (m *segmentIndex) addEntry(index uint64, next int64, bytes int, times segmentTimes) {
-	m.lastRecordsIndex = index
-	m.bytes += int64(bytes)
-	if m.activeBytes == 0 {
-		m.activeTimes = times
+func (s *segmentIndex) addEntry(index uint64, next int64, bytes int, times segmentTimes) {
+	s.lastRecordsIndex = index
+	s.bytes += int64(bytes)
+	if s.activeBytes == 0 {
+		s.activeTimes = times
 	} else {
-		m.activeTimes = m.activeTimes.merge(times)
+		s.activeTimes = s.activeTimes.merge(times)
 	}
-	if m.activeBytes += int64(bytes); m.activeBytes < m.targetBytes {
+	if s.activeBytes += int64(bytes); s.activeBytes < s.targetBytes {
 		return
 	}
-	m.closed = append(m.closed, m.activeSegment(next))
-	m.activeBytes = 0
-	if len(m.closed) > maxSegments {
-		m.mergeAdjacentSegments()
+	s.closed = append(s.closed, s.activeSegment(next))
+	s.activeBytes = 0
+	if len(s.closed) > maxSegments {
+		s.mergeAdjacentSegments()
 	}
 }
 
 // activeSegment returns the active segment as if it were closed at offset next.
-func (m *segmentIndex) activeSegment(next int64) segment {
-	return segment{m.lastRecordsIndex, next, m.bytes, m.activeTimes}
+func (s *segmentIndex) activeSegment(next int64) segment {
+	return segment{s.lastRecordsIndex, next, s.bytes, s.activeTimes}
 }
 
 // mergeAdjacentSegments merges adjacent segments and doubles the target size.
-func (m *segmentIndex) mergeAdjacentSegments() {
-	m.mergePairs(len(m.closed))
-	m.targetBytes *= 2
+func (s *segmentIndex) mergeAdjacentSegments() {
+	s.mergePairs(len(s.closed))
+	s.targetBytes *= 2
 }
 
 // mergePairs merges adjacent pairs among the first n segments, preserving the end of segment n.
-func (m *segmentIndex) mergePairs(n int) {
-	retained := m.closed[:0]
-	for i, at := range m.closed {
+func (s *segmentIndex) mergePairs(n int) {
+	retained := s.closed[:0]
+	for i, at := range s.closed {
 		if i < n && i%2 == n%2 {
-			m.closed[i+1].segmentTimes = at.segmentTimes.merge(m.closed[i+1].segmentTimes)
+			s.closed[i+1].segmentTimes = at.segmentTimes.merge(s.closed[i+1].segmentTimes)
 			continue
 		}
 		retained = append(retained, at)
 	}
-	m.closed = retained
+	s.closed = retained
 }
 
 // shrinkTargetSize halves the target size until the current log would have maxSegments/2 segments.
 // A smaller size would cause repeated merging of the older segments. The first compactedBytes of
 // the log are excluded, because that prefix has few segments and grows without bound.
-func (m *segmentIndex) shrinkTargetSize(compactedBytes int64) {
-	begin := m.bytes - m.activeBytes
-	if len(m.closed) > 0 {
-		begin = m.closed[0].bytes
+func (s *segmentIndex) shrinkTargetSize(compactedBytes int64) {
+	begin := s.bytes - s.activeBytes
+	if len(s.closed) > 0 {
+		begin = s.closed[0].bytes
 	}
-	retained := m.bytes - max(begin, compactedBytes)
-	for m.targetBytes > minSegmentBytes && retained/m.targetBytes < maxSegments/2 {
-		m.targetBytes /= 2
+	retained := s.bytes - max(begin, compactedBytes)
+	for s.targetBytes > minSegmentBytes && retained/s.targetBytes < maxSegments/2 {
+		s.targetBytes /= 2
 	}
 }
 
@@ -142,36 +142,36 @@ const maxCompactedSegments = 32
 
 // onCompacted records that compaction replaced the records below offset upto, ending at entry
 // index. originalBytes is their cumulative size before compaction.
-func (m *segmentIndex) onCompacted(upto int64, index uint64, originalBytes int64) {
-	m.markReclaimable(index)
-	if m.activeBytes > 0 && m.lastRecordsIndex == index { // The compaction included the active segment.
-		m.closed, m.activeBytes = append(m.closed, m.activeSegment(upto)), 0
+func (s *segmentIndex) onCompacted(upto int64, index uint64, originalBytes int64) {
+	s.markReclaimable(index)
+	if s.activeBytes > 0 && s.lastRecordsIndex == index { // The compaction included the active segment.
+		s.closed, s.activeBytes = append(s.closed, s.activeSegment(upto)), 0
 	}
-	n := sort.Search(len(m.closed), func(i int) bool { return m.closed[i].next > upto })
+	n := sort.Search(len(s.closed), func(i int) bool { return s.closed[i].next > upto })
 	for ; n > maxCompactedSegments; n = (n + 1) / 2 {
-		m.mergePairs(n)
+		s.mergePairs(n)
 	}
-	m.shrinkTargetSize(originalBytes)
+	s.shrinkTargetSize(originalBytes)
 }
 
 // trim discards the segments below the new start offset. If toEnd is set, the log is empty and all
 // entries up to end are reclaimable. originalBytes is the value from the last compaction.
-func (m *segmentIndex) trim(start int64, end uint64, toEnd bool, originalBytes int64) {
+func (s *segmentIndex) trim(start int64, end uint64, toEnd bool, originalBytes int64) {
 	n := 0
-	for n < len(m.closed) && m.closed[n].next <= start {
-		m.markReclaimable(m.closed[n].index)
+	for n < len(s.closed) && s.closed[n].next <= start {
+		s.markReclaimable(s.closed[n].index)
 		n++
 	}
-	m.closed = slices.Delete(m.closed, 0, n)
+	s.closed = slices.Delete(s.closed, 0, n)
 	if toEnd {
-		m.markReclaimable(end)
-		m.activeBytes = 0
+		s.markReclaimable(end)
+		s.activeBytes = 0
 	}
-	m.shrinkTargetSize(originalBytes)
+	s.shrinkTargetSize(originalBytes)
 }
 
 // markReclaimable records that entries up to index may be deleted.
-func (m *segmentIndex) markReclaimable(index uint64) { m.reclaimable = max(m.reclaimable, index) }
+func (s *segmentIndex) markReclaimable(index uint64) { s.reclaimable = max(s.reclaimable, index) }
 
 // Reclaimable returns the highest index up to which all entries are applied and either below Start
 // or replaced by compaction, or 0. It is exact for a fully trimmed log and otherwise low by at most

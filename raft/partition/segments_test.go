@@ -8,32 +8,32 @@ type segmentModel struct {
 	end int64
 }
 
-func (h *segmentModel) write(entries, bytes int) {
+func (m *segmentModel) write(entries, bytes int) {
 	for range entries {
-		h.end++
-		h.addEntry(uint64(h.end), h.end, bytes, segmentTimes{})
+		m.end++
+		m.addEntry(uint64(m.end), m.end, bytes, segmentTimes{})
 	}
 }
 
 // retainBytes deletes whole segments, as retention.bytes does.
-func (h *segmentModel) retainBytes(bytes int64) {
+func (m *segmentModel) retainBytes(bytes int64) {
 	to := int64(0)
-	for _, at := range h.closed {
-		if h.bytes-at.bytes < bytes {
+	for _, at := range m.closed {
+		if m.bytes-at.bytes < bytes {
 			break
 		}
 		to = at.next
 	}
-	h.trim(to, uint64(h.end), to == h.end, 0)
+	m.trim(to, uint64(m.end), to == m.end, 0)
 }
 
 // largestSegment returns the largest segment size and the log size, both excluding the first
 // segment.
-func (h *segmentModel) largestSegment() (gap, all int64) {
-	for i := range h.closed[1:] {
-		gap = max(gap, h.closed[i+1].bytes-h.closed[i].bytes)
+func (m *segmentModel) largestSegment() (gap, all int64) {
+	for i := range m.closed[1:] {
+		gap = max(gap, m.closed[i+1].bytes-m.closed[i].bytes)
 	}
-	return gap, h.bytes - h.closed[0].bytes
+	return gap, m.bytes - m.closed[0].bytes
 }
 
 // Retention deletes whole segments, so a log must still have many segments after it shrinks.

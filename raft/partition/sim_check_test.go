@@ -4,19 +4,19 @@ import "github.com/troupe-mq/troupe/protocol/batch"
 
 // checkCommittedLog verifies that the committed log has contiguous offsets, correct epochs and no
 // duplicates.
-func (w *simGroup) checkCommittedLog(h *simReplica) {
+func (g *simGroup) checkCommittedLog(h *simReplica) {
 	next := int64(0)
 	at := map[string]int64{}
 	for i, e := range h.log[:h.commit] {
 		header, ok, err := ParseHeader(e.data)
 		if err != nil {
-			w.t.Fatal(err)
+			g.t.Fatal(err)
 		}
 		if !ok || header.Kind != KindRecords {
 			continue
 		}
 		if header.BaseOffset != next {
-			w.t.Fatalf("entry %d: got base offset %d, want %d", i+1, header.BaseOffset, next)
+			g.t.Fatalf("entry %d: got base offset %d, want %d", i+1, header.BaseOffset, next)
 		}
 		next, err = header.forEachBatch(e.data, func(b batch.Batch) {
 			if b.Control() {
@@ -24,27 +24,27 @@ func (w *simGroup) checkCommittedLog(h *simReplica) {
 			}
 			records, err := b.Records()
 			if err != nil || uint64(b.LeaderEpoch()) != e.term {
-				w.t.Fatalf("entry %d of term %d holds epoch %d: %v", i+1, e.term, b.LeaderEpoch(), err)
+				g.t.Fatalf("entry %d of term %d holds epoch %d: %v", i+1, e.term, b.LeaderEpoch(), err)
 			}
 			value := string(records[0].Value)
 			if first, ok := at[value]; ok {
-				w.t.Fatalf("%q is duplicated at offsets %d and %d", value, first, b.BaseOffset())
+				g.t.Fatalf("%q is duplicated at offsets %d and %d", value, first, b.BaseOffset())
 			}
 			at[value] = b.BaseOffset()
 		})
 		if err != nil {
-			w.t.Fatal(err)
+			g.t.Fatal(err)
 		}
 	}
 	if next != h.p.HighWatermark() {
-		w.t.Fatalf("the committed log ends at %d, the high watermark is %d", next, h.p.HighWatermark())
+		g.t.Fatalf("the committed log ends at %d, the high watermark is %d", next, h.p.HighWatermark())
 	}
-	w.checkClients(at)
+	g.checkClients(at)
 }
 
 // checkClients verifies that all requests are stored in order at their acknowledged offsets.
-func (w *simGroup) checkClients(at map[string]int64) {
-	for _, c := range w.clients {
+func (g *simGroup) checkClients(at map[string]int64) {
+	for _, c := range g.clients {
 		last := int64(-1)
 		for _, r := range c.sent {
 			if r.sent.marker != nil {
@@ -52,10 +52,10 @@ func (w *simGroup) checkClients(at map[string]int64) {
 			}
 			offset, ok := at[r.sent.value]
 			if !r.acked || !ok || offset != r.at {
-				w.t.Fatalf("%q: acknowledged %v at %d, found %v at %d", r.sent.value, r.acked, r.at, ok, offset)
+				g.t.Fatalf("%q: acknowledged %v at %d, found %v at %d", r.sent.value, r.acked, r.at, ok, offset)
 			}
 			if offset <= last {
-				w.t.Fatalf("%q at offset %d precedes an earlier request", r.sent.value, offset)
+				g.t.Fatalf("%q at offset %d precedes an earlier request", r.sent.value, offset)
 			}
 			last = offset
 		}

@@ -84,80 +84,80 @@ var uniformByte = rapid.Custom(func(t *rapid.T) int {
 })
 
 // drawInt returns a value in [0, n). n must be at most 256.
-func (w *simGroup) drawInt(n int, label string) int { return uniformByte.Draw(w.t, label) * n / 256 }
+func (g *simGroup) drawInt(n int, label string) int { return uniformByte.Draw(g.t, label) * n / 256 }
 
-func (w *simGroup) drawReplica(label string) *simReplica { return w.replicas[w.drawInt(3, label)] }
+func (g *simGroup) drawReplica(label string) *simReplica { return g.replicas[g.drawInt(3, label)] }
 
 // leader returns the latest leader, occasionally a stale leader, or nil.
-func (w *simGroup) leader() *simReplica {
+func (g *simGroup) leader() *simReplica {
 	var leader *simReplica
-	for _, h := range w.replicas {
-		if h.isLeader && (leader == nil || h.term > leader.term || w.drawInt(8, "old leader") == 0) {
+	for _, h := range g.replicas {
+		if h.isLeader && (leader == nil || h.term > leader.term || g.drawInt(8, "old leader") == 0) {
 			leader = h
 		}
 	}
 	return leader
 }
 
-func (h *simReplica) lastTerm() uint64 {
-	if len(h.log) == 0 {
+func (r *simReplica) lastTerm() uint64 {
+	if len(r.log) == 0 {
 		return 0
 	}
-	return h.log[len(h.log)-1].term
+	return r.log[len(r.log)-1].term
 }
 
 // append puts an entry into a host's log at position at.
-func (w *simGroup) append(h *simReplica, at int, e simEntry) {
+func (g *simGroup) append(h *simReplica, at int, e simEntry) {
 	h.log = append(h.log[:at], e)
 	if err := h.p.Append(uint64(at+1), e.term, e.data); err != nil {
-		w.t.Fatal(err)
+		g.t.Fatal(err)
 	}
 }
 
 // elect makes c the leader if its log is at least as up to date as voter's.
-func (w *simGroup) elect(c, voter *simReplica) {
+func (g *simGroup) elect(c, voter *simReplica) {
 	lagging := c.lastTerm() < voter.lastTerm() || c.lastTerm() == voter.lastTerm() && len(c.log) < len(voter.log)
 	if c == voter || lagging {
 		return
 	}
 	term := max(c.term, voter.term) + 1
-	w.becomeFollower(voter, term)
-	w.becomeFollower(c, term)
+	g.becomeFollower(voter, term)
+	g.becomeFollower(c, term)
 	c.isLeader, c.match = true, map[*simReplica]int{}
-	w.append(c, len(c.log), simEntry{term: term})
+	g.append(c, len(c.log), simEntry{term: term})
 	c.p.BecomeLeader(term)
 }
 
 // becomeFollower moves h to a newer term and drops its pending acknowledgements.
-func (w *simGroup) becomeFollower(h *simReplica, term uint64) {
+func (g *simGroup) becomeFollower(h *simReplica, term uint64) {
 	h.term, h.isLeader, h.waiting = term, false, nil
 	h.p.BecomeFollower()
 }
 
 // replicate copies the leader's log up to index upto, and its commit index, to a follower.
-func (w *simGroup) replicate(l, f *simReplica, upto int) {
+func (g *simGroup) replicate(l, f *simReplica, upto int) {
 	if l == f || !l.isLeader || l.term < f.term {
 		return
 	}
 	if l.term > f.term {
-		w.becomeFollower(f, l.term)
+		g.becomeFollower(f, l.term)
 	}
 	same := 0
 	for same < len(f.log) && same < len(l.log) && f.log[same].term == l.log[same].term {
 		same++
 	}
 	for i := same; i < upto; i++ {
-		w.append(f, i, l.log[i])
+		g.append(f, i, l.log[i])
 	}
 	l.match[f] = max(l.match[f], upto)
-	w.advanceCommit(l)
+	g.advanceCommit(l)
 	if upto >= same {
 		f.commit = max(f.commit, min(l.commit, upto))
 	}
 }
 
 // advanceCommit commits the highest quorum-replicated entry of the leader's term.
-func (w *simGroup) advanceCommit(l *simReplica) {
+func (g *simGroup) advanceCommit(l *simReplica) {
 	for _, n := range l.match {
 		if n > l.commit && l.log[n-1].term == l.term {
 			l.commit = n
@@ -166,7 +166,7 @@ func (w *simGroup) advanceCommit(l *simReplica) {
 }
 
 // propose appends the leader's staged entries, or discards them if drop is set.
-func (w *simGroup) propose(l *simReplica, drop bool) {
+func (g *simGroup) propose(l *simReplica, drop bool) {
 	entries := l.p.TakeStagedEntries()
 	if drop {
 		l.p.DiscardStagedEntries()
@@ -174,18 +174,18 @@ func (w *simGroup) propose(l *simReplica, drop bool) {
 		return
 	}
 	for _, data := range entries {
-		w.append(l, len(l.log), simEntry{l.term, bytes.Clone(data)})
+		g.append(l, len(l.log), simEntry{l.term, bytes.Clone(data)})
 		l.p.Recycle(data)
 	}
 }
 
 // produce sends a new request or retries recent requests. Like Kafka clients, it sends
 // unacknowledged requests in order.
-func (w *simGroup) produce(c *client, l *simReplica) {
+func (g *simGroup) produce(c *client, l *simReplica) {
 	switch {
-	case w.endTransaction(c):
-	case c.unacknowledged() < maxRecentBatches && w.drawInt(3, "new") > 0:
-		n := 1 + w.drawInt(3, "records")
+	case g.endTransaction(c):
+	case c.unacknowledged() < maxRecentBatches && g.drawInt(3, "new") > 0:
+		n := 1 + g.drawInt(3, "records")
 		value := fmt.Sprintf("%d/%d/%d", c.id, c.epoch, c.next)
 		c.sent = append(c.sent, &request{sent: batchSpec{
 			producer:      c.id,
@@ -198,35 +198,35 @@ func (w *simGroup) produce(c *client, l *simReplica) {
 		}})
 		c.next += int32(n)
 	}
-	upto := len(c.sent) - w.drawInt(min(maxRecentBatches, len(c.sent)+1), "requests")
-	w.sendAll(c, c.sent[:upto], l)
+	upto := len(c.sent) - g.drawInt(min(maxRecentBatches, len(c.sent)+1), "requests")
+	g.sendAll(c, c.sent[:upto], l)
 }
 
 // sendAll sends the unacknowledged requests in order and randomly duplicates acknowledged requests.
-func (w *simGroup) sendAll(c *client, requests []*request, l *simReplica) {
+func (g *simGroup) sendAll(c *client, requests []*request, l *simReplica) {
 	for i, r := range requests {
 		known := r.acked && i >= len(c.sent)-maxRecentBatches && c.mayRepeat(r)
-		if known && rapid.Bool().Draw(w.t, "again") || !r.acked {
-			w.send(c, r, l)
+		if known && rapid.Bool().Draw(g.t, "again") || !r.acked {
+			g.send(c, r, l)
 		}
 	}
 }
 
-func (w *simGroup) send(c *client, r *request, l *simReplica) {
+func (g *simGroup) send(c *client, r *request, l *simReplica) {
 	at, err := l.stage(r.sent, c.version)
 	if err != nil {
-		if w.hasHighestTerm(l) && !r.acked {
-			w.t.Fatalf("%q was rejected: %v", r.sent.value, err)
+		if g.hasHighestTerm(l) && !r.acked {
+			g.t.Fatalf("%q was rejected: %v", r.sent.value, err)
 		}
 		// A stale leader may lack batches that were already acknowledged.
 		return
 	}
 	l.waiting = append(l.waiting, &pendingAck{r, at})
-	w.ackCommitted(l)
+	g.ackCommitted(l)
 }
 
-func (w *simGroup) hasHighestTerm(l *simReplica) bool {
-	for _, h := range w.replicas {
+func (g *simGroup) hasHighestTerm(l *simReplica) bool {
+	for _, h := range g.replicas {
 		if h.term > l.term {
 			return false
 		}
@@ -235,7 +235,7 @@ func (w *simGroup) hasHighestTerm(l *simReplica) bool {
 }
 
 // ackCommitted acknowledges the pending requests below the high watermark.
-func (w *simGroup) ackCommitted(l *simReplica) {
+func (g *simGroup) ackCommitted(l *simReplica) {
 	left := l.waiting[:0]
 	for _, p := range l.waiting {
 		if p.at.EndOffset > l.p.HighWatermark() {
@@ -243,7 +243,7 @@ func (w *simGroup) ackCommitted(l *simReplica) {
 			continue
 		}
 		if p.req.acked && p.req.at != p.at.BaseOffset && p.req.sent.marker == nil {
-			w.t.Fatalf("%q was acknowledged at %d and then at %d", p.req.sent.value, p.req.at, p.at.BaseOffset)
+			g.t.Fatalf("%q was acknowledged at %d and then at %d", p.req.sent.value, p.req.at, p.at.BaseOffset)
 		}
 		p.req.acked, p.req.at = true, p.at.BaseOffset
 	}
@@ -251,117 +251,117 @@ func (w *simGroup) ackCommitted(l *simReplica) {
 }
 
 // apply applies h's entries up to index upto and compares each resulting state across replicas.
-func (w *simGroup) apply(h *simReplica, upto int) {
+func (g *simGroup) apply(h *simReplica, upto int) {
 	for i := int(h.p.index); i < upto; i++ {
 		before := h.p.HighWatermark()
 		result, err := h.p.Apply(uint64(i+1), h.log[i].term, h.log[i].data)
 		if err != nil {
-			w.t.Fatal(err)
+			g.t.Fatal(err)
 		}
 		if a := result.(Applied); a.Next < before || a.Next != h.p.HighWatermark() || a.Start != h.p.Start() {
-			w.t.Fatalf("the high watermark went from %d to %d", before, a.Next)
+			g.t.Fatalf("the high watermark went from %d to %d", before, a.Next)
 		}
-		w.checkTxnState(h)
+		g.checkTxnState(h)
 		state := h.p.Snapshot()
-		if first, ok := w.states[h.p.index]; ok && !bytes.Equal(first, state) {
-			w.t.Fatalf("two replicas differ at entry %d", h.p.index)
+		if first, ok := g.states[h.p.index]; ok && !bytes.Equal(first, state) {
+			g.t.Fatalf("two replicas differ at entry %d", h.p.index)
 		}
-		w.states[h.p.index] = state
-		if w.drawInt(4, "checkpoint") == 0 {
+		g.states[h.p.index] = state
+		if g.drawInt(4, "checkpoint") == 0 {
 			h.checkpoint = state
 		}
 	}
 	if h.isLeader {
-		w.ackCommitted(h)
+		g.ackCommitted(h)
 	}
 }
 
 // crash restarts h from its checkpoint and log.
-func (w *simGroup) crash(h *simReplica) {
+func (g *simGroup) crash(h *simReplica) {
 	h.p = New(Limits{EntryBytes: 300, Aborted: 3})
 	if err := h.p.Restore(h.checkpoint); err != nil {
-		w.t.Fatal(err)
+		g.t.Fatal(err)
 	}
 	h.isLeader, h.waiting = false, nil
 	stable := h.stable
 	h.stable = 0
 	for i := int(h.p.index); i < len(h.log); i++ {
 		if err := h.p.Append(uint64(i+1), h.log[i].term, h.log[i].data); err != nil {
-			w.t.Fatal(err)
+			g.t.Fatal(err)
 		}
 	}
-	w.apply(h, h.commit)
-	if w.checkTxnState(h); h.stable < stable {
-		w.t.Fatalf("the last stable offset was %d, and is %d after a crash", stable, h.stable)
+	g.apply(h, h.commit)
+	if g.checkTxnState(h); h.stable < stable {
+		g.t.Fatalf("the last stable offset was %d, and is %d after a crash", stable, h.stable)
 	}
 }
 
-func (w *simGroup) step() {
-	l := w.leader()
-	if l == nil || w.drawInt(40, "elect") == 0 {
-		w.elect(w.drawReplica("candidate"), w.drawReplica("voter"))
+func (g *simGroup) step() {
+	l := g.leader()
+	if l == nil || g.drawInt(40, "elect") == 0 {
+		g.elect(g.drawReplica("candidate"), g.drawReplica("voter"))
 		return
 	}
-	switch action := w.drawInt(100, "action"); {
+	switch action := g.drawInt(100, "action"); {
 	case action < 30:
-		w.produce(w.clients[w.drawInt(len(w.clients), "client")], l)
+		g.produce(g.clients[g.drawInt(len(g.clients), "client")], l)
 	case action < 50:
-		w.propose(l, w.drawInt(12, "drop") == 0)
+		g.propose(l, g.drawInt(12, "drop") == 0)
 	case action < 70:
-		w.replicate(l, w.drawReplica("follower"), len(l.log)-w.drawInt(min(3, len(l.log)+1), "lag"))
+		g.replicate(l, g.drawReplica("follower"), len(l.log)-g.drawInt(min(3, len(l.log)+1), "lag"))
 	case action < 74:
-		w.trim(l)
+		g.trim(l)
 	case action < 77:
-		w.stageClock(l)
+		g.stageClock(l)
 	case action < 97:
-		h := w.drawReplica("applier")
-		w.apply(h, max(h.commit-w.drawInt(3, "short"), int(h.p.index)))
+		h := g.drawReplica("applier")
+		g.apply(h, max(h.commit-g.drawInt(3, "short"), int(h.p.index)))
 	default:
-		w.crash(w.drawReplica("crashed"))
+		g.crash(g.drawReplica("crashed"))
 	}
 }
 
 // stageClock stages a clock entry, if due, at a random time whose jitter is well below the producer
 // expiration.
-func (w *simGroup) stageClock(l *simReplica) {
+func (g *simGroup) stageClock(l *simReplica) {
 	const expiration = 1 << 20
-	if now := 1<<30 + int64(uniformByte.Draw(w.t, "clock"))<<10; l.p.ClockDue(now, expiration) {
+	if now := 1<<30 + int64(uniformByte.Draw(g.t, "clock"))<<10; l.p.ClockDue(now, expiration) {
 		l.p.StageClock(now, expiration)
 	}
 }
 
-func (w *simGroup) trim(l *simReplica) {
-	to := l.p.HighWatermark() - int64(w.drawInt(10, "trim"))
+func (g *simGroup) trim(l *simReplica) {
+	to := l.p.HighWatermark() - int64(g.drawInt(10, "trim"))
 	if _, _, err := l.p.StageTrim(max(to, 0)); err != nil {
-		w.t.Fatal(err)
+		g.t.Fatal(err)
 	}
 }
 
 // heal elects a leader, completes all requests and brings every replica up to date.
-func (w *simGroup) heal() *simReplica {
-	w.healing = true
-	best := w.replicas[0]
-	for _, h := range w.replicas[1:] {
+func (g *simGroup) heal() *simReplica {
+	g.healing = true
+	best := g.replicas[0]
+	for _, h := range g.replicas[1:] {
 		if h.lastTerm() > best.lastTerm() || h.lastTerm() == best.lastTerm() && len(h.log) > len(best.log) {
 			best = h
 		}
 	}
-	for _, h := range w.replicas {
-		w.elect(best, h)
+	for _, h := range g.replicas {
+		g.elect(best, h)
 	}
 	for range 2 { // First complete pending batches, then transaction markers.
-		for _, c := range w.clients {
-			w.sendAll(c, c.sent, best)
+		for _, c := range g.clients {
+			g.sendAll(c, c.sent, best)
 		}
-		w.propose(best, false)
+		g.propose(best, false)
 		for range 2 {
-			for _, h := range w.replicas {
-				w.replicate(best, h, len(best.log))
-				w.apply(h, h.commit)
+			for _, h := range g.replicas {
+				g.replicate(best, h, len(best.log))
+				g.apply(h, h.commit)
 			}
 		}
-		for _, c := range w.clients {
-			w.endTransaction(c)
+		for _, c := range g.clients {
+			g.endTransaction(c)
 		}
 	}
 	return best

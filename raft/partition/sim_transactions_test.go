@@ -26,21 +26,22 @@ func (c *client) unacknowledged() (n int) {
 
 // endTransaction randomly ends a fully acknowledged transaction and reports whether a marker is in
 // flight. As in Kafka, the next transaction must wait for the marker.
-func (w *simGroup) endTransaction(c *client) (busy bool) {
+func (g *simGroup) endTransaction(c *client) (busy bool) {
 	if c.pendingMarker != nil && c.pendingMarker.acked {
 		if c.pendingMarker = nil; c.version == txnVersion2 {
 			c.epoch, c.next = c.epoch+1, 0
 		}
 	}
 	began := len(c.sent) > 0 && c.sent[len(c.sent)-1].sent.marker == nil
-	if c.version == 0 || c.pendingMarker != nil || !began || c.unacknowledged() > 0 || w.drawInt(3, "end") > 0 && !w.healing {
+	if c.version == 0 || c.pendingMarker != nil || !began || c.unacknowledged() > 0 ||
+		g.drawInt(3, "end") > 0 && !g.healing {
 		return c.pendingMarker != nil
 	}
 	m := &batch.Marker{
 		ProducerID:       c.id,
 		ProducerEpoch:    c.epoch,
 		CoordinatorEpoch: int32(len(c.sent) / 8),
-		Commit:           w.drawInt(2, "commit") > 0,
+		Commit:           g.drawInt(2, "commit") > 0,
 	}
 	if c.version == txnVersion2 {
 		m.ProducerEpoch++
@@ -55,11 +56,11 @@ func (w *simGroup) endTransaction(c *client) (busy bool) {
 func (c *client) mayRepeat(r *request) bool { return r.sent.marker == nil || c.version == txnVersion2 }
 
 // stage stages a batch or marker.
-func (h *simReplica) stage(s batchSpec, version int8) (Staged, *protocol.Error) {
+func (r *simReplica) stage(s batchSpec, version int8) (Staged, *protocol.Error) {
 	if s.marker == nil {
-		return h.p.Stage(s.batch(), StageOptions{AppendTime: -1})
+		return r.p.Stage(s.batch(), StageOptions{AppendTime: -1})
 	}
-	until, err := h.p.StageMarker(*s.marker, version, 0, s.time)
+	until, err := r.p.StageMarker(*s.marker, version, 0, s.time)
 	return Staged{BaseOffset: until - 1, EndOffset: until}, err
 }
 
@@ -88,24 +89,24 @@ func modelTransactions(log []simEntry) (open map[int64]int64, aborted []Aborted)
 }
 
 // checkTxnState compares h's transaction state with the reference model.
-func (w *simGroup) checkTxnState(h *simReplica) {
+func (g *simGroup) checkTxnState(h *simReplica) {
 	open, aborted := modelTransactions(h.log[:h.p.index])
 	stable := h.p.HighWatermark()
 	if len(open) > 0 {
 		stable = max(slices.Min(slices.Collect(maps.Values(open))), h.p.Start())
 	}
 	if got := h.p.LastStable(); got != stable || got < h.stable || len(open) != h.p.OpenTransactions() {
-		w.t.Fatalf("the last stable offset is %d after %d, want %d: %v are open", got, h.stable, stable, open)
+		g.t.Fatalf("the last stable offset is %d after %d, want %d: %v are open", got, h.stable, stable, open)
 	}
 	h.stable = stable
 	aborted = slices.DeleteFunc(aborted, func(a Aborted) bool { return a.Last < h.p.Start() })
 	aborted = slices.DeleteFunc(aborted, func(a Aborted) bool { return a.Last < h.p.AbortedFrom() })
 	if len(aborted) > 3 {
-		w.t.Fatalf("got %d tracked aborts, want at most 3", len(aborted))
+		g.t.Fatalf("got %d tracked aborts, want at most 3", len(aborted))
 	}
 	same := func(a, b Aborted) bool { return a.ProducerID == b.ProducerID && a.First == b.First && a.Last == b.Last }
 	if got := h.p.Aborted(); !slices.EqualFunc(got, aborted, same) {
-		w.t.Fatalf("got aborted transactions %+v, want %+v", got, aborted)
+		g.t.Fatalf("got aborted transactions %+v, want %+v", got, aborted)
 	}
 }
 
@@ -154,9 +155,9 @@ func scanAborts(all []batch.Batch, p *Partition, from, to int64) []Aborted {
 
 // checkTransactions verifies that a read_committed consumer sees exactly the committed and
 // non-transactional batches of a random range.
-func (w *simGroup) checkTransactions(h *simReplica) {
+func (g *simGroup) checkTransactions(h *simReplica) {
 	if h.p.OpenTransactions() > 0 || h.p.LastStable() != h.p.HighWatermark() {
-		w.t.Fatalf("%d transactions are left open", h.p.OpenTransactions())
+		g.t.Fatalf("%d transactions are left open", h.p.OpenTransactions())
 	}
 	var all []batch.Batch
 	for _, e := range h.log[:h.commit] {
@@ -165,13 +166,13 @@ func (w *simGroup) checkTransactions(h *simReplica) {
 		}
 	}
 	span := h.p.HighWatermark() - h.p.Start()
-	from := h.p.Start() + int64(w.drawInt(256, "from"))*span/256
-	to := from + int64(w.drawInt(256, "to"))*(h.p.HighWatermark()-from)/256
+	from := h.p.Start() + int64(g.drawInt(256, "from"))*span/256
+	to := from + int64(g.drawInt(256, "to"))*(h.p.HighWatermark()-from)/256
 	seen := map[int64]bool{}
 	for _, b := range readCommitted(all, h.p, from, to) {
 		seen[b.BaseOffset()] = true
 	}
-	for _, c := range w.clients {
+	for _, c := range g.clients {
 		visible := true
 		for _, r := range slices.Backward(c.sent) {
 			if r.sent.marker != nil {
@@ -180,7 +181,7 @@ func (w *simGroup) checkTransactions(h *simReplica) {
 			}
 			last := r.at + int64(r.sent.records) - 1
 			if want := visible && last >= from && r.at < to && from < to; seen[r.at] != want {
-				w.t.Fatalf("visibility of %q at offset %d in [%d, %d): got %v, want %v",
+				g.t.Fatalf("visibility of %q at offset %d in [%d, %d): got %v, want %v",
 					r.sent.value, r.at, from, to, seen[r.at], want)
 			}
 		}

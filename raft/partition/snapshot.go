@@ -105,13 +105,13 @@ func readProducer(r *varintReader) *producer {
 	return p
 }
 
-func (m *segmentIndex) write(w *varintWriter) {
-	w.put(int64(len(m.closed)))
-	for _, at := range m.closed {
+func (s *segmentIndex) write(w *varintWriter) {
+	w.put(int64(len(s.closed)))
+	for _, at := range s.closed {
 		w.put(int64(at.index), at.next, at.bytes, at.first, at.largest)
 	}
-	w.put(m.targetBytes, m.bytes, m.activeBytes, m.activeTimes.first, m.activeTimes.largest, int64(m.lastRecordsIndex),
-		int64(m.reclaimable))
+	w.put(s.targetBytes, s.bytes, s.activeBytes, s.activeTimes.first, s.activeTimes.largest, int64(s.lastRecordsIndex),
+		int64(s.reclaimable))
 }
 
 func readSegmentIndex(r *varintReader) (m segmentIndex) {

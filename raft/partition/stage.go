@@ -228,10 +228,10 @@ func (p *Partition) validateProducerBatch(known *producer, b batch.Batch, o Stag
 }
 
 // duplicateResult returns the Stage result for a retry of this batch.
-func (s batchMetadata) duplicateResult(o StageOptions) Staged {
-	at := Staged{BaseOffset: s.base, EndOffset: s.nextOffset(), LogAppendTime: -1}
+func (m batchMetadata) duplicateResult(o StageOptions) Staged {
+	at := Staged{BaseOffset: m.base, EndOffset: m.nextOffset(), LogAppendTime: -1}
 	if o.AppendTime >= 0 {
-		at.LogAppendTime = s.time
+		at.LogAppendTime = m.time
 	}
 	return at
 }

@@ -129,10 +129,10 @@ func newAbortedIndex(aborted []Aborted) abortedIndex {
 }
 
 // contains reports whether b belongs to an aborted transaction.
-func (f abortedIndex) contains(b batch.Batch) bool {
+func (a abortedIndex) contains(b batch.Batch) bool {
 	id, at := b.ProducerID(), b.BaseOffset()
-	i := sort.Search(len(f), func(i int) bool {
-		return f[i].ProducerID > id || f[i].ProducerID == id && f[i].Last >= at
+	i := sort.Search(len(a), func(i int) bool {
+		return a[i].ProducerID > id || a[i].ProducerID == id && a[i].Last >= at
 	})
-	return b.Transactional() && i < len(f) && f[i].ProducerID == id && f[i].First <= at
+	return b.Transactional() && i < len(a) && a[i].ProducerID == id && a[i].First <= at
 }

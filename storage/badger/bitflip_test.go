@@ -143,10 +143,10 @@ func snapshotDir(t *testing.T, dir string) dirSnapshot {
 }
 
 // copyToTempDir writes the snapshot to a new directory and returns its path.
-func (i dirSnapshot) copyToTempDir(t *testing.T) string {
+func (s dirSnapshot) copyToTempDir(t *testing.T) string {
 	t.Helper()
 	to := t.TempDir()
-	for name, f := range i {
+	for name, f := range s {
 		path := filepath.Join(to, name)
 		if err := errors.Join(os.WriteFile(path, f.content, 0o600), os.Truncate(path, f.length)); err != nil {
 			t.Fatal(err)
@@ -157,11 +157,11 @@ func (i dirSnapshot) copyToTempDir(t *testing.T) string {
 
 // flipRandomBit flips one bit in a file in dir that matches the pattern kind, and describes its
 // location.
-func (i dirSnapshot) flipRandomBit(t *testing.T, dir, kind string, random *rand.Rand) string {
+func (s dirSnapshot) flipRandomBit(t *testing.T, dir, kind string, random *rand.Rand) string {
 	t.Helper()
 	var names []string
-	for _, name := range slices.Sorted(maps.Keys(i)) {
-		if is, _ := filepath.Match(kind, name); is && len(i[name].content) > 0 {
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		if is, _ := filepath.Match(kind, name); is && len(s[name].content) > 0 {
 			names = append(names, name)
 		}
 	}
@@ -169,7 +169,7 @@ func (i dirSnapshot) flipRandomBit(t *testing.T, dir, kind string, random *rand.
 		t.Fatalf("no file matches %s", kind)
 	}
 	name := names[random.IntN(len(names))]
-	content := i[name].content
+	content := s[name].content
 	at, bit := random.IntN(len(content)), random.IntN(8)
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 	if err != nil {

@@ -116,13 +116,13 @@ type replicaRecord struct {
 // are padded to valueThreshold, because the value log does not count toward the transaction limit.
 const maxInlineRecordBytes = 296
 
-func (h *replicaRecord) words() [recordWords]uint64 {
-	s := &h.State
+func (r *replicaRecord) words() [recordWords]uint64 {
+	s := &r.State
 	return [recordWords]uint64{
 		uint64(s.RaftGroup), uint64(s.Replica), uint64(s.Generation), s.Term, s.Vote, s.Commit,
 		s.Start.Index, s.Start.Term, s.Last.Index, s.Last.Term,
-		h.Checkpoint.Index, h.Checkpoint.Term, uint64(h.chunks),
-		s.Next.Start.Index, s.Next.Start.Term, s.Next.Last.Index, s.Next.Last.Term, boolToUint64(h.Suspect),
+		r.Checkpoint.Index, r.Checkpoint.Term, uint64(r.chunks),
+		s.Next.Start.Index, s.Next.Start.Term, s.Next.Last.Index, s.Next.Last.Term, boolToUint64(r.Suspect),
 	}
 }
 

@@ -38,23 +38,23 @@ func extentKey(r storage.ReplicaID, s span, index uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, index)
 }
 
-func (x extentRef) key() []byte { return extentKey(x.replica, x.span, x.to-1) }
+func (er extentRef) key() []byte { return extentKey(er.replica, er.span, er.to-1) }
 
-func (x extentRef) value() []byte {
+func (er extentRef) value() []byte {
 	b := newValueBuffer(extentBodyBytes)
-	for _, v := range [...]uint32{uint32(x.count()), x.at.File, x.at.Block, x.at.Bytes} {
+	for _, v := range [...]uint32{uint32(er.count()), er.at.File, er.at.Block, er.at.Bytes} {
 		b = binary.BigEndian.AppendUint32(b, v)
 	}
 	return sealValue(b)
 }
 
 // headerBytes returns the offset of the first entry within the extent.
-func (x extentRef) headerBytes() int { return sealBytes + extentKeyBytes + 4*int(x.count()) }
+func (er extentRef) headerBytes() int { return sealBytes + extentKeyBytes + 4*int(er.count()) }
 
 // dataBytes estimates the data size of the extent's entries within r.
-func (x extentRef) dataBytes(r indexRange) uint64 {
-	total := uint64(x.at.Bytes) - uint64(x.headerBytes()) - entryOverheadBytes*x.count()
-	return total * x.intersect(r).count() / x.count()
+func (er extentRef) dataBytes(r indexRange) uint64 {
+	total := uint64(er.at.Bytes) - uint64(er.headerBytes()) - entryOverheadBytes*er.count()
+	return total * er.intersect(r).count() / er.count()
 }
 
 func decodeExtentRef(item *badger.Item) (x extentRef, err error) {
@@ -82,9 +82,9 @@ func decodeExtentRef(item *badger.Item) (x extentRef, err error) {
 }
 
 // encode writes the contents of the extent to buf, which must be empty.
-func (x extentRef) encode(buf []byte, entries []*raftpb.Entry) []byte {
-	b := slices.Grow(buf, x.headerBytes()+int(encodedBytes(entries))+4<<10) // includes the padding
-	b = append(b[:sealBytes], x.key()...)
+func (er extentRef) encode(buf []byte, entries []*raftpb.Entry) []byte {
+	b := slices.Grow(buf, er.headerBytes()+int(encodedBytes(entries))+4<<10) // includes the padding
+	b = append(b[:sealBytes], er.key()...)
 	for _, e := range entries {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(e.Data)))
 	}
@@ -100,13 +100,13 @@ type entrySizes []byte
 
 func (s entrySizes) at(i uint64) int { return int(binary.BigEndian.Uint32(s[4*i:])) }
 
-// decodeHeader verifies that header belongs to x.
-func (x extentRef) decodeHeader(header []byte) (entrySizes, error) {
+// decodeHeader verifies that header belongs to er.
+func (er extentRef) decodeHeader(header []byte) (entrySizes, error) {
 	body, err := unsealValue(header)
 	if err != nil {
 		return nil, err
 	}
-	sizes, ok := bytes.CutPrefix(body, x.key())
+	sizes, ok := bytes.CutPrefix(body, er.key())
 	if !ok {
 		return nil, fmt.Errorf("%w: header belongs to another extent", storage.ErrCorrupt)
 	}

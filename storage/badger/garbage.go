@@ -24,11 +24,11 @@ type deletionQueue struct {
 }
 
 // add queues a range, merging it with the last range if they are adjacent.
-func (g *deletionQueue) add(s keyRange) {
+func (q *deletionQueue) add(s keyRange) {
 	if s.from >= s.to {
 		return
 	}
-	g.list = appendRange(g.list, s)
+	q.list = appendRange(q.list, s)
 }
 
 func appendRange(list []keyRange, s keyRange) []keyRange {

@@ -98,20 +98,20 @@ func (l *layout) addSpan(r indexRange) {
 }
 
 // logRange returns the replica's entries in a generation.
-func (h *replicaRecord) logRange(generation uint32) indexRange {
-	switch s := &h.State; {
-	case h.Known && generation == s.Generation:
+func (r *replicaRecord) logRange(generation uint32) indexRange {
+	switch s := &r.State; {
+	case r.Known && generation == s.Generation:
 		return indexRange{generation, s.Start.Index + 1, s.Last.Index + 1}
-	case h.Known && generation == s.Generation+1:
+	case r.Known && generation == s.Generation+1:
 		return indexRange{generation, s.Next.Start.Index + 1, s.Next.Last.Index + 1}
 	}
 	return indexRange{generation: generation}
 }
 
 // isLoose reports whether an entry exists and is stored under its own key.
-func (h *replicaRecord) isLoose(generation uint32, index uint64) bool {
-	log := h.logRange(generation)
-	_, packed := h.spanAt(generation, index)
+func (r *replicaRecord) isLoose(generation uint32, index uint64) bool {
+	log := r.logRange(generation)
+	_, packed := r.spanAt(generation, index)
 	return log.from <= index && index < log.to && !packed
 }
 
@@ -128,8 +128,8 @@ func (l layout) looseWithin(ranges ...indexRange) (loose []indexRange) {
 }
 
 // looseRanges returns the loose entries of the current and next generations, in order.
-func (h *replicaRecord) looseRanges() []indexRange {
-	return h.looseWithin(h.logRange(h.State.Generation), h.logRange(h.State.Generation+1))
+func (r *replicaRecord) looseRanges() []indexRange {
+	return r.looseWithin(r.logRange(r.State.Generation), r.logRange(r.State.Generation+1))
 }
 
 // appendLayout encodes l. The zero layout is omitted.

@@ -103,11 +103,11 @@ func (s *Store) packThreshold() int64 {
 }
 
 // packableRanges returns the loose entries of the current log, except for a tail below packBytes.
-func (h *replicaRecord) packableRanges(packBytes int64) []indexRange {
-	log := h.logRange(h.State.Generation)
-	loose := h.looseWithin(log)
+func (r *replicaRecord) packableRanges(packBytes int64) []indexRange {
+	log := r.logRange(r.State.Generation)
+	loose := r.looseWithin(log)
 	if n := len(loose); n > 0 && loose[n-1].to == log.to && loose[n-1].count() < packEntries &&
-		h.looseBytes < packBytes {
+		r.looseBytes < packBytes {
 		return loose[:n-1]
 	}
 	return loose

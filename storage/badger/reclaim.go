@@ -140,12 +140,12 @@ func (s *Store) hasUrgentCleanup() bool {
 }
 
 // afterCommit starts padding or GC, if due, after a transaction.
-func (c *reclaimState) afterCommit(s *Store) {
+func (r *reclaimState) afterCommit(s *Store) {
 	switch {
-	case c.padding && files.IsMemtableSealed(c.flushing):
-		c.padding, c.dead = false, 0
-		c.startGC(s, c.flushing)
-	case !c.padding && (c.dead >= reclaimThreshold(s.sizes.loose, s.options.ValueLogBytes) || c.retryNeeded.Load()):
+	case r.padding && files.IsMemtableSealed(r.flushing):
+		r.padding, r.dead = false, 0
+		r.startGC(s, r.flushing)
+	case !r.padding && (r.dead >= reclaimThreshold(s.sizes.loose, s.options.ValueLogBytes) || r.retryNeeded.Load()):
 		s.startPadding()
 	}
 	m := &s.maintenance
@@ -162,28 +162,28 @@ func (s *Store) startPadding() {
 }
 
 // isGCRunning reports whether value log GC is running. Only the writer starts it.
-func (c *reclaimState) isGCRunning() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.running
+func (r *reclaimState) isGCRunning() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.running
 }
 
 // startGC starts value log GC in the background, unless it is running or the store is closing.
-func (c *reclaimState) startGC(s *Store, flushing string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.running || c.closing {
+func (r *reclaimState) startGC(s *Store, flushing string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.running || r.closing {
 		return
 	}
-	if c.quit == nil {
-		c.quit = make(chan struct{})
+	if r.quit == nil {
+		r.quit = make(chan struct{})
 	}
-	c.running = true
-	c.wg.Go(panics.Guard("value log GC", s.options.Fatal, func() {
+	r.running = true
+	r.wg.Go(panics.Guard("value log GC", s.options.Fatal, func() {
 		s.runValueLogGC(flushing)
-		c.mu.Lock()
-		c.running = false
-		c.mu.Unlock()
+		r.mu.Lock()
+		r.running = false
+		r.mu.Unlock()
 	}))
 }
 
@@ -236,33 +236,33 @@ type compactionTracker struct {
 
 // update takes the memtable's flush status and the current tables, and reports whether the memtable
 // has been fully compacted.
-func (w *compactionTracker) update(flushed bool, tables []badger.TableInfo) bool {
+func (c *compactionTracker) update(flushed bool, tables []badger.TableInfo) bool {
 	if !flushed {
 		return false
 	}
 	fresh := []uint64{}
 	for _, t := range tables {
-		if t.Level == 0 && (!w.flushed || slices.Contains(w.pendingTables, t.ID)) {
+		if t.Level == 0 && (!c.flushed || slices.Contains(c.pendingTables, t.ID)) {
 			fresh = append(fresh, t.ID)
 		}
 	}
-	w.flushed, w.pendingTables = true, fresh
+	c.flushed, c.pendingTables = true, fresh
 	return len(fresh) == 0
 }
 
 // countReclaimed counts the dead bytes of deleted files. Their live bytes were moved, not freed.
-func (c *reclaimState) countReclaimed(dead map[uint32]uint64, remaining map[uint32]int64) {
+func (r *reclaimState) countReclaimed(dead map[uint32]uint64, remaining map[uint32]int64) {
 	for file, n := range dead {
 		if _, ok := remaining[file]; !ok {
-			c.reclaimedBytes.Add(n)
+			r.reclaimedBytes.Add(n)
 		}
 	}
 }
 
 // waitForQuit blocks for at most wait and reports whether the store is closing.
-func (c *reclaimState) waitForQuit(wait time.Duration) bool {
+func (r *reclaimState) waitForQuit(wait time.Duration) bool {
 	select {
-	case <-c.quit:
+	case <-r.quit:
 		return true
 	default:
 	}
@@ -272,7 +272,7 @@ func (c *reclaimState) waitForQuit(wait time.Duration) bool {
 	t := time.NewTimer(wait)
 	defer t.Stop()
 	select {
-	case <-c.quit:
+	case <-r.quit:
 		return true
 	case <-t.C:
 		return false
@@ -280,24 +280,24 @@ func (c *reclaimState) waitForQuit(wait time.Duration) bool {
 }
 
 // goUnlessClosing runs f in a goroutine that stop waits for. It returns false after stop.
-func (c *reclaimState) goUnlessClosing(fatal func(error), f func()) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.closing {
-		c.wg.Go(panics.Guard("store maintenance", fatal, f))
+func (r *reclaimState) goUnlessClosing(fatal func(error), f func()) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.closing {
+		r.wg.Go(panics.Guard("store maintenance", fatal, f))
 	}
-	return !c.closing
+	return !r.closing
 }
 
 // stop disables GC and maintenance jobs, and waits for those that are running.
-func (c *reclaimState) stop() {
-	c.mu.Lock()
-	if !c.closing {
-		c.closing = true
-		if c.quit != nil {
-			close(c.quit)
+func (r *reclaimState) stop() {
+	r.mu.Lock()
+	if !r.closing {
+		r.closing = true
+		if r.quit != nil {
+			close(r.quit)
 		}
 	}
-	c.mu.Unlock()
-	c.wg.Wait()
+	r.mu.Unlock()
+	r.wg.Wait()
 }

@@ -44,20 +44,20 @@ func newGCFixture(t *testing.T, fatal func(error), hook logHook) *gcFixture {
 }
 
 // hasRotated reports whether Badger has started a second value log file.
-func (r *gcFixture) hasRotated() bool { return files.Newest(r.options.Dir, "*.vlog") != r.first }
+func (f *gcFixture) hasRotated() bool { return files.Newest(f.options.Dir, "*.vlog") != f.first }
 
 // fillFirstFile fills the first file with one Write.
-func (r *gcFixture) fillFirstFile() error {
-	return r.Write([]storage.Append{r.generator.nextAppend(int(r.options.ValueLogBytes>>20) + 1)})
+func (f *gcFixture) fillFirstFile() error {
+	return f.Write([]storage.Append{f.generator.nextAppend(int(f.options.ValueLogBytes>>20) + 1)})
 }
 
 // collectFirstFile marks the whole first file as dead and runs GC.
-func (r *gcFixture) collectFirstFile() error {
-	n := files.Number(r.first)
-	if err := files.SetDiscardBytes(r.options.Dir, n, uint64(files.ValueLogs(r.options.Dir)[n])); err != nil {
+func (f *gcFixture) collectFirstFile() error {
+	n := files.Number(f.first)
+	if err := files.SetDiscardBytes(f.options.Dir, n, uint64(files.ValueLogs(f.options.Dir)[n])); err != nil {
 		return err
 	}
-	return r.rewriteValueLog()
+	return f.rewriteValueLog()
 }
 
 // A Write has filled a value log file but not yet inserted its keys. GC must not discard the

@@ -26,12 +26,12 @@ type replicaSize struct {
 
 // forReplica returns the sizes of replica r, creating them or switching them to generation as
 // needed.
-func (l *sizeTracker) forReplica(r storage.ReplicaID, generation uint32) *replicaSize {
-	w := l.replicas[r]
+func (t *sizeTracker) forReplica(r storage.ReplicaID, generation uint32) *replicaSize {
+	w := t.replicas[r]
 	switch {
 	case w == nil:
 		w = &replicaSize{generation: generation}
-		l.replicas[r] = w
+		t.replicas[r] = w
 	case generation == w.generation+1:
 		w.generation, w.log, w.next = generation, w.next, sizeIndex{}
 	case generation != w.generation:
@@ -41,20 +41,20 @@ func (l *sizeTracker) forReplica(r storage.ReplicaID, generation uint32) *replic
 }
 
 // updateTotal recomputes the replica's contribution to the total.
-func (l *sizeTracker) updateTotal(r storage.ReplicaID, h replicaRecord) {
-	w := l.replicas[r]
+func (t *sizeTracker) updateTotal(r storage.ReplicaID, h replicaRecord) {
+	w := t.replicas[r]
 	if w != nil {
-		l.total -= w.counted
+		t.total -= w.counted
 	}
 	if !h.Known {
-		delete(l.replicas, r)
+		delete(t.replicas, r)
 		return
 	}
-	w = l.forReplica(r, h.State.Generation)
+	w = t.forReplica(r, h.State.Generation)
 	w.log.trim(h.State.Start.Index)
 	w.counted = w.log.bytesBetween(h.State.Start.Index, h.State.Last.Index) +
 		w.next.bytesBetween(h.State.Next.Start.Index, h.State.Next.Last.Index) + w.checkpoint
-	l.total += w.counted
+	t.total += w.counted
 }
 
 // sizeIndex estimates the byte size of log ranges by linear interpolation between cumulative

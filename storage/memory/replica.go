@@ -44,7 +44,7 @@ func cloneEntry(e *raftpb.Entry) *raftpb.Entry {
 	return c
 }
 
-func (i *storedEntry) isIntact() bool { return !i.lost && crc32.ChecksumIEEE(i.entry.Data) == i.crc }
+func (e *storedEntry) isIntact() bool { return !e.lost && crc32.ChecksumIEEE(e.entry.Data) == e.crc }
 
 // replica is the stored data of one replica. entries[k] has index status.State.Start.Index+1+k, and
 // next[k] has index status.State.Next.Start.Index+1+k.
@@ -67,14 +67,14 @@ type image struct {
 func newImage() *image { return &image{replicas: make(map[storage.ReplicaID]*replica)} }
 
 // clone returns a copy that shares entries and checkpoints, which are never changed.
-func (m *image) clone() *image {
+func (i *image) clone() *image {
 	c := newImage()
-	c.version, c.maxCreatedReplica = m.version, m.maxCreatedReplica
-	if m.node != nil {
-		n := cloneNode(*m.node)
+	c.version, c.maxCreatedReplica = i.version, i.maxCreatedReplica
+	if i.node != nil {
+		n := cloneNode(*i.node)
 		c.node = &n
 	}
-	for id, r := range m.replicas {
+	for id, r := range i.replicas {
 		d := *r
 		d.entries = append([]*storedEntry(nil), r.entries...)
 		d.next = append([]*storedEntry(nil), r.next...)
@@ -98,8 +98,8 @@ func cloneCheckpoint(c *storage.Checkpoint) *storage.Checkpoint {
 }
 
 // sizeBytes returns the total size of all entries and checkpoints.
-func (m *image) sizeBytes() (n int64) {
-	for _, r := range m.replicas {
+func (i *image) sizeBytes() (n int64) {
+	for _, r := range i.replicas {
 		for _, log := range [][]*storedEntry{r.entries, r.next} {
 			for _, it := range log {
 				n += int64(len(it.entry.Data))
@@ -113,8 +113,8 @@ func (m *image) sizeBytes() (n int64) {
 }
 
 // replicaStatus returns a replica's status, or the zero value if it is unknown.
-func (m *image) replicaStatus(id storage.ReplicaID) storage.ReplicaStatus {
-	if r, ok := m.replicas[id]; ok {
+func (i *image) replicaStatus(id storage.ReplicaID) storage.ReplicaStatus {
+	if r, ok := i.replicas[id]; ok {
 		return r.status
 	}
 	return storage.ReplicaStatus{}
@@ -130,13 +130,13 @@ type change struct {
 }
 
 // apply applies a validated change.
-func (m *image) apply(c change) {
+func (i *image) apply(c change) {
 	id := c.after.State.Replica
 	if c.after.Removed {
-		m.replicas[id] = &replica{status: c.after}
+		i.replicas[id] = &replica{status: c.after}
 		return
 	}
-	r, ok := m.replicas[id]
+	r, ok := i.replicas[id]
 	if c.quarantine {
 		if ok {
 			r.status.Suspect, r.quarantined = true, true
@@ -145,7 +145,7 @@ func (m *image) apply(c change) {
 	}
 	if !ok {
 		r = &replica{}
-		m.replicas[id] = r
+		i.replicas[id] = r
 	}
 	r.entries, r.next = r.entriesAfter(c), r.nextEntriesAfter(c)
 	r.status = c.after

@@ -30,36 +30,36 @@ func newWriteBuffer() *writeBuffer {
 	return &writeBuffer{changed: make(map[storage.ReplicaID]*replicaChange)}
 }
 
-func (l *writeBuffer) isEmpty() bool { return l.number == 0 }
+func (b *writeBuffer) isEmpty() bool { return b.number == 0 }
 
 // add merges w, whose WAL record has the given sequence number and size, into the buffer.
-func (l *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, bytes int) {
-	l.number = number
-	l.bytes += int64(bytes)
-	l.writes++
+func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, bytes int) {
+	b.number = number
+	b.bytes += int64(bytes)
+	b.writes++
 	if w.node != nil {
-		l.node = w.node
+		b.node = w.node
 	}
 	for i := range w.appends {
 		a := &w.appends[i]
-		l.cost = l.cost.Plus(a.Cost())
-		c := l.changed[a.State.Replica]
+		b.cost = b.cost.Plus(a.Cost())
+		c := b.changed[a.State.Replica]
 		switch {
 		case c == nil:
 			c = &replicaChange{MergedAppend: storage.MergedAppend{Append: *a}}
-			l.changed[a.State.Replica] = c
+			b.changed[a.State.Replica] = c
 		case !c.Merge(a):
 			panic("storage/wal: cannot merge two WAL-eligible appends")
 		}
 		c.status = effects[i].after
-		l.trims = l.trims || effects[i].trims
+		b.trims = b.trims || effects[i].trims
 	}
 }
 
 // appends returns one merged append per replica.
-func (l *writeBuffer) appends() []storage.Append {
-	all := make([]storage.Append, 0, len(l.changed))
-	for _, c := range l.changed {
+func (b *writeBuffer) appends() []storage.Append {
+	all := make([]storage.Append, 0, len(b.changed))
+	for _, c := range b.changed {
 		all = append(all, c.Append)
 	}
 	return all

@@ -93,35 +93,35 @@ type decoder struct {
 	failed bool
 }
 
-func (r *decoder) readUvarint() uint64 {
-	n, used := binary.Uvarint(r.b)
+func (d *decoder) readUvarint() uint64 {
+	n, used := binary.Uvarint(d.b)
 	if used <= 0 {
-		r.b, r.failed = nil, true
+		d.b, d.failed = nil, true
 		return 0
 	}
-	r.b = r.b[used:]
+	d.b = d.b[used:]
 	return n
 }
 
 // readBytes returns a length-prefixed slice that aliases the body, or nil if it is empty.
-func (r *decoder) readBytes() []byte {
-	n := r.readUvarint()
-	if n > uint64(len(r.b)) {
-		r.b, r.failed = nil, true
+func (d *decoder) readBytes() []byte {
+	n := d.readUvarint()
+	if n > uint64(len(d.b)) {
+		d.b, d.failed = nil, true
 	}
-	if n == 0 || r.failed {
+	if n == 0 || d.failed {
 		return nil
 	}
-	data := r.b[:n:n]
-	r.b = r.b[n:]
+	data := d.b[:n:n]
+	d.b = d.b[n:]
 	return data
 }
 
 // readCount reads an element count and checks that at least one byte remains per element.
-func (r *decoder) readCount() int {
-	n := r.readUvarint()
-	if n > uint64(len(r.b)) {
-		r.b, r.failed = nil, true
+func (d *decoder) readCount() int {
+	n := d.readUvarint()
+	if n > uint64(len(d.b)) {
+		d.b, d.failed = nil, true
 		return 0
 	}
 	return int(n)
@@ -151,15 +151,15 @@ func decodeBatch(body []byte) (w writeBatch, err error) {
 	return w, nil
 }
 
-func (r *decoder) readAppend(a *storage.Append) error {
-	a.State.Generation = uint32(r.readUvarint())
+func (d *decoder) readAppend(a *storage.Append) error {
+	a.State.Generation = uint32(d.readUvarint())
 	for _, n := range stateFields(&a.State) {
-		*n = r.readUvarint()
+		*n = d.readUvarint()
 	}
-	if n := r.readCount(); n > 0 {
-		a.Entries = r.readEntries(n, a.State.Last.Index)
+	if n := d.readCount(); n > 0 {
+		a.Entries = d.readEntries(n, a.State.Last.Index)
 	}
-	conf := r.readBytes()
+	conf := d.readBytes()
 	if conf == nil {
 		return nil
 	}
@@ -167,27 +167,27 @@ func (r *decoder) readAppend(a *storage.Append) error {
 	if err := json.Unmarshal(conf, c.Conf); err != nil {
 		return fmt.Errorf("%w: decode checkpoint membership: %v", errInvalidRecord, err)
 	}
-	c.Index, c.Term = r.readUvarint(), r.readUvarint()
-	c.Machine = r.readBytes()
+	c.Index, c.Term = d.readUvarint(), d.readUvarint()
+	c.Machine = d.readBytes()
 	a.Checkpoint = c
 	return nil
 }
 
 // readEntries reads n consecutive entries that end at index last.
-func (r *decoder) readEntries(n int, last uint64) []*raftpb.Entry {
+func (d *decoder) readEntries(n int, last uint64) []*raftpb.Entry {
 	all := make([]*raftpb.Entry, n)
 	for i := range all {
-		if len(r.b) == 0 {
-			r.failed = true
+		if len(d.b) == 0 {
+			d.failed = true
 			return nil
 		}
-		kind := raftpb.EntryType(r.b[0])
-		r.b = r.b[1:]
+		kind := raftpb.EntryType(d.b[0])
+		d.b = d.b[1:]
 		all[i] = &raftpb.Entry{
 			Type:  &kind,
 			Index: new(last - uint64(n-1-i)),
-			Term:  new(r.readUvarint()),
-			Data:  r.readBytes(),
+			Term:  new(d.readUvarint()),
+			Data:  d.readBytes(),
 		}
 	}
 	return all

@@ -106,7 +106,7 @@ type bufferSnapshot struct {
 	present    [2]bool
 }
 
-func (v *bufferSnapshot) isEmpty() bool { return !v.present[0] && !v.present[1] }
+func (s *bufferSnapshot) isEmpty() bool { return !s.present[0] && !s.present[1] }
 
 func (s *Store) snapshotBuffers(r storage.ReplicaID) (v bufferSnapshot) {
 	s.mu.RLock()
@@ -121,23 +121,23 @@ func (s *Store) snapshotBuffers(r storage.ReplicaID) (v bufferSnapshot) {
 }
 
 // readEntries reads from Badger, the flushing buffer and the active buffer, in that order.
-func (v *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, err error) {
+func (s *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, err error) {
 	lo, hi := r.lo, r.hi
-	state := v.state[0].State
-	if !v.present[0] {
-		state = v.state[1].State
+	state := s.state[0].State
+	if !s.present[0] {
+		state = s.state[1].State
 	}
 	if lo <= state.Start.Index || hi > state.Last.Index+1 || lo >= hi {
 		return nil, fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w",
 			lo, hi, state.Replica, state.Start.Index, state.Last.Index, storage.ErrOutOfRange)
 	}
 	from := [2]uint64{hi, hi} // first index served by each buffer
-	for i := range v.state {
+	for i := range s.state {
 		if i > 0 {
 			from[i] = from[i-1]
 		}
-		if v.present[i] {
-			from[i] = min(from[i], max(lo, v.state[i].firstIndex()))
+		if s.present[i] {
+			from[i] = min(from[i], max(lo, s.state[i].firstIndex()))
 		}
 	}
 	budget := int64(min(r.maxBytes, math.MaxInt64))
@@ -153,9 +153,9 @@ func (v *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, er
 			budget -= int64(len(e.Data))
 		}
 	}
-	entries = appendEntryCopies(entries, v.state[1].Entries, from[1], from[0], &budget)
+	entries = appendEntryCopies(entries, s.state[1].Entries, from[1], from[0], &budget)
 	if uint64(len(entries)) < from[0]-lo {
 		return entries, nil
 	}
-	return appendEntryCopies(entries, v.state[0].Entries, from[0], hi, &budget), nil
+	return appendEntryCopies(entries, s.state[0].Entries, from[0], hi, &budget), nil
 }

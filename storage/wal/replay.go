@@ -16,20 +16,20 @@ type recoveredLog struct {
 }
 
 // Files implements badger.WAL.
-func (f *recoveredLog) Files() []string { return segmentNames }
+func (l *recoveredLog) Files() []string { return segmentNames }
 
 // Scan implements badger.WAL.
-func (f *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) {
-	salt, scanned, err := readSegments(f.dir)
+func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) {
+	salt, scanned, err := readSegments(l.dir)
 	if err != nil {
 		return 0, 0, fmt.Errorf("storage/wal: %w", err)
 	}
-	f.salt = salt
+	l.salt = salt
 	slices.SortFunc(scanned, func(a, b record) int { return cmp.Compare(a.number, b.number) })
 	recovered = from
 	for _, r := range scanned {
 		if r.number == recovered+1 {
-			f.records = append(f.records, r)
+			l.records = append(l.records, r)
 			recovered++
 		}
 		maxSeen = max(maxSeen, r.number)

@@ -50,8 +50,8 @@ func (w *writeBatch) isLarge() bool {
 }
 
 // isFull reports whether the buffer must be flushed before it accepts another write.
-func (l *writeBuffer) isFull() bool {
-	return l.bytes > flushBytes || l.cost.Keys > flushCostKeys || l.cost.Bytes > flushCostBytes
+func (b *writeBuffer) isFull() bool {
+	return b.bytes > flushBytes || b.cost.Keys > flushCostKeys || b.cost.Bytes > flushCostBytes
 }
 
 // shouldFlush reports whether to flush the active buffer. The caller must hold s.writer.

@@ -52,32 +52,32 @@ func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, e
 }
 
 // matchesSearch reports whether any of the texts contains the search string, ignoring case.
-func (p *accessView) matchesSearch(texts ...string) bool {
+func (v *accessView) matchesSearch(texts ...string) bool {
 	return slices.ContainsFunc(texts, func(s string) bool {
-		return strings.Contains(strings.ToLower(s), strings.ToLower(p.Find))
+		return strings.Contains(strings.ToLower(s), strings.ToLower(v.Find))
 	})
 }
 
-func (p *accessView) addUsers(ctx context.Context, client *userClient) error {
+func (v *accessView) addUsers(ctx context.Context, client *userClient) error {
 	all, err := client.DescribeUserSCRAMs(ctx)
 	for _, u := range all.Sorted() {
-		if !p.matchesSearch(u.User) {
+		if !v.matchesSearch(u.User) {
 			continue
 		}
-		if len(p.Users) == maxUsersShown {
-			p.Omitted++
+		if len(v.Users) == maxUsersShown {
+			v.Omitted++
 			continue
 		}
 		row := userRow{Name: u.User}
 		for _, c := range u.CredInfos {
 			row.Mechanisms = append(row.Mechanisms, c.Mechanism.String())
 		}
-		p.Users = append(p.Users, row)
+		v.Users = append(v.Users, row)
 	}
 	return err
 }
 
-func (p *accessView) listACLs(ctx context.Context, client *userClient) (rows []aclRow, err error) {
+func (v *accessView) listACLs(ctx context.Context, client *userClient) (rows []aclRow, err error) {
 	filter := kadm.NewACLs().AnyResource().Operations(
 		kadm.OpAny).Allow().AllowHosts().Deny().DenyHosts().ResourcePatternType(kadm.ACLPatternAny)
 	all, err := client.DescribeACLs(ctx, filter)
@@ -96,7 +96,7 @@ func (p *accessView) listACLs(ctx context.Context, client *userClient) (rows []a
 				Name:       a.Name,
 				Pattern:    strings.ToLower(a.Pattern.String()),
 			}
-			if !seen[row] && p.matchesSearch(a.Principal, a.Name) {
+			if !seen[row] && v.matchesSearch(a.Principal, a.Name) {
 				seen[row], rows = true, append(rows, row)
 			}
 		}

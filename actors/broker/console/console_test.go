@@ -34,17 +34,17 @@ type fakeNode struct {
 	reports   []history.Report
 }
 
-func (t fakeNode) Self() metadata.NodeID                                       { return 1 }
-func (t fakeNode) Health(context.Context) health.Cluster                       { return t.health }
-func (t fakeNode) Cluster(context.Context) (node.ClusterStatus, error)         { return t.status, t.err }
-func (t fakeNode) Topic(context.Context, string) ([]node.ReplicaStatus, error) { return nil, t.err }
-func (t fakeNode) Throttled(context.Context) ([]node.Throttled, error)         { return t.throttled, t.err }
-func (t fakeNode) Trends(context.Context, metadata.NodeID, []lagtrend.Group) []lagtrend.Series {
-	return t.trends
+func (n fakeNode) Self() metadata.NodeID                                       { return 1 }
+func (n fakeNode) Health(context.Context) health.Cluster                       { return n.health }
+func (n fakeNode) Cluster(context.Context) (node.ClusterStatus, error)         { return n.status, n.err }
+func (n fakeNode) Topic(context.Context, string) ([]node.ReplicaStatus, error) { return nil, n.err }
+func (n fakeNode) Throttled(context.Context) ([]node.Throttled, error)         { return n.throttled, n.err }
+func (n fakeNode) Trends(context.Context, metadata.NodeID, []lagtrend.Group) []lagtrend.Series {
+	return n.trends
 }
 
-func (t fakeNode) History(context.Context, history.Query) ([]history.Report, []metadata.NodeID) {
-	return t.reports, nil
+func (n fakeNode) History(context.Context, history.Query) ([]history.Report, []metadata.NodeID) {
+	return n.reports, nil
 }
 
 func getPage(t *testing.T, h http.Handler, path string) (int, string) {

@@ -59,18 +59,18 @@ type displayOptions struct {
 	format                     string
 }
 
-func (s displayOptions) newMessage(r batch.Record) *message {
+func (o displayOptions) newMessage(r batch.Record) *message {
 	m := &message{
 		Offset: r.Offset,
 		Time:   time.UnixMilli(r.Timestamp),
-		Key:    formatContent(r.Key, s.maxKeyBytes, s.format),
-		Value:  formatContent(r.Value, s.maxValueBytes, s.format),
+		Key:    formatContent(r.Key, o.maxKeyBytes, o.format),
+		Value:  formatContent(r.Value, o.maxValueBytes, o.format),
 	}
 	for _, h := range r.Headers {
 		m.Trace = cmp.Or(m.Trace, parseTraceHeader(h))
 		m.Headers = append(m.Headers, header{
-			escapeControlChars(h.Key[:min(len(h.Key), s.maxKeyBytes)], false),
-			formatContent(h.Value, s.maxKeyBytes, s.format),
+			escapeControlChars(h.Key[:min(len(h.Key), o.maxKeyBytes)], false),
+			formatContent(h.Value, o.maxKeyBytes, o.format),
 		})
 	}
 	return m

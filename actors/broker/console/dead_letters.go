@@ -48,8 +48,8 @@ type deadLetterRow struct {
 
 // canCommitProgress reports whether the page is unfiltered and starts at the committed redrive
 // offsets. Only then can a redrive advance those offsets without skipping records.
-func (p *deadLettersView) canCommitProgress() bool {
-	return p.Find == "" && !p.IncludeRedriven && p.Cursor == ""
+func (v *deadLettersView) canCommitProgress() bool {
+	return v.Find == "" && !v.IncludeRedriven && v.Cursor == ""
 }
 
 // maxDeadLettersShown is the page size.
@@ -106,14 +106,14 @@ func lookupDeadLetterTopic(ctx context.Context, client *userClient, group string
 
 // openCursors returns a cursor per partition at the first record to list. If progressErr is not
 // nil, the redrive offsets were unavailable and the cursors may include redriven records.
-func (p *deadLettersView) openCursors(
+func (v *deadLettersView) openCursors(
 	ctx context.Context, client *userClient, d kadm.TopicDetail,
 ) (all []*cursor, progressErr, err error) {
-	from := &messagesView{messageQuery: messageQuery{From: "start", query: url.Values{"on": {p.Cursor}}}}
-	if all, err = from.openCursors(ctx, client, d); err != nil || p.Cursor != "" || p.IncludeRedriven {
+	from := &messagesView{messageQuery: messageQuery{From: "start", query: url.Values{"on": {v.Cursor}}}}
+	if all, err = from.openCursors(ctx, client, d); err != nil || v.Cursor != "" || v.IncludeRedriven {
 		return all, nil, err
 	}
-	written, progressErr := client.FetchOffsets(ctx, deadletter.RedriveGroupID(p.Name))
+	written, progressErr := client.FetchOffsets(ctx, deadletter.RedriveGroupID(v.Name))
 	for _, c := range all {
 		if o, ok := written.Lookup(d.Topic, c.Partition); ok {
 			c.next = min(max(c.next, o.At), c.End)
@@ -157,11 +157,11 @@ func (c *Console) loadDeadLetters(
 }
 
 // matchesRecord reports whether r is a dead-letter record of this group that matches the search.
-func (p *deadLettersView) matchesRecord(r batch.Record) bool {
+func (v *deadLettersView) matchesRecord(r batch.Record) bool {
 	sameGroup := slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
-		return h.Key == deadletter.HeaderGroup && string(h.Value) == p.Name
+		return h.Key == deadletter.HeaderGroup && string(h.Value) == v.Name
 	})
-	found := (&messageQuery{Find: p.Find}).recordFilter()
+	found := (&messageQuery{Find: v.Find}).recordFilter()
 	return sameGroup && (found == nil || found(r))
 }
 

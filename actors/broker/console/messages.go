@@ -61,9 +61,9 @@ var messageStartChoices = []choice{
 }
 
 // partitionURL returns the same query restricted to one partition.
-func (a messageQuery) partitionURL(partition string) string {
+func (m messageQuery) partitionURL(partition string) string {
 	q := url.Values{}
-	for k, v := range a.query {
+	for k, v := range m.query {
 		q[k] = v
 	}
 	q.Del("on")
@@ -93,19 +93,19 @@ func parseMessageQuery(r *http.Request) messageQuery {
 }
 
 // recordFilter returns the query's record predicate, or nil if all records match.
-func (a *messageQuery) recordFilter() func(batch.Record) bool {
-	if a.Key == "" && a.Find == "" && a.Header == "" && a.Field == "" {
+func (m *messageQuery) recordFilter() func(batch.Record) bool {
+	if m.Key == "" && m.Find == "" && m.Header == "" && m.Field == "" {
 		return nil
 	}
-	key, find := []byte(a.Key), []byte(a.Find)
+	key, find := []byte(m.Key), []byte(m.Find)
 	return func(r batch.Record) bool {
-		if a.Key != "" && !bytes.Equal(r.Key, key) || a.Header != "" && !hasHeader(r.Headers, a.Header) ||
-			a.Field != "" && !hasJSONField(r.Value, a.Field) {
+		if m.Key != "" && !bytes.Equal(r.Key, key) || m.Header != "" && !hasHeader(r.Headers, m.Header) ||
+			m.Field != "" && !hasJSONField(r.Value, m.Field) {
 			return false
 		}
-		return a.Find == "" || bytes.Contains(r.Value, find) || bytes.Contains(r.Key, find) ||
+		return m.Find == "" || bytes.Contains(r.Value, find) || bytes.Contains(r.Key, find) ||
 			slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
-				return strings.Contains(h.Key, a.Find) || bytes.Contains(h.Value, find)
+				return strings.Contains(h.Key, m.Find) || bytes.Contains(h.Value, find)
 			})
 	}
 }
@@ -190,20 +190,20 @@ var errLeaderUnavailable = errors.New("partition leader is unavailable; try agai
 
 // openCursors returns a positioned cursor for each selected partition. The cursor of an unavailable
 // partition has errLeaderUnavailable and must not be treated as empty.
-func (p *messagesView) openCursors(
+func (m *messagesView) openCursors(
 	ctx context.Context, client *userClient, d kadm.TopicDetail,
 ) (cursors []*cursor, err error) {
 	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
 	if err != nil && len(offsets.ends) == 0 {
 		return nil, err
 	}
-	startOffset, err := p.startOffsetFunc(ctx, client, d.Topic)
+	startOffset, err := m.startOffsetFunc(ctx, client, d.Topic)
 	if err != nil {
 		return nil, err
 	}
-	resumeOffsets := decodeCursor(p.query.Get("on"))
+	resumeOffsets := decodeCursor(m.query.Get("on"))
 	for _, partition := range d.Partitions.Sorted() {
-		if p.Partition != "" && p.Partition != strconv.Itoa(int(partition.Partition)) {
+		if m.Partition != "" && m.Partition != strconv.Itoa(int(partition.Partition)) {
 			continue
 		}
 		next, resuming := resumeOffsets[partition.Partition]
@@ -228,24 +228,24 @@ func (p *messagesView) openCursors(
 }
 
 // startOffsetFunc returns a function that computes the query's start offset in a partition.
-func (p *messagesView) startOffsetFunc(
+func (m *messagesView) startOffsetFunc(
 	ctx context.Context, client *userClient, topic string,
 ) (startOffset func(log logStats, partition int32) int64, err error) {
-	switch p.From {
+	switch m.From {
 	case "newest":
 		return func(e logStats, _ int32) int64 { return e.End }, nil
 	case "start":
 		return func(e logStats, _ int32) int64 { return e.Start }, nil
 	case "offset":
-		offset, err := strconv.ParseInt(p.At, 10, 64)
+		offset, err := strconv.ParseInt(m.At, 10, 64)
 		if err != nil {
-			return nil, badInput("invalid start offset " + strconv.Quote(p.At) + ": must be an integer")
+			return nil, badInput("invalid start offset " + strconv.Quote(m.At) + ": must be an integer")
 		}
 		return func(logStats, int32) int64 { return offset }, nil
 	case "time":
-		timestamp, ok := parseTimeInput(p.At, time.Now())
+		timestamp, ok := parseTimeInput(m.At, time.Now())
 		if !ok {
-			return nil, badInput("invalid start time " + strconv.Quote(p.At) +
+			return nil, badInput("invalid start time " + strconv.Quote(m.At) +
 				": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
 		}
 		found, err := client.ListOffsetsAfterMilli(ctx, timestamp.UnixMilli(), topic)
@@ -274,8 +274,8 @@ func decodeCursor(s string) map[int32]int64 {
 	return all
 }
 
-// setNextPageURL sets p.Next and p.Remaining from the cursor positions.
-func (p *messagesView) setNextPageURL(cursors []*cursor, backward bool) {
+// setNextPageURL sets m.Next and m.Remaining from the cursor positions.
+func (m *messagesView) setNextPageURL(cursors []*cursor, backward bool) {
 	var positions []string
 	for _, c := range cursors {
 		if len(c.buffered) == 0 && c.isExhausted(backward) {
@@ -283,19 +283,19 @@ func (p *messagesView) setNextPageURL(cursors []*cursor, backward bool) {
 		}
 		at := *c
 		at.next, at.buffered = c.resumeOffset(backward), nil
-		p.Remaining += at.remainingOffsets(backward)
+		m.Remaining += at.remainingOffsets(backward)
 		positions = append(positions, strconv.Itoa(int(c.Partition))+"-"+strconv.FormatInt(at.next, 10))
 	}
 	if positions == nil {
 		return
 	}
 	q := url.Values{}
-	for k, v := range p.query {
+	for k, v := range m.query {
 		q[k] = v
 	}
 	q.Del("live")
 	q.Set("on", strings.Join(positions, "_"))
-	p.Next = "?" + q.Encode()
+	m.Next = "?" + q.Encode()
 }
 
 // messageView is the template data for a single record.

@@ -70,7 +70,7 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, err
 }
 
 // listPartitions fills in the requested page of partitions, with internal topics last.
-func (p *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataResponseTopic) {
+func (n *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataResponseTopic) {
 	type partition struct {
 		topic *kmsg.MetadataResponseTopic
 		*kmsg.MetadataResponseTopicPartition
@@ -78,14 +78,14 @@ func (p *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataRespon
 	var all [2][]partition
 	for _, t := range topics {
 		for i := range t.Partitions { // already sorted by the broker
-			if part := &t.Partitions[i]; part.Leader == int32(p.ID) ||
-				!p.LeadersOnly && slices.Contains(part.Replicas, int32(p.ID)) {
+			if part := &t.Partitions[i]; part.Leader == int32(n.ID) ||
+				!n.LeadersOnly && slices.Contains(part.Replicas, int32(n.ID)) {
 				all[boolToInt(t.IsInternal)] = append(all[boolToInt(t.IsInternal)], partition{t, part})
 			}
 		}
 	}
 	var shown []partition
-	p.pager, shown = paginate(r, append(all[0], all[1]...))
+	n.pager, shown = paginate(r, append(all[0], all[1]...))
 	for _, part := range shown {
 		d := kadm.PartitionDetail{
 			Topic:       *part.topic.Topic,
@@ -95,20 +95,20 @@ func (p *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataRespon
 			Replicas:    part.Replicas,
 			ISR:         part.ISR,
 		}
-		p.Rows = append(p.Rows, partitionRowOf(d, logStats{Size: -1}))
+		n.Rows = append(n.Rows, partitionRowOf(d, logStats{Size: -1}))
 	}
 }
 
 // loadSizesAndSettings queries the node through the Kafka API, if it is up.
-func (p *nodeView) loadSizesAndSettings(ctx context.Context, client *userClient, v *pageData) error {
-	if !p.Up {
+func (n *nodeView) loadSizesAndSettings(ctx context.Context, client *userClient, v *pageData) error {
+	if !n.Up {
 		return nil
 	}
 	if err := client.refreshMetadata(ctx); err != nil {
 		return err
 	}
-	v.addWarning("cannot load replica sizes", p.loadReplicaSizes(ctx, client))
-	configs, err := client.DescribeBrokerConfigs(ctx, int32(p.ID))
+	v.addWarning("cannot load replica sizes", n.loadReplicaSizes(ctx, client))
+	configs, err := client.DescribeBrokerConfigs(ctx, int32(n.ID))
 	if err == nil && len(configs) == 1 {
 		err = configs[0].Err
 	}
@@ -118,7 +118,7 @@ func (p *nodeView) loadSizesAndSettings(ctx context.Context, client *userClient,
 			return s != kmsg.ConfigSourceDefaultConfig
 		}) {
 			if s.Set {
-				p.Settings = append(p.Settings, s)
+				n.Settings = append(n.Settings, s)
 			}
 		}
 	}
@@ -126,19 +126,19 @@ func (p *nodeView) loadSizesAndSettings(ctx context.Context, client *userClient,
 }
 
 // loadReplicaSizes sets each row's size to that of this node's replica.
-func (p *nodeView) loadReplicaSizes(ctx context.Context, client *userClient) error {
+func (n *nodeView) loadReplicaSizes(ctx context.Context, client *userClient) error {
 	set := kadm.TopicsSet{}
-	for i := range p.Rows {
-		set.Add(p.Rows[i].Topic, p.Rows[i].Partition)
+	for i := range n.Rows {
+		set.Add(n.Rows[i].Topic, n.Rows[i].Partition)
 	}
 	if len(set) == 0 {
 		return nil
 	}
-	dirs, err := client.DescribeBrokerLogDirs(ctx, int32(p.ID), set)
+	dirs, err := client.DescribeBrokerLogDirs(ctx, int32(n.ID), set)
 	dirs.Each(func(d kadm.DescribedLogDir) {
-		for i := range p.Rows {
-			if found, ok := d.Topics.Lookup(p.Rows[i].Topic, p.Rows[i].Partition); ok {
-				p.Rows[i].Size = found.Size
+		for i := range n.Rows {
+			if found, ok := d.Topics.Lookup(n.Rows[i].Topic, n.Rows[i].Partition); ok {
+				n.Rows[i].Size = found.Size
 			}
 		}
 	})

@@ -126,24 +126,24 @@ type hasLogStats interface {
 }
 
 // offsetCount returns the number of offsets in the log, or -1 if unknown.
-func (e logStats) offsetCount() int64 {
-	if e.Start < 0 || e.End < 0 {
+func (s logStats) offsetCount() int64 {
+	if s.Start < 0 || s.End < 0 {
 		return -1
 	}
-	return e.End - e.Start
+	return s.End - s.Start
 }
 
 // unstableOffsets returns the number of offsets that open transactions hide from read_committed
 // consumers.
-func (e logStats) unstableOffsets() int64 {
-	if e.Stable < 0 || e.End < 0 {
+func (s logStats) unstableOffsets() int64 {
+	if s.Stable < 0 || s.End < 0 {
 		return 0
 	}
-	return max(e.End-e.Stable, 0)
+	return max(s.End-s.Stable, 0)
 }
 
 // add adds another partition's statistics. A sum is unknown if either operand is.
-func (e *logStats) add(o logStats) {
+func (s *logStats) add(o logStats) {
 	sum := func(to *int64, n int64) {
 		if *to >= 0 && n >= 0 {
 			*to += n
@@ -151,14 +151,14 @@ func (e *logStats) add(o logStats) {
 			*to = -1
 		}
 	}
-	sum(&e.Start, o.Start)
-	sum(&e.Stable, o.Stable)
-	sum(&e.End, o.End)
-	sum(&e.Size, o.Size)
-	if e.Rate >= 0 && o.Rate >= 0 {
-		e.Rate += o.Rate
+	sum(&s.Start, o.Start)
+	sum(&s.Stable, o.Stable)
+	sum(&s.End, o.End)
+	sum(&s.Size, o.Size)
+	if s.Rate >= 0 && o.Rate >= 0 {
+		s.Rate += o.Rate
 	} else {
-		e.Rate = -1
+		s.Rate = -1
 	}
 }
 

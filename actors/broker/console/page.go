@@ -36,9 +36,9 @@ type pageData struct {
 }
 
 // addWarning adds a warning to the page if err is not nil.
-func (v *pageData) addWarning(summary string, err error) {
+func (d *pageData) addWarning(summary string, err error) {
 	if err != nil {
-		v.Warnings = append(v.Warnings, summary+": "+formatError(err))
+		d.Warnings = append(d.Warnings, summary+": "+formatError(err))
 	}
 }
 
@@ -47,17 +47,17 @@ func (v *pageData) addWarning(summary string, err error) {
 const maxReadErrorsShown = 5
 
 // warnUnreadablePartitions adds warnings for failed cursors and returns their count.
-func (v *pageData) warnUnreadablePartitions(cursors []*cursor) (n int) {
+func (d *pageData) warnUnreadablePartitions(cursors []*cursor) (n int) {
 	for _, cur := range cursors {
 		if cur.err == nil {
 			continue
 		}
 		if n++; n <= maxReadErrorsShown {
-			v.addWarning("partition "+strconv.Itoa(int(cur.Partition))+" cannot be read", cur.err)
+			d.addWarning("partition "+strconv.Itoa(int(cur.Partition))+" cannot be read", cur.err)
 		}
 	}
 	if n > maxReadErrorsShown {
-		v.Warnings = append(v.Warnings, pluralize(n-maxReadErrorsShown, "more partition")+" cannot be read")
+		d.Warnings = append(d.Warnings, pluralize(n-maxReadErrorsShown, "more partition")+" cannot be read")
 	}
 	return n
 }
@@ -68,7 +68,7 @@ type httpError struct {
 	text   string
 }
 
-func (r httpError) Error() string { return r.text }
+func (e httpError) Error() string { return e.text }
 
 func notFound(text string) error { return httpError{http.StatusNotFound, text} }
 func badInput(text string) error { return httpError{http.StatusBadRequest, text} }

@@ -90,18 +90,18 @@ func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*pageData, e
 	return v, nil
 }
 
-func (p *quotasView) addThrottled(ctx context.Context, source Node) error {
+func (v *quotasView) addThrottled(ctx context.Context, source Node) error {
 	all, err := source.Throttled(ctx)
 	for _, t := range all {
 		if !strings.Contains(strings.ToLower(t.Entity.User+" "+t.Entity.ClientID+" "+t.Entity.IP),
-			strings.ToLower(p.Find)) {
+			strings.ToLower(v.Find)) {
 			continue
 		}
-		if len(p.Throttled) == maxThrottledShown {
-			p.Omitted++
+		if len(v.Throttled) == maxThrottledShown {
+			v.Omitted++
 			continue
 		}
-		p.Throttled = append(p.Throttled, throttledRow{
+		v.Throttled = append(v.Throttled, throttledRow{
 			t, quota.Parts(t.Entity), formatQuota(kadm.ClientQuotaValue{Key: t.Quota, Value: t.Limit}),
 		})
 	}

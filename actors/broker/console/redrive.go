@@ -28,8 +28,8 @@ type redriveView struct {
 }
 
 // isDeadLetter reports whether the record has a dead-letter source offset header.
-func (p *messageView) isDeadLetter() bool {
-	return slices.ContainsFunc(p.Headers, func(h header) bool { return h.Key == deadletter.HeaderOffset })
+func (v *messageView) isDeadLetter() bool {
+	return slices.ContainsFunc(v.Headers, func(h header) bool { return h.Key == deadletter.HeaderOffset })
 }
 
 func (c *Console) redrivePage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -243,26 +243,26 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 
 // buildRequest returns a redrive request that ends at the current end offsets, so that records
 // dead-lettered again during the job are not included.
-func (p *redriveJobView) buildRequest(
+func (v *redriveJobView) buildRequest(
 	ctx context.Context, client *userClient, r *http.Request,
 ) (o redrive.Request, err error) {
 	o = redrive.Request{
-		Group:           p.Name,
-		DeadLetterTopic: p.DeadLetterTopic,
-		Matches:         textFilter(p.Find),
-		CommitProgress:  p.canCommitProgress(),
+		Group:           v.Name,
+		DeadLetterTopic: v.DeadLetterTopic,
+		Matches:         textFilter(v.Find),
+		CommitProgress:  v.canCommitProgress(),
 		DryRun:          r.PostFormValue("do") != "write",
 	}
-	if o.Rate, _ = strconv.Atoi(p.Rate); o.Rate < 1 || o.Rate > maxRedriveRate || len(p.Find) > maxSearchBytes {
+	if o.Rate, _ = strconv.Atoi(v.Rate); o.Rate < 1 || o.Rate > maxRedriveRate || len(v.Find) > maxSearchBytes {
 		return o, badInput(
 			fmt.Sprintf("rate must be between 1 and %d records per second, and the search text at most %d bytes",
 				maxRedriveRate, maxSearchBytes))
 	}
-	d, err := describePathTopic(ctx, client, withRecordPath(r, p.DeadLetterTopic, 0, 0))
+	d, err := describePathTopic(ctx, client, withRecordPath(r, v.DeadLetterTopic, 0, 0))
 	if err != nil {
 		return o, err
 	}
-	cursors, progressErr, err := p.openCursors(ctx, client, d)
+	cursors, progressErr, err := v.openCursors(ctx, client, d)
 	for _, c := range cursors {
 		o.Spans, err =
 			append(o.Spans, redrive.Span{Partition: c.Partition, From: c.next, Upto: c.End}), cmp.Or(err, c.err)

@@ -62,18 +62,18 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 }
 
 // buildPreview plans the reset of the partitions that the group has committed or is assigned.
-func (p *resetView) buildPreview(ctx context.Context, client *userClient) error {
-	to, err := p.position()
+func (v *resetView) buildPreview(ctx context.Context, client *userClient) error {
+	to, err := v.position()
 	if err != nil {
 		return err
 	}
-	selected := slices.DeleteFunc(slices.Clone(p.Partitions), func(g groupPartition) bool {
-		return p.Topic != "" && p.Topic != g.Topic
+	selected := slices.DeleteFunc(slices.Clone(v.Partitions), func(g groupPartition) bool {
+		return v.Topic != "" && v.Topic != g.Topic
 	})
 	if n := len(selected); n > maxResetPartitions {
 		return badInput(fmt.Sprintf("too many partitions (%d); reset one topic at a time or use troupe group reset", n))
 	}
-	plan, err := client.PlanReset(ctx, &p.Group, adminclient.ResetRequest{Topics: topicsOf(selected), To: to})
+	plan, err := client.PlanReset(ctx, &v.Group, adminclient.ResetRequest{Topics: topicsOf(selected), To: to})
 	if err := ignorePartialFailure(err, len(plan)); err != nil {
 		return err
 	}
@@ -81,28 +81,28 @@ func (p *resetView) buildPreview(ctx context.Context, client *userClient) error 
 	for _, g := range selected {
 		wanted.Add(g.Topic, g.Partition)
 	}
-	p.Rows = slices.DeleteFunc(plan, func(c adminclient.OffsetChange) bool {
+	v.Rows = slices.DeleteFunc(plan, func(c adminclient.OffsetChange) bool {
 		return c.Err != nil || !wanted.Lookup(c.Topic, c.Partition)
 	})
-	p.Unknown = len(selected) - len(p.Rows)
+	v.Unknown = len(selected) - len(v.Rows)
 	return nil
 }
 
 // position parses the reset target in the form.
-func (p *resetView) position() (to adminclient.Position, err error) {
-	switch p.To {
+func (v *resetView) position() (to adminclient.Position, err error) {
+	switch v.To {
 	case "start":
 	case "newest":
 		to.From = adminclient.FromEnd
 	case "offset":
 		to.From = adminclient.AtOffset
-		if to.N, err = strconv.ParseInt(p.At, 10, 64); err != nil || to.N < 0 {
-			return to, badInput("invalid target offset " + strconv.Quote(p.At) + ": must be a non-negative integer")
+		if to.N, err = strconv.ParseInt(v.At, 10, 64); err != nil || to.N < 0 {
+			return to, badInput("invalid target offset " + strconv.Quote(v.At) + ": must be a non-negative integer")
 		}
 	case "time":
-		timestamp, ok := parseTimeInput(p.At, time.Now())
+		timestamp, ok := parseTimeInput(v.At, time.Now())
 		if !ok {
-			return to, badInput("invalid target time " + strconv.Quote(p.At) +
+			return to, badInput("invalid target time " + strconv.Quote(v.At) +
 				": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
 		}
 		to = adminclient.Position{From: adminclient.AtTime, N: timestamp.UnixMilli()}

@@ -53,8 +53,8 @@ func newUserClient(k *kgo.Client) *userClient {
 // fetchAllTopicMetadata returns all topics that the user may describe, sorted by name. It queries
 // the local broker directly to bypass the client's metadata cache, which is slower to update than
 // the request itself for thousands of topics.
-func (a *userClient) fetchAllTopicMetadata(ctx context.Context) ([]*kmsg.MetadataResponseTopic, error) {
-	resp, err := a.Raw.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+func (c *userClient) fetchAllTopicMetadata(ctx context.Context) ([]*kmsg.MetadataResponseTopic, error) {
+	resp, err := c.Raw.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return nil, err
 	}
@@ -70,13 +70,13 @@ func (a *userClient) fetchAllTopicMetadata(ctx context.Context) ([]*kmsg.Metadat
 }
 
 // refreshMetadata updates the client's cached broker addresses and the topics' leaders.
-func (a *userClient) refreshMetadata(ctx context.Context, topics ...string) error {
+func (c *userClient) refreshMetadata(ctx context.Context, topics ...string) error {
 	r := kmsg.NewPtrMetadataRequest()
 	r.Topics = make([]kmsg.MetadataRequestTopic, len(topics)) // nil would request all topics
 	for i := range topics {
 		r.Topics[i].Topic = &topics[i]
 	}
-	_, err := r.RequestWith(ctx, a.Raw)
+	_, err := r.RequestWith(ctx, c.Raw)
 	return err
 }
 
@@ -86,9 +86,9 @@ type session struct {
 	idleTimer *time.Timer // closes the session after sessionIdleTimeout
 }
 
-func (v *session) close() {
-	v.idleTimer.Stop()
-	v.client.Close()
+func (s *session) close() {
+	s.idleTimer.Stop()
+	s.client.Close()
 }
 
 // sessionKey is an HMAC of a user's credentials. It is zero for the anonymous session.

@@ -13,7 +13,7 @@ const maxGroupsSearched = 500
 
 // loadGroups finds the groups that have committed offsets or assignments in the topic. Their Lag
 // covers only this topic.
-func (p *topicView) loadGroups(ctx context.Context, client *userClient, logs *logOffsets) error {
+func (v *topicView) loadGroups(ctx context.Context, client *userClient, logs *logOffsets) error {
 	ctx, cancel := context.WithTimeout(ctx, clientRetryTimeout)
 	defer cancel()
 	listed, err := client.ListGroups(ctx)
@@ -21,11 +21,11 @@ func (p *topicView) loadGroups(ctx context.Context, client *userClient, logs *lo
 	for _, g := range listed.Sorted()[:min(len(listed), maxGroupsSearched)] {
 		all = append(all, newGroup(g))
 	}
-	p.GroupsNotSearched = len(listed) - len(all)
+	v.GroupsNotSearched = len(listed) - len(all)
 	err = cmp.Or(err, loadGroups(ctx, client, all...))
 	for _, g := range all {
-		if g.CommittedErr == nil && g.setTopicLag(p.Name, logs) {
-			p.Groups = append(p.Groups, g)
+		if g.CommittedErr == nil && g.setTopicLag(v.Name, logs) {
+			v.Groups = append(v.Groups, g)
 		}
 	}
 	return err

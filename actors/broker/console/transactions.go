@@ -76,9 +76,9 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 }
 
 // loadDetails fills in the start times, partitions and blocked offsets of the page's transactions.
-func (p *transactionsView) loadDetails(ctx context.Context, client *userClient) error {
+func (v *transactionsView) loadDetails(ctx context.Context, client *userClient) error {
 	var names []string
-	for _, row := range p.Rows {
+	for _, row := range v.Rows {
 		names = append(names, row.ID)
 	}
 	if len(names) == 0 {
@@ -89,11 +89,11 @@ func (p *transactionsView) loadDetails(ctx context.Context, client *userClient) 
 		return err
 	}
 	written := kadm.TopicsSet{}
-	for i := range p.Rows {
-		p.Rows[i].applyDescription(described[p.Rows[i].ID], written)
+	for i := range v.Rows {
+		v.Rows[i].applyDescription(described[v.Rows[i].ID], written)
 	}
 	offsets, err := fetchLogOffsets(ctx, client, written)
-	for _, row := range p.Rows {
+	for _, row := range v.Rows {
 		for i := range row.Partitions {
 			row.Partitions[i].Offsets = offsets.statsFor(row.Partitions[i].topicPartition).unstableOffsets()
 		}

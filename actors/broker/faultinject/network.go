@@ -26,41 +26,41 @@ type peerBlocklist struct {
 	transport *blockingTransport // nil unless running; guarded by notifyMu
 }
 
-func (c *peerBlocklist) blockedPeers() []metadata.NodeID {
-	if peers := c.peers.Load(); peers != nil {
+func (b *peerBlocklist) blockedPeers() []metadata.NodeID {
+	if peers := b.peers.Load(); peers != nil {
 		return *peers
 	}
 	return nil
 }
 
-func (c *peerBlocklist) isBlocked(peer metadata.NodeID) bool {
-	return slices.Contains(c.blockedPeers(), peer)
+func (b *peerBlocklist) isBlocked(peer metadata.NodeID) bool {
+	return slices.Contains(b.blockedPeers(), peer)
 }
 
 // setPeers replaces the blocked peers and notifies the node of the resulting connection state
 // changes.
-func (c *peerBlocklist) setPeers(peers []metadata.NodeID) {
-	c.notifyMu.Lock()
-	defer c.notifyMu.Unlock()
-	before := c.blockedPeers()
-	c.peers.Store(&peers)
+func (b *peerBlocklist) setPeers(peers []metadata.NodeID) {
+	b.notifyMu.Lock()
+	defer b.notifyMu.Unlock()
+	before := b.blockedPeers()
+	b.peers.Store(&peers)
 	for _, peer := range slices.Concat(before, peers) {
-		if wasBlocked := slices.Contains(before, peer); wasBlocked != c.isBlocked(peer) && c.transport != nil &&
-			c.transport.Transport.Up(peer) {
-			c.transport.receiver.OnPeerStateChange(peer, wasBlocked)
+		if wasBlocked := slices.Contains(before, peer); wasBlocked != b.isBlocked(peer) && b.transport != nil &&
+			b.transport.Transport.Up(peer) {
+			b.transport.receiver.OnPeerStateChange(peer, wasBlocked)
 		}
 	}
 }
 
 // setTransport records the running transport, or nil after it stops.
-func (c *peerBlocklist) setTransport(l *blockingTransport) {
-	c.notifyMu.Lock()
-	defer c.notifyMu.Unlock()
-	c.transport = l
+func (b *peerBlocklist) setTransport(l *blockingTransport) {
+	b.notifyMu.Lock()
+	defer b.notifyMu.Unlock()
+	b.transport = l
 }
 
 // wrapTransport returns a transport factory that applies the blocklist.
-func (c *peerBlocklist) wrapTransport(
+func (b *peerBlocklist) wrapTransport(
 	open func(transport.Options) (transport.Transport, error),
 ) func(transport.Options) (transport.Transport, error) {
 	return func(o transport.Options) (transport.Transport, error) {
@@ -68,7 +68,7 @@ func (c *peerBlocklist) wrapTransport(
 		if err != nil {
 			return nil, err
 		}
-		return &blockingTransport{Transport: inner, blocklist: c}, nil
+		return &blockingTransport{Transport: inner, blocklist: b}, nil
 	}
 }
 
@@ -81,95 +81,95 @@ type blockingTransport struct {
 }
 
 // Start implements transport.Transport.
-func (l *blockingTransport) Start(r transport.Receiver) error {
-	l.receiver = r
-	l.blocklist.setTransport(l)
-	return l.Transport.Start(filteringReceiver{r, l.blocklist})
+func (t *blockingTransport) Start(r transport.Receiver) error {
+	t.receiver = r
+	t.blocklist.setTransport(t)
+	return t.Transport.Start(filteringReceiver{r, t.blocklist})
 }
 
 // Stop implements transport.Transport.
-func (l *blockingTransport) Stop() {
-	l.blocklist.setTransport(nil)
-	l.Transport.Stop()
+func (t *blockingTransport) Stop() {
+	t.blocklist.setTransport(nil)
+	t.Transport.Stop()
 }
 
 // SetPeer implements transport.Transport.
-func (l *blockingTransport) SetPeer(n metadata.NodeID, a transport.Address) {
-	l.peerByAddress.Store(a.Control, n)
-	l.Transport.SetPeer(n, a)
+func (t *blockingTransport) SetPeer(n metadata.NodeID, a transport.Address) {
+	t.peerByAddress.Store(a.Control, n)
+	t.Transport.SetPeer(n, a)
 }
 
 // Up implements transport.Transport.
-func (l *blockingTransport) Up(n metadata.NodeID) bool {
-	return !l.blocklist.isBlocked(n) && l.Transport.Up(n)
+func (t *blockingTransport) Up(n metadata.NodeID) bool {
+	return !t.blocklist.isBlocked(n) && t.Transport.Up(n)
 }
 
 // Stats implements transport.Transport.
-func (l *blockingTransport) Stats() []transport.PeerStats {
-	all := l.Transport.Stats()
+func (t *blockingTransport) Stats() []transport.PeerStats {
+	all := t.Transport.Stats()
 	for i := range all {
-		all[i].Up = all[i].Up && !l.blocklist.isBlocked(all[i].Peer)
+		all[i].Up = all[i].Up && !t.blocklist.isBlocked(all[i].Peer)
 	}
 	return all
 }
 
 // Send implements transport.Transport.
-func (l *blockingTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
-	if l.blocklist.isBlocked(to) {
-		l.reportUnreachable(m)
+func (t *blockingTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
+	if t.blocklist.isBlocked(to) {
+		t.reportUnreachable(m)
 		return
 	}
-	l.Transport.Send(to, m)
+	t.Transport.Send(to, m)
 }
 
 // SendHeartbeats implements transport.Transport.
-func (l *blockingTransport) SendHeartbeats(to metadata.NodeID, heartbeats []transport.RaftMessage) {
-	if l.blocklist.isBlocked(to) {
-		l.reportUnreachable(heartbeats...)
+func (t *blockingTransport) SendHeartbeats(to metadata.NodeID, heartbeats []transport.RaftMessage) {
+	if t.blocklist.isBlocked(to) {
+		t.reportUnreachable(heartbeats...)
 		return
 	}
-	l.Transport.SendHeartbeats(to, heartbeats)
+	t.Transport.SendHeartbeats(to, heartbeats)
 }
 
-func (l *blockingTransport) reportUnreachable(all ...transport.RaftMessage) {
+func (t *blockingTransport) reportUnreachable(all ...transport.RaftMessage) {
 	for _, m := range all {
-		l.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
+		t.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 	}
 }
 
 // Notify implements transport.Transport.
-func (l *blockingTransport) Notify(to metadata.NodeID, kind string, body []byte) {
-	if !l.blocklist.isBlocked(to) {
-		l.Transport.Notify(to, kind, body)
+func (t *blockingTransport) Notify(to metadata.NodeID, kind string, body []byte) {
+	if !t.blocklist.isBlocked(to) {
+		t.Transport.Notify(to, kind, body)
 	}
 }
 
 // RequestChunks implements transport.Transport.
-func (l *blockingTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
-	if !l.blocklist.isBlocked(to) {
-		l.Transport.RequestChunks(to, request)
+func (t *blockingTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
+	if !t.blocklist.isBlocked(to) {
+		t.Transport.RequestChunks(to, request)
 	}
 }
 
 // SendChunk implements transport.Transport.
-func (l *blockingTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
-	return !l.blocklist.isBlocked(to) && l.Transport.SendChunk(to, chunk)
+func (t *blockingTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
+	return !t.blocklist.isBlocked(to) && t.Transport.SendChunk(to, chunk)
 }
 
 // Call implements transport.Transport.
-func (l *blockingTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
-	if l.blocklist.isBlocked(to) {
+func (t *blockingTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+	if t.blocklist.isBlocked(to) {
 		return nil, blockedPeerError(to)
 	}
-	return l.Transport.Call(ctx, to, kind, body)
+	return t.Transport.Call(ctx, to, kind, body)
 }
 
 // CallAddress implements transport.Transport.
-func (l *blockingTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
-	if to, known := l.peerByAddress.Load(address); known && l.blocklist.isBlocked(to.(metadata.NodeID)) {
+func (t *blockingTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
+	if to, known := t.peerByAddress.Load(address); known && t.blocklist.isBlocked(to.(metadata.NodeID)) {
 		return nil, blockedPeerError(to.(metadata.NodeID))
 	}
-	return l.Transport.CallAddress(ctx, address, kind, body)
+	return t.Transport.CallAddress(ctx, address, kind, body)
 }
 
 func blockedPeerError(to metadata.NodeID) error {

@@ -21,35 +21,35 @@ type recordingTransport struct {
 	got      []string
 }
 
-func (w *recordingTransport) recordEvent(args ...any) { w.got = append(w.got, fmt.Sprint(args...)) }
+func (t *recordingTransport) recordEvent(args ...any) { t.got = append(t.got, fmt.Sprint(args...)) }
 
-func (w *recordingTransport) Start(r transport.Receiver) error            { w.receiver = r; return nil }
-func (w *recordingTransport) SetPeer(metadata.NodeID, transport.Address)  {}
-func (w *recordingTransport) Up(metadata.NodeID) bool                     { return true }
-func (w *recordingTransport) Send(metadata.NodeID, transport.RaftMessage) { w.recordEvent("send") }
-func (w *recordingTransport) SendHeartbeats(metadata.NodeID, []transport.RaftMessage) {
-	w.recordEvent("heartbeats")
+func (t *recordingTransport) Start(r transport.Receiver) error            { t.receiver = r; return nil }
+func (t *recordingTransport) SetPeer(metadata.NodeID, transport.Address)  {}
+func (t *recordingTransport) Up(metadata.NodeID) bool                     { return true }
+func (t *recordingTransport) Send(metadata.NodeID, transport.RaftMessage) { t.recordEvent("send") }
+func (t *recordingTransport) SendHeartbeats(metadata.NodeID, []transport.RaftMessage) {
+	t.recordEvent("heartbeats")
 }
-func (w *recordingTransport) Notify(metadata.NodeID, string, []byte) { w.recordEvent("notify") }
-func (w *recordingTransport) RequestChunks(metadata.NodeID, *raft.ChunkRequest) {
-	w.recordEvent("request")
+func (t *recordingTransport) Notify(metadata.NodeID, string, []byte) { t.recordEvent("notify") }
+func (t *recordingTransport) RequestChunks(metadata.NodeID, *raft.ChunkRequest) {
+	t.recordEvent("request")
 }
-func (w *recordingTransport) SendChunk(metadata.NodeID, *raft.Chunk) bool {
-	w.recordEvent("chunk")
+func (t *recordingTransport) SendChunk(metadata.NodeID, *raft.Chunk) bool {
+	t.recordEvent("chunk")
 	return true
 }
 
-func (w *recordingTransport) Stats() []transport.PeerStats {
+func (t *recordingTransport) Stats() []transport.PeerStats {
 	return []transport.PeerStats{{Peer: 2, Up: true}, {Peer: 3, Up: true}}
 }
 
-func (w *recordingTransport) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
-	w.recordEvent("call")
+func (t *recordingTransport) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
+	t.recordEvent("call")
 	return nil, nil
 }
 
-func (w *recordingTransport) CallAddress(context.Context, string, string, []byte) ([]byte, error) {
-	w.recordEvent("call address")
+func (t *recordingTransport) CallAddress(context.Context, string, string, []byte) ([]byte, error) {
+	t.recordEvent("call address")
 	return nil, nil
 }
 
@@ -58,11 +58,11 @@ type recordingReceiver struct {
 	recorder *recordingTransport
 }
 
-func (h recordingReceiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
-	h.recorder.recordEvent(peer, up)
+func (r recordingReceiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
+	r.recorder.recordEvent(peer, up)
 }
-func (h recordingReceiver) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
-	h.recorder.recordEvent("dropped")
+func (r recordingReceiver) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
+	r.recorder.recordEvent("dropped")
 }
 
 // Blocking a peer drops all traffic to it and notifies the node. Other peers are unaffected.

@@ -17,8 +17,8 @@ type recordingNode struct {
 	maintenanceCalls []metadata.NodeID
 }
 
-func (o *recordingNode) SetMaintenance(_ context.Context, node metadata.NodeID, _ bool) error {
-	o.maintenanceCalls = append(o.maintenanceCalls, node)
+func (n *recordingNode) SetMaintenance(_ context.Context, node metadata.NodeID, _ bool) error {
+	n.maintenanceCalls = append(n.maintenanceCalls, node)
 	return nil
 }
 

@@ -57,15 +57,15 @@ type fuzzRequest struct {
 
 // sendToNewNode sends the request to a new handler, which has no rate limit history. It returns the
 // parsed request and whether it was allowed.
-func (v fuzzRequest) sendToNewNode(route string) (r *http.Request, allowed bool) {
-	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(route + " HTTP/1.1\r\n" + v.head + "\r\n\r\n")))
+func (f fuzzRequest) sendToNewNode(route string) (r *http.Request, allowed bool) {
+	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(route + " HTTP/1.1\r\n" + f.head + "\r\n\r\n")))
 	if err != nil {
 		return nil, false
 	}
-	if r.RemoteAddr = "192.0.2.1:4"; v.local {
+	if r.RemoteAddr = "192.0.2.1:4"; f.local {
 		r.RemoteAddr = "127.0.0.1:4"
 	}
-	if v.secure {
+	if f.secure {
 		r.TLS = &tls.ConnectionState{}
 	}
 	page, o, w :=
@@ -84,8 +84,8 @@ func (v fuzzRequest) sendToNewNode(route string) (r *http.Request, allowed bool)
 }
 
 // policyAllows checks the necessary conditions for access, independently of the production code.
-func (v fuzzRequest) policyAllows(route string, r *http.Request) bool {
-	authorization, private := r.Header.Get("Authorization"), v.local || v.secure
+func (f fuzzRequest) policyAllows(route string, r *http.Request) bool {
+	authorization, private := r.Header.Get("Authorization"), f.local || f.secure
 	switch route {
 	case describeRoute:
 		return private && hasAdminCredentials(authorization)
@@ -95,9 +95,9 @@ func (v fuzzRequest) policyAllows(route string, r *http.Request) bool {
 		if authorization != "" { // the console itself verifies the credentials
 			return private
 		}
-		return v.local && !isProxied(r) && !isRebindableHost(r.Host)
+		return f.local && !isProxied(r) && !isRebindableHost(r.Host)
 	}
-	return v.local && !isProxied(r) && !isRebindableHost(r.Host) && isSameOrigin(r) &&
+	return f.local && !isProxied(r) && !isRebindableHost(r.Host) && isSameOrigin(r) &&
 		hasAdminCredentials(authorization)
 }
 

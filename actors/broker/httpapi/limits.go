@@ -76,14 +76,14 @@ type serverLogHandler struct {
 }
 
 // Handle implements slog.Handler.
-func (c *serverLogHandler) Handle(ctx context.Context, r slog.Record) error {
+func (h *serverLogHandler) Handle(ctx context.Context, r slog.Record) error {
 	if !strings.HasPrefix(r.Message, "http: TLS handshake error") {
-		return c.Handler.Handle(ctx, r)
+		return h.Handler.Handle(ctx, r)
 	}
-	if c.busy.CompareAndSwap(false, true) {
+	if h.busy.CompareAndSwap(false, true) {
 		panics.Go("HTTP server log", func(error) {}, func() { // a logging failure cannot be reported
-			defer c.busy.Store(false)
-			_ = c.Handler.Handle(ctx, r)
+			defer h.busy.Store(false)
+			_ = h.Handler.Handle(ctx, r)
 		})
 	}
 	return nil

@@ -110,7 +110,7 @@ type Denial struct {
 	Reason string
 }
 
-func (r *Denial) Error() string { return r.Reason }
+func (d *Denial) Error() string { return d.Reason }
 
 func newDenial(code int, format string, a ...any) *Denial {
 	return &Denial{code, fmt.Sprintf(format, a...)}

@@ -43,36 +43,36 @@ func sourceKeyOf(r *http.Request) sourceKey {
 
 // allowAttempt reports whether r's source is within its limit, and counts the attempt if its token
 // is invalid. Both steps are atomic, so concurrent requests gain no extra attempts.
-func (g *tokenFailureLimiter) allowAttempt(r *http.Request, now time.Time, valid bool) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (l *tokenFailureLimiter) allowAttempt(r *http.Request, now time.Time, valid bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	source := sourceKeyOf(r)
-	limiter := g.bySource[source]
+	limiter := l.bySource[source]
 	switch {
 	case limiter != nil && limiter.TokensAt(now) < 1:
 		return false
 	case valid:
 		return true
 	case limiter == nil:
-		g.evictIfFull(now)
+		l.evictIfFull(now)
 		limiter = rate.NewLimiter(failuresPerSecond, failureBurst)
-		g.bySource[source] = limiter
+		l.bySource[source] = limiter
 	}
 	return limiter.AllowN(now, 1)
 }
 
 // evictIfFull ensures capacity for another source. It evicts fully replenished limiters first, then
-// arbitrary limiters. The caller must hold g.mu.
-func (g *tokenFailureLimiter) evictIfFull(now time.Time) {
-	if g.bySource == nil {
-		g.bySource = map[sourceKey]*rate.Limiter{}
+// arbitrary limiters. The caller must hold l.mu.
+func (l *tokenFailureLimiter) evictIfFull(now time.Time) {
+	if l.bySource == nil {
+		l.bySource = map[sourceKey]*rate.Limiter{}
 	}
-	if len(g.bySource) < maxTrackedSources {
+	if len(l.bySource) < maxTrackedSources {
 		return
 	}
-	maps.DeleteFunc(g.bySource, func(_ sourceKey, limiter *rate.Limiter) bool {
+	maps.DeleteFunc(l.bySource, func(_ sourceKey, limiter *rate.Limiter) bool {
 		return limiter.TokensAt(now) >= failureBurst
 	})
 	// Free a quarter of the entries to amortize the scan.
-	maps.DeleteFunc(g.bySource, func(sourceKey, *rate.Limiter) bool { return len(g.bySource) > maxTrackedSources*3/4 })
+	maps.DeleteFunc(l.bySource, func(sourceKey, *rate.Limiter) bool { return len(l.bySource) > maxTrackedSources*3/4 })
 }

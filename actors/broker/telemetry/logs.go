@@ -100,21 +100,21 @@ const maxTrackedEvents = 4096
 
 // allowLine reports whether to log a line and, if so, the number suppressed since the event's
 // previous line.
-func (s *logRateLimiter) allowLine(e eventKey) (allowed bool, suppressed int) {
+func (l *logRateLimiter) allowLine(e eventKey) (allowed bool, suppressed int) {
 	if e.level >= slog.LevelError {
 		return true, 0
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	state := s.events[e]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	state := l.events[e]
 	if state == nil {
-		if len(s.events) >= maxTrackedEvents {
-			clear(s.events)
+		if len(l.events) >= maxTrackedEvents {
+			clear(l.events)
 		}
 		state = &eventCounter{}
-		s.events[e] = state
+		l.events[e] = state
 	}
-	if now := s.now().Unix(); now != state.second {
+	if now := l.now().Unix(); now != state.second {
 		state.second, state.lines = now, 0
 	}
 	if state.lines++; state.lines > maxLinesPerSecond {

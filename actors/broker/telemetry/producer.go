@@ -95,15 +95,15 @@ func (f *metricFamily) toOTelMetrics(points *pointSet, c collection) (metricdata
 
 // toDataPoint maps internal histogram buckets to the exported bounds. An internal bucket that
 // straddles a bound is counted above it.
-func (s *histogramPoint) toDataPoint(labels []string, c collection) metricdata.HistogramDataPoint[float64] {
+func (h *histogramPoint) toDataPoint(labels []string, c collection) metricdata.HistogramDataPoint[float64] {
 	p := metricdata.HistogramDataPoint[float64]{
-		Attributes: c.toAttributeSet(labels, s.labels), StartTime: c.from, Time: c.to,
-		Count: s.counts.Count, Sum: float64(s.counts.Sum) / s.layout.divisor,
-		Bounds: s.layout.bounds, BucketCounts: make([]uint64, len(s.layout.bounds)+1),
+		Attributes: c.toAttributeSet(labels, h.labels), StartTime: c.from, Time: c.to,
+		Count: h.counts.Count, Sum: float64(h.counts.Sum) / h.layout.divisor,
+		Bounds: h.layout.bounds, BucketCounts: make([]uint64, len(h.layout.bounds)+1),
 	}
 	bucket := 0
-	for _, b := range s.counts.Buckets {
-		for bucket < len(s.layout.bounds) && float64(b.UpperBound)/s.layout.divisor > s.layout.bounds[bucket] {
+	for _, b := range h.counts.Buckets {
+		for bucket < len(h.layout.bounds) && float64(b.UpperBound)/h.layout.divisor > h.layout.bounds[bucket] {
 			bucket++
 		}
 		p.BucketCounts[bucket] += b.Count

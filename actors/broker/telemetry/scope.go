@@ -116,8 +116,8 @@ func (s Scope) seriesFor(topic string, partition int32, extra string) seriesKey 
 	return seriesKey{"", -1, extra}
 }
 
-func (f seriesKey) compare(g seriesKey) int {
-	return cmp.Or(cmp.Compare(f.topic, g.topic), cmp.Compare(f.partition, g.partition), cmp.Compare(f.extra, g.extra))
+func (k seriesKey) compare(g seriesKey) int {
+	return cmp.Or(cmp.Compare(k.topic, g.topic), cmp.Compare(k.partition, g.partition), cmp.Compare(k.extra, g.extra))
 }
 
 type aggregator struct {
@@ -125,20 +125,20 @@ type aggregator struct {
 	values  map[seriesKey]float64
 }
 
-func (f *aggregator) add(key seriesKey, v float64) {
-	if before, ok := f.values[key]; ok {
-		v = f.combine(before, v)
+func (a *aggregator) add(key seriesKey, v float64) {
+	if before, ok := a.values[key]; ok {
+		v = a.combine(before, v)
 	}
-	f.values[key] = v
+	a.values[key] = v
 }
 
 // emitPoints adds the sorted series to p, labeled by topic, partition and the optional third label.
-func (f *aggregator) emitPoints(p *pointSet) {
-	for _, key := range slices.SortedFunc(maps.Keys(f.values), seriesKey.compare) {
+func (a *aggregator) emitPoints(p *pointSet) {
+	for _, key := range slices.SortedFunc(maps.Keys(a.values), seriesKey.compare) {
 		partition := ""
 		if key.partition >= 0 {
 			partition = strconv.Itoa(int(key.partition))
 		}
-		p.addValue(f.values[key], []string{key.topic, partition, key.extra}[:len(p.labels)]...)
+		p.addValue(a.values[key], []string{key.topic, partition, key.extra}[:len(p.labels)]...)
 	}
 }

@@ -15,11 +15,11 @@ type disconnectingWriter struct {
 	read bool
 }
 
-func (l *disconnectingWriter) Write(b []byte) (int, error) {
-	if l.read {
+func (w *disconnectingWriter) Write(b []byte) (int, error) {
+	if w.read {
 		return 0, errors.New("broken pipe")
 	}
-	l.read = true
+	w.read = true
 	return len(b), nil
 }
 

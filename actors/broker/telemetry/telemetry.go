@@ -132,8 +132,8 @@ func (t *Telemetry) Tracer() *tracing.Tracer { return t.tracer }
 type scrapeErrorLogger struct{ log *slog.Logger }
 
 // Println implements promhttp.Logger.
-func (c scrapeErrorLogger) Println(v ...any) {
-	c.log.Error("metrics scrape incomplete", "error", fmt.Sprint(v...))
+func (l scrapeErrorLogger) Println(v ...any) {
+	l.log.Error("metrics scrape incomplete", "error", fmt.Sprint(v...))
 }
 
 // SetSource sets the node whose metrics are exported.

@@ -148,9 +148,9 @@ type blockingWriter struct {
 	begun, read chan struct{}
 }
 
-func (u *blockingWriter) Write(b []byte) (int, error) {
-	u.begun <- struct{}{}
-	<-u.read
+func (w *blockingWriter) Write(b []byte) (int, error) {
+	w.begun <- struct{}{}
+	<-w.read
 	return len(b), nil
 }
 

@@ -49,25 +49,25 @@ func newSpanPipeline(e sdk.SpanExporter, r *nodeResource, fatal func(error)) *sp
 }
 
 // enqueueSpan queues a span, or drops it if the queue is full. It never blocks.
-func (d *spanPipeline) enqueueSpan(s tracing.Span) {
+func (p *spanPipeline) enqueueSpan(s tracing.Span) {
 	select {
-	case d.queue <- s:
-		d.recorded.Add(1)
+	case p.queue <- s:
+		p.recorded.Add(1)
 	default:
-		d.dropped.Add(1)
+		p.dropped.Add(1)
 	}
 }
 
-func (d *spanPipeline) run() {
-	defer close(d.done)
+func (p *spanPipeline) run() {
+	defer close(p.done)
 	for {
 		select {
-		case s := <-d.queue:
+		case s := <-p.queue:
 			if s.Name == "" { // sentinel from shutdown
 				return
 			}
-			d.exportSpan(&s)
-		case <-d.abortCtx.Done():
+			p.exportSpan(&s)
+		case <-p.abortCtx.Done():
 			return
 		}
 	}
@@ -94,7 +94,7 @@ func (c dropCountingExporter) ExportSpans(ctx context.Context, all []sdk.ReadOnl
 
 // exportSpan converts s to an SDK span. Its sampling decision and IDs are already fixed, because
 // its children needed them.
-func (d *spanPipeline) exportSpan(s *tracing.Span) {
+func (p *spanPipeline) exportSpan(s *tracing.Span) {
 	ctx := context.WithValue(context.Background(), spanKey{}, s)
 	if s.Parent != (tracing.SpanID{}) {
 		ctx = trace.ContextWithRemoteSpanContext(ctx, trace.NewSpanContext(trace.SpanContextConfig{
@@ -108,7 +108,7 @@ func (d *spanPipeline) exportSpan(s *tracing.Span) {
 	if s.Kind == tracing.Server {
 		kind = trace.SpanKindServer
 	}
-	_, span := d.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Begin.Time()), trace.WithSpanKind(kind),
+	_, span := p.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Begin.Time()), trace.WithSpanKind(kind),
 		trace.WithAttributes(spanAttributes(s)...))
 	if s.Error != "" {
 		span.SetStatus(codes.Error, s.Error)
@@ -161,17 +161,17 @@ func shareDeliveryAttributes(s *tracing.Span) []attribute.KeyValue {
 
 // shutdown flushes queued spans until ctx is done, then aborts any export that is still waiting for
 // the collector.
-func (d *spanPipeline) shutdown(ctx context.Context) error {
-	defer d.abort()
+func (p *spanPipeline) shutdown(ctx context.Context) error {
+	defer p.abort()
 	select {
-	case d.queue <- tracing.Span{}:
+	case p.queue <- tracing.Span{}:
 		select {
-		case <-d.done:
+		case <-p.done:
 		case <-ctx.Done():
 		}
 	case <-ctx.Done():
 	}
-	return d.provider.Shutdown(ctx)
+	return p.provider.Shutdown(ctx)
 }
 
 // presetIDGenerator supplies the SDK with the existing IDs of the span in the context.

@@ -15,8 +15,8 @@ import (
 // failingExporter fails every export, either immediately or by hanging.
 type failingExporter struct{ hangs bool }
 
-func (d failingExporter) ExportSpans(ctx context.Context, _ []sdk.ReadOnlySpan) error {
-	if d.hangs {
+func (e failingExporter) ExportSpans(ctx context.Context, _ []sdk.ReadOnlySpan) error {
+	if e.hangs {
 		<-ctx.Done()
 		return ctx.Err()
 	}

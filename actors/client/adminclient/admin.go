@@ -57,46 +57,46 @@ func withCoordinatorRetryMulti[T any](
 }
 
 // DescribeGroups describes classic groups.
-func (a Client) DescribeGroups(ctx context.Context, groups ...string) (kadm.DescribedGroups, error) {
-	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeGroups, groups)
+func (cl Client) DescribeGroups(ctx context.Context, groups ...string) (kadm.DescribedGroups, error) {
+	return withCoordinatorRetryMulti(ctx, cl, cl.Client.DescribeGroups, groups)
 }
 
 // DescribeConsumerGroups describes groups of the consumer protocol.
-func (a Client) DescribeConsumerGroups(ctx context.Context, groups ...string) (kadm.DescribedConsumerGroups, error) {
-	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeConsumerGroups, groups)
+func (cl Client) DescribeConsumerGroups(ctx context.Context, groups ...string) (kadm.DescribedConsumerGroups, error) {
+	return withCoordinatorRetryMulti(ctx, cl, cl.Client.DescribeConsumerGroups, groups)
 }
 
 // DescribeShareGroups describes share groups.
-func (a Client) DescribeShareGroups(ctx context.Context, groups ...string) (kadm.DescribedShareGroups, error) {
-	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeShareGroups, groups)
+func (cl Client) DescribeShareGroups(ctx context.Context, groups ...string) (kadm.DescribedShareGroups, error) {
+	return withCoordinatorRetryMulti(ctx, cl, cl.Client.DescribeShareGroups, groups)
 }
 
 // DescribeShareGroupOffsets returns the start offsets of share groups.
-func (a Client) DescribeShareGroupOffsets(
+func (cl Client) DescribeShareGroupOffsets(
 	ctx context.Context, groups ...string,
 ) (kadm.DescribedShareGroupsOffsets, error) {
-	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeShareGroupOffsets, groups)
+	return withCoordinatorRetryMulti(ctx, cl, cl.Client.DescribeShareGroupOffsets, groups)
 }
 
 // DescribeTransactions describes the transactions of transactional ids.
-func (a Client) DescribeTransactions(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error) {
-	return withCoordinatorRetryMulti(ctx, a, a.Client.DescribeTransactions, ids)
+func (cl Client) DescribeTransactions(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error) {
+	return withCoordinatorRetryMulti(ctx, cl, cl.Client.DescribeTransactions, ids)
 }
 
 // FetchOffsets returns a group's committed offsets.
-func (a Client) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
-	return withCoordinatorRetry(ctx, a, a.Client.FetchOffsets, group)
+func (cl Client) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
+	return withCoordinatorRetry(ctx, cl, cl.Client.FetchOffsets, group)
 }
 
 // DeleteGroups deletes groups. Retries exclude groups that already have a result.
-func (a Client) DeleteGroups(ctx context.Context, groups ...string) (kadm.DeleteGroupResponses, error) {
+func (cl Client) DeleteGroups(ctx context.Context, groups ...string) (kadm.DeleteGroupResponses, error) {
 	all := kadm.DeleteGroupResponses{}
-	return withCoordinatorRetry(ctx, a, func(ctx context.Context, groups []string) (kadm.DeleteGroupResponses, error) {
+	return withCoordinatorRetry(ctx, cl, func(ctx context.Context, groups []string) (kadm.DeleteGroupResponses, error) {
 		remaining := slices.DeleteFunc(slices.Clone(groups), func(name string) bool {
 			_, done := all[name]
 			return done
 		})
-		some, err := a.Client.DeleteGroups(ctx, remaining...)
+		some, err := cl.Client.DeleteGroups(ctx, remaining...)
 		maps.Copy(all, some)
 		return all, err
 	}, groups)

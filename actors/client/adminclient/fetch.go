@@ -53,10 +53,10 @@ type checkedFetch struct {
 	maxOverhead int
 }
 
-func (r checkedFetch) MaxVersion() int16 { return r.maxVersion }
+func (f checkedFetch) MaxVersion() int16 { return f.maxVersion }
 
-func (r checkedFetch) ResponseKind() kmsg.Response {
-	return checkedResponse{&kmsg.FetchResponse{Version: r.Version}, r.maxOverhead}
+func (f checkedFetch) ResponseKind() kmsg.Response {
+	return checkedResponse{&kmsg.FetchResponse{Version: f.Version}, f.maxOverhead}
 }
 
 type checkedResponse struct {

@@ -74,15 +74,15 @@ func (g *Group) CoordinatorAddress() string {
 }
 
 // DescribeAnyGroup returns the state and members of a group. On failure, the group has only a name.
-func (a Client) DescribeAnyGroup(ctx context.Context, name string) (*Group, error) {
+func (cl Client) DescribeAnyGroup(ctx context.Context, name string) (*Group, error) {
 	g := &Group{Name: name}
-	a.DescribeAnyGroups(ctx, g)
+	cl.DescribeAnyGroups(ctx, g)
 	return g, g.Err
 }
 
 // DescribeAnyGroups sets the state and members of each group, or its Err.
-func (a Client) DescribeAnyGroups(ctx context.Context, all ...*Group) {
-	a.describeOnce(ctx, all)
+func (cl Client) DescribeAnyGroups(ctx context.Context, all ...*Group) {
+	cl.describeOnce(ctx, all)
 	// The client's broker list can include a node that has stopped, and franz-go does not retry a failed
 	// connection to find or reach a coordinator. Metadata refreshes the list.
 	failed := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !isConnectionFailure(g.Err) })
@@ -91,8 +91,8 @@ func (a Client) DescribeAnyGroups(ctx context.Context, all ...*Group) {
 	}
 	refresh := kmsg.NewPtrMetadataRequest()
 	refresh.Topics = []kmsg.MetadataRequestTopic{} // nil would list all topics
-	if _, err := refresh.RequestWith(ctx, a.Raw); err == nil {
-		a.describeOnce(ctx, failed)
+	if _, err := refresh.RequestWith(ctx, cl.Raw); err == nil {
+		cl.describeOnce(ctx, failed)
 	}
 }
 
@@ -105,10 +105,10 @@ func isConnectionFailure(err error) bool {
 
 // describeOnce tries the describe API of each group type in sequence, because none finds the other
 // types. The error of the classic API persists unless another API finds the group.
-func (a Client) describeOnce(ctx context.Context, all []*Group) {
+func (cl Client) describeOnce(ctx context.Context, all []*Group) {
 	all = slices.Clone(all)
 	for _, describe := range []func(context.Context, []*Group){
-		a.describeClassic, a.describeConsumer, a.describeShare, a.describeStreams,
+		cl.describeClassic, cl.describeConsumer, cl.describeShare, cl.describeStreams,
 	} {
 		if len(all) == 0 {
 			return // An empty request would describe all groups.
@@ -120,8 +120,8 @@ func (a Client) describeOnce(ctx context.Context, all []*Group) {
 	}
 }
 
-func (a Client) describeClassic(ctx context.Context, all []*Group) {
-	described, err := a.DescribeGroups(ctx, groupNames(all)...)
+func (cl Client) describeClassic(ctx context.Context, all []*Group) {
+	described, err := cl.DescribeGroups(ctx, groupNames(all)...)
 	for _, g := range all {
 		d, ok := described[g.Name]
 		if !ok || d.Err != nil || d.State == "Dead" {
@@ -143,8 +143,8 @@ func (a Client) describeClassic(ctx context.Context, all []*Group) {
 	}
 }
 
-func (a Client) describeConsumer(ctx context.Context, all []*Group) {
-	described, _ := a.DescribeConsumerGroups(ctx, groupNames(all)...)
+func (cl Client) describeConsumer(ctx context.Context, all []*Group) {
+	described, _ := cl.DescribeConsumerGroups(ctx, groupNames(all)...)
 	for _, g := range all {
 		d, ok := described[g.Name]
 		if !ok || d.Err != nil {
@@ -162,8 +162,8 @@ func (a Client) describeConsumer(ctx context.Context, all []*Group) {
 	}
 }
 
-func (a Client) describeShare(ctx context.Context, all []*Group) {
-	described, _ := a.DescribeShareGroups(ctx, groupNames(all)...)
+func (cl Client) describeShare(ctx context.Context, all []*Group) {
+	described, _ := cl.DescribeShareGroups(ctx, groupNames(all)...)
 	for _, g := range all {
 		if d, ok := described[g.Name]; ok && d.Err == nil {
 			g.setDescription(ShareGroup, d.GroupState, d.Assignor, d.Coordinator)
@@ -174,10 +174,10 @@ func (a Client) describeShare(ctx context.Context, all []*Group) {
 	}
 }
 
-func (a Client) describeStreams(ctx context.Context, all []*Group) {
-	coordinators, _ := withCoordinatorRetry(ctx, a,
+func (cl Client) describeStreams(ctx context.Context, all []*Group) {
+	coordinators, _ := withCoordinatorRetry(ctx, cl,
 		func(ctx context.Context, names []string) (kadm.FindCoordinatorResponses, error) {
-			found := a.FindGroupCoordinators(ctx, names...)
+			found := cl.FindGroupCoordinators(ctx, names...)
 			return found, found.Error()
 		}, groupNames(all))
 	byNode := map[int32][]*Group{}
@@ -189,7 +189,7 @@ func (a Client) describeStreams(ctx context.Context, all []*Group) {
 	for node, groups := range byNode {
 		r := kmsg.NewPtrStreamsGroupDescribeRequest()
 		r.Groups = groupNames(groups)
-		resp, err := a.Raw.Broker(int(node)).RetriableRequest(ctx, r)
+		resp, err := cl.Raw.Broker(int(node)).RetriableRequest(ctx, r)
 		if err != nil {
 			continue
 		}
@@ -230,14 +230,14 @@ func groupNames(all []*Group) (names []string) {
 
 // LoadCommitted sets the Committed offsets or the CommittedErr of each described group, and returns
 // the first error.
-func (a Client) LoadCommitted(ctx context.Context, all ...*Group) error {
-	_, err := withCoordinatorRetry(ctx, a, func(ctx context.Context, all []*Group) (_ struct{}, first error) {
+func (cl Client) LoadCommitted(ctx context.Context, all ...*Group) error {
+	_, err := withCoordinatorRetry(ctx, cl, func(ctx context.Context, all []*Group) (_ struct{}, first error) {
 		isShare := func(g *Group) bool { return g.Type == ShareGroup }
-		fetched := a.FetchManyOffsets(ctx, groupNames(slices.DeleteFunc(slices.Clone(all), isShare))...)
+		fetched := cl.FetchManyOffsets(ctx, groupNames(slices.DeleteFunc(slices.Clone(all), isShare))...)
 		var shares kadm.DescribedShareGroupsOffsets
 		var sharesErr error
 		if names := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !isShare(g) }); len(names) > 0 {
-			shares, sharesErr = a.Client.DescribeShareGroupOffsets(ctx, groupNames(names)...)
+			shares, sharesErr = cl.Client.DescribeShareGroupOffsets(ctx, groupNames(names)...)
 		}
 		for _, g := range all {
 			if d, ok := shares[g.Name]; ok {

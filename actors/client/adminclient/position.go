@@ -44,17 +44,17 @@ const leaderWaitTimeout = 2 * time.Second
 
 // ListBounds returns the start and end offsets of topics. With readCommitted, the end is the last
 // stable offset. If some brokers fail, it returns partial results and a *kadm.ShardErrors.
-func (a Client) ListBounds(ctx context.Context, readCommitted bool, topics ...string) (b Bounds, err error) {
+func (cl Client) ListBounds(ctx context.Context, readCommitted bool, topics ...string) (b Bounds, err error) {
 	if len(topics) == 0 {
 		return b, nil // kadm would list all topics.
 	}
-	listEnds := a.ListEndOffsets
+	listEnds := cl.ListEndOffsets
 	if readCommitted {
-		listEnds = a.ListCommittedOffsets
+		listEnds = cl.ListCommittedOffsets
 	}
 	for end := time.Now().Add(leaderWaitTimeout); ; {
 		var endsErr error
-		if b.Starts, err = a.ListStartOffsets(ctx, topics...); err == nil || len(b.Starts) > 0 {
+		if b.Starts, err = cl.ListStartOffsets(ctx, topics...); err == nil || len(b.Starts) > 0 {
 			b.Ends, endsErr = listEnds(ctx, topics...)
 		}
 		if err = cmp.Or(err, endsErr); !b.hasLeaderlessPartition(err) || time.Now().After(end) {
@@ -106,11 +106,11 @@ func lookupListed(all kadm.ListedOffsets, topic string, partition int32) kadm.Li
 
 // Resolve converts p to an offset in each partition of b, sorted by partition. If some brokers fail,
 // it returns partial results and a *kadm.ShardErrors.
-func (a Client) Resolve(ctx context.Context, p Position, b Bounds) (all []Target, err error) {
+func (cl Client) Resolve(ctx context.Context, p Position, b Bounds) (all []Target, err error) {
 	var byTime kadm.ListedOffsets
 	topics := slices.Sorted(maps.Keys(b.Starts))
 	if p.From == AtTime && len(topics) > 0 {
-		if byTime, err = a.ListOffsetsAfterMilli(ctx, p.N, topics...); len(byTime) == 0 && err != nil {
+		if byTime, err = cl.ListOffsetsAfterMilli(ctx, p.N, topics...); len(byTime) == 0 && err != nil {
 			return nil, err
 		}
 	}

@@ -41,11 +41,11 @@ var (
 
 // ReadRange sends one Fetch request to the partition leader. If the partition fails, the result
 // still contains the offsets that the leader reported.
-func (a Client) ReadRange(ctx context.Context, r Range) (got Read, err error) {
+func (cl Client) ReadRange(ctx context.Context, r Range) (got Read, err error) {
 	if r.Partition.Leader < 0 {
 		return got, kerr.LeaderNotAvailable
 	}
-	all, err := Fetch(ctx, a.Raw.Broker(int(r.Partition.Leader)), FetchRequest{
+	all, err := Fetch(ctx, cl.Raw.Broker(int(r.Partition.Leader)), FetchRequest{
 		Positions: []FetchPosition{{r.Partition.Topic, r.TopicID, r.Partition.Partition, -1, r.Offset}},
 		MaxBytes:  r.MaxBytes, MaxWait: r.MaxWait, Committed: r.Committed,
 	})

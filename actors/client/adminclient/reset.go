@@ -51,19 +51,19 @@ var ErrGroupActive = errors.New("cannot reset offsets while the group has active
 // PlanReset computes the new offsets of g, which need not exist, without changing them. The caller
 // must check the errors in the plan. If some brokers fail, it returns a partial plan and a
 // *kadm.ShardErrors.
-func (a Client) PlanReset(ctx context.Context, g *Group, r ResetRequest) (plan ResetPlan, err error) {
-	if err := a.LoadCommitted(ctx, g); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+func (cl Client) PlanReset(ctx context.Context, g *Group, r ResetRequest) (plan ResetPlan, err error) {
+	if err := cl.LoadCommitted(ctx, g); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, err
 	}
 	var targets []Target
 	if r.Offsets != nil {
-		targets, err = a.explicitTargets(ctx, r)
+		targets, err = cl.explicitTargets(ctx, r)
 	} else {
 		if r.AllTopics {
 			r.Topics = slices.Sorted(maps.Keys(g.Committed))
 		}
-		b, boundsErr := a.ListBounds(ctx, false, r.Topics...)
-		targets, err = a.Resolve(ctx, r.To, b)
+		b, boundsErr := cl.ListBounds(ctx, false, r.Topics...)
+		targets, err = cl.Resolve(ctx, r.To, b)
 		err = cmp.Or(boundsErr, err)
 	}
 	for _, t := range targets {
@@ -81,10 +81,10 @@ func (a Client) PlanReset(ctx context.Context, g *Group, r ResetRequest) (plan R
 }
 
 // explicitTargets returns the targets for r.Offsets.
-func (a Client) explicitTargets(ctx context.Context, r ResetRequest) (all []Target, err error) {
+func (cl Client) explicitTargets(ctx context.Context, r ResetRequest) (all []Target, err error) {
 	var b Bounds
 	if !r.Unclamped {
-		b, err = a.ListBounds(ctx, false, slices.Sorted(maps.Keys(r.Offsets))...)
+		b, err = cl.ListBounds(ctx, false, slices.Sorted(maps.Keys(r.Offsets))...)
 	}
 	for _, o := range r.Offsets.Sorted() {
 		t := b.target(o.Topic, o.Partition)
@@ -101,7 +101,7 @@ func (a Client) explicitTargets(ctx context.Context, r ResetRequest) (all []Targ
 
 // ApplyReset commits the planned offsets of a described group. It stores the outcome of each change
 // in its Err, and returns an error only if the plan or the entire request fails.
-func (a Client) ApplyReset(ctx context.Context, g *Group, plan ResetPlan) error {
+func (cl Client) ApplyReset(ctx context.Context, g *Group, plan ResetPlan) error {
 	if len(g.Members) > 0 {
 		return ErrGroupActive
 	}
@@ -113,13 +113,13 @@ func (a Client) ApplyReset(ctx context.Context, g *Group, plan ResetPlan) error 
 		to.AddOffset(c.Topic, c.Partition, c.Offset, -1)
 	}
 	if g.Type == ShareGroup {
-		results, err := a.AlterShareGroupOffsets(ctx, g.Name, to)
+		results, err := cl.AlterShareGroupOffsets(ctx, g.Name, to)
 		for i, c := range plan {
 			plan[i].Err, _ = results.Lookup(c.Topic, c.Partition)
 		}
 		return err
 	}
-	results, err := a.CommitOffsets(ctx, g.Name, to)
+	results, err := cl.CommitOffsets(ctx, g.Name, to)
 	for i, c := range plan {
 		plan[i].Err = results[c.Topic][c.Partition].Err
 	}

@@ -25,13 +25,13 @@ type topicMetadata struct {
 }
 
 // lookupTopic returns a topic's metadata, fetching it if it is not cached.
-func (r *execution) lookupTopic(ctx context.Context, name string) (topicMetadata, error) {
-	if t, known := r.topics[name]; known {
+func (e *execution) lookupTopic(ctx context.Context, name string) (topicMetadata, error) {
+	if t, known := e.topics[name]; known {
 		return t, nil
 	}
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	response, err := request.RequestWith(ctx, r.Kafka)
+	response, err := request.RequestWith(ctx, e.Kafka)
 	if err != nil {
 		return topicMetadata{}, err
 	}
@@ -46,7 +46,7 @@ func (r *execution) lookupTopic(ctx context.Context, name string) (topicMetadata
 			t.leaders[p.Partition] = p.Leader
 		}
 	}
-	r.topics[name] = t
+	e.topics[name] = t
 	return t, nil
 }
 
@@ -59,15 +59,15 @@ type fetchCache struct {
 
 // lookup returns the first cached batch that ends at or after p, or nil. It discards earlier
 // batches.
-func (w *fetchCache) lookup(p Position) batch.Batch {
-	if p.Topic != w.from.Topic || p.Partition != w.from.Partition || p.Offset < w.from.Offset {
+func (c *fetchCache) lookup(p Position) batch.Batch {
+	if p.Topic != c.from.Topic || p.Partition != c.from.Partition || p.Offset < c.from.Offset {
 		return nil
 	}
-	for b, rest, ok := batch.Next(w.batches); ok; b, rest, ok = batch.Next(rest) {
+	for b, rest, ok := batch.Next(c.batches); ok; b, rest, ok = batch.Next(rest) {
 		if p.Offset < b.NextOffset() {
 			return b
 		}
-		w.from.Offset, w.batches = b.NextOffset(), rest
+		c.from.Offset, c.batches = b.NextOffset(), rest
 	}
 	return nil
 }
@@ -77,14 +77,14 @@ const fetchRetryInterval = 250 * time.Millisecond
 
 // batchAt returns the first batch that ends at or after p, or nil if no such batch or partition
 // exists. It retries across leader changes for up to Timeout.
-func (r *execution) batchAt(ctx context.Context, w *fetchCache, p Position) (batch.Batch, error) {
+func (e *execution) batchAt(ctx context.Context, w *fetchCache, p Position) (batch.Batch, error) {
 	if b := w.lookup(p); b != nil {
 		return b, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	for {
-		batches, err := r.fetch(ctx, p, w.bytes)
+		batches, err := e.fetch(ctx, p, w.bytes)
 		if err == nil {
 			w.from, w.batches = p, batches
 			return w.lookup(p), nil
@@ -92,7 +92,7 @@ func (r *execution) batchAt(ctx context.Context, w *fetchCache, p Position) (bat
 		if isPermanent(err) || sleep(ctx, fetchRetryInterval) != nil {
 			return nil, err
 		}
-		delete(r.topics, p.Topic)
+		delete(e.topics, p.Topic)
 	}
 }
 
@@ -102,13 +102,13 @@ func isPermanent(err error) bool {
 	return errors.As(err, &kafkaErr) && !kafkaErr.Retriable
 }
 
-func (r *execution) fetch(ctx context.Context, p Position, bytes int32) ([]byte, error) {
-	t, err := r.lookupTopic(ctx, p.Topic)
+func (e *execution) fetch(ctx context.Context, p Position, bytes int32) ([]byte, error) {
+	t, err := e.lookupTopic(ctx, p.Topic)
 	leader, exists := t.leaders[p.Partition]
 	if err != nil || !exists {
 		return nil, err
 	}
-	got, err := adminclient.New(r.Kafka).ReadRange(ctx, adminclient.Range{
+	got, err := adminclient.New(e.Kafka).ReadRange(ctx, adminclient.Range{
 		Partition: kadm.PartitionDetail{Topic: p.Topic, Partition: p.Partition, Leader: leader},
 		TopicID:   t.id, Offset: p.Offset, MaxBytes: bytes, MaxWait: 2 * time.Second,
 	})
@@ -119,11 +119,11 @@ func (r *execution) fetch(ctx context.Context, p Position, bytes int32) ([]byte,
 }
 
 // logStartOffset returns the earliest offset of a dead-letter partition.
-func (r *execution) logStartOffset(ctx context.Context, partition int32) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+func (e *execution) logStartOffset(ctx context.Context, partition int32) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
-	all, err := kadm.NewClient(r.Kafka).ListStartOffsets(ctx, r.DeadLetterTopic)
-	if o, ok := all.Lookup(r.DeadLetterTopic, partition); ok {
+	all, err := kadm.NewClient(e.Kafka).ListStartOffsets(ctx, e.DeadLetterTopic)
+	if o, ok := all.Lookup(e.DeadLetterTopic, partition); ok {
 		return o.Offset, o.Err
 	}
 	return 0, cmp.Or(err, error(kerr.LeaderNotAvailable))
@@ -131,21 +131,21 @@ func (r *execution) logStartOffset(ctx context.Context, partition int32) (int64,
 
 // decodeBatch returns the records of b in [from.Offset, upto), up to about maxBufferedBytes, and
 // the offset at which to continue.
-func (r *execution) decodeBatch(
+func (e *execution) decodeBatch(
 	ctx context.Context, b batch.Batch, from Position, upto int64,
 ) (all []*kgo.Record, next int64, err error) {
 	if next = min(b.NextOffset(), upto); b.Control() {
 		return nil, next, nil
 	}
-	if r.DecompressSlots != nil {
+	if e.DecompressSlots != nil {
 		select {
-		case r.DecompressSlots <- struct{}{}:
-			defer func() { <-r.DecompressSlots }()
+		case e.DecompressSlots <- struct{}{}:
+			defer func() { <-e.DecompressSlots }()
 		case <-ctx.Done():
 			return nil, from.Offset, ctx.Err()
 		}
 	}
-	limit, bytes := cmp.Or(r.MaxHeaders, math.MaxInt-1), 0
+	limit, bytes := cmp.Or(e.MaxHeaders, math.MaxInt-1), 0
 	decodeErr := b.EachWithMaxHeaders(limit+1, func(x batch.Record) bool {
 		if x.Offset < from.Offset {
 			return true
@@ -195,14 +195,14 @@ func sizeOf(r *kgo.Record) int {
 }
 
 // readOriginal reads the source record at p. It returns nil if the record was deleted.
-func (r *execution) readOriginal(ctx context.Context, p Position) (*kgo.Record, error) {
-	b, err := r.batchAt(ctx, &r.sourceCache, p)
+func (e *execution) readOriginal(ctx context.Context, p Position) (*kgo.Record, error) {
+	b, err := e.batchAt(ctx, &e.sourceCache, p)
 	if errors.Is(err, kerr.OffsetOutOfRange) || err == nil && b == nil {
 		return nil, nil
 	}
 	var found []*kgo.Record
 	if err == nil {
-		found, _, err = r.decodeBatch(ctx, b, p, p.Offset+1)
+		found, _, err = e.decodeBatch(ctx, b, p, p.Offset+1)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read source record %s-%d at offset %d: %w", p.Topic, p.Partition, p.Offset, err)

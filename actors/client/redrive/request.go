@@ -68,8 +68,8 @@ type TopicCount struct {
 }
 
 // Total returns the numbers of dead-letter records and of unrecoverable records across all topics.
-func (o Result) Total() (records, unrecoverable int64) {
-	for _, c := range o.Topics {
+func (r Result) Total() (records, unrecoverable int64) {
+	for _, c := range r.Topics {
 		records, unrecoverable = records+c.Records, unrecoverable+c.Unrecoverable
 	}
 	return records, unrecoverable

@@ -73,45 +73,45 @@ func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Re
 	return r.snapshotResult(), err
 }
 
-func (r *execution) shouldStop() bool {
-	return r.commitFailed || r.MaxRecords > 0 && r.processed >= r.MaxRecords
+func (e *execution) shouldStop() bool {
+	return e.commitFailed || e.MaxRecords > 0 && e.processed >= e.MaxRecords
 }
 
-func (r *execution) hasFailed(partition int32) bool {
-	return slices.ContainsFunc(r.out.Failures, func(s Failure) bool { return s.Partition == partition })
+func (e *execution) hasFailed(partition int32) bool {
+	return slices.ContainsFunc(e.out.Failures, func(s Failure) bool { return s.Partition == partition })
 }
 
 // snapshotResult returns an independent copy of the result so far.
-func (r *execution) snapshotResult() Result {
-	out := r.out
+func (e *execution) snapshotResult() Result {
+	out := e.out
 	out.Next, out.Failures, out.Topics = maps.Clone(out.Next), slices.Clone(out.Failures), []TopicCount{}
-	for _, name := range slices.Sorted(maps.Keys(r.counts)) {
-		out.Topics = append(out.Topics, r.counts[name])
+	for _, name := range slices.Sorted(maps.Keys(e.counts)) {
+		out.Topics = append(out.Topics, e.counts[name])
 	}
 	return out
 }
 
 // processSpan processes s up to the first failure. Unless s is the last span of its partition,
 // buffered records may be flushed with the next span.
-func (r *execution) processSpan(ctx context.Context, s Span, last bool) error {
-	at := Position{r.DeadLetterTopic, s.Partition, max(s.From, r.committed[s.Partition])}
-	for lastReport := time.Now(); at.Offset < s.Upto && !r.shouldStop() && !r.hasFailed(s.Partition) &&
+func (e *execution) processSpan(ctx context.Context, s Span, last bool) error {
+	at := Position{e.DeadLetterTopic, s.Partition, max(s.From, e.committed[s.Partition])}
+	for lastReport := time.Now(); at.Offset < s.Upto && !e.shouldStop() && !e.hasFailed(s.Partition) &&
 		ctx.Err() == nil; {
-		next, more := r.processBatch(ctx, at, s.Upto)
+		next, more := e.processBatch(ctx, at, s.Upto)
 		if at.Offset = next; !more {
 			break
 		}
-		if r.onProgress != nil && time.Since(lastReport) >= progressInterval {
+		if e.onProgress != nil && time.Since(lastReport) >= progressInterval {
 			lastReport = time.Now()
-			r.onProgress(r.snapshotResult())
+			e.onProgress(e.snapshotResult())
 		}
 	}
 	if at.Offset < s.Upto {
-		r.flush(ctx, at)
+		e.flush(ctx, at)
 		return ctx.Err()
 	}
-	if last || r.shouldStop() {
-		r.flush(ctx, at)
+	if last || e.shouldStop() {
+		e.flush(ctx, at)
 	}
 	return nil
 }
@@ -121,37 +121,37 @@ const progressInterval = 250 * time.Millisecond
 
 // processBatch processes one batch of records starting at at. It returns the first unprocessed
 // offset and whether to continue.
-func (r *execution) processBatch(ctx context.Context, at Position, upto int64) (next int64, more bool) {
-	all, next, err := r.readDeadLetters(ctx, at, upto)
+func (e *execution) processBatch(ctx context.Context, at Position, upto int64) (next int64, more bool) {
+	all, next, err := e.readDeadLetters(ctx, at, upto)
 	for _, deadLetter := range all {
-		if r.shouldStop() || !r.processRecord(ctx, deadLetter) {
+		if e.shouldStop() || !e.processRecord(ctx, deadLetter) {
 			return deadLetter.Offset, false
 		}
 	}
 	if err != nil {
-		r.failPartition(ctx, Failure{Position: Position{at.Topic, at.Partition, next}, Err: err})
+		e.failPartition(ctx, Failure{Position: Position{at.Topic, at.Partition, next}, Err: err})
 	}
 	return next, err == nil && next > at.Offset
 }
 
 // readDeadLetters reads a batch of dead-letter records and returns the offset at which to continue.
-func (r *execution) readDeadLetters(ctx context.Context, at Position, upto int64) ([]*kgo.Record, int64, error) {
-	b, err := r.batchAt(ctx, &r.deadLetterCache, at)
+func (e *execution) readDeadLetters(ctx context.Context, at Position, upto int64) ([]*kgo.Record, int64, error) {
+	b, err := e.batchAt(ctx, &e.deadLetterCache, at)
 	if errors.Is(err, kerr.OffsetOutOfRange) { // retention may have deleted the records
-		start, err := r.logStartOffset(ctx, at.Partition)
+		start, err := e.logStartOffset(ctx, at.Partition)
 		return nil, max(at.Offset, min(start, upto)), err
 	}
 	if b == nil {
 		return nil, at.Offset, err
 	}
-	return r.decodeBatch(ctx, b, at, upto)
+	return e.decodeBatch(ctx, b, at, upto)
 }
 
 // failPartition flushes the preceding records and then records s. It does nothing after
 // cancellation.
-func (r *execution) failPartition(ctx context.Context, s Failure) {
-	if ctx.Err() == nil && r.flush(ctx, s.Position) {
-		r.out.Failures = append(r.out.Failures, s)
+func (e *execution) failPartition(ctx context.Context, s Failure) {
+	if ctx.Err() == nil && e.flush(ctx, s.Position) {
+		e.out.Failures = append(e.out.Failures, s)
 	}
 }
 
@@ -161,92 +161,92 @@ const maxTopics, maxTopicNameLength = 1000, 249
 
 // processRecord republishes or counts a matching record. It returns false if the record remains
 // unprocessed.
-func (r *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) bool {
+func (e *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) bool {
 	l, ok := deadletter.ParseOrigin(deadLetter)
-	if !ok || l.Group != r.Group || len(l.Topic) > maxTopicNameLength || r.Matches != nil && !r.Matches(deadLetter) {
+	if !ok || l.Group != e.Group || len(l.Topic) > maxTopicNameLength || e.Matches != nil && !e.Matches(deadLetter) {
 		return true
 	}
-	count, known := r.counts[l.Topic]
-	if !known && len(r.counts) == maxTopics {
-		r.failPartition(ctx, Failure{
+	count, known := e.counts[l.Topic]
+	if !known && len(e.counts) == maxTopics {
+		e.failPartition(ctx, Failure{
 			Position: positionOf(deadLetter),
 			Err:      fmt.Errorf("dead-letter records refer to more than %d topics", maxTopics),
 		})
 		return false
 	}
-	record, err := r.buildRecord(ctx, l, deadLetter)
+	record, err := e.buildRecord(ctx, l, deadLetter)
 	if err != nil {
-		r.failPartition(ctx, Failure{Position: positionOf(deadLetter), Err: err})
+		e.failPartition(ctx, Failure{Position: positionOf(deadLetter), Err: err})
 		return false
 	}
 	if record == nil {
 		count.Unrecoverable++
-	} else if !r.DryRun && !r.bufferRecord(ctx, positionOf(deadLetter), record) {
+	} else if !e.DryRun && !e.bufferRecord(ctx, positionOf(deadLetter), record) {
 		return false
 	}
-	count.Topic, count.To = l.Topic, cmp.Or(r.To, l.Topic)
+	count.Topic, count.To = l.Topic, cmp.Or(e.To, l.Topic)
 	count.Records++
-	r.counts[l.Topic], r.processed = count, r.processed+1
+	e.counts[l.Topic], e.processed = count, e.processed+1
 	return true
 }
 
 // buildRecord returns the record to republish, or nil if it is unrecoverable.
-func (r *execution) buildRecord(ctx context.Context, l deadletter.Origin, deadLetter *kgo.Record) (*kgo.Record, error) {
-	if err := r.checkSourceTrusted(ctx, l); err != nil {
+func (e *execution) buildRecord(ctx context.Context, l deadletter.Origin, deadLetter *kgo.Record) (*kgo.Record, error) {
+	if err := e.checkSourceTrusted(ctx, l); err != nil {
 		return nil, err
 	}
 	var original *kgo.Record
 	var err error
 	if l.HeadersOnly {
-		original, err = r.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset})
+		original, err = e.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset})
 	} else {
-		original, err = r.verifyCopy(ctx, l, deadLetter)
+		original, err = e.verifyCopy(ctx, l, deadLetter)
 	}
 	if original == nil {
 		return nil, err
 	}
 	record := deadletter.NewRedriveRecord(deadLetter, original)
-	record.Topic, record.Partition = cmp.Or(r.To, l.Topic), l.Partition
+	record.Topic, record.Partition = cmp.Or(e.To, l.Topic), l.Partition
 	return record, nil
 }
 
 // loadProgress fetches the offsets committed by earlier runs.
-func (r *execution) loadProgress(ctx context.Context) error {
-	if !r.CommitProgress {
+func (e *execution) loadProgress(ctx context.Context) error {
+	if !e.CommitProgress {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
-	known, err := adminclient.New(r.Kafka).FetchOffsets(ctx, deadletter.RedriveGroupID(r.Group))
+	known, err := adminclient.New(e.Kafka).FetchOffsets(ctx, deadletter.RedriveGroupID(e.Group))
 	if err = cmp.Or(err, known.Error()); err != nil {
-		r.CommitProgress = false // a commit could otherwise move the offsets backward
+		e.CommitProgress = false // a commit could otherwise move the offsets backward
 		return fmt.Errorf("fetch committed redrive progress: %w", err)
 	}
-	for partition, o := range known[r.DeadLetterTopic] {
-		r.committed[partition] = o.At
+	for partition, o := range known[e.DeadLetterTopic] {
+		e.committed[partition] = o.At
 	}
 	return nil
 }
 
 // commitOffsets commits the progress, even after cancellation, so that the next run does not write
 // duplicates.
-func (r *execution) commitOffsets(ctx context.Context) error {
+func (e *execution) commitOffsets(ctx context.Context) error {
 	var done kadm.Offsets
-	for partition, next := range r.out.Next {
-		if next > r.committed[partition] {
-			done.AddOffset(r.DeadLetterTopic, partition, next, -1)
+	for partition, next := range e.out.Next {
+		if next > e.committed[partition] {
+			done.AddOffset(e.DeadLetterTopic, partition, next, -1)
 		}
 	}
-	if !r.CommitProgress || r.DryRun || len(done) == 0 {
+	if !e.CommitProgress || e.DryRun || len(done) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.Timeout)
 	defer cancel()
-	if err := kadm.NewClient(r.Kafka).CommitAllOffsets(ctx, deadletter.RedriveGroupID(r.Group), done); err != nil {
+	if err := kadm.NewClient(e.Kafka).CommitAllOffsets(ctx, deadletter.RedriveGroupID(e.Group), done); err != nil {
 		return fmt.Errorf("republished %d records but failed to commit redrive progress: %w",
-			r.out.Written-r.writtenAtCommit, err)
+			e.out.Written-e.writtenAtCommit, err)
 	}
-	done.Each(func(o kadm.Offset) { r.committed[o.Partition] = o.At })
-	r.writtenAtCommit = r.out.Written
+	done.Each(func(o kadm.Offset) { e.committed[o.Partition] = o.At })
+	e.writtenAtCommit = e.out.Written
 	return nil
 }

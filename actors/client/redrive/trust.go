@@ -21,29 +21,29 @@ import (
 var ErrUntrustedTopic = errors.New("the dead-letter record may be forged")
 
 // isApproved reports whether the request explicitly names every topic that a redrive of l accesses.
-func (r *execution) isApproved(l deadletter.Origin) bool {
-	return r.To != "" && !l.HeadersOnly || slices.Contains(r.TrustedTopics, l.Topic)
+func (e *execution) isApproved(l deadletter.Origin) bool {
+	return e.To != "" && !l.HeadersOnly || slices.Contains(e.TrustedTopics, l.Topic)
 }
 
 // checkSourceTrusted returns an error unless the source topic named by l may be read and written.
-func (r *execution) checkSourceTrusted(ctx context.Context, l deadletter.Origin) error {
-	if r.isApproved(l) {
+func (e *execution) checkSourceTrusted(ctx context.Context, l deadletter.Origin) error {
+	if e.isApproved(l) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	// A deleted topic has no group offsets. It stays cached as missing, so it is not accessed.
-	if t, err := r.lookupTopic(ctx, l.Topic); err != nil || len(t.leaders) == 0 {
+	if t, err := e.lookupTopic(ctx, l.Topic); err != nil || len(t.leaders) == 0 {
 		return err
 	}
-	if r.groupOffsets == nil {
-		all, err := adminclient.New(r.Kafka).DescribeShareGroupOffsets(ctx, r.Group)
-		if err = cmp.Or(err, all[r.Group].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+	if e.groupOffsets == nil {
+		all, err := adminclient.New(e.Kafka).DescribeShareGroupOffsets(ctx, e.Group)
+		if err = cmp.Or(err, all[e.Group].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			return fmt.Errorf("describe share group offsets: %w", err)
 		}
-		r.groupOffsets = new(all[r.Group].Offsets)
+		e.groupOffsets = new(all[e.Group].Offsets)
 	}
-	if _, ok := (*r.groupOffsets)[l.Topic]; !ok {
+	if _, ok := (*e.groupOffsets)[l.Topic]; !ok {
 		return fmt.Errorf("the group has no offsets in source topic %q: %w", l.Topic, ErrUntrustedTopic)
 	}
 	return nil
@@ -52,17 +52,17 @@ func (r *execution) checkSourceTrusted(ctx context.Context, l deadletter.Origin)
 // verifyCopy returns the record to republish for a dead-letter record that contains a copy. Its
 // producer is unknown and may lack Write on the source topic. If the cluster enforces ACLs, the copy
 // must therefore match the source record, which is returned so that its headers are also genuine.
-func (r *execution) verifyCopy(ctx context.Context, l deadletter.Origin, deadLetter *kgo.Record) (*kgo.Record, error) {
-	if r.isApproved(l) {
+func (e *execution) verifyCopy(ctx context.Context, l deadletter.Origin, deadLetter *kgo.Record) (*kgo.Record, error) {
+	if e.isApproved(l) {
 		return deadLetter, nil
 	}
-	switch enforced, err := r.clusterEnforcesACLs(ctx); {
+	switch enforced, err := e.clusterEnforcesACLs(ctx); {
 	case err != nil:
 		return nil, err
 	case !enforced:
 		return deadLetter, nil
 	}
-	original, err := r.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset})
+	original, err := e.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset})
 	switch {
 	case err != nil:
 		return nil, err
@@ -75,18 +75,18 @@ func (r *execution) verifyCopy(ctx context.Context, l deadletter.Origin, deadLet
 
 // clusterEnforcesACLs reports whether the cluster has an authorizer. It requires no permission,
 // because a denial also implies an authorizer.
-func (r *execution) clusterEnforcesACLs(ctx context.Context) (bool, error) {
-	if r.enforcesACLs == nil {
-		ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+func (e *execution) clusterEnforcesACLs(ctx context.Context) (bool, error) {
+	if e.enforcesACLs == nil {
+		ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 		defer cancel()
 		request := kmsg.NewPtrDescribeACLsRequest()
-		request.ResourceType, request.ResourceName = kmsg.ACLResourceTypeTopic, &r.DeadLetterTopic
+		request.ResourceType, request.ResourceName = kmsg.ACLResourceTypeTopic, &e.DeadLetterTopic
 		request.Operation, request.PermissionType = kmsg.ACLOperationWrite, kmsg.ACLPermissionTypeAllow
-		response, err := request.RequestWith(ctx, r.Kafka)
+		response, err := request.RequestWith(ctx, e.Kafka)
 		if err != nil {
 			return false, fmt.Errorf("check whether the cluster enforces ACLs: %w", err)
 		}
-		r.enforcesACLs = new(response.ErrorCode != kerr.SecurityDisabled.Code)
+		e.enforcesACLs = new(response.ErrorCode != kerr.SecurityDisabled.Code)
 	}
-	return *r.enforcesACLs, nil
+	return *e.enforcesACLs, nil
 }

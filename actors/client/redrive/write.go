@@ -18,39 +18,39 @@ const maxBufferedRecords, recordsPerCommit = 100, 400
 
 // bufferRecord queues record subject to the rate limit, flushing first if necessary. It returns
 // false if the record remains unprocessed.
-func (r *execution) bufferRecord(ctx context.Context, deadLetter Position, record *kgo.Record) bool {
-	lookupCtx, cancel := context.WithTimeout(ctx, r.Timeout)
-	to, err := r.lookupTopic(lookupCtx, record.Topic)
+func (e *execution) bufferRecord(ctx context.Context, deadLetter Position, record *kgo.Record) bool {
+	lookupCtx, cancel := context.WithTimeout(ctx, e.Timeout)
+	to, err := e.lookupTopic(lookupCtx, record.Topic)
 	if cancel(); err == nil && len(to.leaders) == 0 {
 		err = ErrNoTopic
 	}
 	if err != nil {
-		r.failPartition(ctx, Failure{deadLetter, record.Topic, err})
+		e.failPartition(ctx, Failure{deadLetter, record.Topic, err})
 		return false
 	}
 	record.Partition %= int32(len(to.leaders))
-	if (time.Now().Before(r.nextSend) || !r.fitsInBuffer(record)) && !r.flush(ctx, deadLetter) ||
-		r.waitForRateLimit(ctx) != nil {
+	if (time.Now().Before(e.nextSend) || !e.fitsInBuffer(record)) && !e.flush(ctx, deadLetter) ||
+		e.waitForRateLimit(ctx) != nil {
 		return false
 	}
-	r.buffered = append(r.buffered, pendingRecord{deadLetter, record})
+	e.buffered = append(e.buffered, pendingRecord{deadLetter, record})
 	return true
 }
 
 // fitsInBuffer reports whether record can be sent with the buffered records. Topics are never
 // mixed, so a rejection by one topic prevents later writes to another.
-func (r *execution) fitsInBuffer(record *kgo.Record) bool {
+func (e *execution) fitsInBuffer(record *kgo.Record) bool {
 	bytes := 0
-	for _, s := range r.buffered {
+	for _, s := range e.buffered {
 		bytes += sizeOf(s.record)
 	}
 	limit := maxBufferedRecords
-	if r.Rate > 0 {
-		limit = min(limit, r.Rate/int(time.Second/maxCatchUp))
+	if e.Rate > 0 {
+		limit = min(limit, e.Rate/int(time.Second/maxCatchUp))
 	}
-	return len(r.buffered) == 0 ||
-		r.probed[r.buffered[0].source.Partition] && len(r.buffered) < limit && bytes < maxBufferedBytes &&
-			r.buffered[0].record.Topic == record.Topic
+	return len(e.buffered) == 0 ||
+		e.probed[e.buffered[0].source.Partition] && len(e.buffered) < limit && bytes < maxBufferedBytes &&
+			e.buffered[0].record.Topic == record.Topic
 }
 
 // maxCatchUp limits the lost time that the rate limiter recovers. It covers a write, but not a long
@@ -58,55 +58,55 @@ func (r *execution) fitsInBuffer(record *kgo.Record) bool {
 const maxCatchUp = 100 * time.Millisecond
 
 // waitForRateLimit blocks until the next record may be sent.
-func (r *execution) waitForRateLimit(ctx context.Context) error {
-	if r.Rate <= 0 {
+func (e *execution) waitForRateLimit(ctx context.Context) error {
+	if e.Rate <= 0 {
 		return ctx.Err()
 	}
 	now := time.Now()
-	if r.nextSend.IsZero() {
-		r.nextSend = now
+	if e.nextSend.IsZero() {
+		e.nextSend = now
 	}
-	lag := min(now.Sub(r.nextSend), maxCatchUp)
-	r.nextSend = now.Add(time.Second/time.Duration(r.Rate) - lag)
+	lag := min(now.Sub(e.nextSend), maxCatchUp)
+	e.nextSend = now.Add(time.Second/time.Duration(e.Rate) - lag)
 	return sleep(ctx, -lag)
 }
 
 // flush writes the buffered records, which all precede before, and periodically commits progress.
 // It returns false if the partition has failed.
-func (r *execution) flush(ctx context.Context, before Position) bool {
-	buffered := r.buffered
-	if r.buffered = nil; r.hasFailed(before.Partition) {
+func (e *execution) flush(ctx context.Context, before Position) bool {
+	buffered := e.buffered
+	if e.buffered = nil; e.hasFailed(before.Partition) {
 		return false
 	}
-	if failure := r.produceWithRetry(ctx, buffered); failure != nil {
-		r.out.Next[before.Partition], r.out.Failures = failure.Offset, append(r.out.Failures, *failure)
+	if failure := e.produceWithRetry(ctx, buffered); failure != nil {
+		e.out.Next[before.Partition], e.out.Failures = failure.Offset, append(e.out.Failures, *failure)
 		return false
 	}
-	r.out.Next[before.Partition] = before.Offset
-	if r.onProgress != nil && len(buffered) > 0 {
-		r.onProgress(r.snapshotResult())
+	e.out.Next[before.Partition] = before.Offset
+	if e.onProgress != nil && len(buffered) > 0 {
+		e.onProgress(e.snapshotResult())
 	}
-	if len(buffered) > 0 && !r.probed[before.Partition] {
-		r.probed[before.Partition] = true
-	} else if r.out.Written-r.writtenAtCommit < recordsPerCommit {
+	if len(buffered) > 0 && !e.probed[before.Partition] {
+		e.probed[before.Partition] = true
+	} else if e.out.Written-e.writtenAtCommit < recordsPerCommit {
 		return true
 	}
-	err := r.commitOffsets(ctx)
-	if r.commitFailed = err != nil; r.commitFailed {
-		r.out.Failures = append(r.out.Failures, Failure{Position: before, Err: err})
+	err := e.commitOffsets(ctx)
+	if e.commitFailed = err != nil; e.commitFailed {
+		e.out.Failures = append(e.out.Failures, Failure{Position: before, Err: err})
 	}
 	return err == nil
 }
 
 // produceWithRetry writes the records and returns the first failure, or nil. It retries rejected
 // records individually, because one invalid record or the total size can fail an entire batch.
-func (r *execution) produceWithRetry(ctx context.Context, all []pendingRecord) (first *Failure) {
-	for i, err := range r.produce(ctx, all) {
+func (e *execution) produceWithRetry(ctx context.Context, all []pendingRecord) (first *Failure) {
+	for i, err := range e.produce(ctx, all) {
 		if first == nil && isPermanent(err) && len(all) > 1 {
-			err = r.produce(ctx, all[i:i+1])[0]
+			err = e.produce(ctx, all[i:i+1])[0]
 		}
 		if err == nil {
-			r.out.Written, r.out.Last = r.out.Written+1, positionOf(all[i].record)
+			e.out.Written, e.out.Last = e.out.Written+1, positionOf(all[i].record)
 		} else if first == nil {
 			first = &Failure{all[i].source, all[i].record.Topic, err}
 		}
@@ -115,8 +115,8 @@ func (r *execution) produceWithRetry(ctx context.Context, all []pendingRecord) (
 }
 
 // produce sends the records and returns an error per record. It ignores cancellation of ctx.
-func (r *execution) produce(ctx context.Context, all []pendingRecord) []error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)
+func (e *execution) produce(ctx context.Context, all []pendingRecord) []error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.Timeout)
 	defer cancel()
 	type produceResult struct {
 		index int
@@ -126,7 +126,7 @@ func (r *execution) produce(ctx context.Context, all []pendingRecord) []error {
 	for i, s := range all {
 		// A retried record still has the previous attempt's context.
 		errs[i], s.record.Context = context.DeadlineExceeded, ctx
-		r.Kafka.Produce(ctx, s.record, func(_ *kgo.Record, err error) { results <- produceResult{i, err} })
+		e.Kafka.Produce(ctx, s.record, func(_ *kgo.Record, err error) { results <- produceResult{i, err} })
 	}
 	for range all {
 		select {

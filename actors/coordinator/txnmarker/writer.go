@@ -35,15 +35,15 @@ type markerKey struct {
 	partition int32
 }
 
-func (p markerKey) compare(q markerKey) int {
-	return cmp.Or(cmp.Compare(p.request, q.request), cmp.Compare(p.topic, q.topic),
-		cmp.Compare(p.partition, q.partition))
+func (k markerKey) compare(q markerKey) int {
+	return cmp.Or(cmp.Compare(k.request, q.request), cmp.Compare(k.topic, q.topic),
+		cmp.Compare(k.partition, q.partition))
 }
 
 // WriteMarkers writes the requested markers and calls done once with the failures, when all markers
 // finish or timeout expires. Unfinished markers report REQUEST_TIMED_OUT but continue to replicate,
 // and a retry waits for the same markers. WriteMarkers does not block, and done must not block.
-func (l Writer) WriteMarkers(requests []Request, timeout time.Duration, done func([]Failure)) {
+func (wr Writer) WriteMarkers(requests []Request, timeout time.Duration, done func([]Failure)) {
 	w := &resultCollector{pending: make(map[markerKey]bool), done: done}
 	for i, e := range requests {
 		for _, t := range e.Topics {
@@ -59,26 +59,26 @@ func (l Writer) WriteMarkers(requests []Request, timeout time.Duration, done fun
 	for i, e := range requests {
 		for _, t := range e.Topics {
 			for _, n := range t.Partitions {
-				l.writeMarker(e, t.Name, n, func(err *protocol.Error) { w.recordResult(markerKey{i, t.Name, n}, err) })
+				wr.writeMarker(e, t.Name, n, func(err *protocol.Error) { w.recordResult(markerKey{i, t.Name, n}, err) })
 			}
 		}
 	}
-	w.startTimeout(l.After, timeout)
+	w.startTimeout(wr.After, timeout)
 }
 
 // writeMarker writes one marker to partition n of topic.
-func (l Writer) writeMarker(e Request, topic string, n int32, done func(*protocol.Error)) {
-	image := l.Image()
+func (wr Writer) writeMarker(e Request, topic string, n int32, done func(*protocol.Error)) {
+	image := wr.Image()
 	p := image.Partition(topic, n)
 	if p == nil {
 		done(protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist", n, topic))
 		return
 	}
 	if topic == metadata.ConsumerOffsets {
-		l.WriteOffsetsMarker(n, e.Marker, e.Version, done)
+		wr.WriteOffsetsMarker(n, e.Marker, e.Version, done)
 		return
 	}
-	ref := l.Replica(p.RaftGroup)
+	ref := wr.Replica(p.RaftGroup)
 	if ref == nil {
 		done(notLeaderError(topic, n))
 		return
@@ -113,53 +113,53 @@ type resultCollector struct {
 // startTimeout starts the timer after all markers are submitted. No result may be reported earlier:
 // a retry could overtake the original marker, which in transaction version 1 would then end the
 // next transaction.
-func (w *resultCollector) startTimeout(after func(time.Duration, func()) actors.Timer, timeout time.Duration) {
-	w.mu.Lock()
-	w.timer = after(timeout, w.expire)
-	w.unlockAndMaybeFinish()
+func (c *resultCollector) startTimeout(after func(time.Duration, func()) actors.Timer, timeout time.Duration) {
+	c.mu.Lock()
+	c.timer = after(timeout, c.expire)
+	c.unlockAndMaybeFinish()
 }
 
-func (w *resultCollector) recordResult(key markerKey, err *protocol.Error) {
-	w.mu.Lock()
-	if !w.pending[key] {
-		w.mu.Unlock()
+func (c *resultCollector) recordResult(key markerKey, err *protocol.Error) {
+	c.mu.Lock()
+	if !c.pending[key] {
+		c.mu.Unlock()
 		return
 	}
-	if delete(w.pending, key); err != nil {
-		w.addFailureLocked(key, err)
+	if delete(c.pending, key); err != nil {
+		c.addFailureLocked(key, err)
 	}
-	w.unlockAndMaybeFinish()
+	c.unlockAndMaybeFinish()
 }
 
-// unlockAndMaybeFinish releases w.mu and calls done if all markers are submitted and finished.
-func (w *resultCollector) unlockAndMaybeFinish() {
-	last := w.timer != nil && w.pending != nil && len(w.pending) == 0
+// unlockAndMaybeFinish releases c.mu and calls done if all markers are submitted and finished.
+func (c *resultCollector) unlockAndMaybeFinish() {
+	last := c.timer != nil && c.pending != nil && len(c.pending) == 0
 	if last {
-		w.pending = nil
-		w.timer.Stop()
+		c.pending = nil
+		c.timer.Stop()
 	}
-	w.mu.Unlock()
+	c.mu.Unlock()
 	if last {
-		w.done(w.failed)
+		c.done(c.failed)
 	}
 }
 
-func (w *resultCollector) addFailureLocked(key markerKey, err *protocol.Error) {
-	w.failed = append(w.failed, Failure{key.request, key.topic, key.partition, err.Kafka.Code, err.Error()})
+func (c *resultCollector) addFailureLocked(key markerKey, err *protocol.Error) {
+	c.failed = append(c.failed, Failure{key.request, key.topic, key.partition, err.Kafka.Code, err.Error()})
 }
 
 var errMarkerTimeout = protocol.Errorf(kerr.RequestTimedOut,
 	"timed out waiting for the transaction marker to commit: a majority of replicas must be available")
 
-func (w *resultCollector) expire() {
-	w.mu.Lock()
-	late := w.pending
-	w.pending = nil
+func (c *resultCollector) expire() {
+	c.mu.Lock()
+	late := c.pending
+	c.pending = nil
 	for _, key := range slices.SortedFunc(maps.Keys(late), markerKey.compare) {
-		w.addFailureLocked(key, errMarkerTimeout)
+		c.addFailureLocked(key, errMarkerTimeout)
 	}
-	w.mu.Unlock()
+	c.mu.Unlock()
 	if late != nil {
-		w.done(w.failed)
+		c.done(c.failed)
 	}
 }

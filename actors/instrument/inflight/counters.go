@@ -43,23 +43,23 @@ type Counters struct {
 }
 
 // Acquire adds n, which may be negative, to the resource's count.
-func (l *Counters) Acquire(resource Resource, n int64) {
-	if l != nil && n != 0 {
-		l.counts[resource].Add(n)
+func (c *Counters) Acquire(resource Resource, n int64) {
+	if c != nil && n != 0 {
+		c.counts[resource].Add(n)
 	}
 }
 
 // Release subtracts n from the resource's count.
-func (l *Counters) Release(resource Resource, n int64) { l.Acquire(resource, -n) }
+func (c *Counters) Release(resource Resource, n int64) { c.Acquire(resource, -n) }
 
 // Read returns the current counts.
-func (l *Counters) Read() Snapshot {
+func (c *Counters) Read() Snapshot {
 	r := Snapshot{}
-	if l == nil {
+	if c == nil {
 		return r
 	}
 	for resource := range numResources {
-		r[resource.String()] = l.counts[resource].Load()
+		r[resource.String()] = c.counts[resource].Load()
 	}
 	return r
 }
@@ -69,9 +69,9 @@ type Snapshot map[string]int64
 
 // Outstanding formats the nonzero counts as sorted name=count pairs, or returns "" if all are zero.
 // A negative count indicates a double release.
-func (r Snapshot) Outstanding() string {
+func (s Snapshot) Outstanding() string {
 	var open []string
-	for name, n := range r {
+	for name, n := range s {
 		if n != 0 {
 			open = append(open, fmt.Sprintf("%s=%d", name, n))
 		}

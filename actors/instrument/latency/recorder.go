@@ -40,33 +40,33 @@ type Recorder struct {
 type Snapshot map[string]Counts
 
 // Read returns a snapshot of all histograms. It is empty if the receiver is nil.
-func (c *Recorder) Read() Snapshot {
-	if c == nil {
+func (r *Recorder) Read() Snapshot {
+	if r == nil {
 		return Snapshot{}
 	}
 	return Snapshot{
-		"check": c.Check.Read(), "queue": c.Queue.Read(), "stage": c.Stage.Read(), "wait": c.Wait.Read(),
-		"sync":      c.Sync.Read(),
-		"replicate": c.Replicate.Read(), "apply": c.Apply.Read(), "response": c.Response.Read(),
-		"request":      c.Request.Read(),
-		"group_writes": c.GroupWrites.Read(), "group_bytes": c.GroupBytes.Read(),
-		"proposal_bytes": c.ProposalBytes.Read(),
+		"check": r.Check.Read(), "queue": r.Queue.Read(), "stage": r.Stage.Read(), "wait": r.Wait.Read(),
+		"sync":      r.Sync.Read(),
+		"replicate": r.Replicate.Read(), "apply": r.Apply.Read(), "response": r.Response.Read(),
+		"request":      r.Request.Read(),
+		"group_writes": r.GroupWrites.Read(), "group_bytes": r.GroupBytes.Read(),
+		"proposal_bytes": r.ProposalBytes.Read(),
 	}
 }
 
 // Since returns the samples recorded after an earlier snapshot of the same Recorder.
-func (r Snapshot) Since(before Snapshot) Snapshot {
-	out := make(Snapshot, len(r))
-	for name, c := range r {
+func (s Snapshot) Since(before Snapshot) Snapshot {
+	out := make(Snapshot, len(s))
+	for name, c := range s {
 		out[name] = c.Since(before[name])
 	}
 	return out
 }
 
 // Plus returns the sum of two snapshots.
-func (r Snapshot) Plus(other Snapshot) Snapshot {
-	out := make(Snapshot, len(r))
-	for name, c := range r {
+func (s Snapshot) Plus(other Snapshot) Snapshot {
+	out := make(Snapshot, len(s))
+	for name, c := range s {
 		out[name] = c
 	}
 	for name, c := range other {
@@ -83,8 +83,8 @@ type Timestamp int64
 // Now returns the current timestamp, which is never zero.
 func Now() Timestamp { return Timestamp(time.Since(processStart)) + 1 }
 
-// NanosUntil returns the nanoseconds from m to later.
-func (m Timestamp) NanosUntil(later Timestamp) int64 { return int64(later - m) }
+// NanosUntil returns the nanoseconds from t to later.
+func (t Timestamp) NanosUntil(later Timestamp) int64 { return int64(later - t) }
 
-// Time converts m to wall-clock time, ignoring clock adjustments since the process started.
-func (m Timestamp) Time() time.Time { return processStart.Add(time.Duration(m - 1)) }
+// Time converts t to wall-clock time, ignoring clock adjustments since the process started.
+func (t Timestamp) Time() time.Time { return processStart.Add(time.Duration(t - 1)) }

@@ -28,18 +28,18 @@ type Arena struct {
 }
 
 // Alloc returns n uninitialized bytes. Allocations larger than a block come from the heap.
-func (b *Arena) Alloc(n int) []byte {
+func (a *Arena) Alloc(n int) []byte {
 	if n > blockBytes {
 		return make([]byte, n)
 	}
-	if n > len(b.free) {
+	if n > len(a.free) {
 		last := blockPool.Get().(*block)
-		b.blocks, b.free = append(b.blocks, last), last[:]
-		b.InFlight.Acquire(inflight.Buffers, 1)
+		a.blocks, a.free = append(a.blocks, last), last[:]
+		a.InFlight.Acquire(inflight.Buffers, 1)
 	}
-	buf := b.free[:n:n]
-	b.free = b.free[n:]
-	b.allocated += n
+	buf := a.free[:n:n]
+	a.free = a.free[n:]
+	a.allocated += n
 	return buf
 }
 
@@ -50,47 +50,47 @@ type Mark struct {
 }
 
 // Mark returns the current allocation position.
-func (b *Arena) Mark() Mark { return Mark{len(b.blocks), b.allocated, b.free} }
+func (a *Arena) Mark() Mark { return Mark{len(a.blocks), a.allocated, a.free} }
 
 // AllocatedSince returns the number of bytes allocated from blocks after m.
-func (b *Arena) AllocatedSince(m Mark) int { return b.allocated - m.allocated }
+func (a *Arena) AllocatedSince(m Mark) int { return a.allocated - m.allocated }
 
 // Rewind frees all buffers allocated after the mark. The caller must not use them again.
-func (b *Arena) Rewind(to Mark) {
+func (a *Arena) Rewind(to Mark) {
 	Poison(to.free)
-	b.releaseFrom(to.blocks)
-	b.free, b.allocated = to.free, to.allocated
+	a.releaseFrom(to.blocks)
+	a.free, a.allocated = to.free, to.allocated
 }
 
 // Release returns all blocks to the pool, which invalidates all allocated buffers.
-func (b *Arena) Release() {
-	b.releaseFrom(0)
-	b.blocks, b.free, b.allocated = nil, nil, 0
+func (a *Arena) Release() {
+	a.releaseFrom(0)
+	a.blocks, a.free, a.allocated = nil, nil, 0
 }
 
 // releaseFrom returns all but the first n blocks to the pool.
-func (b *Arena) releaseFrom(n int) {
-	for _, blk := range b.blocks[n:] {
+func (a *Arena) releaseFrom(n int) {
+	for _, blk := range a.blocks[n:] {
 		Poison(blk[:])
 		blockPool.Put(blk)
 	}
-	b.InFlight.Release(inflight.Buffers, int64(len(b.blocks)-n))
-	clear(b.blocks[n:])
-	b.blocks = b.blocks[:n]
+	a.InFlight.Release(inflight.Buffers, int64(len(a.blocks)-n))
+	clear(a.blocks[n:])
+	a.blocks = a.blocks[:n]
 }
 
 // isUnderutilized reports whether the blocks total more than twice recordBytes. A response is
 // charged only for its record bytes, and a stalled client can pin it for a long time.
-func (b *Arena) isUnderutilized(recordBytes int) bool {
-	return len(b.blocks)*blockBytes > 2*recordBytes
+func (a *Arena) isUnderutilized(recordBytes int) bool {
+	return len(a.blocks)*blockBytes > 2*recordBytes
 }
 
 // AttachToResponse transfers ownership of the blocks to r. If the blocks are underutilized, it
 // copies the records to the heap and releases the blocks instead.
-func (b *Arena) AttachToResponse(r *protocol.FetchResponse, recordBytes int) {
+func (a *Arena) AttachToResponse(r *protocol.FetchResponse, recordBytes int) {
 	switch {
-	case len(b.blocks) == 0:
-	case b.isUnderutilized(recordBytes):
+	case len(a.blocks) == 0:
+	case a.isUnderutilized(recordBytes):
 		for _, topic := range r.Records {
 			for _, pieces := range topic {
 				for i, piece := range pieces {
@@ -98,8 +98,8 @@ func (b *Arena) AttachToResponse(r *protocol.FetchResponse, recordBytes int) {
 				}
 			}
 		}
-		b.Release()
+		a.Release()
 	default:
-		r.Release = b.Release
+		r.Release = a.Release
 	}
 }

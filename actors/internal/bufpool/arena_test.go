@@ -11,11 +11,11 @@ import (
 )
 
 // buildResponse returns a response whose records are allocated from the arena.
-func (b *Arena) buildResponse(sizes ...int) (r *protocol.FetchResponse, records int) {
+func (a *Arena) buildResponse(sizes ...int) (r *protocol.FetchResponse, records int) {
 	r = &protocol.FetchResponse{FetchResponse: kmsg.NewPtrFetchResponse()}
 	topic := r.AddTopic(kmsg.NewFetchResponseTopic())
 	for i, n := range sizes {
-		piece := b.Alloc(n)
+		piece := a.Alloc(n)
 		copy(piece, bytes.Repeat([]byte{byte(i + 1)}, n))
 		r.AddPartition(topic, kmsg.NewFetchResponseTopicPartition(), protocol.RecordChunks{piece})
 		records += n

@@ -29,10 +29,10 @@ func New(node *nodectx.Node, proposalBytes int64) *Client {
 }
 
 // RegisterRPCs registers the handlers for forwarded commands and read index requests.
-func (m *Client) RegisterRPCs(t *rpc.Registry) {
-	submitRPC.HandleAsync(t, m.handleSubmit)
-	readIndexRPC.HandleInGoroutine(t, func(metadata.NodeID, rpc.Empty) (uint64, error) { return m.directReadIndex() })
+func (cl *Client) RegisterRPCs(t *rpc.Registry) {
+	submitRPC.HandleAsync(t, cl.handleSubmit)
+	readIndexRPC.HandleInGoroutine(t, func(metadata.NodeID, rpc.Empty) (uint64, error) { return cl.directReadIndex() })
 }
 
 // Image returns the latest metadata applied by this node. It is never nil.
-func (m *Client) Image() *metadata.Image { return m.node.Image() }
+func (cl *Client) Image() *metadata.Image { return cl.node.Image() }

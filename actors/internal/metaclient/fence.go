@@ -16,25 +16,25 @@ const (
 )
 
 // Monitor fences the node while its metadata is stale. It returns when the node stops.
-func (m *Client) Monitor() {
+func (cl *Client) Monitor() {
 	var d staleDetector
 	ticks := 0
-	m.node.Every(checkInterval, func(time.Time) {
-		if ticks++; ticks%idleIntervals != 0 && d.missing == 0 && m.node.MetaLeader() >= 0 {
+	cl.node.Every(checkInterval, func(time.Time) {
+		if ticks++; ticks%idleIntervals != 0 && d.missing == 0 && cl.node.MetaLeader() >= 0 {
 			return
 		}
-		committed, _ := m.readIndex() // 0 if the quorum is unreachable
-		applied := m.node.Image().Index
-		d.observe(applied, committed, m.node.MetaLeader() >= 0)
-		if d.stale() == m.node.Fenced() {
+		committed, _ := cl.readIndex() // 0 if the quorum is unreachable
+		applied := cl.node.Image().Index
+		d.observe(applied, committed, cl.node.MetaLeader() >= 0)
+		if d.stale() == cl.node.Fenced() {
 			return
 		}
-		m.node.SetFenced(d.stale())
+		cl.node.SetFenced(d.stale())
 		if d.stale() {
-			m.node.Log.Error("node fenced because its metadata is stale: rejecting clients and transferring leadership",
+			cl.node.Log.Error("node fenced because its metadata is stale: rejecting clients and transferring leadership",
 				"applied", applied, "committed", committed, "event", "node.fenced")
 		} else {
-			m.node.Log.Info("node unfenced because its metadata is current: serving clients", "applied", applied,
+			cl.node.Log.Info("node unfenced because its metadata is current: serving clients", "applied", applied,
 				"event", "node.unfenced")
 		}
 	})

@@ -9,18 +9,18 @@ import (
 // has already seen. After a full restore, the metadata may be older than another node's disk, and a
 // replica that reuses an ID deleted on that disk would never start. The first proposal after a
 // restore therefore waits for a command that skips IDs. next receives that command's result.
-func (m *Client) ensureIDsSkipped(propose func(*replica.Command), next func(replica.CommandResult)) {
-	if !m.node.Identity().Rewound || m.idsSkipped.Load() {
+func (cl *Client) ensureIDsSkipped(propose func(*replica.Command), next func(replica.CommandResult)) {
+	if !cl.node.Identity().Rewound || cl.idsSkipped.Load() {
 		next(replica.CommandResult{})
 		return
 	}
 	propose(&replica.Command{Command: metadata.SkipIDsCommand(), Done: func(r replica.CommandResult) {
-		if r.Failed == nil && !m.idsSkipped.Swap(true) {
-			close(m.skipped)
+		if r.Failed == nil && !cl.idsSkipped.Swap(true) {
+			close(cl.skipped)
 		}
 		next(r)
 	}})
 }
 
 // IDsSkipped returns a channel that is closed once the metadata has skipped IDs after a full restore.
-func (m *Client) IDsSkipped() <-chan struct{} { return m.skipped }
+func (cl *Client) IDsSkipped() <-chan struct{} { return cl.skipped }

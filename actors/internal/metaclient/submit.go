@@ -64,13 +64,13 @@ const submitRetryInterval = 50 * time.Millisecond
 
 // Submit commits a command to the metadata Raft group, forwarding it to the leader if necessary. It
 // returns once the local image includes the result. The change is charged to metadata.CallerOf(ctx).
-func (m *Client) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	return m.RetryOnLeader(ctx, func() (Outcome, error) { return m.submitOnce(ctx, c) })
+func (cl *Client) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	return cl.RetryOnLeader(ctx, func() (Outcome, error) { return cl.submitOnce(ctx, c) })
 }
 
 // Commit is like Submit, but returns the rejection of a command as an error.
-func (m *Client) Commit(ctx context.Context, c metadata.Command) error {
-	r, err := m.Submit(ctx, c)
+func (cl *Client) Commit(ctx context.Context, c metadata.Command) error {
+	r, err := cl.Submit(ctx, c)
 	if err == nil && r.Err != nil {
 		return r.Err
 	}
@@ -79,7 +79,7 @@ func (m *Client) Commit(ctx context.Context, c metadata.Command) error {
 
 // RetryOnLeader calls attempt until a metadata leader accepts the request, then waits until the local image includes
 // the result. It never retries an attempt whose outcome is unknown.
-func (m *Client) RetryOnLeader(ctx context.Context, attempt func() (Outcome, error)) (metadata.Result, error) {
+func (cl *Client) RetryOnLeader(ctx context.Context, attempt func() (Outcome, error)) (metadata.Result, error) {
 	for {
 		if ctx.Err() != nil { // otherwise the change could be applied after the client saw it fail
 			return metadata.Result{}, errExpiredBeforeSubmit
@@ -89,11 +89,11 @@ func (m *Client) RetryOnLeader(ctx context.Context, attempt func() (Outcome, err
 		case err == nil && got.Unknown:
 			return metadata.Result{}, errUnknownOutcome
 		case err == nil && !got.NotLeader:
-			return got.result(), m.waitForApplied(ctx, got)
+			return got.result(), cl.waitForApplied(ctx, got)
 		case err != nil && !errors.Is(err, ErrNoLeader):
 			return metadata.Result{}, leaderTimeoutError(err)
 		}
-		switch m.node.Wait(submitRetryInterval, m.node.LeadersChanged.Changed(), ctx.Done(), m.node.Stopping) {
+		switch cl.node.Wait(submitRetryInterval, cl.node.LeadersChanged.Changed(), ctx.Done(), cl.node.Stopping) {
 		case 1:
 			return metadata.Result{}, notAcceptedError(got.Full)
 		case 2:
@@ -120,8 +120,8 @@ func leaderTimeoutError(err error) error {
 var ErrNoLeader = errors.New("node: metadata leader is unknown")
 
 // submitOnce sends c to the current metadata leader without retrying.
-func (m *Client) submitOnce(ctx context.Context, c metadata.Command) (Outcome, error) {
-	leader := m.node.MetaLeader()
+func (cl *Client) submitOnce(ctx context.Context, c metadata.Command) (Outcome, error) {
+	leader := cl.node.MetaLeader()
 	if leader == -1 {
 		return Outcome{}, ErrNoLeader
 	}
@@ -130,22 +130,22 @@ func (m *Client) submitOnce(ctx context.Context, c metadata.Command) (Outcome, e
 	if err != nil {
 		return Outcome{Code: protocol.Code(err), Detail: err.Error()}, nil
 	}
-	if leader == m.node.ID {
-		return m.submitLocal(ctx, c, len(body))
+	if leader == cl.node.ID {
+		return cl.submitLocal(ctx, c, len(body))
 	}
-	return submitRPC.Call(ctx, m.node.Transport, leader, proposal{c, body})
+	return submitRPC.Call(ctx, cl.node.Transport, leader, proposal{c, body})
 }
 
-func (m *Client) submitLocal(ctx context.Context, c metadata.Command, size int) (Outcome, error) {
-	return m.AwaitOutcome(ctx, func(done func(Outcome)) { m.Propose(c, size, done) })
+func (cl *Client) submitLocal(ctx context.Context, c metadata.Command, size int) (Outcome, error) {
+	return cl.AwaitOutcome(ctx, func(done func(Outcome)) { cl.Propose(c, size, done) })
 }
 
 // AwaitOutcome starts an asynchronous operation and waits for its outcome or for ctx to end.
-func (m *Client) AwaitOutcome(ctx context.Context, start func(done func(Outcome))) (Outcome, error) {
+func (cl *Client) AwaitOutcome(ctx context.Context, start func(done func(Outcome))) (Outcome, error) {
 	done := make(chan struct{})
 	var out Outcome
 	start(func(got Outcome) { out = got; close(done) })
-	if m.node.Wait(actors.Forever, done, ctx.Done()) == 1 {
+	if cl.node.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return Outcome{}, ctx.Err()
 	}
 	return out, nil
@@ -153,35 +153,35 @@ func (m *Client) AwaitOutcome(ctx context.Context, start func(done func(Outcome)
 
 // Propose proposes a command of size bytes to the local metadata replica, provided that it fits
 // the size limits.
-func (m *Client) Propose(c metadata.Command, size int, done func(Outcome)) {
-	release, err := m.sizeLimiter.admit(&c, m.node.Image)
+func (cl *Client) Propose(c metadata.Command, size int, done func(Outcome)) {
+	release, err := cl.sizeLimiter.admit(&c, cl.node.Image)
 	if err != nil {
 		done(Outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
-	m.proposeAdmitted(c, size, func(got Outcome) {
+	cl.proposeAdmitted(c, size, func(got Outcome) {
 		release()
 		done(got)
 	})
 }
 
 // proposeAdmitted proposes a command that has passed the metadata size check.
-func (m *Client) proposeAdmitted(c metadata.Command, size int, done func(Outcome)) {
-	if !m.proposals.tryAcquire(c.Caller, size) {
+func (cl *Client) proposeAdmitted(c metadata.Command, size int, done func(Outcome)) {
+	if !cl.proposals.tryAcquire(c.Caller, size) {
 		done(Outcome{NotLeader: true, Full: true})
 		return
 	}
-	meta := m.node.MetaReplica()
+	meta := cl.node.MetaReplica()
 	if meta == nil {
-		m.proposals.release(c.Caller, size)
+		cl.proposals.release(c.Caller, size)
 		done(Outcome{NotLeader: true})
 		return
 	}
 	finish := func(r replica.CommandResult) {
-		m.proposals.release(c.Caller, size)
+		cl.proposals.release(c.Caller, size)
 		done(outcomeOf(r))
 	}
-	m.ensureIDsSkipped(meta.Command, func(r replica.CommandResult) {
+	cl.ensureIDsSkipped(meta.Command, func(r replica.CommandResult) {
 		if r.Failed != nil {
 			finish(replica.CommandResult{Failed: r.Failed}) // c was never proposed
 			return
@@ -208,14 +208,14 @@ var submitRPC = rpc.Method[proposal, Outcome]{
 	},
 }
 
-func (m *Client) handleSubmit(_ metadata.NodeID, p proposal, reply func(Outcome, error)) {
-	m.Propose(p.command, len(p.body), func(got Outcome) { reply(got, nil) })
+func (cl *Client) handleSubmit(_ metadata.NodeID, p proposal, reply func(Outcome, error)) {
+	cl.Propose(p.command, len(p.body), func(got Outcome) { reply(got, nil) })
 }
 
 // waitForApplied blocks until the local image includes the outcome's log index.
-func (m *Client) waitForApplied(ctx context.Context, got Outcome) error {
-	switch err := m.node.WaitUntil(ctx, &m.node.ImageChanged, func() bool {
-		return m.node.Image().Index >= got.Index
+func (cl *Client) waitForApplied(ctx context.Context, got Outcome) error {
+	switch err := cl.node.WaitUntil(ctx, &cl.node.ImageChanged, func() bool {
+		return cl.node.Image().Index >= got.Index
 	}); {
 	case err == nil:
 		return nil

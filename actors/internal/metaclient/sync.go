@@ -26,43 +26,43 @@ var readIndexRPC = rpc.Method[rpc.Empty, uint64]{Name: "metadata-read-index"}
 
 // Sync blocks until the image contains every change that was committed before the call. It retries
 // for long enough to outlast an election, and then returns an error.
-func (m *Client) Sync() error {
+func (cl *Client) Sync() error {
 	for attempt := 1; ; attempt++ {
-		err := m.syncOnce()
+		err := cl.syncOnce()
 		if err == nil {
 			return nil
 		}
-		if attempt == maxAttempts || m.node.Wait(retryInterval, m.node.Stopping) == 0 {
+		if attempt == maxAttempts || cl.node.Wait(retryInterval, cl.node.Stopping) == 0 {
 			return fmt.Errorf("confirm that metadata is current: %w", err)
 		}
 	}
 }
 
-func (m *Client) syncOnce() error {
-	index, err := m.readIndex()
+func (cl *Client) syncOnce() error {
+	index, err := cl.readIndex()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := m.node.Timeout(m.node.Context, stepTimeout)
+	ctx, cancel := cl.node.Timeout(cl.node.Context, stepTimeout)
 	defer cancel()
-	if m.node.WaitUntil(ctx, &m.node.ImageChanged, func() bool { return m.node.Image().Index >= index }) != nil {
+	if cl.node.WaitUntil(ctx, &cl.node.ImageChanged, func() bool { return cl.node.Image().Index >= index }) != nil {
 		return fmt.Errorf("applied index %d is below commit index %d; check the connection to the metadata leader",
-			m.node.Image().Index, index)
+			cl.node.Image().Index, index)
 	}
 	return nil
 }
 
 // readIndex obtains a read index from the metadata leader, directly or else through a peer.
-func (m *Client) readIndex() (uint64, error) {
-	if index, err := m.directReadIndex(); err == nil {
+func (cl *Client) readIndex() (uint64, error) {
+	if index, err := cl.directReadIndex(); err == nil {
 		return index, nil
 	}
-	for _, peer := range m.node.Peers() {
-		if m.node.Stopped() || !m.node.Alive(peer) {
+	for _, peer := range cl.node.Peers() {
+		if cl.node.Stopped() || !cl.node.Alive(peer) {
 			continue
 		}
-		ctx, cancel := m.node.Timeout(m.node.Context, stepTimeout)
-		index, err := readIndexRPC.Call(ctx, m.node.Transport, peer, rpc.Empty{})
+		ctx, cancel := cl.node.Timeout(cl.node.Context, stepTimeout)
+		index, err := readIndexRPC.Call(ctx, cl.node.Transport, peer, rpc.Empty{})
 		cancel()
 		if err == nil {
 			return index, nil
@@ -73,18 +73,18 @@ func (m *Client) readIndex() (uint64, error) {
 
 // directReadIndex obtains a read index through the local replica of __meta. It accepts a late
 // response to any attempt, and fails immediately if no leader is known.
-func (m *Client) directReadIndex() (uint64, error) {
+func (cl *Client) directReadIndex() (uint64, error) {
 	var (
 		once  sync.Once
 		index uint64
 	)
 	done := make(chan struct{})
 	deliver := func(i uint64) { once.Do(func() { index = i; close(done) }) }
-	for attempt := 0; attempt < maxAttempts && m.node.MetaLeader() >= 0 && !m.node.Stopped(); attempt++ {
+	for attempt := 0; attempt < maxAttempts && cl.node.MetaLeader() >= 0 && !cl.node.Stopped(); attempt++ {
 		var id [8]byte
 		rand.Read(id[:]) // never fails
-		m.node.MetaReplica().Send(&replica.ReadIndex{ID: binary.BigEndian.Uint64(id[:]), Done: deliver})
-		if m.node.Wait(retryInterval, done, m.node.Stopping) == 0 {
+		cl.node.MetaReplica().Send(&replica.ReadIndex{ID: binary.BigEndian.Uint64(id[:]), Done: deliver})
+		if cl.node.Wait(retryInterval, done, cl.node.Stopping) == 0 {
 			return index, nil
 		}
 	}

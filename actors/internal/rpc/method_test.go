@@ -30,9 +30,9 @@ type fakeTransport struct {
 	sent []string
 }
 
-func (o *fakeTransport) Call(_ context.Context, _ metadata.NodeID, kind string, body []byte) (resp []byte, err error) {
-	o.sent = append(o.sent, kind+" "+string(body))
-	o.t.Dispatch(1, kind, body, func(b []byte, e error) { resp, err = b, e })
+func (t *fakeTransport) Call(_ context.Context, _ metadata.NodeID, kind string, body []byte) (resp []byte, err error) {
+	t.sent = append(t.sent, kind+" "+string(body))
+	t.t.Dispatch(1, kind, body, func(b []byte, e error) { resp, err = b, e })
 	return resp, err
 }
 

@@ -38,38 +38,38 @@ func NewRegistry(nodeCtx *nodectx.Node) *Registry {
 }
 
 // AllowsUnverified reports whether an unverified node may call the named RPC.
-func (t *Registry) AllowsUnverified(name string) bool { return t.handlers[name].allowUnverified }
+func (r *Registry) AllowsUnverified(name string) bool { return r.handlers[name].allowUnverified }
 
 // Names returns the sorted names of the registered RPCs.
-func (t *Registry) Names() []string { return slices.Sorted(maps.Keys(t.handlers)) }
+func (r *Registry) Names() []string { return slices.Sorted(maps.Keys(r.handlers)) }
 
 // Schema returns the JSON types of the named RPC.
-func (t *Registry) Schema(name string) Schema { return t.handlers[name].schema }
+func (r *Registry) Schema(name string) Schema { return r.handlers[name].schema }
 
 // Dispatch passes an already authorized request to its handler. It does not retain body.
-func (t *Registry) Dispatch(from metadata.NodeID, name string, body []byte, reply func([]byte, error)) {
-	a, known := t.handlers[name]
+func (r *Registry) Dispatch(from metadata.NodeID, name string, body []byte, reply func([]byte, error)) {
+	a, known := r.handlers[name]
 	if !known {
 		reply(nil, fmt.Errorf("node %d does not support RPC %q; it may be running an older version",
-			t.nodeCtx.ID, name))
+			r.nodeCtx.ID, name))
 		return
 	}
 	a.handle(from, body, reply)
 }
 
 // Call implements Transport. Unlike the peer transport, it also serves calls to the local node.
-func (t *Registry) Call(ctx context.Context, to metadata.NodeID, name string, body []byte) ([]byte, error) {
-	if to != t.nodeCtx.ID {
-		return t.nodeCtx.Transport.Call(ctx, to, name, body)
+func (r *Registry) Call(ctx context.Context, to metadata.NodeID, name string, body []byte) ([]byte, error) {
+	if to != r.nodeCtx.ID {
+		return r.nodeCtx.Transport.Call(ctx, to, name, body)
 	}
 	done := make(chan struct{})
 	var resp []byte
 	var callErr error
-	t.Dispatch(to, name, body, func(b []byte, err error) {
+	r.Dispatch(to, name, body, func(b []byte, err error) {
 		resp, callErr = b, err
 		close(done)
 	})
-	if t.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
+	if r.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return nil, ctx.Err()
 	}
 	return resp, callErr

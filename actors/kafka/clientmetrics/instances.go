@@ -135,13 +135,13 @@ func tooLargeError(id InstanceID, maxBytes int) *protocol.Error {
 		"Telemetry request from [%s] is larger than the maximum allowed size [%d]", id, maxBytes)
 }
 
-func (o *instance) intervalElapsed(now time.Time) bool {
-	return o.lastAccepted.IsZero() || now.Sub(o.lastAccepted) >= o.Selection.interval
+func (i *instance) intervalElapsed(now time.Time) bool {
+	return i.lastAccepted.IsZero() || now.Sub(i.lastAccepted) >= i.Selection.interval
 }
 
 // expired reports whether the instance has been inactive long enough to reset its state.
-func (o *instance) expired(now time.Time) bool {
-	return now.Sub(o.lastAccepted) >= max(minInstanceTTL, 3*o.Selection.interval)
+func (i *instance) expired(now time.Time) bool {
+	return now.Sub(i.lastAccepted) >= max(minInstanceTTL, 3*i.Selection.interval)
 }
 
 // getOrCreate returns c's instance and attaches it to c's connection. It resets the state if the

@@ -114,11 +114,11 @@ func TestInstancesAreBounded(t *testing.T) {
 // recordingReceiver records every payload except "bad", which it rejects.
 type recordingReceiver struct{ received [][]byte }
 
-func (d *recordingReceiver) Receive(_ *Client, metrics []byte) error {
+func (r *recordingReceiver) Receive(_ *Client, metrics []byte) error {
 	if string(metrics) == "bad" {
 		return errors.New("bad")
 	}
-	d.received = append(d.received, metrics)
+	r.received = append(r.received, metrics)
 	return nil
 }
 

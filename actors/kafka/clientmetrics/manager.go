@@ -50,7 +50,7 @@ func NewManager(r Receiver, counters *inflight.Counters) *Manager {
 }
 
 // HasReceiver reports whether a metrics receiver is configured.
-func (k *Manager) HasReceiver() bool { return k.receiver != nil }
+func (m *Manager) HasReceiver() bool { return m.receiver != nil }
 
 // Stats is a snapshot of a Manager's metrics.
 type Stats struct {
@@ -60,33 +60,33 @@ type Stats struct {
 }
 
 // Stats returns the current metrics.
-func (k *Manager) Stats() Stats {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return Stats{k.instances.Len(), k.pushed.Load(), k.throttled.Load()}
+func (m *Manager) Stats() Stats {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return Stats{m.instances.Len(), m.pushed.Load(), m.throttled.Load()}
 }
 
 // subscriptionsLocked returns the subscriptions of the newest image seen so far. The caller must
-// hold k.mu.
-func (k *Manager) subscriptionsLocked(image *metadata.Image) *Subscriptions {
-	if image.Index <= k.index {
-		return k.subscriptions
+// hold m.mu.
+func (m *Manager) subscriptionsLocked(image *metadata.Image) *Subscriptions {
+	if image.Index <= m.index {
+		return m.subscriptions
 	}
-	k.index = image.Index
-	if !maps.EqualFunc(k.configs, image.ClientMetrics, maps.Equal) {
-		k.configs, k.subscriptions =
-			image.ClientMetrics, NewSubscriptions(image.ClientMetrics, k.subscriptions.version+1)
+	m.index = image.Index
+	if !maps.EqualFunc(m.configs, image.ClientMetrics, maps.Equal) {
+		m.configs, m.subscriptions =
+			image.ClientMetrics, NewSubscriptions(image.ClientMetrics, m.subscriptions.version+1)
 	}
-	return k.subscriptions
+	return m.subscriptions
 }
 
 // selectSubscriptions returns the current subscriptions and c's selection. On a cache miss, it
 // matches patterns without holding the lock.
-func (k *Manager) selectSubscriptions(image *metadata.Image, c *Client) (*Subscriptions, Selection) {
-	k.mu.Lock()
-	s := k.subscriptionsLocked(image)
-	selection, known := k.instances.CachedSelection(c, s)
-	k.mu.Unlock()
+func (m *Manager) selectSubscriptions(image *metadata.Image, c *Client) (*Subscriptions, Selection) {
+	m.mu.Lock()
+	s := m.subscriptionsLocked(image)
+	selection, known := m.instances.CachedSelection(c, s)
+	m.mu.Unlock()
 	if !known {
 		selection = s.Select(c)
 	}
@@ -94,24 +94,24 @@ func (k *Manager) selectSubscriptions(image *metadata.Image, c *Client) (*Subscr
 }
 
 // updateInstances runs update under the lock, then updates the memory and throttle counters.
-func (k *Manager) updateInstances(update func(*Instances) *protocol.Error) *protocol.Error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	before := k.instances.Len()
-	err := update(k.instances)
-	k.counters.Acquire(inflight.InstanceBytes, int64(k.instances.Len()-before)*instanceBytes)
+func (m *Manager) updateInstances(update func(*Instances) *protocol.Error) *protocol.Error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before := m.instances.Len()
+	err := update(m.instances)
+	m.counters.Acquire(inflight.InstanceBytes, int64(m.instances.Len()-before)*instanceBytes)
 	if err != nil && err.Kafka == kerr.ThrottlingQuotaExceeded {
-		k.throttled.Add(1)
+		m.throttled.Add(1)
 	}
 	return err
 }
 
 // Get returns c's effective subscription. owner identifies the connection; see RemoveConnection.
-func (k *Manager) Get(
+func (m *Manager) Get(
 	now time.Time, image *metadata.Image, c *Client, owner <-chan struct{},
 ) (ClientSubscription, *protocol.Error) {
-	s, selection := k.selectSubscriptions(image, c)
-	err := k.updateInstances(func(i *Instances) *protocol.Error {
+	s, selection := m.selectSubscriptions(image, c)
+	err := m.updateInstances(func(i *Instances) *protocol.Error {
 		return i.Get(now, Caller{c.Instance, selection, owner, c.Principal})
 	})
 	if err != nil {
@@ -121,36 +121,36 @@ func (k *Manager) Get(
 }
 
 // Push validates and decompresses up to maxBytes of metrics and passes them to the receiver.
-func (k *Manager) Push(
+func (m *Manager) Push(
 	now time.Time, image *metadata.Image, c *Client, p Push, maxBytes int, owner <-chan struct{},
 ) *protocol.Error {
-	_, selection := k.selectSubscriptions(image, c)
-	err := k.updateInstances(func(i *Instances) *protocol.Error {
+	_, selection := m.selectSubscriptions(image, c)
+	err := m.updateInstances(func(i *Instances) *protocol.Error {
 		return i.Push(now, Caller{c.Instance, selection, owner, c.Principal}, p, maxBytes)
 	})
-	if err != nil || len(p.Metrics) == 0 || k.receiver == nil {
+	if err != nil || len(p.Metrics) == 0 || m.receiver == nil {
 		return err
 	}
-	k.decodeSlots <- struct{}{}
-	defer func() { <-k.decodeSlots }()
+	m.decodeSlots <- struct{}{}
+	defer func() { <-m.decodeSlots }()
 	plain, decodeErr := batch.Decompress(p.Codec, p.Metrics, maxBytes)
 	if errors.Is(decodeErr, batch.ErrTooLarge) {
 		return tooLargeError(c.Instance, maxBytes)
 	}
 	if decodeErr == nil {
-		decodeErr = k.receiver.Receive(c, plain)
+		decodeErr = m.receiver.Receive(c, plain)
 	}
 	if decodeErr != nil {
 		return protocol.Errorf(kerr.InvalidRecord, "Invalid metrics payload from the client [%s]: %v",
 			c.Instance, decodeErr)
 	}
-	k.pushed.Add(1)
+	m.pushed.Add(1)
 	return nil
 }
 
 // RemoveConnection deletes a closed connection's instances.
-func (k *Manager) RemoveConnection(owner <-chan struct{}) {
-	k.updateInstances(func(i *Instances) *protocol.Error {
+func (m *Manager) RemoveConnection(owner <-chan struct{}) {
+	m.updateInstances(func(i *Instances) *protocol.Error {
 		i.RemoveConnection(owner)
 		return nil
 	})

@@ -17,14 +17,14 @@ type slowReceiver struct {
 	exceeded atomic.Bool
 }
 
-func (y *slowReceiver) Receive(*Client, []byte) error {
-	if y.active.Add(1) > y.limit {
-		y.exceeded.Store(true)
+func (r *slowReceiver) Receive(*Client, []byte) error {
+	if r.active.Add(1) > r.limit {
+		r.exceeded.Store(true)
 	}
 	for range 1000 {
 		runtime.Gosched()
 	}
-	y.active.Add(-1)
+	r.active.Add(-1)
 	return nil
 }
 

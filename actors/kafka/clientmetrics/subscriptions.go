@@ -203,8 +203,8 @@ func (s *Subscriptions) Merge(o Selection, instanceID InstanceID) ClientSubscrip
 }
 
 // computeID returns a checksum of the metrics, interval and instance ID.
-func (w *ClientSubscription) computeID(instanceID InstanceID) int32 {
-	text := strings.Join(w.Metrics, ",") + " " + strconv.FormatInt(w.Interval.Milliseconds(), 10)
+func (s *ClientSubscription) computeID(instanceID InstanceID) int32 {
+	text := strings.Join(s.Metrics, ",") + " " + strconv.FormatInt(s.Interval.Milliseconds(), 10)
 	folded := uint32(0)
 	for part := range slices.Chunk(instanceID[:], 4) {
 		folded ^= binary.BigEndian.Uint32(part)

@@ -117,7 +117,7 @@ func TestClientMetricsRequireClusterACL(t *testing.T) {
 // noTelemetryCluster is a cluster without a client metrics receiver.
 type noTelemetryCluster struct{ *fakeCluster }
 
-func (u noTelemetryCluster) ClientMetrics() *clientmetrics.Manager {
+func (c noTelemetryCluster) ClientMetrics() *clientmetrics.Manager {
 	return clientmetrics.NewManager(nil, nil)
 }
 

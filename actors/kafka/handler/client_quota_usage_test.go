@@ -20,11 +20,11 @@ type manualClockCluster struct {
 
 const lateness = 10 * time.Millisecond
 
-func (s *manualClockCluster) Runtime() actors.Runtime { return s }
-func (s *manualClockCluster) Now() time.Time          { return s.now }
-func (s *manualClockCluster) After(d time.Duration, f func()) actors.Timer {
-	s.due = append(s.due, func() {
-		s.now = s.now.Add(d + lateness)
+func (c *manualClockCluster) Runtime() actors.Runtime { return c }
+func (c *manualClockCluster) Now() time.Time          { return c.now }
+func (c *manualClockCluster) After(d time.Duration, f func()) actors.Timer {
+	c.due = append(c.due, func() {
+		c.now = c.now.Add(d + lateness)
 		f()
 	})
 	return nil

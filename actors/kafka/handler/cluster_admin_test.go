@@ -40,93 +40,93 @@ type fakeCluster struct {
 	audit      *audit.Log
 }
 
-func (o *fakeCluster) Audit() *audit.Log { return o.audit }
+func (f *fakeCluster) Audit() *audit.Log { return f.audit }
 
-func (o *fakeCluster) Authorizer() authz.Authorizer {
-	if o.authorizer == nil {
+func (f *fakeCluster) Authorizer() authz.Authorizer {
+	if f.authorizer == nil {
 		return authz.AllowAll{}
 	}
-	return o.authorizer
+	return f.authorizer
 }
 
-func (o *fakeCluster) Image() *metadata.Image {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.machine.Image()
+func (f *fakeCluster) Image() *metadata.Image {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.machine.Image()
 }
 
-func (o *fakeCluster) Alive(n metadata.NodeID) bool                              { return !slices.Contains(o.down, n) }
-func (o *fakeCluster) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return o.leaders[s] }
+func (f *fakeCluster) Alive(n metadata.NodeID) bool                              { return !slices.Contains(f.down, n) }
+func (f *fakeCluster) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return f.leaders[s] }
 
 // ClientMetrics returns a receiver that discards all metrics, so that the telemetry APIs are
 // advertised.
-func (o *fakeCluster) ClientMetrics() *clientmetrics.Manager {
-	return clientmetrics.NewManager(discardMetrics{}, &o.counters)
+func (f *fakeCluster) ClientMetrics() *clientmetrics.Manager {
+	return clientmetrics.NewManager(discardMetrics{}, &f.counters)
 }
 
 type discardMetrics struct{}
 
 func (discardMetrics) Receive(*clientmetrics.Client, []byte) error { return nil }
 
-func (o *fakeCluster) InFlight() *inflight.Counters { return &o.counters }
+func (f *fakeCluster) InFlight() *inflight.Counters { return &f.counters }
 
-func (o *fakeCluster) MaxReplicasPerNode() int { return 1000 }
+func (f *fakeCluster) MaxReplicasPerNode() int { return 1000 }
 
-func (o *fakeCluster) Runtime() actors.Runtime { return actors.Goroutines{} }
+func (f *fakeCluster) Runtime() actors.Runtime { return actors.Goroutines{} }
 
-func (o *fakeCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	return o.placeAndSubmit(ctx, o, r)
+func (f *fakeCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return f.placeAndSubmit(ctx, f, r)
 }
 
 // placeAndSubmit places r and submits the command through c, which may be a wrapper that overrides Submit.
-func (o *fakeCluster) placeAndSubmit(ctx context.Context, c Cluster, r supervisor.Request) (metadata.Result, error) {
-	o.mu.Lock()
-	command, err := o.placer.Place(o.machine.Image(), o.Alive, r)
-	o.mu.Unlock()
+func (f *fakeCluster) placeAndSubmit(ctx context.Context, c Cluster, r supervisor.Request) (metadata.Result, error) {
+	f.mu.Lock()
+	command, err := f.placer.Place(f.machine.Image(), f.Alive, r)
+	f.mu.Unlock()
 	if err != nil {
 		return metadata.Result{}, err
 	}
 	defer func() {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		o.placer.Release(command)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.placer.Release(command)
 	}()
 	return c.Submit(ctx, *command)
 }
 
-func (o *fakeCluster) AwaitBootstrap(ctx context.Context) error {
-	if len(o.Image().UnregisteredInitialNodes()) == 0 {
+func (f *fakeCluster) AwaitBootstrap(ctx context.Context) error {
+	if len(f.Image().UnregisteredInitialNodes()) == 0 {
 		return nil
 	}
 	<-ctx.Done()
 	return protocol.Errorf(kerr.RequestTimedOut, "forming")
 }
 
-func (o *fakeCluster) Setting(name string) configdef.Value {
+func (f *fakeCluster) Setting(name string) configdef.Value {
 	return configdef.Broker(name).DefaultValue()
 }
 
-func (o *fakeCluster) AwaitLeaderships(_ context.Context, ok func() bool) error {
+func (f *fakeCluster) AwaitLeaderships(_ context.Context, ok func() bool) error {
 	if !ok() {
 		return context.DeadlineExceeded
 	}
 	return nil
 }
 
-func (o *fakeCluster) TransferLeadership(_ context.Context, _ storage.RaftGroupID, to metadata.NodeID) error {
-	o.transfers = append(o.transfers, to)
+func (f *fakeCluster) TransferLeadership(_ context.Context, _ storage.RaftGroupID, to metadata.NodeID) error {
+	f.transfers = append(f.transfers, to)
 	return nil
 }
 
-func (o *fakeCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+func (f *fakeCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	c.Caller = metadata.CallerOf(ctx)
 	data, err := c.Encode()
 	if err != nil {
 		return metadata.Result{}, err
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	r, err := o.machine.Apply(o.machine.Image().Index+1, 1, data)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	r, err := f.machine.Apply(f.machine.Image().Index+1, 1, data)
 	if err != nil {
 		return metadata.Result{}, err
 	}
@@ -220,18 +220,18 @@ func TestReassign(t *testing.T) {
 }
 
 // addReadOnlyReplica adds a read-only replica of t-0 on node 4 and returns the updated partition.
-func (o *fakeCluster) addReadOnlyReplica(t *testing.T) *metadata.Partition {
+func (f *fakeCluster) addReadOnlyReplica(t *testing.T) *metadata.Partition {
 	t.Helper()
-	p := o.Image().Partition("t", 0)
+	p := f.Image().Partition("t", 0)
 	targets := append(p.TargetsForVoters([]metadata.NodeID{1, 2, 3}), metadata.Target{Node: 4, Role: metadata.Reader})
-	if r, err := o.Submit(context.Background(), metadata.Command{
+	if r, err := f.Submit(context.Background(), metadata.Command{
 		AlterReplicas: &metadata.AlterReplicas{
 			RaftGroup: p.RaftGroup, ExpectedReplicas: p.ReplicaIDs(), Targets: targets,
 		},
 	}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
-	return o.Image().Partition("t", 0)
+	return f.Image().Partition("t", 0)
 }
 
 // New partitions get read-only replicas on nodes that host none of their voters. Existing

@@ -16,9 +16,9 @@ type diskCountingCluster struct {
 	diskCalls int
 }
 
-func (w *diskCountingCluster) Disk(ctx context.Context) clusterinfo.DiskUsage {
-	w.diskCalls++
-	return w.stubCluster.Disk(ctx)
+func (c *diskCountingCluster) Disk(ctx context.Context) clusterinfo.DiskUsage {
+	c.diskCalls++
+	return c.stubCluster.Disk(ctx)
 }
 
 // Disk is expensive: it flushes the WAL to the store and measures every file.

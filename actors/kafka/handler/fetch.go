@@ -246,17 +246,17 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 
 // hasMinBytes reports whether the result satisfies the request's MinBytes. Only whole batches are
 // returned, so a partition with more data than its size limit counts as having reached that limit.
-func (g *fetchResult) hasMinBytes(minBytes int) bool {
-	if g.loading {
+func (r *fetchResult) hasMinBytes(minBytes int) bool {
+	if r.loading {
 		minBytes = max(minBytes, 1) // A client that does not wait for new records still expects the existing records.
 	}
-	minBytes = min(minBytes, g.maxBytes)
-	return g.bytes >= minBytes || g.bytes > 0 && g.bytes+g.truncatedBytes >= minBytes
+	minBytes = min(minBytes, r.maxBytes)
+	return r.bytes >= minBytes || r.bytes > 0 && r.bytes+r.truncatedBytes >= minBytes
 }
 
 // missingBytes returns the additional bytes needed to satisfy minBytes. The result is at least 1.
-func (g *fetchResult) missingBytes(minBytes int) int {
-	return max(min(minBytes, g.maxBytes)-g.bytes-g.truncatedBytes, 1)
+func (r *fetchResult) missingBytes(minBytes int) int {
+	return max(min(minBytes, r.maxBytes)-r.bytes-r.truncatedBytes, 1)
 }
 
 // supersededResponse locks the session and returns the error response for a fetch that the client

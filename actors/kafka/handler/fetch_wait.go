@@ -80,11 +80,11 @@ type logProgress struct {
 }
 
 // add includes one partition's view in the sums.
-func (r *logProgress) add(v *replica.View) {
-	r.written += v.Written()
-	r.epochs += int64(v.Epoch)
-	r.stable += v.LastStable
-	r.hasOpenTxn = r.hasOpenTxn || v.LastStable < v.HighWatermark
+func (p *logProgress) add(v *replica.View) {
+	p.written += v.Written()
+	p.epochs += int64(v.Epoch)
+	p.stable += v.LastStable
+	p.hasOpenTxn = p.hasOpenTxn || v.LastStable < v.HighWatermark
 }
 
 // canSkipRead reports whether another read is certain to return less than MinBytes. It returns
@@ -141,41 +141,41 @@ const minEvictedFetchDuration = 100 * time.Millisecond
 
 // register adds a fetch that is about to wait. It then evicts fetches, possibly including f, until
 // memory usage is within the limit.
-func (c *fetchWaiters) register(f *fetchState) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (w *fetchWaiters) register(f *fetchState) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	connClosed := f.call.Connection.Closed
-	conn := c.byConnection[connClosed]
+	conn := w.byConnection[connClosed]
 	if conn == nil {
-		c.lastSeq++
-		conn = &connectionFetches{seq: c.lastSeq, tenant: f.call.Tenant}
-		c.byConnection[connClosed] = conn
+		w.lastSeq++
+		conn = &connectionFetches{seq: w.lastSeq, tenant: f.call.Tenant}
+		w.byConnection[connClosed] = conn
 	}
 	conn.fetches = append(conn.fetches, f)
-	c.addBytesLocked(conn, f.bytes)
-	for c.usage.Total() > c.limit() {
-		largest := c.largestConnectionLocked(c.usage.Victim(conn.tenant, 0))
+	w.addBytesLocked(conn, f.bytes)
+	for w.usage.Total() > w.limit() {
+		largest := w.largestConnectionLocked(w.usage.Victim(conn.tenant, 0))
 		if largest == nil {
 			return // only administrative reserves remain
 		}
 		victim := largest.fetches[0]
-		c.removeLocked(victim)
+		w.removeLocked(victim)
 		victim.evicted.Store(true)
 		victim.cancel.fire()
 	}
 }
 
 // unregister removes a completed fetch. It is a no-op if f is not registered.
-func (c *fetchWaiters) unregister(f *fetchState) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.removeLocked(f)
+func (w *fetchWaiters) unregister(f *fetchState) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.removeLocked(f)
 }
 
-// removeLocked removes f if it is registered. The caller must hold c.mu.
-func (c *fetchWaiters) removeLocked(f *fetchState) {
+// removeLocked removes f if it is registered. The caller must hold w.mu.
+func (w *fetchWaiters) removeLocked(f *fetchState) {
 	connClosed := f.call.Connection.Closed
-	conn := c.byConnection[connClosed]
+	conn := w.byConnection[connClosed]
 	if conn == nil {
 		return
 	}
@@ -184,20 +184,20 @@ func (c *fetchWaiters) removeLocked(f *fetchState) {
 		return
 	}
 	conn.fetches = slices.Delete(conn.fetches, i, i+1)
-	if c.addBytesLocked(conn, -f.bytes); len(conn.fetches) == 0 {
-		delete(c.byConnection, connClosed)
+	if w.addBytesLocked(conn, -f.bytes); len(conn.fetches) == 0 {
+		delete(w.byConnection, connClosed)
 	}
 }
 
-func (c *fetchWaiters) addBytesLocked(conn *connectionFetches, bytes int64) {
+func (w *fetchWaiters) addBytesLocked(conn *connectionFetches, bytes int64) {
 	conn.bytes += bytes
-	c.usage.Add(conn.tenant, bytes)
+	w.usage.Add(conn.tenant, bytes)
 }
 
 // largestConnectionLocked returns the tenant's connection whose waiting fetches use the most memory. The
-// caller must hold c.mu.
-func (c *fetchWaiters) largestConnectionLocked(tenant fairshare.ID) (largest *connectionFetches) {
-	for _, conn := range c.byConnection {
+// caller must hold w.mu.
+func (w *fetchWaiters) largestConnectionLocked(tenant fairshare.ID) (largest *connectionFetches) {
+	for _, conn := range w.byConnection {
 		if conn.tenant.ID != tenant {
 			continue
 		}
@@ -226,4 +226,4 @@ type cancelSignal struct {
 
 func newCancelSignal() *cancelSignal { return &cancelSignal{done: make(chan struct{})} }
 
-func (e *cancelSignal) fire() { e.once.Do(func() { close(e.done) }) }
+func (s *cancelSignal) fire() { s.once.Do(func() { close(s.done) }) }

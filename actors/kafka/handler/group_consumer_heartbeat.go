@@ -58,26 +58,26 @@ type pendingHeartbeat struct {
 
 // begin sends the heartbeat to its coordinator. The heartbeat is queued if its regex must be
 // resolved first or earlier heartbeats are pending.
-func (b *pendingHeartbeat) begin() {
-	b.group.Do(func(now int64, coord *group.Coordinator) {
-		if b.queue.hasPending() || !b.tryApply(now, coord) {
-			b.queue.add(b)
+func (h *pendingHeartbeat) begin() {
+	h.group.Do(func(now int64, coord *group.Coordinator) {
+		if h.queue.hasPending() || !h.tryApply(now, coord) {
+			h.queue.add(h)
 		}
-	}, b.reject)
+	}, h.reject)
 }
 
 // tryApply applies the heartbeat, or returns false if its regex must be resolved first. It uses the
 // latest image, so that assignments are never computed from metadata older than other members have
 // seen.
-func (b *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
-	request, image := b.Body.(*kmsg.ConsumerGroupHeartbeatRequest), b.Cluster.Image()
-	env := newGroupEnv(image, b.Call, b.tracker, request.Group)
-	env.RegexResult = b.found
+func (h *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
+	request, image := h.Body.(*kmsg.ConsumerGroupHeartbeatRequest), h.Cluster.Image()
+	env := newGroupEnv(image, h.Call, h.tracker, request.Group)
+	env.RegexResult = h.found
 	if regex := coord.Consumer.RegexToResolve(now, request, env); regex != "" {
-		b.image, b.found = image, &member.RegexResult{Regex: regex, Version: env.Version, ACLVersion: env.ACLVersion}
+		h.image, h.found = image, &member.RegexResult{Regex: regex, Version: env.Version, ACLVersion: env.ACLVersion}
 		return false
 	}
-	coord.Consumer.Heartbeat(now, b.groupClient(), request, env, b.Respond)
+	coord.Consumer.Heartbeat(now, h.groupClient(), request, env, h.Respond)
 	return true
 }
 
@@ -87,35 +87,35 @@ var errConnectionClosed = protocol.Errorf(kerr.NetworkException, "connection clo
 // resolveAndApply resolves the regex and retries until the coordinator applies or rejects the
 // heartbeat. A disconnected client may leave but not join, because its absence would go undetected
 // for a full session timeout.
-func (b *pendingHeartbeat) resolveAndApply() {
-	leaving := b.Body.(*kmsg.ConsumerGroupHeartbeatRequest).MemberEpoch < 0
+func (h *pendingHeartbeat) resolveAndApply() {
+	leaving := h.Body.(*kmsg.ConsumerGroupHeartbeatRequest).MemberEpoch < 0
 	for finished := false; !finished; {
-		b.resolveRegex()
-		actors.AwaitAll(b.Cluster.Runtime(), func(done func()) {
+		h.resolveRegex()
+		actors.AwaitAll(h.Cluster.Runtime(), func(done func()) {
 			reject := func(err *protocol.Error) {
 				finished = true
-				b.reject(err)
+				h.reject(err)
 				done()
 			}
-			b.group.Do(func(now int64, coord *group.Coordinator) {
-				if !leaving && isClosed(b.Connection.Closed) {
+			h.group.Do(func(now int64, coord *group.Coordinator) {
+				if !leaving && isClosed(h.Connection.Closed) {
 					reject(errConnectionClosed)
 					return
 				}
-				finished = b.tryApply(now, coord)
+				finished = h.tryApply(now, coord)
 				done()
 			}, reject)
 		})
 	}
 }
 
-func (b *pendingHeartbeat) resolveRegex() {
-	if b.image == nil {
+func (h *pendingHeartbeat) resolveRegex() {
+	if h.image == nil {
 		return
 	}
-	query := coordinator.TopicQuery{Image: b.image, Regex: b.found.Regex, Client: b.From}
-	b.found.Topics = b.tracker.Search(b.Cluster.Runtime(), query, b.Connection.Closed, func(name string) bool {
-		return b.isAllowed(authz.Describe, authz.Topic, name)
+	query := coordinator.TopicQuery{Image: h.image, Regex: h.found.Regex, Client: h.From}
+	h.found.Topics = h.tracker.Search(h.Cluster.Runtime(), query, h.Connection.Closed, func(name string) bool {
+		return h.isAllowed(authz.Describe, authz.Topic, name)
 	})
 }
 
@@ -141,33 +141,33 @@ func (c *Call) heartbeatQueue() *heartbeatQueue {
 	return queue
 }
 
-func (l *heartbeatQueue) hasPending() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.pending) > 0
+func (q *heartbeatQueue) hasPending() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.pending) > 0
 }
 
-func (l *heartbeatQueue) add(b *pendingHeartbeat) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.pending = append(l.pending, b); len(l.pending) > 1 {
+func (q *heartbeatQueue) add(b *pendingHeartbeat) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.pending = append(q.pending, b); len(q.pending) > 1 {
 		return
 	}
 	b.Go(func() {
-		for ; b != nil; b = l.next() {
+		for ; b != nil; b = q.next() {
 			b.resolveAndApply()
 		}
 	})
 }
 
 // next removes the completed heartbeat and returns its successor, or nil if the queue is empty.
-func (l *heartbeatQueue) next() *pendingHeartbeat {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.pending = slices.Delete(l.pending, 0, 1); len(l.pending) == 0 {
+func (q *heartbeatQueue) next() *pendingHeartbeat {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.pending = slices.Delete(q.pending, 0, 1); len(q.pending) == 0 {
 		return nil
 	}
-	return l.pending[0]
+	return q.pending[0]
 }
 
 // connectedMember identifies the group member that last sent a heartbeat on a connection.
@@ -208,9 +208,9 @@ func (c *Call) trackMemberConnection(m connectedMember) {
 
 // notifyDisconnected reports the closed connection to the coordinator, if it is still local. A
 // coordinator on another node has received no heartbeats on this connection.
-func (a *connectedMember) notifyDisconnected(connection uint64) {
-	a.group.Do(func(now int64, coord *group.Coordinator) {
-		coord.Consumer.OnDisconnect(now, a.group.id, a.member, connection, a.intervalMS)
+func (m *connectedMember) notifyDisconnected(connection uint64) {
+	m.group.Do(func(now int64, coord *group.Coordinator) {
+		coord.Consumer.OnDisconnect(now, m.group.id, m.member, connection, m.intervalMS)
 	}, func(*protocol.Error) {})
 }
 

@@ -63,14 +63,14 @@ type resultCollector struct {
 
 // expectOneMore increases the number of expected results by one. It must be called before the last
 // result arrives.
-func (s *resultCollector) expectOneMore() { s.collect(func() { s.remaining += 2 }) }
+func (c *resultCollector) expectOneMore() { c.collect(func() { c.remaining += 2 }) }
 
-// collect records one result by calling set with s.mu held. It calls done after the last result.
-func (s *resultCollector) collect(set func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// collect records one result by calling set with c.mu held. It calls done after the last result.
+func (c *resultCollector) collect(set func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	set()
-	if s.remaining--; s.remaining == 0 {
-		s.done()
+	if c.remaining--; c.remaining == 0 {
+		c.done()
 	}
 }

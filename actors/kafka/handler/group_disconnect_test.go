@@ -22,9 +22,9 @@ type notifyingGroups struct {
 	executed chan struct{}
 }
 
-func (s notifyingGroups) Do(id string, do Command, failed func(*protocol.Error)) {
-	s.singleCoordinator.Do(id, do, failed)
-	s.executed <- struct{}{}
+func (g notifyingGroups) Do(id string, do Command, failed func(*protocol.Error)) {
+	g.singleCoordinator.Do(id, do, failed)
+	g.executed <- struct{}{}
 }
 
 // Closing a connection shortens only the session of the member that last sent a heartbeat on it.

@@ -19,17 +19,17 @@ type singleCoordinator struct {
 	err   *protocol.Error
 }
 
-func (o singleCoordinator) Do(_ string, do Command, failed func(*protocol.Error)) {
-	if o.err != nil {
-		failed(o.err)
+func (c singleCoordinator) Do(_ string, do Command, failed func(*protocol.Error)) {
+	if c.err != nil {
+		failed(c.err)
 		return
 	}
-	do(1, o.coord)
-	o.coord.Committed(1, len(o.coord.TakeWrites()))
+	do(1, c.coord)
+	c.coord.Committed(1, len(c.coord.TakeWrites()))
 }
 
-func (o singleCoordinator) DoLinearizable(id string, do Command, failed func(*protocol.Error)) {
-	o.Do(id, do, failed)
+func (c singleCoordinator) DoLinearizable(id string, do Command, failed func(*protocol.Error)) {
+	c.Do(id, do, failed)
 }
 
 // An unknown topic ID and an unknown partition return different errors.

@@ -26,13 +26,13 @@ type multiUserCluster struct {
 	denied func(by authz.Client, o authz.Operation, to authz.Resource) bool
 }
 
-func (a *multiUserCluster) Authorizer() authz.Authorizer { return a }
+func (c *multiUserCluster) Authorizer() authz.Authorizer { return c }
 
-func (a *multiUserCluster) Allows(by authz.Client, o authz.Operation, to authz.Resource) bool {
-	return !a.denied(by, o, to)
+func (c *multiUserCluster) Allows(by authz.Client, o authz.Operation, to authz.Resource) bool {
+	return !c.denied(by, o, to)
 }
 
-func (a *multiUserCluster) AllowsAny(authz.Client, authz.Operation, authz.Kind) bool { return true }
+func (c *multiUserCluster) AllowsAny(authz.Client, authz.Operation, authz.Kind) bool { return true }
 
 func newMultiUserCluster(t *testing.T) *multiUserCluster {
 	a := &multiUserCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}, t: t}
@@ -46,9 +46,9 @@ func newMultiUserCluster(t *testing.T) *multiUserCluster {
 	return a
 }
 
-func (a *multiUserCluster) sendAs(from authz.Client, r kmsg.Request) kmsg.Response {
-	p, by := server.NewPending(), &server.Connection{Closed: a.t.Context().Done(), Values: map[string]any{}}
-	a.table.Handle(&server.Request{Body: r, Client: fakeAddr(from.Host.String() + ":1"), From: from, Connection: by}, p)
+func (c *multiUserCluster) sendAs(from authz.Client, r kmsg.Request) kmsg.Response {
+	p, by := server.NewPending(), &server.Connection{Closed: c.t.Context().Done(), Values: map[string]any{}}
+	c.table.Handle(&server.Request{Body: r, Client: fakeAddr(from.Host.String() + ":1"), From: from, Connection: by}, p)
 	<-p.Ready()
 	return p.Response()
 }
@@ -64,7 +64,7 @@ type streamsMember struct {
 	endpointEpoch int32 // last received EndpointInformationEpoch
 }
 
-func (a *multiUserCluster) newStreamsMember(
+func (c *multiUserCluster) newStreamsMember(
 	from authz.Client, id string, epoch int32, source string, changelogs ...string,
 ) *streamsMember {
 	s := topology.Subtopology{SubtopologyID: "0", SourceTopics: []string{source}}
@@ -72,26 +72,26 @@ func (a *multiUserCluster) newStreamsMember(
 		s.StateChangelogTopics = append(s.StateChangelogTopics, kmsg.TopicInfo{Topic: name})
 	}
 	return &streamsMember{
-		cluster:  a,
+		cluster:  c,
 		from:     from,
 		id:       id,
 		topology: &topology.Topology{Epoch: epoch, Subtopologies: []topology.Subtopology{s}},
 	}
 }
 
-func (i *streamsMember) heartbeat() *kmsg.StreamsGroupHeartbeatResponse {
-	i.cluster.t.Helper()
+func (m *streamsMember) heartbeat() *kmsg.StreamsGroupHeartbeatResponse {
+	m.cluster.t.Helper()
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
-	if r.Group, r.MemberID, r.MemberEpoch = "g", i.id, i.epoch; i.epoch == 0 {
-		r.Topology, r.RebalanceTimeoutMillis, r.ProcessID = i.topology, 60_000, &i.id
-		r.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: i.id, Port: 1}
+	if r.Group, r.MemberID, r.MemberEpoch = "g", m.id, m.epoch; m.epoch == 0 {
+		r.Topology, r.RebalanceTimeoutMillis, r.ProcessID = m.topology, 60_000, &m.id
+		r.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: m.id, Port: 1}
 	}
-	r.EndpointInformationEpoch = i.endpointEpoch
-	out := i.cluster.sendAs(i.from, r).(*kmsg.StreamsGroupHeartbeatResponse)
-	i.endpointEpoch = out.EndpointInformationEpoch
-	if i.epoch = out.MemberEpoch; out.ErrorCode != 0 && out.ErrorCode != kerr.FencedMemberEpoch.Code {
-		i.cluster.t.Fatalf("heartbeat of %s failed: %v", i.id, kerr.ErrorForCode(out.ErrorCode))
+	r.EndpointInformationEpoch = m.endpointEpoch
+	out := m.cluster.sendAs(m.from, r).(*kmsg.StreamsGroupHeartbeatResponse)
+	m.endpointEpoch = out.EndpointInformationEpoch
+	if m.epoch = out.MemberEpoch; out.ErrorCode != 0 && out.ErrorCode != kerr.FencedMemberEpoch.Code {
+		m.cluster.t.Fatalf("heartbeat of %s failed: %v", m.id, kerr.ErrorForCode(out.ErrorCode))
 	}
 	return out
 }

@@ -23,9 +23,9 @@ const (
 	traceProbeInterval = 64
 )
 
-func (l *traceHeaderSampler) shouldInspect() bool {
-	l.batches++
-	return l.found > 0 || l.batches <= initialTraceProbes || l.batches%traceProbeInterval == 0
+func (s *traceHeaderSampler) shouldInspect() bool {
+	s.batches++
+	return s.found > 0 || s.batches <= initialTraceProbes || s.batches%traceProbeInterval == 0
 }
 
 // startProduceTrace starts the span for a validated batch. It returns nil if the batch is not
@@ -81,7 +81,7 @@ func (c *Call) traceTimestamp() latency.Timestamp {
 }
 
 // addFetchSpans adds a fetch span for each traced batch in records.
-func (g *fetchResult) addFetchSpans(
+func (r *fetchResult) addFetchSpans(
 	v *replica.View, p *metadata.Partition, offset int64, records protocol.RecordChunks,
 ) {
 	if len(records) == 0 || !v.HasTraces() {
@@ -96,7 +96,7 @@ func (g *fetchResult) addFetchSpans(
 		next, rest = b.NextOffset(), after
 	}
 	for _, traced := range v.TracedRanges(offset, next) {
-		g.spans = append(g.spans, tracing.Span{
+		r.spans = append(r.spans, tracing.Span{
 			Context:  traced.NewChild(),
 			Parent:   traced.Span,
 			Name:     "fetch",

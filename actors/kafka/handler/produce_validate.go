@@ -45,20 +45,20 @@ func newBatchValidator(c LocalNode, t *metadata.Topic) *batchValidator {
 
 // validate verifies the records of a batch whose header is already checked. It returns the batch to
 // store, with a corrected maximum timestamp and in the topic's codec.
-func (d *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) {
+func (bv *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) {
 	switch {
-	case d.topic.Internal:
-		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic %q is internal", d.topic.Name)
+	case bv.topic.Internal:
+		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic %q is internal", bv.topic.Name)
 	case b.AppendTime():
 		return nil, protocol.Errorf(kerr.InvalidTimestamp, "producers may not set the timestamp type to LogAppendTime")
 	}
-	if err := d.topic.CheckWritable(); err != nil {
+	if err := bv.topic.CheckWritable(); err != nil {
 		return nil, err
 	}
-	if err := d.checkSize(b); err != nil {
+	if err := bv.checkSize(b); err != nil {
 		return nil, err
 	}
-	target := d.settings.Codec
+	target := bv.settings.Codec
 	if target < 0 {
 		target = b.Codec()
 	}
@@ -67,11 +67,11 @@ func (d *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) 
 		defer func() { <-compressionSlots }()
 	}
 	b.LimitZstdWindow()
-	v, err := b.Verify(d.recordConstraints())
+	v, err := b.Verify(bv.recordConstraints())
 	if err == nil {
-		err = d.rejectInvalidRecords(v.Invalid)
+		err = bv.rejectInvalidRecords(v.Invalid)
 	} else {
-		d.malformed = err.Kafka == kerr.InvalidRecord
+		bv.malformed = err.Kafka == kerr.InvalidRecord
 	}
 	if err != nil {
 		return nil, err
@@ -79,11 +79,11 @@ func (d *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) 
 	if v.MaxTimestamp != b.MaxTimestamp() {
 		b.SetMaxTimestamp(v.MaxTimestamp)
 	}
-	return d.recompress(b, target)
+	return bv.recompress(b, target)
 }
 
-func (d *batchValidator) checkSize(b batch.Batch) *protocol.Error {
-	if limit := d.settings.MaxMessageBytes; len(b) > limit {
+func (bv *batchValidator) checkSize(b batch.Batch) *protocol.Error {
+	if limit := bv.settings.MaxMessageBytes; len(b) > limit {
 		hint := ""
 		if limit >= batch.BaseMaxBytes {
 			hint = " (values above 32 MiB are limited to 1/20 of the node's memory)"
@@ -95,28 +95,28 @@ func (d *batchValidator) checkSize(b batch.Batch) *protocol.Error {
 }
 
 // recompress returns the batch in the topic's codec.
-func (d *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *protocol.Error) {
+func (bv *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *protocol.Error) {
 	if codec == b.Codec() {
 		return b, nil
 	}
-	recompressed, err := b.RecompressLevel(codec, d.settings.CodecLevel)
+	recompressed, err := b.RecompressLevel(codec, bv.settings.CodecLevel)
 	if err != nil {
 		return nil, protocol.Errorf(kerr.InvalidRecord, "%v", err)
 	}
-	return recompressed, d.checkSize(recompressed)
+	return recompressed, bv.checkSize(recompressed)
 }
 
 // recordConstraints returns the key, timestamp and decompressed size constraints from the topic's
 // settings.
-func (d *batchValidator) recordConstraints() batch.VerifyOptions {
+func (bv *batchValidator) recordConstraints() batch.VerifyOptions {
 	constraints := batch.VerifyOptions{
-		RequireKey:   d.settings.Policy.Compact,
+		RequireKey:   bv.settings.Policy.Compact,
 		MinTimestamp: math.MinInt64, MaxTimestamp: math.MaxInt64,
-		MaxDecompressedBytes: min(max(minDecompressionLimit, 4*d.settings.MaxMessageBytes), batch.MaxDecompressed),
+		MaxDecompressedBytes: min(max(minDecompressionLimit, 4*bv.settings.MaxMessageBytes), batch.MaxDecompressed),
 	}
-	if s := d.settings; !s.AppendTime {
-		constraints.MinTimestamp = d.now - s.BeforeMS
-		constraints.MaxTimestamp = d.now + min(s.AfterMS, math.MaxInt64-d.now)
+	if s := bv.settings; !s.AppendTime {
+		constraints.MinTimestamp = bv.now - s.BeforeMS
+		constraints.MaxTimestamp = bv.now + min(s.AfterMS, math.MaxInt64-bv.now)
 	}
 	return constraints
 }
@@ -128,7 +128,7 @@ const maxRecordErrors = 10_000
 // rejectInvalidRecords returns Kafka's error for a batch with invalid records, or nil if invalid is
 // empty. It lists them in recordErrors so that the producer can resend the valid records (KIP-467).
 // If they exceed recordErrorBudget, only the batch error is reported, as before KIP-467.
-func (d *batchValidator) rejectInvalidRecords(invalid []batch.InvalidRecord) *protocol.Error {
+func (bv *batchValidator) rejectInvalidRecords(invalid []batch.InvalidRecord) *protocol.Error {
 	if len(invalid) == 0 {
 		return nil
 	}
@@ -137,14 +137,14 @@ func (d *batchValidator) rejectInvalidRecords(invalid []batch.InvalidRecord) *pr
 	if slices.ContainsFunc(invalid, func(f batch.InvalidRecord) bool { return f.Reason == batch.InvalidTimestamp }) {
 		err = protocol.Errorf(kerr.InvalidTimestamp, "One or more records have been rejected due to invalid timestamp")
 	}
-	if len(invalid) > d.recordErrorBudget {
+	if len(invalid) > bv.recordErrorBudget {
 		return err
 	}
 	for _, f := range invalid {
 		r := kmsg.NewProduceResponseTopicPartitionErrorRecord()
 		r.RelativeOffset = f.Index
-		r.ErrorMessage = d.recordErrorMessage(f)
-		d.recordErrors = append(d.recordErrors, r)
+		r.ErrorMessage = bv.recordErrorMessage(f)
+		bv.recordErrors = append(bv.recordErrors, r)
 	}
 	return err
 }
@@ -152,11 +152,11 @@ func (d *batchValidator) rejectInvalidRecords(invalid []batch.InvalidRecord) *pr
 // missingKeyMessage is a variable so that record errors can share one pointer.
 var missingKeyMessage = "Compacted topic cannot accept message without key"
 
-func (d *batchValidator) recordErrorMessage(f batch.InvalidRecord) *string {
+func (bv *batchValidator) recordErrorMessage(f batch.InvalidRecord) *string {
 	if f.Reason == batch.MissingKey {
 		return &missingKeyMessage
 	}
-	constraints := d.recordConstraints()
+	constraints := bv.recordConstraints()
 	s := fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
 		f.Timestamp, f.Index, constraints.MinTimestamp, constraints.MaxTimestamp)
 	return &s

@@ -43,9 +43,9 @@ type longPollHandler struct {
 func (*longPollHandler) Supports(int16, int16) bool { return true }
 func (*longPollHandler) IsLongPoll(int16) bool      { return true }
 
-func (s *longPollHandler) Handle(r *server.Request, p *server.Pending) {
+func (h *longPollHandler) Handle(r *server.Request, p *server.Pending) {
 	go func() {
-		s.ended <- (&Call{Request: r, Cluster: runtimeOnlyCluster{}, pending: p}).awaitRecords(actors.Forever,
+		h.ended <- (&Call{Request: r, Cluster: runtimeOnlyCluster{}, pending: p}).awaitRecords(actors.Forever,
 			nil, nil, nil)
 		p.Resolve(r.Body.ResponseKind())
 	}()

@@ -25,14 +25,14 @@ type lookupCountingCluster struct {
 	replicas, states int
 }
 
-func (b *lookupCountingCluster) Replica(storage.RaftGroupID) *replica.Ref {
-	b.replicas++
+func (l *lookupCountingCluster) Replica(storage.RaftGroupID) *replica.Ref {
+	l.replicas++
 	return nil
 }
 
-func (b *lookupCountingCluster) ExecuteStateCommand(c sharestate.Command, done sharestate.Callback) {
-	b.states++
-	b.noopShares.ExecuteStateCommand(c, done)
+func (l *lookupCountingCluster) ExecuteStateCommand(c sharestate.Command, done sharestate.Callback) {
+	l.states++
+	l.noopShares.ExecuteStateCommand(c, done)
 }
 
 // Querying a partition costs far more than the four bytes that request it. Duplicates are queried

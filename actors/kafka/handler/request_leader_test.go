@@ -54,8 +54,8 @@ func TestLatestKnownLeader(t *testing.T) {
 // noReplicaCluster is a cluster in which the local node, 1, hosts no replicas.
 type noReplicaCluster struct{ *fakeCluster }
 
-func (d noReplicaCluster) Replica(storage.RaftGroupID) *replica.Ref { return nil }
-func (d noReplicaCluster) Self() metadata.NodeID                    { return 1 }
+func (c noReplicaCluster) Replica(storage.RaftGroupID) *replica.Ref { return nil }
+func (c noReplicaCluster) Self() metadata.NodeID                    { return 1 }
 
 // The hint includes the epoch even if the leader is offline, so that the client can detect stale
 // metadata.
@@ -95,7 +95,7 @@ type followerCluster struct {
 	ref *replica.Ref
 }
 
-func (s followerCluster) Replica(storage.RaftGroupID) *replica.Ref { return s.ref }
+func (c followerCluster) Replica(storage.RaftGroupID) *replica.Ref { return c.ref }
 
 // A follower is notified when a producer's first batch is rejected. If it then becomes leader,
 // later batches must not overtake that batch.

@@ -18,11 +18,11 @@ type topicDeletingCluster struct {
 	remaining int
 }
 
-func (l *topicDeletingCluster) Image() *metadata.Image {
-	if l.remaining--; l.remaining < 0 {
+func (c *topicDeletingCluster) Image() *metadata.Image {
+	if c.remaining--; c.remaining < 0 {
 		return metadata.NewMachine().Image()
 	}
-	return l.stubCluster.Image()
+	return c.stubCluster.Image()
 }
 
 // A listing of all topics is a consistent snapshot. A concurrently deleted topic is either listed

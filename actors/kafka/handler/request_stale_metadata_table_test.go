@@ -126,9 +126,9 @@ func responseErrors(v reflect.Value) (err error) {
 }
 
 // sendTo runs the request on c and returns the errors in its response.
-func (s dependentRequest) sendTo(t *testing.T, c Cluster) error {
+func (r dependentRequest) sendTo(t *testing.T, c Cluster) error {
 	t.Helper()
-	return responseErrors(reflect.ValueOf(callHandler[kmsg.Response](t, c, s.handle, s.request)))
+	return responseErrors(reflect.ValueOf(callHandler[kmsg.Response](t, c, r.handle, r.request)))
 }
 
 func TestAdminRequestsSucceedOnStaleNode(t *testing.T) {
@@ -150,15 +150,15 @@ func TestAdminRequestsSucceedOnStaleNode(t *testing.T) {
 // deadlineCheckingCluster rejects commands whose context has expired, like a real node.
 type deadlineCheckingCluster struct{ *staleCluster }
 
-func (p deadlineCheckingCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	return p.placeAndSubmit(ctx, p, r)
+func (d deadlineCheckingCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return d.placeAndSubmit(ctx, d, r)
 }
 
-func (p deadlineCheckingCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+func (d deadlineCheckingCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	if ctx.Err() != nil {
 		return metadata.Result{}, kerr.RequestTimedOut
 	}
-	return p.staleCluster.Submit(ctx, c)
+	return d.staleCluster.Submit(ctx, c)
 }
 
 func TestValidateOnlySucceedsWithZeroTimeout(t *testing.T) {

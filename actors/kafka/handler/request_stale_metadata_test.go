@@ -29,15 +29,15 @@ type staleCluster struct {
 
 func newStaleCluster(b *limitedCluster) *staleCluster { return &staleCluster{b, b.Image()} }
 
-func (l *staleCluster) Image() *metadata.Image { return l.image }
+func (s *staleCluster) Image() *metadata.Image { return s.image }
 
-func (l *staleCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	return l.placeAndSubmit(ctx, l, r)
+func (s *staleCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return s.placeAndSubmit(ctx, s, r)
 }
 
-func (l *staleCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	r, err := l.limitedCluster.Submit(ctx, c)
-	l.image = l.limitedCluster.Image()
+func (s *staleCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	r, err := s.limitedCluster.Submit(ctx, c)
+	s.image = s.limitedCluster.Image()
 	return r, err
 }
 
@@ -123,12 +123,12 @@ type conflictingCluster struct {
 	interfere func()
 }
 
-func (o *conflictingCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	if c.AllocateProducerIDs == nil && o.times > 0 {
-		o.times--
-		o.interfere()
+func (cc *conflictingCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	if c.AllocateProducerIDs == nil && cc.times > 0 {
+		cc.times--
+		cc.interfere()
 	}
-	return o.limitedCluster.Submit(ctx, c)
+	return cc.limitedCluster.Submit(ctx, c)
 }
 
 // compactionLagEdits returns edits of the minimum and maximum compaction lag, which are validated
@@ -278,11 +278,11 @@ func TestAlterConfigsFailsIfMetadataSyncFails(t *testing.T) {
 // tokenCluster is a cluster with a delegation token secret configured.
 type tokenCluster struct{ Cluster }
 
-func (i tokenCluster) Setting(name string) configdef.Value {
+func (c tokenCluster) Setting(name string) configdef.Value {
 	if name == configdef.TokenSecret {
 		return configdef.StoredValues(configdef.Broker, map[string]string{name: "secret"})[name]
 	}
-	return i.Cluster.Setting(name)
+	return c.Cluster.Setting(name)
 }
 
 // withAuthenticatedSession wraps a handler so that it runs in a session that may use the delegation

@@ -69,13 +69,13 @@ type noopSkippingCluster struct {
 	synced atomic.Bool // the image includes all changes committed before the request arrived
 }
 
-func (f *noopSkippingCluster) Submit(ctx context.Context, command metadata.Command) (metadata.Result, error) {
-	if f.synced.Load() && command.IsNoop(f.Image()) {
+func (c *noopSkippingCluster) Submit(ctx context.Context, command metadata.Command) (metadata.Result, error) {
+	if c.synced.Load() && command.IsNoop(c.Image()) {
 		return metadata.Result{}, nil
 	}
-	r, err := f.Cluster.Submit(ctx, command)
+	r, err := c.Cluster.Submit(ctx, command)
 	if err == nil && r.Err == nil {
-		f.synced.Store(true)
+		c.synced.Store(true)
 	}
 	return r, err
 }

@@ -24,28 +24,28 @@ type batchingCluster struct {
 	full      chan struct{}
 }
 
-func (o *batchingCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	return o.placeAndSubmit(ctx, o, r)
+func (b *batchingCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return b.placeAndSubmit(ctx, b, r)
 }
 
-func (o *batchingCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+func (b *batchingCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	if c.AllocateProducerIDs != nil {
-		return o.limitedCluster.Submit(ctx, c)
+		return b.limitedCluster.Submit(ctx, c)
 	}
-	o.mu.Lock()
-	o.submitted++
-	full := o.full
-	if o.submitted%maxRequestConcurrency == 0 {
+	b.mu.Lock()
+	b.submitted++
+	full := b.full
+	if b.submitted%maxRequestConcurrency == 0 {
 		close(full)
-		o.full = make(chan struct{})
+		b.full = make(chan struct{})
 	}
-	o.mu.Unlock()
+	b.mu.Unlock()
 	select {
 	case <-full:
 	case <-ctx.Done():
 		return metadata.Result{}, protocol.Errorf(kerr.RequestTimedOut, "alone")
 	}
-	return o.limitedCluster.Submit(ctx, c)
+	return b.limitedCluster.Submit(ctx, c)
 }
 
 // Reassignments are submitted concurrently so that large requests finish in time. A retried request

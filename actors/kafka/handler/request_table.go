@@ -43,7 +43,7 @@ type Permission struct {
 }
 
 // String formats the permission as in Kafka's documentation.
-func (r Permission) String() string { return r.Operation.String() + " " + r.Kind.String() }
+func (p Permission) String() string { return p.Operation.String() + " " + p.Kind.String() }
 
 // MinAdvertisedVersion returns the minimum version listed in ApiVersions. It differs from Min only
 // for Produce, because librdkafka disables compression unless the broker advertises Produce v0

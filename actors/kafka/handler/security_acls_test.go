@@ -20,7 +20,7 @@ type aclCluster struct {
 	rules *authz.RulesCache
 }
 
-func (g aclCluster) Authorizer() authz.Authorizer { return g.rules.RulesFor(g.Image().ACLs) }
+func (c aclCluster) Authorizer() authz.Authorizer { return c.rules.RulesFor(c.Image().ACLs) }
 
 func newACLCluster(t *testing.T) aclCluster {
 	t.Helper()

@@ -61,28 +61,28 @@ type stubCluster struct {
 	logLevelSet bool
 }
 
-func (g *stubCluster) Replica(storage.RaftGroupID) *replica.Ref { return nil }
-func (g *stubCluster) Disk(context.Context) clusterinfo.DiskUsage {
+func (c *stubCluster) Replica(storage.RaftGroupID) *replica.Ref { return nil }
+func (c *stubCluster) Disk(context.Context) clusterinfo.DiskUsage {
 	return clusterinfo.DiskUsage{Dir: "d"}
 }
-func (g *stubCluster) LogLevel() string   { return "info" }
-func (g *stubCluster) SetLogLevel(string) { g.logLevelSet = true }
-func (g *stubCluster) Leadership(storage.RaftGroupID) clusterinfo.LeaderAndISR {
+func (c *stubCluster) LogLevel() string   { return "info" }
+func (c *stubCluster) SetLogLevel(string) { c.logLevelSet = true }
+func (c *stubCluster) Leadership(storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	return clusterinfo.LeaderAndISR{Node: -1}
 }
-func (g *stubCluster) AwaitLeaderships(context.Context, func() bool) error { return nil }
+func (c *stubCluster) AwaitLeaderships(context.Context, func() bool) error { return nil }
 
-func (g *stubCluster) JoinTransaction(_ txn.JoinRequest, done func(*protocol.Error)) { done(nil) }
+func (c *stubCluster) JoinTransaction(_ txn.JoinRequest, done func(*protocol.Error)) { done(nil) }
 
-func (g *stubCluster) EndTransactions(_ []txnmarker.Request, done func([]txnmarker.Failure)) {
+func (c *stubCluster) EndTransactions(_ []txnmarker.Request, done func([]txnmarker.Failure)) {
 	done(nil)
 }
 
-func (g *stubCluster) HighWatermarks(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+func (c *stubCluster) HighWatermarks(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
 	return nil
 }
 
-func (g *stubCluster) QuorumStatus(context.Context, storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+func (c *stubCluster) QuorumStatus(context.Context, storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
 	return clusterinfo.QuorumStatus{}, protocol.Errorf(kerr.RequestTimedOut, "")
 }
 
@@ -92,39 +92,39 @@ type fakeGroups struct {
 	calls int
 }
 
-func (c *fakeGroups) Do(_ string, run Command, _ func(*protocol.Error)) {
-	c.calls++
-	run(1, c.coord)
-	c.coord.Committed(1, len(c.coord.TakeWrites()))
+func (g *fakeGroups) Do(_ string, run Command, _ func(*protocol.Error)) {
+	g.calls++
+	run(1, g.coord)
+	g.coord.Committed(1, len(g.coord.TakeWrites()))
 }
 
-func (c *fakeGroups) DoLinearizable(id string, run Command, reject func(*protocol.Error)) {
-	c.Do(id, run, reject)
+func (g *fakeGroups) DoLinearizable(id string, run Command, reject func(*protocol.Error)) {
+	g.Do(id, run, reject)
 }
 
-func (c *fakeGroups) DoAll(run Command, reject func(*protocol.Error)) int {
-	c.Do("", run, reject)
+func (g *fakeGroups) DoAll(run Command, reject func(*protocol.Error)) int {
+	g.Do("", run, reject)
 	return 1
 }
 
 // fakeTransactions runs and commits transaction commands synchronously on one coordinator.
 type fakeTransactions struct{ coord *txn.Coordinator }
 
-func (c *fakeTransactions) Do(_ string, run TransactionCommand, _ func(*protocol.Error)) {
-	run(1, c.coord)
-	c.coord.Committed(1, len(c.coord.TakeWrites()))
+func (t *fakeTransactions) Do(_ string, run TransactionCommand, _ func(*protocol.Error)) {
+	run(1, t.coord)
+	t.coord.Committed(1, len(t.coord.TakeWrites()))
 }
 
-func (c *fakeTransactions) DoLinearizable(id string, run TransactionCommand, reject func(*protocol.Error)) {
-	c.Do(id, run, reject)
+func (t *fakeTransactions) DoLinearizable(id string, run TransactionCommand, reject func(*protocol.Error)) {
+	t.Do(id, run, reject)
 }
 
-func (c *fakeTransactions) DoAll(run TransactionCommand, reject func(*protocol.Error)) int {
-	c.Do("", run, reject)
+func (t *fakeTransactions) DoAll(run TransactionCommand, reject func(*protocol.Error)) int {
+	t.Do("", run, reject)
 	return 1
 }
 
-func (c *fakeTransactions) WaitForProducerIDs() {}
+func (t *fakeTransactions) WaitForProducerIDs() {}
 
 // noopShares implements Shares with no records and no state.
 type noopShares struct{}

@@ -24,7 +24,7 @@ type aclStubCluster struct {
 	rules *authz.RulesCache
 }
 
-func (r *aclStubCluster) Authorizer() authz.Authorizer { return r.rules.RulesFor(r.Image().ACLs) }
+func (c *aclStubCluster) Authorizer() authz.Authorizer { return c.rules.RulesFor(c.Image().ACLs) }
 
 // serialCoordinator runs group commands one at a time, like a coordinator actor. It is also a
 // runtime and an authorizer, to observe which work runs inside a command.
@@ -128,29 +128,29 @@ func newRegexFixture(t *testing.T) *regexFixture {
 }
 
 // heartbeat sends a heartbeat and returns a function that waits for the response.
-func (a *regexFixture) heartbeat(
+func (f *regexFixture) heartbeat(
 	conn *server.Connection, member string, epoch int32,
 ) func() *kmsg.ConsumerGroupHeartbeatResponse {
 	r, p, all := kmsg.NewPtrConsumerGroupHeartbeatRequest(), server.NewPending(), "t.*"
 	r.Version, r.Group, r.MemberID, r.MemberEpoch, r.SubscribedTopicRegex = 1, "g", member, epoch, &all
 	r.RebalanceTimeoutMillis, r.Topics = 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	a.table.Handle(&server.Request{Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: conn}, p)
+	f.table.Handle(&server.Request{Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: conn}, p)
 	return func() *kmsg.ConsumerGroupHeartbeatResponse {
 		<-p.Ready()
 		return p.Response().(*kmsg.ConsumerGroupHeartbeatResponse)
 	}
 }
 
-func (a *regexFixture) describe() (g kmsg.ConsumerGroupDescribeResponseGroup) {
-	a.serial.Do("g", func(_ int64, coord *group.Coordinator) {
+func (f *regexFixture) describe() (g kmsg.ConsumerGroupDescribeResponseGroup) {
+	f.serial.Do("g", func(_ int64, coord *group.Coordinator) {
 		g = coord.Consumer.Describe("g", func([16]byte) string { return "t" })
 	}, nil)
 	return g
 }
 
-func (a *regexFixture) createTopic(t *testing.T, name string, id byte) {
+func (f *regexFixture) createTopic(t *testing.T, name string, id byte) {
 	t.Helper()
-	a.mustSubmit(t, metadata.Command{
+	f.mustSubmit(t, metadata.Command{
 		CreateTopic: &metadata.CreateTopic{
 			Name: name, ID: metadata.TopicID{id}, Placement: [][]metadata.NodeID{{1, 2, 3}},
 		},

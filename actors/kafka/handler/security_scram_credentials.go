@@ -114,19 +114,19 @@ type credentialChanges struct {
 }
 
 // parseRequest validates and records each deletion and upsertion.
-func (a *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredentialsRequest) {
+func (cc *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredentialsRequest) {
 	for _, d := range request.Deletions {
 		key := metadata.CredentialKey{User: d.Name, Mechanism: sasl.Scram(d.Mechanism)}
-		a.trackCredential(key)
-		if _, ok := a.image.Credential(key.Mechanism, key.User); !ok {
-			a.rejectUser(key.User,
+		cc.trackCredential(key)
+		if _, ok := cc.image.Credential(key.Mechanism, key.User); !ok {
+			cc.rejectUser(key.User,
 				protocol.Errorf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist"))
 		}
-		a.remove = append(a.remove, key)
+		cc.remove = append(cc.remove, key)
 	}
 	for _, u := range request.Upsertions {
 		mechanism := sasl.Scram(u.Mechanism)
-		a.trackCredential(metadata.CredentialKey{User: u.Name, Mechanism: mechanism})
+		cc.trackCredential(metadata.CredentialKey{User: u.Name, Mechanism: mechanism})
 		derived := mechanism.NewCredential(u.SaltedPassword, u.Salt, int(u.Iterations))
 		credential := metadata.Credential{
 			User:       u.Name,
@@ -137,61 +137,61 @@ func (a *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredentials
 			Iterations: derived.Iterations,
 		}
 		if err := credential.Check(); err != nil {
-			a.rejectUser(u.Name, err)
+			cc.rejectUser(u.Name, err)
 		} else if len(u.SaltedPassword) != mechanism.Size() {
-			a.rejectUser(u.Name, protocol.Errorf(kerr.UnacceptableCredential,
+			cc.rejectUser(u.Name, protocol.Errorf(kerr.UnacceptableCredential,
 				"The salted password has %d bytes, but %s requires %d",
 				len(u.SaltedPassword), mechanism, mechanism.Size()))
 		}
-		a.set = append(a.set, credential)
+		cc.set = append(cc.set, credential)
 	}
 }
 
 // trackCredential records the credential's user, and rejects that user if the key is invalid or the request
 // alters the credential twice.
-func (a *credentialChanges) trackCredential(key metadata.CredentialKey) {
-	if !a.seenUsers[key.User] {
-		a.seenUsers[key.User], a.users = true, append(a.users, key.User)
+func (cc *credentialChanges) trackCredential(key metadata.CredentialKey) {
+	if !cc.seenUsers[key.User] {
+		cc.seenUsers[key.User], cc.users = true, append(cc.users, key.User)
 	}
 	switch {
 	case key.User == "":
-		a.rejectUser(key.User, protocol.Errorf(kerr.UnacceptableCredential, "Username must not be empty"))
+		cc.rejectUser(key.User, protocol.Errorf(kerr.UnacceptableCredential, "Username must not be empty"))
 	case key.Mechanism != sasl.ScramSHA256 && key.Mechanism != sasl.ScramSHA512:
-		a.rejectUser(key.User, protocol.Errorf(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism"))
-	case a.seen[key]:
-		a.rejectUser(key.User,
+		cc.rejectUser(key.User, protocol.Errorf(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism"))
+	case cc.seen[key]:
+		cc.rejectUser(key.User,
 			protocol.Errorf(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request"))
 	}
-	a.seen[key] = true
+	cc.seen[key] = true
 }
 
-func (a *credentialChanges) rejectUser(user string, err *protocol.Error) {
-	if a.errors[user] == nil {
-		a.errors[user] = err
+func (cc *credentialChanges) rejectUser(user string, err *protocol.Error) {
+	if cc.errors[user] == nil {
+		cc.errors[user] = err
 	}
 }
 
-func (a *credentialChanges) rejectAll(err *protocol.Error) {
-	for _, user := range a.users {
-		a.rejectUser(user, err)
+func (cc *credentialChanges) rejectAll(err *protocol.Error) {
+	for _, user := range cc.users {
+		cc.rejectUser(user, err)
 	}
 }
 
 // buildCommand returns the metadata command for all users that have no error.
-func (a *credentialChanges) buildCommand() *metadata.AlterCredentials {
+func (cc *credentialChanges) buildCommand() *metadata.AlterCredentials {
 	return &metadata.AlterCredentials{
 		Secret: authn.NewSecret(),
-		Set:    slices.DeleteFunc(a.set, func(c metadata.Credential) bool { return a.errors[c.User] != nil }),
-		Delete: slices.DeleteFunc(a.remove, func(c metadata.CredentialKey) bool { return a.errors[c.User] != nil }),
+		Set:    slices.DeleteFunc(cc.set, func(c metadata.Credential) bool { return cc.errors[c.User] != nil }),
+		Delete: slices.DeleteFunc(cc.remove, func(c metadata.CredentialKey) bool { return cc.errors[c.User] != nil }),
 	}
 }
 
-func (a *credentialChanges) buildResponse(request *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
+func (cc *credentialChanges) buildResponse(request *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
 	r := request.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
-	for _, user := range a.users {
+	for _, user := range cc.users {
 		out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 		out.User = user
-		if err := a.errors[user]; err != nil {
+		if err := cc.errors[user]; err != nil {
 			out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		}
 		r.Results = append(r.Results, out)

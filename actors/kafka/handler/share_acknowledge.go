@@ -30,17 +30,17 @@ type partitionAcks struct {
 	err     *protocol.Error
 }
 
-func (r *partitionAcks) asError() error {
-	if r.err == nil {
+func (a *partitionAcks) asError() error {
+	if a.err == nil {
 		return nil
 	}
-	return r.err
+	return a.err
 }
 
 // ackBatch is an acknowledgement batch. ShareFetch and ShareAcknowledge use the same fields.
 type ackBatch = kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
 
-func (r *shareAckState) addAcks(key topicIDPartition, batches []ackBatch) {
+func (s *shareAckState) addAcks(key topicIDPartition, batches []ackBatch) {
 	if len(batches) == 0 {
 		return
 	}
@@ -50,14 +50,14 @@ func (r *shareAckState) addAcks(key topicIDPartition, batches []ackBatch) {
 			First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes,
 		})
 	}
-	r.acks = append(r.acks, ack)
+	s.acks = append(s.acks, ack)
 }
 
 // validate authorizes the request, loads the group's settings and returns any request-level error.
 // Invalid acknowledgements fail only their partition.
-func (r *shareAckState) validate(group, id *string, allowRenew bool) *protocol.Error {
+func (s *shareAckState) validate(group, id *string, allowRenew bool) *protocol.Error {
 	switch {
-	case group != nil && !r.call.authorize(authz.Read, authz.Group, *group):
+	case group != nil && !s.call.authorize(authz.Read, authz.Group, *group):
 		return errGroupDenied // Takes precedence over validation errors.
 	case group == nil || id == nil:
 		return protocol.Errorf(kerr.InvalidRequest, "the request must specify a share group ID and a member ID")
@@ -65,10 +65,10 @@ func (r *shareAckState) validate(group, id *string, allowRenew bool) *protocol.E
 	if err := (member.Identity{Group: *group, ID: *id}).Validate(); err != nil {
 		return err
 	}
-	r.member = shareMember{*group, sharepartition.MemberKey(r.call.Principal(), *id)}
-	r.settings = shareGroupSettings(r.call.Cluster, *group)
-	renewEnabled := groupValue(r.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
-	for _, ack := range r.acks {
+	s.member = shareMember{*group, sharepartition.MemberKey(s.call.Principal(), *id)}
+	s.settings = shareGroupSettings(s.call.Cluster, *group)
+	renewEnabled := groupValue(s.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
+	for _, ack := range s.acks {
 		if err := sharedelivery.ValidateAcks(ack.batches, allowRenew); err != nil {
 			ack.err = protocol.Errorf(err, "invalid acknowledgement batches")
 		} else if !renewEnabled && slices.ContainsFunc(ack.batches, hasRenewal) {
@@ -85,21 +85,21 @@ func hasRenewal(b sharedelivery.AckBatch) bool {
 
 // applyAcks sends the acknowledgements to their share partitions and blocks until all are persisted
 // or have failed.
-func (r *shareAckState) applyAcks() {
+func (s *shareAckState) applyAcks() {
 	var all []func(done func())
-	for _, ack := range r.acks {
+	for _, ack := range s.acks {
 		if ack.err != nil {
 			continue
 		}
-		key, _, err := r.resolvePartition(ack.key)
+		key, _, err := s.resolvePartition(ack.key)
 		if err != nil {
 			ack.err = err
 			continue
 		}
 		all = append(all, func(done func()) {
-			r.shares.Acknowledge(key, &sharepartition.AckRequest{
-				Member:   r.member.member,
-				Settings: r.settings,
+			s.shares.Acknowledge(key, &sharepartition.AckRequest{
+				Member:   s.member.member,
+				Settings: s.settings,
 				Acks:     ack.batches,
 				Done: func(err *protocol.Error) {
 					ack.err = err
@@ -108,19 +108,19 @@ func (r *shareAckState) applyAcks() {
 			})
 		})
 	}
-	actors.AwaitAll(r.call.Cluster.Runtime(), all...)
+	actors.AwaitAll(s.call.Cluster.Runtime(), all...)
 }
 
 // addLeaderHint returns the current leader and epoch for a NOT_LEADER_OR_FOLLOWER error, and adds
 // the leader to endpoints. For other errors it returns -1, -1.
-func (r *shareAckState) addLeaderHint(
+func (s *shareAckState) addLeaderHint(
 	key topicIDPartition, err *protocol.Error, endpoints *[]kmsg.ShareFetchResponseNodeEndpoint,
 ) (leader, epoch int32) {
 	if err.Kafka != kerr.NotLeaderForPartition {
 		return -1, -1
 	}
-	_, l, _ := r.resolvePartition(key)
-	h := r.call.leaderHintFor(l.partition)
+	_, l, _ := s.resolvePartition(key)
+	h := s.call.leaderHintFor(l.partition)
 	if h.node >= 0 && !slices.ContainsFunc(*endpoints, func(e kmsg.ShareFetchResponseNodeEndpoint) bool {
 		return e.NodeID == int32(h.node)
 	}) {
@@ -180,15 +180,15 @@ func (s *shareSessions) resumeForAcknowledge(
 	return s.resume(a.member, request.ShareSessionEpoch, a.call.Connection.Closed)
 }
 
-func (r *shareAckState) respond(out *kmsg.ShareAcknowledgeResponse) {
+func (s *shareAckState) respond(out *kmsg.ShareAcknowledgeResponse) {
 	var endpoints []kmsg.ShareFetchResponseNodeEndpoint
 	topics := make(map[[16]byte]int) // index in out.Topics
-	for _, ack := range r.acks {
+	for _, ack := range s.acks {
 		p := kmsg.NewShareAcknowledgeResponseTopicPartition()
 		p.Partition = ack.key.partition
 		if ack.err != nil {
 			p.ErrorCode, p.ErrorMessage = ack.err.Kafka.Code, protocol.Detail(ack.err)
-			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = r.addLeaderHint(ack.key, ack.err, &endpoints)
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = s.addLeaderHint(ack.key, ack.err, &endpoints)
 		}
 		i, ok := topics[ack.key.topic]
 		if !ok {
@@ -203,5 +203,5 @@ func (r *shareAckState) respond(out *kmsg.ShareAcknowledgeResponse) {
 	for _, e := range endpoints {
 		out.NodeEndpoints = append(out.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint(e))
 	}
-	r.call.Respond(out)
+	s.call.Respond(out)
 }

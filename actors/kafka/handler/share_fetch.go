@@ -317,16 +317,16 @@ func mergeAcquiredRanges(
 
 // resolvePartition checks that the client may read p and that this node leads it, and returns the
 // share partition and its replica.
-func (r *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Target, localPartition, *protocol.Error) {
-	t, err := r.call.Topic("", p.topic, true, authz.Read)
+func (s *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Target, localPartition, *protocol.Error) {
+	t, err := s.call.Topic("", p.topic, true, authz.Read)
 	if err != nil {
 		return sharepartition.Target{}, localPartition{}, err
 	}
-	l, err := lookupLeaderReplica(r.call.Cluster, t, p.partition, -1)
+	l, err := lookupLeaderReplica(s.call.Cluster, t, p.partition, -1)
 	if err != nil {
 		return sharepartition.Target{}, l, err
 	}
-	target := sharepartition.Target{Replica: l.ref, Name: t.Name, Tenant: r.call.Tenant}
-	target.Group, target.Topic, target.Partition = r.member.group, p.topic, p.partition
+	target := sharepartition.Target{Replica: l.ref, Name: t.Name, Tenant: s.call.Tenant}
+	target.Group, target.Topic, target.Partition = s.member.group, p.topic, p.partition
 	return target, l, nil
 }

@@ -24,11 +24,11 @@ type remoteLeaderCluster struct {
 	highWatermarks map[storage.RaftGroupID]int64 // as reported by the leaders
 }
 
-func (a *remoteLeaderCluster) HighWatermarks(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
-	return a.highWatermarks
+func (c *remoteLeaderCluster) HighWatermarks(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+	return c.highWatermarks
 }
 
-func (a *remoteLeaderCluster) ExecuteStateCommand(_ sharestate.Command, done sharestate.Callback) {
+func (c *remoteLeaderCluster) ExecuteStateCommand(_ sharestate.Command, done sharestate.Callback) {
 	done(sharestate.State{Snapshot: sharedelivery.Snapshot{Start: 3, Done: 2}}, nil)
 }
 

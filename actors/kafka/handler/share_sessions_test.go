@@ -19,10 +19,10 @@ type memberRecorder struct {
 	members []string
 }
 
-func (d *memberRecorder) AddMember(_, member string) { d.members = append(d.members, member) }
+func (r *memberRecorder) AddMember(_, member string) { r.members = append(r.members, member) }
 
-func (d *memberRecorder) RemoveMember(_, member string) {
-	d.members = slices.DeleteFunc(d.members, func(m string) bool { return m == member })
+func (r *memberRecorder) RemoveMember(_, member string) {
+	r.members = slices.DeleteFunc(r.members, func(m string) bool { return m == member })
 }
 
 // releaseRecorder records the share partitions that are no longer in any session.
@@ -31,8 +31,8 @@ type releaseRecorder struct {
 	released []int32
 }
 
-func (w *releaseRecorder) MarkUnused(at sharestate.Key) {
-	w.released = append(w.released, at.Partition)
+func (r *releaseRecorder) MarkUnused(at sharestate.Key) {
+	r.released = append(r.released, at.Partition)
 }
 
 // A share partition is released when the last session of its group removes it or closes.

@@ -15,9 +15,9 @@ import (
 )
 
 // mustSubmit applies a metadata command and fails the test on error.
-func (o *fakeCluster) mustSubmit(t *testing.T, c metadata.Command) {
+func (f *fakeCluster) mustSubmit(t *testing.T, c metadata.Command) {
 	t.Helper()
-	if err := submitCommand(context.Background(), o, c); err != nil {
+	if err := submitCommand(context.Background(), f, c); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -155,9 +155,9 @@ func newBootstrappingCluster(t *testing.T) *limitedCluster {
 	return &limitedCluster{o, 1000}
 }
 
-func (o *fakeCluster) register(t *testing.T, id metadata.NodeID) {
+func (f *fakeCluster) register(t *testing.T, id metadata.NodeID) {
 	t.Helper()
-	o.mustSubmit(t, metadata.Command{
+	f.mustSubmit(t, metadata.Command{
 		RegisterNode: &metadata.RegisterNode{
 			Node: metadata.Node{ID: id, Incarnation: uint64(id), Features: metadata.Features},
 		},

@@ -21,17 +21,17 @@ type topicPartition struct {
 }
 
 // insert adds a partition to the set and reports whether it was new.
-func (m partitionSet) insert(topic string, partition int32) bool {
+func (s partitionSet) insert(topic string, partition int32) bool {
 	key := topicPartition{topic, partition}
-	exists := m[key]
-	m[key] = true
+	exists := s[key]
+	s[key] = true
 	return !exists
 }
 
 // insertAll adds a topic's partitions to the set and returns the new partitions in order.
-func (m partitionSet) insertAll(topic string, partitions []int32) (unique []int32) {
+func (s partitionSet) insertAll(topic string, partitions []int32) (unique []int32) {
 	for _, n := range partitions {
-		if m.insert(topic, n) {
+		if s.insert(topic, n) {
 			unique = append(unique, n)
 		}
 	}

@@ -26,22 +26,22 @@ type limitedCluster struct {
 	maxReplicas int
 }
 
-func (b *limitedCluster) MaxReplicasPerNode() int { return b.maxReplicas }
+func (c *limitedCluster) MaxReplicasPerNode() int { return c.maxReplicas }
 
-func (b *limitedCluster) SessionBytes() int64 { return 1 << 20 }
+func (c *limitedCluster) SessionBytes() int64 { return 1 << 20 }
 
-func (b *limitedCluster) Setting(name string) configdef.Value {
+func (c *limitedCluster) Setting(name string) configdef.Value {
 	return configdef.Broker(name).DefaultValue()
 }
 
-func (b *limitedCluster) TopicSetting(_ *metadata.Topic, name string) configdef.Value {
+func (c *limitedCluster) TopicSetting(_ *metadata.Topic, name string) configdef.Value {
 	return configdef.Topic(name).DefaultValue()
 }
 
-func (b *limitedCluster) Self() metadata.NodeID               { return 1 }
-func (b *limitedCluster) StaticSetting(string) (string, bool) { return "", false }
-func (b *limitedCluster) MetaLeader() metadata.NodeID         { return 1 }
-func (b *limitedCluster) IsMetaLeader() bool                  { return true }
+func (c *limitedCluster) Self() metadata.NodeID               { return 1 }
+func (c *limitedCluster) StaticSetting(string) (string, bool) { return "", false }
+func (c *limitedCluster) MetaLeader() metadata.NodeID         { return 1 }
+func (c *limitedCluster) IsMetaLeader() bool                  { return true }
 
 // callHandler runs handle on one request and returns the response. It fails the test after a
 // minute.
@@ -70,8 +70,8 @@ func callHandler[R kmsg.Response](t *testing.T, c Cluster, handle func(*Call), b
 // fakeAddr is a net.Addr for a test client.
 type fakeAddr string
 
-func (s fakeAddr) Network() string { return "tcp" }
-func (s fakeAddr) String() string  { return string(s) }
+func (a fakeAddr) Network() string { return "tcp" }
+func (a fakeAddr) String() string  { return string(a) }
 
 // createTopicsRequest returns a validate-only request for topics with n partitions each.
 func createTopicsRequest(names []string, n int32, replicas int16) *kmsg.CreateTopicsRequest {
@@ -213,13 +213,13 @@ func (expiredRuntime) Timeout(ctx context.Context, _ time.Duration) (context.Con
 	return ctx, cancel
 }
 
-func (l *expiredCluster) Runtime() actors.Runtime { return expiredRuntime{} }
+func (c *expiredCluster) Runtime() actors.Runtime { return expiredRuntime{} }
 
-func (l *expiredCluster) MetaLeader() metadata.NodeID { return 1 }
+func (c *expiredCluster) MetaLeader() metadata.NodeID { return 1 }
 
-func (l *expiredCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	l.placed++
-	return l.limitedCluster.Place(ctx, r)
+func (c *expiredCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	c.placed++
+	return c.limitedCluster.Place(ctx, r)
 }
 
 // Auto-creation stops at the timeout, and clients retry the remaining topics.

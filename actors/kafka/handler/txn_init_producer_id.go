@@ -26,7 +26,7 @@ func newProducerIDAllocator(c Cluster) *producerIDAllocator {
 
 // initProducerID handles InitProducerID. As in Kafka, a producer without a transactional ID always
 // receives a new ID with epoch 0, even when it requests an epoch bump.
-func (ids *producerIDAllocator) initProducerID(c *Call) {
+func (i *producerIDAllocator) initProducerID(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.InitProducerIDRequest)
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)
@@ -40,7 +40,7 @@ func (ids *producerIDAllocator) initProducerID(c *Call) {
 			c.Respond(r)
 			return
 		}
-		id, err := ids.allocate(c)
+		id, err := i.allocate(c)
 		if err != nil {
 			r.ErrorCode = protocol.Code(err)
 		} else {
@@ -62,21 +62,21 @@ func (c *Call) authorizeIdempotentProducer() *protocol.Error {
 // producerIDTimeoutMS is the timeout for reserving a block of producer IDs, in milliseconds.
 const producerIDTimeoutMS = 10_000
 
-func (ids *producerIDAllocator) allocate(c *Call) (int64, error) {
-	ids.sem.AcquireBlocking(c.Cluster.Runtime())
-	defer ids.sem.Release()
-	if ids.next == ids.end {
+func (i *producerIDAllocator) allocate(c *Call) (int64, error) {
+	i.sem.AcquireBlocking(c.Cluster.Runtime())
+	defer i.sem.Release()
+	if i.next == i.end {
 		ctx, cancel := c.contextWithTimeout(producerIDTimeoutMS)
 		defer cancel()
-		result, err := ids.cluster.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
+		result, err := i.cluster.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
 		if err != nil {
 			return 0, protocol.Errorf(kerr.CoordinatorNotAvailable, "%v", err)
 		}
 		if result.Err != nil {
 			return 0, result.Err
 		}
-		ids.next, ids.end = result.FirstProducerID, result.FirstProducerID+metadata.ProducerIDBlockSize
+		i.next, i.end = result.FirstProducerID, result.FirstProducerID+metadata.ProducerIDBlockSize
 	}
-	ids.next++
-	return ids.next - 1, nil
+	i.next++
+	return i.next - 1, nil
 }

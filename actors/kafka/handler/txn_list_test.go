@@ -45,11 +45,11 @@ func (txnCoordinators) initProducer(coord *txn.Coordinator, id string) {
 	coord.InitProducerID(1, r, func(kmsg.Response) {})
 }
 
-func (s txnCoordinators) DoAll(run TransactionCommand, _ func(*protocol.Error)) int {
-	for _, coord := range s.coords {
+func (c txnCoordinators) DoAll(run TransactionCommand, _ func(*protocol.Error)) int {
+	for _, coord := range c.coords {
 		run(1, coord)
 	}
-	return len(s.coords)
+	return len(c.coords)
 }
 
 // suffixAuthorizer allows access to resources whose name ends with suffix.
@@ -58,8 +58,8 @@ type suffixAuthorizer struct {
 	suffix string
 }
 
-func (e suffixAuthorizer) Allows(_ authz.Client, _ authz.Operation, r authz.Resource) bool {
-	return strings.HasSuffix(r.Name, e.suffix)
+func (a suffixAuthorizer) Allows(_ authz.Client, _ authz.Operation, r authz.Resource) bool {
+	return strings.HasSuffix(r.Name, a.suffix)
 }
 
 // Unauthorized IDs are skipped without allocating response entries.

@@ -62,23 +62,23 @@ type meter struct {
 func NewManager() *Manager { return new(Manager) }
 
 // Charge records usage and returns the client's throttle time.
-func (k *Manager) Charge(q *metadata.Quotas, now time.Time, c Client, kind Kind, amount float64) time.Duration {
+func (mgr *Manager) Charge(q *metadata.Quotas, now time.Time, c Client, kind Kind, amount float64) time.Duration {
 	rate, shared, limited := c.limit(q, kind)
 	if !limited {
 		return 0
 	}
-	wait, _ := k.charge(c, shared, now, kind, rate, amount, false)
+	wait, _ := mgr.charge(c, shared, now, kind, rate, amount, false)
 	return wait
 }
 
 // TryCharge records usage and returns 0, unless the client is already over quota. In that case it
 // records no usage and returns the throttle time.
-func (k *Manager) TryCharge(q *metadata.Quotas, now time.Time, c Client, kind Kind, amount float64) time.Duration {
+func (mgr *Manager) TryCharge(q *metadata.Quotas, now time.Time, c Client, kind Kind, amount float64) time.Duration {
 	rate, shared, limited := c.limit(q, kind)
 	if !limited {
 		return 0
 	}
-	if wait, charged := k.charge(c, shared, now, kind, rate, amount, true); !charged {
+	if wait, charged := mgr.charge(c, shared, now, kind, rate, amount, true); !charged {
 		return wait
 	}
 	return 0
@@ -86,8 +86,8 @@ func (k *Manager) TryCharge(q *metadata.Quotas, now time.Time, c Client, kind Ki
 
 // ExceedsMaxThrottle reports whether the client's excess usage has reached the maximum throttle
 // time. Throttling is per connection, so a client can get there by opening more connections.
-func (k *Manager) ExceedsMaxThrottle(q *metadata.Quotas, now time.Time, c Client, kind Kind) bool {
-	return k.Charge(q, now, c, kind, 0) >= maxThrottleTime[kind]
+func (mgr *Manager) ExceedsMaxThrottle(q *metadata.Quotas, now time.Time, c Client, kind Kind) bool {
+	return mgr.Charge(q, now, c, kind, 0) >= maxThrottleTime[kind]
 }
 
 // LimitToBurst caps want at the client's burst allowance, which is at least 1. A larger amount
@@ -102,19 +102,19 @@ func LimitToBurst(q *metadata.Quotas, c Client, kind Kind, want int) int {
 
 // AllowConnection reports whether an address is within its connection rate quota, and charges one
 // connection if so.
-func (k *Manager) AllowConnection(q *metadata.Quotas, now time.Time, from netip.Addr) bool {
+func (mgr *Manager) AllowConnection(q *metadata.Quotas, now time.Time, from netip.Addr) bool {
 	rate, shared, limited := connectionLimit(q, from)
 	if !limited {
 		return true
 	}
-	_, charged := k.charge(Client{From: from}, shared, now, Connections, rate, 1, true)
+	_, charged := mgr.charge(Client{From: from}, shared, now, Connections, rate, 1, true)
 	return charged
 }
 
-func (k *Manager) charge(
+func (mgr *Manager) charge(
 	c Client, entity metadata.QuotaEntity, now time.Time, kind Kind, rate, amount float64, rejectIfOverQuota bool,
 ) (wait time.Duration, charged bool) {
-	all := &k.kinds[kind]
+	all := &mgr.kinds[kind]
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	m := all.byEntity[entity]
@@ -143,27 +143,27 @@ func (k *Manager) charge(
 
 // add returns a new meter for entity, or a shared overflow meter if the set is full. It evicts
 // empty meters at most once per second.
-func (all *meterSet) add(c Client, entity metadata.QuotaEntity, now time.Time) *meter {
-	if all.byEntity == nil {
-		all.byEntity = make(map[metadata.QuotaEntity]*meter)
+func (s *meterSet) add(c Client, entity metadata.QuotaEntity, now time.Time) *meter {
+	if s.byEntity == nil {
+		s.byEntity = make(map[metadata.QuotaEntity]*meter)
 	}
-	if len(all.byEntity) >= maxMeters && now.Sub(all.lastEviction) >= time.Second {
-		all.lastEviction = now
-		maps.DeleteFunc(all.byEntity, func(_ metadata.QuotaEntity, m *meter) bool {
+	if len(s.byEntity) >= maxMeters && now.Sub(s.lastEviction) >= time.Second {
+		s.lastEviction = now
+		maps.DeleteFunc(s.byEntity, func(_ metadata.QuotaEntity, m *meter) bool {
 			m.drain(now)
 			return m.level == 0
 		})
 	}
-	if len(all.byEntity) >= maxMeters {
+	if len(s.byEntity) >= maxMeters {
 		entity = c.overflowEntity()
 	}
-	if all.byEntity[entity] == nil && len(all.byEntity) >= 2*maxMeters {
+	if s.byEntity[entity] == nil && len(s.byEntity) >= 2*maxMeters {
 		entity = metadata.QuotaEntity{User: metadata.DefaultEntity}
 	}
-	if all.byEntity[entity] == nil {
-		all.byEntity[entity] = &meter{updated: now}
+	if s.byEntity[entity] == nil {
+		s.byEntity[entity] = &meter{updated: now}
 	}
-	return all.byEntity[entity]
+	return s.byEntity[entity]
 }
 
 func (m *meter) drain(now time.Time) {
@@ -188,14 +188,14 @@ type Usage struct {
 }
 
 // TopUsage returns up to n entities per kind, ordered by descending total throttle time.
-func (k *Manager) TopUsage(n int) (all []Usage) {
+func (mgr *Manager) TopUsage(n int) (all []Usage) {
 	for kind := range numKinds {
 		var usages []Usage
-		k.kinds[kind].mu.Lock()
-		for e, m := range k.kinds[kind].byEntity {
+		mgr.kinds[kind].mu.Lock()
+		for e, m := range mgr.kinds[kind].byEntity {
 			usages = append(usages, Usage{kind, e, m.used, m.rate, m.throttled})
 		}
-		k.kinds[kind].mu.Unlock()
+		mgr.kinds[kind].mu.Unlock()
 		slices.SortFunc(usages, func(a, b Usage) int {
 			return cmp.Or(cmp.Compare(b.Throttled, a.Throttled), cmp.Compare(b.Used/b.Limit, a.Used/a.Limit),
 				cmp.Compare(a.Entity.User+"/"+a.Entity.ClientID+"/"+a.Entity.IP,

@@ -28,15 +28,15 @@ func (m *meter) recordThrottle(now time.Time, wait time.Duration) {
 }
 
 // RecentThrottles returns up to n active or recently expired throttles, longest first.
-func (k *Manager) RecentThrottles(now time.Time, n int) (all []Throttle) {
+func (mgr *Manager) RecentThrottles(now time.Time, n int) (all []Throttle) {
 	for kind := range numKinds {
-		k.kinds[kind].mu.Lock()
-		for e, m := range k.kinds[kind].byEntity {
+		mgr.kinds[kind].mu.Lock()
+		for e, m := range mgr.kinds[kind].byEntity {
 			if m.lastThrottle > 0 && now.Sub(m.throttledUntil) < throttleReportWindow {
 				all = append(all, Throttle{kind.String(), e, m.rate, m.lastThrottle, m.throttled})
 			}
 		}
-		k.kinds[kind].mu.Unlock()
+		mgr.kinds[kind].mu.Unlock()
 	}
 	slices.SortFunc(all, func(a, b Throttle) int {
 		return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(b.Total, a.Total))

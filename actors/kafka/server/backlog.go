@@ -43,30 +43,30 @@ type backlogBudget struct {
 }
 
 // isUnderPressure reports whether more than half of the budget is in use.
-func (s *backlogBudget) isUnderPressure() bool { return s.bytes.Load() > s.limit/2 }
+func (b *backlogBudget) isUnderPressure() bool { return b.bytes.Load() > b.limit/2 }
 
 // reserve acquires n bytes for t and reports whether they fit. For n == 0, it reports whether any
 // capacity remains.
-func (s *backlogBudget) reserve(t fairshare.Tenant, n int64) bool {
-	if n == 0 && s.bytes.Load() < s.limit {
+func (b *backlogBudget) reserve(t fairshare.Tenant, n int64) bool {
+	if n == 0 && b.bytes.Load() < b.limit {
 		return true
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.usage.Load(t, s.limit)+max(n, 1) > s.limit {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.usage.Load(t, b.limit)+max(n, 1) > b.limit {
 		return false
 	}
-	s.usage.Add(t, n)
-	s.bytes.Add(n)
+	b.usage.Add(t, n)
+	b.bytes.Add(n)
 	return true
 }
 
 // add charges n bytes to t regardless of the limit. A negative value releases memory.
-func (s *backlogBudget) add(t fairshare.Tenant, n int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.usage.Add(t, n)
-	s.bytes.Add(n)
+func (b *backlogBudget) add(t fairshare.Tenant, n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.usage.Add(t, n)
+	b.bytes.Add(n)
 }
 
 // connBacklog tracks one connection's use of the backlogBudget.
@@ -79,12 +79,12 @@ type connBacklog struct {
 }
 
 // isFull reports whether the reader must pause.
-func (s *connBacklog) isFull() bool {
-	return s.bytes.Load() >= maxConnBacklogBytes || s.largeResponses.Load() >= maxLargeResponses
+func (b *connBacklog) isFull() bool {
+	return b.bytes.Load() >= maxConnBacklogBytes || b.largeResponses.Load() >= maxLargeResponses
 }
 
 // totalBytes returns the connection's used and reserved backlog bytes.
-func (s *connBacklog) totalBytes() int64 { return s.bytes.Load() + s.reserved.Load() }
+func (b *connBacklog) totalBytes() int64 { return b.bytes.Load() + b.reserved.Load() }
 
 // mayHaveLargeResponse marks the API keys whose responses can be built asynchronously and be much
 // larger than the request. It excludes ListOffsets, whose response is proportional to the request.
@@ -133,14 +133,14 @@ func (c *conn) reserveBacklog(grant *requestGrant) error {
 }
 
 // trackRequest transfers the backlog reservation to p and counts it, before the handler runs.
-func (s *connBacklog) trackRequest(p *Pending, key int16) {
+func (b *connBacklog) trackRequest(p *Pending, key int16) {
 	if p.mayBeLarge = mayHaveLargeResponse[key]; p.mayBeLarge {
-		s.largeResponses.Add(1)
+		b.largeResponses.Add(1)
 	}
 	if n := p.requestGrant.reserved; n != 0 {
 		p.requestGrant.reserved = 0
 		p.reserved.Store(n)
-		s.reserved.Add(n)
+		b.reserved.Add(n)
 	}
 }
 

@@ -50,10 +50,10 @@ func LimitDescriptors(l net.Listener) net.Listener {
 }
 
 // Accept implements net.Listener.
-func (s *descriptorLimitedListener) Accept() (net.Conn, error) {
+func (l *descriptorLimitedListener) Accept() (net.Conn, error) {
 	for {
-		c, err := s.Listener.Accept()
-		if err != nil || s.maxDescriptor == 0 || descriptorOf(c) <= s.maxDescriptor {
+		c, err := l.Listener.Accept()
+		if err != nil || l.maxDescriptor == 0 || descriptorOf(c) <= l.maxDescriptor {
 			return c, err
 		}
 		c.Close()

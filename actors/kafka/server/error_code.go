@@ -84,13 +84,13 @@ func newErrorCodeLayout(t reflect.Type) *errorCodeLayout {
 	return p
 }
 
-func (p *errorCodeLayout) firstCode(v reflect.Value) int16 {
-	for _, own := range p.codeFields {
+func (e *errorCodeLayout) firstCode(v reflect.Value) int16 {
+	for _, own := range e.codeFields {
 		if c := int16(v.Field(own).Int()); c != 0 {
 			return c
 		}
 	}
-	for _, l := range p.sliceFields {
+	for _, l := range e.sliceFields {
 		all := v.Field(l.field)
 		for i := range all.Len() {
 			if c := l.layout.firstCode(all.Index(i)); c != 0 {

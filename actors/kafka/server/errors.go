@@ -27,16 +27,16 @@ func (u *unsupportedVersionError) Error() string {
 // stalled or sent fewer bytes than it declared.
 type incompleteRequestError struct{ error }
 
-func (u incompleteRequestError) Error() string {
-	return fmt.Sprintf("incomplete request: %s", u.error)
+func (e incompleteRequestError) Error() string {
+	return fmt.Sprintf("incomplete request: %s", e.error)
 }
 
-func (u incompleteRequestError) Unwrap() error { return u.error }
+func (e incompleteRequestError) Unwrap() error { return e.error }
 
 // wrongProtocolError reports a client that does not use the listener's protocol.
 type wrongProtocolError struct{ message string }
 
-func (s *wrongProtocolError) Error() string { return s.message }
+func (e *wrongProtocolError) Error() string { return e.message }
 
 // detectWrongProtocol returns a diagnostic if the first four bytes of a request belong to TLS, HTTP
 // or SSH, and "" otherwise. Read as a size, these bytes are hundreds of megabytes, above the

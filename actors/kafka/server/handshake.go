@@ -24,30 +24,30 @@ type handshakeConn struct {
 }
 
 // Read implements net.Conn.
-func (s *handshakeConn) Read(b []byte) (int, error) {
-	if s.finished {
-		return s.Conn.Read(b)
+func (c *handshakeConn) Read(b []byte) (int, error) {
+	if c.finished {
+		return c.Conn.Read(b)
 	}
-	s.markIdle()
-	n, err := s.Conn.Read(b)
-	s.lastRead = latency.Now()
+	c.markIdle()
+	n, err := c.Conn.Read(b)
+	c.lastRead = latency.Now()
 	if n == 0 {
 		return n, err
 	}
-	s.owner.reading.Store(true) // the server is now processing
-	s.received += n
-	excess := min(s.received-freeHandshakeBytes, n)
+	c.owner.reading.Store(true) // the server is now processing
+	c.received += n
+	excess := min(c.received-freeHandshakeBytes, n)
 	if excess <= 0 {
 		return n, err
 	}
-	if s.grant == nil {
-		s.grant = &requestGrant{
-			budget: s.owner.server.preauthBudget, tenant: s.owner.tenant, onTooSlow: s.owner.closeSlow,
+	if c.grant == nil {
+		c.grant = &requestGrant{
+			budget: c.owner.server.preauthBudget, tenant: c.owner.tenant, onTooSlow: c.owner.closeSlow,
 		}
-		s.grant.budget.beginReceive(s.grant)
+		c.grant.budget.beginReceive(c.grant)
 	}
-	s.grant.received.Add(int64(excess))
-	if acquireErr := s.owner.acquireMemory(s.grant, excess); acquireErr != nil {
+	c.grant.received.Add(int64(excess))
+	if acquireErr := c.owner.acquireMemory(c.grant, excess); acquireErr != nil {
 		return 0, acquireErr
 	}
 	return n, err
@@ -55,21 +55,21 @@ func (s *handshakeConn) Read(b []byte) (int, error) {
 
 // markIdle records that the server is waiting for data. Only server processing time counts as
 // activity. Otherwise a client could avoid eviction by trickling bytes.
-func (s *handshakeConn) markIdle() {
-	if s.lastRead == 0 {
-		s.owner.markIdle()
+func (c *handshakeConn) markIdle() {
+	if c.lastRead == 0 {
+		c.owner.markIdle()
 		return
 	}
-	s.owner.lastUsed.Add(int64(s.lastRead.NanosUntil(latency.Now())))
-	s.owner.reading.Store(false)
+	c.owner.lastUsed.Add(int64(c.lastRead.NanosUntil(latency.Now())))
+	c.owner.reading.Store(false)
 }
 
 // finish releases the handshake's memory, whether or not it succeeded.
-func (s *handshakeConn) finish() {
-	s.finished = true
-	s.owner.markIdle()
-	if s.grant != nil {
-		s.grant.release()
-		s.grant = nil
+func (c *handshakeConn) finish() {
+	c.finished = true
+	c.owner.markIdle()
+	if c.grant != nil {
+		c.grant.release()
+		c.grant = nil
 	}
 }

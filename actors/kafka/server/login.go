@@ -26,7 +26,7 @@ const (
 // still sent so that the client learns the cause.
 type authError struct{ error }
 
-func (r authError) Unwrap() error { return r.error }
+func (e authError) Unwrap() error { return e.error }
 
 // beginAuthentication registers the connection as unauthenticated, starts the login timeout and
 // performs the TLS handshake, if any.

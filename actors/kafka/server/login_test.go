@@ -114,9 +114,9 @@ type deadlineRecorder struct {
 	deadline atomic.Pointer[time.Time]
 }
 
-func (c *deadlineRecorder) SetWriteDeadline(at time.Time) error {
-	c.deadline.Store(&at)
-	return c.Conn.SetWriteDeadline(at)
+func (r *deadlineRecorder) SetWriteDeadline(at time.Time) error {
+	r.deadline.Store(&at)
+	return r.Conn.SetWriteDeadline(at)
 }
 
 // Later TLS writes, such as key updates and alerts, must not hit the handshake deadline.

@@ -111,14 +111,14 @@ type progressReader struct {
 	grant *requestGrant
 }
 
-func (s progressReader) Read(b []byte) (int, error) {
-	if s.c.in.Buffered() == 0 {
-		if err := s.c.setReadTimeout(s.c.server.options.StallTimeout); err != nil {
+func (r progressReader) Read(b []byte) (int, error) {
+	if r.c.in.Buffered() == 0 {
+		if err := r.c.setReadTimeout(r.c.server.options.StallTimeout); err != nil {
 			return 0, err
 		}
 	}
-	n, err := s.c.in.Read(b)
-	s.grant.received.Add(int64(n))
+	n, err := r.c.in.Read(b)
+	r.grant.received.Add(int64(n))
 	return n, err
 }
 

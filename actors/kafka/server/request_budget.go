@@ -73,23 +73,23 @@ type requestGrant struct {
 // acquire adds n bytes to the grant, blocking until they are available. It returns false if the
 // connection closes or the server stops first. It calls onWait with the elapsed time at every slow
 // sender check.
-func (c *requestGrant) acquire(n int64, closed, stopping <-chan struct{}, onWait func(time.Duration)) bool {
-	wait := c.tryAcquire(n)
+func (g *requestGrant) acquire(n int64, closed, stopping <-chan struct{}, onWait func(time.Duration)) bool {
+	wait := g.tryAcquire(n)
 	if wait == nil {
 		return true
 	}
 	var tick <-chan time.Time
-	if c.budget.slowCheckInterval > 0 {
-		t := time.NewTicker(c.budget.slowCheckInterval) // shared by all attempts, which can be frequent
+	if g.budget.slowCheckInterval > 0 {
+		t := time.NewTicker(g.budget.slowCheckInterval) // shared by all attempts, which can be frequent
 		defer t.Stop()
 		tick = t.C
 	}
-	for start := time.Now(); wait != nil; wait = c.tryAcquire(n) {
+	for start := time.Now(); wait != nil; wait = g.tryAcquire(n) {
 		select {
 		case <-wait:
 		case <-tick:
-			if !c.blockedOnDisk {
-				c.budget.closeSlow(time.Now())
+			if !g.blockedOnDisk {
+				g.budget.closeSlow(time.Now())
 				onWait(time.Since(start))
 			}
 		case <-closed:
@@ -102,91 +102,91 @@ func (c *requestGrant) acquire(n int64, closed, stopping <-chan struct{}, onWait
 }
 
 // tryAcquire acquires n bytes and returns nil, or returns a channel to wait on before retrying.
-func (c *requestGrant) tryAcquire(n int64) <-chan struct{} {
-	b := c.budget
-	c.blockedOnDisk = !c.small && b.diskBacklogged != nil && b.diskBacklogged()
+func (g *requestGrant) tryAcquire(n int64) <-chan struct{} {
+	b := g.budget
+	g.blockedOnDisk = !g.small && b.diskBacklogged != nil && b.diskBacklogged()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	limit := b.limit
-	if c.small {
+	if g.small {
 		limit += b.reserve
 	}
-	load := c.tenantLoad()
-	if c.waiting = c.blockedOnDisk || load+n > limit && load > 0 && !c.mayOvertake(n) && !c.mayExceed(); c.waiting {
-		c.waited = true
+	load := g.tenantLoad()
+	if g.waiting = g.blockedOnDisk || load+n > limit && load > 0 && !g.mayOvertake(n) && !g.mayExceed(); g.waiting {
+		g.waited = true
 		if b.changed == nil {
 			b.changed = make(chan struct{})
 		}
 		return b.changed
 	}
-	c.addLocked(n)
+	g.addLocked(n)
 	return nil
 }
 
-// tenantLoad returns the usage that counts against the limit for c. The caller must hold the budget's mutex.
-func (c *requestGrant) tenantLoad() int64 { return c.budget.usage.Load(c.tenant, c.budget.limit) }
+// tenantLoad returns the usage that counts against the limit for g. The caller must hold the budget's mutex.
+func (g *requestGrant) tenantLoad() int64 { return g.budget.usage.Load(g.tenant, g.budget.limit) }
 
-// mayExceed reports whether c may exceed the limit. One partially received request at a time is
+// mayExceed reports whether g may exceed the limit. One partially received request at a time is
 // allowed to, which guarantees progress. Its tenant could stall it, so one request of another tenant
 // is also allowed to, if its size is at most half of the limit.
-func (c *requestGrant) mayExceed() bool {
-	b := c.budget
-	sameTenant := func(other *requestGrant) bool { return other != nil && other.tenant == c.tenant }
+func (g *requestGrant) mayExceed() bool {
+	b := g.budget
+	sameTenant := func(other *requestGrant) bool { return other != nil && other.tenant == g.tenant }
 	switch {
-	case c.bytes == 0 || sameTenant(b.overLimit) || sameTenant(b.secondOverLimit):
+	case g.bytes == 0 || sameTenant(b.overLimit) || sameTenant(b.secondOverLimit):
 	case b.overLimit == nil:
-		b.overLimit = c
-	case b.secondOverLimit == nil && int64(c.size) <= b.limit/2:
-		b.secondOverLimit = c
+		b.overLimit = g
+	case b.secondOverLimit == nil && int64(g.size) <= b.limit/2:
+		b.secondOverLimit = g
 	}
-	return c.isOverLimit()
+	return g.isOverLimit()
 }
 
-// isOverLimit reports whether mayExceed has selected c. The caller must hold the budget's mutex.
-func (c *requestGrant) isOverLimit() bool {
-	return c.budget.overLimit == c || c.budget.secondOverLimit == c
+// isOverLimit reports whether mayExceed has selected g. The caller must hold the budget's mutex.
+func (g *requestGrant) isOverLimit() bool {
+	return g.budget.overLimit == g || g.budget.secondOverLimit == g
 }
 
 // resize sets the grant to n bytes without blocking, because the memory is already allocated.
-func (c *requestGrant) resize(n int64) {
-	b := c.budget
+func (g *requestGrant) resize(n int64) {
+	b := g.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	less := n < c.bytes
-	if c.addLocked(n - c.bytes); less {
-		b.notifyReleased(c)
+	less := n < g.bytes
+	if g.addLocked(n - g.bytes); less {
+		b.notifyReleased(g)
 	}
 }
 
 // shrink reduces the grant to at most n bytes.
-func (c *requestGrant) shrink(n int64) {
-	b := c.budget
+func (g *requestGrant) shrink(n int64) {
+	b := g.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if n < c.bytes {
-		c.addLocked(n - c.bytes)
-		b.notifyReleased(c)
+	if n < g.bytes {
+		g.addLocked(n - g.bytes)
+		b.notifyReleased(g)
 	}
 }
 
 // addLocked adjusts the grant by n bytes. The caller must hold the budget's mutex.
-func (c *requestGrant) addLocked(n int64) {
-	c.bytes += n
-	c.budget.usage.Add(c.tenant, n)
-	if c.receiving {
-		c.classState().unfinished += n
+func (g *requestGrant) addLocked(n int64) {
+	g.bytes += n
+	g.budget.usage.Add(g.tenant, n)
+	if g.receiving {
+		g.classState().unfinished += n
 	}
-	c.budget.counters.Acquire(inflight.RequestBytes, n)
+	g.budget.counters.Acquire(inflight.RequestBytes, n)
 }
 
 // release returns the entire grant to the budget.
-func (c *requestGrant) release() {
-	b := c.budget
+func (g *requestGrant) release() {
+	b := g.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.arriving, c) // in case the request was never fully received
-	c.addLocked(-c.bytes)
-	b.notifyReleased(c)
+	delete(b.arriving, g) // in case the request was never fully received
+	g.addLocked(-g.bytes)
+	b.notifyReleased(g)
 }
 
 // notifyReleased wakes all waiters after c released memory. The caller must hold b.mu.

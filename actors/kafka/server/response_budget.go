@@ -162,7 +162,7 @@ func (r *responseGrant) add(n int64) {
 }
 
 // isUnderPressure reports whether more than half of the budget is in use.
-func (a *responseBudget) isUnderPressure() bool { return a.used.Load() > a.limit/2 }
+func (b *responseBudget) isUnderPressure() bool { return b.used.Load() > b.limit/2 }
 
 // ReserveResponse reserves memory for a response of up to want bytes and returns the granted size.
 // It grants 0 if earlier responses are still pending or the budget is exhausted. The caller can

@@ -26,47 +26,47 @@ type sizeClassState struct {
 	overLimit  *requestGrant // may exceed the allowance, so that partial requests cannot deadlock
 }
 
-func (c *requestGrant) sizeClass() int {
+func (g *requestGrant) sizeClass() int {
 	switch {
-	case c.size <= maxSmallRequestBytes:
+	case g.size <= maxSmallRequestBytes:
 		return smallClass
-	case c.size <= maxMediumRequestBytes:
+	case g.size <= maxMediumRequestBytes:
 		return mediumClass
 	}
 	return largeClass
 }
 
-func (c *requestGrant) classState() *sizeClassState { return &c.budget.classes[c.sizeClass()] }
+func (g *requestGrant) classState() *sizeClassState { return &g.budget.classes[g.sizeClass()] }
 
 // setReceiving marks the request as partially or fully received. The caller must hold the budget's
 // mutex.
-func (c *requestGrant) setReceiving(receiving bool) {
+func (g *requestGrant) setReceiving(receiving bool) {
 	switch {
-	case receiving && !c.receiving:
-		c.classState().unfinished += c.bytes
-	case !receiving && c.receiving:
-		c.classState().unfinished -= c.bytes
+	case receiving && !g.receiving:
+		g.classState().unfinished += g.bytes
+	case !receiving && g.receiving:
+		g.classState().unfinished -= g.bytes
 	}
-	c.receiving = receiving
+	g.receiving = receiving
 }
 
-// mayOvertake reports whether c may acquire n bytes from a budget that is full of partially
+// mayOvertake reports whether g may acquire n bytes from a budget that is full of partially
 // received larger requests. The caller must hold the budget's mutex.
-func (c *requestGrant) mayOvertake(n int64) bool {
-	b, l := c.budget, c.classState()
+func (g *requestGrant) mayOvertake(n int64) bool {
+	b, l := g.budget, g.classState()
 	rest := b.usage.Total()
-	for _, larger := range b.classes[c.sizeClass()+1:] {
+	for _, larger := range b.classes[g.sizeClass()+1:] {
 		rest -= larger.unfinished
 	}
 	switch {
-	case l.overLimit == c:
+	case l.overLimit == g:
 		return true
 	case rest == b.usage.Total() || rest > b.limit:
 		return false
 	case rest == 0 || rest+n <= b.limit/overtakeDivisor:
 		return true
 	case l.overLimit == nil:
-		l.overLimit = c
+		l.overLimit = g
 	}
-	return l.overLimit == c
+	return l.overLimit == g
 }

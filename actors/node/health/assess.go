@@ -146,18 +146,18 @@ var informationalKinds = []Kind{
 var transientKinds = []Kind{Leaderless, UnderReplicated}
 
 // Assess evaluates the snapshot and returns the cluster health, with problems sorted by severity.
-func (p Snapshot) Assess() Cluster {
+func (snap Snapshot) Assess() Cluster {
 	c := Cluster{
-		ClusterID:  p.Image.ClusterID,
-		MetaLeader: p.MetaLeader,
+		ClusterID:  snap.Image.ClusterID,
+		MetaLeader: snap.MetaLeader,
 		Features:   make(map[string]int16),
 		Problems:   []Problem{},
-		Recoveries: p.Image.Recoveries,
+		Recoveries: snap.Image.Recoveries,
 	}
-	for _, name := range p.Image.FeaturesInUse() {
-		c.Features[name] = p.Image.Feature(name)
+	for _, name := range snap.Image.FeaturesInUse() {
+		c.Features[name] = snap.Image.Feature(name)
 	}
-	if c.ClusterID == "" || len(p.Image.Nodes) == 0 {
+	if c.ClusterID == "" || len(snap.Image.Nodes) == 0 {
 		c.Problems = append(c.Problems, Problem{
 			Kind: NoCluster,
 			Node: -1,
@@ -165,12 +165,12 @@ func (p Snapshot) Assess() Cluster {
 				"or its disk was declared lost",
 		})
 	}
-	for _, id := range slices.Sorted(maps.Keys(p.Image.Nodes)) {
-		c.Nodes = append(c.Nodes, p.assessNode(p.Image.Nodes[id], &c))
+	for _, id := range slices.Sorted(maps.Keys(snap.Image.Nodes)) {
+		c.Nodes = append(c.Nodes, snap.assessNode(snap.Image.Nodes[id], &c))
 	}
-	p.assessPartitions(&c)
-	for _, id := range slices.Sorted(maps.Keys(p.Reports)) {
-		p.assessReport(p.Reports[id], &c)
+	snap.assessPartitions(&c)
+	for _, id := range slices.Sorted(maps.Keys(snap.Reports)) {
+		snap.assessReport(snap.Reports[id], &c)
 	}
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
 		return cmp.Compare(slices.Index(kindsBySeverity, a.Kind), slices.Index(kindsBySeverity, b.Kind))
@@ -178,7 +178,7 @@ func (p Snapshot) Assess() Cluster {
 	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool {
 		return !slices.Contains(informationalKinds, x.Kind)
 	})
-	c.Findings = p.diagnose(&c)
+	c.Findings = snap.diagnose(&c)
 	return c
 }
 
@@ -193,17 +193,17 @@ func (c *Cluster) HasOnlyTransientProblems() bool {
 
 // assessPartitions assesses every partition and appends problems in ForEachPartition order. It
 // sorts only the topics with problems, which are typically a few out of thousands.
-func (p Snapshot) assessPartitions(c *Cluster) {
-	if p.Image.Meta != nil {
-		p.assessPartition(p.Image.Meta, c)
+func (snap Snapshot) assessPartitions(c *Cluster) {
+	if snap.Image.Meta != nil {
+		snap.assessPartition(snap.Image.Meta, c)
 		c.Partitions = Partitions{} // report its problems, but do not count it
 	}
 	all := c.Problems
 	problemsByTopic := make(map[string][]Problem)
-	for name, t := range p.Image.Topics {
+	for name, t := range snap.Image.Topics {
 		c.Problems = nil
 		for _, part := range t.Partitions {
-			p.assessPartition(part, c)
+			snap.assessPartition(part, c)
 		}
 		if c.Problems != nil {
 			problemsByTopic[name] = c.Problems
@@ -215,7 +215,9 @@ func (p Snapshot) assessPartitions(c *Cluster) {
 	c.Problems = all
 }
 
-func (p Snapshot) forEachPartition(visit func(*metadata.Partition)) { ForEachPartition(p.Image, visit) }
+func (snap Snapshot) forEachPartition(visit func(*metadata.Partition)) {
+	ForEachPartition(snap.Image, visit)
+}
 
 // ForEachPartition visits the metadata Raft group, then all partitions sorted by topic.
 func ForEachPartition(i *metadata.Image, visit func(*metadata.Partition)) {
@@ -237,11 +239,11 @@ func PartitionName(p *metadata.Partition) string {
 	return fmt.Sprintf("%s-%d", p.Topic, p.Index)
 }
 
-func (p Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
-	r, responded := p.Reports[n.ID]
+func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
+	r, responded := snap.Reports[n.ID]
 	out := Node{
 		ID:       n.ID,
-		Up:       p.Alive(n.ID),
+		Up:       snap.Alive(n.ID),
 		State:    n.State.String(),
 		Version:  n.Version,
 		Rack:     n.Rack,
@@ -257,7 +259,7 @@ func (p Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 	switch {
 	case !out.Up:
 		c.Problems = append(c.Problems, Problem{
-			Kind: NodeDown, Node: n.ID, MS: p.Outages[n.ID].Duration.Milliseconds(),
+			Kind: NodeDown, Node: n.ID, MS: snap.Outages[n.ID].Duration.Milliseconds(),
 			Reason: "unreachable from this node",
 		})
 	case !responded:
@@ -281,10 +283,10 @@ func (c *Cluster) nodeOf(id metadata.NodeID) *Node {
 	return &Node{} // the replica's node was removed
 }
 
-func (p Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
+func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	c.Partitions.Total++
 	meta := part.RaftGroup == metadata.MetaRaftGroup
-	l := p.Leader(part.RaftGroup)
+	l := snap.Leader(part.RaftGroup)
 	for i, r := range part.Replicas {
 		n := c.nodeOf(r.Node)
 		switch {
@@ -311,19 +313,19 @@ func (p Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	switch lagging := notInSync(part, l); {
 	case !l.Known:
 		c.Partitions.Leaderless++
-		up := p.votersUp(part)
-		causedBy = p.downNodesBlockingQuorum(part, up)
-		problem(Leaderless, "%s", p.leaderlessReason(part, up))
+		up := snap.votersUp(part)
+		causedBy = snap.downNodesBlockingQuorum(part, up)
+		problem(Leaderless, "%s", snap.leaderlessReason(part, up))
 	case len(lagging) > 0:
 		c.Partitions.UnderReplicated++
-		causedBy = p.allDown(lagging)
-		problem(UnderReplicated, "not in sync: %s", p.formatNodes(lagging))
+		causedBy = snap.allDown(lagging)
+		problem(UnderReplicated, "not in sync: %s", snap.formatNodes(lagging))
 	}
 	causedBy = nil
 	if l.Known && !meta {
 		c.nodeOf(l.Node).Leaders++
 	}
-	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < p.Image.NumEligibleNodes() {
+	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < snap.Image.NumEligibleNodes() {
 		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically",
 			part.ReplicationFactor(), part.TargetVoters)
 	}
@@ -357,9 +359,9 @@ func describeMove(part *metadata.Partition) string {
 }
 
 // votersUp returns the nodes of a partition's voters that are up.
-func (p Snapshot) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
+func (snap Snapshot) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
 	for _, r := range part.Members() {
-		if r.Role == metadata.Voter && !r.Lost && p.Alive(r.Node) && !slices.Contains(up, r.Node) {
+		if r.Role == metadata.Voter && !r.Lost && snap.Alive(r.Node) && !slices.Contains(up, r.Node) {
 			up = append(up, r.Node)
 		}
 	}
@@ -385,19 +387,19 @@ func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
 	return lagging
 }
 
-func (p Snapshot) leaderlessReason(part *metadata.Partition, up []metadata.NodeID) string {
-	for _, voters := range p.voterSets(part) {
+func (snap Snapshot) leaderlessReason(part *metadata.Partition, up []metadata.NodeID) string {
+	for _, voters := range snap.voterSets(part) {
 		if up, need := intersect(voters, up), len(voters)/2+1; len(up) < need {
 			missing := without(voters, up)
 			reason := fmt.Sprintf("no quorum: %d voters, %d up, %d required: %s",
-				len(voters), len(up), need, p.formatNodes(missing))
+				len(voters), len(up), need, snap.formatNodes(missing))
 			if !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != lostVoter }) {
 				reason += `; to continue without it, run: troupe cluster recover --lost ""`
 			}
 			return reason
 		}
 		reachable := intersect(voters, up)
-		if n := p.countQuarantined(part, reachable); len(reachable)-n <= len(voters)/2 {
+		if n := snap.countQuarantined(part, reachable); len(reachable)-n <= len(voters)/2 {
 			return fmt.Sprintf("no quorum: %d of %d voters are quarantined", n, len(voters))
 		}
 	}
@@ -405,10 +407,10 @@ func (p Snapshot) leaderlessReason(part *metadata.Partition, up []metadata.NodeI
 }
 
 // countQuarantined returns the number of nodes that report a quarantined replica of the partition.
-func (p Snapshot) countQuarantined(part *metadata.Partition, nodes []metadata.NodeID) (n int) {
+func (snap Snapshot) countQuarantined(part *metadata.Partition, nodes []metadata.NodeID) (n int) {
 	inPartition := func(q Quarantined) bool { return q.RaftGroup == part.RaftGroup }
 	for _, node := range nodes {
-		if slices.ContainsFunc(p.Reports[node].Quarantined, inPartition) {
+		if slices.ContainsFunc(snap.Reports[node].Quarantined, inPartition) {
 			n++
 		}
 	}
@@ -416,7 +418,7 @@ func (p Snapshot) countQuarantined(part *metadata.Partition, nodes []metadata.No
 }
 
 // formatNodes returns a comma-separated node list that marks unreachable nodes.
-func (p Snapshot) formatNodes(nodes []metadata.NodeID) string {
+func (snap Snapshot) formatNodes(nodes []metadata.NodeID) string {
 	out := ""
 	for i, n := range nodes {
 		if i > 0 {
@@ -425,7 +427,7 @@ func (p Snapshot) formatNodes(nodes []metadata.NodeID) string {
 		switch {
 		case n == lostVoter:
 			out += "a lost replica"
-		case p.Alive(n):
+		case snap.Alive(n):
 			out += fmt.Sprintf("node %d", n)
 		default:
 			out += fmt.Sprintf("node %d (down)", n)
@@ -439,9 +441,9 @@ func without(all, excluded []metadata.NodeID) []metadata.NodeID {
 }
 
 // assessReport appends the problems in one node's report to c.
-func (p Snapshot) assessReport(r Report, c *Cluster) {
+func (snap Snapshot) assessReport(r Report, c *Cluster) {
 	name := func(s storage.RaftGroupID) string {
-		if part := p.Image.RaftGroup(s); part != nil {
+		if part := snap.Image.RaftGroup(s); part != nil {
 			return PartitionName(part)
 		}
 		return fmt.Sprintf("Raft group %d", s)
@@ -478,7 +480,7 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 			Replica:   b.Replica,
 			MS:        b.MS,
 			Reason:    reason,
-			CausedBy:  p.allDown([]metadata.NodeID{b.Node}),
+			CausedBy:  snap.allDown([]metadata.NodeID{b.Node}),
 		})
 	}
 	for _, h := range r.Blockers {
@@ -486,7 +488,7 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 			Kind:   ConsumersBlocked,
 			Node:   r.Node,
 			MS:     h.MS,
-			Reason: h.Reason + p.formatBlockedGroups(h.RaftGroups...),
+			Reason: h.Reason + snap.formatBlockedGroups(h.RaftGroups...),
 		}
 		if h.RaftGroup != 0 {
 			x.Partition = name(h.RaftGroup)
@@ -494,13 +496,13 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 		c.Problems = append(c.Problems, x)
 	}
 	for _, l := range r.OverdueTxns {
-		if p.CoordinatedProducers != nil && !p.CoordinatedProducers[l.Producer] {
+		if snap.CoordinatedProducers != nil && !snap.CoordinatedProducers[l.Producer] {
 			c.Problems = append(c.Problems, Problem{
 				Kind:      ConsumersBlocked,
 				Node:      r.Node,
 				Partition: name(l.RaftGroup),
 				MS:        l.MS,
-				Reason:    l.hangingReason() + p.formatBlockedGroups(l.RaftGroup),
+				Reason:    l.hangingReason() + snap.formatBlockedGroups(l.RaftGroup),
 			})
 		}
 	}

@@ -15,17 +15,17 @@ const maxListedGroups = 10
 const hangingReasonPrefix = "producer "
 
 // hangingReason describes a transaction that is unknown to all coordinators, including the remedy.
-func (l OverdueTxn) hangingReason() string {
+func (t OverdueTxn) hangingReason() string {
 	return hangingReasonPrefix + fmt.Sprintf("%d, epoch %d, has a hanging transaction at offset %d that is unknown "+
 		"to all coordinators: read_committed consumers are blocked until you abort it with `troupe txn "+
-		"hanging TOPIC --abort`", l.Producer, l.Epoch, l.Offset)
+		"hanging TOPIC --abort`", t.Producer, t.Epoch, t.Offset)
 }
 
 // formatBlockedGroups returns a message suffix that lists the consumer groups blocked in the given
 // partitions, or "" if no group is blocked.
-func (p Snapshot) formatBlockedGroups(raftGroups ...storage.RaftGroupID) string {
+func (snap Snapshot) formatBlockedGroups(raftGroups ...storage.RaftGroupID) string {
 	var groups []string
-	for _, w := range p.BlockedGroups {
+	for _, w := range snap.BlockedGroups {
 		if slices.Contains(raftGroups, w.RaftGroup) {
 			groups = append(groups, w.Group)
 		}

@@ -66,12 +66,12 @@ func (c *Cluster) nodeDownProblems() map[metadata.NodeID]int {
 }
 
 // Harmless reports whether the problem is informational and leaves the cluster healthy.
-func (x Problem) Harmless() bool { return slices.Contains(informationalKinds, x.Kind) }
+func (p Problem) Harmless() bool { return slices.Contains(informationalKinds, p.Kind) }
 
 // allDown returns nodes if all of them are down, and nil otherwise, because a live lagging node has
 // a separate cause.
-func (p Snapshot) allDown(nodes []metadata.NodeID) []metadata.NodeID {
-	if slices.ContainsFunc(nodes, func(n metadata.NodeID) bool { return n == lostVoter || p.Alive(n) }) {
+func (snap Snapshot) allDown(nodes []metadata.NodeID) []metadata.NodeID {
+	if slices.ContainsFunc(nodes, func(n metadata.NodeID) bool { return n == lostVoter || snap.Alive(n) }) {
 		return nil
 	}
 	return nodes
@@ -79,11 +79,11 @@ func (p Snapshot) allDown(nodes []metadata.NodeID) []metadata.NodeID {
 
 // downNodesBlockingQuorum returns the unreachable voters of a partition without quorum, or nil if
 // it has a quorum.
-func (p Snapshot) downNodesBlockingQuorum(part *metadata.Partition, up []metadata.NodeID) []metadata.NodeID {
-	for _, voters := range p.voterSets(part) {
+func (snap Snapshot) downNodesBlockingQuorum(part *metadata.Partition, up []metadata.NodeID) []metadata.NodeID {
+	for _, voters := range snap.voterSets(part) {
 		if len(intersect(voters, up)) < len(voters)/2+1 {
 			return slices.DeleteFunc(without(voters, up), func(n metadata.NodeID) bool {
-				return n == lostVoter || p.Alive(n)
+				return n == lostVoter || snap.Alive(n)
 			})
 		}
 	}

@@ -11,10 +11,10 @@ import (
 
 // diagnose applies the shared diagnosis rules to an assessment, and appends a finding for each kind
 // of problem that only node reports reveal.
-func (p Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
+func (snap Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
 	all := []diagnosis.Finding{}
 	if !c.Healthy {
-		all = append(all, p.evidence(c).Diagnose()...)
+		all = append(all, snap.evidence(c).Diagnose()...)
 	}
 	index := map[diagnosis.Code]int{}
 	for _, cause := range c.Causes() {
@@ -36,12 +36,12 @@ func (p Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
 // maxEvidenceLines limits the problems quoted in one finding.
 const maxEvidenceLines = 5
 
-func (p Snapshot) evidence(c *Cluster) diagnosis.Cluster {
-	e := diagnosis.Cluster{Observer: int32(p.Self), NoMetadataLeader: p.MetaLeader < 0}
+func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
+	e := diagnosis.Cluster{Observer: int32(snap.Self), NoMetadataLeader: snap.MetaLeader < 0}
 	for _, n := range c.Nodes {
-		outage := p.Outages[n.ID]
+		outage := snap.Outages[n.ID]
 		node := diagnosis.Node{ID: int32(n.ID), Connected: n.Up, Downtime: outage.Duration, Stopped: outage.Graceful}
-		for _, s := range p.Reports[n.ID].Stalls {
+		for _, s := range snap.Reports[n.ID].Stalls {
 			if s.Phase == OutOfSpace {
 				node.DiskLow = s.Detail
 			}
@@ -53,24 +53,24 @@ func (p Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 	for _, x := range c.Problems {
 		affected[x.Partition] = true
 	}
-	p.forEachPartition(func(part *metadata.Partition) {
+	snap.forEachPartition(func(part *metadata.Partition) {
 		if part.RaftGroup == metadata.MetaRaftGroup {
 			e.Voters = nodeIDs(VoterNodes(part))
 		} else if affected[PartitionName(part)] {
-			e.Partitions = append(e.Partitions, p.PartitionEvidence(part))
+			e.Partitions = append(e.Partitions, snap.PartitionEvidence(part))
 		}
 	})
 	return e
 }
 
-// PartitionEvidence returns the replication state of a partition. It uses only p.Image and p.Leader.
-func (p Snapshot) PartitionEvidence(part *metadata.Partition) diagnosis.Partition {
+// PartitionEvidence returns the replication state of a partition. It uses only snap.Image and snap.Leader.
+func (snap Snapshot) PartitionEvidence(part *metadata.Partition) diagnosis.Partition {
 	e := diagnosis.Partition{Leader: -1, Voters: nodeIDs(VoterNodes(part))}
 	e.Topic, e.Partition = part.Topic, part.Index
-	if l := p.Leader(part.RaftGroup); l.Known {
+	if l := snap.Leader(part.RaftGroup); l.Known {
 		e.Leader, e.InSync, e.OutOfSync = int32(l.Node), len(l.InSync), nodeIDs(notInSync(part, l))
 	}
-	if t := p.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
+	if t := snap.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
 		e.MinISR = t.MinISR(part)
 	}
 	return e
@@ -124,16 +124,16 @@ func reportedFinding(x Problem) (diagnosis.Finding, bool) {
 }
 
 // describe returns the problem's location, duration and reason.
-func (x Problem) describe() string {
-	if x.Node < 0 {
-		return x.Reason
+func (p Problem) describe() string {
+	if p.Node < 0 {
+		return p.Reason
 	}
-	text := fmt.Sprintf("node %d", x.Node)
-	if x.Partition != "" {
-		text += ", " + x.Partition
+	text := fmt.Sprintf("node %d", p.Node)
+	if p.Partition != "" {
+		text += ", " + p.Partition
 	}
-	if x.MS > 0 {
-		text += fmt.Sprintf(", for %s", (time.Duration(x.MS) * time.Millisecond).Round(time.Second))
+	if p.MS > 0 {
+		text += fmt.Sprintf(", for %s", (time.Duration(p.MS) * time.Millisecond).Round(time.Second))
 	}
-	return text + ": " + x.Reason
+	return text + ": " + p.Reason
 }

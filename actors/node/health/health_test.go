@@ -71,23 +71,23 @@ func newTestCluster(t *testing.T) *testCluster {
 
 // kill marks a node as down, removes it from all ISRs, and elects a new leader wherever a quorum
 // remains.
-func (s *testCluster) kill(n metadata.NodeID) {
-	s.down = append(s.down, n)
-	delete(s.Reports, n)
-	s.forEachPartition(func(p *metadata.Partition) {
-		l := s.leaders[p.RaftGroup]
+func (c *testCluster) kill(n metadata.NodeID) {
+	c.down = append(c.down, n)
+	delete(c.Reports, n)
+	c.forEachPartition(func(p *metadata.Partition) {
+		l := c.leaders[p.RaftGroup]
 		l.InSync = without(l.InSync, []metadata.NodeID{n})
 		if len(l.InSync) <= p.ReplicationFactor()/2 {
 			l = Leader{}
 		} else if l.Node == n {
 			l.Node = l.InSync[0]
 		}
-		s.leaders[p.RaftGroup] = l
+		c.leaders[p.RaftGroup] = l
 	})
 }
 
-func (s *testCluster) problems() (all []string) {
-	for _, p := range s.Assess().Problems {
+func (c *testCluster) problems() (all []string) {
+	for _, p := range c.Assess().Problems {
 		all = append(all, fmt.Sprintf("%s %d %s: %s", p.Kind, p.Node, p.Partition, p.Reason))
 	}
 	return all

@@ -9,19 +9,19 @@ import (
 
 // StopBlockers returns the consequences of stopping node n now, other than brief leader changes. An
 // empty result means that stopping is safe.
-func (p Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
-	if p.Image.Nodes[n] == nil {
+func (snap Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
+	if snap.Image.Nodes[n] == nil {
 		return []string{fmt.Sprintf("node %d does not exist in the cluster", n)}
 	}
 	// An impaired node remains in the ISR of idle partitions, but may be unable to persist a write.
 	unavailable := []metadata.NodeID{n}
-	for id, r := range p.Reports {
+	for id, r := range snap.Reports {
 		if slices.ContainsFunc(r.Stalls, func(s Stall) bool { return s.Phase == Impaired }) {
 			unavailable = append(unavailable, id)
 		}
 	}
-	p.forEachPartition(func(part *metadata.Partition) {
-		if reason := p.stopBlocker(part, n, unavailable); reason != "" {
+	snap.forEachPartition(func(part *metadata.Partition) {
+		if reason := snap.stopBlocker(part, n, unavailable); reason != "" {
 			reasons = append(reasons, PartitionName(part)+": "+reason)
 		}
 	})
@@ -30,15 +30,15 @@ func (p Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 
 // stopBlocker returns the reason why the partition cannot tolerate stopping node n, or "" if it
 // can. unavailable lists n and the impaired nodes.
-func (p Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, unavailable []metadata.NodeID) string {
-	sets := p.voterSets(part)
+func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, unavailable []metadata.NodeID) string {
+	sets := snap.voterSets(part)
 	if !slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return slices.Contains(voters, n) }) {
 		return ""
 	}
-	l := p.Leader(part.RaftGroup)
+	l := snap.Leader(part.RaftGroup)
 	rest := without(l.InSync, unavailable)
 	minISR := 0
-	if t := p.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
+	if t := snap.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
 		minISR = t.MinISR(part)
 	}
 	switch {
@@ -51,7 +51,7 @@ func (p Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, unava
 		remaining := intersect(voters, rest)
 		if need := len(voters)/2 + 1; len(remaining) < need {
 			return fmt.Sprintf("%d of %d voters would remain in sync, %d are needed; not in sync: %s",
-				len(remaining), len(voters), need, p.formatNodes(without(voters, append(remaining, n))))
+				len(remaining), len(voters), need, snap.formatNodes(without(voters, append(remaining, n))))
 		}
 	}
 	if len(rest) < minISR {
@@ -67,10 +67,10 @@ const lostVoter metadata.NodeID = -1
 // voterSets returns the partition's current voter nodes, not its target assignment. Each set needs
 // a majority, and joint consensus has two sets. The leader's report takes precedence over the
 // metadata.
-func (p Snapshot) voterSets(part *metadata.Partition) [][]metadata.NodeID {
-	for _, r := range p.Reports {
+func (snap Snapshot) voterSets(part *metadata.Partition) [][]metadata.NodeID {
+	for _, r := range snap.Reports {
 		at := slices.IndexFunc(r.Members, func(m VoterSets) bool { return m.RaftGroup == part.RaftGroup })
-		if at >= 0 && p.Leader(part.RaftGroup).Node == r.Node {
+		if at >= 0 && snap.Leader(part.RaftGroup).Node == r.Node {
 			return r.Members[at].Sets
 		}
 	}

@@ -53,14 +53,14 @@ const minRetentionMS = 5 * 60 * 1000
 
 // Add records a group's lag and returns a copy of its series and whether it is new. If the History
 // is full, the returned single-point series is not stored.
-func (k *History) Add(g Group, now time.Time, records int64) (s Series, isNew bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	e := k.series[g.key()]
+func (h *History) Add(g Group, now time.Time, records int64) (s Series, isNew bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	e := h.series[g.key()]
 	if isNew = e == nil; isNew {
 		e = &entry{spacing: initialSpacingMS}
-		if k.ensureCapacity(now.UnixMilli()) {
-			k.series[g.key()] = e
+		if h.ensureCapacity(now.UnixMilli()) {
+			h.series[g.key()] = e
 		}
 	}
 	e.Series, e.spacing = e.add(Point{now.UnixMilli(), records}, e.spacing)
@@ -69,28 +69,28 @@ func (k *History) Add(g Group, now time.Time, records int64) (s Series, isNew bo
 
 // ensureCapacity reports whether another series fits, evicting the least recently updated series if
 // allowed.
-func (k *History) ensureCapacity(now int64) bool {
-	if k.series == nil {
-		k.series = make(map[string]*entry)
+func (h *History) ensureCapacity(now int64) bool {
+	if h.series == nil {
+		h.series = make(map[string]*entry)
 	}
-	if len(k.series) < maxSeries {
+	if len(h.series) < maxSeries {
 		return true
 	}
-	if now < k.fullUntil {
+	if now < h.fullUntil {
 		return false // avoids a full scan for every rejected group
 	}
-	oldest, since := k.leastRecentlyUpdated()
-	if k.fullUntil = since + minRetentionMS; now < k.fullUntil {
+	oldest, since := h.leastRecentlyUpdated()
+	if h.fullUntil = since + minRetentionMS; now < h.fullUntil {
 		return false
 	}
-	delete(k.series, oldest)
+	delete(h.series, oldest)
 	return true
 }
 
 // leastRecentlyUpdated returns the key and last update time of the stalest series.
-func (k *History) leastRecentlyUpdated() (oldest string, since int64) {
+func (h *History) leastRecentlyUpdated() (oldest string, since int64) {
 	since = math.MaxInt64
-	for key, s := range k.series {
+	for key, s := range h.series {
 		if at := s.Series[len(s.Series)-1].At; at < since {
 			oldest, since = key, at
 		}
@@ -99,10 +99,10 @@ func (k *History) leastRecentlyUpdated() (oldest string, since int64) {
 }
 
 // Read returns a copy of a group's series, or nil.
-func (k *History) Read(g Group) Series {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if e := k.series[g.key()]; e != nil {
+func (h *History) Read(g Group) Series {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if e := h.series[g.key()]; e != nil {
 		return slices.Clone(e.Series)
 	}
 	return nil
@@ -110,10 +110,10 @@ func (k *History) Read(g Group) Series {
 
 // Prepend replaces the start of a group's series with points from another source and returns the
 // result. If the group is not stored, it returns earlier.
-func (k *History) Prepend(g Group, earlier Series) Series {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	e := k.series[g.key()]
+func (h *History) Prepend(g Group, earlier Series) Series {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	e := h.series[g.key()]
 	if e == nil {
 		return earlier
 	}

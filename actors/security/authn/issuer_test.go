@@ -17,9 +17,9 @@ type notifyingWriter struct {
 	done func()
 }
 
-func (l *notifyingWriter) Write(b []byte) (int, error) {
-	defer l.done()
-	return l.Builder.Write(b)
+func (w *notifyingWriter) Write(b []byte) (int, error) {
+	defer w.done()
+	return w.Builder.Write(b)
 }
 
 // Credentials in the JWKS URL reach the issuer but never appear in logs or errors.

@@ -52,70 +52,70 @@ type bucket struct {
 // hasToken reports whether another failure is within the limit. A nil bucket is full.
 func (b *bucket) hasToken(now time.Time) bool { return b == nil || b.limiter.TokensAt(now) >= 1 }
 
-// origins returns the address and user keys of an attempt. The caller must hold a.mu.
-func (a *loginLimiter) origins(from netip.Addr, user string) [2]origin {
-	if a.buckets == nil {
-		a.buckets, a.seed = make(map[origin]*bucket), maphash.MakeSeed()
+// origins returns the address and user keys of an attempt. The caller must hold l.mu.
+func (l *loginLimiter) origins(from netip.Addr, user string) [2]origin {
+	if l.buckets == nil {
+		l.buckets, l.seed = make(map[origin]*bucket), maphash.MakeSeed()
 	}
 	n := preauth.SourcePrefix(from)
-	return [2]origin{{n, 0}, {n, uint16(maphash.String(a.seed, user)%usersPerAddress) + 1}}
+	return [2]origin{{n, 0}, {n, uint16(maphash.String(l.seed, user)%usersPerAddress) + 1}}
 }
 
 // allowAttempt reports whether a login may be verified. Concurrent attempts, roughly one per CPU,
 // can together exceed the limit, which extends the subsequent lockout.
-func (a *loginLimiter) allowAttempt(from netip.Addr, user string, now time.Time) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	origins := a.origins(from, user)
-	addressBucket, userBucket := a.buckets[origins[0]], a.buckets[origins[1]]
+func (l *loginLimiter) allowAttempt(from netip.Addr, user string, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	origins := l.origins(from, user)
+	addressBucket, userBucket := l.buckets[origins[0]], l.buckets[origins[1]]
 	return userBucket.hasToken(now) && (userBucket != nil && userBucket.hasSucceeded || addressBucket.hasToken(now))
 }
 
 // recordSuccess exempts the user from the per-address limit.
-func (a *loginLimiter) recordSuccess(from netip.Addr, user string, now time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.bucketLocked(a.origins(from, user)[1], now).hasSucceeded = true
+func (l *loginLimiter) recordSuccess(from netip.Addr, user string, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bucketLocked(l.origins(from, user)[1], now).hasSucceeded = true
 }
 
 // recordFailure charges a failed login to its address and user buckets.
-func (a *loginLimiter) recordFailure(from netip.Addr, user string, now time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, o := range a.origins(from, user) {
+func (l *loginLimiter) recordFailure(from netip.Addr, user string, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, o := range l.origins(from, user) {
 		// Unlike AllowN, ReserveN also charges concurrent failures that exceed the burst.
-		a.bucketLocked(o, now).limiter.ReserveN(now, 1)
+		l.bucketLocked(o, now).limiter.ReserveN(now, 1)
 	}
 }
 
-// bucketLocked returns the bucket for o, creating it if necessary. The caller must hold a.mu.
-func (a *loginLimiter) bucketLocked(o origin, now time.Time) *bucket {
-	if b := a.buckets[o]; b != nil {
+// bucketLocked returns the bucket for o, creating it if necessary. The caller must hold l.mu.
+func (l *loginLimiter) bucketLocked(o origin, now time.Time) *bucket {
+	if b := l.buckets[o]; b != nil {
 		return b
 	}
-	if len(a.buckets) >= maxBuckets {
-		a.evictBuckets(now)
+	if len(l.buckets) >= maxBuckets {
+		l.evictBuckets(now)
 	}
 	limit, burst := rate.Limit(userFailuresPerSecond), userFailureBurst
 	if o.user == 0 {
 		limit, burst = addressFailuresPerSecond, addressFailureBurst
 	}
-	a.buckets[o] = &bucket{limiter: rate.NewLimiter(limit, burst)}
-	return a.buckets[o]
+	l.buckets[o] = &bucket{limiter: rate.NewLimiter(limit, burst)}
+	return l.buckets[o]
 }
 
 // evictBuckets deletes full buckets without a successful login, then arbitrary buckets if
 // necessary.
-func (a *loginLimiter) evictBuckets(now time.Time) {
-	for o, b := range a.buckets {
+func (l *loginLimiter) evictBuckets(now time.Time) {
+	for o, b := range l.buckets {
 		if !b.hasSucceeded && b.limiter.TokensAt(now) >= float64(b.limiter.Burst()) {
-			delete(a.buckets, o)
+			delete(l.buckets, o)
 		}
 	}
-	for o := range a.buckets {
-		if len(a.buckets) < maxBuckets*3/4 { // leave headroom to amortize the scan
+	for o := range l.buckets {
+		if len(l.buckets) < maxBuckets*3/4 { // leave headroom to amortize the scan
 			return
 		}
-		delete(a.buckets, o)
+		delete(l.buckets, o)
 	}
 }

@@ -16,8 +16,8 @@ type singleUser struct {
 	credential sasl.Credential
 }
 
-func (a singleUser) Credential(_ sasl.Scram, user string) (sasl.Credential, bool) {
-	return a.credential, user == "alice"
+func (u singleUser) Credential(_ sasl.Scram, user string) (sasl.Credential, bool) {
+	return u.credential, user == "alice"
 }
 
 func newScramListener(t *testing.T) *Listener {
@@ -110,11 +110,11 @@ type mutableUser struct {
 	credential *sasl.Credential
 }
 
-func (c *mutableUser) Credential(_ sasl.Scram, user string) (sasl.Credential, bool) {
-	if c.credential == nil || user != "alice" {
+func (u *mutableUser) Credential(_ sasl.Scram, user string) (sasl.Credential, bool) {
+	if u.credential == nil || user != "alice" {
 		return sasl.Credential{}, false
 	}
-	return *c.credential, true
+	return *u.credential, true
 }
 
 // Delaying the final SCRAM message does not preserve a changed or deleted password.

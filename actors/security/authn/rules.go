@@ -88,8 +88,8 @@ func convertJavaReplacement(java string, pattern *regexp.Regexp) (converted stri
 var errNoRule = errors.New("no rule in ssl.principal.mapping.rules matches the certificate subject")
 
 // apply maps a subject to a user name with the first matching rule, or returns errNoRule.
-func (all rules) apply(name string) (string, error) {
-	for _, r := range all {
+func (rs rules) apply(name string) (string, error) {
+	for _, r := range rs {
 		if r.pattern == nil {
 			return name, nil
 		}

@@ -36,13 +36,13 @@ type revalidatingExchange struct {
 }
 
 // Step implements sasl.Exchange.
-func (u *revalidatingExchange) Step(token []byte) ([]byte, *sasl.Identity, error) {
-	response, outcome, err := u.Exchange.Step(token)
+func (e *revalidatingExchange) Step(token []byte) ([]byte, *sasl.Identity, error) {
+	response, outcome, err := e.Exchange.Step(token)
 	if err != nil || outcome == nil || outcome.IsDelegationToken {
 		return response, outcome, err
 	}
-	if current, ok := u.security.options.Users.Credential(u.mechanism, outcome.User); !ok ||
-		!bytes.Equal(current.StoredKey, u.key) {
+	if current, ok := e.security.options.Users.Credential(e.mechanism, outcome.User); !ok ||
+		!bytes.Equal(current.StoredKey, e.key) {
 		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}
 	}
 	return response, outcome, nil

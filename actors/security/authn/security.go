@@ -168,9 +168,9 @@ func (s *Security) Stats() (r Stats) {
 }
 
 // addExpiry appends the expiration time of i, if it has one.
-func (r *Stats) addExpiry(name string, i *certs.Identity) {
+func (s *Stats) addExpiry(name string, i *certs.Identity) {
 	if !i.NotAfter.IsZero() {
-		r.Certificates = append(r.Certificates, Expiry{name, i.NotAfter})
+		s.Certificates = append(s.Certificates, Expiry{name, i.NotAfter})
 	}
 }
 

@@ -20,17 +20,17 @@ func NewIndex(all []metadata.ACL) *Index {
 }
 
 // Candidates returns an ordered superset of the ACLs that match f.
-func (x *Index) Candidates(f Filter) []metadata.ACL {
-	fewest := x.all
+func (i *Index) Candidates(f Filter) []metadata.ACL {
+	fewest := i.all
 	narrow := func(by map[string][]metadata.ACL, named *string) {
 		if named != nil && len(by[*named]) < len(fewest) {
 			fewest = by[*named]
 		}
 	}
 	if f.Pattern != patternMatch { // MATCH also selects prefixes and the wildcard
-		narrow(x.byName, f.Name)
+		narrow(i.byName, f.Name)
 	}
-	narrow(x.byPrincipal, f.Principal)
-	narrow(x.byHost, f.Host)
+	narrow(i.byPrincipal, f.Principal)
+	narrow(i.byHost, f.Host)
 	return fewest
 }

@@ -42,32 +42,32 @@ func newPrincipalACLs(list []metadata.ACL) *principalACLs {
 	}
 }
 
-// isBuiltFrom reports whether b was built from this same slice, by identity.
-func (b *principalACLs) isBuiltFrom(list []metadata.ACL) bool {
-	return len(b.list) == len(list) && &b.list[0] == &list[0]
+// isBuiltFrom reports whether a was built from this same slice, by identity.
+func (a *principalACLs) isBuiltFrom(list []metadata.ACL) bool {
+	return len(a.list) == len(list) && &a.list[0] == &list[0]
 }
 
-// versionOrZero returns b's unique version, or 0 if b is nil.
-func (b *principalACLs) versionOrZero() uint64 {
-	if b == nil {
+// versionOrZero returns a's unique version, or 0 if a is nil.
+func (a *principalACLs) versionOrZero() uint64 {
+	if a == nil {
 		return 0
 	}
-	return uint64(b.version)
+	return uint64(a.version)
 }
 
-func (b *principalACLs) acls() []metadata.ACL {
-	if b == nil {
+func (a *principalACLs) acls() []metadata.ACL {
+	if a == nil {
 		return nil
 	}
-	return b.list
+	return a.list
 }
 
 // indexFor returns the index for a resource type. It never returns nil.
-func (b *principalACLs) indexFor(k Kind) *resourceIndex {
-	if b == nil || k < 0 || int(k) >= numKinds {
+func (a *principalACLs) indexFor(k Kind) *resourceIndex {
+	if a == nil || k < 0 || int(k) >= numKinds {
 		return &emptyIndex
 	}
-	return &b.indexes()[k]
+	return &a.indexes()[k]
 }
 
 var emptyIndex resourceIndex
@@ -118,16 +118,16 @@ func (q *accessQuery) applyGrants(g *grants) {
 }
 
 // evaluate applies the grants that match name, cheapest lookup first, until q is decided.
-func (s *resourceIndex) evaluate(q *accessQuery, name string) {
-	if q.applyGrants(&s.wildcard); q.isDecided() {
+func (i *resourceIndex) evaluate(q *accessQuery, name string) {
+	if q.applyGrants(&i.wildcard); q.isDecided() {
 		return
 	}
-	if g := s.literal[name]; g != nil {
+	if g := i.literal[name]; g != nil {
 		if q.applyGrants(g); q.isDecided() {
 			return
 		}
 	}
-	if g := s.prefixed.longestMatch(name); g != nil {
+	if g := i.prefixed.longestMatch(name); g != nil {
 		q.applyGrants(g)
 	}
 }
@@ -150,19 +150,19 @@ func buildIndexes(list []metadata.ACL) *[numKinds]resourceIndex {
 
 // grantsOf returns the grants for a's pattern, creating them if necessary. ACLs must be added in
 // name order.
-func (s *resourceIndex) grantsOf(a metadata.ACL) *grants {
+func (i *resourceIndex) grantsOf(a metadata.ACL) *grants {
 	switch {
 	case a.Pattern == Prefixed:
-		return s.prefixed.getOrAppend(a.Name)
+		return i.prefixed.getOrAppend(a.Name)
 	case a.Name == Wildcard:
-		return &s.wildcard
-	case s.literal == nil:
-		s.literal = make(map[string]*grants)
+		return &i.wildcard
+	case i.literal == nil:
+		i.literal = make(map[string]*grants)
 	}
-	g := s.literal[a.Name]
+	g := i.literal[a.Name]
 	if g == nil {
 		g = new(grants)
-		s.literal[a.Name] = g
+		i.literal[a.Name] = g
 	}
 	return g
 }

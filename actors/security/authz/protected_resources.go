@@ -36,11 +36,11 @@ func newProtectedResources(acls *metadata.ACLs) *protectedResources {
 }
 
 // contains reports whether any ACL matches r. Unknown resource types count as protected.
-func (n *protectedResources) contains(r Resource) bool {
-	if r.Kind < 0 || int(r.Kind) >= numKinds || n.wildcard[r.Kind] || n.literal[r] {
+func (p *protectedResources) contains(r Resource) bool {
+	if r.Kind < 0 || int(r.Kind) >= numKinds || p.wildcard[r.Kind] || p.literal[r] {
 		return true
 	}
-	all := n.prefixed[r.Kind]
+	all := p.prefixed[r.Kind]
 	at, found := slices.BinarySearch(all, r.Name)
 	return found || at > 0 && strings.HasPrefix(r.Name, all[at-1])
 }

@@ -76,16 +76,16 @@ func NewRulesCache(s Settings) *RulesCache {
 
 // RulesFor returns the Rules for acls. It rebuilds them if the ACLs changed, which takes at most a
 // few milliseconds.
-func (g *RulesCache) RulesFor(acls *metadata.ACLs) *Rules {
-	if r := g.rules.Load(); r.acls == acls {
+func (c *RulesCache) RulesFor(acls *metadata.ACLs) *Rules {
+	if r := c.rules.Load(); r.acls == acls {
 		return r
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	r := g.rules.Load()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.rules.Load()
 	if r.acls != acls {
 		r = r.WithACLs(acls)
-		g.rules.Store(r)
+		c.rules.Store(r)
 	}
 	return r
 }

@@ -35,10 +35,10 @@ func init() {
 }
 
 // DeriveKey implements pkcs8.KDFParameters.
-func (d pbkdf2Params) DeriveKey(password []byte, size int) ([]byte, error) {
-	h := hashesByOID[d.Hash.Algorithm.String()]
+func (p pbkdf2Params) DeriveKey(password []byte, size int) ([]byte, error) {
+	h := hashesByOID[p.Hash.Algorithm.String()]
 	if h == nil {
 		return nil, errors.New("unsupported PBKDF2 hash function")
 	}
-	return pbkdf2.Key(h, string(password), d.Salt, d.Iterations, size)
+	return pbkdf2.Key(h, string(password), p.Salt, p.Iterations, size)
 }

@@ -20,9 +20,9 @@ type Handshake struct {
 	holdsSlot bool // always false once finished
 }
 
-// WrapHandshake returns a connection whose TLS handshake work is limited by t.
-func (t *FairSemaphore) WrapHandshake(c net.Conn) *Handshake {
-	return &Handshake{Conn: c, slots: t, ended: make(chan struct{})}
+// WrapHandshake returns a connection whose TLS handshake work is limited by s.
+func (s *FairSemaphore) WrapHandshake(c net.Conn) *Handshake {
+	return &Handshake{Conn: c, slots: s, ended: make(chan struct{})}
 }
 
 // Read implements net.Conn. It releases the slot while reading and acquires one before returning

@@ -35,8 +35,8 @@ func NewFairSemaphore(limit int) *FairSemaphore {
 
 // Acquire waits for a slot, which the caller must Release. It returns false without a slot if
 // cancel is closed first.
-func (t *FairSemaphore) Acquire(from netip.Addr, cancel <-chan struct{}) bool {
-	q, waiter := t.acquireOrEnqueue(SourcePrefix(from))
+func (s *FairSemaphore) Acquire(from netip.Addr, cancel <-chan struct{}) bool {
+	q, waiter := s.acquireOrEnqueue(SourcePrefix(from))
 	if q == nil {
 		return true
 	}
@@ -46,57 +46,57 @@ func (t *FairSemaphore) Acquire(from netip.Addr, cancel <-chan struct{}) bool {
 		return true
 	case <-cancel:
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	select {
 	case <-granted: // granted concurrently with the cancellation
-		t.releaseLocked()
+		s.releaseLocked()
 	default:
-		t.removeWaiter(q, waiter)
+		s.removeWaiter(q, waiter)
 	}
 	return false
 }
 
 // Release frees a slot.
-func (t *FairSemaphore) Release() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.releaseLocked()
+func (s *FairSemaphore) Release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.releaseLocked()
 }
 
 // acquireOrEnqueue takes a free slot and returns nil, or adds a waiter to the address's queue and
 // returns both.
-func (t *FairSemaphore) acquireOrEnqueue(from netip.Prefix) (*waitQueue, *list.Element) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.free > 0 {
-		t.free--
+func (s *FairSemaphore) acquireOrEnqueue(from netip.Prefix) (*waitQueue, *list.Element) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.free > 0 {
+		s.free--
 		return nil, nil
 	}
-	q := t.queues[from]
+	q := s.queues[from]
 	if q == nil {
 		q = &waitQueue{from: from}
-		t.queues[from], q.element = q, t.rotation.PushBack(q)
+		s.queues[from], q.element = q, s.rotation.PushBack(q)
 	}
 	return q, q.waiting.PushBack(make(chan struct{}))
 }
 
-// releaseLocked passes a slot to the next waiter, or marks it free. The caller must hold t.mu.
-func (t *FairSemaphore) releaseLocked() {
-	if t.rotation.Len() == 0 {
-		t.free++
+// releaseLocked passes a slot to the next waiter, or marks it free. The caller must hold s.mu.
+func (s *FairSemaphore) releaseLocked() {
+	if s.rotation.Len() == 0 {
+		s.free++
 		return
 	}
-	q := t.rotation.Front().Value.(*waitQueue)
-	t.rotation.MoveToBack(q.element)
+	q := s.rotation.Front().Value.(*waitQueue)
+	s.rotation.MoveToBack(q.element)
 	close(q.waiting.Front().Value.(chan struct{}))
-	t.removeWaiter(q, q.waiting.Front())
+	s.removeWaiter(q, q.waiting.Front())
 }
 
-// removeWaiter deletes waiter from q and drops q if it is empty. The caller must hold t.mu.
-func (t *FairSemaphore) removeWaiter(q *waitQueue, waiter *list.Element) {
+// removeWaiter deletes waiter from q and drops q if it is empty. The caller must hold s.mu.
+func (s *FairSemaphore) removeWaiter(q *waitQueue, waiter *list.Element) {
 	if q.waiting.Remove(waiter); q.waiting.Len() == 0 {
-		t.rotation.Remove(q.element)
-		delete(t.queues, q.from)
+		s.rotation.Remove(q.element)
+		delete(s.queues, q.from)
 	}
 }

@@ -60,46 +60,46 @@ type batchBuilder struct {
 
 // add appends the dead-letter record for offset. It returns false if the batch is full or the
 // record exceeds maxHops. The first record always fits.
-func (s *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original batch.Record) bool {
-	headers := s.headers(l, offset)
-	if s.countHops {
+func (b *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original batch.Record) bool {
+	headers := b.headers(l, offset)
+	if b.countHops {
 		hops := hopCount(original) + 1
 		if hops > maxHops {
 			return false
 		}
 		headers = append(headers, batch.Header{Key: headerHops, Value: strconv.AppendInt(nil, int64(hops), 10)})
 	}
-	if !s.copyRecords {
+	if !b.copyRecords {
 		original = batch.Record{}
 	}
 	r := batch.Record{
-		Timestamp: s.now,
+		Timestamp: b.now,
 		Key:       original.Key,
 		Value:     original.Value,
 		Headers:   slices.Concat(headers, withoutReservedHeaders(original.Headers)),
 	}
 	n := maxEncodedSize(r)
-	if batch.HeaderBytes+n > s.maxBytes { // too large to copy; write only the context headers
-		r = batch.Record{Timestamp: s.now, Headers: headers}
+	if batch.HeaderBytes+n > b.maxBytes { // too large to copy; write only the context headers
+		r = batch.Record{Timestamp: b.now, Headers: headers}
 		n = maxEncodedSize(r)
 	}
-	if len(s.records) > 0 && batch.HeaderBytes+s.bytes+n > s.targetBytes {
+	if len(b.records) > 0 && batch.HeaderBytes+b.bytes+n > b.targetBytes {
 		return false
 	}
-	s.records, s.bytes = append(s.records, r), s.bytes+n
+	b.records, b.bytes = append(b.records, r), b.bytes+n
 	return true
 }
 
-func (s *batchBuilder) headers(l sharedelivery.DeadLetter, offset int64) []batch.Header {
+func (b *batchBuilder) headers(l sharedelivery.DeadLetter, offset int64) []batch.Header {
 	cause := causeDeliveryLimit
 	if l.Rejected {
 		cause = causeRejected
 	}
 	return []batch.Header{
-		{Key: HeaderTopic, Value: []byte(s.topic)},
-		{Key: HeaderPartition, Value: strconv.AppendInt(nil, int64(s.partition), 10)},
+		{Key: HeaderTopic, Value: []byte(b.topic)},
+		{Key: HeaderPartition, Value: strconv.AppendInt(nil, int64(b.partition), 10)},
 		{Key: HeaderOffset, Value: strconv.AppendInt(nil, offset, 10)},
-		{Key: HeaderGroup, Value: []byte(s.group)},
+		{Key: HeaderGroup, Value: []byte(b.group)},
 		{Key: HeaderCount, Value: strconv.AppendInt(nil, int64(l.Count), 10)},
 		{Key: HeaderMessage, Value: []byte(cause)},
 	}
@@ -127,15 +127,15 @@ func maxEncodedSize(r batch.Record) int {
 
 // fill adds records for ranges until the batch is full and returns the exclusive end offset. It
 // adds nothing if the first record exceeds maxHops. With a nil read, records contain only headers.
-func (s *batchBuilder) fill(ranges []sharedelivery.DeadLetter, read ReadFunc) (upto int64) {
+func (b *batchBuilder) fill(ranges []sharedelivery.DeadLetter, read ReadFunc) (upto int64) {
 	upto = ranges[len(ranges)-1].Last + 1
 	var original map[int64]batch.Record
 	if read != nil {
-		original, upto = readOriginals(ranges, read, s.targetBytes, s.maxBytes)
+		original, upto = readOriginals(ranges, read, b.targetBytes, b.maxBytes)
 	}
 	for _, l := range ranges {
 		for offset := l.First; offset <= min(l.Last, upto-1); offset++ {
-			if !s.add(l, offset, original[offset]) {
+			if !b.add(l, offset, original[offset]) {
 				return offset
 			}
 		}

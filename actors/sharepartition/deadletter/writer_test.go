@@ -90,7 +90,7 @@ func newWriterFixture(t *testing.T) *writerFixture {
 	return d
 }
 
-func (d *writerFixture) read(offset int64) (batch.Batch, error) {
+func (f *writerFixture) read(offset int64) (batch.Batch, error) {
 	var records []batch.Record
 	for i := range 5 {
 		r := batch.Record{
@@ -108,16 +108,16 @@ func (d *writerFixture) read(offset int64) (batch.Batch, error) {
 }
 
 // write submits a request and returns its completed end offset.
-func (d *writerFixture) write(to Destination, all ...sharedelivery.DeadLetter) int64 {
-	d.Helper()
+func (f *writerFixture) write(to Destination, all ...sharedelivery.DeadLetter) int64 {
+	f.Helper()
 	done := make(chan int64, 2)
-	d.w.Write(Request{
+	f.w.Write(Request{
 		Key:       sharestate.Key{Group: group, Topic: [16]byte{1}, Partition: 5},
-		IsLeader:  func() bool { return d.isLeader },
-		Read:      d.read,
+		IsLeader:  func() bool { return f.isLeader },
+		Read:      f.read,
 		To:        to,
 		Ranges:    all,
-		OnDropped: func(err error) { d.dropErr = err },
+		OnDropped: func(err error) { f.dropErr = err },
 	}, func(upto int64) { done <- upto })
 	return <-done
 }
@@ -130,11 +130,11 @@ func rejectedRange(first, last int64) sharedelivery.DeadLetter {
 }
 
 // written returns the source offset and value of each dead-letter record.
-func (d *writerFixture) written() (all []string) {
-	for _, b := range d.appended {
+func (f *writerFixture) written() (all []string) {
+	for _, b := range f.appended {
 		records, err := b.Records()
 		if err != nil {
-			d.Fatal(err)
+			f.Fatal(err)
 		}
 		for _, r := range records {
 			all = append(all, string(r.Headers[2].Value)+" "+string(r.Value))

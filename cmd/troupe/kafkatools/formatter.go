@@ -58,20 +58,20 @@ func newRecordFormatter(set map[string]string) (*recordFormatter, error) {
 }
 
 // formatRecord returns r as Kafka's script prints it.
-func (p *recordFormatter) formatRecord(r *kgo.Record) []byte {
+func (f *recordFormatter) formatRecord(r *kgo.Record) []byte {
 	var shown []string
 	for _, part := range printableFields {
-		if p.parts[part] {
-			shown = append(shown, p.formatField(r, part))
+		if f.parts[part] {
+			shown = append(shown, f.formatField(r, part))
 		}
 	}
 	if shown == nil {
 		return nil
 	}
-	return []byte(strings.Join(shown, p.literals["key.separator"]) + p.literals["line.separator"])
+	return []byte(strings.Join(shown, f.literals["key.separator"]) + f.literals["line.separator"])
 }
 
-func (p *recordFormatter) formatField(r *kgo.Record, part string) string {
+func (f *recordFormatter) formatField(r *kgo.Record, part string) string {
 	switch part {
 	case "timestamp":
 		kind := "CreateTime:"
@@ -88,27 +88,27 @@ func (p *recordFormatter) formatField(r *kgo.Record, part string) string {
 	case "epoch":
 		return fmt.Sprintf("Epoch:%d", r.LeaderEpoch)
 	case "headers":
-		return p.formatHeaders(r)
+		return f.formatHeaders(r)
 	case "key":
-		return p.formatBytes(r.Key)
+		return f.formatBytes(r.Key)
 	}
-	return p.formatBytes(r.Value)
+	return f.formatBytes(r.Value)
 }
 
-func (p *recordFormatter) formatHeaders(r *kgo.Record) string {
+func (f *recordFormatter) formatHeaders(r *kgo.Record) string {
 	var all []string
 	for _, h := range r.Headers {
-		all = append(all, h.Key+":"+p.formatBytes(h.Value))
+		all = append(all, h.Key+":"+f.formatBytes(h.Value))
 	}
 	if all == nil {
 		return "NO_HEADERS"
 	}
-	return strings.Join(all, p.literals["headers.separator"])
+	return strings.Join(all, f.literals["headers.separator"])
 }
 
-func (p *recordFormatter) formatBytes(b []byte) string {
+func (f *recordFormatter) formatBytes(b []byte) string {
 	if b == nil {
-		return p.literals["null.literal"]
+		return f.literals["null.literal"]
 	}
 	return string(b)
 }

@@ -57,33 +57,33 @@ func cellsIf(wanted bool, cells ...any) []any {
 	return cells
 }
 
-func (t *groupDescription) printState(w *tabwriter.Writer, verbose bool) {
+func (d *groupDescription) printState(w *tabwriter.Writer, verbose bool) {
 	printRow(w, slices.Concat([]any{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE"},
 		cellsIf(verbose, "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"), []any{"#MEMBERS"})...)
-	at := fmt.Sprintf("%s  (%d)", t.CoordinatorAddress(), t.Coordinator.NodeID)
-	printRow(w, slices.Concat([]any{t.Name, at, cmp.Or(t.Assignor, "-"), t.State},
-		cellsIf(verbose, numberOrDash(t.Epoch), numberOrDash(t.AssignmentEpoch)), []any{len(t.Members)})...)
+	at := fmt.Sprintf("%s  (%d)", d.CoordinatorAddress(), d.Coordinator.NodeID)
+	printRow(w, slices.Concat([]any{d.Name, at, cmp.Or(d.Assignor, "-"), d.State},
+		cellsIf(verbose, numberOrDash(d.Epoch), numberOrDash(d.AssignmentEpoch)), []any{len(d.Members)})...)
 }
 
-func (t *groupDescription) printMembers(w *tabwriter.Writer, verbose bool) {
-	named := slices.ContainsFunc(t.Members, func(m adminclient.Member) bool { return m.Instance != nil })
-	mixed := verbose && t.hasMemberWithProtocol(true) && t.hasMemberWithProtocol(false)
+func (d *groupDescription) printMembers(w *tabwriter.Writer, verbose bool) {
+	named := slices.ContainsFunc(d.Members, func(m adminclient.Member) bool { return m.Instance != nil })
+	mixed := verbose && d.hasMemberWithProtocol(true) && d.hasMemberWithProtocol(false)
 	printRow(w, slices.Concat([]any{"GROUP", "CONSUMER-ID"}, cellsIf(named, "GROUP-INSTANCE-ID"),
 		[]any{"HOST", "CLIENT-ID", "#PARTITIONS"},
 		cellsIf(verbose, "CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"),
 		cellsIf(mixed, "UPGRADED"))...)
-	for _, m := range t.Members {
-		printRow(w, slices.Concat([]any{t.Name, m.ID}, cellsIf(named, *cmp.Or(m.Instance, new(""))),
+	for _, m := range d.Members {
+		printRow(w, slices.Concat([]any{d.Name, m.ID}, cellsIf(named, *cmp.Or(m.Instance, new(""))),
 			[]any{m.Host, cmp.Or(m.Client, "-"), m.NumAssigned()},
-			cellsIf(verbose, numberOrDash(m.Epoch), formatPartitions(m.Assigned), numberOrDash(t.AssignmentEpoch),
+			cellsIf(verbose, numberOrDash(m.Epoch), formatPartitions(m.Assigned), numberOrDash(d.AssignmentEpoch),
 				formatPartitions(m.Target)), cellsIf(mixed, !*cmp.Or(m.Classic, new(true))))...)
 	}
 }
 
 // hasMemberWithProtocol reports whether any member uses the classic protocol or, if classic is
 // false, the consumer protocol.
-func (t *groupDescription) hasMemberWithProtocol(classic bool) bool {
-	return slices.ContainsFunc(t.Members, func(m adminclient.Member) bool {
+func (d *groupDescription) hasMemberWithProtocol(classic bool) bool {
+	return slices.ContainsFunc(d.Members, func(m adminclient.Member) bool {
 		return m.Classic != nil && *m.Classic == classic
 	})
 }
@@ -99,12 +99,12 @@ func formatPartitions(set kadm.TopicsSet) string {
 	return cmp.Or(strings.Join(topics, ";"), "-")
 }
 
-func (t *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
+func (d *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
 	printRow(w, slices.Concat([]any{"GROUP", "TOPIC", "PARTITION"}, cellsIf(verbose, "LEADER-EPOCH"),
 		[]any{"CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"})...)
-	for _, p := range t.lag {
+	for _, p := range d.lag {
 		host, name := "-", "-"
-		for _, m := range t.Members {
+		for _, m := range d.Members {
 			if m.ID == p.Member {
 				host, name = m.Host, cmp.Or(m.Client, "-")
 			}
@@ -112,7 +112,7 @@ func (t *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
 		if p.Committed == nil {
 			p.Lag = nil // match Kafka's output
 		}
-		printRow(w, slices.Concat([]any{t.Name, p.Topic, p.Partition}, cellsIf(verbose, numberOrDash(p.Epoch)), []any{
+		printRow(w, slices.Concat([]any{d.Name, p.Topic, p.Partition}, cellsIf(verbose, numberOrDash(p.Epoch)), []any{
 			numberOrDash(p.Committed), numberOrDash(p.End), numberOrDash(p.Lag), cmp.Or(p.Member, "-"), host, name,
 		})...)
 	}

@@ -54,13 +54,13 @@ func newLineParser(set map[string]string) (*lineParser, error) {
 }
 
 // validate rejects empty or ambiguous separators.
-func (f *lineParser) validate() error {
-	for name, text := range f.separators {
-		if text == "" || text == f.null {
+func (p *lineParser) validate() error {
+	for name, text := range p.separators {
+		if text == "" || text == p.null {
 			return fmt.Errorf("--property: %s must be non-empty and differ from null.marker", name)
 		}
 	}
-	b := f.separators
+	b := p.separators
 	if b["headers.delimiter"] == b["headers.separator"] || b["headers.delimiter"] == b["headers.key.separator"] ||
 		b["headers.separator"] == b["headers.key.separator"] {
 		return errors.New("--property: headers.delimiter, headers.separator and headers.key.separator have to differ")
@@ -69,77 +69,77 @@ func (f *lineParser) validate() error {
 }
 
 // isValueOnly reports whether each line is used verbatim as the record value.
-func (f *lineParser) isValueOnly() bool { return !f.key && !f.headers && f.null == "" }
+func (p *lineParser) isValueOnly() bool { return !p.key && !p.headers && p.null == "" }
 
 // parseRecord converts an input line to a record.
-func (f *lineParser) parseRecord(line string) (*kgo.Record, error) {
+func (p *lineParser) parseRecord(line string) (*kgo.Record, error) {
 	r := &kgo.Record{}
-	if f.headers {
-		all, rest, err := f.cutField(line, "headers.delimiter")
+	if p.headers {
+		all, rest, err := p.cutField(line, "headers.delimiter")
 		if err != nil {
 			return nil, err
 		}
-		if all != nil && *all != "" && !f.isNull(*all) {
-			if r.Headers, err = f.parseHeaders(*all); err != nil {
+		if all != nil && *all != "" && !p.isNull(*all) {
+			if r.Headers, err = p.parseHeaders(*all); err != nil {
 				return nil, err
 			}
 		}
 		line = rest
 	}
-	if f.key {
-		key, rest, err := f.cutField(line, "key.separator")
+	if p.key {
+		key, rest, err := p.cutField(line, "key.separator")
 		if err != nil {
 			return nil, err
 		}
 		if line = rest; key != nil {
-			r.Key = f.bytesOrNull(*key)
+			r.Key = p.bytesOrNull(*key)
 		}
 	}
-	r.Value = f.bytesOrNull(line)
+	r.Value = p.bytesOrNull(line)
 	return r, nil
 }
 
 // cutField splits line at the named separator. If it is missing and the parser is lenient, part is
 // nil.
-func (f *lineParser) cutField(line, by string) (part *string, rest string, err error) {
-	first, rest, ok := strings.Cut(line, f.separators[by])
+func (p *lineParser) cutField(line, by string) (part *string, rest string, err error) {
+	first, rest, ok := strings.Cut(line, p.separators[by])
 	switch {
 	case ok:
 		return &first, rest, nil
-	case f.lenient:
+	case p.lenient:
 		return nil, line, nil
 	}
-	return nil, "", fmt.Errorf("missing %s (%q) in %q", by, f.separators[by], line)
+	return nil, "", fmt.Errorf("missing %s (%q) in %q", by, p.separators[by], line)
 }
 
-func (f *lineParser) parseHeaders(text string) (all []kgo.RecordHeader, err error) {
-	for one := range strings.SplitSeq(text, f.separators["headers.separator"]) {
-		key, value, err := f.cutField(one, "headers.key.separator")
+func (p *lineParser) parseHeaders(text string) (all []kgo.RecordHeader, err error) {
+	for one := range strings.SplitSeq(text, p.separators["headers.separator"]) {
+		key, value, err := p.cutField(one, "headers.key.separator")
 		switch {
 		case err != nil:
 			return nil, err
 		case key == nil:
 			all = append(all, kgo.RecordHeader{Key: value})
-		case f.isNull(*key):
+		case p.isNull(*key):
 			return nil, fmt.Errorf("a header has no key in %q", text)
 		default:
-			all = append(all, kgo.RecordHeader{Key: *key, Value: f.bytesOrNull(value)})
+			all = append(all, kgo.RecordHeader{Key: *key, Value: p.bytesOrNull(value)})
 		}
 	}
 	return all, nil
 }
 
-func (f *lineParser) isNull(text string) bool { return f.null != "" && text == f.null }
+func (p *lineParser) isNull(text string) bool { return p.null != "" && text == p.null }
 
-func (f *lineParser) bytesOrNull(text string) []byte {
-	if f.isNull(text) {
+func (p *lineParser) bytesOrNull(text string) []byte {
+	if p.isNull(text) {
 		return nil
 	}
 	return []byte(text)
 }
 
 // newSource returns a function that parses the next line of in, or returns io.EOF.
-func (f *lineParser) newSource(in io.Reader) func() (*kgo.Record, error) {
+func (p *lineParser) newSource(in io.Reader) func() (*kgo.Record, error) {
 	lines, number := bufio.NewReader(in), 0
 	return func() (*kgo.Record, error) {
 		line, err := lines.ReadString('\n')
@@ -147,7 +147,7 @@ func (f *lineParser) newSource(in io.Reader) func() (*kgo.Record, error) {
 			return nil, err
 		}
 		number++
-		r, err := f.parseRecord(strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))
+		r, err := p.parseRecord(strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", number, err)
 		}

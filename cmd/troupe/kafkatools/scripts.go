@@ -70,13 +70,13 @@ type session struct {
 }
 
 // print writes formatted output. It escapes string arguments to prevent terminal escape injection.
-func (r *session) print(format string, args ...any) {
+func (sess *session) print(format string, args ...any) {
 	for i, a := range args {
 		if s, ok := a.(string); ok {
 			args[i] = cli.EscapeNonPrintable(s)
 		}
 	}
-	fmt.Fprintf(r.out, format, args...)
+	fmt.Fprintf(sess.out, format, args...)
 }
 
 // printRow writes a tab-separated row with non-printable characters escaped.

@@ -46,26 +46,26 @@ var operations = map[authz.Kind][]authz.Operation{
 	authz.User:            {authz.CreateTokens, authz.DescribeTokens},
 }
 
-func (g *aclClient) addACL(permission int8, o authz.Operation, k authz.Kind) {
+func (c *aclClient) addACL(permission int8, o authz.Operation, k authz.Kind) {
 	name := authz.Wildcard
 	if k == authz.Cluster {
 		name = authz.ClusterResource.Name
 	}
-	g.acls = append(g.acls, kmsg.CreateACLsRequestCreation{
+	c.acls = append(c.acls, kmsg.CreateACLsRequestCreation{
 		ResourceType:        kmsg.ACLResourceType(k),
 		ResourceName:        name,
 		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal:           authz.Anonymous.String(),
-		Host:                g.address,
+		Host:                c.address,
 		Operation:           kmsg.ACLOperation(o),
 		PermissionType:      kmsg.ACLPermissionType(permission),
 	})
 }
 
 // allowAll grants all operations on all resources.
-func (g *aclClient) allowAll() {
+func (c *aclClient) allowAll() {
 	for k := range operations {
-		g.addACL(authz.Allow, authz.All, k)
+		c.addACL(authz.Allow, authz.All, k)
 	}
 }
 

@@ -36,129 +36,129 @@ type generator struct{ *rand.Rand }
 
 func pick[T any](d generator, all []T) T { return all[d.IntN(len(all))] }
 
-func (d generator) name() string {
-	if d.IntN(12) == 0 {
+func (g generator) name() string {
+	if g.IntN(12) == 0 {
 		return "*"
 	}
 	name := ""
-	for range 1 + d.IntN(4) {
-		name += pick(d, words[:2+d.IntN(len(words)-1)])
+	for range 1 + g.IntN(4) {
+		name += pick(g, words[:2+g.IntN(len(words)-1)])
 	}
 	return name
 }
 
-func (d generator) kind() int8 {
-	if d.IntN(3) > 0 {
+func (g generator) kind() int8 {
+	if g.IntN(3) > 0 {
 		return int8(authz.Topic)
 	}
-	return int8(authz.Topic) + int8(d.IntN(6))
+	return int8(authz.Topic) + int8(g.IntN(6))
 }
 
-func (d generator) operation() int8 { return int8(authz.Read) + int8(d.IntN(13)) }
+func (g generator) operation() int8 { return int8(authz.Read) + int8(g.IntN(13)) }
 
-func (d generator) acl() acl {
+func (g generator) acl() acl {
 	a := acl{
-		Kind:       d.kind(),
-		Pattern:    pick(d, []int8{authz.Literal, authz.Prefixed}),
-		Name:       d.name(),
-		Principal:  pick(d, principals),
-		Host:       pick(d, hosts),
-		Operation:  d.operation(),
-		Permission: pick(d, []int8{authz.Deny, authz.Allow, authz.Allow}),
+		Kind:       g.kind(),
+		Pattern:    pick(g, []int8{authz.Literal, authz.Prefixed}),
+		Name:       g.name(),
+		Principal:  pick(g, principals),
+		Host:       pick(g, hosts),
+		Operation:  g.operation(),
+		Permission: pick(g, []int8{authz.Deny, authz.Allow, authz.Allow}),
 	}
-	if a.Kind == int8(authz.Cluster) && d.IntN(4) > 0 {
+	if a.Kind == int8(authz.Cluster) && g.IntN(4) > 0 {
 		a.Name = authz.ClusterResource.Name
 	}
-	if d.IntN(4) == 0 {
+	if g.IntN(4) == 0 {
 		a.Operation = int8(authz.All)
 	}
-	if d.IntN(20) == 0 { // Generate a possibly invalid ACL.
-		switch d.IntN(6) {
+	if g.IntN(20) == 0 { // Generate a possibly invalid ACL.
+		switch g.IntN(6) {
 		case 0:
-			a.Kind = int8(d.IntN(9))
+			a.Kind = int8(g.IntN(9))
 		case 1:
-			a.Pattern = int8(d.IntN(6))
+			a.Pattern = int8(g.IntN(6))
 		case 2:
-			a.Operation = int8(d.IntN(17))
+			a.Operation = int8(g.IntN(17))
 		case 3:
-			a.Permission = int8(d.IntN(5))
+			a.Permission = int8(g.IntN(5))
 		case 4:
-			a.Name, a.Principal = "", pick(d, []string{"", "alice", ":", "User:"})
+			a.Name, a.Principal = "", pick(g, []string{"", "alice", ":", "User:"})
 		case 5:
-			a.Host = pick(d, unusualHosts)
+			a.Host = pick(g, unusualHosts)
 		}
 	}
 	return a
 }
 
 // query returns a random authorization query that usually matches or nearly matches an ACL.
-func (d generator) query(acls []acl) authzQuery {
+func (g generator) query(acls []acl) authzQuery {
 	q := authzQuery{
-		Principal: pick(d, queryPrincipals),
-		Host:      pick(d, sourceAddresses),
-		Operation: d.operation(),
-		Kind:      d.kind(),
-		Name:      d.name(),
-		Any:       d.IntN(8) == 0,
+		Principal: pick(g, queryPrincipals),
+		Host:      pick(g, sourceAddresses),
+		Operation: g.operation(),
+		Kind:      g.kind(),
+		Name:      g.name(),
+		Any:       g.IntN(8) == 0,
 	}
-	if len(acls) > 0 && d.IntN(3) > 0 {
-		base := pick(d, acls)
+	if len(acls) > 0 && g.IntN(3) > 0 {
+		base := pick(g, acls)
 		if base.Kind >= int8(authz.Topic) && base.Kind <= int8(authz.User) && base.Name != "" {
 			q.Kind, q.Name = base.Kind, base.Name
 		}
-		if base.Operation >= int8(authz.Read) && base.Operation <= int8(authz.TwoPhaseCommit) && d.IntN(2) == 0 {
+		if base.Operation >= int8(authz.Read) && base.Operation <= int8(authz.TwoPhaseCommit) && g.IntN(2) == 0 {
 			q.Operation = base.Operation
 		}
 		// Avoid longer names that start with *, which only groups and transactional IDs can have.
 		// Kafka ignores wildcard ACLs for such names, including denials.
-		if q.Name != authz.Wildcard && d.IntN(3) == 0 {
-			q.Name += pick(d, words)
+		if q.Name != authz.Wildcard && g.IntN(3) == 0 {
+			q.Name += pick(g, words)
 		}
 	}
 	return q
 }
 
-func (d generator) filter(acls []acl) filter {
+func (g generator) filter(acls []acl) filter {
 	text := func(s string) *string {
-		if d.IntN(2) == 0 {
+		if g.IntN(2) == 0 {
 			return nil
 		}
 		return &s
 	}
-	base := d.acl()
-	if len(acls) > 0 && d.IntN(4) > 0 {
-		base = pick(d, acls)
+	base := g.acl()
+	if len(acls) > 0 && g.IntN(4) > 0 {
+		base = pick(g, acls)
 	}
 	f := filter{
-		Kind:       pick(d, []int8{1, base.Kind}),
-		Pattern:    pick(d, []int8{1, 2, base.Pattern}),
+		Kind:       pick(g, []int8{1, base.Kind}),
+		Pattern:    pick(g, []int8{1, 2, base.Pattern}),
 		Name:       text(base.Name),
 		Principal:  text(base.Principal),
 		Host:       text(base.Host),
-		Operation:  pick(d, []int8{1, base.Operation}),
-		Permission: pick(d, []int8{1, base.Permission}),
+		Operation:  pick(g, []int8{1, base.Operation}),
+		Permission: pick(g, []int8{1, base.Permission}),
 	}
-	if f.Name != nil && d.IntN(3) == 0 {
-		*f.Name += pick(d, words)
+	if f.Name != nil && g.IntN(3) == 0 {
+		*f.Name += pick(g, words)
 	}
 	return f
 }
 
-func (d generator) set() aclScenario {
+func (g generator) set() aclScenario {
 	s := aclScenario{
-		Super:         pick(d, []string{"", "", "User:bob", "User:CN=a,O=b; User:root"}),
-		AllowEveryone: d.IntN(3) == 0,
+		Super:         pick(g, []string{"", "", "User:bob", "User:CN=a,O=b; User:root"}),
+		AllowEveryone: g.IntN(3) == 0,
 		ACLs:          []acl{},
 		Filters:       []filter{},
 	}
-	for range d.IntN(12) {
-		s.ACLs = append(s.ACLs, d.acl())
+	for range g.IntN(12) {
+		s.ACLs = append(s.ACLs, g.acl())
 	}
 	for range 20 {
-		s.Queries = append(s.Queries, d.query(s.ACLs))
+		s.Queries = append(s.Queries, g.query(s.ACLs))
 	}
 	for range 3 {
-		s.Filters = append(s.Filters, d.filter(s.ACLs))
+		s.Filters = append(s.Filters, g.filter(s.ACLs))
 	}
 	return s
 }

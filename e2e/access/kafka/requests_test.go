@@ -197,12 +197,12 @@ func removeSideEffects(r kmsg.Request) {
 }
 
 // fill populates a request with one element per array and the test's resource names.
-func (w testResources) fill(v reflect.Value, name string) {
+func (r testResources) fill(v reflect.Value, name string) {
 	switch {
 	case v.Type() == reflect.TypeFor[kmsg.Tags]():
 	case v.Type() == reflect.TypeFor[[16]byte]():
 		if strings.HasPrefix(name, "Topic") {
-			v.Set(reflect.ValueOf(w.topicID))
+			v.Set(reflect.ValueOf(r.topicID))
 		}
 	case v.Kind() == reflect.Struct:
 		if d, ok := v.Addr().Interface().(interface{ Default() }); ok {
@@ -210,7 +210,7 @@ func (w testResources) fill(v reflect.Value, name string) {
 		}
 		for i := range v.NumField() {
 			if v.Type().Field(i).IsExported() {
-				w.fill(v.Field(i), v.Type().Field(i).Name)
+				r.fill(v.Field(i), v.Type().Field(i).Name)
 			}
 		}
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
@@ -219,10 +219,10 @@ func (w testResources) fill(v reflect.Value, name string) {
 		}
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		w.fill(v.Index(0), strings.TrimSuffix(name, "s"))
+		r.fill(v.Index(0), strings.TrimSuffix(name, "s"))
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		w.fill(v.Elem(), name)
+		r.fill(v.Elem(), name)
 	case v.Kind() == reflect.String:
 		v.SetString(defaultString(name))
 	case v.Kind() == reflect.Bool: // Enable ValidateOnly and optional response fields.

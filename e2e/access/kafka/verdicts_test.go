@@ -82,9 +82,9 @@ func TestAuthorizerMatchesRecordedResults(t *testing.T) {
 }
 
 // reportDifferences reports and counts the results in which Troupe differs from Kafka.
-func (j recordedCase) reportDifferences(t *testing.T, index int) (n int) {
+func (c recordedCase) reportDifferences(t *testing.T, index int) (n int) {
 	t.Helper()
-	s, want, got := j.Set, j.Verdict, evaluateWithTroupe(t, j.Set)
+	s, want, got := c.Set, c.Verdict, evaluateWithTroupe(t, c.Set)
 	differ := func(format string, args ...any) {
 		t.Helper()
 		n++

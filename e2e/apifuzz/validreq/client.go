@@ -39,12 +39,12 @@ func New(ctx context.Context, address, id string) *Client {
 }
 
 // resourceName returns this client's name for a kind of resource.
-func (h *Client) resourceName(kind string) string { return namePrefix + h.id + "-" + kind }
+func (c *Client) resourceName(kind string) string { return namePrefix + c.id + "-" + kind }
 
 // uniqueName returns a previously unused resource name.
-func (h *Client) uniqueName(kind string) string {
-	h.nameSeq++
-	return fmt.Sprintf("%s-%d", h.resourceName(kind), h.nameSeq)
+func (c *Client) uniqueName(kind string) string {
+	c.nameSeq++
+	return fmt.Sprintf("%s-%d", c.resourceName(kind), c.nameSeq)
 }
 
 // namePrefix starts the name of every resource that a Client owns.
@@ -52,49 +52,49 @@ const namePrefix = "hostile-"
 
 // BuildRequest creates the required broker state and returns a valid request for the given API
 // version and variant.
-func (h *Client) BuildRequest(key kmsg.Key, version int16, variant Variant) (kmsg.Request, error) {
-	if err := h.Prepare(); err != nil {
+func (c *Client) BuildRequest(key kmsg.Key, version int16, variant Variant) (kmsg.Request, error) {
+	if err := c.Prepare(); err != nil {
 		return nil, err
 	}
-	r := h.defaultRequest(key)
+	r := c.defaultRequest(key)
 	r.SetVersion(version)
 	if variant.prepare == nil {
 		return r, nil
 	}
-	return r, variant.prepare(h, r)
+	return r, variant.prepare(c, r)
 }
 
 // Prepare ensures that the coordinators and the client's topic exist.
-func (h *Client) Prepare() error {
-	for ; h.coordinatorsFound < coordinatorTypes; h.coordinatorsFound++ {
-		if err := h.findCoordinator(h.coordinatorsFound); err != nil {
+func (c *Client) Prepare() error {
+	for ; c.coordinatorsFound < coordinatorTypes; c.coordinatorsFound++ {
+		if err := c.findCoordinator(c.coordinatorsFound); err != nil {
 			return fmt.Errorf("find coordinator: %w", err)
 		}
 	}
-	if err := h.ensureTopic(); err != nil {
+	if err := c.ensureTopic(); err != nil {
 		return fmt.Errorf("prepare topic: %w", err)
 	}
-	if h.internalTopicID == ([16]byte{}) {
-		return h.loadInternalTopicID()
+	if c.internalTopicID == ([16]byte{}) {
+		return c.loadInternalTopicID()
 	}
 	return nil
 }
 
 // InternalTopicID returns the ID of __consumer_offsets, which clients must not modify.
-func (h *Client) InternalTopicID() [16]byte { return h.internalTopicID }
+func (c *Client) InternalTopicID() [16]byte { return c.internalTopicID }
 
 // DeletedTopicID returns the ID of the latest scratch topic, which is deleted or about to be.
-func (h *Client) DeletedTopicID() [16]byte { return h.scratchTopicID }
+func (c *Client) DeletedTopicID() [16]byte { return c.scratchTopicID }
 
-func (h *Client) loadInternalTopicID() error {
+func (c *Client) loadInternalTopicID() error {
 	r, t := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	r.Version, t.Topic = 12, kmsg.StringPtr("__consumer_offsets")
 	r.Topics = append(r.Topics, t)
-	resp, err := h.Do(r)
+	resp, err := c.Do(r)
 	if err != nil {
 		return fmt.Errorf("look up internal topic ID: %w", err)
 	}
-	h.internalTopicID = resp.(*kmsg.MetadataResponse).Topics[0].TopicID
+	c.internalTopicID = resp.(*kmsg.MetadataResponse).Topics[0].TopicID
 	return nil
 }
 
@@ -102,9 +102,9 @@ func (h *Client) loadInternalTopicID() error {
 // creates its internal topic.
 const coordinatorTypes = 2
 
-func (h *Client) findCoordinator(kind int8) error {
+func (c *Client) findCoordinator(kind int8) error {
 	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, h.resourceName("coordinated")
-	_, err := h.Do(r)
+	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, c.resourceName("coordinated")
+	_, err := c.Do(r)
 	return err
 }

@@ -28,41 +28,41 @@ type connection struct {
 
 // Send writes an arbitrary request and discards the response. Disconnects and timeouts are
 // accepted; it returns an error only if it cannot connect and authenticate.
-func (l *connection) Send(ctx context.Context, r kmsg.Request) error {
-	if err := l.dial(ctx); err != nil {
+func (c *connection) Send(ctx context.Context, r kmsg.Request) error {
+	if err := c.dial(ctx); err != nil {
 		return err
 	}
-	l.conn.SetDeadline(time.Now().Add(10 * time.Second))
-	if _, err := l.conn.Write(encodeFrame(r, 1)); err != nil {
-		l.Close() // The node rejected the request before reading all of it.
+	c.conn.SetDeadline(time.Now().Add(10 * time.Second))
+	if _, err := c.conn.Write(encodeFrame(r, 1)); err != nil {
+		c.Close() // The node rejected the request before reading all of it.
 		return nil
 	}
-	l.conn.SetReadDeadline(time.Now().Add(fuzzResponseTimeout))
+	c.conn.SetReadDeadline(time.Now().Add(fuzzResponseTimeout))
 	var head [4]byte
-	if _, err := io.ReadFull(l.conn, head[:]); err != nil {
-		l.Close()
+	if _, err := io.ReadFull(c.conn, head[:]); err != nil {
+		c.Close()
 		return nil
 	}
-	l.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
-	if _, err := io.CopyN(io.Discard, l.conn, int64(binary.BigEndian.Uint32(head[:]))); err != nil {
-		l.Close()
+	c.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+	if _, err := io.CopyN(io.Discard, c.conn, int64(binary.BigEndian.Uint32(head[:]))); err != nil {
+		c.Close()
 	}
 	return nil
 }
 
 // Close closes the connection. The next request opens another.
-func (l *connection) Close() {
-	if l.conn != nil {
-		l.conn.Close()
-		l.conn = nil
+func (c *connection) Close() {
+	if c.conn != nil {
+		c.conn.Close()
+		c.conn = nil
 	}
 }
 
 // exchange sends a request and decodes the response.
-func (l *connection) exchange(r kmsg.Request) (kmsg.Response, error) {
-	body, err := l.roundTrip(r)
+func (c *connection) exchange(r kmsg.Request) (kmsg.Response, error) {
+	body, err := c.roundTrip(r)
 	if err != nil {
-		l.Close()
+		c.Close()
 		return nil, err
 	}
 	resp := r.ResponseKind()
@@ -71,27 +71,27 @@ func (l *connection) exchange(r kmsg.Request) (kmsg.Response, error) {
 
 var errCorrelation = errors.New("response correlation ID does not match the request")
 
-func (l *connection) roundTrip(r kmsg.Request) ([]byte, error) {
-	if err := l.dial(context.Background()); err != nil {
+func (c *connection) roundTrip(r kmsg.Request) ([]byte, error) {
+	if err := c.dial(context.Background()); err != nil {
 		return nil, err
 	}
-	l.correlation++
-	l.conn.SetDeadline(time.Now().Add(l.Timeout))
-	if _, err := l.conn.Write(encodeFrame(r, l.correlation)); err != nil {
+	c.correlation++
+	c.conn.SetDeadline(time.Now().Add(c.Timeout))
+	if _, err := c.conn.Write(encodeFrame(r, c.correlation)); err != nil {
 		return nil, err
 	}
 	head := make([]byte, 8, 9)
 	if r.ResponseKind().IsFlexible() && kmsg.Key(r.Key()) != kmsg.ApiVersions {
 		head = head[:9] // no tags
 	}
-	if _, err := io.ReadFull(l.conn, head); err != nil {
+	if _, err := io.ReadFull(c.conn, head); err != nil {
 		return nil, err
 	}
-	if binary.BigEndian.Uint32(head[4:]) != uint32(l.correlation) {
+	if binary.BigEndian.Uint32(head[4:]) != uint32(c.correlation) {
 		return nil, errCorrelation
 	}
 	body := make([]byte, int(binary.BigEndian.Uint32(head))+4-len(head))
-	_, err := io.ReadFull(l.conn, body)
+	_, err := io.ReadFull(c.conn, body)
 	return body, err
 }
 
@@ -100,25 +100,25 @@ func encodeFrame(r kmsg.Request, correlation int32) []byte {
 }
 
 // dial connects and authenticates unless the connection is already open.
-func (l *connection) dial(ctx context.Context) error {
-	if l.conn != nil {
+func (c *connection) dial(ctx context.Context) error {
+	if c.conn != nil {
 		return nil
 	}
-	if l.Anonymous {
-		return l.connect(ctx)
+	if c.Anonymous {
+		return c.connect(ctx)
 	}
-	if err := l.handshake(ctx); err != nil {
+	if err := c.handshake(ctx); err != nil {
 		return err
 	}
-	return l.login()
+	return c.login()
 }
 
 // connect opens an unauthenticated connection.
-func (l *connection) connect(ctx context.Context) (err error) {
-	conn, err := (&net.Dialer{Timeout: l.Timeout}).DialContext(ctx, "tcp", l.address)
+func (c *connection) connect(ctx context.Context) (err error) {
+	conn, err := (&net.Dialer{Timeout: c.Timeout}).DialContext(ctx, "tcp", c.address)
 	if err != nil {
 		return fmt.Errorf("connect to node: %w", err)
 	}
-	l.conn = conn
+	c.conn = conn
 	return nil
 }

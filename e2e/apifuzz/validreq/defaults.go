@@ -10,39 +10,39 @@ import (
 
 // defaultRequest returns a request for the client's topic with one element per array and short
 // waits.
-func (h *Client) defaultRequest(key kmsg.Key) kmsg.Request {
+func (c *Client) defaultRequest(key kmsg.Key) kmsg.Request {
 	r := kmsg.RequestForKey(int16(key))
 	if d, ok := r.(interface{ Default() }); ok {
 		d.Default()
 	}
-	h.Fill(reflect.ValueOf(r).Elem(), "")
+	c.Fill(reflect.ValueOf(r).Elem(), "")
 	return r
 }
 
 // Fill recursively populates v with defaults based on its field name.
-func (h *Client) Fill(v reflect.Value, name string) {
+func (c *Client) Fill(v reflect.Value, name string) {
 	switch {
 	case v.Type() == reflect.TypeFor[kmsg.Tags]():
 	case v.Type() == reflect.TypeFor[[16]byte]():
 		if name == "TopicID" {
-			v.Set(reflect.ValueOf(h.topicID))
+			v.Set(reflect.ValueOf(c.topicID))
 		}
 	case v.Kind() == reflect.Struct:
-		h.fillFields(v)
+		c.fillFields(v)
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
 		if name == "Records" {
 			v.SetBytes(Batch)
 		}
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		h.Fill(v.Index(0), strings.TrimSuffix(name, "s"))
+		c.Fill(v.Index(0), strings.TrimSuffix(name, "s"))
 	case v.Kind() == reflect.Pointer:
 		if !slices.Contains(nullFields, name) {
 			v.Set(reflect.New(v.Type().Elem()))
-			h.Fill(v.Elem(), name)
+			c.Fill(v.Elem(), name)
 		}
 	case v.Kind() == reflect.String:
-		v.SetString(h.defaultString(name))
+		v.SetString(c.defaultString(name))
 	case v.CanInt():
 		v.SetInt(defaultInt(name, v.Int()))
 	}
@@ -54,13 +54,13 @@ var nullFields = []string{
 	"TransactionalIDPattern",
 }
 
-func (h *Client) fillFields(v reflect.Value) {
+func (c *Client) fillFields(v reflect.Value) {
 	if d, ok := v.Addr().Interface().(interface{ Default() }); ok {
 		d.Default()
 	}
 	for i := range v.NumField() {
 		if v.Type().Field(i).IsExported() {
-			h.Fill(v.Field(i), v.Type().Field(i).Name)
+			c.Fill(v.Field(i), v.Type().Field(i).Name)
 		}
 	}
 }
@@ -85,12 +85,12 @@ func defaultInt(name string, current int64) int64 {
 }
 
 // defaultString returns a valid value for the named field.
-func (h *Client) defaultString(name string) string {
+func (c *Client) defaultString(name string) string {
 	switch {
 	case strings.Contains(name, "Topic"), name == "ResourceName":
-		return h.topic
+		return c.topic
 	case strings.Contains(name, "Group"), name == "CoordinatorKey":
-		return h.resourceName("group")
+		return c.resourceName("group")
 	case strings.Contains(name, "Member"):
 		return ""
 	case name == "ClientSoftwareName", name == "ClientSoftwareVersion", name == "Value":

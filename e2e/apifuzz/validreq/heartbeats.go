@@ -13,31 +13,31 @@ type groupMember struct {
 }
 
 // newMember returns a member of a new group. It has not joined yet.
-func (h *Client) newMember(kind string) groupMember {
-	group := h.uniqueName(kind)
+func (c *Client) newMember(kind string) groupMember {
+	group := c.uniqueName(kind)
 	return groupMember{group: group, id: group + "-member"}
 }
 
 // ensureMember confirms m's membership with a heartbeat, or joins a new group with epoch 0.
-func (h *Client) ensureMember(m *groupMember, kind string, heartbeat func(m *groupMember) error) error {
+func (c *Client) ensureMember(m *groupMember, kind string, heartbeat func(m *groupMember) error) error {
 	if m.epoch > 0 && heartbeat(m) == nil {
 		return nil
 	}
-	if h.ctx.Err() != nil {
-		return h.ctx.Err()
+	if c.ctx.Err() != nil {
+		return c.ctx.Err()
 	}
-	*m = h.newMember(kind)
+	*m = c.newMember(kind)
 	return heartbeat(m)
 }
 
-func (h *Client) ensureConsumerMember() error {
-	return h.ensureMember(&h.consumer, "consumer", h.sendConsumerHeartbeat)
+func (c *Client) ensureConsumerMember() error {
+	return c.ensureMember(&c.consumer, "consumer", c.sendConsumerHeartbeat)
 }
 
-func (h *Client) sendConsumerHeartbeat(m *groupMember) error {
-	r := h.consumerHeartbeatRequest(m)
+func (c *Client) sendConsumerHeartbeat(m *groupMember) error {
+	r := c.consumerHeartbeatRequest(m)
 	r.Version = 1
-	resp, err := h.Do(r)
+	resp, err := c.Do(r)
 	if err == nil {
 		m.epoch = resp.(*kmsg.ConsumerGroupHeartbeatResponse).MemberEpoch
 	}
@@ -46,41 +46,41 @@ func (h *Client) sendConsumerHeartbeat(m *groupMember) error {
 
 // consumerHeartbeatRequest returns a full heartbeat, which is valid both for joining and
 // afterwards.
-func (h *Client) consumerHeartbeatRequest(m *groupMember) *kmsg.ConsumerGroupHeartbeatRequest {
+func (c *Client) consumerHeartbeatRequest(m *groupMember) *kmsg.ConsumerGroupHeartbeatRequest {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = m.group, m.id, m.epoch, 10_000
-	r.SubscribedTopicNames, r.Topics = []string{h.topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	r.SubscribedTopicNames, r.Topics = []string{c.topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	return r
 }
 
-func (h *Client) ensureShareMember() error {
-	return h.ensureMember(&h.share, "share", h.sendShareHeartbeat)
+func (c *Client) ensureShareMember() error {
+	return c.ensureMember(&c.share, "share", c.sendShareHeartbeat)
 }
 
-func (h *Client) sendShareHeartbeat(m *groupMember) error {
-	r := h.shareHeartbeatRequest(m)
+func (c *Client) sendShareHeartbeat(m *groupMember) error {
+	r := c.shareHeartbeatRequest(m)
 	r.Version = 1
-	resp, err := h.Do(r)
+	resp, err := c.Do(r)
 	if err == nil {
 		m.epoch = resp.(*kmsg.ShareGroupHeartbeatResponse).MemberEpoch
 	}
 	return err
 }
 
-func (h *Client) shareHeartbeatRequest(m *groupMember) *kmsg.ShareGroupHeartbeatRequest {
+func (c *Client) shareHeartbeatRequest(m *groupMember) *kmsg.ShareGroupHeartbeatRequest {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
-	r.GroupID, r.MemberID, r.MemberEpoch, r.SubscribedTopicNames = m.group, m.id, m.epoch, []string{h.topic}
+	r.GroupID, r.MemberID, r.MemberEpoch, r.SubscribedTopicNames = m.group, m.id, m.epoch, []string{c.topic}
 	return r
 }
 
-func (h *Client) ensureStreamsMember() error {
-	return h.ensureMember(&h.streams, "streams", h.sendStreamsHeartbeat)
+func (c *Client) ensureStreamsMember() error {
+	return c.ensureMember(&c.streams, "streams", c.sendStreamsHeartbeat)
 }
 
-func (h *Client) sendStreamsHeartbeat(m *groupMember) error {
-	r := h.streamsHeartbeatRequest(m)
+func (c *Client) sendStreamsHeartbeat(m *groupMember) error {
+	r := c.streamsHeartbeatRequest(m)
 	r.Version = 1
-	resp, err := h.Do(r)
+	resp, err := c.Do(r)
 	if err == nil {
 		m.epoch = resp.(*kmsg.StreamsGroupHeartbeatResponse).MemberEpoch
 	}
@@ -88,40 +88,40 @@ func (h *Client) sendStreamsHeartbeat(m *groupMember) error {
 }
 
 // streamsHeartbeatRequest returns a full heartbeat. Only a joining member includes the topology.
-func (h *Client) streamsHeartbeatRequest(m *groupMember) *kmsg.StreamsGroupHeartbeatRequest {
+func (c *Client) streamsHeartbeatRequest(m *groupMember) *kmsg.StreamsGroupHeartbeatRequest {
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = m.group, m.id, m.epoch, 10_000
 	r.ProcessID = kmsg.StringPtr("process")
 	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	if m.epoch == 0 {
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
-			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{h.subtopology()},
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{c.subtopology()},
 		}
 	}
 	return r
 }
 
-func (h *Client) subtopology() kmsg.StreamsGroupHeartbeatRequestTopologySubtopology {
+func (c *Client) subtopology() kmsg.StreamsGroupHeartbeatRequestTopologySubtopology {
 	s := kmsg.NewStreamsGroupHeartbeatRequestTopologySubtopology()
-	s.SubtopologyID, s.SourceTopics = "0", []string{h.topic}
+	s.SubtopologyID, s.SourceTopics = "0", []string{c.topic}
 	changelog := kmsg.NewTopicInfo()
-	changelog.Topic, changelog.ReplicationFactor = h.resourceName("changelog"), 1
+	changelog.Topic, changelog.ReplicationFactor = c.resourceName("changelog"), 1
 	s.StateChangelogTopics = []kmsg.TopicInfo{changelog}
 	return s
 }
 
 // topologyDescription returns a description in which every list is populated.
-func (h *Client) topologyDescription() kmsg.TopologyDescription {
+func (c *Client) topologyDescription() kmsg.TopologyDescription {
 	source := kmsg.TopologyDescriptionNode{
 		Name:         "source",
 		NodeType:     1,
-		SourceTopics: []string{h.topic},
+		SourceTopics: []string{c.topic},
 		Successors:   []string{"count"},
 	}
 	count := kmsg.TopologyDescriptionNode{
 		Name: "count", NodeType: 2, Stores: []string{"counts"}, Successors: []string{"sink"},
 	}
-	sink := kmsg.TopologyDescriptionNode{Name: "sink", NodeType: 3, SinkTopic: kmsg.StringPtr(h.topic)}
+	sink := kmsg.TopologyDescriptionNode{Name: "sink", NodeType: 3, SinkTopic: kmsg.StringPtr(c.topic)}
 	return kmsg.TopologyDescription{
 		Subtopologies: []kmsg.TopologyDescriptionSubtopology{
 			{SubtopologyID: "0", Nodes: []kmsg.TopologyDescriptionNode{source, count, sink}},
@@ -131,15 +131,15 @@ func (h *Client) topologyDescription() kmsg.TopologyDescription {
 }
 
 // leaveShare removes the share group's only member.
-func (h *Client) leaveShare() error {
-	m := h.share
+func (c *Client) leaveShare() error {
+	m := c.share
 	m.epoch = -1
-	h.share = groupMember{}
-	_, err := h.Do(h.shareLeaveRequest(m))
+	c.share = groupMember{}
+	_, err := c.Do(c.shareLeaveRequest(m))
 	return err
 }
 
-func (h *Client) shareLeaveRequest(m groupMember) *kmsg.ShareGroupHeartbeatRequest {
+func (c *Client) shareLeaveRequest(m groupMember) *kmsg.ShareGroupHeartbeatRequest {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
 	r.Version, r.GroupID, r.MemberID, r.MemberEpoch = 1, m.group, m.id, m.epoch
 	return r
@@ -149,16 +149,16 @@ var errNoRecordsAcquired = errors.New("share fetch acquired no records")
 
 // acquireRecords acquires records in a new share session on this connection and returns the
 // inclusive offset range.
-func (h *Client) acquireRecords() (first, last int64, err error) {
-	if err := h.openShareSession(); err != nil {
+func (c *Client) acquireRecords() (first, last int64, err error) {
+	if err := c.openShareSession(); err != nil {
 		return 0, 0, err
 	}
 	for range 10 {
-		if err := h.produceBatch(); err != nil {
+		if err := c.produceBatch(); err != nil {
 			return 0, 0, err
 		}
-		h.shareEpoch++
-		resp, err := h.Do(h.shareFetchRequest(h.shareEpoch))
+		c.shareEpoch++
+		resp, err := c.Do(c.shareFetchRequest(c.shareEpoch))
 		if err != nil {
 			return 0, 0, err
 		}
@@ -172,31 +172,31 @@ func (h *Client) acquireRecords() (first, last int64, err error) {
 }
 
 // openShareSession opens a share session for partition 0 of the client's topic.
-func (h *Client) openShareSession() error {
-	if err := h.ensureShareMember(); err != nil {
+func (c *Client) openShareSession() error {
+	if err := c.ensureShareMember(); err != nil {
 		return err
 	}
-	h.closeShareSession()
-	h.shareEpoch = 0
-	r := h.shareFetchRequest(0)
+	c.closeShareSession()
+	c.shareEpoch = 0
+	r := c.shareFetchRequest(0)
 	t := kmsg.NewShareFetchRequestTopic()
 	t.TopicID, t.Partitions =
-		h.topicID, []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}
+		c.topicID, []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}
 	r.Topics = append(r.Topics, t)
-	_, err := h.Do(r)
+	_, err := c.Do(r)
 	return err
 }
 
 // closeShareSession closes the member's session, if any.
-func (h *Client) closeShareSession() {
-	r := h.shareFetchRequest(-1)
+func (c *Client) closeShareSession() {
+	r := c.shareFetchRequest(-1)
 	r.MaxRecords, r.MaxBytes = 0, 0
-	_, _ = h.DoOnce(r) // Usually no session exists.
+	_, _ = c.DoOnce(r) // Usually no session exists.
 }
 
-func (h *Client) shareFetchRequest(epoch int32) *kmsg.ShareFetchRequest {
+func (c *Client) shareFetchRequest(epoch int32) *kmsg.ShareFetchRequest {
 	r := kmsg.NewPtrShareFetchRequest()
-	r.Version, r.GroupID, r.MemberID, r.ShareSessionEpoch = 2, &h.share.group, &h.share.id, epoch
+	r.Version, r.GroupID, r.MemberID, r.ShareSessionEpoch = 2, &c.share.group, &c.share.id, epoch
 	r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.MaxRecords, r.BatchSize = 50, 1, 1<<20, 100, 100
 	return r
 }

@@ -16,24 +16,24 @@ const (
 var plainCredentials = []byte("\x00" + User + "\x00" + Password)
 
 // handshake connects and selects SASL/PLAIN without authenticating.
-func (l *connection) handshake(ctx context.Context) error {
-	if err := l.connect(ctx); err != nil {
+func (c *connection) handshake(ctx context.Context) error {
+	if err := c.connect(ctx); err != nil {
 		return err
 	}
 	r := kmsg.NewPtrSASLHandshakeRequest()
 	r.Version, r.Mechanism = 1, "PLAIN"
-	return l.exchangeAndCheck(r)
+	return c.exchangeAndCheck(r)
 }
 
 // login sends the credentials.
-func (l *connection) login() error {
+func (c *connection) login() error {
 	r := kmsg.NewPtrSASLAuthenticateRequest()
 	r.Version, r.SASLAuthBytes = 2, plainCredentials
-	return l.exchangeAndCheck(r)
+	return c.exchangeAndCheck(r)
 }
 
-func (l *connection) exchangeAndCheck(r kmsg.Request) error {
-	resp, err := l.exchange(r)
+func (c *connection) exchangeAndCheck(r kmsg.Request) error {
+	resp, err := c.exchange(r)
 	if err == nil {
 		err = responseError(resp)
 	}
@@ -86,10 +86,10 @@ var authVariants = map[kmsg.Key][]Variant{
 }
 
 // createToken creates a delegation token with a one-minute lifetime and returns its HMAC.
-func (h *Client) createToken() ([]byte, error) {
+func (c *Client) createToken() ([]byte, error) {
 	r := kmsg.NewPtrCreateDelegationTokenRequest()
 	r.Version, r.MaxLifetimeMillis = 3, 60_000
-	resp, err := h.Do(r)
+	resp, err := c.Do(r)
 	if err != nil {
 		return nil, err
 	}

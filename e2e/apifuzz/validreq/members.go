@@ -30,50 +30,50 @@ func (m *classicMember) joinRequest() *kmsg.JoinGroupRequest {
 var subscription = []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 
 // ensureClassicMember ensures that the client is a member of a stable classic group.
-func (h *Client) ensureClassicMember() error {
-	if h.classic.id != "" && h.syncGroup() == nil {
+func (c *Client) ensureClassicMember() error {
+	if c.classic.id != "" && c.syncGroup() == nil {
 		return nil
 	}
-	h.classic = classicMember{group: h.uniqueName("classic")}
-	if err := h.joinGroup(); err != nil {
+	c.classic = classicMember{group: c.uniqueName("classic")}
+	if err := c.joinGroup(); err != nil {
 		return err
 	}
-	return h.syncGroup()
+	return c.syncGroup()
 }
 
-func (h *Client) joinGroup() error {
-	resp, err := h.Do(h.classic.joinRequest())
+func (c *Client) joinGroup() error {
+	resp, err := c.Do(c.classic.joinRequest())
 	if err != nil {
 		return fmt.Errorf("joining: %w", err)
 	}
 	r := resp.(*kmsg.JoinGroupResponse)
-	h.classic.id, h.classic.generation = r.MemberID, r.Generation
+	c.classic.id, c.classic.generation = r.MemberID, r.Generation
 	return nil
 }
 
-func (h *Client) syncGroup() error {
+func (c *Client) syncGroup() error {
 	r := kmsg.NewPtrSyncGroupRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = 3, h.classic.group, h.classic.id, h.classic.generation
+	r.Version, r.Group, r.MemberID, r.Generation = 3, c.classic.group, c.classic.id, c.classic.generation
 	r.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: r.MemberID, MemberAssignment: assignment}}
-	_, err := h.Do(r)
+	_, err := c.Do(r)
 	return err
 }
 
 // ensureCommittedOffset returns an empty group with a committed offset.
-func (h *Client) ensureCommittedOffset() (group string, err error) {
-	if h.offsetsGroup == "" || h.commitOffset() != nil {
-		h.offsetsGroup = h.uniqueName("offsets")
-		err = h.commitOffset()
+func (c *Client) ensureCommittedOffset() (group string, err error) {
+	if c.offsetsGroup == "" || c.commitOffset() != nil {
+		c.offsetsGroup = c.uniqueName("offsets")
+		err = c.commitOffset()
 	}
-	return h.offsetsGroup, err
+	return c.offsetsGroup, err
 }
 
-func (h *Client) commitOffset() error {
+func (c *Client) commitOffset() error {
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation = 8, h.offsetsGroup, -1
+	r.Version, r.Group, r.Generation = 8, c.offsetsGroup, -1
 	t := kmsg.NewOffsetCommitRequestTopic()
-	t.Topic, t.Partitions = h.topic, []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}
+	t.Topic, t.Partitions = c.topic, []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}
 	r.Topics = append(r.Topics, t)
-	_, err := h.Do(r)
+	_, err := c.Do(r)
 	return err
 }

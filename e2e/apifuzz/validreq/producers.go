@@ -10,50 +10,50 @@ type producer struct {
 }
 
 // ensureProducer initializes the client's producer, leaving no transaction open.
-func (h *Client) ensureProducer() error {
-	if h.producer.transaction != "" && h.initProducerID() == nil {
+func (c *Client) ensureProducer() error {
+	if c.producer.transaction != "" && c.initProducerID() == nil {
 		return nil
 	}
-	h.producer.transaction = h.uniqueName("transaction")
-	return h.initProducerID()
+	c.producer.transaction = c.uniqueName("transaction")
+	return c.initProducerID()
 }
 
-func (h *Client) initProducerID() error {
+func (c *Client) initProducerID() error {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &h.producer.transaction, 60_000
+	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &c.producer.transaction, 60_000
 	r.ProducerID, r.ProducerEpoch = -1, -1
-	resp, err := h.Do(r)
+	resp, err := c.Do(r)
 	if err == nil {
 		result := resp.(*kmsg.InitProducerIDResponse)
-		h.producer.id, h.producer.epoch = result.ProducerID, result.ProducerEpoch
+		c.producer.id, c.producer.epoch = result.ProducerID, result.ProducerEpoch
 	}
 	return err
 }
 
 // beginTransaction opens a transaction on partition 0.
-func (h *Client) beginTransaction() error {
-	if err := h.ensureProducer(); err != nil {
+func (c *Client) beginTransaction() error {
+	if err := c.ensureProducer(); err != nil {
 		return err
 	}
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch =
-		3, h.producer.transaction, h.producer.id, h.producer.epoch
-	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: h.topic, Partitions: []int32{0}}}
-	_, err := h.Do(r)
+		3, c.producer.transaction, c.producer.id, c.producer.epoch
+	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: c.topic, Partitions: []int32{0}}}
+	_, err := c.Do(r)
 	return err
 }
 
 // beginOffsetTransaction opens a transaction that includes a group's offsets and returns the group.
-func (h *Client) beginOffsetTransaction() (group string, err error) {
-	if group, err = h.ensureCommittedOffset(); err != nil {
+func (c *Client) beginOffsetTransaction() (group string, err error) {
+	if group, err = c.ensureCommittedOffset(); err != nil {
 		return group, err
 	}
-	if err := h.beginTransaction(); err != nil {
+	if err := c.beginTransaction(); err != nil {
 		return group, err
 	}
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group =
-		3, h.producer.transaction, h.producer.id, h.producer.epoch, group
-	_, err = h.Do(r)
+		3, c.producer.transaction, c.producer.id, c.producer.epoch, group
+	_, err = c.Do(r)
 	return group, err
 }

@@ -18,21 +18,21 @@ const requestTimeout = 10 * time.Second
 
 // Do sends a valid request and retries retriable errors for up to requestTimeout. Errors in ignored
 // count as success.
-func (h *Client) Do(r kmsg.Request, ignored ...error) (kmsg.Response, error) {
-	for began := time.Now(); ; h.backOff() {
-		resp, err := h.DoOnce(r)
+func (c *Client) Do(r kmsg.Request, ignored ...error) (kmsg.Response, error) {
+	for began := time.Now(); ; c.backOff() {
+		resp, err := c.DoOnce(r)
 		if slices.ContainsFunc(ignored, func(target error) bool { return errors.Is(err, target) }) {
 			return resp, nil
 		}
-		if err == nil || !kerr.IsRetriable(err) || time.Since(began) > requestTimeout || h.ctx.Err() != nil {
+		if err == nil || !kerr.IsRetriable(err) || time.Since(began) > requestTimeout || c.ctx.Err() != nil {
 			return resp, err
 		}
 	}
 }
 
 // DoOnce sends a request without retrying and returns the first error in its response.
-func (h *Client) DoOnce(r kmsg.Request) (kmsg.Response, error) {
-	resp, err := h.exchange(r)
+func (c *Client) DoOnce(r kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.exchange(r)
 	if err == nil {
 		err = responseError(resp)
 	}
@@ -40,9 +40,9 @@ func (h *Client) DoOnce(r kmsg.Request) (kmsg.Response, error) {
 }
 
 // backOff waits between attempts.
-func (h *Client) backOff() {
+func (c *Client) backOff() {
 	select {
-	case <-h.ctx.Done():
+	case <-c.ctx.Done():
 	case <-time.After(10 * time.Millisecond):
 	}
 }

@@ -11,16 +11,16 @@ import (
 
 // DescribeState queries all coordinators, which requires them to load their state, and returns the
 // sorted topic names and IDs.
-func (h *Client) DescribeState() (string, error) {
+func (c *Client) DescribeState() (string, error) {
 	transactions, topics := kmsg.NewPtrListTransactionsRequest(), kmsg.NewPtrMetadataRequest()
 	topics.Version = 12
-	if _, err := h.Do(transactions); err != nil {
+	if _, err := c.Do(transactions); err != nil {
 		return "", fmt.Errorf("read transaction state: %w", err)
 	}
-	if err := h.loadGroups(); err != nil {
+	if err := c.loadGroups(); err != nil {
 		return "", fmt.Errorf("read group state: %w", err)
 	}
-	resp, err := h.Do(topics)
+	resp, err := c.Do(topics)
 	if err != nil {
 		return "", err
 	}
@@ -33,10 +33,10 @@ func (h *Client) DescribeState() (string, error) {
 }
 
 // loadGroups lists all groups and describes the offsets of share groups.
-func (h *Client) loadGroups() error {
+func (c *Client) loadGroups() error {
 	groups, offsetsReq := kmsg.NewPtrListGroupsRequest(), kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	groups.Version = 5
-	resp, err := h.Do(groups)
+	resp, err := c.Do(groups)
 	if err != nil {
 		return err
 	}
@@ -47,6 +47,6 @@ func (h *Client) loadGroups() error {
 			offsetsReq.Groups = append(offsetsReq.Groups, group)
 		}
 	}
-	_, err = h.Do(offsetsReq, kerr.GroupIDNotFound) // A group may be deleted concurrently.
+	_, err = c.Do(offsetsReq, kerr.GroupIDNotFound) // A group may be deleted concurrently.
 	return err
 }

@@ -16,19 +16,19 @@ var undoFuncs = map[kmsg.Key]func(h *Client) error{
 	kmsg.SASLAuthenticate: (*Client).disconnect,
 }
 
-func (h *Client) disconnect() error { h.Close(); return nil }
+func (c *Client) disconnect() error { c.Close(); return nil }
 
 // resetProducerAndTopic discards the client's producer and topic. As in Kafka, a marker with a
 // higher epoch fences the producer from the partition.
-func (h *Client) resetProducerAndTopic() error {
-	h.producer = producer{}
-	return h.deleteTopics(h.topic)
+func (c *Client) resetProducerAndTopic() error {
+	c.producer = producer{}
+	return c.deleteTopics(c.topic)
 }
 
 // Undo reverts the side effects that a request with the given key may have on later requests.
-func (h *Client) Undo(key kmsg.Key) error {
+func (c *Client) Undo(key kmsg.Key) error {
 	if f := undoFuncs[key]; f != nil {
-		return f(h)
+		return f(c)
 	}
 	return nil
 }

@@ -18,11 +18,11 @@ type Variant struct {
 	prepare                func(h *Client, r kmsg.Request) error
 }
 
-func (w Variant) String() string {
-	if w.Name == "" {
+func (v Variant) String() string {
+	if v.Name == "" {
 		return ""
 	}
-	return " (" + w.Name + ")"
+	return " (" + v.Name + ")"
 }
 
 // newVariant returns a variant that applies to all versions.
@@ -34,10 +34,10 @@ func newVariant[R kmsg.Request](name string, f func(h *Client, r R) error) Varia
 	}
 }
 
-// sinceVersion returns w restricted to version and later.
-func (w Variant) sinceVersion(version int16) Variant { w.minVersion = version; return w }
+// sinceVersion returns v restricted to version and later.
+func (v Variant) sinceVersion(version int16) Variant { v.minVersion = version; return v }
 
-func (w Variant) expectError(err error) Variant { w.WantErr = err; return w }
+func (v Variant) expectError(err error) Variant { v.WantErr = err; return v }
 
 // variantTables lists the variants by API area.
 var variantTables = []map[kmsg.Key][]Variant{

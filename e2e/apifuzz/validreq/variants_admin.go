@@ -165,33 +165,33 @@ var adminVariants = map[kmsg.Key][]Variant{
 const scramSHA256 = 1 // the mechanism SCRAM-SHA-256
 
 // upsertSCRAMRequest returns a request that sets the password of the client's user.
-func (h *Client) upsertSCRAMRequest() *kmsg.AlterUserSCRAMCredentialsRequest {
+func (c *Client) upsertSCRAMRequest() *kmsg.AlterUserSCRAMCredentialsRequest {
 	r := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	u := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
 	u.Name, u.Mechanism, u.Iterations, u.Salt, u.SaltedPassword =
-		h.resourceName("user"), scramSHA256, 4096, make([]byte, 16), make([]byte, 32)
+		c.resourceName("user"), scramSHA256, 4096, make([]byte, 16), make([]byte, 32)
 	r.Upsertions = append(r.Upsertions, u)
 	return r
 }
 
 // resetConfigs removes the topic and broker overrides, which would affect later requests.
-func (h *Client) resetConfigs() error {
+func (c *Client) resetConfigs() error {
 	r := kmsg.NewPtrAlterConfigsRequest()
 	r.Version = 2
 	r.Resources = []kmsg.AlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: h.topic}, {
-			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(h.node),
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: c.topic}, {
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(c.node),
 		},
 		{ResourceType: kmsg.ConfigResourceTypeBroker},
 	}
-	_, err := h.Do(r)
+	_, err := c.Do(r)
 	return err
 }
 
 // deleteQuotas removes all quotas, because a default quota would throttle later requests.
-func (h *Client) deleteQuotas() error {
+func (c *Client) deleteQuotas() error {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
-	resp, err := h.Do(req)
+	resp, err := c.Do(req)
 	if err != nil {
 		return err
 	}
@@ -207,15 +207,15 @@ func (h *Client) deleteQuotas() error {
 		}
 		r.Entries = append(r.Entries, out)
 	}
-	_, err = h.Do(r)
+	_, err = c.Do(r)
 	return err
 }
 
 // logDir returns the node's data directory.
-func (h *Client) logDir() (string, error) {
+func (c *Client) logDir() (string, error) {
 	r := kmsg.NewPtrDescribeLogDirsRequest()
 	r.Version = 4
-	resp, err := h.Do(r)
+	resp, err := c.Do(r)
 	if err != nil {
 		return "", err
 	}

@@ -149,9 +149,9 @@ var groupVariants = map[kmsg.Key][]Variant{
 }
 
 // rejoinGroup rejoins the classic group, which then waits for the leader's assignment.
-func (h *Client) rejoinGroup() error {
-	if err := h.ensureClassicMember(); err != nil {
+func (c *Client) rejoinGroup() error {
+	if err := c.ensureClassicMember(); err != nil {
 		return err
 	}
-	return h.joinGroup()
+	return c.joinGroup()
 }

@@ -45,19 +45,19 @@ var recordVariants = map[kmsg.Key][]Variant{
 }
 
 // producerBatch returns a batch with sequence 0 for the producer's current epoch.
-func (h *Client) producerBatch(transactional bool) []byte {
+func (c *Client) producerBatch(transactional bool) []byte {
 	b := batch.Batch(bytes.Clone(Batch))
-	b.SetProducer(h.producer.id, h.producer.epoch, 0)
+	b.SetProducer(c.producer.id, c.producer.epoch, 0)
 	b.SetTransaction(transactional, false)
 	b.SetCRC()
 	return b
 }
 
 // openFetchSession opens a session with the version and partitions of template and returns its ID.
-func (h *Client) openFetchSession(template *kmsg.FetchRequest) (int32, error) {
+func (c *Client) openFetchSession(template *kmsg.FetchRequest) (int32, error) {
 	r := *template
 	r.SessionID, r.SessionEpoch, r.ForgottenTopics, r.MaxWaitMillis = 0, 0, nil, 0
-	resp, err := h.Do(&r)
+	resp, err := c.Do(&r)
 	if err != nil {
 		return 0, err
 	}
@@ -66,14 +66,14 @@ func (h *Client) openFetchSession(template *kmsg.FetchRequest) (int32, error) {
 
 // setFetchOffsetToStart sets the fetch offset to the log start offset, which advances when fuzzing
 // deletes records.
-func (h *Client) setFetchOffsetToStart(r *kmsg.FetchRequest) error {
+func (c *Client) setFetchOffsetToStart(r *kmsg.FetchRequest) error {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 7, -1
 	t := kmsg.NewListOffsetsRequestTopic()
 	t.Topic, t.Partitions =
-		h.topic, []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: earliestTimestamp}}
+		c.topic, []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: earliestTimestamp}}
 	req.Topics = append(req.Topics, t)
-	resp, err := h.Do(req)
+	resp, err := c.Do(req)
 	if err == nil {
 		r.Topics[0].Partitions[0].FetchOffset = resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
 	}

@@ -75,19 +75,19 @@ var shareVariants = map[kmsg.Key][]Variant{
 }
 
 // fillShareFetch sets the member, session epoch and limits of r.
-func (h *Client) fillShareFetch(r *kmsg.ShareFetchRequest, epoch int32) {
-	template := h.shareFetchRequest(epoch)
+func (c *Client) fillShareFetch(r *kmsg.ShareFetchRequest, epoch int32) {
+	template := c.shareFetchRequest(epoch)
 	r.GroupID, r.MemberID, r.ShareSessionEpoch, r.ForgottenTopicsData = template.GroupID, template.MemberID, epoch, nil
 	r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.MaxRecords, r.BatchSize =
 		template.MaxWaitMillis, template.MinBytes, template.MaxBytes, template.MaxRecords, template.BatchSize
 }
 
 // createEmptyShareGroup returns a share group that has state for the client's topic but no members.
-func (h *Client) createEmptyShareGroup() (group string, err error) {
-	if err := h.openShareSession(); err != nil {
+func (c *Client) createEmptyShareGroup() (group string, err error) {
+	if err := c.openShareSession(); err != nil {
 		return "", err
 	}
-	h.closeShareSession()
-	group = h.share.group
-	return group, h.leaveShare()
+	c.closeShareSession()
+	group = c.share.group
+	return group, c.leaveShare()
 }

@@ -31,7 +31,7 @@ const (
 )
 
 // String implements fmt.Stringer.
-func (e TxnOutcome) String() string { return [...]string{"open", "committed", "aborted"}[e] }
+func (o TxnOutcome) String() string { return [...]string{"open", "committed", "aborted"}[o] }
 
 // CheckTransactions verifies transactions, ordered per producer, against the final read_committed
 // log (in offset order) and each producer's final group offset. seen contains earlier

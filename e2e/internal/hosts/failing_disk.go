@@ -50,14 +50,14 @@ func NewFailingDisk(t testing.TB, fs string, size int64) *FailingDisk {
 }
 
 // build fully allocates the image, formats it and trims the unused blocks.
-func (r *FailingDisk) build(size int64) error {
-	if err := errors.Join(os.Mkdir(r.device, 0o755), os.Mkdir(r.Dir, 0o755)); err != nil {
+func (d *FailingDisk) build(size int64) error {
+	if err := errors.Join(os.Mkdir(d.device, 0o755), os.Mkdir(d.Dir, 0o755)); err != nil {
 		return err
 	}
-	if err := unix.Mount("tmpfs", r.device, "tmpfs", 0, fmt.Sprintf("size=%d,mode=755", size+1<<20)); err != nil {
+	if err := unix.Mount("tmpfs", d.device, "tmpfs", 0, fmt.Sprintf("size=%d,mode=755", size+1<<20)); err != nil {
 		return fmt.Errorf("mount tmpfs: %w", err)
 	}
-	f, err := os.Create(r.image)
+	f, err := os.Create(d.image)
 	if err != nil {
 		return err
 	}
@@ -67,20 +67,20 @@ func (r *FailingDisk) build(size int64) error {
 	mkfs := map[string][]string{
 		"ext4": {"mkfs.ext4", "-q", "-F", "-E", "nodiscard,lazy_journal_init=1", "-b", "4096"},
 		"xfs":  {"mkfs.xfs", "-q", "-f", "-K"},
-	}[r.fs]
-	if err := runCommand(append(mkfs, r.image)...); err != nil {
+	}[d.fs]
+	if err := runCommand(append(mkfs, d.image)...); err != nil {
 		return err
 	}
 	// Omit discard, so that blocks freed later do not release tmpfs space for other writes.
-	r.options = "loop,noatime"
-	return errors.Join(r.mount(), r.limitWritesToOneBlock(), r.Trim())
+	d.options = "loop,noatime"
+	return errors.Join(d.mount(), d.limitWritesToOneBlock(), d.Trim())
 }
 
 // limitWritesToOneBlock caps requests at 4 KiB, because the loop device reports a partially
 // completed larger write as successful.
-func (r *FailingDisk) limitWritesToOneBlock() error {
+func (d *FailingDisk) limitWritesToOneBlock() error {
 	var s unix.Stat_t
-	if err := unix.Stat(r.Dir, &s); err != nil {
+	if err := unix.Stat(d.Dir, &s); err != nil {
 		return err
 	}
 	limit := fmt.Sprintf("/sys/dev/block/%d:%d/queue/max_sectors_kb", unix.Major(s.Dev), unix.Minor(s.Dev))
@@ -88,17 +88,17 @@ func (r *FailingDisk) limitWritesToOneBlock() error {
 }
 
 // Restore calls Disk.Restore and reapplies the write size limit.
-func (r *FailingDisk) Restore() error {
-	return errors.Join(r.Disk.Restore(), r.limitWritesToOneBlock())
+func (d *FailingDisk) Restore() error {
+	return errors.Join(d.Disk.Restore(), d.limitWritesToOneBlock())
 }
 
 const ioctlTrim = 0xc0185879 // FITRIM
 
 // Trim deallocates unused blocks in the image. Blocks that the file system later preallocates are
 // still unwritten, so FailWrites also affects them.
-func (r *FailingDisk) Trim() error {
+func (d *FailingDisk) Trim() error {
 	fullRange := struct{ start, length, least uint64 }{0, ^uint64(0), 0}
-	return r.ioctl(ioctlTrim, func(fd int) error {
+	return d.ioctl(ioctlTrim, func(fd int) error {
 		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlTrim,
 			uintptr(unsafe.Pointer(&fullRange))); errno != 0 {
 			return errno
@@ -108,7 +108,7 @@ func (r *FailingDisk) Trim() error {
 }
 
 // FailWrites causes writes to previously unwritten blocks to fail.
-func (r *FailingDisk) FailWrites() error { return (&Disk{Dir: r.device}).Fill(0) }
+func (d *FailingDisk) FailWrites() error { return (&Disk{Dir: d.device}).Fill(0) }
 
 // AllowWrites reverts FailWrites.
-func (r *FailingDisk) AllowWrites() error { return (&Disk{Dir: r.device}).RemoveFiller() }
+func (d *FailingDisk) AllowWrites() error { return (&Disk{Dir: d.device}).RemoveFiller() }

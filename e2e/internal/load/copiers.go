@@ -75,7 +75,7 @@ func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 	return p
 }
 
-func (p *Copiers) name(i int) string { return fmt.Sprintf("%s.%d", p.cfg.To, i) }
+func (c *Copiers) name(i int) string { return fmt.Sprintf("%s.%d", c.cfg.To, i) }
 
 // endTxnTimeout limits a commit or abort, including during faults.
 const endTxnTimeout = 2 * time.Minute
@@ -93,35 +93,35 @@ type copier struct {
 	count   int // transactions across all sessions
 }
 
-func (p *copier) run() {
-	for p.ctx.Err() == nil {
-		if err := p.runSession(); err != nil {
-			p.recordError(err)
+func (c *copier) run() {
+	for c.ctx.Err() == nil {
+		if err := c.runSession(); err != nil {
+			c.recordError(err)
 			time.Sleep(100 * time.Millisecond) //nolint:forbidigo // retry backoff
 		}
 	}
 }
 
 // runSession runs transactions on a new client until it fails, must restart or is stopped.
-func (p *copier) runSession() error {
-	s, err := p.c.Session(append([]kgo.Opt{
-		kgo.TransactionalID(p.name), kgo.TransactionTimeout(10 * time.Second),
-		kgo.ConsumerGroup(p.name), kgo.ConsumeTopics(p.cfg.From), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+func (c *copier) runSession() error {
+	s, err := c.c.Session(append([]kgo.Opt{
+		kgo.TransactionalID(c.name), kgo.TransactionTimeout(10 * time.Second),
+		kgo.ConsumerGroup(c.name), kgo.ConsumeTopics(c.cfg.From), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.SessionTimeout(6 * time.Second),
 		kgo.HeartbeatInterval(time.Second),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		kgo.ProduceRequestTimeout(5 * time.Second),
-	}, p.options...)...)
+	}, c.options...)...)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
 	// InitProducerId aborts any transaction left open by the previous session.
-	if _, _, err := s.Client().ProducerID(p.ctx); err != nil {
+	if _, _, err := s.Client().ProducerID(c.ctx); err != nil {
 		return err
 	}
-	for p.ctx.Err() == nil {
-		if alive, err := p.runTransaction(s); err != nil || !alive {
+	for c.ctx.Err() == nil {
+		if alive, err := c.runTransaction(s); err != nil || !alive {
 			return err
 		}
 	}
@@ -129,9 +129,9 @@ func (p *copier) runSession() error {
 }
 
 // runTransaction copies a batch of records. It returns false if the session must restart.
-func (p *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ error) {
-	p.count++
-	records := s.PollRecords(p.ctx, 1+p.count%20).Records()
+func (c *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ error) {
+	c.count++
+	records := s.PollRecords(c.ctx, 1+c.count%20).Records()
 	if len(records) == 0 {
 		return true, nil
 	}
@@ -140,27 +140,27 @@ func (p *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ erro
 	}
 	began := time.Now()
 	work := history.Transaction{
-		Producer: p.name, Records: make(map[history.Partition][]string),
+		Producer: c.name, Records: make(map[history.Partition][]string),
 		From: records[0].Offset, To: records[len(records)-1].Offset + 1, Outcome: history.TxnAborted,
 	}
 	copies := make([]*kgo.Record, len(records))
 	for i, r := range records {
-		to := history.Partition{Topic: p.cfg.To, Index: int32(r.Offset) % p.cfg.Partitions}
-		value := fmt.Sprintf("%s-%d of %s", p.name, p.count, toConsumedRecord(r).Value)
+		to := history.Partition{Topic: c.cfg.To, Index: int32(r.Offset) % c.cfg.Partitions}
+		value := fmt.Sprintf("%s-%d of %s", c.name, c.count, toConsumedRecord(r).Value)
 		work.Records[to] = append(work.Records[to], value)
 		copies[i] = &kgo.Record{Topic: to.Topic, Partition: to.Index, Value: []byte(value)}
 	}
-	number := p.recordBegin(work)
+	number := c.recordBegin(work)
 	promise := kgo.AbortingFirstErrPromise(s.Client())
 	for _, r := range copies {
 		s.Produce(context.Background(), r, promise.Promise())
 	}
-	if p.count%31 == 30 {
+	if c.count%31 == 30 {
 		return false, nil // simulate a crash with records in flight
 	}
-	commit := promise.Err() == nil && p.count%7 != 6
+	commit := promise.Err() == nil && c.count%7 != 6
 	if commit {
-		p.recordOutcome(number, history.TxnUnknown)
+		c.recordOutcome(number, history.TxnUnknown)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), endTxnTimeout)
 	defer cancel()
@@ -169,47 +169,47 @@ func (p *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ erro
 	case err != nil:
 		return false, err
 	case committed:
-		p.recordOutcome(number, history.TxnCommitted)
+		c.recordOutcome(number, history.TxnCommitted)
 	default:
-		p.recordOutcome(number, history.TxnAborted)
+		c.recordOutcome(number, history.TxnAborted)
 	}
 	return time.Since(began) < possibleRetryThreshold, nil
 }
 
-func (p *Copiers) recordBegin(t history.Transaction) (number int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.all = append(p.mu.all, t)
-	return len(p.mu.all) - 1
+func (c *Copiers) recordBegin(t history.Transaction) (number int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.all = append(c.mu.all, t)
+	return len(c.mu.all) - 1
 }
 
-func (p *Copiers) recordOutcome(number int, outcome history.TxnOutcome) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	t := &p.mu.all[number]
+func (c *Copiers) recordOutcome(number int, outcome history.TxnOutcome) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := &c.mu.all[number]
 	if t.Outcome = outcome; outcome == history.TxnCommitted {
-		p.mu.committed[t.Producer]++
+		c.mu.committed[t.Producer]++
 	}
 }
 
-func (p *copier) recordError(err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.last[p.name] = err
+func (c *copier) recordError(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.last[c.name] = err
 }
 
 // Wait blocks until each copier has committed n more transactions.
-func (p *Copiers) Wait(n int, timeout time.Duration) {
-	p.t.Helper()
-	for i := range p.cfg.Copiers {
-		name := p.name(i)
+func (c *Copiers) Wait(n int, timeout time.Duration) {
+	c.t.Helper()
+	for i := range c.cfg.Copiers {
+		name := c.name(i)
 		count := func() (int, error) {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			return p.mu.committed[name], p.mu.last[name]
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return c.mu.committed[name], c.mu.last[name]
 		}
 		have, _ := count()
-		polltest.Eventually(p.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name),
+		polltest.Eventually(c.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name),
 			func(context.Context) error {
 				if got, last := count(); got < have+n {
 					return fmt.Errorf("got %d commits, want %d; last session error: %v", got-have, n, last)
@@ -220,8 +220,8 @@ func (p *Copiers) Wait(n int, timeout time.Duration) {
 }
 
 // Stop stops the copiers and returns their transactions.
-func (p *Copiers) Stop() []history.Transaction {
-	p.cancel()
-	p.done.Wait()
-	return slices.Clone(p.mu.all)
+func (c *Copiers) Stop() []history.Transaction {
+	c.cancel()
+	c.done.Wait()
+	return slices.Clone(c.mu.all)
 }

@@ -43,16 +43,16 @@ func (t TxnCounts) String() string {
 type txnVersionDetector struct{ addsPartitions atomic.Bool }
 
 // OnBrokerWrite implements kgo.HookBrokerWrite.
-func (s *txnVersionDetector) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+func (d *txnVersionDetector) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
 	if key == kmsg.AddPartitionsToTxn.Int16() {
-		s.addsPartitions.Store(true)
+		d.addsPartitions.Store(true)
 	}
 }
 
 // countTransactions groups the transactions by version and outcome.
-func (p *Copiers) countTransactions(all []history.Transaction) (t TxnCounts) {
+func (c *Copiers) countTransactions(all []history.Transaction) (t TxnCounts) {
 	for _, txn := range all {
-		if p.versionDetectors[txn.Producer].addsPartitions.Load() {
+		if c.versionDetectors[txn.Producer].addsPartitions.Load() {
 			t[0][txn.Outcome]++
 		} else {
 			t[1][txn.Outcome]++

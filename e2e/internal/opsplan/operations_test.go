@@ -35,17 +35,17 @@ type clusterModel struct {
 	lastJoinedID    int // node IDs must not be reused
 }
 
-func (w *clusterModel) applyOperation(op Operation) {
-	fail := func(reason string) { w.t.Fatalf("seed %d, operation %d, %s: %s", w.seed, w.opIndex, op, reason) }
+func (m *clusterModel) applyOperation(op Operation) {
+	fail := func(reason string) { m.t.Fatalf("seed %d, operation %d, %s: %s", m.seed, m.opIndex, op, reason) }
 	switch op.Kind {
 	case "join":
-		if w.members[op.Node] || op.Node <= w.lastJoinedID {
+		if m.members[op.Node] || op.Node <= m.lastJoinedID {
 			fail("node ID reused")
 		}
-		w.members[op.Node], w.lastJoinedID = true, op.Node
+		m.members[op.Node], m.lastJoinedID = true, op.Node
 	case "reassign":
 		for _, n := range op.Replicas {
-			if !w.members[n] {
+			if !m.members[n] {
 				fail("replica assigned to an unknown node")
 			}
 		}
@@ -53,34 +53,34 @@ func (w *clusterModel) applyOperation(op Operation) {
 			fail("replication factor changed")
 		}
 	case "readers":
-		w.readers = op.Readers
+		m.readers = op.Readers
 	default:
-		if !w.members[op.Node] {
+		if !m.members[op.Node] {
 			fail("no such node")
 		}
 	}
 	switch op.Kind {
 	case "maintenance":
-		switch w.maintenanceNode {
+		switch m.maintenanceNode {
 		case -1:
-			w.maintenanceNode = op.Node
+			m.maintenanceNode = op.Node
 		case op.Node:
-			w.maintenanceNode = -1
+			m.maintenanceNode = -1
 		default:
 			fail("a second node in maintenance")
 		}
 	case "decommission", "lose", "cancel", "replace":
-		if op.Node == w.maintenanceNode {
+		if op.Node == m.maintenanceNode {
 			fail("target node is in maintenance")
 		}
-		if op.Kind != "replace" && len(w.members)-1 < 3+w.readers {
+		if op.Kind != "replace" && len(m.members)-1 < 3+m.readers {
 			fail("too few nodes are left for the replicas")
 		}
 		if op.Kind == "decommission" || op.Kind == "lose" {
-			delete(w.members, op.Node)
+			delete(m.members, op.Node)
 		}
 	}
-	if len(w.members) < max(MinNodes, 3+w.readers) || len(w.members) > MaxNodes {
+	if len(m.members) < max(MinNodes, 3+m.readers) || len(m.members) > MaxNodes {
 		fail("cluster size out of range")
 	}
 }

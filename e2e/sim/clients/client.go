@@ -40,9 +40,9 @@ type connection struct {
 	lastResponseAt world.Instant
 }
 
-func (w *Load) NewClient(name string) *Client {
+func (ld *Load) NewClient(name string) *Client {
 	return &Client{
-		World:    w,
+		World:    ld,
 		name:     name,
 		conns:    make(map[metadata.NodeID]*connection),
 		Leaders:  make(map[Partition]metadata.NodeID),
@@ -98,25 +98,25 @@ func isClosed(c chan struct{}) bool {
 }
 
 // close closes the connection. It is idempotent.
-func (k *connection) close() {
-	if !isClosed(k.closed) {
-		close(k.closed)
+func (c *connection) close() {
+	if !isClosed(c.closed) {
+		close(c.closed)
 	}
 }
 
 // Disconnect implements world.Observer.
-func (w *Load) Disconnect(n metadata.NodeID) {
-	remaining := w.connections[:0]
-	for _, k := range w.connections {
+func (ld *Load) Disconnect(n metadata.NodeID) {
+	remaining := ld.connections[:0]
+	for _, k := range ld.connections {
 		switch {
 		case isClosed(k.closed):
 		case k.to.Machine.ID == n && !k.to.Alive:
-			w.After(w.RandDuration(world.MaxResetDelay), k.close)
+			ld.After(ld.RandDuration(world.MaxResetDelay), k.close)
 		default:
 			remaining = append(remaining, k)
 		}
 	}
-	w.connections = remaining
+	ld.connections = remaining
 }
 
 // call is an in-flight request.
@@ -162,7 +162,7 @@ func (a addr) String() string  { return string(a) }
 var _ net.Addr = addr("")
 
 // dispatchRequest passes a request to the node's handler and schedules delivery of the response.
-func (w *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q *call) {
+func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q *call) {
 	request, err := protocol.ParseBody(h, body)
 	if err != nil {
 		panic(err) // bug in the simulated client
@@ -172,15 +172,15 @@ func (w *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q 
 	p.Pending = append(p.Pending, world.PendingRequest{
 		Pending: pending,
 		Request: request,
-		Since:   w.Now,
+		Since:   ld.Now,
 		OnResponse: func(completed *server.Pending) {
-			w.checkResponse(p, request, completed)
-			k.lastResponseAt = max(w.Now.Plus(world.MinLatency+w.RandDuration(world.MaxJitter)), k.lastResponseAt+1)
-			w.Events.Add(world.Event{At: k.lastResponseAt, Process: w.Clients, Do: func() {
+			ld.checkResponse(p, request, completed)
+			k.lastResponseAt = max(ld.Now.Plus(world.MinLatency+ld.RandDuration(world.MaxJitter)), k.lastResponseAt+1)
+			ld.Events.Add(world.Event{At: k.lastResponseAt, Process: ld.Clients, Do: func() {
 				if isClosed(k.closed) || isClosed(q.done) {
 					return
 				}
-				if w.Permille(w.ResponseLossPermille) {
+				if ld.Permille(ld.ResponseLossPermille) {
 					k.close()
 					return
 				}
@@ -203,12 +203,12 @@ func (w *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q 
 }
 
 // checkResponse adds a response to the run hash and validates Produce acknowledgements.
-func (w *Load) checkResponse(p *world.Process, request kmsg.Request, pending *server.Pending) {
+func (ld *Load) checkResponse(p *world.Process, request kmsg.Request, pending *server.Pending) {
 	r := pending.Response()
 	if r == nil {
 		return
 	}
-	w.HashBytes(r.AppendTo(nil))
+	ld.HashBytes(r.AppendTo(nil))
 	produced, ok := r.(*kmsg.ProduceResponse)
 	if !ok {
 		return
@@ -217,7 +217,7 @@ func (w *Load) checkResponse(p *world.Process, request kmsg.Request, pending *se
 		for k, part := range t.Partitions {
 			b, _, complete := batch.Next(request.(*kmsg.ProduceRequest).Topics[i].Partitions[k].Records)
 			if part.ErrorCode == 0 && complete {
-				w.checkAckCommitted(p, Partition{topicName(p, t.Topic, t.TopicID), part.Partition},
+				ld.checkAckCommitted(p, Partition{topicName(p, t.Topic, t.TopicID), part.Partition},
 					part.BaseOffset+int64(b.LastOffsetDelta())+1)
 			}
 		}
@@ -239,17 +239,17 @@ func topicName(p *world.Process, name string, id metadata.TopicID) string {
 
 // checkAckCommitted verifies that acknowledged offsets are below a leader's published high
 // watermark, and thus durable on a quorum.
-func (w *Load) checkAckCommitted(p *world.Process, at Partition, end int64) {
+func (ld *Load) checkAckCommitted(p *world.Process, at Partition, end int64) {
 	part := p.Node.Image().Partition(at.Topic, at.Number)
 	if part == nil {
 		return
 	}
 	high := int64(0)
-	for _, m := range w.Checks.RaftGroup(part.RaftGroup).Epochs {
+	for _, m := range ld.Checks.RaftGroup(part.RaftGroup).Epochs {
 		high = max(high, m.HighWatermark)
 	}
 	if end > high {
-		w.ReportViolation(world.DurableBeforeAck,
+		ld.ReportViolation(world.DurableBeforeAck,
 			"%s acknowledged %s-%d up to offset %d, but the maximum high watermark is %d",
 			p.Name(), at.Topic, at.Number, end, high)
 	}
@@ -325,8 +325,8 @@ func (c *Client) findLeader(p Partition) (metadata.NodeID, bool) {
 }
 
 // randomVersion returns an API version in [lower, upper].
-func (w *Load) randomVersion(lower, upper int16) int16 {
-	return lower + int16(w.RandIntN(int(upper-lower)+1))
+func (ld *Load) randomVersion(lower, upper int16) int16 {
+	return lower + int16(ld.RandIntN(int(upper-lower)+1))
 }
 
 // isRetriable reports whether a Kafka error code is retriable.

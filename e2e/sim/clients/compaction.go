@@ -71,12 +71,12 @@ func keyedValue(v []byte) string {
 // OnCommit implements world.Observer by recording the records of compacted partitions. Client
 // history is insufficient: an unacknowledged tombstone can commit, delete its key and be compacted
 // before any consumer reads it.
-func (w *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
+func (ld *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 	if p.Node == nil {
 		return
 	}
 	part := p.Node.Image().RaftGroup(s)
-	if part == nil || !w.isCompacted(part.Topic) {
+	if part == nil || !ld.isCompacted(part.Topic) {
 		return
 	}
 	if h, ok, _ := partition.ParseHeader(data); !ok || h.Kind != partition.KindRecords {
@@ -86,41 +86,41 @@ func (w *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 	for b, rest, ok := batch.Next(partition.Payload(data)); ok; b, rest, ok = batch.Next(rest) {
 		records, err := b.Records()
 		if err != nil {
-			w.ReportViolation(world.IdenticalReplicas,
+			ld.ReportViolation(world.IdenticalReplicas,
 				"%s-%d: a batch that cannot be read is committed at offset %d: %v",
 				at.Topic, at.Number, b.BaseOffset(), err)
 		}
 		for _, r := range records {
-			w.observeKeyedRecord(at, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was committed")
+			ld.observeKeyedRecord(at, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was committed")
 		}
 	}
 }
 
 // observeKeyedRecord records a committed, acknowledged or consumed record and verifies that the
 // content at its offset is unchanged.
-func (w *Load) observeKeyedRecord(p Partition, r keyedRecord, source string) {
-	w.observeRecord(p, r.offset, r.key+"="+r.value, source)
-	all := w.keyed[p]
+func (ld *Load) observeKeyedRecord(p Partition, r keyedRecord, source string) {
+	ld.observeRecord(p, r.offset, r.key+"="+r.value, source)
+	all := ld.keyed[p]
 	if all == nil {
 		all = make(map[string]keyedRecord)
-		w.keyed[p] = all
+		ld.keyed[p] = all
 	}
 	if last, ok := all[r.key]; !ok || last.offset < r.offset {
 		all[r.key] = r
 	}
-	w.ends[p] = max(w.ends[p], r.offset+1)
+	ld.ends[p] = max(ld.ends[p], r.offset+1)
 }
 
 // CheckCompactedReplica verifies that a replica is readable to its end and retains the latest
 // record of each key. A key whose latest record is a tombstone may be absent.
-func (w *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.NodeID) {
+func (ld *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.NodeID) {
 	retained := map[string]keyedRecord{}
 	rows := 0
 	offset := v.LogStart
 	for offset < v.HighWatermark {
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
-			w.ReportViolation(world.NoDataLoss, "%s-%d has high watermark %d on n%d, but reads stop at %d: %v",
+			ld.ReportViolation(world.NoDataLoss, "%s-%d has high watermark %d on n%d, but reads stop at %d: %v",
 				p.Topic, p.Number, v.HighWatermark, n, offset, err)
 			return
 		}
@@ -132,13 +132,13 @@ func (w *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.No
 				}
 				records, err := b.Records()
 				if err != nil {
-					w.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d on n%d cannot be read: %v",
+					ld.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d on n%d cannot be read: %v",
 						p.Topic, p.Number, b.BaseOffset(), n, err)
 					return
 				}
 				for _, r := range records {
 					record := keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}
-					w.observeKeyedRecord(p, record, "is retained on "+w.Machines[n].Name())
+					ld.observeKeyedRecord(p, record, "is retained on "+ld.Machines[n].Name())
 					retained[record.key] = record
 					rows++
 				}
@@ -146,17 +146,17 @@ func (w *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.No
 			}
 		}
 	}
-	w.checkLatestRetained(p, n, retained)
-	if known := w.ends[p]; v.HighWatermark < known {
-		w.ReportViolation(world.NoDataLoss, "%s-%d ends at %d on n%d, but offset %d was committed",
+	ld.checkLatestRetained(p, n, retained)
+	if known := ld.ends[p]; v.HighWatermark < known {
+		ld.ReportViolation(world.NoDataLoss, "%s-%d ends at %d on n%d, but offset %d was committed",
 			p.Topic, p.Number, v.HighWatermark, n, known-1)
 	}
-	w.rows[p] = rows
+	ld.rows[p] = rows
 }
 
 // checkLatestRetained compares each key's latest retained record with its latest known record.
-func (w *Load) checkLatestRetained(p Partition, n metadata.NodeID, retained map[string]keyedRecord) {
-	all := w.keyed[p]
+func (ld *Load) checkLatestRetained(p Partition, n metadata.NodeID, retained map[string]keyedRecord) {
+	all := ld.keyed[p]
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		last := all[key]
 		got, found := retained[key]
@@ -164,7 +164,7 @@ func (w *Load) checkLatestRetained(p Partition, n metadata.NodeID, retained map[
 		case found && got.offset >= last.offset:
 		case last.value == tombstone && !found:
 		default:
-			w.ReportViolation(world.NoDataLoss,
+			ld.ReportViolation(world.NoDataLoss,
 				"%s-%d on n%d: key %s: want %q at offset %d, got %q at offset %d (found: %t)",
 				p.Topic, p.Number, n, key,
 				last.value, last.offset, got.value, got.offset, found)
@@ -174,28 +174,28 @@ func (w *Load) checkLatestRetained(p Partition, n metadata.NodeID, retained map[
 }
 
 // WaitForCompaction verifies that idle compacted partitions shrink to at most twice the key count.
-func (w *Load) WaitForCompaction() {
-	if w.Stopped || !slices.ContainsFunc(w.plans, func(t TopicPlan) bool { return t.Compacted }) {
+func (ld *Load) WaitForCompaction() {
+	if ld.Stopped || !slices.ContainsFunc(ld.plans, func(t TopicPlan) bool { return t.Compacted }) {
 		return
 	}
 	reason := ""
-	for deadline := w.Now.Plus(ConvergenceTimeout); w.Now < deadline; w.Run(w.Now.Plus(time.Second)) {
-		if reason = w.describeUncompacted(); reason == "" || w.Stopped {
+	for deadline := ld.Now.Plus(ConvergenceTimeout); ld.Now < deadline; ld.Run(ld.Now.Plus(time.Second)) {
+		if reason = ld.describeUncompacted(); reason == "" || ld.Stopped {
 			return
 		}
 	}
-	w.ReportViolation(world.Converges, "%s", reason)
+	ld.ReportViolation(world.Converges, "%s", reason)
 }
 
 // describeUncompacted describes a partition that still needs compaction, or returns "".
-func (w *Load) describeUncompacted() string {
-	for _, t := range w.plans {
+func (ld *Load) describeUncompacted() string {
+	for _, t := range ld.plans {
 		for n := range t.Partitions {
-			part := w.Image().Partition(t.Name, n)
+			part := ld.Image().Partition(t.Name, n)
 			if !t.Compacted || part == nil {
 				continue
 			}
-			if rows := w.countLeaderRecords(part); rows > 2*keyCount {
+			if rows := ld.countLeaderRecords(part); rows > 2*keyCount {
 				return fmt.Sprintf("idle partition %s-%d was not compacted: %d records for %d keys",
 					t.Name, n, rows, keyCount)
 			}
@@ -205,8 +205,8 @@ func (w *Load) describeUncompacted() string {
 }
 
 // countLeaderRecords returns the number of records readable on the partition leader.
-func (w *Load) countLeaderRecords(part *metadata.Partition) (rows int) {
-	for _, m := range w.RunningMachines() {
+func (ld *Load) countLeaderRecords(part *metadata.Partition) (rows int) {
+	for _, m := range ld.RunningMachines() {
 		ref := m.Process.Node.Replica(part.RaftGroup)
 		if ref == nil || ref.View().Role != replica.Leader {
 			continue

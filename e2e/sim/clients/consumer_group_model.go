@@ -50,37 +50,37 @@ type ownership struct {
 }
 
 // feedState returns a partition's state, creating it if necessary.
-func (w *Load) feedState(partition int32) *feedPartition {
-	for int(partition) >= len(w.feeds) {
-		w.feeds = append(w.feeds, new(feedPartition))
+func (ld *Load) feedState(partition int32) *feedPartition {
+	for int(partition) >= len(ld.feeds) {
+		ld.feeds = append(ld.feeds, new(feedPartition))
 	}
-	return w.feeds[partition]
+	return ld.feeds[partition]
 }
 
 // recordOwnership records an assignment or renewal from a heartbeat sent at sentAt, and verifies
 // that it is exclusive.
-func (w *Load) recordOwnership(partition int32, memberID string, sentAt world.Instant) {
-	o := &w.feedState(partition).owner
-	if o.memberID != memberID && w.Now < o.until {
-		w.ReportViolation(world.ExclusiveOwnership, "%s was assigned %s-%d, which %s has owned since %s",
+func (ld *Load) recordOwnership(partition int32, memberID string, sentAt world.Instant) {
+	o := &ld.feedState(partition).owner
+	if o.memberID != memberID && ld.Now < o.until {
+		ld.ReportViolation(world.ExclusiveOwnership, "%s was assigned %s-%d, which %s has owned since %s",
 			memberID, feedTopic, partition, o.memberID, o.since.Time().Sub(world.Instant(0).Time()))
 	}
-	if o.memberID != memberID || w.Now >= o.until {
-		o.memberID, o.since = memberID, w.Now
+	if o.memberID != memberID || ld.Now >= o.until {
+		o.memberID, o.since = memberID, ld.Now
 	}
 	o.until = sentAt.Plus(sessionTimeout)
 }
 
 // recordRevocation records that a member is about to acknowledge a revocation.
-func (w *Load) recordRevocation(partition int32, memberID string) {
-	if o := &w.feedState(partition).owner; o.memberID == memberID {
+func (ld *Load) recordRevocation(partition int32, memberID string) {
+	if o := &ld.feedState(partition).owner; o.memberID == memberID {
 		o.until = 0
 	}
 }
 
 // limitOwnership expires a member's assignments by deadline unless they are renewed.
-func (w *Load) limitOwnership(memberID string, deadline world.Instant) {
-	for _, f := range w.feeds {
+func (ld *Load) limitOwnership(memberID string, deadline world.Instant) {
+	for _, f := range ld.feeds {
 		if f.owner.memberID == memberID {
 			f.owner.until = min(f.owner.until, deadline)
 		}
@@ -89,35 +89,35 @@ func (w *Load) limitOwnership(memberID string, deadline world.Instant) {
 
 // checkOffsetCommit validates a successful commit: no other member owned the partition throughout
 // the request, and the offset did not regress.
-func (w *Load) checkOffsetCommit(partition int32, memberID string, offset int64, sentAt world.Instant) {
-	f := w.feedState(partition)
-	if o := f.owner; o.memberID != memberID && o.since < sentAt && w.Now < o.until {
-		w.ReportViolation(world.ExclusiveOwnership, "commit by %s for %s-%d succeeded while %s owned the partition",
+func (ld *Load) checkOffsetCommit(partition int32, memberID string, offset int64, sentAt world.Instant) {
+	f := ld.feedState(partition)
+	if o := f.owner; o.memberID != memberID && o.since < sentAt && ld.Now < o.until {
+		ld.ReportViolation(world.ExclusiveOwnership, "commit by %s for %s-%d succeeded while %s owned the partition",
 			memberID, feedTopic, partition, o.memberID)
 	}
 	if offset < f.committed && f.committedAt < sentAt {
-		w.ReportViolation(world.NoDataLoss, "%s moved committed offset %d of %s-%d backward to %d",
+		ld.ReportViolation(world.NoDataLoss, "%s moved committed offset %d of %s-%d backward to %d",
 			memberID, f.committed, feedTopic, partition, offset)
 	}
 	if offset >= f.committed {
-		f.committed, f.committedAt = offset, w.Now
+		f.committed, f.committedAt = offset, ld.Now
 	}
 }
 
 // checkFetchedOffset verifies that an OffsetFetch result reflects all earlier commits.
-func (w *Load) checkFetchedOffset(partition int32, memberID string, offset int64, sentAt world.Instant) {
-	if f := w.feedState(partition); offset < f.committed && f.committedAt < sentAt {
-		w.ReportViolation(world.NoDataLoss, "%s: %s-%d: got committed offset %d, want at least %d",
+func (ld *Load) checkFetchedOffset(partition int32, memberID string, offset int64, sentAt world.Instant) {
+	if f := ld.feedState(partition); offset < f.committed && f.committedAt < sentAt {
+		ld.ReportViolation(world.NoDataLoss, "%s: %s-%d: got committed offset %d, want at least %d",
 			memberID, feedTopic, partition, offset, f.committed)
 	}
 }
 
 // recordConsumedRange records that a member consumed [from, to) and verifies that the group skipped
 // no records.
-func (w *Load) recordConsumedRange(partition int32, memberID string, from, to int64) {
-	f := w.feedState(partition)
+func (ld *Load) recordConsumedRange(partition int32, memberID string, from, to int64) {
+	f := ld.feedState(partition)
 	if from > f.read {
-		w.ReportViolation(world.NoDataLoss,
+		ld.ReportViolation(world.NoDataLoss,
 			"%s consumed %s-%d from offset %d, but the group had only consumed up to %d",
 			memberID, feedTopic, partition, from, f.read)
 	}
@@ -165,18 +165,18 @@ func (c *Client) createPartitions(topic string, partitions int32) {
 
 // CheckConsumerGroup starts two final members and verifies that the assignment becomes balanced and
 // every acknowledged record is consumed.
-func (w *Load) CheckConsumerGroup() {
-	topic := w.Image().Topics[feedTopic]
-	if !w.TopicsCreated || topic == nil {
+func (ld *Load) CheckConsumerGroup() {
+	topic := ld.Image().Topics[feedTopic]
+	if !ld.TopicsCreated || topic == nil {
 		return
 	}
 	members := []*subscriber{
-		newSubscriber(w.NewClient("last-a"), 0, false), newSubscriber(w.NewClient("last-b"), 0, false),
+		newSubscriber(ld.NewClient("last-a"), 0, false), newSubscriber(ld.NewClient("last-b"), 0, false),
 	}
-	reason := w.describeGroupLag(members, len(topic.Partitions))
+	reason := ld.describeGroupLag(members, len(topic.Partitions))
 	for _, s := range members {
-		w.After(time.Millisecond, func() {
-			w.Spawn(s.name, func(*Client) {
+		ld.After(time.Millisecond, func() {
+			ld.Spawn(s.name, func(*Client) {
 				for reason != "" {
 					s.poll()
 					s.SleepUpTo(time.Second)
@@ -185,20 +185,20 @@ func (w *Load) CheckConsumerGroup() {
 			})
 		})
 	}
-	for deadline := w.Now.Plus(ConvergenceTimeout); reason != "" && !w.Stopped &&
-		w.Now < deadline; reason = w.describeGroupLag(members, len(topic.Partitions)) {
-		w.Run(w.Now.Plus(time.Second))
+	for deadline := ld.Now.Plus(ConvergenceTimeout); reason != "" && !ld.Stopped &&
+		ld.Now < deadline; reason = ld.describeGroupLag(members, len(topic.Partitions)) {
+		ld.Run(ld.Now.Plus(time.Second))
 	}
 	if reason != "" {
-		w.ReportViolation(world.Converges, "%s after faults were healed: %s", ConvergenceTimeout, reason)
+		ld.ReportViolation(world.Converges, "%s after faults were healed: %s", ConvergenceTimeout, reason)
 	}
-	w.Run(w.Now.Plus(RequestTimeout))
+	ld.Run(ld.Now.Plus(RequestTimeout))
 }
 
 // describeGroupLag describes unconsumed records or an unbalanced assignment, or returns "".
-func (w *Load) describeGroupLag(members []*subscriber, partitions int) string {
+func (ld *Load) describeGroupLag(members []*subscriber, partitions int) string {
 	for n := range int32(partitions) {
-		if f := w.feedState(n); f.read < f.acked {
+		if f := ld.feedState(n); f.read < f.acked {
 			return fmt.Sprintf("%s-%d was read up to offset %d, and records up to %d were acknowledged",
 				feedTopic, n, f.read, f.acked)
 		}

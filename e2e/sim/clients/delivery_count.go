@@ -17,21 +17,21 @@ type shareFetchAttempt struct {
 type unresolvedFetches struct{ all []*shareFetchAttempt }
 
 // begin records the start of a request.
-func (a *unresolvedFetches) begin(now world.Instant) *shareFetchAttempt {
+func (f *unresolvedFetches) begin(now world.Instant) *shareFetchAttempt {
 	attempt := &shareFetchAttempt{sentAt: now}
-	a.all = append(a.all, attempt)
+	f.all = append(f.all, attempt)
 	return attempt
 }
 
 // resolve removes a request whose deliveries are known.
-func (a *unresolvedFetches) resolve(attempt *shareFetchAttempt) {
-	a.all = slices.DeleteFunc(a.all, func(o *shareFetchAttempt) bool { return o == attempt })
+func (f *unresolvedFetches) resolve(attempt *shareFetchAttempt) {
+	f.all = slices.DeleteFunc(f.all, func(o *shareFetchAttempt) bool { return o == attempt })
 }
 
 // countSince returns the number of unresolved requests that were in flight at or after the given
 // time.
-func (a *unresolvedFetches) countSince(at world.Instant) (n int) {
-	for _, attempt := range a.all {
+func (f *unresolvedFetches) countSince(at world.Instant) (n int) {
+	for _, attempt := range f.all {
 		if attempt.completedAt == 0 || attempt.completedAt >= at {
 			n++
 		}
@@ -42,9 +42,9 @@ func (a *unresolvedFetches) countSince(at world.Instant) (n int) {
 // checkDeliveryCount validates a record's delivery count. It cannot exceed the known deliveries
 // plus the unresolved requests since the record was produced, including the current request. A
 // successful release persists the count, so later deliveries must report a higher value.
-func (j *shareGroupModel) checkDeliveryCount(w *Load, t delivery, sent world.Instant) {
-	state := j.recordState(t.partition, t.offset)
-	lower, upper := state.durableCount+1, len(state.deliveries)+j.unresolved.countSince(sent)
+func (m *shareGroupModel) checkDeliveryCount(w *Load, t delivery, sent world.Instant) {
+	state := m.recordState(t.partition, t.offset)
+	lower, upper := state.durableCount+1, len(state.deliveries)+m.unresolved.countSince(sent)
 	if state.releasedAt >= t.sentAt {
 		lower = 1
 	}
@@ -56,7 +56,7 @@ func (j *shareGroupModel) checkDeliveryCount(w *Load, t delivery, sent world.Ins
 }
 
 // recordRelease records a successfully acknowledged release.
-func (j *shareGroupModel) recordRelease(w *Load, t delivery) {
-	state := j.recordState(t.partition, t.offset)
+func (m *shareGroupModel) recordRelease(w *Load, t delivery) {
+	state := m.recordState(t.partition, t.offset)
 	state.durableCount, state.releasedAt = max(state.durableCount, int(t.count)), w.Now
 }

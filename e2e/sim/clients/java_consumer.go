@@ -44,19 +44,19 @@ func RunJavaConsumer(c *Client) {
 }
 
 // poll validates the position if necessary and fetches once.
-func (f *javaConsumer) poll(p Partition, pos *position) {
-	leader, ok := f.findLeader(p)
+func (c *javaConsumer) poll(p Partition, pos *position) {
+	leader, ok := c.findLeader(p)
 	if !ok {
 		return
 	}
-	epoch := f.epochs[p]
+	epoch := c.epochs[p]
 	// Like the Java client, reject metadata older than any observed epoch.
 	if epoch < max(pos.epoch, pos.validated) {
-		delete(f.Leaders, p)
+		delete(c.Leaders, p)
 		return
 	}
 	if pos.epoch >= 0 && pos.validated != epoch {
-		if !f.validatePosition(p, pos, leader, epoch) {
+		if !c.validatePosition(p, pos, leader, epoch) {
 			return
 		}
 		pos.validated, pos.preferred = epoch, false
@@ -65,14 +65,14 @@ func (f *javaConsumer) poll(p Partition, pos *position) {
 	if pos.preferred {
 		to = pos.preferredReplica
 	}
-	got, ok := f.fetchFrom(to, p, f.nextFetchParams(pos, epoch))
+	got, ok := c.fetchFrom(to, p, c.nextFetchParams(pos, epoch))
 	switch {
 	case !ok:
 		pos.preferred = false
 	case got.code == kerr.OffsetOutOfRange.Code && pos.preferred:
 		pos.preferred = false // retry on the leader
 	case got.code == kerr.OffsetOutOfRange.Code:
-		f.handleOutOfRange(p, pos, epoch)
+		c.handleOutOfRange(p, pos, epoch)
 	case got.code != 0:
 		pos.preferred = false
 	case got.preferredReplica >= 0:
@@ -87,15 +87,15 @@ func (f *javaConsumer) poll(p Partition, pos *position) {
 
 // nextFetchParams builds the next fetch. Half of the fetches set LastFetchedEpoch, as Kafka
 // followers do.
-func (f *javaConsumer) nextFetchParams(pos *position, epoch int32) fetchParams {
+func (c *javaConsumer) nextFetchParams(pos *position, epoch int32) fetchParams {
 	out := fetchParams{
 		offset:           pos.offset,
 		epoch:            epoch,
 		lastFetchedEpoch: -1,
-		rack:             f.rack,
-		wait:             f.World.RandDuration(f.World.ThinkTime()),
+		rack:             c.rack,
+		wait:             c.World.RandDuration(c.World.ThinkTime()),
 	}
-	if f.World.OneIn(2) {
+	if c.World.OneIn(2) {
 		out.lastFetchedEpoch = pos.epoch
 	}
 	return out
@@ -104,28 +104,28 @@ func (f *javaConsumer) nextFetchParams(pos *position, epoch int32) fetchParams {
 // validatePosition sends OffsetForLeaderEpoch and returns false if the request fails. Consumed
 // records are committed, so a truncation is a violation. If they were deleted, their epoch must end
 // at the start of the next epoch.
-func (f *javaConsumer) validatePosition(p Partition, pos *position, leader metadata.NodeID, epoch int32) bool {
+func (c *javaConsumer) validatePosition(p Partition, pos *position, leader metadata.NodeID, epoch int32) bool {
 	r := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	r.Version, r.ReplicaID = f.World.randomVersion(2, 4), -1
+	r.Version, r.ReplicaID = c.World.randomVersion(2, 4), -1
 	t := kmsg.NewOffsetForLeaderEpochRequestTopic()
 	t.Topic = p.Topic
 	part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	part.Partition, part.CurrentLeaderEpoch, part.LeaderEpoch = p.Number, epoch, pos.epoch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
-	resp, err := f.Request(leader, r)
+	resp, err := c.Request(leader, r)
 	if err != nil {
-		delete(f.Leaders, p)
+		delete(c.Leaders, p)
 		return false
 	}
 	got := resp.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
 	switch {
 	case got.ErrorCode != 0:
-		delete(f.Leaders, p)
+		delete(c.Leaders, p)
 		return false
 	case got.LeaderEpoch < 0 || got.EndOffset < 0 || got.EndOffset < pos.offset:
-		f.World.ReportViolation(world.NoDataLoss,
-			"%s: %s-%d reported as truncated: consumed to offset %d in epoch %d, but epoch %d ends at %d", f.name,
+		c.World.ReportViolation(world.NoDataLoss,
+			"%s: %s-%d reported as truncated: consumed to offset %d in epoch %d, but epoch %d ends at %d", c.name,
 			p.Topic, p.Number, pos.offset, pos.epoch, got.LeaderEpoch, got.EndOffset)
 	}
 	return true
@@ -133,36 +133,36 @@ func (f *javaConsumer) validatePosition(p Partition, pos *position, leader metad
 
 // handleOutOfRange resets the position to the log start. Like the Java client, it clears the epoch,
 // which no longer describes the preceding record.
-func (f *javaConsumer) handleOutOfRange(p Partition, pos *position, epoch int32) {
-	w := f.World
+func (c *javaConsumer) handleOutOfRange(p Partition, pos *position, epoch int32) {
+	w := c.World
 	if pos.offset >= w.maxLogStart(p) {
 		w.ReportViolation(world.NoDataLoss,
 			"%s: OFFSET_OUT_OF_RANGE in epoch %d for offset %d of %s-%d, but the log start never exceeded %d",
-			f.name, epoch, pos.offset, p.Topic, p.Number,
+			c.name, epoch, pos.offset, p.Topic, p.Number,
 			w.maxLogStart(p))
 	}
-	if start, ok := f.listOffset(p, -2); ok && start > pos.offset {
+	if start, ok := c.listOffset(p, -2); ok && start > pos.offset {
 		pos.offset, pos.epoch = start, -1
 	}
 }
 
 // maxLogStart returns the highest log start offset that a leader published.
-func (w *Load) maxLogStart(p Partition) int64 {
-	part := w.LatestImage().Partition(p.Topic, p.Number)
+func (ld *Load) maxLogStart(p Partition) int64 {
+	part := ld.LatestImage().Partition(p.Topic, p.Number)
 	if part == nil {
 		return 0
 	}
-	return w.Checks.RaftGroup(part.RaftGroup).LogStart
+	return ld.Checks.RaftGroup(part.RaftGroup).LogStart
 }
 
 // LatestImage returns the newest metadata image of any running node, or the last observed image if
 // all nodes are down.
-func (w *Load) LatestImage() *metadata.Image {
+func (ld *Load) LatestImage() *metadata.Image {
 	newest := &metadata.Image{}
-	if len(w.RunningMachines()) == 0 {
-		newest = w.Checks.LatestImage
+	if len(ld.RunningMachines()) == 0 {
+		newest = ld.Checks.LatestImage
 	}
-	for _, m := range w.RunningMachines() {
+	for _, m := range ld.RunningMachines() {
 		if n := m.Process.Node; n != nil && n.Image().Index >= newest.Index {
 			newest = n.Image()
 		}

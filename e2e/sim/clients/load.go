@@ -99,17 +99,17 @@ func New(w *world.World, plans []TopicPlan, replicas int, transactional bool) *L
 	return l
 }
 
-func (l *Load) Commits() (n int) {
-	for _, c := range l.History.Commits {
+func (ld *Load) Commits() (n int) {
+	for _, c := range ld.History.Commits {
 		n += len(c)
 	}
 	return n
 }
 
 // TxnOutcomeCounts counts transactions by outcome.
-func (l *Load) TxnOutcomeCounts() map[history.TxnOutcome]int {
+func (ld *Load) TxnOutcomeCounts() map[history.TxnOutcome]int {
 	n := make(map[history.TxnOutcome]int)
-	for _, t := range l.transactions {
+	for _, t := range ld.transactions {
 		n[t.Outcome]++
 	}
 	return n
@@ -120,45 +120,45 @@ func (p Partition) History() history.Partition {
 }
 
 // recordSend adds a send to the history and returns its index and unique value.
-func (w *Load) recordSend(producer string, idempotent bool, p Partition) (id int, value string) {
-	l := w
+func (ld *Load) recordSend(producer string, idempotent bool, p Partition) (id int, value string) {
+	l := ld
 	l.values++
 	value = fmt.Sprintf("%s-%d", producer, l.values)
 	l.History.Sends = append(l.History.Sends, history.Send{
-		Producer: producer, Idempotent: idempotent, Partition: p.History(), Value: value, Invoked: w.Now.Time(),
+		Producer: producer, Idempotent: idempotent, Partition: p.History(), Value: value, Invoked: ld.Now.Time(),
 	})
 	return len(l.History.Sends) - 1, value
 }
 
 // recordSendResult records the outcome of a send.
-func (w *Load) recordSendResult(id int, o history.Outcome, offset int64) {
-	s := &w.History.Sends[id]
-	s.Outcome, s.Offset, s.Returned = o, offset, w.Now.Time()
+func (ld *Load) recordSendResult(id int, o history.Outcome, offset int64) {
+	s := &ld.History.Sends[id]
+	s.Outcome, s.Offset, s.Returned = o, offset, ld.Now.Time()
 	if o == history.Acked {
-		w.Acked++
+		ld.Acked++
 		p := Partition{s.Partition.Topic, s.Partition.Index}
-		w.observeRecord(p, offset, s.Value, "was acknowledged")
-		w.recordSendTime(p, offset, s.Invoked)
+		ld.observeRecord(p, offset, s.Value, "was acknowledged")
+		ld.recordSendTime(p, offset, s.Invoked)
 	}
 }
 
 // observeRecord records the value at an offset and verifies that it never changes.
-func (w *Load) observeRecord(p Partition, offset int64, value, source string) {
-	at := w.Observed[p]
+func (ld *Load) observeRecord(p Partition, offset int64, value, source string) {
+	at := ld.Observed[p]
 	if at == nil {
 		at = make(map[int64]string)
-		w.Observed[p] = at
+		ld.Observed[p] = at
 	}
 	if before, ok := at[offset]; ok && before != value {
-		w.ReportViolation(world.NoDataLoss, "%s-%d offset %d: %q %s, but the previous value was %q",
+		ld.ReportViolation(world.NoDataLoss, "%s-%d offset %d: %q %s, but the previous value was %q",
 			p.Topic, p.Number, offset, value, source, before)
 	}
 	at[offset] = value
 }
 
 // Spawn starts a client.
-func (w *Load) Spawn(name string, f func(*Client)) {
-	world.Runtime{Process: w.Clients}.Go(func() { f(w.NewClient(name)) })
+func (ld *Load) Spawn(name string, f func(*Client)) {
+	world.Runtime{Process: ld.Clients}.Go(func() { f(ld.NewClient(name)) })
 }
 
 // SortedKeys returns the sorted keys of m, for deterministic iteration.
@@ -167,4 +167,4 @@ func SortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 // baseThinkTime is the maximum pause between a client's requests at TimeScale 1.
 const baseThinkTime = 700 * time.Millisecond
 
-func (w *Load) ThinkTime() time.Duration { return baseThinkTime * time.Duration(w.TimeScale) }
+func (ld *Load) ThinkTime() time.Duration { return baseThinkTime * time.Duration(ld.TimeScale) }

@@ -36,16 +36,16 @@ type Probe struct {
 
 // StartProbes starts a probe for the metadata, each partition of ProbePlan, and each group and
 // transaction coordinator.
-func (w *Load) StartProbes() (all []*Probe) {
+func (ld *Load) StartProbes() (all []*Probe) {
 	start := func(name string, write func(*Probe) bool) {
 		p := &Probe{Name: name}
 		all = append(all, p)
-		w.Spawn(name, func(c *Client) {
-			for p.client = c; !w.Stopping; c.Wait(probeInterval) {
+		ld.Spawn(name, func(c *Client) {
+			for p.client = c; !ld.Stopping; c.Wait(probeInterval) {
 				if write(p) {
-					p.LastSuccess = w.Now
+					p.LastSuccess = ld.Now
 				} else {
-					p.bootstrap = (p.bootstrap + 1) % metadata.NodeID(len(w.NodeIDs))
+					p.bootstrap = (p.bootstrap + 1) % metadata.NodeID(len(ld.NodeIDs))
 				}
 			}
 		})

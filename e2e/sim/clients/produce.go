@@ -42,11 +42,11 @@ func (c *Client) NewBatch(p Partition, idempotent bool) *pendingBatch {
 }
 
 // maybeCompress compresses one in three batches with a random codec.
-func (w *Load) maybeCompress(b batch.Batch) batch.Batch {
-	if !w.OneIn(3) {
+func (ld *Load) maybeCompress(b batch.Batch) batch.Batch {
+	if !ld.OneIn(3) {
 		return b
 	}
-	b, err := b.Recompress(int8(1 + w.RandIntN(4)))
+	b, err := b.Recompress(int8(1 + ld.RandIntN(4)))
 	if err != nil {
 		panic(err)
 	}
@@ -133,9 +133,9 @@ func isAllowedProduceError(code int16) bool {
 }
 
 // RecordAck marks the records of p as acknowledged, starting at offset base.
-func (w *Load) RecordAck(p *pendingBatch, base int64) {
+func (ld *Load) RecordAck(p *pendingBatch, base int64) {
 	for i, id := range p.records {
-		w.recordSendResult(id, history.Acked, base+int64(i))
+		ld.recordSendResult(id, history.Acked, base+int64(i))
 	}
 }
 

@@ -113,10 +113,10 @@ func (c *Client) filterAborted(
 }
 
 // recordCommitRequested records that a client is about to request the commit of t.
-func (w *Load) recordCommitRequested(t history.Transaction) {
+func (ld *Load) recordCommitRequested(t history.Transaction) {
 	for _, values := range t.Records {
 		for _, v := range values {
-			w.commitRequested[v] = true
+			ld.commitRequested[v] = true
 		}
 	}
 }
@@ -132,14 +132,14 @@ func (c *Client) checkCommitRequested(p Partition, offset int64, value string) {
 
 // DescribeHangingTxn describes a partition with an open transaction, or returns "". After the
 // clients stop, every transaction must end within its timeout.
-func (w *Load) DescribeHangingTxn() string {
-	if !w.transactional {
+func (ld *Load) DescribeHangingTxn() string {
+	if !ld.transactional {
 		return ""
 	}
-	image := w.Image()
+	image := ld.Image()
 	for _, name := range SortedKeys(image.Topics) {
 		for _, p := range image.Topics[name].Partitions {
-			for _, m := range w.Members() {
+			for _, m := range ld.Members() {
 				ref := m.Process.Node.Replica(p.RaftGroup)
 				if ref == nil {
 					continue
@@ -155,8 +155,8 @@ func (w *Load) DescribeHangingTxn() string {
 }
 
 // CheckTransactions verifies the transaction history after the cluster has stabilized.
-func (w *Load) CheckTransactions() {
-	if !w.transactional || !w.TopicsCreated {
+func (ld *Load) CheckTransactions() {
+	if !ld.transactional || !ld.TopicsCreated {
 		return
 	}
 	var final []history.ConsumedRecord
@@ -172,18 +172,18 @@ func (w *Load) CheckTransactions() {
 		}
 		done = true
 	}
-	w.After(time.Millisecond, func() { w.Spawn("judge", readFinalState) })
-	for deadline := w.Now.Plus(ConvergenceTimeout); !done && !w.Stopped && w.Now < deadline; {
-		w.Run(w.Now.Plus(time.Second))
+	ld.After(time.Millisecond, func() { ld.Spawn("judge", readFinalState) })
+	for deadline := ld.Now.Plus(ConvergenceTimeout); !done && !ld.Stopped && ld.Now < deadline; {
+		ld.Run(ld.Now.Plus(time.Second))
 	}
 	if !done {
-		w.ReportViolation(world.Converges, "final transaction state is unavailable %s after faults were healed; %s",
+		ld.ReportViolation(world.Converges, "final transaction state is unavailable %s after faults were healed; %s",
 			ConvergenceTimeout, open)
 		return
 	}
-	found := history.CheckTransactions(w.transactions, final, w.committed, offsets)
-	for _, v := range append(found, history.Anomalies(w.transactions, final, false)...) {
-		w.ReportViolation(world.AtomicTransactions, "%v", v)
+	found := history.CheckTransactions(ld.transactions, final, ld.committed, offsets)
+	for _, v := range append(found, history.Anomalies(ld.transactions, final, false)...) {
+		ld.ReportViolation(world.AtomicTransactions, "%v", v)
 	}
 }
 

@@ -8,21 +8,21 @@ import (
 )
 
 // OnClockSkew implements world.Observer by tracking the maximum absolute skew.
-func (w *Load) OnClockSkew(skew time.Duration) { w.maxClockSkew = max(w.maxClockSkew, skew, -skew) }
+func (ld *Load) OnClockSkew(skew time.Duration) { ld.maxClockSkew = max(ld.maxClockSkew, skew, -skew) }
 
 // recordSendTime records a record's send time if its topic has time-based retention.
-func (w *Load) recordSendTime(p Partition, offset int64, sent time.Time) {
-	if w.retention(p.Topic) == 0 {
+func (ld *Load) recordSendTime(p Partition, offset int64, sent time.Time) {
+	if ld.retention(p.Topic) == 0 {
 		return
 	}
-	if w.sent[p] == nil {
-		w.sent[p] = make(map[int64]time.Time)
+	if ld.sent[p] == nil {
+		ld.sent[p] = make(map[int64]time.Time)
 	}
-	w.sent[p][offset] = sent
+	ld.sent[p][offset] = sent
 }
 
-func (w *Load) retention(topic string) time.Duration {
-	for _, t := range w.plans {
+func (ld *Load) retention(topic string) time.Duration {
+	for _, t := range ld.plans {
 		if t.Name == topic {
 			return t.Retention
 		}
@@ -32,7 +32,7 @@ func (w *Load) retention(topic string) time.Duration {
 
 // OnLogTrimmed implements world.Observer. It verifies that the deleted records exceeded the
 // retention time, allowing for clock skew.
-func (w *Load) OnLogTrimmed(p *world.Process, v *replica.View, from int64) {
+func (ld *Load) OnLogTrimmed(p *world.Process, v *replica.View, from int64) {
 	if p.Node == nil {
 		return
 	}
@@ -40,16 +40,16 @@ func (w *Load) OnLogTrimmed(p *world.Process, v *replica.View, from int64) {
 	if part == nil {
 		return
 	}
-	at, retention := Partition{part.Topic, part.Index}, w.retention(part.Topic)
+	at, retention := Partition{part.Topic, part.Index}, ld.retention(part.Topic)
 	for offset := from; offset < v.LogStart && retention > 0; offset++ {
-		sent, known := w.sent[at][offset]
-		if age := w.Now.Time().Sub(sent); known && age < retention-w.maxClockSkew {
-			w.ReportViolation(world.NoDataLoss,
+		sent, known := ld.sent[at][offset]
+		if age := ld.Now.Time().Sub(sent); known && age < retention-ld.maxClockSkew {
+			ld.ReportViolation(world.NoDataLoss,
 				"%s-%d starts at %d on %s: offset %d was deleted at age %s, but retention.ms is %s "+
 					"and maximum clock skew is %s", at.Topic, at.Number,
-				v.LogStart, p.Name(), offset, age, retention, w.maxClockSkew)
+				v.LogStart, p.Name(), offset, age, retention, ld.maxClockSkew)
 			return
 		}
-		delete(w.sent[at], offset)
+		delete(ld.sent[at], offset)
 	}
 }

@@ -82,17 +82,17 @@ type shareGroupModel struct {
 	unresolved unresolvedFetches
 }
 
-func (j *shareGroupModel) recordState(p Partition, offset int64) *shareRecordState {
-	if j.all[recordKey{p, offset}] == nil {
-		j.all[recordKey{p, offset}] = &shareRecordState{terminalAcks: make(map[string]bool)}
+func (m *shareGroupModel) recordState(p Partition, offset int64) *shareRecordState {
+	if m.all[recordKey{p, offset}] == nil {
+		m.all[recordKey{p, offset}] = &shareRecordState{terminalAcks: make(map[string]bool)}
 	}
-	return j.all[recordKey{p, offset}]
+	return m.all[recordKey{p, offset}]
 }
 
 // checkDelivery records a delivery and verifies that the record is due and not yet completed.
-func (j *shareGroupModel) checkDelivery(w *Load, t delivery, value string) {
-	state := j.recordState(t.partition, t.offset)
-	if due := j.due[value]; due.After(w.Now.Time().Add(w.maxClockSkew)) {
+func (m *shareGroupModel) checkDelivery(w *Load, t delivery, value string) {
+	state := m.recordState(t.partition, t.offset)
+	if due := m.due[value]; due.After(w.Now.Time().Add(w.maxClockSkew)) {
 		w.ReportViolation(world.ExclusiveOwnership,
 			"%s acquired %s-%d offset %d %s before its delivery time; maximum clock skew is %s",
 			t.memberID, t.partition.Topic, t.partition.Number, t.offset,
@@ -107,18 +107,18 @@ func (j *shareGroupModel) checkDelivery(w *Load, t delivery, value string) {
 }
 
 // recordAckSent records that a member is about to acknowledge a record.
-func (j *shareGroupModel) recordAckSent(t delivery, v sharedelivery.AckType) {
+func (m *shareGroupModel) recordAckSent(t delivery, v sharedelivery.AckType) {
 	if v != sharedelivery.Release {
-		j.recordState(t.partition, t.offset).terminalAcks[t.memberID] = true
+		m.recordState(t.partition, t.offset).terminalAcks[t.memberID] = true
 	}
 }
 
 // recordAckSucceeded records a successful acknowledgement and checks for overlapping acquisitions.
 // After lock expiry, success may only mean that another member completed the record.
-func (j *shareGroupModel) recordAckSucceeded(w *Load, t delivery, v sharedelivery.AckType, sentAt world.Instant) {
-	state := j.recordState(t.partition, t.offset)
+func (m *shareGroupModel) recordAckSucceeded(w *Load, t delivery, v sharedelivery.AckType, sentAt world.Instant) {
+	state := m.recordState(t.partition, t.offset)
 	if v == sharedelivery.Release {
-		j.recordRelease(w, t)
+		m.recordRelease(w, t)
 	}
 	if v == sharedelivery.Release || len(state.terminalAcks) > 1 || w.Now >= t.sentAt.Plus(recordLockDuration) {
 		return
@@ -180,13 +180,13 @@ func (c *Client) configureShareGroup() bool {
 
 // CheckShareGroup consumes the remaining records and verifies that every record was accepted or
 // written to the dead-letter topic.
-func (w *Load) CheckShareGroup() {
-	if w.jobs == nil || !w.jobs.configured {
+func (ld *Load) CheckShareGroup() {
+	if ld.jobs == nil || !ld.jobs.configured {
 		return
 	}
 	reason := "final check did not complete"
-	w.After(time.Millisecond, func() {
-		w.Spawn("last", func(c *Client) {
+	ld.After(time.Millisecond, func() {
+		ld.Spawn("last", func(c *Client) {
 			s := &shareConsumer{Client: c, id: c.name, session: make(map[metadata.NodeID]int32), acceptAll: true}
 			for reason = s.describeUnprocessed(); reason != ""; reason = s.describeUnprocessed() {
 				// Drain the backlog before the next check. A remote fetch returns only one segment.
@@ -198,12 +198,12 @@ func (w *Load) CheckShareGroup() {
 			s.leave(true)
 		})
 	})
-	timeout := ConvergenceTimeout + w.maxClockSkew // delivery times use node clocks, which may lag
-	for deadline := w.Now.Plus(timeout); reason != "" && !w.Stopped && w.Now < deadline; {
-		w.Run(w.Now.Plus(time.Second))
+	timeout := ConvergenceTimeout + ld.maxClockSkew // delivery times use node clocks, which may lag
+	for deadline := ld.Now.Plus(timeout); reason != "" && !ld.Stopped && ld.Now < deadline; {
+		ld.Run(ld.Now.Plus(time.Second))
 	}
 	if reason != "" {
-		w.ReportViolation(world.ExclusiveOwnership, "%s after faults were healed: %s", timeout, reason)
+		ld.ReportViolation(world.ExclusiveOwnership, "%s after faults were healed: %s", timeout, reason)
 	}
 }
 

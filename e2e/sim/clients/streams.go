@@ -66,55 +66,55 @@ func RunStreamsMember(c *Client) {
 }
 
 // heartbeat reports the active tasks and applies the response.
-func (k *streamsMember) heartbeat() {
-	if k.coordinator == 0 {
-		m := member{Client: k.Client, group: streamsGroup}
+func (s *streamsMember) heartbeat() {
+	if s.coordinator == 0 {
+		m := member{Client: s.Client, group: streamsGroup}
 		if !m.findCoordinator() {
 			return
 		}
-		k.coordinator = m.coordinator
+		s.coordinator = m.coordinator
 	}
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, streamsGroup, k.id, k.epoch
-	if k.epoch == 0 {
-		r.RebalanceTimeoutMillis, r.ProcessID = 600_000, &k.id
+	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, streamsGroup, s.id, s.epoch
+	if s.epoch == 0 {
+		r.RebalanceTimeoutMillis, r.ProcessID = 600_000, &s.id
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 				{SubtopologyID: "0", SourceTopics: []string{workTopic}},
 			},
 		}
 	}
-	if k.epoch <= 0 || k.sendFullState {
-		for n := range k.World.taskOwners {
-			if owner := &k.World.taskOwners[n]; owner.memberID == k.id && !k.activeTasks[int32(n)] {
+	if s.epoch <= 0 || s.sendFullState {
+		for n := range s.World.taskOwners {
+			if owner := &s.World.taskOwners[n]; owner.memberID == s.id && !s.activeTasks[int32(n)] {
 				owner.revoked = true
 			}
 		}
-		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = k.activeTaskIDs(), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = s.activeTaskIDs(), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	}
-	k.sendFullState = true
-	sentAt := k.World.Now
-	resp, err := k.Request(k.coordinator, r)
+	s.sendFullState = true
+	sentAt := s.World.Now
+	resp, err := s.Request(s.coordinator, r)
 	if err != nil {
-		k.coordinator = 0
+		s.coordinator = 0
 		return
 	}
 	a := resp.(*kmsg.StreamsGroupHeartbeatResponse)
 	if a.ErrorCode != 0 {
-		if k.coordinator = 0; !isRetriable(a.ErrorCode) {
-			k.epoch = 0
-			clear(k.activeTasks)
+		if s.coordinator = 0; !isRetriable(a.ErrorCode) {
+			s.epoch = 0
+			clear(s.activeTasks)
 		}
 		return
 	}
-	k.epoch, k.sendFullState = a.MemberEpoch, false
-	k.applyAssignment(sentAt, a)
+	s.epoch, s.sendFullState = a.MemberEpoch, false
+	s.applyAssignment(sentAt, a)
 }
 
-func (k *streamsMember) activeTaskIDs() []kmsg.TaskIDs {
+func (s *streamsMember) activeTaskIDs() []kmsg.TaskIDs {
 	all := []kmsg.TaskIDs{}
 	for n := range int32(taskCount) {
-		if k.activeTasks[n] {
+		if s.activeTasks[n] {
 			all = append(all, kmsg.TaskIDs{SubtopologyID: "0", Partitions: []int32{n}})
 		}
 	}
@@ -122,38 +122,38 @@ func (k *streamsMember) activeTaskIDs() []kmsg.TaskIDs {
 }
 
 // applyAssignment updates the active tasks and verifies that no other live member owns them.
-func (k *streamsMember) applyAssignment(sentAt world.Instant, a *kmsg.StreamsGroupHeartbeatResponse) {
+func (s *streamsMember) applyAssignment(sentAt world.Instant, a *kmsg.StreamsGroupHeartbeatResponse) {
 	if a.ActiveTasks != nil {
-		k.sendFullState = true
-		clear(k.activeTasks)
+		s.sendFullState = true
+		clear(s.activeTasks)
 		for _, t := range a.ActiveTasks {
 			for _, n := range t.Partitions {
-				k.activeTasks[n] = true
+				s.activeTasks[n] = true
 			}
 		}
 	}
 	for n := range int32(taskCount) {
-		if !k.activeTasks[n] {
+		if !s.activeTasks[n] {
 			continue
 		}
-		owner := &k.World.taskOwners[n]
-		if owner.memberID != k.id && owner.memberID != "" && !owner.revoked &&
-			k.World.Now < owner.lastHeartbeat.Plus(streamsSessionTimeout) {
-			k.World.ReportViolation(world.ExclusiveOwnership, "%s was assigned streams task %d, which %s still owns",
-				k.id, n, owner.memberID)
+		owner := &s.World.taskOwners[n]
+		if owner.memberID != s.id && owner.memberID != "" && !owner.revoked &&
+			s.World.Now < owner.lastHeartbeat.Plus(streamsSessionTimeout) {
+			s.World.ReportViolation(world.ExclusiveOwnership, "%s was assigned streams task %d, which %s still owns",
+				s.id, n, owner.memberID)
 		}
-		*owner = taskOwner{memberID: k.id, lastHeartbeat: sentAt}
+		*owner = taskOwner{memberID: s.id, lastHeartbeat: sentAt}
 	}
 }
 
 // CheckStreamsGroup verifies that a final, sole member is assigned all tasks.
-func (w *Load) CheckStreamsGroup() {
-	if !w.TopicsCreated || !slices.ContainsFunc(w.plans, func(t TopicPlan) bool { return t.Name == workTopic }) {
+func (ld *Load) CheckStreamsGroup() {
+	if !ld.TopicsCreated || !slices.ContainsFunc(ld.plans, func(t TopicPlan) bool { return t.Name == workTopic }) {
 		return
 	}
 	done := 0
-	w.After(time.Millisecond, func() {
-		w.Spawn("last", func(c *Client) {
+	ld.After(time.Millisecond, func() {
+		ld.Spawn("last", func(c *Client) {
 			k := &streamsMember{Client: c, id: c.name, activeTasks: make(map[int32]bool)}
 			for ; done < taskCount; done = len(k.activeTasks) {
 				k.heartbeat()
@@ -161,11 +161,11 @@ func (w *Load) CheckStreamsGroup() {
 			}
 		})
 	})
-	for deadline := w.Now.Plus(ConvergenceTimeout); done < taskCount && !w.Stopped && w.Now < deadline; {
-		w.Run(w.Now.Plus(time.Second))
+	for deadline := ld.Now.Plus(ConvergenceTimeout); done < taskCount && !ld.Stopped && ld.Now < deadline; {
+		ld.Run(ld.Now.Plus(time.Second))
 	}
 	if done < taskCount {
-		w.ReportViolation(world.Converges, "final streams member has %d of %d tasks %s after faults were healed",
+		ld.ReportViolation(world.Converges, "final streams member has %d of %d tasks %s after faults were healed",
 			done, taskCount, ConvergenceTimeout)
 	}
 }

@@ -28,11 +28,11 @@ const (
 var mainPlan = TopicPlan{Name: MainTopic, Partitions: MainPartitions}
 
 // Topics returns all planned topics, including the main topic.
-func (w *Load) Topics() []TopicPlan { return append([]TopicPlan{mainPlan}, w.plans...) }
+func (ld *Load) Topics() []TopicPlan { return append([]TopicPlan{mainPlan}, ld.plans...) }
 
 // isCompacted reports whether a topic uses log compaction.
-func (w *Load) isCompacted(topic string) bool {
-	for _, t := range w.plans {
+func (ld *Load) isCompacted(topic string) bool {
+	for _, t := range ld.plans {
 		if t.Name == topic {
 			return t.Compacted
 		}
@@ -41,33 +41,33 @@ func (w *Load) isCompacted(topic string) bool {
 }
 
 // randomUncompactedPartition selects a partition that is neither compacted nor dedicated.
-func (w *Load) randomUncompactedPartition() Partition {
-	return w.RandomPartition(func(t TopicPlan) bool { return !t.Compacted && !t.Dedicated })
+func (ld *Load) randomUncompactedPartition() Partition {
+	return ld.RandomPartition(func(t TopicPlan) bool { return !t.Compacted && !t.Dedicated })
 }
 
 // randomCompactedPartition selects a partition of a compacted topic.
-func (w *Load) randomCompactedPartition() Partition {
-	return w.RandomPartition(func(t TopicPlan) bool { return t.Compacted })
+func (ld *Load) randomCompactedPartition() Partition {
+	return ld.RandomPartition(func(t TopicPlan) bool { return t.Compacted })
 }
 
 // randomMainPartition selects a partition of the main topic.
-func (w *Load) randomMainPartition() Partition {
-	return Partition{MainTopic, int32(w.RandIntN(MainPartitions))}
+func (ld *Load) randomMainPartition() Partition {
+	return Partition{MainTopic, int32(ld.RandIntN(MainPartitions))}
 }
 
 // randomSharedPartition selects a partition of any non-dedicated topic.
-func (w *Load) randomSharedPartition() Partition {
-	return w.RandomPartition(func(t TopicPlan) bool { return !t.Dedicated })
+func (ld *Load) randomSharedPartition() Partition {
+	return ld.RandomPartition(func(t TopicPlan) bool { return !t.Dedicated })
 }
 
-func (w *Load) RandomPartition(filter func(TopicPlan) bool) Partition {
-	all := w.Partitions(filter)
-	return all[w.RandIntN(len(all))]
+func (ld *Load) RandomPartition(filter func(TopicPlan) bool) Partition {
+	all := ld.Partitions(filter)
+	return all[ld.RandIntN(len(all))]
 }
 
 // Partitions returns the partitions of the topics that match every filter.
-func (w *Load) Partitions(filter ...func(TopicPlan) bool) (all []Partition) {
-	for _, t := range w.Topics() {
+func (ld *Load) Partitions(filter ...func(TopicPlan) bool) (all []Partition) {
+	for _, t := range ld.Topics() {
 		if slices.ContainsFunc(filter, func(f func(TopicPlan) bool) bool { return !f(t) }) {
 			continue
 		}
@@ -79,25 +79,25 @@ func (w *Load) Partitions(filter ...func(TopicPlan) bool) (all []Partition) {
 }
 
 // CreateTopics creates the planned topics, retrying until they exist.
-func (w *Load) CreateTopics(c *Client) {
-	for !w.Stopping {
+func (ld *Load) CreateTopics(c *Client) {
+	for !ld.Stopping {
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.TimeoutMillis = 7, 5000
-		for _, plan := range w.Topics() {
-			r.Topics = append(r.Topics, w.newTopicRequest(plan))
+		for _, plan := range ld.Topics() {
+			r.Topics = append(r.Topics, ld.newTopicRequest(plan))
 		}
 		c.Request(c.RandomNode(), r)
-		if c.RefreshMetadata() && w.allTopicsExist(c) {
-			w.TopicsCreated = true
-			w.Tracef(w.Clients, "topics created")
+		if c.RefreshMetadata() && ld.allTopicsExist(c) {
+			ld.TopicsCreated = true
+			ld.Tracef(ld.Clients, "topics created")
 			return
 		}
 		c.SleepUpTo(300 * time.Millisecond)
 	}
 }
 
-func (w *Load) allTopicsExist(c *Client) bool {
-	for _, plan := range w.Topics() {
+func (ld *Load) allTopicsExist(c *Client) bool {
+	for _, plan := range ld.Topics() {
 		if c.TopicIDs[plan.Name] == [16]byte{} {
 			return false
 		}
@@ -106,12 +106,12 @@ func (w *Load) allTopicsExist(c *Client) bool {
 }
 
 // newTopicRequest converts a plan to a CreateTopics entry.
-func (w *Load) newTopicRequest(plan TopicPlan) kmsg.CreateTopicsRequestTopic {
+func (ld *Load) newTopicRequest(plan TopicPlan) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = plan.Name, plan.Partitions, int16(w.Replicas)
+	t.Topic, t.NumPartitions, t.ReplicationFactor = plan.Name, plan.Partitions, int16(ld.Replicas)
 	configs := make(map[string]string)
 	if !plan.Compacted {
-		maps.Copy(configs, w.TopicDefaults)
+		maps.Copy(configs, ld.TopicDefaults)
 	}
 	maps.Copy(configs, plan.Configs)
 	for _, name := range SortedKeys(configs) {

@@ -43,33 +43,33 @@ func (t *txnClient) recordDuplicate(r kmsg.Request) {
 }
 
 // sendDuplicate sends r on a new connection and ignores the response.
-func (w *Load) sendDuplicate(name string, n metadata.NodeID, r kmsg.Request) {
-	if w.Stopping {
+func (ld *Load) sendDuplicate(name string, n metadata.NodeID, r kmsg.Request) {
+	if ld.Stopping {
 		return
 	}
-	if q := w.NewClient(name).Send(n, r); q.conn != nil {
-		w.After(RequestTimeout, q.conn.close)
+	if q := ld.NewClient(name).Send(n, r); q.conn != nil {
+		ld.After(RequestTimeout, q.conn.close)
 	}
 }
 
 // maybeFailNode may consume a pending transaction fault to crash or isolate node n before, during
 // or after the next request. An isolated node remains reachable by clients.
-func (w *Load) maybeFailNode(n metadata.NodeID) {
-	if w.PendingTxnCrashes == 0 || w.Healed || !w.OneIn(3) {
+func (ld *Load) maybeFailNode(n metadata.NodeID) {
+	if ld.PendingTxnCrashes == 0 || ld.Healed || !ld.OneIn(3) {
 		return
 	}
-	w.PendingTxnCrashes--
-	isolate, downtime := w.OneIn(3), w.RandDuration(6*time.Second)
-	w.After(w.RandDuration(6*time.Millisecond), func() {
-		m := w.Machines[n]
+	ld.PendingTxnCrashes--
+	isolate, downtime := ld.OneIn(3), ld.RandDuration(6*time.Second)
+	ld.After(ld.RandDuration(6*time.Millisecond), func() {
+		m := ld.Machines[n]
 		switch {
-		case w.Healed || m == nil || m.Process == nil:
+		case ld.Healed || m == nil || m.Process == nil:
 		case isolate:
-			w.RecordEvent(m.Process, "isolated during a transactional request")
-			w.After(downtime, w.Isolate(n))
+			ld.RecordEvent(m.Process, "isolated during a transactional request")
+			ld.After(downtime, ld.Isolate(n))
 		default:
-			w.Crash(m, world.CrashMode(w.RandIntN(2)), "crash during a transactional request")
-			w.After(downtime, func() { w.Start(m) })
+			ld.Crash(m, world.CrashMode(ld.RandIntN(2)), "crash during a transactional request")
+			ld.After(downtime, func() { ld.Start(m) })
 		}
 	})
 }

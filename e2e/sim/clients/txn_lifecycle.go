@@ -80,12 +80,12 @@ func (t *txnClient) fetchGroupOffset() bool {
 
 // mayOffsetHaveExpired reports whether expiry could explain the fetched offset. Expiry before the
 // retention time is a violation.
-func (w *Load) mayOffsetHaveExpired(group string, offset int64) bool {
-	if !w.OffsetsExpire || offset > 0 {
+func (ld *Load) mayOffsetHaveExpired(group string, offset int64) bool {
+	if !ld.OffsetsExpire || offset > 0 {
 		return false
 	}
-	if began, ok := w.lastCommitBegan[group]; ok && w.Now < began.Plus(offsetRetention-2*w.maxClockSkew-time.Second) {
-		w.ReportViolation(world.AtomicTransactions,
+	if began, ok := ld.lastCommitBegan[group]; ok && ld.Now < began.Plus(offsetRetention-2*ld.maxClockSkew-time.Second) {
+		ld.ReportViolation(world.AtomicTransactions,
 			"group %s has no offset, but a transaction committed an offset less than %s ago", group, offsetRetention)
 	}
 	return true

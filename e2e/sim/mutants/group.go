@@ -31,14 +31,14 @@ var groupMutants = []Mutant{
 		Patches: []Patch{{
 			File: "protocol/group/offsets/commit.go",
 			Old: `
-				reply = c.BeginRequest(r.Group, reply, reject)
-				g := c.groups[r.Group]
+				reply = mgr.BeginRequest(r.Group, reply, reject)
+				g := mgr.groups[r.Group]
 				if err := validateCommit(`,
 			New: `
 				if !mutant.Enabled("offset-ack-before-durable") {
-					reply = c.BeginRequest(r.Group, reply, reject)
+					reply = mgr.BeginRequest(r.Group, reply, reject)
 				}
-				g := c.groups[r.Group]
+				g := mgr.groups[r.Group]
 				if err := validateCommit(`,
 		}},
 	},
@@ -50,10 +50,10 @@ var groupMutants = []Mutant{
 		Patches: []Patch{{
 			File: "protocol/group/offsets/commit.go",
 			Old: `
-				if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
+				if !mgr.memory.AdmitGrowth(r.Group, memoryDelta) {
 					reply(`,
 			New: `
-				if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
+				if !mgr.memory.AdmitGrowth(r.Group, memoryDelta) {
 					if mutant.Enabled("rejected-commit-acked") {
 						reply(out)
 						return

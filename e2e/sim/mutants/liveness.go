@@ -49,8 +49,8 @@ var livenessMutants = []Mutant{
 		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "actors/node/internal/leadership/balance.go",
-			Old:  `l.IsIneligible(first.Node)`,
-			New:  `!mutant.Enabled("leadership-returns-to-impaired") && l.IsIneligible(first.Node)`,
+			Old:  `mgr.IsIneligible(first.Node)`,
+			New:  `!mutant.Enabled("leadership-returns-to-impaired") && mgr.IsIneligible(first.Node)`,
 		}},
 	},
 	{

@@ -98,9 +98,9 @@ var partitionMutants = []Mutant{
 			New:  `if len(d) > storage.MaxEntryBytes && !mutant.Enabled("oversized-entry") {`,
 		}, {
 			File: "actors/kafka/handler/produce_validate.go",
-			Old:  `if limit := d.settings.MaxMessageBytes; len(b) > limit {`,
+			Old:  `if limit := bv.settings.MaxMessageBytes; len(b) > limit {`,
 			New: `
-				limit := d.settings.MaxMessageBytes
+				limit := bv.settings.MaxMessageBytes
 				if mutant.Enabled("oversized-entry") {
 					limit *= 2
 				}
@@ -133,8 +133,8 @@ var partitionMutants = []Mutant{
 		KnownSeed:   6,
 		Patches: []Patch{{
 			File: "raft/partition/compactor.go",
-			Old:  `if s.emptyTail != nil {`,
-			New:  `if s.emptyTail != nil && !mutant.Enabled("compaction-drops-log-end") {`,
+			Old:  `if c.emptyTail != nil {`,
+			New:  `if c.emptyTail != nil && !mutant.Enabled("compaction-drops-log-end") {`,
 		}, {
 			File: "actors/replica/logreader/log.go",
 			Old:  `if len(r.out) == 0 && !r.full {`,
@@ -148,9 +148,9 @@ var partitionMutants = []Mutant{
 		MaxSeeds:    4,
 		Patches: []Patch{{
 			File: "raft/partition/compactor.go",
-			Old:  `if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto {`,
+			Old:  `if r.Key != nil && r.Offset >= c.Dirty && r.Offset < c.Upto {`,
 			New: `
-				if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto &&
+				if r.Key != nil && r.Offset >= c.Dirty && r.Offset < c.Upto &&
 					!(mutant.Enabled("tombstone-ignored") && r.Tombstone) {`,
 		}},
 	},
@@ -162,10 +162,10 @@ var partitionMutants = []Mutant{
 		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "raft/partition/compactor.go",
-			Old:  `if last, ok := s.offsets.lookup(digestKey(r.Key)); ok && last > r.Offset {`,
+			Old:  `if last, ok := c.offsets.lookup(digestKey(r.Key)); ok && last > r.Offset {`,
 			New: `
-				if last, ok := s.offsets.lookup(digestKey(r.Key)); ok && (last > r.Offset ||
-					mutant.Enabled("compaction-drops-latest") && last == r.Offset && last == s.Dirty) {`,
+				if last, ok := c.offsets.lookup(digestKey(r.Key)); ok && (last > r.Offset ||
+					mutant.Enabled("compaction-drops-latest") && last == r.Offset && last == c.Dirty) {`,
 		}},
 	},
 	{

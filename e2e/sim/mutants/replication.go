@@ -119,11 +119,11 @@ var replicationMutants = []Mutant{
 		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
-			Old:  `v.LastStable = c.machine.LastStable()`,
+			Old:  `v.LastStable = p.machine.LastStable()`,
 			New: `
-				v.LastStable = c.machine.LastStable()
+				v.LastStable = p.machine.LastStable()
 				if mutant.Enabled("uncommitted-records-visible") {
-					v.HighWatermark = c.machine.End()
+					v.HighWatermark = p.machine.End()
 				}`,
 		}},
 	},
@@ -133,13 +133,13 @@ var replicationMutants = []Mutant{
 		MaxSeeds:    8,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
-			Old:  `c.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})`,
+			Old:  `p.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})`,
 			New: `
 				if mutant.Enabled("ack-before-commit") {
 					m.Done(done)
 					return nil
 				}
-				c.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})`,
+				p.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})`,
 		}},
 	},
 	{
@@ -148,9 +148,9 @@ var replicationMutants = []Mutant{
 		MaxSeeds:    60,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
-			Old:  `func (c *partitionHandler) failStaged(cause *protocol.Error) {`,
+			Old:  `func (p *partitionHandler) failStaged(cause *protocol.Error) {`,
 			New: `
-				func (c *partitionHandler) failStaged(cause *protocol.Error) {
+				func (p *partitionHandler) failStaged(cause *protocol.Error) {
 					if mutant.Enabled("former-leader-acks") {
 						return
 					}`,

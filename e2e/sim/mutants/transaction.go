@@ -150,9 +150,9 @@ var transactionMutants = []Mutant{
 		KnownSeed:   22,
 		Patches: []Patch{{
 			File: "actors/replica/txn_verification.go",
-			Old:  `if pending := j.pending[m.ProducerID]; pending != nil &&`,
+			Old:  `if pending := v.pending[m.ProducerID]; pending != nil &&`,
 			New: `
-				if pending := j.pending[m.ProducerID]; pending != nil &&
+				if pending := v.pending[m.ProducerID]; pending != nil &&
 					!mutant.Enabled("stale-txn-verification") &&`,
 		}},
 	},

@@ -87,25 +87,25 @@ func newInvariantState() *invariantState {
 	}
 }
 
-func (c *invariantState) RaftGroup(s storage.RaftGroupID) *groupHistory {
-	k := c.RaftGroups[s]
+func (i *invariantState) RaftGroup(s storage.RaftGroupID) *groupHistory {
+	k := i.RaftGroups[s]
 	if k == nil {
 		k = &groupHistory{
 			members:      make(map[storage.ReplicaID]metadata.NodeID),
 			leaders:      make(map[uint64]storage.ReplicaID),
 			confsByEpoch: make(map[int32][2]*raftpb.ConfState),
 		}
-		c.RaftGroups[s] = k
+		i.RaftGroups[s] = k
 	}
 	return k
 }
 
 // addMember records the node that hosts a replica.
-func (k *groupHistory) addMember(r storage.ReplicaID, on metadata.NodeID) {
-	if at, known := slices.BinarySearch(k.memberIDs, r); !known {
-		k.memberIDs = slices.Insert(k.memberIDs, at, r)
+func (h *groupHistory) addMember(r storage.ReplicaID, on metadata.NodeID) {
+	if at, known := slices.BinarySearch(h.memberIDs, r); !known {
+		h.memberIDs = slices.Insert(h.memberIDs, at, r)
 	}
-	k.members[r] = on
+	h.members[r] = on
 }
 
 // checkOutgoingMessage checks the invariants for a Raft message that p sends.
@@ -268,35 +268,35 @@ func (w *World) checkView(p *Process, v, before *replica.View) {
 
 // checkEpochWatermarks verifies that a leader's initial watermarks are at least the maximum
 // watermarks of the preceding epoch.
-func (k *groupHistory) checkEpochWatermarks(w *World, p *Process, v *replica.View) {
-	at := len(k.Epochs)
-	for at > 0 && k.Epochs[at-1].epoch >= v.Epoch {
+func (h *groupHistory) checkEpochWatermarks(w *World, p *Process, v *replica.View) {
+	at := len(h.Epochs)
+	for at > 0 && h.Epochs[at-1].epoch >= v.Epoch {
 		at--
 	}
-	if at == len(k.Epochs) || k.Epochs[at].epoch != v.Epoch {
-		k.Epochs = append(k.Epochs, epochWatermarks{})
-		copy(k.Epochs[at+1:], k.Epochs[at:])
-		k.Epochs[at] = epochWatermarks{v.Epoch, v.HighWatermark, v.HighWatermark, v.LastStable, v.LastStable}
+	if at == len(h.Epochs) || h.Epochs[at].epoch != v.Epoch {
+		h.Epochs = append(h.Epochs, epochWatermarks{})
+		copy(h.Epochs[at+1:], h.Epochs[at:])
+		h.Epochs[at] = epochWatermarks{v.Epoch, v.HighWatermark, v.HighWatermark, v.LastStable, v.LastStable}
 	}
-	k.Epochs[at].HighWatermark = max(k.Epochs[at].HighWatermark, v.HighWatermark)
-	k.Epochs[at].lastStable = max(k.Epochs[at].lastStable, v.LastStable)
-	if at > 0 && k.Epochs[at-1].lastStable > k.Epochs[at].initialLastStable {
+	h.Epochs[at].HighWatermark = max(h.Epochs[at].HighWatermark, v.HighWatermark)
+	h.Epochs[at].lastStable = max(h.Epochs[at].lastStable, v.LastStable)
+	if at > 0 && h.Epochs[at-1].lastStable > h.Epochs[at].initialLastStable {
 		w.ReportViolation(MonotonicOffsets,
 			"%s became leader of Raft group %d in epoch %d with last stable offset %d, but epoch %d reached %d",
 			p.Name(), v.RaftGroup, v.Epoch,
-			k.Epochs[at].initialLastStable, k.Epochs[at-1].epoch, k.Epochs[at-1].lastStable)
+			h.Epochs[at].initialLastStable, h.Epochs[at-1].epoch, h.Epochs[at-1].lastStable)
 	}
-	if at > 0 && k.Epochs[at-1].HighWatermark > k.Epochs[at].initialHighWatermark {
+	if at > 0 && h.Epochs[at-1].HighWatermark > h.Epochs[at].initialHighWatermark {
 		w.ReportViolation(MonotonicOffsets,
 			"%s became leader of Raft group %d in epoch %d with high watermark %d, but epoch %d reached %d",
 			p.Name(), v.RaftGroup, v.Epoch,
-			k.Epochs[at].initialHighWatermark, k.Epochs[at-1].epoch, k.Epochs[at-1].HighWatermark)
+			h.Epochs[at].initialHighWatermark, h.Epochs[at-1].epoch, h.Epochs[at-1].HighWatermark)
 	}
-	if at+1 < len(k.Epochs) && v.HighWatermark > k.Epochs[at+1].initialHighWatermark {
+	if at+1 < len(h.Epochs) && v.HighWatermark > h.Epochs[at+1].initialHighWatermark {
 		w.ReportViolation(MonotonicOffsets,
 			"%s published high watermark %d for Raft group %d in epoch %d, but epoch %d started at %d",
 			p.Name(), v.HighWatermark, v.RaftGroup, v.Epoch,
-			k.Epochs[at+1].epoch, k.Epochs[at+1].initialHighWatermark)
+			h.Epochs[at+1].epoch, h.Epochs[at+1].initialHighWatermark)
 	}
 }
 

@@ -12,12 +12,12 @@ type Instant int64
 // startTime is the wall clock time at Instant 0.
 var startTime = time.Unix(1_700_000_000, 0).UTC()
 
-func (t Instant) Time() time.Time { return startTime.Add(time.Duration(t)) }
+func (i Instant) Time() time.Time { return startTime.Add(time.Duration(i)) }
 
 // FromUnixMilli converts a Unix time in milliseconds to an Instant.
 func FromUnixMilli(ms int64) Instant { return Instant(time.UnixMilli(ms).Sub(startTime)) }
 
-func (t Instant) Plus(d time.Duration) Instant { return t + Instant(max(d, 0)) }
+func (i Instant) Plus(d time.Duration) Instant { return i + Instant(max(d, 0)) }
 
 // Event is a callback scheduled in a process. It is discarded if the process has exited.
 type Event struct {
@@ -46,49 +46,49 @@ type eventQueue struct {
 	seq    uint64
 }
 
-func (a *eventQueue) Add(e Event) {
-	a.seq++
-	e.seq = a.seq
-	a.events = append(a.events, e)
-	i := len(a.events) - 1
-	for i > 0 && e.before(&a.events[(i-1)/4]) {
-		a.events[i] = a.events[(i-1)/4]
+func (q *eventQueue) Add(e Event) {
+	q.seq++
+	e.seq = q.seq
+	q.events = append(q.events, e)
+	i := len(q.events) - 1
+	for i > 0 && e.before(&q.events[(i-1)/4]) {
+		q.events[i] = q.events[(i-1)/4]
 		i = (i - 1) / 4
 	}
-	a.events[i] = e
+	q.events[i] = e
 }
 
 func (e *Event) before(o *Event) bool { return e.At < o.At || e.At == o.At && e.seq < o.seq }
 
 // pop removes and returns the earliest event.
-func (a *eventQueue) pop() Event {
-	first, n := a.events[0], len(a.events)-1
-	last := a.events[n]
-	a.events[n] = Event{}
-	if a.events = a.events[:n]; n > 0 {
-		a.siftDown(last)
+func (q *eventQueue) pop() Event {
+	first, n := q.events[0], len(q.events)-1
+	last := q.events[n]
+	q.events[n] = Event{}
+	if q.events = q.events[:n]; n > 0 {
+		q.siftDown(last)
 	}
 	return first
 }
 
 // siftDown replaces the root with e and restores the heap order.
-func (a *eventQueue) siftDown(e Event) {
+func (q *eventQueue) siftDown(e Event) {
 	i := 0
-	for child := a.minChild(i); child > 0 && a.events[child].before(&e); child = a.minChild(i) {
-		a.events[i] = a.events[child]
+	for child := q.minChild(i); child > 0 && q.events[child].before(&e); child = q.minChild(i) {
+		q.events[i] = q.events[child]
 		i = child
 	}
-	a.events[i] = e
+	q.events[i] = e
 }
 
 // minChild returns the index of the earliest child of i, or 0 for a leaf.
-func (a *eventQueue) minChild(i int) int {
-	first, end := 4*i+1, min(4*i+5, len(a.events))
+func (q *eventQueue) minChild(i int) int {
+	first, end := 4*i+1, min(4*i+5, len(q.events))
 	if first >= end {
 		return 0
 	}
 	for c := first + 1; c < end; c++ {
-		if a.events[c].before(&a.events[first]) {
+		if q.events[c].before(&q.events[first]) {
 			first = c
 		}
 	}

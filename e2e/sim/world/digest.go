@@ -12,9 +12,9 @@ type entryDigest struct {
 func digestOf(s memory.EntryInfo) entryDigest { return entryDigest{s.Term, s.Type, s.CRC} }
 
 // digestAt returns the slot for an entry's digest, growing the slice if necessary.
-func (k *groupHistory) digestAt(index uint64) *entryDigest {
-	if n := uint64(len(k.digests)); index >= n {
-		k.digests = append(k.digests, make([]entryDigest, index+1-n)...)
+func (h *groupHistory) digestAt(index uint64) *entryDigest {
+	if n := uint64(len(h.digests)); index >= n {
+		h.digests = append(h.digests, make([]entryDigest, index+1-n)...)
 	}
-	return &k.digests[index]
+	return &h.digests[index]
 }

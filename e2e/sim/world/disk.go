@@ -58,86 +58,86 @@ type simWriter struct {
 var _ node.GroupCommitWriter = (*simWriter)(nil)
 
 // Write implements node.GroupCommitWriter.
-func (j *simWriter) Write(w groupcommit.Write) { j.submit(w, j.queue.Push) }
+func (s *simWriter) Write(w groupcommit.Write) { s.submit(w, s.queue.Push) }
 
-func (j *simWriter) submit(w groupcommit.Write, push func(groupcommit.Write)) {
-	if j.closed {
+func (s *simWriter) submit(w groupcommit.Write, push func(groupcommit.Write)) {
+	if s.closed {
 		return
 	}
-	j.unsyncedBytes += w.Append.DataBytes()
+	s.unsyncedBytes += w.Append.DataBytes()
 	push(w)
-	j.scheduleWrite()
+	s.scheduleWrite()
 }
 
 // WriteAll implements node.GroupCommitWriter.
-func (j *simWriter) WriteAll(all []groupcommit.Write) {
+func (s *simWriter) WriteAll(all []groupcommit.Write) {
 	for _, w := range all {
-		j.submit(w, j.queue.PushOrdered)
+		s.submit(w, s.queue.PushOrdered)
 	}
 }
 
 // UnwrittenBytes implements node.GroupCommitWriter.
-func (j *simWriter) UnwrittenBytes() int64 { return j.unsyncedBytes }
+func (s *simWriter) UnwrittenBytes() int64 { return s.unsyncedBytes }
 
 // Queued implements node.GroupCommitWriter.
-func (j *simWriter) Queued() (writes int, bytes int64) { return 0, 0 }
+func (s *simWriter) Queued() (writes int, bytes int64) { return 0, 0 }
 
 // CommitElapsed implements node.GroupCommitWriter.
-func (j *simWriter) CommitElapsed() time.Duration {
-	if !j.busy {
+func (s *simWriter) CommitElapsed() time.Duration {
+	if !s.busy {
 		return 0
 	}
-	return time.Duration(j.p.world.Now - j.commitStart)
+	return time.Duration(s.p.world.Now - s.commitStart)
 }
 
 // Close implements node.GroupCommitWriter.
-func (j *simWriter) Close() { j.closed = true }
+func (s *simWriter) Close() { s.closed = true }
 
-func (j *simWriter) scheduleWrite() {
-	if j.busy {
+func (s *simWriter) scheduleWrite() {
+	if s.busy {
 		return
 	}
-	j.busy, j.commitStart = true, j.p.world.Now
-	j.p.After(j.p.world.RandDuration(50*time.Microsecond), j.writeGroup)
+	s.busy, s.commitStart = true, s.p.world.Now
+	s.p.After(s.p.world.RandDuration(50*time.Microsecond), s.writeGroup)
 }
 
 // writeGroup writes the next group. Its data is readable immediately but not durable until
 // completeGroup.
-func (j *simWriter) writeGroup() {
-	group := j.queue.NextGroup(maxGroupBytes)
+func (s *simWriter) writeGroup() {
+	group := s.queue.NextGroup(maxGroupBytes)
 	for _, appends := range groupcommit.Merge(group) {
-		if err := j.disk.Store.Write(appends); err != nil {
-			j.fatal(err)
+		if err := s.disk.Store.Write(appends); err != nil {
+			s.fatal(err)
 			return
 		}
 	}
-	sync := j.p.world.syncTime(j.disk)
-	if j.disk.CrashOnWrite {
-		j.p.After(j.p.world.RandDuration(sync), func() {
-			if j.disk.CrashOnWrite { // cleared when the fault ends, after which nothing would restart the machine
-				j.p.world.Crash(j.p.Machine, j.disk.CrashMode, "power failure during a write")
+	sync := s.p.world.syncTime(s.disk)
+	if s.disk.CrashOnWrite {
+		s.p.After(s.p.world.RandDuration(sync), func() {
+			if s.disk.CrashOnWrite { // cleared when the fault ends, after which nothing would restart the machine
+				s.p.world.Crash(s.p.Machine, s.disk.CrashMode, "power failure during a write")
 			}
 		})
 	}
-	j.p.After(sync, func() { j.completeGroup(group) })
+	s.p.After(sync, func() { s.completeGroup(group) })
 }
 
 // completeGroup syncs the group and invokes its callbacks.
-func (j *simWriter) completeGroup(group []groupcommit.Write) {
-	if j.disk.Hung {
-		j.p.After(hungPollInterval, func() { j.completeGroup(group) })
+func (s *simWriter) completeGroup(group []groupcommit.Write) {
+	if s.disk.Hung {
+		s.p.After(hungPollInterval, func() { s.completeGroup(group) })
 		return
 	}
-	j.disk.Store.Sync(j.disk.Store.Pending())
+	s.disk.Store.Sync(s.disk.Store.Pending())
 	for _, w := range group {
-		j.unsyncedBytes -= w.Append.DataBytes()
+		s.unsyncedBytes -= w.Append.DataBytes()
 		if w.Done != nil {
 			w.Done()
 		}
 	}
-	j.busy = false
-	if j.queue.Len() > 0 {
-		j.scheduleWrite()
+	s.busy = false
+	if s.queue.Len() > 0 {
+		s.scheduleWrite()
 	}
 }
 

@@ -14,15 +14,15 @@ import (
 // recordLeaderConf records the configuration that a leader uses for quorums. Recording starts at
 // the election, before the replica publishes the leader role: its first entry may commit an
 // unapplied membership change, and is itself committed under the previous configuration.
-func (k *groupHistory) recordLeaderConf(v, before *replica.View) {
-	confs := k.confsByEpoch[v.Epoch]
+func (h *groupHistory) recordLeaderConf(v, before *replica.View) {
+	confs := h.confsByEpoch[v.Epoch]
 	if confs[0] == nil && before != nil && before.Epoch == v.Epoch {
 		confs[0] = before.Conf
 	}
 	if confs[0] != v.Conf {
 		confs = [2]*raftpb.ConfState{v.Conf, confs[0]}
 	}
-	k.confsByEpoch[v.Epoch] = confs
+	h.confsByEpoch[v.Epoch] = confs
 }
 
 // checkDurableOnQuorum verifies that a newly committed entry would survive a total power failure.

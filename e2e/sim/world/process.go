@@ -52,9 +52,9 @@ type PendingRequest struct {
 	OnResponse func(*server.Pending)
 }
 
-func (a *PendingRequest) isComplete() bool {
+func (r *PendingRequest) isComplete() bool {
 	select {
-	case <-a.Pending.Ready():
+	case <-r.Pending.Ready():
 		return true
 	default:
 		return false

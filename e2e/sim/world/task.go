@@ -93,8 +93,8 @@ func (r Runtime) Wait(d time.Duration, all ...<-chan struct{}) int {
 
 // poll returns the index of the first ready channel, or -1. It caches the last unready channel in
 // empty and skips it, because most tasks also wait on the same shutdown channel.
-func (n *waitSet) poll(empty *<-chan struct{}) int {
-	for i, c := range n {
+func (s *waitSet) poll(empty *<-chan struct{}) int {
+	for i, c := range s {
 		if c == nil || c == *empty {
 			continue
 		}

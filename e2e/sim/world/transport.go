@@ -35,40 +35,40 @@ type peerConn struct {
 var _ transport.Transport = (*simTransport)(nil)
 
 // Start implements transport.Transport.
-func (l *simTransport) Start(r transport.Receiver) error {
-	l.receiver = r
+func (t *simTransport) Start(r transport.Receiver) error {
+	t.receiver = r
 	return nil
 }
 
 // Addresses implements transport.Transport.
-func (l *simTransport) Addresses() (listen, advertised transport.Address) { return listen, advertised }
+func (t *simTransport) Addresses() (listen, advertised transport.Address) { return listen, advertised }
 
 // SetPeer implements transport.Transport. Machines are found by their id.
-func (l *simTransport) SetPeer(n metadata.NodeID, _ transport.Address) {
-	if _, known := l.peers[n]; known || n == l.p.Machine.ID {
+func (t *simTransport) SetPeer(n metadata.NodeID, _ transport.Address) {
+	if _, known := t.peers[n]; known || n == t.p.Machine.ID {
 		return
 	}
-	l.peers[n] = &peerConn{}
-	l.peerIDs = append(l.peerIDs, n)
-	l.p.world.SchedulePeerCheck(l.p.Machine.ID, n)
-	l.p.world.SchedulePeerCheck(n, l.p.Machine.ID)
+	t.peers[n] = &peerConn{}
+	t.peerIDs = append(t.peerIDs, n)
+	t.p.world.SchedulePeerCheck(t.p.Machine.ID, n)
+	t.p.world.SchedulePeerCheck(n, t.p.Machine.ID)
 }
 
 // RemovePeer implements transport.Transport.
-func (l *simTransport) RemovePeer(n metadata.NodeID) {
-	delete(l.peers, n)
-	for i, o := range l.peerIDs {
+func (t *simTransport) RemovePeer(n metadata.NodeID) {
+	delete(t.peers, n)
+	for i, o := range t.peerIDs {
 		if o == n {
-			l.peerIDs = append(l.peerIDs[:i:i], l.peerIDs[i+1:]...)
+			t.peerIDs = append(t.peerIDs[:i:i], t.peerIDs[i+1:]...)
 			return
 		}
 	}
 }
 
 // setPeerState notifies the node of a connection state change.
-func (l *simTransport) setPeerState(n metadata.NodeID, up bool) {
-	k := l.peers[n]
-	if k == nil || k.up == up || l.receiver == nil {
+func (t *simTransport) setPeerState(n metadata.NodeID, up bool) {
+	k := t.peers[n]
+	if k == nil || k.up == up || t.receiver == nil {
 		return
 	}
 	if k.up = up; up {
@@ -76,9 +76,9 @@ func (l *simTransport) setPeerState(n metadata.NodeID, up bool) {
 	} else {
 		close(k.lost)
 	}
-	l.p.world.Tracef(l.p, "connection to n%d up: %t", n, up)
-	l.receiver.OnPeerStateChange(n, up)
-	l.p.world.SchedulePeerCheck(l.p.Machine.ID, n) // reachability may have changed again
+	t.p.world.Tracef(t.p, "connection to n%d up: %t", n, up)
+	t.receiver.OnPeerStateChange(n, up)
+	t.p.world.SchedulePeerCheck(t.p.Machine.ID, n) // reachability may have changed again
 }
 
 // bulkThresholdBytes is the entry size above which a message uses the bulk traffic class. This
@@ -87,17 +87,17 @@ func (l *simTransport) setPeerState(n metadata.NodeID, up bool) {
 const bulkThresholdBytes = 4 << 10
 
 // Send implements transport.Transport.
-func (l *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
-	w := l.p.world
+func (t *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
+	w := t.p.world
 	if m.RaftGroup != 0 { // liveness probes belong to no Raft group
-		w.checkOutgoingMessage(l.p, m)
+		w.checkOutgoingMessage(t.p, m)
 	}
-	k := l.peers[to]
+	k := t.peers[to]
 	if k == nil || !k.up {
-		l.p.After(0, func() { l.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo())) })
+		t.p.After(0, func() { t.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo())) })
 		return
 	}
-	if m.IsBulk() && l.isBulkBlocked(to) {
+	if m.IsBulk() && t.isBulkBlocked(to) {
 		return
 	}
 	class := 0
@@ -105,12 +105,12 @@ func (l *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 		class = 1
 	}
 	k.out[class] = append(k.out[class], m)
-	l.needsFlush = true
+	t.needsFlush = true
 }
 
-func (l *simTransport) isBulkBlocked(to metadata.NodeID) bool {
-	blocked := l.p.world.Network.BulkBlocked
-	return blocked != nil && blocked(l.p.Machine.ID, to)
+func (t *simTransport) isBulkBlocked(to metadata.NodeID) bool {
+	blocked := t.p.world.Network.BulkBlocked
+	return blocked != nil && blocked(t.p.Machine.ID, to)
 }
 
 func isBulk(m *raftpb.Message) bool {
@@ -125,46 +125,46 @@ func isBulk(m *raftpb.Message) bool {
 }
 
 // Stats implements transport.Transport. The simulator collects no statistics.
-func (l *simTransport) Stats() []transport.PeerStats { return nil }
+func (t *simTransport) Stats() []transport.PeerStats { return nil }
 
 // RejectedConnections implements transport.Transport. Simulated peers are not authenticated.
-func (l *simTransport) RejectedConnections() uint64 { return 0 }
+func (t *simTransport) RejectedConnections() uint64 { return 0 }
 
 // SendHeartbeats implements transport.Transport.
-func (l *simTransport) SendHeartbeats(to metadata.NodeID, heartbeats []transport.RaftMessage) {
-	if k := l.peers[to]; k != nil {
+func (t *simTransport) SendHeartbeats(to metadata.NodeID, heartbeats []transport.RaftMessage) {
+	if k := t.peers[to]; k != nil {
 		k.out[0] = slices.Grow(k.out[0], len(heartbeats))
 	}
 	for _, m := range heartbeats {
-		l.Send(to, m)
+		t.Send(to, m)
 	}
 }
 
 // Flush implements transport.Transport.
-func (l *simTransport) Flush() {
-	if !l.needsFlush {
+func (t *simTransport) Flush() {
+	if !t.needsFlush {
 		return
 	}
-	l.needsFlush = false
-	for _, n := range l.peerIDs {
-		k := l.peers[n]
+	t.needsFlush = false
+	for _, n := range t.peerIDs {
+		k := t.peers[n]
 		for class, messages := range k.out {
 			if len(messages) > 0 {
 				k.out[class] = nil
-				l.transmit(n, class == 1, messages)
+				t.transmit(n, class == 1, messages)
 			}
 		}
 	}
 }
 
-func (l *simTransport) transmit(to metadata.NodeID, bulk bool, messages []transport.RaftMessage) {
-	w := l.p.world
+func (t *simTransport) transmit(to metadata.NodeID, bulk bool, messages []transport.RaftMessage) {
+	w := t.p.world
 	other := w.Machines[to].Process
 	if other == nil {
 		return
 	}
-	from := l.p.Machine.ID
-	w.sendPacket(l.p, other, bulk, func() {
+	from := t.p.Machine.ID
+	w.sendPacket(t.p, other, bulk, func() {
 		if other.transport.receiver == nil {
 			return
 		}
@@ -195,34 +195,34 @@ func copyMessage(c, m *raftpb.Message, deep bool) *raftpb.Message {
 var errNotConnected = errors.New("sim: peer is not connected")
 
 // Call implements transport.Transport.
-func (l *simTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
-	k := l.peers[to]
-	if k == nil || !k.up || l.p.world.Machines[to].Process == nil {
+func (t *simTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+	k := t.peers[to]
+	if k == nil || !k.up || t.p.world.Machines[to].Process == nil {
 		return nil, errNotConnected
 	}
-	return l.callProcess(ctx, l.p.world.Machines[to].Process, k.lost, kind, body)
+	return t.callProcess(ctx, t.p.world.Machines[to].Process, k.lost, kind, body)
 }
 
 // CallAddress implements transport.Transport.
-func (l *simTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
-	for _, id := range l.p.world.NodeIDs {
-		if m := l.p.world.Machines[id]; m.controlAddr() == address && m.Process != nil {
-			return l.callProcess(ctx, m.Process, nil, kind, body)
+func (t *simTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
+	for _, id := range t.p.world.NodeIDs {
+		if m := t.p.world.Machines[id]; m.controlAddr() == address && m.Process != nil {
+			return t.callProcess(ctx, m.Process, nil, kind, body)
 		}
 	}
 	return nil, errNotConnected
 }
 
-func (l *simTransport) callProcess(
+func (t *simTransport) callProcess(
 	ctx context.Context, other *Process, lost <-chan struct{}, kind string, body []byte,
 ) ([]byte, error) {
-	w := l.p.world
+	w := t.p.world
 	done := make(chan struct{})
 	var response []byte
 	var callErr error
 	responded := false
-	me := l.p.Machine.ID
-	w.sendPacket(l.p, other, false, func() {
+	me := t.p.Machine.ID
+	w.sendPacket(t.p, other, false, func() {
 		if other.transport.receiver == nil {
 			return
 		}
@@ -230,7 +230,7 @@ func (l *simTransport) callProcess(
 		other.transport.receiver.HandleRPC(me, kind, append([]byte(nil), body...), func(b []byte, err error) {
 			b = append([]byte(nil), b...)
 			w.maybeDelayResponse(func() {
-				w.sendPacket(other, l.p, false, func() {
+				w.sendPacket(other, t.p, false, func() {
 					if responded { // duplicate response
 						return
 					}
@@ -244,7 +244,7 @@ func (l *simTransport) callProcess(
 			})
 		})
 	})
-	switch (Runtime{l.p}).Wait(actors.Forever, done, ctx.Done(), lost) {
+	switch (Runtime{t.p}).Wait(actors.Forever, done, ctx.Done(), lost) {
 	case 1:
 		return nil, ctx.Err()
 	case 2:
@@ -254,36 +254,36 @@ func (l *simTransport) callProcess(
 }
 
 // Notify implements transport.Transport.
-func (l *simTransport) Notify(to metadata.NodeID, kind string, body []byte) {
-	l.deliver(to, false, func(r transport.Receiver) { r.HandleNotification(l.p.Machine.ID, kind, slices.Clone(body)) })
+func (t *simTransport) Notify(to metadata.NodeID, kind string, body []byte) {
+	t.deliver(to, false, func(r transport.Receiver) { r.HandleNotification(t.p.Machine.ID, kind, slices.Clone(body)) })
 }
 
 // RequestChunks implements transport.Transport.
-func (l *simTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
+func (t *simTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	m := snapshotpb.NewChunkRequest(request)
-	l.deliver(to, false, func(r transport.Receiver) { r.HandleChunkRequest(l.p.Machine.ID, m.ToRaft()) })
+	t.deliver(to, false, func(r transport.Receiver) { r.HandleChunkRequest(t.p.Machine.ID, m.ToRaft()) })
 }
 
 // SendChunk implements transport.Transport.
-func (l *simTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
+func (t *simTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	m := snapshotpb.NewChunk(chunk)
-	return l.isBulkBlocked(to) || l.deliver(to, true, func(r transport.Receiver) {
+	return t.isBulkBlocked(to) || t.deliver(to, true, func(r transport.Receiver) {
 		received, err := proto.CloneOf(m).ToRaft()
 		if err != nil {
 			panic(err) // The simulated network never corrupts messages, so the sender has a bug.
 		}
-		r.HandleChunk(l.p.Machine.ID, received)
+		r.HandleChunk(t.p.Machine.ID, received)
 	})
 }
 
 // deliver calls f on the peer, subject to network faults. It returns false if the peer is down.
-func (l *simTransport) deliver(to metadata.NodeID, bulk bool, f func(transport.Receiver)) bool {
-	k := l.peers[to]
-	if k == nil || !k.up || l.p.world.Machines[to].Process == nil {
+func (t *simTransport) deliver(to metadata.NodeID, bulk bool, f func(transport.Receiver)) bool {
+	k := t.peers[to]
+	if k == nil || !k.up || t.p.world.Machines[to].Process == nil {
 		return false
 	}
-	other := l.p.world.Machines[to].Process
-	l.p.world.sendPacket(l.p, other, bulk, func() {
+	other := t.p.world.Machines[to].Process
+	t.p.world.sendPacket(t.p, other, bulk, func() {
 		if other.transport.receiver != nil {
 			f(other.transport.receiver)
 		}
@@ -292,10 +292,10 @@ func (l *simTransport) deliver(to metadata.NodeID, bulk bool, f func(transport.R
 }
 
 // Up implements transport.Transport.
-func (l *simTransport) Up(n metadata.NodeID) bool { return l.peers[n] != nil && l.peers[n].up }
+func (t *simTransport) Up(n metadata.NodeID) bool { return t.peers[n] != nil && t.peers[n].up }
 
 // Stop implements transport.Transport.
-func (l *simTransport) Stop() { l.receiver = nil }
+func (t *simTransport) Stop() { t.receiver = nil }
 
 // maybeDelayResponse sends an RPC response. Transaction scenarios occasionally delay it, so that it
 // can arrive after the transaction has ended.

@@ -228,21 +228,21 @@ func newIndexedHeap(items, positions []int, less func(x, y int) bool) *indexedHe
 }
 
 // fix restores heap order after the priority of x changes. It ignores absent items.
-func (q *indexedHeap) fix(x int) {
-	if i := q.positions[x]; i < len(q.items) && q.items[i] == x {
-		heap.Fix(q, i)
+func (h *indexedHeap) fix(x int) {
+	if i := h.positions[x]; i < len(h.items) && h.items[i] == x {
+		heap.Fix(h, i)
 	}
 }
 
 // Len, Less, Swap, Push and Pop implement heap.Interface. Push is never used.
-func (q *indexedHeap) Len() int           { return len(q.items) }
-func (q *indexedHeap) Less(i, j int) bool { return q.less(q.items[i], q.items[j]) }
-func (q *indexedHeap) Swap(i, j int) {
-	q.items[i], q.items[j] = q.items[j], q.items[i]
-	q.positions[q.items[i]], q.positions[q.items[j]] = i, j
+func (h *indexedHeap) Len() int           { return len(h.items) }
+func (h *indexedHeap) Less(i, j int) bool { return h.less(h.items[i], h.items[j]) }
+func (h *indexedHeap) Swap(i, j int) {
+	h.items[i], h.items[j] = h.items[j], h.items[i]
+	h.positions[h.items[i]], h.positions[h.items[j]] = i, j
 }
-func (q *indexedHeap) Push(any) {}
-func (q *indexedHeap) Pop() any {
-	q.items = q.items[:len(q.items)-1]
+func (h *indexedHeap) Push(any) {}
+func (h *indexedHeap) Pop() any {
+	h.items = h.items[:len(h.items)-1]
 	return nil
 }

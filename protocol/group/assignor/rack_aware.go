@@ -11,13 +11,13 @@ const maxTagComparisons = 5_000_000
 
 // assignStandbysByTags places each standby on the worker that shares the fewest tags with the
 // task's holders. Ties prefer existing local state, then the lowest load.
-func (s *taskAssigner) assignStandbysByTags() {
-	tasks := s.listTasks(true)
-	fairLoad := s.quotaWith(len(tasks) * s.Standbys).perWorker
+func (ta *taskAssigner) assignStandbysByTags() {
+	tasks := ta.listTasks(true)
+	fairLoad := ta.quotaWith(len(tasks) * ta.Standbys).perWorker
 	for _, t := range tasks {
-		for range s.Standbys {
-			if w := s.mostDiverseWorker(t, fairLoad); w >= 0 {
-				s.assignTask(w, t, false)
+		for range ta.Standbys {
+			if w := ta.mostDiverseWorker(t, fairLoad); w >= 0 {
+				ta.assignTask(w, t, false)
 			}
 		}
 	}
@@ -25,20 +25,20 @@ func (s *taskAssigner) assignStandbysByTags() {
 
 // mostDiverseWorker returns the best worker for another standby of t, or -1 if no worker is
 // eligible.
-func (s *taskAssigner) mostDiverseWorker(t Partition, fairLoad int) int {
-	tags := s.holderTags(t)
-	previous := slices.Concat(s.previousOwner[s.taskIndex(t)], s.stateHolders[s.taskIndex(t)])
+func (ta *taskAssigner) mostDiverseWorker(t Partition, fairLoad int) int {
+	tags := ta.holderTags(t)
+	previous := slices.Concat(ta.previousOwner[ta.taskIndex(t)], ta.stateHolders[ta.taskIndex(t)])
 	best, bestCost := -1, [3]int{}
-	for w := range s.Workers {
-		if !s.canHoldTask(w, t) {
+	for w := range ta.Workers {
+		if !ta.canHoldTask(w, t) {
 			continue
 		}
 		moves := 1
-		if s.loads[w] < fairLoad && slices.Contains(previous, w) {
+		if ta.loads[w] < fairLoad && slices.Contains(previous, w) {
 			moves = 0
 		}
-		cost := [3]int{s.countSharedTags(w, tags), moves, s.loads[w]}
-		if best < 0 || cmp.Or(slices.Compare(cost[:], bestCost[:]), cmp.Compare(s.ranks[w], s.ranks[best])) < 0 {
+		cost := [3]int{ta.countSharedTags(w, tags), moves, ta.loads[w]}
+		if best < 0 || cmp.Or(slices.Compare(cost[:], bestCost[:]), cmp.Compare(ta.ranks[w], ta.ranks[best])) < 0 {
 			best, bestCost = w, cost
 		}
 	}
@@ -46,18 +46,18 @@ func (s *taskAssigner) mostDiverseWorker(t Partition, fairLoad int) int {
 }
 
 // holderTags returns the tags of each process that holds t.
-func (s *taskAssigner) holderTags(t Partition) (all [][]string) {
-	for _, p := range s.holderProcesses[s.taskIndex(t)] {
-		all = append(all, s.Workers[slices.Index(s.processes, p)].Tags)
+func (ta *taskAssigner) holderTags(t Partition) (all [][]string) {
+	for _, p := range ta.holderProcesses[ta.taskIndex(t)] {
+		all = append(all, ta.Workers[slices.Index(ta.processes, p)].Tags)
 	}
 	return all
 }
 
 // countSharedTags returns the total number of tag values that worker w shares with the given tag
 // lists.
-func (s *taskAssigner) countSharedTags(w int, others [][]string) (n int) {
+func (ta *taskAssigner) countSharedTags(w int, others [][]string) (n int) {
 	for _, tags := range others {
-		for i, value := range s.Workers[w].Tags {
+		for i, value := range ta.Workers[w].Tags {
 			if value == tags[i] {
 				n++
 			}

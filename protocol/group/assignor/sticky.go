@@ -104,16 +104,16 @@ func newTaskAssigner(a *Application) *taskAssigner {
 	return s
 }
 
-func (s *taskAssigner) taskIndex(t Partition) int { return s.firstTaskIndex[t.Topic] + int(t.Index) }
+func (ta *taskAssigner) taskIndex(t Partition) int { return ta.firstTaskIndex[t.Topic] + int(t.Index) }
 
 // canHoldTask reports whether no worker in the process of w holds t.
-func (s *taskAssigner) canHoldTask(w int, t Partition) bool {
-	return !slices.Contains(s.holderProcesses[s.taskIndex(t)], s.processes[w])
+func (ta *taskAssigner) canHoldTask(w int, t Partition) bool {
+	return !slices.Contains(ta.holderProcesses[ta.taskIndex(t)], ta.processes[w])
 }
 
 // listTasks returns either the stateful or the stateless tasks.
-func (s *taskAssigner) listTasks(stateful bool) (all []Partition) {
-	for i, sub := range s.Subtopologies {
+func (ta *taskAssigner) listTasks(stateful bool) (all []Partition) {
+	for i, sub := range ta.Subtopologies {
 		for t := range sub.Tasks {
 			if sub.Stateful == stateful {
 				all = append(all, Partition{i, t})
@@ -123,76 +123,76 @@ func (s *taskAssigner) listTasks(stateful bool) (all []Partition) {
 	return all
 }
 
-func (s *taskAssigner) assignTask(w int, t Partition, active bool) {
-	if s.loads[w]++; active {
-		s.assignments[w].Active = append(s.assignments[w].Active, t)
+func (ta *taskAssigner) assignTask(w int, t Partition, active bool) {
+	if ta.loads[w]++; active {
+		ta.assignments[w].Active = append(ta.assignments[w].Active, t)
 	} else {
-		s.assignments[w].Standby = append(s.assignments[w].Standby, t)
+		ta.assignments[w].Standby = append(ta.assignments[w].Standby, t)
 	}
-	s.holderProcesses[s.taskIndex(t)] = append(s.holderProcesses[s.taskIndex(t)], s.processes[w])
+	ta.holderProcesses[ta.taskIndex(t)] = append(ta.holderProcesses[ta.taskIndex(t)], ta.processes[w])
 }
 
 // assignActive assigns tasks to their previous owners, then to workers with local state, then to
 // the least loaded workers.
-func (s *taskAssigner) assignActive(all []Partition) {
-	limit := s.quotaWith(len(all))
-	for _, n := range s.loads {
+func (ta *taskAssigner) assignActive(all []Partition) {
+	limit := ta.quotaWith(len(all))
+	for _, n := range ta.loads {
 		limit.recordLoad(n)
 	}
 	// Interleave the subtopologies, so that a worker above its quota releases tasks of each.
 	slices.SortStableFunc(all, func(a, b Partition) int { return cmp.Compare(a.Index, b.Index) })
 	tryAssign := func(t Partition, candidates ...int) bool {
-		w, ok := s.leastLoadedCandidate(t, candidates, limit.perWorker)
+		w, ok := ta.leastLoadedCandidate(t, candidates, limit.perWorker)
 		if ok {
-			s.assignTask(w, t, true)
-			limit.recordLoad(s.loads[w])
+			ta.assignTask(w, t, true)
+			limit.recordLoad(ta.loads[w])
 		}
 		return ok
 	}
-	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, s.previousOwner[s.taskIndex(t)]...) })
-	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, s.stateHolders[s.taskIndex(t)]...) })
+	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, ta.previousOwner[ta.taskIndex(t)]...) })
+	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, ta.stateHolders[ta.taskIndex(t)]...) })
 	slices.SortFunc(all, comparePartitions) // distribute each subtopology round-robin
-	s.buildProcessHeap()
+	ta.buildProcessHeap()
 	for _, t := range all {
-		s.assignToLeastLoaded(t, true)
+		ta.assignToLeastLoaded(t, true)
 	}
 }
 
 // assignStandbys assigns standbys to workers with local state, then to the least loaded workers.
 // Client tags take precedence if configured.
-func (s *taskAssigner) assignStandbys() {
-	all := s.listTasks(true)
-	if s.Standbys == 0 || len(all) == 0 {
+func (ta *taskAssigner) assignStandbys() {
+	all := ta.listTasks(true)
+	if ta.Standbys == 0 || len(all) == 0 {
 		return
 	}
-	if len(s.Workers[0].Tags) > 0 && len(all)*s.Standbys*len(s.Workers) <= maxTagComparisons {
-		s.assignStandbysByTags()
+	if len(ta.Workers[0].Tags) > 0 && len(all)*ta.Standbys*len(ta.Workers) <= maxTagComparisons {
+		ta.assignStandbysByTags()
 		return
 	}
-	limit := s.quotaWith(len(all) * s.Standbys)
+	limit := ta.quotaWith(len(all) * ta.Standbys)
 	var rest []Partition
 	for _, t := range all {
-		candidates := slices.Concat(s.previousOwner[s.taskIndex(t)], s.stateHolders[s.taskIndex(t)])
-		for range s.Standbys {
-			w, ok := s.leastLoadedCandidate(t, candidates, limit.perWorker)
+		candidates := slices.Concat(ta.previousOwner[ta.taskIndex(t)], ta.stateHolders[ta.taskIndex(t)])
+		for range ta.Standbys {
+			w, ok := ta.leastLoadedCandidate(t, candidates, limit.perWorker)
 			if !ok {
 				rest = append(rest, t)
 				continue
 			}
-			s.assignTask(w, t, false)
-			limit.recordLoad(s.loads[w])
+			ta.assignTask(w, t, false)
+			limit.recordLoad(ta.loads[w])
 		}
 	}
-	s.buildProcessHeap()
+	ta.buildProcessHeap()
 	for _, t := range rest {
-		s.assignToLeastLoaded(t, false)
+		ta.assignToLeastLoaded(t, false)
 	}
 }
 
 // leastLoadedCandidate returns the least loaded candidate that is below limit and can hold t.
-func (s *taskAssigner) leastLoadedCandidate(t Partition, candidates []int, limit int) (best int, ok bool) {
+func (ta *taskAssigner) leastLoadedCandidate(t Partition, candidates []int, limit int) (best int, ok bool) {
 	for _, w := range candidates {
-		if s.loads[w] < limit && s.canHoldTask(w, t) && (!ok || s.loads[w] < s.loads[best]) {
+		if ta.loads[w] < limit && ta.canHoldTask(w, t) && (!ok || ta.loads[w] < ta.loads[best]) {
 			best, ok = w, true
 		}
 	}
@@ -201,39 +201,41 @@ func (s *taskAssigner) leastLoadedCandidate(t Partition, candidates []int, limit
 
 // assignToLeastLoaded assigns t to the least loaded eligible worker, if any. It checks one worker
 // per process, so processes with many threads are cheap to skip.
-func (s *taskAssigner) assignToLeastLoaded(t Partition, active bool) {
+func (ta *taskAssigner) assignToLeastLoaded(t Partition, active bool) {
 	var popped []*process
-	for s.processHeap.Len() > 0 {
-		p := heap.Pop(s.processHeap).(*process)
+	for ta.processHeap.Len() > 0 {
+		p := heap.Pop(ta.processHeap).(*process)
 		popped = append(popped, p)
-		if w := p.items[0]; s.canHoldTask(w, t) {
-			s.assignTask(w, t, active)
+		if w := p.items[0]; ta.canHoldTask(w, t) {
+			ta.assignTask(w, t, active)
 			heap.Fix(p, 0)
 			break
 		}
 	}
 	for _, p := range popped {
-		heap.Push(s.processHeap, p)
+		heap.Push(ta.processHeap, p)
 	}
 }
 
-func (s *taskAssigner) buildProcessHeap() {
-	s.processHeap = &minHeap[*process]{less: func(a, b *process) bool { return s.isLessLoaded(a.items[0], b.items[0]) }}
-	for w, number := range s.processes {
-		if number == len(s.processHeap.items) {
-			s.processHeap.items = append(s.processHeap.items, &process{less: s.isLessLoaded})
+func (ta *taskAssigner) buildProcessHeap() {
+	ta.processHeap = &minHeap[*process]{less: func(a, b *process) bool {
+		return ta.isLessLoaded(a.items[0], b.items[0])
+	}}
+	for w, number := range ta.processes {
+		if number == len(ta.processHeap.items) {
+			ta.processHeap.items = append(ta.processHeap.items, &process{less: ta.isLessLoaded})
 		}
-		s.processHeap.items[number].items = append(s.processHeap.items[number].items, w)
+		ta.processHeap.items[number].items = append(ta.processHeap.items[number].items, w)
 	}
-	for _, p := range s.processHeap.items {
+	for _, p := range ta.processHeap.items {
 		heap.Init(p)
 	}
-	heap.Init(s.processHeap)
+	heap.Init(ta.processHeap)
 }
 
 // isLessLoaded orders workers by task count, then by rank.
-func (s *taskAssigner) isLessLoaded(a, b int) bool {
-	return cmp.Or(cmp.Compare(s.loads[a], s.loads[b]), cmp.Compare(s.ranks[a], s.ranks[b])) < 0
+func (ta *taskAssigner) isLessLoaded(a, b int) bool {
+	return cmp.Or(cmp.Compare(ta.loads[a], ta.loads[b]), cmp.Compare(ta.ranks[a], ta.ranks[b])) < 0
 }
 
 // process is a heap of the workers in one process.
@@ -261,25 +263,25 @@ func (h *minHeap[T]) Pop() any {
 type taskQuota struct{ tasks, workers, perWorker int }
 
 // quotaWith returns the quota for the tasks assigned so far plus the given number.
-func (s *taskAssigner) quotaWith(tasks int) *taskQuota {
-	for _, n := range s.loads {
+func (ta *taskAssigner) quotaWith(tasks int) *taskQuota {
+	for _, n := range ta.loads {
 		tasks += n
 	}
-	p := &taskQuota{tasks: tasks, workers: len(s.Workers)}
+	p := &taskQuota{tasks: tasks, workers: len(ta.Workers)}
 	p.recompute()
 	return p
 }
 
-func (p *taskQuota) recompute() {
-	if p.perWorker = 0; p.workers > 0 {
-		p.perWorker = (p.tasks + p.workers - 1) / p.workers
+func (q *taskQuota) recompute() {
+	if q.perWorker = 0; q.workers > 0 {
+		q.perWorker = (q.tasks + q.workers - 1) / q.workers
 	}
 }
 
 // recordLoad updates the quota after a worker's task count reaches n.
-func (p *taskQuota) recordLoad(n int) {
-	if n == p.perWorker {
-		p.tasks, p.workers = p.tasks-n, p.workers-1
-		p.recompute()
+func (q *taskQuota) recordLoad(n int) {
+	if n == q.perWorker {
+		q.tasks, q.workers = q.tasks-n, q.workers-1
+		q.recompute()
 	}
 }

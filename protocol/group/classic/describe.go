@@ -8,15 +8,15 @@ import (
 )
 
 // Describe returns the DescribeGroups result for id. An unknown group has state Dead.
-func (c *Service) Describe(id string, version int16) kmsg.DescribeGroupsResponseGroup {
+func (s *Service) Describe(id string, version int16) kmsg.DescribeGroupsResponseGroup {
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group, out.State, out.AuthorizedOperations = id, dead.String(), math.MinInt32
 	out.Members = []kmsg.DescribeGroupsResponseGroupMember{}
-	g := c.lookupGroup(id)
+	g := s.lookupGroup(id)
 	if g == nil {
 		if version >= 6 {
 			message := "Group " + id + " not found."
-			if c.manager.Membership(id) != nil {
+			if s.manager.Membership(id) != nil {
 				message = "Group " + id + " is not a classic group."
 			}
 			out.ErrorCode, out.ErrorMessage = kerr.GroupIDNotFound.Code, &message

@@ -73,10 +73,10 @@ func New(manager *offsets.Manager, config Config, newID func() string) *Service 
 }
 
 // ResetMembership makes g an empty classic group.
-func (c *Service) ResetMembership(g *offsets.Group, now int64) {
+func (s *Service) ResetMembership(g *offsets.Group, now int64) {
 	g.SetMembership(&Group{
 		Group:          g,
-		service:        c,
+		service:        s,
 		stateTime:      now,
 		members:        make(map[string]*groupMember),
 		static:         make(map[string]string),
@@ -86,8 +86,8 @@ func (c *Service) ResetMembership(g *offsets.Group, now int64) {
 }
 
 // lookupGroup returns the classic group with this ID, or nil.
-func (c *Service) lookupGroup(id string) *Group {
-	g, _ := c.manager.Membership(id).(*Group)
+func (s *Service) lookupGroup(id string) *Group {
+	g, _ := s.manager.Membership(id).(*Group)
 	return g
 }
 

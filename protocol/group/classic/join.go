@@ -15,43 +15,43 @@ import (
 // Join handles a JoinGroup request (KIP-134, KIP-345, KIP-394, KIP-559, KIP-800, KIP-814). It
 // reports whether the response must wait for other members. A pending request retains almost none
 // of its request memory.
-func (c *Service) Join(
+func (s *Service) Join(
 	now int64, client member.Client, r *kmsg.JoinGroupRequest, reply coordination.Reply,
 ) (pending bool) {
-	w := &pendingRequest{request: r, reply: c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+	w := &pendingRequest{request: r, reply: s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		return JoinErrorResponse(r, r.MemberID, err)
 	})}
-	c.handleJoin(now, client, w, r)
+	s.handleJoin(now, client, w, r)
 	return !w.responded
 }
 
-func (c *Service) handleJoin(now int64, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest) {
-	if err := c.ValidateJoin(r); err != nil {
+func (s *Service) handleJoin(now int64, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest) {
+	if err := s.ValidateJoin(r); err != nil {
 		w.rejectJoin(r.MemberID, err)
 		return
 	}
 	// release the request buffer before a long wait
 	r.Protocols, r.Reason, r.UnknownTags = CloneUniqueProtocols(r.Protocols), nil, kmsg.Tags{}
 	client = client.WithTruncatedID()
-	g := c.lookupGroup(r.Group)
+	g := s.lookupGroup(r.Group)
 	if g == nil {
 		switch {
-		case c.manager.Membership(r.Group) != nil:
+		case s.manager.Membership(r.Group) != nil:
 			w.rejectJoin(r.MemberID, kerr.InconsistentGroupProtocol)
 			return
 		case r.MemberID != "":
 			w.rejectJoin(r.MemberID, kerr.UnknownMemberID)
 			return
-		case c.manager.CreateGroup(now, r.Group) == nil:
+		case s.manager.CreateGroup(now, r.Group) == nil:
 			w.rejectJoin(r.MemberID, kerr.CoordinatorNotAvailable)
 			return
 		}
-		g = c.lookupGroup(r.Group)
+		g = s.lookupGroup(r.Group)
 	}
 	switch {
 	case !g.supportsProtocols(r.ProtocolType, r.Protocols):
 		w.rejectJoin(r.MemberID, kerr.InconsistentGroupProtocol)
-	case !g.withinMaxSize(r, c.config.MaxSize):
+	case !g.withinMaxSize(r, s.config.MaxSize):
 		w.rejectJoin("", kerr.GroupMaxSizeReached)
 	case !g.fitsMemoryBudget(r):
 		w.rejectJoin(r.MemberID, kerr.CoordinatorNotAvailable)
@@ -60,7 +60,7 @@ func (c *Service) handleJoin(now int64, client member.Client, w *pendingRequest,
 	default:
 		g.joinExistingMember(now, client, w, r)
 	}
-	c.manager.FinishRequest(r.Group)
+	s.manager.FinishRequest(r.Group)
 }
 
 // withinMaxSize reports whether r comes from an existing member or the group has fewer than limit
@@ -267,8 +267,8 @@ func (g *Group) sendJoinResponse(now int64, m *groupMember, w *pendingRequest) {
 }
 
 // rejectJoin fails a JoinGroup request with err.
-func (w *pendingRequest) rejectJoin(memberID string, err *kerr.Error) {
-	w.respond(JoinErrorResponse(w.request.(*kmsg.JoinGroupRequest), memberID, err))
+func (p *pendingRequest) rejectJoin(memberID string, err *kerr.Error) {
+	p.respond(JoinErrorResponse(p.request.(*kmsg.JoinGroupRequest), memberID, err))
 }
 
 // JoinErrorResponse returns a JoinGroup response with err.

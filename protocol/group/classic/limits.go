@@ -21,11 +21,11 @@ const (
 )
 
 // ValidateJoin checks r against the size and session timeout limits.
-func (c *Service) ValidateJoin(r *kmsg.JoinGroupRequest) *kerr.Error {
+func (s *Service) ValidateJoin(r *kmsg.JoinGroupRequest) *kerr.Error {
 	switch {
 	case r.Group == "" || len(r.Group) > offsets.MaxGroupIDBytes:
 		return kerr.InvalidGroupID
-	case r.SessionTimeoutMillis < c.config.MinSessionTimeoutMS || r.SessionTimeoutMillis > c.config.MaxSessionTimeoutMS:
+	case r.SessionTimeoutMillis < s.config.MinSessionTimeoutMS || r.SessionTimeoutMillis > s.config.MaxSessionTimeoutMS:
 		return kerr.InvalidSessionTimeout
 	case r.InstanceID != nil && len(*r.InstanceID) > member.MaxInstanceBytes:
 		return kerr.InvalidRequest

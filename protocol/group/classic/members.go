@@ -42,13 +42,13 @@ func (g *Group) Generation() Generation {
 }
 
 // AllowsGroupSize reports whether members is within the classic group size limit.
-func (c *Service) AllowsGroupSize(members int) bool { return members <= c.config.MaxSize }
+func (s *Service) AllowsGroupSize(members int) bool { return members <= s.config.MaxSize }
 
 // DowngradeRecord returns the record that converts group to a classic group. It names no leader,
 // which forces a rebalance on load. The group needs a leader to detect new partitions.
-func (c *Service) DowngradeRecord(group *offsets.Group, now int64, gen Generation) coordination.Record {
+func (s *Service) DowngradeRecord(group *offsets.Group, now int64, gen Generation) coordination.Record {
 	g := &Group{
-		Group: group, service: c, generation: gen.Number, protocolType: gen.ProtocolType,
+		Group: group, service: s, generation: gen.Number, protocolType: gen.ProtocolType,
 		members: make(map[string]*groupMember), static: make(map[string]string), protocolCounts: make(map[string]int),
 	}
 	for i, m := range gen.Members {
@@ -77,9 +77,9 @@ type pendingRequest struct {
 	responded bool // delivery may still be deferred until a write commits
 }
 
-func (w *pendingRequest) respond(r kmsg.Response) {
-	w.responded = true
-	w.reply(r)
+func (p *pendingRequest) respond(r kmsg.Response) {
+	p.responded = true
+	p.reply(r)
 }
 
 // metadata returns the member's metadata for protocol, or nil.

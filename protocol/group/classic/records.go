@@ -62,7 +62,7 @@ type metadataChange struct {
 }
 
 // Decode decodes a classic group record. It returns nil for other record types.
-func (c *Service) Decode(r coordination.Record) (coordination.Change, error) {
+func (s *Service) Decode(r coordination.Record) (coordination.Change, error) {
 	if binary.BigEndian.Uint16(r.Key) != groupKeyVersion {
 		return nil, nil
 	}
@@ -70,7 +70,7 @@ func (c *Service) Decode(r coordination.Record) (coordination.Change, error) {
 	if err := k.ReadFrom(r.Key); err != nil || !bytes.Equal(k.AppendTo(nil), r.Key) {
 		return nil, fmt.Errorf("group: decoding group metadata key: %w", offsets.KeyDecodeError(err))
 	}
-	change := &metadataChange{service: c, group: k.Group}
+	change := &metadataChange{service: s, group: k.Group}
 	if r.Value == nil {
 		return change, nil
 	}

@@ -10,16 +10,16 @@ import (
 
 // Sync handles a SyncGroup request (KIP-559). It reports whether the response must wait for the
 // leader's assignment. A pending request retains almost none of its request memory.
-func (c *Service) Sync(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (pending bool) {
-	w := &pendingRequest{request: r, reply: c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+func (s *Service) Sync(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (pending bool) {
+	w := &pendingRequest{request: r, reply: s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		return SyncErrorResponse(r, err)
 	})}
-	c.handleSync(now, w, r)
+	s.handleSync(now, w, r)
 	return !w.responded
 }
 
-func (c *Service) handleSync(now int64, w *pendingRequest, r *kmsg.SyncGroupRequest) {
-	g := c.lookupGroup(r.Group)
+func (s *Service) handleSync(now int64, w *pendingRequest, r *kmsg.SyncGroupRequest) {
+	g := s.lookupGroup(r.Group)
 	if g == nil {
 		w.rejectSync(kerr.UnknownMemberID)
 		return
@@ -113,8 +113,8 @@ func (g *Group) sendSyncResponse(now int64, m *groupMember, w *pendingRequest) {
 	w.respond(r)
 }
 
-func (w *pendingRequest) rejectSync(err *kerr.Error) {
-	w.respond(SyncErrorResponse(w.request.(*kmsg.SyncGroupRequest), err))
+func (p *pendingRequest) rejectSync(err *kerr.Error) {
+	p.respond(SyncErrorResponse(p.request.(*kmsg.SyncGroupRequest), err))
 }
 
 // SyncErrorResponse returns a SyncGroup response with err.
@@ -125,21 +125,21 @@ func SyncErrorResponse(request *kmsg.SyncGroupRequest, err *kerr.Error) kmsg.Res
 }
 
 // Heartbeat handles a Heartbeat request.
-func (c *Service) Heartbeat(now int64, r *kmsg.HeartbeatRequest, reply coordination.Reply) {
-	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+func (s *Service) Heartbeat(now int64, r *kmsg.HeartbeatRequest, reply coordination.Reply) {
+	reply = s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.HeartbeatResponse)
 		out.ErrorCode = err.Code
 		return out
 	})
 	out := r.ResponseKind().(*kmsg.HeartbeatResponse)
-	if err := c.handleHeartbeat(now, r); err != nil {
+	if err := s.handleHeartbeat(now, r); err != nil {
 		out.ErrorCode = err.Code
 	}
 	reply(out)
 }
 
-func (c *Service) handleHeartbeat(now int64, r *kmsg.HeartbeatRequest) *kerr.Error {
-	g := c.lookupGroup(r.Group)
+func (s *Service) handleHeartbeat(now int64, r *kmsg.HeartbeatRequest) *kerr.Error {
+	g := s.lookupGroup(r.Group)
 	if g == nil {
 		return kerr.UnknownMemberID
 	}
@@ -165,14 +165,14 @@ func (c *Service) handleHeartbeat(now int64, r *kmsg.HeartbeatRequest) *kerr.Err
 
 // Leave handles a LeaveGroup request. From version 3, it can remove several members and identify
 // static members by instance ID (KIP-345).
-func (c *Service) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
-	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+func (s *Service) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
+	reply = s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 		out.ErrorCode = err.Code
 		return out
 	})
 	out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
-	g := c.lookupGroup(r.Group)
+	g := s.lookupGroup(r.Group)
 	if r.Version < 3 {
 		if err := g.handleMemberLeave(now, r.MemberID, nil); err != nil {
 			out.ErrorCode = err.Code

@@ -171,9 +171,9 @@ func (g *group) assignorMembers(members []*groupMember, topics topicIndex) (all 
 }
 
 // indexesOf returns the indexes of the named topics that exist.
-func (r topicIndex) indexesOf(names []string) (all []int) {
+func (i topicIndex) indexesOf(names []string) (all []int) {
 	for _, name := range names {
-		if t, exists := r.byName[name]; exists {
+		if t, exists := i.byName[name]; exists {
 			all = append(all, t)
 		}
 	}
@@ -181,12 +181,12 @@ func (r topicIndex) indexesOf(names []string) (all []int) {
 }
 
 // previousAssignment converts target to assignor input, omitting topics that are not indexed.
-func (r topicIndex) previousAssignment(target *member.TargetAssignment) (all []assignor.Partition) {
+func (i topicIndex) previousAssignment(target *member.TargetAssignment) (all []assignor.Partition) {
 	if target == nil {
 		return nil
 	}
 	for _, p := range target.Partitions.All() {
-		if topic, exists := r.byID[p.Topic]; exists {
+		if topic, exists := i.byID[p.Topic]; exists {
 			all = append(all, assignor.Partition{Topic: topic, Index: p.Index})
 		}
 	}

@@ -13,14 +13,14 @@ import (
 
 // Describe returns the ConsumerGroupDescribe result for id. Assignments include partitions that
 // await revocation and omit deleted topics.
-func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ConsumerGroupDescribeResponseGroup {
+func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ConsumerGroupDescribeResponseGroup {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group, out.AuthorizedOperations = id, math.MinInt32
 	out.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{}
-	g := c.lookupGroup(id)
+	g := s.lookupGroup(id)
 	if g == nil {
 		err := protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)
-		if c.manager.Membership(id) != nil {
+		if s.manager.Membership(id) != nil {
 			err = protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
 		}
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)

@@ -11,22 +11,22 @@ import (
 // a consumer group. If enabled, it downgrades a stable group with only classic members and returns
 // nil. Members retain their assignments until they rebalance, even across failover. Every classic
 // request calls this, so cheap checks precede the member scan.
-func (c *Service) lookupOrDowngrade(now int64, id string) *group {
-	g := c.lookupGroup(id)
-	if g == nil || !c.config.EnableDowngrade || g.nonClassicCount > 0 || g.metadataVersion == 0 ||
-		g.failedDowngradeEpoch == g.Epoch || !c.manager.Writable() || g.state() != member.StableState {
+func (s *Service) lookupOrDowngrade(now int64, id string) *group {
+	g := s.lookupGroup(id)
+	if g == nil || !s.config.EnableDowngrade || g.nonClassicCount > 0 || g.metadataVersion == 0 ||
+		g.failedDowngradeEpoch == g.Epoch || !s.manager.Writable() || g.state() != member.StableState {
 		return g
 	}
 	converted := classic.Generation{Number: g.Epoch, ProtocolType: classic.ConsumerType}
 	for _, m := range g.sortedMembers() {
 		converted.Members = append(converted.Members, g.toClassicMember(m))
 	}
-	if !c.classic.AllowsGroupSize(len(converted.Members)) ||
-		g.Write(append(g.Tombstones(), c.classic.DowngradeRecord(g.Group, now, converted))) != nil {
+	if !s.classic.AllowsGroupSize(len(converted.Members)) ||
+		g.Write(append(g.Tombstones(), s.classic.DowngradeRecord(g.Group, now, converted))) != nil {
 		g.failedDowngradeEpoch = g.Epoch
 		return g
 	}
-	c.manager.Membership(id).OnLoaded(max(now, c.manager.LoadedAt())) // do not shorten sessions
+	s.manager.Membership(id).OnLoaded(max(now, s.manager.LoadedAt())) // do not shorten sessions
 	return nil
 }
 

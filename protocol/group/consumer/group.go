@@ -77,10 +77,10 @@ func New(manager *offsets.Manager, classic *classic.Service, config Config, newI
 }
 
 // convertGroup makes base an empty consumer group.
-func (c *Service) convertGroup(base *offsets.Group) *group {
+func (s *Service) convertGroup(base *offsets.Group) *group {
 	g := &group{
 		BaseGroup:  member.BaseGroup{Group: base},
-		service:    c,
+		service:    s,
 		members:    make(map[string]*groupMember),
 		targets:    make(map[string]*member.TargetAssignment),
 		regexes:    make(map[string]*member.ResolvedRegex),
@@ -93,14 +93,14 @@ func (c *Service) convertGroup(base *offsets.Group) *group {
 }
 
 // lookupGroup returns the consumer group with this ID, or nil.
-func (c *Service) lookupGroup(id string) *group {
-	g, _ := c.manager.Membership(id).(*group)
+func (s *Service) lookupGroup(id string) *group {
+	g, _ := s.manager.Membership(id).(*group)
 	return g
 }
 
 // Decode decodes a consumer group record. It returns nil for other record types.
-func (c *Service) Decode(r coordination.Record) (coordination.Change, error) {
-	return member.Decode(c.manager, recordTypes, c.convertGroup, r)
+func (s *Service) Decode(r coordination.Record) (coordination.Change, error) {
+	return member.Decode(s.manager, recordTypes, s.convertGroup, r)
 }
 
 func (g *group) state() string {

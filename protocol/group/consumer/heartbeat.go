@@ -11,7 +11,7 @@ import (
 
 // Heartbeat handles a ConsumerGroupHeartbeat request (KIP-848). Members use it to join, update
 // subscriptions, report owned partitions, receive assignments and leave.
-func (c *Service) Heartbeat(
+func (s *Service) Heartbeat(
 	now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext,
 	reply coordination.Reply,
 ) {
@@ -20,18 +20,18 @@ func (c *Service) Heartbeat(
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) {
-		return c.handleHeartbeat(now, client, r, ctx)
+	s.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) {
+		return s.handleHeartbeat(now, client, r, ctx)
 	})
 }
 
-func (c *Service) handleHeartbeat(
+func (s *Service) handleHeartbeat(
 	now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext,
 ) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
-	if err := c.validateHeartbeat(r); err != nil {
+	if err := s.validateHeartbeat(r); err != nil {
 		return nil, err
 	}
-	g, err := c.getOrCreateGroup(now, r, ctx.Topics)
+	g, err := s.getOrCreateGroup(now, r, ctx.Topics)
 	if err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ const (
 )
 
 // validateHeartbeat checks the fields of r independently of group state.
-func (c *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
+func (s *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 	sender := member.Identity{
 		Group:    r.Group,
 		ID:       r.MemberID,
@@ -61,10 +61,10 @@ func (c *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *prot
 		return protocol.Errorf(kerr.InvalidRequest, "RebalanceTimeoutMs can't be negative.")
 	case ownedPartitions(r.Topics).count() > maxOwnedPartitions:
 		return protocol.Errorf(kerr.InvalidRequest, "TopicPartitions can't be more than 1000000.")
-	case r.ServerAssignor != nil && !slices.Contains(c.config.Assignors, *r.ServerAssignor):
+	case r.ServerAssignor != nil && !slices.Contains(s.config.Assignors, *r.ServerAssignor):
 		return protocol.Errorf(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
 			*r.ServerAssignor,
-			strings.Join(c.config.Assignors, ", "))
+			strings.Join(s.config.Assignors, ", "))
 	}
 	if r.MemberEpoch == member.JoinEpoch {
 		if err := validateJoinHeartbeat(r); err != nil {

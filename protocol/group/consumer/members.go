@@ -13,19 +13,19 @@ import (
 
 // getOrCreateGroup returns the consumer group for r. A join creates the group or upgrades an
 // existing classic group with its members.
-func (c *Service) getOrCreateGroup(
+func (s *Service) getOrCreateGroup(
 	now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topics offsets.TopicLookup,
 ) (*group, *protocol.Error) {
-	if g := c.lookupGroup(r.Group); g != nil {
+	if g := s.lookupGroup(r.Group); g != nil {
 		return g, nil
 	}
-	existing := c.manager.Membership(r.Group)
+	existing := s.manager.Membership(r.Group)
 	if r.MemberEpoch != member.JoinEpoch || existing != nil && existing.Type() == offsets.Share {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a consumer group.", r.Group)
 	}
 	if existing != nil && !existing.IsEmpty() {
 		old, isClassic := existing.(*classic.Group)
-		if !c.manager.Writable() {
+		if !s.manager.Writable() {
 			return nil, &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 		}
 		if !isClassic {
@@ -37,18 +37,18 @@ func (c *Service) getOrCreateGroup(
 					"Please refer to the documentation or switch to a default assignor before re-attempting the "+
 					"upgrade.", r.Group)
 		}
-		if err := c.upgradeClassicGroup(now, old, topics); err != nil {
+		if err := s.upgradeClassicGroup(now, old, topics); err != nil {
 			return nil, protocol.Errorf(err,
 				"Cannot upgrade classic group %s while it has its current members. Stop them before "+
 					"joining with group.protocol=consumer.", r.Group)
 		}
-		return c.lookupGroup(r.Group), nil
+		return s.lookupGroup(r.Group), nil
 	}
-	base, err := c.manager.ResetOrCreateGroup(now, r.Group)
+	base, err := s.manager.ResetOrCreateGroup(now, r.Group)
 	if err != nil {
 		return nil, err
 	}
-	return c.convertGroup(base), nil
+	return s.convertGroup(base), nil
 }
 
 // getOrCreateMember returns the sender of r, creating an unregistered member for a join.

@@ -16,14 +16,14 @@ import (
 
 // ClassicJoin handles JoinGroup for any group type. An empty consumer or streams group becomes a
 // classic group and retains its offsets. See classic.Service.Join for the result.
-func (c *Service) ClassicJoin(
+func (s *Service) ClassicJoin(
 	now int64, client member.Client, r *kmsg.JoinGroupRequest, ctx func() member.RequestContext,
 	reply coordination.Reply,
 ) (pending bool) {
-	g := c.lookupOrDowngrade(now, r.Group)
-	kind := c.manager.Membership(r.Group)
+	g := s.lookupOrDowngrade(now, r.Group)
+	kind := s.manager.Membership(r.Group)
 	if kind != nil && (g != nil || kind.Type() == offsets.Streams) && kind.IsEmpty() {
-		switch err := c.manager.DeleteMembership(r.Group); {
+		switch err := s.manager.DeleteMembership(r.Group); {
 		case err == nil:
 			g = nil
 		case g == nil:
@@ -32,15 +32,15 @@ func (c *Service) ClassicJoin(
 		}
 	}
 	if g == nil {
-		return c.classic.Join(now, client, r, reply)
+		return s.classic.Join(now, client, r, reply)
 	}
 	reject := func(id string, err *kerr.Error) { reply(classic.JoinErrorResponse(r, id, err)) }
-	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+	reply = s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		return classic.JoinErrorResponse(r, r.MemberID, err)
 	})
 	id := r.MemberID
 	if id == "" {
-		id = client.WithTruncatedID().ID + "-" + c.newID()
+		id = client.WithTruncatedID().ID + "-" + s.newID()
 	}
 	updated, reported, err := g.parseClassicJoin(client, r, ctx().Topics)
 	switch {
@@ -195,12 +195,12 @@ func (m *groupMember) requestRejoin(now int64) *kerr.Error {
 }
 
 // ClassicHeartbeat handles Heartbeat for any group type.
-func (c *Service) ClassicHeartbeat(
+func (s *Service) ClassicHeartbeat(
 	now int64, r *kmsg.HeartbeatRequest, ctx func() member.RequestContext, reply coordination.Reply,
 ) {
-	g := c.lookupOrDowngrade(now, r.Group)
+	g := s.lookupOrDowngrade(now, r.Group)
 	if g == nil {
-		c.classic.Heartbeat(now, r, reply)
+		s.classic.Heartbeat(now, r, reply)
 		return
 	}
 	response := func(err *kerr.Error) kmsg.Response {
@@ -210,7 +210,7 @@ func (c *Service) ClassicHeartbeat(
 		}
 		return out
 	}
-	reply = c.manager.BeginRequest(r.Group, reply, response)
+	reply = s.manager.BeginRequest(r.Group, reply, response)
 	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
 	if err == nil {
 		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
@@ -225,13 +225,13 @@ func (c *Service) ClassicHeartbeat(
 }
 
 // ClassicSync handles SyncGroup for any group type. See classic.Service.Sync for the result.
-func (c *Service) ClassicSync(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (pending bool) {
-	g := c.lookupOrDowngrade(now, r.Group)
+func (s *Service) ClassicSync(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (pending bool) {
+	g := s.lookupOrDowngrade(now, r.Group)
 	if g == nil {
-		return c.classic.Sync(now, r, reply)
+		return s.classic.Sync(now, r, reply)
 	}
 	reject := func(err *kerr.Error) { reply(classic.SyncErrorResponse(r, err)) }
-	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+	reply = s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		return classic.SyncErrorResponse(r, err)
 	})
 	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
@@ -272,10 +272,10 @@ func (g *group) encodeClassicAssignment(m *groupMember) []byte {
 }
 
 // ClassicLeave handles LeaveGroup for any group type.
-func (c *Service) ClassicLeave(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
-	g := c.lookupOrDowngrade(now, r.Group)
+func (s *Service) ClassicLeave(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
+	g := s.lookupOrDowngrade(now, r.Group)
 	if g == nil {
-		c.classic.Leave(now, r, reply)
+		s.classic.Leave(now, r, reply)
 		return
 	}
 	reject := func(err *kerr.Error) kmsg.Response {
@@ -283,7 +283,7 @@ func (c *Service) ClassicLeave(now int64, r *kmsg.LeaveGroupRequest, reply coord
 		out.ErrorCode = err.Code
 		return out
 	}
-	reply = c.manager.BeginRequest(r.Group, reply, reject)
+	reply = s.manager.BeginRequest(r.Group, reply, reject)
 	out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 	if r.Version < 3 {
 		if err := g.leaveClassic(now, r.MemberID, nil); err != nil {

@@ -25,8 +25,8 @@ const regexRefreshIntervalMS = 10 * 60 * 1000
 // RegexToResolve returns the regular expression to resolve before handling r, or "" if no
 // resolution is needed or r will be rejected. Matching thousands of topics could block the
 // coordinator for a second, so the caller does it elsewhere and sets RequestContext.RegexResult.
-func (c *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext) string {
-	g, regex := c.lookupGroup(r.Group), r.SubscribedTopicRegex
+func (s *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext) string {
+	g, regex := s.lookupGroup(r.Group), r.SubscribedTopicRegex
 	if r.MemberEpoch < 0 || g == nil && r.MemberEpoch != member.JoinEpoch {
 		return ""
 	}
@@ -41,7 +41,7 @@ func (c *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatReques
 	}
 	switch {
 	case regex == nil, ctx.RegexResult != nil && ctx.RegexResult.Regex == *regex,
-		g != nil && !g.isRegexStale(now, *regex, ctx), c.validateHeartbeat(r) != nil:
+		g != nil && !g.isRegexStale(now, *regex, ctx), s.validateHeartbeat(r) != nil:
 		return ""
 	}
 	return *regex
@@ -84,10 +84,10 @@ func (g *group) refreshRegex(now int64, regex *string, ctx member.RequestContext
 	return &member.ResolvedRegex{Version: int64(found.Version), Timestamp: now, Topics: found.Topics}, nil
 }
 
-// isNewerThan reports whether l used newer metadata or ACLs than found, which happens when
+// isNewerThan reports whether e used newer metadata or ACLs than found, which happens when
 // concurrent resolutions finish out of order.
-func (l *regexCacheEntry) isNewerThan(found *member.RegexResult) bool {
-	return l != nil && (found.Version < l.version || found.ACLVersion.All < l.aclVersion.All)
+func (e *regexCacheEntry) isNewerThan(found *member.RegexResult) bool {
+	return e != nil && (found.Version < e.version || found.ACLVersion.All < e.aclVersion.All)
 }
 
 // matchTopics returns the authorized topics that match regex, using the precomputed result if

@@ -49,8 +49,8 @@ func (g *group) Expire(now int64) {
 // heartbeat time and shortens the session, except for static members, which are expected to return.
 // Only the member's newest connection counts: a node may detect an older connection's loss minutes
 // after the client reconnected, even after a reload.
-func (c *Service) OnDisconnect(now int64, group, id string, connection uint64, intervalMS int64) {
-	g := c.lookupGroup(group)
+func (s *Service) OnDisconnect(now int64, group, id string, connection uint64, intervalMS int64) {
+	g := s.lookupGroup(group)
 	if g == nil {
 		return
 	}

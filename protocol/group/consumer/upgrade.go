@@ -14,10 +14,10 @@ import (
 // upgradeClassicGroup converts a classic group when a consumer protocol member joins. Members
 // retain their partitions and the generation becomes the epoch. Pending requests fail with
 // REBALANCE_IN_PROGRESS.
-func (c *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offsets.TopicLookup) *kerr.Error {
+func (s *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offsets.TopicLookup) *kerr.Error {
 	generation := old.Generation()
-	if c.config.DisableMixedGroups || c.config.DisableUpgrade || generation.ProtocolType != classic.ConsumerType ||
-		len(generation.Members) > c.config.MaxSize {
+	if s.config.DisableMixedGroups || s.config.DisableUpgrade || generation.ProtocolType != classic.ConsumerType ||
+		len(generation.Members) > s.config.MaxSize {
 		return kerr.GroupIDNotFound
 	}
 	epoch := max(generation.Number, 1)
@@ -55,14 +55,14 @@ func (c *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 	}
 	records = append(records, key(epochType, "").Record(&member.GroupEpoch{Epoch: epoch}),
 		key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: epoch}))
-	if !c.manager.Writable() {
+	if !s.manager.Writable() {
 		return kerr.CoordinatorNotAvailable
 	}
 	old.Abandon(kerr.RebalanceInProgress)
 	if err := old.Write(records); err != nil {
 		return err
 	}
-	c.lookupGroup(old.ID).OnLoaded(max(now, c.manager.LoadedAt())) // do not shorten sessions
+	s.lookupGroup(old.ID).OnLoaded(max(now, s.manager.LoadedAt())) // do not shorten sessions
 	return nil
 }
 

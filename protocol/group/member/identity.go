@@ -16,21 +16,21 @@ type Identity struct {
 }
 
 // Validate returns INVALID_REQUEST if a field is empty, too long or out of range.
-func (s Identity) Validate() *protocol.Error {
+func (i Identity) Validate() *protocol.Error {
 	invalid := func(s *string, limit int) bool { return s != nil && (*s == "" || len(*s) > limit) }
 	reason := ""
 	switch {
-	case s.Group == "":
+	case i.Group == "":
 		reason = "GroupId can't be empty."
-	case len(s.Group) > offsets.MaxGroupIDBytes:
+	case len(i.Group) > offsets.MaxGroupIDBytes:
 		reason = "GroupId can't be longer than 1024 bytes."
-	case invalid(s.Instance, MaxInstanceBytes):
+	case invalid(i.Instance, MaxInstanceBytes):
 		reason = "InstanceId can't be empty, or longer than 255 bytes."
-	case invalid(s.Rack, MaxRackBytes):
+	case invalid(i.Rack, MaxRackBytes):
 		reason = "RackId can't be empty, or longer than 255 bytes."
-	case s.ID == "" && !s.AllowEmptyID || len(s.ID) > MaxMemberBytes:
+	case i.ID == "" && !i.AllowEmptyID || len(i.ID) > MaxMemberBytes:
 		reason = "MemberId can't be empty, or longer than 255 bytes."
-	case s.Epoch < StaticLeaveEpoch:
+	case i.Epoch < StaticLeaveEpoch:
 		reason = "MemberEpoch is invalid."
 	default:
 		return nil

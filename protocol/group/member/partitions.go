@@ -48,8 +48,8 @@ func NewPartitions(all []Partition, epoch func(Partition) int32) (s Partitions) 
 }
 
 // All returns the partitions in order.
-func (s Partitions) All() (all []Partition) {
-	for _, t := range s {
+func (parts Partitions) All() (all []Partition) {
+	for _, t := range parts {
 		for _, i := range t.Indexes {
 			all = append(all, Partition{t.Topic, i})
 		}
@@ -58,29 +58,29 @@ func (s Partitions) All() (all []Partition) {
 }
 
 // Epoch returns the assignment epoch of p, or 0 if unknown. ok is false if p is not in the set.
-func (s Partitions) Epoch(p Partition) (epoch int32, ok bool) {
-	at, ok := slices.BinarySearchFunc(s, p.Topic, func(t TopicPartitions, id [16]byte) int {
+func (parts Partitions) Epoch(p Partition) (epoch int32, ok bool) {
+	at, ok := slices.BinarySearchFunc(parts, p.Topic, func(t TopicPartitions, id [16]byte) int {
 		return bytes.Compare(t.Topic[:], id[:])
 	})
 	if !ok {
 		return 0, false
 	}
-	i, ok := slices.BinarySearch(s[at].Indexes, p.Index)
-	if ok && i < len(s[at].Epochs) {
-		epoch = s[at].Epochs[i]
+	i, ok := slices.BinarySearch(parts[at].Indexes, p.Index)
+	if ok && i < len(parts[at].Epochs) {
+		epoch = parts[at].Epochs[i]
 	}
 	return epoch, ok
 }
 
 // Has reports whether a partition is in the set.
-func (s Partitions) Has(p Partition) bool {
-	_, ok := s.Epoch(p)
+func (parts Partitions) Has(p Partition) bool {
+	_, ok := parts.Epoch(p)
 	return ok
 }
 
-// SplitBy returns the intersection of s and other, and the remainder of s.
-func (s Partitions) SplitBy(other Partitions) (in, out []Partition) {
-	for _, p := range s.All() {
+// SplitBy returns the intersection of parts and other, and the remainder of parts.
+func (parts Partitions) SplitBy(other Partitions) (in, out []Partition) {
+	for _, p := range parts.All() {
 		if other.Has(p) {
 			in = append(in, p)
 		} else {
@@ -91,24 +91,24 @@ func (s Partitions) SplitBy(other Partitions) (in, out []Partition) {
 }
 
 // Equal reports whether both sets contain the same partitions, ignoring epochs.
-func (s Partitions) Equal(other Partitions) bool {
-	return slices.EqualFunc(s, other, func(a, b TopicPartitions) bool {
+func (parts Partitions) Equal(other Partitions) bool {
+	return slices.EqualFunc(parts, other, func(a, b TopicPartitions) bool {
 		return a.Topic == b.Topic && slices.Equal(a.Indexes, b.Indexes)
 	})
 }
 
 // Size returns the estimated memory usage in bytes.
-func (s Partitions) Size() (n int64) {
-	for _, t := range s {
+func (parts Partitions) Size() (n int64) {
+	for _, t := range parts {
 		n += 64 + 8*int64(len(t.Indexes))
 	}
 	return n
 }
 
-// AppendTo appends the Kafka record encoding of s to b.
-func (s Partitions) AppendTo(b []byte) []byte {
-	b = kbin.AppendCompactArrayLen(b, len(s))
-	for _, t := range s {
+// AppendTo appends the Kafka record encoding of parts to b.
+func (parts Partitions) AppendTo(b []byte) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(parts))
+	for _, t := range parts {
 		b = AppendInt32s(kbin.AppendUuid(b, t.Topic), t.Indexes)
 		var epochs []byte
 		if t.Epochs != nil {

@@ -43,8 +43,8 @@ func CollectMetadata[M interface{ MemberMetadata() *Metadata }](
 	return all
 }
 
-// MemberMetadata returns v. It gives generic code access to the Metadata embedded in a member type.
-func (v *Metadata) MemberMetadata() *Metadata { return v }
+// MemberMetadata returns m. It gives generic code access to the Metadata embedded in a member type.
+func (m *Metadata) MemberMetadata() *Metadata { return m }
 
 // CountSubscriptions returns the total number of topic subscriptions. Members that subscribe only
 // to the same regular expression count as one member.
@@ -63,14 +63,14 @@ func CountSubscriptions(all []*Metadata, regexes map[string]*ResolvedRegex) (n i
 
 // SubscribedTopics returns the member's explicit and regex-matched topic names, which need not
 // exist.
-func (v *Metadata) SubscribedTopics(regexes map[string]*ResolvedRegex) []string {
+func (m *Metadata) SubscribedTopics(regexes map[string]*ResolvedRegex) []string {
 	switch {
-	case v.Regex == nil || regexes[*v.Regex] == nil:
-		return v.Topics
-	case len(v.Topics) == 0:
-		return regexes[*v.Regex].Topics
+	case m.Regex == nil || regexes[*m.Regex] == nil:
+		return m.Topics
+	case len(m.Topics) == 0:
+		return regexes[*m.Regex].Topics
 	}
-	all := slices.Concat(v.Topics, regexes[*v.Regex].Topics)
+	all := slices.Concat(m.Topics, regexes[*m.Regex].Topics)
 	slices.Sort(all)
 	return slices.Compact(all)
 }

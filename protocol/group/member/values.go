@@ -17,14 +17,14 @@ type GroupEpoch struct {
 }
 
 // AppendTo implements Value.
-func (v *GroupEpoch) AppendTo(b []byte) []byte {
-	return AppendTags(kbin.AppendInt32(b, v.Epoch), optionalInt64Tag(v.Hash))
+func (e *GroupEpoch) AppendTo(b []byte) []byte {
+	return AppendTags(kbin.AppendInt32(b, e.Epoch), optionalInt64Tag(e.Hash))
 }
 
 // ReadFrom implements Value.
-func (v *GroupEpoch) ReadFrom(b *kbin.Reader) {
-	v.Epoch = b.Int32()
-	ReadTags(b, func(in *kbin.Reader) { v.Hash = in.Int64() })
+func (e *GroupEpoch) ReadFrom(b *kbin.Reader) {
+	e.Epoch = b.Int32()
+	ReadTags(b, func(in *kbin.Reader) { e.Hash = in.Int64() })
 }
 
 // Metadata holds a member's identity and subscription (ConsumerGroupMemberMetadataValue).
@@ -52,28 +52,28 @@ type ClassicProtocol struct {
 }
 
 // AppendTo implements Value.
-func (v *Metadata) AppendTo(b []byte) []byte {
-	b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, v.Instance), v.Rack)
-	b = AppendStrings(kbin.AppendCompactString(kbin.AppendCompactString(b, v.ClientID), v.ClientHost), v.Topics)
-	b = kbin.AppendInt32(kbin.AppendCompactNullableString(b, v.Regex), v.RebalanceMS)
-	return AppendTags(kbin.AppendCompactNullableString(b, v.Assignor), v.Classic.encode())
+func (m *Metadata) AppendTo(b []byte) []byte {
+	b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, m.Instance), m.Rack)
+	b = AppendStrings(kbin.AppendCompactString(kbin.AppendCompactString(b, m.ClientID), m.ClientHost), m.Topics)
+	b = kbin.AppendInt32(kbin.AppendCompactNullableString(b, m.Regex), m.RebalanceMS)
+	return AppendTags(kbin.AppendCompactNullableString(b, m.Assignor), m.Classic.encode())
 }
 
 // ReadFrom implements Value.
-func (v *Metadata) ReadFrom(b *kbin.Reader) {
-	v.Instance, v.Rack = b.CompactNullableString(), b.CompactNullableString()
-	v.ClientID, v.ClientHost, v.Topics = b.CompactString(), b.CompactString(), ReadStrings(b)
-	v.Regex, v.RebalanceMS, v.Assignor = b.CompactNullableString(), b.Int32(), b.CompactNullableString()
-	ReadTags(b, func(in *kbin.Reader) { v.Classic = readClassicMetadata(in) })
+func (m *Metadata) ReadFrom(b *kbin.Reader) {
+	m.Instance, m.Rack = b.CompactNullableString(), b.CompactNullableString()
+	m.ClientID, m.ClientHost, m.Topics = b.CompactString(), b.CompactString(), ReadStrings(b)
+	m.Regex, m.RebalanceMS, m.Assignor = b.CompactNullableString(), b.Int32(), b.CompactNullableString()
+	ReadTags(b, func(in *kbin.Reader) { m.Classic = readClassicMetadata(in) })
 }
 
 // encode returns the tagged field value. A nullable struct starts with a presence byte.
-func (v *ClassicMetadata) encode() []byte {
-	if v == nil {
+func (m *ClassicMetadata) encode() []byte {
+	if m == nil {
 		return nil
 	}
-	b := kbin.AppendCompactArrayLen(kbin.AppendInt32([]byte{1}, v.SessionMS), len(v.Protocols))
-	for _, p := range v.Protocols {
+	b := kbin.AppendCompactArrayLen(kbin.AppendInt32([]byte{1}, m.SessionMS), len(m.Protocols))
+	for _, p := range m.Protocols {
 		b = AppendTags(kbin.AppendCompactBytes(kbin.AppendCompactString(b, p.Name), p.Metadata))
 	}
 	return AppendTags(b)
@@ -93,27 +93,27 @@ func readClassicMetadata(b *kbin.Reader) *ClassicMetadata {
 }
 
 // Size returns the estimated memory usage in bytes.
-func (v *Metadata) Size() int64 {
-	n := len(v.ClientID) + len(v.ClientHost) + MemberOverhead
-	for _, s := range []*string{v.Instance, v.Rack, v.Regex, v.Assignor} {
+func (m *Metadata) Size() int64 {
+	n := len(m.ClientID) + len(m.ClientHost) + MemberOverhead
+	for _, s := range []*string{m.Instance, m.Rack, m.Regex, m.Assignor} {
 		if s != nil {
 			n += len(*s)
 		}
 	}
-	for _, t := range v.Topics {
+	for _, t := range m.Topics {
 		n += len(t) + 16
 	}
-	if v.Classic != nil {
-		for _, p := range v.Classic.Protocols {
+	if m.Classic != nil {
+		for _, p := range m.Classic.Protocols {
 			n += len(p.Name) + len(p.Metadata) + IDOverhead
 		}
 	}
 	return int64(n)
 }
 
-// Equal reports whether v and o have the same encoding.
-func (v *Metadata) Equal(o *Metadata) bool {
-	return slices.Equal(v.AppendTo(nil), o.AppendTo(nil))
+// Equal reports whether m and o have the same encoding.
+func (m *Metadata) Equal(o *Metadata) bool {
+	return slices.Equal(m.AppendTo(nil), o.AppendTo(nil))
 }
 
 // TargetEpoch is the group epoch for which the target assignment was computed
@@ -124,25 +124,25 @@ type TargetEpoch struct {
 }
 
 // AppendTo implements Value.
-func (v *TargetEpoch) AppendTo(b []byte) []byte {
-	return AppendTags(kbin.AppendInt32(b, v.Epoch), optionalInt64Tag(v.Timestamp))
+func (e *TargetEpoch) AppendTo(b []byte) []byte {
+	return AppendTags(kbin.AppendInt32(b, e.Epoch), optionalInt64Tag(e.Timestamp))
 }
 
 // ReadFrom implements Value.
-func (v *TargetEpoch) ReadFrom(b *kbin.Reader) {
-	v.Epoch = b.Int32()
-	ReadTags(b, func(in *kbin.Reader) { v.Timestamp = in.Int64() })
+func (e *TargetEpoch) ReadFrom(b *kbin.Reader) {
+	e.Epoch = b.Int32()
+	ReadTags(b, func(in *kbin.Reader) { e.Timestamp = in.Int64() })
 }
 
 // TargetAssignment is a member's desired assignment (ConsumerGroupTargetAssignmentMemberValue).
 type TargetAssignment struct{ Partitions Partitions }
 
 // AppendTo implements Value.
-func (v *TargetAssignment) AppendTo(b []byte) []byte { return AppendTags(v.Partitions.AppendTo(b)) }
+func (a *TargetAssignment) AppendTo(b []byte) []byte { return AppendTags(a.Partitions.AppendTo(b)) }
 
 // ReadFrom implements Value.
-func (v *TargetAssignment) ReadFrom(b *kbin.Reader) {
-	v.Partitions = ReadPartitions(b)
+func (a *TargetAssignment) ReadFrom(b *kbin.Reader) {
+	a.Partitions = ReadPartitions(b)
 	ReadTags(b)
 }
 
@@ -167,31 +167,31 @@ type CurrentAssignment struct {
 }
 
 // AppendTo implements Value.
-func (v *CurrentAssignment) AppendTo(b []byte) []byte {
-	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, v.Epoch), v.PreviousEpoch), int8(v.State))
-	return AppendTags(v.Revoking.AppendTo(v.Assigned.AppendTo(b)))
+func (a *CurrentAssignment) AppendTo(b []byte) []byte {
+	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, a.Epoch), a.PreviousEpoch), int8(a.State))
+	return AppendTags(a.Revoking.AppendTo(a.Assigned.AppendTo(b)))
 }
 
 // ReadFrom implements Value.
-func (v *CurrentAssignment) ReadFrom(b *kbin.Reader) {
-	v.Epoch, v.PreviousEpoch, v.State = b.Int32(), b.Int32(), State(b.Int8())
-	v.Assigned, v.Revoking = ReadPartitions(b), ReadPartitions(b)
+func (a *CurrentAssignment) ReadFrom(b *kbin.Reader) {
+	a.Epoch, a.PreviousEpoch, a.State = b.Int32(), b.Int32(), State(b.Int8())
+	a.Assigned, a.Revoking = ReadPartitions(b), ReadPartitions(b)
 	ReadTags(b)
 }
 
-// WithEpoch returns a copy of h at epoch. The previous epoch remains valid until the member
+// WithEpoch returns a copy of a at epoch. The previous epoch remains valid until the member
 // acknowledges the new epoch.
-func (h CurrentAssignment) WithEpoch(epoch int32) CurrentAssignment {
-	if epoch != h.Epoch {
-		h.PreviousEpoch, h.Epoch = h.Epoch, epoch
+func (a CurrentAssignment) WithEpoch(epoch int32) CurrentAssignment {
+	if epoch != a.Epoch {
+		a.PreviousEpoch, a.Epoch = a.Epoch, epoch
 	}
-	return h
+	return a
 }
 
-// Equal reports whether h and o have the same member epochs, state and partitions.
-func (h *CurrentAssignment) Equal(o *CurrentAssignment) bool {
-	return h.Epoch == o.Epoch && h.PreviousEpoch == o.PreviousEpoch && h.State == o.State &&
-		h.Assigned.Equal(o.Assigned) && h.Revoking.Equal(o.Revoking)
+// Equal reports whether a and o have the same member epochs, state and partitions.
+func (a *CurrentAssignment) Equal(o *CurrentAssignment) bool {
+	return a.Epoch == o.Epoch && a.PreviousEpoch == o.PreviousEpoch && a.State == o.State &&
+		a.Assigned.Equal(o.Assigned) && a.Revoking.Equal(o.Revoking)
 }
 
 // ResolvedRegex lists the topics that match a regular expression
@@ -203,22 +203,22 @@ type ResolvedRegex struct {
 }
 
 // AppendTo implements Value.
-func (v *ResolvedRegex) AppendTo(b []byte) []byte {
-	return AppendTags(kbin.AppendInt64(kbin.AppendInt64(AppendStrings(b, v.Topics), v.Version), v.Timestamp))
+func (r *ResolvedRegex) AppendTo(b []byte) []byte {
+	return AppendTags(kbin.AppendInt64(kbin.AppendInt64(AppendStrings(b, r.Topics), r.Version), r.Timestamp))
 }
 
 // ReadFrom implements Value.
-func (v *ResolvedRegex) ReadFrom(b *kbin.Reader) {
-	v.Topics, v.Version, v.Timestamp = ReadStrings(b), b.Int64(), b.Int64()
+func (r *ResolvedRegex) ReadFrom(b *kbin.Reader) {
+	r.Topics, r.Version, r.Timestamp = ReadStrings(b), b.Int64(), b.Int64()
 	ReadTags(b)
 }
 
-// Size returns the estimated memory usage in bytes. v may be nil.
-func (v *ResolvedRegex) Size() (n int64) {
-	if v == nil {
+// Size returns the estimated memory usage in bytes. r may be nil.
+func (r *ResolvedRegex) Size() (n int64) {
+	if r == nil {
 		return 0
 	}
-	for _, t := range v.Topics {
+	for _, t := range r.Topics {
 		n += int64(len(t)) + 16
 	}
 	return n + regexOverhead

@@ -13,10 +13,10 @@ import (
 
 // List returns the groups that match both filters, sorted by ID. An empty filter matches all
 // groups.
-func (c *Manager) List(states, types NameFilter) []kmsg.ListGroupsResponseGroup {
+func (mgr *Manager) List(states, types NameFilter) []kmsg.ListGroupsResponseGroup {
 	var all []kmsg.ListGroupsResponseGroup
-	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
-		kind := c.groups[id].membership
+	for _, id := range slices.Sorted(maps.Keys(mgr.groups)) {
+		kind := mgr.groups[id].membership
 		s := kind.Summary()
 		if !matchesFilter(kind.Type(), types) || !matchesFilter(s.State, states) {
 			continue
@@ -47,9 +47,9 @@ func matchesFilter(name string, filter NameFilter) bool {
 }
 
 // Delete deletes an empty group and its offsets, then calls done with the result.
-func (c *Manager) Delete(id string, done func(*kerr.Error)) {
-	outcome := c.deleteGroup(id)
-	c.AfterCommit(id, func(err *kerr.Error) {
+func (mgr *Manager) Delete(id string, done func(*kerr.Error)) {
+	outcome := mgr.deleteGroup(id)
+	mgr.AfterCommit(id, func(err *kerr.Error) {
 		if outcome == nil {
 			outcome = err
 		}
@@ -57,15 +57,15 @@ func (c *Manager) Delete(id string, done func(*kerr.Error)) {
 	})
 }
 
-func (c *Manager) deleteGroup(id string) *kerr.Error {
-	g := c.groups[id]
+func (mgr *Manager) deleteGroup(id string) *kerr.Error {
+	g := mgr.groups[id]
 	switch {
 	case g == nil:
 		return kerr.GroupIDNotFound
 	case !g.membership.IsEmpty():
 		return kerr.NonEmptyGroup
 	}
-	return c.writer.WriteAll(id, append(g.offsetTombstones(g.allOffsetKeys()), g.membership.Tombstones()...))
+	return mgr.writer.WriteAll(id, append(g.offsetTombstones(g.allOffsetKeys()), g.membership.Tombstones()...))
 }
 
 // offsetTombstones returns a tombstone for each key.
@@ -78,14 +78,14 @@ func (g *Group) offsetTombstones(keys []offsetKey) (records []coordination.Recor
 
 // DeleteOffsets handles an OffsetDelete request (KIP-496). Offsets of subscribed topics cannot be
 // deleted.
-func (c *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, topics TopicLookup, reply coordination.Reply) {
+func (mgr *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, topics TopicLookup, reply coordination.Reply) {
 	reject := func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		out.ErrorCode = err.Code
 		return out
 	}
-	reply = c.BeginRequest(r.Group, reply, reject)
-	g := c.groups[r.Group]
+	reply = mgr.BeginRequest(r.Group, reply, reject)
+	g := mgr.groups[r.Group]
 	if g == nil {
 		reply(reject(kerr.GroupIDNotFound))
 		return
@@ -96,7 +96,7 @@ func (c *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, topics TopicLookup,
 		return
 	}
 	out, keys := g.planOffsetDeletion(r, topics, consumed)
-	if err := c.writer.WriteAll(r.Group, g.offsetTombstones(keys)); err != nil {
+	if err := mgr.writer.WriteAll(r.Group, g.offsetTombstones(keys)); err != nil {
 		reply(reject(err))
 		return
 	}

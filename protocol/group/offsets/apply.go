@@ -9,18 +9,18 @@ import (
 )
 
 // decode implements coordination.Decode for __consumer_offsets.
-func (c *Manager) decode(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
+func (mgr *Manager) decode(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
 	if producer.Control {
-		return c.decodeMarker(producer, r)
+		return mgr.decodeMarker(producer, r)
 	}
 	if len(r.Key) < 2 {
 		return nil, fmt.Errorf("group: record key too short: got %d bytes, need at least 2", len(r.Key))
 	}
 	switch binary.BigEndian.Uint16(r.Key) {
 	case 0, offsetKeyVersion:
-		return c.decodeOffset(producer, r)
+		return mgr.decodeOffset(producer, r)
 	}
-	return c.groupTypes.Decode(r)
+	return mgr.groupTypes.Decode(r)
 }
 
 // KeyDecodeError returns err or, if err is nil, an error for a key that decoded but did not
@@ -34,13 +34,13 @@ func KeyDecodeError(err error) error {
 
 // ApplyChange applies a record's change to group id, creating the group unless the record is a
 // deletion. A tombstoned group is removed once it has no offsets or members.
-func (c *Manager) ApplyChange(id string, deletion bool, change func(*Group)) {
-	g := c.groups[id]
+func (mgr *Manager) ApplyChange(id string, deletion bool, change func(*Group)) {
+	g := mgr.groups[id]
 	if g == nil {
 		if deletion {
 			return
 		}
-		g = c.addGroup(0, id)
+		g = mgr.addGroup(0, id)
 	}
 	g.persisted = true
 	g.InvalidateDeadline()
@@ -49,7 +49,7 @@ func (c *Manager) ApplyChange(id string, deletion bool, change func(*Group)) {
 		return
 	}
 	if g.membership.IsEmpty() {
-		c.removeGroup(g)
+		mgr.removeGroup(g)
 		return
 	}
 	g.Tombstoned, g.persisted = false, false // treat it as a new group created by the joining members

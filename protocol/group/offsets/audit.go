@@ -18,14 +18,14 @@ type StateDump struct {
 // Audit returns the persisted state by group ID, with producer state under the empty key. Tests
 // compare it with a replay after every step. It returns an error if counters, caches or memory
 // accounting are inconsistent.
-func (c *Manager) Audit() (map[string]StateDump, error) {
-	all, sum := make(map[string]StateDump), int64(len(c.producers))*producerOverhead
-	for id, g := range c.groups {
+func (mgr *Manager) Audit() (map[string]StateDump, error) {
+	all, sum := make(map[string]StateDump), int64(len(mgr.producers))*producerOverhead
+	for id, g := range mgr.groups {
 		if at := g.membership.Deadline(); !g.deadlineStale &&
 			coordination.EarlierDeadline(g.deadline, at) != g.deadline {
 			return nil, fmt.Errorf("group %s: actual deadline %d precedes cached deadline %d", id, at, g.deadline)
 		}
-		if (g.deadlineStale || g.deadline != 0 || g.WriteDeferred) && c.active[id] != g {
+		if (g.deadlineStale || g.deadline != 0 || g.WriteDeferred) && mgr.active[id] != g {
 			return nil, fmt.Errorf("group %s with deadline %d is missing from the active set", id, g.deadline)
 		}
 		var members strings.Builder
@@ -37,12 +37,12 @@ func (c *Manager) Audit() (map[string]StateDump, error) {
 			all[id] = StateDump{offsets, members.String()}
 		}
 	}
-	if sum != c.memory.Used() {
-		return nil, fmt.Errorf("memory accounting mismatch: charged %d bytes, want %d", c.memory.Used(), sum)
+	if sum != mgr.memory.Used() {
+		return nil, fmt.Errorf("memory accounting mismatch: charged %d bytes, want %d", mgr.memory.Used(), sum)
 	}
 	var producers strings.Builder
-	for _, id := range slices.Sorted(maps.Keys(c.producers)) {
-		p := c.producers[id]
+	for _, id := range slices.Sorted(maps.Keys(mgr.producers)) {
+		p := mgr.producers[id]
 		fmt.Fprintf(&producers, "%d: %d %d %q\n", id, p.epoch, p.coordinatorEpoch, p.sortedGroupIDs())
 	}
 	all[""] = StateDump{producers.String(), ""}

@@ -15,12 +15,12 @@ type RestoredOffset struct {
 }
 
 // GroupIDs returns the sorted IDs of all groups.
-func (c *Manager) GroupIDs() []string { return matchingGroupIDs(c.groups, anyGroup) }
+func (mgr *Manager) GroupIDs() []string { return matchingGroupIDs(mgr.groups, anyGroup) }
 
 // RestoreOffsets writes a group's offsets for one topic, even if the group has members. Their
 // retention starts at now. The caller must wait for the write with AfterCommit.
-func (c *Manager) RestoreOffsets(now int64, group, topic string, id [16]byte, all []RestoredOffset) *kerr.Error {
-	g := c.groups[group]
+func (mgr *Manager) RestoreOffsets(now int64, group, topic string, id [16]byte, all []RestoredOffset) *kerr.Error {
+	g := mgr.groups[group]
 	var growth int64
 	switch {
 	case len(all) == 0:
@@ -39,8 +39,8 @@ func (c *Manager) RestoreOffsets(now int64, group, topic string, id [16]byte, al
 		growth += g.offsetMemoryDelta(coordination.NoProducer, k, o)
 		records[i] = offsetRecord(group, k, o)
 	}
-	if !c.memory.AdmitGrowth(group, growth) {
+	if !mgr.memory.AdmitGrowth(group, growth) {
 		return kerr.CoordinatorNotAvailable
 	}
-	return c.writer.Write(group, records)
+	return mgr.writer.Write(group, records)
 }

@@ -24,9 +24,9 @@ type blockingMemberLister interface {
 }
 
 // BlockingMembers returns the members that are delaying a rebalance, sorted by group ID.
-func (c *Manager) BlockingMembers(topicName func(id [16]byte) string) (all []BlockingMember) {
-	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
-		if g, ok := c.groups[id].membership.(blockingMemberLister); ok {
+func (mgr *Manager) BlockingMembers(topicName func(id [16]byte) string) (all []BlockingMember) {
+	for _, id := range slices.Sorted(maps.Keys(mgr.groups)) {
+		if g, ok := mgr.groups[id].membership.(blockingMemberLister); ok {
 			all = append(all, g.BlockingMembers(topicName)...)
 		}
 	}

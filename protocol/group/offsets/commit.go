@@ -44,18 +44,18 @@ type TopicLookup func(name string) (id [16]byte, partitions int)
 
 // Commit handles an OffsetCommit request whose topic names are already resolved. Unknown partitions
 // are rejected individually.
-func (c *Manager) Commit(now int64, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
-	c.commitOffsets(now, coordination.NoProducer, r, topics, reply)
+func (mgr *Manager) Commit(now int64, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
+	mgr.commitOffsets(now, coordination.NoProducer, r, topics, reply)
 }
 
 // commitOffsets writes the offsets in r. They remain pending if producer is transactional.
-func (c *Manager) commitOffsets(
+func (mgr *Manager) commitOffsets(
 	now int64, producer coordination.Producer, r *kmsg.OffsetCommitRequest, topics TopicLookup,
 	reply coordination.Reply,
 ) {
 	reject := func(err *kerr.Error) kmsg.Response { return commitErrorResponse(r, err) }
-	reply = c.BeginRequest(r.Group, reply, reject)
-	g := c.groups[r.Group]
+	reply = mgr.BeginRequest(r.Group, reply, reject)
+	g := mgr.groups[r.Group]
 	if err := validateCommit(g, now, producer, r); err != nil {
 		reply(reject(err))
 		return
@@ -67,30 +67,30 @@ func (c *Manager) commitOffsets(
 	if g == nil {
 		memoryDelta += groupOverhead
 	}
-	if producer.Transactional && c.producers[producer.ID] == nil {
+	if producer.Transactional && mgr.producers[producer.ID] == nil {
 		memoryDelta += producerOverhead
 	}
 	out := buildCommitResponse(r,
 		func(t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition) *kerr.Error {
-			o, err := c.offsetFromRequest(now, t, p, topics)
+			o, err := mgr.offsetFromRequest(now, t, p, topics)
 			if err != nil {
 				return err
 			}
 			o.expireTime = expires
 			k := offsetKey{t.Topic, p.Partition}
 			memoryDelta += g.offsetMemoryDelta(producer, k, o)
-			if c.writer.FitsInWrite(bytes) { // stop encoding an oversized write, which could reach a gigabyte
+			if mgr.writer.FitsInWrite(bytes) { // stop encoding an oversized write, which could reach a gigabyte
 				record := offsetRecord(r.Group, k, o)
 				records, bytes = append(records, record), bytes+record.Bytes()
 			}
 			return nil
 		})
-	if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
+	if !mgr.memory.AdmitGrowth(r.Group, memoryDelta) {
 		reply(reject(kerr.CoordinatorNotAvailable))
 		return
 	}
 	if len(records) > 0 {
-		if err := c.writer.WriteAsProducer(producer, r.Group, records); err != nil {
+		if err := mgr.writer.WriteAsProducer(producer, r.Group, records); err != nil {
 			reply(reject(commitError(err)))
 			return
 		}
@@ -99,7 +99,7 @@ func (c *Manager) commitOffsets(
 }
 
 // offsetFromRequest validates and returns the offset to commit for one partition.
-func (c *Manager) offsetFromRequest(
+func (mgr *Manager) offsetFromRequest(
 	now int64, t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition, topics TopicLookup,
 ) (committedOffset, *kerr.Error) {
 	id, partitions := topics(t.Topic)
@@ -110,7 +110,7 @@ func (c *Manager) offsetFromRequest(
 	if p.Metadata != nil {
 		o.metadata = *p.Metadata
 	}
-	if len(o.metadata) > min(c.config.MaxMetadataBytes, math.MaxInt16) {
+	if len(o.metadata) > min(mgr.config.MaxMetadataBytes, math.MaxInt16) {
 		return committedOffset{}, kerr.OffsetMetadataTooLarge
 	}
 	return o, nil
@@ -213,8 +213,8 @@ type FetchedOffset struct {
 
 // Fetch returns a group's offsets for the given partitions, ignoring offsets that predate the
 // topic's recreation. The caller must defer the response with AfterCommit.
-func (c *Manager) Fetch(group, topic string, id [16]byte, partitions []int32) []FetchedOffset {
-	g := c.groups[group]
+func (mgr *Manager) Fetch(group, topic string, id [16]byte, partitions []int32) []FetchedOffset {
+	g := mgr.groups[group]
 	var all []FetchedOffset
 	for _, p := range partitions {
 		f := FetchedOffset{Topic: topic, Partition: p, Offset: -1, Epoch: -1}
@@ -236,8 +236,8 @@ func (o committedOffset) matchesTopicID(id [16]byte) bool {
 }
 
 // FetchAll returns a group's offsets for all existing topics, sorted by topic and partition.
-func (c *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
-	g := c.groups[group]
+func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
+	g := mgr.groups[group]
 	if g == nil {
 		return nil
 	}
@@ -264,8 +264,8 @@ func (c *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 
 // CheckFetch validates the member ID and epoch of an OffsetFetch request (KIP-447; version 9). It
 // returns nil if the request specifies neither, or if the group does not exist.
-func (c *Manager) CheckFetch(group string, member *string, epoch int32) *kerr.Error {
-	g, id := c.groups[group], ""
+func (mgr *Manager) CheckFetch(group string, member *string, epoch int32) *kerr.Error {
+	g, id := mgr.groups[group], ""
 	if member != nil {
 		id = *member
 	}

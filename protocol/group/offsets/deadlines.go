@@ -3,12 +3,12 @@ package offsets
 import "github.com/troupe-mq/troupe/protocol/coordination"
 
 // NextDeadline implements coordination.StateMachine.
-func (c *Manager) NextDeadline() (next int64) {
-	for id, g := range c.active {
+func (mgr *Manager) NextDeadline() (next int64) {
+	for id, g := range mgr.active {
 		if at := g.cachedDeadline(); at != 0 || g.WriteDeferred {
 			next = coordination.EarlierDeadline(next, at)
 		} else {
-			delete(c.active, id)
+			delete(mgr.active, id)
 		}
 	}
 	return next
@@ -16,20 +16,20 @@ func (c *Manager) NextDeadline() (next int64) {
 
 // Expire implements coordination.StateMachine. It handles session and rebalance timeouts and
 // retries deferred writes.
-func (c *Manager) Expire(now int64) {
+func (mgr *Manager) Expire(now int64) {
 	due := func(g *Group) bool {
 		at := g.cachedDeadline()
-		return at != 0 && at <= now || g.WriteDeferred && c.Writable()
+		return at != 0 && at <= now || g.WriteDeferred && mgr.Writable()
 	}
-	for _, id := range matchingGroupIDs(c.active, due) {
-		g := c.groups[id]
+	for _, id := range matchingGroupIDs(mgr.active, due) {
+		g := mgr.groups[id]
 		members := g.membership.Summary().Members
 		g.membership.Expire(now)
 		if expired := members - g.membership.Summary().Members; expired > 0 {
 			g.pendingEvent().ExpiredMembers += expired
 		}
 		g.InvalidateDeadline()
-		c.FinishRequest(id)
+		mgr.FinishRequest(id)
 	}
 }
 

@@ -41,13 +41,13 @@ func (g *Group) pendingEvent() *Event {
 }
 
 // TakeEvents returns the changes since the last call, with at most one event per group.
-func (c *Manager) TakeEvents() []Event {
-	if len(c.events) == 0 {
+func (mgr *Manager) TakeEvents() []Event {
+	if len(mgr.events) == 0 {
 		return nil
 	}
 	var all []Event
-	for _, id := range slices.Sorted(maps.Keys(c.events)) {
-		g, e := c.groups[id], *c.events[id]
+	for _, id := range slices.Sorted(maps.Keys(mgr.events)) {
+		g, e := mgr.groups[id], *mgr.events[id]
 		if g == nil {
 			continue
 		}
@@ -58,6 +58,6 @@ func (c *Manager) TakeEvents() []Event {
 		e.Type, e.Summary, e.Topics = g.membership.Type(), g.membership.Summary(), slices.Sorted(maps.Keys(topics))
 		all = append(all, e)
 	}
-	c.events = nil
+	mgr.events = nil
 	return all
 }

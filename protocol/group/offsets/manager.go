@@ -58,7 +58,7 @@ func New(config Config, groupTypes GroupTypes) *Manager {
 }
 
 // RunAs calls f and attributes the memory that it allocates to caller.
-func (c *Manager) RunAs(caller fairshare.Tenant, f func()) { c.memory.RunAs(caller, f) }
+func (mgr *Manager) RunAs(caller fairshare.Tenant, f func()) { mgr.memory.RunAs(caller, f) }
 
 // Replay implements coordination.StateMachine. Like Kafka, it skips unknown record types. Malformed
 // records are handled conservatively:
@@ -66,69 +66,69 @@ func (c *Manager) RunAs(caller fairshare.Tenant, f func()) { c.memory.RunAs(call
 //   - An unreadable offset is marked corrupt instead of reverting to the previous offset (see
 //     FetchedOffset.Corrupt).
 //   - Unreadable group metadata empties the group, whose members rejoin. Its offsets are retained.
-func (c *Manager) Replay(producer coordination.Producer, r coordination.Record) error {
-	return c.writer.Replay(producer, r)
+func (mgr *Manager) Replay(producer coordination.Producer, r coordination.Record) error {
+	return mgr.writer.Replay(producer, r)
 }
 
 // OnLoaded implements coordination.StateMachine.
-func (c *Manager) OnLoaded(now int64) {
-	c.loadTime = now
-	for _, g := range c.groups {
+func (mgr *Manager) OnLoaded(now int64) {
+	mgr.loadTime = now
+	for _, g := range mgr.groups {
 		g.InvalidateDeadline()
 		g.membership.OnLoaded(now)
 	}
 }
 
 // LoadedAt returns the time of the OnLoaded call, or a time in the distant past before that call.
-func (c *Manager) LoadedAt() int64 { return c.loadTime }
+func (mgr *Manager) LoadedAt() int64 { return mgr.loadTime }
 
 // Abandon implements coordination.StateMachine.
-func (c *Manager) Abandon(cause *kerr.Error) {
-	c.Uncommitted.Abandon(cause)
-	for _, id := range matchingGroupIDs(c.groups, anyGroup) {
-		c.groups[id].membership.Abandon(cause)
+func (mgr *Manager) Abandon(cause *kerr.Error) {
+	mgr.Uncommitted.Abandon(cause)
+	for _, id := range matchingGroupIDs(mgr.groups, anyGroup) {
+		mgr.groups[id].membership.Abandon(cause)
 	}
-	c.memory.Close()
+	mgr.memory.Close()
 }
 
 // Membership returns the membership of group id, or nil if the group does not exist.
-func (c *Manager) Membership(id string) Membership {
-	if g := c.groups[id]; g != nil {
+func (mgr *Manager) Membership(id string) Membership {
+	if g := mgr.groups[id]; g != nil {
 		return g.membership
 	}
 	return nil
 }
 
 // HasOffsets reports whether group id has committed or pending transactional offsets.
-func (c *Manager) HasOffsets(id string) bool {
-	g := c.groups[id]
+func (mgr *Manager) HasOffsets(id string) bool {
+	g := mgr.groups[id]
 	return g != nil && len(g.offsets)+len(g.pendingOffsets) > 0
 }
 
 // BeginRequest starts a request for group id and returns a reply that waits for the group's pending
 // writes. If they fail, it sends the result of errorResponse. Requests that may create or empty a
 // group must end with FinishRequest.
-func (c *Manager) BeginRequest(
+func (mgr *Manager) BeginRequest(
 	id string, reply coordination.Reply, errorResponse func(*kerr.Error) kmsg.Response,
 ) coordination.Reply {
-	if g := c.groups[id]; g != nil {
+	if g := mgr.groups[id]; g != nil {
 		g.deadlineWasValid = !g.deadlineStale
 		g.InvalidateDeadline()
 	}
-	return c.DeferReply(id, reply, errorResponse)
+	return mgr.DeferReply(id, reply, errorResponse)
 }
 
 // HandleRequest runs the synchronous handler between BeginRequest and FinishRequest and replies
 // with its result. reject converts errors to responses.
-func (c *Manager) HandleRequest(
+func (mgr *Manager) HandleRequest(
 	id string, reply coordination.Reply, reject func(*protocol.Error) kmsg.Response,
 	handle func() (kmsg.Response, *protocol.Error),
 ) {
-	reply = c.BeginRequest(id, reply, func(err *kerr.Error) kmsg.Response {
+	reply = mgr.BeginRequest(id, reply, func(err *kerr.Error) kmsg.Response {
 		return reject(&protocol.Error{Kafka: err})
 	})
 	out, err := handle()
-	c.FinishRequest(id)
+	mgr.FinishRequest(id)
 	if err != nil {
 		out = reject(err)
 	}
@@ -136,18 +136,18 @@ func (c *Manager) HandleRequest(
 }
 
 // CreateGroup creates an empty group. It returns nil if the memory budget is exhausted.
-func (c *Manager) CreateGroup(now int64, id string) *Group {
-	if !c.memory.AdmitGrowth(id, groupOverhead) {
+func (mgr *Manager) CreateGroup(now int64, id string) *Group {
+	if !mgr.memory.AdmitGrowth(id, groupOverhead) {
 		return nil
 	}
-	return c.addGroup(now, id)
+	return mgr.addGroup(now, id)
 }
 
 // addGroup adds an empty group without checking the memory budget.
-func (c *Manager) addGroup(now int64, id string) *Group {
-	g := &Group{manager: c, ID: id, deadlineStale: true, offsets: make(map[offsetKey]committedOffset)}
-	c.groupTypes.ResetMembership(g, now)
-	c.groups[id] = g
+func (mgr *Manager) addGroup(now int64, id string) *Group {
+	g := &Group{manager: mgr, ID: id, deadlineStale: true, offsets: make(map[offsetKey]committedOffset)}
+	mgr.groupTypes.ResetMembership(g, now)
+	mgr.groups[id] = g
 	g.markActive()
 	g.Charge(int64(2*len(id)) + groupOverhead)
 	return g
@@ -155,21 +155,21 @@ func (c *Manager) addGroup(now int64, id string) *Group {
 
 // ResetOrCreateGroup returns an empty group that is ready to change type, creating it if necessary.
 // Existing offsets are retained.
-func (c *Manager) ResetOrCreateGroup(now int64, id string) (*Group, *protocol.Error) {
+func (mgr *Manager) ResetOrCreateGroup(now int64, id string) (*Group, *protocol.Error) {
 	unavailable := &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
-	if !c.Writable() {
+	if !mgr.Writable() {
 		return nil, unavailable
 	}
-	if c.groups[id] != nil {
-		if err := c.DeleteMembership(id); err != nil {
+	if mgr.groups[id] != nil {
+		if err := mgr.DeleteMembership(id); err != nil {
 			return nil, &protocol.Error{Kafka: err}
 		}
-		if g := c.groups[id]; g != nil {
+		if g := mgr.groups[id]; g != nil {
 			return g, nil
 		}
-		return c.addGroup(now, id), nil // the tombstones removed the previous group
+		return mgr.addGroup(now, id), nil // the tombstones removed the previous group
 	}
-	if g := c.CreateGroup(now, id); g != nil {
+	if g := mgr.CreateGroup(now, id); g != nil {
 		return g, nil
 	}
 	return nil, unavailable
@@ -177,12 +177,12 @@ func (c *Manager) ResetOrCreateGroup(now int64, id string) (*Group, *protocol.Er
 
 // DeleteMembership writes tombstones for an empty group's metadata. The group is removed unless it
 // has offsets.
-func (c *Manager) DeleteMembership(id string) *kerr.Error {
-	return c.writer.Write(id, c.groups[id].membership.Tombstones())
+func (mgr *Manager) DeleteMembership(id string) *kerr.Error {
+	return mgr.writer.Write(id, mgr.groups[id].membership.Tombstones())
 }
 
 // removeGroup removes g and releases all of its memory.
-func (c *Manager) removeGroup(g *Group) {
+func (mgr *Manager) removeGroup(g *Group) {
 	g.Charge(-g.membership.MemoryBytes())
 	for k, o := range g.offsets {
 		g.Charge(-offsetBytes(k, o))
@@ -190,17 +190,17 @@ func (c *Manager) removeGroup(g *Group) {
 	for k := range g.pendingOffsets {
 		g.clearPendingOffsets(k)
 	}
-	delete(c.groups, g.ID)
-	delete(c.active, g.ID)
-	delete(c.events, g.ID)
+	delete(mgr.groups, g.ID)
+	delete(mgr.active, g.ID)
+	delete(mgr.events, g.ID)
 	g.Charge(-int64(2*len(g.ID)) - groupOverhead)
 }
 
 // FinishRequest cleans up a group left empty by a request. It removes a group that was never
 // persisted. If the first member was rejected during a type change, it restores an offset-only
 // classic group to match the log.
-func (c *Manager) FinishRequest(id string) {
-	g := c.groups[id]
+func (mgr *Manager) FinishRequest(id string) {
+	g := mgr.groups[id]
 	if g == nil {
 		return
 	}
@@ -208,9 +208,9 @@ func (c *Manager) FinishRequest(id string) {
 		return
 	}
 	if !g.persisted {
-		c.removeGroup(g)
+		mgr.removeGroup(g)
 	} else if g.Tombstoned && g.membership.Type() != Classic {
-		c.groupTypes.ResetMembership(g, 0)
+		mgr.groupTypes.ResetMembership(g, 0)
 	}
 }
 
@@ -229,9 +229,9 @@ func matchingGroupIDs(all map[string]*Group, ok func(*Group) bool) (ids []string
 func anyGroup(*Group) bool { return true }
 
 // ShiftDeadlines implements coordination.StateMachine.
-func (c *Manager) ShiftDeadlines(deltaMS int64) {
-	c.loadTime += deltaMS
-	for _, g := range c.groups {
+func (mgr *Manager) ShiftDeadlines(deltaMS int64) {
+	mgr.loadTime += deltaMS
+	for _, g := range mgr.groups {
 		g.InvalidateDeadline()
 		g.membership.ShiftDeadlines(deltaMS)
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // HasOpenTransaction reports whether producer has an open transaction in this partition.
-func (c *Manager) HasOpenTransaction(producer int64) bool {
-	p := c.producers[producer]
+func (mgr *Manager) HasOpenTransaction(producer int64) bool {
+	p := mgr.producers[producer]
 	return p != nil && p.groups != nil
 }
 
@@ -17,17 +17,17 @@ func (c *Manager) HasOpenTransaction(producer int64) bool {
 // calls done after the commit or on error. A marker without an open transaction succeeds, because
 // the transaction coordinator retries markers. A V2 marker must have a higher epoch than its
 // transaction, so a delayed marker cannot end the next transaction.
-func (c *Manager) EndTransaction(m batch.Marker, version int8, done func(*kerr.Error)) {
-	if err := c.endTransaction(m, version); err != nil {
+func (mgr *Manager) EndTransaction(m batch.Marker, version int8, done func(*kerr.Error)) {
+	if err := mgr.endTransaction(m, version); err != nil {
 		done(err)
 		return
 	}
-	c.AfterCommit(markersKey, done)
+	mgr.AfterCommit(markersKey, done)
 }
 
-func (c *Manager) endTransaction(m batch.Marker, version int8) *kerr.Error {
-	p := c.producers[m.ProducerID]
-	open := c.HasOpenTransaction(m.ProducerID)
+func (mgr *Manager) endTransaction(m batch.Marker, version int8) *kerr.Error {
+	p := mgr.producers[m.ProducerID]
+	open := mgr.HasOpenTransaction(m.ProducerID)
 	m = m.ResolveCoordinatorEpoch(p.lastCoordinatorEpoch())
 	switch {
 	case p != nil && m.CoordinatorEpoch < p.coordinatorEpoch:
@@ -35,18 +35,18 @@ func (c *Manager) endTransaction(m batch.Marker, version int8) *kerr.Error {
 	case p != nil && m.ProducerEpoch < p.epoch, open && version >= 2 && m.ProducerEpoch == p.epoch:
 		return kerr.InvalidProducerEpoch
 	}
-	c.invalidateGuards(m, version)
+	mgr.invalidateGuards(m, version)
 	var groupIDs []string
 	if open {
 		groupIDs = p.sortedGroupIDs()
-	} else if !c.needsFencingMarker(p, m, version) {
+	} else if !mgr.needsFencingMarker(p, m, version) {
 		return nil
 	}
 	producer := coordination.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch, Transactional: true, Control: true}
-	if err := c.writer.WriteAsProducer(producer, markersKey, []coordination.Record{markerRecord(m)}); err != nil {
+	if err := mgr.writer.WriteAsProducer(producer, markersKey, []coordination.Record{markerRecord(m)}); err != nil {
 		return err
 	}
-	c.AddAffectedKeys(groupIDs...)
+	mgr.AddAffectedKeys(groupIDs...)
 	return nil
 }
 
@@ -62,12 +62,12 @@ func (p *producerState) lastCoordinatorEpoch() int32 {
 // needsFencingMarker reports whether to write m although no transaction is open. In protocol V1,
 // only the coordinator epoch prevents a previous coordinator's delayed marker from ending the next
 // transaction. p may be nil.
-func (c *Manager) needsFencingMarker(p *producerState, m batch.Marker, version int8) bool {
+func (mgr *Manager) needsFencingMarker(p *producerState, m batch.Marker, version int8) bool {
 	switch {
 	case version >= 2:
 		return false
 	case p == nil:
-		return len(c.producers) < maxProducers && c.memory.AdmitGrowth(markersKey, producerOverhead)
+		return len(mgr.producers) < maxProducers && mgr.memory.AdmitGrowth(markersKey, producerOverhead)
 	}
 	return m.CoordinatorEpoch > p.coordinatorEpoch
 }
@@ -87,9 +87,9 @@ func markerRecord(m batch.Marker) coordination.Record {
 }
 
 // decodeMarker decodes a transaction marker. It returns nil for other control records.
-func (c *Manager) decodeMarker(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
+func (mgr *Manager) decodeMarker(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
 	if m, ok := batch.ParseMarker(producer.ID, producer.Epoch, r.Key, r.Value); ok {
-		return &markerChange{c, m}, nil
+		return &markerChange{mgr, m}, nil
 	}
 	return nil, nil
 }

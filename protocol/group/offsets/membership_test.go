@@ -18,27 +18,27 @@ type fakeMembership struct {
 	abandonCause *kerr.Error
 }
 
-func (s *fakeMembership) Type() string { return "strange" }
-func (s *fakeMembership) Summary() Summary {
+func (m *fakeMembership) Type() string { return "strange" }
+func (m *fakeMembership) Summary() Summary {
 	return Summary{State: "Odd", ProtocolType: "none", Members: 1}
 }
-func (s *fakeMembership) IsEmpty() bool { return s.expiresAt == 0 }
-func (s *fakeMembership) ValidateOffsetCommit(int64, *kmsg.OffsetCommitRequest) *kerr.Error {
+func (m *fakeMembership) IsEmpty() bool { return m.expiresAt == 0 }
+func (m *fakeMembership) ValidateOffsetCommit(int64, *kmsg.OffsetCommitRequest) *kerr.Error {
 	return kerr.FencedMemberEpoch
 }
-func (s *fakeMembership) ValidateOffsetFetch(string, int32) *kerr.Error { return kerr.StaleMemberEpoch }
-func (s *fakeMembership) SubscriptionFilter() (func(string) bool, *kerr.Error) {
+func (m *fakeMembership) ValidateOffsetFetch(string, int32) *kerr.Error { return kerr.StaleMemberEpoch }
+func (m *fakeMembership) SubscriptionFilter() (func(string) bool, *kerr.Error) {
 	return func(topic string) bool { return topic == "t" }, nil
 }
-func (s *fakeMembership) OffsetRetentionStart() (func(string) int64, bool) { return nil, false }
-func (s *fakeMembership) Audit(io.Writer) error                            { return nil }
-func (s *fakeMembership) Tombstones() []coordination.Record                { return nil }
-func (s *fakeMembership) Deadline() int64                                  { return s.expiresAt }
-func (s *fakeMembership) Expire(int64)                                     { s.expiresAt = 0 }
-func (s *fakeMembership) ShiftDeadlines(deltaMS int64)                     { s.expiresAt += deltaMS }
-func (s *fakeMembership) OnLoaded(int64)                                   {}
-func (s *fakeMembership) Abandon(cause *kerr.Error)                        { s.abandonCause = cause }
-func (s *fakeMembership) MemoryBytes() int64                               { return s.charged }
+func (m *fakeMembership) OffsetRetentionStart() (func(string) int64, bool) { return nil, false }
+func (m *fakeMembership) Audit(io.Writer) error                            { return nil }
+func (m *fakeMembership) Tombstones() []coordination.Record                { return nil }
+func (m *fakeMembership) Deadline() int64                                  { return m.expiresAt }
+func (m *fakeMembership) Expire(int64)                                     { m.expiresAt = 0 }
+func (m *fakeMembership) ShiftDeadlines(deltaMS int64)                     { m.expiresAt += deltaMS }
+func (m *fakeMembership) OnLoaded(int64)                                   {}
+func (m *fakeMembership) Abandon(cause *kerr.Error)                        { m.abandonCause = cause }
+func (m *fakeMembership) MemoryBytes() int64                               { return m.charged }
 
 // fakeGroupTypes gives every group a fakeMembership.
 type fakeGroupTypes struct{}

@@ -51,16 +51,16 @@ func decodeMirrorVersion(v *kmsg.OffsetCommitValue) (version uint64) {
 
 // CommitMirrored stores the offsets that changed and calls done when they are committed. If the
 // group has moved to this cluster, it changes nothing and reports NON_EMPTY_GROUP.
-func (c *Manager) CommitMirrored(now int64, m MirroredGroup, done func(*kerr.Error)) {
-	if err := c.writeMirrored(now, m); err != nil {
+func (mgr *Manager) CommitMirrored(now int64, m MirroredGroup, done func(*kerr.Error)) {
+	if err := mgr.writeMirrored(now, m); err != nil {
 		done(err)
 		return
 	}
-	c.AfterCommit(m.ID, done)
+	mgr.AfterCommit(m.ID, done)
 }
 
-func (c *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
-	g := c.groups[m.ID]
+func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
+	g := mgr.groups[m.ID]
 	var stored map[offsetKey]committedOffset
 	var growth int64
 	switch {
@@ -75,7 +75,7 @@ func (c *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 	}
 	var records []coordination.Record
 	for _, o := range m.Offsets {
-		if len(o.Metadata) > min(c.config.MaxMetadataBytes, math.MaxInt16) {
+		if len(o.Metadata) > min(mgr.config.MaxMetadataBytes, math.MaxInt16) {
 			return kerr.OffsetMetadataTooLarge
 		}
 		k := offsetKey{o.Topic, o.Partition}
@@ -83,15 +83,15 @@ func (c *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 			offset: o.Offset, leaderEpoch: -1, metadata: o.Metadata, commitTime: now, topicID: o.TopicID,
 			mirrorVersion: m.Version,
 		}
-		if next.replaces(stored[k], c.config.RetentionMS/mirrorRefreshDivisor) {
+		if next.replaces(stored[k], mgr.config.RetentionMS/mirrorRefreshDivisor) {
 			growth += g.offsetMemoryDelta(coordination.NoProducer, k, next)
 			records = append(records, offsetRecord(m.ID, k, next))
 		}
 	}
-	if !c.memory.AdmitGrowth(m.ID, growth) {
+	if !mgr.memory.AdmitGrowth(m.ID, growth) {
 		return kerr.CoordinatorNotAvailable
 	}
-	return c.writer.WriteAll(m.ID, records)
+	return mgr.writer.WriteAll(m.ID, records)
 }
 
 // replaces reports whether the mirrored offset o must be written over old, which may be zero.

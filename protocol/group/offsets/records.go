@@ -63,8 +63,8 @@ type offsetChange struct {
 }
 
 // decodeOffset decodes a regular or transactional offset record.
-func (c *Manager) decodeOffset(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
-	change, err := c.readOffset(r)
+func (mgr *Manager) decodeOffset(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
+	change, err := mgr.readOffset(r)
 	if change == nil || !producer.Transactional {
 		return changeOrNil(change), err
 	}
@@ -79,12 +79,12 @@ func changeOrNil(o *offsetChange) coordination.Change {
 	return o
 }
 
-func (c *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
+func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 	k := kmsg.NewOffsetCommitKey()
 	if err := k.ReadFrom(r.Key); err != nil || !bytes.Equal(k.AppendTo(nil), r.Key) {
 		return nil, fmt.Errorf("group: decoding offset record key: %w", KeyDecodeError(err))
 	}
-	change := &offsetChange{manager: c, group: k.Group, key: offsetKey{k.Topic, k.Partition}, deleted: r.Value == nil}
+	change := &offsetChange{manager: mgr, group: k.Group, key: offsetKey{k.Topic, k.Partition}, deleted: r.Value == nil}
 	if change.deleted {
 		return change, nil
 	}

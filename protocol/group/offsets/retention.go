@@ -14,33 +14,33 @@ import (
 // update are retained, as are their groups.
 //
 // The scan pauses after maxTombstonesPerScan records and resumes at the next call.
-func (c *Manager) ApplyRetention(now int64) {
-	c.expireProducers(now)
-	ids, written := matchingGroupIDs(c.groups, anyGroup), 0
-	from, _ := slices.BinarySearch(ids, c.retentionCursor)
+func (mgr *Manager) ApplyRetention(now int64) {
+	mgr.expireProducers(now)
+	ids, written := matchingGroupIDs(mgr.groups, anyGroup), 0
+	from, _ := slices.BinarySearch(ids, mgr.retentionCursor)
 	for _, id := range slices.Concat(ids[from:], ids[:from]) {
 		if written >= maxTombstonesPerScan {
-			c.retentionCursor = id
+			mgr.retentionCursor = id
 			return
 		}
-		g := c.groups[id]
+		g := mgr.groups[id]
 		retentionStart, ok := g.membership.OffsetRetentionStart()
 		if !ok {
 			continue
 		}
 		keys := g.offsetKeys(func(k offsetKey, o committedOffset) bool {
-			return o.isExpired(now, now-c.config.RetentionMS, retentionStart(k.topic)) && !g.hasPendingOffset(k)
+			return o.isExpired(now, now-mgr.config.RetentionMS, retentionStart(k.topic)) && !g.hasPendingOffset(k)
 		})
 		records := g.offsetTombstones(keys)
 		if g.membership.IsEmpty() && len(keys) == len(g.offsets) && len(g.pendingOffsets) == 0 {
 			records = append(records, g.membership.Tombstones()...)
 		}
-		if c.writer.WriteAll(id, records) != nil {
+		if mgr.writer.WriteAll(id, records) != nil {
 			return // retry in a later scan
 		}
 		written += len(records)
 	}
-	c.retentionCursor = ""
+	mgr.retentionCursor = ""
 }
 
 // maxTombstonesPerScan is a soft limit on the records written per ApplyRetention call, which blocks

@@ -23,10 +23,10 @@ type PartitionOffset struct {
 
 // Stats returns the status of every group, sorted by ID. It omits corrupt offsets and offsets of
 // deleted topics.
-func (c *Manager) Stats(topics TopicLookup) []GroupStats {
-	all := make([]GroupStats, 0, len(c.groups))
-	for _, name := range slices.Sorted(maps.Keys(c.groups)) {
-		g := c.groups[name]
+func (mgr *Manager) Stats(topics TopicLookup) []GroupStats {
+	all := make([]GroupStats, 0, len(mgr.groups))
+	for _, name := range slices.Sorted(maps.Keys(mgr.groups)) {
+		g := mgr.groups[name]
 		s := GroupStats{Group: name, Kind: g.membership.Type(), Summary: g.membership.Summary()}
 		for k, o := range g.offsets {
 			if id, n := topics(k.topic); n > 0 && o.matchesTopicID(id) && !o.corrupt {

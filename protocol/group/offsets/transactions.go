@@ -43,22 +43,22 @@ func (t *transactions) nextSequence() int64 {
 }
 
 // getOrCreateProducer returns the state for producer id, creating it if necessary.
-func (c *Manager) getOrCreateProducer(id int64) *producerState {
-	p := c.producers[id]
+func (mgr *Manager) getOrCreateProducer(id int64) *producerState {
+	p := mgr.producers[id]
 	if p == nil {
-		if c.producers == nil {
-			c.producers = make(map[int64]*producerState)
+		if mgr.producers == nil {
+			mgr.producers = make(map[int64]*producerState)
 		}
 		p = &producerState{coordinatorEpoch: -1}
-		c.producers[id] = p
-		c.memory.Charge(producerAccountKey(id), producerOverhead)
+		mgr.producers[id] = p
+		mgr.memory.Charge(producerAccountKey(id), producerOverhead)
 	}
 	return p
 }
 
 // openTransaction marks the producer's transaction as open at its epoch and returns its state.
-func (c *Manager) openTransaction(producer coordination.Producer) *producerState {
-	p := c.getOrCreateProducer(producer.ID)
+func (mgr *Manager) openTransaction(producer coordination.Producer) *producerState {
+	p := mgr.getOrCreateProducer(producer.ID)
 	if p.groups == nil {
 		p.groups = make(map[string]struct{})
 	}
@@ -69,14 +69,14 @@ func (c *Manager) openTransaction(producer coordination.Producer) *producerState
 // expireProducers removes producers idle for producerRetentionMS, or all idle producers if
 // maxProducers is exceeded. This is safe because unknown producers are verified with the
 // transaction coordinator.
-func (c *Manager) expireProducers(now int64) {
-	overLimit := len(c.producers) > maxProducers
-	for id, p := range c.producers {
+func (mgr *Manager) expireProducers(now int64) {
+	overLimit := len(mgr.producers) > maxProducers
+	for id, p := range mgr.producers {
 		switch {
 		case p.groups != nil:
 		case overLimit || p.idleSince > 0 && now-p.idleSince >= producerRetentionMS:
-			delete(c.producers, id)
-			c.memory.Charge(producerAccountKey(id), -producerOverhead)
+			delete(mgr.producers, id)
+			mgr.memory.Charge(producerAccountKey(id), -producerOverhead)
 		case p.idleSince == 0 || p.idleSince > now:
 			p.idleSince = now
 		}

@@ -27,8 +27,8 @@ func (guard *VerificationGuard) Joined() bool { return guard.joined }
 
 // BeginTxnCommit validates a TxnOffsetCommit request. The caller must pass the guard to
 // CommitInTransaction or ReleaseGuard on the same Manager.
-func (c *Manager) BeginTxnCommit(r *kmsg.TxnOffsetCommitRequest) (*VerificationGuard, *kerr.Error) {
-	p := c.producers[r.ProducerID]
+func (mgr *Manager) BeginTxnCommit(r *kmsg.TxnOffsetCommitRequest) (*VerificationGuard, *kerr.Error) {
+	p := mgr.producers[r.ProducerID]
 	switch {
 	case r.ProducerID < 0 || r.ProducerEpoch < 0:
 		return nil, kerr.InvalidProducerIDMapping
@@ -44,59 +44,59 @@ func (c *Manager) BeginTxnCommit(r *kmsg.TxnOffsetCommitRequest) (*VerificationG
 		joined: p != nil && p.groups != nil && p.epoch == r.ProducerEpoch &&
 			p.verifiedID == sha256.Sum256([]byte(r.TransactionalID)),
 	}
-	if c.guards == nil {
-		c.guards = make(map[int64][]*VerificationGuard)
+	if mgr.guards == nil {
+		mgr.guards = make(map[int64][]*VerificationGuard)
 	}
-	c.guards[guard.producer] = append(c.guards[guard.producer], guard)
+	mgr.guards[guard.producer] = append(mgr.guards[guard.producer], guard)
 	return guard, nil
 }
 
 // ReleaseGuard unregisters guard. It reports whether the guard belonged to this Manager and was
 // still valid.
-func (c *Manager) ReleaseGuard(guard *VerificationGuard) bool {
-	all := c.guards[guard.producer]
+func (mgr *Manager) ReleaseGuard(guard *VerificationGuard) bool {
+	all := mgr.guards[guard.producer]
 	at := slices.Index(all, guard)
 	if at < 0 {
 		return false
 	}
 	if all = slices.Delete(all, at, at+1); len(all) == 0 {
-		delete(c.guards, guard.producer)
+		delete(mgr.guards, guard.producer)
 	} else {
-		c.guards[guard.producer] = all
+		mgr.guards[guard.producer] = all
 	}
 	return !guard.invalidated
 }
 
 // invalidateGuards invalidates the guards of transactions that m may end.
-func (c *Manager) invalidateGuards(m batch.Marker, version int8) {
-	for _, guard := range c.guards[m.ProducerID] {
+func (mgr *Manager) invalidateGuards(m batch.Marker, version int8) {
+	for _, guard := range mgr.guards[m.ProducerID] {
 		guard.invalidated = guard.invalidated || m.CanEndTransaction(guard.epoch, version)
 	}
 }
 
 // CommitInTransaction handles a verified TxnOffsetCommit request whose topic names are resolved.
 // The offsets take effect when the transaction commits.
-func (c *Manager) CommitInTransaction(
+func (mgr *Manager) CommitInTransaction(
 	now int64, r *kmsg.TxnOffsetCommitRequest, guard *VerificationGuard, topics TopicLookup, reply coordination.Reply,
 ) {
 	reject := func(err *kerr.Error) { reply(TxnCommitErrorResponse(r, err)) }
-	if !slices.Contains(c.guards[guard.producer], guard) {
+	if !slices.Contains(mgr.guards[guard.producer], guard) {
 		reject(kerr.NotCoordinator) // another Manager issued the guard
 		return
 	}
-	if !c.ReleaseGuard(guard) {
+	if !mgr.ReleaseGuard(guard) {
 		reject(invalidatedGuardError(r))
 		return
 	}
-	if p := c.producers[guard.producer]; p != nil && p.groups != nil && p.epoch != guard.epoch {
+	if p := mgr.producers[guard.producer]; p != nil && p.groups != nil && p.epoch != guard.epoch {
 		reject(kerr.ConcurrentTransactions)
 		return
 	}
 	producer := coordination.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch, Transactional: true}
-	c.commitOffsets(now, producer, toOffsetCommitRequest(r), topics, func(out kmsg.Response) {
+	mgr.commitOffsets(now, producer, toOffsetCommitRequest(r), topics, func(out kmsg.Response) {
 		reply(toTxnCommitResponse(r, out.(*kmsg.OffsetCommitResponse)))
 	})
-	if p := c.producers[r.ProducerID]; p != nil {
+	if p := mgr.producers[r.ProducerID]; p != nil {
 		p.verifiedID = sha256.Sum256([]byte(r.TransactionalID))
 	}
 }

@@ -13,13 +13,13 @@ import (
 )
 
 // Describe returns the ShareGroupDescribe result for id. Assignments omit deleted topics.
-func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ShareGroupDescribeResponseGroup {
+func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ShareGroupDescribeResponseGroup {
 	out := kmsg.NewShareGroupDescribeResponseGroup()
 	out.GroupID, out.AuthorizedOperations, out.Assignor = id, math.MinInt32, "simple"
 	out.Members = []kmsg.ShareGroupDescribeResponseGroupMember{}
-	g := c.lookupGroup(id)
+	g := s.lookupGroup(id)
 	if g == nil {
-		err := c.CheckGroupExists(id)
+		err := s.CheckGroupExists(id)
 		out.Assignor, out.ErrorCode, out.ErrorMessage = "", err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
@@ -42,11 +42,11 @@ func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Sha
 }
 
 // CheckGroupExists returns GROUP_ID_NOT_FOUND unless id is a share group.
-func (c *Service) CheckGroupExists(id string) *protocol.Error {
+func (s *Service) CheckGroupExists(id string) *protocol.Error {
 	switch {
-	case c.lookupGroup(id) != nil:
+	case s.lookupGroup(id) != nil:
 		return nil
-	case c.manager.Membership(id) != nil:
+	case s.manager.Membership(id) != nil:
 		return protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a share group.", id)
 	}
 	return protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)

@@ -59,10 +59,10 @@ type Service struct {
 func New(manager *offsets.Manager, config Config) *Service { return &Service{manager, config} }
 
 // convertGroup makes base an empty share group.
-func (c *Service) convertGroup(base *offsets.Group) *group {
+func (s *Service) convertGroup(base *offsets.Group) *group {
 	g := &group{
 		BaseGroup: member.BaseGroup{Group: base},
-		service:   c,
+		service:   s,
 		members:   make(map[string]*groupMember),
 		targets:   make(map[string]*member.TargetAssignment),
 	}
@@ -71,14 +71,14 @@ func (c *Service) convertGroup(base *offsets.Group) *group {
 }
 
 // lookupGroup returns the share group with this ID, or nil.
-func (c *Service) lookupGroup(id string) *group {
-	g, _ := c.manager.Membership(id).(*group)
+func (s *Service) lookupGroup(id string) *group {
+	g, _ := s.manager.Membership(id).(*group)
 	return g
 }
 
 // Decode decodes a share group record. It returns nil for other record types.
-func (c *Service) Decode(r coordination.Record) (coordination.Change, error) {
-	return member.Decode(c.manager, recordTypes, c.convertGroup, r)
+func (s *Service) Decode(r coordination.Record) (coordination.Change, error) {
+	return member.Decode(s.manager, recordTypes, s.convertGroup, r)
 }
 
 func (g *group) state() string {

@@ -16,7 +16,7 @@ import (
 
 // Heartbeat handles a ShareGroupHeartbeat request (KIP-932). Members use it to join, update
 // subscriptions, receive assignments and leave.
-func (c *Service) Heartbeat(
+func (s *Service) Heartbeat(
 	now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, ctx member.RequestContext,
 	reply coordination.Reply,
 ) {
@@ -25,18 +25,18 @@ func (c *Service) Heartbeat(
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.manager.HandleRequest(r.GroupID, reply, reject, func() (kmsg.Response, *protocol.Error) {
-		return c.handleHeartbeat(now, client, r, ctx)
+	s.manager.HandleRequest(r.GroupID, reply, reject, func() (kmsg.Response, *protocol.Error) {
+		return s.handleHeartbeat(now, client, r, ctx)
 	})
 }
 
-func (c *Service) handleHeartbeat(
+func (s *Service) handleHeartbeat(
 	now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, ctx member.RequestContext,
 ) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
 	if err := validateHeartbeat(r); err != nil {
 		return nil, err
 	}
-	g, err := c.getOrCreateGroup(now, r.GroupID, r.MemberEpoch == member.JoinEpoch)
+	g, err := s.getOrCreateGroup(now, r.GroupID, r.MemberEpoch == member.JoinEpoch)
 	if err != nil {
 		return nil, err
 	}
@@ -110,18 +110,18 @@ func validateHeartbeat(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
 
 // getOrCreateGroup returns share group id. If create is set, it creates the group or converts a
 // group that has no members or offsets.
-func (c *Service) getOrCreateGroup(now int64, id string, create bool) (*group, *protocol.Error) {
-	if g := c.lookupGroup(id); g != nil {
+func (s *Service) getOrCreateGroup(now int64, id string, create bool) (*group, *protocol.Error) {
+	if g := s.lookupGroup(id); g != nil {
 		return g, nil
 	}
-	if kind := c.manager.Membership(id); !create || kind != nil && (!kind.IsEmpty() || c.manager.HasOffsets(id)) {
+	if kind := s.manager.Membership(id); !create || kind != nil && (!kind.IsEmpty() || s.manager.HasOffsets(id)) {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a share group.", id)
 	}
-	base, err := c.manager.ResetOrCreateGroup(now, id)
+	base, err := s.manager.ResetOrCreateGroup(now, id)
 	if err != nil {
 		return nil, err
 	}
-	return c.convertGroup(base), nil
+	return s.convertGroup(base), nil
 }
 
 // mergeHeartbeatMetadata returns a copy of v updated with the fields present in r.
@@ -298,16 +298,16 @@ func (t InitializedTopic) equal(o InitializedTopic) bool {
 	return t.ID == o.ID && t.Name == o.Name && t.FirstAdded == o.FirstAdded && slices.Equal(t.Partitions, o.Partitions)
 }
 
-// mergeTopics returns the union of v and added. It retains topics that appear to be deleted, because
+// mergeTopics returns the union of it and added. It retains topics that appear to be deleted, because
 // heartbeats may use stale metadata; see Service.PruneDeletedTopics.
-func (v initializedTopics) mergeTopics(added []InitializedTopic) initializedTopics {
+func (it initializedTopics) mergeTopics(added []InitializedTopic) initializedTopics {
 	var all initializedTopics
-	for _, t := range v {
+	for _, t := range it {
 		if !slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID }) {
 			all = append(all, t)
 		}
 	}
-	all = append(all, v.trackAdded(added)...)
+	all = append(all, it.trackAdded(added)...)
 	slices.SortFunc(all, func(a, b InitializedTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	return all
 }

@@ -12,8 +12,8 @@ import (
 
 // InitializedTopics returns the topics that the group has started to consume, which may have share
 // state, and whether the group has no members.
-func (c *Service) InitializedTopics(id string) (topics []InitializedTopic, isEmpty bool) {
-	g := c.lookupGroup(id)
+func (s *Service) InitializedTopics(id string) (topics []InitializedTopic, isEmpty bool) {
+	g := s.lookupGroup(id)
 	if g == nil {
 		return nil, false
 	}
@@ -22,12 +22,12 @@ func (c *Service) InitializedTopics(id string) (topics []InitializedTopic, isEmp
 
 // UpdateInitializedTopics adds and deletes initialized topics of an empty share group, then calls
 // done after the commit. It creates the group only if added is non-empty.
-func (c *Service) UpdateInitializedTopics(
+func (s *Service) UpdateInitializedTopics(
 	now int64, id string, added []InitializedTopic, deleted [][16]byte, done func(*kerr.Error),
 ) {
-	outcome := c.updateInitializedTopics(now, id, added, deleted)
-	c.manager.FinishRequest(id)
-	c.manager.AfterCommit(id, func(err *kerr.Error) {
+	outcome := s.updateInitializedTopics(now, id, added, deleted)
+	s.manager.FinishRequest(id)
+	s.manager.AfterCommit(id, func(err *kerr.Error) {
 		if outcome == nil {
 			outcome = err
 		}
@@ -35,13 +35,13 @@ func (c *Service) UpdateInitializedTopics(
 	})
 }
 
-func (c *Service) updateInitializedTopics(
+func (s *Service) updateInitializedTopics(
 	now int64, id string, added []InitializedTopic, deleted [][16]byte,
 ) *kerr.Error {
 	if id == "" || len(id) > offsets.MaxGroupIDBytes {
 		return kerr.InvalidGroupID
 	}
-	g, err := c.getOrCreateGroup(now, id, len(added) > 0)
+	g, err := s.getOrCreateGroup(now, id, len(added) > 0)
 	switch {
 	case err != nil:
 		return err.Kafka
@@ -54,9 +54,9 @@ func (c *Service) updateInitializedTopics(
 // RestoreTopic records that a group consumes a topic that is being restored from a backup. It
 // creates the group if necessary, and the group may have members. The caller must wait for the
 // write with AfterCommit.
-func (c *Service) RestoreTopic(now int64, id string, t InitializedTopic) *kerr.Error {
-	defer c.manager.FinishRequest(id)
-	g, err := c.getOrCreateGroup(now, id, true)
+func (s *Service) RestoreTopic(now int64, id string, t InitializedTopic) *kerr.Error {
+	defer s.manager.FinishRequest(id)
+	g, err := s.getOrCreateGroup(now, id, true)
 	if err != nil {
 		return err.Kafka
 	}
@@ -88,14 +88,14 @@ func (g *group) writeInitializedTopics(added []InitializedTopic, deleted [][16]b
 // PruneDeletedTopics removes deleted topics from the initialized topics of all share groups. The
 // caller must first confirm that Config.Topics is current. A wrongly removed topic would skip the
 // records of added partitions, and its state would survive the deletion of the group.
-func (c *Service) PruneDeletedTopics() {
-	if c.config.Topics == nil {
+func (s *Service) PruneDeletedTopics() {
+	if s.config.Topics == nil {
 		return
 	}
-	for _, listed := range c.manager.List(nil, offsets.NameFilter{offsets.Share: true}) {
-		g := c.lookupGroup(listed.Group)
+	for _, listed := range s.manager.List(nil, offsets.NameFilter{offsets.Share: true}) {
+		g := s.lookupGroup(listed.Group)
 		next := slices.DeleteFunc(slices.Clone(g.initialized), func(t InitializedTopic) bool {
-			id, n := c.config.Topics(t.Name)
+			id, n := s.config.Topics(t.Name)
 			return n == 0 || id != t.ID
 		})
 		if len(next) < len(g.initialized) {
@@ -123,12 +123,12 @@ func (t InitializedTopic) IsAdded(partition int32) bool {
 }
 
 // trackAdded returns a copy of current in which FirstAdded is set for every topic that has grown since
-// it was first recorded in v.
-func (v initializedTopics) trackAdded(current []InitializedTopic) []InitializedTopic {
+// it was first recorded in it.
+func (it initializedTopics) trackAdded(current []InitializedTopic) []InitializedTopic {
 	tracked := slices.Clone(current)
 	for i := range tracked {
 		t := &tracked[i]
-		known := FindTopic(v, t.ID)
+		known := FindTopic(it, t.ID)
 		if len(t.Partitions) > len(known.Partitions) {
 			t.FirstAdded = cmp.Or(known.FirstAdded, int32(len(known.Partitions)))
 		} else {

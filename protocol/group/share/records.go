@@ -28,13 +28,13 @@ var (
 type groupEpoch struct{ member.GroupEpoch }
 
 // AppendTo implements member.Value.
-func (v *groupEpoch) AppendTo(b []byte) []byte {
-	return member.AppendTags(kbin.AppendInt64(kbin.AppendInt32(b, v.Epoch), v.Hash))
+func (e *groupEpoch) AppendTo(b []byte) []byte {
+	return member.AppendTags(kbin.AppendInt64(kbin.AppendInt32(b, e.Epoch), e.Hash))
 }
 
 // ReadFrom implements member.Value.
-func (v *groupEpoch) ReadFrom(b *kbin.Reader) {
-	v.Epoch, v.Hash = b.Int32(), b.Int64()
+func (e *groupEpoch) ReadFrom(b *kbin.Reader) {
+	e.Epoch, e.Hash = b.Int32(), b.Int64()
 	member.ReadTags(b)
 }
 
@@ -42,14 +42,14 @@ func (v *groupEpoch) ReadFrom(b *kbin.Reader) {
 type memberMetadata struct{ member.Metadata }
 
 // AppendTo implements member.Value.
-func (v *memberMetadata) AppendTo(b []byte) []byte {
-	b = kbin.AppendCompactString(kbin.AppendCompactNullableString(b, v.Rack), v.ClientID)
-	return member.AppendTags(member.AppendStrings(kbin.AppendCompactString(b, v.ClientHost), v.Topics))
+func (m *memberMetadata) AppendTo(b []byte) []byte {
+	b = kbin.AppendCompactString(kbin.AppendCompactNullableString(b, m.Rack), m.ClientID)
+	return member.AppendTags(member.AppendStrings(kbin.AppendCompactString(b, m.ClientHost), m.Topics))
 }
 
 // ReadFrom implements member.Value.
-func (v *memberMetadata) ReadFrom(b *kbin.Reader) {
-	v.Rack, v.ClientID, v.ClientHost, v.Topics =
+func (m *memberMetadata) ReadFrom(b *kbin.Reader) {
+	m.Rack, m.ClientID, m.ClientHost, m.Topics =
 		b.CompactNullableString(), b.CompactString(), b.CompactString(), member.ReadStrings(b)
 	member.ReadTags(b)
 }
@@ -58,14 +58,14 @@ func (v *memberMetadata) ReadFrom(b *kbin.Reader) {
 type currentAssignment struct{ member.CurrentAssignment }
 
 // AppendTo implements member.Value.
-func (v *currentAssignment) AppendTo(b []byte) []byte {
-	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, v.Epoch), v.PreviousEpoch), int8(v.State))
-	return member.AppendTags(v.Assigned.AppendTo(b))
+func (a *currentAssignment) AppendTo(b []byte) []byte {
+	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, a.Epoch), a.PreviousEpoch), int8(a.State))
+	return member.AppendTags(a.Assigned.AppendTo(b))
 }
 
 // ReadFrom implements member.Value.
-func (v *currentAssignment) ReadFrom(b *kbin.Reader) {
-	v.Epoch, v.PreviousEpoch, v.State, v.Assigned =
+func (a *currentAssignment) ReadFrom(b *kbin.Reader) {
+	a.Epoch, a.PreviousEpoch, a.State, a.Assigned =
 		b.Int32(), b.Int32(), member.State(b.Int8()), member.ReadPartitions(b)
 	member.ReadTags(b)
 }
@@ -90,9 +90,9 @@ type InitializedTopic struct {
 const firstAddedTag = 1000
 
 // AppendTo implements member.Value.
-func (v *initializedTopics) AppendTo(b []byte) []byte {
-	b = kbin.AppendCompactArrayLen(kbin.AppendCompactArrayLen(b, 0), len(*v))
-	for _, t := range *v {
+func (it *initializedTopics) AppendTo(b []byte) []byte {
+	b = kbin.AppendCompactArrayLen(kbin.AppendCompactArrayLen(b, 0), len(*it))
+	for _, t := range *it {
 		b = member.AppendInt32s(kbin.AppendCompactString(kbin.AppendUuid(b, t.ID), t.Name), t.Partitions)
 		if t.FirstAdded == 0 {
 			b = member.AppendTags(b)
@@ -105,7 +105,7 @@ func (v *initializedTopics) AppendTo(b []byte) []byte {
 }
 
 // ReadFrom implements member.Value.
-func (v *initializedTopics) ReadFrom(b *kbin.Reader) {
+func (it *initializedTopics) ReadFrom(b *kbin.Reader) {
 	read := func(hasPartitions bool) (all initializedTopics) {
 		for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
 			t := InitializedTopic{ID: b.Uuid(), Name: b.CompactString()}
@@ -122,13 +122,13 @@ func (v *initializedTopics) ReadFrom(b *kbin.Reader) {
 		return all
 	}
 	read(true)
-	*v = read(true)
+	*it = read(true)
 	read(false)
 	member.ReadTags(b)
 }
 
-func (v initializedTopics) size() (n int64) {
-	for _, t := range v {
+func (it initializedTopics) size() (n int64) {
+	for _, t := range it {
 		n += 64 + int64(len(t.Name)+4*len(t.Partitions))
 	}
 	return n

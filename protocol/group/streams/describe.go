@@ -10,14 +10,14 @@ import (
 )
 
 // Describe returns the StreamsGroupDescribe result for id.
-func (c *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
+func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 	out := kmsg.NewStreamsGroupDescribeResponseGroup()
 	out.Group, out.AuthorizedOperations = id, math.MinInt32
 	out.Members = []kmsg.StreamsGroupDescribeResponseGroupMember{}
-	g := c.lookupGroup(id)
+	g := svc.lookupGroup(id)
 	if g == nil {
 		err := protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)
-		if c.manager.Membership(id) != nil {
+		if svc.manager.Membership(id) != nil {
 			err = protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a streams group.", id)
 		}
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
@@ -60,11 +60,11 @@ func (c *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 	return out
 }
 
-func (w tasksByRole) toStreamsAssignment() kmsg.StreamsAssignment {
+func (r tasksByRole) toStreamsAssignment() kmsg.StreamsAssignment {
 	return kmsg.StreamsAssignment{
-		ActiveTasks:  w[active].toTaskIDs(),
-		StandbyTasks: w[standby].toTaskIDs(),
-		WarmupTasks:  w[warmup].toTaskIDs(),
+		ActiveTasks:  r[active].toTaskIDs(),
+		StandbyTasks: r[standby].toTaskIDs(),
+		WarmupTasks:  r[warmup].toTaskIDs(),
 	}
 }
 

@@ -42,14 +42,14 @@ func (g *group) maybeRequestDescription(now int64, m *groupMember) bool {
 
 // UpdateDescription handles a StreamsGroupTopologyDescriptionUpdate request. The description is
 // stored in the topology record and is discarded with it.
-func (c *Service) UpdateDescription(r *kmsg.StreamsGroupTopologyDescriptionUpdateRequest, reply coordination.Reply) {
+func (svc *Service) UpdateDescription(r *kmsg.StreamsGroupTopologyDescriptionUpdateRequest, reply coordination.Reply) {
 	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) {
-		g := c.lookupGroup(r.Group)
+	svc.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) {
+		g := svc.lookupGroup(r.Group)
 		switch {
 		case r.Group == "":
 			return nil, protocol.Errorf(kerr.InvalidRequest, "GroupId can't be empty.")
@@ -100,8 +100,8 @@ func (g *group) storeDescription(d *topology.Description) *protocol.Error {
 }
 
 // Description returns the group's topology description, or nil. The caller must not modify it.
-func (c *Service) Description(id string) *topology.Description {
-	if g := c.lookupGroup(id); g != nil {
+func (svc *Service) Description(id string) *topology.Description {
+	if g := svc.lookupGroup(id); g != nil {
 		return g.description
 	}
 	return nil

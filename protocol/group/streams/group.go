@@ -81,10 +81,10 @@ type Service struct {
 func New(manager *offsets.Manager, config Config) *Service { return &Service{manager, config} }
 
 // convertGroup makes base an empty streams group.
-func (c *Service) convertGroup(base *offsets.Group) *group {
+func (svc *Service) convertGroup(base *offsets.Group) *group {
 	g := &group{
 		BaseGroup:    member.BaseGroup{Group: base},
-		service:      c,
+		service:      svc,
 		members:      make(map[string]*groupMember),
 		targets:      make(map[string]tasksByRole),
 		static:       make(map[string]string),
@@ -96,14 +96,14 @@ func (c *Service) convertGroup(base *offsets.Group) *group {
 }
 
 // lookupGroup returns the streams group with this ID, or nil.
-func (c *Service) lookupGroup(id string) *group {
-	g, _ := c.manager.Membership(id).(*group)
+func (svc *Service) lookupGroup(id string) *group {
+	g, _ := svc.manager.Membership(id).(*group)
 	return g
 }
 
 // Decode decodes a streams group record. It returns nil for other record types.
-func (c *Service) Decode(r coordination.Record) (coordination.Change, error) {
-	return member.Decode(c.manager, recordTypes, c.convertGroup, r)
+func (svc *Service) Decode(r coordination.Record) (coordination.Change, error) {
+	return member.Decode(svc.manager, recordTypes, svc.convertGroup, r)
 }
 
 func (g *group) state() string {

@@ -41,16 +41,16 @@ type Reply func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo)
 
 // Heartbeat handles a StreamsGroupHeartbeat request (KIP-1071). Members use it to join, send their
 // topology, report owned tasks, receive assignments and leave.
-func (c *Service) Heartbeat(
+func (svc *Service) Heartbeat(
 	now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx HeartbeatContext, reply Reply,
 ) {
 	reject := func(err *protocol.Error) kmsg.Response { return HeartbeatErrorResponse(r, err) }
 	var missing []kmsg.TopicInfo
 	respond := func(out kmsg.Response) { reply(out.(*kmsg.StreamsGroupHeartbeatResponse), missing) }
-	c.manager.HandleRequest(r.Group, respond, reject, func() (kmsg.Response, *protocol.Error) {
-		out, createTopics, err := c.handleHeartbeat(now, client, r, ctx)
+	svc.manager.HandleRequest(r.Group, respond, reject, func() (kmsg.Response, *protocol.Error) {
+		out, createTopics, err := svc.handleHeartbeat(now, client, r, ctx)
 		if createTopics {
-			missing = c.lookupGroup(r.Group).plan.Missing
+			missing = svc.lookupGroup(r.Group).plan.Missing
 		}
 		return out, err
 	})
@@ -68,13 +68,13 @@ func HeartbeatErrorResponse(r *kmsg.StreamsGroupHeartbeatRequest, err *protocol.
 
 // handleHeartbeat processes r and reports whether missing topics should be created on behalf of its
 // client.
-func (c *Service) handleHeartbeat(
+func (svc *Service) handleHeartbeat(
 	now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx HeartbeatContext,
 ) (out *kmsg.StreamsGroupHeartbeatResponse, createTopics bool, err *protocol.Error) {
 	if err := validateHeartbeat(r); err != nil {
 		return nil, false, err
 	}
-	g, err := c.getOrCreateGroup(now, r)
+	g, err := svc.getOrCreateGroup(now, r)
 	if err != nil {
 		return nil, false, err
 	}
@@ -230,9 +230,9 @@ func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) []kmsg.Strea
 	return all
 }
 
-// mergeHeartbeat returns a copy of v updated with the fields present in r.
-func (v *memberMetadata) mergeHeartbeat(client member.Client, r *kmsg.StreamsGroupHeartbeatRequest) *memberMetadata {
-	updated := *v
+// mergeHeartbeat returns a copy of m updated with the fields present in r.
+func (m *memberMetadata) mergeHeartbeat(client member.Client, r *kmsg.StreamsGroupHeartbeatRequest) *memberMetadata {
+	updated := *m
 	updated.clientID, updated.clientHost = client.ID, client.Host
 	if r.InstanceID != nil {
 		updated.instance = r.InstanceID

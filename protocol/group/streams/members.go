@@ -15,19 +15,19 @@ import (
 
 // getOrCreateGroup returns the streams group for r. A join creates it or converts an empty classic
 // or consumer group, retaining its offsets.
-func (c *Service) getOrCreateGroup(now int64, r *kmsg.StreamsGroupHeartbeatRequest) (*group, *protocol.Error) {
-	if g := c.lookupGroup(r.Group); g != nil {
+func (svc *Service) getOrCreateGroup(now int64, r *kmsg.StreamsGroupHeartbeatRequest) (*group, *protocol.Error) {
+	if g := svc.lookupGroup(r.Group); g != nil {
 		return g, nil
 	}
-	if existing := c.manager.Membership(r.Group); r.MemberEpoch != member.JoinEpoch ||
+	if existing := svc.manager.Membership(r.Group); r.MemberEpoch != member.JoinEpoch ||
 		existing != nil && (!existing.IsEmpty() || existing.Type() == offsets.Share) {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a streams group.", r.Group)
 	}
-	base, err := c.manager.ResetOrCreateGroup(now, r.Group)
+	base, err := svc.manager.ResetOrCreateGroup(now, r.Group)
 	if err != nil {
 		return nil, err
 	}
-	return c.convertGroup(base), nil
+	return svc.convertGroup(base), nil
 }
 
 // getOrCreateMember returns the sender of r, creating an unregistered member for a join.

@@ -75,10 +75,10 @@ func (g *group) isTaskUnreleased(t task, m *groupMember, role int) bool {
 	})
 }
 
-// withEpoch returns a copy of w at epoch. See member.CurrentAssignment.WithEpoch.
-func (w currentAssignment) withEpoch(epoch int32) currentAssignment {
-	if epoch != w.epoch {
-		w.previousEpoch, w.epoch = w.epoch, epoch
+// withEpoch returns a copy of a at epoch. See member.CurrentAssignment.WithEpoch.
+func (a currentAssignment) withEpoch(epoch int32) currentAssignment {
+	if epoch != a.epoch {
+		a.previousEpoch, a.epoch = a.epoch, epoch
 	}
-	return w
+	return a
 }

@@ -43,13 +43,13 @@ const (
 )
 
 // AppendTo implements member.Value.
-func (v *groupEpoch) AppendTo(b []byte) []byte {
+func (e *groupEpoch) AppendTo(b []byte) []byte {
 	var validated, settings []byte
-	if v.validatedTopologyEpoch != -1 {
-		validated = kbin.AppendInt32(nil, v.validatedTopologyEpoch)
+	if e.validatedTopologyEpoch != -1 {
+		validated = kbin.AppendInt32(nil, e.validatedTopologyEpoch)
 	}
 	n := 0
-	for _, s := range [][2]string{{standbysSetting, v.standbys}, {tagsSetting, v.tags}} {
+	for _, s := range [][2]string{{standbysSetting, e.standbys}, {tagsSetting, e.tags}} {
 		if s[1] != "" {
 			n++
 			settings = member.AppendTags(kbin.AppendCompactString(kbin.AppendCompactString(settings, s[0]), s[1]))
@@ -58,19 +58,19 @@ func (v *groupEpoch) AppendTo(b []byte) []byte {
 	if n > 0 {
 		settings = append(kbin.AppendCompactArrayLen(nil, n), settings...)
 	}
-	return member.AppendTags(kbin.AppendInt64(kbin.AppendInt32(b, v.epoch), v.hash), validated, settings)
+	return member.AppendTags(kbin.AppendInt64(kbin.AppendInt32(b, e.epoch), e.hash), validated, settings)
 }
 
 // ReadFrom implements member.Value.
-func (v *groupEpoch) ReadFrom(b *kbin.Reader) {
-	v.epoch, v.hash, v.validatedTopologyEpoch = b.Int32(), b.Int64(), -1
-	member.ReadTags(b, func(in *kbin.Reader) { v.validatedTopologyEpoch = in.Int32() }, func(in *kbin.Reader) {
+func (e *groupEpoch) ReadFrom(b *kbin.Reader) {
+	e.epoch, e.hash, e.validatedTopologyEpoch = b.Int32(), b.Int64(), -1
+	member.ReadTags(b, func(in *kbin.Reader) { e.validatedTopologyEpoch = in.Int32() }, func(in *kbin.Reader) {
 		for n := in.CompactArrayLen(); n > 0 && in.Ok(); n-- {
 			switch name, value := in.CompactString(), in.CompactString(); name {
 			case standbysSetting:
-				v.standbys = value
+				e.standbys = value
 			case tagsSetting:
-				v.tags = value
+				e.tags = value
 			}
 			member.ReadTags(in)
 		}
@@ -90,34 +90,34 @@ type memberMetadata struct {
 }
 
 // AppendTo implements member.Value.
-func (v *memberMetadata) AppendTo(b []byte) []byte {
-	b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, v.instance), v.rack)
-	b = kbin.AppendCompactString(kbin.AppendCompactString(b, v.clientID), v.clientHost)
-	b = kbin.AppendCompactString(kbin.AppendInt32(kbin.AppendInt32(b, v.rebalanceMS), v.topologyEpoch), v.process)
-	if v.endpoint == nil {
+func (m *memberMetadata) AppendTo(b []byte) []byte {
+	b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, m.instance), m.rack)
+	b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.clientID), m.clientHost)
+	b = kbin.AppendCompactString(kbin.AppendInt32(kbin.AppendInt32(b, m.rebalanceMS), m.topologyEpoch), m.process)
+	if m.endpoint == nil {
 		b = kbin.AppendInt8(b, -1)
 	} else {
-		b = member.AppendTags(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), v.endpoint.Host),
-			v.endpoint.Port))
+		b = member.AppendTags(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), m.endpoint.Host),
+			m.endpoint.Port))
 	}
-	b = kbin.AppendCompactArrayLen(b, len(v.tags))
-	for _, t := range v.tags {
+	b = kbin.AppendCompactArrayLen(b, len(m.tags))
+	for _, t := range m.tags {
 		b = member.AppendTags(kbin.AppendCompactString(kbin.AppendCompactString(b, t.Key), t.Value))
 	}
 	return member.AppendTags(b)
 }
 
 // ReadFrom implements member.Value.
-func (v *memberMetadata) ReadFrom(b *kbin.Reader) {
-	v.instance, v.rack = b.CompactNullableString(), b.CompactNullableString()
-	v.clientID, v.clientHost = b.CompactString(), b.CompactString()
-	v.rebalanceMS, v.topologyEpoch, v.process = b.Int32(), b.Int32(), b.CompactString()
+func (m *memberMetadata) ReadFrom(b *kbin.Reader) {
+	m.instance, m.rack = b.CompactNullableString(), b.CompactNullableString()
+	m.clientID, m.clientHost = b.CompactString(), b.CompactString()
+	m.rebalanceMS, m.topologyEpoch, m.process = b.Int32(), b.Int32(), b.CompactString()
 	if b.Int8() == 1 {
-		v.endpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: b.CompactString(), Port: b.Uint16()}
+		m.endpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: b.CompactString(), Port: b.Uint16()}
 		member.ReadTags(b)
 	}
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		v.tags = append(v.tags, kmsg.StreamsGroupHeartbeatRequestClientTag{
+		m.tags = append(m.tags, kmsg.StreamsGroupHeartbeatRequestClientTag{
 			Key: b.CompactString(), Value: b.CompactString(),
 		})
 		member.ReadTags(b)
@@ -126,19 +126,19 @@ func (v *memberMetadata) ReadFrom(b *kbin.Reader) {
 }
 
 // size returns the estimated memory usage in bytes.
-func (v *memberMetadata) size() int64 { return member.MemberOverhead + int64(len(v.AppendTo(nil))) }
+func (m *memberMetadata) size() int64 { return member.MemberOverhead + int64(len(m.AppendTo(nil))) }
 
 // targetAssignment is a member's desired assignment (StreamsGroupTargetAssignmentMemberValue).
 type targetAssignment struct{ tasksByRole }
 
 // AppendTo implements member.Value.
-func (v *targetAssignment) AppendTo(b []byte) []byte {
-	return member.AppendTags(v.tasksByRole.AppendTo(b))
+func (a *targetAssignment) AppendTo(b []byte) []byte {
+	return member.AppendTags(a.tasksByRole.AppendTo(b))
 }
 
 // ReadFrom implements member.Value.
-func (v *targetAssignment) ReadFrom(b *kbin.Reader) {
-	v.tasksByRole = readTasksByRole(b)
+func (a *targetAssignment) ReadFrom(b *kbin.Reader) {
+	a.tasksByRole = readTasksByRole(b)
 	member.ReadTags(b)
 }
 
@@ -153,15 +153,15 @@ type currentAssignment struct {
 }
 
 // AppendTo implements member.Value.
-func (v *currentAssignment) AppendTo(b []byte) []byte {
-	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, v.epoch), v.previousEpoch), int8(v.memberState))
-	return member.AppendTags(v.revoking.AppendTo(v.assigned.AppendTo(b)))
+func (a *currentAssignment) AppendTo(b []byte) []byte {
+	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, a.epoch), a.previousEpoch), int8(a.memberState))
+	return member.AppendTags(a.revoking.AppendTo(a.assigned.AppendTo(b)))
 }
 
 // ReadFrom implements member.Value.
-func (v *currentAssignment) ReadFrom(b *kbin.Reader) {
-	v.epoch, v.previousEpoch, v.memberState = b.Int32(), b.Int32(), member.State(b.Int8())
-	v.assigned, v.revoking = readTasksByRole(b), readTasksByRole(b)
+func (a *currentAssignment) ReadFrom(b *kbin.Reader) {
+	a.epoch, a.previousEpoch, a.memberState = b.Int32(), b.Int32(), member.State(b.Int8())
+	a.assigned, a.revoking = readTasksByRole(b), readTasksByRole(b)
 	member.ReadTags(b)
 }
 

@@ -24,8 +24,8 @@ const unknownOffset = math.MaxInt64
 const taskOffsetBytes = 48
 
 // isCaughtUp reports whether both offsets are known and differ by at most lag.
-func (s taskOffset) isCaughtUp(lag int64) bool {
-	return s.offset != unknownOffset && s.end != unknownOffset && s.end-s.offset <= lag
+func (o taskOffset) isCaughtUp(lag int64) bool {
+	return o.offset != unknownOffset && o.end != unknownOffset && o.end-o.offset <= lag
 }
 
 // offsetReporting records whether a member reports task offsets.

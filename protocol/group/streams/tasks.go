@@ -129,8 +129,8 @@ const (
 // tasksByRole holds a member's tasks, indexed by role.
 type tasksByRole [numRoles]taskSet
 
-func (w tasksByRole) AppendTo(b []byte) []byte {
-	for _, s := range w {
+func (r tasksByRole) AppendTo(b []byte) []byte {
+	for _, s := range r {
 		b = s.AppendTo(b)
 	}
 	return b
@@ -161,46 +161,46 @@ func reportedTasks(r *kmsg.StreamsGroupHeartbeatRequest) *tasksByRole {
 	return &w
 }
 
-// isDisjointFrom reports whether w is non-nil and shares no task with other in the same role.
-func (w *tasksByRole) isDisjointFrom(other tasksByRole) bool {
-	if w == nil {
+// isDisjointFrom reports whether r is non-nil and shares no task with other in the same role.
+func (r *tasksByRole) isDisjointFrom(other tasksByRole) bool {
+	if r == nil {
 		return false
 	}
 	for role := range other {
-		if both, _ := other[role].splitBy(w[role]); len(both) > 0 {
+		if both, _ := other[role].splitBy(r[role]); len(both) > 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// isSubsetOf reports whether w is non-nil and contained in other for each role.
-func (w *tasksByRole) isSubsetOf(other tasksByRole) bool {
-	if w == nil {
+// isSubsetOf reports whether r is non-nil and contained in other for each role.
+func (r *tasksByRole) isSubsetOf(other tasksByRole) bool {
+	if r == nil {
 		return false
 	}
 	for role := range other {
-		if _, extra := w[role].splitBy(other[role]); len(extra) > 0 {
+		if _, extra := r[role].splitBy(other[role]); len(extra) > 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// splitBy returns, for each role, the intersection of w and other and the remainder of w.
-func (w tasksByRole) splitBy(other tasksByRole) (in, out tasksByRole) {
-	for role := range w {
-		in[role], out[role] = w[role].splitBy(other[role])
+// splitBy returns, for each role, the intersection of r and other and the remainder of r.
+func (r tasksByRole) splitBy(other tasksByRole) (in, out tasksByRole) {
+	for role := range r {
+		in[role], out[role] = r[role].splitBy(other[role])
 	}
 	return in, out
 }
 
 // splitRoleChanges separates the standby and warm-up tasks that appear in other, in any role, from
-// the rest of w.
-func (w tasksByRole) splitRoleChanges(other tasksByRole) (roleChanges, rest tasksByRole) {
-	rest[active] = w[active]
+// the rest of r.
+func (r tasksByRole) splitRoleChanges(other tasksByRole) (roleChanges, rest tasksByRole) {
+	rest[active] = r[active]
 	for role := standby; role < numRoles; role++ {
-		for _, t := range w[role] {
+		for _, t := range r[role] {
 			if other.roleOf(t.task) != numRoles {
 				roleChanges[role] = append(roleChanges[role], t)
 			} else {
@@ -211,9 +211,9 @@ func (w tasksByRole) splitRoleChanges(other tasksByRole) (roleChanges, rest task
 	return roleChanges, rest
 }
 
-// roleOf returns the role of t, or numRoles if w does not contain it.
-func (w tasksByRole) roleOf(t task) int {
-	for role, s := range w {
+// roleOf returns the role of t, or numRoles if r does not contain it.
+func (r tasksByRole) roleOf(t task) int {
+	for role, s := range r {
 		if _, in := s.find(t); in {
 			return role
 		}
@@ -222,35 +222,35 @@ func (w tasksByRole) roleOf(t task) int {
 }
 
 // withoutActive returns only the standby and warm-up tasks.
-func (w tasksByRole) withoutActive() tasksByRole {
-	w[active] = nil
-	return w
+func (r tasksByRole) withoutActive() tasksByRole {
+	r[active] = nil
+	return r
 }
 
-// withChanges returns a copy of w with tasks added and removed. Either argument may be nil.
-func (w tasksByRole) withChanges(added, removed *tasksByRole) tasksByRole {
-	for role := range w {
+// withChanges returns a copy of r with tasks added and removed. Either argument may be nil.
+func (r tasksByRole) withChanges(added, removed *tasksByRole) tasksByRole {
+	for role := range r {
 		if removed != nil {
-			_, w[role] = w[role].splitBy(newTaskSet(removed[role]))
+			_, r[role] = r[role].splitBy(newTaskSet(removed[role]))
 		}
 		if added != nil {
-			w[role] = newTaskSet(slices.Concat(w[role], added[role]))
+			r[role] = newTaskSet(slices.Concat(r[role], added[role]))
 		}
 	}
-	return w
+	return r
 }
 
-func (w tasksByRole) len() (n int) {
-	for _, s := range w {
+func (r tasksByRole) len() (n int) {
+	for _, s := range r {
 		n += len(s)
 	}
 	return n
 }
 
-// equal reports whether w and o have the same tasks, ignoring assignment epochs.
-func (w tasksByRole) equal(o tasksByRole) bool {
-	for role := range w {
-		if !slices.EqualFunc(w[role], o[role], func(a, b assignedTask) bool { return a.task == b.task }) {
+// equal reports whether r and o have the same tasks, ignoring assignment epochs.
+func (r tasksByRole) equal(o tasksByRole) bool {
+	for role := range r {
+		if !slices.EqualFunc(r[role], o[role], func(a, b assignedTask) bool { return a.task == b.task }) {
 			return false
 		}
 	}
@@ -262,4 +262,4 @@ func (w tasksByRole) equal(o tasksByRole) bool {
 const taskBytes = 6 * 32
 
 // size returns the estimated memory usage in bytes.
-func (w tasksByRole) size() int64 { return 32 * int64(w.len()) }
+func (r tasksByRole) size() int64 { return 32 * int64(r.len()) }

@@ -34,12 +34,12 @@ const (
 	checksAfterMiss        = 64
 )
 
-func (d *ResidencySampler) shouldCheck() bool {
-	if d.forcedChecks.Load() > 0 {
-		d.forcedChecks.Add(-1)
+func (s *ResidencySampler) shouldCheck() bool {
+	if s.forcedChecks.Load() > 0 {
+		s.forcedChecks.Add(-1)
 		return true
 	}
-	return d.reads.Add(1)%residencyCheckInterval == 1
+	return s.reads.Add(1)%residencyCheckInterval == 1
 }
 
 // NewMmapReader returns a reader for one read operation on db.

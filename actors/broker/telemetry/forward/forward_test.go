@@ -33,11 +33,11 @@ type fakeCollector struct {
 	received chan receivedExport
 }
 
-func (s fakeCollector) Export(
+func (c fakeCollector) Export(
 	ctx context.Context, r *collector.ExportMetricsServiceRequest,
 ) (*collector.ExportMetricsServiceResponse, error) {
 	in, _ := metadata.FromIncomingContext(ctx)
-	s.received <- receivedExport{in.Get("key")[0], &metrics.MetricsData{ResourceMetrics: r.ResourceMetrics}}
+	c.received <- receivedExport{in.Get("key")[0], &metrics.MetricsData{ResourceMetrics: r.ResourceMetrics}}
 	return &collector.ExportMetricsServiceResponse{}, nil
 }
 

@@ -131,24 +131,24 @@ func addClientAttributes(data []byte, attrs []clientmetrics.Attribute) ([]byte, 
 	return s.out, nil
 }
 
-func (s *resourceAnnotator) addResourceMetrics(b []byte) {
-	resource, scopes, rest := splitResourceMetrics(b, s.attrs)
-	if !bytes.Equal(s.resource, resource) || !bytes.Equal(s.rest, rest) {
-		s.flush()
-		s.resource, s.rest = resource, rest
+func (a *resourceAnnotator) addResourceMetrics(b []byte) {
+	resource, scopes, rest := splitResourceMetrics(b, a.attrs)
+	if !bytes.Equal(a.resource, resource) || !bytes.Equal(a.rest, rest) {
+		a.flush()
+		a.resource, a.rest = resource, rest
 	}
-	s.scopes = append(s.scopes, scopes...)
+	a.scopes = append(a.scopes, scopes...)
 }
 
-func (s *resourceAnnotator) flush() {
-	if len(s.scopes) == 0 {
+func (a *resourceAnnotator) flush() {
+	if len(a.scopes) == 0 {
 		return
 	}
 	current := protowire.AppendTag(nil, fieldResource, protowire.BytesType)
-	current = protowire.AppendBytes(current, slices.Concat(s.resource, s.encodedAttrs))
-	s.out = protowire.AppendTag(s.out, fieldResourceMetrics, protowire.BytesType)
-	s.out = protowire.AppendBytes(s.out, slices.Concat(current, s.scopes, s.rest))
-	s.scopes = s.scopes[:0]
+	current = protowire.AppendBytes(current, slices.Concat(a.resource, a.encodedAttrs))
+	a.out = protowire.AppendTag(a.out, fieldResourceMetrics, protowire.BytesType)
+	a.out = protowire.AppendBytes(a.out, slices.Concat(current, a.scopes, a.rest))
+	a.scopes = a.scopes[:0]
 }
 
 // splitResourceMetrics splits a ResourceMetrics message into its resource, without attributes named

@@ -23,21 +23,21 @@ type ClusterStatus struct {
 }
 
 // Cluster returns the cluster status from the supervisor on the metadata leader.
-func (o *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
+func (ctl *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 	s := ClusterStatus{
-		ClusterID:  o.nodeCtx.Image().ClusterID,
-		MetaLeader: o.nodeCtx.MetaLeader(),
-		Lost:       o.ReplicaMgr.Lost(),
+		ClusterID:  ctl.nodeCtx.Image().ClusterID,
+		MetaLeader: ctl.nodeCtx.MetaLeader(),
+		Lost:       ctl.ReplicaMgr.Lost(),
 	}
-	err := o.nodeCtx.WaitUntil(ctx, o.Leaders.Updates(), func() bool { return o.nodeCtx.MetaLeader() >= 0 })
+	err := ctl.nodeCtx.WaitUntil(ctx, ctl.Leaders.Updates(), func() bool { return ctl.nodeCtx.MetaLeader() >= 0 })
 	if err != nil {
 		return s, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
 	}
-	leader := o.nodeCtx.MetaLeader()
-	if leader == o.nodeCtx.ID {
-		s.Status, err = o.Placer.handlePlan(leader, rpc.Empty{})
+	leader := ctl.nodeCtx.MetaLeader()
+	if leader == ctl.nodeCtx.ID {
+		s.Status, err = ctl.Placer.handlePlan(leader, rpc.Empty{})
 	} else {
-		s.Status, err = planRPC.Call(ctx, o.nodeCtx.Transport, leader, rpc.Empty{})
+		s.Status, err = planRPC.Call(ctx, ctl.nodeCtx.Transport, leader, rpc.Empty{})
 	}
 	if err == nil {
 		s.MetaLeader = leader
@@ -56,15 +56,15 @@ type Replacement struct {
 }
 
 // PlanReplacement returns the effects of declaring a node's disk lost, without applying them.
-func (o *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) {
-	image := o.nodeCtx.Image()
+func (ctl *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) {
+	image := ctl.nodeCtx.Image()
 	node := image.Nodes[id]
 	if node == nil {
 		return Replacement{}, protocol.Errorf(kerr.BrokerIDNotRegistered, "node %d does not exist in the cluster", id)
 	}
 	r := Replacement{Consequences: []string{}, Incarnation: node.Incarnation, Draining: node.State == metadata.Draining}
 	if !image.IsRetired(id, node.Incarnation) {
-		if len(image.RetiredIncarnations[id]) > 0 && o.nodeCtx.Alive(id) { // probably a repeated request
+		if len(image.RetiredIncarnations[id]) > 0 && ctl.nodeCtx.Alive(id) { // probably a repeated request
 			r.Consequences = append(r.Consequences,
 				fmt.Sprintf("node %d has rejoined with a new disk since it was declared lost: the new disk would "+
 					"be declared lost too", id))
@@ -76,6 +76,6 @@ func (o *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) {
 
 // SetMaintenance enables or disables maintenance mode. A node in maintenance transfers its
 // leaderships away and receives no new ones.
-func (o *Controller) SetMaintenance(ctx context.Context, id metadata.NodeID, on bool) error {
-	return o.Metadata.Commit(ctx, metadata.Command{SetMaintenance: &metadata.SetMaintenance{Node: id, On: on}})
+func (ctl *Controller) SetMaintenance(ctx context.Context, id metadata.NodeID, on bool) error {
+	return ctl.Metadata.Commit(ctx, metadata.Command{SetMaintenance: &metadata.SetMaintenance{Node: id, On: on}})
 }

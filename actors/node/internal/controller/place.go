@@ -24,34 +24,34 @@ type placeRequest struct {
 
 // Place sends r to the supervisor on the metadata leader, which selects the nodes and commits the resulting command.
 // Results, errors and retries are the same as for Submit.
-func (o *Placer) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	return o.Metadata.RetryOnLeader(ctx, func() (outcome, error) { return o.placeOnce(ctx, r) })
+func (pl *Placer) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return pl.Metadata.RetryOnLeader(ctx, func() (outcome, error) { return pl.placeOnce(ctx, r) })
 }
 
 // placeOnce sends r to the current metadata leader.
-func (o *Placer) placeOnce(ctx context.Context, r supervisor.Request) (outcome, error) {
-	switch leader := o.nodeCtx.MetaLeader(); leader {
+func (pl *Placer) placeOnce(ctx context.Context, r supervisor.Request) (outcome, error) {
+	switch leader := pl.nodeCtx.MetaLeader(); leader {
 	case -1:
 		return outcome{}, metaclient.ErrNoLeader
-	case o.nodeCtx.ID:
-		return o.Metadata.AwaitOutcome(ctx, func(done func(outcome)) { o.placeAsLeader(ctx, r, done) })
+	case pl.nodeCtx.ID:
+		return pl.Metadata.AwaitOutcome(ctx, func(done func(outcome)) { pl.placeAsLeader(ctx, r, done) })
 	default:
 		// Reject an oversized topic configuration here, because a transport error would be reported as a timeout.
 		if _, err := (&metadata.Command{CreateTopic: r.CreateTopic}).Encode(); err != nil {
 			return failedOutcome(err), nil
 		}
-		return placeRPC.Call(ctx, o.nodeCtx.Transport, leader, placeRequest{r, metadata.CallerOf(ctx)})
+		return placeRPC.Call(ctx, pl.nodeCtx.Transport, leader, placeRequest{r, metadata.CallerOf(ctx)})
 	}
 }
 
-func (o *Placer) handlePlace(_ metadata.NodeID, r placeRequest, reply func(outcome, error)) {
-	o.placeAsLeader(metadata.WithCaller(o.nodeCtx.Context, r.Caller), r.Request, func(got outcome) { reply(got, nil) })
+func (pl *Placer) handlePlace(_ metadata.NodeID, r placeRequest, reply func(outcome, error)) {
+	pl.placeAsLeader(metadata.WithCaller(pl.nodeCtx.Context, r.Caller), r.Request, func(got outcome) { reply(got, nil) })
 }
 
 // placeAsLeader places r and proposes the command to the local metadata replica. It does not block.
-func (o *Placer) placeAsLeader(ctx context.Context, r supervisor.Request, done func(outcome)) {
-	actor := o.supervisor.Load()
-	if actor == nil || !o.nodeCtx.IsMetaLeader() { // IsMetaLeader is false until a new leader's image is current
+func (pl *Placer) placeAsLeader(ctx context.Context, r supervisor.Request, done func(outcome)) {
+	actor := pl.supervisor.Load()
+	if actor == nil || !pl.nodeCtx.IsMetaLeader() { // IsMetaLeader is false until a new leader's image is current
 		done(outcome{NotLeader: true})
 		return
 	}
@@ -68,7 +68,7 @@ func (o *Placer) placeAsLeader(ctx context.Context, r supervisor.Request, done f
 		case ctx.Err() != nil: // the request expired in the mailbox, or the node is stopping
 			finish(outcome{NotLeader: true})
 		default:
-			o.Metadata.Propose(c, len(body), finish)
+			pl.Metadata.Propose(c, len(body), finish)
 		}
 	})
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // Promote turns the partition's read-only replica on the given node into an additional voter.
-func (o *Controller) Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error {
-	p := o.nodeCtx.Image().Partition(topic, partition)
+func (ctl *Controller) Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error {
+	p := ctl.nodeCtx.Image().Partition(topic, partition)
 	if p == nil {
 		return errNoTopic(topic)
 	}
@@ -31,7 +31,7 @@ func (o *Controller) Promote(ctx context.Context, topic string, partition int32,
 	if !found {
 		return protocol.Errorf(kerr.InvalidRequest, "%s-%d has no read-only replica on node %d", topic, partition, node)
 	}
-	return o.Metadata.Commit(ctx, metadata.Command{AlterReplicas: &c})
+	return ctl.Metadata.Commit(ctx, metadata.Command{AlterReplicas: &c})
 }
 
 func errNoTopic(topic string) error {
@@ -52,22 +52,22 @@ type ReplicaStatus struct {
 }
 
 // Topic returns the status of a topic's replicas, ordered by partition and leader preference.
-func (o *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus, error) {
-	t := o.nodeCtx.Image().Topics[topic]
+func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus, error) {
+	t := ctl.nodeCtx.Image().Topics[topic]
 	if t == nil {
 		return nil, errNoTopic(topic)
 	}
 	all := []ReplicaStatus{}
 	for _, p := range t.Partitions {
-		l := o.Leaders.LeaderOf(p.RaftGroup)
-		s, _ := o.Quorums.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
+		l := ctl.Leaders.LeaderOf(p.RaftGroup)
+		s, _ := ctl.Quorums.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
 		for _, r := range p.Replicas {
 			status := ReplicaStatus{
 				Partition: p.Index,
 				Node:      r.Node,
 				Replica:   r.ID,
 				Role:      "voter",
-				Up:        o.nodeCtx.Alive(r.Node),
+				Up:        ctl.nodeCtx.Alive(r.Node),
 				Pending:   r.Pending,
 				Lag:       -1,
 			}

@@ -24,20 +24,20 @@ import (
 // down and all other nodes must be up. lost may be empty, because live nodes can also lose
 // replicas. If a live node has lost its metadata replica, the plan covers only the metadata, and
 // the partitions need a second plan.
-func (o *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID) (recovery.Plan, error) {
-	survivors, err := o.ReplicaMgr.Survivors()
+func (ctl *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID) (recovery.Plan, error) {
+	survivors, err := ctl.ReplicaMgr.Survivors()
 	if err != nil {
-		return recovery.Plan{}, fmt.Errorf("list surviving replicas on node %d: %w", o.nodeCtx.ID, err)
+		return recovery.Plan{}, fmt.Errorf("list surviving replicas on node %d: %w", ctl.nodeCtx.ID, err)
 	}
-	image := o.nodeCtx.Image() // read after Survivors: just after startup the image lacks nodes
-	if slices.Contains(lost, o.nodeCtx.ID) {
+	image := ctl.nodeCtx.Image() // read after Survivors: just after startup the image lacks nodes
+	if slices.Contains(lost, ctl.nodeCtx.ID) {
 		return recovery.Plan{}, invalidRequestf("node %d is serving this request and cannot be listed as lost",
-			o.nodeCtx.ID)
+			ctl.nodeCtx.ID)
 	}
-	if lost, err = validateLostNodes(image, lost, o.nodeCtx.Alive); err != nil {
+	if lost, err = validateLostNodes(image, lost, ctl.nodeCtx.Alive); err != nil {
 		return recovery.Plan{}, err
 	}
-	remote, withoutMeta, err := o.collectSurvivors(ctx, image, lost)
+	remote, withoutMeta, err := ctl.collectSurvivors(ctx, image, lost)
 	if err != nil {
 		return recovery.Plan{}, err
 	}
@@ -61,14 +61,14 @@ func invalidRequestf(format string, args ...any) error {
 
 // collectSurvivors queries all peers that are not lost for their replicas. withoutMeta lists the
 // live nodes that have lost their metadata replica.
-func (o *Controller) collectSurvivors(
+func (ctl *Controller) collectSurvivors(
 	ctx context.Context, image *metadata.Image, lost []metadata.NodeID,
 ) (survivors []recovery.Survivor, withoutMeta []metadata.NodeID, _ error) {
 	for id := range image.Nodes {
-		if id == o.nodeCtx.ID || slices.Contains(lost, id) {
+		if id == ctl.nodeCtx.ID || slices.Contains(lost, id) {
 			continue
 		}
-		remote, err := replicamgr.SurvivorsRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
+		remote, err := replicamgr.SurvivorsRPC.Call(ctx, ctl.nodeCtx.Transport, id, rpc.Empty{})
 		switch {
 		case err == nil && !slices.ContainsFunc(remote, isInitializedMetaReplica):
 			return nil, nil,
@@ -80,7 +80,7 @@ func (o *Controller) collectSurvivors(
 			return nil, nil,
 				invalidRequestf("node %d is unreachable but not listed as lost: start it, because it may have the "+
 					"latest data, or list it as lost (%v)", id, err)
-		case o.hasLostMetadata(ctx, id):
+		case ctl.hasLostMetadata(ctx, id):
 			withoutMeta = append(withoutMeta, id)
 		default:
 			return nil, nil,
@@ -97,8 +97,8 @@ func isInitializedMetaReplica(s recovery.Survivor) bool {
 	return s.RaftGroup == metadata.MetaRaftGroup && !s.IsBlank()
 }
 
-func (o *Controller) hasLostMetadata(ctx context.Context, id metadata.NodeID) bool {
-	lost, err := replicamgr.MetaLostRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
+func (ctl *Controller) hasLostMetadata(ctx context.Context, id metadata.NodeID) bool {
+	lost, err := replicamgr.MetaLostRPC.Call(ctx, ctl.nodeCtx.Transport, id, rpc.Empty{})
 	return err == nil && lost
 }
 
@@ -128,8 +128,8 @@ func validateLostNodes(
 // Recover executes the recovery plan if its ID still matches id, the plan that the operator
 // reviewed. Execution continues after ctx is done, because a partial recovery could readmit the
 // lost nodes.
-func (o *Controller) Recover(ctx context.Context, lost []metadata.NodeID, id string) (recovery.Plan, error) {
-	p, err := o.PlanRecovery(ctx, lost)
+func (ctl *Controller) Recover(ctx context.Context, lost []metadata.NodeID, id string) (recovery.Plan, error) {
+	p, err := ctl.PlanRecovery(ctx, lost)
 	switch {
 	case err != nil:
 		return p, err
@@ -139,7 +139,7 @@ func (o *Controller) Recover(ctx context.Context, lost []metadata.NodeID, id str
 		return p, protocol.Errorf(kerr.InvalidRequest,
 			"cluster state changed since the plan was created: review the plan again")
 	}
-	return p, o.runRecovery(ctx, p, o.Metadata.Submit)
+	return p, ctl.runRecovery(ctx, p, ctl.Metadata.Submit)
 }
 
 const (
@@ -153,25 +153,25 @@ const (
 type submitFunc func(context.Context, metadata.Command) (metadata.Result, error)
 
 // runRecovery executes the plan in a background task and waits until it finishes or ctx is done.
-func (o *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit submitFunc) error {
-	if !o.recovering.CompareAndSwap(false, true) {
+func (ctl *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit submitFunc) error {
+	if !ctl.recovering.CompareAndSwap(false, true) {
 		return protocol.Errorf(kerr.InvalidRequest, "a recovery is already in progress: review the plan again later")
 	}
 	var failed error
 	done := make(chan struct{})
-	if !o.nodeCtx.StartTask(func() {
+	if !ctl.nodeCtx.StartTask(func() {
 		defer close(done)
-		defer o.recovering.Store(false)
-		timeoutCtx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context,
+		defer ctl.recovering.Store(false)
+		timeoutCtx, cancel := ctl.nodeCtx.Timeout(ctl.nodeCtx.Context,
 			baseRecoveryTimeout+time.Duration(len(p.Steps))*recoveryTimeoutPerGroup)
 		defer cancel()
-		if failed = o.executePlan(timeoutCtx, p, submit); failed != nil {
-			o.nodeCtx.Log.Error("recovery incomplete", "error", failed)
+		if failed = ctl.executePlan(timeoutCtx, p, submit); failed != nil {
+			ctl.nodeCtx.Log.Error("recovery incomplete", "error", failed)
 		}
 	}) {
 		return nodectx.ErrStopping
 	}
-	if o.nodeCtx.Wait(actors.Forever, done, ctx.Done()) != 0 {
+	if ctl.nodeCtx.Wait(actors.Forever, done, ctx.Done()) != 0 {
 		return protocol.Errorf(kerr.RequestTimedOut,
 			"timed out waiting for the recovery, which continues in the background: review the plan again later")
 	}
@@ -181,20 +181,20 @@ func (o *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit su
 // executePlan recovers the metadata Raft group, records the lost disks, and then recovers the
 // partitions. If the record came last and failed, a retry would find nothing to recover and never
 // write it. A failure after the record can be retried.
-func (o *Controller) executePlan(ctx context.Context, p recovery.Plan, submit submitFunc) error {
-	steps, r := p.Steps, o.newRecoveryRecord(p)
+func (ctl *Controller) executePlan(ctx context.Context, p recovery.Plan, submit submitFunc) error {
+	steps, r := p.Steps, ctl.newRecoveryRecord(p)
 	if steps[0].RaftGroup == metadata.MetaRaftGroup {
-		if err := o.recoverMeta(ctx, steps[0], r); err != nil {
+		if err := ctl.recoverMeta(ctx, steps[0], r); err != nil {
 			return fmt.Errorf("metadata recovery failed; no partition was attempted: %w", err)
 		}
 		steps = steps[1:]
 	}
-	if err := o.commitRecoveryRecord(ctx, r, submit); err != nil {
+	if err := ctl.commitRecoveryRecord(ctx, r, submit); err != nil {
 		return fmt.Errorf("failed to record the recovery; no partition was attempted: %w", err)
 	}
 	var failed []string
 	for _, s := range steps {
-		if err := o.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
+		if err := ctl.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
 			failed = append(failed, fmt.Sprintf("%s: %v", s.Name, err))
 		}
 	}
@@ -210,24 +210,24 @@ const recoveryRecordTimeout = 10 * time.Second
 
 // recoverMeta forces recovery of the metadata Raft group and appends the recovery record in the
 // same step, so that the lost nodes are removed and marked lost atomically.
-func (o *Controller) recoverMeta(ctx context.Context, s recovery.Step, r metadata.Recovery) error {
+func (ctl *Controller) recoverMeta(ctx context.Context, s recovery.Step, r metadata.Recovery) error {
 	data, err := (&metadata.Command{RecordRecovery: &metadata.RecordRecovery{Recovery: r}}).Encode()
 	if err != nil {
 		return err
 	}
 	s.ExtraCommands = [][]byte{data}
-	if err := o.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
+	if err := ctl.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
 		return err
 	}
-	if err := o.nodeCtx.WaitUntil(ctx, o.Leaders.Updates(),
-		func() bool { return o.nodeCtx.MetaLeader() >= 0 }); err != nil {
+	if err := ctl.nodeCtx.WaitUntil(ctx, ctl.Leaders.Updates(),
+		func() bool { return ctl.nodeCtx.MetaLeader() >= 0 }); err != nil {
 		return err
 	}
-	timeoutCtx, cancel := o.nodeCtx.Timeout(ctx, recoveryRecordTimeout)
+	timeoutCtx, cancel := ctl.nodeCtx.Timeout(ctx, recoveryRecordTimeout)
 	defer cancel()
 	// On timeout, commitRecoveryRecord submits the record.
-	_ = o.nodeCtx.WaitUntil(timeoutCtx, &o.nodeCtx.ImageChanged, func() bool {
-		return hasRecoveryRecord(o.nodeCtx.Image(), r)
+	_ = ctl.nodeCtx.WaitUntil(timeoutCtx, &ctl.nodeCtx.ImageChanged, func() bool {
+		return hasRecoveryRecord(ctl.nodeCtx.Image(), r)
 	})
 	return nil
 }
@@ -240,8 +240,8 @@ func hasRecoveryRecord(i *metadata.Image, r metadata.Recovery) bool {
 }
 
 // newRecoveryRecord returns the metadata record for a plan.
-func (o *Controller) newRecoveryRecord(p recovery.Plan) metadata.Recovery {
-	r := metadata.Recovery{At: o.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Unrecoverable: p.Unrecoverable}
+func (ctl *Controller) newRecoveryRecord(p recovery.Plan) metadata.Recovery {
+	r := metadata.Recovery{At: ctl.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Unrecoverable: p.Unrecoverable}
 	for _, s := range p.Steps {
 		r.RaftGroups = append(r.RaftGroups, metadata.RecoveredRaftGroup{
 			RaftGroup: s.RaftGroup, Name: s.Name, Node: s.Node, HighWatermark: s.HighWatermark,
@@ -255,8 +255,8 @@ const recordRetryInterval = 50 * time.Millisecond
 
 // commitRecoveryRecord commits r, which permanently bans the lost disks. It retries after an
 // unknown outcome, because a duplicate record is safer than a missing one.
-func (o *Controller) commitRecoveryRecord(ctx context.Context, r metadata.Recovery, submit submitFunc) error {
-	for !hasRecoveryRecord(o.nodeCtx.Image(), r) {
+func (ctl *Controller) commitRecoveryRecord(ctx context.Context, r metadata.Recovery, submit submitFunc) error {
+	for !hasRecoveryRecord(ctl.nodeCtx.Image(), r) {
 		result, err := submit(ctx, metadata.Command{RecordRecovery: &metadata.RecordRecovery{Recovery: r}})
 		switch {
 		case err == nil && result.Err != nil:
@@ -264,7 +264,7 @@ func (o *Controller) commitRecoveryRecord(ctx context.Context, r metadata.Recove
 		case err == nil || ctx.Err() != nil:
 			return err
 		}
-		o.nodeCtx.Sleep(recordRetryInterval)
+		ctl.nodeCtx.Sleep(recordRetryInterval)
 	}
 	return nil
 }

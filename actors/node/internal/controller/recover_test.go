@@ -97,8 +97,8 @@ type crashingReplicaManager struct {
 	log [][]byte // entries appended by the recovery step
 }
 
-func (b *crashingReplicaManager) ForceRecovery(_ context.Context, s recovery.Step) error {
-	b.log = s.ExtraCommands
+func (m *crashingReplicaManager) ForceRecovery(_ context.Context, s recovery.Step) error {
+	m.log = s.ExtraCommands
 	return errors.New("the node is gone")
 }
 
@@ -156,11 +156,11 @@ type fakeSurvivors struct {
 	down          metadata.NodeID
 }
 
-func (l *fakeSurvivors) Survivors() ([]recovery.Survivor, error) { return l.local, nil }
-func (l *fakeSurvivors) Up(n metadata.NodeID) bool               { return n != l.down }
+func (s *fakeSurvivors) Survivors() ([]recovery.Survivor, error) { return s.local, nil }
+func (s *fakeSurvivors) Up(n metadata.NodeID) bool               { return n != s.down }
 
-func (l *fakeSurvivors) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
-	return json.Marshal(l.remote)
+func (s *fakeSurvivors) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
+	return json.Marshal(s.remote)
 }
 
 // onlyMeta returns the survivor list of a node that has only a metadata replica.
@@ -261,7 +261,7 @@ func TestPlanRecoveryForLostReplicaOnLiveNode(t *testing.T) {
 // metaLostPeer simulates a peer that has lost only its metadata replica.
 type metaLostPeer struct{ fakeSurvivors }
 
-func (b *metaLostPeer) Call(_ context.Context, _ metadata.NodeID, method string, _ []byte) ([]byte, error) {
+func (p *metaLostPeer) Call(_ context.Context, _ metadata.NodeID, method string, _ []byte) ([]byte, error) {
 	if method == replicamgr.MetaLostRPC.Name {
 		return []byte("true"), nil
 	}

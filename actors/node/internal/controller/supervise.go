@@ -43,22 +43,22 @@ func NewPlacer(nodeCtx *nodectx.Node, o PlacerOptions) *Placer {
 }
 
 // RegisterRPCs registers the supervisor's RPC handlers.
-func (o *Placer) RegisterRPCs(t *rpc.Registry) {
-	placeRPC.HandleAsync(t, o.handlePlace)
-	movesRPC.Handle(t, o.handleMoves)
-	planRPC.Handle(t, o.handlePlan)
+func (pl *Placer) RegisterRPCs(t *rpc.Registry) {
+	placeRPC.HandleAsync(t, pl.handlePlace)
+	movesRPC.Handle(t, pl.handleMoves)
+	planRPC.Handle(t, pl.handlePlan)
 }
 
 // Supervise runs the supervisor actor until the node stops.
-func (o *Placer) Supervise() {
-	actor, err := supervisor.Spawn(o.Host, supervisorNode{o.nodeCtx, o}, o.nodeCtx.Log)
+func (pl *Placer) Supervise() {
+	actor, err := supervisor.Spawn(pl.Host, supervisorNode{pl.nodeCtx, pl}, pl.nodeCtx.Log)
 	if err != nil {
-		o.nodeCtx.FatalUnlessStopping(err)
+		pl.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
-	o.supervisor.Store(actor)
-	o.nodeCtx.Every(supervisor.TickInterval, func(time.Time) { actor.Tick() })
-	actors.AwaitAll(o.nodeCtx, actor.Stop)
+	pl.supervisor.Store(actor)
+	pl.nodeCtx.Every(supervisor.TickInterval, func(time.Time) { actor.Tick() })
+	actors.AwaitAll(pl.nodeCtx, actor.Stop)
 }
 
 // supervisorNode implements supervisor.Node.
@@ -89,18 +89,18 @@ func (n supervisorNode) Commit(c metadata.Command) (metadata.Result, error) {
 }
 
 // collectMoveReports collects reassignment progress from this node and all connected peers.
-func (o *Placer) collectMoveReports() []supervisor.Report {
+func (pl *Placer) collectMoveReports() []supervisor.Report {
 	var mu sync.Mutex
-	reports, _ := o.handleMoves(o.nodeCtx.ID, rpc.Empty{})
+	reports, _ := pl.handleMoves(pl.nodeCtx.ID, rpc.Empty{})
 	var calls []func()
-	for _, peer := range o.nodeCtx.Peers() {
-		if !o.nodeCtx.Transport.Up(peer) {
+	for _, peer := range pl.nodeCtx.Peers() {
+		if !pl.nodeCtx.Transport.Up(peer) {
 			continue
 		}
 		calls = append(calls, func() {
-			ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, movesTimeout)
+			ctx, cancel := pl.nodeCtx.Timeout(pl.nodeCtx.Context, movesTimeout)
 			defer cancel()
-			resp, err := movesRPC.Call(ctx, o.nodeCtx.Transport, peer, rpc.Empty{})
+			resp, err := movesRPC.Call(ctx, pl.nodeCtx.Transport, peer, rpc.Empty{})
 			if err != nil {
 				return
 			}
@@ -109,7 +109,7 @@ func (o *Placer) collectMoveReports() []supervisor.Report {
 			reports = append(reports, resp...)
 		})
 	}
-	actors.RunConcurrently(o.nodeCtx, calls...)
+	actors.RunConcurrently(pl.nodeCtx, calls...)
 	return reports
 }
 
@@ -119,9 +119,9 @@ var movesRPC = rpc.Method[rpc.Empty, []supervisor.Report]{Name: "moves"}
 // handleMoves reports the size and membership change progress of each locally led Raft group. It
 // also reports the progress of local replicas that are receiving a full log, which their leaders
 // cannot see until it completes.
-func (o *Placer) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
+func (pl *Placer) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
 	reports := []supervisor.Report{}
-	for _, ref := range o.Replicas.All() {
+	for _, ref := range pl.Replicas.All() {
 		raftGroup := ref.RaftGroup
 		if ref.View().Role != replica.Leader {
 			if g := ref.Membership(); g != nil && g.ReceivedIndex > 0 {
@@ -147,9 +147,9 @@ func (o *Placer) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, e
 // planRPC requests the supervisor's status from the metadata leader.
 var planRPC = rpc.Method[rpc.Empty, supervisor.Status]{Name: "plan"}
 
-func (o *Placer) handlePlan(metadata.NodeID, rpc.Empty) (supervisor.Status, error) {
+func (pl *Placer) handlePlan(metadata.NodeID, rpc.Empty) (supervisor.Status, error) {
 	var s *supervisor.Status
-	if actor := o.supervisor.Load(); actor != nil {
+	if actor := pl.supervisor.Load(); actor != nil {
 		s = actor.Status()
 	}
 	if s == nil {

@@ -75,11 +75,11 @@ type summary struct {
 
 type summaries map[event]*summary
 
-func (all summaries) add(e event, p *metadata.Partition, duration time.Duration) *summary {
-	if all[e] == nil {
-		all[e] = &summary{nodes: map[string][]int32{}}
+func (sums summaries) add(e event, p *metadata.Partition, duration time.Duration) *summary {
+	if sums[e] == nil {
+		sums[e] = &summary{nodes: map[string][]int32{}}
 	}
-	s := all[e]
+	s := sums[e]
 	if p.RaftGroup != metadata.MetaRaftGroup {
 		s.partitions = append(s.partitions, p)
 	}
@@ -97,19 +97,19 @@ func (s *summary) addNodes(attr string, ids ...int32) *summary {
 }
 
 // Observe logs the changes since the previous call, and reports whether all partitions are healthy.
-func (t *Partitions) Observe(log *slog.Logger, now time.Time, view health.Snapshot) (allHealthy bool) {
-	if t.states == nil {
-		t.states = map[storage.RaftGroupID]*partitionState{}
+func (parts *Partitions) Observe(log *slog.Logger, now time.Time, view health.Snapshot) (allHealthy bool) {
+	if parts.states == nil {
+		parts.states = map[storage.RaftGroupID]*partitionState{}
 	}
-	maps.DeleteFunc(t.states, func(id storage.RaftGroupID, _ *partitionState) bool {
+	maps.DeleteFunc(parts.states, func(id storage.RaftGroupID, _ *partitionState) bool {
 		return view.Image.RaftGroup(id) == nil
 	})
 	changes, allHealthy := summaries{}, true
 	health.ForEachPartition(view.Image, func(p *metadata.Partition) {
-		s := t.states[p.RaftGroup]
+		s := parts.states[p.RaftGroup]
 		if s == nil {
 			s = &partitionState{leader: -1}
-			t.states[p.RaftGroup] = s
+			parts.states[p.RaftGroup] = s
 		}
 		c, leader, missing := classify(view, p)
 		s.updateLeader(changes, p, leader)

@@ -17,33 +17,33 @@ const (
 // RunBalancer periodically transfers leaderships to preferred leaders that are in sync and have
 // been up long enough. Placement spreads preferred leaders evenly. An ineligible node transfers all
 // its leaderships away instead. RunBalancer returns when the node stops.
-func (l *Manager) RunBalancer() {
+func (mgr *Manager) RunBalancer() {
 	ineligible := false
-	l.nodeCtx.Every(balanceInterval, func(now time.Time) { ineligible = l.balanceOnce(now, ineligible) })
+	mgr.nodeCtx.Every(balanceInterval, func(now time.Time) { ineligible = mgr.balanceOnce(now, ineligible) })
 }
 
 // balanceOnce runs one balancing round and reports whether this node is ineligible to lead.
-func (l *Manager) balanceOnce(now time.Time, wasIneligible bool) (ineligible bool) {
-	l.uptimes.update(now, l.nodeCtx.Peers(), l.nodeCtx.Transport.Up)
-	l.evacuated.Store(l.nodeCtx.Impairment() != "" && !l.hasLeader())
-	if l.draining.Load() {
+func (mgr *Manager) balanceOnce(now time.Time, wasIneligible bool) (ineligible bool) {
+	mgr.uptimes.update(now, mgr.nodeCtx.Peers(), mgr.nodeCtx.Transport.Up)
+	mgr.evacuated.Store(mgr.nodeCtx.Impairment() != "" && !mgr.hasLeader())
+	if mgr.draining.Load() {
 		return wasIneligible
 	}
-	l.announceHealth()
-	if ineligible = l.transferIfIneligible(wasIneligible); !ineligible {
-		l.transferToPreferredLeaders(now)
+	mgr.announceHealth()
+	if ineligible = mgr.transferIfIneligible(wasIneligible); !ineligible {
+		mgr.transferToPreferredLeaders(now)
 	}
 	return ineligible
 }
 
 // transferToPreferredLeaders starts up to maxTransfersPerRound leadership transfers.
-func (l *Manager) transferToPreferredLeaders(now time.Time) {
+func (mgr *Manager) transferToPreferredLeaders(now time.Time) {
 	remaining := maxTransfersPerRound
-	l.replicas.Each(func(ref *replica.Ref) {
+	mgr.replicas.Each(func(ref *replica.Ref) {
 		if remaining == 0 {
 			return
 		}
-		if to := l.preferredTarget(ref, now); to != 0 {
+		if to := mgr.preferredTarget(ref, now); to != 0 {
 			ref.Send(&replica.TransferLeadership{To: to})
 			remaining--
 		}
@@ -52,14 +52,14 @@ func (l *Manager) transferToPreferredLeaders(now time.Time) {
 
 // preferredTarget returns the preferred replica if ref should transfer leadership to it now, and 0
 // otherwise.
-func (l *Manager) preferredTarget(ref *replica.Ref, now time.Time) storage.ReplicaID {
+func (mgr *Manager) preferredTarget(ref *replica.Ref, now time.Time) storage.ReplicaID {
 	v := ref.View()
 	if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || len(ref.Members()) == 0 {
 		return 0
 	}
 	first := ref.Members()[0]
-	if first.Replica == ref.Replica || l.IsIneligible(first.Node) ||
-		l.uptimes.uptime(first.Node, now) < minPreferredLeaderUptime {
+	if first.Replica == ref.Replica || mgr.IsIneligible(first.Node) ||
+		mgr.uptimes.uptime(first.Node, now) < minPreferredLeaderUptime {
 		return 0
 	}
 	for _, r := range v.InSync {

@@ -23,53 +23,53 @@ const (
 // Drain transfers all leaderships concurrently and declines new ones, so that the node can stop
 // without downtime. It returns when no transferable leadership remains or ctx is done, and logs the
 // duration.
-func (l *Manager) Drain(ctx context.Context) error {
-	l.draining.Store(true)
+func (mgr *Manager) Drain(ctx context.Context) error {
+	mgr.draining.Store(true)
 	rest := &replica.SetDraining{On: true}
-	l.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
-	l.announceStopping()
-	start, h := l.nodeCtx.Now(), transferTracker{pending: make(map[storage.RaftGroupID]time.Time)}
-	err := l.transferAll(ctx, &h)
-	now := l.nodeCtx.Now()
-	h.recordCompleted(now, func(s storage.RaftGroupID) bool { return !l.isLocalLeader(s) })
-	l.nodeCtx.Log.Info("leadership drain finished", "transferred", h.completed, "max_duration", h.maxDuration,
+	mgr.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
+	mgr.announceStopping()
+	start, h := mgr.nodeCtx.Now(), transferTracker{pending: make(map[storage.RaftGroupID]time.Time)}
+	err := mgr.transferAll(ctx, &h)
+	now := mgr.nodeCtx.Now()
+	h.recordCompleted(now, func(s storage.RaftGroupID) bool { return !mgr.isLocalLeader(s) })
+	mgr.nodeCtx.Log.Info("leadership drain finished", "transferred", h.completed, "max_duration", h.maxDuration,
 		"elapsed", now.Sub(start), "remaining", len(h.pending))
 	return err
 }
 
 // announceStopping notifies the peers of the shutdown and waits up to drainNotifyTimeout. This
 // prevents nodes that stop together from transferring leaderships back and forth.
-func (l *Manager) announceStopping() {
+func (mgr *Manager) announceStopping() {
 	var calls []func()
-	for _, peer := range l.nodeCtx.Peers() {
-		if l.nodeCtx.Transport.Up(peer) {
-			calls = append(calls, func() { rpc.Notify(l.nodeCtx, peer, stoppingRPC, peerStopping) })
+	for _, peer := range mgr.nodeCtx.Peers() {
+		if mgr.nodeCtx.Transport.Up(peer) {
+			calls = append(calls, func() { rpc.Notify(mgr.nodeCtx, peer, stoppingRPC, peerStopping) })
 		}
 	}
 	done := make(chan struct{})
-	l.nodeCtx.StartTask(func() {
-		actors.RunConcurrently(l.nodeCtx, calls...)
+	mgr.nodeCtx.StartTask(func() {
+		actors.RunConcurrently(mgr.nodeCtx, calls...)
 		close(done)
 	})
-	l.nodeCtx.Wait(drainNotifyTimeout, done)
+	mgr.nodeCtx.Wait(drainNotifyTimeout, done)
 }
 
 // drainableLeaders returns the local leaders that have a transfer candidate.
-func (l *Manager) drainableLeaders() []*replica.Ref {
-	return slices.DeleteFunc(l.transferableLeaders(), func(r *replica.Ref) bool {
-		return len(l.transferCandidates(r)) == 0
+func (mgr *Manager) drainableLeaders() []*replica.Ref {
+	return slices.DeleteFunc(mgr.transferableLeaders(), func(r *replica.Ref) bool {
+		return len(mgr.transferCandidates(r)) == 0
 	})
 }
 
 // transferCandidates returns the in-sync replicas on other nodes that are not stopping. Replicas on
 // nodes eligible to lead come first.
-func (l *Manager) transferCandidates(r *replica.Ref) []storage.ReplicaID {
+func (mgr *Manager) transferCandidates(r *replica.Ref) []storage.ReplicaID {
 	var eligible, ineligible []storage.ReplicaID
 	v := r.View()
-	for _, m := range l.nodeCtx.Members(r.RaftGroup) {
+	for _, m := range mgr.nodeCtx.Members(r.RaftGroup) {
 		switch {
-		case m.Node == l.nodeCtx.ID || !slices.Contains(v.InSync, m.Replica) || l.stopping.Has(m.Node):
-		case l.IsIneligible(m.Node):
+		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.InSync, m.Replica) || mgr.stopping.Has(m.Node):
+		case mgr.IsIneligible(m.Node):
 			ineligible = append(ineligible, m.Replica)
 		default:
 			eligible = append(eligible, m.Replica)
@@ -80,9 +80,9 @@ func (l *Manager) transferCandidates(r *replica.Ref) []storage.ReplicaID {
 
 // drainTarget returns the replica that should take over from r. Zero lets Raft choose the most
 // up-to-date follower, which is done unless a peer is also stopping.
-func (l *Manager) drainTarget(r *replica.Ref) storage.ReplicaID {
-	candidates := l.transferCandidates(r)
-	if len(candidates) == 0 || !slices.ContainsFunc(l.nodeCtx.Peers(), l.stopping.Has) {
+func (mgr *Manager) drainTarget(r *replica.Ref) storage.ReplicaID {
+	candidates := mgr.transferCandidates(r)
+	if len(candidates) == 0 || !slices.ContainsFunc(mgr.nodeCtx.Peers(), mgr.stopping.Has) {
 		return 0
 	}
 	return candidates[0]
@@ -90,11 +90,11 @@ func (l *Manager) drainTarget(r *replica.Ref) storage.ReplicaID {
 
 // transferAll retries leadership transfers until no drainable leader remains, and records progress
 // in h.
-func (l *Manager) transferAll(ctx context.Context, h *transferTracker) error {
+func (mgr *Manager) transferAll(ctx context.Context, h *transferTracker) error {
 	var lastAttempt, drainedAt time.Time // drainedAt is when the last drainable leadership ended
 	for {
-		now, led := l.nodeCtx.Now(), l.drainableLeaders()
-		h.recordCompleted(now, l.hasNewLeader)
+		now, led := mgr.nodeCtx.Now(), mgr.drainableLeaders()
+		h.recordCompleted(now, mgr.hasNewLeader)
 		switch {
 		case len(led) > 0:
 			drainedAt = time.Time{}
@@ -108,18 +108,18 @@ func (l *Manager) transferAll(ctx context.Context, h *transferTracker) error {
 			lastAttempt = now
 			for _, r := range led {
 				h.recordStart(r.RaftGroup, now)
-				r.Send(&replica.TransferLeadership{To: l.drainTarget(r)})
+				r.Send(&replica.TransferLeadership{To: mgr.drainTarget(r)})
 			}
 		}
-		if l.nodeCtx.Wait(drainPollInterval, ctx.Done()) == 0 {
+		if mgr.nodeCtx.Wait(drainPollInterval, ctx.Done()) == 0 {
 			return ctx.Err()
 		}
 	}
 }
 
 // hasNewLeader reports whether the local replica knows of another leader or no longer exists.
-func (l *Manager) hasNewLeader(s storage.RaftGroupID) bool {
-	r := l.replicas.Get(s)
+func (mgr *Manager) hasNewLeader(s storage.RaftGroupID) bool {
+	r := mgr.replicas.Get(s)
 	if r == nil {
 		return true
 	}
@@ -127,8 +127,8 @@ func (l *Manager) hasNewLeader(s storage.RaftGroupID) bool {
 	return v.Role != replica.Leader && v.Leader != 0 && v.Leader != r.Replica
 }
 
-func (l *Manager) isLocalLeader(s storage.RaftGroupID) bool {
-	r := l.replicas.Get(s)
+func (mgr *Manager) isLocalLeader(s storage.RaftGroupID) bool {
+	r := mgr.replicas.Get(s)
 	return r != nil && r.View().Role == replica.Leader
 }
 
@@ -142,29 +142,29 @@ type transferTracker struct {
 }
 
 // recordStart records the first transfer attempt for a Raft group.
-func (h *transferTracker) recordStart(s storage.RaftGroupID, now time.Time) {
-	if _, exists := h.pending[s]; !exists {
-		h.pending[s] = now
+func (t *transferTracker) recordStart(s storage.RaftGroupID, now time.Time) {
+	if _, exists := t.pending[s]; !exists {
+		t.pending[s] = now
 	}
 }
 
 // recordCompleted completes the pending transfers for which isDone returns true.
-func (h *transferTracker) recordCompleted(now time.Time, isDone func(storage.RaftGroupID) bool) {
-	for s, since := range h.pending {
+func (t *transferTracker) recordCompleted(now time.Time, isDone func(storage.RaftGroupID) bool) {
+	for s, since := range t.pending {
 		if isDone(s) {
-			delete(h.pending, s)
-			h.completed++
-			h.maxDuration = max(h.maxDuration, now.Sub(since))
+			delete(t.pending, s)
+			t.completed++
+			t.maxDuration = max(t.maxDuration, now.Sub(since))
 		}
 	}
 }
 
 // transferableLeaders returns the local leaders that have an in-sync follower.
-func (l *Manager) transferableLeaders() []*replica.Ref {
+func (mgr *Manager) transferableLeaders() []*replica.Ref {
 	var led []*replica.Ref
-	l.replicas.Each(func(r *replica.Ref) {
+	mgr.replicas.Each(func(r *replica.Ref) {
 		v := r.View()
-		if v.Role == replica.Leader && len(l.LiveNodesOf(r.RaftGroup, v.InSync)) > 1 {
+		if v.Role == replica.Leader && len(mgr.LiveNodesOf(r.RaftGroup, v.InSync)) > 1 {
 			led = append(led, r)
 		}
 	})

@@ -13,53 +13,53 @@ const (
 )
 
 // RunGossip announces changes of local leaderships to the peers until the node stops.
-func (l *Manager) RunGossip() {
-	nextFull := l.nodeCtx.Now().Add(fullGossipInterval)
+func (mgr *Manager) RunGossip() {
+	nextFull := mgr.nodeCtx.Now().Add(fullGossipInterval)
 	for {
-		switch l.nodeCtx.Wait(max(nextFull.Sub(l.nodeCtx.Now()), 0), l.cache.sendReady, l.nodeCtx.Stopping) {
+		switch mgr.nodeCtx.Wait(max(nextFull.Sub(mgr.nodeCtx.Now()), 0), mgr.cache.sendReady, mgr.nodeCtx.Stopping) {
 		case 0:
-			l.nodeCtx.Sleep(gossipBatchDelay) // batch simultaneous elections
-			l.broadcast(l.cache.announcementsToSend(false))
+			mgr.nodeCtx.Sleep(gossipBatchDelay) // batch simultaneous elections
+			mgr.broadcast(mgr.cache.announcementsToSend(false))
 		case 1:
 			return
 		default:
-			l.cache.pruneDeleted(l.nodeCtx.Image())
-			l.broadcast(l.cache.announcementsToSend(true))
-			nextFull = l.nodeCtx.Now().Add(fullGossipInterval)
+			mgr.cache.pruneDeleted(mgr.nodeCtx.Image())
+			mgr.broadcast(mgr.cache.announcementsToSend(true))
+			nextFull = mgr.nodeCtx.Now().Add(fullGossipInterval)
 		}
 	}
 }
 
 // broadcast sends announcements to all connected peers without waiting. A disconnected peer
 // receives the full state when it reconnects.
-func (l *Manager) broadcast(announcements []announcement) {
+func (mgr *Manager) broadcast(announcements []announcement) {
 	if len(announcements) == 0 {
 		return
 	}
-	for _, peer := range l.nodeCtx.Peers() {
-		if l.nodeCtx.Transport.Up(peer) {
-			l.nodeCtx.StartTask(func() { rpc.Notify(l.nodeCtx, peer, announceRPC, announcements) })
+	for _, peer := range mgr.nodeCtx.Peers() {
+		if mgr.nodeCtx.Transport.Up(peer) {
+			mgr.nodeCtx.StartTask(func() { rpc.Notify(mgr.nodeCtx, peer, announceRPC, announcements) })
 		}
 	}
 }
 
 // SendFullState sends all local leaderships and this node's eligibility to a newly connected peer.
-func (l *Manager) SendFullState(peer metadata.NodeID) {
-	if announcements := l.cache.announcementsToSend(true); len(announcements) > 0 {
-		rpc.Notify(l.nodeCtx, peer, announceRPC, announcements)
+func (mgr *Manager) SendFullState(peer metadata.NodeID) {
+	if announcements := mgr.cache.announcementsToSend(true); len(announcements) > 0 {
+		rpc.Notify(mgr.nodeCtx, peer, announceRPC, announcements)
 	}
-	l.sendEligibility(peer)
+	mgr.sendEligibility(peer)
 }
 
 // sendEligibility notifies a peer whether it may transfer leadership to this node.
-func (l *Manager) sendEligibility(peer metadata.NodeID) {
+func (mgr *Manager) sendEligibility(peer metadata.NodeID) {
 	state := peerEligible
-	if l.draining.Load() {
+	if mgr.draining.Load() {
 		state = peerStopping
-	} else if l.isUnhealthy() {
+	} else if mgr.isUnhealthy() {
 		state = peerUnhealthy
 	}
-	rpc.Notify(l.nodeCtx, peer, stoppingRPC, state)
+	rpc.Notify(mgr.nodeCtx, peer, stoppingRPC, state)
 }
 
 // recoveryAnnouncements is the number of rounds in which a node announces its recovery,
@@ -67,18 +67,18 @@ func (l *Manager) sendEligibility(peer metadata.NodeID) {
 const recoveryAnnouncements = 30
 
 // announceHealth notifies the connected peers while this node is unhealthy, and shortly afterward.
-func (l *Manager) announceHealth() {
+func (mgr *Manager) announceHealth() {
 	switch {
-	case l.isUnhealthy():
-		l.announcementsLeft = recoveryAnnouncements
-	case l.announcementsLeft == 0:
+	case mgr.isUnhealthy():
+		mgr.announcementsLeft = recoveryAnnouncements
+	case mgr.announcementsLeft == 0:
 		return
 	default:
-		l.announcementsLeft--
+		mgr.announcementsLeft--
 	}
-	for _, peer := range l.nodeCtx.Peers() {
-		if l.nodeCtx.Transport.Up(peer) {
-			l.nodeCtx.StartTask(func() { l.sendEligibility(peer) })
+	for _, peer := range mgr.nodeCtx.Peers() {
+		if mgr.nodeCtx.Transport.Up(peer) {
+			mgr.nodeCtx.StartTask(func() { mgr.sendEligibility(peer) })
 		}
 	}
 }
@@ -89,8 +89,8 @@ var announceRPC = rpc.Method[[]announcement, rpc.Empty]{
 	Request: rpc.Codec[[]announcement]{Encode: encodeAnnouncements, Decode: decodeAnnouncements},
 }
 
-func (l *Manager) handleAnnounce(from metadata.NodeID, announcements []announcement) (empty rpc.Empty, err error) {
-	l.cache.updateRemote(from, announcements)
+func (mgr *Manager) handleAnnounce(from metadata.NodeID, announcements []announcement) (empty rpc.Empty, err error) {
+	mgr.cache.updateRemote(from, announcements)
 	return empty, nil
 }
 
@@ -112,11 +112,11 @@ var stoppingRPC = rpc.Method[peerState, rpc.Empty]{
 	},
 }
 
-func (l *Manager) handleStopping(from metadata.NodeID, s peerState) (empty rpc.Empty, err error) {
-	l.stopping.Set(from, s != peerEligible)
-	l.shuttingDown.Set(from, s == peerStopping)
+func (mgr *Manager) handleStopping(from metadata.NodeID, s peerState) (empty rpc.Empty, err error) {
+	mgr.stopping.Set(from, s != peerEligible)
+	mgr.shuttingDown.Set(from, s == peerStopping)
 	return empty, nil
 }
 
 // AnnouncedShutdown reports whether the peer's latest announcement was a graceful shutdown.
-func (l *Manager) AnnouncedShutdown(peer metadata.NodeID) bool { return l.shuttingDown.Has(peer) }
+func (mgr *Manager) AnnouncedShutdown(peer metadata.NodeID) bool { return mgr.shuttingDown.Has(peer) }

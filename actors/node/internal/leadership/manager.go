@@ -50,44 +50,44 @@ func New(nodeCtx *nodectx.Node, r Replicas, s SpaceMonitor) *Manager {
 }
 
 // RegisterRPCs registers the leadership RPC handlers.
-func (l *Manager) RegisterRPCs(t *rpc.Registry) {
-	announceRPC.Handle(t, l.handleAnnounce)
-	stoppingRPC.Handle(t, l.handleStopping)
-	transferRPC.Handle(t, l.handleTransfer)
+func (mgr *Manager) RegisterRPCs(t *rpc.Registry) {
+	announceRPC.Handle(t, mgr.handleAnnounce)
+	stoppingRPC.Handle(t, mgr.handleStopping)
+	transferRPC.Handle(t, mgr.handleTransfer)
 }
 
 // Updates returns a signal that fires when a leadership or a peer connection changes.
-func (l *Manager) Updates() *nodectx.Signal { return l.cache.updated }
+func (mgr *Manager) Updates() *nodectx.Signal { return mgr.cache.updated }
 
 // OnViewChanged records a new view of a local replica.
-func (l *Manager) OnViewChanged(v *replica.View) { l.cache.updateLocal(v) }
+func (mgr *Manager) OnViewChanged(v *replica.View) { mgr.cache.updateLocal(v) }
 
 // OnLeaderRegistered wakes waiters after a replica that already leads is added to the local replica
 // set. Waiters woken by its earlier announcement could not find it yet.
-func (l *Manager) OnLeaderRegistered() { l.Updates().Fire() }
+func (mgr *Manager) OnLeaderRegistered() { mgr.Updates().Fire() }
 
 // OnReplicaRemoved drops the local leadership of a replica that has left this node.
-func (l *Manager) OnReplicaRemoved(s storage.RaftGroupID) { l.cache.removeLocal(s) }
+func (mgr *Manager) OnReplicaRemoved(s storage.RaftGroupID) { mgr.cache.removeLocal(s) }
 
 // LeaderOf returns the leader and ISR of a Raft group, or the zero value if the leader is unknown
 // or down.
-func (l *Manager) LeaderOf(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
-	w, ok := l.cache.get(s)
-	if !ok || !l.nodeCtx.Alive(w.node) || w.node == l.nodeCtx.ID && !l.isLeaderInEpoch(s, w.epoch) {
+func (mgr *Manager) LeaderOf(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
+	w, ok := mgr.cache.get(s)
+	if !ok || !mgr.nodeCtx.Alive(w.node) || w.node == mgr.nodeCtx.ID && !mgr.isLeaderInEpoch(s, w.epoch) {
 		return clusterinfo.LeaderAndISR{}
 	}
-	return clusterinfo.LeaderAndISR{Known: true, Node: w.node, Epoch: w.epoch, InSync: l.LiveNodesOf(s, w.inSync)}
+	return clusterinfo.LeaderAndISR{Known: true, Node: w.node, Epoch: w.epoch, InSync: mgr.LiveNodesOf(s, w.inSync)}
 }
 
 // WaitUntil blocks until ok returns true or ctx is done. It reevaluates ok after every leadership
 // update.
-func (l *Manager) WaitUntil(ctx context.Context, ok func() bool) error {
-	return l.nodeCtx.WaitUntil(ctx, l.Updates(), ok)
+func (mgr *Manager) WaitUntil(ctx context.Context, ok func() bool) error {
+	return mgr.nodeCtx.WaitUntil(ctx, mgr.Updates(), ok)
 }
 
 // isLeaderInEpoch reports whether the local replica leads the Raft group in the given epoch.
-func (l *Manager) isLeaderInEpoch(s storage.RaftGroupID, epoch int32) bool {
-	ref := l.replicas.Get(s)
+func (mgr *Manager) isLeaderInEpoch(s storage.RaftGroupID, epoch int32) bool {
+	ref := mgr.replicas.Get(s)
 	if ref == nil {
 		return false
 	}
@@ -96,10 +96,10 @@ func (l *Manager) isLeaderInEpoch(s storage.RaftGroupID, epoch int32) bool {
 }
 
 // LiveNodesOf returns the live nodes that host the given replicas, in assignment order.
-func (l *Manager) LiveNodesOf(s storage.RaftGroupID, replicas []storage.ReplicaID) []metadata.NodeID {
+func (mgr *Manager) LiveNodesOf(s storage.RaftGroupID, replicas []storage.ReplicaID) []metadata.NodeID {
 	var nodes []metadata.NodeID
-	for _, m := range l.nodeCtx.Members(s) {
-		if slices.Contains(replicas, m.Replica) && l.nodeCtx.Alive(m.Node) {
+	for _, m := range mgr.nodeCtx.Members(s) {
+		if slices.Contains(replicas, m.Replica) && mgr.nodeCtx.Alive(m.Node) {
 			nodes = append(nodes, m.Node)
 		}
 	}
@@ -107,15 +107,15 @@ func (l *Manager) LiveNodesOf(s storage.RaftGroupID, replicas []storage.ReplicaI
 }
 
 // InSync reports whether the leader's latest announcement lists the replica as in sync.
-func (l *Manager) InSync(s storage.RaftGroupID, r storage.ReplicaID) bool {
-	w, ok := l.cache.get(s)
+func (mgr *Manager) InSync(s storage.RaftGroupID, r storage.ReplicaID) bool {
+	w, ok := mgr.cache.get(s)
 	return ok && slices.Contains(w.inSync, r)
 }
 
 // Draining reports whether Drain has been called.
-func (l *Manager) Draining() bool { return l.draining.Load() }
+func (mgr *Manager) Draining() bool { return mgr.draining.Load() }
 
 // Uptime returns the time since a peer was first seen connected, or 0 if it is down.
-func (l *Manager) Uptime(id metadata.NodeID, now time.Time) time.Duration {
-	return l.uptimes.uptime(id, now)
+func (mgr *Manager) Uptime(id metadata.NodeID, now time.Time) time.Duration {
+	return mgr.uptimes.uptime(id, now)
 }

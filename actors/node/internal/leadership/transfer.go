@@ -26,17 +26,17 @@ type transferRequest struct {
 
 // Transfer moves the leadership of a Raft group to the given node and waits up to transferTimeout
 // for completion.
-func (l *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
-	ctx, cancel := l.nodeCtx.Timeout(ctx, transferTimeout)
+func (mgr *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
+	ctx, cancel := mgr.nodeCtx.Timeout(ctx, transferTimeout)
 	defer cancel()
 	transferred := func() bool {
-		leader := l.LeaderOf(s)
+		leader := mgr.LeaderOf(s)
 		return leader.Known && leader.Node == to
 	}
 	for ctx.Err() == nil {
-		l.requestTransfer(ctx, transferRequest{s, to})
-		waitCtx, cancelWait := l.nodeCtx.Timeout(ctx, transferRetryInterval)
-		err := l.WaitUntil(waitCtx, transferred)
+		mgr.requestTransfer(ctx, transferRequest{s, to})
+		waitCtx, cancelWait := mgr.nodeCtx.Timeout(ctx, transferRetryInterval)
+		err := mgr.WaitUntil(waitCtx, transferred)
 		cancelWait()
 		if err == nil {
 			return nil
@@ -47,15 +47,15 @@ func (l *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to metada
 }
 
 // requestTransfer sends the request to the current leader, which may be local.
-func (l *Manager) requestTransfer(ctx context.Context, t transferRequest) {
-	leader := l.LeaderOf(t.RaftGroup)
+func (mgr *Manager) requestTransfer(ctx context.Context, t transferRequest) {
+	leader := mgr.LeaderOf(t.RaftGroup)
 	switch {
 	case !leader.Known:
-	case leader.Node == l.nodeCtx.ID:
-		_, _ = l.handleTransfer(l.nodeCtx.ID, t)
+	case leader.Node == mgr.nodeCtx.ID:
+		_, _ = mgr.handleTransfer(mgr.nodeCtx.ID, t)
 	default:
-		if _, err := transferRPC.Call(ctx, l.nodeCtx.Transport, leader.Node, t); err != nil {
-			l.nodeCtx.Log.Debug("leadership transfer request failed",
+		if _, err := transferRPC.Call(ctx, mgr.nodeCtx.Transport, leader.Node, t); err != nil {
+			mgr.nodeCtx.Log.Debug("leadership transfer request failed",
 				"leader", leader.Node, "raft_group", t.RaftGroup, "error", err)
 		}
 	}
@@ -65,8 +65,8 @@ func (l *Manager) requestTransfer(ctx context.Context, t transferRequest) {
 var transferRPC = rpc.Method[transferRequest, rpc.Empty]{Name: "transfer"}
 
 // handleTransfer instructs the local replica to transfer its leadership.
-func (l *Manager) handleTransfer(_ metadata.NodeID, t transferRequest) (empty rpc.Empty, err error) {
-	ref := l.replicas.Get(t.RaftGroup)
+func (mgr *Manager) handleTransfer(_ metadata.NodeID, t transferRequest) (empty rpc.Empty, err error) {
+	ref := mgr.replicas.Get(t.RaftGroup)
 	if ref == nil {
 		return empty, nil
 	}

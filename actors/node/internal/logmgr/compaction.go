@@ -16,10 +16,10 @@ import (
 // RunCompaction compacts locally led partitions until the node stops. Internal and user topics have
 // separate workers, because one user log can take many minutes and coordinators load their state
 // from the internal logs.
-func (u *Manager) RunCompaction() {
-	limiter := newCompactionLimiter(u.nodeCtx.Settings())
-	actors.RunConcurrently(u.nodeCtx, u.newCompactionWorker(true, limiter).run,
-		u.newCompactionWorker(false, limiter).run)
+func (mgr *Manager) RunCompaction() {
+	limiter := newCompactionLimiter(mgr.nodeCtx.Settings())
+	actors.RunConcurrently(mgr.nodeCtx, mgr.newCompactionWorker(true, limiter).run,
+		mgr.newCompactionWorker(false, limiter).run)
 }
 
 // newCompactionLimiter returns the rate limiter that the workers share.
@@ -41,8 +41,8 @@ type deferredCompaction struct {
 	outputBytes int64 // space that the compaction needs
 }
 
-func (u *Manager) newCompactionWorker(internal bool, limiter *ratelimit.Limiter) *compactionWorker {
-	return &compactionWorker{u, internal, limiter, map[storage.RaftGroupID]deferredCompaction{}}
+func (mgr *Manager) newCompactionWorker(internal bool, limiter *ratelimit.Limiter) *compactionWorker {
+	return &compactionWorker{mgr, internal, limiter, map[storage.RaftGroupID]deferredCompaction{}}
 }
 
 func (c *compactionWorker) run() {
@@ -73,11 +73,11 @@ const (
 
 // waitForNextPass blocks until the next compaction pass is due, following changes of
 // log.cleaner.backoff.ms. It returns false if the node stops.
-func (u *Manager) waitForNextPass() bool {
+func (mgr *Manager) waitForNextPass() bool {
 	for {
-		remaining := actors.UntilDue(u.nodeCtx.Now(), u.nodeCtx.StartTime,
-			max(u.nodeCtx.Settings().Millis("log.cleaner.backoff.ms"), minCompactionBackoff))
-		if u.nodeCtx.Wait(min(remaining, backoffRecheckInterval), u.nodeCtx.Stopping) >= 0 {
+		remaining := actors.UntilDue(mgr.nodeCtx.Now(), mgr.nodeCtx.StartTime,
+			max(mgr.nodeCtx.Settings().Millis("log.cleaner.backoff.ms"), minCompactionBackoff))
+		if mgr.nodeCtx.Wait(min(remaining, backoffRecheckInterval), mgr.nodeCtx.Stopping) >= 0 {
 			return false
 		}
 		if remaining <= backoffRecheckInterval {
@@ -141,8 +141,8 @@ func (c *compactionWorker) stillLacksSpace(ref *replica.Ref, next partition.Comp
 
 // mayCompact reports whether a compaction that started under the given policy deletes only records
 // that the topic's current policy also allows it to delete.
-func (u *Manager) mayCompact(s storage.RaftGroupID, started partition.Policy) bool {
-	image := u.nodeCtx.Image()
+func (mgr *Manager) mayCompact(s storage.RaftGroupID, started partition.Policy) bool {
+	image := mgr.nodeCtx.Image()
 	p := image.RaftGroup(s)
 	if p == nil || image.Topics[p.Topic] == nil {
 		return false

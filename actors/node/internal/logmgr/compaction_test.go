@@ -112,26 +112,26 @@ func (l *testLeader) produce(records, keys, bytes int) {
 // testReplicas implements Replicas.
 type testReplicas []*testLeader
 
-func (s testReplicas) All() (all []*replica.Ref) {
-	for _, l := range s {
+func (t testReplicas) All() (all []*replica.Ref) {
+	for _, l := range t {
 		all = append(all, l.ref)
 	}
 	return all
 }
 
-func (s testReplicas) Each(f func(*replica.Ref)) {
-	for _, r := range s.All() {
+func (t testReplicas) Each(f func(*replica.Ref)) {
+	for _, r := range t.All() {
 		f(r)
 	}
 }
 
 // image returns metadata with one topic per replica, using the given cleanup policies.
-func (s testReplicas) image(policies ...string) *metadata.Image {
+func (t testReplicas) image(policies ...string) *metadata.Image {
 	i := &metadata.Image{
 		Topics:     map[string]*metadata.Topic{},
 		RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{},
 	}
-	for n, l := range s {
+	for n, l := range t {
 		name := fmt.Sprint("topic ", n)
 		i.RaftGroups[l.ref.RaftGroup] = metadata.RaftGroupRef{Topic: name}
 		i.Topics[name] = &metadata.Topic{
@@ -143,7 +143,7 @@ func (s testReplicas) image(policies ...string) *metadata.Image {
 }
 
 // newWorker returns a compaction worker for the replicas, with free bytes above the disk watermark.
-func (s testReplicas) newWorker(free int64) *compactionWorker {
+func (t testReplicas) newWorker(free int64) *compactionWorker {
 	const size = 1 << 40
 	nodeCtx := nodectx.New(nodectx.Options{
 		ID:        1,
@@ -159,7 +159,7 @@ func (s testReplicas) newWorker(free int64) *compactionWorker {
 		Writer: fixedBacklog(0),
 	}
 	return New(nodeCtx, Options{
-		Replicas: s, Space: NewSpaceMonitor(nodeCtx, o), Clock: clustertime.New(nodeCtx),
+		Replicas: t, Space: NewSpaceMonitor(nodeCtx, o), Clock: clustertime.New(nodeCtx),
 		Metadata: syncFunc(func() error { return nil }),
 	}).newCompactionWorker(false, nil)
 }
@@ -262,7 +262,7 @@ type staticTransport struct {
 	up bool
 }
 
-func (l staticTransport) Up(metadata.NodeID) bool { return l.up }
+func (t staticTransport) Up(metadata.NodeID) bool { return t.up }
 
 // A follower with low disk space limits compaction, unless it is down or full and receives no data.
 func TestCompactionRespectsFollowerDiskLevel(t *testing.T) {

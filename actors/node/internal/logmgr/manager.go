@@ -52,10 +52,10 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager { return &Manager{Options: o
 
 // metadataCurrent reports whether a task that deletes data may run, and logs the cause if not.
 // Callers read the time first, so that they never apply a policy to a time after its replacement.
-func (u *Manager) metadataCurrent(task string) bool {
-	err := u.Metadata.Sync()
-	if err != nil && !u.nodeCtx.Stopped() {
-		u.nodeCtx.Log.Warn("skipping log cleanup: metadata may be stale", "task", task, "error", err)
+func (mgr *Manager) metadataCurrent(task string) bool {
+	err := mgr.Metadata.Sync()
+	if err != nil && !mgr.nodeCtx.Stopped() {
+		mgr.nodeCtx.Log.Warn("skipping log cleanup: metadata may be stale", "task", task, "error", err)
 	}
 	return err == nil
 }

@@ -25,49 +25,49 @@ type reservations struct {
 }
 
 // set records the remaining bytes of a locally led compaction.
-func (c *reservations) set(s storage.RaftGroupID, bytes int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.raftGroups == nil {
-		c.raftGroups = make(map[storage.RaftGroupID]int64)
+func (r *reservations) set(s storage.RaftGroupID, bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.raftGroups == nil {
+		r.raftGroups = make(map[storage.RaftGroupID]int64)
 	}
-	c.raftGroups[s] = bytes
+	r.raftGroups[s] = bytes
 }
 
 // drop removes a reservation and reports whether it existed.
-func (c *reservations) drop(s storage.RaftGroupID) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_, ok := c.raftGroups[s]
-	delete(c.raftGroups, s)
+func (r *reservations) drop(s storage.RaftGroupID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, ok := r.raftGroups[s]
+	delete(r.raftGroups, s)
 	return ok
 }
 
 // localBytes returns the total bytes reserved by locally led compactions.
-func (c *reservations) localBytes() (bytes int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, n := range c.raftGroups {
+func (r *reservations) localBytes() (bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, n := range r.raftGroups {
 		bytes += n
 	}
 	return bytes
 }
 
-func (c *reservations) updatePeer(from metadata.NodeID, w spaceReport) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.peers == nil {
-		c.peers = make(map[metadata.NodeID]spaceReport)
+func (r *reservations) updatePeer(from metadata.NodeID, w spaceReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.peers == nil {
+		r.peers = make(map[metadata.NodeID]spaceReport)
 	}
-	c.peers[from] = w
+	r.peers[from] = w
 }
 
 // peerHeadroom returns a peer's reported free bytes above its watermark, or math.MaxInt64 if it has
 // not reported.
-func (c *reservations) peerHeadroom(peer metadata.NodeID) int64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if w, ok := c.peers[peer]; ok {
+func (r *reservations) peerHeadroom(peer metadata.NodeID) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if w, ok := r.peers[peer]; ok {
 		return w.headroom
 	}
 	return math.MaxInt64
@@ -75,8 +75,8 @@ func (c *reservations) peerHeadroom(peer metadata.NodeID) int64 {
 
 // competingReservations returns the bytes reserved by all compactions except that of s, and whether
 // s must yield if they do not all fit.
-func (u *Manager) competingReservations(s storage.RaftGroupID) (bytes int64, mustYield bool) {
-	c := &u.Space.reservations
+func (mgr *Manager) competingReservations(s storage.RaftGroupID) (bytes int64, mustYield bool) {
+	c := &mgr.Space.reservations
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for other, n := range c.raftGroups {
@@ -85,8 +85,8 @@ func (u *Manager) competingReservations(s storage.RaftGroupID) (bytes int64, mus
 		}
 	}
 	for peer, w := range c.peers {
-		if w.reserved > 0 && u.nodeCtx.Alive(peer) {
-			bytes, mustYield = bytes+w.reserved, mustYield || peer < u.nodeCtx.ID
+		if w.reserved > 0 && mgr.nodeCtx.Alive(peer) {
+			bytes, mustYield = bytes+w.reserved, mustYield || peer < mgr.nodeCtx.ID
 		}
 	}
 	return bytes, mustYield
@@ -97,20 +97,20 @@ const reservationTimeout = 3 * time.Second
 
 // reserveSpace reserves the remaining bytes of a compaction and reports whether it succeeded. The
 // caller must call releaseSpace.
-func (u *Manager) reserveSpace(ref *replica.Ref, remaining int64, started bool) bool {
-	if !u.hasSpaceFor(ref, remaining, started) {
+func (mgr *Manager) reserveSpace(ref *replica.Ref, remaining int64, started bool) bool {
+	if !mgr.hasSpaceFor(ref, remaining, started) {
 		return false
 	}
-	u.Space.reservations.set(ref.RaftGroup, remaining)
+	mgr.Space.reservations.set(ref.RaftGroup, remaining)
 	if started {
 		return true
 	}
-	actors.RunConcurrently(u.nodeCtx, u.Space.peerNotifications()...)
-	for deadline := u.nodeCtx.Now().Add(reservationTimeout); !u.hasSpaceFor(ref, remaining,
-		false); u.nodeCtx.Sleep(spaceCheckInterval) {
-		if _, mustYield := u.competingReservations(ref.RaftGroup); mustYield || u.nodeCtx.Stopped() ||
-			!u.nodeCtx.Now().Before(deadline) {
-			u.releaseSpace(ref.RaftGroup)
+	actors.RunConcurrently(mgr.nodeCtx, mgr.Space.peerNotifications()...)
+	for deadline := mgr.nodeCtx.Now().Add(reservationTimeout); !mgr.hasSpaceFor(ref, remaining,
+		false); mgr.nodeCtx.Sleep(spaceCheckInterval) {
+		if _, mustYield := mgr.competingReservations(ref.RaftGroup); mustYield || mgr.nodeCtx.Stopped() ||
+			!mgr.nodeCtx.Now().Before(deadline) {
+			mgr.releaseSpace(ref.RaftGroup)
 			return false
 		}
 	}
@@ -118,12 +118,12 @@ func (u *Manager) reserveSpace(ref *replica.Ref, remaining int64, started bool) 
 }
 
 // releaseSpace drops a compaction's reservation and notifies the peers.
-func (u *Manager) releaseSpace(s storage.RaftGroupID) {
-	if !u.Space.reservations.drop(s) {
+func (mgr *Manager) releaseSpace(s storage.RaftGroupID) {
+	if !mgr.Space.reservations.drop(s) {
 		return
 	}
-	for _, notify := range u.Space.peerNotifications() {
-		u.nodeCtx.StartTask(notify)
+	for _, notify := range mgr.Space.peerNotifications() {
+		mgr.nodeCtx.StartTask(notify)
 	}
 }
 
@@ -131,20 +131,20 @@ func (u *Manager) releaseSpace(s storage.RaftGroupID) {
 // given the other reservations. A started compaction continues while no disk is low, because
 // aborting would waste its output. Nodes that are down or full receive no data and are ignored;
 // waiting for them would let the other disks fill up.
-func (u *Manager) hasSpaceFor(ref *replica.Ref, remaining int64, started bool) bool {
+func (mgr *Manager) hasSpaceFor(ref *replica.Ref, remaining int64, started bool) bool {
 	low, headroom := false, int64(math.MaxInt64)
 	for _, m := range ref.Members() {
-		if !u.Space.IsPeerFull(m.Node) && u.nodeCtx.Alive(m.Node) {
-			low = low || u.Space.IsLow(m.Node)
-			headroom = min(headroom, u.Space.reservations.peerHeadroom(m.Node))
+		if !mgr.Space.IsPeerFull(m.Node) && mgr.nodeCtx.Alive(m.Node) {
+			low = low || mgr.Space.IsLow(m.Node)
+			headroom = min(headroom, mgr.Space.reservations.peerHeadroom(m.Node))
 		}
 	}
 	if started {
-		return !low || remaining <= u.Space.compactionHeadroom(true)
+		return !low || remaining <= mgr.Space.compactionHeadroom(true)
 	}
 	if low {
 		headroom = math.MaxInt64 // no headroom is left; the low-disk allowance applies
 	}
-	reserved, _ := u.competingReservations(ref.RaftGroup)
-	return remaining <= min(headroom, u.Space.compactionHeadroom(low))-reserved
+	reserved, _ := mgr.competingReservations(ref.RaftGroup)
+	return remaining <= min(headroom, mgr.Space.compactionHeadroom(low))-reserved
 }

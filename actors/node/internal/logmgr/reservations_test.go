@@ -64,8 +64,8 @@ type directTransport struct {
 
 func (directTransport) Up(metadata.NodeID) bool { return true }
 
-func (l directTransport) Call(_ context.Context, _ metadata.NodeID, kind string, body []byte) (resp []byte, err error) {
-	l.node.Dispatch(l.from, kind, body, func(b []byte, e error) { resp, err = b, e })
+func (t directTransport) Call(_ context.Context, _ metadata.NodeID, kind string, body []byte) (resp []byte, err error) {
+	t.node.Dispatch(t.from, kind, body, func(b []byte, e error) { resp, err = b, e })
 	return resp, err
 }
 

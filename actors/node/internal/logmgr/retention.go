@@ -9,26 +9,26 @@ import (
 
 // RunRetention periodically instructs local leaders to apply retention and expire idle producers,
 // until the node stops. It does not wait for the replicas.
-func (u *Manager) RunRetention() {
-	interval := u.nodeCtx.Settings().Millis("log.retention.check.interval.ms")
-	u.Clock.Measure() // initializes the offset used by Clock.At
-	if d := u.nodeCtx.Settings().Millis("producer.id.expiration.check.interval.ms"); d < interval {
-		u.nodeCtx.StartTask(func() { u.nodeCtx.Every(d, func(time.Time) { u.expireState(false) }) })
+func (mgr *Manager) RunRetention() {
+	interval := mgr.nodeCtx.Settings().Millis("log.retention.check.interval.ms")
+	mgr.Clock.Measure() // initializes the offset used by Clock.At
+	if d := mgr.nodeCtx.Settings().Millis("producer.id.expiration.check.interval.ms"); d < interval {
+		mgr.nodeCtx.StartTask(func() { mgr.nodeCtx.Every(d, func(time.Time) { mgr.expireState(false) }) })
 	}
-	u.nodeCtx.Every(interval, func(time.Time) { u.expireState(true) })
+	mgr.nodeCtx.Every(interval, func(time.Time) { mgr.expireState(true) })
 }
 
 // expireState instructs local leaders to expire idle producers and, if deleteRecords is set, to apply retention.
-func (u *Manager) expireState(deleteRecords bool) {
-	now := u.Clock.Measure()
-	if !u.metadataCurrent("retention") {
+func (mgr *Manager) expireState(deleteRecords bool) {
+	now := mgr.Clock.Measure()
+	if !mgr.metadataCurrent("retention") {
 		return
 	}
-	expiration := u.nodeCtx.Settings().Number("producer.id.expiration.ms")
+	expiration := mgr.nodeCtx.Settings().Number("producer.id.expiration.ms")
 	if !now.Confirmed {
 		expiration = 0 // prevents writing a timestamp to the log
 	}
-	u.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
+	mgr.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
 		policy := t.Settings().Policy
 		policy.Delete = policy.Delete && deleteRecords
 		ref.Send(&replica.Maintain{
@@ -38,7 +38,7 @@ func (u *Manager) expireState(deleteRecords bool) {
 			Expiration:       expiration,
 			Done: func(t replica.MaintenanceResult) {
 				if t.NewLogStart >= 0 {
-					u.nodeCtx.Log.Info("retention deleted records",
+					mgr.nodeCtx.Log.Info("retention deleted records",
 						"topic", p.Topic, "partition", p.Index, "log_start", t.NewLogStart)
 				}
 			},
@@ -48,9 +48,9 @@ func (u *Manager) expireState(deleteRecords bool) {
 
 // forEachLedPartition calls f for every locally led partition. It rereads the image each time,
 // because f may be slow.
-func (u *Manager) forEachLedPartition(f func(*metadata.Partition, *replica.Ref, *metadata.Topic)) {
-	for _, ref := range u.Replicas.All() {
-		image := u.nodeCtx.Image()
+func (mgr *Manager) forEachLedPartition(f func(*metadata.Partition, *replica.Ref, *metadata.Topic)) {
+	for _, ref := range mgr.Replicas.All() {
+		image := mgr.nodeCtx.Image()
 		p := image.RaftGroup(ref.RaftGroup)
 		if p == nil || image.Topics[p.Topic] == nil || ref.View().Role != replica.Leader {
 			continue // also skips the metadata Raft group, which has no topic

@@ -18,11 +18,11 @@ type fakeClockRuntime struct {
 	after func()
 }
 
-func (p *fakeClockRuntime) Now() time.Time { return p.now }
+func (r *fakeClockRuntime) Now() time.Time { return r.now }
 
-func (p *fakeClockRuntime) Wait(d time.Duration, _ ...<-chan struct{}) int {
-	p.now = p.now.Add(d)
-	p.after()
+func (r *fakeClockRuntime) Wait(d time.Duration, _ ...<-chan struct{}) int {
+	r.now = r.now.Add(d)
+	r.after()
 	return -1
 }
 

@@ -29,42 +29,42 @@ type ScrubStats struct {
 }
 
 // ScrubStats returns the scrub totals since the node started.
-func (u *Manager) ScrubStats() ScrubStats {
-	return ScrubStats{u.scrubbed.bytes.Load(), u.scrubbed.passes.Load(), u.scrubbed.corruptions.Load()}
+func (mgr *Manager) ScrubStats() ScrubStats {
+	return ScrubStats{mgr.scrubbed.bytes.Load(), mgr.scrubbed.passes.Load(), mgr.scrubbed.corruptions.Load()}
 }
 
 // RunScrubber periodically verifies all stored data until the node stops.
-func (u *Manager) RunScrubber() {
-	interval := u.Scrub.Interval
+func (mgr *Manager) RunScrubber() {
+	interval := mgr.Scrub.Interval
 	if interval <= 0 {
 		return
 	}
-	for u.nodeCtx.Wait(interval, u.nodeCtx.Stopping) != 0 {
-		u.scrubLogs()
-		u.scrubTables()
-		u.scrubbed.passes.Add(1)
+	for mgr.nodeCtx.Wait(interval, mgr.nodeCtx.Stopping) != 0 {
+		mgr.scrubLogs()
+		mgr.scrubTables()
+		mgr.scrubbed.passes.Add(1)
 	}
 }
 
 // scrubLogs reads all entries and checkpoints at the configured rate. Reading corrupt data
 // quarantines its replica.
-func (u *Manager) scrubLogs() {
-	r := ratelimit.New(float64(u.Scrub.BytesPerSecond))
+func (mgr *Manager) scrubLogs() {
+	r := ratelimit.New(float64(mgr.Scrub.BytesPerSecond))
 	before := int64(0)
 	// fails only when the node stops
-	_ = storage.Verify(u.nodeCtx.Context, u.Store, func(v storage.VerifyProgress) {
-		u.scrubbed.bytes.Add(v.Bytes - before)
-		r.Reserve(u.nodeCtx.Now(), int(v.Bytes-before))
+	_ = storage.Verify(mgr.nodeCtx.Context, mgr.Store, func(v storage.VerifyProgress) {
+		mgr.scrubbed.bytes.Add(v.Bytes - before)
+		r.Reserve(mgr.nodeCtx.Now(), int(v.Bytes-before))
 		before = v.Bytes
 		// Raft group 0 marks previously known corruption
 		if p := v.Report; p != nil && !p.IsIntact() && p.RaftGroup != 0 {
-			u.scrubbed.corruptions.Add(1)
-			u.nodeCtx.Log.Error("scrub detected corruption",
-				"partition", u.nodeCtx.RaftGroupName(p.RaftGroup),
+			mgr.scrubbed.corruptions.Add(1)
+			mgr.nodeCtx.Log.Error("scrub detected corruption",
+				"partition", mgr.nodeCtx.RaftGroupName(p.RaftGroup),
 				"raft_group", p.RaftGroup, "replica", p.Replica, "corruptions", p.Corruptions)
 		}
-		if wait := r.Delay(u.nodeCtx.Now()); wait > 0 {
-			u.nodeCtx.Sleep(wait)
+		if wait := r.Delay(mgr.nodeCtx.Now()); wait > 0 {
+			mgr.nodeCtx.Sleep(wait)
 		}
 	})
 }
@@ -72,23 +72,23 @@ func (u *Manager) scrubLogs() {
 // scrubTables verifies the store's tables. A corrupt table cannot be repaired while the store is
 // open. If the cluster does not need this node's data, the node fails so that a restart quarantines
 // the store and rebuilds it. Otherwise the node continues to serve the readable data.
-func (u *Manager) scrubTables() {
-	t, ok := u.Disk.(storage.TableChecker)
-	if !ok || u.nodeCtx.Stopped() {
+func (mgr *Manager) scrubTables() {
+	t, ok := mgr.Disk.(storage.TableChecker)
+	if !ok || mgr.nodeCtx.Stopped() {
 		return
 	}
 	bytes, err := t.CheckTables()
-	u.scrubbed.bytes.Add(bytes)
-	if err == nil || u.nodeCtx.Stopped() {
+	mgr.scrubbed.bytes.Add(bytes)
+	if err == nil || mgr.nodeCtx.Stopped() {
 		return
 	}
-	u.scrubbed.corruptions.Add(1)
-	if reason := u.Membership.DiskLossBlocker(u.nodeCtx.ID); reason != "" {
-		u.nodeCtx.Log.Error("store is corrupt; continuing with the readable data because the cluster needs it",
+	mgr.scrubbed.corruptions.Add(1)
+	if reason := mgr.Membership.DiskLossBlocker(mgr.nodeCtx.ID); reason != "" {
+		mgr.nodeCtx.Log.Error("store is corrupt; continuing with the readable data because the cluster needs it",
 			"error", err, "reason", reason)
 		return
 	}
-	u.nodeCtx.FatalUnlessStopping(
+	mgr.nodeCtx.FatalUnlessStopping(
 		fmt.Errorf("store is corrupt: %w; other nodes have its data, so restart this node to quarantine "+
 			"the store and rebuild it", err))
 }

@@ -25,8 +25,8 @@ type failingTransport struct {
 
 func (*failingTransport) Up(metadata.NodeID) bool { return true }
 
-func (d *failingTransport) Call(_ context.Context, _ metadata.NodeID, _ string, body []byte) ([]byte, error) {
-	d.sent <- diskspace.Level(body[0])
+func (t *failingTransport) Call(_ context.Context, _ metadata.NodeID, _ string, body []byte) ([]byte, error) {
+	t.sent <- diskspace.Level(body[0])
 	return nil, errors.New("injected failure")
 }
 

@@ -29,17 +29,17 @@ type seedTransport struct {
 	connected []metadata.NodeID
 }
 
-func (d *seedTransport) SetPeer(id metadata.NodeID, _ transport.Address) {
-	d.connected = append(d.connected, id)
+func (t *seedTransport) SetPeer(id metadata.NodeID, _ transport.Address) {
+	t.connected = append(t.connected, id)
 }
 
-func (d *seedTransport) CallAddress(_ context.Context, address, _ string, body []byte) ([]byte, error) {
+func (t *seedTransport) CallAddress(_ context.Context, address, _ string, body []byte) ([]byte, error) {
 	var e joinRequest
 	if err := json.Unmarshal(body, &e); err != nil {
 		return nil, err
 	}
-	d.called, d.lost = append(d.called, address), append(d.lost, e.LostMetaReplica)
-	switch answer := d.responses[address].(type) {
+	t.called, t.lost = append(t.called, address), append(t.lost, e.LostMetaReplica)
+	switch answer := t.responses[address].(type) {
 	case error:
 		return nil, answer
 	default:
@@ -192,12 +192,12 @@ type syncWriter struct {
 	store storage.Store
 }
 
-func (d syncWriter) Write(w groupcommit.Write) { d.WriteAll([]groupcommit.Write{w}) }
+func (s syncWriter) Write(w groupcommit.Write) { s.WriteAll([]groupcommit.Write{w}) }
 
-func (d syncWriter) WriteAll(all []groupcommit.Write) {
+func (s syncWriter) WriteAll(all []groupcommit.Write) {
 	for _, w := range all {
-		if err := d.store.Write([]storage.Append{w.Append}); err != nil {
-			d.t.Fatal(err)
+		if err := s.store.Write([]storage.Append{w.Append}); err != nil {
+			s.t.Fatal(err)
 		}
 		if w.Done != nil {
 			w.Done()

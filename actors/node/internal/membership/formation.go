@@ -106,12 +106,12 @@ type logThrottle struct {
 	timedOut   bool
 }
 
-func (r *logThrottle) shouldLog(now time.Time, timedOut bool) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.timedOut || !timedOut && !r.lastLogged.IsZero() && now.Sub(r.lastLogged) < waitLogInterval {
+func (t *logThrottle) shouldLog(now time.Time, timedOut bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.timedOut || !timedOut && !t.lastLogged.IsZero() && now.Sub(t.lastLogged) < waitLogInterval {
 		return false
 	}
-	r.lastLogged, r.timedOut = now, timedOut
+	t.lastLogged, t.timedOut = now, timedOut
 	return true
 }

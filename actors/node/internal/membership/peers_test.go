@@ -23,17 +23,17 @@ type recordingTransport struct {
 	tried []string // addresses, in order
 }
 
-func (l *recordingTransport) Up(metadata.NodeID) bool { return false }
+func (t *recordingTransport) Up(metadata.NodeID) bool { return false }
 
-func (l *recordingTransport) SetPeer(n metadata.NodeID, a transport.Address) {
-	l.tried = append(l.tried, a.Control)
-	if !slices.Contains(l.peers, n) {
-		l.peers = append(l.peers, n)
+func (t *recordingTransport) SetPeer(n metadata.NodeID, a transport.Address) {
+	t.tried = append(t.tried, a.Control)
+	if !slices.Contains(t.peers, n) {
+		t.peers = append(t.peers, n)
 	}
 }
 
-func (l *recordingTransport) RemovePeer(n metadata.NodeID) {
-	l.peers = slices.DeleteFunc(l.peers, func(p metadata.NodeID) bool { return p == n })
+func (t *recordingTransport) RemovePeer(n metadata.NodeID) {
+	t.peers = slices.DeleteFunc(t.peers, func(p metadata.NodeID) bool { return p == n })
 }
 
 func TestUpdatePeersDropsOnlyRemovedNodes(t *testing.T) {
@@ -74,18 +74,18 @@ type unreachableTransport struct {
 	stop  func()
 }
 
-func (l *unreachableTransport) Up(n metadata.NodeID) bool { return l.up != 0 && n == l.up }
+func (t *unreachableTransport) Up(n metadata.NodeID) bool { return t.up != 0 && n == t.up }
 
-func (l *unreachableTransport) SetPeer(n metadata.NodeID, a transport.Address) {
-	l.recordingTransport.SetPeer(n, a)
-	if len(l.tried) == l.tries {
-		l.stop()
+func (t *unreachableTransport) SetPeer(n metadata.NodeID, a transport.Address) {
+	t.recordingTransport.SetPeer(n, a)
+	if len(t.tried) == t.tries {
+		t.stop()
 	}
 }
 
-func (l *unreachableTransport) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
-	if l.calls.Add(1) == 100 {
-		l.stop()
+func (t *unreachableTransport) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
+	if t.calls.Add(1) == 100 {
+		t.stop()
 	}
 	return nil, errors.New("peer unreachable")
 }
@@ -124,10 +124,10 @@ type directTransport struct {
 	registry *rpc.Registry
 }
 
-func (h *directTransport) Call(
+func (t *directTransport) Call(
 	_ context.Context, _ metadata.NodeID, kind string, body []byte,
 ) (resp []byte, err error) {
-	h.registry.Dispatch(1, kind, body, func(b []byte, e error) { resp, err = b, e })
+	t.registry.Dispatch(1, kind, body, func(b []byte, e error) { resp, err = b, e })
 	return resp, err
 }
 

@@ -71,30 +71,30 @@ type peerRuns struct {
 
 // checkAndRecord checks a report for rollback and records it. isNewRun is true if the run ID has
 // changed.
-func (l *peerRuns) checkAndRecord(n metadata.NodeID, report runReport) (isNewRun bool, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	known := l.runs[n]
+func (r *peerRuns) checkAndRecord(n metadata.NodeID, report runReport) (isNewRun bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	known := r.runs[n]
 	if err := detectRollback(known, report); err != nil {
 		return false, err
 	}
-	l.runs[n] = mergeRun(known, report)
+	r.runs[n] = mergeRun(known, report)
 	return known.ID != report.ID, nil
 }
 
 // recordProgress updates the store version of a known run and ignores other runs.
-func (l *peerRuns) recordProgress(n metadata.NodeID, report runReport) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if known := l.runs[n]; known.ID == report.ID {
-		l.runs[n] = mergeRun(known, report)
+func (r *peerRuns) recordProgress(n metadata.NodeID, report runReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if known := r.runs[n]; known.ID == report.ID {
+		r.runs[n] = mergeRun(known, report)
 	}
 }
 
-func (l *peerRuns) snapshot() map[metadata.NodeID]storage.Run {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return maps.Clone(l.runs)
+func (r *peerRuns) snapshot() map[metadata.NodeID]storage.Run {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.runs)
 }
 
 // assignNextRun gives the node record the next run number and a new run ID, so that peers can detect

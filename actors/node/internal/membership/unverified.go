@@ -45,48 +45,48 @@ type unverifiedQueue struct {
 }
 
 // add enqueues an RPC. It returns false if the queue is full.
-func (w *unverifiedQueue) add(from metadata.NodeID, q queuedRPC) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.byPeer[from]) >= maxQueuedRPCsPerPeer || w.bytes+len(q.body) > maxQueuedRPCBytes {
+func (u *unverifiedQueue) add(from metadata.NodeID, q queuedRPC) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.byPeer[from]) >= maxQueuedRPCsPerPeer || u.bytes+len(q.body) > maxQueuedRPCBytes {
 		return false
 	}
-	if w.byPeer == nil {
-		w.byPeer = make(map[metadata.NodeID][]queuedRPC)
+	if u.byPeer == nil {
+		u.byPeer = make(map[metadata.NodeID][]queuedRPC)
 	}
-	w.byPeer[from] = append(w.byPeer[from], q)
-	w.bytes += len(q.body)
+	u.byPeer[from] = append(u.byPeer[from], q)
+	u.bytes += len(q.body)
 	return true
 }
 
 // removePeer removes and returns all RPCs from a peer.
-func (w *unverifiedQueue) removePeer(from metadata.NodeID) []queuedRPC {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	all := w.byPeer[from]
-	delete(w.byPeer, from)
+func (u *unverifiedQueue) removePeer(from metadata.NodeID) []queuedRPC {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	all := u.byPeer[from]
+	delete(u.byPeer, from)
 	for _, q := range all {
-		w.bytes -= len(q.body)
+		u.bytes -= len(q.body)
 	}
 	return all
 }
 
 // removeOlderThan removes and returns the RPCs queued before the given time.
-func (w *unverifiedQueue) removeOlderThan(before time.Time) (all []queuedRPC) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, from := range slices.Sorted(maps.Keys(w.byPeer)) { // sorted for deterministic simulation
-		waiting := w.byPeer[from]
+func (u *unverifiedQueue) removeOlderThan(before time.Time) (all []queuedRPC) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, from := range slices.Sorted(maps.Keys(u.byPeer)) { // sorted for deterministic simulation
+		waiting := u.byPeer[from]
 		fresh := slices.IndexFunc(waiting, func(q queuedRPC) bool { return !q.queuedAt.Before(before) })
 		if fresh < 0 {
 			fresh = len(waiting)
 		}
 		for _, q := range waiting[:fresh] {
-			w.bytes -= len(q.body)
+			u.bytes -= len(q.body)
 		}
 		all = append(all, waiting[:fresh]...)
-		if w.byPeer[from] = waiting[fresh:]; len(w.byPeer[from]) == 0 {
-			delete(w.byPeer, from)
+		if u.byPeer[from] = waiting[fresh:]; len(u.byPeer[from]) == 0 {
+			delete(u.byPeer, from)
 		}
 	}
 	return all

@@ -19,45 +19,45 @@ type checkedStore struct {
 }
 
 // Entries implements storage.Store.
-func (w checkedStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	entries, err := w.Store.Entries(r, lo, hi, maxBytes)
-	return entries, w.checkReadError(r, err, func() error { return w.probeEntries(r, lo, hi, maxBytes) })
+func (s checkedStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	entries, err := s.Store.Entries(r, lo, hi, maxBytes)
+	return entries, s.checkReadError(r, err, func() error { return s.probeEntries(r, lo, hi, maxBytes) })
 }
 
 // EntriesWithAlloc implements storage.AllocReader.
-func (w checkedStore) EntriesWithAlloc(
+func (s checkedStore) EntriesWithAlloc(
 	r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte,
 ) ([]*raftpb.Entry, error) {
-	entries, err := storage.EntriesWithAlloc(w.Store, r, lo, hi, maxBytes, alloc)
-	return entries, w.checkReadError(r, err, func() error { return w.probeEntries(r, lo, hi, maxBytes) })
+	entries, err := storage.EntriesWithAlloc(s.Store, r, lo, hi, maxBytes, alloc)
+	return entries, s.checkReadError(r, err, func() error { return s.probeEntries(r, lo, hi, maxBytes) })
 }
 
 // probeEntries reads entries only to check that they are readable.
-func (w checkedStore) probeEntries(r storage.ReplicaID, lo, hi, maxBytes uint64) error {
-	_, err := w.Store.Entries(r, lo, hi, maxBytes)
+func (s checkedStore) probeEntries(r storage.ReplicaID, lo, hi, maxBytes uint64) error {
+	_, err := s.Store.Entries(r, lo, hi, maxBytes)
 	return err
 }
 
 // Checkpoint implements storage.Store.
-func (w checkedStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
-	c, err := w.Store.Checkpoint(r)
-	return c, w.checkReadError(r, err, func() error {
-		_, err := w.Store.Checkpoint(r)
+func (s checkedStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
+	c, err := s.Store.Checkpoint(r)
+	return c, s.checkReadError(r, err, func() error {
+		_, err := s.Store.Checkpoint(r)
 		return err
 	})
 }
 
 // checkReadError returns the error to report to a reader. A first EIO is transient and schedules
 // retry, which repeats the read.
-func (w checkedStore) checkReadError(r storage.ReplicaID, err error, retry func() error) error {
-	if errors.Is(err, storage.ErrCorrupt) && errors.Is(err, syscall.EIO) && !w.mgr.hasFailedRetry(r, retry) {
+func (s checkedStore) checkReadError(r storage.ReplicaID, err error, retry func() error) error {
+	if errors.Is(err, storage.ErrCorrupt) && errors.Is(err, syscall.EIO) && !s.mgr.hasFailedRetry(r, retry) {
 		return fmt.Errorf("%w: %w", errTransient, err)
 	}
-	return w.mgr.classifyReadError(r, err)
+	return s.mgr.classifyReadError(r, err)
 }
 
 // Floor implements storage.FloorReporter.
-func (w checkedStore) Floor() uint64 { return storage.FloorOf(w.Store) }
+func (s checkedStore) Floor() uint64 { return storage.FloorOf(s.Store) }
 
 // errTransient marks a failure to open or read a replica whose data may be intact.
 var errTransient = errors.New("replica temporarily unavailable")

@@ -17,22 +17,22 @@ type fastTickSlots struct {
 }
 
 // startTick releases all slots, and rotates the start index if that is due.
-func (h *fastTickSlots) startTick(tick uint64) {
-	if !h.hasFreeSlot() && tick%slotRotationTicks == 0 {
-		h.first = h.next
+func (s *fastTickSlots) startTick(tick uint64) {
+	if !s.hasFreeSlot() && tick%slotRotationTicks == 0 {
+		s.first = s.next
 	}
-	h.used = 0
+	s.used = 0
 }
 
 // indexAt returns the index of the i-th of count replicas in visiting order.
-func (h *fastTickSlots) indexAt(i, count int) int { return (h.first + i) % count }
+func (s *fastTickSlots) indexAt(i, count int) int { return (s.first + i) % count }
 
-func (h *fastTickSlots) hasFreeSlot() bool { return h.used < maxFastTickReplicas }
+func (s *fastTickSlots) hasFreeSlot() bool { return s.used < maxFastTickReplicas }
 
 // acquire assigns a slot to the replica at index, even if the limit has been reached.
-func (h *fastTickSlots) acquire(index int) {
-	if h.hasFreeSlot() {
-		h.next = index + 1
+func (s *fastTickSlots) acquire(index int) {
+	if s.hasFreeSlot() {
+		s.next = index + 1
 	}
-	h.used++
+	s.used++
 }

@@ -23,10 +23,10 @@ type fakeSpace struct {
 	full  []metadata.NodeID
 }
 
-func (d *fakeSpace) LocalLevel() diskspace.Level        { return d.local }
-func (d *fakeSpace) IsPeerFull(id metadata.NodeID) bool { return slices.Contains(d.full, id) }
-func (d *fakeSpace) IsLow(id metadata.NodeID) bool      { return d.IsPeerFull(id) }
-func (d *fakeSpace) HasSpace() bool                     { return d.local == diskspace.OK }
+func (s *fakeSpace) LocalLevel() diskspace.Level        { return s.local }
+func (s *fakeSpace) IsPeerFull(id metadata.NodeID) bool { return slices.Contains(s.full, id) }
+func (s *fakeSpace) IsLow(id metadata.NodeID) bool      { return s.IsPeerFull(id) }
+func (s *fakeSpace) HasSpace() bool                     { return s.local == diskspace.OK }
 
 // countingTransport counts chunk requests.
 type countingTransport struct {
@@ -34,7 +34,7 @@ type countingTransport struct {
 	requests int
 }
 
-func (a *countingTransport) RequestChunks(metadata.NodeID, *raft.ChunkRequest) { a.requests++ }
+func (t *countingTransport) RequestChunks(metadata.NodeID, *raft.ChunkRequest) { t.requests++ }
 
 // mailbox is an actor address that counts messages.
 type mailbox struct {

@@ -22,9 +22,9 @@ type fakeSubmitter struct {
 	result metadata.Result
 }
 
-func (c *fakeSubmitter) Submit(context.Context, metadata.Command) (metadata.Result, error) {
-	c.calls++
-	return c.result, nil
+func (s *fakeSubmitter) Submit(context.Context, metadata.Command) (metadata.Result, error) {
+	s.calls++
+	return s.result, nil
 }
 
 // newManagerWithLoss returns a Manager on node 1 that has lost replica 7 of Raft group 300.
@@ -75,8 +75,8 @@ type fakeMembership struct {
 	expendable, known bool
 }
 
-func (a fakeMembership) IsReplicaExpendable(storage.RaftGroupID) (expendable, known bool) {
-	return a.expendable, a.known
+func (m fakeMembership) IsReplicaExpendable(storage.RaftGroupID) (expendable, known bool) {
+	return m.expendable, m.known
 }
 
 // Of three voters, one is lost and one is down or lagging. The corrupt replica may then hold the

@@ -32,46 +32,46 @@ type readRetries struct {
 }
 
 // get returns a replica's retry, or nil.
-func (m *readRetries) get(r storage.ReplicaID) *readRetry {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.byReplica[r]
+func (rr *readRetries) get(r storage.ReplicaID) *readRetry {
+	rr.mu.Lock()
+	defer rr.mu.Unlock()
+	return rr.byReplica[r]
 }
 
 // getOrCreate returns a replica's retry and whether this call created it.
-func (m *readRetries) getOrCreate(r storage.ReplicaID) (_ *readRetry, created bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if known := m.byReplica[r]; known != nil {
+func (rr *readRetries) getOrCreate(r storage.ReplicaID) (_ *readRetry, created bool) {
+	rr.mu.Lock()
+	defer rr.mu.Unlock()
+	if known := rr.byReplica[r]; known != nil {
 		return known, false
 	}
-	if m.byReplica == nil {
-		m.byReplica = make(map[storage.ReplicaID]*readRetry)
+	if rr.byReplica == nil {
+		rr.byReplica = make(map[storage.ReplicaID]*readRetry)
 	}
-	m.byReplica[r] = &readRetry{done: make(chan struct{})}
-	return m.byReplica[r], true
+	rr.byReplica[r] = &readRetry{done: make(chan struct{})}
+	return rr.byReplica[r], true
 }
 
 // markCorrupt records corruption that another read found during a pending retry. The suspended
 // replica would ignore the notification.
-func (m *readRetries) markCorrupt(r storage.ReplicaID, corruption error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if retry := m.byReplica[r]; retry != nil && retry.corruption == nil {
+func (rr *readRetries) markCorrupt(r storage.ReplicaID, corruption error) {
+	rr.mu.Lock()
+	defer rr.mu.Unlock()
+	if retry := rr.byReplica[r]; retry != nil && retry.corruption == nil {
 		retry.corruption = corruption
 	}
 }
 
 // finish completes a retry. corruption is nil if the retry found none.
-func (m *readRetries) finish(r storage.ReplicaID, corruption error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	retry := m.byReplica[r]
+func (rr *readRetries) finish(r storage.ReplicaID, corruption error) {
+	rr.mu.Lock()
+	defer rr.mu.Unlock()
+	retry := rr.byReplica[r]
 	if corruption != nil {
 		retry.corruption = corruption
 	}
 	if retry.corruption == nil {
-		delete(m.byReplica, r)
+		delete(rr.byReplica, r)
 	}
 	close(retry.done)
 }
@@ -146,29 +146,29 @@ type retryingStore struct{ checkedStore }
 func (mgr *Manager) RetryingStore() storage.Store { return retryingStore{checkedStore{mgr.Disk, mgr}} }
 
 // Entries implements storage.Store.
-func (u retryingStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	entries, err := u.checkedStore.Entries(r, lo, hi, maxBytes)
-	if u.waitForRetry(r, err) {
-		return u.checkedStore.Entries(r, lo, hi, maxBytes)
+func (s retryingStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	entries, err := s.checkedStore.Entries(r, lo, hi, maxBytes)
+	if s.waitForRetry(r, err) {
+		return s.checkedStore.Entries(r, lo, hi, maxBytes)
 	}
 	return entries, err
 }
 
 // Checkpoint implements storage.Store.
-func (u retryingStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
-	c, err := u.checkedStore.Checkpoint(r)
-	if u.waitForRetry(r, err) {
-		return u.checkedStore.Checkpoint(r)
+func (s retryingStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
+	c, err := s.checkedStore.Checkpoint(r)
+	if s.waitForRetry(r, err) {
+		return s.checkedStore.Checkpoint(r)
 	}
 	return c, err
 }
 
 // waitForRetry blocks until the retry completes if err is a first read failure. It reports whether
 // the caller should read again.
-func (u retryingStore) waitForRetry(r storage.ReplicaID, err error) bool {
+func (s retryingStore) waitForRetry(r storage.ReplicaID, err error) bool {
 	if !errors.Is(err, errTransient) || !errors.Is(err, storage.ErrCorrupt) {
 		return false
 	}
-	m, nodeCtx := u.mgr.readRetries.get(r), u.mgr.nodeCtx
+	m, nodeCtx := s.mgr.readRetries.get(r), s.mgr.nodeCtx
 	return m == nil || nodeCtx.Wait(actors.Forever, m.done, nodeCtx.Stopping) == 0
 }

@@ -23,21 +23,21 @@ type deferredRuntime struct {
 	runOnWait bool // also run the queue on an unbounded Wait
 }
 
-func (l *deferredRuntime) Go(f func()) { l.queue = append(l.queue, f) }
+func (r *deferredRuntime) Go(f func()) { r.queue = append(r.queue, f) }
 
-func (l *deferredRuntime) Wait(d time.Duration, channels ...<-chan struct{}) int {
+func (r *deferredRuntime) Wait(d time.Duration, channels ...<-chan struct{}) int {
 	if d != actors.Forever {
 		return -1
 	}
-	if l.runOnWait {
-		l.run()
+	if r.runOnWait {
+		r.run()
 	}
-	return l.Goroutines.Wait(d, channels...)
+	return r.Goroutines.Wait(d, channels...)
 }
 
-func (l *deferredRuntime) run() {
-	queue := l.queue
-	l.queue = nil
+func (r *deferredRuntime) run() {
+	queue := r.queue
+	r.queue = nil
 	for _, f := range queue {
 		f()
 	}
@@ -49,12 +49,12 @@ type flakyStore struct {
 	fails int
 }
 
-func (w *flakyStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	if w.fails > 0 {
-		w.fails--
+func (s *flakyStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	if s.fails > 0 {
+		s.fails--
 		return nil, fmt.Errorf("%w: %w", storage.ErrCorrupt, unix.EIO)
 	}
-	return w.Store.Entries(r, lo, hi, maxBytes)
+	return s.Store.Entries(r, lo, hi, maxBytes)
 }
 
 // A read that succeeds on retry does not quarantine the replica. If the replica itself was the

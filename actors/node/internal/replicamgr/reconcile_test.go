@@ -20,18 +20,18 @@ type failingCheckpointStore struct {
 	err error
 }
 
-func (h *failingCheckpointStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
-	if h.err != nil {
-		return nil, h.err
+func (s *failingCheckpointStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
+	if s.err != nil {
+		return nil, s.err
 	}
-	return h.Store.Checkpoint(r)
+	return s.Store.Checkpoint(r)
 }
 
 // stubHost runs no actors. Spawn returns spawnErr.
 type stubHost struct{ spawnErr error }
 
-func (c *stubHost) Spawn(string, actors.Actor) (actors.Address, error) {
-	return noopAddress{}, c.spawnErr
+func (h *stubHost) Spawn(string, actors.Actor) (actors.Address, error) {
+	return noopAddress{}, h.spawnErr
 }
 
 type noopAddress struct{}
@@ -172,18 +172,18 @@ type syncHost struct {
 	running bool
 }
 
-func (e *syncHost) Spawn(_ string, a actors.Actor) (actors.Address, error) {
-	e.actor = a
-	return e, nil
+func (h *syncHost) Spawn(_ string, a actors.Actor) (actors.Address, error) {
+	h.actor = a
+	return h, nil
 }
 
-func (e *syncHost) Send(m any) {
-	e.waiting = append(e.waiting, m)
-	for !e.running && len(e.waiting) > 0 {
-		now := e.waiting
-		e.waiting, e.running = nil, true
-		e.actor.HandleBatch(now)
-		e.running = false
+func (h *syncHost) Send(m any) {
+	h.waiting = append(h.waiting, m)
+	for !h.running && len(h.waiting) > 0 {
+		now := h.waiting
+		h.waiting, h.running = nil, true
+		h.actor.HandleBatch(now)
+		h.running = false
 	}
 }
 
@@ -198,8 +198,8 @@ type callbackLeaderTracker struct {
 	onUpdate func()
 }
 
-func (w callbackLeaderTracker) OnViewChanged(*replica.View) { w.onUpdate() }
-func (w callbackLeaderTracker) OnLeaderRegistered()         { w.onUpdate() }
+func (t callbackLeaderTracker) OnViewChanged(*replica.View) { t.onUpdate() }
+func (t callbackLeaderTracker) OnLeaderRegistered()         { t.onUpdate() }
 
 // A sole voter may become leader before it is in the replica table. Waiters, such as topic
 // creation, must be woken after it is added.

@@ -20,20 +20,20 @@ type refreshQueue struct {
 	added nodectx.Signal
 }
 
-func (u *refreshQueue) add(r *replica.Ref, term uint64) {
-	u.mu.Lock()
-	if u.terms == nil {
-		u.terms = make(map[*replica.Ref]uint64)
+func (q *refreshQueue) add(r *replica.Ref, term uint64) {
+	q.mu.Lock()
+	if q.terms == nil {
+		q.terms = make(map[*replica.Ref]uint64)
 	}
-	u.terms[r] = max(u.terms[r], term)
-	u.mu.Unlock()
-	u.added.Fire()
+	q.terms[r] = max(q.terms[r], term)
+	q.mu.Unlock()
+	q.added.Fire()
 }
 
-func (u *refreshQueue) drain() (all map[*replica.Ref]uint64) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	all, u.terms = u.terms, nil
+func (q *refreshQueue) drain() (all map[*replica.Ref]uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	all, q.terms = q.terms, nil
 	return all
 }
 

@@ -26,17 +26,17 @@ type inlineAddress struct {
 	busy bool
 }
 
-func (p *inlineAddress) Send(m any) {
-	if p.box = append(p.box, m); p.busy {
+func (a *inlineAddress) Send(m any) {
+	if a.box = append(a.box, m); a.busy {
 		return
 	}
-	p.busy = true
-	for len(p.box) > 0 {
-		next := p.box
-		p.box = nil
-		p.HandleBatch(next)
+	a.busy = true
+	for len(a.box) > 0 {
+		next := a.box
+		a.box = nil
+		a.HandleBatch(next)
 	}
-	p.busy = false
+	a.busy = false
 }
 
 // disconnectedTransport has no connected peers.
@@ -49,8 +49,8 @@ func (disconnectedTransport) Send(metadata.NodeID, transport.RaftMessage) {}
 // reportRecorder records the submitted membership reports.
 type reportRecorder []metadata.MembershipReport
 
-func (n *reportRecorder) Submit(_ context.Context, c metadata.Command) (metadata.Result, error) {
-	*n = append(*n, c.ReportMembership.RaftGroups...)
+func (r *reportRecorder) Submit(_ context.Context, c metadata.Command) (metadata.Result, error) {
+	*r = append(*r, c.ReportMembership.RaftGroups...)
 	return metadata.Result{}, nil
 }
 

@@ -97,8 +97,8 @@ func TestSurvivorsFailsWithBlankMetadata(t *testing.T) {
 // readmittedMembership simulates admission with metadata replica 9 at the given index.
 type readmittedMembership uint64
 
-func (e readmittedMembership) MetaState() (storage.State, replica.Members, uint64, error) {
-	return raft.Join(metadata.MetaRaftGroup, 9).State, nil, uint64(e), nil
+func (m readmittedMembership) MetaState() (storage.State, replica.Members, uint64, error) {
+	return raft.Join(metadata.MetaRaftGroup, 9).State, nil, uint64(m), nil
 }
 
 func (readmittedMembership) UpdatePeers(*metadata.Image)       {}
@@ -216,17 +216,17 @@ func (corruptionOnlyHost) Spawn(_ string, a actors.Actor) (actors.Address, error
 	return corruptionOnlyAddress{Actor: a}, nil
 }
 
-func (p corruptionOnlyAddress) Send(m any) {
+func (a corruptionOnlyAddress) Send(m any) {
 	if _, ok := m.(*replica.CorruptionDetected); ok {
-		p.HandleBatch([]any{m})
+		a.HandleBatch([]any{m})
 	}
 }
 
 // syncWriter writes to the store synchronously.
 type syncWriter struct{ disk storage.Store }
 
-func (d syncWriter) Write(w groupcommit.Write) {
-	if err := d.disk.Write([]storage.Append{w.Append}); err != nil {
+func (s syncWriter) Write(w groupcommit.Write) {
+	if err := s.disk.Write([]storage.Append{w.Append}); err != nil {
 		w.OnRejected(err)
 		return
 	}
@@ -235,9 +235,9 @@ func (d syncWriter) Write(w groupcommit.Write) {
 	}
 }
 
-func (d syncWriter) WriteAll(all []groupcommit.Write) {
+func (s syncWriter) WriteAll(all []groupcommit.Write) {
 	for _, w := range all {
-		d.Write(w)
+		s.Write(w)
 	}
 }
 

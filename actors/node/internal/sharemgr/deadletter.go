@@ -43,37 +43,37 @@ type appendResponse struct {
 // deadLetterRPC appends dead-letter records on the partition leader.
 var deadLetterRPC = rpc.Method[appendRequest, appendResponse]{Name: "dead-letters"}
 
-func (s *Manager) newDeadLetterWriter() *deadletter.Writer {
+func (m *Manager) newDeadLetterWriter() *deadletter.Writer {
 	return deadletter.New(deadletter.Options{
-		Runtime:    s.nodeCtx,
-		Logger:     s.nodeCtx.Log,
-		Context:    s.nodeCtx.Context,
-		Do:         s.nodeCtx.StartTask,
-		Image:      s.nodeCtx.Image,
-		Setting:    s.nodeCtx.Setting,
-		Authorizer: s.options.Client.Authorizer,
-		Create:     s.options.Client.CreateTopic,
-		Append:     s.appendToLeader,
+		Runtime:    m.nodeCtx,
+		Logger:     m.nodeCtx.Log,
+		Context:    m.nodeCtx.Context,
+		Do:         m.nodeCtx.StartTask,
+		Image:      m.nodeCtx.Image,
+		Setting:    m.nodeCtx.Setting,
+		Authorizer: m.options.Client.Authorizer,
+		Create:     m.options.Client.CreateTopic,
+		Append:     m.appendToLeader,
 	})
 }
 
 // DeadLetterStats returns the counters of this node's dead-letter writer.
-func (s *Manager) DeadLetterStats() deadletter.Stats { return s.deadLetters.Stats() }
+func (m *Manager) DeadLetterStats() deadletter.Stats { return m.deadLetters.Stats() }
 
 // appendToLeader appends a batch on the partition's local or remote leader and waits for the
 // result.
-func (s *Manager) appendToLeader(ctx context.Context, topic string, partition int32, b batch.Batch) error {
-	p := s.nodeCtx.Image().Partition(topic, partition)
+func (m *Manager) appendToLeader(ctx context.Context, topic string, partition int32, b batch.Batch) error {
+	p := m.nodeCtx.Image().Partition(topic, partition)
 	if p == nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist",
 			partition, topic)
 	}
-	l := s.options.Leaders.LeaderOf(p.RaftGroup)
+	l := m.options.Leaders.LeaderOf(p.RaftGroup)
 	switch {
 	case !l.Known:
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%s-%d has no leader", topic, partition)
-	case l.Node != s.nodeCtx.ID:
-		got, err := deadLetterRPC.Call(ctx, s.nodeCtx.Transport, l.Node, appendRequest{topic, partition, b})
+	case l.Node != m.nodeCtx.ID:
+		got, err := deadLetterRPC.Call(ctx, m.nodeCtx.Transport, l.Node, appendRequest{topic, partition, b})
 		if err != nil {
 			return err
 		}
@@ -81,11 +81,11 @@ func (s *Manager) appendToLeader(ctx context.Context, topic string, partition in
 	}
 	var failed *protocol.Error
 	done := make(chan struct{})
-	s.options.Client.Append(topic, partition, b, func(err *protocol.Error) {
+	m.options.Client.Append(topic, partition, b, func(err *protocol.Error) {
 		failed = err
 		close(done)
 	})
-	if s.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
+	if m.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return ctx.Err()
 	}
 	if failed != nil {
@@ -94,22 +94,22 @@ func (s *Manager) appendToLeader(ctx context.Context, topic string, partition in
 	return nil
 }
 
-func (p appendResponse) error() error {
-	if p.Code == 0 {
+func (r appendResponse) error() error {
+	if r.Code == 0 {
 		return nil
 	}
-	return protocol.Errorf(kerr.TypedErrorForCode(p.Code), "%s", p.Message)
+	return protocol.Errorf(kerr.TypedErrorForCode(r.Code), "%s", r.Message)
 }
 
 // handleDeadLetterAppend validates and appends dead-letter records from another node.
-func (s *Manager) handleDeadLetterAppend(_ metadata.NodeID, p appendRequest, reply func(appendResponse, error)) {
+func (m *Manager) handleDeadLetterAppend(_ metadata.NodeID, p appendRequest, reply func(appendResponse, error)) {
 	b, err := batch.Check(p.Batch)
 	if err != nil {
 		reply(appendResponse{err.Kafka.Code, err.Error()}, nil)
 		return
 	}
 	write := func() {
-		s.options.Client.Append(p.Topic, p.Partition, b, func(err *protocol.Error) {
+		m.options.Client.Append(p.Topic, p.Partition, b, func(err *protocol.Error) {
 			if err != nil {
 				reply(appendResponse{err.Kafka.Code, err.Error()}, nil)
 				return
@@ -117,7 +117,7 @@ func (s *Manager) handleDeadLetterAppend(_ metadata.NodeID, p appendRequest, rep
 			reply(appendResponse{}, nil)
 		})
 	}
-	if !s.nodeCtx.StartTask(write) { // the batch may have to be compressed
+	if !m.nodeCtx.StartTask(write) { // the batch may have to be compressed
 		reply(appendResponse{kerr.NotLeaderForPartition.Code, "this node is stopping"}, nil)
 	}
 }

@@ -23,17 +23,17 @@ const (
 //
 // A missing state is created only if the group consumes the partition, because any other state
 // could never be deleted.
-func (s *Manager) ExecuteStateCommand(c sharestate.Command, done sharestate.Callback) {
-	deadline := s.nodeCtx.Now().Add(coordinatorTimeout)
+func (m *Manager) ExecuteStateCommand(c sharestate.Command, done sharestate.Callback) {
+	deadline := m.nodeCtx.Now().Add(coordinatorTimeout)
 	if c.Op != sharestate.Read {
-		s.sendStateCommand(c, deadline, done)
+		m.sendStateCommand(c, deadline, done)
 		return
 	}
 	first := c
 	first.MustExist = true
-	s.sendStateCommand(first, deadline, func(state sharestate.State, err *kerr.Error) {
+	m.sendStateCommand(first, deadline, func(state sharestate.State, err *kerr.Error) {
 		if err == kerr.GroupIDNotFound || err == nil && state.Uninitialized() {
-			s.initialize(c, deadline, done)
+			m.initialize(c, deadline, done)
 			return
 		}
 		done(state, err)
@@ -42,30 +42,30 @@ func (s *Manager) ExecuteStateCommand(c sharestate.Command, done sharestate.Call
 
 // initialize executes a Read command for a state that is missing or uninitialized. For an added
 // partition, it also persists start offset 0. Otherwise the caller applies the group's reset policy.
-func (s *Manager) initialize(read sharestate.Command, deadline time.Time, done sharestate.Callback) {
-	s.queryPartitionInit(read.Key, deadline, func(added bool, err *kerr.Error) {
+func (m *Manager) initialize(read sharestate.Command, deadline time.Time, done sharestate.Callback) {
+	m.queryPartitionInit(read.Key, deadline, func(added bool, err *kerr.Error) {
 		if err != nil {
 			done(sharestate.State{}, err)
 			return
 		}
-		s.sendStateCommand(read, deadline, func(state sharestate.State, err *kerr.Error) {
+		m.sendStateCommand(read, deadline, func(state sharestate.State, err *kerr.Error) {
 			if err != nil || !added || !state.Uninitialized() {
 				done(state, err)
 				return
 			}
 			state.Start = 0
-			s.sendStateCommand(sharestate.Command{Op: sharestate.Write, Key: read.Key, State: state}, deadline, done)
+			m.sendStateCommand(sharestate.Command{Op: sharestate.Write, Key: read.Key, State: state}, deadline, done)
 		})
 	})
 }
 
 // sendStateCommand routes a command to its share coordinator, with retries until the deadline.
-func (s *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, done sharestate.Callback) {
+func (m *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, done sharestate.Callback) {
 	e := &coordinatorCall[sharestate.State]{
-		Manager: s, topic: metadata.ShareGroupState, key: c.Key.String(), deadline: deadline, done: done,
-		local: func(done func(sharestate.State, *kerr.Error)) { s.executeLocal(c, done) },
+		Manager: m, topic: metadata.ShareGroupState, key: c.Key.String(), deadline: deadline, done: done,
+		local: func(done func(sharestate.State, *kerr.Error)) { m.executeLocal(c, done) },
 		remote: func(node metadata.NodeID) (sharestate.State, *kerr.Error) {
-			got, err := callCoordinator(s, shareStateRPC, node, c, deadline)
+			got, err := callCoordinator(m, shareStateRPC, node, c, deadline)
 			if err != nil {
 				return sharestate.State{}, kerr.CoordinatorNotAvailable
 			}
@@ -85,29 +85,29 @@ type coordinatorCall[T any] struct {
 	done       func(T, *kerr.Error)
 }
 
-func (e *coordinatorCall[T]) run(backoff time.Duration) {
-	nodeCtx := e.Manager.nodeCtx
+func (c *coordinatorCall[T]) run(backoff time.Duration) {
+	nodeCtx := c.Manager.nodeCtx
 	onResult := func(got T, err *kerr.Error) {
-		if !isRetriable(err) || nodeCtx.Stopped() || !nodeCtx.Now().Add(backoff).Before(e.deadline) {
-			e.done(got, err)
+		if !isRetriable(err) || nodeCtx.Stopped() || !nodeCtx.Now().Add(backoff).Before(c.deadline) {
+			c.done(got, err)
 			return
 		}
-		nodeCtx.After(backoff, func() { e.run(min(2*backoff, 16*initialRetryBackoff)) })
+		nodeCtx.After(backoff, func() { c.run(min(2*backoff, 16*initialRetryBackoff)) })
 	}
 	var zero T
-	topic := nodeCtx.Image().Topics[e.topic]
+	topic := nodeCtx.Image().Topics[c.topic]
 	if topic == nil {
 		onResult(zero, kerr.CoordinatorNotAvailable)
 		return
 	}
-	l := e.options.Leaders.LeaderOf(topic.Partitions[coordination.PartitionOf(e.key, len(topic.Partitions))].RaftGroup)
+	l := c.options.Leaders.LeaderOf(topic.Partitions[coordination.PartitionOf(c.key, len(topic.Partitions))].RaftGroup)
 	switch {
 	case !l.Known:
 		onResult(zero, kerr.CoordinatorNotAvailable)
 	case l.Node == nodeCtx.ID:
-		e.local(onResult)
-	case !nodeCtx.StartTask(func() { onResult(e.remote(l.Node)) }):
-		e.done(zero, kerr.CoordinatorNotAvailable)
+		c.local(onResult)
+	case !nodeCtx.StartTask(func() { onResult(c.remote(l.Node)) }):
+		c.done(zero, kerr.CoordinatorNotAvailable)
 	}
 }
 

@@ -79,19 +79,19 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 }
 
 // isTopicDeleted reports whether the topic ID is absent from the local image.
-func (s *Manager) isTopicDeleted(topic [16]byte) bool { return s.nodeCtx.Image().ByID[topic] == nil }
+func (m *Manager) isTopicDeleted(topic [16]byte) bool { return m.nodeCtx.Image().ByID[topic] == nil }
 
 // StopRaftGroup stops the share coordinator and the share-partitions of a Raft group whose replica
 // has left this node.
-func (s *Manager) StopRaftGroup(raftGroup storage.RaftGroupID) {
-	s.states.StopCoordinator(raftGroup)
-	s.Host.RemoveRaftGroup(raftGroup)
+func (m *Manager) StopRaftGroup(raftGroup storage.RaftGroupID) {
+	m.states.StopCoordinator(raftGroup)
+	m.Host.RemoveRaftGroup(raftGroup)
 }
 
 // Close stops all share-partitions and share coordinators.
-func (s *Manager) Close() {
-	s.Host.Close()
-	s.states.Close()
+func (m *Manager) Close() {
+	m.Host.Close()
+	m.states.Close()
 }
 
 // stateResponse is the response of shareStateRPC.
@@ -104,14 +104,14 @@ type stateResponse struct {
 var shareStateRPC = rpc.Method[sharestate.Command, stateResponse]{Name: "share-state"}
 
 // RegisterRPCs registers the share group RPC handlers.
-func (s *Manager) RegisterRPCs(table *rpc.Registry) {
-	deadLetterRPC.HandleAsync(table, s.handleDeadLetterAppend)
-	partitionInitRPC.HandleAsync(table, s.handlePartitionInit)
-	shareStateRPC.HandleAsync(table, s.handleStateCommand)
+func (m *Manager) RegisterRPCs(table *rpc.Registry) {
+	deadLetterRPC.HandleAsync(table, m.handleDeadLetterAppend)
+	partitionInitRPC.HandleAsync(table, m.handlePartitionInit)
+	shareStateRPC.HandleAsync(table, m.handleStateCommand)
 }
 
-func (s *Manager) handleStateCommand(_ metadata.NodeID, c sharestate.Command, reply func(stateResponse, error)) {
-	s.executeLocal(c, func(state sharestate.State, err *kerr.Error) {
+func (m *Manager) handleStateCommand(_ metadata.NodeID, c sharestate.Command, reply func(stateResponse, error)) {
+	m.executeLocal(c, func(state sharestate.State, err *kerr.Error) {
 		if err != nil {
 			reply(stateResponse{Code: err.Code}, nil)
 			return
@@ -121,10 +121,10 @@ func (s *Manager) handleStateCommand(_ metadata.NodeID, c sharestate.Command, re
 }
 
 // executeLocal executes a command on the local share coordinator.
-func (s *Manager) executeLocal(c sharestate.Command, done sharestate.Callback) {
-	run := s.states.Do
+func (m *Manager) executeLocal(c sharestate.Command, done sharestate.Callback) {
+	run := m.states.Do
 	if c.Op == sharestate.Describe { // no write would reveal a newer coordinator, so confirm leadership
-		run = s.states.DoLinearizable
+		run = m.states.DoLinearizable
 	}
 	run(c.Key.String(), func(now int64, coord *sharestate.Coordinator) { coord.Execute(now, c, done) },
 		func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })

@@ -23,8 +23,8 @@ type partitionInitResponse struct {
 	Added bool  `json:"Added"` // see sharegroup.InitializedTopic.IsAdded
 }
 
-func (s *Manager) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply func(partitionInitResponse, error)) {
-	s.queryPartitionInitLocal(k, func(added bool, err *kerr.Error) {
+func (m *Manager) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply func(partitionInitResponse, error)) {
+	m.queryPartitionInitLocal(k, func(added bool, err *kerr.Error) {
 		resp := partitionInitResponse{Added: added}
 		if err != nil {
 			resp.Code = err.Code
@@ -35,12 +35,12 @@ func (s *Manager) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply
 
 // queryPartitionInit queries the group coordinator. It calls done with INVALID_REQUEST if the group does not consume
 // the partition. added is true if the partition was added after the group started to consume the topic.
-func (s *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done func(added bool, err *kerr.Error)) {
+func (m *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done func(added bool, err *kerr.Error)) {
 	e := &coordinatorCall[bool]{
-		Manager: s, topic: metadata.ConsumerOffsets, key: k.Group, deadline: deadline, done: done,
-		local: func(done func(bool, *kerr.Error)) { s.queryPartitionInitLocal(k, done) },
+		Manager: m, topic: metadata.ConsumerOffsets, key: k.Group, deadline: deadline, done: done,
+		local: func(done func(bool, *kerr.Error)) { m.queryPartitionInitLocal(k, done) },
 		remote: func(node metadata.NodeID) (bool, *kerr.Error) {
-			resp, err := callCoordinator(s, partitionInitRPC, node, k, deadline)
+			resp, err := callCoordinator(m, partitionInitRPC, node, k, deadline)
 			if err != nil {
 				return false, kerr.CoordinatorNotAvailable
 			}
@@ -52,18 +52,18 @@ func (s *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done 
 
 // deleteStateIfUnused deletes a state from the local share coordinator if its group does not
 // consume the partition.
-func (s *Manager) deleteStateIfUnused(k sharestate.Key, snapshot int32) {
-	s.queryPartitionInit(k, s.nodeCtx.Now().Add(coordinatorTimeout), func(_ bool, err *kerr.Error) {
+func (m *Manager) deleteStateIfUnused(k sharestate.Key, snapshot int32) {
+	m.queryPartitionInit(k, m.nodeCtx.Now().Add(coordinatorTimeout), func(_ bool, err *kerr.Error) {
 		if err == kerr.InvalidRequest {
-			s.states.Do(k.String(), func(_ int64, core *sharestate.Coordinator) { core.DeleteOrphan(k, snapshot) },
+			m.states.Do(k.String(), func(_ int64, core *sharestate.Coordinator) { core.DeleteOrphan(k, snapshot) },
 				func(*protocol.Error) {})
 		}
 	})
 }
 
 // queryPartitionInitLocal is queryPartitionInit for a group coordinated by this node.
-func (s *Manager) queryPartitionInitLocal(k sharestate.Key, done func(added bool, err *kerr.Error)) {
-	s.options.Groups.DoLinearizable(k.Group, func(_ int64, core *group.Coordinator) {
+func (m *Manager) queryPartitionInitLocal(k sharestate.Key, done func(added bool, err *kerr.Error)) {
+	m.options.Groups.DoLinearizable(k.Group, func(_ int64, core *group.Coordinator) {
 		all, _ := core.Share.InitializedTopics(k.Group)
 		topic := sharegroup.FindTopic(all, k.Topic)
 		if !slices.Contains(topic.Partitions, k.Partition) {

@@ -25,33 +25,33 @@ func newCoalescer[T any]() coalescer[T] { return coalescer[T]{running: actors.Ne
 
 // get returns the result of a computation that starts after this call. The first caller computes
 // for all, so compute must not depend on one caller's context.
-func (s *coalescer[T]) get(r actors.Runtime, compute func() T) T {
-	call, first := s.join()
+func (c *coalescer[T]) get(r actors.Runtime, compute func() T) T {
+	call, first := c.join()
 	if !first {
 		r.Wait(actors.Forever, call.done)
 		return call.value
 	}
-	s.running.AcquireBlocking(r)
-	defer s.running.Release()
-	s.detachNext()
+	c.running.AcquireBlocking(r)
+	defer c.running.Release()
+	c.detachNext()
 	call.value = compute()
 	close(call.done)
 	return call.value
 }
 
 // join returns the queued computation and whether this call created it.
-func (s *coalescer[T]) join() (call *coalescedCall[T], first bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if first = s.next == nil; first {
-		s.next = &coalescedCall[T]{done: make(chan struct{})}
+func (c *coalescer[T]) join() (call *coalescedCall[T], first bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if first = c.next == nil; first {
+		c.next = &coalescedCall[T]{done: make(chan struct{})}
 	}
-	return s.next, first
+	return c.next, first
 }
 
 // detachNext marks the queued computation as started, so that later callers queue a new one.
-func (s *coalescer[T]) detachNext() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.next = nil
+func (c *coalescer[T]) detachNext() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.next = nil
 }

@@ -21,35 +21,35 @@ type topicCounters struct {
 
 // unlistedCounters records the given readings and returns, by topic, the counters of all other
 // replicas.
-func (t *counterHistory) unlistedCounters(read []ReplicaStats, image *metadata.Image) map[string]replica.Counters {
-	if t.last == nil {
-		t.last, t.stopped = make(map[*replica.FinalCounters]topicCounters), make(map[string]replica.Counters)
+func (h *counterHistory) unlistedCounters(read []ReplicaStats, image *metadata.Image) map[string]replica.Counters {
+	if h.last == nil {
+		h.last, h.stopped = make(map[*replica.FinalCounters]topicCounters), make(map[string]replica.Counters)
 	}
 	listed := make(map[*replica.FinalCounters]bool, len(read))
 	for i := range read {
 		r := &read[i]
-		listed[r.total], t.last[r.total] = true, topicCounters{r.Topic, r.Status.Counts}
+		listed[r.total], h.last[r.total] = true, topicCounters{r.Topic, r.Status.Counts}
 	}
 	unlisted := make(map[string]replica.Counters)
-	for final, c := range t.last {
+	for final, c := range h.last {
 		if listed[final] {
 			continue
 		}
 		if all := final.Load(); all != nil {
-			t.stopped[c.topic] = t.stopped[c.topic].Plus(*all)
-			delete(t.last, final)
+			h.stopped[c.topic] = h.stopped[c.topic].Plus(*all)
+			delete(h.last, final)
 			continue
 		}
 		unlisted[c.topic] = unlisted[c.topic].Plus(c.counts)
 	}
-	for topic, c := range t.stopped {
+	for topic, c := range h.stopped {
 		if image.Topics[topic] == nil && topic != nodectx.MetaTopic {
-			delete(t.stopped, topic)
+			delete(h.stopped, topic)
 			topic = ""
-			t.stopped[topic] = t.stopped[topic].Plus(c)
+			h.stopped[topic] = h.stopped[topic].Plus(c)
 		}
 	}
-	for topic, c := range t.stopped {
+	for topic, c := range h.stopped {
 		unlisted[topic] = unlisted[topic].Plus(c)
 	}
 	return unlisted

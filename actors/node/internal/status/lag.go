@@ -69,31 +69,31 @@ func (e logEnd) lag(committed int64) int64 { return max(e.End-max(committed, e.S
 
 const maxCachedTimestamps = 10_000
 
-func (l *timestampCache) get(p logPosition) (int64, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	t, ok := l.timestamps[p]
+func (c *timestampCache) get(p logPosition) (int64, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t, ok := c.timestamps[p]
 	return t, ok
 }
 
-func (l *timestampCache) put(p logPosition, t int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.timestamps == nil {
-		l.timestamps = make(map[logPosition]int64)
+func (c *timestampCache) put(p logPosition, t int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.timestamps == nil {
+		c.timestamps = make(map[logPosition]int64)
 	}
-	for other := range l.timestamps { // evict an arbitrary entry
-		if len(l.timestamps) >= maxCachedTimestamps {
-			delete(l.timestamps, other)
+	for other := range c.timestamps { // evict an arbitrary entry
+		if len(c.timestamps) >= maxCachedTimestamps {
+			delete(c.timestamps, other)
 		}
 		break
 	}
-	l.timestamps[p] = t
+	c.timestamps[p] = t
 }
 
 // leaderView returns the local replica's view if it is the leader, and nil otherwise.
-func (o *LeaderClient) leaderView(s storage.RaftGroupID) *replica.View {
-	ref := o.replicas.Get(s)
+func (c *LeaderClient) leaderView(s storage.RaftGroupID) *replica.View {
+	ref := c.replicas.Get(s)
 	if ref == nil {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (o *LeaderClient) leaderView(s storage.RaftGroupID) *replica.View {
 
 // logEndFor returns the log bounds and the record timestamp at p. It starts no disk read after ctx
 // is done.
-func (l *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPosition) logEnd {
+func (c *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPosition) logEnd {
 	if v == nil {
 		return logEnd{}
 	}
@@ -114,13 +114,13 @@ func (l *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPo
 		return e
 	}
 	p.Offset = max(p.Offset, v.LogStart)
-	if t, ok := l.get(p); ok {
+	if t, ok := c.get(p); ok {
 		e.Time = t
 	} else if ctx.Err() != nil {
 		return e
 	} else if t, ok, err := v.TimeAt(p.Offset); err == nil && ok {
 		e.Time = t
-		l.put(p, t)
+		c.put(p, t)
 	}
 	return e
 }
@@ -129,26 +129,26 @@ func (l *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPo
 // receiver.
 var logEndsRPC = rpc.Method[[]logPosition, []logEnd]{Name: "log-ends"}
 
-func (o *LeaderClient) handleLogEnds(_ metadata.NodeID, positions []logPosition) ([]logEnd, error) {
-	return o.timestamps.logEnds(o.nodeCtx, o.leaderView, positions), nil
+func (c *LeaderClient) handleLogEnds(_ metadata.NodeID, positions []logPosition) ([]logEnd, error) {
+	return c.timestamps.logEnds(c.nodeCtx, c.leaderView, positions), nil
 }
 
 // logEnds calls logEndFor for each position, and limits disk reads to timestampReadTimeout.
-func (l *timestampCache) logEnds(
+func (c *timestampCache) logEnds(
 	nodeCtx *nodectx.Node, leaderView func(storage.RaftGroupID) *replica.View, positions []logPosition,
 ) []logEnd {
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, timestampReadTimeout)
 	defer cancel()
-	return l.logEndsContext(ctx, leaderView, positions)
+	return c.logEndsContext(ctx, leaderView, positions)
 }
 
 // logEndsContext is like logEnds but reads timestamps until ctx is done.
-func (l *timestampCache) logEndsContext(
+func (c *timestampCache) logEndsContext(
 	ctx context.Context, leaderView func(storage.RaftGroupID) *replica.View, positions []logPosition,
 ) []logEnd {
 	all := make([]logEnd, len(positions))
 	for i, p := range positions {
-		all[i] = l.logEndFor(ctx, leaderView(p.RaftGroup), p)
+		all[i] = c.logEndFor(ctx, leaderView(p.RaftGroup), p)
 	}
 	return all
 }

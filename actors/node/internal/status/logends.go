@@ -28,28 +28,28 @@ type logEndResults struct {
 	ends map[logPosition]logEnd
 }
 
-func (f *logEndResults) put(p logPosition, e logEnd) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.ends[p] = e
+func (r *logEndResults) put(p logPosition, e logEnd) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ends[p] = e
 }
 
 // collectLogEnds queries the leaders of all partitions in which the groups have committed offsets.
 // Leaders that do not respond before ctx is done are omitted.
-func (o *LeaderClient) collectLogEnds(ctx context.Context, groups []offsets.GroupStats) map[logPosition]logEnd {
+func (c *LeaderClient) collectLogEnds(ctx context.Context, groups []offsets.GroupStats) map[logPosition]logEnd {
 	all := logEndResults{ends: make(map[logPosition]logEnd)}
-	o.queryNodes(o.positionsByLeader(groups), func(node metadata.NodeID, positions []logPosition) {
-		o.queryLogEnds(ctx, node, positions, &all)
+	c.queryNodes(c.positionsByLeader(groups), func(node metadata.NodeID, positions []logPosition) {
+		c.queryLogEnds(ctx, node, positions, &all)
 	})
 	return all.ends
 }
 
 // HighWatermarks implements handler.LeaderClient.
-func (o *LeaderClient) HighWatermarks(
+func (c *LeaderClient) HighWatermarks(
 	ctx context.Context, raftGroups []storage.RaftGroupID,
 ) map[storage.RaftGroupID]int64 {
 	ends := make(map[storage.RaftGroupID]int64)
-	for p, e := range o.logBounds(ctx, raftGroups) {
+	for p, e := range c.logBounds(ctx, raftGroups) {
 		if e.Known { // false if the node lost leadership
 			ends[p.RaftGroup] = e.End
 		}
@@ -58,36 +58,36 @@ func (o *LeaderClient) HighWatermarks(
 }
 
 // logBounds queries the leaders of the Raft groups at boundsOnlyOffset.
-func (o *LeaderClient) logBounds(ctx context.Context, raftGroups []storage.RaftGroupID) map[logPosition]logEnd {
+func (c *LeaderClient) logBounds(ctx context.Context, raftGroups []storage.RaftGroupID) map[logPosition]logEnd {
 	requests, seen := make(map[metadata.NodeID][]logPosition), make(map[storage.RaftGroupID]bool)
 	for _, s := range raftGroups {
-		if l := o.leaders.LeaderOf(s); l.Known && !seen[s] {
+		if l := c.leaders.LeaderOf(s); l.Known && !seen[s] {
 			seen[s] = true
 			requests[l.Node] = append(requests[l.Node], logPosition{s, boundsOnlyOffset})
 		}
 	}
 	all := logEndResults{ends: make(map[logPosition]logEnd)}
-	o.queryNodes(requests, func(node metadata.NodeID, positions []logPosition) {
-		o.queryInBatches(ctx, node, positions, all.put)
+	c.queryNodes(requests, func(node metadata.NodeID, positions []logPosition) {
+		c.queryInBatches(ctx, node, positions, all.put)
 	})
 	return all.ends
 }
 
 // queryNodes calls query concurrently for each node and waits for all calls.
-func (o *LeaderClient) queryNodes(
+func (c *LeaderClient) queryNodes(
 	requests map[metadata.NodeID][]logPosition, query func(metadata.NodeID, []logPosition),
 ) {
 	var calls []func()
 	for _, node := range slices.Sorted(maps.Keys(requests)) {
 		calls = append(calls, func() { query(node, requests[node]) })
 	}
-	actors.RunConcurrently(o.nodeCtx, calls...)
+	actors.RunConcurrently(c.nodeCtx, calls...)
 }
 
 // positionsByLeader returns the groups' committed positions by leader node. It interleaves the
 // groups, so that a large group cannot starve the rest.
-func (o *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metadata.NodeID][]logPosition {
-	image, seen := o.nodeCtx.Image(), make(map[logPosition]bool)
+func (c *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metadata.NodeID][]logPosition {
+	image, seen := c.nodeCtx.Image(), make(map[logPosition]bool)
 	requests := make(map[metadata.NodeID][]logPosition)
 	remaining := slices.Clone(groups)
 	for i := 0; len(remaining) > 0; i++ {
@@ -98,7 +98,7 @@ func (o *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metada
 				continue
 			}
 			pos := logPosition{p.RaftGroup, g.Offsets[i].Offset}
-			if l := o.leaders.LeaderOf(p.RaftGroup); l.Known && !seen[pos] {
+			if l := c.leaders.LeaderOf(p.RaftGroup); l.Known && !seen[pos] {
 				seen[pos] = true
 				requests[l.Node] = append(requests[l.Node], pos)
 			}
@@ -109,7 +109,7 @@ func (o *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metada
 
 // queryLogEnds first requests a node's log bounds, which determine the lag of every position, and
 // then the record timestamps of the lagging positions.
-func (o *LeaderClient) queryLogEnds(
+func (c *LeaderClient) queryLogEnds(
 	ctx context.Context, node metadata.NodeID, positions []logPosition, all *logEndResults,
 ) {
 	logs := make(map[storage.RaftGroupID]logEnd)
@@ -120,7 +120,7 @@ func (o *LeaderClient) queryLogEnds(
 			raftGroups = append(raftGroups, logPosition{p.RaftGroup, boundsOnlyOffset})
 		}
 	}
-	o.queryInBatches(ctx, node, raftGroups, func(p logPosition, e logEnd) { logs[p.RaftGroup] = e })
+	c.queryInBatches(ctx, node, raftGroups, func(p logPosition, e logEnd) { logs[p.RaftGroup] = e })
 	var lagging []logPosition
 	for _, p := range positions {
 		e := logs[p.RaftGroup]
@@ -129,7 +129,7 @@ func (o *LeaderClient) queryLogEnds(
 			lagging = append(lagging, p)
 		}
 	}
-	o.queryInBatches(ctx, node, lagging, func(p logPosition, e logEnd) {
+	c.queryInBatches(ctx, node, lagging, func(p logPosition, e logEnd) {
 		if e.Known { // false if the node lost leadership
 			all.put(p, e)
 		}
@@ -137,11 +137,11 @@ func (o *LeaderClient) queryLogEnds(
 }
 
 // queryInBatches queries a node in batches of maxPositionsPerRPC and stops at the first failure.
-func (o *LeaderClient) queryInBatches(
+func (c *LeaderClient) queryInBatches(
 	ctx context.Context, node metadata.NodeID, positions []logPosition, onResult func(logPosition, logEnd),
 ) {
 	for batch := range slices.Chunk(positions, maxPositionsPerRPC) {
-		ends := o.fetchLogEnds(ctx, node, batch)
+		ends := c.fetchLogEnds(ctx, node, batch)
 		if ends == nil {
 			return
 		}
@@ -152,14 +152,14 @@ func (o *LeaderClient) queryInBatches(
 }
 
 // fetchLogEnds queries the local or a remote node. It returns nil on failure.
-func (o *LeaderClient) fetchLogEnds(ctx context.Context, node metadata.NodeID, positions []logPosition) []logEnd {
+func (c *LeaderClient) fetchLogEnds(ctx context.Context, node metadata.NodeID, positions []logPosition) []logEnd {
 	if ctx.Err() != nil {
 		return nil
 	}
-	if node == o.nodeCtx.ID {
-		return o.timestamps.logEndsContext(ctx, o.leaderView, positions)
+	if node == c.nodeCtx.ID {
+		return c.timestamps.logEndsContext(ctx, c.leaderView, positions)
 	}
-	all, err := logEndsRPC.Call(ctx, o.nodeCtx.Transport, node, positions)
+	all, err := logEndsRPC.Call(ctx, c.nodeCtx.Transport, node, positions)
 	if err != nil || len(all) != len(positions) {
 		return nil
 	}

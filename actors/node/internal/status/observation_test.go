@@ -34,7 +34,7 @@ import (
 // stubDeps implements the Observer's dependencies with empty results.
 type stubDeps struct{ leader clusterinfo.LeaderAndISR }
 
-func (b stubDeps) LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR { return b.leader }
+func (d stubDeps) LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR { return d.leader }
 func (stubDeps) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { return true }
 func (stubDeps) Draining() bool                                          { return false }
 func (stubDeps) Lost() []replicamgr.Loss                                 { return nil }
@@ -67,8 +67,8 @@ type funcTransport struct {
 	handle func(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error)
 }
 
-func (a funcTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
-	return a.handle(ctx, to, kind, body)
+func (t funcTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+	return t.handle(ctx, to, kind, body)
 }
 func (funcTransport) Stats() []transport.PeerStats { return nil }
 func (funcTransport) RejectedConnections() uint64  { return 3 }
@@ -80,8 +80,8 @@ type scaledTimeoutRuntime struct {
 	scale func(time.Duration) time.Duration
 }
 
-func (p scaledTimeoutRuntime) Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	return p.Goroutines.Timeout(parent, p.scale(d))
+func (r scaledTimeoutRuntime) Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	return r.Goroutines.Timeout(parent, r.scale(d))
 }
 
 func (stubDeps) LastJoinError() string { return "" }

@@ -32,23 +32,23 @@ func NewLeaderClient(nodeCtx *nodectx.Node, l LeaderTracker, r Replicas) *Leader
 }
 
 // RegisterRPCs registers the handlers for the queries of other nodes.
-func (o *LeaderClient) RegisterRPCs(t *rpc.Registry) {
-	logEndsRPC.HandleInGoroutine(t, o.handleLogEnds) // it may read from the store
-	quorumStatusRPC.HandleInGoroutine(t, o.handleQuorumStatus)
+func (c *LeaderClient) RegisterRPCs(t *rpc.Registry) {
+	logEndsRPC.HandleInGoroutine(t, c.handleLogEnds) // it may read from the store
+	quorumStatusRPC.HandleInGoroutine(t, c.handleQuorumStatus)
 }
 
 // QuorumStatus implements handler.LeaderClient.
-func (o *LeaderClient) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
-	l := o.leaders.LeaderOf(s)
+func (c *LeaderClient) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+	l := c.leaders.LeaderOf(s)
 	var out clusterinfo.QuorumStatus
 	var err error
 	switch {
 	case !l.Known:
 		return out, protocol.Errorf(kerr.LeaderNotAvailable, "the partition has no known leader")
-	case l.Node == o.nodeCtx.ID:
-		out, err = o.localQuorumStatus(ctx, s)
+	case l.Node == c.nodeCtx.ID:
+		out, err = c.localQuorumStatus(ctx, s)
 	default:
-		out, err = quorumStatusRPC.Call(ctx, o.nodeCtx.Transport, l.Node, s)
+		out, err = quorumStatusRPC.Call(ctx, c.nodeCtx.Transport, l.Node, s)
 	}
 	if err != nil {
 		return out, protocol.Errorf(kerr.LeaderNotAvailable, "failed to get quorum status from leader node %d: %v",
@@ -57,8 +57,8 @@ func (o *LeaderClient) QuorumStatus(ctx context.Context, s storage.RaftGroupID) 
 	return out, nil
 }
 
-func (o *LeaderClient) localQuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
-	ref := o.replicas.Get(s)
+func (c *LeaderClient) localQuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+	ref := c.replicas.Get(s)
 	if ref == nil {
 		return clusterinfo.QuorumStatus{}, errNotLeader
 	}
@@ -67,22 +67,22 @@ func (o *LeaderClient) localQuorumStatus(ctx context.Context, s storage.RaftGrou
 		Done:      func(s replica.Status) { collector.Add(s) },
 		OnStopped: func() { collector.Add() },
 	})
-	for _, status := range collector.Wait(ctx, o.nodeCtx) {
+	for _, status := range collector.Wait(ctx, c.nodeCtx) {
 		if status.Established {
-			return o.toQuorumStatus(status), nil
+			return c.toQuorumStatus(status), nil
 		}
 	}
 	return clusterinfo.QuorumStatus{}, errNotLeader
 }
 
 // toQuorumStatus converts a leader's replica status.
-func (o *LeaderClient) toQuorumStatus(status replica.Status) clusterinfo.QuorumStatus {
+func (c *LeaderClient) toQuorumStatus(status replica.Status) clusterinfo.QuorumStatus {
 	out := clusterinfo.QuorumStatus{
-		Leader: o.nodeCtx.ID,
+		Leader: c.nodeCtx.ID,
 		Epoch:  int32(status.Term),
 		Commit: status.Commit,
 		Members: []clusterinfo.ReplicaProgress{
-			{Replica: status.Replica, Node: o.nodeCtx.ID, RecentActive: true, Match: status.Last},
+			{Replica: status.Replica, Node: c.nodeCtx.ID, RecentActive: true, Match: status.Last},
 		},
 	}
 	for _, f := range status.Followers {
@@ -97,8 +97,8 @@ func (o *LeaderClient) toQuorumStatus(status replica.Status) clusterinfo.QuorumS
 // quorumStatusRPC requests the replication progress of a Raft group from its leader.
 var quorumStatusRPC = rpc.Method[storage.RaftGroupID, clusterinfo.QuorumStatus]{Name: "quorum-status"}
 
-func (o *LeaderClient) handleQuorumStatus(_ metadata.NodeID, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
-	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
+func (c *LeaderClient) handleQuorumStatus(_ metadata.NodeID, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+	ctx, cancel := c.nodeCtx.Timeout(c.nodeCtx.Context, observeTimeout)
 	defer cancel()
-	return o.localQuorumStatus(ctx, s)
+	return c.localQuorumStatus(ctx, s)
 }

@@ -36,29 +36,29 @@ func (w activeWait) key() activeWait { w.detail = ""; return w }
 
 // update records the current waits. It returns the waits that newly exceed the stall threshold and
 // the stalls that have ended.
-func (w *stallTracker) update(now time.Time, found []activeWait) (started, ended []health.Stall) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	before := w.stalls
+func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended []health.Stall) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before := t.stalls
 	since := make(map[activeWait]time.Time, len(found))
-	w.stalls = nil
+	t.stalls = nil
 	for _, f := range found {
-		start, known := w.since[f.key()]
+		start, known := t.since[f.key()]
 		if !known {
 			start = now
 		}
 		since[f.key()] = start
 		if ms := now.Sub(start).Milliseconds(); ms >= health.StallThresholdMS {
-			w.stalls = append(w.stalls, health.Stall{
+			t.stalls = append(t.stalls, health.Stall{
 				RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail,
 			})
 		}
 	}
-	w.since = since
-	slices.SortFunc(w.stalls, func(a, b health.Stall) int {
+	t.since = since
+	slices.SortFunc(t.stalls, func(a, b health.Stall) int {
 		return cmp.Or(cmp.Compare(a.RaftGroup, b.RaftGroup), cmp.Compare(a.Phase, b.Phase))
 	})
-	return subtractStalls(w.stalls, before), subtractStalls(before, w.stalls)
+	return subtractStalls(t.stalls, before), subtractStalls(before, t.stalls)
 }
 
 // subtractStalls returns the elements of all that are not in others. It runs in linear time,
@@ -80,10 +80,10 @@ func subtractStalls(all, others []health.Stall) (remaining []health.Stall) {
 }
 
 // list returns the current stalls.
-func (w *stallTracker) list() []health.Stall {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.stalls)
+func (t *stallTracker) list() []health.Stall {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clone(t.stalls)
 }
 
 const stallCheckInterval = time.Second

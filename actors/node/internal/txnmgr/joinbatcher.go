@@ -63,31 +63,31 @@ type expectedJoins struct {
 }
 
 // join queues j and sends its batch when it is ready.
-func (g *joinBatcher) join(j pendingJoin) {
+func (b *joinBatcher) join(j pendingJoin) {
 	key := txnKeyOf(j.JoinRequest)
-	g.updateAndSend(key, func(t *joinBatch) {
+	b.updateAndSend(key, func(t *joinBatch) {
 		t.waiting = append(t.waiting, j)
 		if t.expected != nil {
 			t.recordArrival()
 		} else if j.BatchSizeHint > 1 {
-			t.expected = g.expect(key, j.BatchSizeHint-1)
+			t.expected = b.expect(key, j.BatchSizeHint-1)
 		}
 	})
 }
 
 // recordArrival counts an expected join and stops the timer after the last one.
-func (t *joinBatch) recordArrival() {
-	if t.expected.joins--; t.expected.joins == 0 {
-		t.expected.timer.Stop()
-		t.expected = nil
+func (b *joinBatch) recordArrival() {
+	if b.expected.joins--; b.expected.joins == 0 {
+		b.expected.timer.Stop()
+		b.expected = nil
 	}
 }
 
 // expect starts a timer that abandons the wait for the given number of joins.
-func (g *joinBatcher) expect(key txnKey, joins int) *expectedJoins {
+func (b *joinBatcher) expect(key txnKey, joins int) *expectedJoins {
 	r := &expectedJoins{joins: joins}
-	r.timer = g.after(joinBatchDelay, func() {
-		g.updateAndSend(key, func(t *joinBatch) {
+	r.timer = b.after(joinBatchDelay, func() {
+		b.updateAndSend(key, func(t *joinBatch) {
 			if t.expected == r {
 				t.expected = nil
 			}
@@ -97,35 +97,35 @@ func (g *joinBatcher) expect(key txnKey, joins int) *expectedJoins {
 }
 
 // updateAndSend applies change to a transaction's state and sends its batch if it is ready.
-func (g *joinBatcher) updateAndSend(key txnKey, change func(*joinBatch)) {
-	all := g.updateAndTake(key, change)
+func (b *joinBatcher) updateAndSend(key txnKey, change func(*joinBatch)) {
+	all := b.updateAndTake(key, change)
 	if len(all) == 0 {
 		return
 	}
-	g.send(all, func(err *kerr.Error) {
+	b.send(all, func(err *kerr.Error) {
 		for _, j := range all {
 			j.done(err)
 		}
-		g.updateAndSend(key, func(t *joinBatch) { t.inFlight-- })
+		b.updateAndSend(key, func(t *joinBatch) { t.inFlight-- })
 	})
 }
 
 // updateAndTake applies change under the lock, then removes and returns the joins that are ready to
 // send.
-func (g *joinBatcher) updateAndTake(key txnKey, change func(*joinBatch)) (all []pendingJoin) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	t := g.byTxn[key]
+func (b *joinBatcher) updateAndTake(key txnKey, change func(*joinBatch)) (all []pendingJoin) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t := b.byTxn[key]
 	if t == nil {
 		t = &joinBatch{}
-		g.byTxn[key] = t
+		b.byTxn[key] = t
 	}
 	if change(t); len(t.waiting) > 0 && t.expected == nil && t.inFlight < maxInFlightJoins {
 		all, t.waiting = t.waiting, nil
 		t.inFlight++
 	}
 	if t.inFlight == 0 && len(t.waiting) == 0 {
-		delete(g.byTxn, key)
+		delete(b.byTxn, key)
 	}
 	return all
 }

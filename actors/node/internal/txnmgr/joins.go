@@ -26,12 +26,12 @@ const (
 )
 
 // registerJoinRPCs registers the handlers for joins from partition leaders.
-func (t *Manager) registerJoinRPCs(table *rpc.Registry) {
+func (m *Manager) registerJoinRPCs(table *rpc.Registry) {
 	joinRPC.HandleAsync(table, func(_ metadata.NodeID, j txn.JoinRequest, reply func(int16, error)) {
-		t.joinLocal([]pendingJoin{{JoinRequest: j}}, replyWithCode(reply))
+		m.joinLocal([]pendingJoin{{JoinRequest: j}}, replyWithCode(reply))
 	})
 	joinBatchRPC.HandleAsync(table, func(_ metadata.NodeID, j txn.JoinBatchRequest, reply func(int16, error)) {
-		t.joinBatchLocal(j, replyWithCode(reply))
+		m.joinBatchLocal(j, replyWithCode(reply))
 	})
 }
 
@@ -46,17 +46,17 @@ func replyWithCode(reply func(int16, error)) func(*kerr.Error) {
 }
 
 // joinLocal submits joins to the local coordinator.
-func (t *Manager) joinLocal(all []pendingJoin, done func(*kerr.Error)) {
+func (m *Manager) joinLocal(all []pendingJoin, done func(*kerr.Error)) {
 	if len(all) > 1 {
-		t.joinBatchLocal(mergeJoins(all), done)
+		m.joinBatchLocal(mergeJoins(all), done)
 		return
 	}
-	t.Do(all[0].TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinPartition(now, all[0].JoinRequest, done) },
+	m.Do(all[0].TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinPartition(now, all[0].JoinRequest, done) },
 		func(err *protocol.Error) { done(err.Kafka) })
 }
 
-func (t *Manager) joinBatchLocal(j txn.JoinBatchRequest, done func(*kerr.Error)) {
-	t.Do(j.TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinPartitions(now, j, done) },
+func (m *Manager) joinBatchLocal(j txn.JoinBatchRequest, done func(*kerr.Error)) {
+	m.Do(j.TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinPartitions(now, j, done) },
 		func(err *protocol.Error) { done(err.Kafka) })
 }
 
@@ -78,56 +78,56 @@ func mergeJoins(all []pendingJoin) txn.JoinBatchRequest {
 
 // Join adds a locally led partition to a transaction, or verifies it, at the coordinator on any
 // node; see txn.Join. It does not block, and calls done exactly once on any goroutine.
-func (t *Manager) Join(j txn.JoinRequest, done func(*protocol.Error)) {
+func (m *Manager) Join(j txn.JoinRequest, done func(*protocol.Error)) {
 	pending := pendingJoin{j, func(err *kerr.Error) { done(joinError(j, err)) }}
 	if j.VerifyOnly { // not batched: it writes nothing and needs a per-partition result
-		t.sendJoins([]pendingJoin{pending}, pending.done)
+		m.sendJoins([]pendingJoin{pending}, pending.done)
 		return
 	}
-	t.joins.join(pending)
+	m.joins.join(pending)
 }
 
 // sendJoins sends the joins of one transaction and retries coordinator errors for up to
 // joinTimeout.
-func (t *Manager) sendJoins(all []pendingJoin, done func(*kerr.Error)) {
-	t.tryJoin(all, t.nodeCtx.Now().Add(joinTimeout), initialJoinBackoff, done)
+func (m *Manager) sendJoins(all []pendingJoin, done func(*kerr.Error)) {
+	m.tryJoin(all, m.nodeCtx.Now().Add(joinTimeout), initialJoinBackoff, done)
 }
 
-func (t *Manager) tryJoin(all []pendingJoin, deadline time.Time, backoff time.Duration, done func(*kerr.Error)) {
+func (m *Manager) tryJoin(all []pendingJoin, deadline time.Time, backoff time.Duration, done func(*kerr.Error)) {
 	onResult := func(err *kerr.Error) {
-		if !isRetriable(err) || t.nodeCtx.Stopped() || !t.nodeCtx.Now().Add(backoff).Before(deadline) {
+		if !isRetriable(err) || m.nodeCtx.Stopped() || !m.nodeCtx.Now().Add(backoff).Before(deadline) {
 			done(err)
 			return
 		}
-		t.nodeCtx.After(backoff, func() { t.tryJoin(all, deadline, min(2*backoff, 16*initialJoinBackoff), done) })
+		m.nodeCtx.After(backoff, func() { m.tryJoin(all, deadline, min(2*backoff, 16*initialJoinBackoff), done) })
 	}
-	p := t.coordinatorOf(all[0].TransactionalID)
+	p := m.coordinatorOf(all[0].TransactionalID)
 	if p == nil {
 		onResult(kerr.CoordinatorNotAvailable)
 		return
 	}
-	switch l := t.Leaders.LeaderOf(p.RaftGroup); {
+	switch l := m.Leaders.LeaderOf(p.RaftGroup); {
 	case !l.Known:
 		onResult(kerr.CoordinatorNotAvailable)
-	case l.Node == t.nodeCtx.ID:
-		t.joinLocal(all, onResult)
-	case !t.nodeCtx.StartTask(func() { onResult(t.joinRemote(l.Node, all, deadline)) }):
+	case l.Node == m.nodeCtx.ID:
+		m.joinLocal(all, onResult)
+	case !m.nodeCtx.StartTask(func() { onResult(m.joinRemote(l.Node, all, deadline)) }):
 		done(kerr.CoordinatorNotAvailable)
 	}
 }
 
 // joinRemote sends joins to the coordinator on another node.
-func (t *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline time.Time) *kerr.Error {
-	ctx, cancel := t.nodeCtx.Timeout(t.nodeCtx.Context, deadline.Sub(t.nodeCtx.Now()))
+func (m *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline time.Time) *kerr.Error {
+	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, deadline.Sub(m.nodeCtx.Now()))
 	defer cancel()
 	code, err := int16(0), error(nil)
 	if len(all) == 1 {
-		code, err = joinRPC.Call(ctx, t.nodeCtx.Transport, node, all[0].JoinRequest)
+		code, err = joinRPC.Call(ctx, m.nodeCtx.Transport, node, all[0].JoinRequest)
 	} else {
-		code, err = joinBatchRPC.Call(ctx, t.nodeCtx.Transport, node, mergeJoins(all))
+		code, err = joinBatchRPC.Call(ctx, m.nodeCtx.Transport, node, mergeJoins(all))
 	}
 	if err != nil {
-		t.nodeCtx.Log.Debug("transaction coordinator RPC failed",
+		m.nodeCtx.Log.Debug("transaction coordinator RPC failed",
 			"node", node, "transactional_id", all[0].TransactionalID, "error", err)
 		return kerr.CoordinatorNotAvailable
 	}

@@ -71,12 +71,12 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 	return t
 }
 
-func (t *Manager) newCoordinator(b coordination.Budget) *txn.Coordinator {
+func (m *Manager) newCoordinator(b coordination.Budget) *txn.Coordinator {
 	return txn.New(txn.Config{
-		MaxTimeoutMS:         int32(t.nodeCtx.Settings().Number("transaction.max.timeout.ms")),
-		ExpirationMS:         t.nodeCtx.Settings().Number("transactional.id.expiration.ms"),
-		ExpirationIntervalMS: t.nodeCtx.Settings().Number(expirationIntervalSetting),
-		NextProducerID:       t.producers.next,
+		MaxTimeoutMS:         int32(m.nodeCtx.Settings().Number("transaction.max.timeout.ms")),
+		ExpirationMS:         m.nodeCtx.Settings().Number("transactional.id.expiration.ms"),
+		ExpirationIntervalMS: m.nodeCtx.Settings().Number(expirationIntervalSetting),
+		NextProducerID:       m.producers.next,
 		Budget:               b,
 	})
 }
@@ -93,17 +93,17 @@ const (
 
 // RunCoordinators periodically starts the coordinators of newly led partitions, so that
 // transactions complete or time out without client requests. It returns when the node stops.
-func (t *Manager) RunCoordinators() {
-	t.nodeCtx.Every(coordinatorStartInterval, func(time.Time) { t.StartCoordinators() })
+func (m *Manager) RunCoordinators() {
+	m.nodeCtx.Every(coordinatorStartInterval, func(time.Time) { m.StartCoordinators() })
 }
 
 // RegisterRPCs registers the transaction RPC handlers.
-func (t *Manager) RegisterRPCs(table *rpc.Registry) { t.registerJoinRPCs(table) }
+func (m *Manager) RegisterRPCs(table *rpc.Registry) { m.registerJoinRPCs(table) }
 
 // coordinatorOf returns the __transaction_state partition of a transactional ID, or nil if the
 // topic does not exist.
-func (t *Manager) coordinatorOf(id string) *metadata.Partition {
-	topic := t.nodeCtx.Image().Topics[metadata.TransactionState]
+func (m *Manager) coordinatorOf(id string) *metadata.Partition {
+	topic := m.nodeCtx.Image().Topics[metadata.TransactionState]
 	if topic == nil {
 		return nil
 	}
@@ -112,42 +112,42 @@ func (t *Manager) coordinatorOf(id string) *metadata.Partition {
 
 // afterBatch sends the markers of the transactions that a coordinator decided in its last mailbox
 // batch.
-func (t *Manager) afterBatch(c *txn.Coordinator, epoch int32) {
+func (m *Manager) afterBatch(c *txn.Coordinator, epoch int32) {
 	for _, e := range c.TakePendingMarkers() {
-		t.counts.recordDecision(e)
+		m.counts.recordDecision(e)
 		if e.Cause == txn.CauseTimeout {
-			eventlog.TransactionTimeout(t.nodeCtx.Log, e)
+			eventlog.TransactionTimeout(m.nodeCtx.Log, e)
 		}
-		t.sender.sendMarkers(&pendingTxn{
-			PendingMarkers: e, epoch: epoch, statePartition: t.coordinatorOf(e.TransactionalID),
+		m.sender.sendMarkers(&pendingTxn{
+			PendingMarkers: e, epoch: epoch, statePartition: m.coordinatorOf(e.TransactionalID),
 		})
 	}
 }
 
 // writeMarkers writes transaction markers to partitions led by node and returns the failures.
-func (t *Manager) writeMarkers(
+func (m *Manager) writeMarkers(
 	ctx context.Context, node metadata.NodeID, requests []txnmarker.Request,
 ) ([]txnmarker.Failure, error) {
-	return replicamgr.WriteMarkersRPC.Call(ctx, t.RPCs, node, requests)
+	return replicamgr.WriteMarkersRPC.Call(ctx, m.RPCs, node, requests)
 }
 
 // completeTxn notifies the coordinator that all markers are committed. If the coordinator has
 // moved, its successor sends the markers again.
-func (t *Manager) completeTxn(e *pendingTxn) {
-	t.Do(e.TransactionalID, func(now int64, c *txn.Coordinator) {
+func (m *Manager) completeTxn(e *pendingTxn) {
+	m.Do(e.TransactionalID, func(now int64, c *txn.Coordinator) {
 		c.OnMarkersWritten(now, e.PendingMarkers)
-		t.counts.recordCompletion(now, e.PendingMarkers)
+		m.counts.recordCompletion(now, e.PendingMarkers)
 	}, func(*protocol.Error) {})
 }
 
 // isCoordinator reports whether this node still leads the transaction's state partition in the
 // epoch of the decision.
-func (t *Manager) isCoordinator(e *pendingTxn) bool {
+func (m *Manager) isCoordinator(e *pendingTxn) bool {
 	if e.statePartition == nil { // the topic was deleted a moment ago
 		return false
 	}
-	ref := t.Coordinator.Replica(e.statePartition.RaftGroup)
-	if ref == nil || t.nodeCtx.Stopped() {
+	ref := m.Coordinator.Replica(e.statePartition.RaftGroup)
+	if ref == nil || m.nodeCtx.Stopped() {
 		return false
 	}
 	v := ref.View()
@@ -155,7 +155,7 @@ func (t *Manager) isCoordinator(e *pendingTxn) bool {
 }
 
 // refreshImage commits a barrier command to bring the local image up to date.
-func (t *Manager) refreshImage(ctx context.Context) error {
-	_, err := t.Metadata.Submit(ctx, metadata.BarrierCommand())
+func (m *Manager) refreshImage(ctx context.Context) error {
+	_, err := m.Metadata.Submit(ctx, metadata.BarrierCommand())
 	return err
 }

@@ -78,8 +78,8 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 }
 
 // WaitForProducerIDs blocks until producer IDs are available or one fetch has failed or timed out.
-func (t *Manager) WaitForProducerIDs() {
-	p := &t.producers
+func (m *Manager) WaitForProducerIDs() {
+	p := &m.producers
 	p.mu.Lock()
 	if p.available == 0 {
 		p.startFetchLocked()
@@ -87,6 +87,6 @@ func (t *Manager) WaitForProducerIDs() {
 	done, empty := p.fetching, p.available == 0
 	p.mu.Unlock()
 	if empty && done != nil {
-		t.nodeCtx.Wait(producerIDFetchTimeout, done, t.nodeCtx.Stopping)
+		m.nodeCtx.Wait(producerIDFetchTimeout, done, m.nodeCtx.Stopping)
 	}
 }

@@ -40,9 +40,9 @@ type pendingTxn struct {
 }
 
 // isSameDecision reports whether o is the same decision, reissued by a reloaded coordinator.
-func (e *pendingTxn) isSameDecision(o *pendingTxn) bool {
-	return o != nil && e.epoch == o.epoch && e.ProducerID == o.ProducerID && e.ProducerEpoch == o.ProducerEpoch &&
-		e.PrepareTime == o.PrepareTime
+func (t *pendingTxn) isSameDecision(o *pendingTxn) bool {
+	return o != nil && t.epoch == o.epoch && t.ProducerID == o.ProducerID && t.ProducerEpoch == o.ProducerEpoch &&
+		t.PrepareTime == o.PrepareTime
 }
 
 // markerTarget is one partition of a transaction, and marker adds its retry state.
@@ -254,8 +254,8 @@ func (s *markerSender) markCommitted(m markerTarget) {
 	}
 }
 
-func (w queueKey) compare(v queueKey) int {
-	return cmp.Or(cmp.Compare(w.node, v.node), cmp.Compare(w.backoff, v.backoff))
+func (k queueKey) compare(v queueKey) int {
+	return cmp.Or(cmp.Compare(k.node, v.node), cmp.Compare(k.backoff, v.backoff))
 }
 
 // enqueue adds markers to a queue and starts a worker if fewer than maxRPCsPerQueue are running.

@@ -87,21 +87,21 @@ func newTestSender(
 	return w
 }
 
-func (w *testSender) beginWrite(t *testing.T, name string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.writing[name] {
+func (s *testSender) beginWrite(t *testing.T, name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.writing[name] {
 		t.Errorf("marker %s sent concurrently", name)
 	}
-	w.writing[name] = true
+	s.writing[name] = true
 }
 
-func (w *testSender) endWrite(name string, code int16) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.writing[name] = false
+func (s *testSender) endWrite(name string, code int16) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.writing[name] = false
 	if code == 0 {
-		w.got[name]++
+		s.got[name]++
 	}
 }
 
@@ -116,10 +116,10 @@ func newPendingTxn(producer int64, partitions ...int32) *pendingTxn {
 	}
 }
 
-func (w *testSender) await(t *testing.T) *pendingTxn {
+func (s *testSender) await(t *testing.T) *pendingTxn {
 	t.Helper()
 	select {
-	case e := <-w.completed:
+	case e := <-s.completed:
 		return e
 	case <-time.After(time.Minute):
 		t.Fatal("timed out waiting for a transaction to complete")

@@ -58,23 +58,23 @@ const maxOldestTxns = 100
 
 // Read returns the node's transaction statistics. It omits coordinators that do not respond before
 // ctx is done.
-func (t *Manager) Read(ctx context.Context) Stats {
+func (m *Manager) Read(ctx context.Context) Stats {
 	r := Stats{
-		Committed:      t.counts.committed.Load(),
-		MarkerLatency:  t.counts.markerLatency.Read(),
-		Bytes:          t.Bytes(),
-		CorruptRecords: t.CorruptRecords(),
+		Committed:      m.counts.committed.Load(),
+		MarkerLatency:  m.counts.markerLatency.Read(),
+		Bytes:          m.Bytes(),
+		CorruptRecords: m.CorruptRecords(),
 	}
 	for i := range r.Aborted {
-		r.Aborted[i] = t.counts.aborted[i].Load()
+		r.Aborted[i] = m.counts.aborted[i].Load()
 	}
-	t.sender.mu.Lock()
-	r.Markers = t.sender.unsent
-	t.sender.mu.Unlock()
+	m.sender.mu.Lock()
+	r.Markers = m.sender.unsent
+	m.sender.mu.Unlock()
 	responses := nodectx.NewCollector[txn.Stats]()
-	responses.Expect(t.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Stats(maxOldestTxns)) },
+	responses.Expect(m.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Stats(maxOldestTxns)) },
 		func(*protocol.Error) { responses.Add() }))
-	for _, s := range responses.Wait(ctx, t.nodeCtx) {
+	for _, s := range responses.Wait(ctx, m.nodeCtx) {
 		r.IDs += s.IDs
 		r.Open += s.OpenCount
 		r.Oldest = append(r.Oldest, s.Open...)
@@ -83,7 +83,7 @@ func (t *Manager) Read(ctx context.Context) Stats {
 		return cmp.Or(cmp.Compare(a.StartTime, b.StartTime), cmp.Compare(a.TransactionalID, b.TransactionalID))
 	})
 	if r.Oldest = r.Oldest[:min(len(r.Oldest), maxOldestTxns)]; len(r.Oldest) > 0 {
-		r.Age = time.Duration(max(t.nodeCtx.Now().UnixMilli()-r.Oldest[0].StartTime, 0)) * time.Millisecond
+		r.Age = time.Duration(max(m.nodeCtx.Now().UnixMilli()-r.Oldest[0].StartTime, 0)) * time.Millisecond
 	}
 	return r
 }
@@ -93,19 +93,19 @@ var errCoordinatorUnavailable = errors.New("node: not all transaction coordinato
 
 // ProducersWithOpenTxns returns the given producers that have an incomplete transaction at a local
 // coordinator.
-func (t *Manager) ProducersWithOpenTxns(ctx context.Context, producers []int64) ([]int64, error) {
+func (m *Manager) ProducersWithOpenTxns(ctx context.Context, producers []int64) ([]int64, error) {
 	filter := txn.Filter{States: txn.OpenStates, Producers: make(map[int64]bool)}
 	for _, id := range producers {
 		filter.Producers[id] = true
 	}
 	var failed atomic.Bool
 	responses := nodectx.NewCollector[[]kmsg.ListTransactionsResponseTransactionState]()
-	count := t.DoAll(func(now int64, c *txn.Coordinator) { responses.Add(c.List(now, filter)) }, func(*protocol.Error) {
+	count := m.DoAll(func(now int64, c *txn.Coordinator) { responses.Add(c.List(now, filter)) }, func(*protocol.Error) {
 		failed.Store(true)
 		responses.Add()
 	})
 	responses.Expect(count)
-	got := responses.Wait(ctx, t.nodeCtx)
+	got := responses.Wait(ctx, m.nodeCtx)
 	if failed.Load() || len(got) < count {
 		return nil, errCoordinatorUnavailable
 	}

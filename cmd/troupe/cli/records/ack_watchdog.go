@@ -27,29 +27,29 @@ func newAckWatchdog(ctx context.Context, timeout time.Duration) (*ackWatchdog, c
 }
 
 // onSend must be called before each record is produced.
-func (p *ackWatchdog) onSend() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.inFlight++; p.inFlight == 1 {
-		p.timer.Reset(p.timeout)
+func (w *ackWatchdog) onSend() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.inFlight++; w.inFlight == 1 {
+		w.timer.Reset(w.timeout)
 	}
 }
 
 // onResponse must be called once when each record succeeds or fails.
-func (p *ackWatchdog) onResponse() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.inFlight--; p.inFlight == 0 {
-		p.timer.Stop()
+func (w *ackWatchdog) onResponse() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.inFlight--; w.inFlight == 0 {
+		w.timer.Stop()
 	} else {
-		p.timer.Reset(p.timeout)
+		w.timer.Reset(w.timeout)
 	}
 }
 
 // ackTimeoutError reports that no record was acknowledged for the given duration.
 type ackTimeoutError time.Duration
 
-func (u ackTimeoutError) Error() string {
+func (e ackTimeoutError) Error() string {
 	return fmt.Sprintf("no acknowledgement from the cluster for %v (--timeout); unacknowledged records may "+
-		"still have been written", time.Duration(u))
+		"still have been written", time.Duration(e))
 }

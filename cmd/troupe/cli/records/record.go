@@ -159,14 +159,14 @@ type trailingNewlineReader struct {
 }
 
 // Read implements io.Reader.
-func (l *trailingNewlineReader) Read(b []byte) (int, error) {
-	n, err := l.in.Read(b)
+func (r *trailingNewlineReader) Read(b []byte) (int, error) {
+	n, err := r.in.Read(b)
 	if n > 0 {
-		l.needsNewline = b[n-1] != '\n'
+		r.needsNewline = b[n-1] != '\n'
 		return n, nil // The next Read returns the error again.
 	}
-	if errors.Is(err, io.EOF) && l.needsNewline && len(b) > 0 {
-		b[0], l.needsNewline = '\n', false
+	if errors.Is(err, io.EOF) && r.needsNewline && len(b) > 0 {
+		b[0], r.needsNewline = '\n', false
 		return 1, nil
 	}
 	return 0, err

@@ -73,22 +73,22 @@ type schemaMismatchError struct{ error }
 
 // newEncoder returns a function that encodes a record's JSON key and value in place. Null keys and
 // values are preserved.
-func (d encodeOptions) newEncoder(ctx context.Context, t *cli.Tool) (func(*kgo.Record) error, error) {
-	if d.key == "" && d.value == "" {
+func (o encodeOptions) newEncoder(ctx context.Context, t *cli.Tool) (func(*kgo.Record) error, error) {
+	if o.key == "" && o.value == "" {
 		return func(*kgo.Record) error { return nil }, nil
 	}
-	registry, err := t.Registry(d.registry)
+	registry, err := t.Registry(o.registry)
 	if err != nil {
 		return nil, err
 	}
 	if registry == nil {
 		return nil, cli.ErrNoRegistry
 	}
-	key, err := newFieldEncoder(ctx, registry, d.key)
+	key, err := newFieldEncoder(ctx, registry, o.key)
 	if err != nil {
 		return nil, cli.Failure{Err: err}
 	}
-	value, err := newFieldEncoder(ctx, registry, d.value)
+	value, err := newFieldEncoder(ctx, registry, o.value)
 	if err != nil {
 		return nil, cli.Failure{Err: err}
 	}

@@ -58,22 +58,22 @@ func consumeInShareGroup(
 // firstAckError stores the first acknowledgement failure. It is safe for concurrent use.
 type firstAckError chan error
 
-func (r firstAckError) onAckResults(_ *kgo.Client, results kgo.ShareAckResults) {
+func (e firstAckError) onAckResults(_ *kgo.Client, results kgo.ShareAckResults) {
 	for _, result := range results {
 		if result.Err == nil {
 			continue
 		}
 		select {
-		case r <- cli.Failf("failed to acknowledge records in %s-%d, so they may be delivered again: %s",
+		case e <- cli.Failf("failed to acknowledge records in %s-%d, so they may be delivered again: %s",
 			cli.Sanitize(result.Topic), result.Partition, cli.DescribeError(result.Err, "")):
 		default:
 		}
 	}
 }
 
-func (r firstAckError) takeError() error {
+func (e firstAckError) takeError() error {
 	select {
-	case err := <-r:
+	case err := <-e:
 		return err
 	default:
 		return nil

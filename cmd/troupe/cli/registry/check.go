@@ -58,16 +58,16 @@ func (s *session) testCompatibility(
 }
 
 // asError returns an error that lists the incompatibilities, or nil if the schema is compatible.
-func (v compatibilityResult) asError() error {
-	if v.Compatible {
+func (r compatibilityResult) asError() error {
+	if r.Compatible {
 		return nil
 	}
 	text := fmt.Sprintf("the schema is not compatible with %s (`troupe registry compatibility-level get` "+
-		"shows the required level)", cli.Sanitize(v.Subject))
-	for _, reason := range v.Reasons[:min(len(v.Reasons), maxPrintedReasons)] {
+		"shows the required level)", cli.Sanitize(r.Subject))
+	for _, reason := range r.Reasons[:min(len(r.Reasons), maxPrintedReasons)] {
 		text += "\n  " + cli.Sanitize(reason)
 	}
-	if more := len(v.Reasons) - maxPrintedReasons; more > 0 {
+	if more := len(r.Reasons) - maxPrintedReasons; more > 0 {
 		text += fmt.Sprintf("\n  and %d more; use check-compatibility --format json to see all", more)
 	}
 	return cli.Failure{Err: errors.New(text)}

@@ -55,8 +55,8 @@ type resetPlan struct {
 	err                         error
 }
 
-func (k setting) planReset(ctx context.Context, s *session, subject string) resetPlan {
-	override, err := k.requestEntry(ctx, s, http.MethodGet, subject, nil)
+func (st setting) planReset(ctx context.Context, s *session, subject string) resetPlan {
+	override, err := st.requestEntry(ctx, s, http.MethodGet, subject, nil)
 	item := resetPlan{subject: subject, value: cmp.Or(override.value, "not set"), err: err}
 	if override.otherFields != nil {
 		item.otherFields = cli.Sanitize(strings.Join(override.otherFields, ", "))
@@ -66,7 +66,7 @@ func (k setting) planReset(ctx context.Context, s *session, subject string) rese
 
 // applyReset resets a subject unless planOnly is set. The result includes the previous value so
 // that the user can restore it.
-func (k setting) applyReset(ctx context.Context, s *session, item resetPlan, planOnly bool) cli.Result {
+func (st setting) applyReset(ctx context.Context, s *session, item resetPlan, planOnly bool) cli.Result {
 	name, err := displayName(item.subject), item.err
 	switch {
 	case isNotFoundOrUnsupported(err) && item.subject != globalSubject:
@@ -76,7 +76,7 @@ func (k setting) applyReset(ctx context.Context, s *session, item resetPlan, pla
 		return newResult(name, "is "+item.value+", would be reset"+
 			cli.IfElse(item.otherFields != "", ", and lose "+item.otherFields, ""), err)
 	case err == nil:
-		err = s.Do(ctx, http.MethodDelete, k.pathFor(item.subject), nil, nil)
+		err = s.Do(ctx, http.MethodDelete, st.pathFor(item.subject), nil, nil)
 	}
 	return newResult(name,
 		"reset, was "+item.value+cli.IfElse(item.otherFields != "", ", also removed "+item.otherFields, ""), err)

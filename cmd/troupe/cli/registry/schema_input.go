@@ -37,18 +37,18 @@ var schemaTypes = map[string]sr.SchemaType{
 	"json": sr.TypeJSON,
 }
 
-func (d *schemaInput) addFlags(c *cobra.Command) {
+func (i *schemaInput) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVarP(&d.file, "schema", "s", "", "schema file, or - for standard input")
-	f.StringVarP(&d.kind,
+	f.StringVarP(&i.file, "schema", "s", "", "schema file, or - for standard input")
+	f.StringVarP(&i.kind,
 		"type", "t", "", "schema type: avro, protobuf or json (default: inferred from the extension .avsc, "+
 			".avro, .proto or .json)")
-	f.StringSliceVarP(&d.references, "references", "r", nil,
+	f.StringSliceVarP(&i.references, "references", "r", nil,
 		"schema references as NAME:SUBJECT:VERSION, or a file with these three fields per "+
 			"line or as a .json or .yaml list")
-	f.StringArrayVarP(&d.properties, "metadata-properties", "p", nil,
+	f.StringArrayVarP(&i.properties, "metadata-properties", "p", nil,
 		"schema metadata, such as its owner, as name=value or a JSON object")
-	f.BoolVar(&d.normalize, "normalize", false,
+	f.BoolVar(&i.normalize, "normalize", false,
 		"normalize the schema so that formatting and property order are ignored")
 	_ = c.RegisterFlagCompletionFunc("type",
 		cobra.FixedCompletions([]string{"avro", "protobuf", "json"}, cobra.ShellCompDirectiveNoFileComp))
@@ -56,33 +56,33 @@ func (d *schemaInput) addFlags(c *cobra.Command) {
 
 // loadSchema reads the schema. It runs before the request timeout starts because the input may be
 // interactive.
-func (d *schemaInput) loadSchema(c *cobra.Command, _ []string) (err error) {
-	if d.file == "" {
+func (i *schemaInput) loadSchema(c *cobra.Command, _ []string) (err error) {
+	if i.file == "" {
 		return errors.New("--schema is required: specify a file, or - for standard input")
 	}
-	kind, known := schemaTypes[strings.ToLower(cmp.Or(d.kind, strings.TrimPrefix(filepath.Ext(d.file), ".")))]
+	kind, known := schemaTypes[strings.ToLower(cmp.Or(i.kind, strings.TrimPrefix(filepath.Ext(i.file), ".")))]
 	if !known {
 		return errors.New("cannot determine the schema type: use --type avro, protobuf or json")
 	}
-	d.schema.Type = kind
-	if d.file == "-" {
-		d.schema.Schema, err = readText(c.InOrStdin())
+	i.schema.Type = kind
+	if i.file == "-" {
+		i.schema.Schema, err = readText(c.InOrStdin())
 	} else {
-		d.schema.Schema, err = readFile(d.file)
+		i.schema.Schema, err = readFile(i.file)
 	}
 	if err != nil {
 		return fmt.Errorf("--schema: %w", err)
 	}
-	if d.schema.References, err = parseReferences(d.references); err != nil {
+	if i.schema.References, err = parseReferences(i.references); err != nil {
 		return fmt.Errorf("--references: %w", err)
 	}
-	d.schema.SchemaMetadata, err = parseProperties(d.properties)
+	i.schema.SchemaMetadata, err = parseProperties(i.properties)
 	return err
 }
 
 // withNormalize adds the normalize parameter to requests if --normalize is set.
-func (d *schemaInput) withNormalize(ctx context.Context) context.Context {
-	if d.normalize {
+func (i *schemaInput) withNormalize(ctx context.Context) context.Context {
+	if i.normalize {
 		return sr.WithParams(ctx, sr.Normalize)
 	}
 	return ctx

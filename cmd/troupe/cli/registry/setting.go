@@ -82,8 +82,8 @@ func targetSubjects(args []string, includeGlobal bool) []string {
 	return args
 }
 
-func (k setting) pathFor(subject string) string {
-	return strings.TrimSuffix(k.path+"/"+url.PathEscape(subject), "/")
+func (st setting) pathFor(subject string) string {
+	return strings.TrimSuffix(st.path+"/"+url.PathEscape(subject), "/")
 }
 
 // settingEntry is the configuration stored at a setting's path.
@@ -94,19 +94,19 @@ type settingEntry struct {
 
 // requestEntry sends a request and decodes the entry itself, because the sr client rejects unknown
 // values and interprets a missing value as IMPORT.
-func (k setting) requestEntry(
+func (st setting) requestEntry(
 	ctx context.Context, s *session, method, subject string, body any,
 ) (e settingEntry, err error) {
 	var resp map[string]json.RawMessage
-	if err := s.Do(ctx, method, k.pathFor(subject), body, &resp); err != nil {
+	if err := s.Do(ctx, method, st.pathFor(subject), body, &resp); err != nil {
 		return e, err
 	}
 	for name, value := range resp {
 		switch {
 		case string(value) == "null":
-		case name == "compatibilityLevel", name == k.field:
+		case name == "compatibilityLevel", name == st.field:
 			err = cmp.Or(err, json.Unmarshal(value, &e.value))
-		case k.relatedConfig != "":
+		case st.relatedConfig != "":
 			e.otherFields = append(e.otherFields, name)
 		}
 	}
@@ -119,8 +119,8 @@ func (k setting) requestEntry(
 }
 
 // requestValue is like requestEntry but requires the response to contain a value.
-func (k setting) requestValue(ctx context.Context, s *session, method, subject string, body any) (string, error) {
-	e, err := k.requestEntry(ctx, s, method, subject, body)
+func (st setting) requestValue(ctx context.Context, s *session, method, subject string, body any) (string, error) {
+	e, err := st.requestEntry(ctx, s, method, subject, body)
 	if err == nil && e.value == "" {
 		err = errInvalidResponse
 	}
@@ -128,8 +128,8 @@ func (k setting) requestValue(ctx context.Context, s *session, method, subject s
 }
 
 // effectiveValue returns the subject's override or, if it has none, the global value.
-func (k setting) effectiveValue(ctx context.Context, s *session, subject string) (string, error) {
-	return k.requestValue(sr.WithParams(ctx, sr.DefaultToGlobal), s, http.MethodGet, subject, nil)
+func (st setting) effectiveValue(ctx context.Context, s *session, subject string) (string, error) {
+	return st.requestValue(sr.WithParams(ctx, sr.DefaultToGlobal), s, http.MethodGet, subject, nil)
 }
 
 func (r *registry) settingCommand(k setting) *cobra.Command {
@@ -174,20 +174,20 @@ func (r *registry) settingGetCommand(k setting) *cobra.Command {
 }
 
 // getValue is like effectiveValue but fails for an unknown subject.
-func (k setting) getValue(ctx context.Context, s *session, subject string) (string, error) {
+func (st setting) getValue(ctx context.Context, s *session, subject string) (string, error) {
 	if subject == globalSubject {
-		return k.effectiveValue(ctx, s, subject)
+		return st.effectiveValue(ctx, s, subject)
 	}
-	override, err := k.requestEntry(ctx, s, http.MethodGet, subject, nil)
+	override, err := st.requestEntry(ctx, s, http.MethodGet, subject, nil)
 	if override.value != "" || err != nil && !isNotFoundOrUnsupported(err) {
 		return override.value, err
 	}
 	if _, err := s.SubjectVersions(ctx, subject); err != nil {
 		return "", err
 	}
-	value, err := k.effectiveValue(ctx, s, subject)
+	value, err := st.effectiveValue(ctx, s, subject)
 	if err == nil {
-		s.Notef("%s has no %s override.", cli.Sanitize(subject), k.flag)
+		s.Notef("%s has no %s override.", cli.Sanitize(subject), st.flag)
 	}
 	return value, err
 }
@@ -245,13 +245,13 @@ func addApprovalFlags(c *cobra.Command, a *cli.Approval, needed bool, condition 
 	c.Flags().Lookup("yes").Hidden = !needed
 }
 
-func (k setting) planSet(ctx context.Context, s *session, subject, planText string) cli.Result {
-	current, err := k.effectiveValue(ctx, s, subject)
+func (st setting) planSet(ctx context.Context, s *session, subject, planText string) cli.Result {
+	current, err := st.effectiveValue(ctx, s, subject)
 	return newResult(displayName(subject), "is "+current+", "+planText, err)
 }
 
-func (k setting) setValue(ctx context.Context, s *session, subject, value string) cli.Result {
-	current, err := k.requestValue(ctx, s, http.MethodPut, subject, map[string]string{k.field: value})
+func (st setting) setValue(ctx context.Context, s *session, subject, value string) cli.Result {
+	current, err := st.requestValue(ctx, s, http.MethodPut, subject, map[string]string{st.field: value})
 	if err == nil && current != value {
 		err = fmt.Errorf("the registry set it to %s instead", current)
 	}

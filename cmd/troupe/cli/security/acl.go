@@ -64,54 +64,54 @@ type aclFlags struct {
 	cluster, prefixed bool
 }
 
-func (r *aclFlags) addFlags(c *cobra.Command) {
+func (a *aclFlags) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringSliceVar(&r.allow, "allow", nil,
+	f.StringSliceVar(&a.allow, "allow", nil,
 		"allowed principals; alice is short for User:alice, and * matches all users")
-	f.StringSliceVar(&r.deny, "deny", nil, "denied principals; deny takes precedence over allow")
-	f.StringSliceVar(&r.hosts, "host", nil, "client IP addresses (default: any)")
-	f.StringSliceVar(&r.operations, "operation", nil,
+	f.StringSliceVar(&a.deny, "deny", nil, "denied principals; deny takes precedence over allow")
+	f.StringSliceVar(&a.hosts, "host", nil, "client IP addresses (default: any)")
+	f.StringSliceVar(&a.operations, "operation", nil,
 		"all, read, write, create, delete, alter, describe, cluster_action, describe_configs, alter_configs, idempotent_write, create_tokens or describe_tokens")
-	f.StringSliceVar(&r.topics, "topic", nil, "topic names; * matches all topics")
-	f.StringSliceVar(&r.groups, "group", nil, "consumer group IDs")
-	f.StringSliceVar(&r.txns, "transactional-id", nil, "transactional IDs")
-	f.StringSliceVar(&r.users, "user", nil, "user resources, for the create_tokens and describe_tokens operations")
-	f.StringSliceVar(&r.tokens, "token", nil, "delegation token IDs, for the describe operation")
-	f.BoolVar(&r.cluster, "cluster", false, "select the cluster resource")
-	f.BoolVar(&r.prefixed, "prefixed", false, "treat resource names as prefixes")
+	f.StringSliceVar(&a.topics, "topic", nil, "topic names; * matches all topics")
+	f.StringSliceVar(&a.groups, "group", nil, "consumer group IDs")
+	f.StringSliceVar(&a.txns, "transactional-id", nil, "transactional IDs")
+	f.StringSliceVar(&a.users, "user", nil, "user resources, for the create_tokens and describe_tokens operations")
+	f.StringSliceVar(&a.tokens, "token", nil, "delegation token IDs, for the describe operation")
+	f.BoolVar(&a.cluster, "cluster", false, "select the cluster resource")
+	f.BoolVar(&a.prefixed, "prefixed", false, "treat resource names as prefixes")
 }
 
 // toSet converts the flags to an ACL set, leaving unspecified fields empty.
-func (r *aclFlags) toSet() (s acls.Set, err error) {
-	if err := acls.CheckNonEmpty(r.allow, r.deny, r.hosts, r.topics, r.groups, r.txns, r.users, r.tokens); err != nil {
+func (a *aclFlags) toSet() (s acls.Set, err error) {
+	if err := acls.CheckNonEmpty(a.allow, a.deny, a.hosts, a.topics, a.groups, a.txns, a.users, a.tokens); err != nil {
 		return s, err
 	}
-	for _, name := range r.operations {
+	for _, name := range a.operations {
 		o, err := kmsg.ParseACLOperation(name)
 		if err != nil {
 			return s, cli.Usagef("--operation: unknown operation %q", name)
 		}
 		s.Operations = append(s.Operations, o)
 	}
-	users := principalNames(r.users)
-	if i := slices.Index(r.users, "*"); i >= 0 { // The resource wildcard is "*", not "User:*".
+	users := principalNames(a.users)
+	if i := slices.Index(a.users, "*"); i >= 0 { // The resource wildcard is "*", not "User:*".
 		users[i] = "*"
 	}
 	s.Resources = slices.Concat(
-		acls.Resources(kmsg.ACLResourceTypeTopic, r.topics), acls.Resources(kmsg.ACLResourceTypeGroup, r.groups),
-		acls.Resources(kmsg.ACLResourceTypeTransactionalId, r.txns), acls.Resources(kmsg.ACLResourceTypeUser, users),
-		acls.Resources(kmsg.ACLResourceTypeDelegationToken, r.tokens),
+		acls.Resources(kmsg.ACLResourceTypeTopic, a.topics), acls.Resources(kmsg.ACLResourceTypeGroup, a.groups),
+		acls.Resources(kmsg.ACLResourceTypeTransactionalId, a.txns), acls.Resources(kmsg.ACLResourceTypeUser, users),
+		acls.Resources(kmsg.ACLResourceTypeDelegationToken, a.tokens),
 	)
-	if r.cluster {
+	if a.cluster {
 		s.Resources = append(s.Resources, acls.ClusterResource)
 	}
-	if len(r.allow) > 0 {
-		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAllow, principalNames(r.allow), r.hosts)
+	if len(a.allow) > 0 {
+		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAllow, principalNames(a.allow), a.hosts)
 	}
-	if len(r.deny) > 0 {
-		s.Subjects = append(s.Subjects, acls.Subjects(kmsg.ACLPermissionTypeDeny, principalNames(r.deny), r.hosts)...)
+	if len(a.deny) > 0 {
+		s.Subjects = append(s.Subjects, acls.Subjects(kmsg.ACLPermissionTypeDeny, principalNames(a.deny), a.hosts)...)
 	}
-	if r.prefixed {
+	if a.prefixed {
 		s.Pattern = kmsg.ACLResourcePatternTypePrefixed
 	}
 	return s, nil
@@ -130,11 +130,11 @@ func principalNames(names []string) (all []string) {
 }
 
 // aclsToCreate validates the flags and returns the ACLs, defaulting to any host and literal names.
-func (r *aclFlags) aclsToCreate() ([]acls.ACL, error) {
-	if len(r.hosts) == 0 {
-		r.hosts = []string{"*"}
+func (a *aclFlags) aclsToCreate() ([]acls.ACL, error) {
+	if len(a.hosts) == 0 {
+		a.hosts = []string{"*"}
 	}
-	s, err := r.toSet()
+	s, err := a.toSet()
 	if err != nil {
 		return nil, err
 	}
@@ -147,10 +147,10 @@ func (r *aclFlags) aclsToCreate() ([]acls.ACL, error) {
 }
 
 // toFilters converts the flags to ACL filters in which unspecified fields match anything.
-func (r *aclFlags) toFilters() ([]acls.ACL, error) {
-	s, err := r.toSet()
+func (a *aclFlags) toFilters() ([]acls.ACL, error) {
+	s, err := a.toSet()
 	if len(s.Subjects) == 0 {
-		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAny, nil, r.hosts)
+		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAny, nil, a.hosts)
 	}
 	return s.ACLs(), err
 }

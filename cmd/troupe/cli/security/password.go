@@ -20,21 +20,21 @@ type passwordChange struct {
 }
 
 // run sets the password and warns about mechanisms for which the old password remains valid.
-func (r passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval) error {
-	users, err := s.Admin.DescribeUserSCRAMs(ctx, r.upsert.User)
-	if err = cmp.Or(err, users[r.upsert.User].Err); err != nil && !errors.Is(err, kerr.ResourceNotFound) {
+func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval) error {
+	users, err := s.Admin.DescribeUserSCRAMs(ctx, p.upsert.User)
+	if err = cmp.Or(err, users[p.upsert.User].Err); err != nil && !errors.Is(err, kerr.ResourceNotFound) {
 		return err
 	}
-	old := users[r.upsert.User].CredInfos
+	old := users[p.upsert.User].CredInfos
 	if len(old) == 0 {
 		a.AutoApprove()
 	}
 	if a.PlanOnly() {
 		plan := cli.IfElse(len(old) == 0, "would be created", "already exists; the password would be replaced")
-		return errors.Join(s.PrintResults([]cli.Result{{Name: r.upsert.User, Result: plan}}), a.FinishPlan())
+		return errors.Join(s.PrintResults([]cli.Result{{Name: p.upsert.User, Result: plan}}), a.FinishPlan())
 	}
 	var results kadm.AlteredUserSCRAMs
-	for _, upsert := range r.planUpserts(old) { // Kafka allows one change per user in a request.
+	for _, upsert := range p.planUpserts(old) { // Kafka allows one change per user in a request.
 		if results, err = s.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert}); err != nil || !results.Ok() {
 			break
 		}
@@ -51,16 +51,16 @@ func (r passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval)
 }
 
 // planUpserts returns the credentials to write, given the user's existing credentials.
-func (r passwordChange) planUpserts(existing []kadm.CredInfo) []kadm.UpsertSCRAM {
-	all := []kadm.UpsertSCRAM{r.upsert}
+func (p passwordChange) planUpserts(existing []kadm.CredInfo) []kadm.UpsertSCRAM {
+	all := []kadm.UpsertSCRAM{p.upsert}
 	for _, c := range existing {
-		upsert := r.upsert
-		if upsert.Mechanism = c.Mechanism; !r.exactIterations {
+		upsert := p.upsert
+		if upsert.Mechanism = c.Mechanism; !p.exactIterations {
 			upsert.Iterations = max(upsert.Iterations, c.Iterations)
 		}
-		if c.Mechanism == r.upsert.Mechanism {
+		if c.Mechanism == p.upsert.Mechanism {
 			all[0] = upsert
-		} else if !r.singleMechanism {
+		} else if !p.singleMechanism {
 			all = append(all, upsert)
 		}
 	}

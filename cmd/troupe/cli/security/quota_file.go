@@ -155,7 +155,7 @@ func (r quotaRow) toFileEntry() (w fileEntry) {
 }
 
 // add adds the quotas in w. Entity types and quota names are validated by the cluster.
-func (all quotaSet) add(w fileEntry) error {
+func (s quotaSet) add(w fileEntry) error {
 	e, err := w.toEntity()
 	if err != nil {
 		return err
@@ -167,21 +167,21 @@ func (all quotaSet) add(w fileEntry) error {
 			return fmt.Errorf("%q must be a number, got %q", v.Key, text)
 		}
 		key := quotaKey{entityKey(e), v.Key}
-		if _, duplicate := all[key]; duplicate {
+		if _, duplicate := s[key]; duplicate {
 			return fmt.Errorf("duplicate quota %q for %q", v.Key, entityName(e))
 		}
-		all[key] = quota{e, value}
+		s[key] = quota{e, value}
 	}
 	return nil
 }
 
-func (w fileEntry) toEntity() (e kadm.ClientQuotaEntity, err error) {
-	if len(w.Entity) == 0 || slices.ContainsFunc(w.Entity, func(p fileComponent) bool {
+func (f fileEntry) toEntity() (e kadm.ClientQuotaEntity, err error) {
+	if len(f.Entity) == 0 || slices.ContainsFunc(f.Entity, func(p fileComponent) bool {
 		return p.Type == "" || p.Name == ""
 	}) {
 		return nil, errors.New("entity must have a type and a name, as in user=alice or client-id=" + defaultEntityName)
 	}
-	for _, p := range w.Entity {
+	for _, p := range f.Entity {
 		part := kadm.ClientQuotaEntityComponent{Type: p.Type}
 		if p.Name != defaultEntityName {
 			part.Name = &p.Name

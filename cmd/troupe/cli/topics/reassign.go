@@ -179,19 +179,19 @@ func newReplicaPlacer(all kadm.BrokerDetails, topics kadm.TopicDetails) *replica
 
 // chooseReplicas selects n brokers for a partition. It retains the leader first, then in-sync
 // replicas. Each new replica goes to the least-used rack and then to the least-loaded broker.
-func (b *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) []int32 {
+func (r *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) []int32 {
 	to := cloneNonNil(p.Replicas)
 	for len(to) > n {
 		out := slices.MinFunc(to, func(x, y int32) int {
 			return cmp.Compare(retainPriority(p, x), retainPriority(p, y))
 		})
 		to = slices.DeleteFunc(to, func(id int32) bool { return id == out })
-		b.load[out]--
+		r.load[out]--
 	}
 	for len(to) < n {
 		var candidates []kadm.BrokerDetail
 		racks := map[string]int{}
-		for _, d := range b.all {
+		for _, d := range r.all {
 			if slices.Contains(to, d.NodeID) {
 				racks[rackOf(d)]++
 			} else {
@@ -203,10 +203,10 @@ func (b *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) []int32 {
 		}
 		best := slices.MinFunc(candidates, func(x, y kadm.BrokerDetail) int {
 			return cmp.Or(cmp.Compare(racks[rackOf(x)], racks[rackOf(y)]),
-				cmp.Compare(b.load[x.NodeID], b.load[y.NodeID]), cmp.Compare(x.NodeID, y.NodeID))
+				cmp.Compare(r.load[x.NodeID], r.load[y.NodeID]), cmp.Compare(x.NodeID, y.NodeID))
 		})
 		to = append(to, best.NodeID)
-		b.load[best.NodeID]++
+		r.load[best.NodeID]++
 	}
 	return to
 }

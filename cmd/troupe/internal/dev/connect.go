@@ -23,18 +23,18 @@ type SecureEndpoint struct {
 }
 
 // endpoint returns the connection details for the given secure listener addresses.
-func (s *Credentials) endpoint(addresses []string) SecureEndpoint {
+func (c *Credentials) endpoint(addresses []string) SecureEndpoint {
 	d := SecureEndpoint{
 		Bootstrap:  strings.Join(addresses, ","),
-		Protocol:   s.options.Protocol(),
-		Java:       s.path(javaFile),
-		Librdkafka: s.path(rdkafkaFile),
+		Protocol:   c.options.Protocol(),
+		Java:       c.path(javaFile),
+		Librdkafka: c.path(rdkafkaFile),
 	}
-	if s.options.TLS {
-		d.CAFile = s.path(caFile)
+	if c.options.TLS {
+		d.CAFile = c.path(caFile)
 	}
-	if s.options.SASL {
-		user := s.users[len(s.users)-1]
+	if c.options.SASL {
+		user := c.users[len(c.users)-1]
 		d.User, d.Password = user.Name, user.Password
 	}
 	return d
@@ -42,39 +42,39 @@ func (s *Credentials) endpoint(addresses []string) SecureEndpoint {
 
 // WriteClientConfigs writes client configuration files for the node with the given Kafka port,
 // and returns connection instructions.
-func (s *Credentials) WriteClientConfigs(port int) (string, error) {
-	d := s.endpoint([]string{fmt.Sprintf("127.0.0.1:%d", port)})
+func (c *Credentials) WriteClientConfigs(port int) (string, error) {
+	d := c.endpoint([]string{fmt.Sprintf("127.0.0.1:%d", port)})
 	java, rdkafka := d.clientConfigs()
-	for name, text := range map[string]string{javaFile: java, rdkafkaFile: rdkafka, cliFile: s.cliEnvironment(d)} {
-		if err := os.WriteFile(s.path(name), []byte(text), 0o600); err != nil {
+	for name, text := range map[string]string{javaFile: java, rdkafkaFile: rdkafka, cliFile: c.cliEnvironment(d)} {
+		if err := os.WriteFile(c.path(name), []byte(text), 0o600); err != nil {
 			return "", err
 		}
 	}
-	return s.connectionHelp(d), nil
+	return c.connectionHelp(d), nil
 }
 
 // cliEnvironment returns a shell script that configures the CLI for the first user, the administrator.
-func (s *Credentials) cliEnvironment(d SecureEndpoint) string {
+func (c *Credentials) cliEnvironment(d SecureEndpoint) string {
 	export := func(name, value string) string { return "export TROUPE_X_" + name + "=" + shellQuote(value) + "\n" }
 	text := export("BOOTSTRAP_SERVERS", d.Bootstrap) + export("SECURITY_PROTOCOL", d.Protocol)
-	if s.options.TLS {
+	if c.options.TLS {
 		text += export("SSL_CA_LOCATION", d.CAFile)
 	}
-	if s.options.SASL {
-		text += export("SASL_USERNAME", s.users[0].Name) + export("SASL_PASSWORD", s.users[0].Password)
+	if c.options.SASL {
+		text += export("SASL_USERNAME", c.users[0].Name) + export("SASL_PASSWORD", c.users[0].Password)
 	}
 	return text
 }
 
 func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
-// adminOptions returns the client options for the administrator. s is nil for a plaintext cluster.
-func (s *Credentials) adminOptions() (opts []kgo.Opt, err error) {
-	if s == nil {
+// adminOptions returns the client options for the administrator. c is nil for a plaintext cluster.
+func (c *Credentials) adminOptions() (opts []kgo.Opt, err error) {
+	if c == nil {
 		return nil, nil
 	}
-	if s.options.TLS {
-		ca, err := os.ReadFile(s.path(caFile))
+	if c.options.TLS {
+		ca, err := os.ReadFile(c.path(caFile))
 		if err != nil {
 			return nil, err
 		}
@@ -82,44 +82,44 @@ func (s *Credentials) adminOptions() (opts []kgo.Opt, err error) {
 		pool.AppendCertsFromPEM(ca)
 		opts = append(opts, kgo.DialTLSConfig(&tls.Config{RootCAs: pool}))
 	}
-	if s.options.SASL {
-		opts = append(opts, kgo.SASL(scram.Auth{User: s.users[0].Name, Pass: s.users[0].Password}.AsSha512Mechanism()))
+	if c.options.SASL {
+		opts = append(opts, kgo.SASL(scram.Auth{User: c.users[0].Name, Pass: c.users[0].Password}.AsSha512Mechanism()))
 	}
 	return opts, nil
 }
 
 // clientConfigs returns the contents of the Java and librdkafka configuration files.
-func (d SecureEndpoint) clientConfigs() (java, rdkafka string) {
-	java = fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=%s\n", d.Bootstrap, d.Protocol)
+func (e SecureEndpoint) clientConfigs() (java, rdkafka string) {
+	java = fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=%s\n", e.Bootstrap, e.Protocol)
 	rdkafka = java
-	if d.CAFile != "" {
-		java += fmt.Sprintf("ssl.truststore.type=PEM\nssl.truststore.location=%s\n", d.CAFile)
-		rdkafka += fmt.Sprintf("ssl.ca.location=%s\n", d.CAFile)
+	if e.CAFile != "" {
+		java += fmt.Sprintf("ssl.truststore.type=PEM\nssl.truststore.location=%s\n", e.CAFile)
+		rdkafka += fmt.Sprintf("ssl.ca.location=%s\n", e.CAFile)
 	}
-	if d.User != "" {
+	if e.User != "" {
 		java += fmt.Sprintf(
 			"sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=\"%s\" password=\"%s\";\n",
-			d.User, d.Password)
+			e.User, e.Password)
 		// Before 2.6.1, as in Debian's kcat, librdkafka repeats its nonce and cannot log in by SCRAM.
-		rdkafka += fmt.Sprintf("sasl.mechanism=PLAIN\nsasl.username=%s\nsasl.password=%s\n", d.User, d.Password)
+		rdkafka += fmt.Sprintf("sasl.mechanism=PLAIN\nsasl.username=%s\nsasl.password=%s\n", e.User, e.Password)
 	}
 	return java, rdkafka
 }
 
 // connectionHelp returns human-readable connection instructions.
-func (s *Credentials) connectionHelp(d SecureEndpoint) string {
+func (c *Credentials) connectionHelp(d SecureEndpoint) string {
 	with, users := "TLS", ""
-	if s.options.SASL {
-		users = fmt.Sprintf(" (users and passwords in %s)", s.path(usersFile))
-		if with = "a password"; s.options.TLS {
+	if c.options.SASL {
+		users = fmt.Sprintf(" (users and passwords in %s)", c.path(usersFile))
+		if with = "a password"; c.options.TLS {
 			with = "TLS and a password"
 		}
 	}
 	franz := fmt.Sprintf("kgo.SeedBrokers(%q)", d.Bootstrap)
-	if s.options.TLS {
+	if c.options.TLS {
 		franz += fmt.Sprintf(", // pool: %s\n              kgo.DialTLSConfig(&tls.Config{RootCAs: pool})", d.CAFile)
 	}
-	if s.options.SASL {
+	if c.options.SASL {
 		franz += fmt.Sprintf(",\n              kgo.SASL(scram.Auth{User: %q, Pass: password}.AsSha512Mechanism())",
 			d.User)
 	}
@@ -130,7 +130,7 @@ Connect with %s at %s%s:
   librdkafka: use the settings in %[5]s
   franz-go:   %[6]s
 `, with, d.Bootstrap, users, d.Java, d.Librdkafka, franz)
-	if s.options.ACLs {
+	if c.options.ACLs {
 		text += fmt.Sprintf(
 			`Authenticated users can access every resource that has no ACL. To restrict a resource, create an ACL:
   troupe acl create --allow %s --operation all --topic greetings

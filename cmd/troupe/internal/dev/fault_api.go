@@ -31,11 +31,11 @@ const FaultTokenEnv = "_TROUPE_FAULT_TOKEN"
 
 // faultToken returns the administrator's generated password, or an empty string if clients need no password. The
 // fault API cannot use the cluster's authentication, because it must work while the nodes are down.
-func (s *Credentials) faultToken() string {
-	if s == nil || !s.options.SASL {
+func (c *Credentials) faultToken() string {
+	if c == nil || !c.options.SASL {
 		return ""
 	}
-	return s.users[0].Password
+	return c.users[0].Password
 }
 
 // faultHandlers maps URL paths to fault injection handlers.

@@ -16,27 +16,27 @@ import (
 type blockedPeers map[int]map[int]bool
 
 // set blocks or unblocks traffic in both directions between n and peers.
-func (c blockedPeers) set(n Node, peers []Node, blocked bool) {
+func (p blockedPeers) set(n Node, peers []Node, blocked bool) {
 	for _, other := range peers {
 		if other.ID != n.ID {
-			c.setDirection(n.ID, other.ID, blocked)
-			c.setDirection(other.ID, n.ID, blocked)
+			p.setDirection(n.ID, other.ID, blocked)
+			p.setDirection(other.ID, n.ID, blocked)
 		}
 	}
 }
 
-func (c blockedPeers) setDirection(from, to int, blocked bool) {
+func (p blockedPeers) setDirection(from, to int, blocked bool) {
 	switch {
 	case !blocked:
-		delete(c[from], to)
-	case c[from] == nil:
-		c[from] = map[int]bool{to: true}
+		delete(p[from], to)
+	case p[from] == nil:
+		p[from] = map[int]bool{to: true}
 	default:
-		c[from][to] = true
+		p[from][to] = true
 	}
 }
 
-func (c blockedPeers) forNode(n Node) []int { return slices.Sorted(maps.Keys(c[n.ID])) }
+func (p blockedPeers) forNode(n Node) []int { return slices.Sorted(maps.Keys(p[n.ID])) }
 
 // partitionNode disconnects n from the nodes in the "from" query parameter.
 func (c *cluster) partitionNode(n Node, q url.Values) error {

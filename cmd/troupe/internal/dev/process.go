@@ -56,39 +56,39 @@ func startProcess(o Options, n Node, out *logMux, died chan<- *nodeProcess) (*no
 }
 
 // forwardOutput copies the node's output to out and retains the most recent lines.
-func (c *nodeProcess) forwardOutput(r io.Reader, out *logMux) {
+func (p *nodeProcess) forwardOutput(r io.Reader, out *logMux) {
 	s := bufio.NewScanner(r)
 	s.Buffer(nil, 1<<20)
 	for s.Scan() {
-		out.printNodeLine(c.node.ID, s.Text())
-		c.mu.Lock()
-		c.recentLines = append(c.recentLines, s.Text())
-		if len(c.recentLines) > maxRecentLines {
-			c.recentLines = c.recentLines[1:]
+		out.printNodeLine(p.node.ID, s.Text())
+		p.mu.Lock()
+		p.recentLines = append(p.recentLines, s.Text())
+		if len(p.recentLines) > maxRecentLines {
+			p.recentLines = p.recentLines[1:]
 		}
-		c.mu.Unlock()
+		p.mu.Unlock()
 	}
 }
 
 // exitStatus describes the exit status. The process must have exited.
-func (c *nodeProcess) exitStatus() string {
-	if c.err != nil {
-		return c.err.Error()
+func (p *nodeProcess) exitStatus() string {
+	if p.err != nil {
+		return p.err.Error()
 	}
 	return "exit code 0"
 }
 
-func (c *nodeProcess) exitError() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (p *nodeProcess) exitError() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	return fmt.Errorf("node %d exited unexpectedly (%s); last output:\n%s",
-		c.node.ID, c.exitStatus(), strings.Join(c.recentLines, "\n"))
+		p.node.ID, p.exitStatus(), strings.Join(p.recentLines, "\n"))
 }
 
 // hasExited reports whether the process has exited.
-func (c *nodeProcess) hasExited() bool {
+func (p *nodeProcess) hasExited() bool {
 	select {
-	case <-c.exited:
+	case <-p.exited:
 		return true
 	default:
 		return false
@@ -101,17 +101,17 @@ const pauseTimeout = 10 * time.Second
 
 // setPaused pauses or resumes the process. Pausing waits for all threads to stop, because on a busy
 // machine they can still serve requests after the signal is sent.
-func (c *nodeProcess) setPaused(paused bool) error {
-	c.paused.Store(paused)
+func (p *nodeProcess) setPaused(paused bool) error {
+	p.paused.Store(paused)
 	if !paused {
-		return c.cmd.Process.Signal(resumeSignal)
+		return p.cmd.Process.Signal(resumeSignal)
 	}
-	if err := c.cmd.Process.Signal(pauseSignal); err != nil {
+	if err := p.cmd.Process.Signal(pauseSignal); err != nil {
 		return err
 	}
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(pauseTimeout); c.paused.Load() && isRunning(c.cmd.Process.Pid) &&
+	for end := time.Now().Add(pauseTimeout); p.paused.Load() && isRunning(p.cmd.Process.Pid) &&
 		time.Now().Before(end); {
 		<-tick.C
 	}
@@ -119,28 +119,28 @@ func (c *nodeProcess) setPaused(paused bool) error {
 }
 
 // stop shuts the node down gracefully, kills it after shutdownTimeout, and waits for it to exit.
-func (c *nodeProcess) stop() {
-	c.terminate()
+func (p *nodeProcess) stop() {
+	p.terminate()
 	select {
-	case <-c.exited:
+	case <-p.exited:
 	case <-time.After(shutdownTimeout):
-		c.kill()
+		p.kill()
 	}
 }
 
-func (c *nodeProcess) terminate() {
-	c.stopping.Store(true)
-	if c.paused.Load() {
-		_ = c.setPaused(false) // A paused process cannot handle SIGTERM.
+func (p *nodeProcess) terminate() {
+	p.stopping.Store(true)
+	if p.paused.Load() {
+		_ = p.setPaused(false) // A paused process cannot handle SIGTERM.
 	}
-	_ = c.cmd.Process.Signal(syscall.SIGTERM) // The process may have exited.
+	_ = p.cmd.Process.Signal(syscall.SIGTERM) // The process may have exited.
 }
 
 // kill sends SIGKILL and waits for the process to exit.
-func (c *nodeProcess) kill() {
-	c.stopping.Store(true)
-	_ = c.cmd.Process.Kill() // The process may have exited.
-	<-c.exited
+func (p *nodeProcess) kill() {
+	p.stopping.Store(true)
+	_ = p.cmd.Process.Kill() // The process may have exited.
+	<-p.exited
 }
 
 // logMux merges the output of several nodes, prefixing each line with the node name.

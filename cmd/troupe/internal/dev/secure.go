@@ -21,11 +21,11 @@ type SecurityOptions struct {
 }
 
 // Protocol returns the Kafka security protocol of the listener.
-func (a SecurityOptions) Protocol() string {
+func (o SecurityOptions) Protocol() string {
 	switch {
-	case a.TLS && a.SASL:
+	case o.TLS && o.SASL:
 		return "SASL_SSL"
-	case a.SASL:
+	case o.SASL:
 		return "SASL_PLAINTEXT"
 	}
 	return "SSL"
@@ -79,8 +79,8 @@ func LoadOrCreateCredentials(dir string, options SecurityOptions) (*Credentials,
 
 // ensurePeerCertificate generates the certificate that the nodes share for mutual TLS, unless it
 // exists.
-func (s *Credentials) ensurePeerCertificate() error {
-	if _, err := os.Stat(s.path(peerFile)); !errors.Is(err, fs.ErrNotExist) {
+func (c *Credentials) ensurePeerCertificate() error {
+	if _, err := os.Stat(c.path(peerFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	authority, err := certs.NewAuthority("troupe dev peers")
@@ -94,15 +94,15 @@ func (s *Credentials) ensurePeerCertificate() error {
 		return err
 	}
 	ca, _ := authority.PEM()
-	if err := os.WriteFile(s.path(peerCAFile), ca, 0o600); err != nil {
+	if err := os.WriteFile(c.path(peerCAFile), ca, 0o600); err != nil {
 		return err
 	}
-	return os.WriteFile(s.path(peerFile), append(key, certificate...), 0o600)
+	return os.WriteFile(c.path(peerFile), append(key, certificate...), 0o600)
 }
 
-func (s *Credentials) path(file string) string { return filepath.Join(s.dir, file) }
+func (c *Credentials) path(file string) string { return filepath.Join(c.dir, file) }
 
-func (s *Credentials) generate() error {
+func (c *Credentials) generate() error {
 	authority, err := certs.NewAuthority("troupe dev")
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (s *Credentials) generate() error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
 	}
 	ca, _ := authority.PEM()
@@ -127,7 +127,7 @@ func (s *Credentials) generate() error {
 		name string
 		text []byte
 	}{{caFile, ca}, {nodeFile, append(key, certificate...)}, {usersFile, []byte(users)}} {
-		if err := os.WriteFile(s.path(f.name), f.text, 0o600); err != nil {
+		if err := os.WriteFile(c.path(f.name), f.text, 0o600); err != nil {
 			return err
 		}
 	}
@@ -135,20 +135,20 @@ func (s *Credentials) generate() error {
 }
 
 // nodeSettings returns the name=value security settings for the node with the given Kafka port.
-func (s *Credentials) nodeSettings(port int) []string {
-	listeners := fmt.Sprintf("%s://127.0.0.1:%d", s.options.Protocol(), port)
+func (c *Credentials) nodeSettings(port int) []string {
+	listeners := fmt.Sprintf("%s://127.0.0.1:%d", c.options.Protocol(), port)
 	all := []string{"listeners=" + listeners, "advertised.listeners=" + listeners}
-	if s.options.TLS {
-		all = append(all, "ssl.keystore.location="+s.path(nodeFile))
+	if c.options.TLS {
+		all = append(all, "ssl.keystore.location="+c.path(nodeFile))
 	}
-	if s.options.SASL {
+	if c.options.SASL {
 		all = append(all, "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN",
-			"sasl.scram.bootstrap.users.file="+s.path(usersFile))
+			"sasl.scram.bootstrap.users.file="+c.path(usersFile))
 	}
-	if s.options.ACLs {
+	if c.options.ACLs {
 		all = append(all, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"super.users=User:admin", "allow.everyone.if.no.acl.found=true",
-			"peer.tls.certificate="+s.path(peerFile), "peer.tls.ca="+s.path(peerCAFile))
+			"peer.tls.certificate="+c.path(peerFile), "peer.tls.ca="+c.path(peerCAFile))
 	}
 	return all
 }

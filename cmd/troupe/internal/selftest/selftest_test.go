@@ -55,10 +55,10 @@ type dirProbeContext struct {
 	calls int
 }
 
-func (l *dirProbeContext) Err() error {
-	now, _ := os.ReadDir(l.dir)
-	l.seen = append(l.seen, now...)
-	if l.calls++; l.calls%10 == 0 {
+func (c *dirProbeContext) Err() error {
+	now, _ := os.ReadDir(c.dir)
+	c.seen = append(c.seen, now...)
+	if c.calls++; c.calls%10 == 0 {
 		return context.Canceled
 	}
 	return nil

@@ -29,24 +29,24 @@ type Client struct {
 }
 
 // AddFlags registers the common connection flags.
-func (s *Client) AddFlags(f *pflag.FlagSet) {
-	s.flags = f
-	f.StringVar(&s.Servers,
+func (c *Client) AddFlags(f *pflag.FlagSet) {
+	c.flags = f
+	f.StringVar(&c.Servers,
 		"bootstrap-server", "", "comma-separated broker host:port addresses (default: the bootstrap.servers property, "+
 			"then the profile or TROUPE_BROKERS)")
-	f.StringVar(&s.File, "command-config", "", "Java client properties file; certificates must be in PEM format")
-	f.StringArrayVar(&s.property, "command-property", nil, "client property as name=value; overrides --command-config")
+	f.StringVar(&c.File, "command-config", "", "Java client properties file; certificates must be in PEM format")
+	f.StringArrayVar(&c.property, "command-property", nil, "client property as name=value; overrides --command-config")
 }
 
 // Tool returns a cli.Tool with the script's connection settings.
-func (s *Client) Tool() (*cli.Tool, error) {
-	set, err := s.ConnectionSettings()
-	return cli.NewTool(s.Version, s.Servers, set), err
+func (c *Client) Tool() (*cli.Tool, error) {
+	set, err := c.ConnectionSettings()
+	return cli.NewTool(c.Version, c.Servers, set), err
 }
 
 // Connect returns a client after verifying that a broker responds.
-func (s *Client) Connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
-	t, err := s.Tool()
+func (c *Client) Connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
+	t, err := c.Tool()
 	if err != nil {
 		return nil, err
 	}
@@ -84,16 +84,16 @@ var connectionProperties = []string{
 type Settings map[string]string
 
 // Settings merges the properties file with flag overrides and resolves config provider references.
-func (s *Client) Settings() (Settings, error) {
+func (c *Client) Settings() (Settings, error) {
 	set := Settings{}
-	if s.File != "" {
-		p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadFile(s.File)
+	if c.File != "" {
+		p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadFile(c.File)
 		if err != nil {
 			return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
 		}
 		set = p.Map()
 	}
-	more, err := ParsePairs("--command-property", slices.Concat(s.LegacyProperties, s.property))
+	more, err := ParsePairs("--command-property", slices.Concat(c.LegacyProperties, c.property))
 	if err != nil {
 		return nil, err
 	}
@@ -106,11 +106,11 @@ func (s *Client) Settings() (Settings, error) {
 
 // ConnectionSettings returns the connection properties as name=value. They include
 // bootstrap.servers unless a flag overrides it.
-func (s *Client) ConnectionSettings() ([]string, error) {
-	if err := s.rejectEmptyConnectionFlags(); err != nil {
+func (c *Client) ConnectionSettings() ([]string, error) {
+	if err := c.rejectEmptyConnectionFlags(); err != nil {
 		return nil, err
 	}
-	java, err := s.Settings()
+	java, err := c.Settings()
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (s *Client) ConnectionSettings() ([]string, error) {
 	if err != nil {
 		return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
 	}
-	if servers := strings.Join(strings.Fields(java[serversName]), ""); servers != "" && s.Servers == "" {
+	if servers := strings.Join(strings.Fields(java[serversName]), ""); servers != "" && c.Servers == "" {
 		set = append(set, serversName+"="+servers)
 	}
 	return set, nil
@@ -128,11 +128,11 @@ const serversName = "bootstrap.servers"
 
 // rejectEmptyConnectionFlags rejects explicitly empty connection flags, because falling back to the
 // profile could select the wrong cluster.
-func (s *Client) rejectEmptyConnectionFlags() (err error) {
-	if s.flags == nil {
+func (c *Client) rejectEmptyConnectionFlags() (err error) {
+	if c.flags == nil {
 		return nil
 	}
-	s.flags.Visit(func(f *pflag.Flag) {
+	c.flags.Visit(func(f *pflag.Flag) {
 		selectsCluster := slices.Contains([]string{
 			"bootstrap-server", "broker-list", "command-config", "config-file", "producer.config", "consumer.config",
 		}, f.Name)
@@ -145,9 +145,9 @@ func (s *Client) rejectEmptyConnectionFlags() (err error) {
 
 // AddLegacyFlags registers the pre-4.2 names of --command-config and --command-property. kind is
 // "producer" or "consumer". These files may also contain non-connection settings.
-func (s *Client) AddLegacyFlags(f *pflag.FlagSet, kind string) {
-	f.StringVar(&s.File, kind+".config", "", "alias for --command-config")
-	f.StringArrayVar(&s.LegacyProperties, kind+"-property", nil, "alias for --command-property")
+func (c *Client) AddLegacyFlags(f *pflag.FlagSet, kind string) {
+	f.StringVar(&c.File, kind+".config", "", "alias for --command-config")
+	f.StringArrayVar(&c.LegacyProperties, kind+"-property", nil, "alias for --command-property")
 }
 
 // SetFlagDefault sets flag from the named property unless it was given on the command line.

@@ -28,14 +28,14 @@ type Options struct {
 }
 
 // Options returns the options from the properties file and flags.
-func (s *Client) Options() (*Options, error) {
-	set, err := s.Settings()
+func (c *Client) Options() (*Options, error) {
+	set, err := c.Settings()
 	if err != nil {
 		return nil, err
 	}
 	o := &Options{Settings: set, read: map[string]bool{serversName: true}}
-	if s.Servers != "" {
-		o.Override(serversName, s.Servers, "--bootstrap-server")
+	if c.Servers != "" {
+		o.Override(serversName, c.Servers, "--bootstrap-server")
 	}
 	return o, nil
 }

@@ -46,50 +46,51 @@ func NewConsumerCommand(j *javacompat.Client) *cobra.Command {
 }
 
 // groupOptions returns the client options. CRC validation is disabled, as in Kafka's script.
-func (o *consumer) groupOptions(c *cobra.Command) ([]kgo.Opt, error) {
-	set, err := o.options(c)
+func (cons *consumer) groupOptions(c *cobra.Command) ([]kgo.Opt, error) {
+	set, err := cons.options(c)
 	if err != nil {
 		return nil, err
 	}
-	set.Override("auto.offset.reset", cli.IfElse(o.latest, "latest", "earliest"),
-		cli.IfElse(o.latest, "--from-latest", "omitting --from-latest"))
-	set.Override("max.partition.fetch.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
-	all := append(set.GroupOpts(cmp.Or(o.group, fmt.Sprint("perf-consumer-", rand.Int32()))),
+	set.Override("auto.offset.reset", cli.IfElse(cons.latest, "latest", "earliest"),
+		cli.IfElse(cons.latest, "--from-latest", "omitting --from-latest"))
+	set.Override("max.partition.fetch.bytes", strconv.FormatInt(cons.fetch, 10), "--fetch-size")
+	all := append(set.GroupOpts(cmp.Or(cons.group, fmt.Sprint("perf-consumer-", rand.Int32()))),
 		kgo.DisableFetchCRCValidation(),
 		kgo.ClientID(cmp.Or(set.Get("client.id"), "perf-consumer-client")),
-		kgo.OnPartitionsAssigned(o.rebalances.onAssigned), kgo.OnPartitionsRevoked(o.rebalances.onRevoked))
-	if o.include == "" {
-		return append(all, kgo.ConsumeTopics(o.topic)), set.Check(c.ErrOrStderr())
+		kgo.OnPartitionsAssigned(cons.rebalances.onAssigned), kgo.OnPartitionsRevoked(cons.rebalances.onRevoked))
+	if cons.include == "" {
+		return append(all, kgo.ConsumeTopics(cons.topic)), set.Check(c.ErrOrStderr())
 	}
-	if _, err := regexp.Compile(o.include); err != nil {
+	if _, err := regexp.Compile(cons.include); err != nil {
 		return nil, cli.Usagef("--include: %w", err)
 	}
-	return append(all, kgo.ConsumeRegex(), kgo.ConsumeTopics(cli.AnchorPattern(o.include))), set.Check(c.ErrOrStderr())
+	return append(all, kgo.ConsumeRegex(), kgo.ConsumeTopics(cli.AnchorPattern(cons.include))),
+		set.Check(c.ErrOrStderr())
 }
 
-func (o *consumer) run(c *cobra.Command) error {
-	options, err := o.groupOptions(c)
+func (cons *consumer) run(c *cobra.Command) error {
+	options, err := cons.groupOptions(c)
 	if err != nil {
 		return err
 	}
 	ctx, start := cli.SignalContext(c), time.Now()
-	o.rebalances.since = start
-	k, err := o.Connect(ctx, options...)
+	cons.rebalances.since = start
+	k, err := cons.Connect(ctx, options...)
 	if err != nil {
 		return err
 	}
 	defer k.Close()
-	o.printHeader(cli.IfElse(o.detailed, "time, threadId", "start.time, end.time") +
+	cons.printHeader(cli.IfElse(cons.detailed, "time, threadId", "start.time, end.time") +
 		", data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
-	all, err := o.consume(ctx, k, start, func(all, window throughputCounter, now time.Time) {
-		o.printStats(o.date(now)+", 0", all, window, now)
+	all, err := cons.consume(ctx, k, start, func(all, window throughputCounter, now time.Time) {
+		cons.printStats(cons.date(now)+", 0", all, window, now)
 	})
 	if err != nil {
 		return cli.CommandError(err)
 	}
-	short := o.checkRecordCount(ctx)
-	if now := time.Now(); !o.detailed {
-		o.printStats(o.date(start)+", "+o.date(now), all, all, now)
+	short := cons.checkRecordCount(ctx)
+	if now := time.Now(); !cons.detailed {
+		cons.printStats(cons.date(start)+", "+cons.date(now), all, all, now)
 	}
 	ctx, cancel := shutdownContext(ctx)
 	defer cancel()
@@ -97,12 +98,12 @@ func (o *consumer) run(c *cobra.Command) error {
 }
 
 // printStats prints the cumulative totals and the rates for window.
-func (o *consumer) printStats(when string, all, window throughputCounter, now time.Time) {
+func (cons *consumer) printStats(when string, all, window throughputCounter, now time.Time) {
 	elapsed := now.Sub(window.start)
-	joining := min(o.rebalances.readAndReset(), elapsed)
+	joining := min(cons.rebalances.readAndReset(), elapsed)
 	mb, records := window.rates(elapsed)
 	fetchedMB, fetched := window.rates(elapsed - joining)
-	fmt.Fprintf(o.out, "%s, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f\n", when, all.mb(), mb, all.records, records,
+	fmt.Fprintf(cons.out, "%s, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f\n", when, all.mb(), mb, all.records, records,
 		joining.Milliseconds(), (elapsed - joining).Milliseconds(), fetchedMB, fetched)
 }
 
@@ -115,25 +116,25 @@ type rebalanceTimer struct {
 }
 
 // onRevoked starts the timer and commits offsets, like the default callback that it replaces.
-func (j *rebalanceTimer) onRevoked(ctx context.Context, k *kgo.Client, _ map[string][]int32) {
-	j.mu.Lock()
-	j.since = time.Now()
-	j.mu.Unlock()
+func (t *rebalanceTimer) onRevoked(ctx context.Context, k *kgo.Client, _ map[string][]int32) {
+	t.mu.Lock()
+	t.since = time.Now()
+	t.mu.Unlock()
 	_ = k.CommitUncommittedOffsets(ctx) // on failure, the next owner rereads some records
 }
 
-func (j *rebalanceTimer) onAssigned(context.Context, *kgo.Client, map[string][]int32) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if !j.since.IsZero() {
-		j.elapsed, j.since = j.elapsed+time.Since(j.since), time.Time{}
+func (t *rebalanceTimer) onAssigned(context.Context, *kgo.Client, map[string][]int32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.since.IsZero() {
+		t.elapsed, t.since = t.elapsed+time.Since(t.since), time.Time{}
 	}
 }
 
 // readAndReset returns the rebalance time accumulated since the previous call.
-func (j *rebalanceTimer) readAndReset() (elapsed time.Duration) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	elapsed, j.elapsed = j.elapsed, 0
+func (t *rebalanceTimer) readAndReset() (elapsed time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	elapsed, t.elapsed = t.elapsed, 0
 	return elapsed
 }

@@ -27,37 +27,37 @@ type consumerBase struct {
 	read atomic.Int64 // total records consumed by all members
 }
 
-func (r *consumerBase) addFlags(c *cobra.Command) {
+func (b *consumerBase) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&r.topic, "topic", "", "topic to consume")
-	f.Int64Var(&r.records, "num-records", 0, "number of records to consume")
-	f.Int64Var(&r.records, "messages", 0, "alias for --num-records")
-	f.Int64Var(&r.fetch, "fetch-size", 1<<20, "maximum fetch size in bytes")
-	f.Int64Var(&r.idleMS, "timeout", 10_000, "exit with code 1 if no record arrives for this many milliseconds")
-	f.BoolVar(&r.detailed, "show-detailed-stats", false, "print statistics for each --reporting-interval")
-	f.Int64Var(&r.reportingMS, "reporting-interval", 5000, "interval between progress reports, in milliseconds")
-	f.StringVar(&r.dateFormat, "date-format", "yyyy-MM-dd HH:mm:ss:SSS",
+	f.StringVar(&b.topic, "topic", "", "topic to consume")
+	f.Int64Var(&b.records, "num-records", 0, "number of records to consume")
+	f.Int64Var(&b.records, "messages", 0, "alias for --num-records")
+	f.Int64Var(&b.fetch, "fetch-size", 1<<20, "maximum fetch size in bytes")
+	f.Int64Var(&b.idleMS, "timeout", 10_000, "exit with code 1 if no record arrives for this many milliseconds")
+	f.BoolVar(&b.detailed, "show-detailed-stats", false, "print statistics for each --reporting-interval")
+	f.Int64Var(&b.reportingMS, "reporting-interval", 5000, "interval between progress reports, in milliseconds")
+	f.StringVar(&b.dateFormat, "date-format", "yyyy-MM-dd HH:mm:ss:SSS",
 		"timestamp format, as a Java SimpleDateFormat pattern")
-	f.BoolVar(&r.hideHeader, "hide-header", false, "omit the column header")
-	f.StringVar(&r.File, "consumer.config", "", "alias for --command-config")
+	f.BoolVar(&b.hideHeader, "hide-header", false, "omit the column header")
+	f.StringVar(&b.File, "consumer.config", "", "alias for --command-config")
 }
 
 // options checks the flags, and returns the settings.
-func (r *consumerBase) options(c *cobra.Command) (o *javacompat.Options, err error) {
-	r.out = c.OutOrStdout()
-	if r.date, err = javacompat.NewDateFormatter(r.dateFormat); err != nil {
+func (b *consumerBase) options(c *cobra.Command) (o *javacompat.Options, err error) {
+	b.out = c.OutOrStdout()
+	if b.date, err = javacompat.NewDateFormatter(b.dateFormat); err != nil {
 		return nil, cli.Usagef("--date-format: %w", err)
 	}
-	o, err = r.Options()
-	return o, cmp.Or(err, checkFlagRange("num-records", r.records, 1, maxRecords),
-		checkFlagRange("fetch-size", r.fetch, 1, javacompat.MaxBytes),
-		checkFlagRange("timeout", r.idleMS, 1, maxMillis),
-		checkFlagRange("reporting-interval", r.reportingMS, 1, maxMillis))
+	o, err = b.Options()
+	return o, cmp.Or(err, checkFlagRange("num-records", b.records, 1, maxRecords),
+		checkFlagRange("fetch-size", b.fetch, 1, javacompat.MaxBytes),
+		checkFlagRange("timeout", b.idleMS, 1, maxMillis),
+		checkFlagRange("reporting-interval", b.reportingMS, 1, maxMillis))
 }
 
-func (r *consumerBase) printHeader(columns string) {
-	if !r.hideHeader {
-		fmt.Fprintln(r.out, columns)
+func (b *consumerBase) printHeader(columns string) {
+	if !b.hideHeader {
+		fmt.Fprintln(b.out, columns)
 	}
 }
 
@@ -66,13 +66,13 @@ const maxPollRecords = 10_000
 
 // consume polls until the shared record target is reached, the idle timeout expires or ctx is done.
 // With detailed statistics, it calls report with the cumulative and interval counts.
-func (r *consumerBase) consume(
+func (b *consumerBase) consume(
 	ctx context.Context, k *kgo.Client, start time.Time, report func(all, window throughputCounter, now time.Time),
 ) (all throughputCounter, err error) {
 	all = throughputCounter{start: start}
 	window := all
-	for remaining := r.records - r.read.Load(); remaining > 0; remaining = r.records - r.read.Load() {
-		pollCtx, cancel := context.WithTimeout(ctx, millis(r.idleMS))
+	for remaining := b.records - b.read.Load(); remaining > 0; remaining = b.records - b.read.Load() {
+		pollCtx, cancel := context.WithTimeout(ctx, millis(b.idleMS))
 		fetched := k.PollRecords(pollCtx, int(min(remaining, maxPollRecords)))
 		expired := pollCtx.Err() != nil
 		if cancel(); expired && fetched.NumRecords() == 0 {
@@ -85,8 +85,8 @@ func (r *consumerBase) consume(
 			all.add(len(record.Key) + len(record.Value))
 			window.add(len(record.Key) + len(record.Value))
 		})
-		r.read.Add(int64(fetched.NumRecords()))
-		if now := time.Now(); r.detailed && now.Sub(window.start) >= millis(r.reportingMS) {
+		b.read.Add(int64(fetched.NumRecords()))
+		if now := time.Now(); b.detailed && now.Sub(window.start) >= millis(b.reportingMS) {
 			report(all, window, now)
 			window = throughputCounter{start: now}
 		}
@@ -95,16 +95,16 @@ func (r *consumerBase) consume(
 }
 
 // checkRecordCount returns an error if fewer records were consumed than requested.
-func (r *consumerBase) checkRecordCount(ctx context.Context) error {
-	if r.read.Load() >= r.records {
+func (b *consumerBase) checkRecordCount(ctx context.Context) error {
+	if b.read.Load() >= b.records {
 		return nil
 	}
 	if ctx.Err() == nil {
-		fmt.Fprintf(r.out,
+		fmt.Fprintf(b.out,
 			"WARNING: Exiting before consuming the expected number of records: timeout (%d ms) exceeded. You can use the --timeout option to increase the timeout.\n",
-			r.idleMS)
+			b.idleMS)
 	}
-	return cli.Failf("%d of %d records were read", r.read.Load(), r.records)
+	return cli.Failf("%d of %d records were read", b.read.Load(), b.records)
 }
 
 // shutdownContext returns a time-limited context for final commits that survives Ctrl-C.

@@ -48,50 +48,50 @@ func NewShareConsumerCommand(j *javacompat.Client) *cobra.Command {
 	return c
 }
 
-func (o *shareConsumer) run(c *cobra.Command) error {
-	if o.topic == "" {
+func (s *shareConsumer) run(c *cobra.Command) error {
+	if s.topic == "" {
 		return cli.Usagef("--topic is required")
 	}
-	set, err := o.options(c)
-	if err := cmp.Or(err, checkFlagRange("threads", o.threads, 1, 1000)); err != nil {
+	set, err := s.options(c)
+	if err := cmp.Or(err, checkFlagRange("threads", s.threads, 1, 1000)); err != nil {
 		return err
 	}
-	set.Override("fetch.max.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
-	options := append(set.ConsumerOpts(), kgo.ShareGroup(o.group), kgo.ConsumeTopics(o.topic),
+	set.Override("fetch.max.bytes", strconv.FormatInt(s.fetch, 10), "--fetch-size")
+	options := append(set.ConsumerOpts(), kgo.ShareGroup(s.group), kgo.ConsumeTopics(s.topic),
 		kgo.DisableFetchCRCValidation())
 	if err := set.Check(c.ErrOrStderr()); err != nil {
 		return err
 	}
 	ctx, start := cli.SignalContext(c), time.Now()
-	members := make([]shareMember, o.threads)
+	members := make([]shareMember, s.threads)
 	for i := range members {
 		m := &members[i]
 		m.id = cmp.Or(set.Get("client.id"), "perf-share-consumer-client") +
-			cli.IfElse(o.threads > 1, fmt.Sprint("-", i+1), "")
-		if m.Client, err = o.Connect(ctx, append(options, kgo.ClientID(m.id))...); err != nil {
+			cli.IfElse(s.threads > 1, fmt.Sprint("-", i+1), "")
+		if m.Client, err = s.Connect(ctx, append(options, kgo.ClientID(m.id))...); err != nil {
 			return err
 		}
 		defer m.Close()
 	}
-	o.printHeader("start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, fetch.time.ms")
-	o.runMembers(ctx, members, start)
-	return o.finishRun(ctx, members, start)
+	s.printHeader("start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, fetch.time.ms")
+	s.runMembers(ctx, members, start)
+	return s.finishRun(ctx, members, start)
 }
 
 // runMembers consumes concurrently until the record target is reached or a member fails.
-func (o *shareConsumer) runMembers(ctx context.Context, members []shareMember, start time.Time) {
+func (s *shareConsumer) runMembers(ctx context.Context, members []shareMember, start time.Time) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var all sync.WaitGroup
 	for i := range members {
 		m := &members[i]
 		all.Go(func() {
-			m.read, m.err = o.consume(ctx, m.Client, start, func(all, window throughputCounter, now time.Time) {
-				o.printMu.Lock()
-				defer o.printMu.Unlock()
-				fmt.Fprintf(o.out, "%s for share consumer %d\n", o.formatStats(all, window, now), i+1)
+			m.read, m.err = s.consume(ctx, m.Client, start, func(all, window throughputCounter, now time.Time) {
+				s.printMu.Lock()
+				defer s.printMu.Unlock()
+				fmt.Fprintf(s.out, "%s for share consumer %d\n", s.formatStats(all, window, now), i+1)
 			})
-			if m.err != nil || o.read.Load() >= o.records {
+			if m.err != nil || s.read.Load() >= s.records {
 				cancel()
 			}
 		})
@@ -100,14 +100,14 @@ func (o *shareConsumer) runMembers(ctx context.Context, members []shareMember, s
 }
 
 // finishRun flushes the remaining acknowledgements and prints the totals.
-func (o *shareConsumer) finishRun(ctx context.Context, members []shareMember, start time.Time) (err error) {
+func (s *shareConsumer) finishRun(ctx context.Context, members []shareMember, start time.Time) (err error) {
 	all, now := throughputCounter{start: start}, time.Now()
 	last, cancel := shutdownContext(ctx)
 	defer cancel()
 	for i, m := range members {
-		if o.perMemberStats {
-			fmt.Fprintf(o.out, "Share consumer %d having client id %s consumption metrics- %s\n",
-				i+1, m.id, o.formatStats(m.read, m.read, now))
+		if s.perMemberStats {
+			fmt.Fprintf(s.out, "Share consumer %d having client id %s consumption metrics- %s\n",
+				i+1, m.id, s.formatStats(m.read, m.read, now))
 		}
 		all.records, all.bytes = all.records+m.read.records, all.bytes+m.read.bytes
 		m.MarkAcks(kgo.AckAccept)
@@ -116,14 +116,14 @@ func (o *shareConsumer) finishRun(ctx context.Context, members []shareMember, st
 	if err != nil {
 		return cli.CommandError(err)
 	}
-	short := o.checkRecordCount(ctx)
-	_, err = fmt.Fprintln(o.out, o.formatStats(all, all, now))
+	short := s.checkRecordCount(ctx)
+	_, err = fmt.Fprintln(s.out, s.formatStats(all, all, now))
 	return errors.Join(short, cli.CommandError(err))
 }
 
 // formatStats formats the cumulative totals and the rates for window.
-func (o *shareConsumer) formatStats(all, window throughputCounter, now time.Time) string {
+func (s *shareConsumer) formatStats(all, window throughputCounter, now time.Time) string {
 	mb, records := window.rates(now.Sub(window.start))
-	return fmt.Sprintf("%s, %s, %.4f, %.4f, %.4f, %d, %d", o.date(window.start), o.date(now), all.mb(), mb, records,
+	return fmt.Sprintf("%s, %s, %.4f, %.4f, %.4f, %d, %d", s.date(window.start), s.date(now), all.mb(), mb, records,
 		all.records, now.Sub(window.start).Milliseconds())
 }

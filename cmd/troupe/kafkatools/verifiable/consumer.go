@@ -63,11 +63,11 @@ func NewConsumerCommand(j *javacompat.Client) *cobra.Command {
 	return c
 }
 
-func (o *consumer) options(c *cobra.Command) ([]kgo.Opt, error) {
-	if o.topic == "" || o.group == "" {
+func (cons *consumer) options(c *cobra.Command) ([]kgo.Opt, error) {
+	if cons.topic == "" || cons.group == "" {
 		return nil, cli.Usagef("--topic and --group-id are required")
 	}
-	set, err := o.Options()
+	set, err := cons.Options()
 	if err != nil {
 		return nil, err
 	}
@@ -79,39 +79,40 @@ func (o *consumer) options(c *cobra.Command) ([]kgo.Opt, error) {
 		}
 	}
 	// Block rebalances between a poll and its commit to match Java's event order.
-	all := append(set.GroupOpts(o.group), kgo.ConsumeTopics(o.topic), kgo.BlockRebalanceOnPoll(),
-		kgo.OnPartitionsAssigned(o.onAssigned), kgo.OnPartitionsRevoked(o.onRevoked), kgo.OnPartitionsLost(o.onLost))
-	if !o.autoCommit {
+	all := append(set.GroupOpts(cons.group), kgo.ConsumeTopics(cons.topic), kgo.BlockRebalanceOnPoll(),
+		kgo.OnPartitionsAssigned(cons.onAssigned), kgo.OnPartitionsRevoked(cons.onRevoked),
+		kgo.OnPartitionsLost(cons.onLost))
+	if !cons.autoCommit {
 		all = append(all, kgo.DisableAutoCommit())
 	}
 	return all, set.Check(c.ErrOrStderr())
 }
 
-func (o *consumer) run(c *cobra.Command) error {
-	options, err := o.options(c)
+func (cons *consumer) run(c *cobra.Command) error {
+	options, err := cons.options(c)
 	if err != nil {
 		return err
 	}
 	ctx, fail := context.WithCancelCause(cli.SignalContext(c))
 	defer fail(nil)
-	o.out, o.fail = c.OutOrStdout(), fail
-	o.emitEvent("startup_complete", nil) // emit first: the client joins immediately on creation
-	k, err := o.Connect(ctx, options...)
+	cons.out, cons.fail = c.OutOrStdout(), fail
+	cons.emitEvent("startup_complete", nil) // emit first: the client joins immediately on creation
+	k, err := cons.Connect(ctx, options...)
 	if err != nil {
 		return err
 	}
 	defer k.Close()
-	err = o.pollLoop(ctx, k)
+	err = cons.pollLoop(ctx, k)
 	// Kafka emits this event on a signal, or otherwise as the last event.
-	requested := sync.OnceFunc(func() { o.emitEvent("shutdown_requested", nil) })
+	requested := sync.OnceFunc(func() { cons.emitEvent("shutdown_requested", nil) })
 	if ctx.Err() != nil {
 		requested()
 	}
-	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Duration(o.closeMS)*time.Millisecond)
+	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Duration(cons.closeMS)*time.Millisecond)
 	defer cancel()
 	k.AllowRebalance()
 	leaveErr := k.LeaveGroupContext(leaving)
-	o.emitEvent("shutdown_complete", nil)
+	cons.emitEvent("shutdown_complete", nil)
 	requested()
 	return errors.Join(cli.CommandError(cmp.Or(err, leaveErr)), outputFailure(ctx))
 }
@@ -119,16 +120,16 @@ func (o *consumer) run(c *cobra.Command) error {
 // maxPollRecords matches Java's default max.poll.records and limits the records per event.
 const maxPollRecords = 500
 
-func (o *consumer) pollLoop(ctx context.Context, k *kgo.Client) error {
-	for read := int64(0); (o.maxMessages < 0 || read < o.maxMessages) && ctx.Err() == nil; k.AllowRebalance() {
+func (cons *consumer) pollLoop(ctx context.Context, k *kgo.Client) error {
+	for read := int64(0); (cons.maxMessages < 0 || read < cons.maxMessages) && ctx.Err() == nil; k.AllowRebalance() {
 		wanted := int64(maxPollRecords)
-		if o.maxMessages >= 0 {
-			wanted = min(wanted, o.maxMessages-read)
+		if cons.maxMessages >= 0 {
+			wanted = min(wanted, cons.maxMessages-read)
 		}
 		fetched := k.PollRecords(ctx, int(wanted))
 		if n := fetched.NumRecords(); n > 0 {
 			read += int64(n)
-			o.reportAndCommit(ctx, k, fetched)
+			cons.reportAndCommit(ctx, k, fetched)
 		}
 		for _, e := range fetched.Errors() {
 			// Rejoin after losing the group session; fault injection tests depend on this.
@@ -151,7 +152,7 @@ func isRecoverableByRejoin(err error) bool {
 }
 
 // reportAndCommit emits events for fetched records and commits them unless auto-commit is enabled.
-func (o *consumer) reportAndCommit(ctx context.Context, k *kgo.Client, fetched kgo.Fetches) {
+func (cons *consumer) reportAndCommit(ctx context.Context, k *kgo.Client, fetched kgo.Fetches) {
 	var summaries, offsets []fields
 	fetched.EachPartition(func(p kgo.FetchTopicPartition) {
 		if len(p.Records) == 0 {
@@ -167,9 +168,9 @@ func (o *consumer) reportAndCommit(ctx context.Context, k *kgo.Client, fetched k
 		})
 		offsets = append(offsets, fields{"topic": p.Topic, "partition": p.Partition, "offset": last + 1})
 	})
-	if o.verbose {
+	if cons.verbose {
 		fetched.EachRecord(func(r *kgo.Record) {
-			o.emitEvent("record_data", fields{
+			cons.emitEvent("record_data", fields{
 				"key":       stringOrNil(r.Key),
 				"value":     stringOrNil(r.Value),
 				"topic":     r.Topic,
@@ -178,8 +179,8 @@ func (o *consumer) reportAndCommit(ctx context.Context, k *kgo.Client, fetched k
 			})
 		})
 	}
-	o.emitEvent("records_consumed", fields{"count": fetched.NumRecords(), "partitions": summaries})
-	if o.autoCommit {
+	cons.emitEvent("records_consumed", fields{"count": fetched.NumRecords(), "partitions": summaries})
+	if cons.autoCommit {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
@@ -188,23 +189,23 @@ func (o *consumer) reportAndCommit(ctx context.Context, k *kgo.Client, fetched k
 	if err := k.CommitRecords(ctx, fetched.Records()...); err != nil {
 		event["success"], event["error"] = false, err.Error()
 	}
-	o.emitEvent("offsets_committed", event)
+	cons.emitEvent("offsets_committed", event)
 }
 
-func (o *consumer) onAssigned(_ context.Context, _ *kgo.Client, all map[string][]int32) {
-	o.emitEvent("partitions_assigned", fields{"partitions": partitionFields(all)})
+func (cons *consumer) onAssigned(_ context.Context, _ *kgo.Client, all map[string][]int32) {
+	cons.emitEvent("partitions_assigned", fields{"partitions": partitionFields(all)})
 }
 
-func (o *consumer) onRevoked(ctx context.Context, k *kgo.Client, all map[string][]int32) {
-	if o.autoCommit {
+func (cons *consumer) onRevoked(ctx context.Context, k *kgo.Client, all map[string][]int32) {
+	if cons.autoCommit {
 		_ = k.CommitUncommittedOffsets(ctx) // on failure, the next owner rereads some records
 	}
-	o.onLost(ctx, k, all)
+	cons.onLost(ctx, k, all)
 }
 
-func (o *consumer) onLost(_ context.Context, _ *kgo.Client, all map[string][]int32) {
+func (cons *consumer) onLost(_ context.Context, _ *kgo.Client, all map[string][]int32) {
 	if gone := partitionFields(all); len(gone) > 0 {
-		o.emitEvent("partitions_revoked", fields{"partitions": gone})
+		cons.emitEvent("partitions_revoked", fields{"partitions": gone})
 	}
 }
 

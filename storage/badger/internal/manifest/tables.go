@@ -71,25 +71,25 @@ func openTables(dir string, set tableSet) (*tableReader, error) {
 	return o, nil
 }
 
-func (o *tableReader) openTable(path string) (*table.Table, error) {
+func (r *tableReader) openTable(path string) (*table.Table, error) {
 	file, err := z.OpenMmapFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
-	o.files = append(o.files, file)
+	r.files = append(r.files, file)
 	t, err := table.OpenTable(file, table.Options{
 		ReadOnly: true, ChkMode: options.NoVerification, Compression: options.None,
 	})
 	if err == nil {
-		o.counts = append(o.counts, uint64(t.KeyCount()))
+		r.counts = append(r.counts, uint64(t.KeyCount()))
 	}
 	return t, err
 }
 
 // close unmaps and closes the files directly. Badger's methods would sync each file and delete it
 // with its last reference.
-func (o *tableReader) close() (err error) {
-	for _, f := range o.files {
+func (r *tableReader) close() (err error) {
+	for _, f := range r.files {
 		err = errors.Join(err, z.Munmap(f.Data), f.Fd.Close())
 	}
 	return err
