@@ -85,8 +85,10 @@ type Target struct {
 	Err        error
 }
 
-// Seek sets the requested offset and clamps it.
-func (t *Target) Seek(offset int64) { t.Requested, t.Offset = offset, max(min(offset, t.End), t.Start) }
+// MoveTo sets the requested offset and clamps it.
+func (t *Target) MoveTo(offset int64) {
+	t.Requested, t.Offset = offset, max(min(offset, t.End), t.Start)
+}
 
 // target returns a Target with the bounds of a partition.
 func (b Bounds) target(topic string, partition int32) Target {
@@ -119,14 +121,14 @@ func (cl Client) Resolve(ctx context.Context, p Position, b Bounds) (all []Targe
 			t := b.target(topic, partition)
 			switch p.From {
 			case FromStart:
-				t.Seek(shiftOffset(t.Start, p.N))
+				t.MoveTo(shiftOffset(t.Start, p.N))
 			case FromEnd:
-				t.Seek(shiftOffset(t.End, p.N))
+				t.MoveTo(shiftOffset(t.End, p.N))
 			case AtOffset:
-				t.Seek(p.N)
+				t.MoveTo(p.N)
 			case AtTime:
 				o := lookupListed(byTime, topic, partition)
-				t.Seek(o.Offset)
+				t.MoveTo(o.Offset)
 				t.Err = cmp.Or(t.Err, o.Err)
 			}
 			all = append(all, t)

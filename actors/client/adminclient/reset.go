@@ -72,7 +72,7 @@ func (cl Client) PlanReset(ctx context.Context, g *Group, r ResetRequest) (plan 
 			c.Err = cmp.Or(c.Err, o.Err)
 		} else if ok && o.At >= 0 {
 			if c.Committed = &o.At; r.Shift != nil {
-				c.Seek(shiftOffset(o.At, *r.Shift))
+				c.MoveTo(shiftOffset(o.At, *r.Shift))
 			}
 		}
 		plan = append(plan, c)
@@ -93,7 +93,7 @@ func (cl Client) explicitTargets(ctx context.Context, r ResetRequest) (all []Tar
 		} else if t.Err != nil {
 			t.Err = fmt.Errorf("partition %s-%d not found", o.Topic, o.Partition)
 		}
-		t.Seek(o.At)
+		t.MoveTo(o.At)
 		all = append(all, t)
 	}
 	return all, err

@@ -103,7 +103,7 @@ func (s *resetScenario) checkChange(out io.Writer, c *adminclient.OffsetChange) 
 		if !known {
 			return cli.Failf("nothing was changed: --from-file has no line for %s", name)
 		}
-		c.Seek(o.At)
+		c.MoveTo(o.At)
 	}
 	switch {
 	case s.request.Shift != nil && c.Committed == nil: // Assuming a base offset could skip unconsumed records.
