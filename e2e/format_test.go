@@ -18,7 +18,10 @@ func TestUnsupportedDataDirectoryIsRejectedUnchanged(t *testing.T) {
 	t.Parallel()
 	base, data := cluster.FreeRange(t, 10), t.TempDir()
 	node := filepath.Join(data, "node-1")
-	for _, file := range []string{"bucket/object", "node-1/store/MANIFEST", "node-1/store/000001.vlog"} {
+	const savedCopy = "node-1.old/store/MANIFEST"
+	for _, file := range []string{
+		"bucket/0123456789012345678901/marker", "node-1/store/MANIFEST", "node-1/store/000001.vlog", savedCopy,
+	} {
 		path := filepath.Join(data, file)
 		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), os.WriteFile(path, []byte("old"), 0o600))
 		if err != nil {
@@ -46,4 +49,7 @@ func TestUnsupportedDataDirectoryIsRejectedUnchanged(t *testing.T) {
 	p.waitOutput("ready in", time.Minute)
 	p.cmd.Process.Signal(os.Interrupt)
 	p.waitExit(time.Minute, 0)
+	if _, err := os.Stat(filepath.Join(data, savedCopy)); err != nil {
+		t.Errorf("--fresh deleted a copy of a node directory: %v", err)
+	}
 }

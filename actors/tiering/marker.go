@@ -62,10 +62,13 @@ func readMarker(ctx context.Context, b objstore.Bucket, ownerID string) (m marke
 	case bytes.HasPrefix(object, fmt.Appendf(nil, `{"version":%d,`, formatVersion)):
 		return m, fmt.Errorf("object %s: %w", MarkerKey(ownerID), errMarkerCorrupt)
 	}
-	return m, fmt.Errorf("unsupported bucket format: object %s was written by an incompatible version of Troupe, "+
+	return m, fmt.Errorf("%w: object %s was written by an incompatible version of Troupe, "+
 		"and this build reads only format %d; set object.store.url to an empty bucket or prefix",
-		MarkerKey(ownerID), formatVersion)
+		ErrUnsupportedFormat, MarkerKey(ownerID), formatVersion)
 }
+
+// ErrUnsupportedFormat indicates that an incompatible version of Troupe wrote to the bucket.
+var ErrUnsupportedFormat = errors.New("unsupported bucket format")
 
 var errMarkerCorrupt = errors.New("checksum mismatch: if this persists, replace the object with an empty one")
 

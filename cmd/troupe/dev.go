@@ -5,19 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/dev"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // devFlags holds the flags of `troupe dev`.
@@ -72,7 +77,8 @@ The cluster stops when the test closes standard input or exits.`,
 	f.BoolVar(&l.Demo, "demo", false, "generate sample traffic in the topic demo-orders, with two consumer groups")
 	f.BoolVar(&l.verbose, "verbose", false,
 		"print node logs instead of writing them to nodes.log in the data directory")
-	f.BoolVar(&l.fresh, "fresh", false, "delete node data from previous runs")
+	f.BoolVar(&l.fresh, "fresh", false,
+		"delete node data from previous runs, and the bucket if its format is unsupported")
 	f.BoolVar(&l.security.TLS, "tls", false,
 		"require TLS for Kafka clients and write client configuration files to the data directory")
 	f.BoolVar(&l.security.SASL, "sasl", false,
@@ -165,7 +171,7 @@ func (f *devFlags) run(c *cobra.Command) error {
 	if !f.verbose && f.Ready == nil {
 		f.LogFile = filepath.Join(f.Dir, "nodes.log")
 	}
-	if err := f.prepareData(); err != nil {
+	if err := f.prepareData(c.Context()); err != nil {
 		return runtimeError{err}
 	}
 	if f.secure {
@@ -205,33 +211,58 @@ func useColor(f *os.File) bool {
 	return isTerminal(f) && os.Getenv("NO_COLOR") == ""
 }
 
-// prepareData deletes the node directories if --fresh is set, and otherwise rejects those in an
-// unsupported format. It must run before anything is written to the data directory.
-func (f *devFlags) prepareData() error {
-	dirs, err := filepath.Glob(filepath.Join(f.Dir, "node-*"))
-	if err != nil {
+// nodeDirPattern matches the directories that troupe dev creates, but not copies such as node-1.old.
+var nodeDirPattern = regexp.MustCompile(`^node-\d+$`)
+
+// prepareData rejects data in an unsupported format. If --fresh is set, it instead deletes that data
+// and all node directories. It must run before anything is written to the data directory.
+func (f *devFlags) prepareData(ctx context.Context) error {
+	entries, err := os.ReadDir(f.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, dir := range dirs {
-		err := badger.CheckFormat(filepath.Join(dir, "store"))
-		if !errors.Is(err, storage.ErrUnsupportedFormat) {
-			continue
+	var unsupported []error
+	var deletable []string
+	for _, e := range entries {
+		dir := filepath.Join(f.Dir, e.Name())
+		switch {
+		case nodeDirPattern.MatchString(e.Name()):
+			deletable = append(deletable, dir)
+			if err := badger.CheckFormat(filepath.Join(dir, "store")); errors.Is(err, storage.ErrUnsupportedFormat) {
+				unsupported = append(unsupported, fmt.Errorf("%s: %w", dir, err))
+			}
+		case e.Name() == "bucket":
+			if err := checkBucketFormat(ctx, dir); errors.Is(err, tiering.ErrUnsupportedFormat) {
+				deletable = append(deletable, dir)
+				unsupported = append(unsupported, fmt.Errorf("%s: %w", dir, err))
+			}
 		}
-		if !f.fresh {
-			return fmt.Errorf("%s: %w\nTo delete this cluster's data and bucket, add --fresh: "+
-				"./task run-cluster -- --fresh", dir, err)
-		}
-		dirs = append(dirs, filepath.Join(f.Dir, "bucket")) // The same build wrote the bucket.
-		break
 	}
 	if !f.fresh {
-		return nil
+		if len(unsupported) == 0 {
+			return nil
+		}
+		return fmt.Errorf("%w\nTo delete %s, add --fresh: ./task run-cluster -- --fresh",
+			unsupported[len(unsupported)-1], strings.Join(deletable, ", "))
 	}
-	for _, dir := range dirs {
+	for _, dir := range deletable {
 		fmt.Fprintln(f.Out, "deleting", dir)
 		if err := os.RemoveAll(dir); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkBucketFormat calls tiering.CheckFormat on the bucket in dir.
+func checkBucketFormat(ctx context.Context, dir string) error {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	b, err := objstore.Open(ctx, objstore.FileURL(dir))
+	if err != nil {
+		return err
+	}
+	return errors.Join(tiering.CheckFormat(ctx, b), b.Close())
 }
