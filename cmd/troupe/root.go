@@ -1,9 +1,11 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +15,9 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/docgen"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 func rootCommand() *cobra.Command {
@@ -107,6 +111,9 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		if err == nil {
 			err = checkSecurity(cfg, warnings)
 		}
+		if err == nil && check {
+			err = checkBuildSupport(cfg)
+		}
 		if err != nil {
 			return fmt.Errorf("invalid configuration:\n%w", err)
 		}
@@ -124,6 +131,20 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		return serve(c.Context(), cfg, f)
 	}
 	return c
+}
+
+// checkBuildSupport returns an error if this build could not open the node's data directory or object
+// store. A starting node reports the same errors.
+func checkBuildSupport(c *config.Config) error {
+	if err := badger.CheckFormat(filepath.Join(c.DataDir, "store")); errors.Is(err, storage.ErrUnsupportedFormat) {
+		return fmt.Errorf("data.dir: %w", err)
+	}
+	if url := c.Kafka["object.store.url"]; url != "" {
+		if _, err := objstore.ParseURL(url); err != nil {
+			return fmt.Errorf("object.store.url: %w", err)
+		}
+	}
+	return nil
 }
 
 // catalog validates Kafka settings against the broker's own definitions.

@@ -18,6 +18,26 @@ func runCheckConfig(t *testing.T, args ...string) (string, error) {
 	return out.String(), err
 }
 
+// The upgrade guide relies on --check-config to find a build that cannot start the node.
+func TestCheckConfigRejectsWhatTheBuildCannotOpen(t *testing.T) {
+	old := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(old, "store"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(old, "store", "MANIFEST"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for arg, want := range map[string]string{
+		"--data.dir=" + old:                   "unsupported data directory format",
+		"--set=object.store.url=ftp://bucket": "unsupported object store URL scheme",
+	} {
+		_, err := runCheckConfig(t, "--listeners=PLAINTEXT://127.0.0.1:9092", arg)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got error %v, want %q", arg, err, want)
+		}
+	}
+}
+
 // A new node rejects external listeners without authentication unless security.insecure is set. An
 // existing node only warns, so upgrades cause no outage.
 func TestInsecureClientListenerRejectedOnNewNode(t *testing.T) {

@@ -52,8 +52,9 @@ var openers = map[string]Opener{"file": openDirURL}
 // Register adds a URL scheme. It must be called from an init function.
 func Register(scheme string, open Opener) { openers[scheme] = open }
 
-// Open returns the bucket that rawURL identifies. Use Check to verify that the bucket is usable.
-func Open(ctx context.Context, rawURL string) (Bucket, error) {
+// ParseURL validates an object store URL without accessing the bucket. It fails if the program has
+// no driver for the scheme.
+func ParseURL(rawURL string) (*url.URL, error) {
 	u, err := url.Parse(rawURL)
 	if err != nil {
 		return nil, fmt.Errorf("invalid object store URL: %w", errors.Unwrap(err)) // The URL may contain a secret.
@@ -70,7 +71,16 @@ func Open(ctx context.Context, rawURL string) (Bucket, error) {
 		return nil, fmt.Errorf("unsupported object store URL scheme %q: this program supports %s",
 			u.Scheme, strings.Join(slices.Sorted(maps.Keys(openers)), ", "))
 	}
-	b, err := open(ctx, u)
+	return u, nil
+}
+
+// Open returns the bucket that rawURL identifies. Use Check to verify that the bucket is usable.
+func Open(ctx context.Context, rawURL string) (Bucket, error) {
+	u, err := ParseURL(rawURL)
+	if err != nil {
+		return nil, err
+	}
+	b, err := openers[u.Scheme](ctx, u)
 	if err != nil {
 		if query := "?" + u.RawQuery; u.RawQuery != "" && strings.Contains(err.Error(), query) {
 			err = errors.New(strings.ReplaceAll(err.Error(), query, "")) // The query may contain a secret.
