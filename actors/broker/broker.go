@@ -216,6 +216,7 @@ func (b *Broker) shutdownAfterFailure(drain bool) {
 }
 
 // Ready returns a channel that is closed when the broker has joined its cluster and serves clients.
+// It stays open if the broker fails first, so also wait on [Broker.Done].
 func (b *Broker) Ready() <-chan struct{} { return b.node.Ready() }
 
 // Removed returns a channel that is closed when the node has been removed from its cluster. The

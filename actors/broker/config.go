@@ -112,9 +112,10 @@ func newBroker(c Config) (*Broker, error) {
 	if err := configdef.CheckResolved("admin.token", c.AdminToken); err != nil {
 		return nil, err
 	}
-	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.StopTimeout = cmp.Or(c.StopTimeout, defaultStopTimeout)
-	b := &Broker{config: c, started: make(chan struct{}), done: make(chan struct{})}
+	b := &Broker{started: make(chan struct{}), done: make(chan struct{})}
+	c.Logger = b.guardLogger(cmp.Or(c.Logger, slog.New(slog.DiscardHandler)))
+	b.config = c
 	if h, ok := c.Internal.(*hooks.Options); ok {
 		b.hooks = *h
 	} else if c.Internal != nil {

@@ -3,7 +3,11 @@
 // tests, see package troupetest.
 //
 //	b, err := broker.Start(ctx, broker.Config{DataDir: …, Listeners: …, HTTP: "127.0.0.1:0"})
-//	<-b.Ready()
+//	select {
+//	case <-b.Ready():
+//	case <-b.Done():
+//		return b.Err()
+//	}
 //	… b.Addresses().Kafka[0].Advertised …
 //	err = b.Stop(ctx)
 //

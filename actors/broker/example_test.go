@@ -28,7 +28,11 @@ func Example() {
 		panic(err)
 	}
 	defer func() { _ = b.Stop(ctx) }()
-	<-b.Ready()
+	select {
+	case <-b.Ready():
+	case <-b.Done():
+		panic(b.Err())
+	}
 
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.AllowAutoTopicCreation())
 	if err != nil {

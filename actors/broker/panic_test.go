@@ -1,7 +1,9 @@
 package broker_test
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -121,5 +123,30 @@ func TestPanicStopsBrokerWithError(t *testing.T) {
 				t.Errorf("got error %v, want the injected panic", b.Err())
 			}
 		})
+	}
+}
+
+// panickingLogHandler panics for every record, including those that report its panic.
+type panickingLogHandler struct{}
+
+func (panickingLogHandler) Enabled(context.Context, slog.Level) bool  { return true }
+func (panickingLogHandler) Handle(context.Context, slog.Record) error { panic("injected") }
+func (h panickingLogHandler) WithAttrs([]slog.Attr) slog.Handler      { return h }
+func (h panickingLogHandler) WithGroup(string) slog.Handler           { return h }
+
+func TestPanicInLogHandlerStopsBrokerWithError(t *testing.T) {
+	c := newConfig(1, t.TempDir())
+	c.Logger = slog.New(panickingLogHandler{})
+	b, err := broker.Start(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-b.Done():
+	case <-time.After(testTimeout):
+		t.Fatal("the broker did not stop")
+	}
+	if e, ok := errors.AsType[*panics.Error](b.Err()); !ok || e.Value != "injected" {
+		t.Errorf("got error %v, want the injected panic", b.Err())
 	}
 }
