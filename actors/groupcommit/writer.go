@@ -117,9 +117,9 @@ type Writer struct {
 // New starts a Writer, which must be the only caller of store.Write until Close.
 func New(store storage.Store, o Options) *Writer {
 	o.setDefaults()
-	j := &Writer{store: store, options: o, wake: make(chan struct{}, 1), done: make(chan struct{})}
-	panics.Go("group commit writer", o.Fatal, j.run)
-	return j
+	wr := &Writer{store: store, options: o, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	panics.Go("group commit writer", o.Fatal, wr.run)
+	return wr
 }
 
 // Write queues w without blocking. The queue is bounded indirectly by request admission control.

@@ -84,16 +84,16 @@ func newNode(w Env, c Config) (*Node, error) {
 	})
 	c.Fatal = nodeCtx.ReportFatal
 	rpcs := rpc.NewRegistry(nodeCtx)
-	n := &builder{
+	b := &builder{
 		services:  &services{nodeCtx: nodeCtx, config: c, rpcs: rpcs},
 		lifecycle: &lifecycle{nodeCtx: nodeCtx, rpcs: rpcs},
 		env:       w,
 		ready:     make(chan struct{}),
 	}
 	if !w.PropagatePanics {
-		n.lifecycle.closeTimeout = closeTimeoutAfterPanic
+		b.lifecycle.closeTimeout = closeTimeoutAfterPanic
 	}
-	return n.build()
+	return b.build()
 }
 
 func (b *builder) build() (*Node, error) {
