@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"regexp"
 
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
@@ -52,6 +53,23 @@ type marker struct {
 
 // MarkerKey returns the key of the marker object of an owner ID.
 func MarkerKey(ownerID string) string { return ownerID + "/marker" }
+
+// restartKey returns the key of an empty object which records that a cluster restarted with the
+// given claim and continued to use the owner ID.
+func restartKey(c metadata.BucketClaim) string {
+	return fmt.Sprintf("%s.restart-%d", MarkerKey(c.OwnerID), c.Sequence)
+}
+
+// revocationKey returns the key of an empty object that forbids the further use of an owner ID.
+func revocationKey(ownerID string) string { return MarkerKey(ownerID) + ".revoked" }
+
+func exists(ctx context.Context, b objstore.Bucket, key string) (bool, error) {
+	_, err := b.Get(ctx, key, 0, -1)
+	if errors.Is(err, objstore.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
 
 // readMarker accepts an empty object, which an operator creates to replace a lost bucket.
 func readMarker(ctx context.Context, b objstore.Bucket, ownerID string) (m marker, _ error) {

@@ -61,6 +61,9 @@ type Cluster interface {
 //     recovery. It continues to read the objects that it inherited, but never deletes them.
 //   - A node does not rely on a claim from before all nodes restarted, because the original may be
 //     about to renew it. The leader first watches the marker for takeoverIntervals.
+//   - If two unmarked clusters restart with the same claim, either can be the original. The cluster
+//     that loses the owner ID revokes it, so that both move to new IDs and neither deletes the
+//     objects that they share.
 //   - A missing marker indicates a missing mount or a wrong URL, and fails all writes.
 type Owner struct {
 	objstore.Bucket
@@ -71,6 +74,7 @@ type Owner struct {
 
 	formatChecked atomic.Bool
 	confirmedID   atomic.Value // owner ID that this running cluster is known to have claimed
+	revokedID     atomic.Value // owner ID that Renew found to be revoked
 	acquiredID    atomic.Value // result of the latest Acquire
 
 	watched time.Duration // time without a foreign claim; accessed only by Renew
@@ -172,13 +176,25 @@ func (o *Owner) Renew(ctx context.Context) error {
 	if o.isConfirmed(claim); claim.Sequence == 0 || !o.cluster.MetaStatus().IsLeader {
 		return nil
 	}
+	revoked, err := exists(ctx, o.Bucket, revocationKey(claim.OwnerID))
+	if err != nil {
+		return err
+	}
+	if revoked {
+		o.revokedID.Store(claim.OwnerID)
+	}
 	claim, stored, err := o.resolve(ctx)
 	if err != nil {
 		return err
 	}
-	if !o.isConfirmed(claim) && watched < takeoverIntervals*time.Duration(claim.IntervalMS)*time.Millisecond {
-		o.watched = watched + o.interval
-		return nil
+	if !o.isConfirmed(claim) {
+		if watched < takeoverIntervals*time.Duration(claim.IntervalMS)*time.Millisecond {
+			o.watched = watched + o.interval
+			return nil
+		}
+		if err := o.Bucket.Put(ctx, restartKey(claim), nil); err != nil {
+			return err
+		}
 	}
 	// Publish each claim before committing the next, so that a copy cannot overtake the original by
 	// retrying, and then mistake the original's marker for an old one of its own.
@@ -214,6 +230,7 @@ type comparison struct {
 	stored marker
 	// divergence describes the evidence that the cluster is a copy, or is empty.
 	divergence string
+	superseded bool // the evidence is a newer claim, and the cluster is not marked as restored
 }
 
 // compare reads the marker and then the claim, so that a marker that this cluster wrote is never
@@ -249,13 +266,26 @@ func (o *Owner) compare(ctx context.Context) (c comparison, err error) {
 
 func (o *Owner) evaluate(stored marker) comparison {
 	c := comparison{claim: o.cluster.Image().Bucket.Claim, stored: stored}
-	// An older marker is the result of a failed or delayed write.
-	if stored.Sequence > c.claim.Sequence || stored.Sequence == c.claim.Sequence && stored.Token != c.claim.Token {
-		c.divergence = "another copy of this cluster has used the bucket"
-	} else if o.cluster.MetaStatus().Term-c.claim.Term >= storage.RecoveryTermGap/2 {
+	switch {
+	case o.cluster.MetaStatus().Term-c.claim.Term >= storage.RecoveryTermGap/2:
 		c.divergence = "the cluster was restored from disks or recovered by force"
+	case o.revokedID.Load() == c.claim.OwnerID:
+		c.divergence = "another copy of this cluster was started without mark-restored"
+	// An older marker is the result of a failed or delayed write.
+	case stored.Sequence > c.claim.Sequence || stored.Sequence == c.claim.Sequence && stored.Token != c.claim.Token:
+		c.divergence, c.superseded = "another copy of this cluster has used the bucket", true
 	}
 	return c
+}
+
+// revokeIfOriginal revokes a superseded claim's owner ID if this cluster may be the original: it has
+// used the claim since it started, or the other cluster also restarted with it.
+func (o *Owner) revokeIfOriginal(ctx context.Context, claim metadata.BucketClaim) error {
+	restarted, err := exists(ctx, o.Bucket, restartKey(claim))
+	if err != nil || !restarted && !o.isConfirmed(claim) {
+		return err
+	}
+	return o.Bucket.Put(ctx, revocationKey(claim.OwnerID), nil)
 }
 
 // claimOwnerID claims the cluster ID on first use, and a random ID if the cluster is a copy. If
@@ -274,6 +304,11 @@ func (o *Owner) claimOwnerID(ctx context.Context) error {
 	}
 	if err := o.cluster.RequireSharedBucket(); err != nil {
 		return err
+	}
+	if c.superseded {
+		if err := o.revokeIfOriginal(ctx, c.claim); err != nil {
+			return err
+		}
 	}
 	former := o.cluster.Image().BucketOwnerID()
 	id := former

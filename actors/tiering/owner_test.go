@@ -150,6 +150,36 @@ func TestCopyCannotChangeObjectsOfOriginal(t *testing.T) {
 	}
 }
 
+// The copy can start first, so neither cluster may keep the owner ID.
+func TestClustersThatRestartWithOneClaimDeleteNoSharedObjects(t *testing.T) {
+	stopped := newOriginal(t)
+	first, second := stopped.startFromDisks(1), stopped.startFromDisks(1)
+	first.renew(takeoverIntervals + 2)
+	second.renew(1)
+	first.renew(1)
+	first.wantNotOwner()
+	second.wantNotOwner()
+}
+
+// The original loses its claim while it cannot reach the bucket.
+func TestRunningOriginalRevokesOwnerIDFromCopy(t *testing.T) {
+	original := newOriginal(t)
+	c := original.startFromDisks(1)
+	c.renew(takeoverIntervals + 1)
+	original.renew(1)
+	c.renew(1)
+	c.wantNotOwner()
+}
+
+func TestMarkedCopyDoesNotRevokeOwnerID(t *testing.T) {
+	stopped := newOriginal(t)
+	original, c := stopped.startFromDisks(1), stopped.startFromDisks(storage.RecoveryTermGap)
+	original.renew(takeoverIntervals + 1)
+	c.renew(1)
+	original.renew(1)
+	original.wantOwner()
+}
+
 func TestRestartedClusterRetainsObjects(t *testing.T) {
 	n := newOriginal(t).startFromDisks(1)
 	n.renew(takeoverIntervals + 1)

@@ -84,7 +84,7 @@ func (p *Proxy) Injected() int {
 func (p *Proxy) nextRequest(r *http.Request) (Fault, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if strings.HasSuffix(r.URL.Path, "/marker") {
+	if strings.Contains(r.URL.Path, "/marker") {
 		p.markerRequests++
 	}
 	if p.requests++; len(p.faults) == 0 || p.requests%p.every != 0 {

@@ -32,7 +32,7 @@ type bucketClient struct{ p *Process }
 // has timed out or crashed.
 func (c bucketClient) do(ctx context.Context, key string, operation func(*Bucket) error) error {
 	w := c.p.world
-	if !strings.HasSuffix(key, tiering.MarkerKey("")) {
+	if !strings.Contains(key, tiering.MarkerKey("")) {
 		w.Bucket.Requests++
 	}
 	delay, execute, respond := w.RandDuration(60*time.Millisecond), true, true
