@@ -240,6 +240,24 @@ func (n *singleNode) compactLog(now int64) {
 	}
 }
 
+// An idle log is compacted after segment.ms without appends, regardless of its record timestamps.
+func TestIdleLogRollsAfterSegmentTime(t *testing.T) {
+	n := newSingleNode(t)
+	policy := compactPolicy
+	policy.SegmentBytes, policy.SegmentMS = 1<<30, 1000
+	for _, step := range []struct {
+		now         int64
+		append, due bool
+	}{{50_000, true, false}, {51_000, false, false}, {51_001, true, false}, {52_002, false, true}} {
+		if step.append {
+			n.produce(batch.Record{Timestamp: 1, Key: []byte("k"), Value: []byte("v")})
+		}
+		if got := n.runMaintenance(policy, step.now).CompactionDue; got != step.due {
+			t.Fatalf("at %d ms: due = %t, want %t", step.now, got, step.due)
+		}
+	}
+}
+
 // Offset and timestamp reads work across the compacted and uncompacted parts of the log, also after
 // a restart. The original entries are reclaimed.
 func TestCompactedLogReads(t *testing.T) {

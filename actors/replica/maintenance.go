@@ -76,8 +76,26 @@ func (m *Maintain) stage(c *partitionHandler) {
 			c.machine.StageClock(m.Now, expiration)
 		}
 	}
-	t.Compaction, t.CompactionDue = c.machine.PlanCompaction(m.Policy, m.Now)
+	policy := m.Policy
+	if c.quiet.observe(c.machine.HighWatermark(), m.Now) > policy.SegmentMS {
+		policy.SegmentBytes = 0 // Unlike Kafka, roll a log that has received no records for segment.ms.
+	}
+	t.Compaction, t.CompactionDue = c.machine.PlanCompaction(policy, m.Now)
 	m.Done(t)
+}
+
+// quietPeriod measures the time without appends by the clock, which record timestamps need not follow.
+type quietPeriod struct {
+	end   int64 // high watermark at the last observation
+	since int64 // time at which end was first observed, in Unix milliseconds
+}
+
+// observe records the high watermark and returns the milliseconds for which it has not changed.
+func (q *quietPeriod) observe(end, now int64) int64 {
+	if end != q.end {
+		q.end, q.since = end, now
+	}
+	return now - q.since
 }
 
 // pendingCompactionEntry is a compaction, import or remote log entry that is staged but not

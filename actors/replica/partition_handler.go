@@ -40,6 +40,7 @@ type partitionHandler struct {
 	compactionEntries []pendingCompactionEntry // staged, in order of index once proposed
 	epoch             int32
 	isLeader          bool
+	quiet             quietPeriod
 
 	records, bytes uint64 // committed while leading
 }

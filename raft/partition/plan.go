@@ -125,8 +125,8 @@ func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, fi
 
 // rolledSegments returns the dirty segments that precede the segment that Kafka would still be
 // appending to. The segment index is much finer than Kafka's log, so this groups the dirty range by
-// Kafka's roll conditions: segment.bytes, segment.ms and max.compaction.lag.ms. Unlike Kafka, it
-// also rolls an idle log.
+// Kafka's roll conditions: segment.bytes, segment.ms and max.compaction.lag.ms. As in Kafka,
+// segment.ms compares record timestamps with each other, because they can be far in the past.
 func (p *Partition) rolledSegments(policy Policy, now int64) []segment {
 	all := slices.Clone(p.segments.closed)
 	if p.segments.activeBytes > 0 {
@@ -144,7 +144,11 @@ func (p *Partition) rolledSegments(policy Policy, now int64) []segment {
 			active, begin = i+1, m.bytes
 		}
 	}
-	if active < len(dirty) && isOlderThan(dirty[active].first, now, maxAge) {
+	if active == len(dirty) {
+		return dirty
+	}
+	first, latest := dirty[active].first, dirty[len(dirty)-1].largest
+	if isOlderThan(first, latest, maxAge) || isOlderThan(first, now, policy.MaxLagMS) {
 		return dirty
 	}
 	return dirty[:active]

@@ -122,7 +122,7 @@ func TestPlanCompaction(t *testing.T) {
 		},
 		{name: "minimum lag excludes recent segments", set: func(p *Policy) { p.MinLagMS = 500 }, now: 1000, want: 4},
 		{name: "minimum lag excludes all segments", set: func(p *Policy) { p.MinLagMS = 500 }, now: 600, want: -1},
-		{name: "active segment rolled by time", set: func(p *Policy) { p.SegmentMS = 50 }, now: 1200, want: 11},
+		{name: "old timestamps", set: func(p *Policy) { p.SegmentBytes = 1 << 30 }, now: 1 << 40, want: -1},
 		{name: "active segment rolled by size", set: func(p *Policy) { p.SegmentBytes = 100 }, want: 11},
 		{name: "active segment rolled by maximum lag", set: func(p *Policy) { p.MaxLagMS = 50 }, now: 1200, want: 11},
 		{name: "below dirty ratio", set: func(p *Policy) { p.SegmentBytes = 2 * size }, clean: 8, want: -1},
@@ -164,6 +164,19 @@ func TestPlanCompaction(t *testing.T) {
 				t.Fatalf("got compaction end %d, want %d", got.Upto, c.want)
 			}
 		})
+	}
+}
+
+// A log with little data rolls by segment.ms before it fills an index segment.
+func TestCompactionRollsWithinIndexSegment(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	policy := basePolicy
+	policy.Compact, policy.SegmentMS = true, 100
+	for _, time := range []int64{0, 100, 101} {
+		s.commitBatch(batch.Build([]batch.Record{{Timestamp: time, Key: []byte("k")}}))
+		if _, due := s.p.PlanCompaction(policy, 1000); due != (time > 100) {
+			t.Fatalf("after a record with timestamp %d: due = %t", time, due)
+		}
 	}
 }
 
