@@ -117,10 +117,18 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 		topics = append(topics, t.Name)
 	}
 	slices.Sort(topics)
-	for _, a := range image.ACLs.All() {
+	current := image.ACLs.All()
+	for _, a := range current {
 		existing[a] = true
 	}
-	missing := slices.DeleteFunc(all, func(a metadata.ACL) bool { return existing[a] || !isCopiedACL(a, topics) })
+	missing := slices.DeleteFunc(slices.Clone(all), func(a metadata.ACL) bool {
+		return existing[a] || !isCopiedACL(a, topics)
+	})
+	missing = withoutLocalDenials(missing, topics, image)
+	if topic, found := unprotectedTopic(newTopics, all, slices.Concat(current, missing)); found && local.AllowEveryone {
+		return nil, stopf("topic %q would be public, because its only ACL denies all writes and is not copied: "+
+			"create an ACL for it on this cluster", topic)
+	}
 	for _, a := range missing {
 		if local.AllowEveryone && s.coversOtherResources(a) {
 			return nil, stopf("the ACL of %.100q on %.100q could lock out local clients that rely on "+
@@ -133,6 +141,51 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 		}
 	}
 	return missing, nil
+}
+
+// matchesTopic reports whether a applies to the topic.
+func matchesTopic(a metadata.ACL, topic string) bool {
+	if kmsg.ACLResourceType(a.Kind) != kmsg.ACLResourceTypeTopic {
+		return false
+	}
+	if a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed) {
+		return strings.HasPrefix(topic, a.Name)
+	}
+	return a.Name == topic || a.Name == "*"
+}
+
+// unprotectedTopic returns a topic that has ACLs on the source but would have none locally.
+func unprotectedTopic(topics []string, onSource, local []metadata.ACL) (topic string, found bool) {
+	for _, topic := range topics {
+		matches := func(a metadata.ACL) bool { return matchesTopic(a, topic) }
+		if slices.ContainsFunc(onSource, matches) && !slices.ContainsFunc(local, matches) {
+			return topic, true
+		}
+	}
+	return "", false
+}
+
+// withoutLocalDenials removes the denials that concern local topics and none of the mirrored topics,
+// such as those that fence a topic on the source after its migration. It retains them if the other
+// ACLs grant new access to these local topics.
+func withoutLocalDenials(acls []metadata.ACL, mirrored []string, image *metadata.Image) []metadata.ACL {
+	isDenial := func(a metadata.ACL) bool { return a.Permission == int8(kmsg.ACLPermissionTypeDeny) }
+	grants := slices.DeleteFunc(slices.Clone(acls), isDenial)
+	return slices.DeleteFunc(acls, func(a metadata.ACL) (concernsLocalTopic bool) {
+		if !isDenial(a) || slices.ContainsFunc(mirrored, func(t string) bool { return matchesTopic(a, t) }) {
+			return false
+		}
+		for name := range image.Topics {
+			if !matchesTopic(a, name) {
+				continue
+			}
+			if slices.ContainsFunc(grants, func(g metadata.ACL) bool { return matchesTopic(g, name) }) {
+				return false
+			}
+			concernsLocalTopic = true
+		}
+		return concernsLocalTopic
+	})
 }
 
 // coversOtherResources reports whether a is a pattern, or names a local topic or a group outside

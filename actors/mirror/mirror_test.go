@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -167,6 +168,25 @@ func TestCopiedACLs(t *testing.T) {
 	} {
 		if got := isCopiedACL(acl, []string{"orders"}); got != want {
 			t.Errorf("%+v: got %t", acl, got)
+		}
+	}
+}
+
+func TestDenialsForLocalTopicsAreCopiedOnlyWithGrants(t *testing.T) {
+	const topic, deny = 2, 2
+	image := &metadata.Image{Topics: map[string]*metadata.Topic{"migrated": {}, "orders": {}}}
+	denial := func(name string) metadata.ACL { return metadata.ACL{Kind: topic, Name: name, Permission: deny} }
+	for _, c := range []struct {
+		acls []metadata.ACL
+		want int
+	}{
+		{[]metadata.ACL{denial("migrated")}, 0},
+		{[]metadata.ACL{denial("migrated"), {Kind: topic, Name: "orders"}}, 1},
+		{[]metadata.ACL{denial("migrated"), {Kind: topic, Name: "*"}}, 2},
+		{[]metadata.ACL{denial("orders"), denial("*"), denial("absent")}, 3},
+	} {
+		if got := withoutLocalDenials(slices.Clone(c.acls), []string{"orders"}, image); len(got) != c.want {
+			t.Errorf("%+v: got %+v, want %d ACLs", c.acls, got, c.want)
 		}
 	}
 }

@@ -53,6 +53,17 @@ func TestWildcardACLDelaysCopyWithoutLockingOutLocalClients(t *testing.T) {
 	b.awaitCopy(a)
 }
 
+func TestFrozenTopicIsNotCopiedWithoutACL(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, authorizer, superUser, troupetest.Topic("t", 1)), startSite(t, authorizer, allowEveryone)
+	a.check(errOf(a.admin.CreateACLs(a.ctx, kadm.NewACLs().Topics("t").Deny("User:*").
+		Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral))))
+	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
+	b.awaitACLProblem(`topic "t" would be public`)
+	b.allowRead("t") // the documented remedy
+	b.awaitCopy(a)
+}
+
 func TestACLsWithoutAuthorizerDelayCopy(t *testing.T) {
 	t.Parallel()
 	a, b := startSite(t, authorizer, superUser, troupetest.Topic("t", 1)), startSite(t)
