@@ -22,8 +22,11 @@ const (
 	// takeoverIntervals is the number of intervals for which a restarted cluster watches its marker
 	// before it concludes that no other copy is running.
 	takeoverIntervals = 3
-	// confirmTimeout bounds the wait for that conclusion.
-	confirmTimeout      = 2 * takeoverIntervals * maxRenewInterval
+	// objectionIntervals is the number of renewals that it then skips, so that a copy that is also
+	// watching can see its tentative claim and revoke the owner ID.
+	objectionIntervals = 1
+	// confirmTimeout bounds the wait for both steps.
+	confirmTimeout      = 3 * takeoverIntervals * maxRenewInterval
 	confirmPollInterval = 100 * time.Millisecond
 	commitTimeout       = 30 * time.Second
 )
@@ -61,9 +64,9 @@ type Cluster interface {
 //     recovery. It continues to read the objects that it inherited, but never deletes them.
 //   - A node does not rely on a claim from before all nodes restarted, because the original may be
 //     about to renew it. The leader first watches the marker for takeoverIntervals.
-//   - If two unmarked clusters restart with the same claim, either can be the original. The cluster
-//     that loses the owner ID revokes it, so that both move to new IDs and neither deletes the
-//     objects that they share.
+//   - If two unmarked clusters restart with the same claim, either can be the original. The first
+//     claim after a restart is therefore tentative, and the cluster that it supersedes revokes the
+//     owner ID. Both move to new IDs, and neither deletes the objects that they share.
 //   - A missing marker indicates a missing mount or a wrong URL, and fails all writes.
 type Owner struct {
 	objstore.Bucket
@@ -74,7 +77,7 @@ type Owner struct {
 
 	formatChecked atomic.Bool
 	confirmedID   atomic.Value // owner ID that this running cluster is known to have claimed
-	revokedID     atomic.Value // owner ID that Renew found to be revoked
+	revokedID     atomic.Value // owner ID that checkRevocation found to be revoked
 	acquiredID    atomic.Value // result of the latest Acquire
 
 	watched time.Duration // time without a foreign claim; accessed only by Renew
@@ -129,6 +132,9 @@ func owns(ownerID, key string) bool {
 }
 
 func (o *Owner) requireOwned(ctx context.Context, key string) error {
+	if err := o.checkRevocation(ctx); err != nil {
+		return err
+	}
 	id, err := o.Acquire(ctx)
 	if err == nil && !owns(id, key) {
 		err = fmt.Errorf("object %s belongs to another cluster: this cluster's owner ID is now %s", key, id)
@@ -160,7 +166,7 @@ func (o *Owner) Acquire(ctx context.Context) (ownerID string, _ error) {
 // together. A copy cannot have a leader in the term of a claim that it inherited, because it must
 // first hold an election.
 func (o *Owner) isConfirmed(claim metadata.BucketClaim) bool {
-	if s := o.cluster.MetaStatus(); claim.Sequence > 0 && s.HasLeader && s.Term == claim.Term {
+	if s := o.cluster.MetaStatus(); claim.Sequence > 0 && !claim.Tentative && s.HasLeader && s.Term == claim.Term {
 		o.confirmedID.Store(claim.OwnerID)
 	}
 	return o.confirmedID.Load() == claim.OwnerID
@@ -176,22 +182,23 @@ func (o *Owner) Renew(ctx context.Context) error {
 	if o.isConfirmed(claim); claim.Sequence == 0 || !o.cluster.MetaStatus().IsLeader {
 		return nil
 	}
-	revoked, err := exists(ctx, o.Bucket, revocationKey(claim.OwnerID))
-	if err != nil {
+	if err := o.checkRevocation(ctx); err != nil {
 		return err
-	}
-	if revoked {
-		o.revokedID.Store(claim.OwnerID)
 	}
 	claim, stored, err := o.resolve(ctx)
 	if err != nil {
 		return err
 	}
-	if !o.isConfirmed(claim) {
-		if watched < takeoverIntervals*time.Duration(claim.IntervalMS)*time.Millisecond {
-			o.watched = watched + o.interval
-			return nil
-		}
+	confirmed, intervals := o.isConfirmed(claim), int64(takeoverIntervals)
+	if claim.Tentative {
+		intervals = objectionIntervals
+	}
+	if !confirmed && watched < time.Duration(intervals*claim.IntervalMS)*time.Millisecond {
+		o.watched = watched + o.interval
+		return nil
+	}
+	tentative := !confirmed && !claim.Tentative
+	if tentative {
 		if err := o.Bucket.Put(ctx, restartKey(claim), nil); err != nil {
 			return err
 		}
@@ -203,7 +210,17 @@ func (o *Owner) Renew(ctx context.Context) error {
 			return err
 		}
 	}
-	return o.commitClaim(ctx, claim, claim.OwnerID)
+	return o.commitClaim(ctx, claim, claim.OwnerID, tentative)
+}
+
+// checkRevocation records whether the owner ID is revoked, for the next comparison.
+func (o *Owner) checkRevocation(ctx context.Context) error {
+	id := o.cluster.Image().BucketOwnerID()
+	revoked, err := exists(ctx, o.Bucket, revocationKey(id))
+	if revoked {
+		o.revokedID.Store(id)
+	}
+	return err
 }
 
 // errNeedsOwnerID means that the cluster has no owner ID or cannot continue to use it.
@@ -279,10 +296,10 @@ func (o *Owner) evaluate(stored marker) comparison {
 }
 
 // revokeIfOriginal revokes a superseded claim's owner ID if this cluster may be the original: it has
-// used the claim since it started, or the other cluster also restarted with it.
+// made the claim since it started, or the other cluster also restarted with it.
 func (o *Owner) revokeIfOriginal(ctx context.Context, claim metadata.BucketClaim) error {
 	restarted, err := exists(ctx, o.Bucket, restartKey(claim))
-	if err != nil || !restarted && !o.isConfirmed(claim) {
+	if err != nil || !restarted && !claim.Tentative && !o.isConfirmed(claim) {
 		return err
 	}
 	return o.Bucket.Put(ctx, revocationKey(claim.OwnerID), nil)
@@ -318,7 +335,7 @@ func (o *Owner) claimOwnerID(ctx context.Context) error {
 	if err := putJSON(ctx, o.Bucket, MarkerKey(id), marker{}); err != nil {
 		return err
 	}
-	err = o.commitClaim(ctx, c.claim, id)
+	err = o.commitClaim(ctx, c.claim, id, false)
 	if id != former && o.cluster.Image().BucketOwnerID() == id {
 		o.log.Warn("using a new owner ID in the object store; objects under the former ID will not be deleted",
 			"event", "bucket.owner_changed", "owner_id", id, "former_owner_id", former, "reason", c.divergence)
@@ -327,12 +344,12 @@ func (o *Owner) claimOwnerID(ctx context.Context) error {
 }
 
 // commitClaim commits the successor of previous and writes the marker.
-func (o *Owner) commitClaim(ctx context.Context, previous metadata.BucketClaim, ownerID string) error {
+func (o *Owner) commitClaim(ctx context.Context, previous metadata.BucketClaim, ownerID string, tentative bool) error {
 	commitCtx, cancel := o.cluster.Timeout(ctx, commitTimeout)
 	defer cancel()
 	next := metadata.BucketClaim{
 		OwnerID: ownerID, Sequence: previous.Sequence + 1, Token: rand.Text(), Term: o.cluster.MetaStatus().Term,
-		IntervalMS: o.interval.Milliseconds(),
+		IntervalMS: o.interval.Milliseconds(), Tentative: tentative,
 	}
 	err := o.cluster.Commit(commitCtx, metadata.Command{UpdateBucket: &metadata.UpdateBucket{Claim: next}})
 	if err != nil {

@@ -18,6 +18,8 @@ import (
 const (
 	clusterID = "0123456789abcdefghijkl"
 	sharedKey = clusterID + "/tiered/object"
+	// restartRenewals is the number of Renew calls after which a restarted cluster owns its objects.
+	restartRenewals = takeoverIntervals + objectionIntervals + 2
 )
 
 // fakeNode is a Cluster with the real metadata state machine. Its timeouts expire immediately.
@@ -152,20 +154,28 @@ func TestCopyCannotChangeObjectsOfOriginal(t *testing.T) {
 
 // The copy can start first, so neither cluster may keep the owner ID.
 func TestClustersThatRestartWithOneClaimDeleteNoSharedObjects(t *testing.T) {
-	stopped := newOriginal(t)
-	first, second := stopped.startFromDisks(1), stopped.startFromDisks(1)
-	first.renew(takeoverIntervals + 2)
-	second.renew(1)
-	first.renew(1)
-	first.wantNotOwner()
-	second.wantNotOwner()
+	for lead := range restartRenewals + 2 {
+		stopped := newOriginal(t)
+		first, second := stopped.startFromDisks(1), stopped.startFromDisks(1)
+		first.renew(lead)
+		for range 2 * restartRenewals {
+			for _, n := range []*fakeNode{second, first} {
+				n.renew(1)
+				if first.Delete(t.Context(), sharedKey) == nil || second.Delete(t.Context(), sharedKey) == nil {
+					t.Fatalf("a shared object was deleted after one cluster started %d intervals earlier", lead)
+				}
+			}
+		}
+		first.wantNotOwner()
+		second.wantNotOwner()
+	}
 }
 
 // The original loses its claim while it cannot reach the bucket.
 func TestRunningOriginalRevokesOwnerIDFromCopy(t *testing.T) {
 	original := newOriginal(t)
 	c := original.startFromDisks(1)
-	c.renew(takeoverIntervals + 1)
+	c.renew(restartRenewals)
 	original.renew(1)
 	c.renew(1)
 	c.wantNotOwner()
@@ -174,7 +184,7 @@ func TestRunningOriginalRevokesOwnerIDFromCopy(t *testing.T) {
 func TestMarkedCopyDoesNotRevokeOwnerID(t *testing.T) {
 	stopped := newOriginal(t)
 	original, c := stopped.startFromDisks(1), stopped.startFromDisks(storage.RecoveryTermGap)
-	original.renew(takeoverIntervals + 1)
+	original.renew(restartRenewals)
 	c.renew(1)
 	original.renew(1)
 	original.wantOwner()
@@ -182,7 +192,7 @@ func TestMarkedCopyDoesNotRevokeOwnerID(t *testing.T) {
 
 func TestRestartedClusterRetainsObjects(t *testing.T) {
 	n := newOriginal(t).startFromDisks(1)
-	n.renew(takeoverIntervals + 1)
+	n.renew(restartRenewals)
 	n.wantOwner()
 
 	follower := newFakeNode(t, n.Bucket, n.meta, MetaStatus{Term: n.status.Term, HasLeader: true})

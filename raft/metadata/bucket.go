@@ -34,6 +34,8 @@ type BucketClaim struct {
 	Term int32 `json:"Term"`
 	// IntervalMS is the time after which the claim is renewed.
 	IntervalMS int64 `json:"IntervalMS"`
+	// Tentative marks the first claim after a restart. It authorizes no write or deletion.
+	Tentative bool `json:"Tentative,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }
