@@ -44,10 +44,11 @@ func benchStore(b *testing.B, size int, advise Advise, prefill bool) {
 // newStoreWriter returns a function that commits size bytes to a store.
 func newStoreWriter(b *testing.B, dir string, size int, advise Advise, prefill bool) func() {
 	s, err := Open(Options{
-		Dir:    dir,
-		Logger: slog.New(slog.DiscardHandler),
-		Fatal:  func(err error) { b.Fatal(err) },
-		Advise: advise,
+		DisableExtents: true,
+		Dir:            dir,
+		Logger:         slog.New(slog.DiscardHandler),
+		Fatal:          func(err error) { b.Fatal(err) },
+		Advise:         advise,
 	})
 	if err != nil {
 		b.Fatal(err)

@@ -17,6 +17,9 @@ import (
 // writeSmallEntries interleaves 1,000 entries of 4 KiB for each of two replicas, then fills the
 // value log file. It returns the first log and the file path.
 func writeSmallEntries(t testing.TB, s *Store) (*logGenerator, string) {
+	if !s.options.DisableExtents {
+		t.Fatal("bulk writes would go to extent files and never fill the value log")
+	}
 	l, other := newLogGenerator(1, 1<<40, 4<<10), newLogGenerator(2, 1<<40, 4<<10)
 	fillRandom(l.data, 1)
 	for range 100 {
@@ -176,7 +179,7 @@ func TestColdEntriesEvictedFromPageCache(t *testing.T) {
 
 // BenchmarkHotEntries reads small entries that are in memory, a MiB at a time.
 func BenchmarkHotEntries(b *testing.B) {
-	s, err := Open(Options{Dir: b.TempDir(), Fatal: func(err error) { b.Fatal(err) }})
+	s, err := Open(Options{Dir: b.TempDir(), DisableExtents: true, Fatal: func(err error) { b.Fatal(err) }})
 	if err != nil {
 		b.Fatal(err)
 	}

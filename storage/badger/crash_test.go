@@ -38,6 +38,7 @@ func crashEntry(r storage.ReplicaID, index uint64) *raftpb.Entry {
 // each write.
 func writeUntilKilled(dir string) {
 	s, err := Open(Options{
+		DisableExtents:  true,
 		Dir:             dir,
 		Logger:          slog.Default(),
 		Fatal:           func(err error) { panic(err) },
