@@ -84,8 +84,8 @@ type Endpoint struct {
 // Peer holds the advertised addresses of a node's Control and Bulk endpoints, as host:port.
 type Peer struct{ Control, Bulk string }
 
-// Disk configures the protection of the data directory. The zero value disables all of it. Each field
-// corresponds to a disk.* setting of the troupe command.
+// Disk configures the protection of the data directory. The zero value disables all of it. Each
+// field corresponds to a disk.* setting of the troupe command.
 type Disk struct {
 	MinFreeBytes        int64         // disk.free.min.bytes
 	MinFreePercent      float64       // disk.free.min.percent

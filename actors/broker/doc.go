@@ -15,8 +15,8 @@
 // all of its resources. Mutual TLS between nodes, the audit log and OTLP export are available only
 // in the troupe command.
 //
-// A broker never exits the process. After a fatal error, such as a failed write or a panic in any of
-// its components, it shuts itself down: [Broker.Done] is closed and [Broker.Err] returns the cause.
-// To exit the process immediately instead, set Config.OnFatal. A panic on a goroutine of a dependency,
-// such as Badger or gRPC, cannot be recovered.
+// A broker never exits the process. After a fatal error, such as a failed write or a panic in any
+// of its components, it shuts itself down: [Broker.Done] is closed and [Broker.Err] returns the
+// cause. To exit the process immediately instead, set Config.OnFatal. A panic on a goroutine of a
+// dependency, such as Badger or gRPC, cannot be recovered.
 package broker

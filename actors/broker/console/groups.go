@@ -33,8 +33,8 @@ type group struct {
 	Trend      lagtrend.Series // history of Lag
 }
 
-// newGroup returns a group with unknown lag. The listing provides its state and type if it cannot be
-// described.
+// newGroup returns a group with unknown lag. The listing provides its state and type if it cannot
+// be described.
 func newGroup(listed kadm.ListedGroup) *group {
 	g := &group{Lag: -1}
 	g.Name, g.State, g.Type, g.Coordinator.NodeID = listed.Group, listed.State, listed.ProtocolType, listed.Coordinator

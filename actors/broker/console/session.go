@@ -350,5 +350,6 @@ func (c *Console) expireSession(key sessionKey, v *session) {
 // clientRetryTimeout limits Kafka client retries, so that users see errors promptly.
 const clientRetryTimeout = 5 * time.Second
 
-// logPanic reports a panic outside a request. The console holds no broker state, so the broker continues.
+// logPanic reports a panic outside a request. The console holds no broker state, so the broker
+// continues.
 func (c *Console) logPanic(err error) { c.options.Logger.Error("console task failed", "error", err) }
