@@ -147,6 +147,7 @@ var problemLabels = map[health.Kind]string{
 	health.Moving: "reassigning", health.NodeImpaired: "impaired", health.NodeFenced: "fenced",
 	health.UploadStalled:     "upload stalled",
 	health.RemoteReadFailing: "remote reads failing",
+	health.Restoring:         "being restored",
 	health.DiskLow:           "low on disk space",
 }
 

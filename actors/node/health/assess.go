@@ -105,6 +105,7 @@ type Kind string
 const (
 	NoCluster         Kind = "no-cluster"
 	Leaderless        Kind = "leaderless"
+	Restoring         Kind = "restoring"
 	OutOfService      Kind = "quarantined"
 	NodeDown          Kind = "node-down"
 	NodeUnresponsive  Kind = "node-unresponsive"
@@ -126,7 +127,7 @@ const (
 
 var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
-	UnderReplicated, Lagging, RemoteReadFailing, UploadStalled, BackupFailing,
+	Restoring, UnderReplicated, Lagging, RemoteReadFailing, UploadStalled, BackupFailing,
 	ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
 }
 
@@ -202,6 +203,10 @@ func (snap Snapshot) assessPartitions(c *Cluster) {
 	problemsByTopic := make(map[string][]Problem)
 	for name, t := range snap.Image.Topics {
 		c.Problems = nil
+		if t.Restoring {
+			c.Problems = []Problem{{Kind: Restoring, Node: -1,
+				Reason: fmt.Sprintf("topic %q is unavailable until its restore finishes", name)}}
+		}
 		for _, part := range t.Partitions {
 			snap.assessPartition(part, c)
 		}

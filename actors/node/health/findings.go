@@ -97,6 +97,10 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	Waiting:          {"replica operations are stalled", "check the disks and peer connections of the listed nodes"},
 	Lagging:          {"followers are lagging", "after a restart, wait; otherwise check their disk and network load"},
 	ConsumersBlocked: {"an open transaction is blocking read_committed consumers", "troupe explain stuck PARTITION"},
+	Restoring: {
+		"topics are being restored, so their clients must wait",
+		"if troupe backup restore is no longer running, repeat it or delete the topics",
+	},
 	RemoteReadFailing: {
 		"reads from the object store are failing, so consumers of these records make no progress",
 		"restore access to the bucket, or restore a missing or corrupt object under the same key",

@@ -142,3 +142,12 @@ func TestAssessUnderReplicatedWithPendingVoter(t *testing.T) {
 		}
 	}
 }
+
+func TestUnfinishedRestoreIsNotHealthy(t *testing.T) {
+	s := newTestCluster(t)
+	s.Image.Topics["t"].Restoring = true
+	c := s.Assess()
+	if c.Healthy || len(c.Findings) != 1 || c.Findings[0].Code != "restoring" {
+		t.Errorf("got healthy = %v with findings %+v", c.Healthy, c.Findings)
+	}
+}
