@@ -90,9 +90,12 @@ func (r *Restorer) Restore(ctx context.Context, req RestoreRequest, progress *Tr
 			return report, err
 		}
 	}
-	err = r.restoreLogs(ctx, ownerID, p, topics, progress)
-	if err == nil && !req.SkipOffsets {
+	err = r.createTopics(ctx, ownerID, p, topics, progress)
+	if err == nil && !req.SkipOffsets { // first, because they identify the groups that must wait
 		err = r.restoreOffsets(ctx, p, topics, progress)
+	}
+	if err == nil {
+		err = r.restoreLogs(ctx, topics, progress)
 	}
 	if err == nil {
 		progress.startPhase("restoring metadata", 0)
@@ -105,7 +108,7 @@ func (r *Restorer) Restore(ctx context.Context, req RestoreRequest, progress *Tr
 	return report, nil
 }
 
-func (r *Restorer) restoreLogs(
+func (r *Restorer) createTopics(
 	ctx context.Context, ownerID string, p *Point, topics []*topicRestore, progress *Tracker,
 ) error {
 	progress.startPhase("creating topics", 0)
@@ -122,9 +125,11 @@ func (r *Restorer) restoreLogs(
 	}
 	// If the point still exists, its own hold protected the tiered segments until the new holds
 	// were written.
-	if _, err := r.Bucket.Get(ctx, p.key(), 0, 1); err != nil {
-		return err
-	}
+	_, err = r.Bucket.Get(ctx, p.key(), 0, 1)
+	return err
+}
+
+func (r *Restorer) restoreLogs(ctx context.Context, topics []*topicRestore, progress *Tracker) error {
 	type job struct {
 		*topicRestore
 		index int32

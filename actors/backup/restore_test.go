@@ -186,6 +186,19 @@ func TestGroupRequestPreservesAddedSharePartitions(t *testing.T) {
 	}
 }
 
+func TestShareMemberDuringRestoreDoesNotHideAddedPartitions(t *testing.T) {
+	subscribed := GroupRequest{Group: []byte("g"), Topic: [16]byte{1}, SharePartitions: []int32{0, 1}}
+	grownBeforePoint, grownSinceLastMember := subscribed, subscribed
+	grownBeforePoint.ShareFirstAdded, grownSinceLastMember.SharePartitions = 1, []int32{0}
+	for _, r := range []GroupRequest{grownBeforePoint, grownSinceLastMember} {
+		c := group.New(group.Config{}, newNonce)
+		_, err := subscribed.Apply(1, c, "t"), r.Apply(1, c, "t")
+		if got, _ := c.Share.InitializedTopics("g"); err != nil || len(got[0].Partitions) != 2 || !got[0].IsAdded(1) {
+			t.Errorf("got topics %+v (%v), want partition 1 marked as added", got, err)
+		}
+	}
+}
+
 func TestClusterRestoreIgnoresPointOfInterruptedTopicRestore(t *testing.T) {
 	c, l := newSource(t, 3)
 	old := c.create()

@@ -54,16 +54,18 @@ func resolveCommitTopicNames(c *Call, request *kmsg.OffsetCommitRequest) {
 	}
 }
 
-// filterOffsetCommitTopics removes the topics that the client may not read from the request, and
-// returns error entries for them. Topics with unknown IDs remain, since they have no name to
+// filterOffsetCommitTopics removes the topics that fail checkOffsetCommitTopic from the request,
+// and returns error entries for them. Topics with unknown IDs remain, since they have no name to
 // authorize.
 func (c *Call) filterOffsetCommitTopics(request *kmsg.OffsetCommitRequest) (denied []kmsg.OffsetCommitResponseTopic) {
 	var allowed []kmsg.OffsetCommitRequestTopic
 	for _, t := range request.Topics {
-		if unknown := request.Version >= 10 && t.Topic == ""; unknown || c.authorize(authz.Read, authz.Topic, t.Topic) {
+		if unknown := request.Version >= 10 && t.Topic == ""; unknown {
+			allowed = append(allowed, t)
+		} else if err := c.checkOffsetCommitTopic(t.Topic); err == nil {
 			allowed = append(allowed, t)
 		} else {
-			denied = append(denied, offsetCommitTopicError(t, errTopicDenied))
+			denied = append(denied, offsetCommitTopicError(t, err))
 		}
 	}
 	request.Topics = allowed

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,6 +32,21 @@ func offsetFetch(c *Call) {
 	}
 	requested = distinct(requested, newGroupDedupKeyFunc())
 	dedupOffsetFetchPartitions(requested)
+	if !slices.ContainsFunc(requested, c.consumesUnknownTopic) {
+		readGroupOffsets(c, requested, true)
+		return
+	}
+	c.Go(func() {
+		ctx, cancel := c.contextWithTimeout(offsetFetchSyncTimeoutMS)
+		defer cancel()
+		readGroupOffsets(c, requested, syncMetadata(ctx, c.Cluster) == nil)
+	})
+}
+
+// readGroupOffsets responds with the offsets of the requested groups. Unless synced is set, it does
+// not report that an unknown topic has no offsets.
+func readGroupOffsets(c *Call, requested []kmsg.OffsetFetchRequestGroup, synced bool) {
+	request := c.Body.(*kmsg.OffsetFetchRequest)
 	r := request.ResponseKind().(*kmsg.OffsetFetchResponse)
 	r.Groups = make([]kmsg.OffsetFetchResponseGroup, len(requested))
 	all := &resultCollector{remaining: len(requested) + 1, done: func() {
@@ -44,7 +60,11 @@ func offsetFetch(c *Call) {
 		*out = kmsg.NewOffsetFetchResponseGroup()
 		out.Group = want.Group
 		c.Group(want.Group, authz.Describe).DoLinearizable(func(_ int64, coord *group.Coordinator) {
-			fetchGroupOffsets(c, coord, request.Version, want, out)
+			if synced || !c.consumesUnknownTopic(want) {
+				fetchGroupOffsets(c, coord, request.Version, want, out)
+			} else {
+				out.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+			}
 			coord.AfterCommit(want.Group, func(err *kerr.Error) {
 				all.collect(func() {
 					if err != nil {
@@ -144,7 +164,7 @@ func fetchGroupOffsets(
 	}
 	topics, requireStable := c.authorizedTopicLookup(authz.Describe), c.Body.(*kmsg.OffsetFetchRequest).RequireStable
 	if want.Topics == nil {
-		fetchAllOffsets(coord, topics, want.Group, requireStable, out)
+		fetchAllOffsets(c, coord, topics, want.Group, requireStable, out)
 		return
 	}
 	var failed []kmsg.OffsetFetchResponseGroupTopic // listed last, as in Kafka
@@ -168,7 +188,14 @@ func fetchGroupOffsets(
 			failed = append(failed, topic)
 			continue
 		}
+		// UNSTABLE_OFFSET_COMMIT delays only this topic, but clients expect it only with requireStable.
+		restoring := c.isRestoring(name)
+		if restoring && !requireStable {
+			out.ErrorCode, out.Topics = errOffsetsRestoring.Kafka.Code, nil
+			return
+		}
 		for _, f := range coord.Fetch(want.Group, name, id, t.Partitions) {
+			f.Unstable = f.Unstable || restoring
 			topic.Partitions = append(topic.Partitions, offsetFetchEntry(f, requireStable))
 		}
 		out.Topics = append(out.Topics, topic)
@@ -189,10 +216,15 @@ func offsetFetchErrors(partitions []int32, code int16) (all []kmsg.OffsetFetchRe
 
 // fetchAllOffsets adds the group's offsets for all topics that the client may describe to out.
 func fetchAllOffsets(
-	coord *group.Coordinator, topics offsets.TopicLookup, id string, requireStable bool,
+	c *Call, coord *group.Coordinator, topics offsets.TopicLookup, id string, requireStable bool,
 	out *kmsg.OffsetFetchResponseGroup,
 ) {
-	for _, f := range coord.FetchAll(id, topics) {
+	fetched := coord.FetchAll(id, topics)
+	if c.awaitsRestore(fetched) {
+		out.ErrorCode = errOffsetsRestoring.Kafka.Code
+		return
+	}
+	for _, f := range fetched {
 		if f.Offset < 0 && !f.Corrupt && !requireStable {
 			continue // The only offset belongs to an open transaction.
 		}

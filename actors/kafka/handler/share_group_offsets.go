@@ -72,6 +72,9 @@ func (c *Call) readShareOffsets(
 		o.Topic, o.Partitions =
 			t.Topic, make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(t.Partitions))
 		topic, err := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Describe)
+		if err == nil && topic.Restoring {
+			err = errOffsetsRestoring
+		}
 		if topic != nil {
 			o.TopicID = topic.ID
 		}

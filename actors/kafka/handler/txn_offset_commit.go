@@ -154,16 +154,17 @@ func (t *txnOffsetCommitState) resolveTopicNames() {
 	}
 }
 
-// filterAuthorizedTopics removes the topics that the client may not read from the request, and
+// filterAuthorizedTopics removes the topics that fail checkOffsetCommitTopic from the request, and
 // returns error entries for them.
 func (t *txnOffsetCommitState) filterAuthorizedTopics() (denied []kmsg.TxnOffsetCommitResponseTopic) {
 	var allowed []kmsg.TxnOffsetCommitRequestTopic
 	for _, topic := range t.request.Topics {
-		if unknown := t.request.Version >= 6 && topic.Topic == ""; unknown ||
-			t.authorize(authz.Read, authz.Topic, topic.Topic) {
+		if unknown := t.request.Version >= 6 && topic.Topic == ""; unknown {
+			allowed = append(allowed, topic)
+		} else if err := t.checkOffsetCommitTopic(topic.Topic); err == nil {
 			allowed = append(allowed, topic)
 		} else {
-			denied = append(denied, txnOffsetCommitTopicError(topic, errTopicDenied))
+			denied = append(denied, txnOffsetCommitTopicError(topic, err))
 		}
 	}
 	t.request.Topics = allowed

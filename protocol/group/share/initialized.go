@@ -60,22 +60,24 @@ func (s *Service) RestoreTopic(now int64, id string, t InitializedTopic) *kerr.E
 	if err != nil {
 		return err.Kafka
 	}
-	if t.FirstAdded > 0 && int(t.FirstAdded) < len(t.Partitions) {
-		// Record the original partitions first, so that the remaining partitions count as added.
-		original := InitializedTopic{ID: t.ID, Name: t.Name, Partitions: t.Partitions[:t.FirstAdded]}
-		if err := g.writeInitializedTopics([]InitializedTopic{original}, nil); err != nil {
-			return err
-		}
+	// A member that subscribed during the restore has recorded all partitions as original.
+	if known := FindTopic(g.initialized, t.ID); len(known.Partitions) > len(t.Partitions) {
+		t.Partitions, t.FirstAdded = known.Partitions, cmp.Or(t.FirstAdded, int32(len(t.Partitions)))
 	}
-	return g.writeInitializedTopics([]InitializedTopic{t}, nil)
+	return g.replaceInitializedTopics([]InitializedTopic{t}, nil)
 }
 
 func (g *group) writeInitializedTopics(added []InitializedTopic, deleted [][16]byte) *kerr.Error {
+	return g.replaceInitializedTopics(g.initialized.trackAdded(added), deleted)
+}
+
+// replaceInitializedTopics stores the added entries unchanged.
+func (g *group) replaceInitializedTopics(added []InitializedTopic, deleted [][16]byte) *kerr.Error {
 	next := slices.DeleteFunc(slices.Clone(g.initialized), func(t InitializedTopic) bool {
 		return slices.Contains(deleted, t.ID) ||
 			slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID })
 	})
-	next = append(next, g.initialized.trackAdded(added)...)
+	next = append(next, added...)
 	slices.SortFunc(next, func(a, b InitializedTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	if !g.HasCapacity(next.size() - g.initialized.size()) {
 		return kerr.CoordinatorNotAvailable
