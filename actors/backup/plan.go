@@ -45,6 +45,8 @@ const (
 type Report struct {
 	Point  PointInfo
 	Topics []TopicReport
+	// Omitted lists the selected topics that Point lacks.
+	Omitted []Omission
 	// The number of entries that a cluster restore adds.
 	ACLs        int
 	Quotas      int

@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	formatVersion = 1
+	formatVersion = 2
 	maxPointBytes = 128 << 20 // uncompressed
-	idTimeLayout  = "20060102T150405Z"
+	idTimeLayout  = "20060102T150405.000Z"
+	partialSuffix = ".partial" // follows the ID in the key of a partial point
 )
 
 // PointInfo identifies a restore point. It can be derived from the object key.
@@ -31,7 +32,10 @@ type PointInfo struct {
 	// Sequence is one more than that of the preceding point. A deposed leader can create a
 	// duplicate.
 	Sequence uint64 `json:"sequence"`
-	Time     int64  `json:"time_ms"` // start of the cut in Unix milliseconds; listings round it down to seconds
+	// Time is the end of the cut in Unix milliseconds. The point reflects no later change.
+	Time int64 `json:"time_ms"`
+	// Partial is set if the point lacks a selected topic. See Point.Omitted.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Point is a restore point.
@@ -39,7 +43,26 @@ type Point struct {
 	Version int `json:"version"`
 	PointInfo
 	Topics []Topic `json:"topics"` // sorted by name; includes the logs of the group and share coordinators
+	// Omitted lists the selected topics that could not be backed up, sorted by name. Transactions
+	// are atomic only across Topics.
+	Omitted []OmittedTopic `json:"omitted,omitempty"`
 	ClusterState
+}
+
+// Omission names a selected topic that a point lacks.
+type Omission struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+// OmittedTopic is a topic that a point lacks.
+type OmittedTopic struct {
+	Omission
+	ID       string `json:"id"` // hexadecimal
+	Internal bool   `json:"internal,omitempty"`
+	// Uploaded contains, by partition index, the segments that the next point may reuse. They are
+	// not a consistent copy and must not be restored.
+	Uploaded []Partition `json:"uploaded,omitempty"`
 }
 
 // Topic is the backup of one topic.
@@ -112,9 +135,28 @@ func (p *Point) Topic(name string) *Topic {
 	return nil
 }
 
+// Omission returns the named topic if it was selected but could not be backed up, or else nil.
+func (p *Point) Omission(name string) *OmittedTopic {
+	if i := slices.IndexFunc(p.Omitted, func(t OmittedTopic) bool { return t.Name == name }); i >= 0 {
+		return &p.Omitted[i]
+	}
+	return nil
+}
+
+// Omissions returns the names of the omitted topics and the reasons.
+func (p *Point) Omissions() (all []Omission) {
+	for _, t := range p.Omitted {
+		all = append(all, t.Omission)
+	}
+	return all
+}
+
 func (p *Point) validate() error {
 	if p.Version != formatVersion {
 		return fmt.Errorf("unsupported format version %d: this build reads version %d", p.Version, formatVersion)
+	}
+	if p.Partial != (len(p.Omitted) > 0) {
+		return errors.New("the partial flag contradicts the list of omitted topics")
 	}
 	for _, t := range p.Topics {
 		if id := t.topicID(); hex.EncodeToString(id[:]) != t.ID || len(t.Partitions) == 0 {
@@ -169,7 +211,8 @@ func newPointInfo(clusterID string, sequence uint64, now time.Time) PointInfo {
 	return PointInfo{ClusterID: clusterID, ID: id, Sequence: sequence, Time: now.UnixMilli()}
 }
 
-var pointKeyPattern = regexp.MustCompile(`^([^/]+)/backup/points/((\d{10})-(\w+)-[0-9a-f]{8})\.json\.gz$`)
+var pointKeyPattern = regexp.MustCompile(
+	`^([^/]+)/backup/points/((\d{10})-([\w.]+)-[0-9a-f]{8})(\.partial)?\.json\.gz$`)
 
 func parsePointKey(key string) (_ PointInfo, ok bool) {
 	m := pointKeyPattern.FindStringSubmatch(key)
@@ -177,11 +220,19 @@ func parsePointKey(key string) (_ PointInfo, ok bool) {
 		return PointInfo{}, false
 	}
 	sequence, _ := strconv.ParseUint(m[3], 10, 64) // The pattern allows only ten digits.
-	at, err := time.Parse(idTimeLayout, m[4])
-	return PointInfo{ClusterID: m[1], ID: m[2], Sequence: sequence, Time: at.UnixMilli()}, err == nil
+	// This layout also accepts the keys of version 1, so that Load can report their version.
+	at, err := time.Parse("20060102T150405Z", m[4])
+	return PointInfo{ClusterID: m[1], ID: m[2], Sequence: sequence, Time: at.UnixMilli(), Partial: m[5] != ""},
+		err == nil
 }
 
-func (p PointInfo) key() string { return pointsDir(p.ClusterID) + p.ID + ".json.gz" }
+func (p PointInfo) key() string {
+	name := p.ID
+	if p.Partial {
+		name += partialSuffix
+	}
+	return pointsDir(p.ClusterID) + name + ".json.gz"
+}
 
 func pointsDir(clusterID string) string { return clusterID + "/backup/points/" }
 
@@ -191,11 +242,17 @@ func partitionDir(clusterID, topicID string, index int) string {
 	return fmt.Sprintf("%s%s/%d/", dataDir(clusterID), topicID, index)
 }
 
-// partitionsByDir indexes the point's partitions by key prefix.
+// partitionsByDir indexes the point's partitions by key prefix, including the uploads of omitted
+// topics.
 func (p *Point) partitionsByDir() map[string]Partition {
 	all := make(map[string]Partition)
 	for _, t := range p.Topics {
 		for i, log := range t.Partitions {
+			all[partitionDir(p.ClusterID, t.ID, i)] = log
+		}
+	}
+	for _, t := range p.Omitted {
+		for i, log := range t.Uploaded {
 			all[partitionDir(p.ClusterID, t.ID, i)] = log
 		}
 	}

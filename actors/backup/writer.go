@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
@@ -77,6 +78,7 @@ func (w *Writer) Create(ctx context.Context, selects func(topic string) bool, pr
 	if err != nil {
 		return PointInfo{}, err
 	}
+	// This ID identifies the attempt. The point receives its own ID and time after the cut.
 	info := newPointInfo(image.BucketOwnerID(), parent.Sequence+1, w.Runtime.Now())
 	p := &Point{Version: formatVersion, PointInfo: info}
 	c := &cut{runtime: w.Runtime, source: w.Source, token: p.ID, selects: selects}
@@ -86,6 +88,7 @@ func (w *Writer) Create(ctx context.Context, selects func(topic string) bool, pr
 		if err := c.take(ctx, image); err != nil {
 			return err
 		}
+		p.PointInfo = newPointInfo(p.ClusterID, p.Sequence, w.Runtime.Now().Add(time.Millisecond-1)) // rounds up
 		uploads = w.planUploads(p, c)
 		return forEach(ctx, w.Runtime, maxConcurrency, uploads, w.describe)
 	})
@@ -133,6 +136,7 @@ func (w *Writer) loadParent(ctx context.Context, image *metadata.Image) (PointIn
 type upload struct {
 	*Partition
 	point      *Point
+	token      string
 	source     *metadata.Partition
 	node       metadata.NodeID
 	dir        string
@@ -166,8 +170,9 @@ func (w *Writer) planUploads(p *Point, c *cut) (uploads []*upload) {
 		}
 		for i, source := range t.Partitions {
 			uploads = append(uploads, &upload{
-				Partition: &topic.Partitions[i], point: p, source: source, node: c.leaders[source.RaftGroup],
-				dir: partitionDir(p.ClusterID, topic.ID, i), compacts: t.Settings().Policy.Compact,
+				Partition: &topic.Partitions[i], point: p, token: c.token, source: source,
+				node: c.leaders[source.RaftGroup],
+				dir:  partitionDir(p.ClusterID, topic.ID, i), compacts: t.Settings().Policy.Compact,
 			})
 		}
 		p.Topics = append(p.Topics, topic)
@@ -179,7 +184,7 @@ func (w *Writer) planUploads(p *Point, c *cut) (uploads []*upload) {
 func (w *Writer) describe(ctx context.Context, u *upload) error {
 	previous, known := w.uploaded[u.dir]
 	at, err := w.Source.Describe(ctx, u.node,
-		DescribeRequest{u.point.ID, u.source.RaftGroup, previous.Segments.End() - 1})
+		DescribeRequest{u.token, u.source.RaftGroup, previous.Segments.End() - 1})
 	if err != nil {
 		return u.wrapError(err)
 	}
@@ -242,7 +247,7 @@ func (w *Writer) uploadSegment(ctx context.Context, u *upload, progress *Tracker
 	}
 	from := u.copyEnd()
 	got, err := w.Source.Upload(ctx, u.node, UploadRequest{
-		Token: u.point.ID, RaftGroup: u.source.RaftGroup, From: from, To: u.End,
+		Token: u.token, RaftGroup: u.source.RaftGroup, From: from, To: u.End,
 		Key: newDataKey(u.dir, u.point.Sequence, from, "seg"),
 	})
 	switch {

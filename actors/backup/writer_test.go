@@ -236,9 +236,9 @@ func TestTieredSegmentsAreSharedAndHeld(t *testing.T) {
 	wantHeld(false)
 }
 
-// Later builds must be able to read testdata/point-v1.json without losing a field.
+// Later builds must be able to read testdata/point-v2.json without losing a field.
 func TestPointFormatIsStable(t *testing.T) {
-	text, err := os.ReadFile("testdata/point-v1.json")
+	text, err := os.ReadFile("testdata/point-v2.json")
 	noError(t, err)
 	var object, want bytes.Buffer
 	w := gzip.NewWriter(&object)
@@ -338,4 +338,16 @@ func TestCreateRejectsUploadToOtherBucket(t *testing.T) {
 	wantError(t, err, "same bucket on all nodes")
 	c.Bucket = c.writer.Bucket
 	wantSameLog(t, c.restoredCopy(c.create()).log("t", 0), l)
+}
+
+func TestPointReflectsNothingAfterItsTime(t *testing.T) {
+	c, l := newSource(t, 2)
+	c.once("mark", func() { c.now = c.now.Add(8*time.Second + 1500*time.Microsecond); l.produce(1) })
+	p := c.create()
+	if at := time.UnixMilli(p.Time); at.Before(c.now) {
+		t.Errorf("the point has time %v, but contains a record from %v", at, c.now)
+	}
+	if listed, err := c.Latest(t.Context(), "source"); err != nil || listed != p {
+		t.Errorf("listed %+v (%v), want %+v", listed, err, p)
+	}
 }

@@ -720,6 +720,9 @@ components:
       properties:
         point: {$ref: "#/components/schemas/RestorePoint"}
         topics: {type: [array, "null"], items: {$ref: "#/components/schemas/BackupTopic"}}
+        omitted: {type: [array, "null"], items: {$ref: "#/components/schemas/OmittedTopic"}}
+        deleted: {type: [array, "null"], items: {$ref: "#/components/schemas/RestorePoint"}}
+        last_copies: {type: [array, "null"], items: {type: string}}
         acls: {type: integer, format: int64}
         quotas: {type: integer, format: int64}
         credentials: {type: integer, format: int64}
@@ -731,6 +734,7 @@ components:
         enabled: {type: boolean}
         interval_ms: {type: integer, format: int64}
         latest: {$ref: "#/components/schemas/RestorePoint"}
+        omitted: {type: [array, "null"], items: {$ref: "#/components/schemas/OmittedTopic"}}
         age_ms: {type: integer, format: int64}
         error: {type: string}
         progress: {$ref: "#/components/schemas/BackupProgress"}
@@ -951,6 +955,11 @@ components:
         disk_state: {type: string}
         disk_free_bytes: {type: integer, format: int64}
         in_flight: {type: [object, "null"], additionalProperties: {type: integer, format: int64}}
+    OmittedTopic:
+      type: object
+      properties:
+        name: {type: string}
+        reason: {type: string}
     PartitionCounts:
       type: object
       properties:
@@ -1055,6 +1064,7 @@ components:
         id: {type: string}
         sequence: {type: integer, format: uint64}
         time_ms: {type: integer, format: int64}
+        partial: {type: boolean}
     RunningMove:
       type: object
       properties:

@@ -15,6 +15,13 @@ type RestorePoint struct {
 	ID        string `json:"id"`
 	Sequence  uint64 `json:"sequence"`
 	TimeMS    int64  `json:"time_ms"`
+	Partial   bool   `json:"partial,omitempty"` // the point lacks a selected topic
+}
+
+// OmittedTopic is a selected topic that a partial restore point lacks.
+type OmittedTopic struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
 }
 
 // BackupStatus is the state of continuous backup.
@@ -22,6 +29,7 @@ type BackupStatus struct {
 	Enabled    bool           `json:"enabled"`
 	IntervalMS int64          `json:"interval_ms"`
 	Latest     RestorePoint   `json:"latest,omitzero"`
+	Omitted    []OmittedTopic `json:"omitted,omitempty"` // topics that Latest lacks
 	AgeMS      int64          `json:"age_ms"`            // of Latest, or else since the scheduler became active
 	Error      string         `json:"error,omitempty"`   // of the last backup, or else of the last expiration pass
 	Progress   BackupProgress `json:"progress,omitzero"` // zero unless a backup is running
@@ -47,6 +55,12 @@ type BackupEvent struct {
 type BackupReport struct {
 	Point  RestorePoint  `json:"point,omitzero"`
 	Topics []BackupTopic `json:"topics,omitempty"`
+	// Omitted lists the selected topics that Point lacks.
+	Omitted []OmittedTopic `json:"omitted,omitempty"`
+	// Deleted lists the points that a deletion removes, and LastCopies the topics that no other
+	// point can replace.
+	Deleted    []RestorePoint `json:"deleted,omitempty"`
+	LastCopies []string       `json:"last_copies,omitempty"`
 	// The number of entries that a cluster restore adds.
 	ACLs        int      `json:"acls,omitempty"`
 	Quotas      int      `json:"quotas,omitempty"`

@@ -162,7 +162,13 @@ func toPlannedMove(m supervisor.Move) adminapi.PlannedMove {
 }
 
 func toRestorePoint(p backup.PointInfo) adminapi.RestorePoint {
-	return adminapi.RestorePoint{ClusterID: p.ClusterID, ID: p.ID, Sequence: p.Sequence, TimeMS: p.Time}
+	return adminapi.RestorePoint{
+		ClusterID: p.ClusterID, ID: p.ID, Sequence: p.Sequence, TimeMS: p.Time, Partial: p.Partial,
+	}
+}
+
+func toOmittedTopic(o backup.Omission) adminapi.OmittedTopic {
+	return adminapi.OmittedTopic{Name: o.Name, Reason: o.Reason}
 }
 
 func toBackupProgress(p backup.Progress) adminapi.BackupProgress {
@@ -181,7 +187,7 @@ func toBackupStatus(s backup.Status) *adminapi.BackupStatus {
 func toBackupReport(r backup.Report) *adminapi.BackupReport {
 	return &adminapi.BackupReport{
 		Point: toRestorePoint(r.Point), ACLs: r.ACLs, Quotas: r.Quotas, Credentials: r.Credentials,
-		Warnings: r.Warnings, Problems: r.Problems,
+		Warnings: r.Warnings, Problems: r.Problems, Omitted: convertAll(r.Omitted, toOmittedTopic),
 		Topics: convertAll(r.Topics, func(t backup.TopicReport) adminapi.BackupTopic {
 			return adminapi.BackupTopic{
 				Name: t.Name, Action: string(t.Action), Partitions: t.Partitions, Bytes: t.Bytes,
