@@ -49,6 +49,11 @@ var ErrOmitted = errors.New("missing from the broker's response")
 
 // Layout describes the given topics. If topics is nil, it describes all topics.
 func (c Client) Layout(ctx context.Context, topics []string) (Layout, error) {
+	return ReadLayout(ctx, c, topics)
+}
+
+// ReadLayout implements Client.Layout for any connection to a cluster.
+func ReadLayout(ctx context.Context, to kmsg.Requestor, topics []string) (Layout, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation = false
 	if topics != nil {
@@ -57,7 +62,7 @@ func (c Client) Layout(ctx context.Context, topics []string) (Layout, error) {
 	for i := range topics {
 		req.Topics[i].Topic = &topics[i]
 	}
-	resp, err := req.RequestWith(ctx, c)
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return Layout{}, fmt.Errorf("read the cluster metadata: %w", err)
 	}

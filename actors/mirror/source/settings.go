@@ -31,6 +31,11 @@ const topicsPerRequest = 200
 
 // Settings returns a result for each topic.
 func (c Client) Settings(ctx context.Context, topics []string) map[string]Settings {
+	return ReadSettings(ctx, c, topics)
+}
+
+// ReadSettings implements Client.Settings for any connection to a cluster.
+func ReadSettings(ctx context.Context, to kmsg.Requestor, topics []string) map[string]Settings {
 	all := make(map[string]Settings, len(topics))
 	for chunk := range slices.Chunk(topics, topicsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -39,7 +44,7 @@ func (c Client) Settings(ctx context.Context, topics []string) map[string]Settin
 			req.Resources = append(req.Resources,
 				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 		}
-		resp, err := req.RequestWith(ctx, c)
+		resp, err := req.RequestWith(ctx, to)
 		if err != nil {
 			for _, name := range chunk {
 				all[name] = Settings{Err: err}
@@ -90,11 +95,14 @@ func isCopied(name string) bool {
 }
 
 // ACLs returns all ACLs, or nil if the cluster has no authorizer.
-func (c Client) ACLs(ctx context.Context) (all []metadata.ACL, _ error) {
+func (c Client) ACLs(ctx context.Context) ([]metadata.ACL, error) { return ReadACLs(ctx, c) }
+
+// ReadACLs implements Client.ACLs for any connection to a cluster.
+func ReadACLs(ctx context.Context, to kmsg.Requestor) (all []metadata.ACL, _ error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := req.RequestWith(ctx, c)
+	resp, err := req.RequestWith(ctx, to)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
