@@ -14,7 +14,7 @@ import (
 )
 
 // formatVersion is the version of the bucket's layout and of its marker and hold objects.
-const formatVersion = 2
+const formatVersion = 3
 
 // envelope is the stored form of a marker or hold.
 type envelope struct {

@@ -244,7 +244,7 @@ func TestOutageRestartsTakeoverWait(t *testing.T) {
 
 func TestUnsupportedBucketFormatIsLeftUnchanged(t *testing.T) {
 	const otherMarker = "lkjihgfedcba9876543210/marker"
-	for _, content := range []string{"Troupe uploads only while this object exists.\n", `{"version":3}`} {
+	for _, content := range []string{"Troupe uploads only while this object exists.\n", `{"version":2}`} {
 		b := objstore.NewMemory()
 		n := newCluster(t, b)
 		n.must(errors.Join(b.Put(t.Context(), otherMarker, []byte(content)), b.Put(t.Context(), sharedKey, nil)))

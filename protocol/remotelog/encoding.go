@@ -1,6 +1,7 @@
 package remotelog
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ func corruptf(format string, args ...any) error {
 // and checksum, the format version and the magic string, with 4 bytes each.
 const (
 	footerBytes   = 16
-	formatVersion = 1
+	formatVersion = 2
 	segmentMagic  = "TRSG"
 	pageMagic     = "TRMF"
 )
@@ -49,6 +50,26 @@ func metadataSection(b []byte, magic string) ([]byte, error) {
 		return nil, corruptf("metadata checksum mismatch")
 	}
 	return b[start:end], nil
+}
+
+// digest identifies an object by its metadata section and footer, which contain the checksums of all
+// other content.
+func digest(index []byte) uint64 {
+	sum := sha256.Sum256(index)
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// referencedSection is like metadataSection, and also verifies that b ends with the section that r
+// identifies.
+func referencedSection(r Ref, b []byte, magic string) ([]byte, error) {
+	section, err := metadataSection(b, magic)
+	if err != nil {
+		return nil, err
+	}
+	if size := len(section) + footerBytes; int64(size) != r.IndexBytes || digest(b[len(b)-size:]) != r.Digest {
+		return nil, corruptf("the content differs from the content that was uploaded for this reference")
+	}
+	return section, nil
 }
 
 func appendVarints(b []byte, values ...int64) []byte {

@@ -37,6 +37,7 @@ type Name struct {
 	Start, End int64
 	Epoch      int32  // leader epoch of the uploader
 	Nonce      uint64 // unique among the uploads of one leader
+	Digest     uint64 // Ref.Digest, so that different content never has the same key
 	Level      int
 }
 
@@ -46,14 +47,14 @@ func (n Name) String() string {
 	if n.Level > 0 {
 		extension = fmt.Sprintf("%d.man", n.Level)
 	}
-	return fmt.Sprintf("%020d-%020d-%d-%016x.%s", n.Start, n.End, n.Epoch, n.Nonce, extension)
+	return fmt.Sprintf("%020d-%020d-%d-%016x-%016x.%s", n.Start, n.End, n.Epoch, n.Nonce, n.Digest, extension)
 }
 
 // ParseName decodes the last element of key. ok is false if it does not name a segment or a
 // manifest page.
 func ParseName(key string) (n Name, ok bool) {
 	name := path.Base(key)
-	format, fields := "%d-%d-%d-%x", []any{&n.Start, &n.End, &n.Epoch, &n.Nonce}
+	format, fields := "%d-%d-%d-%x-%x", []any{&n.Start, &n.End, &n.Epoch, &n.Nonce, &n.Digest}
 	if strings.HasSuffix(name, ".man") {
 		format, fields = format+".%d", append(fields, &n.Level)
 	}

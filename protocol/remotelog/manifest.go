@@ -18,6 +18,8 @@ type Ref struct {
 	IndexBytes   int64 `json:"index_bytes"`
 	MaxTimestamp int64 `json:"max_timestamp"` // Unix milliseconds; -1 if unknown
 	Created      int64 `json:"created"`       // time of the latest segment upload, in Unix milliseconds
+	// Digest identifies the content. Readers reject an object that has another digest.
+	Digest uint64 `json:"digest,string"`
 }
 
 const (
@@ -135,6 +137,7 @@ func (m Manifest) AppendTo(b []byte) []byte {
 	for _, r := range m {
 		b = append(appendVarints(b, int64(len(r.Key))), r.Key...)
 		b = appendVarints(b, int64(r.Level), r.Start, r.End, r.Bytes, r.IndexBytes, r.MaxTimestamp, r.Created)
+		b = appendVarints(b, int64(r.Digest))
 	}
 	return b
 }
@@ -142,8 +145,8 @@ func (m Manifest) AppendTo(b []byte) []byte {
 // DecodeManifest decodes the output of AppendTo at the start of b and returns the remaining bytes.
 func DecodeManifest(b []byte) (m Manifest, rest []byte, _ error) {
 	d := &decoder{b: b}
-	for i := range d.count(8) {
-		r := Ref{d.text(), int(d.next()), d.next(), d.next(), d.next(), d.next(), d.next(), d.next()}
+	for i := range d.count(9) {
+		r := Ref{d.text(), int(d.next()), d.next(), d.next(), d.next(), d.next(), d.next(), d.next(), uint64(d.next())}
 		if !r.isValid() || i > 0 && r.Start != m.End() || i == MaxRefs {
 			return nil, nil, corruptf("manifest reference %d is invalid or not contiguous", i)
 		}
@@ -166,7 +169,7 @@ func EncodePage(children Manifest) ([]byte, Ref) {
 	object := appendFooter(children.AppendTo(nil), 0, pageMagic)
 	page := Ref{
 		Level: children[0].Level + 1, Start: children[0].Start, End: children.End(), Bytes: children.Bytes(),
-		IndexBytes: int64(len(object)), MaxTimestamp: -1,
+		IndexBytes: int64(len(object)), MaxTimestamp: -1, Digest: digest(object),
 	}
 	for _, r := range children {
 		page.MaxTimestamp, page.Created = max(page.MaxTimestamp, r.MaxTimestamp), max(page.Created, r.Created)
@@ -176,7 +179,7 @@ func EncodePage(children Manifest) ([]byte, Ref) {
 
 // ParsePage decodes a manifest page and verifies that it matches its reference.
 func ParsePage(page Ref, object []byte) (Manifest, error) {
-	section, err := metadataSection(object, pageMagic)
+	section, err := referencedSection(page, object, pageMagic)
 	if err != nil {
 		return nil, err
 	}

@@ -75,14 +75,42 @@ func TestObjectsDetectCorruptionAndTruncation(t *testing.T) {
 	check(page, func(b []byte) error { _, err := ParsePage(pageRef, b); return err })
 }
 
+// Two copies of a cluster can upload valid objects with the same offsets, sizes and timestamps.
+func TestReferenceIdentifiesContent(t *testing.T) {
+	build := func(value string) (segment, page []byte, segmentRef, pageRef Ref) {
+		b := batch.Build([]batch.Record{{Value: []byte(value)}})
+		b.SetBaseOffset(10)
+		segment, segmentRef = buildSegment(t, b)
+		segmentRef.Key = "k"
+		page, pageRef = EncodePage(Manifest{segmentRef})
+		return segment, page, segmentRef, pageRef
+	}
+	segment, page, ref, pageRef := build("original")
+	otherSegment, otherPage, other, otherPageRef := build("the copy")
+	_, segmentErr := ParseIndex(ref, segment)
+	if _, err := ParsePage(pageRef, page); err != nil || segmentErr != nil {
+		t.Fatal(err, segmentErr)
+	}
+	ref.IndexBytes, pageRef.IndexBytes = other.IndexBytes, otherPageRef.IndexBytes
+	_, segmentErr = ParseIndex(ref, otherSegment)
+	_, pageErr := ParsePage(pageRef, otherPage)
+	other.IndexBytes++
+	_, sizeErr := ParseIndex(other, otherSegment)
+	for name, err := range map[string]error{"segment": segmentErr, "page": pageErr, "index size": sizeErr} {
+		if !errors.Is(err, ErrCorrupt) {
+			t.Errorf("different %s: error = %v, want ErrCorrupt", name, err)
+		}
+	}
+}
+
 // Buckets outlive builds, so these encodings must never change.
 func TestGoldenEncodings(t *testing.T) {
 	segment, ref := buildSegment(t, testBatch(10, 1, 5))
 	ref.Key, ref.Created = "k", 2000
 	page, _ := EncodePage(Manifest{ref})
 	for want, got := range map[string][]byte{
-		"142802920116e40fc0f0c8c808020214020e063200000014b8ed91940000000154525347": segment[ref.Bytes:],
-		"02026b001428920148e40fa01f0000000df4bc13400000000154524d46":               page,
+		"142802920116e40fc0f0c8c808020214020e063200000014b8ed91940000000254525347":     segment[ref.Bytes:],
+		"02026b001428920148e40fa01fa4ad80d9b3c9de8c6c00000016f7808cda0000000254524d46": page,
 	} {
 		if hex.EncodeToString(got) != want {
 			t.Errorf("encoding = %x, want %s", got, want)
@@ -131,7 +159,7 @@ func TestManifestStaysBounded(t *testing.T) {
 }
 
 func TestNameRoundTrip(t *testing.T) {
-	for _, want := range []Name{{8, 19, 3, 0xabe, 0}, {0, 1 << 62, 70000, 1 << 63, 2}} {
+	for _, want := range []Name{{8, 19, 3, 0xabe, 0, 0}, {0, 1 << 62, 70000, 1 << 63, 1<<64 - 1, 2}} {
 		key := PartitionDir("cluster", [16]byte{1}, 4) + want.String()
 		if got, ok := ParseName(key); !ok || got != want {
 			t.Errorf("ParseName(%s) = %+v, %t", key, got, ok)

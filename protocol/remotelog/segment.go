@@ -102,13 +102,13 @@ func (bld *Builder) Finish(end int64, aborted []Aborted) ([]byte, Ref) {
 		b = appendVarints(b, a.ProducerID, a.First, a.Last)
 	}
 	b = appendFooter(b, size, segmentMagic)
-	ref.IndexBytes = int64(len(b) - size)
+	ref.IndexBytes, ref.Digest = int64(len(b)-size), digest(b[size:])
 	return b, ref
 }
 
 // ParseIndex decodes the last ref.IndexBytes bytes of a segment and verifies that they match ref.
 func ParseIndex(ref Ref, suffix []byte) (*Index, error) {
-	section, err := metadataSection(suffix, segmentMagic)
+	section, err := referencedSection(ref, suffix, segmentMagic)
 	if err != nil {
 		return nil, err
 	}

@@ -210,10 +210,12 @@ func (j *job) uploadSegment(
 
 // uploadAndRecord stores an object under a new key and then adds it to the manifest.
 func (j *job) uploadAndRecord(object []byte, ref remotelog.Ref) error {
-	// The time distinguishes clusters that were started from the same disks, which can reach the
-	// same epoch before one of them changes its owner ID.
+	// The time and the digest distinguish clusters that were started from the same disks, which can
+	// reach the same epoch before one of them changes its owner ID.
 	j.nonce, j.uploaded = max(j.nonce+1, uint64(max(j.node.Now().UnixNano(), 0))), len(object)
-	name := remotelog.Name{Start: ref.Start, End: ref.End, Epoch: j.epoch, Nonce: j.nonce, Level: ref.Level}
+	name := remotelog.Name{
+		Start: ref.Start, End: ref.End, Epoch: j.epoch, Nonce: j.nonce, Digest: ref.Digest, Level: ref.Level,
+	}
 	ref.Key = j.dir + name.String()
 	err := j.owner.Put(j.node.Context, ref.Key, object)
 	if err == nil {
