@@ -68,12 +68,42 @@ func (p *Partition) PlanTiering(t TierPolicy, now int64) TierPlan {
 	}
 	plan.UploadTo = p.LastStable()
 	if t.delaysUploads() {
-		plan.UploadTo = max(from, p.expiredOffset(t.LagMS, t.LagBytes, now, plan.UploadTo))
+		plan.UploadTo = max(from, p.agedOffset(t.LagMS, t.LagBytes, now, plan.UploadTo, true))
 	}
 	plan.UploadBytes = plan.PendingBytes - p.minBytesFrom(plan.UploadTo)
-	plan.Overdue = p.expiredOffset(t.LocalMS, t.LocalBytes, now, p.next) > from
-	plan.TrimLocalTo = p.expiredOffset(t.LocalMS, t.LocalBytes, now, from)
+	plan.Overdue = p.agedOffset(t.LocalMS, t.LocalBytes, now, p.next, false) > from
+	plan.TrimLocalTo = p.agedOffset(t.LocalMS, t.LocalBytes, now, from, false)
+	for _, r := range plan.Manifest.From(plan.TrimLocalTo) {
+		// Records are at least as old as their upload, whatever their timestamps are (KAFKA-20609).
+		if r.MaxTimestamp > r.Created && r.Created > 0 && isOlderThan(r.Created, now, t.LocalMS) {
+			plan.TrimLocalTo = r.End
+		}
+	}
 	return plan
+}
+
+// agedOffset is like expiredOffset for the limits that move records without deleting them. A segment
+// with a future timestamp has an unknown age. It exceeds the age limit if a later segment does, or
+// if futureIsOld is set.
+func (p *Partition) agedOffset(ms, bytes, now, upto int64, futureIsOld bool) int64 {
+	isOld := func(t segmentTimes) bool {
+		return isOlderThan(t.largest, now, ms) || futureIsOld && ms >= 0 && t.largest > now
+	}
+	to := p.LocalStart()
+	for _, m := range p.segments.closed {
+		switch {
+		case m.next > upto:
+			return to
+		case isOld(m.segmentTimes) || p.exceedsRetentionBytes(m, bytes):
+			to = max(to, m.next)
+		case m.largest <= now:
+			return to
+		}
+	}
+	if p.next <= upto && p.segments.activeBytes > 0 && isOld(p.segments.activeTimes) {
+		return p.next
+	}
+	return to
 }
 
 // minBytesFrom returns the size of the segments that follow the segment containing offset-1.

@@ -130,6 +130,32 @@ func TestPlanTiering(t *testing.T) {
 	}
 }
 
+func TestFutureTimestampDoesNotSuspendLocalRetention(t *testing.T) {
+	const future = 1 << 50
+	s := newSingleReplica(t, Limits{})
+	for _, time := range []int64{future, 10, 95, future} {
+		s.commit(batchSpec{producer: -1, time: time, padding: minSegmentBytes})
+	}
+	policy := TierPolicy{Enabled: true, LocalMS: 50, LocalBytes: -1, LagMS: 20, LagBytes: -1}
+	if got := s.p.PlanTiering(policy, 100); !got.Overdue || got.UploadTo != 2 || got.TrimLocalTo != 0 {
+		t.Errorf("before the upload: plan = %+v", got)
+	}
+	if got := s.p.PlanTiering(policy, 120); got.UploadTo != 4 {
+		t.Errorf("the upload delay retains a future record: plan = %+v", got)
+	}
+	uploaded := segmentRef(0, 4)
+	uploaded.MaxTimestamp, uploaded.Created = future, 120
+	s.commitRemote(RemoteAdd, 0, uploaded)
+	for now, want := range map[int64]int64{120: 2, 170: 3, 171: 4} {
+		if got := s.p.PlanTiering(policy, now).TrimLocalTo; got != want {
+			t.Errorf("at time %d, the local log is trimmed to %d, want %d", now, got, want)
+		}
+	}
+	if got := s.p.RetentionStartOffset(Policy{Delete: true, RetentionMS: 1, RetentionBytes: -1}, 171); got != 0 {
+		t.Errorf("total retention deletes a future record: log start %d", got)
+	}
+}
+
 func TestRemoteRetentionIgnoresDeletedSegmentsInPage(t *testing.T) {
 	children := remotelog.Manifest{segmentRef(0, 10), segmentRef(10, 20), segmentRef(20, 30)}
 	_, page := remotelog.EncodePage(children)

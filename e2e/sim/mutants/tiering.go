@@ -9,12 +9,12 @@ var tieringMutants = []Mutant{
 		MaxSeeds:    20,
 		Patches: []Patch{{
 			File: "raft/partition/remote_plan.go",
-			Old:  `plan.TrimLocalTo = p.expiredOffset(t.LocalMS, t.LocalBytes, now, from)`,
+			Old:  `plan.TrimLocalTo = p.agedOffset(t.LocalMS, t.LocalBytes, now, from, false)`,
 			New: `
 				if mutant.Enabled("local-trim-before-upload") {
 					from = plan.UploadTo
 				}
-				plan.TrimLocalTo = p.expiredOffset(t.LocalMS, t.LocalBytes, now, from)`,
+				plan.TrimLocalTo = p.agedOffset(t.LocalMS, t.LocalBytes, now, from, false)`,
 		}, {
 			File: "raft/partition/remote.go",
 			Old:  `if to = min(to, p.remote.Manifest.End()); to > p.LocalStart() {`,
