@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -48,6 +49,10 @@ const debuggingReplicaID = -2
 // read from disk.
 var errDuplicateOffsetLookup = protocol.Errorf(kerr.InvalidRequest, "duplicate partition in request")
 
+// maxRemoteLookups limits the partitions of one request that wait for the object store concurrently.
+// It is below the default of remote.log.reader.threads, so that consumers can still read.
+const maxRemoteLookups = 8
+
 // listOffsets handles ListOffsets. Timestamp lookups may scan the log, so they run on a separate
 // goroutine and stop when the connection closes.
 func listOffsets(c *Call) {
@@ -58,16 +63,18 @@ func listOffsets(c *Call) {
 		if request.ReplicaID == debuggingReplicaID {
 			lookup = lookupAnyReplica
 		}
+		var remote []func()
 		for _, t := range request.Topics {
 			out := kmsg.NewListOffsetsResponseTopic()
-			out.Topic = t.Topic
+			out.Topic, out.Partitions = t.Topic, make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
 			topic, unknown := c.Topic(t.Topic, [16]byte{}, false, authz.Describe)
-			for _, p := range t.Partitions {
+			for i, p := range t.Partitions {
 				if isClosed(c.Connection.Closed) {
 					c.Respond(r)
 					return
 				}
-				part := kmsg.NewListOffsetsResponseTopicPartition()
+				part := &out.Partitions[i]
+				part.Default()
 				part.Partition, part.Offset, part.Timestamp, part.LeaderEpoch = p.Partition, -1, -1, -1
 				err := error(nil)
 				if unknown != nil {
@@ -80,16 +87,29 @@ func listOffsets(c *Call) {
 				} else if l, rejected := lookup(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
 					err = rejected
 				} else {
-					err = lookupOffset(c, l.view, p.Timestamp, request.IsolationLevel == isolationReadCommitted,
-						topic.Settings().Tier.Enabled, &part)
+					resolve := func() {
+						part.ErrorCode = protocol.Code(lookupOffset(c, l.view, p.Timestamp,
+							request.IsolationLevel == isolationReadCommitted, topic.Settings().Tier.Enabled, part))
+					}
+					if searchesRemoteLog(l.view, p.Timestamp) {
+						remote = append(remote, resolve)
+					} else {
+						resolve()
+					}
+					continue
 				}
 				part.ErrorCode = protocol.Code(err)
-				out.Partitions = append(out.Partitions, part)
 			}
 			r.Topics = append(r.Topics, out)
 		}
+		actors.RunInBatches(c.Cluster.Runtime(), len(remote), maxRemoteLookups, func(i int) { remote[i]() })
 		c.Respond(r)
 	})
+}
+
+// searchesRemoteLog reports whether a lookup may wait for the object store.
+func searchesRemoteLog(v *replica.View, timestamp int64) bool {
+	return (timestamp >= 0 || timestamp == maxTimestampOffset) && v.LogStart < v.LocalStart()
 }
 
 // lookupOffset resolves a real or special timestamp in one partition and stores the result in part.
