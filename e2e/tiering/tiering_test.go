@@ -176,6 +176,30 @@ func TestDeletionRemovesObjects(t *testing.T) {
 	f.awaitObjects(0)
 }
 
+func TestRequestedDeletionsOutliveSettings(t *testing.T) {
+	f := start(t, newBucketURL(t), 1)
+	f.produce(f.client, 4)
+	f.awaitOffset(earliestLocal, 4)
+	hold := []tiering.Hold{{To: 4}} // delays the sweep
+	must(t, tiering.PutHold(t.Context(), f.bucket, "other", "test", hold))
+	must(t, f.alter("retention.bytes=100"))
+	f.awaitOffset(earliest, 2)
+	must(t, f.alter("retention.bytes=-1"))
+	must(t, tiering.DeleteHold(t.Context(), f.bucket, "other", "test"))
+	f.awaitObjects(2)
+
+	// The changes follow each other sooner than the archiver's checks.
+	for end := int64(4); end < 7; end++ {
+		must(t, f.alter("remote.storage.enable=false remote.log.delete.on.disable=true"))
+		must(t, f.alter("remote.storage.enable=true remote.log.delete.on.disable=false"))
+		f.produce(f.client, 1)
+		f.awaitOffset(earliestLocal, end+1)
+		f.awaitOffset(earliest, end)
+	}
+	f.awaitObjects(1)
+	f.wantValues(f.values[6:])
+}
+
 func TestCorruptObjectIsReportedAndNotSkipped(t *testing.T) {
 	longtest.Require(t)
 	f := start(t, newBucketURL(t), 1)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/partition"
 )
 
 // operation is implemented by each command type. apply modifies a shallow copy of the previous
@@ -86,6 +87,9 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal, Configs: maps.Clone(c.Configs)}
 	t.Mirror = c.Mirror
 	t.RestoredFrom, t.Restoring = c.RestoredFrom, c.RestoredFrom != ""
+	if err := i.recordTiering(t, partition.TierPolicy{}); err != nil {
+		return err
+	}
 	i.addPartitions(t, c.Placement, c.TargetVoters, c.Pin)
 	r.TopicID = c.ID
 	return nil
@@ -156,7 +160,7 @@ func (d *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
 	i.Topics, i.ByID, i.RaftGroups = maps.Clone(i.Topics), maps.Clone(i.ByID), maps.Clone(i.RaftGroups)
 	delete(i.Topics, t.Name)
 	delete(i.ByID, t.ID)
-	if i.Bucket.Claim.Sequence > 0 {
+	if t.UsesBucket && i.Bucket.Claim.Sequence > 0 {
 		i.Bucket.DeletedTopics = append(slices.Clip(i.Bucket.DeletedTopics), t.ID)
 	}
 	for _, p := range t.Partitions {
@@ -177,6 +181,9 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 		}
 		altered := *t
 		altered.Configs, altered.settings = MergeConfigs(t.Configs, c.Set, c.Replace), nil
+		if err := i.recordTiering(&altered, t.Settings().Tier); err != nil {
+			return err
+		}
 		i.setTopic(&altered)
 	case c.Node != nil:
 		return c.alterNode(i)

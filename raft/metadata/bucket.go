@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/partition"
 )
 
 // BucketState records the cluster's writes to the object store. A comparison with the bucket
@@ -12,11 +15,14 @@ import (
 type BucketState struct {
 	// Claim is the latest ownership claim. It is zero until the cluster first writes to the bucket.
 	Claim BucketClaim `json:"Claim,omitzero"`
-	// FormerOwnerIDs lists the owner IDs of earlier claims, oldest first.
+	// FormerOwnerIDs lists the owner IDs of earlier claims that are not cleaned up, oldest first.
 	FormerOwnerIDs []string `json:"FormerOwnerIDs,omitempty"`
+	// Inheriting is set from a change of the owner ID until holds protect the inherited objects.
+	Inheriting bool `json:"Inheriting,omitempty"`
+	// Disks identifies the data directory with which each node last saw the claim confirmed.
+	Disks map[NodeID]string `json:"Disks,omitempty"`
 	// DeletedTopics lists the topics that were deleted after the first claim and may still have
-	// objects, oldest first. Only this list authorizes the deletion of a topic's objects. It ignores
-	// the topic's settings, which do not show whether the topic was ever tiered.
+	// objects, oldest first. Only this list authorizes the deletion of a topic's objects.
 	DeletedTopics []TopicID `json:"DeletedTopics,omitempty"`
 	// Points contains the IDs of the latest restore points, oldest first. An ID is recorded before
 	// its point is written, so the point may not exist.
@@ -54,15 +60,36 @@ type UpdateBucket struct {
 	Point string      `json:"Point,omitempty"`
 	// SweptTopics are removed from BucketState.DeletedTopics.
 	SweptTopics []TopicID `json:"SweptTopics,omitempty"`
+	// Disks are merged into BucketState.Disks.
+	Disks map[NodeID]string `json:"Disks,omitempty"`
+	// InheritedBy clears BucketState.Inheriting if it is the current owner ID.
+	InheritedBy string `json:"InheritedBy,omitempty"`
+	// CleanedOwnerID is removed from BucketState.FormerOwnerIDs.
+	CleanedOwnerID string `json:"CleanedOwnerID,omitempty"`
 }
 
 func (u *UpdateBucket) apply(i *Image, _ *Result) *protocol.Error {
 	b := &i.Bucket
 	if u.Claim.Sequence == b.Claim.Sequence+1 {
 		if former := i.BucketOwnerID(); former != u.Claim.OwnerID {
-			b.FormerOwnerIDs = append(slices.Clip(b.FormerOwnerIDs), former)
+			b.FormerOwnerIDs, b.Inheriting = append(slices.Clip(b.FormerOwnerIDs), former), true
 		}
 		b.Claim = u.Claim
+	}
+	if u.InheritedBy == i.BucketOwnerID() {
+		b.Inheriting = false
+	}
+	if at := slices.Index(b.FormerOwnerIDs, u.CleanedOwnerID); at >= 0 {
+		b.FormerOwnerIDs = slices.Concat(b.FormerOwnerIDs[:at], b.FormerOwnerIDs[at+1:])
+	}
+	if len(u.Disks) > 0 {
+		disks := make(map[NodeID]string)
+		for id := range i.Nodes {
+			if disk := cmp.Or(u.Disks[id], b.Disks[id]); disk != "" {
+				disks[id] = disk
+			}
+		}
+		b.Disks = disks
 	}
 	if u.Point != "" && !slices.Contains(b.Points, u.Point) {
 		points := append(slices.Clone(b.Points), u.Point)
@@ -72,6 +99,29 @@ func (u *UpdateBucket) apply(i *Image, _ *Result) *protocol.Error {
 		b.DeletedTopics = slices.DeleteFunc(slices.Clone(b.DeletedTopics), func(id TopicID) bool {
 			return slices.Contains(u.SweptTopics, id)
 		})
+	}
+	return nil
+}
+
+// maxDeletedTopics is the length of BucketState.DeletedTopics from which no further topic may start
+// to use the bucket. Deletions always succeed, so the list is bounded by this plus the topic limit.
+const maxDeletedTopics = 10_000
+
+// recordTiering records the lasting effects of a change from the policy before to t's settings. The
+// settings involved have no node-level defaults, so all nodes obtain the same result.
+func (i *Image) recordTiering(t *Topic, before partition.TierPolicy) *protocol.Error {
+	i.resolveTopicSettings(t)
+	after := t.settings.Tier
+	if !t.UsesBucket && (after.Enabled || t.Restoring) {
+		if n := len(i.Bucket.DeletedTopics); n >= maxDeletedTopics {
+			return protocol.Errorf(kerr.PolicyViolation, "topic %q cannot be tiered or restored while the objects "+
+				"of %d deleted topics await deletion: run `troupe explain uploads`, or delete the restore points "+
+				"that contain them", t.Name, n)
+		}
+		t.UsesBucket = true
+	}
+	if t.UsesBucket && after.DeletesRemoteLog() && !before.DeletesRemoteLog() {
+		t.RemoteDeletedAt = i.Index
 	}
 	return nil
 }

@@ -145,6 +145,11 @@ type Topic struct {
 	RestoredFrom string `json:"RestoredFrom,omitempty"`
 	// Restoring suspends client access, retention and compaction until FinishRestore.
 	Restoring bool `json:"Restoring,omitempty"`
+	// UsesBucket is set once the topic is tiered or restored, and may thus have objects or holds.
+	UsesBucket bool `json:"UsesBucket,omitempty"`
+	// RemoteDeletedAt is the metadata index of the latest request to delete the remote records with
+	// remote.log.delete.on.disable. Each partition executes it, even if the settings change again.
+	RemoteDeletedAt uint64 `json:"RemoteDeletedAt,omitempty"`
 	// Owner is the tenant that created the topic or last changed Configs.
 	Owner fairshare.ID `json:"Owner,omitempty"`
 	// PartitionOwners lists the tenant that created each partition, without trailing zero IDs. See PartitionOwner.

@@ -16,6 +16,7 @@ import (
 type RemoteState struct {
 	Manifest   remotelog.Manifest // immutable
 	LocalStart int64              // records below this offset were deleted from the replicas
+	Cleared    int64              // Offset of the latest RemoteClear
 	Used       bool               // the bucket may contain objects, even if Manifest is empty
 }
 
@@ -26,7 +27,7 @@ type RemoteOp int8
 const (
 	RemoteAdd       RemoteOp = 1 // adds Refs[0], a segment or manifest page whose upload has completed
 	RemoteTrimLocal RemoteOp = 2 // deletes the local records below Offset, as far as they are uploaded
-	RemoteClear     RemoteOp = 3 // discards the manifest and advances the log start to the local start
+	RemoteClear     RemoteOp = 3 // deletes the remote records, unless the request with the ID Offset was executed
 	RemoteAdopt     RemoteOp = 4 // initializes an empty partition with the manifest Refs and the log start Offset
 )
 
@@ -108,8 +109,10 @@ func (p *Partition) applyRemote(e tailEntry) {
 	case RemoteTrimLocal:
 		p.trimLocal(u.Offset)
 	case RemoteClear:
-		p.trim(p.LocalStart())
-		p.remote.Manifest = nil
+		if u.Offset > p.remote.Cleared {
+			p.trim(p.LocalStart())
+			p.remote.Manifest, p.remote.Cleared = nil, u.Offset
+		}
 	case RemoteAdopt:
 		p.next, p.maxTime, p.remote.Manifest = e.next, e.maxTime, u.Refs
 		p.epochs = []Epoch{{int32(e.term), u.Offset}}
@@ -150,11 +153,12 @@ func (p *Partition) LocalStart() int64 { return max(p.start, p.remote.LocalStart
 
 func (s RemoteState) write(w *varintWriter) {
 	w.put(s.LocalStart)
+	w.put(s.Cleared)
 	w.b = s.Manifest.AppendTo(w.b)
 }
 
 func readRemoteState(r *varintReader) RemoteState {
-	s := RemoteState{LocalStart: r.next(), Used: true}
+	s := RemoteState{LocalStart: r.next(), Cleared: r.next(), Used: true}
 	var err error
 	s.Manifest, r.b, err = remotelog.DecodeManifest(r.b)
 	r.bad = r.bad || err != nil

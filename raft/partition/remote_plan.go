@@ -37,6 +37,9 @@ func TierPolicyOf(setting func(name string) configdef.Value) TierPolicy {
 // Uploads reports whether records move to the bucket.
 func (t TierPolicy) Uploads() bool { return t.Enabled && !t.CopyDisabled }
 
+// DeletesRemoteLog reports whether the settings request the deletion of the remote records.
+func (t TierPolicy) DeletesRemoteLog() bool { return !t.Enabled && t.DeleteOnDisable }
+
 func (t TierPolicy) delaysUploads() bool {
 	return t.LagMS != 0 && t.LagBytes != 0 && max(t.LagMS, t.LagBytes) > 0
 }
@@ -46,6 +49,7 @@ func (t TierPolicy) delaysUploads() bool {
 type TierPlan struct {
 	Manifest             remotelog.Manifest
 	LogStart, LocalStart int64
+	Cleared              int64 // see RemoteState
 	// The offsets [UploadFrom, UploadTo) are eligible for upload. They contain UploadBytes.
 	UploadFrom, UploadTo, UploadBytes int64
 	// Overdue is set if local retention is waiting for an upload.
@@ -60,7 +64,7 @@ type TierPlan struct {
 func (p *Partition) PlanTiering(t TierPolicy, now int64) TierPlan {
 	from := max(p.remote.Manifest.End(), p.start)
 	plan := TierPlan{
-		Manifest: p.remote.Manifest, LogStart: p.start, LocalStart: p.LocalStart(),
+		Manifest: p.remote.Manifest, LogStart: p.start, LocalStart: p.LocalStart(), Cleared: p.remote.Cleared,
 		UploadFrom: from, UploadTo: from, PendingBytes: p.minBytesFrom(from), TrimLocalTo: p.LocalStart(),
 	}
 	if !t.Uploads() {

@@ -66,8 +66,12 @@ func TestLocalTrimRequiresCommittedUpload(t *testing.T) {
 		t.Errorf("local timestamps expired remote records up to offset %d", got)
 	}
 	s.commitRemote(RemoteAdd, 0, segmentRef(4, 6))
-	s.commitRemote(RemoteClear, 0)
+	s.commitRemote(RemoteClear, 70)
 	s.wantRemoteOffsets(4, 4, 0)
+	s.commitRemote(RemoteAdd, 0, segmentRef(4, 6))
+	s.commitRemote(RemoteTrimLocal, 10)
+	s.commitRemote(RemoteClear, 70) // A repeated request does not affect later uploads.
+	s.wantRemoteOffsets(4, 6, 6)
 }
 
 func TestRemoteAddPreventsGapsAndOverlaps(t *testing.T) {

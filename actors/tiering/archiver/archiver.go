@@ -273,8 +273,8 @@ func (a *Archiver) trackPartitions() (added bool) {
 		// Tiering may have been disabled during the first upload, which leaves an orphan. A known
 		// partition is retained for its whole epoch, because a second instance could upload
 		// concurrently with the first.
-		p, tier := known[ref], t.Settings().Tier
-		if (p == nil || p.epoch != v.Epoch) && !tier.Enabled && !tier.DeleteOnDisable && !v.Source().Remote.Used {
+		p, mayHaveObjects := known[ref], t.Settings().Tier.Enabled || t.RemoteDeletedAt > 0 || v.Source().Remote.Used
+		if (p == nil || p.epoch != v.Epoch) && !mayHaveObjects {
 			continue
 		}
 		current := target{ref, v.Epoch, remotelog.PartitionDir(image.BucketOwnerID(), t.ID, part.Index)}

@@ -69,8 +69,8 @@ func (j *job) run() error {
 	switch {
 	case err != nil || !settings.Tier.Enabled && len(plan.Manifest) == 0:
 		return err
-	case !settings.Tier.Enabled && settings.Tier.DeleteOnDisable:
-		return j.clearRemoteLog(settings)
+	case int64(t.RemoteDeletedAt) > plan.Cleared && !t.Restoring:
+		return j.commit(partition.RemoteUpdate{Op: partition.RemoteClear, Offset: int64(t.RemoteDeletedAt)})
 	case j.Bucket == nil:
 		return errNoObjectStore
 	}
@@ -85,10 +85,7 @@ func (j *job) run() error {
 	if more {
 		j.nextUpload = int(j.targetBytes(settings))
 	}
-	if plan.TrimLocalTo > plan.LocalStart {
-		err = j.commit(partition.RemoteUpdate{Op: partition.RemoteTrimLocal, Offset: plan.TrimLocalTo})
-	}
-	return cmp.Or(uploadErr, err, j.applyRetention(settings, plan))
+	return cmp.Or(uploadErr, j.applyLocalRetention(t, plan), j.applyRetention(t, plan))
 }
 
 // request sends a message to the replica and waits until it calls done.
@@ -225,31 +222,36 @@ func (j *job) uploadAndRecord(object []byte, ref remotelog.Ref) error {
 	return err
 }
 
-// confirmSettings reports whether s contains the topic's latest committed settings. It must precede
+// confirmSettings reports whether t contains the topic's latest committed settings. It must precede
 // every deletion that a setting causes (ADR 13).
-func (j *job) confirmSettings(s *metadata.TopicSettings) (bool, error) {
+func (j *job) confirmSettings(t *metadata.Topic) (bool, error) {
 	if err := j.Metadata.Sync(); err != nil {
 		return false, err
 	}
-	t, _ := topicOf(j.node.Image(), j.ref)
-	return t != nil && *t.Settings() == *s, nil
+	latest, _ := topicOf(j.node.Image(), j.ref)
+	return latest != nil && *latest.Settings() == *t.Settings() && latest.RemoteDeletedAt == t.RemoteDeletedAt, nil
 }
 
-func (j *job) clearRemoteLog(s *metadata.TopicSettings) error {
-	if current, err := j.confirmSettings(s); !current {
+// applyLocalRetention deletes the local copies of expired uploads. It confirms the settings, because
+// a pending RemoteClear would otherwise delete records that were produced after its request.
+func (j *job) applyLocalRetention(t *metadata.Topic, plan partition.TierPlan) error {
+	if plan.TrimLocalTo <= plan.LocalStart {
+		return nil
+	}
+	if current, err := j.confirmSettings(t); !current {
 		return err
 	}
-	return j.commit(partition.RemoteUpdate{Op: partition.RemoteClear})
+	return j.commit(partition.RemoteUpdate{Op: partition.RemoteTrimLocal, Offset: plan.TrimLocalTo})
 }
 
 // applyRetention advances the log start past the expired segments. The collector then deletes their
 // objects.
-func (j *job) applyRetention(s *metadata.TopicSettings, plan partition.TierPlan) error {
-	start, err := plan.RetentionStartOffset(s.Policy, j.now, j.loadPage)
+func (j *job) applyRetention(t *metadata.Topic, plan partition.TierPlan) error {
+	start, err := plan.RetentionStartOffset(t.Settings().Policy, j.now, j.loadPage)
 	if start <= plan.LogStart {
 		return err
 	}
-	if current, err := j.confirmSettings(s); !current {
+	if current, err := j.confirmSettings(t); !current {
 		return err
 	}
 	return j.request(func(done func(*protocol.Error)) any {
