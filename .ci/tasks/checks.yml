@@ -75,7 +75,7 @@ tasks:
       - >-
         PATH="$PWD/.task/s3/bin:$PATH" E2E_BIN="$PWD/bin/troupe"
         go test -tags s3,cloud,disable_grpc_modules -count=1 -vet=off -timeout 20m
-        ./e2e/tiering ./e2e/backup {{.CLI_ARGS}}
+        ./e2e/tiering ./e2e/backup ./actors/mirror/source/awsidentity {{.CLI_ARGS}}
 
   console:short:
     summary: Check each console page once in Chromium and save screenshots in .task/console/shots

@@ -149,6 +149,10 @@ func (s *Service) observationsOf(m *metadata.Mirror) *observations {
 // dial returns a Remote, which the caller must close.
 func (s *Service) dial(o source.DialOptions) (source.Remote, error) {
 	o.Log = s.node.Log
+	o.Permissions = source.Permissions{
+		TokenURLs: s.node.Setting(source.TokenURLsSetting).List(),
+		AWSHosts:  s.node.Setting(source.AWSHostsSetting).List(),
+	}
 	return s.options.Dial(o)
 }
 

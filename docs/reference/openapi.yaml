@@ -855,6 +855,9 @@ components:
         user: {type: string}
         password: {type: string}
         token_auth: {type: boolean}
+        token_url: {type: string}
+        scope: {type: string}
+        extensions: {type: string}
     MirrorStatus:
       type: object
       properties:

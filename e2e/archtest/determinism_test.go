@@ -26,7 +26,7 @@ var (
 	}
 
 	// unsimulatedPackages are the packages in simulatedRoots that the simulator replaces.
-	unsimulatedPackages = []string{"actors/mirror/source"}
+	unsimulatedPackages = []string{"actors/mirror/source", "actors/mirror/source/awsidentity"}
 
 	clockFuncs = []string{
 		"time.After", "time.AfterFunc", "time.NewTicker", "time.NewTimer", "time.Now", "time.Since", "time.Sleep",

@@ -97,7 +97,7 @@ func buildBrokerSettings() []Setting {
 			"Maximum size of a client request, in bytes.")),
 		readOnly(principalListSetting("super.users", "Semicolon-separated principals that bypass all ACL checks.")),
 	}
-	all = slices.Concat(all, retentionAndTxnSettings(), backupSettings())
+	all = slices.Concat(all, retentionAndTxnSettings(), backupSettings(), mirrorSettings())
 	all = slices.Concat(all, connectionLimitSettings(), rejectedSettings(), consumerBrokerSettings())
 	all = append(all, shareBrokerSettings()...)
 	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()),

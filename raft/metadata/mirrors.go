@@ -61,6 +61,12 @@ type MirrorSource struct {
 	Password  string `json:"password,omitempty"`   // or the OAUTHBEARER token
 	TokenAuth bool   `json:"token_auth,omitempty"` // User and Password are a delegation token
 
+	// With TokenURL, User and Password are OAuth client credentials. With AWS_MSK_IAM, they are an
+	// access key, or empty to select the node's identity.
+	TokenURL   string `json:"token_url,omitempty"`
+	Scope      string `json:"scope,omitempty"`
+	Extensions string `json:"extensions,omitempty"` // for OAUTHBEARER, as name=value,name=value
+
 	Unknown Unknown `json:"-"`
 }
 

@@ -13,6 +13,7 @@ func sampleMirror() *Mirror {
 		Source: MirrorSource{
 			Brokers: []string{"h:1"}, TLS: true, SkipVerify: true, CA: "ca", Certificate: "cert", Key: "secret-key",
 			Mechanism: "PLAIN", User: "u", Password: "secret-password", TokenAuth: true,
+			TokenURL: "https://h/token", Scope: "s", Extensions: "a=b",
 		},
 		Options: MirrorOptions{".*", "x", "g", true, true, 2, 3, ""},
 	}

@@ -16,6 +16,7 @@ func ToMirrorDefinition(d mirror.Definition) adminapi.MirrorDefinition {
 		out.Source = &adminapi.MirrorSource{
 			Brokers: s.Brokers, TLS: s.TLS, SkipVerify: s.SkipVerify, CA: s.CA, Certificate: s.Certificate,
 			Key: s.Key, Mechanism: s.Mechanism, User: s.User, Password: s.Password, TokenAuth: s.TokenAuth,
+			TokenURL: s.TokenURL, Scope: s.Scope, Extensions: s.Extensions,
 		}
 	}
 	if d.Options != nil {
@@ -30,6 +31,7 @@ func fromMirrorDefinition(d adminapi.MirrorDefinition) mirror.Definition {
 		out.Source = &metadata.MirrorSource{
 			Brokers: s.Brokers, TLS: s.TLS, SkipVerify: s.SkipVerify, CA: s.CA, Certificate: s.Certificate,
 			Key: s.Key, Mechanism: s.Mechanism, User: s.User, Password: s.Password, TokenAuth: s.TokenAuth,
+			TokenURL: s.TokenURL, Scope: s.Scope, Extensions: s.Extensions,
 		}
 	}
 	if d.Options != nil {

@@ -14,10 +14,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -37,12 +33,15 @@ const maxResponseBytes = batch.MaxBytes + 8<<20
 // Client is a connection to a cluster. It is safe for concurrent use, and the caller must close it.
 type Client struct{ *kgo.Client }
 
-// New returns a client that connects on first use. Errors contain no credentials.
-func New(s metadata.MirrorSource) (Client, error) { return newLimited(s, nil) }
+// New returns a client that connects on first use. Errors contain no credentials. The settings
+// must come from the owner of the process: a node uses Dial.
+func New(s metadata.MirrorSource) (Client, error) {
+	return newLimited(s, Permissions{Unrestricted: true}, nil)
+}
 
-// newLimited is like New, but calls admitFetch before it allocates memory for a Fetch response.
-// admitFetch may block, and its error fails the fetch.
-func newLimited(s metadata.MirrorSource, admitFetch func(bytes int) error) (Client, error) {
+// newLimited is like New, but enforces p and calls admitFetch before it allocates memory for a Fetch
+// response. admitFetch may block, and its error fails the fetch.
+func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes int) error) (Client, error) {
 	if len(s.Brokers) == 0 || strings.Contains(s.String(), "@") {
 		return Client{}, errors.New("the source brokers must be a list of host:port addresses")
 	}
@@ -69,7 +68,7 @@ func newLimited(s metadata.MirrorSource, admitFetch func(bytes int) error) (Clie
 		return &checkedConn{Conn: conn, admitFetch: admitFetch}, nil
 	}))
 	if s.Mechanism != "" {
-		mechanism, err := saslMechanism(s)
+		mechanism, err := Mechanism(s, p)
 		if err != nil {
 			return Client{}, err
 		}
@@ -94,19 +93,4 @@ func tlsConfig(s metadata.MirrorSource) (*tls.Config, error) {
 		c.Certificates = []tls.Certificate{pair}
 	}
 	return c, nil
-}
-
-func saslMechanism(s metadata.MirrorSource) (sasl.Mechanism, error) {
-	auth := scram.Auth{User: s.User, Pass: s.Password, IsToken: s.TokenAuth}
-	switch s.Mechanism {
-	case "PLAIN":
-		return plain.Auth{User: s.User, Pass: s.Password}.AsMechanism(), nil
-	case "SCRAM-SHA-256":
-		return auth.AsSha256Mechanism(), nil
-	case "SCRAM-SHA-512":
-		return auth.AsSha512Mechanism(), nil
-	case "OAUTHBEARER":
-		return oauth.Auth{Token: s.Password}.AsMechanism(), nil
-	}
-	return nil, errors.New("the source SASL mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
 }

@@ -37,8 +37,9 @@ type Remote interface {
 
 // DialOptions configures a Remote.
 type DialOptions struct {
-	Source metadata.MirrorSource
-	Log    *slog.Logger
+	Source      metadata.MirrorSource
+	Permissions Permissions
+	Log         *slog.Logger
 	// Leader, if set, is the address of the broker that receives all partition requests.
 	Leader string
 	// AdmitFetch, if set, is called before memory is allocated for a Fetch response, and its error
@@ -54,7 +55,7 @@ func Dial(o DialOptions) (Remote, error) {
 	if o.Leader != "" {
 		o.Source.Brokers = []string{o.Leader}
 	}
-	client, err := newLimited(o.Source, o.AdmitFetch)
+	client, err := newLimited(o.Source, o.Permissions, o.AdmitFetch)
 	if err != nil {
 		return nil, err
 	}

@@ -42,6 +42,23 @@ func parsePEM(text []byte, password string) (h storeContents, err error) {
 	return h, nil
 }
 
+// DecryptKey returns the private key in text as unencrypted PEM. password is ignored if the key is
+// not encrypted.
+func DecryptKey(text []byte, password string) ([]byte, error) {
+	contents, err := parsePEM(text, password)
+	if err != nil {
+		return nil, err
+	}
+	if contents.key == nil {
+		return nil, errors.New("found no private key")
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(contents.key)
+	if err != nil {
+		return nil, err
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
+}
+
 // Errors for encrypted private keys.
 var (
 	errMissingKeyPassword = errors.New("private key is encrypted but no password is configured: set ssl.key.password")

@@ -48,10 +48,11 @@ func (t *Tool) AdminSettings(address, token, caFile string) (AdminSettings, erro
 	if a.TLS, err = s.tlsConfig(); err != nil {
 		return a, err
 	}
-	// The admin API does not accept delegation tokens.
-	if a.Token == "" && s.usesSASL() && !strings.EqualFold(s["sasl.tokenauth"], "true") {
+	// The admin API does not accept delegation tokens or AWS access keys.
+	if a.Token == "" && s.usesSASL() && s.mechanism() != "AWS_MSK_IAM" &&
+		!strings.EqualFold(s["sasl.tokenauth"], "true") {
 		a.User = s["sasl.username"]
-		if a.Password, err = s.password(); err != nil {
+		if a.Password, err = s.secret("sasl.password"); err != nil {
 			return a, err
 		}
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/mirror/source"
 )
 
 // TLSRemedy returns the remedy for a failed TLS handshake, or "" if err is not a TLS error.
@@ -39,7 +41,8 @@ func (s settings) connectError(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return Failure{err}
-	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
+	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism),
+		errors.Is(err, source.ErrNoToken):
 		return Failf("authentication failed at %s: %s", servers, cause)
 	case errors.Is(err, kerr.IllegalSaslState):
 		return Failf("authentication failed at %s: %s\nthis listener may not use SASL: check security.protocol",

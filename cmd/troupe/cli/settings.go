@@ -15,11 +15,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 const defaultBrokers = "127.0.0.1:9092"
@@ -36,14 +36,21 @@ var knownSettings = []setting{
 	{"ssl.ca.location", "tls.ca", "PEM file with the CA certificates used to verify brokers; default: the system CAs"},
 	{"ssl.certificate.location", "tls.cert", "PEM file with the client's certificate"},
 	{"ssl.key.location", "tls.key", "PEM file with the client's private key"},
+	{"ssl.key.password", "", "password of an encrypted private key (PKCS#8)"},
 	{"enable.ssl.certificate.verification", "", "false disables broker certificate verification (for testing only)"},
-	{"sasl.mechanism", "sasl.mechanisms", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (default) or OAUTHBEARER"},
-	{"sasl.username", "user", "SASL user name"},
+	{"sasl.mechanism", "sasl.mechanisms", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (default), OAUTHBEARER or AWS_MSK_IAM"},
+	{"sasl.username", "user", "SASL user name, or access key ID; default for AWS_MSK_IAM: the AWS credential chain"},
 	{"sasl.password", "pass",
 		"SASL password; prefer TROUPE_X_SASL_PASSWORD or a file, because other users can see command lines"},
 	{"sasl.password.file", "", "file that contains the SASL password"},
 	{"sasl.tokenauth", "", "true to use a delegation token ID and secret as the user name and password"},
 	{"sasl.oauthbearer.token", "", "bearer token for OAUTHBEARER"},
+	{"sasl.oauthbearer.token.endpoint.url", "", "OAuth endpoint that issues and renews tokens for client credentials"},
+	{"sasl.oauthbearer.client.id", "sasl.oauthbearer.client.credentials.client.id", "OAuth client ID"},
+	{"sasl.oauthbearer.client.secret", "sasl.oauthbearer.client.credentials.client.secret", "OAuth client secret"},
+	{"sasl.oauthbearer.client.secret.file", "", "file that contains the OAuth client secret"},
+	{"sasl.oauthbearer.scope", "", "space-separated OAuth scopes to request"},
+	{"sasl.oauthbearer.extensions", "", "comma-separated SASL extensions for OAUTHBEARER, as name=value"},
 	{"admin.url", "admin.hosts",
 		"comma-separated admin API addresses (metrics.listen); default: bootstrap.servers with port + 2"},
 	{"admin.token", "", "admin API bearer token; default: log in with the SASL password or client certificate"},
@@ -58,11 +65,14 @@ var knownSettings = []setting{
 // secretSettings lists the settings whose values are always redacted.
 var secretSettings = []string{
 	"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info",
-	"schema.registry.bearer.auth.token", "admin.token",
+	"schema.registry.bearer.auth.token", "admin.token", "ssl.key.password", "sasl.oauthbearer.client.secret",
 }
 
 // pathSettings lists the settings whose values are file paths.
-var pathSettings = []string{"ssl.ca.location", "ssl.certificate.location", "ssl.key.location", "sasl.password.file"}
+var pathSettings = []string{
+	"ssl.ca.location", "ssl.certificate.location", "ssl.key.location", "sasl.password.file",
+	"sasl.oauthbearer.client.secret.file",
+}
 
 // redactValue returns a setting's value with secrets removed. In an address it redacts everything
 // before the last @ without parsing, because a password may make the URL invalid.
@@ -161,39 +171,50 @@ func environmentSettings() settings {
 	return s
 }
 
-// override applies a source with higher precedence. New bootstrap servers discard the inherited
+// override applies settings with higher precedence. New bootstrap servers discard the inherited
 // admin.url, which may belong to a different cluster.
-func (s settings) override(source settings) {
-	if servers := source["bootstrap.servers"]; servers != "" && servers != s["bootstrap.servers"] {
+func (s settings) override(other settings) {
+	if servers := other["bootstrap.servers"]; servers != "" && servers != s["bootstrap.servers"] {
 		delete(s, "admin.url")
 	}
-	if source["sasl.password.file"] != "" {
-		delete(s, "sasl.password")
+	for _, name := range []string{"sasl.password", "sasl.oauthbearer.client.secret"} {
+		if other[name+".file"] != "" {
+			delete(s, name)
+		}
 	}
-	maps.Copy(s, source)
+	maps.Copy(s, other)
 }
 
-// password returns sasl.password or the content of sasl.password.file, or "" if neither is set.
-func (s settings) password() (string, error) {
-	if s["sasl.password"] != "" || s["sasl.password.file"] == "" {
-		return s["sasl.password"], nil
+// secret returns the named setting or the content of the file in NAME.file, or "" if neither is set.
+func (s settings) secret(name string) (string, error) {
+	if s[name] != "" || s[name+".file"] == "" {
+		return s[name], nil
 	}
-	text, err := os.ReadFile(s["sasl.password.file"])
+	text, err := os.ReadFile(s[name+".file"])
 	if err != nil {
-		return "", fmt.Errorf("sasl.password.file: %w", err)
+		return "", fmt.Errorf("%s.file: %w", name, err)
 	}
 	return strings.TrimRight(string(text), "\r\n"), nil
+}
+
+// mechanism returns the SASL mechanism in uppercase.
+func (s settings) mechanism() string {
+	if s["sasl.oauthbearer.token"]+s["sasl.oauthbearer.token.endpoint.url"] != "" {
+		return "OAUTHBEARER"
+	}
+	return strings.ToUpper(cmp.Or(s["sasl.mechanism"], "SCRAM-SHA-512"))
 }
 
 func (s settings) usesTLS() bool {
 	protocol := strings.ToUpper(s["security.protocol"])
 	return strings.HasSuffix(protocol, "SSL") ||
-		protocol == "" && s["ssl.ca.location"]+s["ssl.certificate.location"] != ""
+		protocol == "" && (s["ssl.ca.location"]+s["ssl.certificate.location"] != "" || s.mechanism() == "AWS_MSK_IAM")
 }
 
 func (s settings) usesSASL() bool {
 	protocol := strings.ToUpper(s["security.protocol"])
-	return strings.HasPrefix(protocol, "SASL") || protocol == "" && s["sasl.username"]+s["sasl.oauthbearer.token"] != ""
+	return strings.HasPrefix(protocol, "SASL") ||
+		protocol == "" && (s["sasl.username"] != "" || s.mechanism() == "OAUTHBEARER" || s.mechanism() == "AWS_MSK_IAM")
 }
 
 // splitAddresses splits a comma-separated list and omits empty items.
@@ -242,8 +263,11 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 		}
 	}
 	if s["ssl.certificate.location"] != "" {
-		cert, err := tls.LoadX509KeyPair(s["ssl.certificate.location"],
-			cmp.Or(s["ssl.key.location"], s["ssl.certificate.location"]))
+		certificate, key, err := s.clientKeyPair()
+		if err != nil {
+			return nil, err
+		}
+		cert, err := tls.X509KeyPair(certificate, key)
 		if err != nil {
 			return nil, fmt.Errorf("ssl.certificate.location, ssl.key.location: %w", err)
 		}
@@ -252,34 +276,58 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 	return c, nil
 }
 
-func (s settings) saslMechanism() (sasl.Mechanism, error) {
-	user := s["sasl.username"]
-	mechanism := strings.ToUpper(cmp.Or(s["sasl.mechanism"], "SCRAM-SHA-512"))
-	if token := s["sasl.oauthbearer.token"]; token != "" {
-		return oauth.Auth{Token: token}.AsMechanism(), nil
+// clientKeyPair returns the client's certificate and its unencrypted key as PEM.
+func (s settings) clientKeyPair() (certificate, key []byte, err error) {
+	if certificate, err = os.ReadFile(s["ssl.certificate.location"]); err != nil {
+		return nil, nil, fmt.Errorf("ssl.certificate.location: %w", err)
 	}
-	if user == "" {
-		return nil, errors.New("sasl.username is required: pass -X sasl.username=NAME and set TROUPE_X_SASL_PASSWORD")
+	if key, err = os.ReadFile(cmp.Or(s["ssl.key.location"], s["ssl.certificate.location"])); err == nil {
+		key, err = certs.DecryptKey(key, s["ssl.key.password"])
 	}
-	token := strings.EqualFold(s["sasl.tokenauth"], "true")
-	if token && mechanism == "PLAIN" {
-		return nil, errors.New("sasl.tokenauth: delegation tokens require SCRAM-SHA-256 or SCRAM-SHA-512")
-	}
-	pass, err := s.password()
 	if err != nil {
+		return nil, nil, fmt.Errorf("ssl.key.location: %w", err)
+	}
+	return certificate, key, nil
+}
+
+// credentials returns the SASL settings, and the TLS settings on which mechanisms depend.
+func (s settings) credentials() (m metadata.MirrorSource, err error) {
+	if m.TLS = s.usesTLS(); s["ssl.ca.location"] != "" {
+		ca, err := os.ReadFile(s["ssl.ca.location"])
+		if err != nil {
+			return m, fmt.Errorf("ssl.ca.location: %w", err)
+		}
+		m.CA = string(ca)
+	}
+	if !s.usesSASL() {
+		return m, nil
+	}
+	switch m.Mechanism = s.mechanism(); {
+	case s["sasl.oauthbearer.token"] != "":
+		m.Password, m.Extensions = s["sasl.oauthbearer.token"], s["sasl.oauthbearer.extensions"]
+	case m.Mechanism == "OAUTHBEARER":
+		m.TokenURL, m.User = s["sasl.oauthbearer.token.endpoint.url"], s["sasl.oauthbearer.client.id"]
+		m.Scope, m.Extensions = s["sasl.oauthbearer.scope"], s["sasl.oauthbearer.extensions"]
+		m.Password, err = s.secret("sasl.oauthbearer.client.secret")
+	default:
+		m.User, m.TokenAuth = s["sasl.username"], strings.EqualFold(s["sasl.tokenauth"], "true")
+		m.Password, err = s.secret("sasl.password")
+	}
+	return m, err
+}
+
+func (s settings) saslMechanism() (sasl.Mechanism, error) {
+	m, err := s.credentials()
+	switch {
+	case err != nil:
 		return nil, err
+	case m.Mechanism == "OAUTHBEARER" || m.Mechanism == "AWS_MSK_IAM":
+	case m.User == "":
+		return nil, errors.New("sasl.username is required: pass -X sasl.username=NAME and set TROUPE_X_SASL_PASSWORD")
+	case m.TokenAuth && m.Mechanism == "PLAIN":
+		return nil, errors.New("sasl.tokenauth: delegation tokens require SCRAM-SHA-256 or SCRAM-SHA-512")
+	case m.Password == "":
+		return nil, fmt.Errorf("no password for user %q: set TROUPE_X_SASL_PASSWORD or sasl.password.file", m.User)
 	}
-	if pass == "" {
-		return nil, fmt.Errorf("no password for user %q: set TROUPE_X_SASL_PASSWORD or sasl.password.file", user)
-	}
-	switch mechanism {
-	case "PLAIN":
-		return plain.Auth{User: user, Pass: pass}.AsMechanism(), nil
-	case "SCRAM-SHA-256":
-		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha256Mechanism(), nil
-	case "SCRAM-SHA-512":
-		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha512Mechanism(), nil
-	}
-	return nil, fmt.Errorf("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, got %q",
-		mechanism)
+	return source.Mechanism(m, source.Permissions{Unrestricted: true})
 }

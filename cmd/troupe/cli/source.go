@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -49,7 +48,7 @@ func (f *SourceFlags) Resolve() (none metadata.MirrorSource, _ error) {
 	if err := configprovider.ResolveAll(s, os.Environ()); err != nil {
 		return none, fmt.Errorf("source connection settings: %w", err)
 	}
-	if s["sasl.username"] != "" && s["sasl.password"]+s["sasl.password.file"]+s["sasl.oauthbearer.token"] == "" {
+	if s["sasl.username"] != "" && s["sasl.password"]+s["sasl.password.file"] == "" && s.mechanism() != "OAUTHBEARER" {
 		return none, errors.New("the source user has no password: use --source-opt sasl.password.file=PATH")
 	}
 	if _, err := s.clientOptions(""); err != nil {
@@ -58,29 +57,16 @@ func (f *SourceFlags) Resolve() (none metadata.MirrorSource, _ error) {
 	return s.mirrorSource()
 }
 
-func (s settings) mirrorSource() (m metadata.MirrorSource, err error) {
-	read := func(path string) string {
-		if path == "" {
-			return ""
-		}
-		text, readErr := os.ReadFile(path)
-		err = errors.Join(err, readErr)
-		return string(text)
+func (s settings) mirrorSource() (metadata.MirrorSource, error) {
+	m, err := s.credentials()
+	if m.Brokers = splitAddresses(s["bootstrap.servers"]); err != nil || !m.TLS {
+		return m, err
 	}
-	m.Brokers = splitAddresses(s["bootstrap.servers"])
-	switch token := s["sasl.oauthbearer.token"]; {
-	case !s.usesSASL():
-	case token != "":
-		m.Mechanism, m.Password = "OAUTHBEARER", token
-	default:
-		m.Mechanism = strings.ToUpper(cmp.Or(s["sasl.mechanism"], "SCRAM-SHA-512"))
-		m.User, m.TokenAuth = s["sasl.username"], strings.EqualFold(s["sasl.tokenauth"], "true")
-		m.Password, err = s.password()
+	m.SkipVerify = s["enable.ssl.certificate.verification"] == "false"
+	if s["ssl.certificate.location"] == "" {
+		return m, nil
 	}
-	if m.TLS = s.usesTLS(); m.TLS {
-		m.SkipVerify = s["enable.ssl.certificate.verification"] == "false"
-		m.CA, m.Certificate = read(s["ssl.ca.location"]), read(s["ssl.certificate.location"])
-		m.Key = cmp.Or(read(s["ssl.key.location"]), m.Certificate)
-	}
+	certificate, key, err := s.clientKeyPair()
+	m.Certificate, m.Key = string(certificate), string(key)
 	return m, err
 }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"sync"
 	"testing"
 	"time"
@@ -33,15 +34,16 @@ type Issuer struct {
 	t      testing.TB
 	server *httptest.Server
 
-	mu   sync.Mutex
-	keys []*ecdsa.PrivateKey
-	down bool
+	mu       sync.Mutex
+	keys     []*ecdsa.PrivateKey
+	down     bool
+	lifetime time.Duration
 }
 
 // Start starts an issuer with one key and stops it at test cleanup.
 func Start(t testing.TB) *Issuer {
 	t.Helper()
-	i := &Issuer{t: t}
+	i := &Issuer{t: t, lifetime: time.Hour}
 	i.Rotate()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /keys", i.handleKeys)
@@ -82,7 +84,14 @@ func (i *Issuer) SetDown(down bool) {
 	i.down = down
 }
 
-// Token returns a token for user that is valid for one hour.
+// SetLifetime sets the lifetime of new tokens, which defaults to one hour.
+func (i *Issuer) SetLifetime(d time.Duration) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.lifetime = d
+}
+
+// Token returns a token for user.
 func (i *Issuer) Token(user string) string {
 	i.t.Helper()
 	token, err := i.sign(user)
@@ -96,7 +105,7 @@ func keyID(key int) string { return fmt.Sprint("key-", key) }
 
 func (i *Issuer) sign(user string) (string, error) {
 	i.mu.Lock()
-	newest := len(i.keys) - 1
+	newest, lifetime := len(i.keys)-1, i.lifetime
 	key := jose.JSONWebKey{Key: i.keys[newest], KeyID: keyID(newest)}
 	i.mu.Unlock()
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: key}, nil)
@@ -109,7 +118,7 @@ func (i *Issuer) sign(user string) (string, error) {
 		Audience: jwt.Audience{Audience},
 		Subject:  user,
 		IssuedAt: jwt.NewNumericDate(now),
-		Expiry:   jwt.NewNumericDate(now.Add(time.Hour)),
+		Expiry:   jwt.NewNumericDate(now.Add(lifetime)),
 	}).Claims(map[string]any{"scope": "kafka"}).Serialize()
 }
 
@@ -128,14 +137,18 @@ func (i *Issuer) handleKeys(w http.ResponseWriter, _ *http.Request) {
 // handleToken implements the client credentials grant.
 func (i *Issuer) handleToken(w http.ResponseWriter, r *http.Request) {
 	user, secret, ok := r.BasicAuth()
-	if !ok || secret != Secret || r.FormValue("grant_type") != "client_credentials" {
+	// Kafka's clients send the secret verbatim, whereas RFC 6749 requires encoding.
+	if !ok || secret != Secret && secret != url.QueryEscape(Secret) ||
+		r.FormValue("grant_type") != "client_credentials" {
 		http.Error(w, "invalid client credentials", http.StatusUnauthorized)
 		return
 	}
 	token, err := i.sign(user)
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.writeResponse(w, map[string]any{"access_token": token, "token_type": "Bearer", "expires_in": 3600}, err)
+	i.writeResponse(w, map[string]any{
+		"access_token": token, "token_type": "Bearer", "expires_in": int(i.lifetime.Seconds()),
+	}, err)
 }
 
 // writeResponse writes body as JSON, or status 503 on error or during an outage. The caller must

@@ -76,7 +76,7 @@ var renamedProperties = map[string]string{
 // connectionProperties lists the connection properties that are passed through unchanged.
 var connectionProperties = []string{
 	"security.protocol", "sasl.mechanism", "sasl.username", "sasl.password", "sasl.tokenauth", "sasl.oauthbearer.token",
-	"client.id",
+	"client.id", "ssl.key.password",
 	"ssl.ca.location", "ssl.certificate.location", "ssl.key.location", "enable.ssl.certificate.verification",
 }
 
