@@ -398,16 +398,21 @@ func nextOffset(from int64, chunks []logreader.Chunk) int64 {
 // isolationReadCommitted is the wire value of the read_committed isolation level.
 const isolationReadCommitted = 1
 
+// minGapVersion is the first Fetch version that receives an empty batch for a gap at the log end.
+// kafka-go, which uses version 10, rewinds to offset 1 after a response that has only such a batch.
+// Earlier versions instead wait before the gap until a record follows it.
+const minGapVersion = 11
+
 // readChunks reads from v at the request's isolation level. For read_committed, it also returns the
 // aborted transactions that the client must skip.
 func (f *fetchState) readChunks(
 	v *replica.View, offset int64, limits logreader.Limits,
 ) ([]logreader.Chunk, []partition.Aborted, error) {
-	if f.request.IsolationLevel == isolationReadCommitted {
-		return v.ReadCommitted(offset, limits)
+	chunks, aborted, err := v.ReadForConsumer(offset, limits, f.request.IsolationLevel == isolationReadCommitted)
+	if f.request.Version < minGapVersion && logreader.IsGap(chunks) {
+		return nil, nil, nil
 	}
-	chunks, err := v.Read(offset, limits)
-	return chunks, nil, err
+	return chunks, aborted, err
 }
 
 // addToResponse appends a partition result to the response. Incremental responses omit unchanged

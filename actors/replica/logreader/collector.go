@@ -20,6 +20,8 @@ type batchCollector struct {
 	mark         bufpool.Mark
 	chunksAtMark int
 	aliasedBytes int // bytes collected since mark that alias entry buffers
+	// skippedTo is the offset after the last batch that limits.skipEmpty omitted, or 0.
+	skippedTo int64
 }
 
 func (c *batchCollector) remainingBytes() int { return c.limits.MaxBytes - c.bytes }
@@ -78,6 +80,12 @@ func (c *batchCollector) addBatches(all []byte) bool {
 			end = begin
 		case b.BaseOffset() >= c.limits.Upto:
 			more = false
+		case c.limits.skipEmpty && b.Count() == 0:
+			if end > begin {
+				c.out = append(c.out, c.sliceChunk(all, begin, end))
+			}
+			end += len(b)
+			begin, c.next, c.skippedTo = end, b.NextOffset(), b.NextOffset()
 		case !c.canAddBatch(len(b), end > begin):
 			more, c.full = false, true
 		default:
@@ -106,4 +114,13 @@ func (c *batchCollector) sliceChunk(all []byte, begin, end int) Chunk {
 // canAddBatch reports whether a batch of n bytes fits. With MinOne, the first batch always fits.
 func (c *batchCollector) canAddBatch(n int, hasBatches bool) bool {
 	return n <= c.remainingBytes() || c.limits.MinOne && len(c.out) == 0 && !hasBatches
+}
+
+// result returns the collected chunks. If the read found only omitted batches, it returns the last
+// of their offsets as an empty batch.
+func (c *batchCollector) result() []Chunk {
+	if len(c.out) == 0 && !c.full && c.skippedTo > 0 {
+		return []Chunk{Chunk(batch.Empty(c.skippedTo-1, c.skippedTo, 0))}
+	}
+	return c.out
 }

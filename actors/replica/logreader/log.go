@@ -99,6 +99,8 @@ type Limits struct {
 	// Blocks, if set, provides reusable buffers for store reads. Returned chunks are valid until
 	// the arena is released.
 	Blocks *bufpool.Arena
+
+	skipEmpty bool // see ReadForConsumer
 }
 
 // Read returns committed record batches, starting with the batch that contains offset. The result
@@ -125,8 +127,10 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 	}
 	r := &batchCollector{offset: offset, limits: limits}
 	if offset < l.LocalStart() {
-		err := l.readRemote(r)
-		return r.out, l, err
+		if err := l.readRemote(r); err != nil {
+			return nil, l, err
+		}
+		return r.result(), l, nil
 	}
 	at := l.findTailChunk(offset)
 	if m != nil {
@@ -138,7 +142,7 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 				break
 			}
 		}
-		return r.out, l, nil
+		return r.result(), l, nil
 	}
 	if err := l.readStore(offset, r); err != nil {
 		if newest := l.newerLogForRetry(err); newest != nil {
@@ -146,11 +150,11 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 		}
 		return nil, l, l.toKafkaError(err)
 	}
-	if len(r.out) == 0 && !r.full {
+	if len(r.out) == 0 && !r.full && r.skippedTo == 0 {
 		hole, err := l.emptyBatchForGap(offset, limits.Upto)
 		return hole, l, err
 	}
-	return r.out, l, nil
+	return r.result(), l, nil
 }
 
 // emptyBatchForGap returns an empty batch that advances a consumer past offsets removed by
