@@ -100,7 +100,7 @@ func TestConcurrentCompactionsDoNotOvercommit(t *testing.T) {
 }
 
 func TestSpaceReportEncoding(t *testing.T) {
-	want := spaceReport{diskspace.Low, -5, 7}
+	want := spaceReport{diskspace.Low, -5, 7, true}
 	b, err := spaceRPC.Request.Encode(want)
 	if err != nil {
 		t.Fatal(err)

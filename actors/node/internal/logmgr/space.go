@@ -52,6 +52,7 @@ type SpaceMonitor struct {
 	free          atomic.Int64
 	low           nodectx.NodeSet // peers whose disk is low or full
 	full          nodectx.NodeSet // peers whose disk is full
+	noImports     nodectx.NodeSet // nodes, including this one, that cannot receive mirrored records
 	lastBroadcast time.Time       // accessed only by Run
 	logged        diskspace.Level // last level logged; accessed only by Run
 	reservations  reservations
@@ -86,7 +87,9 @@ func (s *SpaceMonitor) Run() { s.nodeCtx.Every(spaceCheckInterval, s.checkAndBro
 func (s *SpaceMonitor) checkAndBroadcast(now time.Time) {
 	before := s.LocalLevel()
 	level := s.refreshLevel()
-	if level != before || now.Sub(s.lastBroadcast) >= spaceResendInterval {
+	hadImportSpace, hasImportSpace := !s.noImports.Has(s.nodeCtx.ID), s.CheckRestoreSpace() == nil
+	s.noImports.Set(s.nodeCtx.ID, !hasImportSpace)
+	if level != before || hasImportSpace != hadImportSpace || now.Sub(s.lastBroadcast) >= spaceResendInterval {
 		s.lastBroadcast = now
 		s.broadcast()
 	}
@@ -176,7 +179,7 @@ func (s *SpaceMonitor) peerNotifications() (all []func()) {
 // NotifyPeer sends the local space report to a peer, for example after it reconnects.
 func (s *SpaceMonitor) NotifyPeer(peer metadata.NodeID) {
 	rpc.Notify(s.nodeCtx, peer, spaceRPC, spaceReport{
-		s.LocalLevel(), s.compactionHeadroom(false), s.reservations.localBytes(),
+		s.LocalLevel(), s.compactionHeadroom(false), s.reservations.localBytes(), s.noImports.Has(s.nodeCtx.ID),
 	})
 }
 
@@ -184,6 +187,7 @@ func (s *SpaceMonitor) NotifyPeer(peer metadata.NodeID) {
 func (s *SpaceMonitor) handleSpaceReport(from metadata.NodeID, w spaceReport) (empty rpc.Empty, err error) {
 	s.low.Set(from, w.level >= diskspace.Low)
 	s.full.Set(from, w.level >= diskspace.Full)
+	s.noImports.Set(from, w.noImports)
 	s.reservations.updatePeer(from, w)
 	return empty, nil
 }
@@ -199,6 +203,10 @@ func (s *SpaceMonitor) IsLow(id metadata.NodeID) bool {
 // HasSpace reports whether the node has enough free space to accept producer and coordinator
 // writes.
 func (s *SpaceMonitor) HasSpace() bool { return s.LocalLevel() == diskspace.OK }
+
+// HasImportSpace reports whether a node can receive mirrored records. They stop at the same margin
+// above the reserve as restored records.
+func (s *SpaceMonitor) HasImportSpace(id metadata.NodeID) bool { return !s.noImports.Has(id) }
 
 // CheckRestoreSpace returns an error if the local disk has too little free space to receive more
 // restored records.

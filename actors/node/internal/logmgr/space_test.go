@@ -107,7 +107,7 @@ func TestSpaceMonitorLogsLevelChanges(t *testing.T) {
 
 func TestCheckRestoreSpaceFailsBeforeDiskIsLow(t *testing.T) {
 	const mib = 1 << 20
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: &failingTransport{}})
 	defer nodeCtx.Stop()
 	for _, tc := range []struct {
 		reserve, capacity, unwritten int64
@@ -130,6 +130,11 @@ func TestCheckRestoreSpaceFailsBeforeDiskIsLow(t *testing.T) {
 		})
 		if err := s.CheckRestoreSpace(); (err != nil) != tc.wantErr || !s.HasSpace() {
 			t.Errorf("%+v: got error %v at level %v", tc, err, s.LocalLevel())
+		}
+		s.checkAndBroadcast(time.Unix(1000, 0))
+		s.handleSpaceReport(2, spaceReport{noImports: tc.wantErr})
+		if s.HasImportSpace(1) == tc.wantErr || s.HasImportSpace(2) == tc.wantErr {
+			t.Errorf("%+v: mirrors do not stop at the same margin", tc)
 		}
 	}
 }
