@@ -77,8 +77,10 @@ func (m *Maintain) stage(c *partitionHandler) {
 		}
 	}
 	policy := m.Policy
-	if c.quiet.observe(c.machine.HighWatermark(), m.Now) > policy.SegmentMS {
-		policy.SegmentBytes = 0 // Unlike Kafka, roll a log that has received no records for segment.ms.
+	// Unlike Kafka, roll a log that has received no records for segment.ms. A mirror must retain the
+	// active segment of its source.
+	if c.quiet.observe(c.machine.HighWatermark(), m.Now) > policy.SegmentMS && !c.machine.ImportState().ReadOnly() {
+		policy.SegmentBytes = 0
 	}
 	t.Compaction, t.CompactionDue = c.machine.PlanCompaction(policy, m.Now)
 	m.Done(t)

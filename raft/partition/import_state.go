@@ -31,7 +31,8 @@ type ImportState struct {
 	Cursor       ImportCursor
 }
 
-// ImportCursor is importer state that survives leader changes. The partition does not interpret it.
+// ImportCursor is importer state that survives leader changes. The partition interprets only
+// SourceStart, Retain and VerifyTo.
 type ImportCursor struct {
 	SourceEpoch int32 // source leader epoch of the latest batch
 	SyncedAt    int64 // last known time without lag, Unix ms
@@ -39,6 +40,17 @@ type ImportCursor struct {
 	// related source offset.
 	Fault       int32
 	FaultOffset int64
+	// SourceStart is the source's log start offset. If Retain is set, local retention must not
+	// delete the records that the source still has.
+	SourceStart int64
+	Retain      bool
+	CaughtUp    bool // the initial copy is complete
+	// VerifyTo, unless it is 0, is the offset below which the importer has yet to compare the
+	// records with the source. Compaction waits for the comparison.
+	VerifyTo int64
+	// Skipped counts the offsets that the source deleted before they were copied, and
+	// [SkippedFrom, SkippedTo) is the latest such range.
+	Skipped, SkippedFrom, SkippedTo int64
 }
 
 // ReadOnly reports whether the partition rejects client records and transaction markers.
@@ -50,15 +62,52 @@ func (s ImportState) Promoted(session uint64) bool { return s.Session == session
 // ImportState returns the applied import state.
 func (p *Partition) ImportState() ImportState { return p.imports }
 
-func (s ImportState) write(w *varintWriter) {
-	w.put(int64(s.Session), int64(s.Phase), s.Base, s.End, s.Aborted, s.LogStart,
-		int64(s.Cursor.SourceEpoch), s.Cursor.SyncedAt, int64(s.Cursor.Fault), s.Cursor.FaultOffset)
+// limitRetention returns the log start offset that retention requires. expired returns that offset
+// for a policy, without regard to imports.
+//
+// Kafka deletes whole segments, which are much larger than local segments. After a promotion,
+// copied records therefore remain for as long as the source's segment could have retained them.
+func (s ImportState) limitRetention(policy Policy, expired func(Policy) int64) int64 {
+	switch to := expired(policy); {
+	case !s.Cursor.Retain || to <= s.Cursor.SourceStart:
+		return to
+	case s.ReadOnly():
+		return s.Cursor.SourceStart
+	case to >= s.End:
+		return to
+	}
+	return max(s.Cursor.SourceStart, expired(policy.withExtraSegment()))
 }
+
+func (s ImportState) write(w *varintWriter) {
+	c, flags := s.Cursor, int64(0)
+	if c.Retain {
+		flags |= cursorRetain
+	}
+	if c.CaughtUp {
+		flags |= cursorCaughtUp
+	}
+	w.put(int64(s.Session), int64(s.Phase), s.Base, s.End, s.Aborted, s.LogStart, flags,
+		int64(c.SourceEpoch), c.SyncedAt, int64(c.Fault), c.FaultOffset, c.SourceStart, c.VerifyTo,
+		c.Skipped, c.SkippedFrom, c.SkippedTo)
+}
+
+// Stored flags of an ImportCursor.
+const (
+	cursorRetain   = 1
+	cursorCaughtUp = 2
+)
 
 func readImportState(r *varintReader) ImportState {
 	s := ImportState{
-		uint64(r.next()), ImportPhase(r.next()), r.next(), r.next(), r.next(), r.next(),
-		ImportCursor{int32(r.next()), r.next(), int32(r.next()), r.next()},
+		Session: uint64(r.next()), Phase: ImportPhase(r.next()), Base: r.next(), End: r.next(), Aborted: r.next(),
+		LogStart: r.next(),
+	}
+	flags := r.next()
+	s.Cursor = ImportCursor{
+		SourceEpoch: int32(r.next()), SyncedAt: r.next(), Fault: int32(r.next()), FaultOffset: r.next(),
+		SourceStart: r.next(), VerifyTo: r.next(), Skipped: r.next(), SkippedFrom: r.next(), SkippedTo: r.next(),
+		Retain: flags&cursorRetain != 0, CaughtUp: flags&cursorCaughtUp != 0,
 	}
 	r.bad = r.bad || s.Phase < NotImporting || s.Phase > Promoting
 	return s
@@ -72,15 +121,15 @@ func (s ImportState) encode(end int64) []byte {
 	return w.b
 }
 
-// parseImport decodes a KindImport entry. The entry may move the log end only if the log never had
-// records.
+// parseImport decodes a KindImport entry. The entry may advance the log end only if it also deletes
+// all records.
 func (e tailEntry) parseImport() (tailEntry, error) {
 	r := &varintReader{b: Payload(e.data)}
 	state, end := readImportState(r), e.header.BaseOffset
 	if r.bad || len(r.b) > 0 {
 		return e, errInvalidEntry
 	}
-	if end != e.next && (e.next != 0 || end < 0 || end > state.LogStart) {
+	if end < e.next || end > max(e.next, state.LogStart) {
 		return e, fmt.Errorf("partition: import entry %d moves the log end offset from %d to %d", e.index, e.next, end)
 	}
 	e.imports, e.next = &state, end
@@ -95,6 +144,10 @@ func (p *Partition) applyImport(e tailEntry) {
 	}
 	if p.imports.ReadOnly() {
 		p.rejected = nil // A leader change records the sequence numbers of staged foreign batches.
+	}
+	if e.next > p.next { // The skipped offsets can contain the markers of the open transactions.
+		clear(p.producers)
+		p.transactions.open = nil
 	}
 	p.imports, p.next = *e.imports, e.next
 	p.trim(p.imports.LogStart)

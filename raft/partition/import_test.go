@@ -3,9 +3,11 @@ package partition
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/remotelog"
 )
 
 // storedAt returns the batch as another log would store it.
@@ -180,4 +182,45 @@ func TestImportIgnoresCompactedTransactions(t *testing.T) {
 	if s.p.LastStable() != 7 || s.p.Producers() != 0 {
 		t.Errorf("last stable offset %d, %d producers", s.p.LastStable(), s.p.Producers())
 	}
+}
+
+func TestImportRestartDiscardsRecordsAndTransactions(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	s.commitImport(ImportRequest{Batches: batchSpec{producer: 1, transactional: true}.storedAt(0)})
+	s.commitImport(ImportRequest{Restart: true, LogStart: 12, Batches: slices.Concat(
+		batchSpec{producer: -1, records: 5}.storedAt(10),
+		batchSpec{producer: 2, transactional: true}.storedAt(15),
+	)})
+	if s.p.Start() != 12 || s.p.HighWatermark() != 16 || s.p.LastStable() != 15 || s.p.OpenTransactions() != 1 {
+		t.Errorf("log range [%d, %d), last stable offset %d", s.p.Start(), s.p.HighWatermark(), s.p.LastStable())
+	}
+	if s.commitImport(ImportRequest{Restart: true, LogStart: 3}); s.p.Start() != 12 || s.p.HighWatermark() != 16 {
+		t.Errorf("a restart below the log end changed the range to [%d, %d)", s.p.Start(), s.p.HighWatermark())
+	}
+}
+
+func TestRetentionSparesRecordsOfTheSource(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	policy := Policy{Delete: true, RetentionMS: 100, RetentionBytes: -1, SegmentMS: 25}
+	for offset := range int64(5) { // Each record fills a local segment.
+		b := batchSpec{producer: -1, time: 10 * (offset + 1), value: strings.Repeat("x", minSegmentBytes)}
+		s.commitImport(ImportRequest{Batches: b.storedAt(offset), Cursor: ImportCursor{Retain: true, SourceStart: 1}})
+	}
+	expect := func(now, want int64) {
+		t.Helper()
+		if got := s.p.RetentionStartOffset(policy, now); got != want {
+			t.Errorf("at time %d: got log start %d, want %d", now, got, want)
+		}
+	}
+	expect(105, 0)
+	expect(1000, 1)
+	remote := s.p.PlanTiering(TierPolicy{}, 1000)
+	remote.Manifest = remotelog.Manifest{{End: 5, MaxTimestamp: 50}}
+	if got, err := remote.RetentionStartOffset(policy, 1000, nil); got != 1 || err != nil {
+		t.Errorf("remote log start %d, %v; want 1", got, err)
+	}
+	s.commitImport(ImportRequest{Promote: true})
+	expect(141, 1) // The source's segment can contain the times 20 to 45.
+	expect(146, 2)
+	expect(151, 5)
 }

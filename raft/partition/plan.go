@@ -14,7 +14,9 @@ func (p *Partition) RetentionStartOffset(policy Policy, now int64) int64 {
 	if !policy.Delete {
 		return p.start
 	}
-	return p.expiredOffset(policy.RetentionMS, policy.RetentionBytes, now, p.next)
+	return max(p.start, p.imports.limitRetention(policy, func(policy Policy) int64 {
+		return p.expiredOffset(policy.RetentionMS, policy.RetentionBytes, now, p.next)
+	}))
 }
 
 // expiredOffset returns the end of the oldest local segments that exceed the age or size limit and
@@ -84,6 +86,9 @@ func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bo
 		Keys:          p.limits.Keys,
 	}
 	if !policy.Compact || len(p.remote.Manifest) > 0 { // Remote segments would retain removed keys.
+		return c, false
+	}
+	if p.imports.ReadOnly() && p.imports.Cursor.VerifyTo > 0 {
 		return c, false
 	}
 	due := p.compaction.tombstones > 0 && c.Tombstones > p.compaction.tombstonesPurgedTo &&

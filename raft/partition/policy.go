@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"math"
 	"slices"
 
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -35,6 +36,17 @@ func PolicyOf(setting func(name string) configdef.Value) Policy {
 		TombstoneMS:    setting("delete.retention.ms").Int(),
 		DirtyRatio:     setting("min.cleanable.dirty.ratio").Float(),
 	}
+}
+
+// withExtraSegment returns the policy with its retention limits raised by one of Kafka's segments.
+func (p Policy) withExtraSegment() Policy {
+	if p.RetentionMS >= 0 {
+		p.RetentionMS += min(p.SegmentMS, math.MaxInt64-p.RetentionMS)
+	}
+	if p.RetentionBytes >= 0 {
+		p.RetentionBytes += min(p.SegmentBytes, math.MaxInt64-p.RetentionBytes)
+	}
+	return p
 }
 
 // exceedsDirtyRatio reports whether the fraction of uncompacted bytes exceeds DirtyRatio.

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"cmp"
+
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 )
@@ -58,6 +60,8 @@ type TierPlan struct {
 	PendingBytes int64
 	// TrimLocalTo is the local start offset that local retention and the committed uploads allow.
 	TrimLocalTo int64
+
+	imports ImportState
 }
 
 // PlanTiering evaluates t at the time now, in Unix milliseconds.
@@ -66,6 +70,7 @@ func (p *Partition) PlanTiering(t TierPolicy, now int64) TierPlan {
 	plan := TierPlan{
 		Manifest: p.remote.Manifest, LogStart: p.start, LocalStart: p.LocalStart(), Cleared: p.remote.Cleared,
 		UploadFrom: from, UploadTo: from, PendingBytes: p.minBytesFrom(from), TrimLocalTo: p.LocalStart(),
+		imports: p.imports,
 	}
 	if !t.Uploads() {
 		return plan
@@ -123,7 +128,16 @@ func (p *Partition) minBytesFrom(offset int64) int64 {
 // RetentionStartOffset returns the log start offset that the retention policy requires, considering
 // only the remote segments. It loads the manifest pages that lead to expired segments and to the
 // first retained segment.
-func (t TierPlan) RetentionStartOffset(policy Policy, now int64, load remotelog.PageLoader) (int64, error) {
+func (t TierPlan) RetentionStartOffset(policy Policy, now int64, load remotelog.PageLoader) (_ int64, err error) {
+	start := t.imports.limitRetention(policy, func(policy Policy) int64 {
+		to, failure := t.expiredOffset(policy, now, load)
+		err = cmp.Or(err, failure)
+		return to
+	})
+	return max(start, t.LogStart), err
+}
+
+func (t TierPlan) expiredOffset(policy Policy, now int64, load remotelog.PageLoader) (int64, error) {
 	start := t.LogStart
 	if !policy.Delete || policy.RetentionMS < 0 && policy.RetentionBytes < 0 {
 		return start, nil

@@ -2,19 +2,19 @@ package partition
 
 // Tags of the optional snapshot sections. Each tag is followed by the section's fields.
 const (
-	importSection = 1
 	remoteSection = 2
+	importSection = 3
 )
 
 // writeSections writes the sections that differ from their zero state, in tag order.
 func (p *Partition) writeSections(w *varintWriter) {
-	if p.imports != (ImportState{}) {
-		w.put(importSection)
-		p.imports.write(w)
-	}
 	if p.remote.Used {
 		w.put(remoteSection)
 		p.remote.write(w)
+	}
+	if p.imports != (ImportState{}) {
+		w.put(importSection)
+		p.imports.write(w)
 	}
 }
 

@@ -16,12 +16,15 @@ type ImportRequest struct {
 	// session makes the partition read-only, and fails while local transactions are open. Requests
 	// of earlier or promoted sessions are rejected.
 	Session uint64
-	// Expected must equal the log end offset if Batches or End is set.
+	// Expected must equal the log end offset if Batches, End or Restart is set.
 	Expected int64
 	// LogStart advances the log start offset, at most to the log end. A log that never had records
 	// begins at LogStart. Its first batch may begin earlier, but only if it is part of the same
 	// request.
 	LogStart int64
+	// Restart treats the log as if it never had records. If it then begins above the log end, all
+	// records and open transactions are discarded.
+	Restart bool
 	// Batches contains concatenated batches that passed CheckStored. It is not modified. Batches
 	// below the log end are skipped, and gaps are filled with empty batches.
 	Batches []byte
@@ -34,7 +37,15 @@ type ImportRequest struct {
 	Promote bool
 }
 
-func (r *ImportRequest) appends() bool { return len(r.Batches) > 0 || r.End > 0 }
+func (r *ImportRequest) appends() bool { return len(r.Batches) > 0 || r.End > 0 || r.Restart }
+
+// firstOffset returns the offset at which an empty log begins.
+func (r *ImportRequest) firstOffset() int64 {
+	if first, _, ok := batch.Next(r.Batches); ok {
+		return min(r.LogStart, first.BaseOffset())
+	}
+	return r.LogStart
+}
 
 const (
 	// maxFillerOffsets limits the range of one empty batch, so that clients can count its offsets
@@ -100,11 +111,8 @@ func (p *Partition) stageImportedBatches(r ImportRequest, state ImportState) *pr
 		return ErrImportConflict
 	}
 	from := s.next
-	if from == 0 {
-		from = r.LogStart
-		if first, _, ok := batch.Next(r.Batches); ok {
-			from = min(from, first.BaseOffset())
-		}
+	if from == 0 || r.Restart {
+		from = max(from, r.firstOffset())
 	}
 	end, err := p.validateImport(r, from)
 	if err != nil {
@@ -154,7 +162,7 @@ func (p *Partition) validateImport(r ImportRequest, from int64) (end int64, _ *p
 				MaxProducers, end)
 		}
 	}
-	if end = max(end, r.End); from < 0 || end > batch.MaxOffset || end-from > maxImportOffsets {
+	if end = max(end, r.End); r.firstOffset() < 0 || end > batch.MaxOffset || end-from > maxImportOffsets {
 		return 0, protocol.Errorf(kerr.CorruptMessage, "cannot import offsets %d to %d: out of range", from, end)
 	}
 	return end, nil
