@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -27,6 +28,8 @@ type Admin interface {
 	SetPaused(ctx context.Context, name string, paused bool) error
 	// Attach makes an existing topic a read-only part of the mirror.
 	Attach(ctx context.Context, name string, a Attachment) error
+	// Recopy deletes the local records of a partition and copies it again.
+	Recopy(ctx context.Context, name, topic string, partition int32) error
 	// Promote makes the mirror's topics writable, unless the result has Blockers. It is idempotent.
 	Promote(ctx context.Context, name string, o PromoteOptions) (Status, error)
 	// Delete removes a mirror that has no read-only topics.
@@ -55,6 +58,13 @@ type Attachment struct {
 	DryRun    bool
 }
 
+const (
+	// maxClockSkew allows for a start time that comes from the client's clock.
+	maxClockSkew = time.Minute
+	// recopyTermGap allows for elections in a partition until its replicas are deleted.
+	recopyTermGap = 1024
+)
+
 var _ Admin = (*Service)(nil)
 
 func invalidf(format string, args ...any) error {
@@ -75,7 +85,7 @@ func (s *Service) find(name string) (*metadata.Image, *metadata.Mirror, error) {
 }
 
 func (s *Service) alter(ctx context.Context, m *metadata.Mirror, c metadata.AlterMirror) error {
-	c.Name, c.ID = m.Name, m.ID
+	c.Name, c.ID, c.Recopies = m.Name, m.ID, m.Recopies
 	return s.options.Metadata.Commit(ctx, metadata.Command{AlterMirror: &c})
 }
 
@@ -102,7 +112,7 @@ func (s *Service) Create(ctx context.Context, name string, d Definition) error {
 	if d.Source == nil || d.Options == nil {
 		return invalidf("a mirror requires a source and options")
 	}
-	if err := checkOptions(*d.Options); err != nil {
+	if err := cmp.Or(checkOptions(*d.Options), s.checkOverrides(*d.Options)); err != nil {
 		return err
 	}
 	layout, err := s.probe(ctx, *d.Source, d.SourceClusterID)
@@ -163,7 +173,7 @@ func (s *Service) probe(
 func (s *Service) Update(ctx context.Context, name string, d Definition) error {
 	_, m, err := s.find(name)
 	if err == nil && d.Options != nil {
-		err = checkOptions(*d.Options)
+		err = cmp.Or(checkOptions(*d.Options), s.checkOverrides(*d.Options))
 	}
 	if err == nil && d.Source != nil {
 		_, err = s.probe(ctx, *d.Source, m.SourceClusterID)
@@ -224,6 +234,36 @@ func (s *Service) Attach(ctx context.Context, name string, a Attachment) error {
 			t.Name)
 	}
 	return s.alter(ctx, m, metadata.AlterMirror{Attach: attach})
+}
+
+// Recopy implements Admin. It requires the source partition, so that it does not delete the only copy.
+func (s *Service) Recopy(ctx context.Context, name, topic string, partition int32) error {
+	image, m, err := s.find(name)
+	if err != nil {
+		return err
+	}
+	key, partitions := source.Key{Topic: topic, Index: partition}, s.collectStatus(ctx, image, m).Partitions
+	at := slices.IndexFunc(partitions, func(p PartitionStatus) bool { return p.Key() == key })
+	switch {
+	case at < 0:
+		return invalidf("mirror %q has no partition %s: see `troupe mirror status %s`", name, key, name)
+	case m.State.CutOver() || partitions[at].State == Promoted:
+		return invalidf("%s is promoted and cannot be recopied", key)
+	case partitions[at].State == Unavailable:
+		return invalidf("%s has no leader: restart its nodes, or delete the topic to copy it again", key)
+	}
+	layout, err := s.probe(ctx, m.Source, m.SourceClusterID, topic)
+	if err != nil {
+		return err
+	}
+	_, err = layout.Locate(key)
+	if err = cmp.Or(checkTopic(image.Topics[topic], layout), err); err != nil {
+		return invalidf("cannot recopy %s: %s", key, describe(err))
+	}
+	return s.alter(ctx, m, metadata.AlterMirror{Recopy: &metadata.RecopyPartition{
+		RaftGroup: image.Partition(topic, partition).RaftGroup,
+		FirstTerm: uint64(partitions[at].Epoch) + recopyTermGap,
+	}})
 }
 
 // Delete implements Admin.

@@ -16,6 +16,8 @@
 //   - service.go: starts and stops workers
 //   - worker.go, tasks.go: the actor, and its scheduling of partitions
 //   - fetcher.go, progress.go, partition.go: fetches and imports
+//   - gaps.go, verifier.go: detection of tombstones and markers that the source removed
+//   - overrides.go: settings in which the destination differs from the source
 //   - faults.go: conditions that stop a partition
 //   - syncer.go, offsets.go: topics, settings and group offsets
 //   - acls.go: ACLs, which must precede the data that they protect
@@ -27,6 +29,7 @@
 // Replicated state belongs to the deterministic state machines:
 //
 //   - raft/metadata/mirrors.go, raft/metadata/writable.go: definitions and read-only topics
+//   - raft/metadata/mirror_recopy.go: replacement of a partition
 //   - raft/partition/stage_import.go, raft/partition/import_state.go: imports, also used by restores
 //   - actors/replica/import.go: the replica message for an import
 //   - protocol/group/offsets/mirror.go: copied offsets in the group coordinator

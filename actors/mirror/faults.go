@@ -13,13 +13,13 @@ import (
 // Codes of permanent faults. They are stored in the partition log, because the evidence can
 // disappear from the source.
 const (
-	faultTruncated = 1 // the offset is the end of the common prefix
-	faultOvertaken = 2 // the offset is the source's log start
-	faultCompacted = 3
-	faultDeleted   = 4 // only for sources without topic IDs
+	faultTruncated    = 1 // the offset is the end of the common prefix
+	faultStaleKey     = 2 // the offset is that of a record whose tombstone was missed
+	faultMissedMarker = 3 // the offset is the start of the open transaction
+	faultDeleted      = 4 // only for sources without topic IDs
 )
 
-const recopyRemedy = "delete the mirror topic to copy it again, or fail over to retain its records"
+const recopyRemedy = "run `troupe mirror recopy`, or fail over to retain the copied records"
 
 // stopError is a condition that requires operator action. Its text includes the remedy.
 type stopError string
@@ -30,7 +30,8 @@ func stopf(format string, args ...any) error { return stopError(fmt.Sprintf(form
 
 var (
 	errDeleted   = stopError("the source topic was deleted: delete the mirror topic, or fail over to retain it")
-	errRecreated = stopError("the source topic was deleted and recreated: " + recopyRemedy)
+	errRecreated = stopError("the source topic was deleted and recreated: " +
+		"delete the mirror topic to copy it again, or fail over to retain its records")
 )
 
 // permanentFault returns the condition, if any, that prevents the partition from ever continuing.
@@ -49,11 +50,12 @@ func (l localPartition) permanentFault(m *metadata.Mirror) error {
 	case faultTruncated:
 		return stopf("the source was truncated to offset %d or earlier, and the mirror ends at %d: %s",
 			at, end, recopyRemedy)
-	case faultOvertaken:
-		return stopf("the source deleted offsets %d to %d before they were copied: %s", end, at-1, recopyRemedy)
-	case faultCompacted:
-		return stopf("the lag exceeded delete.retention.ms, so compaction may have removed tombstones or transaction "+
-			"markers after offset %d: increase that setting on the source, then %s", end, recopyRemedy)
+	case faultStaleKey:
+		return stopf("the lag exceeded delete.retention.ms, and the source has deleted the key of offset %d: %s",
+			at, recopyRemedy)
+	case faultMissedMarker:
+		return stopf("the lag exceeded delete.retention.ms, and the source may have removed the marker of the "+
+			"transaction at offset %d: %s", at, recopyRemedy)
 	}
 	return errDeleted
 }

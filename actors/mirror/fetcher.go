@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -43,6 +44,8 @@ type fetcher struct {
 	// round is the context of the latest round. It ends after the fetched batches are committed.
 	round    atomic.Pointer[context.Context]
 	reserved atomic.Int64 // bytes of the node's budget
+	// probing exempts a small fetch from the budget, because the round already holds a part of it.
+	probing atomic.Bool
 
 	busy   bool      // owned by the worker
 	usedAt time.Time // start of the latest round; owned by the worker
@@ -52,7 +55,7 @@ type fetcher struct {
 // tasks.
 func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	f.lastBytes = 0
-	if tasks = f.validate(ctx, tasks); len(tasks) == 0 {
+	if tasks = f.locate(ctx, f.validate(ctx, tasks)); len(tasks) == 0 {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -61,13 +64,18 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	f.round.Store(&ctx)
 
 	positions, started := make([]source.Position, len(tasks)), f.node.Now()
+	options := f.fetchOptions()
 	for i, t := range tasks {
 		positions[i] = source.Position{Partition: t.leader, Offset: t.fetchOffset()}
+		if t.caughtUp = false; t.verifier != nil {
+			options.MaxWait = 0 // The comparison advances once per round.
+		}
 	}
 	var outOfRange []*task
 	var commits []func()
-	results := f.client.Fetch(ctx, positions, f.fetchOptions())
+	results := f.client.Fetch(ctx, positions, options)
 	now := f.node.Now()
+	f.readTombstoneRetention(ctx, tasks, results, now)
 	aclErr := f.approve(ctx, tasks, results, now)
 	for i, result := range results {
 		switch t := tasks[i]; {
@@ -81,10 +89,8 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 			t.fail(aclErr)
 		default:
 			f.lastBytes += len(result.Batches)
-			if request, needed := t.planImport(result, f.mirror.Options.FollowLogStart, now.UnixMilli()); needed {
-				commits = append(commits, func() { f.commitFetched(ctx, t, request, result, now) })
-			} else {
-				t.advance(result, now)
+			if commit := f.prepareCommit(ctx, t, result, now); commit != nil {
+				commits = append(commits, commit)
 			}
 		}
 	}
@@ -92,9 +98,45 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 		commits = append(commits, func() { f.resolveOutOfRange(ctx, outOfRange) })
 	}
 	actors.RunConcurrently(f.node, commits...)
-	if f.lastBytes == 0 {
+	f.releaseMemory()
+	if f.verifyOnce(ctx, tasks); f.lastBytes == 0 {
 		f.sleep(ctx, minIdleRound-f.node.Now().Sub(started))
 	}
+}
+
+// prepareCommit returns the function that commits a successful fetch, or nil if none is needed.
+func (f *fetcher) prepareCommit(ctx context.Context, t *task, result source.Fetched, now time.Time) func() {
+	if len(result.Batches) > 0 {
+		if err := f.checkSpace(t); err != nil {
+			t.fail(err)
+			// The log start still advances, which can free space.
+			result.Batches, result.Next, t.sourceEnd = nil, t.fetchOffset(), result.HighWatermark
+		}
+	}
+	request, needed := t.planImport(result, f.mirror.Options, now.UnixMilli())
+	if err := f.guardGaps(ctx, t, &request, now); err != nil {
+		t.fail(err)
+		return nil
+	}
+	if needed {
+		return func() { f.commitFetched(ctx, t, request, result, now) }
+	}
+	if !t.failed {
+		t.advance(result, now)
+	}
+	return nil
+}
+
+// checkSpace returns an error if the disk of any replica is close to its reserve, at which the node
+// would reject writes to all topics.
+func (f *fetcher) checkSpace(t *task) error {
+	for _, id := range t.topic.Partitions[t.key.Index].Nodes() {
+		if !f.options.HasSpace(id) && (id == f.node.ID || f.node.Alive(id)) {
+			return fmt.Errorf("copying waits because node %d is close to its disk reserve: add or free disk space, "+
+				"or enable tiered storage with `troupe mirror update --topic-config`", id)
+		}
+	}
+	return nil
 }
 
 // approve waits for the source's ACLs if any result requires it. After an error, no batch may be
@@ -132,6 +174,9 @@ func (f *fetcher) reserveMemory(bytes int) error {
 		return stopf("a source broker returned %d bytes, but batches are limited to %d: find the batch with `troupe "+
 			"mirror check --scan`, then increase --memory, or exclude its topic and delete the copy", bytes, limit)
 	}
+	if f.probing.Load() {
+		return nil
+	}
 	round, reserved := *f.round.Load(), int64(min(bytes, f.memoryBytes))
 	if err := f.memory.Acquire(round, reserved); err != nil {
 		return err
@@ -152,7 +197,12 @@ func (f *fetcher) commitFetched(
 		t.fail(stopf("the source log does not continue the mirror (%v): %s", err, recopyRemedy))
 	case err != nil:
 		t.fail(fmt.Errorf("append to the local log: %w", err))
-	case request.Cursor.Fault == 0:
+	case request.Cursor.Fault == 0 && !t.failed:
+		if c := request.Cursor; request.Restart {
+			f.node.Log.Warn("the source deleted records before they were mirrored; continuing at its log start",
+				"event", "mirror.skipped", "mirror", f.mirror.Name, "topic", t.key.Topic, "partition", t.key.Index,
+				"from", c.SkippedFrom, "to", c.SkippedTo)
+		}
 		f.observed.bytes.Add(int64(len(request.Batches)))
 		t.advance(result, now)
 	}
@@ -188,13 +238,44 @@ func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
 	return valid
 }
 
-// resolveOutOfRange finds the starting offset of new partitions, and stops partitions whose
-// position no longer exists.
-func (f *fetcher) resolveOutOfRange(ctx context.Context, tasks []*task) {
+// locate finds the mirror's start time in new partitions, and returns the tasks that may fetch.
+func (f *fetcher) locate(ctx context.Context, tasks []*task) []*task {
+	startTime := f.mirror.Options.StartTimeMS
+	var unlocated []*task
+	for _, t := range tasks {
+		// Any record of a compacted topic can be the current value of its key.
+		if startTime > 0 && !t.located && !t.hasStarted() && !t.topic.Settings().Policy.Compact {
+			unlocated = append(unlocated, t)
+		}
+	}
+	if len(unlocated) == 0 {
+		return tasks
+	}
+	// The log end is read first, so that no record after the start time precedes it.
+	ends := f.client.ListOffsets(ctx, leadersOf(unlocated), source.HighWatermark)
+	found := f.client.ListOffsets(ctx, leadersOf(unlocated), source.AtTime(startTime))
+	for _, t := range unlocated {
+		if err := errors.Join(ends[t.key].Err, found[t.key].Err); err != nil {
+			t.fail(fmt.Errorf("look up the start time on %s: %w", t.leader.Address, err))
+		} else if t.startAt, t.located = found[t.key].Offset, true; t.startAt < 0 {
+			t.startAt = ends[t.key].Offset
+		}
+	}
+	return slices.DeleteFunc(tasks, func(t *task) bool { return t.failed })
+}
+
+func leadersOf(tasks []*task) []source.Partition {
 	partitions := make([]source.Partition, len(tasks))
 	for i, t := range tasks {
 		partitions[i] = t.leader
 	}
+	return partitions
+}
+
+// resolveOutOfRange finds the starting offset of partitions that are new or were overtaken by the
+// source's retention, and stops partitions that cannot continue.
+func (f *fetcher) resolveOutOfRange(ctx context.Context, tasks []*task) {
+	partitions := leadersOf(tasks)
 	starts := f.client.ListOffsets(ctx, partitions, source.LogStart)
 	ends := f.client.ListOffsets(ctx, partitions, source.HighWatermark)
 	for _, t := range tasks {
@@ -204,13 +285,15 @@ func (f *fetcher) resolveOutOfRange(ctx context.Context, tasks []*task) {
 			continue
 		}
 		switch t.sourceEnd = end.Offset; {
-		case !t.hasPosition() && t.startAt != start.Offset:
+		case start.Offset > t.fetchOffset() && t.mayRestart(f.mirror.Options):
 			t.startAt = start.Offset
 		case start.Offset > t.fetchOffset():
-			f.stop(ctx, t, faultOvertaken, start.Offset)
+			t.fail(stopf("the source deleted offsets %d to %d before they were copied, and continuing would delete "+
+				"the earlier records: %s", t.position(), start.Offset-1, recopyRemedy))
 		case end.Offset < t.view.HighWatermark:
 			f.stop(ctx, t, faultTruncated, end.Offset)
 		default:
+			t.startAt, t.located = 0, false
 			t.fail(kerr.OffsetOutOfRange)
 		}
 	}

@@ -17,6 +17,8 @@ import (
 
 const testNow = 1_000_000_000
 
+var following, archiving = metadata.MirrorOptions{FollowLogStart: true}, metadata.MirrorOptions{}
+
 // newTask returns a task whose log ends at end. Unless end is 0, it had no lag at testNow.
 func newTask(end int64, cleanupPolicy string) *task {
 	t := &task{}
@@ -39,11 +41,11 @@ func fetchedAt(offset int64) source.Fetched {
 func TestPlanImportChoosesStartingOffset(t *testing.T) {
 	task := newTask(0, "delete")
 	task.startAt = 50
-	if _, needed := task.planImport(source.Fetched{Next: 50, HighWatermark: 60}, true, testNow); needed {
+	if _, needed := task.planImport(source.Fetched{Next: 50, HighWatermark: 60}, following, testNow); needed {
 		t.Error("set the position before receiving the first batch")
 	}
 	for epoch, f := range map[int32]source.Fetched{-1: {Next: 50, HighWatermark: 50}, 7: fetchedAt(50)} {
-		if r, needed := task.planImport(f, false, testNow); !needed || r.LogStart != 50 ||
+		if r, needed := task.planImport(f, archiving, testNow); !needed || r.LogStart != 50 ||
 			r.Cursor.SourceEpoch != epoch {
 			t.Errorf("got %+v, %t; want log start 50 and epoch %d", r, needed, epoch)
 		}
@@ -59,38 +61,40 @@ func TestPlanImportChoosesStartingOffset(t *testing.T) {
 func TestPlanImportFollowsLogStartWhileIdle(t *testing.T) {
 	for start, want := range map[int64]int64{4: 4, 99: 10} {
 		idle := source.Fetched{Next: 10, HighWatermark: 10, LogStart: start}
-		if r, needed := newTask(10, "delete").planImport(idle, true, testNow); !needed || r.LogStart != want {
+		if r, needed := newTask(10, "delete").planImport(idle, following, testNow); !needed || r.LogStart != want {
 			t.Errorf("source start %d: got %+v, %t", start, r, needed)
 		}
-		if _, needed := newTask(10, "delete").planImport(idle, false, testNow); needed {
-			t.Error("a deletion was propagated by default")
+		r, _ := newTask(10, "delete").planImport(idle, archiving, testNow)
+		if r.LogStart != 0 || !r.Cursor.Retain || r.Cursor.SourceStart != start {
+			t.Errorf("source start %d without following it: got %+v", start, r)
+		}
+		longer := metadata.MirrorOptions{FollowLogStart: true, TopicConfigs: map[string]string{"retention.ms": "-1"}}
+		if r, _ := newTask(10, "delete").planImport(idle, longer, testNow); r.LogStart != 0 || r.Cursor.Retain {
+			t.Errorf("source start %d with overridden retention: got %+v", start, r)
 		}
 	}
 }
 
-func TestPlanImportDetectsMissedTombstones(t *testing.T) {
-	const late = testNow + 2*86_400_000
+func TestMayMissDeletions(t *testing.T) {
+	const day = 86_400_000
 	for _, c := range []struct {
-		policy      string
-		offset, now int64
-		fault       int32
-	}{
-		{"compact", 12, late, faultCompacted},
-		{"compact", 10, late, 0}, {"compact", 12, testNow, 0}, {"delete", 12, late, 0},
-	} {
-		if r, _ := newTask(10, c.policy).planImport(fetchedAt(c.offset), false, c.now); r.Cursor.Fault != c.fault {
-			t.Errorf("%+v: got fault %d", c, r.Cursor.Fault)
+		sourceMS, lagMS int64
+		want            bool
+	}{{day, 60_000, false}, {day, day, true}, {1000, 19_000, true}, {0, 0, true}, {30 * day, day, true}} {
+		task := newTask(10, "compact")
+		if task.tombstoneMS = c.sourceMS; task.mayMissDeletions(testNow+c.lagMS) != c.want {
+			t.Errorf("%+v: got %t", c, !c.want)
 		}
 	}
 }
 
-func TestPlanImportDetectsTombstonesMissedBeforeFailback(t *testing.T) {
-	for now, want := range map[int64]int32{testNow: 0, testNow + 2*86_400_000: faultCompacted} {
+func TestTombstonesMayBeMissedBeforeFailback(t *testing.T) {
+	for now, want := range map[int64]bool{testNow: false, testNow + 2*86_400_000: true} {
 		task := newTask(0, "compact")
-		task.view.HighWatermark, task.view.Import.Base = 10, 10
+		task.view.HighWatermark, task.view.Import.Base, task.tombstoneMS = 10, 10, 86_400_000
 		task.view.SetSource(logreader.Source{MaxTimestamp: testNow})
-		if r, _ := task.planImport(fetchedAt(12), false, now); r.Cursor.Fault != want {
-			t.Errorf("at %d: got fault %d, want %d", now, r.Cursor.Fault, want)
+		if task.planImport(fetchedAt(12), archiving, now); task.mayMissDeletions(now) != want {
+			t.Errorf("at %d: got %t", now, !want)
 		}
 	}
 }
@@ -143,6 +147,7 @@ func TestCheckDrained(t *testing.T) {
 		"growing":     {PartitionStatus{State: Copying, End: 5}, 4},
 		"lagging":     {PartitionStatus{State: Copying, End: 4}, 5},
 		"transaction": {PartitionStatus{State: Copying, End: 5, Transactions: 1}, 5},
+		"verifying":   {PartitionStatus{State: Copying, End: 5, Verifying: true}, 5},
 		"outdated":    {PartitionStatus{State: Copying, End: 5, LagSeconds: 2}, 5},
 		"unvalidated": {PartitionStatus{State: Starting, End: 5}, 5},
 	} {

@@ -13,9 +13,6 @@ import (
 const (
 	// cursorIntervalMS is the interval at which an active partition persists its progress.syncedAt.
 	cursorIntervalMS = 15_000
-	// minTombstoneMS is the lag that is tolerated regardless of delete.retention.ms, which may be
-	// 0.
-	minTombstoneMS = 60_000
 )
 
 // progress compares a partition with its source. Times are in Unix milliseconds.
@@ -48,7 +45,7 @@ func (o *observations) progressOf(m *metadata.Mirror, l localPartition) progress
 // advance records that all batches of a fetch are committed.
 func (t *task) advance(f source.Fetched, now time.Time) {
 	t.err, t.backoff, t.sourceEnd = nil, 0, max(f.HighWatermark, f.Next)
-	if len(f.Batches) > 0 {
+	if t.caughtUp = f.Next >= f.HighWatermark; len(f.Batches) > 0 {
 		t.receivedAt = now
 	}
 	if f.Next >= t.target {
@@ -59,18 +56,26 @@ func (t *task) advance(f source.Fetched, now time.Time) {
 	}
 }
 
-// hasPosition reports whether the local log end corresponds to a source offset. Until then, the
-// copy may start at any offset.
-func (t *task) hasPosition() bool {
+// hasStarted reports whether the local log end corresponds to a source offset.
+func (t *task) hasStarted() bool {
 	return t.view.HighWatermark > 0 || t.view.Import.Cursor.SyncedAt != 0
 }
 
-func (t *task) fetchOffset() int64 {
-	if t.hasPosition() {
-		// The log start is higher if a leader change interrupted the first request.
-		return max(t.view.HighWatermark, t.view.Import.LogStart)
-	}
-	return t.startAt
+// position returns the next offset of the local log. The log start is higher than the log end if a
+// leader change interrupted the first request.
+func (t *task) position() int64 { return max(t.view.HighWatermark, t.view.Import.LogStart) }
+
+// hasPosition reports whether the copy continues the local log. Otherwise, it starts or restarts at
+// startAt.
+func (t *task) hasPosition() bool { return t.hasStarted() && t.startAt <= t.position() }
+
+func (t *task) fetchOffset() int64 { return max(t.startAt, t.position()) }
+
+// mayRestart reports whether the local records may be discarded after the source has deleted them
+// and their successors. Retaining them would leave a gap that can hide tombstones and markers.
+func (t *task) mayRestart(o metadata.MirrorOptions) bool {
+	initialCopy := !t.view.Import.Cursor.CaughtUp && t.view.Import.Base == 0
+	return followsLogStart(o) || initialCopy || t.view.LogStart == t.view.HighWatermark
 }
 
 // cursor returns the persisted cursor. Its epoch is -1 if no batch has been copied.
@@ -91,37 +96,46 @@ func (t *task) faultRequest(fault int32, offset int64) partition.ImportRequest {
 
 // planImport converts a successful fetch to a request. needed is false if the request would change
 // nothing.
-func (t *task) planImport(f source.Fetched, followLogStart bool, now int64) (r partition.ImportRequest, needed bool) {
+func (t *task) planImport(
+	f source.Fetched, o metadata.MirrorOptions, now int64,
+) (r partition.ImportRequest, needed bool) {
 	r = t.newRequest()
 	r.Batches = f.Batches
-	switch {
+	switch c := &r.Cursor; {
 	case !t.hasPosition() && len(f.Batches) == 0 && f.Next < f.HighWatermark:
 		return r, false // The first batch may begin below the log start, so it must determine the position.
-	case !t.hasPosition():
+	case !t.hasStarted():
 		r.LogStart = t.startAt
-	case followLogStart:
+	case !t.hasPosition():
+		r.LogStart, r.Restart, c.SourceEpoch, c.VerifyTo = t.startAt, true, -1, 0
+		c.Skipped, c.SkippedFrom, c.SkippedTo = c.Skipped+t.startAt-t.position(), t.position(), t.startAt
+		t.syncedAt = now
+	case followsLogStart(o):
 		r.LogStart = max(0, min(f.LogStart, t.view.HighWatermark))
 	}
+	r.Cursor.SourceStart, r.Cursor.Retain = max(0, f.LogStart), !overridesRetention(o)
+	r.Cursor.CaughtUp = r.Cursor.CaughtUp || f.Next >= f.HighWatermark
+	if len(f.Batches) > 0 {
+		r.Cursor.SourceEpoch, _ = summarize(f.Batches, t.fetchOffset())
+	}
+	r.Cursor.SyncedAt = t.syncedAtToPersist(len(f.Batches) > 0, now)
+	return r, len(r.Batches) > 0 || r.Cursor != t.cursor() || r.LogStart > t.view.LogStart
+}
+
+// syncedAtToPersist returns the cursor's time, which changes at intervals to avoid an entry for each
+// fetch. The next leader of an idle compacted partition needs it for mayMissDeletions.
+func (t *task) syncedAtToPersist(active bool, now int64) int64 {
 	policy := t.topic.Settings().Policy
 	if t.syncedAt == 0 && policy.Compact && t.view.Import.Base > 0 {
 		// An attached log has lagged since the cutover, which followed its latest record.
 		t.syncedAt = max(1, min(now, t.view.Source().MaxTimestamp))
 	}
-	syncedAt := cmp.Or(t.syncedAt, now)
-	horizon := max(policy.TombstoneMS, minTombstoneMS)
-	age := syncedAt - r.Cursor.SyncedAt
-	refresh := policy.Compact && age > horizon/4 // The next leader needs a recent time for the check below.
-	if len(f.Batches) > 0 {
-		epoch, hasGaps := summarize(f.Batches, t.fetchOffset())
-		if hasGaps && policy.Compact && t.view.HighWatermark > t.view.LogStart && now-syncedAt > horizon {
-			return t.faultRequest(faultCompacted, 0), true
-		}
-		r.Cursor.SourceEpoch, refresh = epoch, age > cursorIntervalMS
+	syncedAt, stored := cmp.Or(t.syncedAt, now), t.cursor().SyncedAt
+	age := syncedAt - stored
+	if stored == 0 || age > cursorIntervalMS && (active || policy.Compact && age > policy.TombstoneMS/4) {
+		return syncedAt
 	}
-	if refresh || r.Cursor.SyncedAt == 0 {
-		r.Cursor.SyncedAt = syncedAt
-	}
-	return r, len(r.Batches) > 0 || r.Cursor != t.cursor() || r.LogStart > t.view.LogStart
+	return stored
 }
 
 // summarize returns the leader epoch of the last batch, and whether any offset from next onward

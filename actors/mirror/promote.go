@@ -166,6 +166,8 @@ func checkDrained(p PartitionStatus, before, after source.Offsets, elapsed time.
 		return errors.New("the source is still receiving writes: stop its producers")
 	case end.Offset != p.End:
 		return fmt.Errorf("the mirror ends at offset %d and the source at %d", p.End, end.Offset)
+	case p.Verifying:
+		return errors.New("the copy may have missed tombstones and is being compared with the source: retry later")
 	case p.Transactions > 0:
 		return fmt.Errorf("%d transactions are open: wait for them to end, or abort them on the source", p.Transactions)
 	case p.LagSeconds > elapsed.Seconds():

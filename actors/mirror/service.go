@@ -42,6 +42,8 @@ type Options struct {
 	Dial     source.Dialer
 	// LeadersChanged fires after a local replica becomes a leader, and when a new leader is announced.
 	LeadersChanged *nodectx.Signal
+	// HasSpace reports whether a node's disk can receive mirrored records.
+	HasSpace func(metadata.NodeID) bool
 	// MemoryBytes is the budget for fetch responses. 0 selects the default.
 	MemoryBytes int64
 }

@@ -34,7 +34,7 @@ type Summary struct {
 
 	PartitionCount int     `json:"partition_count"`
 	Failing        int     `json:"failing"`     // retrying, stopped or unavailable partitions
-	Lag            int64   `json:"lag"`         // sum of the known lags
+	Lag            int64   `json:"lag"`         // sum of the known lags; -1 without partitions
 	LagUnknown     int     `json:"lag_unknown"` // partitions whose lag is unknown
 	LagSeconds     float64 `json:"lag_seconds"` // maximum of all partitions
 }
@@ -76,6 +76,13 @@ type PartitionStatus struct {
 	LagSeconds float64 `json:"lag_seconds"`
 	// Diverged is set if records below End may differ from the source.
 	Diverged bool `json:"diverged,omitempty" table:"-"`
+	// Skipped counts the offsets that the source deleted before they were copied, and
+	// [SkippedFrom, SkippedTo) is the latest such range.
+	Skipped     int64 `json:"skipped,omitempty" table:"-"`
+	SkippedFrom int64 `json:"skipped_from,omitempty" table:"-"`
+	SkippedTo   int64 `json:"skipped_to,omitempty" table:"-"`
+	// Verifying is set until a comparison shows that the copy has missed no tombstone.
+	Verifying bool `json:"verifying,omitempty" table:"-"`
 	// Transactions counts the open transactions or, after promotion, the transactions that it
 	// aborted. Aborted lists the latter until retention or compaction removes them.
 	Transactions int64                `json:"transactions" table:"-"`
@@ -139,7 +146,10 @@ func (l localPartition) status(m *metadata.Mirror, p progress, now int64) Partit
 		Topic: l.key.Topic, Partition: l.key.Index, Epoch: l.view.Epoch, State: Starting,
 		End: l.importedEnd(m), SourceEnd: p.sourceEnd, Transactions: int64(l.view.OpenTransactions),
 		LagSeconds: float64(max(0, now-cmp.Or(p.syncedAt, m.Created))) / 1000,
-		Diverged:   fault != nil && state.Cursor.Fault != faultOvertaken,
+		Diverged:   fault != nil,
+	}
+	if c := state.Cursor; state.Session == m.ID {
+		s.Skipped, s.SkippedFrom, s.SkippedTo, s.Verifying = c.Skipped, c.SkippedFrom, c.SkippedTo, c.VerifyTo > 0
 	}
 	switch {
 	case state.Session != m.ID:
@@ -211,6 +221,9 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 			status.Partitions = append(status.Partitions, p)
 			status.add(p)
 		}
+	}
+	if status.PartitionCount == 0 {
+		status.Lag = -1
 	}
 	return status
 }

@@ -119,11 +119,7 @@ func (s *syncer) syncTopic(ctx context.Context, name string, settings source.Set
 	case s.dryRun:
 		return nil
 	case t == nil:
-		_, err := topicadmin.Create(ctx, s.options.Topics, topicadmin.NewTopic{
-			Name: name, Partitions: len(from.Partitions), Replicas: -1,
-			Configs: s.changedSettings(&metadata.Topic{}, settings),
-			Mirror:  &metadata.TopicMirror{Name: s.mirror.Name, SourceID: from.ID},
-		})
+		_, err := topicadmin.Create(ctx, s.options.Topics, s.newTopic(name, from, settings))
 		return err
 	case len(t.Partitions) < len(from.Partitions):
 		err := topicadmin.AddPartitions(ctx, s.options.Topics, t, len(from.Partitions), nil, nil, false)
@@ -137,10 +133,11 @@ func (s *syncer) syncTopic(ctx context.Context, name string, settings source.Set
 	return nil
 }
 
-// changedSettings returns the overrides that give t the effective settings of its source.
+// changedSettings returns the overrides that give t the effective settings of its source, or
+// those that the mirror specifies.
 func (s *syncer) changedSettings(t *metadata.Topic, settings source.Settings) map[string]string {
 	changed := make(map[string]string)
-	for name, value := range settings.Values {
+	for name, value := range withOverrides(settings.Values, s.mirror.Options.TopicConfigs) {
 		current, overridden := t.Configs[name]
 		if !overridden {
 			current = s.node.TopicSetting(t, name).Text()

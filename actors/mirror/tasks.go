@@ -38,6 +38,12 @@ type task struct {
 	leader    source.Partition
 	validated bool  // the local log is a prefix of leader's log
 	startAt   int64 // fetch offset while the local log has no position
+	located   bool  // startAt reflects the mirror's start time
+	caughtUp  bool  // the latest round copied the whole source log
+	// tombstoneMS is the source's delete.retention.ms as of tombstoneAt.
+	tombstoneMS int64
+	tombstoneAt time.Time
+	verifier    *verifier // nil unless a comparison with the source is in progress
 	// The source's ACLs were checked at approvedAt for the records below approvedEnd.
 	approvedEnd int64
 	approvedAt  time.Time

@@ -15,6 +15,7 @@ func (b *builder) newMirrorService() *mirror.Service {
 		Groups:         b.groups,
 		Dial:           b.env.DialMirror,
 		LeadersChanged: b.leaders.Updates(),
+		HasSpace:       b.space.HasImportSpace,
 		MemoryBytes:    b.config.Memory / mirrorMemoryDivisor,
 	})
 }

@@ -89,6 +89,10 @@ func (m mirrorClient) Attach(ctx context.Context, name string, a mirror.Attachme
 	return m.post(ctx, "attach", name, adminapi.MirrorAttachment(a), &struct{}{})
 }
 
+func (m mirrorClient) Recopy(ctx context.Context, name, topic string, partition int32) error {
+	return m.post(ctx, "recopy", name, adminapi.MirrorRecopy{Topic: topic, Partition: partition}, &struct{}{})
+}
+
 func (m mirrorClient) Promote(ctx context.Context, name string, o mirror.PromoteOptions) (mirror.Status, error) {
 	var s adminapi.MirrorStatus
 	err := m.post(ctx, "promote", name, adminapi.MirrorPromotion(o), &s)

@@ -350,6 +350,24 @@ paths:
             application/json:
               schema: {type: object}
         default: {$ref: "#/components/responses/Error"}
+  /admin/mirror/recopy:
+    post:
+      operationId: recopyMirrorPartition
+      summary: Delete the records of a mirror partition and copy it again
+      parameters:
+        - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MirrorRecopy"}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        default: {$ref: "#/components/responses/Error"}
   /admin/mirror/pause:
     post:
       operationId: pauseMirror
@@ -820,6 +838,9 @@ components:
         follow_log_start: {type: boolean}
         bytes_per_second: {type: integer, format: int64}
         sync_interval_ms: {type: integer, format: int64}
+        start_time_ms: {type: integer, format: int64}
+        replication_factor: {type: integer, format: int64}
+        topic_configs: {type: [object, "null"], additionalProperties: {type: string}}
     MirrorPartition:
       type: object
       properties:
@@ -832,6 +853,10 @@ components:
         lag: {type: integer, format: int64}
         lag_seconds: {type: number}
         diverged: {type: boolean}
+        skipped: {type: integer, format: int64}
+        skipped_from: {type: integer, format: int64}
+        skipped_to: {type: integer, format: int64}
+        verifying: {type: boolean}
         transactions: {type: integer, format: int64}
         aborted: {type: [array, "null"], items: {$ref: "#/components/schemas/AbortedTransaction"}}
         error: {type: string}
@@ -842,6 +867,11 @@ components:
         force: {type: boolean}
         quiet_ms: {type: integer, format: int64}
         allow_active_groups: {type: boolean}
+    MirrorRecopy:
+      type: object
+      properties:
+        topic: {type: string}
+        partition: {type: integer, format: int32}
     MirrorSource:
       type: object
       properties:

@@ -63,8 +63,11 @@ func TestSourceRetentionOvertakesMirror(t *testing.T) {
 	if err != nil || !strings.Contains(all[0].Difference, "deleted offsets 2 to 3") {
 		t.Errorf("Verify() = %+v, %v; want the lost offsets", all, err)
 	}
-	b.check(errOf(b.admin.DeleteTopic(b.ctx, "t"))) // the documented remedy
-	b.awaitCopy(a)
+	status.Options.FollowLogStart = true
+	b.check(b.mirrors().Update(b.ctx, name, mirror.Definition{Options: &status.Options}))
+	if p := b.awaitCopy(a).Partitions[0]; p.Skipped != 2 || p.SkippedFrom != 2 || p.SkippedTo != 4 {
+		t.Errorf("got %+v, want the skipped offsets 2 and 3", p)
+	}
 	b.awaitValues("t", "z")
 }
 

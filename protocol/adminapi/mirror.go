@@ -41,6 +41,14 @@ type MirrorOptions struct {
 	FollowLogStart bool   `json:"follow_log_start"`
 	BytesPerSecond int64  `json:"bytes_per_second"` // per node; 0 is unlimited
 	SyncIntervalMS int64  `json:"sync_interval_ms"` // 0 selects the default
+	// StartTimeMS, unless it is 0, is the Unix time of the first record to copy. It does not apply
+	// to compacted topics.
+	StartTimeMS int64 `json:"start_time_ms,omitempty"`
+	// ReplicationFactor applies to new topics. 0 selects that of the source or the local default,
+	// whichever is higher.
+	ReplicationFactor int `json:"replication_factor,omitempty"`
+	// TopicConfigs contains topic settings that take precedence over those of the source.
+	TopicConfigs map[string]string `json:"topic_configs,omitempty"`
 }
 
 // MirrorAttachment is the request body of POST /admin/mirror/attach. It identifies a local topic
@@ -51,6 +59,12 @@ type MirrorAttachment struct {
 	SharedOffsets []int64   `json:"shared_offsets"`
 	CutoverID     uint64    `json:"cutover_id"` // ID of the source's promoted mirror
 	DryRun        bool      `json:"dry_run"`
+}
+
+// MirrorRecopy is the request body of POST /admin/mirror/recopy.
+type MirrorRecopy struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
 }
 
 // MirrorPromotion is the request body of POST /admin/mirror/promote.
@@ -68,7 +82,7 @@ type MirrorSummary struct {
 	Source         string  `json:"source"`
 	PartitionCount int     `json:"partition_count"`
 	Failing        int     `json:"failing"`     // retrying, stopped or unavailable partitions
-	Lag            int64   `json:"lag"`         // sum of the known lags
+	Lag            int64   `json:"lag"`         // sum of the known lags; -1 without partitions
 	LagUnknown     int     `json:"lag_unknown"` // partitions whose lag is unknown
 	LagSeconds     float64 `json:"lag_seconds"` // maximum of all partitions
 }
@@ -112,6 +126,13 @@ type MirrorPartition struct {
 	Lag        int64   `json:"lag"`        // in offsets; -1 if unknown
 	LagSeconds float64 `json:"lag_seconds"`
 	Diverged   bool    `json:"diverged,omitempty"` // records below End may differ from the source
+	// Skipped counts the offsets that the source deleted before they were copied, and
+	// [SkippedFrom, SkippedTo) is the latest such range.
+	Skipped     int64 `json:"skipped,omitempty"`
+	SkippedFrom int64 `json:"skipped_from,omitempty"`
+	SkippedTo   int64 `json:"skipped_to,omitempty"`
+	// Verifying is set until a comparison shows that the copy has missed no tombstone.
+	Verifying bool `json:"verifying,omitempty"`
 	// Transactions counts the open transactions or, after promotion, the transactions that it
 	// aborted. Aborted lists the latter until retention or compaction removes them.
 	Transactions int64                `json:"transactions"`

@@ -174,6 +174,7 @@ func sampleCommands() map[string]Command {
 		"AlterMirror": {AlterMirror: &AlterMirror{
 			Name: "m", Create: sampleMirror(), ID: 1, State: MirrorPaused, Source: &MirrorSource{},
 			Options: &MirrorOptions{}, Attach: &AttachTopic{topic, topic, []int64{1}, 2}, Delete: true,
+			Recopy: &RecopyPartition{RaftGroup: 3, FirstTerm: 4}, Recopies: 5,
 		}},
 		"CreateMirrorTopic": {CreateTopic: &CreateTopic{
 			Mirror: &TopicMirror{Name: "m", SourceID: topic, Shared: []int64{1}, Promoted: true},

@@ -173,6 +173,9 @@ type Partition struct {
 	// InitialReplicas are the group's original members. Each bootstraps its log with this
 	// membership, even if it starts after later changes.
 	InitialReplicas []storage.ReplicaID `json:"InitialReplicas"`
+	// FirstTerm is the term of the original members if the group replaces another. It exceeds the
+	// leader epochs of that group, so that clients accept the new leader and detect the truncation.
+	FirstTerm uint64 `json:"FirstTerm,omitempty"`
 	// Replicas is the target assignment, preferred leader first, with at most one replica per node.
 	Replicas []Replica `json:"Replicas"`
 	// Leaving lists the replicas being removed. They continue to run and vote until a

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -42,6 +43,8 @@ type Mirror struct {
 	SourceClusterID string        `json:"SourceClusterID"`
 	Source          MirrorSource  `json:"Source"`
 	Options         MirrorOptions `json:"Options"`
+	// Recopies counts the partitions that were replaced by RecopyPartition.
+	Recopies uint64 `json:"Recopies,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }
@@ -84,6 +87,14 @@ type MirrorOptions struct {
 	FollowLogStart bool   `json:"follow_log_start"`
 	BytesPerSecond int64  `json:"bytes_per_second"` // per node; 0 is unlimited
 	SyncIntervalMS int64  `json:"sync_interval_ms"` // 0 selects the default
+	// StartTimeMS, unless it is 0, is the Unix time of the first record to copy. It does not apply
+	// to compacted topics.
+	StartTimeMS int64 `json:"start_time_ms,omitempty"`
+	// ReplicationFactor applies to new topics. 0 selects that of the source or the local default,
+	// whichever is higher.
+	ReplicationFactor int `json:"replication_factor,omitempty"`
+	// TopicConfigs contains topic settings that take precedence over those of the source.
+	TopicConfigs map[string]string `json:"topic_configs,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }
@@ -100,6 +111,10 @@ type AlterMirror struct {
 	Options *MirrorOptions `json:"Options,omitempty"`
 	Attach  *AttachTopic   `json:"Attach,omitempty"`
 	Delete  bool           `json:"Delete,omitempty"`
+
+	Recopy *RecopyPartition `json:"Recopy,omitempty"`
+	// Recopies must also match the mirror, so that a recopy invalidates the checks of a promotion.
+	Recopies uint64 `json:"Recopies,omitempty"`
 }
 
 // AttachTopic adds an existing topic to a mirror, which makes the topic read-only. See TopicMirror
@@ -150,6 +165,11 @@ func (i *Image) FindMirror(name string) (*Mirror, *protocol.Error) {
 	return nil, protocol.Errorf(kerr.ResourceNotFound, "mirror %q does not exist: see `troupe mirror list`", name)
 }
 
+// IsMirrorPaused reports whether t is a read-only topic of a paused mirror.
+func (i *Image) IsMirrorPaused(t *Topic) bool {
+	return t.Mirror.Active() && i.Mirrors[t.Mirror.Name] != nil && i.Mirrors[t.Mirror.Name].State == MirrorPaused
+}
+
 // checkMirrorCanGrow rejects new mirror partitions unless the mirror is running, so that a
 // promotion covers a fixed set of partitions. link may be nil.
 func (i *Image) checkMirrorCanGrow(link *TopicMirror) *protocol.Error {
@@ -172,6 +192,8 @@ func (a *AlterMirror) apply(i *Image, _ *Result) *protocol.Error {
 		return err
 	case current.ID != a.ID:
 		return protocol.Errorf(kerr.InvalidRequest, "mirror %q was recreated during the request", a.Name)
+	case current.Recopies != a.Recopies:
+		return protocol.Errorf(kerr.InvalidRequest, "a partition of mirror %q was recopied during the request", a.Name)
 	case a.Delete:
 		return i.deleteMirror(a.Name)
 	case a.State != "":
@@ -180,6 +202,8 @@ func (a *AlterMirror) apply(i *Image, _ *Result) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidRequest, "mirror %q is %s and cannot be changed", a.Name, current.State)
 	case a.Attach != nil:
 		return a.attach(i)
+	case a.Recopy != nil:
+		return a.Recopy.apply(i, *current)
 	}
 	m := *current
 	if a.Source != nil {
@@ -277,7 +301,7 @@ func (i *Image) updateMirrorTopics(name string, update func(TopicMirror) *TopicM
 func (i *Image) setMirrorChecked(m Mirror) *protocol.Error {
 	s, o := m.Source, m.Options
 	if len(m.SourceClusterID+s.String()+s.CA+s.Certificate+s.Key+s.Mechanism+s.User+s.Password+
-		o.Topics+o.ExcludeTopics+o.Groups) > maxMirrorBytes {
+		o.Topics+o.ExcludeTopics+o.Groups+fmt.Sprint(o.TopicConfigs)) > maxMirrorBytes {
 		return protocol.Errorf(kerr.PolicyViolation, "the settings of a mirror must not exceed %d bytes",
 			maxMirrorBytes)
 	}

@@ -15,7 +15,10 @@ func sampleMirror() *Mirror {
 			Mechanism: "PLAIN", User: "u", Password: "secret-password", TokenAuth: true,
 			TokenURL: "https://h/token", Scope: "s", Extensions: "a=b",
 		},
-		Options: MirrorOptions{".*", "x", "g", true, true, 2, 3, ""},
+		Options: MirrorOptions{
+			Topics: ".*", ExcludeTopics: "x", Groups: "g", ACLs: true, FollowLogStart: true, BytesPerSecond: 2,
+			SyncIntervalMS: 3, StartTimeMS: 4, ReplicationFactor: 5, TopicConfigs: map[string]string{"k": "v"},
+		},
 	}
 }
 

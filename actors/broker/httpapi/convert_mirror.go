@@ -44,6 +44,7 @@ func toMirrorOptions(o metadata.MirrorOptions) adminapi.MirrorOptions {
 	return adminapi.MirrorOptions{
 		Topics: o.Topics, ExcludeTopics: o.ExcludeTopics, Groups: o.Groups, ACLs: o.ACLs,
 		FollowLogStart: o.FollowLogStart, BytesPerSecond: o.BytesPerSecond, SyncIntervalMS: o.SyncIntervalMS,
+		StartTimeMS: o.StartTimeMS, ReplicationFactor: o.ReplicationFactor, TopicConfigs: o.TopicConfigs,
 	}
 }
 
@@ -51,6 +52,7 @@ func fromMirrorOptions(o adminapi.MirrorOptions) metadata.MirrorOptions {
 	return metadata.MirrorOptions{
 		Topics: o.Topics, ExcludeTopics: o.ExcludeTopics, Groups: o.Groups, ACLs: o.ACLs,
 		FollowLogStart: o.FollowLogStart, BytesPerSecond: o.BytesPerSecond, SyncIntervalMS: o.SyncIntervalMS,
+		StartTimeMS: o.StartTimeMS, ReplicationFactor: o.ReplicationFactor, TopicConfigs: o.TopicConfigs,
 	}
 }
 
@@ -102,6 +104,7 @@ func toMirrorPartition(p mirror.PartitionStatus) adminapi.MirrorPartition {
 	return adminapi.MirrorPartition{
 		Topic: p.Topic, Partition: p.Partition, State: p.State, Epoch: p.Epoch, End: p.End, SourceEnd: p.SourceEnd,
 		Lag: p.Lag, LagSeconds: p.LagSeconds, Diverged: p.Diverged, Transactions: p.Transactions, Error: p.Error,
+		Skipped: p.Skipped, SkippedFrom: p.SkippedFrom, SkippedTo: p.SkippedTo, Verifying: p.Verifying,
 		Aborted: convertAll(p.Aborted, func(t mirror.AbortedTransaction) adminapi.AbortedTransaction {
 			return adminapi.AbortedTransaction(t)
 		}),
@@ -112,6 +115,7 @@ func fromMirrorPartition(p adminapi.MirrorPartition) mirror.PartitionStatus {
 	return mirror.PartitionStatus{
 		Topic: p.Topic, Partition: p.Partition, State: p.State, Epoch: p.Epoch, End: p.End, SourceEnd: p.SourceEnd,
 		Lag: p.Lag, LagSeconds: p.LagSeconds, Diverged: p.Diverged, Transactions: p.Transactions, Error: p.Error,
+		Skipped: p.Skipped, SkippedFrom: p.SkippedFrom, SkippedTo: p.SkippedTo, Verifying: p.Verifying,
 		Aborted: convertAll(p.Aborted, func(t adminapi.AbortedTransaction) mirror.AbortedTransaction {
 			return mirror.AbortedTransaction(t)
 		}),

@@ -35,6 +35,10 @@ func registerMirrorRoutes(m *http.ServeMux, a mirror.Admin, g *httpauth.Gate) {
 			func(ctx context.Context, name string, t adminapi.MirrorAttachment) (any, error) {
 				return struct{}{}, a.Attach(ctx, name, mirror.Attachment(t))
 			}),
+		"POST /admin/mirror/recopy": mirrorHandler(
+			func(ctx context.Context, name string, r adminapi.MirrorRecopy) (any, error) {
+				return struct{}{}, a.Recopy(ctx, name, r.Topic, r.Partition)
+			}),
 		"POST /admin/mirror/pause": mirrorHandler(
 			func(ctx context.Context, name string, _ struct{}) (any, error) {
 				return struct{}{}, a.SetPaused(ctx, name, true)

@@ -34,6 +34,8 @@ type TopicVolume struct {
 	Partitions int    `json:"partitions"`
 	Offsets    int64  `json:"offsets"`
 	Bytes      int64  `json:"bytes"` // excludes tiered storage; 0 if unknown
+	// RemoteBytes estimates the size of the records that are only in tiered storage.
+	RemoteBytes int64 `json:"remote_bytes"`
 }
 
 // Finding is a condition that affects a migration.
@@ -82,6 +84,9 @@ func Check(ctx context.Context, c source.Client, o metadata.MirrorOptions, scan 
 			i.warnf(name, "the topic has no ID, so the mirror may not detect that it is recreated")
 		}
 		i.checkSettings(name, settings[name])
+		if settings[name].Tiering != nil {
+			volume.RemoteBytes = i.checkTiering(ctx, c, name, t, sizes)
+		}
 		if volume.Offsets, err = i.checkRecords(ctx, c, t, scan); errors.Is(err, kerr.TopicAuthorizationFailed) {
 			i.blockf(name, "missing permission: Read on the topic")
 		} else if err != nil {
@@ -108,6 +113,31 @@ func (i *Inspection) readSizes(ctx context.Context, c source.Client) map[source.
 		})
 	}
 	return sizes
+}
+
+// checkTiering returns the estimated size of a topic's records that are only in tiered storage.
+// Kafka does not report it, so the estimate uses the average size of the local records.
+func (i *Inspection) checkTiering(
+	ctx context.Context, c source.Client, name string, t source.Topic, sizes map[source.Key]int64,
+) int64 {
+	starts := source.ListOffsets(ctx, c, t.Partitions, source.LogStart)
+	locals := source.ListOffsets(ctx, c, t.Partitions, source.LocalStart)
+	ends := source.ListOffsets(ctx, c, t.Partitions, source.HighWatermark)
+	if err := errors.Join(starts.Err(), locals.Err(), ends.Err()); err != nil {
+		i.warnf(name, "cannot estimate the size of its tiered records: %v", err)
+		return 0
+	}
+	var remote, local, bytes int64
+	for _, p := range t.Partitions {
+		remote += locals[p.Key].Offset - starts[p.Key].Offset
+		local, bytes = local+ends[p.Key].Offset-locals[p.Key].Offset, bytes+sizes[p.Key]
+	}
+	i.warnf(name, "%d offsets are only in tiered storage: they use the destination's disks unless it has an "+
+		"object store", remote)
+	if local <= 0 {
+		return 0
+	}
+	return int64(float64(remote) * float64(bytes) / float64(local))
 }
 
 func (i *Inspection) checkSettings(topic string, s source.Settings) {

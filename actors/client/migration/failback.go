@@ -105,8 +105,10 @@ func isUnfenced(p mirror.PartitionStatus) bool {
 // records or transaction markers.
 func (f Failback) fence(ctx context.Context, s survey) (mirror.Status, error) {
 	if s.mirror.Name == "" {
+		options := f.Cutover.Options // Its start time and overrides concern the other cluster.
+		options.StartTimeMS, options.ReplicationFactor, options.TopicConfigs = 0, 0, nil
 		err := f.Admin.Create(ctx, f.Name, mirror.Definition{
-			Source: &f.Primary, Options: &f.Cutover.Options, SourceClusterID: f.Cutover.ClusterID, Paused: true,
+			Source: &f.Primary, Options: &options, SourceClusterID: f.Cutover.ClusterID, Paused: true,
 		})
 		if err != nil {
 			return mirror.Status{}, err

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ type Topic struct {
 	ID         metadata.TopicID // zero if the cluster has no topic IDs
 	Internal   bool
 	Partitions []Partition // by index
+	// Replicas is the lowest replica count of any partition. A reassignment raises the others.
+	Replicas int
 }
 
 // Key identifies a partition.
@@ -82,7 +85,10 @@ func parseLayout(resp *kmsg.MetadataResponse) (Layout, error) {
 		if t.Topic == nil || metadata.ValidateTopicName(*t.Topic) != nil {
 			continue
 		}
-		topic := Topic{kerr.ErrorForCode(t.ErrorCode), t.TopicID, t.IsInternal, make([]Partition, len(t.Partitions))}
+		topic := Topic{
+			Err: kerr.ErrorForCode(t.ErrorCode), ID: t.TopicID, Internal: t.IsInternal,
+			Partitions: make([]Partition, len(t.Partitions)),
+		}
 		for _, p := range t.Partitions {
 			i := p.Partition
 			if i < 0 || int(i) >= len(t.Partitions) || topic.Partitions[i].Topic != "" {
@@ -90,6 +96,7 @@ func parseLayout(resp *kmsg.MetadataResponse) (Layout, error) {
 				break
 			}
 			topic.Partitions[i] = Partition{Key{*t.Topic, i}, t.TopicID, p.Leader, addresses[p.Leader], p.LeaderEpoch}
+			topic.Replicas = min(cmp.Or(topic.Replicas, len(p.Replicas)), len(p.Replicas))
 		}
 		l.Topics[*t.Topic] = topic
 	}

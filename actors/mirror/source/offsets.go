@@ -9,14 +9,18 @@ import (
 )
 
 // Bound selects an offset of a log.
-type Bound int
+type Bound int64
 
 // Bounds of a log.
 const (
-	LogStart Bound = iota
+	LogStart Bound = -1 - iota
 	HighWatermark
 	LastStable
+	LocalStart // first offset outside tiered storage
 )
+
+// AtTime selects the first record whose timestamp is at least ms. The offset is -1 if none exists.
+func AtTime(ms int64) Bound { return Bound(max(ms, 0)) }
 
 // Offset is the result of an offset lookup for one partition.
 type Offset struct {
@@ -65,6 +69,11 @@ func ListOffsets(ctx context.Context, to kmsg.Requestor, partitions []Partition,
 		timestamp = -2
 	case LastStable:
 		req.IsolationLevel = 1
+	case LocalStart:
+		timestamp = -4
+	case HighWatermark:
+	default:
+		timestamp = int64(bound)
 	}
 	for name, members := range byTopic(partitions) {
 		t := kmsg.ListOffsetsRequestTopic{Topic: name}
@@ -83,7 +92,7 @@ func ListOffsets(ctx context.Context, to kmsg.Requestor, partitions []Partition,
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			err := kerr.ErrorForCode(p.ErrorCode)
-			if err == nil && p.Offset < 0 {
+			if err == nil && p.Offset < 0 && timestamp < 0 {
 				err = kerr.OffsetNotAvailable
 			}
 			all[Key{t.Topic, p.Partition}] = Offset{p.Offset, p.LeaderEpoch, err}

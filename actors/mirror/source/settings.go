@@ -25,7 +25,12 @@ type Settings struct {
 	Err     error
 	Values  map[string]string // settings to copy, in canonical form
 	Skipped []string          // non-default settings that are not copied, as name=value
+	// Tiering contains the TieringSettings of a topic that uses tiered storage.
+	Tiering map[string]string
 }
+
+// TieringSettings are copied when a mirror topic is created, if the destination has tiered storage.
+var TieringSettings = []string{"remote.storage.enable", "local.retention.ms", "local.retention.bytes"}
 
 const topicsPerRequest = 200
 
@@ -60,8 +65,13 @@ func ReadSettings(ctx context.Context, to kmsg.Requestor, topics []string) map[s
 
 func parseSettings(r kmsg.DescribeConfigsResponseResource) Settings {
 	s := Settings{Err: kerr.ErrorForCode(r.ErrorCode), Values: map[string]string{"retention.bytes": "-1"}}
+	tiering := make(map[string]string)
 	for _, c := range r.Configs {
 		if c.Value == nil {
+			continue
+		}
+		if slices.Contains(TieringSettings, c.Name) {
+			tiering[c.Name] = *c.Value
 			continue
 		}
 		if v, err := configdef.ParseTopic(c.Name, normalizeSetting(c.Name, *c.Value)); err == nil && isCopied(c.Name) {
@@ -69,6 +79,9 @@ func parseSettings(r kmsg.DescribeConfigsResponseResource) Settings {
 		} else if c.Source != kmsg.ConfigSourceDefaultConfig {
 			s.Skipped = append(s.Skipped, c.Name+"="+*c.Value)
 		}
+	}
+	if tiering["remote.storage.enable"] == "true" {
+		s.Tiering = tiering
 	}
 	for _, name := range RetentionSettings {
 		if _, ok := s.Values[name]; !ok && s.Err == nil {

@@ -161,10 +161,11 @@ func TestSettingsAreFiltered(t *testing.T) {
 	} {
 		r.Configs = append(r.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value})
 	}
-	if s := parseSettings(r); s.Err != nil || len(s.Skipped) != 4 || !maps.Equal(s.Values, map[string]string{
-		"cleanup.policy": "compact", "retention.ms": "-1", "retention.bytes": "-1",
-		"max.message.bytes": strconv.Itoa(batch.MaxBytes),
-	}) {
+	if s := parseSettings(r); s.Err != nil || len(s.Skipped) != 3 || len(s.Tiering) != 1 ||
+		!maps.Equal(s.Values, map[string]string{
+			"cleanup.policy": "compact", "retention.ms": "-1", "retention.bytes": "-1",
+			"max.message.bytes": strconv.Itoa(batch.MaxBytes),
+		}) {
 		t.Errorf("got %+v", s)
 	}
 }

@@ -58,7 +58,8 @@ func (c *compactionWorker) compactAll(now int64) {
 	start := c.nodeCtx.Now()
 	c.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
 		policy := t.Settings().Policy
-		if policy.Compact && t.Internal == c.internal && !c.nodeCtx.Stopped() {
+		paused := c.nodeCtx.Image().IsMirrorPaused(t) // The source may no longer compact the topic.
+		if policy.Compact && t.Internal == c.internal && !paused && !c.nodeCtx.Stopped() {
 			c.compactPartition(p, ref, policy, now+c.nodeCtx.Now().Sub(start).Milliseconds())
 		}
 	})

@@ -218,7 +218,9 @@ var errStateMissing = errors.New("the replica was a member of its Raft group, bu
 // empty state for a joining replica.
 func InitialAppend(p metadata.PlacedReplica) storage.Append {
 	if p.Replica.Bootstrap {
-		return raft.Bootstrap(p.Partition.RaftGroup, p.Replica.ID, p.Partition.InitialReplicas, nil)
+		a := raft.Bootstrap(p.Partition.RaftGroup, p.Replica.ID, p.Partition.InitialReplicas, nil)
+		a.State.Term = max(a.State.Term, p.Partition.FirstTerm)
+		return a
 	}
 	return raft.Join(p.Partition.RaftGroup, p.Replica.ID)
 }

@@ -52,8 +52,18 @@ func listSection(name string, items []string) cli.Section {
 }
 
 func printStatus(p *cli.Printer, s mirror.Status) error {
-	var aborted []string
+	var aborted, gaps []string
+	if len(s.Partitions) == 0 {
+		p.Notef("no topic is mirrored yet, so the lag is unknown; if this persists, check --topics and the problems")
+	}
 	for _, part := range s.Partitions {
+		if part.Skipped > 0 {
+			gaps = append(gaps, fmt.Sprintf("%s: the source deleted %d offsets before they were copied, last %d to %d",
+				part.Key(), part.Skipped, part.SkippedFrom, part.SkippedTo-1))
+		}
+		if part.Verifying {
+			gaps = append(gaps, fmt.Sprintf("%s: the check for missed tombstones is not complete", part.Key()))
+		}
 		for _, a := range part.Aborted {
 			aborted = append(aborted,
 				fmt.Sprintf("%s: producer %d from offset %d", part.Key(), a.ProducerID, a.FirstOffset))
@@ -66,6 +76,7 @@ func printStatus(p *cli.Printer, s mirror.Status) error {
 	return p.PrintSections(s, "",
 		cli.Section{Name: "mirror", Rows: []mirror.Summary{s.Summary}},
 		cli.Section{Name: "partitions", Rows: s.Partitions},
+		listSection("gaps", gaps),
 		listSection("aborted-transactions", aborted), listSection("moved-groups", s.Sync.MovedGroups),
 		listSection("problems", s.Sync.Problems), listSection("blockers", s.Blockers))
 }
@@ -106,7 +117,7 @@ mirror.`,
 			}
 			var bytes int64
 			for _, t := range i.Topics {
-				bytes += t.Bytes
+				bytes += t.Bytes + t.RemoteBytes
 			}
 			p.Notef("%d topics, %d groups, %.2f GiB before replication", len(i.Topics), i.Groups,
 				float64(bytes)/(1<<30))

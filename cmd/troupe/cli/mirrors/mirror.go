@@ -4,6 +4,8 @@ package mirrors
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,7 +43,7 @@ destination cluster.`,
 			func(ctx context.Context, name string) error { return e.Admin.SetPaused(ctx, name, true) }),
 		e.changeCommand("resume", "resumed", "Resume a paused mirror",
 			func(ctx context.Context, name string) error { return e.Admin.SetPaused(ctx, name, false) }),
-		e.deleteCommand())
+		e.recopyCommand(), e.deleteCommand())
 	return c
 }
 
@@ -103,6 +105,8 @@ type definitionFlags struct {
 	source   cli.SourceFlags
 	options  metadata.MirrorOptions
 	interval time.Duration
+	start    string
+	configs  []string
 }
 
 // intervalMS never returns 0, which would select the default instead of being rejected.
@@ -121,10 +125,42 @@ func (d *definitionFlags) addSelectionFlags(c *cobra.Command) {
 func (d *definitionFlags) addFlags(c *cobra.Command) {
 	d.addSelectionFlags(c)
 	f := c.Flags()
-	f.BoolVar(&d.options.FollowLogStart, "follow-log-start", false, "delete records when the source deletes them")
+	f.BoolVar(&d.options.FollowLogStart, "follow-log-start", true,
+		"delete records when the source deletes them, unless the retention is overridden")
+	f.StringVar(&d.start, "start-time", "",
+		"omit records before this RFC 3339 time or age, such as 24h, except in compacted topics")
+	f.IntVar(&d.options.ReplicationFactor, "replication-factor", 0,
+		"replicas of new topics; 0 selects the source's count or the local default, whichever is higher")
+	f.StringArrayVar(&d.configs, "topic-config", nil,
+		"topic setting NAME=VALUE that overrides the source's; NAME= removes the override; repeatable")
 	f.Int64Var(&d.options.BytesPerSecond, "bytes-per-second", 0, "bandwidth limit per destination node; 0 is unlimited")
 	f.DurationVar(&d.interval, "sync-interval", mirror.DefaultSyncInterval,
 		"interval at which topics, settings, group offsets and ACLs are synchronized")
+}
+
+// applyOverrides adds --start-time and --topic-config to o.
+func (d *definitionFlags) applyOverrides(o *metadata.MirrorOptions) error {
+	if at, err := time.Parse(time.RFC3339, d.start); err == nil {
+		o.StartTimeMS = at.UnixMilli()
+	} else if age, err := time.ParseDuration(d.start); err == nil && age >= 0 {
+		o.StartTimeMS = time.Now().Add(-age).UnixMilli()
+	} else if d.start != "" {
+		return fmt.Errorf("invalid --start-time %q: use a time such as 2026-01-31T12:00:00Z or an age such as 24h",
+			d.start)
+	}
+	if o.TopicConfigs == nil {
+		o.TopicConfigs = make(map[string]string)
+	}
+	for _, config := range d.configs {
+		name, value, ok := strings.Cut(config, "=")
+		if !ok {
+			return fmt.Errorf("invalid --topic-config %q: use NAME=VALUE", config)
+		}
+		if o.TopicConfigs[name] = value; value == "" {
+			delete(o.TopicConfigs, name)
+		}
+	}
+	return nil
 }
 
 func (e *Env) createCommand() *cobra.Command {
@@ -136,8 +172,15 @@ func (e *Env) createCommand() *cobra.Command {
 				return err
 			}
 			d.options.SyncIntervalMS = d.intervalMS()
+			if err := d.applyOverrides(&d.options); err != nil {
+				return err
+			}
 			return e.Admin.Create(ctx, name, mirror.Definition{Source: &from, Options: &d.options})
 		})
+	c.Example = `  troupe mirror create old --source old.example:9092
+  troupe mirror create old --source old.example:9092 --start-time 72h --replication-factor 3
+  troupe mirror create old --source old.example:9092 --topic-config remote.storage.enable=true \
+    --topic-config local.retention.ms=3600000`
 	d.addFlags(c)
 	return c
 }
@@ -158,6 +201,11 @@ func (e *Env) updateCommand() (c *cobra.Command) {
 			setIfChanged(c, "follow-log-start", &o.FollowLogStart, d.options.FollowLogStart)
 			setIfChanged(c, "bytes-per-second", &o.BytesPerSecond, d.options.BytesPerSecond)
 			setIfChanged(c, "sync-interval", &o.SyncIntervalMS, d.intervalMS())
+			setIfChanged(c, "replication-factor", &o.ReplicationFactor, d.options.ReplicationFactor)
+			setIfChanged(c, "start-time", &o.StartTimeMS, 0)
+			if err := d.applyOverrides(o); err != nil {
+				return err
+			}
 			change := mirror.Definition{Options: o}
 			if d.source.IsSet() {
 				from, err := d.source.Resolve()
@@ -170,7 +218,8 @@ func (e *Env) updateCommand() (c *cobra.Command) {
 		})
 	c.Long = `Change the options that you specify. Any source flag replaces all connection settings, including the
 credentials. Topic patterns affect only discovery: to remove a topic from the mirror, exclude it and
-then delete it.`
+then delete it. The start time affects only new and recopied partitions, and the replication factor
+only new topics.`
 	d.addFlags(c)
 	return c
 }

@@ -1,0 +1,71 @@
+package metadata
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// RecopyPartition replaces the Raft group of a mirror partition with an empty group on the same
+// nodes. The old replicas are deleted like those of a deleted topic, so no replica's high watermark
+// decreases.
+type RecopyPartition struct {
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
+	FirstTerm uint64              `json:"FirstTerm"` // see Partition.FirstTerm
+}
+
+func (c *RecopyPartition) apply(i *Image, m Mirror) *protocol.Error {
+	ref, ok := i.RaftGroups[c.RaftGroup]
+	t := i.Topics[ref.Topic]
+	if !ok || t == nil || !t.Mirror.Active() || t.Mirror.Name != m.Name {
+		return protocol.Errorf(kerr.InvalidRequest, "the partition is not being copied by mirror %q", m.Name)
+	}
+	p, err := i.emptyReplacement(t.Partitions[ref.Partition], c.FirstTerm)
+	if err != nil {
+		return err
+	}
+	updated, link := *t, *t.Mirror
+	updated.Partitions, updated.Mirror = slices.Clone(t.Partitions), &link
+	if updated.Partitions[p.Index] = p; int(p.Index) < len(link.Shared) {
+		link.Shared = slices.Clone(link.Shared)
+		link.Shared[p.Index] = 0
+	}
+	i.RaftGroups = maps.Clone(i.RaftGroups)
+	delete(i.RaftGroups, c.RaftGroup)
+	i.RaftGroups[p.RaftGroup] = ref
+	i.setTopic(&updated)
+	m.Recopies++
+	i.setMirror(m)
+	return nil
+}
+
+// emptyReplacement returns a partition with the assignment of old, and new Raft group and replica IDs.
+func (i *Image) emptyReplacement(old *Partition, firstTerm uint64) (*Partition, *protocol.Error) {
+	if old.IsReconfiguring() {
+		return nil, protocol.Errorf(kerr.ReassignmentInProgress,
+			"the replicas of %s-%d are changing: retry afterwards", old.Topic, old.Index)
+	}
+	p := &Partition{
+		Topic: old.Topic, TopicID: old.TopicID, Index: old.Index, RaftGroup: i.NextRaftGroup,
+		TargetVoters: old.TargetVoters, Pinned: old.Pinned, Version: i.Index, FirstTerm: firstTerm,
+	}
+	i.NextRaftGroup++
+	for _, r := range old.Replicas {
+		if err := i.CheckNodeEligible(r.Node); err != nil {
+			return nil, err
+		}
+		p.Replicas = append(p.Replicas, Replica{
+			ID: i.NextReplica, Node: r.Node, Incarnation: i.Nodes[r.Node].Incarnation, Role: r.Role,
+			Bootstrap: r.Role == Voter, Pending: r.Role != Voter,
+		})
+		if r.Role == Voter {
+			p.InitialReplicas = append(p.InitialReplicas, i.NextReplica)
+		}
+		i.NextReplica++
+	}
+	return p, nil
+}
