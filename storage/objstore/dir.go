@@ -45,6 +45,9 @@ func openDirURL(ctx context.Context, u *url.URL) (Bucket, error) {
 		return nil, errors.New("expected an absolute path without parameters, such as file:///mnt/bucket")
 	}
 	b := dirBucket{filepath.Clean(root), &watchdog{}}
+	if ctx.Value(readOnlyKey{}) != nil {
+		return b, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // A hung mount must not prevent startup.
 	defer cancel()
 	_, _ = watch(ctx, b.watchdog, func() (any, error) { b.removeStaleUploads(); return nil, nil })
