@@ -26,6 +26,9 @@ type NewTopic struct {
 	Mirror     *metadata.TopicMirror
 	// RestoredFrom is set for the destination of a restore.
 	RestoredFrom string
+	// AllowConflicts accepts settings that are valid individually but contradict each other. A change
+	// of the broker defaults can leave a topic in this state, and its backup must remain restorable.
+	AllowConflicts bool
 	// TargetReplicas is the replication factor that the topic reaches as nodes join, or 0. If Replicas
 	// is -1, it overrides the broker default.
 	TargetReplicas int
@@ -59,7 +62,7 @@ func (n *NewTopic) Plan(c Cluster) error {
 		}
 		n.Configs[name] = v.Text()
 	}
-	if err := checkConfigs(c, n.Name, nil, n.Configs); err != nil {
+	if err := n.checkConfigs(c); err != nil {
 		return err
 	}
 	if err := n.resolveCounts(c); err != nil {
@@ -72,6 +75,16 @@ func (n *NewTopic) Plan(c Cluster) error {
 		return nil // Internal topics of up to the configured size are exempt from the replica limit.
 	}
 	return n.Budget.reserveReplicas(c, n.Partitions*n.Replicas)
+}
+
+func (n *NewTopic) checkConfigs(c Cluster) *protocol.Error {
+	switch {
+	case !n.AllowConflicts:
+		return checkConfigs(c, n.Name, nil, n.Configs)
+	case c.TopicSetting(&metadata.Topic{Configs: n.Configs}, "remote.storage.enable").Bool():
+		return checkTieringAvailable(c)
+	}
+	return nil
 }
 
 // resolveCounts determines and validates the partition count and the replication factor.

@@ -28,9 +28,8 @@ func checkTieringConfig(c Cluster, current *metadata.Topic, configs map[string]s
 			"remote.log.delete.on.disable=true to delete it.")
 	case !tier.Enabled:
 		return nil
-	case !c.Setting("remote.log.storage.system.enable").Bool():
-		return protocol.Errorf(kerr.InvalidConfig, "Tiered Storage functionality is disabled in the broker. "+
-			"Set object.store.url on all nodes, and do not set remote.log.storage.system.enable to false.")
+	case checkTieringAvailable(c) != nil:
+		return checkTieringAvailable(c)
 	case policy.Compact:
 		return protocol.Errorf(kerr.InvalidConfig, "Remote log storage only supports topics with "+
 			"cleanup.policy=delete or cleanup.policy being an empty list.")
@@ -38,6 +37,14 @@ func checkTieringConfig(c Cluster, current *metadata.Topic, configs map[string]s
 	return cmp.Or(
 		checkTieringLimits("bytes", tier.LagBytes, tier.LocalBytes, policy.RetentionBytes, tier.CopyDisabled),
 		checkTieringLimits("ms", tier.LagMS, tier.LocalMS, policy.RetentionMS, tier.CopyDisabled))
+}
+
+func checkTieringAvailable(c Cluster) *protocol.Error {
+	if c.Setting("remote.log.storage.system.enable").Bool() {
+		return nil
+	}
+	return protocol.Errorf(kerr.InvalidConfig, "Tiered Storage functionality is disabled in the broker. "+
+		"Set object.store.url on all nodes, and do not set remote.log.storage.system.enable to false.")
 }
 
 // checkTieringLimits requires that the upload delay, local retention and total retention do not
