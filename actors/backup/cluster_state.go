@@ -3,8 +3,10 @@ package backup
 import (
 	"cmp"
 	"crypto/rand"
+	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -16,11 +18,14 @@ type ClusterState struct {
 	Quotas       []metadata.Quota             `json:"quotas,omitempty"`
 	Credentials  []metadata.Credential        `json:"credentials,omitempty"`
 	GroupConfigs map[string]map[string]string `json:"group_configs,omitempty"`
+	// BrokerConfigs contains the dynamic broker settings by node ID, or metadata.DefaultNode.
+	BrokerConfigs map[metadata.NodeID]map[string]string `json:"broker_configs,omitempty"`
 }
 
 func clusterStateOf(image *metadata.Image) ClusterState {
 	return ClusterState{
 		ACLs: image.ACLs.All(), Quotas: image.Quotas.All(), GroupConfigs: image.GroupConfigs,
+		BrokerConfigs: brokerConfigsOf(image),
 		Credentials: slices.SortedFunc(maps.Values(image.Credentials), func(a, b metadata.Credential) int {
 			return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
 		}),
@@ -48,6 +53,38 @@ func (s ClusterState) missingFrom(image *metadata.Image) ClusterState {
 	s.GroupConfigs = maps.Clone(s.GroupConfigs)
 	maps.DeleteFunc(s.GroupConfigs, func(id string, _ map[string]string) bool { return image.GroupConfigs[id] != nil })
 	return s
+}
+
+// describeAccess lists the users and counts the ACLs.
+func (s ClusterState) describeAccess() string {
+	var users []string
+	for _, c := range s.Credentials {
+		users = append(users, strconv.Quote(c.User))
+	}
+	if users == nil {
+		return fmt.Sprintf("%d ACLs", len(s.ACLs))
+	}
+	return fmt.Sprintf("%d ACLs and the users %s", len(s.ACLs), joinNames(slices.Compact(users)))
+}
+
+// check returns an error if an empty cluster would reject the entries.
+func (s ClusterState) check() error {
+	m := metadata.NewMachine()
+	form := &metadata.FormCluster{
+		ClusterID: "check", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels(),
+	}
+	for _, c := range append([]metadata.Command{{FormCluster: form}}, s.commands(m.Image())...) {
+		data, err := c.Encode()
+		if err != nil {
+			return err
+		}
+		applied, err := m.Apply(m.Image().Index+1, 1, data)
+		result, _ := applied.(metadata.Result)
+		if err = metadata.CommandError(result, err); err != nil {
+			return fmt.Errorf("invalid ACLs, quotas, users or group settings: %w", err)
+		}
+	}
+	return nil
 }
 
 const entriesPerCommand = 250

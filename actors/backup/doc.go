@@ -15,6 +15,7 @@
 //   - protocol/group/offsets/backup.go decodes and restores group offsets.
 //   - raft/partition/stage_import.go appends restored batches at their original offsets.
 //   - raft/metadata/bucket.go records the points, and restore.go makes restored topics available.
+//   - actors/kafka/handler/group_restoring.go makes consumers wait for restored offsets.
 //   - actors/node/backup.go constructs the manager.
 //   - actors/broker/httpapi/backup.go and cmd/troupe/backup.go provide the API and the commands.
 //

@@ -66,10 +66,11 @@ type fakeCluster struct {
 
 func newFakeCluster(t *testing.T, id string, bucket objstore.Bucket) *fakeCluster {
 	c := &fakeCluster{
-		Repository: Repository{bucket}, t: t, now: time.UnixMilli(1e12), meta: metadata.NewMachine(),
+		t: t, now: time.UnixMilli(1e12), meta: metadata.NewMachine(),
 		logs: map[storage.RaftGroupID]*fakeLog{}, marks: map[storage.RaftGroupID]Position{}, segmentOffsets: 2,
 		groups: group.New(group.Config{}, newNonce),
 	}
+	c.Repository = Repository{bucket, c}
 	c.restartWriter()
 	c.apply(metadata.Command{FormCluster: &metadata.FormCluster{
 		ClusterID: id, InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels(),

@@ -129,14 +129,15 @@ func (w *Writer) deleteHolds(ctx context.Context, clusterID string, matches func
 
 // holdAdopted protects the tiered segments of a restored topic until that topic is deleted.
 func (r *Restorer) holdAdopted(ctx context.Context, ownerID string, t *topicRestore) error {
-	var all []tiering.Hold
-	for _, log := range t.source.Partitions {
-		holds, err := tiering.HoldsFor(ctx, r.Bucket, log.Tiered, log.Start)
-		if err != nil {
-			return err
-		}
-		all = append(all, holds...)
+	byPartition := make([][]tiering.Hold, t.Partitions)
+	if err := r.forEachIndex(ctx, maxConcurrency, t.Partitions, func(ctx context.Context, i int) (err error) {
+		log := t.source.Partitions[i]
+		byPartition[i], err = tiering.HoldsFor(ctx, r.Bucket, log.Tiered, log.Start)
+		return err
+	}); err != nil {
+		return err
 	}
+	all := slices.Concat(byPartition...)
 	if len(all) == 0 {
 		return nil
 	}

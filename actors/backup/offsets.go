@@ -57,48 +57,87 @@ func (i topicIndex) lookup(name string) (id [16]byte, partitions int) {
 	return id, 0
 }
 
-// restoreOffsets replays each coordinator log in the point, and sends the state of the restored
-// topics to the target's coordinators. The offsets of transactions that are open at the end of a
-// log remain pending and are omitted.
-func (r *Restorer) restoreOffsets(ctx context.Context, p *Point, topics []*topicRestore, progress *Tracker) error {
-	x := topicIndex{make(map[string]*topicRestore), make(map[[16]byte]*topicRestore)}
-	for _, t := range topics {
-		x.byName[t.source.Name], x.byID[t.source.topicID()] = t, t
-	}
-	for _, kind := range []struct {
-		topic, phase string
-		restore      func(context.Context, Partition, topicIndex) error
-	}{
-		{metadata.ConsumerOffsets, "restoring group offsets", r.restoreGroups},
-		{metadata.ShareGroupState, "restoring share offsets", r.restoreShares},
-	} {
-		t := p.Topic(kind.topic)
-		if t == nil {
-			continue
-		}
-		progress.startPhase(kind.phase, len(t.Partitions))
-		for _, log := range t.Partitions {
-			if err := kind.restore(ctx, log, x); err != nil {
-				return fmt.Errorf("%s (--skip-offsets omits this step): %w", kind.phase, err)
+func newTopicIndex() topicIndex {
+	return topicIndex{make(map[string]*topicRestore), make(map[[16]byte]*topicRestore)}
+}
+
+func (i topicIndex) add(t *topicRestore) { i.byName[t.source.Name], i.byID[t.source.topicID()] = t, t }
+
+// offsetsRestore is the restore of the offsets of some topics from one coordinator topic.
+type offsetsRestore struct {
+	logs   *Topic
+	topics topicIndex
+}
+
+func isCoordinatorTopic(name string, _ bool) bool {
+	return name == metadata.ConsumerOffsets || name == metadata.ShareGroupState
+}
+
+// planOffsets selects the coordinator topics. Each topic receives the offsets of its own point or of
+// an earlier point, because later offsets could skip records.
+func (r *Restorer) planOffsets(ctx context.Context, plan *restorePlan) error {
+	indexes := make(map[*Point]topicIndex)
+	for _, t := range plan.topics {
+		if _, known := indexes[t.point]; !known {
+			indexes[t.point] = newTopicIndex()
+			copies, err := r.selectCopies(ctx, t.point, plan, isCoordinatorTopic)
+			if err != nil {
+				return err
 			}
-			progress.add(1, 0)
+			for _, c := range copies {
+				plan.offsets = append(plan.offsets, offsetsRestore{c.Topic, indexes[t.point]})
+			}
+		}
+		indexes[t.point].add(t)
+	}
+	return nil
+}
+
+// replayConcurrency limits the coordinator partitions whose state is in memory.
+const replayConcurrency = 4
+
+// restoreOffsets replays each coordinator log, and sends the state of the restored topics to the
+// target's coordinators. The offsets of transactions that are open at the end of a log remain
+// pending and are omitted.
+func (r *Restorer) restoreOffsets(ctx context.Context, all []offsetsRestore, progress *Tracker) error {
+	for _, o := range all {
+		phase, restore := "restoring group offsets", r.restoreGroups
+		if o.logs.Name == metadata.ShareGroupState {
+			phase, restore = "restoring share offsets", r.restoreShares
+		}
+		progress.startPhase(phase, len(o.logs.Partitions))
+		err := forEach(ctx, r.Runtime, replayConcurrency, o.logs.Partitions,
+			func(ctx context.Context, log Partition) error {
+				defer progress.add(1, 0)
+				return restore(ctx, log, o.topics)
+			})
+		if err != nil {
+			return fmt.Errorf("%s (--skip-offsets omits this step): %w", phase, err)
 		}
 	}
 	return nil
 }
 
-func (r *Restorer) restoreGroups(ctx context.Context, log Partition, x topicIndex) error {
+// loadGroups returns the requests that restore the groups in a partition of the offsets topic.
+func (r Repository) loadGroups(ctx context.Context, log Partition, x topicIndex) (all []GroupRequest, _ error) {
 	c := group.New(group.Config{}, newNonce)
 	if err := r.replay(ctx, log, c); err != nil {
-		return err
+		return nil, err
 	}
-	var requests []GroupRequest
 	for _, id := range c.GroupIDs() {
 		more, err := x.groupRequests(c, id)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		requests = append(requests, more...)
+		all = append(all, more...)
+	}
+	return all, nil
+}
+
+func (r *Restorer) restoreGroups(ctx context.Context, log Partition, x topicIndex) error {
+	requests, err := r.loadGroups(ctx, log, x)
+	if err != nil {
+		return err
 	}
 	return forEach(ctx, r.Runtime, maxConcurrency, requests, func(ctx context.Context, req GroupRequest) error {
 		if err := r.Target.RestoreGroup(ctx, req); err != nil {
@@ -112,7 +151,8 @@ func (i topicIndex) groupRequests(c *group.Coordinator, id string) (all []GroupR
 	for _, o := range c.FetchAll(id, i.lookup) {
 		t := i.byName[o.Topic]
 		if o.Corrupt {
-			return nil, fmt.Errorf("the offset of group %q for %s-%d is unreadable", id, o.Topic, o.Partition)
+			return nil, fmt.Errorf("%w: the offset of group %q for %s-%d is unreadable",
+				remotelog.ErrCorrupt, id, o.Topic, o.Partition)
 		}
 		if o.Offset < 0 || int(o.Partition) >= t.Partitions {
 			continue
@@ -154,15 +194,16 @@ func (r *Restorer) restoreShares(ctx context.Context, log Partition, x topicInde
 
 // replay applies a coordinator log to machine.
 func (r Repository) replay(ctx context.Context, log Partition, machine coordination.StateMachine) error {
-	return r.forEachSegment(ctx, log.Segments, log.Start, func(s remotelog.Ref) error {
-		batches, err := r.ReadSegment(ctx, s, log.Start)
+	return r.forEachWindow(ctx, log.Segments, log.Start, func(window remotelog.Manifest) error {
+		batches, err := r.readWindow(ctx, window, log.Start)
 		if err != nil {
 			return err
 		}
 		for b, rest, ok := batch.Next(batches); ok; b, rest, ok = batch.Next(rest) {
 			records, err := b.Records()
 			if err != nil {
-				return objstore.WrapError("decode", s.Key, err)
+				return objstore.WrapError("decode", window.From(b.BaseOffset())[0].Key,
+					fmt.Errorf("%w: %w", remotelog.ErrCorrupt, err))
 			}
 			producer := coordination.Producer{
 				ID: b.ProducerID(), Epoch: b.ProducerEpoch(), Transactional: b.Transactional(), Control: b.Control(),

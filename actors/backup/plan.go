@@ -9,8 +9,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/topicadmin"
+	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -26,7 +29,12 @@ type RestoreRequest struct {
 	Configs           map[string]string // replace the settings of every restored topic
 	SkipOffsets       bool
 	SkipExisting      bool // omit topics whose names are in use, instead of failing
-	DryRun            bool
+	MissingTopics     MissingPolicy
+	SkipAccessControl bool // omit the ACLs and users
+	// Confirmed allows adding ACLs and users to a cluster that is in use, from which an
+	// administrator may have deleted them.
+	Confirmed bool
+	DryRun    bool
 }
 
 // Action is the effect of an operation on a topic.
@@ -51,8 +59,10 @@ type Report struct {
 	ACLs        int
 	Quotas      int
 	Credentials int
-	Warnings    []string
-	// Problems describes the objects that failed verification.
+	// Defaults contains the cluster-wide broker settings that a cluster restore applies.
+	Defaults map[string]string
+	Warnings []string
+	// Problems describes the reasons that a restore of the verified data would fail.
 	Problems []string
 }
 
@@ -88,23 +98,27 @@ type NewTopic struct {
 	ReplicationFactor int // may exceed the number of nodes
 	Configs           map[string]string
 	Origin            string // see metadata.Topic.RestoredFrom
+	AllowConflicts    bool   // see topicadmin.NewTopic
 }
 
 // topicRestore is the restore of one topic.
 type topicRestore struct {
 	NewTopic
 	source *Topic
+	point  *Point           // contains source
 	id     metadata.TopicID // zero until the topic exists
 }
 
 // clusterOriginSuffix marks the origin of a topic that a cluster restore created.
 const clusterOriginSuffix = "/all"
 
-func originOf(p *Point, t *Topic, req RestoreRequest) string {
-	if req.Topic == "" {
-		return p.ID + "/" + t.ID + clusterOriginSuffix
+// originOf omits the suffix for an earlier copy, whose point must not replace the plan's point when
+// the restore resumes.
+func (p *restorePlan) originOf(c topicCopy) string {
+	if p.Topic == "" && c.point == p.point {
+		return c.point.ID + "/" + c.ID + clusterOriginSuffix
 	}
-	return p.ID + "/" + t.ID
+	return c.point.ID + "/" + c.ID
 }
 
 // sameSource reports whether two origins identify the same topic of the same point.
@@ -178,56 +192,165 @@ func lineage(image *metadata.Image) []string {
 	return append(slices.Clip(image.Bucket.FormerOwnerIDs), image.BucketOwnerID())
 }
 
-// plan validates the whole request and returns the topics to create or resume.
-func (r *Restorer) plan(p *Point, req RestoreRequest, image *metadata.Image) ([]*topicRestore, Report, error) {
-	report := Report{Point: p.PointInfo}
-	var topics []*topicRestore
-	for i := range p.Topics {
-		source := &p.Topics[i]
-		if source.Internal || req.Topic != "" && req.Topic != source.Name {
-			continue
-		}
-		t := &topicRestore{source: source, NewTopic: NewTopic{
-			Name: cmp.Or(req.NewName, source.Name), Partitions: len(source.Partitions),
-			Origin:            originOf(p, source, req),
-			ReplicationFactor: cmp.Or(req.ReplicationFactor, source.ReplicationFactor),
-			Configs:           r.topicConfigs(source, req, image),
-		}}
-		action, err := r.chooseAction(t, image.Topics[t.Name], req)
-		if err != nil {
-			return nil, report, fmt.Errorf("cannot restore topic %q: %w", t.Name, err)
-		}
-		report.Topics = append(report.Topics, TopicReport{t.Name, action, t.Partitions, source.Bytes()})
-		if action != ActionSkip {
-			topics, report.Warnings = append(topics, t), append(report.Warnings, r.warnings(p, t, image)...)
-		}
-	}
-	if req.Topic == "" {
-		missing := p.missingFrom(image)
-		report.ACLs, report.Quotas = len(missing.ACLs), len(missing.Quotas)
-		report.Credentials = len(missing.Credentials)
-		if slices.Contains(lineage(image), p.ClusterID) && report.ACLs+report.Credentials > 0 {
-			report.Warnings = append(report.Warnings,
-				"the restore recreates ACLs or users that were deleted after the point; --topic restores neither")
-		}
-		if len(topics) == 0 {
-			report.Warnings = append(report.Warnings, "the point contains no topic that this cluster lacks; "+
-				"to restore deleted topics, select a point from before the deletion with --before or --point")
-		}
-	} else if len(report.Topics) == 0 {
-		return nil, report, fmt.Errorf("cannot restore internal topic %q: restore the consumed topics", req.Topic)
-	}
-	if len(p.ACLs) > 0 && r.Local.Setting(image, "authorizer.class.name").Text() == "" {
-		report.Warnings = append(report.Warnings, "the restore point has ACLs, but this cluster does not enforce "+
-			"ACLs, so every client can read the restored records; set authorizer.class.name on every node")
-	}
-	return topics, report, nil
+// restorePlan is a validated request.
+type restorePlan struct {
+	RestoreRequest
+	point *Point
+	image *metadata.Image
+	local metadata.LocalConfig // includes report.Defaults
+	// inUse is set if the target has available topics, or is the cluster that created the point.
+	inUse bool
+
+	topics  []*topicRestore // to create or resume
+	offsets []offsetsRestore
+	state   ClusterState // the entries to add
+	report  Report
 }
 
-func (r *Restorer) chooseAction(t *topicRestore, existing *metadata.Topic, req RestoreRequest) (Action, error) {
-	switch {
+func (p *restorePlan) warnf(format string, args ...any) {
+	p.report.Warnings = append(p.report.Warnings, fmt.Sprintf(format, args...))
+}
+
+// plan validates the whole request. Its result is not nil even if it fails.
+func (r *Restorer) plan(
+	ctx context.Context, p *Point, req RestoreRequest, image *metadata.Image,
+) (*restorePlan, error) {
+	plan := &restorePlan{
+		RestoreRequest: req, point: p, image: image, local: r.Local, report: Report{Point: p.PointInfo},
+		inUse: slices.Contains(lineage(image), p.ClusterID),
+	}
+	for _, t := range image.Topics {
+		plan.inUse = plan.inUse || !t.Internal && !t.Restoring
+	}
+	if req.Topic == "" {
+		r.planDefaults(plan)
+	} else if p.Topic(req.Topic).Internal {
+		return plan, fmt.Errorf("cannot restore internal topic %q: restore the consumed topics", req.Topic)
+	}
+	err := r.planTopics(ctx, plan)
+	if err == nil && !req.SkipOffsets {
+		err = r.planOffsets(ctx, plan)
+	}
+	if err != nil {
+		return plan, err
+	}
+	if len(p.ACLs) > 0 && r.Local.Setting(image, "authorizer.class.name").Text() == "" {
+		plan.warnf("the restore point has ACLs, but this cluster does not enforce " +
+			"ACLs, so every client can read the restored records; set authorizer.class.name on every node")
+	}
+	plan.report.Warnings = append(plan.report.Warnings,
+		diskSpaceWarnings(plan.topics, image, r.Target.FreeBytes(ctx))...)
+	if req.Topic != "" {
+		return plan, nil
+	}
+	if len(plan.topics) == 0 {
+		plan.warnf("the point contains no topic that this cluster lacks; " +
+			"to restore deleted topics, select a point from before the deletion with --before or --point")
+	}
+	return plan, plan.planClusterState()
+}
+
+func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
+	copies, err := r.selectCopies(ctx, plan.point, plan, func(name string, internal bool) bool {
+		if plan.Topic != "" {
+			return name == plan.Topic
+		}
+		existing := plan.image.Topics[name]
+		skipped := plan.SkipExisting && existing != nil && !existing.Restoring
+		return !internal && (!skipped || plan.point.Omission(name) == nil)
+	})
+	if err != nil {
+		return err
+	}
+	for _, c := range copies {
+		t := &topicRestore{source: c.Topic, point: c.point, NewTopic: NewTopic{
+			Name: cmp.Or(plan.NewName, c.Name), Partitions: len(c.Partitions), Origin: plan.originOf(c),
+			ReplicationFactor: cmp.Or(plan.ReplicationFactor, c.ReplicationFactor),
+			Configs:           plan.topicConfigs(c.Topic),
+		}}
+		existing := plan.image.Topics[t.Name]
+		action, err := r.chooseAction(t, existing, plan)
+		if err != nil {
+			return fmt.Errorf("cannot restore topic %q: %w", t.Name, err)
+		}
+		plan.report.Topics = append(plan.report.Topics, TopicReport{t.Name, action, t.Partitions, c.Bytes()})
+		if action != ActionSkip {
+			plan.topics = append(plan.topics, t)
+			plan.report.Warnings = append(plan.report.Warnings, r.warnings(plan, t)...)
+		} else if existing.ID != c.topicID() && existing.RestoredFrom == "" {
+			plan.warnf("the skipped topic %q is not the topic in the backup; if a client created it automatically, "+
+				"stop the client, delete the topic and restore it", t.Name)
+		}
+	}
+	return nil
+}
+
+func (p *restorePlan) planClusterState() error {
+	s := p.point.missingFrom(p.image)
+	addsAccess := len(s.ACLs)+len(s.Credentials) > 0
+	if addsAccess && p.SkipAccessControl {
+		p.warnf("the restore omits %s; ensure that the existing ACLs protect the restored topics", s.describeAccess())
+		s.ACLs, s.Credentials, addsAccess = nil, nil, false
+	}
+	p.state = s
+	p.report.ACLs, p.report.Quotas, p.report.Credentials = len(s.ACLs), len(s.Quotas), len(s.Credentials)
+	if addsAccess && p.inUse && !p.Confirmed {
+		err := fmt.Errorf("the restore would add %s, which may have been deleted deliberately: "+
+			"confirm this with --yes, or omit them with --skip-access-control", s.describeAccess())
+		if !p.DryRun {
+			return err
+		}
+		p.warnf("%v", err)
+	}
+	return s.check()
+}
+
+// checkRestorable applies the rules of topic creation that do not depend on the target cluster.
+func (t NewTopic) checkRestorable() error {
+	if err := metadata.ValidateTopicName(t.Name); err != nil {
+		return err
+	}
+	if t.ReplicationFactor < 1 {
+		return fmt.Errorf("invalid replication factor %d", t.ReplicationFactor)
+	}
+	if t.Partitions > topicadmin.MaxPartitionsPerRequest {
+		return topicadmin.ErrTooManyPartitions
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
+		if _, err := configdef.ParseTopic(name, t.Configs[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// validateTopic accepts a conflict between the topic's settings unless the operator overrides any.
+// A change of the broker defaults can cause such a conflict in an existing topic.
+func (r *Restorer) validateTopic(t *topicRestore, plan *restorePlan) error {
+	if err := t.checkRestorable(); err != nil {
+		return err
+	}
+	n := t.NewTopic
+	n.Configs = make(map[string]string)
+	maps.Copy(n.Configs, t.source.Inherited) // The target may not have the restored defaults yet.
+	maps.Copy(n.Configs, t.Configs)
+	err := r.Target.ValidateTopic(n)
+	t.AllowConflicts, n.AllowConflicts = true, true
+	if protocol.Code(err) != kerr.InvalidConfig.Code || len(plan.Configs) > 0 {
+		return err
+	}
+	if err := r.Target.ValidateTopic(n); err != nil {
+		return err
+	}
+	plan.warnf("topic %q is restored with conflicting settings; correct them with `troupe topic alter`: %v",
+		t.Name, err)
+	return nil
+}
+
+func (r *Restorer) chooseAction(t *topicRestore, existing *metadata.Topic, plan *restorePlan) (Action, error) {
+	switch req := plan.RestoreRequest; {
 	case existing == nil:
-		return ActionCreate, r.Target.ValidateTopic(t.NewTopic)
+		return ActionCreate, r.validateTopic(t, plan)
 	case sameSource(existing.RestoredFrom, t.Origin) && existing.Restoring:
 		t.id, t.Configs = existing.ID, existing.Configs
 		for _, name := range slices.Sorted(maps.Keys(req.Configs)) {
@@ -252,34 +375,36 @@ func (r *Restorer) chooseAction(t *topicRestore, existing *metadata.Topic, req R
 	return "", errors.New("the topic already exists: choose another name with --as, or delete it first")
 }
 
-func (r *Restorer) topicConfigs(source *Topic, req RestoreRequest, image *metadata.Image) map[string]string {
+func (p *restorePlan) topicConfigs(source *Topic) map[string]string {
 	configs := make(map[string]string)
 	for _, name := range inheritedSettings {
-		if v, ok := source.Inherited[name]; ok && v != r.Local.TopicSetting(image, &metadata.Topic{}, name).Text() {
+		if v, ok := source.Inherited[name]; ok && v != p.local.TopicSetting(p.image, &metadata.Topic{}, name).Text() {
 			configs[name] = v
 		}
 	}
 	maps.Copy(configs, source.Configs)
-	maps.Copy(configs, req.Configs)
+	maps.Copy(configs, p.Configs)
 	return configs
 }
 
-func (r *Restorer) warnings(point *Point, t *topicRestore, image *metadata.Image) (all []string) {
+func (r *Restorer) warnings(plan *restorePlan, t *topicRestore) (all []string) {
+	point, image := t.point, plan.image
 	differs := func(a metadata.ACL) bool { return appliesToTopic(a, t.source.Name) != appliesToTopic(a, t.Name) }
 	if t.Name != t.source.Name && slices.ContainsFunc(slices.Concat(point.ACLs, image.ACLs.All()), differs) {
 		all = append(all, fmt.Sprintf("different ACLs apply to %q and %q, which can expose the restored records; "+
 			"review them with `troupe acl list`", t.source.Name, t.Name))
 	}
-	if slices.ContainsFunc(t.source.Partitions, func(p Partition) bool { return len(p.Tiered) > 0 }) {
+	if t.source.isTiered() && !plan.FromSource {
 		all = append(all, fmt.Sprintf("the restore does not check the tiered records of topic %q; "+
 			"run `troupe backup verify --point %s --topic %s`", t.Name, point.ID, t.source.Name))
 	}
 	if nodes := image.NumEligibleNodes(); t.ReplicationFactor > nodes {
-		all = append(all, fmt.Sprintf("topic %q has %d of %d replicas until more nodes join",
+		all = append(all, fmt.Sprintf("topic %q has only %d of %d replicas, so it tolerates fewer failures; "+
+			"the rest are added as nodes join, unless you set --replication-factor %[2]d",
 			t.Name, nodes, t.ReplicationFactor))
 	}
 	policy := partition.PolicyOf(func(name string) configdef.Value {
-		return r.Local.TopicSetting(image, &metadata.Topic{Configs: t.Configs}, name)
+		return plan.local.TopicSetting(image, &metadata.Topic{Configs: t.Configs}, name)
 	})
 	expired := func(s remotelog.Ref) bool {
 		return s.MaxTimestamp >= 0 && r.Runtime.Now().UnixMilli()-s.MaxTimestamp > policy.RetentionMS

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,13 +10,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Repository reads the backups in a bucket. Errors about an object contain its key.
-type Repository struct{ Bucket objstore.Bucket }
+type Repository struct {
+	Bucket  objstore.Bucket
+	runtime actors.Runtime
+}
 
 var clusterIDPattern = regexp.MustCompile(`^[\w-]{1,64}$`)
 
@@ -58,14 +62,19 @@ func (r Repository) Load(ctx context.Context, info PointInfo) (*Point, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := decodePoint(object)
-	if err == nil && (p.key() != info.key() || p.Sequence != info.Sequence) {
-		err = fmt.Errorf("content belongs to restore point %s of cluster %s", p.ID, p.ClusterID)
+	return info.decode(object)
+}
+
+// decode validates the object that was read from the point's key.
+func (p PointInfo) decode(object []byte) (*Point, error) {
+	got, err := decodePoint(object)
+	if err == nil && (got.key() != p.key() || got.Sequence != p.Sequence) {
+		err = fmt.Errorf("content belongs to restore point %s of cluster %s", got.ID, got.ClusterID)
 	}
 	if err != nil {
-		return nil, objstore.WrapError("decode", info.key(), fmt.Errorf("%w: %w", remotelog.ErrCorrupt, err))
+		return nil, objstore.WrapError("decode", p.key(), fmt.Errorf("%w: %w", remotelog.ErrCorrupt, err))
 	}
-	return p, nil
+	return got, nil
 }
 
 // Selector selects the latest restore point that matches all nonzero fields.
@@ -74,6 +83,8 @@ type Selector struct {
 	Point     string
 	Before    time.Time
 	Topic     string // a topic that the point must contain
+	// FromSource makes a Service read the bucket of backup.source.url instead of the cluster's own.
+	FromSource bool
 }
 
 func (s Selector) allowsTime(ms int64) bool { return s.Before.IsZero() || ms <= s.Before.UnixMilli() }
@@ -90,17 +101,21 @@ func (r Repository) Find(ctx context.Context, s Selector) (_ *Point, err error) 
 	if err != nil {
 		return nil, err
 	}
-	for _, info := range slices.Backward(points) {
-		if s.Point != "" && s.Point != info.ID || !s.allowsTime(info.Time) {
-			continue
-		}
-		p, err := r.Load(ctx, info)
-		if IsDataLoss(err) {
-			return nil, fmt.Errorf("%w; run `troupe backup list` and select another point with --point", err)
-		}
-		if err != nil || s.allowsTime(p.Time) && (s.Topic == "" || p.Topic(s.Topic) != nil) {
-			return p, err
-		}
+	points = slices.DeleteFunc(points, func(info PointInfo) bool {
+		return s.Point != "" && s.Point != info.ID || !s.allowsTime(info.Time)
+	})
+	var lacking *OmittedTopic
+	p, err := r.findLatest(ctx, points, func(p *Point) bool {
+		lacking = cmp.Or(lacking, p.Omission(s.Topic))
+		return s.allowsTime(p.Time) && (s.Topic == "" || p.Topic(s.Topic) != nil)
+	})
+	switch {
+	case IsDataLoss(err):
+		return nil, fmt.Errorf("%w; run `troupe backup list` and select another point with --point", err)
+	case err != nil || p != nil:
+		return p, err
+	case lacking != nil:
+		return nil, fmt.Errorf("%w with %s: the backup of the topic failed: %s", errNoPoint, s, lacking.Reason)
 	}
 	return nil, fmt.Errorf("%w with %s: run `troupe backup list`", errNoPoint, s)
 }
@@ -116,7 +131,7 @@ func (s Selector) String() string {
 		}
 	}
 	if !s.Before.IsZero() {
-		parts = append(parts, "a time before "+s.Before.Format(time.RFC3339))
+		parts = append(parts, "a time before "+s.Before.Format(time.RFC3339Nano))
 	}
 	return strings.Join(parts, " and ")
 }
@@ -128,44 +143,4 @@ func (r Repository) loadPage(ctx context.Context, page remotelog.Ref) (remotelog
 	}
 	m, err := remotelog.ParsePage(page, object)
 	return m, objstore.WrapError("decode", page.Key, err)
-}
-
-// forEachSegment calls visit for each segment that ends after offset from, and returns the first
-// error.
-func (r Repository) forEachSegment(
-	ctx context.Context, m remotelog.Manifest, from int64, visit func(remotelog.Ref) error,
-) (visitErr error) {
-	load := func(page remotelog.Ref) (remotelog.Manifest, error) { return r.loadPage(ctx, page) }
-	if err := m.Walk(from, load, func(s remotelog.Ref) bool {
-		if visitErr = ctx.Err(); visitErr == nil {
-			visitErr = visit(s)
-		}
-		return visitErr == nil
-	}); err != nil {
-		return err
-	}
-	return visitErr
-}
-
-// ReadSegment downloads and verifies a segment. It returns the batches that end after offset from.
-func (r Repository) ReadSegment(ctx context.Context, s remotelog.Ref, from int64) ([]byte, error) {
-	object, err := r.Bucket.Get(ctx, s.Key, 0, -1)
-	if err != nil {
-		return nil, err
-	}
-	_, batches, err := remotelog.ParseSegment(object)
-	if err == nil {
-		_, err = remotelog.ParseIndex(s, object)
-	}
-	for b, rest, ok := batch.Next(batches); ok && err == nil; b, rest, ok = batch.Next(rest) {
-		if invalid := b.CheckStored(); invalid != nil {
-			err = fmt.Errorf("%w: %v", remotelog.ErrCorrupt, invalid)
-		} else if b.NextOffset() <= from {
-			batches = rest
-		}
-	}
-	if err != nil {
-		return nil, objstore.WrapError("decode", s.Key, err)
-	}
-	return batches, nil
 }

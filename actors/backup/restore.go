@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Target is the cluster into which a Restorer writes. Its methods are safe for concurrent use and
@@ -33,17 +34,19 @@ type Target interface {
 	RestoreShare(context.Context, sharestate.Key, sharedelivery.Snapshot) error
 }
 
-// ImportRequest is one step of a partition's restore. At most one of Adopt, Segment and Finish is
+// ImportRequest is one step of a partition's restore. At most one of Adopt, Segments and Finish is
 // set. If none is set, the request only reads the high watermark.
 type ImportRequest struct {
 	Topic     metadata.TopicID   `json:"Topic"`
 	Partition int32              `json:"Partition"`
 	LogStart  int64              `json:"LogStart"`
-	Adopt     remotelog.Manifest `json:"Adopt,omitempty"`   // attach tiered segments to the empty log
-	Segment   *remotelog.Ref     `json:"Segment,omitempty"` // append the missing batches of a segment
-	Finish    bool               `json:"Finish,omitempty"`  // abort the open transactions and end the import
+	Adopt     remotelog.Manifest `json:"Adopt,omitempty"`    // attach tiered segments to the empty log
+	Segments  remotelog.Manifest `json:"Segments,omitempty"` // append the missing batches of these segments
+	Finish    bool               `json:"Finish,omitempty"`   // abort the open transactions and end the import
 	// From is the offset up to which the log must already be complete.
 	From int64 `json:"From"`
+	// FromSource selects the bucket of Segments. See Selector.
+	FromSource bool `json:"FromSource,omitempty"`
 }
 
 // Restorer restores topics from a Repository. It has no state: progress is stored in the restored
@@ -53,6 +56,9 @@ type Restorer struct {
 	Runtime actors.Runtime
 	Target  Target
 	Local   metadata.LocalConfig
+	// OwnBucket receives the tiered objects if the request has FromSource set. It is nil if the
+	// cluster has no object store.
+	OwnBucket objstore.Bucket
 }
 
 // ErrIncomplete is wrapped by the error of a restore that may have changed the cluster.
@@ -76,108 +82,140 @@ func (r *Restorer) Restore(ctx context.Context, req RestoreRequest, progress *Tr
 	if err != nil {
 		return Report{}, err
 	}
-	topics, report, err := r.plan(p, req, image)
-	if err != nil {
-		return report, err
+	plan, err := r.plan(ctx, p, req, image)
+	if err != nil || req.DryRun {
+		return plan.report, err
 	}
-	report.Warnings = append(report.Warnings, diskSpaceWarnings(topics, image, r.Target.FreeBytes(ctx))...)
-	if req.DryRun {
-		return report, nil
-	}
-	var ownerID string // needed only for holds
-	if slices.ContainsFunc(topics, func(t *topicRestore) bool { return t.source.isTiered() }) {
+	var ownerID string // needed only for tiered segments
+	if slices.ContainsFunc(plan.topics, func(t *topicRestore) bool { return t.source.isTiered() }) {
 		if ownerID, err = r.Target.AcquireBucket(ctx); err != nil {
-			return report, err
+			return plan.report, err
 		}
 	}
-	err = r.createTopics(ctx, ownerID, p, topics, progress)
-	if err == nil && !req.SkipOffsets { // first, because they identify the groups that must wait
-		err = r.restoreOffsets(ctx, p, topics, progress)
-	}
-	if err == nil {
-		err = r.restoreLogs(ctx, topics, progress)
-	}
-	if err == nil {
-		progress.startPhase("restoring metadata", 0)
-		err = r.finish(ctx, p, topics, req.Topic == "")
-	}
-	if err != nil {
-		return report, fmt.Errorf("%w from point %s: %w; repeat the command to resume, "+
+	if err := r.execute(ctx, plan, ownerID, progress); err != nil {
+		return plan.report, fmt.Errorf("%w from point %s: %w; repeat the command to resume, "+
 			"or delete the incomplete topics to use another point", ErrIncomplete, p.ID, err)
 	}
-	return report, nil
+	return plan.report, nil
 }
 
-func (r *Restorer) createTopics(
-	ctx context.Context, ownerID string, p *Point, topics []*topicRestore, progress *Tracker,
-) error {
+func (r *Restorer) execute(ctx context.Context, plan *restorePlan, ownerID string, progress *Tracker) error {
 	progress.startPhase("creating topics", 0)
-	err := forEach(ctx, r.Runtime, maxConcurrency, topics, func(ctx context.Context, t *topicRestore) (err error) {
+	err := r.restoreDefaults(ctx, plan.report.Defaults)
+	if err == nil {
+		err = r.createTopics(ctx, plan, ownerID)
+	}
+	if err == nil { // The offsets precede the records, because they identify the groups that must wait.
+		err = r.restoreOffsets(ctx, plan.offsets, progress)
+	}
+	if err == nil {
+		err = r.restoreLogs(ctx, plan, ownerID, progress)
+	}
+	if err != nil {
+		return err
+	}
+	progress.startPhase("restoring metadata", 0)
+	return r.finish(ctx, plan)
+}
+
+func (r *Restorer) createTopics(ctx context.Context, plan *restorePlan, ownerID string) error {
+	return forEach(ctx, r.Runtime, maxConcurrency, plan.topics, func(ctx context.Context, t *topicRestore) (err error) {
 		if t.id == (metadata.TopicID{}) {
 			if t.id, err = r.Target.CreateTopic(ctx, t.NewTopic); err != nil {
 				return fmt.Errorf("create topic %q: %w", t.Name, err)
 			}
 		}
-		return r.holdAdopted(ctx, ownerID, t)
-	})
-	if err != nil {
+		if plan.FromSource || !t.source.isTiered() {
+			return nil
+		}
+		if err = r.holdAdopted(ctx, ownerID, t); err == nil {
+			// If the point still exists, its own hold protected the tiered segments until now.
+			_, err = r.Bucket.Get(ctx, t.point.key(), 0, 1)
+		}
 		return err
-	}
-	// If the point still exists, its own hold protected the tiered segments until the new holds
-	// were written.
-	_, err = r.Bucket.Get(ctx, p.key(), 0, 1)
-	return err
+	})
 }
 
-func (r *Restorer) restoreLogs(ctx context.Context, topics []*topicRestore, progress *Tracker) error {
-	type job struct {
-		*topicRestore
-		index int32
-	}
-	var jobs []job
-	for _, t := range topics {
+// logRestore is the restore of one partition.
+type logRestore struct {
+	*Restorer
+	topic      *topicRestore
+	index      int32
+	fromSource bool
+	ownerID    string
+	budget     downloadBudget
+	progress   *Tracker
+}
+
+func (r *Restorer) restoreLogs(ctx context.Context, plan *restorePlan, ownerID string, progress *Tracker) error {
+	var logs []logRestore
+	budget := r.newDownloadBudget()
+	for _, t := range plan.topics {
 		for i := range int32(t.Partitions) {
-			jobs = append(jobs, job{t, i})
+			logs = append(logs, logRestore{r, t, i, plan.FromSource, ownerID, budget, progress})
 		}
 	}
-	progress.startPhase("restoring records", len(jobs))
-	return forEach(ctx, r.Runtime, maxConcurrency, jobs, func(ctx context.Context, j job) error {
-		if err := r.restoreLog(ctx, j.topicRestore, j.index, progress); err != nil {
-			return fmt.Errorf("partition %s-%d: %w", j.Name, j.index, err)
+	progress.startPhase("restoring records", len(logs))
+	return forEach(ctx, r.Runtime, maxConcurrency, logs, func(ctx context.Context, l logRestore) error {
+		if err := l.run(ctx); err != nil {
+			return fmt.Errorf("partition %s-%d: %w", l.topic.Name, l.index, err)
 		}
 		progress.add(1, 0)
 		return nil
 	})
 }
 
-func (r *Restorer) restoreLog(ctx context.Context, t *topicRestore, index int32, progress *Tracker) error {
-	log := &t.source.Partitions[index]
-	send := func(req ImportRequest) (int64, error) {
-		req.Topic, req.Partition, req.LogStart = t.id, index, log.Start
-		return r.Target.Import(ctx, req)
-	}
-	end, err := send(ImportRequest{})
+func (l logRestore) log() *Partition { return &l.topic.source.Partitions[l.index] }
+
+func (l logRestore) send(ctx context.Context, req ImportRequest) (int64, error) {
+	req.Topic, req.Partition, req.LogStart, req.FromSource = l.topic.id, l.index, l.log().Start, l.fromSource
+	return l.Target.Import(ctx, req)
+}
+
+func (l logRestore) run(ctx context.Context) error {
+	log := l.log()
+	end, err := l.send(ctx, ImportRequest{})
 	if err == nil && end < log.Tiered.End() {
-		end, err = send(ImportRequest{Adopt: log.Tiered})
+		end, err = l.adoptTiered(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	err = r.forEachSegment(ctx, log.Segments, max(end, log.copyStart()), func(s remotelog.Ref) error {
-		if _, err := send(ImportRequest{Segment: &s, From: max(s.Start, log.copyStart())}); err != nil {
-			return err
+	err = l.forEachWindow(ctx, log.Segments, max(end, log.copyStart()), func(window remotelog.Manifest) error {
+		_, err := l.send(ctx, ImportRequest{Segments: window, From: max(window[0].Start, log.copyStart())})
+		if err == nil {
+			l.progress.add(0, window.Bytes())
 		}
-		progress.add(0, s.Bytes)
-		return nil
+		return err
 	})
 	if err == nil {
-		_, err = send(ImportRequest{Finish: true, From: log.End})
+		_, err = l.send(ctx, ImportRequest{Finish: true, From: log.End})
 	}
 	return err
 }
 
-// PrepareImport converts a Segment or Finish request for a log with the given high watermark. It
-// returns nil if the log already contains the segment.
+// adoptTiered attaches the tiered segments to the log. It first copies them if they are in another
+// bucket.
+func (l logRestore) adoptTiered(ctx context.Context) (end int64, err error) {
+	m := l.log().Tiered
+	if l.fromSource {
+		c := &tieredCopy{
+			source: l.Repository, bucket: l.OwnBucket, logStart: l.log().Start, budget: l.budget, progress: l.progress,
+			dir: remotelog.PartitionDir(l.ownerID, l.topic.id, l.index),
+			check: func() error {
+				_, err := l.send(ctx, ImportRequest{})
+				return err
+			},
+		}
+		if m, err = c.run(ctx, m); err != nil {
+			return 0, fmt.Errorf("copy the tiered segments: %w", err)
+		}
+	}
+	return l.send(ctx, ImportRequest{Adopt: m})
+}
+
+// PrepareImport converts a Segments or Finish request for a log with the given high watermark. It
+// returns nil if the log already contains the segments.
 func (r Repository) PrepareImport(ctx context.Context, req ImportRequest, end int64) (*partition.ImportRequest, error) {
 	from := max(end, req.LogStart)
 	out := &partition.ImportRequest{Session: 1, Expected: end, LogStart: req.LogStart, Promote: req.Finish}
@@ -186,31 +224,27 @@ func (r Repository) PrepareImport(ctx context.Context, req ImportRequest, end in
 		return nil, fmt.Errorf("log ends at offset %d, expected at least %d", end, req.From)
 	case req.Finish:
 		return out, nil
-	case req.Segment == nil || req.Segment.End <= end:
+	case req.Segments.End() <= end:
 		return nil, nil
 	}
-	batches, err := r.ReadSegment(ctx, *req.Segment, from)
+	batches, err := r.readWindow(ctx, req.Segments.From(end), from)
 	if err != nil {
 		return nil, err
 	}
-	out.Batches, out.End = batches, req.Segment.End
+	out.Batches, out.End = batches, req.Segments.End()
 	return out, nil
 }
 
-func (r *Restorer) finish(ctx context.Context, p *Point, topics []*topicRestore, wholeCluster bool) error {
+func (r *Restorer) finish(ctx context.Context, plan *restorePlan) error {
 	image, err := r.Target.CurrentImage()
 	if err != nil {
 		return err
 	}
-	var commands []metadata.Command
-	if wholeCluster {
-		commands = p.commands(image)
-	}
 	finish := new(metadata.FinishRestore)
-	for _, t := range topics {
+	for _, t := range plan.topics {
 		finish.Topics = append(finish.Topics, t.id)
 	}
-	for _, c := range append(commands, metadata.Command{FinishRestore: finish}) {
+	for _, c := range append(plan.state.commands(image), metadata.Command{FinishRestore: finish}) {
 		if err := r.Target.Submit(ctx, c); err != nil {
 			return err
 		}

@@ -123,7 +123,7 @@ func TestCorruptOrMissingObjectIsReportedByName(t *testing.T) {
 			t.Helper()
 			_, err := newFakeCluster(t, "copy", c.Bucket).restore(RestoreRequest{Selector: s})
 			wantError(t, err, key)
-			report, err := c.Verify(t.Context(), c, VerifyRequest{Selector: s}, new(Tracker))
+			report, err := c.Verify(t.Context(), VerifyRequest{Selector: s}, new(Tracker))
 			if key == p.key() {
 				wantError(t, err, key)
 			} else if len(report.Problems) != 1 || !strings.Contains(report.Problems[0], key) {

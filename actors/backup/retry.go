@@ -17,7 +17,7 @@ const (
 // can need thousands of requests, and the providers' libraries retry neither timeouts nor truncated
 // downloads.
 func NewRepository(b objstore.Bucket, r actors.Runtime) Repository {
-	return Repository{retryingBucket{b, r}}
+	return Repository{retryingBucket{b, r}, r}
 }
 
 // retryingBucket relies on immutable objects: all writes of a key have the same content.

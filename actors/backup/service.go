@@ -8,12 +8,17 @@ import (
 // ErrNoBucket is returned by a Service whose node has no object store.
 var ErrNoBucket = errors.New("backups require an object store: set object.store.url on every node")
 
+// ErrNoSource is returned for Selector.FromSource by a node that has no source bucket.
+var ErrNoSource = errors.New("reading another bucket requires backup.source.url on every node")
+
 // Service provides a cluster's backup operations on any node. Its methods block until the operation
 // ends.
 type Service interface {
 	Status(context.Context) (Status, error)
 	// List returns the restore points of all clusters that use the bucket.
 	List(context.Context) ([]PointInfo, error)
+	// ListSource is like List for the bucket of backup.source.url.
+	ListSource(context.Context) ([]PointInfo, error)
 	// Create creates a point that contains all records acknowledged and transactions committed
 	// before the call. It continues on the metadata leader if the context is canceled.
 	Create(context.Context, CreateRequest, *Tracker) (Report, error)

@@ -4,19 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
-	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
-const (
-	maxProblems       = 100
-	verifyConcurrency = 2 // Each worker holds one segment in memory.
-)
+const maxProblems = 100
 
 // VerifyRequest selects the data to verify.
 type VerifyRequest struct {
@@ -25,38 +24,40 @@ type VerifyRequest struct {
 	DryRun     bool
 }
 
-// Verify downloads every object of a restore point and checks its checksums and offset range. It
-// reports missing and corrupt objects in Report.Problems, and returns an error if it cannot
-// complete the check. The next backup replaces the backup segments of the affected partitions.
-func (r Repository) Verify(ctx context.Context, rt actors.Runtime, req VerifyRequest, t *Tracker) (Report, error) {
+// Verify applies the checks of a restore that do not depend on the target cluster, and also reads
+// the tiered objects. It reports missing topics and invalid content in Report.Problems, and returns
+// an error if it cannot complete the check. Unless req.FromSource is set, the next backup replaces
+// the backup segments that failed.
+func (r Repository) Verify(ctx context.Context, req VerifyRequest, t *Tracker) (Report, error) {
 	t.startPhase("finding the restore point", 0)
 	p, err := r.Find(ctx, req.Selector)
 	if err != nil {
 		return Report{}, err
 	}
 	report := Report{Point: p.PointInfo}
-	v := &verifier{Repository: r, progress: t}
+	v := &verifier{Repository: r, VerifyRequest: req, point: p, progress: t, budget: r.newDownloadBudget()}
 	if req.ResumeFrom != "" {
-		if p.Topic(req.ResumeFrom) == nil || req.Topic != "" && req.Topic != req.ResumeFrom {
+		if p.Topic(req.ResumeFrom) == nil || !v.selects(req.ResumeFrom) {
 			return report, fmt.Errorf("cannot resume from %q: it is not a selected topic of point %s",
 				req.ResumeFrom, p.ID)
 		}
 		v.warnf("partial verification: topics that sort before %q are not checked", req.ResumeFrom)
 	}
-	for _, topic := range p.Topics {
-		if req.Topic != "" && topic.Name != req.Topic || topic.Name < req.ResumeFrom {
-			continue
+	for _, o := range p.Omitted {
+		if v.selects(o.Name) {
+			report.Omitted = append(report.Omitted, o.Omission)
 		}
+	}
+	topics := slices.DeleteFunc(slices.Clone(p.Topics), func(t Topic) bool {
+		return !v.selects(t.Name) || t.Name < req.ResumeFrom
+	})
+	for _, topic := range topics {
 		report.Topics = append(report.Topics,
 			TopicReport{topic.Name, ActionVerify, len(topic.Partitions), topic.Bytes()})
-		if req.DryRun {
-			continue
-		}
-		t.startPhase("verifying "+topic.Name, len(topic.Partitions))
-		if err = v.verifyTopic(ctx, rt, p.PointInfo, topic); err != nil {
-			err = fmt.Errorf("%w; resume with --point %s --resume-from %s", err, p.ID, topic.Name)
-			break
-		}
+	}
+	if !req.DryRun {
+		v.verifyMetadata(topics)
+		err = v.verifyLogs(ctx, topics)
 	}
 	report.Problems = slices.Sorted(slices.Values(v.problems))
 	report.Warnings = slices.Sorted(slices.Values(v.warnings))
@@ -65,55 +66,136 @@ func (r Repository) Verify(ctx context.Context, rt actors.Runtime, req VerifyReq
 
 type verifier struct {
 	Repository
+	VerifyRequest
+	point    *Point
 	progress *Tracker
+	budget   downloadBudget
 
 	mu       sync.Mutex
 	problems []string
 	warnings []string
 }
 
-func (v *verifier) verifyTopic(ctx context.Context, rt actors.Runtime, p PointInfo, t Topic) error {
-	indexes := make([]int, len(t.Partitions))
-	for i := range indexes {
-		indexes[i] = i
+// selects includes the coordinator topics, which the restore of any topic reads.
+func (v *verifier) selects(topic string) bool {
+	return v.Topic == "" || topic == v.Topic || isCoordinatorTopic(topic, true)
+}
+
+func (v *verifier) verifyMetadata(topics []Topic) {
+	for _, o := range v.point.Omitted {
+		if v.selects(o.Name) {
+			v.problems = append(v.problems, fmt.Sprintf("the point lacks %s: %s", describeOmitted(o), o.Reason))
+		}
 	}
-	return forEach(ctx, rt, verifyConcurrency, indexes, func(worker context.Context, i int) error {
-		defer v.progress.add(1, 0)
-		log := t.Partitions[i]
-		lost, err := v.verifyManifest(worker, log.Tiered, log.Start)
-		if lost {
-			v.warnf("%s-%d: recover the tiered objects; they have no second copy, and new points also need them",
-				t.Name, i)
+	for _, t := range topics {
+		n := NewTopic{
+			Name: t.Name, Partitions: len(t.Partitions), ReplicationFactor: t.ReplicationFactor,
+			Configs: make(map[string]string),
 		}
-		if err != nil {
-			return err
+		maps.Copy(n.Configs, t.Inherited)
+		maps.Copy(n.Configs, t.Configs)
+		if err := n.checkRestorable(); err != nil && !t.Internal {
+			v.problems = append(v.problems, fmt.Sprintf("topic %q cannot be restored: %v", t.Name, err))
 		}
-		if lost, err = v.verifyManifest(worker, log.Segments, log.copyStart()); !lost {
-			return err
+	}
+	if err := v.point.check(); err != nil && v.Topic == "" {
+		v.problems = append(v.problems, err.Error())
+	}
+}
+
+// verifyLogs proceeds in topic order, so that it can be resumed. Topics with few partitions are
+// verified concurrently.
+func (v *verifier) verifyLogs(ctx context.Context, topics []Topic) error {
+	type job struct {
+		topic *Topic
+		index int
+	}
+	var jobs []job
+	for i, t := range topics {
+		for index := range t.Partitions {
+			jobs = append(jobs, job{&topics[i], index})
 		}
-		if err := v.requestRepair(ctx, p, partitionDir(p.ClusterID, t.ID, i)); err != nil {
-			v.warnf("%s-%d: failed to request a new upload: %v; run `troupe backup create --full`", t.Name, i, err)
-		} else {
-			v.warnf("%s-%d: the next backup uploads this partition again; run `troupe backup create`", t.Name, i)
+		if len(jobs) < maxConcurrency && i < len(topics)-1 {
+			continue
 		}
+		first := jobs[0].topic.Name
+		v.progress.startPhase("verifying from topic "+first, len(jobs))
+		if err := forEach(ctx, v.runtime, maxConcurrency, jobs, func(ctx context.Context, j job) error {
+			defer v.progress.add(1, 0)
+			return v.verifyLog(ctx, j.topic, j.index)
+		}); err != nil {
+			return fmt.Errorf("%w; resume with --point %s --resume-from %s", err, v.point.ID, first)
+		}
+		jobs = nil
+	}
+	return nil
+}
+
+func (v *verifier) verifyLog(ctx context.Context, t *Topic, i int) error {
+	log := t.Partitions[i]
+	if _, _, err := remotelog.DecodeManifest(log.Tiered.AppendTo(nil)); err != nil { // as in the adoption
+		return v.record(fmt.Errorf("tiered segments of %s-%d: %w", t.Name, i, err))
+	}
+	lost, err := v.verifyManifest(ctx, log.Tiered, log.Start)
+	if lost {
+		v.warnf("%s-%d: recover the tiered objects; they have no second copy, and new points also need them", t.Name, i)
+	}
+	if err != nil {
+		return err
+	}
+	lost, err = v.verifyManifest(ctx, log.Segments, log.copyStart())
+	switch {
+	case !lost && err == nil && t.Internal:
+		return v.record(v.verifyOffsets(ctx, t.Name, log))
+	case !lost || v.FromSource:
+		return err
+	}
+	if err := v.requestRepair(ctx, v.point.PointInfo, partitionDir(v.point.ClusterID, t.ID, i)); err != nil {
+		v.warnf("%s-%d: failed to request a new upload: %v; run `troupe backup create --full`", t.Name, i, err)
+	} else {
+		v.warnf("%s-%d: the next backup uploads this partition again; run `troupe backup create`", t.Name, i)
+	}
+	return err
+}
+
+// verifyOffsets replays a coordinator log as a restore does.
+func (v *verifier) verifyOffsets(ctx context.Context, topic string, log Partition) error {
+	// The size of the log approximates the memory of its state.
+	return v.budget.run(ctx, remotelog.Ref{Bytes: log.Segments.Bytes()}, func() error {
+		if topic == metadata.ShareGroupState {
+			return v.replay(ctx, log, sharestate.New(sharestate.Config{}))
+		}
+		x := newTopicIndex()
+		for i, t := range v.point.Topics {
+			if v.selects(t.Name) {
+				x.add(&topicRestore{source: &v.point.Topics[i], NewTopic: NewTopic{Partitions: len(t.Partitions)}})
+			}
+		}
+		_, err := v.loadGroups(ctx, log, x)
 		return err
 	})
 }
 
 // verifyManifest checks the objects from offset from, and reports whether any is missing or
 // corrupt.
-func (v *verifier) verifyManifest(ctx context.Context, m remotelog.Manifest, from int64) (lost bool, _ error) {
-	err := v.forEachSegment(ctx, m, from, func(s remotelog.Ref) error {
-		batches, err := v.ReadSegment(ctx, s, 0)
-		if b, _, ok := batch.Next(batches); ok && s.Start > from && b.BaseOffset() < s.Start && b.Count() > 0 {
-			err = objstore.WrapError("verify", s.Key,
-				fmt.Errorf("%w: the first batch overlaps the preceding segment", remotelog.ErrCorrupt))
+func (v *verifier) verifyManifest(ctx context.Context, m remotelog.Manifest, from int64) (bool, error) {
+	var lost atomic.Bool
+	record := func(err error) error {
+		if IsDataLoss(err) {
+			lost.Store(true)
 		}
-		v.progress.add(0, s.Bytes)
-		lost = lost || IsDataLoss(err)
 		return v.record(err)
-	})
-	return lost || IsDataLoss(err), v.record(err)
+	}
+	err := record(v.forEachWindow(ctx, m, from, func(window remotelog.Manifest) error {
+		return forEach(ctx, v.runtime, maxConcurrency, window, func(ctx context.Context, s remotelog.Ref) error {
+			return v.budget.run(ctx, s, func() error {
+				_, err := v.ReadSegment(ctx, s, from)
+				v.progress.add(0, s.Bytes)
+				return record(err)
+			})
+		})
+	}))
+	return lost.Load(), err
 }
 
 func (v *verifier) warnf(format string, args ...any) {
@@ -129,7 +211,7 @@ func (v *verifier) record(err error) error {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if len(v.problems) == maxProblems {
+	if len(v.problems) >= maxProblems {
 		return fmt.Errorf("verification stopped after %d problems: "+
 			"run `troupe backup create --full` to replace all backup objects", maxProblems)
 	}

@@ -9,7 +9,7 @@ import (
 
 func (c *fakeCluster) wantOneProblem(p PointInfo) {
 	c.t.Helper()
-	report, err := c.Verify(c.t.Context(), c, VerifyRequest{Selector: Selector{Point: p.ID}}, new(Tracker))
+	report, err := c.Verify(c.t.Context(), VerifyRequest{Selector: Selector{Point: p.ID}}, new(Tracker))
 	if err != nil || len(report.Problems) != 1 {
 		c.t.Fatalf("got problems %q (%v), want one", report.Problems, err)
 	}
@@ -46,6 +46,6 @@ func TestVerifyDetectsOverlappingBatches(t *testing.T) {
 func TestVerifyRejectsUnknownResumeTopic(t *testing.T) {
 	c, _ := newSource(t, 1)
 	req := VerifyRequest{Selector: Selector{Point: c.create().ID}, ResumeFrom: "typo"}
-	_, err := c.Verify(t.Context(), c, req, new(Tracker))
+	_, err := c.Verify(t.Context(), req, new(Tracker))
 	wantError(t, err, "cannot resume")
 }

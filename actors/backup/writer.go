@@ -36,10 +36,10 @@ type UploadResult struct {
 var errCutObsolete = errors.New("records were deleted or compacted before they were uploaded")
 
 // inheritedSettings are preserved even if a topic does not override them, because a different
-// default in the restored cluster could delete or reject records.
+// default in the restored cluster could delete or reject records, or fill the local disks.
 var inheritedSettings = []string{
-	"cleanup.policy", "delete.retention.ms", "max.message.bytes", "message.timestamp.type", "min.compaction.lag.ms",
-	"retention.bytes", "retention.ms",
+	"cleanup.policy", "delete.retention.ms", "local.retention.bytes", "local.retention.ms", "max.message.bytes",
+	"message.timestamp.type", "min.compaction.lag.ms", "retention.bytes", "retention.ms",
 }
 
 // Writer creates and expires the restore points of one cluster. It is not safe for concurrent use.

@@ -33,7 +33,8 @@ type Env struct {
 	Server          func(server.Options) (Server, error)
 	// DialMirror connects to the source of a mirror.
 	DialMirror source.Dialer
-	// Bucket, if set, replaces objstore.Open. It is called only if object.store.url is set.
+	// Bucket, if set, replaces objstore.Open. It is called for object.store.url and
+	// backup.source.url, if they are set.
 	Bucket func(ctx context.Context, url string) (objstore.Bucket, error)
 	// ProbeDisk, if set, replaces the write that measures disk latency. It blocks for one sync.
 	ProbeDisk func()

@@ -13,6 +13,7 @@ import (
 // tieredStorage holds the components that use the object store. Without one, only archiver is set.
 type tieredStorage struct {
 	bucket   *tiering.MeteredBucket
+	source   objstore.Bucket // nil without backup.source.url
 	cache    *remotecache.Cache
 	archiver *archiver.Archiver
 }
@@ -49,6 +50,9 @@ func (b *builder) initArchiver() {
 // openTieredStorage creates the object store client and the read cache without contacting the
 // bucket.
 func (b *builder) openTieredStorage() error {
+	if err := b.openBackupSource(); err != nil {
+		return err
+	}
 	url := b.Setting("object.store.url").Text()
 	if url == "" {
 		if b.Setting("remote.log.storage.system.enable").Bool() {

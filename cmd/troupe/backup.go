@@ -34,13 +34,14 @@ The commands use the admin API, so only the nodes need access to the bucket.`,
 }
 
 func backupListCommand(a *adminClient) *cobra.Command {
-	var asJSON bool
+	var asJSON, fromSource bool
 	var cluster string
 	c := &cobra.Command{
 		Use: "list", Short: "List the restore points of all clusters that use the bucket", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var list adminapi.BackupList
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/backups", nil, &list); err != nil {
+			q := url.Values{"from-source": {fmt.Sprint(fromSource)}}
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/backups", q, &list); err != nil {
 				return err
 			}
 			list.Points = slices.DeleteFunc(list.Points, func(p adminapi.RestorePoint) bool {
@@ -53,9 +54,12 @@ func backupListCommand(a *adminClient) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&cluster, "cluster", "", "list only the restore points of this cluster ID")
+	c.Flags().BoolVar(&fromSource, "from-source", false, fromSourceUsage)
 	addFormatFlags(c, &asJSON)
 	return c
 }
+
+const fromSourceUsage = "read the bucket that the nodes' backup.source.url identifies"
 
 func printBackupList(p *cli.Printer, list adminapi.BackupList) error {
 	type row struct {
@@ -83,8 +87,9 @@ func printBackupList(p *cli.Printer, list adminapi.BackupList) error {
 	return err
 }
 
+// formatPointTime includes the milliseconds, so that --before selects the point by its printed time.
 func formatPointTime(p adminapi.RestorePoint) string {
-	return time.UnixMilli(p.TimeMS).UTC().Format(time.RFC3339)
+	return time.UnixMilli(p.TimeMS).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
 func backupCreateCommand(a *adminClient) *cobra.Command {
@@ -103,26 +108,33 @@ func pointSelectorFlags(topicUsage string) *pflag.FlagSet {
 	f.String("point", "", "ID of the restore point (default: the latest that matches the other flags)")
 	f.String("before", "", "use a restore point from this time or earlier, such as 2027-01-31T09:00:00Z")
 	f.String("topic", "", topicUsage)
+	f.Bool("from-source", false, fromSourceUsage)
 	return f
 }
 
 func backupVerifyCommand(a *adminClient) *cobra.Command {
-	params := pointSelectorFlags("verify only this topic")
+	params := pointSelectorFlags("verify only this topic and the group and share offsets")
 	params.String("resume-from", "", "resume an interrupted verification at this topic")
 	return backupOperation(a, "/admin/backups/verify", "verified", params, &cobra.Command{
 		Use: "verify", Short: "Download and check every object of a restore point",
-		Long: "Download every object of a restore point. Exit with code 1 if any object is missing or corrupt.",
+		Long: `Download every object of a restore point, and apply the checks of a restore to its content.
+Exit with code 1 if the point lacks a topic, or if any part of it is missing or invalid.`,
 	})
 }
 
 func backupRestoreCommand(a *adminClient) *cobra.Command {
 	params := pointSelectorFlags("restore this topic and its group and share offsets")
-	params.Bool("all", false, "restore all topics, offsets, ACLs, quotas and users; requires --cluster or --point")
+	params.Bool("all", false,
+		"restore all topics, offsets, ACLs, quotas, users and cluster defaults; requires --cluster or --point")
 	params.String("as", "", "new name for the topic")
 	params.Int("replication-factor", 0, "replication factor of the restored topics (default: the original value)")
 	params.StringArray("set", nil, "override a setting of the restored topics, as name=value")
 	params.Bool("skip-offsets", false, "do not restore group and share offsets")
 	params.Bool("skip-existing", false, "omit topics that already exist instead of failing")
+	params.Bool("skip-access-control", false, "with --all: do not restore ACLs and users")
+	params.String("missing-topics", "",
+		`if the point lacks a topic or the offsets: "earlier" uses the latest earlier copy, and "skip" omits it`)
+	params.BoolP("yes", "y", false, "with --all: allow adding ACLs and users to a cluster that is in use")
 	c := backupOperation(a, "/admin/backups/restore", "restored", params, &cobra.Command{
 		Use: "restore (--topic NAME | --all)", Short: "Restore a topic or a whole cluster",
 		Long: `Restore topics with their original offsets. Existing topics, users and quotas are never overwritten.
@@ -130,7 +142,8 @@ Clients cannot use the restored topics until the restore finishes. It stops if y
 repeat the command to resume.`,
 		Example: `  troupe backup restore --topic orders   # recover a deleted topic
   troupe backup restore --topic orders --as orders-old --before 2027-01-31T09:00:00Z
-  troupe backup restore --all --cluster OLD_CLUSTER_ID --dry-run`,
+  troupe backup restore --all --cluster OLD_CLUSTER_ID --dry-run
+  troupe backup restore --all --cluster OLD_CLUSTER_ID --from-source   # from another bucket`,
 	})
 	c.MarkFlagsOneRequired("topic", "all")
 	c.MarkFlagsMutuallyExclusive("topic", "all")
@@ -209,7 +222,7 @@ func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) e
 	if e.Error != "" {
 		failure = errors.New(cli.Sanitize(e.Error))
 	} else if len(r.Problems) > 0 {
-		failure = fmt.Errorf("restore point %s has missing or corrupt objects: %d", r.Point.ID, len(r.Problems))
+		failure = fmt.Errorf("restore point %s is incomplete or corrupt; problems: %d", r.Point.ID, len(r.Problems))
 	}
 	if p.JSON {
 		return errors.Join(failure, p.PrintJSON(r))
@@ -230,6 +243,9 @@ func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) e
 	}
 	if r.ACLs+r.Quotas+r.Credentials > 0 {
 		fmt.Fprintf(p.Out, "additions: %d ACLs, %d quotas, %d SCRAM credentials\n", r.ACLs, r.Quotas, r.Credentials)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Defaults)) {
+		fmt.Fprintf(p.Out, "cluster default: %s\n", cli.Sanitize(name+"="+r.Defaults[name]))
 	}
 	if r.Point.ID != "" {
 		fmt.Fprintf(p.Out, "%s point %s (%s) of cluster %s\n",

@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -33,6 +34,13 @@ func TestBackupCommands(t *testing.T) {
 			t.Fatalf("troupe %s: got %q (%v), want %q", step[0], out, err, step[1])
 		}
 	}
+	list, _ := runLine("backup list" + admin)
+	listed := regexp.MustCompile(`\d{4}-\d\d-\d\dT\S+`).FindString(list)
+	if out, err := runLine("backup verify --dry-run --before " + listed + admin); err != nil {
+		t.Errorf("the listed time %q selects no point: %s (%v)", listed, out, err)
+	}
+	checkLine(t, "backup list --from-source"+admin, "backup.source.url")
+	checkLine(t, "backup restore --topic orders --missing-topics all"+admin, "must be skip or earlier")
 	checkLine(t, "backup restore --topic orders"+admin, "already exists")
 	checkLine(t, "backup restore --topic orders --as __transaction_state"+admin, "internal topic")
 	checkLine(t, "backup restore --topic orders --as x --dry-run --set retention.ms=x"+admin, "retention.ms")

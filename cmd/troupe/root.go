@@ -139,9 +139,11 @@ func checkBuildSupport(c *config.Config) error {
 	if err := badger.CheckFormat(filepath.Join(c.DataDir, "store")); errors.Is(err, storage.ErrUnsupportedFormat) {
 		return fmt.Errorf("data.dir: %w", err)
 	}
-	if url := c.Kafka["object.store.url"]; url != "" {
-		if _, err := objstore.ParseURL(url); err != nil {
-			return fmt.Errorf("object.store.url: %w", err)
+	for _, name := range []string{"object.store.url", "backup.source.url"} {
+		if url := c.Kafka[name]; url != "" {
+			if _, err := objstore.ParseURL(url); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
 		}
 	}
 	return nil

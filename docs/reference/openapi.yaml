@@ -442,6 +442,12 @@ paths:
     get:
       operationId: listBackups
       summary: List the restore points in the bucket, with this cluster's backup status
+      parameters:
+        - name: from-source
+          in: query
+          description: Read the bucket of backup.source.url instead of the cluster's own bucket.
+          schema: {type: boolean}
+          example: false
       responses:
         "200":
           description: Success.
@@ -473,7 +479,7 @@ paths:
   /admin/backups/verify:
     post:
       operationId: verifyBackup
-      summary: Report the missing and corrupt objects of a restore point
+      summary: Report the problems that would prevent the restore of a point
       parameters:
         - name: cluster
           in: query
@@ -495,6 +501,11 @@ paths:
           description: Select only this topic.
           schema: {type: string}
           example: orders
+        - name: from-source
+          in: query
+          description: Read the bucket of backup.source.url instead of the cluster's own bucket.
+          schema: {type: boolean}
+          example: false
         - name: resume-from
           in: query
           description: Omit topics whose names sort before this name.
@@ -560,6 +571,26 @@ paths:
         - name: skip-offsets
           in: query
           description: Do not restore group and share offsets.
+          schema: {type: boolean}
+          example: false
+        - name: from-source
+          in: query
+          description: Read the bucket of backup.source.url instead of the cluster's own bucket.
+          schema: {type: boolean}
+          example: false
+        - name: missing-topics
+          in: query
+          description: Required if the point lacks a needed topic. Omit it, or use its latest earlier copy.
+          schema: {type: string, enum: [skip, earlier]}
+          example: earlier
+        - name: skip-access-control
+          in: query
+          description: Do not restore ACLs and users.
+          schema: {type: boolean}
+          example: false
+        - name: "yes"
+          in: query
+          description: Allow adding ACLs and users to a cluster that is in use.
           schema: {type: boolean}
           example: false
         - name: skip-existing
@@ -746,6 +777,7 @@ components:
         credentials: {type: integer, format: int64}
         warnings: {type: [array, "null"], items: {type: string}}
         problems: {type: [array, "null"], items: {type: string}}
+        defaults: {type: [object, "null"], additionalProperties: {type: string}}
     BackupStatus:
       type: object
       properties:

@@ -66,7 +66,9 @@ type BackupReport struct {
 	Quotas      int      `json:"quotas,omitempty"`
 	Credentials int      `json:"credentials,omitempty"`
 	Warnings    []string `json:"warnings,omitempty"`
-	Problems    []string `json:"problems,omitempty"` // objects that failed verification
+	Problems    []string `json:"problems,omitempty"` // reasons that a restore would fail
+	// Defaults contains the cluster-wide broker settings that a cluster restore applies.
+	Defaults map[string]string `json:"defaults,omitempty"`
 }
 
 // BackupTopic describes one topic of a BackupReport.

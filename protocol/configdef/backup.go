@@ -15,6 +15,9 @@ func backupSettings() []Setting {
 		longSetting("backup.retention.ms", "604800000", "", -1, maxLong,
 			"Age in milliseconds at which a restore point is deleted, or -1 for no limit. The two latest restore "+
 				"points are always retained. Troupe only."),
+		readOnly(stringSetting("backup.source.url", "", "",
+			"URL of another bucket from which `troupe backup` can list, verify and restore with --from-source. "+
+				"The bucket is never modified. The syntax is that of object.store.url. Troupe only.")),
 		globListSetting("backup.topics", "*",
 			"Comma-separated glob patterns for the topics to back up. Troupe only."),
 		globListSetting("backup.topics.exclude", "",

@@ -25,11 +25,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // Options holds the dependencies of a Manager. All must be safe for concurrent use.
 type Options struct {
-	Owner        *tiering.Owner // nil without an object store
+	Owner        *tiering.Owner  // nil without an object store
+	Source       objstore.Bucket // read-only; nil without backup.source.url
 	Metadata     *metaclient.Client
 	Clock        *clustertime.Clock
 	RPCs         rpc.Transport // must also reach the local node
@@ -121,20 +123,30 @@ func (m *Manager) RegisterRPCs(t *rpc.Registry) {
 	serve(m, t, stepRPC, txn.MaxPauseMS*time.Millisecond, m.handleStep)
 	serve(m, t, describeRPC, controlTimeout, m.handleDescribe)
 	serve(m, t, uploadRPC, transferTimeout, m.handleUpload)
-	serve(m, t, importRPC, transferTimeout, m.handleImport)
-	serve(m, t, spaceRPC, spaceTimeout, m.handleSpace)
-	serve(m, t, groupRPC, controlTimeout, m.handleGroup)
+	serveRestore(m, t, importRPC, transferTimeout, m.handleImport)
+	serveRestore(m, t, spaceRPC, spaceTimeout, m.handleSpace)
+	serveRestore(m, t, groupRPC, controlTimeout, m.handleGroup)
 }
 
-// serve registers a blocking handler with a deadline.
+// serve is like serveRestore for a handler that requires the cluster's own object store.
 func serve[Req, Resp any](
 	m *Manager, t *rpc.Registry, method rpc.Method[Req, Resp], timeout time.Duration,
 	handle func(context.Context, Req) (Resp, error),
 ) {
-	method.HandleInGoroutine(t, func(_ metadata.NodeID, r Req) (none Resp, _ error) {
+	serveRestore(m, t, method, timeout, func(ctx context.Context, r Req) (none Resp, _ error) {
 		if err := m.checkSupported(); err != nil {
 			return none, err
 		}
+		return handle(ctx, r)
+	})
+}
+
+// serveRestore registers a blocking handler with a deadline.
+func serveRestore[Req, Resp any](
+	m *Manager, t *rpc.Registry, method rpc.Method[Req, Resp], timeout time.Duration,
+	handle func(context.Context, Req) (Resp, error),
+) {
+	method.HandleInGoroutine(t, func(_ metadata.NodeID, r Req) (Resp, error) {
 		ctx, cancel := m.node.Timeout(m.node.Context, timeout)
 		defer cancel()
 		return handle(ctx, r)
@@ -182,6 +194,29 @@ func (m *Manager) repository() backup.Repository {
 	return backup.NewRepository(m.options.Owner, m.node)
 }
 
+// readRepository returns the cluster's own repository or the source repository.
+func (m *Manager) readRepository(fromSource bool) (backup.Repository, error) {
+	switch {
+	case !fromSource:
+		return m.repository(), m.checkSupported()
+	case m.options.Source == nil:
+		return backup.Repository{}, backup.ErrNoSource
+	}
+	return backup.NewRepository(m.options.Source, m.node), nil
+}
+
+// openRepository is like readRepository, but also checks the format of the bucket.
+func (m *Manager) openRepository(ctx context.Context, fromSource bool) (backup.Repository, error) {
+	r, err := m.readRepository(fromSource)
+	switch {
+	case err != nil:
+		return r, err
+	case fromSource:
+		return r, tiering.CheckFormat(ctx, r.Bucket)
+	}
+	return r, m.options.Owner.CheckFormat(ctx)
+}
+
 func (m *Manager) currentImage() (*metadata.Image, error) {
 	if err := m.options.Metadata.Sync(); err != nil {
 		return nil, err
@@ -203,6 +238,19 @@ func (m *Manager) admitOperation(ctx context.Context) (release func(), _ error) 
 	if err := m.options.Owner.CheckFormat(ctx); err != nil {
 		return nil, err
 	}
+	return m.countOperation()
+}
+
+// admitRead admits an operation that reads the selected bucket.
+func (m *Manager) admitRead(ctx context.Context, s backup.Selector) (_ backup.Repository, release func(), _ error) {
+	r, err := m.openRepository(ctx, s.FromSource)
+	if err == nil {
+		release, err = m.countOperation()
+	}
+	return r, release, err
+}
+
+func (m *Manager) countOperation() (release func(), _ error) {
 	if m.operations.Add(1) > maxOperations {
 		m.operations.Add(-1)
 		return nil, fmt.Errorf("node %d is already running %d backup operations: retry later", m.node.ID, maxOperations)
@@ -222,14 +270,19 @@ func (m *Manager) Status(ctx context.Context) (backup.Status, error) {
 }
 
 // List implements backup.Service.
-func (m *Manager) List(ctx context.Context) ([]backup.PointInfo, error) {
-	if m.options.Owner == nil {
-		return nil, backup.ErrNoBucket
-	}
-	if err := m.options.Owner.CheckFormat(ctx); err != nil {
+func (m *Manager) List(ctx context.Context) ([]backup.PointInfo, error) { return m.list(ctx, false) }
+
+// ListSource implements backup.Service.
+func (m *Manager) ListSource(ctx context.Context) ([]backup.PointInfo, error) {
+	return m.list(ctx, true)
+}
+
+func (m *Manager) list(ctx context.Context, fromSource bool) ([]backup.PointInfo, error) {
+	r, err := m.openRepository(ctx, fromSource)
+	if err != nil {
 		return nil, err
 	}
-	return m.repository().ListAll(ctx)
+	return r.ListAll(ctx)
 }
 
 // Create implements backup.Service.
@@ -267,7 +320,7 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 
 // Verify implements backup.Service.
 func (m *Manager) Verify(ctx context.Context, req backup.VerifyRequest, t *backup.Tracker) (backup.Report, error) {
-	release, err := m.admitOperation(ctx)
+	r, release, err := m.admitRead(ctx, req.Selector)
 	if err != nil {
 		return backup.Report{}, err
 	}
@@ -275,19 +328,24 @@ func (m *Manager) Verify(ctx context.Context, req backup.VerifyRequest, t *backu
 	if req.ClusterID == "" && req.Point == "" {
 		req.ClusterID = m.node.Image().BucketOwnerID()
 	}
-	// Any cluster may request a repair, so the requests bypass the ownership check.
-	return backup.NewRepository(m.options.Owner.Bucket, m.node).Verify(ctx, m.node, req, t)
+	if !req.FromSource { // Any cluster may request a repair, so the requests bypass the ownership check.
+		r = backup.NewRepository(m.options.Owner.Bucket, m.node)
+	}
+	return r.Verify(ctx, req, t)
 }
 
 // Restore implements backup.Service.
 func (m *Manager) Restore(ctx context.Context, req backup.RestoreRequest, t *backup.Tracker) (backup.Report, error) {
-	release, err := m.admitOperation(ctx)
+	repository, release, err := m.admitRead(ctx, req.Selector)
 	if err != nil {
 		return backup.Report{}, err
 	}
 	defer release()
 	to := target{m, new(topicadmin.Budget)}
-	r := backup.Restorer{Repository: m.repository(), Runtime: m.node, Target: to, Local: m.node.Config}
+	r := backup.Restorer{Repository: repository, Runtime: m.node, Target: to, Local: m.node.Config}
+	if m.options.Owner != nil {
+		r.OwnBucket = m.repository().Bucket
+	}
 	report, err := r.Restore(ctx, req, t)
 	switch {
 	case req.DryRun:

@@ -62,6 +62,9 @@ type target struct {
 func (t target) CurrentImage() (*metadata.Image, error) { return t.m.currentImage() }
 
 func (t target) AcquireBucket(ctx context.Context) (string, error) {
+	if err := t.m.checkSupported(); err != nil {
+		return "", err
+	}
 	return t.m.options.Owner.Acquire(ctx)
 }
 
@@ -81,7 +84,7 @@ func (t target) ValidateTopic(topic backup.NewTopic) error {
 func newTopic(t backup.NewTopic) topicadmin.NewTopic {
 	return topicadmin.NewTopic{
 		Name: t.Name, Partitions: t.Partitions, Replicas: -1, TargetReplicas: t.ReplicationFactor,
-		Configs: t.Configs, RestoredFrom: t.Origin,
+		Configs: t.Configs, RestoredFrom: t.Origin, AllowConflicts: t.AllowConflicts,
 	}
 }
 
@@ -216,13 +219,17 @@ func (m *Manager) handleImport(ctx context.Context, r backup.ImportRequest) (res
 func (m *Manager) importBatches(
 	ctx context.Context, ref *replica.Ref, p *metadata.Partition, r backup.ImportRequest,
 ) error {
+	repository, err := m.readRepository(r.FromSource)
+	if err != nil {
+		return permanentError(fmt.Sprintf("node %d: %v", m.node.ID, err))
+	}
 	release, err := m.acquireTransfer(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
 	v := ref.View()
-	step, err := m.repository().PrepareImport(ctx, r, v.HighWatermark)
+	step, err := repository.PrepareImport(ctx, r, v.HighWatermark)
 	if step == nil {
 		return err
 	}

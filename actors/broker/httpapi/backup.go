@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,9 +21,16 @@ import (
 // requires ALTER because it downloads the entire backup.
 func registerBackupRoutes(m *http.ServeMux, n ClusterAdmin, s backup.Service, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/backups",
-		g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) {
-			points, err := s.List(ctx)
-			if errors.Is(err, backup.ErrNoBucket) {
+		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			form, listPoints := &backupForm{Request: r}, s.List
+			if form.flag("from-source") {
+				listPoints = s.ListSource
+			}
+			if form.err != nil {
+				return nil, form.err
+			}
+			points, err := listPoints(ctx)
+			if errors.Is(err, backup.ErrNoBucket) || errors.Is(err, backup.ErrNoSource) {
 				return nil, badRequest(err.Error())
 			}
 			image := n.Image()
@@ -65,6 +73,7 @@ func (f *backupForm) values(name string) []string {
 
 func (f *backupForm) selector() backup.Selector {
 	s := backup.Selector{ClusterID: f.FormValue("cluster"), Point: f.FormValue("point"), Topic: f.FormValue("topic")}
+	s.FromSource = f.flag("from-source")
 	if text := f.FormValue("before"); text != "" {
 		f.require(s.Before.UnmarshalText([]byte(text)) == nil, `"before" must be a time such as 2027-01-31T09:00:00Z`)
 	}
@@ -87,8 +96,11 @@ func parseRestore(f *backupForm) backup.RestoreRequest {
 	r := backup.RestoreRequest{
 		Selector: f.selector(), NewName: f.FormValue("as"), ReplicationFactor: int(factor),
 		SkipOffsets: f.flag("skip-offsets"), SkipExisting: f.flag("skip-existing"), DryRun: f.flag("dry-run"),
-		Configs: make(map[string]string),
+		SkipAccessControl: f.flag("skip-access-control"), Confirmed: f.flag("yes"),
+		MissingTopics: backup.MissingPolicy(f.FormValue("missing-topics")), Configs: make(map[string]string),
 	}
+	f.require(slices.Contains([]backup.MissingPolicy{"", backup.MissingSkip, backup.MissingEarlier}, r.MissingTopics),
+		`parameter "missing-topics" must be skip or earlier`)
 	f.require((r.Topic == "") == f.flag("all"), "specify either a topic or all=true")
 	for _, setting := range f.values("set") {
 		name, value, ok := strings.Cut(setting, "=")

@@ -187,7 +187,8 @@ func toBackupStatus(s backup.Status) *adminapi.BackupStatus {
 func toBackupReport(r backup.Report) *adminapi.BackupReport {
 	return &adminapi.BackupReport{
 		Point: toRestorePoint(r.Point), ACLs: r.ACLs, Quotas: r.Quotas, Credentials: r.Credentials,
-		Warnings: r.Warnings, Problems: r.Problems, Omitted: convertAll(r.Omitted, toOmittedTopic),
+		Warnings: r.Warnings, Problems: r.Problems, Defaults: r.Defaults,
+		Omitted: convertAll(r.Omitted, toOmittedTopic),
 		Topics: convertAll(r.Topics, func(t backup.TopicReport) adminapi.BackupTopic {
 			return adminapi.BackupTopic{
 				Name: t.Name, Action: string(t.Action), Partitions: t.Partitions, Bytes: t.Bytes,
