@@ -48,7 +48,7 @@ func (l *Log) ReadBlocking(offset int64, limits Limits) (chunks []Chunk, err err
 	return chunks, err
 }
 
-// prefetchBlocks is the number of blocks that are loaded ahead of a consumer.
+// prefetchBlocks limits the data that is loaded ahead of a consumer, in blocks and in fetches.
 const prefetchBlocks = 8
 
 // findSegment returns the remote segment that covers offset. If only the index is unavailable, it
@@ -82,13 +82,17 @@ func (l *Log) readRemote(r *batchCollector) error {
 	if next == len(index.Blocks) {
 		r.out = []Chunk{Chunk(batch.Empty(r.offset, min(segment.End, r.limits.Upto), l.EpochOf(r.offset)))}
 	}
+	access.Partial = r.limits.MaxBytes != 1 // Monitoring reads one batch and does not return.
 	for more := true; more && next < len(index.Blocks); next++ {
 		var data []byte
-		data, err = l.src.Cache.Block(segment, index.Blocks[next], access)
-		more = err == nil && r.addBatches(data) && r.nextReadSize() > 0
+		block := index.Blocks[next]
+		data, err = l.src.Cache.Block(segment, block, access)
+		if more = err == nil && r.addBatches(data) && r.nextReadSize() > 0; r.next >= block.End {
+			l.src.Cache.Release(segment, block)
+		}
 	}
 	if r.limits.MaxBytes > 1 && (err == nil || IsPending(err)) {
-		l.prefetch(segment, index.Blocks[next:])
+		l.prefetch(segment, index.Blocks[next:], prefetchBlocks*int64(r.limits.MaxBytes))
 	}
 	if err != nil && len(r.out) == 0 {
 		return remoteError(err)
@@ -99,9 +103,9 @@ func (l *Log) readRemote(r *batchCollector) error {
 	return nil
 }
 
-// prefetch starts loading blocks, the remainder of segment, and the data that follows. Errors are
-// ignored here and reported when a read reaches the data.
-func (l *Log) prefetch(segment remotelog.Ref, blocks []remotelog.Block) {
+// prefetch starts loading blocks, the remainder of segment, and the data that follows, until it has
+// covered maxBytes. Errors are ignored here and reported when a read reaches the data.
+func (l *Log) prefetch(segment remotelog.Ref, blocks []remotelog.Block, maxBytes int64) {
 	access := remotecache.Access{Prefetch: true}
 	for ahead := range 2 * prefetchBlocks { // Indexes must arrive earlier than their blocks.
 		if len(blocks) == 0 {
@@ -118,7 +122,8 @@ func (l *Log) prefetch(segment remotelog.Ref, blocks []remotelog.Block) {
 			}
 			segment, blocks = next, index.Blocks
 		}
-		if ahead < prefetchBlocks {
+		if ahead < prefetchBlocks && maxBytes > 0 {
+			maxBytes -= blocks[0].Bytes
 			_, _ = l.src.Cache.Block(segment, blocks[0], access)
 		}
 		blocks = blocks[1:]

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -121,5 +122,55 @@ func TestRemoteReadPrefetchesSmallSegmentsConcurrently(t *testing.T) {
 			load()
 		}
 		loads = nil
+	}
+}
+
+// fixedClock is a runtime in which no time passes and no timer fires.
+type fixedClock struct{ actors.Goroutines }
+
+func (fixedClock) Now() time.Time                           { return time.Unix(1, 0) }
+func (fixedClock) After(time.Duration, func()) actors.Timer { return nil }
+
+// One consumer reads more partitions than the cache has blocks, in fractions of a block.
+func TestSmallFetchesDownloadEachBlockOnce(t *testing.T) {
+	const partitions, segments, batches = 40, 2, 16
+	bucket, logs := objstore.NewMemory(), make([]*Log, partitions)
+	var loads []func()
+	cache := remotecache.New(remotecache.Options{
+		Runtime: fixedClock{}, Context: t.Context(), Bucket: bucket, MaxBytes: 512 << 10,
+		Go:     func(load func()) bool { loads = append(loads, load); return true },
+		Limits: func() remotecache.Limits { return remotecache.Limits{Loads: 10, BytesPerSecond: math.MaxInt64} },
+	})
+	for i := range logs {
+		var m remotelog.Manifest
+		for range segments {
+			w := remotelog.NewBuilder(m.End(), nil)
+			for range batches {
+				b := batch.Build([]batch.Record{{Value: make([]byte, 4000)}})
+				b.SetBaseOffset(w.End())
+				w.Add(b)
+			}
+			object, r := w.Finish(0, nil)
+			r.Key = fmt.Sprint(i, "/", r.Start)
+			bucket.Put(t.Context(), r.Key, object)
+			m = append(m, r)
+		}
+		logs[i] = &Log{HighWatermark: m.End(), LastStable: m.End(), src: Source{
+			Replica: 1, Remote: partition.RemoteState{Manifest: m, LocalStart: m.End()}, Cache: cache,
+		}}
+	}
+	const objectParts = 2 * partitions * segments // indexes and blocks
+	offsets, requests := make([]int64, partitions), 0
+	for round := 0; slices.Min(offsets) < segments*batches; round++ {
+		for i, l := range logs {
+			chunks, _ := l.Read(offsets[i], Limits{MaxBytes: 5000, Upto: l.HighWatermark})
+			ForEachBatch(chunks, func(b batch.Batch) { offsets[i] = b.NextOffset() })
+		}
+		for _, load := range loads {
+			load()
+		}
+		if requests, loads = requests+len(loads), nil; requests > objectParts || round > 1000 {
+			t.Fatalf("%d requests for %d indexes and blocks after %d rounds", requests, objectParts, round)
+		}
 	}
 }

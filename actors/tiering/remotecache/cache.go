@@ -42,9 +42,11 @@ const (
 	// decodedSizeFactor and entryOverhead estimate the memory of an entry from its encoded size.
 	decodedSizeFactor = 4
 	entryOverhead     = 512
-	// unreadGrace protects a loaded entry from eviction until its first use, so that competing
-	// readers make progress.
-	unreadGrace = 2 * time.Second
+	// An entry is protected from eviction until it has been read completely, so that competing
+	// readers do not download it repeatedly. The protection ends unreadGrace after the latest lookup
+	// or maxProtection after the load, so that slow readers cannot occupy the cache.
+	unreadGrace   = 2 * time.Second
+	maxProtection = 10 * time.Second
 	// errorTTL is the time for which a failed load is reported instead of repeated.
 	errorTTL    = time.Second
 	busyBackoff = 20 * time.Millisecond
@@ -91,6 +93,9 @@ type Access struct {
 	// Prefetch marks a speculative lookup, which leaves part of the memory and concurrency to other
 	// readers.
 	Prefetch bool
+	// Partial means that the caller may return for the rest of a block. It calls Cache.Release when
+	// it has reached the block's end.
+	Partial bool
 }
 
 // Stats contains the cache size and the failed loads since the node started.
@@ -144,6 +149,7 @@ type entry struct {
 	element *list.Element
 	pending *Pending // nil once loaded
 	loaded  time.Time
+	touched time.Time // of the load or the latest lookup
 	unread  bool
 	value   any
 	err     error
@@ -179,6 +185,15 @@ func (c *Cache) Block(segment remotelog.Ref, k remotelog.Block, a Access) ([]byt
 		func(b []byte) (any, error) { return b, k.Verify(b) })
 	b, _ := v.([]byte)
 	return b, err
+}
+
+// Release allows the eviction of a block that a Partial lookup returned.
+func (c *Cache) Release(segment remotelog.Ref, k remotelog.Block) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[byteRange{segment.Key, k.Position, k.Bytes}]; e != nil && e.pending == nil {
+		e.markRead()
+	}
 }
 
 // Stats returns the current statistics. c may be nil.
@@ -254,7 +269,7 @@ func (c *Cache) lookup(p *pool, r byteRange, a Access, decode func([]byte) (any,
 	if e.pending != nil {
 		return nil, e.pending.addWaiter(a.Waiter)
 	}
-	if !a.Prefetch {
+	if e.touched = now; !a.Prefetch && (!a.Partial || e.err != nil) {
 		e.markRead()
 	}
 	return e.value, e.err
@@ -291,7 +306,8 @@ func (p *pool) expireUnread(now time.Time) {
 	remaining := p.unread
 	for at := p.order.Back(); remaining > 0; at = at.Prev() {
 		if e := at.Value.(*entry); e.unread {
-			if remaining -= e.bytes; e.pending == nil && now.Sub(e.loaded).Abs() >= unreadGrace {
+			if remaining -= e.bytes; e.pending == nil &&
+				(now.Sub(e.touched).Abs() >= unreadGrace || now.Sub(e.loaded).Abs() >= maxProtection) {
 				e.markRead()
 			}
 		}
@@ -355,7 +371,7 @@ func (c *Cache) load(e *entry, decode func([]byte) (any, error)) {
 		value = nil
 	}
 	c.recordResultLocked(e.byteRange, err, now)
-	e.pending, e.loaded, e.value, e.err = nil, now, value, err
+	e.pending, e.loaded, e.touched, e.value, e.err = nil, now, now, value, err
 	report := err != nil && c.options.Context.Err() == nil && now.Sub(c.lastLogged).Abs() >= logInterval
 	if report {
 		c.lastLogged = now

@@ -55,7 +55,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) read(keys string, prefetch bool) (err error) {
 	for _, key := range keys {
-		_, err = f.Block(remotelog.Ref{Key: string(key)}, f.block, Access{f, prefetch})
+		_, err = f.Block(remotelog.Ref{Key: string(key)}, f.block, Access{Waiter: f, Prefetch: prefetch})
 	}
 	return err
 }
@@ -97,6 +97,21 @@ func TestCacheProtectsUnreadBlocks(t *testing.T) {
 	f.now = f.now.Add(unreadGrace)
 	f.read("fgh", false)
 	f.finish(t, 3)
+}
+
+func TestSlowReadersCannotOccupyCache(t *testing.T) {
+	f := newFixture(t)
+	f.read("abcd", false)
+	f.finish(t, 4)
+	for start := f.now; f.now.Sub(start) < maxProtection; f.now = f.now.Add(unreadGrace / 2) {
+		for _, key := range "abcd" {
+			f.Block(remotelog.Ref{Key: string(key)}, f.block, Access{Partial: true})
+		}
+		f.read("e", false)
+		f.finish(t, 0)
+	}
+	f.read("e", false)
+	f.finish(t, 1)
 }
 
 func TestCacheLimitsPrefetchAndConcurrency(t *testing.T) {
