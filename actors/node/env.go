@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/objstore"
 	"github.com/troupe-mq/troupe/storage/wal"
 )
@@ -36,6 +37,8 @@ type Env struct {
 	// Bucket, if set, replaces objstore.Open. It is called for object.store.url and
 	// backup.source.url, if they are set.
 	Bucket func(ctx context.Context, url string) (objstore.Bucket, error)
+	// DiskID, if set, returns a value that differs in a copy of the open store, or is empty.
+	DiskID func(Config) string
 	// ProbeDisk, if set, replaces the write that measures disk latency. It blocks for one sync.
 	ProbeDisk func()
 	// ScratchFiles allows temporary files in the data directory. Otherwise, their data stays in memory.
@@ -90,6 +93,7 @@ func DefaultEnv() Env {
 		Transport:  newTransport,
 		Server:     listen,
 		DialMirror: source.Dial,
+		DiskID:     func(c Config) string { return files.Identity(storeDir(c)) },
 
 		ScratchFiles: true,
 	}

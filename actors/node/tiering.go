@@ -42,6 +42,9 @@ func (b *builder) initArchiver() {
 	if b.tiered.bucket != nil { // avoids a typed nil in the interface
 		o.Bucket = b.tiered.bucket
 	}
+	if b.env.DiskID != nil {
+		o.DiskID = b.env.DiskID(b.config)
+	}
 	a := archiver.New(b.nodeCtx, o)
 	b.tiered.archiver = a
 	b.register(component{name: "archiver", rpcs: a.RegisterRPCs, runAsMember: tasks{a.Run}})

@@ -49,6 +49,9 @@ type Cluster interface {
 	// Commit blocks until the image contains the command.
 	Commit(context.Context, metadata.Command) error
 	MetaStatus() MetaStatus
+	// Disk returns the node's ID and a value that differs in a file-level copy of its data directory,
+	// or is empty.
+	Disk() (metadata.NodeID, string)
 	// RequireSharedBucket returns an error unless a majority of the nodes use this node's bucket.
 	RequireSharedBucket() error
 }
@@ -62,6 +65,7 @@ type Cluster interface {
 //   - If the marker contains a claim that the metadata lacks, another copy has run since the disks
 //     were copied. The cluster moves to a new owner ID, as it does after mark-restored or a forced
 //     recovery. It continues to read the objects that it inherited, but never deletes them.
+//   - The same applies if all nodes restart and the leader's data directory is not the recorded one.
 //   - A node does not rely on a claim from before all nodes restarted, because the original may be
 //     about to renew it. The leader first watches the marker for takeoverIntervals.
 //   - If two unmarked clusters restart with the same claim, either can be the original. The first
@@ -179,7 +183,10 @@ func (o *Owner) Renew(ctx context.Context) error {
 	o.watched = 0
 	claim := o.cluster.Image().Bucket.Claim
 	// Followers record the confirmation too, so that a failover does not interrupt the renewals.
-	if o.isConfirmed(claim); claim.Sequence == 0 || !o.cluster.MetaStatus().IsLeader {
+	if confirmed := o.isConfirmed(claim); claim.Sequence == 0 || !o.cluster.MetaStatus().IsLeader {
+		if disks := o.changedDisk(); confirmed && disks != nil {
+			return o.commit(ctx, metadata.UpdateBucket{Disks: disks})
+		}
 		return nil
 	}
 	if err := o.checkRevocation(ctx); err != nil {
@@ -211,6 +218,22 @@ func (o *Owner) Renew(ctx context.Context) error {
 		}
 	}
 	return o.commitClaim(ctx, claim, claim.OwnerID, tentative)
+}
+
+// changedDisk returns the update that records this node's data directory, or nil if none is needed.
+func (o *Owner) changedDisk() map[metadata.NodeID]string {
+	if node, disk := o.cluster.Disk(); disk != "" && disk != o.cluster.Image().Bucket.Disks[node] {
+		return map[metadata.NodeID]string{node: disk}
+	}
+	return nil
+}
+
+// leadsFromCopiedDisk reports whether this node leads a restarted cluster from a copy of its data
+// directory. A node that is moved while the cluster runs records its new directory as a follower.
+func (o *Owner) leadsFromCopiedDisk(claim metadata.BucketClaim) bool {
+	node, _ := o.cluster.Disk()
+	return o.cluster.Image().Bucket.Disks[node] != "" && o.changedDisk() != nil &&
+		o.cluster.MetaStatus().IsLeader && !o.isConfirmed(claim)
 }
 
 // checkRevocation records whether the owner ID is revoked, for the next comparison.
@@ -286,6 +309,8 @@ func (o *Owner) evaluate(stored marker) comparison {
 	switch {
 	case o.cluster.MetaStatus().Term-c.claim.Term >= storage.RecoveryTermGap/2:
 		c.divergence = "the cluster was restored from disks or recovered by force"
+	case o.leadsFromCopiedDisk(c.claim):
+		c.divergence = "the cluster was started from copied data directories"
 	case o.revokedID.Load() == c.claim.OwnerID:
 		c.divergence = "another copy of this cluster was started without mark-restored"
 	// An older marker is the result of a failed or delayed write.
@@ -345,17 +370,20 @@ func (o *Owner) claimOwnerID(ctx context.Context) error {
 
 // commitClaim commits the successor of previous and writes the marker.
 func (o *Owner) commitClaim(ctx context.Context, previous metadata.BucketClaim, ownerID string, tentative bool) error {
-	commitCtx, cancel := o.cluster.Timeout(ctx, commitTimeout)
-	defer cancel()
 	next := metadata.BucketClaim{
 		OwnerID: ownerID, Sequence: previous.Sequence + 1, Token: rand.Text(), Term: o.cluster.MetaStatus().Term,
 		IntervalMS: o.interval.Milliseconds(), Tentative: tentative,
 	}
-	err := o.cluster.Commit(commitCtx, metadata.Command{UpdateBucket: &metadata.UpdateBucket{Claim: next}})
-	if err != nil {
+	if err := o.commit(ctx, metadata.UpdateBucket{Claim: next, Disks: o.changedDisk()}); err != nil {
 		return fmt.Errorf("record the claim to the object store in the metadata: %w", err)
 	}
 	return o.publish(ctx)
+}
+
+func (o *Owner) commit(ctx context.Context, u metadata.UpdateBucket) error {
+	ctx, cancel := o.cluster.Timeout(ctx, commitTimeout)
+	defer cancel()
+	return o.cluster.Commit(ctx, metadata.Command{UpdateBucket: &u})
 }
 
 // publish writes the committed claim to the marker.

@@ -29,11 +29,12 @@ type fakeNode struct {
 	t      *testing.T
 	meta   *metadata.Machine
 	status MetaStatus
+	disk   string
 	stale  *metadata.Image // the image until the next Sync, if set
 }
 
 func newFakeNode(t *testing.T, b objstore.Bucket, meta *metadata.Machine, status MetaStatus) *fakeNode {
-	n := &fakeNode{t: t, meta: meta, status: status}
+	n := &fakeNode{t: t, meta: meta, status: status, disk: "original"}
 	n.Owner = NewOwner(b, n, slog.New(slog.DiscardHandler), time.Second)
 	return n
 }
@@ -43,6 +44,9 @@ func newCluster(t *testing.T, b objstore.Bucket) *fakeNode {
 	n.must(n.Commit(t.Context(), metadata.Command{FormCluster: &metadata.FormCluster{
 		ClusterID: clusterID, InitialNodes: map[metadata.NodeID]uint64{1: 1},
 	}}))
+	n.must(n.Commit(t.Context(), metadata.Command{
+		RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 1, Incarnation: 1, Features: metadata.Features}},
+	}))
 	return n
 }
 
@@ -74,6 +78,8 @@ func (n *fakeNode) Image() *metadata.Image {
 func (n *fakeNode) Sync() error                { n.stale = nil; return nil }
 func (n *fakeNode) MetaStatus() MetaStatus     { return n.status }
 func (n *fakeNode) RequireSharedBucket() error { return nil }
+
+func (n *fakeNode) Disk() (metadata.NodeID, string) { return 1, n.disk }
 
 func (n *fakeNode) Commit(_ context.Context, c metadata.Command) error {
 	data, err := c.Encode()
@@ -119,6 +125,12 @@ func (n *fakeNode) wantNotOwner() {
 func TestCopyCannotChangeObjectsOfOriginal(t *testing.T) {
 	for name, start := range map[string]func(original *fakeNode) *fakeNode{
 		"marked as restored": func(o *fakeNode) *fakeNode { return o.startFromDisks(storage.RecoveryTermGap) },
+		"copied while the original is stopped": func(o *fakeNode) *fakeNode {
+			c := o.startFromDisks(1)
+			c.disk = "copy"
+			c.renew(2 * restartRenewals)
+			return c
+		},
 		"rolled back": func(o *fakeNode) *fakeNode {
 			defer o.renew(1)
 			return o.startFromDisks(1)
@@ -202,6 +214,20 @@ func TestRestartedClusterRetainsObjects(t *testing.T) {
 	follower.wantOwner()
 	follower.status = MetaStatus{Term: n.status.Term + 1, HasLeader: true, IsLeader: true}
 	follower.wantOwner() // A failover causes no wait.
+}
+
+func TestNodeThatMovesInRunningClusterRetainsObjects(t *testing.T) {
+	n := newOriginal(t)
+	moved := newFakeNode(t, n.Bucket, n.meta, MetaStatus{})
+	moved.disk = "moved"
+	moved.renew(1)
+	moved.wantNotOwner()
+	moved.status = MetaStatus{Term: n.status.Term, HasLeader: true}
+	moved.renew(1)
+	restarted := moved.startFromDisks(1)
+	restarted.disk = moved.disk
+	restarted.renew(restartRenewals)
+	restarted.wantOwner()
 }
 
 // readOnlyBucket fails all writes.

@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -30,7 +31,8 @@ type Options struct {
 	Clock    *clustertime.Clock
 	Replicas interface{ All() []*replica.Ref }
 	Leaders  interface{ Updates() *nodectx.Signal }
-	Memory   int64 // budget for upload buffers, in bytes
+	Memory   int64  // budget for upload buffers, in bytes
+	DiskID   string // see tiering.Cluster.Disk
 }
 
 // services is the part of an Archiver that its tasks share. It is safe for concurrent use.
@@ -168,7 +170,7 @@ func (a *Archiver) Run() {
 // checkBucket repeats the startup check until it passes. The node serves clients meanwhile, so that
 // a restart during a bucket outage does not affect local data.
 func (a *Archiver) checkBucket() {
-	key := fmt.Sprintf("checks/%d-%x", a.node.ID, a.node.Identity().Incarnation)
+	key := fmt.Sprintf("checks/%d-%s", a.node.ID, rand.Text()) // A copy of the node has the same identity.
 	for ; !a.node.Stopped(); a.node.Sleep(a.interval()) {
 		err := a.owner.CheckFormat(a.node.Context)
 		if err == nil {

@@ -17,6 +17,8 @@ type ownerCluster struct {
 
 func (c ownerCluster) Sync() error { return c.services.Metadata.Sync() }
 
+func (c ownerCluster) Disk() (metadata.NodeID, string) { return c.ID, c.services.DiskID }
+
 func (c ownerCluster) Commit(ctx context.Context, command metadata.Command) error {
 	return c.services.Metadata.Commit(ctx, command)
 }
