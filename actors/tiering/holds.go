@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"path"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
@@ -56,6 +58,16 @@ func holdKey(ownerID, name string) string { return HoldsDir(ownerID) + name }
 // TopicHoldName returns the name of a hold that its cluster deletes after it has deleted the topic.
 func TopicHoldName(topicID [16]byte) string { return fmt.Sprintf("%s%x", topicHoldPrefix, topicID) }
 
+// heldTopic returns the topic for which the hold with the given key exists, or nil.
+func heldTopic(image *metadata.Image, key string) *metadata.Topic {
+	var id metadata.TopicID
+	text, isTopic := strings.CutPrefix(path.Base(key), topicHoldPrefix)
+	if b, err := hex.DecodeString(text); !isTopic || err != nil || copy(id[:], b) != len(id) {
+		return nil
+	}
+	return image.ByID[id]
+}
+
 // PutHold creates or replaces a named list of holds on behalf of a cluster.
 func PutHold(ctx context.Context, b objstore.Bucket, ownerID, name string, holds []Hold) error {
 	return putJSON(ctx, b, holdKey(ownerID, name), holds)
@@ -76,9 +88,25 @@ func listKeys(ctx context.Context, b objstore.Bucket, prefix string) (keys []str
 
 // LoadHolds returns the holds of all clusters. The caller must determine which objects are
 // unreferenced before the call, and must not delete any if it fails.
-func LoadHolds(ctx context.Context, b objstore.Bucket) (all Holds, err error) {
+func LoadHolds(ctx context.Context, b objstore.Bucket) (all Holds, _ error) {
+	objects, err := loadHoldObjects(ctx, b, "")
+	for _, o := range objects {
+		all = append(all, o.holds...)
+	}
+	return all, err
+}
+
+// holdObject is a named list of holds.
+type holdObject struct {
+	key   string
+	holds Holds
+}
+
+// loadHoldObjects returns the holds of all clusters but the given one, which may be empty.
+func loadHoldObjects(ctx context.Context, b objstore.Bucket, except string) (all []holdObject, err error) {
 	for range maxHoldLoads {
-		if all, err = loadHoldsOnce(ctx, b); !errors.Is(err, errHoldsChanged) && !errors.Is(err, objstore.ErrNotFound) {
+		all, err = loadHoldsOnce(ctx, b, except)
+		if !errors.Is(err, errHoldsChanged) && !errors.Is(err, objstore.ErrNotFound) {
 			break
 		}
 	}
@@ -90,21 +118,28 @@ const maxHoldLoads = 5
 
 var errHoldsChanged = errors.New("holds changed while they were being read")
 
-func loadHoldsOnce(ctx context.Context, b objstore.Bucket) (all Holds, _ error) {
+func readHold(ctx context.Context, b objstore.Bucket, key string) (holds Holds, _ error) {
+	object, err := b.Get(ctx, key, 0, -1)
+	if err == nil && !decodeJSON(object, &holds) {
+		return nil, fmt.Errorf("hold %s is corrupt or has an unsupported version: restore or delete it", key)
+	}
+	return holds, err
+}
+
+func loadHoldsOnce(ctx context.Context, b objstore.Bucket, except string) (all []holdObject, _ error) {
 	keys, err := listKeys(ctx, b, holdsDir)
 	if err != nil || len(keys) == 0 {
 		return nil, err
 	}
 	for _, key := range keys {
-		object, err := b.Get(ctx, key, 0, -1)
+		if strings.HasPrefix(key, HoldsDir(except)) {
+			continue
+		}
+		holds, err := readHold(ctx, b, key)
 		if err != nil {
 			return nil, err
 		}
-		var holds Holds
-		if !decodeJSON(object, &holds) {
-			return nil, fmt.Errorf("hold %s is corrupt or has an unsupported version: restore or delete it", key)
-		}
-		all = append(all, holds...)
+		all = append(all, holdObject{key, holds})
 	}
 	// A restore may have added its hold after the listing, just before the backup's hold was
 	// narrowed.

@@ -64,7 +64,7 @@ type Cluster interface {
 //
 //   - If the marker contains a claim that the metadata lacks, another copy has run since the disks
 //     were copied. The cluster moves to a new owner ID, as it does after mark-restored or a forced
-//     recovery. It continues to read the objects that it inherited, but never deletes them.
+//     recovery. It holds and reads the objects that it inherited, but never deletes them.
 //   - The same applies if all nodes restart and the leader's data directory is not the recorded one.
 //   - A node does not rely on a claim from before all nodes restarted, because the original may be
 //     about to renew it. The leader first watches the marker for takeoverIntervals.
@@ -362,7 +362,7 @@ func (o *Owner) claimOwnerID(ctx context.Context) error {
 	}
 	err = o.commitClaim(ctx, c.claim, id, false)
 	if id != former && o.cluster.Image().BucketOwnerID() == id {
-		o.log.Warn("using a new owner ID in the object store; objects under the former ID will not be deleted",
+		o.log.Warn("using a new owner ID in the object store; objects under the former ID remain until a cleanup",
 			"event", "bucket.owner_changed", "owner_id", id, "former_owner_id", former, "reason", c.divergence)
 	}
 	return err

@@ -48,6 +48,7 @@ type topicSweepState struct {
 
 // collection is the blocking work of one pass.
 type collection struct {
+	inherit    bool // see tiering.Owner.HoldInherited
 	loadHolds  bool
 	partitions []*partitionSweep
 	ownerID    string
@@ -88,6 +89,7 @@ func (a *Archiver) startCollection() {
 	c.pass++
 	work := &collection{ownerID: image.BucketOwnerID(), agingDue: c.pass + a.orphanDelay()}
 	if a.node.IsMetaLeader() {
+		work.inherit = image.Bucket.Inheriting
 		c.planTopics(work, image.Bucket.DeletedTopics)
 	} else {
 		c.topics = topicSweepState{}
@@ -100,13 +102,16 @@ func (a *Archiver) startCollection() {
 		}
 	}
 	work.loadHolds = work.partitions != nil || anyHeld && c.pass >= c.holdsDue
-	if !work.loadHolds && work.deleted == nil {
+	if !work.loadHolds && work.deleted == nil && !work.inherit {
 		a.bucketErr = nil
 		return
 	}
 	c.ready = false
 	a.node.StartTask(func() {
-		work.err = cmp.Or(a.sweepPartitions(work), a.sweepTopics(work))
+		if work.inherit {
+			work.err = a.owner.HoldInherited(a.node.Context)
+		}
+		work.err = cmp.Or(work.err, a.sweepPartitions(work), a.sweepTopics(work))
 		a.address.Send(work)
 	})
 }
