@@ -176,6 +176,12 @@ func (o *Owner) isConfirmed(claim metadata.BucketClaim) bool {
 	return o.confirmedID.Load() == claim.OwnerID
 }
 
+// IsWaiting reports whether writes and deletions wait for the confirmation that follows a restart.
+func (o *Owner) IsWaiting() bool {
+	claim := o.cluster.Image().Bucket.Claim
+	return claim.Sequence > 0 && !o.isConfirmed(claim)
+}
+
 // Renew renews the claim on the metadata leader. Every node must call it periodically, and never
 // concurrently. It sends no requests until the cluster has written to the bucket.
 func (o *Owner) Renew(ctx context.Context) error {

@@ -47,6 +47,10 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 			time.UnixMilli(r.TimeMS).UTC().Format(time.DateTime), r.LostNodes, len(r.RecoveredPartitions),
 			len(r.UnrecoverablePartitions))
 	}
+	for _, id := range c.FormerOwnerIDs {
+		fmt.Fprintf(out, "object store: the owner ID is now %s; the cluster no longer owns or deletes the objects "+
+			"under %s (see `troupe backup cleanup --help`)\n", c.OwnerID, id)
+	}
 	explain.PrintCauses(out, explain.CausesOf(c.Findings))
 	if len(c.Problems) == 0 {
 		return

@@ -44,7 +44,7 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 	failing := 0
 	for _, p := range status.Problems {
 		switch health.Kind(p.Kind) {
-		case health.UploadStalled, health.BackupFailing, health.RemoteReadFailing:
+		case health.UploadStalled, health.BackupFailing, health.RemoteReadFailing, health.OwnershipPending:
 			failing++
 			e.Summary = fmt.Sprintf("is stalled (failing operations: %d)", failing)
 		}
@@ -56,7 +56,8 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 			e.Causes = append(e.Causes, f)
 		case diagnosis.Code(health.UploadStalled), diagnosis.Code(health.BackupFailing),
 			diagnosis.Code(health.RemoteReadFailing), diagnosis.Code(health.NodeUnresponsive), diagnosis.NoLeader,
-			diagnosis.PartitionOffline, diagnosis.QuorumLost, diagnosis.QuorumUnreachable:
+			diagnosis.PartitionOffline, diagnosis.QuorumLost, diagnosis.QuorumUnreachable,
+			diagnosis.Code(health.OwnershipPending):
 			e.Causes = append(e.Causes, f)
 		}
 	}

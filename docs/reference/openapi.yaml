@@ -807,6 +807,8 @@ components:
         problems: {type: [array, "null"], items: {$ref: "#/components/schemas/Problem"}}
         findings: {type: [array, "null"], items: {$ref: "#/components/schemas/Finding"}}
         recoveries: {type: [array, "null"], items: {$ref: "#/components/schemas/Recovery"}}
+        owner_id: {type: string}
+        former_owner_ids: {type: [array, "null"], items: {type: string}}
     Connection:
       type: object
       properties:

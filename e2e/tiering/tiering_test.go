@@ -230,6 +230,20 @@ func TestCorruptObjectIsReportedAndNotSkipped(t *testing.T) {
 	f.wantValues(f.values, kgo.FetchMaxWait(50*time.Millisecond))
 }
 
+func TestRestartReportsOwnershipCheck(t *testing.T) {
+	f := start(t, newBucketURL(t), 1)
+	f.produce(f.client, 1)
+	f.awaitOffset(earliestLocal, 1)
+	f.Stop(1)
+	f.Restart(1)
+	f.eventually("the node reports the wait", func(ctx context.Context) error {
+		if !hooks.Node(f.Broker(1)).Observe(ctx).Tiering.AwaitsOwnership {
+			return errors.New("no wait is reported")
+		}
+		return nil
+	})
+}
+
 func TestUnusableBucketDoesNotAffectLocalLog(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "bucket")
 	must(t, os.WriteFile(dir, nil, 0o600))

@@ -13,6 +13,10 @@ type ClusterStatus struct {
 	Problems       []Problem        `json:"problems"` // most severe first
 	Findings       []Finding        `json:"findings"`
 	Recoveries     []Recovery       `json:"recoveries,omitempty"`
+	// OwnerID prefixes the cluster's keys in the object store. It is empty until the first write.
+	OwnerID string `json:"owner_id,omitempty"`
+	// FormerOwnerIDs lists the IDs whose objects the cluster no longer owns or deletes.
+	FormerOwnerIDs []string `json:"former_owner_ids,omitempty"`
 }
 
 // NodeHealth is the health summary of one node.

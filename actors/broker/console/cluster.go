@@ -145,6 +145,7 @@ var problemLabels = map[health.Kind]string{
 	health.BackupFailing:    "backups failing",
 	health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor",
 	health.Moving: "reassigning", health.NodeImpaired: "impaired", health.NodeFenced: "fenced",
+	health.OwnershipPending:  "confirming bucket ownership",
 	health.UploadStalled:     "upload stalled",
 	health.RemoteReadFailing: "remote reads failing",
 	health.Restoring:         "being restored",

@@ -32,6 +32,7 @@ func toClusterStatus(c health.Cluster) adminapi.ClusterStatus {
 		ClusterID: c.ClusterID, Healthy: c.Healthy, MetadataLeader: int32(c.MetaLeader), Features: c.Features,
 		Nodes: convertAll(c.Nodes, toNodeHealth), Problems: convertAll(c.Problems, toProblem),
 		Findings: convertAll(c.Findings, toFinding), Recoveries: convertAll(c.Recoveries, toRecovery),
+		OwnerID: c.OwnerID, FormerOwnerIDs: c.FormerOwnerIDs,
 		Partitions: adminapi.PartitionCounts{
 			Total: p.Total, Leaderless: p.Leaderless, UnderReplicated: p.UnderReplicated, Moving: p.Moving,
 			QuarantinedReplicas: p.Quarantined, LaggingReplicas: p.Lagging, ReadReplicas: p.Readers,

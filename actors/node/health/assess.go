@@ -55,6 +55,9 @@ type Cluster struct {
 	Findings []diagnosis.Finding
 	// Recoveries lists past forced recoveries from quorum loss.
 	Recoveries []metadata.Recovery
+	// OwnerID and FormerOwnerIDs are described in metadata.BucketState.
+	OwnerID        string
+	FormerOwnerIDs []string
 }
 
 // Node is the health summary of one node.
@@ -121,25 +124,26 @@ const (
 	Moving            Kind = "moving"
 	ConsumersBlocked  Kind = "consumers-blocked"
 	TooFewReplicas    Kind = "too-few-replicas"
+	OwnershipPending  Kind = "ownership-pending"
 	UploadStalled     Kind = "upload-stalled"
 	RemoteReadFailing Kind = "remote-read-failing"
 )
 
 var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
-	Restoring, UnderReplicated, Lagging, RemoteReadFailing, UploadStalled, BackupFailing,
+	Restoring, UnderReplicated, Lagging, RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing,
 	ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
 var kindsByPhase = map[Phase]Kind{
 	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
-	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing,
+	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
 }
 
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{
-	RemoteReadFailing, UploadStalled, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
+	RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
 	TooFewReplicas, Moving,
 }
 
@@ -154,6 +158,9 @@ func (snap Snapshot) Assess() Cluster {
 		Features:   make(map[string]int16),
 		Problems:   []Problem{},
 		Recoveries: snap.Image.Recoveries,
+
+		OwnerID:        snap.Image.Bucket.Claim.OwnerID,
+		FormerOwnerIDs: snap.Image.Bucket.FormerOwnerIDs,
 	}
 	for _, name := range snap.Image.FeaturesInUse() {
 		c.Features[name] = snap.Image.Feature(name)

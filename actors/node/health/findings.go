@@ -105,6 +105,10 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 		"reads from the object store are failing, so consumers of these records make no progress",
 		"restore access to the bucket, or restore a missing or corrupt object under the same key",
 	},
+	OwnershipPending: {
+		"uploads, backups and object deletions wait until the restarted cluster has confirmed that it owns its objects",
+		"wait for about a minute; if the problem remains, check the node's access to the object store",
+	},
 	UploadStalled: {
 		"object store operations are failing, so tiered topics may fill the local disks",
 		"troupe self-test --object-store URL   # on the listed node, with its credentials",

@@ -111,10 +111,11 @@ const (
 	Archiving      Phase = "archiving"              // a tiered storage operation fails
 	ReadingRemote  Phase = "reading remote records" // a read from the object store fails
 	// These conditions apply to the whole node.
-	BackupFailed Phase = "backup failing"
-	Impaired     Phase = "impaired"
-	Fenced       Phase = "fenced"
-	OutOfSpace   Phase = "out of disk space"
+	ClaimingBucket Phase = "confirming bucket ownership"
+	BackupFailed   Phase = "backup failing"
+	Impaired       Phase = "impaired"
+	Fenced         Phase = "fenced"
+	OutOfSpace     Phase = "out of disk space"
 )
 
 // StallThresholdMS is the time in milliseconds after which a wait is reported as a stall.

@@ -111,6 +111,8 @@ type PartitionStatus struct {
 type Status struct {
 	Partitions map[storage.RaftGroupID]PartitionStatus
 	BucketErr  error // set while the startup check, claim renewal or object deletion fails
+	// AwaitsOwnership is set on the metadata leader; see tiering.Owner.IsWaiting.
+	AwaitsOwnership bool
 }
 
 // publishedState is the input of Status, which reads only each partition's target and status.
@@ -136,7 +138,10 @@ func (a *Archiver) Owner() *tiering.Owner { return a.owner }
 // Status returns the current status.
 func (a *Archiver) Status() Status {
 	state := a.published.Load()
-	s := Status{make(map[storage.RaftGroupID]PartitionStatus, len(state.partitions)), state.bucketErr}
+	s := Status{
+		Partitions: make(map[storage.RaftGroupID]PartitionStatus, len(state.partitions)), BucketErr: state.bucketErr,
+		AwaitsOwnership: a.owner != nil && a.node.IsMetaLeader() && a.owner.IsWaiting(),
+	}
 	for _, p := range state.partitions {
 		s.Partitions[p.ref.RaftGroup] = *p.status.Load()
 	}

@@ -31,6 +31,11 @@ func (o *Observer) tieringWaits() (found []activeWait) {
 	if s.BucketErr != nil {
 		found = append(found, activeWait{phase: health.Archiving, detail: s.BucketErr.Error()})
 	}
+	if s.AwaitsOwnership {
+		found = append(found, activeWait{
+			phase: health.ClaimingBucket, detail: "the cluster is checking that no copy of it uses the object store",
+		})
+	}
 	for id, p := range s.Partitions {
 		if p.Err != nil {
 			found = append(found, activeWait{raftGroup: id, phase: health.Archiving, detail: p.Err.Error()})
