@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -114,20 +114,25 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 	image := s.node.Image()
 	topics, existing := slices.Clone(newTopics), make(map[metadata.ACL]bool)
 	for _, t := range image.MirrorTopics(s.mirror.Name) {
-		topics = append(topics, t.Name)
+		if !s.mirror.IsCutOver(t.Name) {
+			topics = append(topics, t.Name)
+		}
 	}
 	slices.Sort(topics)
 	current := image.ACLs.All()
 	for _, a := range current {
 		existing[a] = true
 	}
-	missing := slices.DeleteFunc(slices.Clone(all), func(a metadata.ACL) bool {
-		return existing[a] || !isCopiedACL(a, topics)
-	})
+	principal := source.Principal(s.mirror.Source)
+	if local.AllowEveryone { // Omitting the only ACL of a resource would make it public.
+		principal = ""
+	}
+	missing := slices.DeleteFunc(CopiedACLs(all, topics, principal), func(a metadata.ACL) bool { return existing[a] })
 	missing = withoutLocalDenials(missing, topics, image)
-	if topic, found := unprotectedTopic(newTopics, all, slices.Concat(current, missing)); found && local.AllowEveryone {
-		return nil, stopf("topic %q would be public, because its only ACL denies all writes and is not copied: "+
-			"create an ACL for it on this cluster", topic)
+	if local.AllowEveryone && all != nil {
+		if err := s.checkExposure(ctx, newTopics, all, slices.Concat(current, missing)); err != nil {
+			return nil, err
+		}
 	}
 	for _, a := range missing {
 		if local.AllowEveryone && s.coversOtherResources(a) {
@@ -143,26 +148,39 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 	return missing, nil
 }
 
-// matchesTopic reports whether a applies to the topic.
-func matchesTopic(a metadata.ACL, topic string) bool {
-	if kmsg.ACLResourceType(a.Kind) != kmsg.ACLResourceTypeTopic {
-		return false
-	}
-	if a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed) {
-		return strings.HasPrefix(topic, a.Name)
-	}
-	return a.Name == topic || a.Name == "*"
-}
+func matchesTopic(a metadata.ACL, topic string) bool { return diff.Matches(a, authz.Topic, topic) }
 
-// unprotectedTopic returns a topic that has ACLs on the source but would have none locally.
-func unprotectedTopic(topics []string, onSource, local []metadata.ACL) (topic string, found bool) {
+// checkExposure returns an error if allow.everyone.if.no.acl.found could make a new topic public
+// that is not public on the source, which must have an authorizer.
+func (s *syncer) checkExposure(ctx context.Context, topics []string, onSource, local []metadata.ACL) error {
+	var withoutACLs string
 	for _, topic := range topics {
-		matches := func(a metadata.ACL) bool { return matchesTopic(a, topic) }
-		if slices.ContainsFunc(onSource, matches) && !slices.ContainsFunc(local, matches) {
-			return topic, true
+		switch matches := func(a metadata.ACL) bool { return matchesTopic(a, topic) }; {
+		case slices.ContainsFunc(local, matches):
+		case slices.ContainsFunc(onSource, matches):
+			return stopf("topic %q would be public, because its only ACL denies all writes and is not copied: "+
+				"create an ACL for it on this cluster", topic)
+		default:
+			withoutACLs = topic
 		}
 	}
-	return "", false
+	if withoutACLs == "" {
+		return nil
+	}
+	// Other users than super users can see a topic without ACLs only if it is public.
+	if restricted, err := s.client.IsRestricted(ctx); restricted || err != nil {
+		return err
+	}
+	return stopf("topic %q has no ACLs and would be public, but the mirror's user may be a super user, so it may not "+
+		"be public on the source: create an ACL for it on this cluster, or mirror as a restricted user", withoutACLs)
+}
+
+// enforcedACLs returns this cluster's ACLs, or nil if it has no authorizer.
+func (s *Service) enforcedACLs() []metadata.ACL {
+	if _, enforced, _ := authz.ReadSettings(s.node.Setting); !enforced {
+		return nil
+	}
+	return append([]metadata.ACL{}, s.node.Image().ACLs.All()...)
 }
 
 // withoutLocalDenials removes the denials that concern local topics and none of the mirrored topics,
@@ -202,20 +220,24 @@ func (s *syncer) coversOtherResources(a metadata.ACL) bool {
 	}
 }
 
+// CopiedACLs returns the source ACLs that a mirror of the sorted topics copies. It omits the broad
+// grants of the mirror's principal, which would outlive the migration.
+func CopiedACLs(all []metadata.ACL, topics []string, principal string) []metadata.ACL {
+	return slices.DeleteFunc(slices.Clone(all), func(a metadata.ACL) bool {
+		return !isCopiedACL(a, topics) || diff.IsMirrorGrant(a, principal)
+	})
+}
+
 // isCopiedACL selects the ACLs of groups, transactional IDs and topics, which must be sorted.
 // It excludes the denial of all writes that fences the source during a cutover.
 func isCopiedACL(a metadata.ACL, topics []string) bool {
-	if kind := kmsg.ACLResourceType(a.Kind); kind != kmsg.ACLResourceTypeTopic {
-		return kind == kmsg.ACLResourceTypeGroup || kind == kmsg.ACLResourceTypeTransactionalId
+	if kind := authz.Kind(a.Kind); kind != authz.Topic {
+		return kind == authz.Group || kind == authz.TransactionalID
 	}
-	if a.Permission == int8(kmsg.ACLPermissionTypeDeny) {
+	if a.Permission == authz.Deny {
 		// Denials for other topics are needed too, because they can restrict a copied wildcard or
 		// prefix.
-		return a.Principal != "User:*" || a.Host != "*" || a.Operation != int8(kmsg.ACLOperationWrite)
+		return !diff.IsWriteDenial(a)
 	}
-	i, found := slices.BinarySearch(topics, a.Name)
-	if a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed) {
-		return i < len(topics) && strings.HasPrefix(topics[i], a.Name)
-	}
-	return found || a.Name == "*"
+	return a.Name == authz.Wildcard || diff.MatchesAny(a, authz.Topic, topics)
 }

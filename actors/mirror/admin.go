@@ -30,7 +30,7 @@ type Admin interface {
 	Attach(ctx context.Context, name string, a Attachment) error
 	// Recopy deletes the local records of a partition and copies it again.
 	Recopy(ctx context.Context, name, topic string, partition int32) error
-	// Promote makes the mirror's topics writable, unless the result has Blockers. It is idempotent.
+	// Promote makes the selected topics writable, unless the result has Blockers. It is idempotent.
 	Promote(ctx context.Context, name string, o PromoteOptions) (Status, error)
 	// Delete removes a mirror that has no read-only topics.
 	Delete(ctx context.Context, name string) error

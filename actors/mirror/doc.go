@@ -21,7 +21,9 @@
 //   - faults.go: conditions that stop a partition
 //   - syncer.go, offsets.go: topics, settings and group offsets
 //   - acls.go: ACLs, which must precede the data that they protect
-//   - admin.go, promote.go, status.go, rpc.go: administration and status
+//   - promote.go, cutover.go, shares.go: promotion, and the comparison and copies that precede it
+//   - admin.go, status.go, rpc.go: administration and status
+//   - diff: the differences between both clusters
 //   - source: the client of the source cluster
 //
 // # Code in other packages

@@ -5,8 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
+	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
@@ -121,19 +120,18 @@ func TestLagIsUnknownWithoutRecentFetch(t *testing.T) {
 }
 
 func TestTranslateOffsets(t *testing.T) {
-	s := &syncer{topics: map[string]*metadata.Topic{"t": {}}}
+	topics := map[string]*metadata.Topic{"t": {}}
 	for name, c := range map[string]struct{ committed, end, want int64 }{
 		"KAFKA-12468 negative lag":    {90, 50, 50},
 		"KAFKA-12635 empty partition": {70, 70, 70},
 		"KAFKA-10048 offset zero":     {0, 50, 0},
 	} {
-		got, err := s.translate(kadm.FetchOffsetsResponse{Group: "g", Fetched: kadm.OffsetResponses{"t": {
-			0: {Offset: kadm.Offset{Topic: "t", At: c.committed}},
-			1: {Offset: kadm.Offset{Topic: "t", Partition: 1, At: -1}},
-			2: {Offset: kadm.Offset{Topic: "t", Partition: 2, At: 5}}, // not being copied
-		}}}, map[source.Key]int64{{Topic: "t"}: c.end, {Topic: "t", Index: 1}: 9})
-		if err != nil || len(got) != 1 || got[0].Offset != c.want {
-			t.Errorf("%s: got %+v, %v; want only offset %d", name, got, err, c.want)
+		got := translate(diff.Group{Offsets: map[source.Key]diff.Offset{
+			{Topic: "t"}:           {At: c.committed},
+			{Topic: "t", Index: 2}: {At: 5}, // not being copied
+		}}, topics, map[source.Key]int64{{Topic: "t"}: c.end, {Topic: "t", Index: 1}: 9})
+		if len(got) != 1 || got[0].Offset != c.want {
+			t.Errorf("%s: got %+v; want only offset %d", name, got, c.want)
 		}
 	}
 }
@@ -151,7 +149,7 @@ func TestCheckDrained(t *testing.T) {
 		"outdated":    {PartitionStatus{State: Copying, End: 5, LagSeconds: 2}, 5},
 		"unvalidated": {PartitionStatus{State: Starting, End: 5}, 5},
 	} {
-		err := checkDrained(c.status, source.Offsets{{}: {Offset: c.before}}, source.Offsets{{}: {Offset: 5}},
+		err := checkDrained(c.status, source.Offsets{{}: {Offset: c.before}}, map[source.Key]diff.Log{{}: {End: 5}},
 			time.Second)
 		if (err == nil) != (name == "drained") {
 			t.Errorf("%s: %v", name, err)
@@ -207,17 +205,6 @@ func TestApprovalCoversOnlyEarlierRecords(t *testing.T) {
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: got %t", name, c.got)
-		}
-	}
-}
-
-func TestCheckCoordinators(t *testing.T) {
-	for _, address := range []string{"", "broker:9092"} {
-		err := checkCoordinators(source.Layout{Topics: map[string]source.Topic{
-			metadata.ConsumerOffsets: {Partitions: []source.Partition{{Address: address}}},
-		}})
-		if (err != nil) != (address == "") {
-			t.Errorf("leader %q: %v", address, err)
 		}
 	}
 }

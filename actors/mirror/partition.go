@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"slices"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
@@ -33,13 +34,14 @@ func (s *Service) ledPartitions(topics []*metadata.Topic) (all []localPartition)
 	return all
 }
 
-// topics returns the mirror's topics, or nil if the mirror was deleted.
+// topics returns the mirror's read-only topics, or nil if the mirror was deleted.
 func (r *run) topics() []*metadata.Topic {
 	image := r.node.Image()
 	if m := image.Mirrors[r.mirror.Name]; m == nil || m.ID != r.mirror.ID {
 		return nil
 	}
-	return image.MirrorTopics(r.mirror.Name)
+	all := image.MirrorTopics(r.mirror.Name)
+	return slices.DeleteFunc(all, func(t *metadata.Topic) bool { return t.Mirror.Promoted })
 }
 
 // sharedOffset returns the offset at which the import must have begun.

@@ -2,12 +2,12 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -19,6 +19,9 @@ const (
 	MaxQuietPeriod = 15 * time.Second
 )
 
+// releaseTimeout limits the wait for the topics to become writable. It allows for elections.
+const releaseTimeout = 20 * time.Second
+
 // PromoteOptions configures Admin.Promote.
 type PromoteOptions struct {
 	DryRun bool
@@ -27,183 +30,204 @@ type PromoteOptions struct {
 	// QuietMS is the time for which the source must receive no writes. It is raised to
 	// MinQuietPeriod.
 	QuietMS int64
-	// AllowActiveGroups permits source consumers, whose later commits are not copied.
-	AllowActiveGroups bool
+	// Topics, if set, is a regular expression for the topics to promote. The mirror continues to
+	// copy the other topics, and the result omits them.
+	Topics string
+	// Accept lists the kinds of differences that do not block the promotion. See diff.Acceptable.
+	Accept []string
 }
 
 // Promote implements Admin.
 func (s *Service) Promote(ctx context.Context, name string, o PromoteOptions) (Status, error) {
-	if o.QuietMS > MaxQuietPeriod.Milliseconds() {
+	selected, err := source.NewFilter(o.Topics)
+	if err == nil {
+		err = diff.CheckAccepted(o.Accept)
+	}
+	switch {
+	case err != nil:
+		return Status{}, invalidf("%v", err)
+	case o.QuietMS > MaxQuietPeriod.Milliseconds():
 		return Status{}, invalidf("the quiet period must not exceed %v", MaxQuietPeriod)
 	}
 	image, m, err := s.find(name)
-	switch {
-	case err != nil:
+	if err != nil {
 		return Status{}, err
-	case !o.Force && m.State == metadata.MirrorPaused:
-		return Status{}, invalidf("mirror %q is paused: resume it, or fail over", name)
-	case !o.Force && m.State == metadata.MirrorRunning:
-		return s.promotePlanned(ctx, m, o)
-	case o.DryRun:
-		return s.collectStatus(ctx, image, m), nil
 	}
-	return s.failOver(ctx, image, m)
+	topics := slices.DeleteFunc(image.MirrorTopics(name), func(t *metadata.Topic) bool { return !selected(t.Name) })
+	if o.Topics != "" && len(topics) == 0 {
+		return Status{}, invalidf("no topic of mirror %q matches %.200q", name, o.Topics)
+	}
+	p := promotion{Service: s, PromoteOptions: o, mirror: m, selected: selected}
+	undecided := slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return !m.IsCutOver(t.Name) })
+	switch planned := !o.Force && !m.State.CutOver() && (undecided || o.Topics == ""); {
+	case planned && m.State == metadata.MirrorPaused:
+		return Status{}, invalidf("mirror %q is paused: resume it, or fail over", name)
+	case planned:
+		return p.runPlanned(ctx)
+	case o.DryRun:
+		return p.status(ctx), nil
+	}
+	return p.failOver(ctx, topics)
 }
 
-// failOver promotes a mirror and reports its preceding lag, which delimits the possible loss.
-func (s *Service) failOver(ctx context.Context, image *metadata.Image, m *metadata.Mirror) (Status, error) {
+// promotion is one call of Admin.Promote.
+type promotion struct {
+	*Service
+	PromoteOptions
+	mirror   *metadata.Mirror
+	selected func(topic string) bool
+}
+
+func (p promotion) status(ctx context.Context) Status {
+	return p.collectStatus(ctx, p.node.Image(), p.mirror).Filter(p.selected)
+}
+
+// failOver promotes the topics and reports their preceding lag, which delimits the possible loss.
+func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Status, error) {
 	before := make(map[source.Key]PartitionStatus)
-	for _, p := range s.collectStatus(ctx, image, m).Partitions {
-		before[p.Key()] = p
+	for _, part := range p.status(ctx).Partitions {
+		before[part.Key()] = part
 	}
-	status, err := s.cutOver(ctx, m)
+	status, err := p.cutOver(ctx, topics)
 	for i := range status.Partitions {
-		p := &status.Partitions[i]
-		p.LagSeconds = before[p.Key()].LagSeconds
-		status.LagSeconds = max(status.LagSeconds, p.LagSeconds)
-		if p.Lag == 0 && before[p.Key()].Lag < 0 {
-			p.Lag = -1
-			status.LagUnknown++
+		part := &status.Partitions[i]
+		if part.LagSeconds = before[part.Key()].LagSeconds; part.Lag == 0 && before[part.Key()].Lag < 0 {
+			part.Lag = -1
 		}
 	}
+	status.summarize(true)
 	return status, err
 }
 
-func (s *Service) promotePlanned(ctx context.Context, m *metadata.Mirror, o PromoteOptions) (Status, error) {
-	final, err := s.newSyncer(m)
+func (p promotion) runPlanned(ctx context.Context) (Status, error) {
+	final, err := p.newSyncer(p.mirror)
 	if err != nil {
 		return Status{}, err
 	}
 	defer final.client.Close()
-	final.dryRun = o.DryRun
-	final.report("source", final.prepareCutover(ctx, o))
-	if o.DryRun || len(final.status.Problems) > 0 {
-		status := s.collectStatus(ctx, s.node.Image(), m)
-		status.Blockers = final.status.Problems
+	final.dryRun, final.only = p.DryRun, p.selected
+	differences := final.prepareCutover(ctx, p.PromoteOptions)
+	if blocking := differences.Blocking(); p.DryRun || len(blocking) > 0 {
+		status := p.status(ctx)
+		for _, d := range blocking {
+			status.Blockers = append(status.Blockers, d.String())
+		}
+		status.Differences = differences
 		return status, nil
 	}
-	status, err := s.cutOver(ctx, m)
+	var checked []*metadata.Topic
+	for _, name := range final.reader().Topics {
+		checked = append(checked, final.topics[name])
+	}
+	status, err := p.cutOver(ctx, checked)
 	if err != nil {
 		return status, err
 	}
 	// The mirror cannot fence the source, so report the writes that raced with the cutover.
-	ends := final.sourceOffsets(ctx, source.HighWatermark)
+	ends := final.sourceEnds(ctx)
 	final.report("check the source after the cutover", ends.Err())
-	status.Sync, status.Lag, status.LagUnknown = final.status, 0, 0
-	status.Sync.At = s.node.Now().UnixMilli()
+	status.Sync, status.Differences = final.status, differences
+	status.Sync.At = p.node.Now().UnixMilli()
 	for i := range status.Partitions {
-		p := &status.Partitions[i]
-		p.SourceEnd = max(p.SourceEnd, ends[p.Key()].Offset)
-		p.Lag = max(0, p.SourceEnd-p.End)
-		status.Lag += p.Lag
+		part := &status.Partitions[i]
+		if end, ok := ends[part.Key()]; ok {
+			part.SourceEnd = max(part.SourceEnd, end.Offset)
+		} else { // An earlier promotion reported this partition.
+			part.SourceEnd = part.End
+		}
+		part.Lag = max(0, part.SourceEnd-part.End)
 	}
+	status.summarize(true)
 	return status, nil
 }
 
-func (s *syncer) sourceOffsets(ctx context.Context, bound source.Bound) source.Offsets {
-	var partitions []source.Partition
-	for _, name := range slices.Sorted(maps.Keys(s.topics)) {
-		partitions = append(partitions, s.layout.Topics[name].Partitions...)
+// cutOver commits the decision to promote the whole mirror, or the topics if p.Topics is set, and
+// waits for the result.
+func (p promotion) cutOver(ctx context.Context, topics []*metadata.Topic) (Status, error) {
+	decision := metadata.AlterMirror{State: metadata.MirrorPromoting}
+	if p.Topics != "" {
+		decision = metadata.AlterMirror{Promote: topicIDs(topics)}
 	}
-	return s.client.ListOffsets(ctx, partitions, bound)
-}
-
-// prepareCutover performs the final synchronization, and reports each reason why a promotion could
-// lose data.
-func (s *syncer) prepareCutover(ctx context.Context, o PromoteOptions) error {
-	started := s.node.Now()
-	if err := s.syncTopics(ctx); err != nil {
-		return err
-	}
-	before := s.sourceOffsets(ctx, source.HighWatermark)
-	if err := before.Err(); err != nil {
-		return err
-	}
-	if !s.sleep(ctx, max(time.Duration(o.QuietMS)*time.Millisecond, MinQuietPeriod)) {
-		return ctx.Err()
-	}
-	if len(s.status.Problems) == 0 { // Writes to a new topic or partition also violate the quiet period.
-		if err := s.syncTopics(ctx); err != nil {
-			return err
-		}
-	}
-	partitions := s.collectStatus(ctx, s.node.Image(), s.mirror).Partitions
-	if len(partitions) == 0 {
-		return errors.New("no topic is mirrored")
-	}
-	elapsed := s.node.Now().Sub(started)
-	if !s.dryRun { // Advance the metadata index, so that these offsets supersede those of any pass in progress.
-		if err := s.options.Metadata.Commit(ctx, metadata.BarrierCommand()); err != nil {
-			return err
-		}
-	}
-	s.syncOffsets(ctx, true)
-	after := s.sourceOffsets(ctx, source.HighWatermark)
-	if err := after.Err(); err != nil {
-		return err
-	}
-	for _, p := range partitions {
-		s.report(p.Key().String(), checkDrained(p, before, after, elapsed))
-	}
-	if !o.AllowActiveGroups {
-		for _, id := range s.activeGroups {
-			s.report(groupSubject(id), errors.New("has members on the source: stop them, or use --allow-active-groups"))
-		}
-	}
-	return nil
-}
-
-// checkDrained returns an error unless p is a complete copy of an idle source. before and after are
-// the source's high watermarks around the quiet period, and p must have fetched within elapsed.
-func checkDrained(p PartitionStatus, before, after source.Offsets, elapsed time.Duration) error {
-	end, known := after[p.Key()]
-	switch {
-	case p.Error != "":
-		return errors.New(p.Error)
-	case !known || p.State != Copying:
-		return errors.New("the partition is not being copied yet")
-	case end.Offset != before[p.Key()].Offset:
-		return errors.New("the source is still receiving writes: stop its producers")
-	case end.Offset != p.End:
-		return fmt.Errorf("the mirror ends at offset %d and the source at %d", p.End, end.Offset)
-	case p.Verifying:
-		return errors.New("the copy may have missed tombstones and is being compared with the source: retry later")
-	case p.Transactions > 0:
-		return fmt.Errorf("%d transactions are open: wait for them to end, or abort them on the source", p.Transactions)
-	case p.LagSeconds > elapsed.Seconds():
-		return errors.New("no fetch completed during the quiet period: retry, or increase --quiet-period")
-	}
-	return nil
-}
-
-// cutOver commits the decision to promote and waits for the result.
-func (s *Service) cutOver(ctx context.Context, m *metadata.Mirror) (Status, error) {
-	if err := s.alter(ctx, m, metadata.AlterMirror{State: metadata.MirrorPromoting}); err != nil {
+	if err := p.alter(ctx, p.mirror, decision); err != nil {
 		return Status{}, err
 	}
-	for ok := true; ok; ok = s.sleep(ctx, minBackoff) {
-		image := s.node.Image()
-		current, err := image.FindMirror(m.Name)
+	ctx, cancel := p.node.Timeout(ctx, releaseTimeout)
+	defer cancel()
+	var waiting []string
+	for ok := true; ok; ok = p.sleep(ctx, minBackoff) {
+		image := p.node.Image()
+		current, err := image.FindMirror(p.mirror.Name)
 		if err != nil {
 			return Status{}, err
 		}
-		if current.State == metadata.MirrorPromoted {
-			if status := s.collectStatus(ctx, image, current); status.Complete() {
-				return status, nil
-			}
+		status := p.collectStatus(ctx, image, current).Filter(func(name string) bool {
+			return p.selected(name) && current.IsCutOver(name)
+		})
+		if ctx.Err() != nil {
+			break
+		}
+		waiting = status.unreleasedTopics()
+		if len(waiting) == 0 && len(status.Topics) >= len(topics) &&
+			(p.Topics != "" || current.State == metadata.MirrorPromoted) {
+			return status, nil
 		}
 	}
-	return Status{}, fmt.Errorf("the promotion continues in the background and needs a leader for every partition: "+
-		"see `troupe mirror status %s`, or repeat the command", m.Name)
+	return Status{}, fmt.Errorf("the promotion continues in the background: %d topics wait for a leader in every "+
+		"partition (%.300s), and the others are writable: see `troupe mirror status %s`, or repeat the command",
+		len(waiting), strings.Join(waiting, ", "), p.mirror.Name)
 }
 
-// completePromotion makes all topics writable in one metadata change, if every partition has ended
-// its import.
-func (r *run) completePromotion(ctx context.Context) {
-	if r.collectStatus(ctx, r.node.Image(), r.mirror).Complete() {
-		ctx, cancel := r.node.Timeout(ctx, source.RequestTimeout)
-		defer cancel()
-		// Success ends this run, and the next pass retries after a failure.
-		_ = r.alter(ctx, r.mirror, metadata.AlterMirror{State: metadata.MirrorPromoted})
+func topicIDs(topics []*metadata.Topic) (ids []metadata.TopicID) {
+	for _, t := range topics {
+		ids = append(ids, t.ID)
+	}
+	return ids
+}
+
+// importingTopics returns the topics of which some partition has not reported its promotion.
+func (s Status) importingTopics() map[string]bool {
+	importing := make(map[string]bool)
+	for _, p := range s.Partitions {
+		if p.State != Promoted {
+			importing[p.Topic] = true
+		}
+	}
+	return importing
+}
+
+// unreleasedTopics returns the topics that are read-only or lack a complete cutover report.
+func (s Status) unreleasedTopics() (names []string) {
+	importing := s.importingTopics()
+	for _, t := range s.Topics {
+		if t.State != TopicPromoted || importing[t.Name] {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// planRelease returns the change that makes each promoting topic writable once all of its partitions
+// have ended their import. needed is false if no topic is ready.
+func (s Status) planRelease() (c metadata.AlterMirror, needed bool) {
+	importing, complete := s.importingTopics(), s.State == metadata.MirrorPromoting
+	for _, t := range s.Topics {
+		switch {
+		case t.State != TopicPromoting:
+		case importing[t.Name]:
+			complete = false
+		default:
+			c.Release = append(c.Release, metadata.TopicID(t.ID))
+		}
+	}
+	if complete {
+		return metadata.AlterMirror{State: metadata.MirrorPromoted}, true
+	}
+	return c, len(c.Release) > 0
+}
+
+// releaseTopics applies planRelease.
+func (r *run) releaseTopics(ctx context.Context) {
+	if c, needed := r.collectStatus(ctx, r.node.Image(), r.mirror).planRelease(); needed {
+		_ = r.alter(ctx, r.mirror, c) // The next attempt retries after a failure.
 	}
 }

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/group/share"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -19,26 +21,125 @@ var (
 	reportRPC = rpc.Method[reportRequest, report]{Name: "mirror-report"}
 	// offsetsRPC returns a Kafka error code.
 	offsetsRPC = rpc.Method[offsets.MirroredGroup, int16]{Name: "mirror-offsets"}
+	// shareRPC returns a Kafka error code.
+	shareRPC  = rpc.Method[shareRequest, int16]{Name: "mirror-share-topic"}
+	groupsRPC = rpc.Method[groupsRequest, groupsPage]{Name: "mirror-groups"}
 )
+
+// shareRequest records that a share group consumes a topic, and creates the group if necessary.
+type shareRequest struct {
+	Group string           `json:"Group"`
+	Topic metadata.TopicID `json:"Topic"`
+}
+
+// groupsRequest requests the offsets of a mirror's topics from one group coordinator.
+type groupsRequest struct {
+	Mirror    string `json:"Mirror"`
+	Since     int64  `json:"Since"` // creation time of the mirror
+	Partition int32  `json:"Partition"`
+	After     []byte `json:"After"` // last group ID of the previous page
+}
+
+// groupsPage contains groups in ID order. The last page is empty.
+type groupsPage struct {
+	Groups []listedGroup `json:"Groups"`
+	Code   int16         `json:"Code"` // Kafka error code
+}
+
+type listedGroup struct {
+	ID      []byte                `json:"ID"` // not necessarily valid UTF-8
+	Offsets []offsets.LocalOffset `json:"Offsets"`
+}
+
+// offsetsPerPage is the number of offsets after which a groupsPage ends.
+const offsetsPerPage = 2000
 
 const rpcTimeout = 5 * time.Second
 
-// RegisterRPCs registers the handlers for status reports and copied group offsets.
+// RegisterRPCs registers the handlers for status reports and group offsets.
 func (s *Service) RegisterRPCs(t *rpc.Registry) {
 	reportRPC.HandleInGoroutine(t, func(_ metadata.NodeID, r reportRequest) (report, error) {
 		return s.reportOf(s.node.Context, s.node.ID, r)
 	})
 	offsetsRPC.HandleAsync(t, func(_ metadata.NodeID, g offsets.MirroredGroup, reply func(int16, error)) {
 		s.options.Groups.DoLinearizable(g.ID, func(now int64, c *group.Coordinator) {
-			c.CommitMirrored(now, g, func(err *kerr.Error) {
-				if err != nil {
-					reply(err.Code, nil)
-					return
-				}
-				reply(0, nil)
-			})
+			c.CommitMirrored(now, g, replyWithCode(reply))
 		}, func(err *protocol.Error) { reply(err.Kafka.Code, nil) })
 	})
+	shareRPC.HandleAsync(t, func(_ metadata.NodeID, r shareRequest, reply func(int16, error)) {
+		s.options.Groups.DoLinearizable(r.Group, func(now int64, c *group.Coordinator) {
+			if err := s.initializeShareTopic(now, c, r); err != nil {
+				reply(err.Code, nil)
+				return
+			}
+			c.AfterCommit(r.Group, replyWithCode(reply))
+		}, func(err *protocol.Error) { reply(err.Kafka.Code, nil) })
+	})
+	groupsRPC.HandleAsync(t, func(_ metadata.NodeID, r groupsRequest, reply func(groupsPage, error)) {
+		s.options.Groups.DoAtPartition(r.Partition, true, func(_ int64, c *group.Coordinator) {
+			reply(s.readGroupsPage(c, r), nil)
+		}, func(err *protocol.Error) { reply(groupsPage{Code: err.Kafka.Code}, nil) })
+	})
+}
+
+func replyWithCode(reply func(int16, error)) func(*kerr.Error) {
+	return func(err *kerr.Error) {
+		if err != nil {
+			reply(err.Code, nil)
+			return
+		}
+		reply(0, nil)
+	}
+}
+
+func (s *Service) initializeShareTopic(now int64, c *group.Coordinator, r shareRequest) *kerr.Error {
+	t := s.node.Image().ByID[r.Topic]
+	if t == nil {
+		return kerr.UnknownTopicID
+	}
+	known, _ := c.Share.InitializedTopics(r.Group)
+	if len(share.FindTopic(known, t.ID).Partitions) >= len(t.Partitions) {
+		return nil
+	}
+	topic := share.InitializedTopic{ID: t.ID, Name: t.Name}
+	for _, p := range t.Partitions {
+		topic.Partitions = append(topic.Partitions, p.Index)
+	}
+	return c.Share.RestoreTopic(now, r.Group, topic)
+}
+
+func (s *Service) readGroupsPage(c *group.Coordinator, r groupsRequest) (page groupsPage) {
+	image, n := s.node.Image(), 0
+	isMirrored := func(name string) bool {
+		t := image.Topics[name]
+		return t != nil && t.Mirror.Active() && t.Mirror.Name == r.Mirror
+	}
+	for _, id := range c.GroupIDs() {
+		if id <= string(r.After) {
+			continue
+		}
+		if all := c.LocalOffsets(id, r.Since, isMirrored); len(all) > 0 {
+			page.Groups = append(page.Groups, listedGroup{[]byte(id), all})
+			if n += len(all); n >= offsetsPerPage {
+				break
+			}
+		}
+	}
+	return page
+}
+
+// listGroups returns the groups of one coordinator partition that have offsets for m's topics.
+func (s *Service) listGroups(
+	ctx context.Context, p *metadata.Partition, m *metadata.Mirror,
+) (all []listedGroup, _ error) {
+	for r := (groupsRequest{Mirror: m.Name, Since: m.Created, Partition: p.Index}); ; {
+		page, err := callLeader(ctx, s, groupsRPC, p, r)
+		if err = cmp.Or(err, kerr.ErrorForCode(page.Code)); err != nil || len(page.Groups) == 0 {
+			return all, err
+		}
+		all = append(all, page.Groups...)
+		r.After = all[len(all)-1].ID
+	}
 }
 
 // reportOf returns a node's localReport.
@@ -57,24 +158,40 @@ func (s *Service) reportOf(ctx context.Context, id metadata.NodeID, r reportRequ
 
 // commitOffsets calls offsets.Manager.CommitMirrored on the group's coordinator.
 func (s *Service) commitOffsets(ctx context.Context, g offsets.MirroredGroup) error {
-	if s.node.Image().Topics[metadata.ConsumerOffsets] == nil {
-		if err := topicadmin.EnsureInternal(ctx, s.options.Topics, metadata.ConsumerOffsets); err != nil {
-			return err
+	return callCoordinator(ctx, s, offsetsRPC, g.ID, g)
+}
+
+// internalTopic returns a coordinator topic, and creates it if necessary.
+func (s *Service) internalTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	if s.node.Image().Topics[name] == nil {
+		if err := topicadmin.EnsureInternal(ctx, s.options.Topics, name); err != nil {
+			return nil, err
 		}
 	}
-	t := s.node.Image().Topics[metadata.ConsumerOffsets]
-	if t == nil {
-		return kerr.CoordinatorNotAvailable
+	if t := s.node.Image().Topics[name]; t != nil {
+		return t, nil
 	}
-	leader := s.options.Topics.Leadership(t.Partitions[coordination.PartitionOf(g.ID, len(t.Partitions))].RaftGroup)
-	if !leader.Known {
-		return kerr.CoordinatorNotAvailable
-	}
-	ctx, cancel := s.node.Timeout(ctx, rpcTimeout)
-	defer cancel()
-	code, err := offsetsRPC.Call(ctx, s.options.RPCs, leader.Node, g)
+	return nil, kerr.CoordinatorNotAvailable
+}
+
+// callCoordinator sends a request to a group's coordinator.
+func callCoordinator[R any](ctx context.Context, s *Service, method rpc.Method[R, int16], id string, r R) error {
+	t, err := s.internalTopic(ctx, metadata.ConsumerOffsets)
 	if err != nil {
 		return err
 	}
-	return kerr.ErrorForCode(code)
+	code, err := callLeader(ctx, s, method, t.Partitions[coordination.PartitionOf(id, len(t.Partitions))], r)
+	return cmp.Or(err, kerr.ErrorForCode(code))
+}
+
+func callLeader[R, T any](
+	ctx context.Context, s *Service, method rpc.Method[R, T], p *metadata.Partition, r R,
+) (none T, _ error) {
+	leader := s.options.Topics.Leadership(p.RaftGroup)
+	if !leader.Known {
+		return none, kerr.CoordinatorNotAvailable
+	}
+	ctx, cancel := s.node.Timeout(ctx, rpcTimeout)
+	defer cancel()
+	return method.Call(ctx, s.options.RPCs, leader.Node, r)
 }

@@ -39,6 +39,7 @@ type Options struct {
 	Topics   topicadmin.Cluster
 	Replicas Replicas
 	Groups   *coordinator.Host[*group.Coordinator]
+	Shares   Shares
 	Dial     source.Dialer
 	// LeadersChanged fires after a local replica becomes a leader, and when a new leader is announced.
 	LeadersChanged *nodectx.Signal

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -24,6 +25,13 @@ const (
 	Paused      = "paused"
 	Promoted    = "promoted"
 	Unavailable = "unavailable" // no leader reported the partition
+)
+
+// Topic states.
+const (
+	TopicMirroring = "mirroring"
+	TopicPromoting = "promoting" // read-only until all of its partitions have ended their import
+	TopicPromoted  = "promoted"
 )
 
 // Summary describes a mirror without its partitions.
@@ -52,6 +60,8 @@ type Status struct {
 	Partitions      []PartitionStatus      `json:"partitions"` // sorted by topic and index
 	// Blockers lists the reasons why Admin.Promote did not proceed.
 	Blockers []string `json:"blockers,omitempty"`
+	// Differences is the result of a planned promotion's comparison. It includes the blockers.
+	Differences diff.List `json:"differences,omitempty"`
 }
 
 // TopicStatus identifies a topic in both clusters.
@@ -59,6 +69,7 @@ type TopicStatus struct {
 	Name     string    `json:"name"`
 	ID       uuid.UUID `json:"id"`
 	SourceID uuid.UUID `json:"source_id"`
+	State    string    `json:"state"`
 }
 
 // PartitionStatus describes a mirror partition.
@@ -67,6 +78,7 @@ type PartitionStatus struct {
 	Partition int32  `json:"partition"`
 	State     string `json:"state"`
 	Epoch     int32  `json:"epoch" table:"-"` // local leader epoch
+	Start     int64  `json:"start" table:"-"` // local log start offset
 	// End is the offset after the last copied batch. After a failover, source records from End
 	// onward are lost.
 	End       int64 `json:"end"`
@@ -143,7 +155,7 @@ const maxZeroLagSeconds = 3
 func (l localPartition) status(m *metadata.Mirror, p progress, now int64) PartitionStatus {
 	state, fault := l.view.Import, l.permanentFault(m)
 	s := PartitionStatus{
-		Topic: l.key.Topic, Partition: l.key.Index, Epoch: l.view.Epoch, State: Starting,
+		Topic: l.key.Topic, Partition: l.key.Index, Epoch: l.view.Epoch, State: Starting, Start: l.view.LogStart,
 		End: l.importedEnd(m), SourceEnd: p.sourceEnd, Transactions: int64(l.view.OpenTransactions),
 		LagSeconds: float64(max(0, now-cmp.Or(p.syncedAt, m.Created))) / 1000,
 		Diverged:   fault != nil,
@@ -152,13 +164,15 @@ func (l localPartition) status(m *metadata.Mirror, p progress, now int64) Partit
 		s.Skipped, s.SkippedFrom, s.SkippedTo, s.Verifying = c.Skipped, c.SkippedFrom, c.SkippedTo, c.VerifyTo > 0
 	}
 	switch {
+	case state.Session != m.ID && l.topic.Mirror.Promoted: // The partition was added after the promotion.
+		s.State, s.End, s.SourceEnd, s.LagSeconds, s.Transactions = Promoted, 0, 0, 0, 0
 	case state.Session != m.ID:
 	case state.Promoted(m.ID):
 		s.State, s.LagSeconds, s.Transactions = Promoted, 0, state.Aborted
 		s.Aborted = abortedByPromotion(l.view.Source().Aborted, state)
 	case fault != nil:
 		s.State, s.Error = Stopped, describe(fault)
-	case m.State != metadata.MirrorRunning:
+	case m.State != metadata.MirrorRunning || m.IsCutOver(l.key.Topic):
 		s.State = Paused
 	case errors.As(p.err, new(stopError)):
 		s.State, s.Error = Stopped, describe(p.err)
@@ -212,20 +226,52 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 		}
 	}
 	for _, t := range image.MirrorTopics(m.Name) {
-		status.Topics = append(status.Topics, TopicStatus{t.Name, uuid.UUID(t.ID), uuid.UUID(t.Mirror.SourceID)})
+		status.Topics = append(status.Topics,
+			TopicStatus{t.Name, uuid.UUID(t.ID), uuid.UUID(t.Mirror.SourceID), topicState(m, t)})
 		for i := range int32(len(t.Partitions)) {
 			p, ok := latest[source.Key{Topic: t.Name, Index: i}]
 			if !ok {
 				p = PartitionStatus{Topic: t.Name, Partition: i, State: Unavailable, End: -1, SourceEnd: -1, Lag: -1}
 			}
 			status.Partitions = append(status.Partitions, p)
-			status.add(p)
 		}
 	}
-	if status.PartitionCount == 0 {
-		status.Lag = -1
-	}
+	status.summarize(m.State.CutOver())
 	return status
+}
+
+func topicState(m *metadata.Mirror, t *metadata.Topic) string {
+	switch {
+	case t.Mirror.Promoted:
+		return TopicPromoted
+	case m.IsCutOver(t.Name):
+		return TopicPromoting
+	}
+	return TopicMirroring
+}
+
+// Filter returns the status of the matching topics.
+func (s Status) Filter(matches func(topic string) bool) Status {
+	s.Topics = slices.DeleteFunc(slices.Clone(s.Topics), func(t TopicStatus) bool { return !matches(t.Name) })
+	s.Partitions = slices.DeleteFunc(slices.Clone(s.Partitions), func(p PartitionStatus) bool {
+		return !matches(p.Topic)
+	})
+	s.summarize(s.State.CutOver())
+	return s
+}
+
+// summarize recomputes the totals. The lag of a promoted partition is data loss, which belongs only
+// in a cutover report.
+func (s *Status) summarize(withPromoted bool) {
+	s.Summary = Summary{Name: s.Name, State: s.State, Source: s.Source}
+	for _, p := range s.Partitions {
+		if p.State != Promoted || withPromoted {
+			s.add(p)
+		}
+	}
+	if len(s.Partitions) == 0 {
+		s.Lag = -1
+	}
 }
 
 func (s *Summary) add(p PartitionStatus) {
@@ -265,6 +311,9 @@ func (s *Service) Stats() (all []Stats) {
 		stats := Stats{Bytes: s.observationsOf(m).bytes.Load(), SyncProblems: len(r.Sync.Problems)}
 		stats.Name = name
 		for _, p := range r.Partitions {
+			if p.State == Promoted {
+				continue
+			}
 			if stats.add(p); p.State == Stopped {
 				stats.Stopped++
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/mirror/source"
@@ -30,14 +31,15 @@ type syncer struct {
 	mirror   *metadata.Mirror
 	client   source.Remote
 	selector source.Selector
-	dryRun   bool // change nothing
+	dryRun   bool // change nothing except group offsets
+	// only, if set, limits the pass to the matching topics.
+	only func(topic string) bool
 
 	// Results of the current pass.
-	layout       source.Layout
-	topics       map[string]*metadata.Topic // mirror topics whose source exists
-	hasACLs      bool                       // the ACLs are copied, or the mirror does not copy them
-	status       SyncStatus
-	activeGroups []string // selected groups that have members on the source
+	layout  source.Layout
+	topics  map[string]*metadata.Topic // mirror topics whose source exists
+	hasACLs bool                       // the ACLs are copied, or the mirror does not copy them
+	status  SyncStatus
 }
 
 // newSyncer returns a syncer whose client the caller must close.
@@ -51,10 +53,10 @@ func (s *Service) newSyncer(m *metadata.Mirror) (*syncer, error) {
 }
 
 func (s *syncer) syncOnce(ctx context.Context) SyncStatus {
-	s.status, s.activeGroups = SyncStatus{}, nil
+	s.status = SyncStatus{}
 	err := s.syncTopics(ctx)
 	if s.report("source", err); err == nil {
-		s.syncOffsets(ctx, false)
+		s.syncOffsets(ctx)
 	}
 	s.status.At = s.node.Now().UnixMilli()
 	return s.status
@@ -65,6 +67,17 @@ func (s *syncer) report(subject string, err error) {
 	if err != nil && len(s.status.Problems) < maxListed {
 		s.status.Problems = append(s.status.Problems, subject+": "+describe(err))
 	}
+}
+
+// splitProblem returns the subject and description of a problem.
+func splitProblem(text string) (subject, detail string) {
+	subject, detail, _ = strings.Cut(text, ": ")
+	return subject, detail
+}
+
+// includes reports whether the pass covers a topic. Promoted topics no longer follow the source.
+func (s *syncer) includes(topic string) bool {
+	return !s.mirror.IsCutOver(topic) && (s.only == nil || s.only(topic))
 }
 
 // syncTopics copies the ACLs, creates the selected topics, and updates the partition counts and
@@ -81,6 +94,7 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 	var names []string
 	for _, name := range s.selector.Topics(s.layout) {
 		switch t := image.Topics[name]; {
+		case !s.includes(name):
 		case t == nil:
 			names = append(names, name)
 		case t.Mirror != nil && t.Mirror.Name == s.mirror.Name:
@@ -96,7 +110,7 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 	}
 	s.topics = make(map[string]*metadata.Topic)
 	for _, t := range image.MirrorTopics(s.mirror.Name) {
-		if checkTopic(t, s.layout) == nil { // Otherwise, its partitions report the error.
+		if s.includes(t.Name) && checkTopic(t, s.layout) == nil { // Otherwise, its partitions report the error.
 			names, s.topics[t.Name] = append(names, t.Name), t
 		}
 	}

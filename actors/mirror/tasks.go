@@ -30,6 +30,7 @@ const (
 // task copies one partition during one local leader epoch.
 type task struct {
 	group storage.RaftGroupID
+	name  string // of the topic
 	epoch int32
 	busy  bool // an operation owns all of the following fields
 
@@ -60,12 +61,14 @@ func (w *worker) updateTasks() {
 	for _, t := range w.tasks {
 		previous[t.group] = t
 	}
-	w.tasks = nil
-	for _, l := range w.ledPartitions(w.topics()) {
+	topics := w.topics()
+	w.tasks, w.promoting = nil, w.mirror.State == metadata.MirrorPromoting ||
+		slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return w.mirror.IsCutOver(t.Name) })
+	for _, l := range w.ledPartitions(topics) {
 		t := previous[l.ref.RaftGroup]
 		if t == nil || t.epoch != l.view.Epoch {
 			t = &task{
-				group: l.ref.RaftGroup, epoch: l.view.Epoch, notBefore: w.node.Now(),
+				group: l.ref.RaftGroup, name: l.key.Topic, epoch: l.view.Epoch, notBefore: w.node.Now(),
 				progress: w.observed.progressOf(w.mirror, l),
 			}
 		}
@@ -75,8 +78,10 @@ func (w *worker) updateTasks() {
 		delete(previous, t.group)
 		w.tasks = append(w.tasks, t)
 	}
-	for group := range previous {
-		w.observed.partitions.Delete(group)
+	for group, t := range previous {
+		if !w.mirror.IsCutOver(t.name) { // The cutover report needs the last known source offset.
+			w.observed.partitions.Delete(group)
+		}
 	}
 }
 
@@ -87,13 +92,17 @@ func (w *worker) isReady(t *task, now time.Time) bool {
 		return false
 	}
 	t.topic, t.view = cmp.Or(w.node.Image().ByID[t.topic.ID], t.topic), t.ref.View()
-	return t.topic.Mirror != nil && t.view.Role == replica.Leader && t.view.Epoch == t.epoch
+	return t.topic.Mirror.Active() && t.view.Role == replica.Leader && t.view.Epoch == t.epoch
 }
 
-// dispatchTransitions begins the import session of each partition and, during a promotion, ends it.
+// dispatchTransitions begins the import session of each partition that is not being copied and,
+// during its promotion, ends it.
 func (w *worker) dispatchTransitions(now time.Time) {
-	promote := w.mirror.State == metadata.MirrorPromoting
 	for _, t := range w.tasks {
+		promote := w.mirror.IsCutOver(t.name)
+		if !promote && w.mirror.State == metadata.MirrorRunning {
+			continue
+		}
 		if w.isReady(t, now) && (t.view.Import.Session < w.mirror.ID || promote && t.view.Import.ReadOnly()) {
 			w.startCommit(t, partition.ImportRequest{Promote: promote})
 		}
@@ -106,7 +115,7 @@ func (w *worker) dispatchCopies(now time.Time) {
 	ready := make(map[fetcherKey][]*task)
 	for _, t := range w.tasks {
 		switch {
-		case !w.isReady(t, now):
+		case w.mirror.IsCutOver(t.name) || !w.isReady(t, now):
 		case t.view.Import.Session != w.mirror.ID:
 			w.startCommit(t, partition.ImportRequest{})
 		case t.permanentFault(w.mirror) != nil:

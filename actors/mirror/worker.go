@@ -32,9 +32,12 @@ type worker struct {
 	layout     layoutMsg
 	refreshing bool
 
-	// The following fields schedule the passes of the metadata leader.
+	// The following fields schedule the passes and releases of the metadata leader.
 	inPass            bool
 	nextPassAt        time.Time
+	promoting         bool // some topics await their release
+	inRelease         bool
+	nextReleaseAt     time.Time
 	promotionInterval time.Duration
 
 	wakeAt time.Time // earliest deadline found in the current batch, or zero
@@ -63,8 +66,10 @@ type (
 		fetcher *fetcher
 		tasks   []*task
 	}
-	// passMsg ends a pass of the metadata leader. status is nil during a promotion.
+	// passMsg ends a pass of the metadata leader.
 	passMsg struct{ status *SyncStatus }
+	// releaseMsg ends an attempt to make promoting topics writable.
+	releaseMsg struct{}
 )
 
 // spawnWorker starts the actor, which stops when the run's context ends.
@@ -117,6 +122,9 @@ func (w *worker) HandleBatch(messages []any) {
 			w.finishRound(m)
 		case passMsg:
 			w.finishPass(m.status)
+		case releaseMsg:
+			w.promotionInterval = min(w.promotionInterval+promotionStep, maxPromotionInterval)
+			w.inRelease, w.nextReleaseAt = false, w.node.Now().Add(w.promotionInterval)
 		}
 	}
 	if leadershipChanged {
@@ -138,9 +146,11 @@ func (w *worker) stopTimer() {
 func (w *worker) dispatch(now time.Time) {
 	w.wakeAt = time.Time{}
 	w.dispatchPass(now)
-	if w.mirror.State != metadata.MirrorRunning {
+	w.dispatchRelease(now)
+	if w.promoting || w.mirror.State != metadata.MirrorRunning {
 		w.dispatchTransitions(now)
-	} else if w.isDue(now, w.resumeAt) {
+	}
+	if w.mirror.State == metadata.MirrorRunning && w.isDue(now, w.resumeAt) {
 		w.dispatchCopies(now)
 	}
 	w.closeIdleFetchers(now)
@@ -173,28 +183,30 @@ func (w *worker) startOperation(timeout time.Duration, operation func(context.Co
 	})
 }
 
-// dispatchPass starts the work of the metadata leader: it synchronizes the metadata of a running
-// mirror, or attempts to complete a promotion.
-func (w *worker) dispatchPass(now time.Time) {
-	if w.inPass || w.mirror.State == metadata.MirrorPaused || !w.node.IsMetaLeader() || !w.isDue(now, w.nextPassAt) {
+// dispatchRelease attempts to complete promotions on the metadata leader. It is independent of the
+// passes, which an unreachable source delays.
+func (w *worker) dispatchRelease(now time.Time) {
+	if !w.promoting || w.inRelease || !w.node.IsMetaLeader() || !w.isDue(now, w.nextReleaseAt) {
 		return
 	}
-	w.inPass = true
-	w.startOperation(syncTimeout, func(ctx context.Context) any {
-		if w.mirror.State == metadata.MirrorRunning {
-			return passMsg{new(w.syncer.syncOnce(ctx))}
-		}
-		w.completePromotion(ctx)
-		return passMsg{}
+	w.inRelease = true
+	w.startOperation(source.RequestTimeout, func(ctx context.Context) any {
+		w.releaseTopics(ctx)
+		return releaseMsg{}
 	})
 }
 
-func (w *worker) finishPass(status *SyncStatus) {
-	if w.inPass = false; status == nil {
-		w.promotionInterval = min(w.promotionInterval+promotionStep, maxPromotionInterval)
-		w.nextPassAt = w.node.Now().Add(w.promotionInterval)
+// dispatchPass synchronizes the metadata of a running mirror on the metadata leader.
+func (w *worker) dispatchPass(now time.Time) {
+	if w.inPass || w.mirror.State != metadata.MirrorRunning || !w.node.IsMetaLeader() || !w.isDue(now, w.nextPassAt) {
 		return
 	}
+	w.inPass = true
+	w.startOperation(syncTimeout, func(ctx context.Context) any { return passMsg{new(w.syncer.syncOnce(ctx))} })
+}
+
+func (w *worker) finishPass(status *SyncStatus) {
+	w.inPass = false
 	interval := cmp.Or(time.Duration(w.mirror.Options.SyncIntervalMS)*time.Millisecond, DefaultSyncInterval)
 	w.nextPassAt = w.node.Now().Add(interval)
 	old := w.observed.lastSync.Swap(status)

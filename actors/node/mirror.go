@@ -13,6 +13,7 @@ func (b *builder) newMirrorService() *mirror.Service {
 		Topics:         b.cluster(),
 		Replicas:       b.replicas,
 		Groups:         b.groups,
+		Shares:         b.shares,
 		Dial:           b.env.DialMirror,
 		LeadersChanged: b.leaders.Updates(),
 		HasSpace:       b.space.HasImportSpace,

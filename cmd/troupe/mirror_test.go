@@ -75,7 +75,7 @@ func TestMirrorCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkLine(t, "produce orders late --profile old", "")
-	checkLine(t, "mirror verify m --profile new --source-profile old", "after the cutover")
+	checkLine(t, "mirror verify m --profile new --source-profile old", "offsets after the cutover")
 	const back = " back --profile old --source-profile new --cutover cutover.json --yes"
 	checkLine(t, "mirror reverse"+back, "has diverged")
 	await("mirror failback --save-to saved"+back, "1 partitions had diverged")

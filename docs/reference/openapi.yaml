@@ -862,12 +862,21 @@ components:
         options: {anyOf: [{$ref: "#/components/schemas/MirrorOptions"}, {type: "null"}]}
         source_cluster_id: {type: string}
         paused: {type: boolean}
+    MirrorDifference:
+      type: object
+      properties:
+        kind: {type: string}
+        blocking: {type: boolean}
+        accepted: {type: boolean}
+        subject: {type: string}
+        detail: {type: string}
     MirrorOptions:
       type: object
       properties:
         topics: {type: string}
         exclude_topics: {type: string}
         groups: {type: string}
+        exclude_groups: {type: string}
         acls: {type: boolean}
         follow_log_start: {type: boolean}
         bytes_per_second: {type: integer, format: int64}
@@ -882,6 +891,7 @@ components:
         partition: {type: integer, format: int32}
         state: {type: string}
         epoch: {type: integer, format: int32}
+        start: {type: integer, format: int64}
         end: {type: integer, format: int64}
         source_end: {type: integer, format: int64}
         lag: {type: integer, format: int64}
@@ -900,7 +910,8 @@ components:
         dry_run: {type: boolean}
         force: {type: boolean}
         quiet_ms: {type: integer, format: int64}
-        allow_active_groups: {type: boolean}
+        topics: {type: string}
+        accept: {type: [array, "null"], items: {type: string}}
     MirrorRecopy:
       type: object
       properties:
@@ -941,6 +952,7 @@ components:
         topics: {type: [array, "null"], items: {$ref: "#/components/schemas/MirrorTopic"}}
         partitions: {type: [array, "null"], items: {$ref: "#/components/schemas/MirrorPartition"}}
         blockers: {type: [array, "null"], items: {type: string}}
+        differences: {type: [array, "null"], items: {$ref: "#/components/schemas/MirrorDifference"}}
     MirrorSummary:
       type: object
       properties:
@@ -965,6 +977,7 @@ components:
         name: {type: string}
         id: {type: string}
         source_id: {type: string}
+        state: {type: string}
     Moves:
       type: object
       properties:

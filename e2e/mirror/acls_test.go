@@ -25,7 +25,13 @@ var (
 
 func (s *site) allowRead(topic string) {
 	s.t.Helper()
-	s.check(errOf(s.admin.CreateACLs(s.ctx, kadm.NewACLs().Topics(topic).Allow("User:alice").
+	s.allow("User:alice", topic)
+}
+
+// allow lets a principal read a topic.
+func (s *site) allow(principal, topic string) {
+	s.t.Helper()
+	s.check(errOf(s.admin.CreateACLs(s.ctx, kadm.NewACLs().Topics(topic).Allow(principal).
 		Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))))
 }
 
@@ -64,6 +70,21 @@ func TestFrozenTopicIsNotCopiedWithoutACL(t *testing.T) {
 	b.awaitCopy(a)
 }
 
+// A super user can read a topic without ACLs although the source denies it to all other users.
+func TestTopicWithoutACLsIsCopiedOnlyIfPublic(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, authorizer, superUser, troupetest.Topic("t", 1)), startSite(t, authorizer, allowEveryone)
+	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
+	b.awaitACLProblem(`topic "t" has no ACLs and would be public`)
+
+	public := startSite(t, authorizer, allowEveryone, troupetest.Topic("t", 1), troupetest.Topic("u", 1))
+	b.t.Cleanup(b.Close)                // The source's leak check would otherwise see this cluster's fetches.
+	public.allow("User:ANONYMOUS", "u") // denies the other operations
+	b.check(b.mirrors().Delete(b.ctx, name))
+	b.mirrorFrom(public, metadata.MirrorOptions{ACLs: true, ExcludeTopics: "u"})
+	b.eventually("the public topic is copied", func() error { return expect(b.topic("t") != nil, true) })
+}
+
 func TestACLsWithoutAuthorizerDelayCopy(t *testing.T) {
 	t.Parallel()
 	a, b := startSite(t, authorizer, superUser, troupetest.Topic("t", 1)), startSite(t)
@@ -76,13 +97,14 @@ func TestLaterACLPrecedesItsRecords(t *testing.T) {
 	t.Parallel()
 	a := startSite(t, authorizer, superUser, troupetest.Topic("t", 1))
 	b := startSite(t, authorizer, superUser, allowEveryone, troupetest.Nodes(3))
+	b.allow("User:bob", "t") // The source's super user cannot show that the topic is public.
 	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true, SyncIntervalMS: time.Hour.Milliseconds()})
 	b.awaitCopy(a)
 	a.allowRead("t")
 	a.produce(a.Client(), "t", "protected")
 	b.awaitValues("t", "protected")
 	for id := 1; id <= 3; id++ {
-		b.check(expect(len(hooks.Node(b.Broker(id)).Image().ACLs.All()), 1))
+		b.check(expect(len(hooks.Node(b.Broker(id)).Image().ACLs.All()), 2))
 	}
 
 	a.intercept(kmsg.DescribeACLs, func(r kmsg.Response) {

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/client/migration"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -59,8 +58,8 @@ func TestSourceRetentionOvertakesMirror(t *testing.T) {
 	b.awaitValues("t", "x y")
 	status, err := b.mirrors().Status(b.ctx, name)
 	b.check(err)
-	all, err := migration.Verify(b.ctx, status, a.client, b.client)
-	if err != nil || !strings.Contains(all[0].Difference, "deleted offsets 2 to 3") {
+	all, err := b.verify(a, status)
+	if err != nil || !strings.Contains(all.Partitions[0].Difference, "deleted offsets 2 to 3") {
 		t.Errorf("Verify() = %+v, %v; want the lost offsets", all, err)
 	}
 	status.Options.FollowLogStart = true
@@ -144,5 +143,5 @@ func TestVerifyRestartsAfterRetention(t *testing.T) {
 			TopicID: id, Partitions: []kmsg.FetchResponseTopicPartition{{ErrorCode: kerr.OffsetOutOfRange.Code}},
 		}}}, nil, true
 	})
-	b.check(errOf(migration.Verify(b.ctx, status, a.client, b.client)))
+	b.check(errOf(b.verify(a, status)))
 }

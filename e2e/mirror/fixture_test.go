@@ -180,16 +180,20 @@ func (s *site) awaitCopy(from *site) mirror.Status {
 	})
 }
 
+func (s *site) verify(from *site, status mirror.Status) (migration.Result, error) {
+	return migration.Verification{}.Run(s.ctx, status, from.client, s.client)
+}
+
 // differences waits until the mirror has no lag, and returns the differences that verification
 // reports.
 func (s *site) differences(from *site) (text string) {
 	s.t.Helper()
-	var all []migration.Comparison
+	var r migration.Result
 	s.eventually("verification completes", func() (err error) {
-		all, err = migration.Verify(s.ctx, s.awaitCopy(from), from.client, s.client)
+		r, err = s.verify(from, s.awaitCopy(from))
 		return err
 	})
-	for _, c := range all {
+	for _, c := range r.Partitions {
 		text += c.Difference
 	}
 	return text

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/client/migration"
 	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -91,7 +92,8 @@ func TestMirrorSynchronizesMetadata(t *testing.T) {
 			len(hooks.Node(b.Broker(1)).Image().ACLs.All()) == 1 &&
 			strings.Contains(fmt.Sprint(s.Sync.Problems), "same name")
 	})
-	i, err := migration.Check(a.ctx, a.client, metadata.MirrorOptions{Topics: "t"}, true)
+	i, err := migration.Check(a.ctx, a.client,
+		migration.CheckOptions{MirrorOptions: metadata.MirrorOptions{Topics: "t"}, Scan: true})
 	if err != nil || i.Blocked() || len(i.Topics) != 1 || !slices.Equal(i.Users, []string{"User:app"}) {
 		t.Errorf("Check() = %+v, %v", i, err)
 	}
@@ -115,7 +117,8 @@ func TestPromoteAndReverse(t *testing.T) {
 	for _, group := range []string{"moved", "copied"} {
 		a.check(a.admin.CommitAllOffsets(a.ctx, group, offsetAt("t", 1)))
 	}
-	cutover := b.promote(mirror.PromoteOptions{})
+	b.awaitBlockers(mirror.PromoteOptions{}, `group-offsets group "moved"`)
+	cutover := b.promote(mirror.PromoteOptions{Accept: []string{diff.GroupOffsets}})
 	for group, want := range map[string]string{"moved": "2 77 note", "copied": "1 -1 note"} {
 		fetched, err := b.admin.FetchOffsets(b.ctx, group)
 		o := fetched["t"][0]
@@ -227,8 +230,8 @@ func TestVerifyReportsFirstDifference(t *testing.T) {
 		a.produce(a.Client(), "t", "k=a")
 		b.produce(b.Client(), "t", "k=b")
 		status.Partitions[0].End++ // Treat the divergent record as copied.
-		all, err := migration.Verify(b.ctx, status, a.client, b.client)
-		if err != nil || !strings.Contains(all[0].Difference, "at offset 1") {
+		all, err := b.verify(a, status)
+		if err != nil || !strings.Contains(all.Partitions[0].Difference, "at offset 1") {
 			t.Errorf("%s: got %+v, %v", policy, all, err)
 		}
 	}
@@ -264,8 +267,8 @@ func TestTopicCreatedDuringCutoverIsReported(t *testing.T) {
 		t.Fatalf("got blockers %q, %v; want the new topic", status.Blockers, err)
 	}
 	a.produce(a.Client(), "late", "x")
-	all, err := migration.Verify(b.ctx, status, a.client, b.client)
-	if err != nil || len(all) != 2 || !strings.Contains(all[1].Difference, "only in the source") {
+	all, err := b.verify(a, status)
+	if err != nil || !strings.Contains(fmt.Sprint(all.Differences.Blocking()), "late-0: the partition exists only in") {
 		t.Errorf("Verify() = %+v, %v; want the new topic", all, err)
 	}
 }
@@ -288,7 +291,7 @@ func TestPromoteBlockedByLagAndActiveGroup(t *testing.T) {
 	}
 	options.BytesPerSecond = 0
 	b.check(b.mirrors().Update(b.ctx, name, mirror.Definition{Options: &options}))
-	b.check(expect(b.promote(mirror.PromoteOptions{AllowActiveGroups: true}).Partitions[0].End, 2))
+	b.check(expect(b.promote(mirror.PromoteOptions{Accept: []string{diff.ActiveGroups}}).Partitions[0].End, 2))
 }
 
 func TestPromoteManyPartitions(t *testing.T) {

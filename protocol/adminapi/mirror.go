@@ -37,6 +37,7 @@ type MirrorOptions struct {
 	Topics         string `json:"topics"`
 	ExcludeTopics  string `json:"exclude_topics"`
 	Groups         string `json:"groups"`
+	ExcludeGroups  string `json:"exclude_groups"`
 	ACLs           bool   `json:"acls"`
 	FollowLogStart bool   `json:"follow_log_start"`
 	BytesPerSecond int64  `json:"bytes_per_second"` // per node; 0 is unlimited
@@ -69,10 +70,11 @@ type MirrorRecopy struct {
 
 // MirrorPromotion is the request body of POST /admin/mirror/promote.
 type MirrorPromotion struct {
-	DryRun            bool  `json:"dry_run"`
-	Force             bool  `json:"force"`    // fail over without contacting the source
-	QuietMS           int64 `json:"quiet_ms"` // time for which the source must receive no writes
-	AllowActiveGroups bool  `json:"allow_active_groups"`
+	DryRun  bool     `json:"dry_run"`
+	Force   bool     `json:"force"`    // fail over without contacting the source
+	QuietMS int64    `json:"quiet_ms"` // time for which the source must receive no writes
+	Topics  string   `json:"topics"`   // regular expression; empty promotes the whole mirror
+	Accept  []string `json:"accept"`   // kinds of differences that do not block
 }
 
 // MirrorSummary is an element of the GET /admin/mirrors response.
@@ -98,6 +100,18 @@ type MirrorStatus struct {
 	Topics          []MirrorTopic     `json:"topics"`
 	Partitions      []MirrorPartition `json:"partitions"`         // sorted by topic and index
 	Blockers        []string          `json:"blockers,omitempty"` // reasons why a promotion did not proceed
+	// Differences is the result of a planned promotion's comparison. It includes the blockers.
+	Differences []MirrorDifference `json:"differences,omitempty"`
+}
+
+// MirrorDifference is one way in which a mirror differs, or may differ, from its source. It is
+// informational if it is neither blocking nor accepted.
+type MirrorDifference struct {
+	Kind     string `json:"kind"`
+	Blocking bool   `json:"blocking"`
+	Accepted bool   `json:"accepted"`
+	Subject  string `json:"subject"`
+	Detail   string `json:"detail"`
 }
 
 // MirrorSync is the result of synchronizing topics, settings, offsets and ACLs.
@@ -113,6 +127,7 @@ type MirrorTopic struct {
 	Name     string    `json:"name"`
 	ID       uuid.UUID `json:"id"`
 	SourceID uuid.UUID `json:"source_id"`
+	State    string    `json:"state"` // mirroring, promoting or promoted
 }
 
 // MirrorPartition describes a mirror partition.
@@ -121,6 +136,7 @@ type MirrorPartition struct {
 	Partition  int32   `json:"partition"`
 	State      string  `json:"state"`
 	Epoch      int32   `json:"epoch"`      // local leader epoch
+	Start      int64   `json:"start"`      // local log start offset
 	End        int64   `json:"end"`        // offset after the last copied batch
 	SourceEnd  int64   `json:"source_end"` // latest known high watermark of the source, or -1
 	Lag        int64   `json:"lag"`        // in offsets; -1 if unknown

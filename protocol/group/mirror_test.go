@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,16 +16,23 @@ const mirrorCreated = 1_001_000
 // restart.
 func (s *script) mirrorOffset(t *testing.T, version uint64, offset int64, want *kerr.Error) offsets.FetchedOffset {
 	t.Helper()
+	return s.mirrorOffsetOf(t, "t", version, offset, want)
+}
+
+func (s *script) mirrorOffsetOf(
+	t *testing.T, topic string, version uint64, offset int64, want *kerr.Error,
+) offsets.FetchedOffset {
+	t.Helper()
 	got := kerr.RequestTimedOut
 	s.coordinator.CommitMirrored(s.now, offsets.MirroredGroup{
 		ID: "g", Since: mirrorCreated, Version: version,
-		Offsets: []offsets.MirroredOffset{{Topic: "t", TopicID: s.topicID("t"), Offset: offset, Metadata: "m"}},
+		Offsets: []offsets.MirroredOffset{{Topic: topic, TopicID: s.topicID(topic), Offset: offset, Metadata: "m"}},
 	}, func(err *kerr.Error) { got = err })
 	if s.flushWrites(); got != want {
 		t.Fatalf("CommitMirrored: got %v, want %v", got, want)
 	}
 	s.restart()
-	return s.coordinator.Fetch("g", "t", s.topicID("t"), []int32{0})[0]
+	return s.coordinator.Fetch("g", topic, s.topicID(topic), []int32{0})[0]
 }
 
 // In redpanda#30285, an old offset with a current epoch prevented franz-go from committing.
@@ -56,10 +64,10 @@ func TestMirroredOffsetSkipsMovedGroup(t *testing.T) {
 	if got := s.mirrorOffset(t, 2, 9, kerr.NonEmptyGroup); got.Offset != 5 {
 		t.Errorf("the offset of an empty, moved group changed to %d", got.Offset)
 	}
-	for _, join := range joinFuncs {
+	for kind, topic := range map[string]string{"consumer": "t", "streams": "in"} {
 		s := newScript()
-		join(s, "a", nil)
-		s.mirrorOffset(t, 1, 9, kerr.NonEmptyGroup)
+		joinFuncs[kind](s, "a", nil)
+		s.mirrorOffsetOf(t, topic, 1, 9, kerr.NonEmptyGroup)
 	}
 }
 
@@ -70,5 +78,31 @@ func TestMirroredOffsetIsRefreshedBeforeExpiry(t *testing.T) {
 	s.now += s.config.Offsets.RetentionMS / 2
 	if s.mirrorOffset(t, 2, 5, nil); len(s.log) != 2 {
 		t.Errorf("got %d records, want the first commit and one refresh", len(s.log))
+	}
+}
+
+// A group that has moved with one topic must still receive its offsets for the other topics.
+func TestMirroredOffsetsMoveByPartition(t *testing.T) {
+	for name, move := range map[string]func(*script){
+		"commit": func(s *script) { s.run(t, "commit at=1") },
+		"member": func(s *script) { joinFuncs["consumer"](s, "a", nil) },
+	} {
+		s := newScript()
+		s.now = mirrorCreated
+		move(s)
+		var got *kerr.Error
+		s.coordinator.CommitMirrored(s.now, offsets.MirroredGroup{
+			ID: "g", Since: mirrorCreated, Version: 1,
+			Offsets: []offsets.MirroredOffset{{Topic: "t", Offset: 9}, {Topic: "u", Offset: 7}},
+		}, func(err *kerr.Error) { got = err })
+		s.flushWrites()
+		want := []offsets.LocalOffset{{Topic: "u", Offset: 7}}
+		if name == "commit" {
+			want = []offsets.LocalOffset{{Topic: "t", TopicID: s.topicID("t"), Offset: 1, Moved: true}, want[0]}
+		}
+		stored := s.coordinator.LocalOffsets("g", mirrorCreated, func(string) bool { return true })
+		if got != kerr.NonEmptyGroup || !slices.Equal(stored, want) {
+			t.Errorf("%s: got %+v, %v; want %+v and NON_EMPTY_GROUP", name, stored, got, want)
+		}
 	}
 }

@@ -78,7 +78,7 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 	if err := i.ValidateCreateTopic(c); err != nil {
 		return err
 	}
-	if err := i.checkMirrorCanGrow(c.Mirror); err != nil {
+	if err := i.checkMirrorCanGrow(c.Name, c.Mirror); err != nil {
 		return err
 	}
 	if c.ID == (TopicID{}) || i.ByID[c.ID] != nil {
@@ -107,7 +107,7 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 	if err := i.ValidatePlacement(c.Placement, len(c.Placement[0])); err != nil {
 		return err
 	}
-	if err := i.checkMirrorCanGrow(t.Mirror); err != nil {
+	if err := i.checkMirrorCanGrow(t.Name, t.Mirror); err != nil {
 		return err
 	}
 	updated := *t

@@ -175,6 +175,7 @@ func sampleCommands() map[string]Command {
 			Name: "m", Create: sampleMirror(), ID: 1, State: MirrorPaused, Source: &MirrorSource{},
 			Options: &MirrorOptions{}, Attach: &AttachTopic{topic, topic, []int64{1}, 2}, Delete: true,
 			Recopy: &RecopyPartition{RaftGroup: 3, FirstTerm: 4}, Recopies: 5,
+			Promote: []TopicID{topic}, Release: []TopicID{topic},
 		}},
 		"CreateMirrorTopic": {CreateTopic: &CreateTopic{
 			Mirror: &TopicMirror{Name: "m", SourceID: topic, Shared: []int64{1}, Promoted: true},

@@ -45,8 +45,17 @@ type Mirror struct {
 	Options         MirrorOptions `json:"Options"`
 	// Recopies counts the partitions that were replaced by RecopyPartition.
 	Recopies uint64 `json:"Recopies,omitempty"`
+	// CutOverTopics contains the sorted names of the topics that were promoted individually. A name
+	// remains if its topic is deleted, so that the mirror does not copy the former source again.
+	CutOverTopics []string `json:"CutOverTopics,omitempty"`
 
 	Unknown Unknown `json:"-"`
+}
+
+// IsCutOver reports whether the promotion of a topic has begun or completed.
+func (m *Mirror) IsCutOver(topic string) bool {
+	_, found := slices.BinarySearch(m.CutOverTopics, topic)
+	return found || m.State.CutOver()
 }
 
 // MirrorSource contains the connection settings of a source cluster. Only Brokers may be displayed.
@@ -83,6 +92,7 @@ type MirrorOptions struct {
 	Topics         string `json:"topics"`
 	ExcludeTopics  string `json:"exclude_topics"`
 	Groups         string `json:"groups"`
+	ExcludeGroups  string `json:"exclude_groups"`
 	ACLs           bool   `json:"acls"`
 	FollowLogStart bool   `json:"follow_log_start"`
 	BytesPerSecond int64  `json:"bytes_per_second"` // per node; 0 is unlimited
@@ -111,6 +121,9 @@ type AlterMirror struct {
 	Options *MirrorOptions `json:"Options,omitempty"`
 	Attach  *AttachTopic   `json:"Attach,omitempty"`
 	Delete  bool           `json:"Delete,omitempty"`
+	// Promote begins the promotion of some topics. Release makes promoting topics writable.
+	Promote []TopicID `json:"Promote,omitempty"`
+	Release []TopicID `json:"Release,omitempty"`
 
 	Recopy *RecopyPartition `json:"Recopy,omitempty"`
 	// Recopies must also match the mirror, so that a recopy invalidates the checks of a promotion.
@@ -170,14 +183,14 @@ func (i *Image) IsMirrorPaused(t *Topic) bool {
 	return t.Mirror.Active() && i.Mirrors[t.Mirror.Name] != nil && i.Mirrors[t.Mirror.Name].State == MirrorPaused
 }
 
-// checkMirrorCanGrow rejects new mirror partitions unless the mirror is running, so that a
+// checkMirrorCanGrow rejects new mirror partitions unless the topic is being copied, so that a
 // promotion covers a fixed set of partitions. link may be nil.
-func (i *Image) checkMirrorCanGrow(link *TopicMirror) *protocol.Error {
+func (i *Image) checkMirrorCanGrow(topic string, link *TopicMirror) *protocol.Error {
 	if !link.Active() {
 		return nil
 	}
-	if m := i.Mirrors[link.Name]; m == nil || m.State != MirrorRunning {
-		return protocol.Errorf(kerr.InvalidRequest, "mirror %q is not running", link.Name)
+	if m := i.Mirrors[link.Name]; m == nil || m.State != MirrorRunning || m.IsCutOver(topic) {
+		return protocol.Errorf(kerr.InvalidRequest, "mirror %q is not copying topic %q", link.Name, topic)
 	}
 	return nil
 }
@@ -198,6 +211,11 @@ func (a *AlterMirror) apply(i *Image, _ *Result) *protocol.Error {
 		return i.deleteMirror(a.Name)
 	case a.State != "":
 		return i.setMirrorState(*current, a.State)
+	case len(a.Promote) > 0:
+		return i.promoteTopics(*current, a.Promote)
+	case len(a.Release) > 0:
+		i.releaseTopics(current, a.Release)
+		return nil
 	case current.State.CutOver():
 		return protocol.Errorf(kerr.InvalidRequest, "mirror %q is %s and cannot be changed", a.Name, current.State)
 	case a.Attach != nil:
@@ -237,6 +255,8 @@ func (a *AlterMirror) attach(i *Image) *protocol.Error {
 	switch {
 	case t == nil || t.Internal:
 		return protocol.Errorf(kerr.InvalidRequest, "the topic is internal, or it was deleted or recreated")
+	case i.Mirrors[a.Name].IsCutOver(t.Name):
+		return protocol.Errorf(kerr.InvalidRequest, "this mirror promoted topic %q: create a new mirror", t.Name)
 	case t.Mirror.Active() && t.Mirror.Name == a.Name:
 		return nil // retry
 	case len(a.Attach.Shared) > len(t.Partitions):
@@ -276,8 +296,38 @@ func (i *Image) setMirrorState(m Mirror, to MirrorState) *protocol.Error {
 	return nil
 }
 
+func (i *Image) promoteTopics(m Mirror, ids []TopicID) *protocol.Error {
+	names := slices.Clone(m.CutOverTopics)
+	for _, id := range ids {
+		t := i.ByID[id]
+		if t == nil || t.Mirror == nil || t.Mirror.Name != m.Name {
+			return protocol.Errorf(kerr.InvalidRequest, "a topic of mirror %q was deleted during the promotion", m.Name)
+		}
+		names = append(names, t.Name)
+	}
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) > len(m.CutOverTopics) && !m.State.CutOver() {
+		m.CutOverTopics = names
+		i.setMirror(m)
+	}
+	return nil
+}
+
+// releaseTopics ignores the topics that m is not promoting, which may have been deleted.
+func (i *Image) releaseTopics(m *Mirror, ids []TopicID) {
+	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
+	for _, id := range ids {
+		if t := i.ByID[id]; t != nil && t.Mirror.Active() && t.Mirror.Name == m.Name && m.IsCutOver(t.Name) {
+			released, link := *t, *t.Mirror
+			released.Mirror, link.Promoted = &link, true
+			i.Topics[t.Name], i.ByID[id] = &released, &released
+		}
+	}
+}
+
 func (i *Image) deleteMirror(name string) *protocol.Error {
-	if topics := i.MirrorTopics(name); len(topics) > 0 && topics[0].Mirror.Active() {
+	topics := slices.DeleteFunc(i.MirrorTopics(name), func(t *Topic) bool { return !t.Mirror.Active() })
+	if len(topics) > 0 {
 		return protocol.Errorf(kerr.InvalidRequest, "mirror %q has %d read-only topics, including %q: promote the "+
 			"mirror or fail over to retain them, or pause it and delete them", name, len(topics), topics[0].Name)
 	}
@@ -301,7 +351,7 @@ func (i *Image) updateMirrorTopics(name string, update func(TopicMirror) *TopicM
 func (i *Image) setMirrorChecked(m Mirror) *protocol.Error {
 	s, o := m.Source, m.Options
 	if len(m.SourceClusterID+s.String()+s.CA+s.Certificate+s.Key+s.Mechanism+s.User+s.Password+
-		o.Topics+o.ExcludeTopics+o.Groups+fmt.Sprint(o.TopicConfigs)) > maxMirrorBytes {
+		o.Topics+o.ExcludeTopics+o.Groups+o.ExcludeGroups+fmt.Sprint(o.TopicConfigs)) > maxMirrorBytes {
 		return protocol.Errorf(kerr.PolicyViolation, "the settings of a mirror must not exceed %d bytes",
 			maxMirrorBytes)
 	}

@@ -9,14 +9,14 @@ import (
 
 func sampleMirror() *Mirror {
 	return &Mirror{
-		Created: 1, State: MirrorRunning, SourceClusterID: "other",
+		Created: 1, State: MirrorRunning, SourceClusterID: "other", CutOverTopics: []string{"earlier"},
 		Source: MirrorSource{
 			Brokers: []string{"h:1"}, TLS: true, SkipVerify: true, CA: "ca", Certificate: "cert", Key: "secret-key",
 			Mechanism: "PLAIN", User: "u", Password: "secret-password", TokenAuth: true,
 			TokenURL: "https://h/token", Scope: "s", Extensions: "a=b",
 		},
 		Options: MirrorOptions{
-			Topics: ".*", ExcludeTopics: "x", Groups: "g", ACLs: true, FollowLogStart: true, BytesPerSecond: 2,
+			Topics: ".*", ExcludeTopics: "x", Groups: "g", ExcludeGroups: "h", ACLs: true, FollowLogStart: true, BytesPerSecond: 2,
 			SyncIntervalMS: 3, StartTimeMS: 4, ReplicationFactor: 5, TopicConfigs: map[string]string{"k": "v"},
 		},
 	}
@@ -69,4 +69,38 @@ func TestMirrorLifeCycle(t *testing.T) {
 	m = h.mustApply(create).Mirrors["m"]
 	h.mustReject(alter(AlterMirror{Attach: &AttachTopic{ID: h.partition().TopicID}})) // reuses the cutover
 	h.mustApply(alter(AlterMirror{Attach: &AttachTopic{ID: h.partition().TopicID, Cutover: 1}}))
+}
+
+func TestMirrorPromotionByTopic(t *testing.T) {
+	h := newFixture(t, 1)
+	m := h.mustApply(Command{AlterMirror: &AlterMirror{Name: "m", Create: sampleMirror()}}).Mirrors["m"]
+	alter := func(c AlterMirror) Command {
+		c.Name, c.ID = "m", m.ID
+		return Command{AlterMirror: &c}
+	}
+	placement, first, second := [][]NodeID{{1}}, TopicID{2}, TopicID{3}
+	create := func(name string, id TopicID) Command {
+		return Command{
+			CreateTopic: &CreateTopic{Name: name, ID: id, Placement: placement, Mirror: &TopicMirror{Name: "m"}},
+		}
+	}
+	grow := func(id TopicID) Command {
+		return Command{CreatePartitions: &CreatePartitions{ID: id, From: 1, Placement: placement}}
+	}
+	h.mustApply(create("first", first))
+	h.mustApply(create("second", second))
+	h.mustReject(alter(AlterMirror{Promote: []TopicID{first, h.partition().TopicID}})) // not in the mirror
+	promoting := h.mustApply(alter(AlterMirror{Promote: []TopicID{first}}))
+	h.mustReject(grow(first))
+	h.mustReject(alter(AlterMirror{Recopy: &RecopyPartition{RaftGroup: promoting.Partition("first", 0).RaftGroup}}))
+	h.mustApply(grow(second))
+	released := h.mustApply(alter(AlterMirror{Release: []TopicID{first, second}}))
+	if promoting.Topics["first"].CheckWritable() == nil || released.Topics["first"].CheckWritable() != nil ||
+		released.Topics["second"].CheckWritable() == nil || released.Mirrors["m"].State != MirrorRunning {
+		t.Errorf("only the promoted topic must be writable, after its release: %s", h.m.Snapshot())
+	}
+	h.mustReject(alter(AlterMirror{Delete: true}))
+	h.mustReject(alter(AlterMirror{Attach: &AttachTopic{ID: first}}))
+	h.mustApply(Command{DeleteTopic: &DeleteTopic{ID: first}})
+	h.mustReject(create("first", TopicID{4}))
 }

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -45,6 +46,7 @@ func toMirrorOptions(o metadata.MirrorOptions) adminapi.MirrorOptions {
 		Topics: o.Topics, ExcludeTopics: o.ExcludeTopics, Groups: o.Groups, ACLs: o.ACLs,
 		FollowLogStart: o.FollowLogStart, BytesPerSecond: o.BytesPerSecond, SyncIntervalMS: o.SyncIntervalMS,
 		StartTimeMS: o.StartTimeMS, ReplicationFactor: o.ReplicationFactor, TopicConfigs: o.TopicConfigs,
+		ExcludeGroups: o.ExcludeGroups,
 	}
 }
 
@@ -53,6 +55,7 @@ func fromMirrorOptions(o adminapi.MirrorOptions) metadata.MirrorOptions {
 		Topics: o.Topics, ExcludeTopics: o.ExcludeTopics, Groups: o.Groups, ACLs: o.ACLs,
 		FollowLogStart: o.FollowLogStart, BytesPerSecond: o.BytesPerSecond, SyncIntervalMS: o.SyncIntervalMS,
 		StartTimeMS: o.StartTimeMS, ReplicationFactor: o.ReplicationFactor, TopicConfigs: o.TopicConfigs,
+		ExcludeGroups: o.ExcludeGroups,
 	}
 }
 
@@ -79,6 +82,9 @@ func toMirrorStatus(s mirror.Status) adminapi.MirrorStatus {
 			At: s.Sync.At, Groups: s.Sync.Groups, MovedGroups: s.Sync.MovedGroups, Problems: s.Sync.Problems,
 		},
 		Partitions: convertAll(s.Partitions, toMirrorPartition),
+		Differences: convertAll(s.Differences, func(d diff.Difference) adminapi.MirrorDifference {
+			return adminapi.MirrorDifference(d)
+		}),
 		Topics: convertAll(s.Topics, func(t mirror.TopicStatus) adminapi.MirrorTopic {
 			return adminapi.MirrorTopic(t)
 		}),
@@ -94,6 +100,9 @@ func FromMirrorStatus(s adminapi.MirrorStatus) mirror.Status {
 			At: s.Sync.At, Groups: s.Sync.Groups, MovedGroups: s.Sync.MovedGroups, Problems: s.Sync.Problems,
 		},
 		Partitions: convertAll(s.Partitions, fromMirrorPartition),
+		Differences: convertAll(s.Differences, func(d adminapi.MirrorDifference) diff.Difference {
+			return diff.Difference(d)
+		}),
 		Topics: convertAll(s.Topics, func(t adminapi.MirrorTopic) mirror.TopicStatus {
 			return mirror.TopicStatus(t)
 		}),
@@ -104,7 +113,7 @@ func toMirrorPartition(p mirror.PartitionStatus) adminapi.MirrorPartition {
 	return adminapi.MirrorPartition{
 		Topic: p.Topic, Partition: p.Partition, State: p.State, Epoch: p.Epoch, End: p.End, SourceEnd: p.SourceEnd,
 		Lag: p.Lag, LagSeconds: p.LagSeconds, Diverged: p.Diverged, Transactions: p.Transactions, Error: p.Error,
-		Skipped: p.Skipped, SkippedFrom: p.SkippedFrom, SkippedTo: p.SkippedTo, Verifying: p.Verifying,
+		Skipped: p.Skipped, SkippedFrom: p.SkippedFrom, SkippedTo: p.SkippedTo, Verifying: p.Verifying, Start: p.Start,
 		Aborted: convertAll(p.Aborted, func(t mirror.AbortedTransaction) adminapi.AbortedTransaction {
 			return adminapi.AbortedTransaction(t)
 		}),
@@ -115,7 +124,7 @@ func fromMirrorPartition(p adminapi.MirrorPartition) mirror.PartitionStatus {
 	return mirror.PartitionStatus{
 		Topic: p.Topic, Partition: p.Partition, State: p.State, Epoch: p.Epoch, End: p.End, SourceEnd: p.SourceEnd,
 		Lag: p.Lag, LagSeconds: p.LagSeconds, Diverged: p.Diverged, Transactions: p.Transactions, Error: p.Error,
-		Skipped: p.Skipped, SkippedFrom: p.SkippedFrom, SkippedTo: p.SkippedTo, Verifying: p.Verifying,
+		Skipped: p.Skipped, SkippedFrom: p.SkippedFrom, SkippedTo: p.SkippedTo, Verifying: p.Verifying, Start: p.Start,
 		Aborted: convertAll(p.Aborted, func(t adminapi.AbortedTransaction) mirror.AbortedTransaction {
 			return mirror.AbortedTransaction(t)
 		}),

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -26,6 +28,9 @@ type Inspection struct {
 	Groups    int           `json:"groups"`
 	Users     []string      `json:"users"` // principals that have SCRAM credentials or ACLs
 	Findings  []Finding     `json:"findings"`
+	// Differences predicts the result of a promotion. Only those that concern the inspection itself
+	// are blocking.
+	Differences diff.List `json:"differences"`
 }
 
 // TopicVolume is the size of one replica of a topic.
@@ -47,7 +52,8 @@ type Finding struct {
 
 // Blocked reports whether a mirror would fail.
 func (i *Inspection) Blocked() bool {
-	return slices.ContainsFunc(i.Findings, func(f Finding) bool { return f.Blocking })
+	return len(i.Differences.Blocking()) > 0 ||
+		slices.ContainsFunc(i.Findings, func(f Finding) bool { return f.Blocking })
 }
 
 func (i *Inspection) warnf(subject, format string, args ...any) {
@@ -58,11 +64,18 @@ func (i *Inspection) blockf(subject, format string, args ...any) {
 	i.Findings = append(i.Findings, Finding{true, subject, fmt.Sprintf(format, args...)})
 }
 
-// Check inspects the data that o selects without changing the source. It reads the first batch of
-// each partition, or all batches if scan is set.
-func Check(ctx context.Context, c source.Client, o metadata.MirrorOptions, scan bool) (*Inspection, error) {
-	selector, err := source.NewSelector(o)
-	if err != nil {
+// CheckOptions configures Check.
+type CheckOptions struct {
+	metadata.MirrorOptions
+	Scan      bool     // read all batches instead of the first batch of each partition
+	Accept    []string // see diff.Acceptable
+	Principal string   // the client's user, or empty
+}
+
+// Check inspects the data that o selects without changing the source.
+func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, error) {
+	selector, err := source.NewSelector(o.MirrorOptions)
+	if err = errors.Join(err, diff.CheckAccepted(o.Accept)); err != nil {
 		return nil, err
 	}
 	layout, err := c.Layout(ctx, nil)
@@ -87,7 +100,7 @@ func Check(ctx context.Context, c source.Client, o metadata.MirrorOptions, scan 
 		if settings[name].Tiering != nil {
 			volume.RemoteBytes = i.checkTiering(ctx, c, name, t, sizes)
 		}
-		if volume.Offsets, err = i.checkRecords(ctx, c, t, scan); errors.Is(err, kerr.TopicAuthorizationFailed) {
+		if volume.Offsets, err = i.checkRecords(ctx, c, t, o.Scan); errors.Is(err, kerr.TopicAuthorizationFailed) {
 			i.blockf(name, "missing permission: Read on the topic")
 		} else if err != nil {
 			i.blockf(name, "%v", err)
@@ -95,8 +108,16 @@ func Check(ctx context.Context, c source.Client, o metadata.MirrorOptions, scan 
 		i.Topics = append(i.Topics, volume)
 	}
 	i.checkSkippedSettings(names, settings)
-	i.checkGroups(ctx, c, selector)
-	i.checkUsers(ctx, c, o.ACLs)
+	reader := diff.Reader{
+		Remote: c.Remote(), Layout: layout, Selector: selector, Topics: names, Concurrently: runConcurrently,
+	}
+	from := reader.Source(ctx)
+	from.Logs, _ = reader.Logs(ctx) // checkRecords has reported the error.
+	i.Groups, i.Differences = len(from.Groups), predictDifferences(from, selector, names, o)
+	if from.ACLsUnknown && o.ACLs {
+		i.blockf("cluster", "--acls requires Describe on the cluster")
+	}
+	i.checkUsers(ctx, c, from.ACLs)
 	return i, ctx.Err()
 }
 
@@ -217,40 +238,35 @@ func eachBatch(ctx context.Context, r *source.Reader, f func(batch.Batch) error)
 	}
 }
 
-func (i *Inspection) checkGroups(ctx context.Context, c source.Client, selector source.Selector) {
-	admin := kadm.NewClient(c.Client)
-	listed, err := admin.ListGroups(ctx)
-	if err != nil {
-		i.blockf("cluster", "cannot list the groups: %v", err)
+// predictDifferences compares a source with the copy that a mirror would create in an empty cluster.
+func predictDifferences(from diff.Snapshot, selector source.Selector, topics []string, o CheckOptions) diff.List {
+	scope := diff.Scope{Topics: make(map[string]diff.Phase), Selector: selector, Principal: o.Principal}
+	for _, name := range topics {
+		scope.Topics[name] = diff.Cutover
 	}
-	for _, g := range listed.Sorted() {
-		switch subject := "group " + g.Group; {
-		case !selector.MatchesGroup(g.Group):
-		case g.ProtocolType == "share":
-			i.warnf(subject, "share group state is not copied: set its start offsets after the cutover")
-		default:
-			i.Groups++
-			if _, err := admin.FetchOffsets(ctx, g.Group); err != nil {
-				i.blockf(subject, "cannot read the offsets, which requires Describe on the group: %v", err)
-			}
+	to := diff.Snapshot{Logs: from.Logs, Groups: maps.Clone(from.Groups)}
+	maps.DeleteFunc(to.Groups, func(_ string, g diff.Group) bool { return g.Share })
+	if o.ACLs {
+		to.ACLs = mirror.CopiedACLs(from.ACLs, topics, o.Principal)
+	}
+	all := slices.DeleteFunc(diff.Compare(scope, from, to), func(d diff.Difference) bool {
+		return d.Kind == diff.ActiveGroups
+	})
+	for n, d := range all {
+		if d.Blocking && d.Kind != diff.Incomplete && d.Kind != diff.Visibility {
+			all[n].Blocking, all[n].Detail = false, d.Detail+" (would block a promotion)"
 		}
 	}
+	return all.Resolve(o.Accept)
 }
 
-func (i *Inspection) checkUsers(ctx context.Context, c source.Client, needACLs bool) {
-	acls, err := c.ACLs(ctx)
-	if err != nil {
-		i.Findings = append(i.Findings, Finding{needACLs, "cluster", err.Error() + "; groups may also be hidden"})
-	}
+func (i *Inspection) checkUsers(ctx context.Context, c source.Client, acls []metadata.ACL) {
 	for _, a := range acls {
 		if a.Principal != "User:*" && a.Principal != "User:ANONYMOUS" {
 			i.Users = append(i.Users, a.Principal)
 		}
 	}
-	users, err := kadm.NewClient(c.Client).DescribeUserSCRAMs(ctx)
-	if err != nil {
-		i.warnf("cluster", "cannot list the SCRAM users: %v", err)
-	}
+	users, _ := kadm.NewClient(c.Client).DescribeUserSCRAMs(ctx) // The differences report the error.
 	for name := range users {
 		i.Users = append(i.Users, "User:"+name)
 	}

@@ -266,7 +266,7 @@ func sharesKeys(ctx context.Context, local, primary cluster, p mirror.PartitionS
 	if err := errors.Join(errA, errB); err != nil || a.End < p.End {
 		return false, err
 	}
-	difference, err := compareKeys(ctx, a, b, p.End)
+	_, difference, err := compareKeys(ctx, a, b, p.End)
 	return difference == "", err
 }
 

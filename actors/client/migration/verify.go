@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,6 +29,8 @@ type Comparison struct {
 	// Deleted counts the source offsets before From. The destination has deleted them, usually by
 	// retention.
 	Deleted int64 `json:"deleted"`
+	// Records counts the compared records or, in a compacted topic, keys.
+	Records int64 `json:"records"`
 	// Difference describes the first difference, or is empty.
 	Difference string `json:"difference,omitempty"`
 }
@@ -70,81 +71,6 @@ func (c cluster) reader(ctx context.Context, k source.Key, end source.Bound) (*s
 	}, errors.Join(starts.Err(), ends.Err())
 }
 
-// Verify compares the copied offsets that both clusters retain. Both may be in use. Batches are
-// compared by checksum. Compacted topics are compared by the latest committed record of each key,
-// because each cluster compacts on its own.
-func Verify(ctx context.Context, status mirror.Status, from, to source.Client) (all []Comparison, _ error) {
-	origin, err := openCluster(ctx, from, "source", status.SourceClusterID)
-	if err != nil {
-		return nil, err
-	}
-	local, err := openCluster(ctx, to, "destination", status.ClusterID)
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, t := range status.Topics {
-		names = append(names, t.Name)
-	}
-	settings := from.Settings(ctx, names)
-	for _, p := range status.Partitions {
-		s := settings[p.Topic]
-		if errors.Is(s.Err, kerr.UnknownTopicOrPartition) {
-			all = append(all, Comparison{
-				Topic: p.Topic, Partition: p.Partition, Difference: "the topic exists only in the destination",
-			})
-			continue
-		}
-		if s.Err != nil {
-			return all, fmt.Errorf("read the source settings of %s: %w", p.Topic, s.Err)
-		}
-		var c Comparison
-		err := retryRead(ctx, func() (err error) {
-			c, err = verifyPartition(ctx, p, origin, local, strings.Contains(s.Values["cleanup.policy"], "compact"))
-			return err
-		})
-		if err != nil {
-			return all, err
-		}
-		all = append(all, c)
-	}
-	missing, err := missingPartitions(ctx, status, origin, local)
-	return append(all, missing...), err
-}
-
-// missingPartitions reports the selected source partitions that have records but are not mirrored.
-// It skips local topics outside the mirror, which can belong to another mirror.
-func missingPartitions(ctx context.Context, status mirror.Status, origin, local cluster) (all []Comparison, _ error) {
-	selector, err := source.NewSelector(status.Options)
-	if err != nil {
-		return nil, err
-	}
-	mirrored := make(map[string]int)
-	for _, p := range status.Partitions {
-		mirrored[p.Topic]++
-	}
-	var missing []source.Partition
-	for _, name := range selector.Topics(origin.layout) {
-		if _, exists := local.layout.Topics[name]; !exists || mirrored[name] > 0 {
-			partitions := origin.layout.Topics[name].Partitions
-			missing = append(missing, partitions[min(mirrored[name], len(partitions)):]...)
-		}
-	}
-	starts := source.ListOffsets(ctx, origin, missing, source.LogStart)
-	ends := source.ListOffsets(ctx, origin, missing, source.HighWatermark)
-	if err := errors.Join(starts.Err(), ends.Err()); err != nil {
-		return nil, err
-	}
-	for _, p := range missing {
-		if n := ends[p.Key].Offset - starts[p.Key].Offset; n > 0 {
-			all = append(all, Comparison{
-				Topic: p.Topic, Partition: p.Index, Uncopied: n, Difference: "the partition exists only in the source",
-			})
-		}
-	}
-	return all, nil
-}
-
 const maxReadAttempts = 10
 
 // retryRead restarts a read that an election or retention interrupted.
@@ -164,9 +90,8 @@ func retryRead(ctx context.Context, read func() error) error {
 	}
 }
 
-func verifyPartition(
-	ctx context.Context, p mirror.PartitionStatus, origin, local cluster, compacted bool,
-) (Comparison, error) {
+func (v *verifier) compareRecords(ctx context.Context, p mirror.PartitionStatus, compacted bool) (Comparison, error) {
+	origin, local := v.origin, v.local
 	c := Comparison{Topic: p.Topic, Partition: p.Partition}
 	if p.State == mirror.Unavailable {
 		return c, fmt.Errorf("%s has no leader in the destination", p.Key())
@@ -187,13 +112,14 @@ func verifyPartition(
 	c.To, c.Uncopied = min(p.End, a.End, b.End), max(0, whole.End-p.End)
 	c.From = min(max(a.Offset, b.Offset), c.To)
 	c.Deleted = max(0, c.From-a.Offset)
+	a.OnFetch = func(offsets int64) { v.advance(0, offsets) }
 	switch a.Offset, b.Offset = c.From, c.From; {
 	case c.From == c.To:
 	case compacted:
-		c.Difference, err = compareKeys(ctx, a, b, c.To)
+		c.Records, c.Difference, err = compareKeys(ctx, a, b, c.To)
 	default:
 		a.End, b.End = c.To, c.To
-		c.Difference, err = compareBatches(ctx, a, b)
+		c.Records, c.Difference, err = compareBatches(ctx, a, b)
 	}
 	if whole.End < p.End {
 		c.Difference = cmp.Or(c.Difference, fmt.Sprintf("offset %d exists only in the destination", whole.End))
@@ -206,20 +132,23 @@ func verifyPartition(
 
 // compareBatches relies on the readers to validate each checksum, which covers all fields except
 // the base offset and the leader epoch.
-func compareBatches(ctx context.Context, origin, local *source.Reader) (difference string, _ error) {
+func compareBatches(ctx context.Context, origin, local *source.Reader) (compared int64, difference string, _ error) {
 	for {
 		a, errA := origin.Next(ctx)
 		b, errB := local.Next(ctx)
 		switch err := errors.Join(errA, errB); {
 		case err != nil || a == nil && b == nil:
-			return "", err
+			return compared, "", err
 		case b == nil || a != nil && a.BaseOffset() < b.BaseOffset():
-			return fmt.Sprintf("offset %d exists only in the source", a.BaseOffset()), nil
+			return compared, fmt.Sprintf("offset %d exists only in the source", a.BaseOffset()), nil
 		case a == nil || b.BaseOffset() < a.BaseOffset():
-			return fmt.Sprintf("offset %d exists only in the destination", b.BaseOffset()), nil
+			return compared, fmt.Sprintf("offset %d exists only in the destination", b.BaseOffset()), nil
 		case a.CRC() != b.CRC() || len(a) != len(b):
-			return fmt.Sprintf("the batch at offset %d has checksum %08x in the source and %08x in the destination",
+			return compared, fmt.Sprintf(
+				"the batch at offset %d has checksum %08x in the source and %08x in the destination",
 				a.BaseOffset(), a.CRC(), b.CRC()), nil
+		case !a.Control():
+			compared += int64(a.Count())
 		}
 	}
 }
@@ -234,11 +163,18 @@ type latestRecord struct {
 
 // compareKeys ignores keys written at or after end, because compaction may have removed their
 // earlier records.
-func compareKeys(ctx context.Context, origin, local *source.Reader, end int64) (difference string, _ error) {
+func compareKeys(
+	ctx context.Context, origin, local *source.Reader, end int64,
+) (compared int64, difference string, _ error) {
 	a, errA := latestRecords(ctx, origin, end)
 	b, errB := latestRecords(ctx, local, end)
 	if err := errors.Join(errA, errB); err != nil {
-		return "", err
+		return compared, "", err
+	}
+	for _, record := range a {
+		if record.offset < end {
+			compared++
+		}
 	}
 	first := end
 	for _, side := range []map[keyDigest]latestRecord{a, b} {
@@ -249,9 +185,9 @@ func compareKeys(ctx context.Context, origin, local *source.Reader, end int64) (
 		}
 	}
 	if first == end {
-		return "", nil
+		return compared, "", nil
 	}
-	return fmt.Sprintf("the clusters have different latest records for the key at offset %d", first), nil
+	return compared, fmt.Sprintf("the clusters have different latest records for the key at offset %d", first), nil
 }
 
 // latestRecords omits the keys whose latest record is a tombstone below end.

@@ -21,6 +21,9 @@ const (
 	responseFactor    = 4
 )
 
+// maxInventoryBytes limits the lists that are decoded without validation.
+const maxInventoryBytes = 1 << 20
+
 // checkedConn rejects the responses for which franz-go would allocate excessive memory. It works
 // below the client, which also sends requests on its own. Each Write must contain one request, and
 // errors are permanent.
@@ -44,8 +47,11 @@ type sentRequest struct {
 
 func (r sentRequest) maxResponseBytes() int {
 	switch {
-	case r.key == kmsg.Fetch, r.key == kmsg.DescribeLogDirs, r.key == kmsg.DescribeUserSCRAMCredentials:
-		return maxResponseBytes // Fetch validates its response, and only the CLI sends the other requests.
+	case r.key == kmsg.Fetch, r.key == kmsg.DescribeLogDirs:
+		return maxResponseBytes // Fetch validates its response, and only the CLI sends the other request.
+	case r.key == kmsg.DescribeUserSCRAMCredentials, r.key == kmsg.DescribeClientQuotas,
+		r.key == kmsg.ListConfigResources, r.key == kmsg.DescribeShareGroupOffsets:
+		return maxInventoryBytes
 	case protocol.IsListResponse(r.key):
 		return protocol.MaxControlBytes
 	}

@@ -27,6 +27,8 @@ type Reader struct {
 	// batches, and continues past End until it reaches the last stable offset.
 	End       int64
 	Committed bool
+	// OnFetch, if set, receives the number of offsets by which each fetch advances.
+	OnFetch func(offsets int64)
 
 	buffered []batch.Batch
 }
@@ -40,6 +42,9 @@ func (r *Reader) Next(ctx context.Context) (batch.Batch, error) {
 		f, err := r.fetch(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("read %s at offset %d: %w", r.Key, r.Offset, err)
+		}
+		if r.OnFetch != nil {
+			r.OnFetch(min(f.Next, r.End) - r.Offset)
 		}
 		r.buffer(f)
 	}

@@ -26,6 +26,13 @@ type Remote interface {
 	// GroupOffsets returns committed offsets, and omits the groups without a result. If stable is
 	// set, it fails for offsets that an open transaction can change.
 	GroupOffsets(ctx context.Context, groups []string, stable bool) kadm.FetchOffsetsResponses
+	// ShareOffsets returns a share group's start offsets, which are -1 until its first fetch.
+	ShareOffsets(ctx context.Context, group string) (map[Key]int64, error)
+	// UncopiedSettings lists the users, quotas and group settings.
+	UncopiedSettings(ctx context.Context) []Uncopied
+	// IsRestricted reports whether the source denies the principal some operation, which proves
+	// that it is not a super user.
+	IsRestricted(ctx context.Context) (bool, error)
 
 	// EpochEnds and Fetch require DialOptions.Leader.
 	EpochEnds(ctx context.Context, partitions []Partition, epochs map[Key]int32) Offsets

@@ -1,36 +1,63 @@
 package source
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // Selector matches the topics and groups of a mirror.
-type Selector struct{ topics, excluded, groups *regexp.Regexp }
+type Selector struct {
+	topics, excluded, groups, excludedGroups *regexp.Regexp
+	options                                  metadata.MirrorOptions
+}
 
 // NewSelector compiles the patterns of o. An empty pattern matches nothing.
 func NewSelector(o metadata.MirrorOptions) (Selector, error) {
-	var compiled [3]*regexp.Regexp
-	for i, pattern := range []string{o.Topics, o.ExcludeTopics, o.Groups} {
+	var compiled [4]*regexp.Regexp
+	for i, pattern := range []string{o.Topics, o.ExcludeTopics, o.Groups, o.ExcludeGroups} {
 		var err error
-		if compiled[i], err = regexp.Compile("^(?:" + pattern + ")$"); err != nil {
-			return Selector{}, fmt.Errorf("invalid pattern %q: %w", pattern, err)
+		if compiled[i], err = compilePattern(pattern); err != nil {
+			return Selector{}, err
 		}
 	}
-	return Selector{compiled[0], compiled[1], compiled[2]}, nil
+	return Selector{compiled[0], compiled[1], compiled[2], compiled[3], o}, nil
+}
+
+func compilePattern(pattern string) (*regexp.Regexp, error) {
+	compiled, err := regexp.Compile("^(?:" + pattern + ")$")
+	if err != nil {
+		return nil, fmt.Errorf("invalid pattern %q: %w", pattern, err)
+	}
+	return compiled, nil
+}
+
+// NewFilter returns a function that matches whole names. An empty pattern matches all names.
+func NewFilter(pattern string) (func(name string) bool, error) {
+	compiled, err := compilePattern(cmp.Or(pattern, ".*"))
+	if err != nil {
+		return nil, err
+	}
+	return compiled.MatchString, nil
 }
 
 // coordinatorTopics are excluded even if the source does not mark them as internal.
 var coordinatorTopics = []string{metadata.ConsumerOffsets, metadata.TransactionState, metadata.ShareGroupState}
 
+// IsUserTopic reports whether a topic exists and is not internal.
+func (l Layout) IsUserTopic(name string) bool {
+	t, ok := l.Topics[name]
+	return ok && !t.Internal && !slices.Contains(coordinatorTopics, name)
+}
+
 // Topics returns the sorted names of the selected topics.
 func (s Selector) Topics(l Layout) (names []string) {
-	for name, t := range l.Topics {
-		if !t.Internal && !slices.Contains(coordinatorTopics, name) && s.topics.MatchString(name) &&
-			!s.excluded.MatchString(name) {
+	for name := range l.Topics {
+		if l.IsUserTopic(name) && s.MatchesTopic(name) {
 			names = append(names, name)
 		}
 	}
@@ -38,5 +65,39 @@ func (s Selector) Topics(l Layout) (names []string) {
 	return names
 }
 
+// MatchesTopic reports whether a topic name is selected.
+func (s Selector) MatchesTopic(name string) bool {
+	return s.topics.MatchString(name) && !s.Excludes(name) && !slices.Contains(coordinatorTopics, name)
+}
+
+// Excludes reports whether a topic name matches the exclusion pattern.
+func (s Selector) Excludes(name string) bool { return s.excluded.MatchString(name) }
+
+// Literals describes a superset of the selected topics: each of them has one of the prefixes or
+// names.
+func (s Selector) Literals() (prefixes, names []string) {
+	alternatives := []string{s.options.Topics}
+	if !strings.ContainsAny(s.options.Topics, "([") {
+		alternatives = strings.Split(s.options.Topics, "|")
+	}
+	for _, pattern := range alternatives {
+		compiled, err := regexp.Compile(pattern)
+		if err != nil {
+			return []string{""}, nil
+		}
+		if literal, complete := compiled.LiteralPrefix(); complete {
+			names = append(names, literal)
+		} else {
+			prefixes = append(prefixes, literal)
+		}
+	}
+	return prefixes, names
+}
+
+// HasGroups reports whether any group can be selected.
+func (s Selector) HasGroups() bool { return s.options.Groups != "" }
+
 // MatchesGroup reports whether a group is selected.
-func (s Selector) MatchesGroup(id string) bool { return id != "" && s.groups.MatchString(id) }
+func (s Selector) MatchesGroup(id string) bool {
+	return id != "" && s.groups.MatchString(id) && !s.excludedGroups.MatchString(id)
+}

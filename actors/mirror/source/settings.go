@@ -107,7 +107,7 @@ func isCopied(name string) bool {
 		!strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.retention.")
 }
 
-// ACLs returns all ACLs, or nil if the cluster has no authorizer.
+// ACLs returns all ACLs. The result is nil only if the cluster has no authorizer.
 func (c Client) ACLs(ctx context.Context) ([]metadata.ACL, error) { return ReadACLs(ctx, c) }
 
 // ReadACLs implements Client.ACLs for any connection to a cluster.
@@ -125,6 +125,7 @@ func ReadACLs(ctx context.Context, to kmsg.Requestor) (all []metadata.ACL, _ err
 	if err != nil {
 		return nil, fmt.Errorf("read the ACLs, which requires Describe on the cluster: %w", err)
 	}
+	all = []metadata.ACL{}
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
 			all = append(all, metadata.ACL{

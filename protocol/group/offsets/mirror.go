@@ -3,6 +3,7 @@ package offsets
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -49,14 +50,26 @@ func decodeMirrorVersion(v *kmsg.OffsetCommitValue) (version uint64) {
 	return version
 }
 
-// CommitMirrored stores the offsets that changed and calls done when they are committed. If the
-// group has moved to this cluster, it changes nothing and reports NON_EMPTY_GROUP.
+// CommitMirrored stores the offsets that changed and calls done when they are committed. It skips
+// the partitions that the group consumes on this cluster, and then reports NON_EMPTY_GROUP.
 func (mgr *Manager) CommitMirrored(now int64, m MirroredGroup, done func(*kerr.Error)) {
+	n := len(m.Offsets)
+	if g := mgr.groups[m.ID]; g != nil {
+		hasMoved := g.movedFilter(m.Since)
+		m.Offsets = slices.DeleteFunc(slices.Clone(m.Offsets), func(o MirroredOffset) bool {
+			return hasMoved(offsetKey{o.Topic, o.Partition})
+		})
+	}
 	if err := mgr.writeMirrored(now, m); err != nil {
 		done(err)
 		return
 	}
-	mgr.AfterCommit(m.ID, done)
+	mgr.AfterCommit(m.ID, func(err *kerr.Error) {
+		if err == nil && len(m.Offsets) < n {
+			err = kerr.NonEmptyGroup
+		}
+		done(err)
+	})
 }
 
 func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
@@ -68,8 +81,6 @@ func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 		return kerr.InvalidGroupID
 	case g == nil:
 		growth = groupOverhead
-	case g.usedLocallySince(m.Since):
-		return kerr.NonEmptyGroup
 	default:
 		stored = g.offsets
 	}
@@ -100,13 +111,43 @@ func (o committedOffset) replaces(old committedOffset, refreshMS int64) bool {
 		o.metadata != old.metadata || o.topicID != old.topicID || o.commitTime-old.commitTime > refreshMS)
 }
 
-// usedLocallySince reports whether the group is in use, or a client committed an offset at or after
-// the given time.
-func (g *Group) usedLocallySince(time int64) bool {
-	for _, o := range g.offsets {
-		if o.mirrorVersion == 0 && o.commitTime >= time {
-			return true
+// movedFilter returns a function that reports whether the group consumes a partition on this
+// cluster: a member subscribes to its topic, or a client has committed since the given time.
+func (g *Group) movedFilter(since int64) func(offsetKey) bool {
+	subscribes := func(string) bool { return false }
+	if !g.membership.IsEmpty() || g.membership.Type() == Share {
+		var err *kerr.Error
+		if subscribes, err = g.membership.SubscriptionFilter(); err != nil {
+			return func(offsetKey) bool { return true }
 		}
 	}
-	return !g.membership.IsEmpty() || len(g.pendingOffsets) > 0 || g.membership.Type() == Share
+	return func(k offsetKey) bool {
+		o, ok := g.offsets[k]
+		return ok && o.mirrorVersion == 0 && o.commitTime >= since || g.hasPendingOffset(k) || subscribes(k.topic)
+	}
+}
+
+// LocalOffset is a committed offset of a mirror topic.
+type LocalOffset struct {
+	Topic     string   `json:"Topic"`
+	TopicID   [16]byte `json:"TopicID"` // zero if unknown
+	Partition int32    `json:"Partition"`
+	Offset    int64    `json:"Offset"`
+	// Moved is set if a client of this cluster committed the offset during the mirror's lifetime.
+	Moved bool `json:"Moved,omitempty"`
+}
+
+// LocalOffsets returns a group's sorted offsets for the selected topics. See MirroredGroup for since.
+func (mgr *Manager) LocalOffsets(id string, since int64, selected func(topic string) bool) (all []LocalOffset) {
+	g := mgr.groups[id]
+	if g == nil {
+		return nil
+	}
+	for _, k := range g.offsetKeys(everyOffset) {
+		if o := g.offsets[k]; selected(k.topic) && !o.corrupt {
+			all = append(all,
+				LocalOffset{k.topic, o.topicID, k.partition, o.offset, o.mirrorVersion == 0 && o.commitTime >= since})
+		}
+	}
+	return all
 }

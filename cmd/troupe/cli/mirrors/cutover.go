@@ -23,13 +23,18 @@ func (e *Env) promoteCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "promote NAME", Short: "Cut over without data loss and make the topics writable", Args: cobra.ExactArgs(1),
 		Long: `Confirm that the source's producers and consumers have stopped and that all records are copied. Then
-synchronize the group offsets and permanently make all topics of the mirror writable. If the command is
-interrupted, run it again.`,
+synchronize the group offsets, compare both clusters and permanently make the topics writable. Any
+difference that an application could observe blocks the promotion until you resolve or accept it. If the
+command is interrupted, run it again.`,
+		Example: `  troupe mirror promote old --dry-run
+  troupe mirror promote old --topics 'billing\..*' --yes
+  troupe mirror promote old --accept missing-history --yes`,
 		RunE: e.action(func(ctx context.Context, p *cli.Printer, name string) error {
 			o.DryRun, o.QuietMS = approval.PlanOnly(), quiet.Milliseconds()
 			deadline := time.Now().Add(wait)
 			status, err := e.Admin.Promote(ctx, name, o)
-			for err == nil && len(status.Blockers) > 0 && !o.DryRun && time.Now().Before(deadline) {
+			for err == nil && len(status.Blockers) > 0 && canClear(status.Differences) && !o.DryRun &&
+				time.Now().Before(deadline) {
 				p.Notef("waiting: %s", cli.Sanitize(status.Blockers[0]))
 				select {
 				case <-time.After(time.Second):
@@ -45,12 +50,12 @@ interrupted, run it again.`,
 			case err != nil:
 				return err
 			case len(status.Blockers) > 0:
-				return errors.New("the mirror was not promoted: resolve the blockers and repeat the command")
+				return blockingError("nothing was promoted", status.Differences)
 			case o.DryRun:
-				p.Notef("the mirror is ready for promotion")
+				p.Notef("%d topics are ready for promotion", len(status.Topics))
 				return approval.FinishPlan()
 			case status.Lag > 0:
-				return fmt.Errorf("the mirror is promoted, but %d source offsets were not copied: stop the source's "+
+				return fmt.Errorf("the topics are promoted, but %d source offsets were not copied: stop the source's "+
 					"producers and recover the records from END onward", status.Lag)
 			}
 			return nil
@@ -61,9 +66,14 @@ interrupted, run it again.`,
 	c.Flags().DurationVar(&quiet, "quiet-period", 2*time.Second,
 		"time for which the source must receive no writes, from 500ms to 15s")
 	c.Flags().DurationVar(&wait, "wait", time.Minute, "maximum time to wait for blockers to clear")
-	c.Flags().BoolVar(&o.AllowActiveGroups, "allow-active-groups", false,
-		"proceed although groups have members on the source; their later commits are not copied")
+	addTopicsFlag(c, &o.Topics)
+	addAcceptFlag(c, &o.Accept)
 	return c
+}
+
+func addTopicsFlag(c *cobra.Command, pattern *string) {
+	c.Flags().StringVar(pattern, "topics", "",
+		"regular expression for the topics to make writable; the mirror continues to copy the others")
 }
 
 // FailoverCommand returns `troupe mirror failover`. confirm reports whether to apply the printed
@@ -71,16 +81,24 @@ interrupted, run it again.`,
 func (e *Env) FailoverCommand(confirm func(*cobra.Command) (bool, error)) *cobra.Command {
 	c := &cobra.Command{
 		Use: "failover NAME", Short: "Make the topics writable without the source, which can lose data",
-		Long: `Permanently make all topics of the mirror writable without contacting the source. Records that were not
-copied are lost, and open transactions are aborted. The result lists each partition's first missing
-offset (END) and each aborted transaction. If the command is interrupted, run it again.`,
+		Long: `Permanently make the topics of the mirror writable without contacting the source. Records that were not
+copied are lost, and open transactions are aborted. Each topic becomes writable once all of its
+partitions have a leader. The result lists each partition's first missing offset (END) and each aborted
+transaction. If the command is interrupted, run it again.`,
 		Args: cobra.ExactArgs(1),
 	}
+	var topics string
+	addTopicsFlag(c, &topics)
 	c.RunE = e.action(func(ctx context.Context, p *cli.Printer, name string) error {
+		selected, err := source.NewFilter(topics)
+		if err != nil {
+			return err
+		}
 		status, err := e.Admin.Status(ctx, name)
 		if err != nil {
 			return err
 		}
+		status = status.Filter(selected)
 		var open int64
 		for _, part := range status.Partitions {
 			open += part.Transactions
@@ -92,9 +110,10 @@ offset (END) and each aborted transaction. If the command is interrupted, run it
 		}
 		p.Notef("possible loss: %s, all writes of the last %.1f seconds, and %d open transactions "+
 			"(counted per partition)", offsets, status.LagSeconds, open)
+		p.Notef("share groups have no offsets on this cluster: set them with `troupe group reset` before they start")
 		apply, err := confirm(c)
 		if apply {
-			status, err = e.Admin.Promote(ctx, name, mirror.PromoteOptions{Force: true})
+			status, err = e.Admin.Promote(ctx, name, mirror.PromoteOptions{Force: true, Topics: topics})
 		}
 		if err != nil {
 			return err

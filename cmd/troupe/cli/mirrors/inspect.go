@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -70,7 +71,7 @@ func printStatus(p *cli.Printer, s mirror.Status) error {
 		}
 	}
 	if len(s.Sync.MovedGroups) > 0 {
-		p.Notef("the offsets of moved groups are not copied, because these groups were used on this cluster; " +
+		p.Notef("the offsets of moved groups are not copied for the partitions that they consume on this cluster; " +
 			"to copy them again, delete the groups here before the promotion")
 	}
 	return p.PrintSections(s, "",
@@ -78,25 +79,17 @@ func printStatus(p *cli.Printer, s mirror.Status) error {
 		cli.Section{Name: "partitions", Rows: s.Partitions},
 		listSection("gaps", gaps),
 		listSection("aborted-transactions", aborted), listSection("moved-groups", s.Sync.MovedGroups),
-		listSection("problems", s.Sync.Problems), listSection("blockers", s.Blockers))
-}
-
-func dialSource(f *cli.SourceFlags) (source.Client, error) {
-	settings, err := f.Resolve()
-	if err != nil {
-		return source.Client{}, err
-	}
-	return source.New(settings)
+		listSection("problems", s.Sync.Problems), differenceSection(s.Differences))
 }
 
 func (e *Env) checkCommand() *cobra.Command {
 	var d definitionFlags
-	var scan bool
+	var o migration.CheckOptions
 	c := &cobra.Command{
 		Use: "check", Short: "Inspect a source cluster without changing it", Args: cobra.NoArgs,
-		Long: `Report the data volume, settings that are not copied, oversized batches, missing permissions and users
-to recreate. The command needs no destination cluster. It exits with code 1 if a finding would block the
-mirror.`,
+		Long: `Report the data volume, settings that are not copied, oversized batches, missing permissions, users
+to recreate and the differences that a promotion would find. The command needs no destination cluster.
+It exits with code 1 if a finding would block the mirror, or if the source hides selected data.`,
 		RunE: e.action(func(ctx context.Context, p *cli.Printer, _ string) error {
 			settings, err := d.source.Resolve()
 			if err != nil {
@@ -107,11 +100,12 @@ mirror.`,
 				return err
 			}
 			defer from.Close()
-			i, err := migration.Check(ctx, from, d.options, scan)
+			o.MirrorOptions, o.Principal = d.options, source.Principal(settings)
+			i, err := migration.Check(ctx, from, o)
 			if err != nil {
 				return err
 			}
-			if n := slices.Index(i.Users, "User:"+settings.User); n >= 0 {
+			if n := slices.Index(i.Users, o.Principal); n >= 0 {
 				p.Notef("%s is the mirror's user: recreate it only if other clients use it", cli.Sanitize(i.Users[n]))
 				i.Users = slices.Delete(i.Users, n, n+1)
 			}
@@ -122,7 +116,11 @@ mirror.`,
 			p.Notef("%d topics, %d groups, %.2f GiB before replication", len(i.Topics), i.Groups,
 				float64(bytes)/(1<<30))
 			err = p.PrintSections(i, "", cli.Section{Name: "topics", Rows: i.Topics},
-				listSection("users-to-recreate", i.Users), cli.Section{Name: "findings", Rows: i.Findings})
+				listSection("users-to-recreate", i.Users), cli.Section{Name: "findings", Rows: i.Findings},
+				differenceSection(i.Differences))
+			if err == nil {
+				err = blockingError("the inspection is incomplete", i.Differences)
+			}
 			if err == nil && i.Blocked() {
 				return errors.New("resolve the blocking findings before you create the mirror")
 			}
@@ -130,19 +128,32 @@ mirror.`,
 		}),
 	}
 	d.addSelectionFlags(c)
-	c.Flags().BoolVar(&scan, "scan", false, "read all batches instead of the first batch of each partition")
+	addAcceptFlag(c, &o.Accept)
+	c.Flags().BoolVar(&o.Scan, "scan", false, "read all batches instead of the first batch of each partition")
 	return c
 }
 
 func (e *Env) verifyCommand() *cobra.Command {
 	var flags cli.SourceFlags
+	var v migration.Verification
 	c := &cobra.Command{
-		Use: "verify NAME", Short: "Compare the records of both clusters by checksum", Args: cobra.ExactArgs(1),
+		Use: "verify NAME", Short: "Compare the records, group offsets and ACLs of both clusters",
 		Long: `Read the copied offsets from both clusters and report the first difference in each partition. Compacted
-topics are compared by the latest committed record of each key. The command exits with code 1 if it
-finds a difference or a stopped partition, or if the source has records that a promoted mirror lacks.`,
+topics are compared by the latest committed record of each key. The command also compares the topics,
+log start offsets, group offsets and ACLs. It exits with code 1 if it finds a blocking difference or
+compares no records. Connect to the source as the mirror's user.`,
+		Example: `  troupe mirror verify old --source-profile old
+  troupe mirror verify old --source-profile old --topics 'orders.*' --parallel 32`,
+		Args: cobra.ExactArgs(1),
 		RunE: e.action(func(ctx context.Context, p *cli.Printer, name string) error {
-			from, err := dialSource(&flags)
+			if v.Parallel < 1 || v.Parallel > maxParallel {
+				return fmt.Errorf("--parallel must be between 1 and %d", maxParallel)
+			}
+			settings, err := flags.Resolve()
+			if err != nil {
+				return err
+			}
+			from, err := source.New(settings)
 			if err != nil {
 				return err
 			}
@@ -156,26 +167,46 @@ finds a difference or a stopped partition, or if the source has records that a p
 			if err != nil {
 				return err
 			}
-			all, err := migration.Verify(ctx, status, from, source.Client{Client: to})
-			if err := errors.Join(p.PrintRows(all), err); err != nil {
+			v.Principal, v.OnProgress = source.Principal(settings), progressPrinter(p)
+			r, err := v.Run(ctx, status, from, source.Client{Client: to})
+			if err != nil {
 				return err
 			}
-			for _, r := range all {
-				if r.Difference != "" {
-					return fmt.Errorf("%s-%d: %s", r.Topic, r.Partition, r.Difference)
-				}
-				if r.Uncopied > 0 && status.State.CutOver() {
-					return fmt.Errorf("%s-%d: the source has %d offsets after the cutover", r.Topic, r.Partition,
-						r.Uncopied)
-				}
-			}
-			if len(all) == 0 {
-				return errors.New("the mirror has no topics: check its --topics pattern and the source permissions")
-			}
-			p.Notef("no difference in %d partitions", len(all))
-			return nil
+			return printVerification(p, r)
 		}),
 	}
 	flags.AddFlags(c)
+	addAcceptFlag(c, &v.Accept)
+	c.Flags().StringVar(&v.Topics, "topics", "", "regular expression for the topics to compare (default all)")
+	c.Flags().IntVar(&v.Parallel, "parallel", migration.DefaultParallelism,
+		"number of partitions to compare concurrently")
 	return c
+}
+
+const (
+	maxParallel      = 256
+	progressInterval = 2 * time.Second
+)
+
+// progressPrinter returns a function that prints at most one line per progressInterval.
+func progressPrinter(p *cli.Printer) func(migration.Progress) {
+	last := time.Now()
+	return func(s migration.Progress) {
+		if time.Since(last) >= progressInterval {
+			last = time.Now()
+			p.Notef("compared %d of %d offsets, %d of %d partitions", s.Offsets, s.TotalOffsets, s.Partitions,
+				s.TotalPartitions)
+		}
+	}
+}
+
+func printVerification(p *cli.Printer, r migration.Result) error {
+	err := p.PrintSections(r, "", cli.Section{Name: "partitions", Rows: r.Partitions}, differenceSection(r.Differences))
+	if err = errors.Join(err, blockingError("the verification failed", r.Differences)); err != nil {
+		return err
+	}
+	if r.Records > 0 {
+		p.Notef("no difference in %d records of %d partitions", r.Records, len(r.Partitions))
+	}
+	return nil
 }

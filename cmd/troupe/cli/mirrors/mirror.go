@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -77,14 +78,14 @@ func (e *Env) changeCommand(verb, done, short string, change func(context.Contex
 func (e *Env) deleteCommand() *cobra.Command {
 	var approval cli.Approval
 	c := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a mirror that is promoted or has no topics", Args: cobra.ExactArgs(1),
+		Use: "delete NAME", Short: "Delete a mirror that has no read-only topics", Args: cobra.ExactArgs(1),
 		RunE: e.action(func(ctx context.Context, p *cli.Printer, name string) error {
 			if approval.PlanOnly() {
 				status, err := e.Admin.Status(ctx, name)
 				if err != nil {
 					return err
 				}
-				if status.State != metadata.MirrorPromoted && len(status.Topics) > 0 {
+				if slices.ContainsFunc(status.Topics, isReadOnly) {
 					return errors.New("the mirror has read-only topics: promote it, or pause it and delete them")
 				}
 				p.Notef("mirror %s and its cutover report would be deleted; its topics would remain", name)
@@ -99,6 +100,8 @@ func (e *Env) deleteCommand() *cobra.Command {
 	approval.AddFlags(c)
 	return c
 }
+
+func isReadOnly(t mirror.TopicStatus) bool { return t.State != mirror.TopicPromoted }
 
 // definitionFlags holds the flags that define a mirror.
 type definitionFlags struct {
@@ -119,6 +122,7 @@ func (d *definitionFlags) addSelectionFlags(c *cobra.Command) {
 		"regular expression that matches the whole name of each topic to copy")
 	f.StringVar(&d.options.ExcludeTopics, "exclude-topics", "", "regular expression for topics to omit")
 	f.StringVar(&d.options.Groups, "groups", ".*", "regular expression for the groups whose offsets are copied")
+	f.StringVar(&d.options.ExcludeGroups, "exclude-groups", "", "regular expression for groups to omit")
 	f.BoolVar(&d.options.ACLs, "acls", false, "add the source's topic, group and transactional ID ACLs")
 }
 
@@ -197,6 +201,7 @@ func (e *Env) updateCommand() (c *cobra.Command) {
 			setIfChanged(c, "topics", &o.Topics, d.options.Topics)
 			setIfChanged(c, "exclude-topics", &o.ExcludeTopics, d.options.ExcludeTopics)
 			setIfChanged(c, "groups", &o.Groups, d.options.Groups)
+			setIfChanged(c, "exclude-groups", &o.ExcludeGroups, d.options.ExcludeGroups)
 			setIfChanged(c, "acls", &o.ACLs, d.options.ACLs)
 			setIfChanged(c, "follow-log-start", &o.FollowLogStart, d.options.FollowLogStart)
 			setIfChanged(c, "bytes-per-second", &o.BytesPerSecond, d.options.BytesPerSecond)

@@ -1,0 +1,124 @@
+package diff
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Matches reports whether a applies to a resource.
+func Matches(a metadata.ACL, kind authz.Kind, name string) bool {
+	if authz.Kind(a.Kind) != kind {
+		return false
+	}
+	if a.Pattern == authz.Prefixed {
+		return strings.HasPrefix(name, a.Name)
+	}
+	return a.Name == name || a.Name == authz.Wildcard
+}
+
+// MatchesAny is like Matches for a sorted list of names.
+func MatchesAny(a metadata.ACL, kind authz.Kind, names []string) bool {
+	i, _ := slices.BinarySearch(names, a.Name)
+	if a.Name == authz.Wildcard {
+		i = 0
+	}
+	return i < len(names) && Matches(a, kind, names[i])
+}
+
+// IsWriteDenial reports whether a denies all writes to topics, as the fence of a cutover does.
+func IsWriteDenial(a metadata.ACL) bool {
+	return authz.Kind(a.Kind) == authz.Topic && a.Permission == authz.Deny && a.Principal == "User:*" &&
+		a.Host == "*" && authz.Operation(a.Operation) == authz.Write
+}
+
+// IsMirrorGrant reports whether a is one of the broad permissions that principal needs only to
+// mirror the cluster.
+func IsMirrorGrant(a metadata.ACL, principal string) bool {
+	return a.Principal == principal && a.Permission == authz.Allow &&
+		(a.Name == authz.Wildcard || authz.Kind(a.Kind) == authz.Cluster) &&
+		slices.Contains([]authz.Operation{authz.Read, authz.Describe, authz.DescribeConfigs},
+			authz.Operation(a.Operation))
+}
+
+func aclSubject(a metadata.ACL) string {
+	name := a.Name
+	if a.Pattern == authz.Prefixed {
+		name += "*"
+	}
+	return fmt.Sprintf("ACL %s %.100q from %.50s to %s %s %.250q", kmsg.ACLPermissionType(a.Permission), a.Principal,
+		a.Host, kmsg.ACLOperation(a.Operation), kmsg.ACLResourceType(a.Kind), name)
+}
+
+// aclScope decides which ACLs concern the applications of the compared topics.
+type aclScope struct {
+	topics, groups []string        // sorted
+	principals     map[string]bool // have an ACL for one of the topics
+}
+
+func (s aclScope) contains(a metadata.ACL) bool {
+	if authz.Kind(a.Kind) == authz.Topic {
+		return MatchesAny(a, authz.Topic, s.topics)
+	}
+	return s.principals[a.Principal] || MatchesAny(a, authz.Group, s.groups)
+}
+
+func (c *comparison) compareACLs() {
+	if c.from.ACLs == nil || c.to.ACLsUnknown {
+		return
+	}
+	scope := aclScope{
+		slices.Sorted(maps.Keys(c.Topics)), slices.Sorted(maps.Keys(c.from.Groups)), map[string]bool{"User:*": true},
+	}
+	onSource, onDestination := make(map[metadata.ACL]bool), make(map[metadata.ACL]bool)
+	for i, a := range slices.Concat(c.from.ACLs, c.to.ACLs) {
+		if i < len(c.from.ACLs) {
+			onSource[a] = true
+		} else {
+			onDestination[a] = true
+		}
+		if MatchesAny(a, authz.Topic, scope.topics) {
+			scope.principals[a.Principal] = true
+		}
+	}
+	for _, a := range c.from.ACLs {
+		if !onDestination[a] {
+			c.reportMissingACL(a, scope)
+		} else if c.to.ACLs != nil && IsMirrorGrant(a, c.Principal) && authz.Operation(a.Operation) == authz.Read {
+			c.Addf(ACLs, false, aclSubject(a), "grants the mirror's user access to the destination")
+		}
+	}
+	for _, a := range c.to.ACLs {
+		if !onSource[a] && scope.contains(a) {
+			c.Addf(ACLs, true, aclSubject(a), "exists only on the destination: delete it if it was revoked")
+		}
+	}
+}
+
+func (c *comparison) reportMissingACL(a metadata.ACL, scope aclScope) {
+	const missing = "exists only on the source: create it on the destination"
+	switch isTopic := authz.Kind(a.Kind) == authz.Topic; {
+	case IsMirrorGrant(a, c.Principal):
+		c.Addf(ACLs, false, aclSubject(a), "is not copied, because it belongs to the mirror's user")
+	case IsWriteDenial(a) && scope.contains(a):
+		frozen := a.Name != authz.Wildcard && slices.ContainsFunc(scope.topics, func(name string) bool {
+			return c.Topics[name] == Cutover && Matches(a, authz.Topic, name)
+		})
+		c.Addf(WriteDenials, frozen, aclSubject(a),
+			"is not copied: create it on the destination, unless it only fences the source for the cutover")
+	case authz.Operation(a.Operation) == authz.ClusterAction: // Only brokers need it.
+	case scope.contains(a):
+		c.Addf(ACLs, true, aclSubject(a), missing)
+	case c.Partial || isTopic && MatchesAny(a, authz.Topic, c.from.OtherTopics):
+	default: // An application may create a selected topic later.
+		selected := c.Selector.MatchesTopic(a.Name) ||
+			a.Pattern == authz.Prefixed && c.Selector.MatchesTopic(a.Name+probeSuffix)
+		c.Addf(ACLs, isTopic && selected, aclSubject(a), missing)
+	}
+}
