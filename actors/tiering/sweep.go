@@ -22,7 +22,7 @@ type Sweep struct {
 	// Orphans extends the sweep from the objects below LogStart to the whole directory.
 	Orphans bool
 	// Epoch is the leader's epoch. Its uploads with a nonce below Decided are in Manifest or will
-	// never be.
+	// never be. It is 0 for a deleted topic.
 	Epoch   int32
 	Decided uint64
 }
@@ -51,6 +51,11 @@ func (s Sweep) Run(ctx context.Context, b objstore.Bucket, holds Holds) (held bo
 }
 
 func (s Sweep) isGarbage(key string, name remotelog.Name, load remotelog.PageLoader) (bool, error) {
+	// A later leader can have a lower log start if a mirror has recopied the partition. The highest
+	// epoch identifies the objects of a restore.
+	if s.Epoch > 0 && name.Epoch > s.Epoch && name.Epoch != math.MaxInt32 {
+		return false, nil
+	}
 	if name.End <= s.LogStart {
 		return true, nil
 	}

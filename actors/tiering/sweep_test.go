@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -73,6 +74,14 @@ func TestSweepDeletesOnlyGarbage(t *testing.T) {
 		t.Errorf("Run with a missing page = %v", err)
 	}
 	b.wantExist(true, live)
+}
+
+func TestOutdatedSweepSparesRecopiedPartition(t *testing.T) {
+	b := testBucket{objstore.NewMemory(), t}
+	recopied, restored := b.segment("p/", 0, 5, 1030, 1), b.segment("p/", 0, 5, math.MaxInt32, 1)
+	Sweep{Dir: "p/", LogStart: 10, Epoch: 6}.Run(t.Context(), b, nil)
+	b.wantExist(true, recopied)
+	b.wantExist(false, restored)
 }
 
 func TestSweepDeletedTopicsHonorsOtherClusters(t *testing.T) {
