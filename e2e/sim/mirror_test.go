@@ -66,7 +66,9 @@ func (simulatedSource) Close() {}
 // replica has each source record once.
 func TestMirrorContinuesAfterLeaderChange(t *testing.T) {
 	script := func(w *simulation) []Fault {
-		w.MirrorSource = func(r world.Runtime) source.Remote { return simulatedSource{runtime: r, world: w.World} }
+		w.MirrorSource = func(r world.Runtime, _ source.DialOptions) source.Remote {
+			return simulatedSource{runtime: r, world: w.World}
+		}
 		for _, id := range w.NodeIDs {
 			w.Start(w.Machines[id])
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
+	"github.com/troupe-mq/troupe/e2e/sim/combined"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -33,6 +34,7 @@ type Report struct {
 	Acked       int                        // acknowledged records
 	Commits     int                        // acknowledged offset commits
 	TxnOutcomes map[history.TxnOutcome]int // transaction counts by outcome
+	Outcomes    map[string]int             // completed operations of the combined scenario, by type
 	Nodes       int
 	Replicas    int // replication factor
 	Duration    time.Duration
@@ -80,6 +82,7 @@ func run(o world.Options, body func(*simulation) []Fault) Report {
 		Acked:       w.Acked,
 		Commits:     w.Commits(),
 		TxnOutcomes: w.TxnOutcomeCounts(),
+		Outcomes:    w.outcomes,
 		Nodes:       w.Options.Nodes,
 		Duration:    w.Options.Duration,
 		Plan:        plan,
@@ -95,6 +98,7 @@ type simulation struct {
 	scenario        Scenario
 	maintenanceNode *world.Machine // nil if no node is in maintenance
 	hasOperations   bool           // the plan includes operator actions
+	outcomes        map[string]int // see Report.Outcomes
 }
 
 // newSimulation creates a simulation, deriving unset options from the seed.
@@ -116,6 +120,11 @@ func newSimulation(o world.Options) *simulation {
 func (sim *simulation) runPlan() []Fault {
 	if sim.scenario.persistentFaults {
 		return sim.runPersistentFaults()
+	}
+	if sim.scenario.combined {
+		sim.outcomes = combined.Run(sim.World)
+		sim.Acked = sim.outcomes[combined.Acknowledged]
+		return nil
 	}
 	plan := sim.buildPlan()
 	sim.startCluster()
@@ -168,6 +177,9 @@ func (sim *simulation) hasClient(client string) bool {
 }
 
 func (sim *simulation) clientNames() (all []string) {
+	if sim.scenario.combined {
+		return combined.ActorNames()
+	}
 	for _, c := range sim.scenario.workloads {
 		all = append(all, c.name)
 	}

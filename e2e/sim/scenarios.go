@@ -34,6 +34,7 @@ type Scenario struct {
 	needsOffsets         bool // the workload requires committed offsets to be retained
 	transactional        bool // the workload includes transactions
 	persistentFaults     bool // inject one fault at a time and check liveness while it lasts
+	combined             bool // package combined provides the workloads, faults and checks
 	workloads            []workload
 }
 
@@ -168,6 +169,10 @@ var Scenarios = []Scenario{
 	},
 	tieredScenario,
 	tieredChangesScenario(),
+	{
+		Name: "combined", Description: "two clusters and a bucket with tiering, backups, disk copies and mirroring",
+		minNodes: 1, maxNodes: 3, combined: true,
+	},
 }
 
 // repeatWorkload returns n identical workloads with distinct names.
@@ -185,7 +190,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 4
+	explicitOnlyScenarios = 5
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

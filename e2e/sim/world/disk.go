@@ -12,6 +12,7 @@ import (
 // Disk is a simulated disk that loses unsynced writes in a crash.
 type Disk struct {
 	Store        *memory.Store
+	ID           string // see node.Env.DiskID
 	Slow         bool
 	Latency      time.Duration // added to every sync
 	Hung         bool          // no sync completes

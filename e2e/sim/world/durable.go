@@ -30,6 +30,9 @@ func (h *groupHistory) recordLeaderConf(v, before *replica.View) {
 // latter may be older, because a leader with a slow disk applies membership changes after its
 // followers.
 func (w *World) checkDurableOnQuorum(v, before *replica.View, index uint64, entry memory.EntryInfo) {
+	if w.RestoredFromBackup {
+		return // The invariant is disabled, and the gap between the terms would make the check slow.
+	}
 	confs := []*raftpb.ConfState{v.Conf}
 	if before != nil && before.Conf != v.Conf {
 		confs = append(confs, before.Conf)

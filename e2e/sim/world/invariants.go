@@ -44,6 +44,8 @@ var (
 	MonotonicMetadata = Invariant{
 		18, "MonotonicMetadata", "metadata that a node has applied never reverts, including across a restart",
 	}
+	AuthorizedAccess = Invariant{14, "AuthorizedAccess", "every access to data is authorized"}
+	VerifiedResults  = Invariant{20, "VerifiedResults", "a command that reports success has verified its result"}
 	Available        = Invariant{15, "Available", "a healthy majority accepts writes while one fault persists"}
 	AccurateStatus   = Invariant{0, "AccurateStatus", "readiness, the ISR and cluster health reflect a fault"}
 	StableLeaders    = Invariant{0, "StableLeaders", "leadership changes only if a fault requires it"}
@@ -55,7 +57,8 @@ var (
 var Invariants = []Invariant{
 	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, OneLeader, NoVoteAfterStateLoss, UniqueIDs,
 	OneCluster, Retriable, RequestsComplete, NoResourceLeak, AtomicTransactions, ExclusiveOwnership,
-	NoUnexpectedExit, Converges, Available, AccurateStatus, StableLeaders, MonotonicMetadata,
+	NoUnexpectedExit, Converges, Available, AccurateStatus, StableLeaders, MonotonicMetadata, AuthorizedAccess,
+	VerifiedResults,
 }
 
 // historyInvariants depend on earlier state. They are disabled after every disk is restored from

@@ -54,7 +54,7 @@ func (w *World) Start(m *Machine) {
 	p := newProcess(w, m)
 	m.Process = p
 	m.StartCount++
-	if w.OneIn(4) {
+	if !w.ExactClocks && w.OneIn(4) {
 		m.Skew = w.RandDuration(20*time.Second) - 10*time.Second
 		w.Observer.OnClockSkew(m.Skew)
 	}
@@ -88,8 +88,9 @@ func (w *World) nodeEnv(p *Process) node.Env {
 			return p.writer
 		},
 		ProbeDisk:  p.probeDisk,
+		DiskID:     func(node.Config) string { return p.Machine.Disk.ID },
 		Bucket:     func(context.Context, string) (objstore.Bucket, error) { return bucketClient{p}, nil },
-		DialMirror: func(source.DialOptions) (source.Remote, error) { return w.MirrorSource(Runtime{p}), nil },
+		DialMirror: func(o source.DialOptions) (source.Remote, error) { return w.MirrorSource(Runtime{p}, o), nil },
 		Host:       func(actors.Options) node.Host { return simHost{p} },
 		Transport: func(transport.Options) (transport.Transport, error) {
 			p.transport = &simTransport{p: p, peers: make(map[metadata.NodeID]*peerConn)}

@@ -70,6 +70,9 @@ func (p *Process) Name() string {
 	if p.Machine == nil {
 		return "clients"
 	}
+	if p.world.Name != "" {
+		return p.world.Name + "/" + p.Machine.Name()
+	}
 	return p.Machine.Name()
 }
 

@@ -42,6 +42,9 @@ func (r Runtime) Now() time.Time {
 
 // Go implements actors.Runtime.
 func (r Runtime) Go(f func()) {
+	if !r.Process.Alive {
+		return
+	}
 	t := &task{process: r.Process, index: len(r.Process.tasks), coroutine: r.Process.world.coroutines.acquire(f)}
 	r.Process.tasks = append(r.Process.tasks, taskSlot{task: t})
 	r.Process.ready = append(r.Process.ready, t)
@@ -64,6 +67,9 @@ func (r Runtime) Timeout(parent context.Context, d time.Duration) (context.Conte
 // Wait implements actors.Runtime.
 func (r Runtime) Wait(d time.Duration, all ...<-chan struct{}) int {
 	t := r.Process.running
+	if t == nil && !r.Process.Alive { // A deferred function waits while Process.Kill unwinds its task.
+		panic(killed{})
+	}
 	if t == nil {
 		panic("sim: Wait called outside a task started by Runtime.Go")
 	}

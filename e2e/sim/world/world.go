@@ -44,35 +44,16 @@ type Observer interface {
 	OnCommit(p *Process, s storage.RaftGroupID, data []byte)
 }
 
-// World is one simulated cluster: machines, the network between them, and time.
-type World struct {
-	Options           Options           // with all defaults resolved
-	Settings          map[string]string // broker setting overrides for all nodes
-	lateResponseOneIn int               // delay one in this many RPC responses; 0 disables
-	Observer          Observer
-	Random            *rand.Rand
-	Now               Instant
-	Events            eventQueue
-	Hash              uint64
-	Steps             uint64
-	TimeScale         int   // multiplier for the run duration and activity intervals
-	deepCopyMessages  bool  // do not share entries between nodes
-	Memory            int64 // memory budget per node in bytes; 0 if unspecified
-	// BatchCost is the simulated CPU time per mailbox batch. Batches queue for a node's single CPU.
-	BatchCost time.Duration
-
-	Machines           map[metadata.NodeID]*Machine
-	NodeIDs            []metadata.NodeID // all added machines, including retired machines
-	Network            *network
-	Bucket             *Bucket
-	Clients            *Process // runs all clients and never crashes
-	Checks             *invariantState
-	Healed             bool
-	Stopped            bool
-	RestoredFromBackup bool // an operator restored every disk from backup
-
-	// MirrorSource connects a process to the source of all mirrors. Set it before creating a mirror.
-	MirrorSource func(Runtime) source.Remote
+// environment is the state that all clusters of a simulation share.
+type environment struct {
+	Random  *rand.Rand
+	Now     Instant
+	Events  eventQueue
+	Hash    uint64
+	Steps   uint64
+	Bucket  *Bucket
+	Clients *Process // runs all clients and never crashes
+	Stopped bool
 
 	Trace      []string
 	Violations []Violation
@@ -80,19 +61,45 @@ type World struct {
 	coroutines coroutinePool
 }
 
+// World is one simulated cluster: machines, the network between them, and time.
+type World struct {
+	*environment
+	Name              string            // distinguishes the clusters of a simulation in traces
+	Options           Options           // with all defaults resolved
+	Settings          map[string]string // broker setting overrides for all nodes
+	lateResponseOneIn int               // delay one in this many RPC responses; 0 disables
+	Observer          Observer
+	TimeScale         int   // multiplier for the run duration and activity intervals
+	deepCopyMessages  bool  // do not share entries between nodes
+	ExactClocks       bool  // nodes start without clock skew
+	Memory            int64 // memory budget per node in bytes; 0 if unspecified
+	// BatchCost is the simulated CPU time per mailbox batch. Batches queue for a node's single CPU.
+	BatchCost time.Duration
+
+	Machines           map[metadata.NodeID]*Machine
+	NodeIDs            []metadata.NodeID // all added machines, including retired machines
+	Network            *network
+	Checks             *invariantState
+	Healed             bool
+	RestoredFromBackup bool // an operator restored every disk from backup
+
+	// MirrorSource connects a process to the source of all mirrors. Set it before creating a
+	// mirror.
+	MirrorSource func(Runtime, source.DialOptions) source.Remote
+}
+
 // New creates a World. All options except Duration must be resolved.
 func New(o Options, settings map[string]string, lateResponseOneIn int) *World {
 	w := &World{
+		environment: &environment{
+			Random: rand.New(rand.NewPCG(o.Seed, 0x74726f757065)),
+			Hash:   14695981039346656037,
+			Bucket: &Bucket{Memory: objstore.NewMemory()},
+		},
 		TimeScale:         1,
 		Options:           o,
 		Settings:          settings,
 		lateResponseOneIn: lateResponseOneIn,
-		Random:            rand.New(rand.NewPCG(o.Seed, 0x74726f757065)),
-		Hash:              14695981039346656037,
-		Machines:          make(map[metadata.NodeID]*Machine),
-		Network:           newNetwork(),
-		Bucket:            &Bucket{Memory: objstore.NewMemory()},
-		Checks:            newInvariantState(),
 	}
 	if w.OneIn(3) {
 		w.TimeScale = 10
@@ -102,16 +109,32 @@ func New(o Options, settings map[string]string, lateResponseOneIn int) *World {
 	}
 	w.deepCopyMessages = w.OneIn(8)
 	w.Clients = newProcess(w, nil)
+	w.addInitialMachines()
+	return w
+}
+
+// NewCluster returns another cluster that shares the time, clients and bucket of w. The caller must
+// set its Observer, start its machines and finally kill their processes.
+func (w *World) NewCluster(name string, nodes int, settings map[string]string) *World {
+	other := &World{
+		environment: w.environment, Name: name, Options: w.Options, Settings: settings, TimeScale: w.TimeScale,
+	}
+	other.Options.Nodes = nodes
+	other.addInitialMachines()
+	return other
+}
+
+func (w *World) addInitialMachines() {
+	w.Machines, w.Network, w.Checks = make(map[metadata.NodeID]*Machine), newNetwork(), newInvariantState()
 	peers := make(map[metadata.NodeID]transport.Address)
-	for id := range metadata.NodeID(o.Nodes) {
+	for id := range metadata.NodeID(w.Options.Nodes) {
 		peers[id] = transport.Address{Control: fmt.Sprintf("n%d:9093", id), Bulk: fmt.Sprintf("n%d:9095", id)}
 	}
-	for id := range metadata.NodeID(o.Nodes) {
+	for id := range metadata.NodeID(w.Options.Nodes) {
 		w.Machines[id] = &Machine{ID: id, Disk: NewDisk(), Peers: peers}
 		w.NodeIDs = append(w.NodeIDs, id)
 		w.Checks.RaftGroup(metadata.MetaRaftGroup).addMember(metadata.MetaReplica(id), id)
 	}
-	return w
 }
 
 // Close releases pooled coroutines. All processes must have been killed.
@@ -184,7 +207,7 @@ func (w *World) RunInProcess(p *Process, f func()) {
 				panic(cause)
 			}
 			p.running = nil
-			w.handleProcessExit(p, cause, debug.Stack())
+			p.world.handleProcessExit(p, cause, debug.Stack())
 		}
 	}()
 	f()

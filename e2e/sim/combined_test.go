@@ -1,0 +1,33 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+)
+
+func TestCombinedScenario(t *testing.T) {
+	longtest.Require(t)
+	outcomes := make(map[string]int)
+	for seed := range seedCount(4) {
+		o := world.Options{Seed: seed, Scenario: "combined", Duration: 3 * time.Minute}
+		r := Run(o)
+		for _, v := range r.Violations {
+			t.Errorf("seed %d: %v", seed, v)
+		}
+		for name, n := range r.Outcomes {
+			outcomes[name] += n
+		}
+		if o.Trace = true; seed == 0 && Run(o).Hash != r.Hash {
+			t.Error("the scenario is not deterministic")
+		}
+	}
+	t.Log(outcomes)
+	for _, name := range []string{"backups", "topic restores", "disk copies", "mirror audits", "promoted topics"} {
+		if outcomes[name] == 0 {
+			t.Errorf("the runs completed no %s", name)
+		}
+	}
+}
