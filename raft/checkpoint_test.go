@@ -113,3 +113,28 @@ func writeAll(t *testing.T, r *Replica, disk *memory.Store) (checkpoints int) {
 		}
 	}
 }
+
+func TestRetainLogSuspendsReclamation(t *testing.T) {
+	initial := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
+	disk := newDisk(t, initial)
+	r, err := Open(Config{
+		State: initial.State, Checkpoint: initial.Checkpoint, Entries: disk, Machine: &trimmingMachine{},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.RetainLog(true)
+	r.Campaign()
+	writeAll(t, r, disk)
+	r.Propose([]byte("trim"))
+	for _, retained := range []bool{true, false} {
+		r.RetainLog(retained)
+		for range 2 * reclaimIntervalTicks {
+			r.Tick()
+			writeAll(t, r, disk)
+		}
+		if states, _ := disk.Replicas(); (states[0].Start != states[0].Last) != retained {
+			t.Errorf("retained = %v: got state %+v", retained, states[0])
+		}
+	}
+}

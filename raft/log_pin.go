@@ -83,8 +83,18 @@ func (r *Replica) tickPins() {
 	}
 }
 
+// RetainLog suspends or resumes the reclamation of entries, so that a local reader can use an older
+// view of the log. Unlike a pin, it has no timeout. It is not persisted.
+func (r *Replica) RetainLog(on bool) {
+	r.retainsLog = on
+	r.updateReclaimPending()
+}
+
 // clampToPins lowers the proposed log start so that all pinned entries are retained.
 func (r *Replica) clampToPins(start uint64) uint64 {
+	if r.retainsLog {
+		return min(start, r.state.Start.Index)
+	}
 	for _, l := range r.pins {
 		start = min(start, l.from-1)
 	}

@@ -62,8 +62,9 @@ type Replica struct {
 	hasReaders func() bool // see Config
 	commits    deferredCommits
 
-	download logDownload
-	pins     map[storage.ReplicaID]logPin
+	download   logDownload
+	pins       map[storage.ReplicaID]logPin
+	retainsLog bool // see RetainLog
 
 	bytesSinceCheckpoint, entriesSinceCheckpoint uint64 // applied since the last checkpoint
 

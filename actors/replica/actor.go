@@ -191,6 +191,8 @@ func (a *Actor) handleMessage(message any) error {
 		return a.replica.ReceiveChunk(m.Chunk)
 	case *PinLog:
 		a.replica.RenewLogPin(m.To, m.Next)
+	case *RetainLog:
+		a.replica.RetainLog(m.On)
 	case *CorruptionDetected:
 		return m.Cause
 	case *SnapshotFailed:

@@ -12,6 +12,10 @@ import (
 // elections.
 type SetDraining struct{ On bool }
 
+// RetainLog suspends or resumes the reclamation of trimmed and compacted entries. While it is on,
+// every later View remains readable. The sender must turn it off, or the disk fills.
+type RetainLog struct{ On bool }
+
 // isrTicks is the ISR update interval. It permits one update per mailbox batch, because each update
 // compares followers with the commit index of the previous update.
 const isrTicks = raft.HeartbeatTicks
