@@ -1,5 +1,10 @@
 package txn
 
+import (
+	"cmp"
+	"slices"
+)
+
 // MaxPauseMS is the time after which a commit pause ends without a call to ResumeCommits.
 const MaxPauseMS = 2000
 
@@ -27,6 +32,23 @@ func (c *Coordinator) PauseCommits(now int64, token string) (drained bool) {
 		}
 	}
 	return true
+}
+
+// PendingCommits returns the committed transactions that may have unwritten markers, sorted by
+// transactional ID. The result is read-only. An element is identical to the one that
+// TakePendingMarkers returned, if the markers were already requested.
+func (c *Coordinator) PendingCommits() (all []*PendingMarkers) {
+	for _, t := range c.open {
+		switch {
+		case t.state != prepareCommit:
+		case t.markers != nil:
+			all = append(all, t.markers)
+		default:
+			all = append(all, &PendingMarkers{TransactionalID: t.id, Topics: t.topics, PrepareTime: t.updateTime})
+		}
+	}
+	slices.SortFunc(all, func(a, b *PendingMarkers) int { return cmp.Compare(a.TransactionalID, b.TransactionalID) })
+	return all
 }
 
 // ResumeCommits ends the pause with the given token. It reports whether the pause was still in

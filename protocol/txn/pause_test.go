@@ -42,7 +42,10 @@ func TestPauseDelaysCommitUntilResume(t *testing.T) {
 		if s.coordinator.PauseCommits(s.now, "y") {
 			t.Fatal("drained with unwritten markers")
 		}
-		if s.completeMarkers(); !s.coordinator.PauseCommits(s.now, "y") {
+		if got := s.coordinator.PendingCommits(); len(got) != 1 || got[0].Topics[0].Name != "t" {
+			t.Fatalf("got pending commits %v, want one for topic t", got)
+		}
+		if s.completeMarkers(); !s.coordinator.PauseCommits(s.now, "y") || s.coordinator.PendingCommits() != nil {
 			t.Fatal("not drained after the markers were written")
 		}
 	}

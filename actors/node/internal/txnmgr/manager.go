@@ -100,6 +100,9 @@ func (m *Manager) RunCoordinators() {
 // RegisterRPCs registers the transaction RPC handlers.
 func (m *Manager) RegisterRPCs(table *rpc.Registry) { m.registerJoinRPCs(table) }
 
+// UnmarkedTopics returns the topics in which a marker of a decided transaction may be uncommitted.
+func (m *Manager) UnmarkedTopics(e *txn.PendingMarkers) []string { return m.sender.unmarkedTopics(e) }
+
 // coordinatorOf returns the __transaction_state partition of a transactional ID, or nil if the
 // topic does not exist.
 func (m *Manager) coordinatorOf(id string) *metadata.Partition {

@@ -31,9 +31,10 @@ const (
 // pendingTxn is a decided transaction whose markers are being written.
 type pendingTxn struct {
 	*txn.PendingMarkers
-	statePartition *metadata.Partition // partition of __transaction_state
-	epoch          int32               // coordinator epoch of the decision
-	remaining      int                 // uncommitted markers; guarded by markerSender.mu
+	statePartition   *metadata.Partition // partition of __transaction_state
+	epoch            int32               // coordinator epoch of the decision
+	remaining        int                 // uncommitted markers; guarded by markerSender.mu
+	remainingByTopic map[string]int      // guarded by markerSender.mu
 	// latest is passed to the coordinator on completion. A coordinator reloaded in the same epoch
 	// supplies its own value. It is guarded by markerSender.mu.
 	latest *txn.PendingMarkers
@@ -122,6 +123,10 @@ func (s *markerSender) trackTxn(e *pendingTxn, all []marker) (lingers bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e.remaining, e.latest, s.inFlight[e.TransactionalID] = len(all), e.PendingMarkers, e
+	e.remainingByTopic = make(map[string]int, len(e.Topics))
+	for _, t := range e.Topics {
+		e.remainingByTopic[t.Name] += len(t.Partitions)
+	}
 	s.unsent += int64(len(all))
 	if s.linger == 0 {
 		return false
@@ -131,6 +136,19 @@ func (s *markerSender) trackTxn(e *pendingTxn, all []marker) (lingers bool) {
 	}
 	s.lingering = append(s.lingering, all...)
 	return true
+}
+
+// unmarkedTopics returns the topics in which a marker of e may be uncommitted.
+func (s *markerSender) unmarkedTopics(e *txn.PendingMarkers) (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sent := s.inFlight[e.TransactionalID]
+	for _, t := range e.Topics {
+		if sent == nil || sent.latest != e || sent.remainingByTopic[t.Name] > 0 {
+			names = append(names, t.Name)
+		}
+	}
+	return names
 }
 
 // flushLingering sends the markers deferred by linger.
@@ -238,6 +256,7 @@ func (s *markerSender) resolveMissingPartitions(all []marker) {
 func (s *markerSender) markCommitted(m markerTarget) {
 	s.mu.Lock()
 	m.pending.remaining--
+	m.pending.remainingByTopic[m.topic]--
 	s.unsent--
 	complete := m.pending.remaining == 0
 	completed := &pendingTxn{

@@ -306,3 +306,22 @@ func TestMarkersWaitForAnImageWithTheirTopics(t *testing.T) {
 		t.Errorf("sent %d times after %d checks, want once after at least 3", calls.Load(), checks.Load())
 	}
 }
+
+func TestUnmarkedTopicsExcludesCommittedMarkers(t *testing.T) {
+	s := newTestSender(t, 0, nil, nil)
+	e := &pendingTxn{PendingMarkers: &txn.PendingMarkers{TransactionalID: "a", Topics: []txn.Topic{
+		{Name: "offline", Partitions: []int32{0, 1}}, {Name: "healthy", Partitions: []int32{0}},
+	}}}
+	want := func(e *txn.PendingMarkers, topics string) {
+		t.Helper()
+		if got := fmt.Sprint(s.unmarkedTopics(e)); got != topics {
+			t.Errorf("got unmarked topics %s, want %s", got, topics)
+		}
+	}
+	want(e.PendingMarkers, "[offline healthy]")
+	s.trackTxn(e, make([]marker, 3))
+	s.markCommitted(markerTarget{e, "healthy", 0})
+	s.markCommitted(markerTarget{e, "offline", 1})
+	want(e.PendingMarkers, "[offline]")
+	want(new(*e.PendingMarkers), "[offline healthy]") // another decision of the same producer
+}
