@@ -22,7 +22,7 @@ type Source interface {
 	Submit(context.Context, metadata.Command) error
 	// Leader returns the last known leader of a Raft group.
 	Leader(storage.RaftGroupID) (_ metadata.NodeID, known bool)
-	Step(context.Context, metadata.NodeID, StepRequest) error
+	Step(context.Context, metadata.NodeID, StepRequest) (StepResult, error)
 	// Describe returns the position that StepMark recorded, after confirming that the node was the
 	// leader then.
 	Describe(context.Context, metadata.NodeID, DescribeRequest) (Position, error)
@@ -35,10 +35,11 @@ type Step string
 
 // Steps in execution order.
 const (
+	StepCheck   Step = "check"   // confirm that the logs can be marked, before any commit is delayed
 	StepPause   Step = "pause"   // pause commit decisions, and wait for the markers of earlier commits
-	StepMark    Step = "mark"    // record log positions and postpone compaction
+	StepMark    Step = "mark"    // record log positions, and postpone compaction and reclamation
 	StepResume  Step = "resume"  // resume commit decisions; fails unless the pause was uninterrupted
-	StepRelease Step = "release" // discard the positions and allow compaction
+	StepRelease Step = "release" // discard the positions, and allow compaction and reclamation
 )
 
 // StepRequest applies a step to partitions that one node leads.
@@ -48,11 +49,21 @@ type StepRequest struct {
 	RaftGroups []storage.RaftGroupID `json:"RaftGroups"`
 }
 
+// StepResult is the outcome of a step on one node.
+type StepResult struct {
+	// Failures contains the error message of each partition on which the step failed.
+	Failures map[storage.RaftGroupID]string `json:"Failures,omitempty"`
+	// Unmarked lists the topics that may lack a marker of a commit from before StepPause.
+	Unmarked []string `json:"Unmarked,omitempty"`
+}
+
 // DescribeRequest requests the position of a partition in a cut.
 type DescribeRequest struct {
 	Token     string              `json:"Token"`
 	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	Probe     int64               `json:"Probe"` // last offset of the previous backup
+	// Unpaused requests Position.InTransaction, because commits continued during the cut.
+	Unpaused bool `json:"Unpaused,omitempty"`
 }
 
 // Position is the state of a log at the cut.
@@ -63,43 +74,81 @@ type Position struct {
 	Compacted  int64              `json:"Compacted"`
 	Tiered     remotelog.Manifest `json:"Tiered"`
 	ProbeEpoch int32              `json:"ProbeEpoch"` // leader epoch at DescribeRequest.Probe
+	// InTransaction is set if the log has received a transactional batch since the mark, or had an
+	// open transaction then.
+	InTransaction bool `json:"InTransaction,omitempty"`
 }
+
+var errUnmarked = errors.New("a committed transaction is still waiting for its markers: run `troupe txn list`")
 
 // cut records consistent log positions on the partition leaders. ADR 27 explains why it is correct.
 type cut struct {
 	runtime actors.Runtime
 	source  Source
 	token   string
-	selects func(topic string) bool
+	CreateOptions
+	*failures
 
 	image   *metadata.Image
-	topics  []*metadata.Topic
+	topics  []*metadata.Topic // includes the topics that failed
 	leaders map[storage.RaftGroupID]metadata.NodeID
+	// pauseErr is the reason why commits may have continued. The positions are then consistent only
+	// for topics without transactions.
+	pauseErr error
 }
 
 // take executes the protocol. before is a recent image. The caller must call release, even after an
 // error.
 func (c *cut) take(ctx context.Context, before *metadata.Image) error {
+	c.leaders = make(map[storage.RaftGroupID]metadata.NodeID)
 	var coordinators []*metadata.Topic
-	if t := before.Topics[metadata.TransactionState]; t != nil {
-		coordinators = append(coordinators, t)
+	state := before.Topics[metadata.TransactionState]
+	if state != nil {
+		coordinators = append(coordinators, state)
 	}
-	// Do not delay commits for a cut that cannot succeed.
-	if err := c.findLeaders(append(c.selectTopics(before), coordinators...)); err != nil {
+	// Find the unavailable partitions first, so that no commit waits for them.
+	checked := append(selectTopics(before, c.Selects), coordinators...)
+	c.findLeaders(checked)
+	c.broadcast(ctx, StepCheck, c.healthy(checked))
+	if err := c.firstIntolerable(checked); err != nil {
 		return err
 	}
-	err := c.broadcast(ctx, StepPause, coordinators)
+	paused := c.healthy(coordinators)
+	unmarked := c.broadcast(ctx, StepPause, paused)
+	err := c.firstIntolerable(coordinators)
 	if err == nil {
 		err = c.mark(ctx)
 	}
-	if err = cmp.Or(err, c.broadcast(context.WithoutCancel(ctx), StepResume, coordinators)); err != nil {
+	c.broadcast(context.WithoutCancel(ctx), StepResume, paused)
+	if err != nil {
 		return err
 	}
+	for _, t := range c.topics {
+		if unmarked[t.Name] {
+			c.fail(t, errUnmarked)
+		}
+	}
+	if state != nil {
+		c.pauseErr = c.errorOf(state)
+	}
+	return cmp.Or(c.confirmLayout(before), c.firstIntolerable(slices.Concat(coordinators, c.topics)))
+}
+
+// confirmLayout checks that the cut covers every partition that a transaction could have used.
+func (c *cut) confirmLayout(before *metadata.Image) error {
 	after, err := c.source.CurrentImage()
-	if err == nil && !slices.Equal(coordinatorGroups(before), coordinatorGroups(after)) {
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(coordinatorGroups(before), coordinatorGroups(after)) {
 		return errors.New("the set of transaction coordinators changed during the cut")
 	}
-	return err
+	for _, t := range c.topics {
+		if now := after.ByID[t.ID]; c.pauseErr != nil && now != nil && len(now.Partitions) != len(t.Partitions) {
+			c.fail(t, errors.New("partitions were added during the cut"))
+		}
+	}
+	return nil
 }
 
 func coordinatorGroups(image *metadata.Image) (groups []storage.RaftGroupID) {
@@ -120,70 +169,86 @@ func (c *cut) mark(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		topics := slices.DeleteFunc(c.selectTopics(image), func(t *metadata.Topic) bool {
+		topics := slices.DeleteFunc(selectTopics(image, c.Selects), func(t *metadata.Topic) bool {
 			// A topic whose restore finished after the first pass has no offsets in this cut.
 			return t.Internal != internal || c.image != nil && c.image.ByID[t.ID] != nil && c.image.ByID[t.ID].Restoring
 		})
-		if err := c.findLeaders(topics); err != nil {
-			return err
-		}
+		c.findLeaders(topics)
 		c.image, c.topics = image, append(c.topics, topics...)
-		if err := c.broadcast(ctx, StepMark, topics); err != nil {
-			return err
-		}
+		c.broadcast(ctx, StepMark, c.healthy(topics))
 	}
 	slices.SortFunc(c.topics, func(a, b *metadata.Topic) int { return cmp.Compare(a.Name, b.Name) })
 	return nil
 }
 
+// release ignores failures, because the nodes also discard their marks after a timeout.
 func (c *cut) release(ctx context.Context) {
-	_ = c.broadcast(context.WithoutCancel(ctx), StepRelease, c.topics) // Compaction also resumes after a timeout.
+	c.broadcast(context.WithoutCancel(ctx), StepRelease, c.topics)
 }
 
-func (c *cut) selectTopics(image *metadata.Image) (topics []*metadata.Topic) {
+func selectTopics(image *metadata.Image, selects func(topic string) bool) (topics []*metadata.Topic) {
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		t := image.Topics[name]
-		if name != metadata.TransactionState && !t.Restoring && (t.Internal || c.selects(name)) {
+		if name != metadata.TransactionState && !t.Restoring && (t.Internal || selects(name)) {
 			topics = append(topics, t)
 		}
 	}
 	return topics
 }
 
-func (c *cut) findLeaders(topics []*metadata.Topic) error {
-	if c.leaders == nil {
-		c.leaders = make(map[storage.RaftGroupID]metadata.NodeID)
-	}
+func (c *cut) findLeaders(topics []*metadata.Topic) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			node, known := c.source.Leader(p.RaftGroup)
-			if !known {
-				return fmt.Errorf("partition %s-%d has no leader: run `troupe cluster status`", p.Topic, p.Index)
+			if node, known := c.source.Leader(p.RaftGroup); known {
+				c.leaders[p.RaftGroup] = node
+			} else {
+				c.fail(t, fmt.Errorf("partition %s-%d has no leader: run `troupe cluster status`", p.Topic, p.Index))
 			}
-			c.leaders[p.RaftGroup] = node
 		}
 	}
-	return nil
 }
 
-// broadcast sends a step to all leaders of the topics, even if some requests fail.
-func (c *cut) broadcast(ctx context.Context, step Step, topics []*metadata.Topic) error {
+// broadcast sends a step to all known leaders of the topics, and records the failures. It returns
+// the union of StepResult.Unmarked.
+func (c *cut) broadcast(ctx context.Context, step Step, topics []*metadata.Topic) (unmarked map[string]bool) {
 	groups := make(map[metadata.NodeID][]storage.RaftGroupID)
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			node := c.leaders[p.RaftGroup]
-			groups[node] = append(groups[node], p.RaftGroup)
+			if node, known := c.leaders[p.RaftGroup]; known {
+				groups[node] = append(groups[node], p.RaftGroup)
+			}
 		}
 	}
-	errs := make([]error, len(groups))
+	nodes := slices.Sorted(maps.Keys(groups))
+	results, errs := make([]StepResult, len(nodes)), make([]error, len(nodes))
 	var calls []func()
-	for i, node := range slices.Sorted(maps.Keys(groups)) {
+	for i, node := range nodes {
 		calls = append(calls, func() {
-			if err := c.source.Step(ctx, node, StepRequest{c.token, step, groups[node]}); err != nil {
-				errs[i] = fmt.Errorf("cut step %q on node %d: %w", step, node, err)
-			}
+			results[i], errs[i] = c.source.Step(ctx, node, StepRequest{c.token, step, groups[node]})
 		})
 	}
 	actors.RunConcurrently(c.runtime, calls...)
-	return cmp.Or(errs...)
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			node, known := c.leaders[p.RaftGroup]
+			if !known {
+				continue
+			}
+			i := slices.Index(nodes, node)
+			err := errs[i]
+			if message, failed := results[i].Failures[p.RaftGroup]; failed {
+				err = errors.New(message)
+			}
+			if err != nil {
+				c.fail(t, fmt.Errorf("cut step %q for %s-%d on node %d: %w", step, p.Topic, p.Index, node, err))
+			}
+		}
+	}
+	unmarked = make(map[string]bool)
+	for _, r := range results {
+		for _, name := range r.Unmarked {
+			unmarked[name] = true
+		}
+	}
+	return unmarked
 }

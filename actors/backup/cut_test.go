@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -182,6 +183,9 @@ func (m *cutModel) interleave(operation string, g storage.RaftGroupID) error {
 	if step := Step(operation); step != StepPause && step != StepResume || m.bug == "no pause" {
 		return nil
 	}
+	if m.allowPartial {
+		return errInjected
+	}
 	p := m.producers[m.meta.Image().RaftGroup(g).Index]
 	defer m.flush(p)
 	if Step(operation) == StepPause {
@@ -298,5 +302,53 @@ func TestCutResumesCommitsAfterFailure(t *testing.T) {
 		if _, err := c.tryCreate(); err == nil || calls["resume"] != 3 {
 			t.Errorf("failing %s: got error %v after calls %v", failing, err, calls)
 		}
+	}
+}
+
+// Without a pause, a point contains only the topics that no transaction used during the cut.
+func TestUnpausedCutIsAtomicAcrossItsTopics(t *testing.T) {
+	included, omitted := 0, 0
+	for seed := range uint64(60) {
+		m := newCutModel(t, seed, "")
+		m.allowPartial, m.producers = true, m.producers[:1]
+		m.addTopic(NewTopic{Name: "plain", Partitions: 1})
+		for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
+			m.data = append(m.data, m.addTopic(NewTopic{Name: name, Partitions: 1}).Partitions...)
+		}
+		m.hook = func(operation string, g storage.RaftGroupID) error {
+			if m.random.IntN(8) == 0 || operation == string(StepPause) {
+				return m.interleave(operation, g)
+			}
+			return nil
+		}
+		for range 100 {
+			m.step()
+		}
+		p := m.load(m.create())
+		m.hook = nil
+		copied, source := &fakeCluster{logs: map[storage.RaftGroupID]*fakeLog{}}, &fakeCluster{}
+		source.logs = maps.Clone(copied.logs)
+		for _, topic := range p.Topics {
+			for i, log := range topic.Partitions {
+				if l, g := m.log(topic.Name, int32(i)), storage.RaftGroupID(len(copied.logs)); !topic.Internal {
+					source.logs[g], copied.logs[g] = l, &fakeLog{batches: l.between(0, log.End)}
+				}
+			}
+		}
+		for range 200 { // completes the transactions that were in flight
+			m.step()
+		}
+		all := committedRecords(source)
+		for number, n := range committedRecords(copied) {
+			if included++; n != all[number] {
+				t.Fatalf("seed %d: transaction %d has %d of %d records", seed, number, n, all[number])
+			}
+		}
+		if omitted += len(p.Omitted); p.Topic("plain") == nil {
+			t.Fatalf("seed %d: a topic without transactions was omitted: %v", seed, p.Omissions())
+		}
+	}
+	if included == 0 || omitted == 0 {
+		t.Fatalf("the model included %d transactions and omitted %d topics", included, omitted)
 	}
 }

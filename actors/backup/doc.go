@@ -1,4 +1,4 @@
-// Package backup creates, expires, verifies and restores transactionally consistent restore points
+// Package backup creates, deletes, verifies and restores transactionally consistent restore points
 // (ADR 27).
 //
 // A Point lists the topics of a cluster and the segments of their logs up to a consistent cut. A
@@ -12,6 +12,7 @@
 //     format.
 //   - protocol/configdef/backup.go defines the settings.
 //   - protocol/txn/pause.go pauses transaction commits for a cut.
+//   - raft/log_pin.go retains trimmed entries until they are uploaded.
 //   - protocol/group/offsets/backup.go decodes and restores group offsets.
 //   - raft/partition/stage_import.go appends restored batches at their original offsets.
 //   - raft/metadata/bucket.go records the points, and restore.go makes restored topics available.
@@ -23,7 +24,9 @@
 //
 // # Invariants
 //
-//   - A point contains either all commit markers of a transaction or none.
+//   - A point contains either all commit markers of a transaction in its topics or none.
+//   - A topic is entirely in a point, or the point names it as omitted.
+//   - The latest copy of an omitted topic does not expire before the points that omit it.
 //   - A point is written after all objects that it references.
 //   - A point references only backup objects of its predecessor and objects with its own sequence
 //     number.

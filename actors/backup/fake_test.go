@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -25,6 +26,7 @@ type fakeLog struct {
 	Position
 	batches []batch.Batch
 	epoch   int32
+	offline bool
 }
 
 func (l *fakeLog) append(b batch.Batch) {
@@ -60,6 +62,9 @@ type fakeCluster struct {
 	uploads        int
 	segmentOffsets int64
 	freeBytes      int64
+	allowPartial   bool
+	mergeBytes     int64
+	unmarked       []string // result of StepPause
 	// hook runs before each operation and can fail it.
 	hook func(operation string, g storage.RaftGroupID) error
 }
@@ -92,7 +97,7 @@ func (c *fakeCluster) Go(f func())    { f() }
 func (c *fakeCluster) Now() time.Time { return c.now }
 
 func (c *fakeCluster) restartWriter() {
-	c.writer = &Writer{Repository: c.Repository, Runtime: c, Source: c}
+	c.writer = &Writer{Repository: c.Repository, Runtime: c, Source: c, MergeBytes: c.mergeBytes}
 }
 
 func (c *fakeCluster) before(operation string, g storage.RaftGroupID) error {
@@ -142,7 +147,9 @@ func (c *fakeCluster) log(topic string, index int32) *fakeLog {
 
 func (c *fakeCluster) tryCreate() (PointInfo, error) {
 	c.now = c.now.Add(time.Second)
-	return c.writer.Create(c.t.Context(), func(topic string) bool { return topic != "excluded" }, new(Tracker))
+	o := CreateOptions{Selects: func(topic string) bool { return topic != "excluded" }, AllowPartial: c.allowPartial}
+	created, err := c.writer.Create(c.t.Context(), o, new(Tracker))
+	return created.Point, err
 }
 
 func (c *fakeCluster) create() PointInfo {
@@ -170,21 +177,34 @@ func (c *fakeCluster) CurrentImage() (*metadata.Image, error) {
 }
 
 func (c *fakeCluster) Leader(g storage.RaftGroupID) (metadata.NodeID, bool) {
-	return metadata.NodeID(g % 3), true
+	return metadata.NodeID(g % 3), !c.logs[g].offline
 }
 
-func (c *fakeCluster) Step(_ context.Context, _ metadata.NodeID, r StepRequest) (err error) {
+func (c *fakeCluster) Step(_ context.Context, _ metadata.NodeID, r StepRequest) (StepResult, error) {
+	out := StepResult{Failures: make(map[storage.RaftGroupID]string)}
 	for _, g := range r.RaftGroups {
-		if err = errors.Join(err, c.before(string(r.Step), g)); r.Step == StepMark {
+		if err := c.before(string(r.Step), g); err != nil {
+			out.Failures[g] = err.Error()
+		} else if r.Step == StepMark {
 			c.marks[g] = c.logs[g].Position
 		}
 	}
-	return err
+	if r.Step == StepPause {
+		out.Unmarked = c.unmarked
+	}
+	return out, nil
 }
 
 func (c *fakeCluster) Describe(_ context.Context, _ metadata.NodeID, r DescribeRequest) (Position, error) {
-	at := c.marks[r.RaftGroup]
-	at.ProbeEpoch = c.logs[r.RaftGroup].epoch
+	at, l := c.marks[r.RaftGroup], c.logs[r.RaftGroup]
+	at.ProbeEpoch = l.epoch
+	if r.Unpaused {
+		open := make(map[int64]bool)
+		for _, b := range l.batches {
+			open[b.ProducerID()] = b.Transactional() && (!b.Control() || b.BaseOffset() >= at.End)
+		}
+		at.InTransaction = slices.Contains(slices.Collect(maps.Values(open)), true)
+	}
 	return at, c.before("describe", r.RaftGroup)
 }
 

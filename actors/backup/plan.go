@@ -55,6 +55,10 @@ type Report struct {
 	Topics []TopicReport
 	// Omitted lists the selected topics that Point lacks.
 	Omitted []Omission
+	// Deleted lists the points that a deletion removes, and LastCopies the topics that no other
+	// point contains.
+	Deleted    []PointInfo
+	LastCopies []string
 	// The number of entries that a cluster restore adds.
 	ACLs        int
 	Quotas      int
@@ -76,7 +80,7 @@ type TopicReport struct {
 
 // PlanCreate lists the topics that a new restore point would contain.
 func PlanCreate(image *metadata.Image, selects func(topic string) bool) (r Report) {
-	for _, t := range (&cut{selects: selects}).selectTopics(image) {
+	for _, t := range selectTopics(image, selects) {
 		r.Topics = append(r.Topics, TopicReport{Name: t.Name, Action: ActionBackUp, Partitions: len(t.Partitions)})
 	}
 	var exists, selected bool

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/protocol/remotelog"
@@ -53,6 +54,19 @@ type Point struct {
 type Omission struct {
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
+}
+
+// DescribeOmissions returns a summary of bounded length for logs and status reports.
+func DescribeOmissions(all []Omission) string {
+	const maxShown = 5
+	var parts []string
+	for _, o := range all[:min(len(all), maxShown)] {
+		parts = append(parts, fmt.Sprintf("topic %q (%s)", o.Name, o.Reason))
+	}
+	if len(all) > maxShown {
+		parts = append(parts, fmt.Sprintf("and %d more", len(all)-maxShown))
+	}
+	return strings.Join(parts, ", ")
 }
 
 // OmittedTopic is a topic that a point lacks.
@@ -121,8 +135,10 @@ func (t *Topic) isTiered() bool {
 	return slices.ContainsFunc(t.Partitions, func(log Partition) bool { return len(log.Tiered) > 0 })
 }
 
-func (t *Topic) topicID() (id metadata.TopicID) {
-	b, _ := hex.DecodeString(t.ID) // Point.validate rejects an invalid ID.
+func (t *Topic) topicID() metadata.TopicID { return parseTopicID(t.ID) }
+
+func parseTopicID(text string) (id metadata.TopicID) {
+	b, _ := hex.DecodeString(text) // Point.validate rejects an invalid ID.
 	copy(id[:], b)
 	return id
 }
@@ -151,9 +167,11 @@ func (p *Point) Omissions() (all []Omission) {
 	return all
 }
 
+var errUnsupportedVersion = errors.New("unsupported format version")
+
 func (p *Point) validate() error {
 	if p.Version != formatVersion {
-		return fmt.Errorf("unsupported format version %d: this build reads version %d", p.Version, formatVersion)
+		return fmt.Errorf("%w %d: this build reads version %d", errUnsupportedVersion, p.Version, formatVersion)
 	}
 	if p.Partial != (len(p.Omitted) > 0) {
 		return errors.New("the partial flag contradicts the list of omitted topics")

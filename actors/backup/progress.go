@@ -51,9 +51,10 @@ func (t *Tracker) add(partitions int, bytes int64) {
 
 // Status is the state of the backup scheduler on the metadata leader.
 type Status struct {
-	Enabled    bool      `json:"enabled"`
-	IntervalMS int64     `json:"interval_ms"`
-	Latest     PointInfo `json:"latest,omitzero"`
+	Enabled    bool       `json:"enabled"`
+	IntervalMS int64      `json:"interval_ms"`
+	Latest     PointInfo  `json:"latest,omitzero"`
+	Omitted    []Omission `json:"omitted,omitempty"` // topics that Latest lacks
 	// AgeMS is the age of Latest. If no point is known, it is the time since the scheduler became
 	// active.
 	AgeMS    int64    `json:"age_ms"`

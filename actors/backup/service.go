@@ -20,8 +20,11 @@ type Service interface {
 	// ListSource is like List for the bucket of backup.source.url.
 	ListSource(context.Context) ([]PointInfo, error)
 	// Create creates a point that contains all records acknowledged and transactions committed
-	// before the call. It continues on the metadata leader if the context is canceled.
+	// before the call. It continues on the metadata leader if the context is canceled. The
+	// point lacks the topics in Report.Omitted.
 	Create(context.Context, CreateRequest, *Tracker) (Report, error)
+	// Delete deletes restore points of this cluster. It waits for a running backup.
+	Delete(context.Context, DeleteRequest, *Tracker) (Report, error)
 	Verify(context.Context, VerifyRequest, *Tracker) (Report, error)
 	Restore(context.Context, RestoreRequest, *Tracker) (Report, error)
 }
@@ -30,4 +33,6 @@ type Service interface {
 type CreateRequest struct {
 	Full   bool `json:"Full"` // see Writer.StartFull
 	DryRun bool `json:"DryRun"`
+	// RequireComplete reports a partial point as an error. The point is created nevertheless.
+	RequireComplete bool `json:"RequireComplete,omitempty"`
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // UploadRequest requests a segment that starts at From and ends at or before To.
@@ -48,61 +49,155 @@ type Writer struct {
 	Runtime actors.Runtime
 	Source  Source
 	Local   metadata.LocalConfig
+	// MergeBytes limits the size of the small segments that one upload replaces. 0 disables merging.
+	MergeBytes int64
 
 	// uploaded contains, by key prefix, the partitions of the point with ID parent and the uploads
 	// of later failed attempts. It is nil until the first attempt.
 	uploaded map[string]Partition
-	repairs  map[string]bool // keys of the repair requests that uploaded reflects
+	omitted  map[metadata.TopicID]bool // topics that the parent lacks
+	repairs  map[string]bool           // keys of the repair requests that uploaded reflects
 	parent   string
 	full     bool
+	warnings []string // for the next point
 	holds    dailyHold
 	swept    sweepResult
+	clean    map[gap]bool // gaps without garbage
 }
 
 // StartFull makes the next point independent of all existing backup objects.
 func (w *Writer) StartFull() { w.uploaded, w.full = nil, true }
 
+// CreateOptions controls one attempt to create a restore point.
+type CreateOptions struct {
+	Selects func(topic string) bool
+	// AllowPartial omits every topic that fails. Otherwise the attempt fails, unless a retry is
+	// unlikely to help.
+	AllowPartial bool
+}
+
+// Created describes a new restore point.
+type Created struct {
+	Point    PointInfo  `json:"Point"`
+	Omitted  []Omission `json:"Omitted,omitempty"`
+	Warnings []string   `json:"Warnings,omitempty"`
+}
+
 // Create makes one attempt to create a restore point of the selected topics. After an error, the
 // next call takes a new cut and reuses the completed uploads, so successive attempts become
 // shorter.
-func (w *Writer) Create(ctx context.Context, selects func(topic string) bool, progress *Tracker) (PointInfo, error) {
+func (w *Writer) Create(ctx context.Context, o CreateOptions, progress *Tracker) (Created, error) {
 	progress.startPhase("recording offsets", 0)
 	image, err := w.Source.CurrentImage()
 	if err != nil {
-		return PointInfo{}, err
+		return Created{}, err
 	}
 	parent, err := w.loadParent(ctx, image)
 	if err == nil {
 		err = w.startRepairs(ctx, image.BucketOwnerID())
 	}
 	if err != nil {
-		return PointInfo{}, err
+		return Created{}, err
 	}
 	// This ID identifies the attempt. The point receives its own ID and time after the cut.
 	info := newPointInfo(image.BucketOwnerID(), parent.Sequence+1, w.Runtime.Now())
 	p := &Point{Version: formatVersion, PointInfo: info}
-	c := &cut{runtime: w.Runtime, source: w.Source, token: p.ID, selects: selects}
+	c := &cut{
+		runtime: w.Runtime, source: w.Source, token: p.ID, CreateOptions: o,
+		failures: &failures{allowPartial: o.AllowPartial, known: w.omitted},
+	}
 	defer c.release(ctx)
-	var uploads []*upload
-	err = w.holdTiered(ctx, p, func() error {
-		if err := c.take(ctx, image); err != nil {
-			return err
-		}
-		p.PointInfo = newPointInfo(p.ClusterID, p.Sequence, w.Runtime.Now().Add(time.Millisecond-1)) // rounds up
-		uploads = w.planUploads(p, c)
-		return forEach(ctx, w.Runtime, maxConcurrency, uploads, w.describe)
-	})
+	uploads, err := w.capture(ctx, p, c, image)
 	if err == nil {
-		err = w.uploadAll(ctx, uploads, progress)
+		err = w.uploadAll(ctx, c, uploads, progress)
+	}
+	if err == nil {
+		err = omitFailedTopics(p, c)
 	}
 	if err == nil {
 		err = w.publish(ctx, p)
 	}
 	if err != nil {
-		return PointInfo{}, err
+		return Created{}, err
 	}
 	w.finishRepairs(ctx)
-	return p.PointInfo, nil
+	created := Created{p.PointInfo, p.Omissions(), w.warnings}
+	w.warnings = nil
+	return created, nil
+}
+
+// capture takes the cut, fills in p's positions and holds its tiered segments.
+func (w *Writer) capture(ctx context.Context, p *Point, c *cut, image *metadata.Image) (uploads []*upload, _ error) {
+	err := w.suspendTieredDeletion(ctx, p.PointInfo, func() error {
+		if err := c.take(ctx, image); err != nil {
+			return err
+		}
+		p.PointInfo = newPointInfo(p.ClusterID, p.Sequence, w.Runtime.Now().Add(time.Millisecond-1)) // rounds up
+		uploads = w.planUploads(p, c)
+		if err := w.forEachUpload(ctx, c, uploads, w.describe); err != nil {
+			return err
+		}
+		if err := c.firstIntolerable(c.topics); err != nil {
+			return err
+		}
+		return w.extendDailyHold(ctx, p, c, uploads)
+	})
+	return uploads, err
+}
+
+// forEachUpload calls f for the partitions of the topics that have not failed. An error fails only
+// its topic, unless the bucket or the metadata is unavailable too.
+func (w *Writer) forEachUpload(
+	ctx context.Context, c *cut, uploads []*upload, f func(context.Context, *upload) error,
+) error {
+	return forEach(ctx, w.Runtime, maxConcurrency, uploads, func(ctx context.Context, u *upload) error {
+		if c.errorOf(u.topic) != nil {
+			return nil
+		}
+		err := f(ctx, u)
+		if err == nil {
+			return nil
+		}
+		err = fmt.Errorf("back up %s-%d on node %d: %w", u.source.Topic, u.source.Index, u.node, err)
+		c.fail(u.topic, err)
+		if _, imageErr := w.Source.CurrentImage(); imageErr != nil {
+			return imageErr
+		}
+		if w.Bucket.List(ctx, pointsDir(u.point.ClusterID), func(objstore.Object) bool { return false }) != nil {
+			return err
+		}
+		return nil
+	})
+}
+
+// omitFailedTopics moves the topics that failed to p.Omitted. It fails if the attempt should be
+// repeated, or if only internal topics would remain.
+func omitFailedTopics(p *Point, c *cut) error {
+	if err := c.firstIntolerable(c.topics); err != nil {
+		return err
+	}
+	var complete []Topic
+	var first error
+	for i, t := range p.Topics { // c.topics has the same order.
+		err := c.errorOf(c.topics[i])
+		if err == nil {
+			complete = append(complete, t)
+			continue
+		}
+		omitted := OmittedTopic{Omission: Omission{t.Name, err.Error()}, ID: t.ID, Internal: t.Internal}
+		for _, log := range t.Partitions {
+			log.Start, log.End, log.Tiered = log.copyStart(), log.copyEnd(), nil
+			omitted.Uploaded = append(omitted.Uploaded, log)
+		}
+		if p.Omitted = append(p.Omitted, omitted); !t.Internal {
+			first = cmp.Or(first, err)
+		}
+	}
+	if first != nil && !slices.ContainsFunc(complete, func(t Topic) bool { return !t.Internal }) {
+		return fmt.Errorf("no selected topic could be backed up: %w", first)
+	}
+	p.Topics, p.Partial = complete, len(p.Omitted) > 0
+	return nil
 }
 
 // Latest returns a cluster's latest restore point, or the zero value if it has none.
@@ -124,33 +219,41 @@ func (w *Writer) loadParent(ctx context.Context, image *metadata.Image) (PointIn
 	}
 	parent := new(Point)
 	if slices.Contains(image.Bucket.Points, latest.ID) && !w.full {
-		if parent, err = w.Load(ctx, latest); err != nil {
-			return latest, fmt.Errorf("%w; if the object is corrupt, run `troupe backup create --full`", err)
+		switch loaded, err := w.Load(ctx, latest); {
+		case err == nil:
+			parent = loaded
+		case errors.Is(err, errUnsupportedVersion):
+			return latest, fmt.Errorf("%w; to continue without that point, run `troupe backup create --full`", err)
+		case IsDataLoss(err):
+			w.warnings = []string{fmt.Sprintf("all records were uploaded again: %v", err)}
+		default:
+			return latest, err
 		}
 	}
-	w.parent, w.uploaded, w.repairs = latest.ID, parent.partitionsByDir(), make(map[string]bool)
+	w.uploaded, w.repairs = parent.partitionsByDir(), make(map[string]bool)
+	w.setParent(latest.ID, parent.Omitted)
 	return latest, nil
+}
+
+func (w *Writer) setParent(id string, omitted []OmittedTopic) {
+	w.parent, w.omitted = id, make(map[metadata.TopicID]bool)
+	for _, t := range omitted {
+		w.omitted[parseTopicID(t.ID)] = true
+	}
 }
 
 // upload is the work for one partition of a new point.
 type upload struct {
+	// Partition contains the previous uploads until describe replaces them.
 	*Partition
 	point      *Point
-	token      string
+	cut        *cut
+	topic      *metadata.Topic
 	source     *metadata.Partition
 	node       metadata.NodeID
 	dir        string
 	lastStable int64
-	compacts   bool
 	overtaken  bool // the log start has passed the end of the previous upload
-	obsolete   bool
-}
-
-func (u *upload) wrapError(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("back up %s-%d on node %d: %w", u.source.Topic, u.source.Index, u.node, err)
 }
 
 // planUploads adds the cut's metadata to p and returns an upload for each partition.
@@ -169,10 +272,11 @@ func (w *Writer) planUploads(p *Point, c *cut) (uploads []*upload) {
 			}
 		}
 		for i, source := range t.Partitions {
+			dir := partitionDir(p.ClusterID, topic.ID, i)
+			topic.Partitions[i] = w.uploaded[dir]
 			uploads = append(uploads, &upload{
-				Partition: &topic.Partitions[i], point: p, token: c.token, source: source,
-				node: c.leaders[source.RaftGroup],
-				dir:  partitionDir(p.ClusterID, topic.ID, i), compacts: t.Settings().Policy.Compact,
+				Partition: &topic.Partitions[i], point: p, cut: c, topic: t, source: source,
+				node: c.leaders[source.RaftGroup], dir: dir,
 			})
 		}
 		p.Topics = append(p.Topics, topic)
@@ -184,9 +288,12 @@ func (w *Writer) planUploads(p *Point, c *cut) (uploads []*upload) {
 func (w *Writer) describe(ctx context.Context, u *upload) error {
 	previous, known := w.uploaded[u.dir]
 	at, err := w.Source.Describe(ctx, u.node,
-		DescribeRequest{u.token, u.source.RaftGroup, previous.Segments.End() - 1})
+		DescribeRequest{u.cut.token, u.source.RaftGroup, previous.Segments.End() - 1, u.cut.pauseErr != nil})
 	if err != nil {
-		return u.wrapError(err)
+		return err
+	}
+	if at.InTransaction {
+		return fmt.Errorf("the partition has transactions, and commits could not be paused: %w", u.cut.pauseErr)
 	}
 	*u.Partition = Partition{Start: at.Start, End: at.End, Tiered: at.Tiered.From(at.Start), Compacted: at.Compacted}
 	u.lastStable, u.overtaken = at.LastStable, known && previous.copyEnd() < at.Start
@@ -201,10 +308,10 @@ func (w *Writer) describe(ctx context.Context, u *upload) error {
 
 // priority orders the uploads. Compacted logs are first, because their compaction waits for the
 // upload. Logs with short-lived records, such as Kafka Streams repartition topics, follow, because
-// a deletion invalidates the cut.
+// their deleted records occupy the disk until the upload.
 func (u *upload) priority() int {
 	switch {
-	case u.compacts:
+	case u.topic.Settings().Policy.Compact:
 		return 0
 	case u.overtaken:
 		return 1
@@ -212,31 +319,55 @@ func (u *upload) priority() int {
 	return 2
 }
 
-// uploadAll continues after an obsolete partition, so that the next attempt has little left to
-// upload.
-func (w *Writer) uploadAll(ctx context.Context, uploads []*upload, progress *Tracker) error {
+// uploadAll continues after a topic has failed, so that the next attempt has little left to upload.
+func (w *Writer) uploadAll(ctx context.Context, c *cut, uploads []*upload, progress *Tracker) error {
 	progress.startPhase("uploading", len(uploads))
 	slices.SortStableFunc(uploads, func(a, b *upload) int { return cmp.Compare(a.priority(), b.priority()) })
-	err := forEach(ctx, w.Runtime, maxConcurrency, uploads, func(ctx context.Context, u *upload) error {
-		for u.copyEnd() < u.End && !u.obsolete {
-			if err := w.uploadSegment(ctx, u, progress); err != nil {
-				return u.wrapError(err)
+	err := w.forEachUpload(ctx, c, uploads, func(ctx context.Context, u *upload) error {
+		defer progress.add(1, 0)
+		// A merge is optional. If it fails, the new records may still be readable.
+		if keep := mergeIndex(u.Segments, w.MergeBytes); keep < len(u.Segments) && u.copyEnd() < u.End {
+			_ = w.uploadSegment(ctx, u, keep, progress)
+		}
+		for u.copyEnd() < u.End {
+			if err := w.writePages(ctx, u); err != nil {
+				return err
+			}
+			if err := w.uploadSegment(ctx, u, len(u.Segments), progress); err != nil {
+				return err
 			}
 		}
-		progress.add(1, 0)
 		return nil
 	})
 	clear(w.uploaded)
 	for _, u := range uploads {
 		w.uploaded[u.dir] = *u.Partition
-		if u.obsolete && err == nil {
-			err = u.wrapError(errCutObsolete)
-		}
 	}
 	return err
 }
 
-func (w *Writer) uploadSegment(ctx context.Context, u *upload, progress *Tracker) error {
+// mergeRatio is the factor by which the following segments must exceed a segment before they are
+// merged with it.
+const mergeRatio = 2
+
+// mergeIndex returns the position of the first segment that the next upload should replace, or
+// len(m). As in size-tiered compaction, the sizes of the trailing segments decrease geometrically.
+// Their number, and the number of times that a record is uploaded, are logarithmic in maxBytes.
+func mergeIndex(m remotelog.Manifest, maxBytes int64) int {
+	first, following := len(m), int64(0)
+	for i, s := range slices.Backward(m) {
+		if s.Level > 0 || s.Bytes+following >= maxBytes {
+			break
+		}
+		if following >= mergeRatio*s.Bytes {
+			first = i
+		}
+		following += s.Bytes
+	}
+	return first
+}
+
+func (w *Writer) writePages(ctx context.Context, u *upload) error {
 	for children := u.Segments.NextPage(); children != nil; children = u.Segments.NextPage() {
 		object, page := remotelog.EncodePage(children)
 		page.Key = newDataKey(u.dir, u.point.Sequence, page.Start, "man")
@@ -245,9 +376,15 @@ func (w *Writer) uploadSegment(ctx context.Context, u *upload, progress *Tracker
 		}
 		u.Segments, _ = u.Segments.WithPage(page) // A page from NextPage always fits.
 	}
-	from := u.copyEnd()
+	return nil
+}
+
+// uploadSegment uploads a segment that follows the first keep references and replaces any others.
+// The records come from the replica, so a merge downloads nothing.
+func (w *Writer) uploadSegment(ctx context.Context, u *upload, keep int, progress *Tracker) error {
+	from := max(u.copyStart(), u.Segments[:keep].End())
 	got, err := w.Source.Upload(ctx, u.node, UploadRequest{
-		Token: u.token, RaftGroup: u.source.RaftGroup, From: from, To: u.End,
+		Token: u.cut.token, RaftGroup: u.source.RaftGroup, From: from, To: u.End,
 		Key: newDataKey(u.dir, u.point.Sequence, from, "seg"),
 	})
 	switch {
@@ -256,18 +393,19 @@ func (w *Writer) uploadSegment(ctx context.Context, u *upload, progress *Tracker
 	case got.Deleted || got.Compacted > u.lastStable:
 		// Beyond the cut's last stable offset, a record that the point excludes may have replaced
 		// an included record.
-		u.obsolete = true
+		return errCutObsolete
 	case got.Compacted != u.Compacted:
 		u.Segments, u.Compacted = nil, got.Compacted
-	case got.Segment.Start != from || got.Segment.End <= from || got.Segment.End > u.End:
+	case got.Segment.Start != from || got.Segment.End <= u.copyEnd() || got.Segment.End > u.End:
 		return fmt.Errorf("segment covers offsets [%d, %d), expected a prefix of [%d, %d)",
 			got.Segment.Start, got.Segment.End, from, u.End)
 	default:
 		if _, err := w.Bucket.Get(ctx, got.Segment.Key, 0, 1); err != nil {
+			// The error is not wrapped, because a retry can upload the segment again.
 			return fmt.Errorf("the metadata leader cannot read the uploaded segment; "+
-				"object.store.url must identify the same bucket on all nodes: %w", err)
+				"object.store.url must identify the same bucket on all nodes: %v", err)
 		}
-		u.Segments, u.LastEpoch = append(u.Segments, got.Segment), got.LastEpoch
+		u.Segments, u.LastEpoch = append(u.Segments[:keep:keep], got.Segment), got.LastEpoch
 	}
 	progress.add(0, got.Segment.Bytes)
 	return ctx.Err()
@@ -292,6 +430,7 @@ func (w *Writer) publish(ctx context.Context, p *Point) error {
 	if err := w.Bucket.Put(ctx, p.key(), object); err != nil {
 		return err
 	}
-	w.parent, w.full = p.ID, false
+	w.setParent(p.ID, p.Omitted)
+	w.full = false
 	return nil
 }

@@ -22,6 +22,7 @@ func (b *builder) newBackupManager() *manager.Manager {
 		Topics:       b,
 		Groups:       b.groups,
 		Transactions: b.transactions.Host,
+		Markers:      b.transactions,
 		Leaders:      b.leaders,
 		Replicas:     b.replicas,
 		Shares:       b.shares,

@@ -30,6 +30,7 @@ The commands use the admin API, so only the nodes need access to the bucket.`,
 	a.addFlags(c)
 	a.addConnectionFlags(c)
 	c.AddCommand(backupListCommand(a), backupCreateCommand(a), backupVerifyCommand(a), backupRestoreCommand(a))
+	c.AddCommand(backupStatusCommand(a), backupDeleteCommand(a))
 	return c
 }
 
@@ -65,11 +66,12 @@ func printBackupList(p *cli.Printer, list adminapi.BackupList) error {
 	type row struct {
 		Cluster string `json:"cluster"`
 		Point   string `json:"point"`
+		Topics  string `json:"topics"`
 		Time    string `json:"time"`
 	}
 	var rows []row
 	for _, x := range list.Points {
-		rows = append(rows, row{x.ClusterID, x.ID, formatPointTime(x)})
+		rows = append(rows, row{x.ClusterID, x.ID, ifElse(x.Partial, "partial", "complete"), formatPointTime(x)})
 	}
 	err := p.PrintRows(rows)
 	switch s := list.Status; {
@@ -80,11 +82,20 @@ func printBackupList(p *cli.Printer, list adminapi.BackupList) error {
 	default:
 		p.Notef("this cluster is %s; continuous backup is %s", list.ClusterID, ifElse(s.Enabled, "on", "off"))
 	}
+	if list.Status != nil {
+		printOmitted(p, list.Status.Latest, list.Status.Omitted)
+	}
 	for _, topic := range slices.Sorted(maps.Keys(list.Restoring)) {
 		p.Notef("topic %q is unavailable until its restore from point %s finishes; if it was interrupted, repeat it",
 			topic, cli.Sanitize(list.Restoring[topic]))
 	}
 	return err
+}
+
+func printOmitted(p *cli.Printer, point adminapi.RestorePoint, topics []adminapi.OmittedTopic) {
+	for _, t := range topics {
+		p.Notef("warning: point %s lacks topic %q: %s", cli.Sanitize(point.ID), t.Name, cli.Sanitize(t.Reason))
+	}
 }
 
 // formatPointTime includes the milliseconds, so that --before selects the point by its printed time.
@@ -95,10 +106,15 @@ func formatPointTime(p adminapi.RestorePoint) string {
 func backupCreateCommand(a *adminClient) *cobra.Command {
 	params := pflag.NewFlagSet("", pflag.ContinueOnError)
 	params.Bool("full", false, "upload all records again, for example after verification found a corrupt object")
+	params.Bool("require-complete", false, "exit with code 1 if the new restore point lacks a selected topic")
 	return backupOperation(a, "/admin/backups", "created", params, &cobra.Command{
 		Use: "create", Short: "Create a restore point now",
 		Long: `Create a restore point with all records acknowledged and transactions committed before the command.
-The backup continues in the cluster if you interrupt the command.`,
+The backup continues in the cluster if you interrupt the command.
+
+A topic that cannot be backed up, for example because a partition is offline, is omitted. The command then
+names it and reports a partial point, but exits with code 0 unless --require-complete is set.`,
+		Example: `  troupe backup create --require-complete   # before maintenance, or in a script`,
 	})
 }
 
@@ -224,6 +240,7 @@ func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) e
 	} else if len(r.Problems) > 0 {
 		failure = fmt.Errorf("restore point %s is incomplete or corrupt; problems: %d", r.Point.ID, len(r.Problems))
 	}
+	printOmitted(p, r.Point, r.Omitted)
 	if p.JSON {
 		return errors.Join(failure, p.PrintJSON(r))
 	}
@@ -248,8 +265,8 @@ func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) e
 		fmt.Fprintf(p.Out, "cluster default: %s\n", cli.Sanitize(name+"="+r.Defaults[name]))
 	}
 	if r.Point.ID != "" {
-		fmt.Fprintf(p.Out, "%s point %s (%s) of cluster %s\n",
-			cmp.Or(outcome, "selected"), r.Point.ID, formatPointTime(r.Point), r.Point.ClusterID)
+		fmt.Fprintf(p.Out, "%s %s %s (%s) of cluster %s\n", cmp.Or(outcome, "selected"),
+			ifElse(r.Point.Partial, "PARTIAL point", "point"), r.Point.ID, formatPointTime(r.Point), r.Point.ClusterID)
 	}
 	if outcome == "" {
 		p.Notef("dry run: nothing was changed")

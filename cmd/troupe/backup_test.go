@@ -1,10 +1,13 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
@@ -24,6 +27,7 @@ func TestBackupCommands(t *testing.T) {
 		{"backup create --dry-run" + admin, "nothing was changed"},
 		{"backup create" + admin, "created point 0000000001-"},
 		{"backup list" + admin, "0000000001-"},
+		{"backup status" + admin, "(complete, "},
 		{"backup verify --format json" + admin, `"action": "verify"`},
 		{"topic delete orders --yes" + kafka, ""},
 		{"backup restore --topic orders --dry-run --set retention.ms=0" + admin, "older than its retention.ms"},
@@ -47,7 +51,14 @@ func TestBackupCommands(t *testing.T) {
 	checkLine(t, "backup restore --all"+admin, "requires a cluster ID")
 	checkLine(t, "backup restore --topic orders --as x --point="+admin, "--point must not be empty")
 	checkLine(t, "backup verify --before yesterday"+admin, "must be a time")
-	for _, command := range []string{"list", "create", "verify", "restore --topic orders --as x"} {
+	checkLine(t, "backup delete --yes"+admin, "exactly one way")
+	checkLine(t, "backup delete --all --yes"+admin, "--accept-data-loss")
+	if out, err := runLine("backup delete --all --accept-data-loss" + admin); err != nil ||
+		!strings.Contains(out, `last copy of topic "orders"`) || !strings.Contains(out, "deleted restore points: 1") {
+		t.Errorf("backup delete: got %q (%v)", out, err)
+	}
+	checkLine(t, "backup status"+admin, "has no restore point")
+	for _, command := range []string{"delete --all", "list", "create", "verify", "restore --topic orders --as x"} {
 		checkLine(t, "backup "+command+as("guest"), "authorization failed")
 	}
 }
@@ -60,5 +71,25 @@ func TestBackupFailsOnTruncatedResponseOrProblems(t *testing.T) {
 	corrupt := adminapi.BackupEvent{Report: &adminapi.BackupReport{Problems: []string{"x"}}}
 	if printBackupResult(p, corrupt, "verified") == nil {
 		t.Error("a corrupt object did not fail the command")
+	}
+}
+
+func TestBackupReportsPartialPoint(t *testing.T) {
+	var out strings.Builder
+	c := new(cobra.Command)
+	c.SetOut(&out)
+	c.SetErr(&out)
+	p := cli.NewPrinter(c, "text")
+	point := adminapi.RestorePoint{ID: "p", Partial: true}
+	omitted := []adminapi.OmittedTopic{{Name: "t", Reason: "no leader"}}
+	list := adminapi.BackupList{Status: &adminapi.BackupStatus{Latest: point, Omitted: omitted}}
+	created := adminapi.BackupEvent{Report: &adminapi.BackupReport{Point: point, Omitted: omitted}}
+	if printBackupStatus(p, list) == nil {
+		t.Error("a partial point did not fail the status command")
+	}
+	err := errors.Join(printBackupList(p, list), printBackupResult(p, created, "created"))
+	if got := out.String(); err != nil || strings.Count(got, `"t": no leader`) != 3 ||
+		!strings.Contains(got, "created PARTIAL point") {
+		t.Errorf("got output %q (%v)", got, err)
 	}
 }

@@ -44,7 +44,8 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 	failing := 0
 	for _, p := range status.Problems {
 		switch health.Kind(p.Kind) {
-		case health.UploadStalled, health.BackupFailing, health.RemoteReadFailing, health.OwnershipPending:
+		case health.UploadStalled, health.BackupFailing, health.RemoteReadFailing, health.OwnershipPending,
+			health.BackupPartial:
 			failing++
 			e.Summary = fmt.Sprintf("is stalled (failing operations: %d)", failing)
 		}
@@ -55,6 +56,7 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 			f.Evidence = append(f.Evidence, "in a tiered topic, uploads stop at the first open transaction")
 			e.Causes = append(e.Causes, f)
 		case diagnosis.Code(health.UploadStalled), diagnosis.Code(health.BackupFailing),
+			diagnosis.Code(health.BackupPartial),
 			diagnosis.Code(health.RemoteReadFailing), diagnosis.Code(health.NodeUnresponsive), diagnosis.NoLeader,
 			diagnosis.PartitionOffline, diagnosis.QuorumLost, diagnosis.QuorumUnreachable,
 			diagnosis.Code(health.OwnershipPending):

@@ -199,6 +199,13 @@ groups:
         annotations:
           summary: 'No restore point has been created for {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackupstale
+      - alert: TroupeBackupPartial
+        expr: max by (cluster_id) (troupe_backup_omitted_topics) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The latest restore point lacks {{ $value }} selected topics.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackuppartial
       - alert: TroupeLongRunningTransaction
         expr: max by (cluster_id) (troupe_transactions_oldest_seconds) > 300
         for: 1m

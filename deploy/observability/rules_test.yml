@@ -349,6 +349,20 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackupstale
   - interval: 1m
     input_series:
+      - series: troupe_backup_omitted_topics{cluster_id="bad", instance="1"}
+        values: 2x10
+      - series: troupe_backup_omitted_topics{cluster_id="ok", instance="1"}
+        values: 0x7 1x2
+    alert_rule_test:
+      - alertname: TroupeBackupPartial
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad}
+            exp_annotations:
+              summary: The latest restore point lacks 2 selected topics.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackuppartial
+  - interval: 1m
+    input_series:
       - series: troupe_transactions_oldest_seconds{cluster_id="bad", instance="1"}
         values: 0+60x20
       - series: troupe_transactions_oldest_seconds{cluster_id="ok", instance="1"}

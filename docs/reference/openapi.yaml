@@ -464,6 +464,48 @@ paths:
           description: Upload all records again.
           schema: {type: boolean}
           example: false
+        - name: require-complete
+          in: query
+          description: Report an error if the new point lacks a selected topic.
+          schema: {type: boolean}
+          example: false
+        - name: dry-run
+          in: query
+          description: Return the plan without executing it.
+          schema: {type: boolean}
+          example: true
+      responses:
+        "200":
+          description: One event per second. The last event has a report, and an error if the operation failed.
+          content:
+            application/x-ndjson:
+              schema: {$ref: "#/components/schemas/BackupEvent"}
+        default: {$ref: "#/components/responses/Error"}
+  /admin/backups/delete:
+    post:
+      operationId: deleteBackups
+      summary: Delete restore points of this cluster, selected by exactly one of point, before and all
+      parameters:
+        - name: point
+          in: query
+          description: Restore point ID. The parameter can be repeated.
+          schema: {type: string}
+          example: 0000000001-20270131T090000.000Z-0123abcd
+        - name: before
+          in: query
+          description: Delete the points from this time or earlier.
+          schema: {type: string, format: date-time}
+          example: "2027-01-31T09:00:00Z"
+        - name: all
+          in: query
+          description: Delete all points.
+          schema: {type: boolean}
+          example: false
+        - name: accept-data-loss
+          in: query
+          description: Allow the deletion of the last copy of a topic.
+          schema: {type: boolean}
+          example: false
         - name: dry-run
           in: query
           description: Return the plan without executing it.

@@ -53,7 +53,7 @@ func (c *testCluster) service() backup.Service { return hooks.Node(c.Broker(c.vi
 func (c *testCluster) createPoint() (p backup.PointInfo) {
 	c.t.Helper()
 	polltest.Until(c.t, "a restore point", func() bool {
-		report, err := c.service().Create(c.ctx, backup.CreateRequest{}, new(backup.Tracker))
+		report, err := c.service().Create(c.ctx, backup.CreateRequest{RequireComplete: true}, new(backup.Tracker))
 		if p = report.Point; err != nil {
 			c.t.Log(err)
 		}

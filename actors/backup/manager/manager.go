@@ -38,10 +38,17 @@ type Options struct {
 	Topics       topicadmin.Cluster
 	Groups       *coordinator.Host[*group.Coordinator]
 	Transactions *coordinator.Host[*txn.Coordinator]
+	Markers      Markers
 	Leaders      Leaders
 	Replicas     Replicas
 	Shares       Shares
 	Space        Space
+}
+
+// Markers tracks the transaction markers that the local coordinators have requested.
+type Markers interface {
+	// UnmarkedTopics returns the topics in which a marker may be uncommitted.
+	UnmarkedTopics(*txn.PendingMarkers) []string
 }
 
 // Leaders locates partition leaders.
@@ -73,6 +80,8 @@ const (
 	// by one read.
 	segmentBytes = 4 << 20
 	maxTransfers = 4
+	// mergeBytes leaves space for new records in a segment that replaces small segments.
+	mergeBytes = segmentBytes / 2
 	// maxOperations limits the operator requests that a node runs or queues.
 	maxOperations = 4
 
@@ -107,8 +116,9 @@ func New(node *nodectx.Node, o Options) *Manager {
 
 var (
 	statusRPC   = rpc.Method[rpc.Empty, backup.Status]{Name: "backup-status"}
-	createRPC   = rpc.Method[backup.CreateRequest, backup.PointInfo]{Name: "backup-create"}
-	stepRPC     = rpc.Method[backup.StepRequest, rpc.Empty]{Name: "backup-step"}
+	createRPC   = rpc.Method[backup.CreateRequest, backup.Created]{Name: "backup-create"}
+	deleteRPC   = rpc.Method[backup.DeleteRequest, backup.Deletion]{Name: "backup-delete"}
+	stepRPC     = rpc.Method[backup.StepRequest, backup.StepResult]{Name: "backup-step"}
 	describeRPC = rpc.Method[backup.DescribeRequest, backup.Position]{Name: "backup-describe"}
 	uploadRPC   = rpc.Method[backup.UploadRequest, backup.UploadResult]{Name: "backup-upload"}
 	importRPC   = rpc.Method[backup.ImportRequest, restoreResult]{Name: "backup-import"}
@@ -120,6 +130,7 @@ var (
 func (m *Manager) RegisterRPCs(t *rpc.Registry) {
 	statusRPC.Handle(t, func(metadata.NodeID, rpc.Empty) (backup.Status, error) { return m.Stats().Status, nil })
 	serve(m, t, createRPC, createTimeout, m.handleCreate)
+	serve(m, t, deleteRPC, createTimeout, m.handleDelete)
 	serve(m, t, stepRPC, txn.MaxPauseMS*time.Millisecond, m.handleStep)
 	serve(m, t, describeRPC, controlTimeout, m.handleDescribe)
 	serve(m, t, uploadRPC, transferTimeout, m.handleUpload)
@@ -298,9 +309,42 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 	if req.DryRun {
 		return plan, nil
 	}
+	created, err := callMetaLeader(ctx, m, createRPC, req, t)
+	report := backup.Report{
+		Point: created.Point, Omitted: created.Omitted, Warnings: append(plan.Warnings, created.Warnings...),
+	}
+	if err != nil {
+		return report, err
+	}
+	if !m.enabled() {
+		report.Warnings = append(report.Warnings, "continuous backup is off, so the point retains its records, "+
+			"including tiered segments, until a later backup expires it or you run `troupe backup delete`")
+	}
+	if req.RequireComplete && created.Point.Partial {
+		err = fmt.Errorf("restore point %s was created, but is partial", created.Point.ID)
+	}
+	return report, err
+}
+
+// Delete implements backup.Service.
+func (m *Manager) Delete(ctx context.Context, req backup.DeleteRequest, t *backup.Tracker) (backup.Report, error) {
+	if err := m.checkSupported(); err != nil {
+		return backup.Report{}, err
+	}
+	if _, err := m.currentImage(); err != nil { // waits for an election
+		return backup.Report{}, err
+	}
+	d, err := callMetaLeader(ctx, m, deleteRPC, req, t)
+	return backup.Report{Deleted: d.Points, LastCopies: d.LastCopies}, err
+}
+
+// callMetaLeader runs a long operation on the metadata leader, and copies its progress to t.
+func callMetaLeader[Req, Resp any](
+	ctx context.Context, m *Manager, method rpc.Method[Req, Resp], req Req, t *backup.Tracker,
+) (none Resp, _ error) {
 	leader := m.node.MetaLeader()
 	if leader < 0 {
-		return backup.Report{}, errNoMetaLeader
+		return none, errNoMetaLeader
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -311,11 +355,11 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 			}
 		}
 	})
-	point, err := call(ctx, m, createRPC, createTimeout, leader, req)
+	resp, err := call(ctx, m, method, createTimeout, leader, req)
 	if err != nil && leader != m.node.ID && !errors.As(err, new(*transport.RemoteError)) {
 		err = fmt.Errorf("no response from the metadata leader, node %d: %w; repeat the command", leader, err)
 	}
-	return backup.Report{Point: point, Warnings: plan.Warnings}, err
+	return resp, err
 }
 
 // Verify implements backup.Service.

@@ -2,42 +2,96 @@ package manager
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// compactionLease is the time after a backup's last request for which the node postpones
-// compaction.
-const compactionLease = 5 * time.Minute
+const (
+	// compactionLease is the time after a backup's last request for which the node postpones
+	// compaction and reclamation.
+	compactionLease        = 5 * time.Minute
+	retentionCheckInterval = time.Second
+)
 
 // mark is the position of a local partition in a cut.
 type mark struct {
 	backup.Position
 	epoch    int32
+	log      *logreader.Log // view at the cut
+	retained bool           // the replica has not reclaimed any entry of log; set by markTable.get
 	uploaded bool
 }
+
+// retainer is a replica that accepts replica.RetainLog.
+type retainer interface{ Send(message any) }
 
 // markTable holds the marks of the latest cut. It is safe for concurrent use, and the zero value is
 // ready.
 type markTable struct {
-	mu       sync.Mutex
-	token    string
-	lastUsed time.Time
-	marks    map[storage.RaftGroupID]mark
+	mu        sync.Mutex
+	token     string
+	lastUsed  time.Time
+	marks     map[storage.RaftGroupID]mark
+	retainers map[storage.RaftGroupID]retainer // replicas that retain their entries for the cut
+	// unretained is set once the cut may no longer retain entries.
+	unretained bool
 }
 
-// add records marks and discards those of any other cut.
-func (t *markTable) add(token string, now time.Time, marks map[storage.RaftGroupID]mark) {
+// begin makes the replicas retain their entries, and discards any other cut. It reports whether the
+// cut is new.
+func (t *markTable) begin(token string, now time.Time, replicas map[storage.RaftGroupID]retainer) (isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.token != token || t.marks == nil {
-		t.token, t.marks = token, make(map[storage.RaftGroupID]mark)
+	if isNew = t.token != token || t.marks == nil; isNew {
+		t.stopRetainingLocked()
+		t.token, t.marks, t.unretained = token, make(map[storage.RaftGroupID]mark), false
+		t.retainers = make(map[storage.RaftGroupID]retainer)
 	}
-	t.lastUsed = now
-	maps.Copy(t.marks, marks)
+	if t.lastUsed = now; t.unretained {
+		return isNew
+	}
+	for _, g := range slices.Sorted(maps.Keys(replicas)) {
+		t.retainers[g] = replicas[g]
+		replicas[g].Send(&replica.RetainLog{On: true})
+	}
+	return isNew
+}
+
+// add records marks, unless the cut was released or superseded.
+func (t *markTable) add(token string, marks map[storage.RaftGroupID]mark) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.token == token && t.marks != nil {
+		maps.Copy(t.marks, marks)
+	}
+}
+
+// isActive reports whether the cut is neither released nor abandoned.
+func (t *markTable) isActive(token string, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.token == token && t.marks != nil && now.Sub(t.lastUsed) < compactionLease
+}
+
+func (t *markTable) stopRetaining(token string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.token == token {
+		t.stopRetainingLocked()
+	}
+}
+
+func (t *markTable) stopRetainingLocked() {
+	for _, g := range slices.Sorted(maps.Keys(t.retainers)) {
+		t.retainers[g].Send(&replica.RetainLog{})
+	}
+	t.retainers, t.unretained = nil, true
 }
 
 // get returns a mark and renews the lease.
@@ -49,6 +103,7 @@ func (t *markTable) get(token string, now time.Time, group storage.RaftGroupID) 
 	}
 	t.lastUsed = now
 	k, ok := t.marks[group]
+	k.retained = t.retainers[group] != nil
 	return k, ok
 }
 
@@ -58,6 +113,10 @@ func (t *markTable) setUploaded(token string, group storage.RaftGroupID, uploade
 	if k, ok := t.marks[group]; ok && t.token == token {
 		k.uploaded = uploaded
 		t.marks[group] = k
+		if r := t.retainers[group]; r != nil && uploaded {
+			r.Send(&replica.RetainLog{})
+			delete(t.retainers, group)
+		}
 	}
 }
 
@@ -66,6 +125,7 @@ func (t *markTable) release(token string) {
 	defer t.mu.Unlock()
 	if t.token == token {
 		t.marks = nil
+		t.stopRetainingLocked()
 	}
 }
 

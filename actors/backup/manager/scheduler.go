@@ -3,6 +3,7 @@ package manager
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -14,10 +15,12 @@ import (
 )
 
 const (
-	// One backup makes up to maxAttempts cuts. The delay starts at attemptBackoff and doubles.
+	// One backup makes up to maxAttempts cuts. The delay starts at attemptBackoff and doubles. The
+	// last attempt omits the topics that still fail.
 	maxAttempts    = 4
 	attemptBackoff = 500 * time.Millisecond
-	// minFailureBackoff is the delay after a failed backup. It doubles up to backup.interval.ms.
+	// minFailureBackoff is the delay after a failed or partial backup. It doubles up to
+	// backup.interval.ms.
 	minFailureBackoff = 15 * time.Second
 	// maxExpireInterval is the usual interval between expiration passes, each of which lists all
 	// backup objects.
@@ -26,23 +29,26 @@ const (
 
 // scheduler is the state of the metadata leader's backups.
 type scheduler struct {
-	running    actors.Semaphore // held during a backup; guards writer and lastExpire
+	running    actors.Semaphore // held during a backup; guards writer, writerTerm and lastExpire
 	writer     *backup.Writer
+	writerTerm int32
 	lastExpire time.Time
 	progress   backup.Tracker
 
-	mu              sync.Mutex
-	state           schedulerState
-	created, failed int64
+	mu                       sync.Mutex
+	state                    schedulerState
+	created, partial, failed int64
 }
 
 // schedulerState is reset when the node stops scheduling backups.
 type schedulerState struct {
 	activeSince          time.Time
 	latest               backup.PointInfo
-	latestTime           time.Time // on this node's clock; zero if no point is known
+	omitted              []backup.Omission // by latest
+	term                 int32             // of the metadata Raft group when latest was set
+	latestTime           time.Time         // on this node's clock; zero if no point is known
 	lastFailure          time.Time
-	backoff              time.Duration // zero unless the last backup failed
+	backoff              time.Duration // zero unless the last backup failed or was partial
 	createErr, expireErr error
 }
 
@@ -63,7 +69,7 @@ func (s schedulerState) isDue(now time.Time, interval time.Duration) bool {
 // Stats contains a node's backup metrics. Status is zero unless the node is the metadata leader.
 type Stats struct {
 	backup.Status
-	Created, Failed              int64
+	Created, Partial, Failed     int64
 	UploadedBytes, RestoredBytes int64
 }
 
@@ -73,7 +79,7 @@ func (m *Manager) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := Stats{
-		Created: s.created, Failed: s.failed,
+		Created: s.created, Partial: s.partial, Failed: s.failed,
 		UploadedBytes: m.uploadedBytes.Load(), RestoredBytes: m.restoredBytes.Load(),
 	}
 	if !m.node.IsMetaLeader() {
@@ -84,10 +90,20 @@ func (m *Manager) Stats() Stats {
 		Enabled: m.enabled(), IntervalMS: m.interval().Milliseconds(), Latest: s.state.latest,
 		AgeMS: now.Sub(cmp.Or(s.state.latestTime, s.state.activeSince, now)).Milliseconds(), Progress: s.progress.Get(),
 	}
+	if s.state.term == m.metaTerm() { // Otherwise another leader may have created a point since.
+		out.Omitted = s.state.omitted
+	}
 	if err := cmp.Or(s.state.createErr, s.state.expireErr); err != nil {
 		out.Error = err.Error()
 	}
 	return out
+}
+
+func (m *Manager) metaTerm() int32 {
+	if meta := m.node.MetaReplica(); meta != nil {
+		return meta.View().Epoch
+	}
+	return 0
 }
 
 func (m *Manager) enabled() bool { return m.node.Setting("backup.enable").Bool() }
@@ -130,96 +146,169 @@ func (m *Manager) runIfDue() {
 	if state.latestTime.IsZero() && state.isDue(now, m.interval()) && m.checkSupported() == nil {
 		// Continue the previous leader's schedule. If the bucket is unavailable, the backup reports
 		// the error.
-		p, err := m.repository().Latest(m.node.Context, m.node.Image().BucketOwnerID())
-		if err == nil && p.ID != "" {
-			state = m.scheduler.update(func(s *schedulerState) { s.setLatest(p, m.node.Now()) })
-		}
+		state = m.loadLatest(m.node.Context)
 	}
 	if state.isDue(now, m.interval()) {
 		_, _ = m.runBackup(m.node.Context, false) // The error is logged and reported by Stats.
 	}
 }
 
+// loadLatest updates the state from the bucket, unless it is unavailable.
+func (m *Manager) loadLatest(ctx context.Context) schedulerState {
+	term := m.metaTerm()
+	info, err := m.repository().Latest(ctx, m.node.Image().BucketOwnerID())
+	p := new(backup.Point)
+	if err == nil && info.Partial {
+		p, err = m.repository().Load(ctx, info)
+	}
+	return m.scheduler.update(func(s *schedulerState) {
+		if err == nil && info.ID != "" {
+			s.setLatest(info, m.node.Now())
+			s.omitted, s.term = p.Omissions(), term
+		}
+	})
+}
+
 func (s *schedulerState) setLatest(p backup.PointInfo, now time.Time) {
 	s.latest, s.latestTime = p, now.Add(-max(now.Sub(time.UnixMilli(p.Time)), 0))
 }
 
-func (m *Manager) handleCreate(ctx context.Context, req backup.CreateRequest) (backup.PointInfo, error) {
+// recordResult updates the state and the counters after a backup.
+func (m *Manager) recordResult(c backup.Created, err error) {
+	s, now := &m.scheduler, m.node.Now()
+	s.update(func(state *schedulerState) {
+		if state.createErr = err; err == nil {
+			state.setLatest(c.Point, now)
+			state.omitted, state.term = c.Omitted, m.metaTerm()
+		}
+		switch {
+		case err != nil:
+			s.failed++
+		case c.Point.Partial:
+			s.partial++
+		default:
+			s.created++
+			state.backoff = 0
+			return
+		}
+		state.lastFailure, state.backoff = now, min(max(2*state.backoff, minFailureBackoff), m.interval())
+	})
+}
+
+func (m *Manager) handleCreate(ctx context.Context, req backup.CreateRequest) (backup.Created, error) {
 	release, err := m.admitOperation(ctx)
 	if err != nil {
-		return backup.PointInfo{}, err
+		return backup.Created{}, err
 	}
 	defer release()
-	p, err := m.runBackup(ctx, req.Full)
+	c, err := m.runBackup(ctx, req.Full)
 	if err != nil && (m.node.Stopped() || !m.node.IsMetaLeader()) {
 		err = fmt.Errorf("node %d is no longer the metadata leader: %w; repeat the command", m.node.ID, err)
 	}
-	return p, err
+	return c, err
+}
+
+func (m *Manager) handleDelete(ctx context.Context, req backup.DeleteRequest) (backup.Deletion, error) {
+	release, err := m.admitOperation(ctx)
+	if err != nil {
+		return backup.Deletion{}, err
+	}
+	defer release()
+	s := &m.scheduler
+	if m.node.Wait(actors.Forever, s.running, ctx.Done()) != 0 {
+		return backup.Deletion{}, ctx.Err()
+	}
+	defer s.running.Release()
+	defer s.progress.Set(backup.Progress{})
+	if err := m.prepareWriter(ctx); err != nil {
+		return backup.Deletion{}, err
+	}
+	d, err := s.writer.Delete(ctx, req, &s.progress)
+	if req.DryRun {
+		return d, err
+	}
+	if err == nil {
+		m.node.Log.Info("restore points deleted on request", "event", "backup.deleted", "points", len(d.Points),
+			"last_copies", len(d.LastCopies))
+	}
+	s.update(func(s *schedulerState) { s.latest, s.latestTime, s.omitted = backup.PointInfo{}, time.Time{}, nil })
+	m.loadLatest(ctx)
+	return d, err
 }
 
 // runBackup waits for any running backup, creates a restore point and expires old points.
-func (m *Manager) runBackup(ctx context.Context, full bool) (backup.PointInfo, error) {
+func (m *Manager) runBackup(ctx context.Context, full bool) (backup.Created, error) {
 	s := &m.scheduler
 	if m.node.Wait(actors.Forever, s.running, ctx.Done()) != 0 {
-		return backup.PointInfo{}, ctx.Err()
+		return backup.Created{}, ctx.Err()
 	}
 	defer s.running.Release()
 	defer s.progress.Set(backup.Progress{})
 	start := m.node.Now()
-	p, err := m.createPoint(ctx, full)
+	c, err := m.createPoint(ctx, full)
 	if err != nil && (m.node.Stopped() || !m.node.IsMetaLeader()) {
 		s.writer = nil
-		return p, err // The next leader continues.
+		return c, err // The next leader continues.
 	}
-	now := m.node.Now()
-	s.update(func(state *schedulerState) {
-		if state.createErr = err; err != nil {
-			state.lastFailure, state.backoff = now, min(max(2*state.backoff, minFailureBackoff), m.interval())
-			s.failed++
-			return
-		}
-		state.setLatest(p, now)
-		state.backoff = 0
-		s.created++
-	})
-	if err != nil {
+	if m.recordResult(c, err); err != nil {
 		m.node.Log.Warn("failed to create a restore point", "event", "backup.failed", "error", err)
-		return p, err
+		return c, err
 	}
-	m.node.Log.Info("restore point created", "point", p.ID, "bytes", s.progress.Get().Bytes, "elapsed", now.Sub(start))
+	id := c.Point.ID
+	m.node.Log.Info("restore point created", "point", id, "bytes", s.progress.Get().Bytes,
+		"elapsed", m.node.Now().Sub(start))
+	if c.Point.Partial {
+		m.node.Log.Warn("the restore point lacks selected topics", "event", "backup.partial", "point", id,
+			"topics", len(c.Omitted), "omitted", backup.DescribeOmissions(c.Omitted))
+	}
+	for _, warning := range c.Warnings {
+		m.node.Log.Warn("the preceding restore point is unreadable", "point", id, "reason", warning)
+	}
 	for _, warning := range backup.PlanCreate(m.node.Image(), m.topicFilter()).Warnings {
-		m.node.Log.Warn("the restore point may not contain the intended topics", "point", p.ID, "reason", warning)
+		m.node.Log.Warn("the restore point may not contain the intended topics", "point", id, "reason", warning)
 	}
 	if err = m.expireIfDue(ctx); err != nil {
 		m.node.Log.Warn("failed to delete expired backup objects; will retry", "error", err)
 		err = fmt.Errorf("delete expired backup objects: %w", err)
 	}
 	s.update(func(state *schedulerState) { state.expireErr = err })
-	return p, nil
+	return c, nil
 }
 
-func (m *Manager) createPoint(ctx context.Context, full bool) (backup.PointInfo, error) {
+// prepareWriter confirms the ownership of the objects. It replaces a writer of an earlier term,
+// because another leader may have deleted the objects and holds that it remembers.
+func (m *Manager) prepareWriter(ctx context.Context) error {
 	if err := m.checkSupported(); err != nil {
-		return backup.PointInfo{}, err
+		return err
 	}
 	s := &m.scheduler
 	s.progress.Set(backup.Progress{Phase: "confirming the ownership of the objects"})
 	if _, err := m.options.Owner.Acquire(ctx); err != nil {
-		return backup.PointInfo{}, err
+		return err
 	}
-	if s.writer == nil {
-		s.writer = &backup.Writer{
-			Repository: m.repository(), Runtime: m.node, Source: source{m}, Local: m.node.Config,
+	if term := m.metaTerm(); s.writer == nil || s.writerTerm != term {
+		s.writerTerm, s.writer = term, &backup.Writer{
+			Repository: m.repository(), Runtime: m.node, Source: source{m, term}, Local: m.node.Config,
+			MergeBytes: mergeBytes,
 		}
 	}
+	return nil
+}
+
+func (m *Manager) createPoint(ctx context.Context, full bool) (backup.Created, error) {
+	if err := m.prepareWriter(ctx); err != nil {
+		return backup.Created{}, err
+	}
+	s := &m.scheduler
 	if full {
 		s.writer.StartFull()
 	}
 	for attempt := 1; ; attempt++ {
-		p, err := s.writer.Create(ctx, m.topicFilter(), &s.progress)
-		if err == nil || attempt == maxAttempts || backup.IsDataLoss(err) || !m.node.IsMetaLeader() ||
-			m.node.Wait(attemptBackoff<<(attempt-1), ctx.Done()) == 0 {
-			return p, err
+		o := backup.CreateOptions{Selects: m.topicFilter(), AllowPartial: attempt == maxAttempts}
+		c, err := s.writer.Create(ctx, o, &s.progress)
+		if err == nil || attempt == maxAttempts || backup.IsDataLoss(err) || errors.Is(err, errDeposed) ||
+			!m.node.IsMetaLeader() || m.node.Wait(attemptBackoff<<(attempt-1), ctx.Done()) == 0 {
+			return c, err
 		}
 		m.node.Log.Info("retrying backup with a new cut", "attempt", attempt, "error", err)
 	}
@@ -227,7 +316,7 @@ func (m *Manager) createPoint(ctx context.Context, full bool) (backup.PointInfo,
 
 func (m *Manager) expireIfDue(ctx context.Context) error {
 	s := &m.scheduler
-	image, err := source{m}.CurrentImage()
+	image, err := s.writer.Source.CurrentImage()
 	if err != nil {
 		return err
 	}
@@ -242,7 +331,7 @@ func (m *Manager) expireIfDue(ctx context.Context) error {
 	if expired > 0 {
 		m.node.Log.Info("expired restore points deleted", "points", expired)
 	}
-	if err == nil {
+	if err == nil || backup.IsDataLoss(err) { // An immediate retry would not find the lost object.
 		s.lastExpire = now
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -32,8 +33,10 @@ func TestSchedulerDueTime(t *testing.T) {
 func TestMarksPostponeCompactionTemporarily(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	var marks markTable
-	marks.add("old", now, map[storage.RaftGroupID]mark{1: {}})
-	marks.add("new", now, map[storage.RaftGroupID]mark{2: {}, 3: {}})
+	marks.begin("old", now, nil)
+	marks.add("old", map[storage.RaftGroupID]mark{1: {}})
+	marks.begin("new", now, nil)
+	marks.add("new", map[storage.RaftGroupID]mark{2: {}, 3: {}})
 	marks.release("old")
 	marks.setUploaded("new", 3, true)
 	if marks.isPending(now, 1) || !marks.isPending(now, 2) || marks.isPending(now, 3) {
@@ -47,5 +50,36 @@ func TestMarksPostponeCompactionTemporarily(t *testing.T) {
 	}
 	if marks.release("new"); marks.isPending(now, 2) {
 		t.Error("the mark was not released")
+	}
+}
+
+type fakeRetainer struct{ on bool }
+
+func (f *fakeRetainer) Send(message any) { f.on = message.(*replica.RetainLog).On }
+
+func TestMarksRetainEntriesTemporarily(t *testing.T) {
+	now := time.UnixMilli(1e12)
+	for name, end := range map[string]func(*markTable){
+		"uploaded":   func(m *markTable) { m.setUploaded("cut", 1, true) },
+		"released":   func(m *markTable) { m.release("cut") },
+		"superseded": func(m *markTable) { m.begin("next", now, nil) },
+		"low disk":   func(m *markTable) { m.stopRetaining("cut") },
+	} {
+		var marks markTable
+		r := new(fakeRetainer)
+		marks.begin("cut", now, map[storage.RaftGroupID]retainer{1: r})
+		marks.add("cut", map[storage.RaftGroupID]mark{1: {}})
+		marks.setUploaded("cut", 1, false)
+		marks.stopRetaining("other")
+		if k, _ := marks.get("cut", now, 1); !r.on || !k.retained {
+			t.Errorf("%s: the entries are not retained during the upload", name)
+		}
+		if !marks.isActive("cut", now) || marks.isActive("cut", now.Add(compactionLease)) {
+			t.Errorf("%s: the cut is not active for exactly its lease", name)
+		}
+		end(&marks)
+		if k, _ := marks.get("cut", now, 1); r.on || k.retained {
+			t.Errorf("%s: the entries are still retained", name)
+		}
 	}
 }

@@ -22,6 +22,7 @@ type backupsView struct {
 type restorePointRow struct {
 	ClusterID, ID string
 	Time          time.Time
+	Partial       bool
 }
 
 // backupsPage does not refresh automatically, because each view lists the bucket.
@@ -49,7 +50,7 @@ func (c *Console) backupsPage(ctx context.Context, r *http.Request) (*pageData, 
 	})
 	p.pager, points = paginate(r, points)
 	for _, x := range points {
-		p.Rows = append(p.Rows, restorePointRow{x.ClusterID, x.ID, time.UnixMilli(x.Time)})
+		p.Rows = append(p.Rows, restorePointRow{x.ClusterID, x.ID, time.UnixMilli(x.Time), x.Partial})
 	}
 	return page, nil
 }

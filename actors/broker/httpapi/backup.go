@@ -44,6 +44,7 @@ func registerBackupRoutes(m *http.ServeMux, n ClusterAdmin, s backup.Service, g 
 			return list, err
 		})))
 	m.HandleFunc("POST /admin/backups", g.RequireAlter(streamBackup(s, parseCreate, backup.Service.Create)))
+	m.HandleFunc("POST /admin/backups/delete", g.RequireAlter(streamBackup(s, parseDelete, backup.Service.Delete)))
 	m.HandleFunc("POST /admin/backups/verify", g.RequireAlter(streamBackup(s, parseVerify, backup.Service.Verify)))
 	m.HandleFunc("POST /admin/backups/restore", g.RequireAlter(streamBackup(s, parseRestore, backup.Service.Restore)))
 }
@@ -81,7 +82,16 @@ func (f *backupForm) selector() backup.Selector {
 }
 
 func parseCreate(f *backupForm) backup.CreateRequest {
-	return backup.CreateRequest{Full: f.flag("full"), DryRun: f.flag("dry-run")}
+	return backup.CreateRequest{
+		Full: f.flag("full"), DryRun: f.flag("dry-run"), RequireComplete: f.flag("require-complete"),
+	}
+}
+
+func parseDelete(f *backupForm) backup.DeleteRequest {
+	return backup.DeleteRequest{
+		Points: f.values("point"), Before: f.selector().Before, All: f.flag("all"),
+		AcceptDataLoss: f.flag("accept-data-loss"), DryRun: f.flag("dry-run"),
+	}
 }
 
 func parseVerify(f *backupForm) backup.VerifyRequest {

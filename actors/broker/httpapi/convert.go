@@ -181,7 +181,7 @@ func toBackupProgress(p backup.Progress) adminapi.BackupProgress {
 func toBackupStatus(s backup.Status) *adminapi.BackupStatus {
 	return &adminapi.BackupStatus{
 		Enabled: s.Enabled, IntervalMS: s.IntervalMS, Latest: toRestorePoint(s.Latest), AgeMS: s.AgeMS,
-		Error: s.Error, Progress: toBackupProgress(s.Progress),
+		Error: s.Error, Progress: toBackupProgress(s.Progress), Omitted: convertAll(s.Omitted, toOmittedTopic),
 	}
 }
 
@@ -190,6 +190,7 @@ func toBackupReport(r backup.Report) *adminapi.BackupReport {
 		Point: toRestorePoint(r.Point), ACLs: r.ACLs, Quotas: r.Quotas, Credentials: r.Credentials,
 		Warnings: r.Warnings, Problems: r.Problems, Defaults: r.Defaults,
 		Omitted: convertAll(r.Omitted, toOmittedTopic),
+		Deleted: convertAll(r.Deleted, toRestorePoint), LastCopies: r.LastCopies,
 		Topics: convertAll(r.Topics, func(t backup.TopicReport) adminapi.BackupTopic {
 			return adminapi.BackupTopic{
 				Name: t.Name, Action: string(t.Action), Partitions: t.Partitions, Bytes: t.Bytes,

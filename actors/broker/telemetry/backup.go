@@ -10,11 +10,15 @@ var backupFamilies = []metricFamily{
 			"the metadata leader.",
 		func(r *scrapeData, p *pointSet) { p.addValue(secondsIf(r.Backups.Enabled, r.Backups.IntervalMS)) }},
 	{"troupe.backup.runs", counter, "{backup}", []string{"outcome"},
-		"Total number of backups that this node coordinated, by outcome: created or failed.",
+		"Total number of backups that this node coordinated, by outcome: created, partial or failed.",
 		func(r *scrapeData, p *pointSet) {
 			p.addValue(float64(r.Backups.Created), "created")
+			p.addValue(float64(r.Backups.Partial), "partial")
 			p.addValue(float64(r.Backups.Failed), "failed")
 		}},
+	{"troupe.backup.omitted_topics", gauge, "{topic}", nil,
+		"Number of selected topics that the latest restore point lacks. Reported by the metadata leader.",
+		func(r *scrapeData, p *pointSet) { p.addValue(float64(len(r.Backups.Omitted))) }},
 	{"troupe.backup.pending_partitions", gauge, "{partition}", nil,
 		"Number of partitions that the running backup has not finished uploading. Reported by the metadata leader.",
 		func(r *scrapeData, p *pointSet) {

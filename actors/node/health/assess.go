@@ -120,6 +120,7 @@ const (
 	Lagging           Kind = "lagging"
 	StoreQuarantined  Kind = "store-quarantined"
 	BackupFailing     Kind = "backup-failing"
+	BackupPartial     Kind = "backup-partial"
 	NotActive         Kind = "not-active"
 	Moving            Kind = "moving"
 	ConsumersBlocked  Kind = "consumers-blocked"
@@ -132,19 +133,20 @@ const (
 var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
 	Restoring, UnderReplicated, Lagging, RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing,
-	ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
+	BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
 var kindsByPhase = map[Phase]Kind{
 	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
 	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
+	BackupOmitting: BackupPartial,
 }
 
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{
 	RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
-	TooFewReplicas, Moving,
+	BackupPartial, TooFewReplicas, Moving,
 }
 
 // transientKinds may resolve quickly if no other problem exists.

@@ -109,6 +109,9 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 		"uploads, backups and object deletions wait until the restarted cluster has confirmed that it owns its objects",
 		"wait for about a minute; if the problem remains, check the node's access to the object store",
 	},
+	BackupPartial: {
+		"the latest restore point lacks selected topics", "troupe backup status   # lists the topics and the causes",
+	},
 	UploadStalled: {
 		"object store operations are failing, so tiered topics may fill the local disks",
 		"troupe self-test --object-store URL   # on the listed node, with its credentials",

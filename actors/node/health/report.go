@@ -113,6 +113,7 @@ const (
 	// These conditions apply to the whole node.
 	ClaimingBucket Phase = "confirming bucket ownership"
 	BackupFailed   Phase = "backup failing"
+	BackupOmitting Phase = "backup omitting topics"
 	Impaired       Phase = "impaired"
 	Fenced         Phase = "fenced"
 	OutOfSpace     Phase = "out of disk space"

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
@@ -184,6 +185,8 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 func (o *Observer) nodeConditions() (all []health.Stall) {
 	if s := o.Backups.Stats(); s.Enabled && s.Error != "" {
 		all = append(all, health.Stall{Phase: health.BackupFailed, MS: s.AgeMS, Detail: s.Error})
+	} else if len(s.Omitted) > 0 {
+		all = append(all, health.Stall{Phase: health.BackupOmitting, Detail: backup.DescribeOmissions(s.Omitted)})
 	}
 	if cause := o.nodeCtx.Impairment(); cause != "" {
 		all = append(all, health.Stall{Phase: health.Impaired, Detail: cause})

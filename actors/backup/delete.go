@@ -1,0 +1,142 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// DeleteRequest selects restore points of the cluster with exactly one of Points, Before and All.
+type DeleteRequest struct {
+	Points []string  `json:"Points,omitempty"`
+	Before time.Time `json:"Before,omitzero"` // inclusive
+	All    bool      `json:"All,omitempty"`
+	// AcceptDataLoss allows the deletion of the last copy of a topic.
+	AcceptDataLoss bool `json:"AcceptDataLoss,omitempty"`
+	DryRun         bool `json:"DryRun,omitempty"`
+}
+
+// Deletion is the result of a DeleteRequest, or its plan.
+type Deletion struct {
+	Points     []PointInfo `json:"Points"`
+	LastCopies []string    `json:"LastCopies"` // topics that no remaining point contains
+}
+
+func (r DeleteRequest) validate(clusterID string, points []PointInfo) error {
+	selectors := []bool{len(r.Points) > 0, !r.Before.IsZero(), r.All}
+	if len(slices.DeleteFunc(selectors, func(set bool) bool { return !set })) != 1 {
+		return errors.New("select the restore points in exactly one way: by ID, by time or all")
+	}
+	for _, id := range r.Points {
+		if !slices.ContainsFunc(points, func(p PointInfo) bool { return p.ID == id }) {
+			return fmt.Errorf("cluster %s has no restore point %q, and can delete only its own: "+
+				"run `troupe backup list`", clusterID, id)
+		}
+	}
+	return nil
+}
+
+func (r DeleteRequest) selects(p PointInfo) bool {
+	return r.All || slices.Contains(r.Points, p.ID) || !r.Before.IsZero() && p.Time <= r.Before.UnixMilli()
+}
+
+// Delete deletes restore points of the cluster, and then releases the objects and holds that the
+// remaining points do not need. The second step also completes any interrupted deletion.
+func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracker) (d Deletion, _ error) {
+	progress.startPhase("reading the restore points", 0)
+	image, err := w.Source.CurrentImage()
+	if err != nil {
+		return d, err
+	}
+	points, err := w.List(ctx, image.BucketOwnerID())
+	if err == nil {
+		err = req.validate(image.BucketOwnerID(), points)
+	}
+	if err != nil {
+		return d, err
+	}
+	var retained []PointInfo
+	for _, g := range generationsOf(points) {
+		if slices.ContainsFunc(g, req.selects) {
+			d.Points = append(d.Points, g...)
+		} else {
+			retained = append(retained, g...)
+		}
+	}
+	inUse := pointsInUse(image)
+	if i := slices.IndexFunc(d.Points, func(p PointInfo) bool { return inUse[p.ID] != "" }); i >= 0 {
+		id := d.Points[i].ID
+		return d, fmt.Errorf("topic %q is being restored from point %s: finish the restore or delete the topic",
+			inUse[id], id)
+	}
+	if d.LastCopies, err = w.lastCopies(ctx, d.Points, retained); err != nil || req.DryRun {
+		return d, err
+	}
+	if len(d.LastCopies) > 0 && !req.AcceptDataLoss {
+		return d, fmt.Errorf("no other restore point contains %s: add --accept-data-loss to delete the last copy",
+			strings.Join(d.LastCopies, ", "))
+	}
+	progress.startPhase("deleting objects", 0)
+	if err := w.remove(ctx, image, d.Points, retained); err != nil {
+		return d, fmt.Errorf("%w; the deletion may be incomplete: repeat it, or use --before with an earlier time "+
+			"if the points are no longer listed", err)
+	}
+	return d, nil
+}
+
+// lastCopies returns the names of the topics that only the deleted points contain.
+func (w *Writer) lastCopies(ctx context.Context, deleted, retained []PointInfo) ([]string, error) {
+	names := make(map[string]string) // by topic ID
+	err := w.forEachPoint(ctx, deleted, func(p *Point, lost error) (bool, error) {
+		if lost == nil {
+			for _, t := range p.Topics {
+				names[t.ID] = t.Name
+			}
+		}
+		return true, nil
+	})
+	if err == nil {
+		retained = slices.Clone(retained)
+		slices.Reverse(retained) // The latest point usually contains all topics.
+		err = removeContained(ctx, w, retained, names)
+	}
+	return slices.Compact(slices.Sorted(maps.Values(names))), err
+}
+
+func (w *Writer) remove(ctx context.Context, image *metadata.Image, deleted, retained []PointInfo) error {
+	// The sweeps delete the uploads of failed attempts, and sequence numbers can be used again.
+	w.uploaded, w.swept, w.clean = nil, sweepResult{}, nil
+	if err := w.deletePoints(ctx, image, deleted); err != nil {
+		return err
+	}
+	narrowed := make(map[string]string)
+	for _, p := range deleted {
+		day := dayHoldName(p.Time)
+		if _, done := narrowed[day]; done {
+			continue
+		}
+		sameDay := slices.DeleteFunc(slices.Clone(retained), func(p PointInfo) bool { return dayHoldName(p.Time) != day })
+		var err error
+		if narrowed[day] = ""; len(sameDay) > 0 {
+			if narrowed[day], err = w.narrowHold(ctx, sameDay); err != nil {
+				return err
+			}
+		}
+	}
+	if err := w.releaseHolds(ctx, image, retained, narrowed); err != nil {
+		return err
+	}
+	tail := gap{upto: math.MaxUint64}
+	if len(retained) > 0 {
+		tail.after = retained[len(retained)-1].Sequence
+	}
+	defer func() { w.swept, w.clean = sweepResult{}, nil }()
+	return w.sweepGaps(ctx, image, retained, append(gapsOf(retained), tail))
+}

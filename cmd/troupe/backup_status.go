@@ -1,0 +1,72 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
+)
+
+func backupStatusCommand(a *adminClient) *cobra.Command {
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "status", Short: "Show the latest restore point and the topics that it lacks", Args: cobra.NoArgs,
+		Long: `Show the state of this cluster's backups. Exit with code 1 if no restore point exists, the latest is partial
+or the last backup failed.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var list adminapi.BackupList
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/backups", nil, &list); err != nil {
+				return err
+			}
+			if err := printBackupStatus(cli.NewPrinter(c, ifElse(asJSON, "json", "text")), list); err != nil {
+				return runtimeError{err}
+			}
+			return nil
+		},
+	}
+	addFormatFlags(c, &asJSON)
+	return c
+}
+
+// printBackupStatus prints the status, and returns an error unless the backups are complete.
+func printBackupStatus(p *cli.Printer, list adminapi.BackupList) (failure error) {
+	s := list.Status
+	if s == nil {
+		return errors.New("the metadata leader did not report the backup status: run `troupe cluster status`")
+	}
+	for _, x := range list.Points { // A new leader knows no point while continuous backup is off.
+		if x.ClusterID == list.ClusterID && x.Sequence > s.Latest.Sequence {
+			s.Latest, s.Omitted, s.AgeMS = x, nil, time.Now().UnixMilli()-x.TimeMS
+		}
+	}
+	switch {
+	case s.Error != "":
+		failure = fmt.Errorf("the last backup failed: %s", cli.Sanitize(s.Error))
+	case s.Latest.ID == "":
+		failure = errors.New("the cluster has no restore point: run `troupe backup create`")
+	case s.Latest.Partial:
+		failure = errors.New("the latest restore point is partial: resolve the cause, then run `troupe backup create`")
+	}
+	if p.JSON {
+		return errors.Join(failure, p.PrintJSON(s))
+	}
+	interval := time.Duration(s.IntervalMS) * time.Millisecond
+	fmt.Fprintf(p.Out, "continuous backup: %s\n", ifElse(s.Enabled, "every "+interval.String(), "off"))
+	if s.Latest.ID != "" {
+		age := (time.Duration(s.AgeMS) * time.Millisecond).Round(time.Second)
+		fmt.Fprintf(p.Out, "latest point: %s (%s, %s old)\n",
+			cli.Sanitize(s.Latest.ID), ifElse(s.Latest.Partial, "partial", "complete"), age)
+	}
+	for _, t := range s.Omitted {
+		fmt.Fprintf(p.Out, "omitted topic %q: %s\n", t.Name, cli.Sanitize(t.Reason))
+	}
+	if s.Progress.Phase != "" {
+		fmt.Fprintf(p.Out, "running: %s\n", cli.Sanitize(s.Progress.Phase))
+	}
+	return failure
+}
