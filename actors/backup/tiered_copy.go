@@ -2,8 +2,8 @@ package backup
 
 import (
 	"context"
-	"math"
 
+	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
@@ -90,6 +90,6 @@ func (t *tieredCopy) copySegment(ctx context.Context, s remotelog.Ref) (remotelo
 // keyOf returns the same key in every attempt. No leader reaches its epoch, so a sweep cannot
 // mistake the copy for a failed upload before the partition has adopted it.
 func (t *tieredCopy) keyOf(r remotelog.Ref) string {
-	name := remotelog.Name{Start: r.Start, End: r.End, Epoch: math.MaxInt32, Digest: r.Digest, Level: r.Level}
+	name := remotelog.Name{Start: r.Start, End: r.End, Epoch: tiering.CopiedEpoch, Digest: r.Digest, Level: r.Level}
 	return t.dir + name.String()
 }

@@ -12,6 +12,10 @@ import (
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
+// CopiedEpoch is the epoch in the names of objects that a restore copies into a partition's
+// directory. No leader treats them as orphans.
+const CopiedEpoch = math.MaxInt32
+
 // Sweep describes the objects that a partition needs, according to a committed state of its leader.
 // The state may be arbitrarily old, because Sweep deletes only objects that no later state can
 // reference.
@@ -51,9 +55,8 @@ func (s Sweep) Run(ctx context.Context, b objstore.Bucket, holds Holds) (held bo
 }
 
 func (s Sweep) isGarbage(key string, name remotelog.Name, load remotelog.PageLoader) (bool, error) {
-	// A later leader can have a lower log start if a mirror has recopied the partition. The highest
-	// epoch identifies the objects of a restore.
-	if s.Epoch > 0 && name.Epoch > s.Epoch && name.Epoch != math.MaxInt32 {
+	// A later leader can have a lower log start, if the partition was replaced or recovered by force.
+	if name.Epoch > s.Epoch && name.Epoch != CopiedEpoch {
 		return false, nil
 	}
 	if name.End <= s.LogStart {
@@ -100,7 +103,7 @@ func SweepDeletedTopics(
 		if _, exists := slices.BinarySearch(dirs, dir); !exists {
 			continue
 		}
-		isHeld, sweepErr := Sweep{Dir: dir, LogStart: math.MaxInt64}.Run(ctx, b, holds)
+		isHeld, sweepErr := Sweep{Dir: dir, LogStart: math.MaxInt64, Epoch: math.MaxInt32}.Run(ctx, b, holds)
 		if err = errors.Join(err, sweepErr); isHeld {
 			held = append(held, id)
 		}
