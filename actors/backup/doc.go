@@ -31,6 +31,7 @@
 //   - A point references only backup objects of its predecessor and objects with its own sequence
 //     number.
 //   - A cluster writes and deletes only keys that contain its own owner ID; see tiering.Owner.
+//     Only an operator's cleanup deletes the keys of a former cluster.
 //   - A restore writes only to topics that a restore of the same point created and has not
 //     finished.
 package backup

@@ -68,6 +68,7 @@ type Report struct {
 	Warnings []string
 	// Problems describes the reasons that a restore of the verified data would fail.
 	Problems []string
+	Cleanup  *CleanupReport // set by a successful cleanup
 }
 
 // TopicReport describes one topic of a Report.

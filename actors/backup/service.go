@@ -3,6 +3,8 @@ package backup
 import (
 	"context"
 	"errors"
+
+	"github.com/troupe-mq/troupe/actors/tiering"
 )
 
 // ErrNoBucket is returned by a Service whose node has no object store.
@@ -27,6 +29,8 @@ type Service interface {
 	Delete(context.Context, DeleteRequest, *Tracker) (Report, error)
 	Verify(context.Context, VerifyRequest, *Tracker) (Report, error)
 	Restore(context.Context, RestoreRequest, *Tracker) (Report, error)
+	// Cleanup deletes the objects of a cluster that no longer runs.
+	Cleanup(context.Context, tiering.CleanupRequest, *Tracker) (Report, error)
 }
 
 // CreateRequest requests a new restore point.

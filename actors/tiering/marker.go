@@ -47,8 +47,11 @@ func decodeJSON(object []byte, v any) bool {
 // marker identifies the latest metadata.BucketClaim to an owner ID. The zero value precedes all
 // claims.
 type marker struct {
-	Sequence uint64 `json:"sequence"`
-	Token    string `json:"token"`
+	Sequence   uint64 `json:"sequence"`
+	Token      string `json:"token"`
+	IntervalMS int64  `json:"interval_ms"`
+	// Inheriting lists the owner IDs whose objects the cluster references but does not hold yet.
+	Inheriting []string `json:"inheriting,omitempty"`
 }
 
 // MarkerKey returns the key of the marker object of an owner ID.
@@ -92,15 +95,23 @@ var errMarkerCorrupt = errors.New("checksum mismatch: if this persists, replace 
 
 var ownerDirPattern = regexp.MustCompile(`^[\w-]{22}/$`)
 
+// listOwnerIDs returns the top-level directories whose names have the form of an owner ID.
+func listOwnerIDs(ctx context.Context, b objstore.Bucket) (ids []string, _ error) {
+	dirs, err := b.ListDirs(ctx, "")
+	for _, dir := range dirs {
+		if ownerDirPattern.MatchString(dir) {
+			ids = append(ids, dir[:len(dir)-1])
+		}
+	}
+	return ids, err
+}
+
 // CheckFormat returns an error if any cluster wrote to the bucket in an unsupported format. Such a
 // bucket must remain unchanged, because its holds cannot be honored. CheckFormat only reads.
 func CheckFormat(ctx context.Context, b objstore.Bucket) error {
-	dirs, err := b.ListDirs(ctx, "")
-	for _, dir := range dirs {
-		if !ownerDirPattern.MatchString(dir) {
-			continue
-		}
-		_, err := readMarker(ctx, b, dir[:len(dir)-1])
+	ids, err := listOwnerIDs(ctx, b)
+	for _, id := range ids {
+		_, err := readMarker(ctx, b, id)
 		if err != nil && !errors.Is(err, objstore.ErrNotFound) && !errors.Is(err, errMarkerCorrupt) {
 			return err
 		}

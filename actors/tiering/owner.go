@@ -318,7 +318,7 @@ func (o *Owner) evaluate(stored marker) comparison {
 	case o.leadsFromCopiedDisk(c.claim):
 		c.divergence = "the cluster was started from copied data directories"
 	case o.revokedID.Load() == c.claim.OwnerID:
-		c.divergence = "another copy of this cluster was started without mark-restored"
+		c.divergence = "another copy of this cluster was started without mark-restored, or the ID was cleaned up"
 	// An older marker is the result of a failed or delayed write.
 	case stored.Sequence > c.claim.Sequence || stored.Sequence == c.claim.Sequence && stored.Token != c.claim.Token:
 		c.divergence, c.superseded = "another copy of this cluster has used the bucket", true
@@ -394,7 +394,12 @@ func (o *Owner) commit(ctx context.Context, u metadata.UpdateBucket) error {
 
 // publish writes the committed claim to the marker.
 func (o *Owner) publish(ctx context.Context) error {
-	claim := o.cluster.Image().Bucket.Claim
+	state := o.cluster.Image().Bucket
+	claim := state.Claim
 	o.isConfirmed(claim)
-	return putJSON(ctx, o.Bucket, MarkerKey(claim.OwnerID), marker{claim.Sequence, claim.Token})
+	m := marker{Sequence: claim.Sequence, Token: claim.Token, IntervalMS: claim.IntervalMS}
+	if state.Inheriting {
+		m.Inheriting = state.FormerOwnerIDs
+	}
+	return putJSON(ctx, o.Bucket, MarkerKey(claim.OwnerID), m)
 }

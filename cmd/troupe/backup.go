@@ -30,7 +30,7 @@ The commands use the admin API, so only the nodes need access to the bucket.`,
 	a.addFlags(c)
 	a.addConnectionFlags(c)
 	c.AddCommand(backupListCommand(a), backupCreateCommand(a), backupVerifyCommand(a), backupRestoreCommand(a))
-	c.AddCommand(backupStatusCommand(a), backupDeleteCommand(a))
+	c.AddCommand(backupStatusCommand(a), backupDeleteCommand(a), backupCleanupCommand(a))
 	return c
 }
 

@@ -48,6 +48,8 @@ func TestBackupCommands(t *testing.T) {
 	checkLine(t, "backup restore --topic orders"+admin, "already exists")
 	checkLine(t, "backup restore --topic orders --as __transaction_state"+admin, "internal topic")
 	checkLine(t, "backup restore --topic orders --as x --dry-run --set retention.ms=x"+admin, "retention.ms")
+	checkLine(t, "backup cleanup --cluster missing"+admin, "has no cluster")
+	checkLine(t, "backup cleanup --cluster missing --dry-run"+as("guest"), "authorization failed")
 	checkLine(t, "backup restore --all"+admin, "requires a cluster ID")
 	checkLine(t, "backup restore --topic orders --as x --point="+admin, "--point must not be empty")
 	checkLine(t, "backup verify --before yesterday"+admin, "must be a time")

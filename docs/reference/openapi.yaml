@@ -518,6 +518,39 @@ paths:
             application/x-ndjson:
               schema: {$ref: "#/components/schemas/BackupEvent"}
         default: {$ref: "#/components/responses/Error"}
+  /admin/backups/cleanup:
+    post:
+      operationId: cleanUpCluster
+      summary: Delete the restore points, tiered objects and holds of a cluster that no longer runs
+      parameters:
+        - name: cluster
+          in: query
+          required: true
+          description: Owner ID of the former cluster.
+          schema: {type: string}
+          example: MkU3OEVBNTcwNTJENDM2Qg
+        - name: keep-referenced
+          in: query
+          description: Retain the objects that other clusters reference, instead of failing.
+          schema: {type: boolean}
+          example: true
+        - name: accept-data-loss
+          in: query
+          description: Confirm the deletion. Required unless dry-run is set.
+          schema: {type: boolean}
+          example: true
+        - name: dry-run
+          in: query
+          description: Return the plan without executing it.
+          schema: {type: boolean}
+          example: true
+      responses:
+        "200":
+          description: One event per second. The last event has a report, and an error if the operation failed.
+          content:
+            application/x-ndjson:
+              schema: {$ref: "#/components/schemas/BackupEvent"}
+        default: {$ref: "#/components/responses/Error"}
   /admin/backups/verify:
     post:
       operationId: verifyBackup
@@ -820,6 +853,7 @@ components:
         warnings: {type: [array, "null"], items: {type: string}}
         problems: {type: [array, "null"], items: {type: string}}
         defaults: {type: [object, "null"], additionalProperties: {type: string}}
+        cleanup: {anyOf: [{$ref: "#/components/schemas/ClusterCleanup"}, {type: "null"}]}
     BackupStatus:
       type: object
       properties:
@@ -837,6 +871,16 @@ components:
         action: {type: string}
         partitions: {type: integer, format: int64}
         bytes: {type: integer, format: int64}
+    ClusterCleanup:
+      type: object
+      properties:
+        points: {type: integer, format: int64}
+        latest_point: {$ref: "#/components/schemas/RestorePoint"}
+        deleted_objects: {type: integer, format: int64}
+        deleted_bytes: {type: integer, format: int64}
+        retained_objects: {type: integer, format: int64}
+        retained_bytes: {type: integer, format: int64}
+        retained_for: {type: [array, "null"], items: {type: string}}
     ClusterStatus:
       type: object
       properties:

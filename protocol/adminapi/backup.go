@@ -69,6 +69,19 @@ type BackupReport struct {
 	Problems    []string `json:"problems,omitempty"` // reasons that a restore would fail
 	// Defaults contains the cluster-wide broker settings that a cluster restore applies.
 	Defaults map[string]string `json:"defaults,omitempty"`
+	Cleanup  *ClusterCleanup   `json:"cleanup,omitempty"`
+}
+
+// ClusterCleanup describes the deletion of a former cluster's objects.
+type ClusterCleanup struct {
+	Points          int          `json:"points"` // deleted restore points
+	LatestPoint     RestorePoint `json:"latest_point,omitzero"`
+	DeletedObjects  int64        `json:"deleted_objects"`
+	DeletedBytes    int64        `json:"deleted_bytes"`
+	RetainedObjects int64        `json:"retained_objects"`
+	RetainedBytes   int64        `json:"retained_bytes"`
+	// RetainedFor describes the topics and backups that reference the retained objects.
+	RetainedFor []string `json:"retained_for,omitempty"`
 }
 
 // BackupTopic describes one topic of a BackupReport.

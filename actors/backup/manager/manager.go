@@ -132,6 +132,7 @@ func (m *Manager) RegisterRPCs(t *rpc.Registry) {
 	serve(m, t, createRPC, createTimeout, m.handleCreate)
 	serve(m, t, deleteRPC, createTimeout, m.handleDelete)
 	serve(m, t, stepRPC, txn.MaxPauseMS*time.Millisecond, m.handleStep)
+	serve(m, t, remoteLogRPC, controlTimeout, m.handleRemoteLog)
 	serve(m, t, describeRPC, controlTimeout, m.handleDescribe)
 	serve(m, t, uploadRPC, transferTimeout, m.handleUpload)
 	serveRestore(m, t, importRPC, transferTimeout, m.handleImport)

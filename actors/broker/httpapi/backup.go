@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
@@ -45,6 +46,7 @@ func registerBackupRoutes(m *http.ServeMux, n ClusterAdmin, s backup.Service, g 
 		})))
 	m.HandleFunc("POST /admin/backups", g.RequireAlter(streamBackup(s, parseCreate, backup.Service.Create)))
 	m.HandleFunc("POST /admin/backups/delete", g.RequireAlter(streamBackup(s, parseDelete, backup.Service.Delete)))
+	m.HandleFunc("POST /admin/backups/cleanup", g.RequireAlter(streamBackup(s, parseCleanup, backup.Service.Cleanup)))
 	m.HandleFunc("POST /admin/backups/verify", g.RequireAlter(streamBackup(s, parseVerify, backup.Service.Verify)))
 	m.HandleFunc("POST /admin/backups/restore", g.RequireAlter(streamBackup(s, parseRestore, backup.Service.Restore)))
 }
@@ -92,6 +94,15 @@ func parseDelete(f *backupForm) backup.DeleteRequest {
 		Points: f.values("point"), Before: f.selector().Before, All: f.flag("all"),
 		AcceptDataLoss: f.flag("accept-data-loss"), DryRun: f.flag("dry-run"),
 	}
+}
+
+func parseCleanup(f *backupForm) tiering.CleanupRequest {
+	r := tiering.CleanupRequest{
+		OwnerID: f.FormValue("cluster"), KeepReferenced: f.flag("keep-referenced"), DryRun: f.flag("dry-run"),
+	}
+	f.require(f.flag("accept-data-loss") || r.DryRun, "specify either dry-run=true or accept-data-loss=true")
+	f.require(r.OwnerID != "", `parameter "cluster" is required`)
+	return r
 }
 
 func parseVerify(f *backupForm) backup.VerifyRequest {

@@ -185,12 +185,24 @@ func toBackupStatus(s backup.Status) *adminapi.BackupStatus {
 	}
 }
 
+func toClusterCleanup(c *backup.CleanupReport) *adminapi.ClusterCleanup {
+	if c == nil {
+		return nil
+	}
+	return &adminapi.ClusterCleanup{
+		Points: c.Points, LatestPoint: toRestorePoint(c.Latest), RetainedFor: c.Holders,
+		DeletedObjects: c.Deleted.Objects, DeletedBytes: c.Deleted.Bytes,
+		RetainedObjects: c.Retained.Objects, RetainedBytes: c.Retained.Bytes,
+	}
+}
+
 func toBackupReport(r backup.Report) *adminapi.BackupReport {
 	return &adminapi.BackupReport{
 		Point: toRestorePoint(r.Point), ACLs: r.ACLs, Quotas: r.Quotas, Credentials: r.Credentials,
 		Warnings: r.Warnings, Problems: r.Problems, Defaults: r.Defaults,
 		Omitted: convertAll(r.Omitted, toOmittedTopic),
 		Deleted: convertAll(r.Deleted, toRestorePoint), LastCopies: r.LastCopies,
+		Cleanup: toClusterCleanup(r.Cleanup),
 		Topics: convertAll(r.Topics, func(t backup.TopicReport) adminapi.BackupTopic {
 			return adminapi.BackupTopic{
 				Name: t.Name, Action: string(t.Action), Partitions: t.Partitions, Bytes: t.Bytes,
