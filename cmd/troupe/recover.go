@@ -84,7 +84,8 @@ func printRecoveryPlan(out io.Writer, p adminapi.RecoveryPlan) {
 		w.Flush()
 	}
 	if len(p.UnrecoverablePartitions) > 0 {
-		fmt.Fprintf(out, "\nThese partitions have no surviving replica and cannot be recovered: %s\n",
+		fmt.Fprintf(out, "\nThese partitions have no surviving replica and cannot be recovered: %s\n"+
+			"Deleting their topics also deletes the other partitions and the intact records in the object store.\n",
 			strings.Join(p.UnrecoverablePartitions, ", "))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -187,7 +188,7 @@ func addPartitionsCommand(t *cli.Tool) *cobra.Command {
 
 func deleteCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
-	var regex bool
+	var regex, deleteRemote bool
 	c := &cobra.Command{
 		Use:               "delete TOPIC…",
 		Aliases:           []string{"rm"},
@@ -199,6 +200,11 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 			args, err := resolveTopicNames(ctx, s, regex, args)
 			if err != nil {
 				return err
+			}
+			if !deleteRemote && !a.DryRun() {
+				if err := checkOfflineTieredTopics(ctx, s, args); err != nil {
+					return err
+				}
 			}
 			if a.PlanOnly() {
 				return planDeletion(ctx, s, args, &a)
@@ -216,7 +222,43 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 	}
 	a.AddFlags(c)
 	addRegexFlag(c, &regex)
+	c.Flags().BoolVar(&deleteRemote, "delete-remote-records", false,
+		"confirm the deletion of a tiered topic that has an offline partition")
 	return c
+}
+
+// checkOfflineTieredTopics rejects the deletion of a tiered topic with an offline partition. Deleting
+// a topic is the usual way to discard a lost partition, but its history in the bucket is intact.
+func checkOfflineTieredTopics(ctx context.Context, s *cli.Session, names []string) error {
+	details, err := s.Admin.ListTopicsWithInternal(ctx, names...)
+	if offline := offlineTopics(details); err == nil && len(offline) > 0 {
+		var configs kadm.ResourceConfigs
+		if configs, err = s.Admin.DescribeTopicConfigs(ctx, offline...); err == nil {
+			err = rejectTieredTopics(configs)
+		}
+	}
+	return err
+}
+
+func offlineTopics(details kadm.TopicDetails) (names []string) {
+	for _, d := range details.Sorted() {
+		if slices.ContainsFunc(d.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader < 0 }) {
+			names = append(names, d.Topic)
+		}
+	}
+	return names
+}
+
+func rejectTieredTopics(topics kadm.ResourceConfigs) error {
+	for _, t := range topics {
+		isTiered := func(c kadm.Config) bool { return c.Key == "remote.storage.enable" && c.MaybeValue() == "true" }
+		if t.Err != nil || slices.ContainsFunc(t.Configs, isTiered) {
+			return cli.Failure{Err: fmt.Errorf("nothing was deleted: topic %q has an offline partition and may have "+
+				"intact records in the object store; copy or restore the records that you need, and then add "+
+				"--delete-remote-records", t.Name)}
+		}
+	}
+	return nil
 }
 
 func planDeletion(ctx context.Context, s *cli.Session, names []string, a *cli.Approval) error {
