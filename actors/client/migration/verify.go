@@ -133,7 +133,7 @@ func (v *verifier) compareRecords(ctx context.Context, p mirror.PartitionStatus,
 // compareBatches relies on the readers to validate each checksum, which covers all fields except
 // the base offset and the leader epoch.
 func compareBatches(ctx context.Context, origin, local *source.Reader) (compared int64, difference string, _ error) {
-	for {
+	for start := origin.Offset; ; {
 		a, errA := origin.Next(ctx)
 		b, errB := local.Next(ctx)
 		switch err := errors.Join(errA, errB); {
@@ -147,8 +147,8 @@ func compareBatches(ctx context.Context, origin, local *source.Reader) (compared
 			return compared, fmt.Sprintf(
 				"the batch at offset %d has checksum %08x in the source and %08x in the destination",
 				a.BaseOffset(), a.CRC(), b.CRC()), nil
-		case !a.Control():
-			compared += int64(a.Count())
+		case !a.Control(): // The first batch can begin before the log start.
+			compared += min(int64(a.Count()), a.NextOffset()-start)
 		}
 	}
 }
