@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/client/migration"
 	"github.com/troupe-mq/troupe/actors/mirror"
@@ -121,6 +123,8 @@ func TestPromoteBlockedByDifferences(t *testing.T) {
 	status, err := b.mirrors().Promote(b.ctx, name, o)
 	b.check(errors.Join(err, expect(blocking(status.Differences), ""), expect(status.Differences[0].Accepted, true)))
 	b.check(errors.Join(expect(b.topic("t").Mirror.Active(), false), expect(b.committedOffset("excluded", "t"), -1)))
+	r, err := migration.Verification{Topics: "t", Accept: o.Accept}.Run(b.ctx, status, a.client, b.client)
+	b.check(errors.Join(err, expect(blocking(r.Differences), ""), expect(r.Records, 1)))
 }
 
 func TestPromoteCopiesShareGroupStartOffset(t *testing.T) {
@@ -144,6 +148,34 @@ func TestPromoteCopiesShareGroupStartOffset(t *testing.T) {
 	for group, want := range map[string]int64{"workers": 1, "evaluated": 2} {
 		starts, err := b.client.Remote().ShareOffsets(b.ctx, group)
 		b.check(errors.Join(err, expect(starts[source.Key{Topic: "t"}], want)))
+	}
+}
+
+func TestCheckListsUncopiedSettings(t *testing.T) {
+	t.Parallel()
+	a := startSite(t, troupetest.Topic("t", 1))
+	a.check(errOf(a.admin.AlterUserSCRAMs(a.ctx, nil, []kadm.UpsertSCRAM{
+		{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "correct-horse-battery"},
+	})))
+	a.check(errOf(a.admin.AlterClientQuotas(a.ctx, []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("bob")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1e6}},
+	}})))
+	alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.auto.offset.reset", Value: new("earliest")},
+		},
+	}}
+	a.check(errOf(alter.RequestWith(a.ctx, a.client)))
+	i, err := migration.Check(a.ctx, a.client,
+		migration.CheckOptions{MirrorOptions: metadata.MirrorOptions{Topics: "t"}})
+	a.check(err)
+	for _, want := range []string{"alice", "user=bob", "workers"} {
+		if i.Blocked() || !strings.Contains(fmt.Sprint(i.Differences), want) {
+			t.Errorf("got %v, want a note about %s", i.Differences, want)
+		}
 	}
 }
 

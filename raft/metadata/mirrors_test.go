@@ -16,7 +16,8 @@ func sampleMirror() *Mirror {
 			TokenURL: "https://h/token", Scope: "s", Extensions: "a=b",
 		},
 		Options: MirrorOptions{
-			Topics: ".*", ExcludeTopics: "x", Groups: "g", ExcludeGroups: "h", ACLs: true, FollowLogStart: true, BytesPerSecond: 2,
+			Topics: ".*", ExcludeTopics: "x", Groups: "g", ExcludeGroups: "h", ACLs: true, FollowLogStart: true,
+			BytesPerSecond: 2,
 			SyncIntervalMS: 3, StartTimeMS: 4, ReplicationFactor: 5, TopicConfigs: map[string]string{"k": "v"},
 		},
 	}

@@ -246,7 +246,7 @@ func predictDifferences(from diff.Snapshot, selector source.Selector, topics []s
 	}
 	to := diff.Snapshot{Logs: from.Logs, Groups: maps.Clone(from.Groups)}
 	maps.DeleteFunc(to.Groups, func(_ string, g diff.Group) bool { return g.Share })
-	if o.ACLs {
+	if to.ACLs = from.ACLs[:0:0]; o.ACLs { // The destination has an authorizer if the source has one.
 		to.ACLs = mirror.CopiedACLs(from.ACLs, topics, o.Principal)
 	}
 	all := slices.DeleteFunc(diff.Compare(scope, from, to), func(d diff.Difference) bool {

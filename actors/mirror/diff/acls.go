@@ -69,8 +69,21 @@ func (s aclScope) contains(a metadata.ACL) bool {
 	return s.principals[a.Principal] || MatchesAny(a, authz.Group, s.groups)
 }
 
+// compareAuthorizers reports default permissions that differ, which no ACL shows.
+func (c *comparison) compareAuthorizers() {
+	switch onSource, onDestination := c.from.ACLs != nil, c.to.ACLs != nil; {
+	case onSource && !onDestination:
+		c.Addf(ACLs, false, "destination", "does not enforce ACLs, but the source does")
+	case onDestination && !onSource:
+		c.Addf(ACLs, false, "destination", "enforces ACLs, but the source does not: grant access to the applications")
+	}
+}
+
 func (c *comparison) compareACLs() {
-	if c.from.ACLs == nil || c.to.ACLsUnknown {
+	if c.from.ACLsUnknown || c.to.ACLsUnknown {
+		return
+	}
+	if c.compareAuthorizers(); c.from.ACLs == nil {
 		return
 	}
 	scope := aclScope{

@@ -154,6 +154,18 @@ func TestCompare(t *testing.T) {
 	}
 }
 
+func TestCompareNotesDifferentAuthorizers(t *testing.T) {
+	open, secured := Snapshot{}, Snapshot{ACLs: []metadata.ACL{}}
+	for _, c := range []struct {
+		from, to Snapshot
+		want     int
+	}{{open, open, 0}, {secured, secured, 0}, {open, secured, 1}, {secured, open, 1}} {
+		if got := Compare(Scope{}, c.from, c.to); len(got) != c.want || len(got.Blocking()) > 0 {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
 func TestResolveNeverHidesBlocker(t *testing.T) {
 	var l List
 	for i := range 3 * maxPerKind {
