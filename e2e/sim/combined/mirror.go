@@ -104,7 +104,7 @@ func (s *scenario) repairMirror() {
 	for _, p := range status.Partitions {
 		switch {
 		case topicState(status, p.Topic) != mirror.TopicMirroring:
-		case p.State == mirror.Stopped && strings.Contains(p.Error, "source topic was deleted"):
+		case p.State == mirror.Stopped && s.isDeletedOriginal(p.Topic):
 			s.tracef("delete the stopped %s: %v", p.Topic, s.standby.deleteTopic(p.Topic))
 		case p.State == mirror.Stopped && !strings.Contains(p.Error, "ACL"), s.OneIn(30) && !s.stopping:
 			s.tracef("recopy %s (%s): %v", p.Key(), p.Error, s.standby.recopy(p.Key()))
@@ -112,6 +112,10 @@ func (s *scenario) repairMirror() {
 		}
 	}
 	s.repairACLs(strings.Join(status.Sync.Problems, "; "))
+}
+
+func (s *scenario) isDeletedOriginal(name string) bool {
+	return slices.ContainsFunc(s.topics, func(t *topic) bool { return t.name == name && isOriginal(t) && t.deleted })
 }
 
 // repairACLs protects the topics that would be public, and makes the ACLs of users equal.
@@ -267,7 +271,7 @@ func (s *scenario) compare(l *log, c contents, o mirror.PromoteOptions) error {
 	for _, r := range original.records {
 		expired := r.offset < c.start && r.isOlder(s.retentionOf(t), s.latestClock())
 		if !c.has(r) && !expired && !l.mayCompact(c, r, never) && !accepted {
-			return fmt.Errorf("offset %d is missing from the offsets [%d, %d)", r.offset, c.start, c.end)
+			return fmt.Errorf("offset %d is missing from %s", r.offset, c)
 		}
 	}
 	if len(c.records) > 0 && c.records[0].offset < l.trimmed && !accepts(o, diff.DeletedRecords) {

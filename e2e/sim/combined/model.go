@@ -97,6 +97,14 @@ type contents struct {
 	records    []*record
 }
 
+func (c contents) String() string {
+	var offsets []int64
+	for _, r := range c.records {
+		offsets = append(offsets, r.offset)
+	}
+	return fmt.Sprintf("the log [%d, %d) with records at %.200s", c.start, c.end, fmt.Sprint(offsets))
+}
+
 func (c contents) has(r *record) bool {
 	_, found := slices.BinarySearchFunc(c.records, r.offset, func(r *record, offset int64) int {
 		return int(r.offset - offset)
@@ -166,7 +174,7 @@ func (l *log) check(c contents, e expectation, now world.Instant) error {
 			continue
 		}
 		if !l.mayLack(c, r, e.cutoff, now) && !(e.missesTombstones && l.topic.compacts && r.tombstone) {
-			return fmt.Errorf("offset %d is missing from the offsets [%d, %d)", r.offset, c.start, c.end)
+			return fmt.Errorf("offset %d is missing from %s", r.offset, c)
 		}
 	}
 	return nil
