@@ -9,7 +9,7 @@ import (
 // Maintain requests that the leader evaluate the topic's retention and compaction policy.
 type Maintain struct {
 	Policy           partition.Policy
-	Now              int64 // Unix milliseconds
+	Now              int64 // Unix milliseconds, or 0 if the cluster time is unknown
 	EnforceRetention bool  // propose a trim if time or size retention is exceeded
 	// Expiration is the idle producer expiration time, in milliseconds. If EnforceRetention is set,
 	// the leader appends a clock entry when due, which expires producers. The time is shortened
@@ -93,7 +93,11 @@ type quietPeriod struct {
 }
 
 // observe records the high watermark and returns the milliseconds for which it has not changed.
+// now is 0 if the cluster time is unknown.
 func (q *quietPeriod) observe(end, now int64) int64 {
+	if now == 0 {
+		return 0
+	}
 	if end != q.end {
 		q.end, q.since = end, now
 	}
