@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -99,6 +100,20 @@ func TestOverridesRemainValidForEachTopic(t *testing.T) {
 		m := withOverrides(map[string]string{"cleanup.policy": policy, "retention.ms": "10"}, overrides)
 		if got := [3]string{m["remote.storage.enable"], m["local.retention.ms"], m["retention.bytes"]}; got != want {
 			t.Errorf("%s: got %q, want %q", policy, got, want)
+		}
+	}
+}
+
+func TestLocalRetentionFollowsLowerSourceRetention(t *testing.T) {
+	s := &syncer{mirror: &metadata.Mirror{}}
+	topic := &metadata.Topic{Configs: map[string]string{"retention.ms": "90", "local.retention.ms": "50"}}
+	for retention, want := range map[string]map[string]string{
+		"60": {"retention.ms": "60"},
+		"10": {"retention.ms": "10", "local.retention.ms": "-2"},
+	} {
+		got := s.changedSettings(topic, source.Settings{Values: map[string]string{"retention.ms": retention}})
+		if !maps.Equal(got, want) {
+			t.Errorf("retention %s: got %v, want %v", retention, got, want)
 		}
 	}
 }

@@ -65,6 +65,18 @@ func (s *syncer) newTopic(name string, from source.Topic, settings source.Settin
 	return n
 }
 
+// withLocalRetention adds the local retention limits of t to the settings of its source, so that
+// withOverrides lowers them together with the total retention.
+func withLocalRetention(settings map[string]string, t *metadata.Topic) map[string]string {
+	merged := maps.Clone(settings)
+	for _, name := range []string{"local.retention.ms", "local.retention.bytes"} {
+		if value, ok := t.Configs[name]; ok && merged != nil {
+			merged[name] = value
+		}
+	}
+	return merged
+}
+
 // withOverrides returns the settings of a topic with the overrides that are valid for it. Compacted
 // topics cannot be tiered, and local retention cannot exceed the total retention.
 func withOverrides(settings, overrides map[string]string) map[string]string {

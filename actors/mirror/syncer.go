@@ -151,7 +151,7 @@ func (s *syncer) syncTopic(ctx context.Context, name string, settings source.Set
 // those that the mirror specifies.
 func (s *syncer) changedSettings(t *metadata.Topic, settings source.Settings) map[string]string {
 	changed := make(map[string]string)
-	for name, value := range withOverrides(settings.Values, s.mirror.Options.TopicConfigs) {
+	for name, value := range withOverrides(withLocalRetention(settings.Values, t), s.mirror.Options.TopicConfigs) {
 		current, overridden := t.Configs[name]
 		if !overridden {
 			current = s.node.TopicSetting(t, name).Text()
