@@ -137,8 +137,8 @@ var partitionMutants = []Mutant{
 			New:  `if c.emptyTail != nil && !mutant.Enabled("compaction-drops-log-end") {`,
 		}, {
 			File: "actors/replica/logreader/log.go",
-			Old:  `if len(r.out) == 0 && !r.full {`,
-			New:  `if len(r.out) == 0 && !r.full && !mutant.Enabled("compaction-drops-log-end") {`,
+			Old:  `if len(r.out) == 0 && !r.full && r.skippedTo == 0 {`,
+			New:  `if len(r.out) == 0 && !r.full && r.skippedTo == 0 && !mutant.Enabled("compaction-drops-log-end") {`,
 		}},
 	},
 	{
