@@ -13,6 +13,9 @@ type Config struct {
 	Dir         string
 	disableSync bool              // ignore fsync, to test the harness itself
 	Settings    map[string]string // Kafka's broker settings of all nodes
+	// Standby adds continuous backup and a mirror on a second cluster of ordinary processes. It
+	// supports neither persistent faults nor Run.Operate.
+	Standby bool
 	// local runs the nodes as ordinary processes, which does not require root. It supports only the
 	// kill and pause faults.
 	local bool
@@ -20,6 +23,8 @@ type Config struct {
 
 // replicas is the replication factor.
 const replicas = 3
+
+const standbyNodes = 3
 
 // Partition counts of the load and probe topics. Fewer partitions are probed to limit the cost of
 // the linearizability check.

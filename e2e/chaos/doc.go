@@ -8,6 +8,10 @@
 // checks durability, ordering, linearizability and transactions, and all replicas must be
 // identical.
 //
+// With Config.Standby, the cluster also backs up continuously and is mirrored by a second cluster.
+// Each episode then ends with a promotion and with restores of points from during and after the
+// faults, which are checked against the same history.
+//
 // A seed reproduces the fault schedule, but not the execution within the processes. Use e2e/sim for
 // deterministic runs.
 package chaos

@@ -11,6 +11,8 @@ func (r *Run) applyFault(f *Fault, w faultPhase) {
 	switch f.Kind {
 	case "kill":
 		r.applyKill(f, w)
+	case killStandby:
+		r.applyStandbyKill(f, w)
 	case "pause":
 		r.applyPause(f, w)
 	case "slow-disk", "stuck-disk":

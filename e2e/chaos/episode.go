@@ -26,6 +26,7 @@ type workload struct {
 	source            *load.Producers // writes the copiers' input
 	copiers           *load.Copiers
 	group             *load.Group
+	groupID           string
 	stop              []func() // watchers and probers
 	topics            []string // idempotent, non-idempotent, probe and copy source topics
 	copies            string   // copy destination topic
@@ -49,6 +50,9 @@ func (r *Run) Episode(ctx context.Context, rounds []Round) bool {
 	r.rec = history.NewRecorder()
 	l := r.startWorkload(fmt.Sprint(r.episodes))
 	r.waitForProgress(l) // establish load before the first fault
+	if r.standby != nil {
+		r.startCopies()
+	}
 	for i, round := range rounds {
 		if ctx.Err() != nil {
 			break
@@ -66,8 +70,9 @@ func (r *Run) Episode(ctx context.Context, rounds []Round) bool {
 func (r *Run) startWorkload(name string) *workload {
 	r.t.Helper()
 	l := &workload{
-		topics: []string{"idempotent." + name, "plain." + name, "probed." + name, "copied." + name},
-		copies: "copies." + name,
+		topics:  []string{"idempotent." + name, "plain." + name, "probed." + name, "copied." + name},
+		copies:  "copies." + name,
+		groupID: "group." + name,
 	}
 	for i, topic := range append(l.topics, l.copies) {
 		r.Cluster.CreateTopic(topic, []int32{loadPartitions, loadPartitions, probePartitions, 1, loadPartitions}[i],
@@ -94,7 +99,7 @@ func (r *Run) startWorkload(name string) *workload {
 		Copiers:    copierCount,
 		Options:    copierOptions,
 	})
-	l.group = load.StartGroup(r.t, c, rec, load.GroupConfig{Group: "group." + name, Topic: l.topics[0], Members: 2})
+	l.group = load.StartGroup(r.t, c, rec, load.GroupConfig{Group: l.groupID, Topic: l.topics[0], Members: 2})
 	l.stop = append(l.stop, load.Watch(r.t, c, rec, l.topics[0]), load.Watch(r.t, c, rec, l.topics[1]),
 		load.Probe(r.t, c, rec, l.topics[2], probePartitions))
 	return l
@@ -142,6 +147,9 @@ func (r *Run) stopAndVerify(l *workload) {
 	r.Cluster.Verify()
 	if r.t.Failed() {
 		r.t.FailNow()
+	}
+	if r.standby != nil {
+		r.verifyCopies(l, final)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()

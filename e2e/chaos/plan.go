@@ -102,6 +102,22 @@ func (p Plan) PowerLosses(number, n int) (rounds []Round) {
 	return rounds
 }
 
+// killStandby is the fault that kills nodes of the standby. A round has at most one.
+const killStandby = "kill-standby"
+
+// WithStandbyKills adds a kill of standby nodes to every second round, starting with the first. It
+// does not change the other faults.
+func (p Plan) WithStandbyKills(number int, rounds []Round) []Round {
+	r := p.random(^number)
+	p.Nodes, rounds = standbyNodes, slices.Clone(rounds)
+	for i := 0; i < len(rounds); i += 2 {
+		f := p.randomFault(r, "kill", randomDuration(r, 0, 2*time.Second))
+		f.Kind = killStandby
+		rounds[i] = append(slices.Clone(rounds[i]), f)
+	}
+	return rounds
+}
+
 func (p Plan) random(number int) *rand.Rand { return rand.New(rand.NewPCG(p.Seed, uint64(number))) }
 
 func (p Plan) randomFault(r *rand.Rand, name string, at time.Duration) Fault {

@@ -33,3 +33,11 @@ func TestProcessFaults(t *testing.T) {
 	}
 	Start(t, Config{local: true}).Episode(t.Context(), rounds)
 }
+
+// Nodes of both clusters are killed during backups and mirroring. "task chaos" covers all faults.
+func TestBackupAndMirrorSurviveKills(t *testing.T) {
+	longtest.Require(t)
+	plan := Plan{Seed: seed(t), Nodes: 3, Kinds: []string{"kill"}}
+	Start(t, Config{local: true, Standby: true}).
+		Episode(t.Context(), plan.WithStandbyKills(0, plan.SingleFaultRounds(0)))
+}

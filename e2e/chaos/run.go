@@ -31,6 +31,9 @@ type Run struct {
 	quorumLosses  []history.QuorumLoss                 // open intervals
 	power         powerLossStats
 
+	standby    *cluster.Cluster // nil without Config.Standby
+	faultTimes []time.Time      // when the faults of the episode began on the cluster under test
+
 	maintenanceNode int // 0 if no node is in maintenance
 }
 
@@ -51,6 +54,9 @@ func Start(t testing.TB, cfg Config) *Run {
 		diskFullCount: map[int]int{},
 	}
 	var options []cluster.Option
+	if cfg.Standby {
+		options = r.startStandby(cfg.Dir)
+	}
 	for name, value := range cfg.Settings {
 		options = append(options, cluster.Set(name, value))
 	}
@@ -125,6 +131,9 @@ func (r *Run) runRound(round Round) {
 		}
 		r.endQuorumLosses()
 		r.applyFault(&round[e.fault], e.phase)
+		if e.phase == phaseBegin && round[e.fault].Kind != killStandby {
+			r.faultTimes = append(r.faultTimes, time.Now())
+		}
 		r.beginQuorumLosses()
 	}
 	r.endQuorumLosses()

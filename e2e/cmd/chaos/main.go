@@ -28,6 +28,10 @@ The run verifies that:
   - replicas are identical and no process panics
   - the cluster recovers after every round
 
+The cluster also backs up continuously, and is mirrored by a standby whose nodes are killed. Each
+episode ends with a promotion, and with restores of points from during and after the faults. Their
+records, transactions and offsets must match the client history.
+
 With --liveness, hold one fault at a time. Writes must resume within the given time, and /readyz,
 the ISR and the cluster status must reflect the fault.
 
@@ -72,6 +76,7 @@ func command() *cobra.Command {
 			if err := o.validate(); err != nil {
 				return err
 			}
+			o.Standby = o.Standby && o.Operations == 0 && o.Liveness == 0
 			return run(&o)
 		},
 	}
@@ -83,6 +88,7 @@ func command() *cobra.Command {
 	f.IntVar(&o.PowerLosses, "power-losses", 0, "run this many cluster-wide power failures instead of other faults")
 	f.IntVar(&o.Operations, "operations", 0, "run this many cluster operations instead of fault rounds")
 	f.DurationVar(&o.Liveness, "liveness", 0, "hold each fault, and require writes to resume within this time")
+	f.BoolVar(&o.Standby, "standby", true, "test backup and mirroring, except with --liveness and --operations")
 	f.BoolVar(&o.Plan, "plan", false, "print the schedule of the first episodes and exit")
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	f.StringVar(&o.FS, "fs", "ext4", "file system of the nodes' disks: ext4 or xfs")
@@ -146,6 +152,14 @@ const (
 // episode returns the rounds of a zero-based episode. remaining is the number of power failures
 // still to inject.
 func (o *options) episode(number, remaining int) []chaos.Round {
+	rounds := o.clusterFaults(number, remaining)
+	if o.Standby {
+		return o.plan().WithStandbyKills(number, rounds)
+	}
+	return rounds
+}
+
+func (o *options) clusterFaults(number, remaining int) []chaos.Round {
 	switch {
 	case o.PowerLosses > 0:
 		return o.plan().PowerLosses(number, min(remaining, powerLossesPerEpisode))

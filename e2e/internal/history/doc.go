@@ -15,7 +15,8 @@
 //   - AbortedRead: a read_committed consumer received an aborted record (G1a).
 //
 // Anomalies detects G0, G1a, G1b and G1c in the transaction dependency graph. Linearizable checks a
-// stronger property for partitions written one record at a time.
+// stronger property for partitions written one record at a time. CheckCopy applies the history to
+// a restored backup or a promoted mirror.
 //
 // A Recorder is safe for concurrent use. The checks run once, after the test has read the final
 // log.

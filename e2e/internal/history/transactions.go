@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Transaction is a consume-transform-produce transaction, which atomically writes records and
@@ -18,6 +19,8 @@ type Transaction struct {
 	// From and To are the group offsets before the transaction and after its commit.
 	From, To int64
 	Outcome  TxnOutcome
+	// CommitInvoked and CommitReturned delimit the commit request. Only CheckCopy requires them.
+	CommitInvoked, CommitReturned time.Time
 }
 
 // TxnOutcome is the result of a transaction as observed by the producer.

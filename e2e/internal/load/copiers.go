@@ -64,7 +64,7 @@ func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 		reader.Close()
 	})
 	for i := range cfg.Copiers {
-		worker := &copier{Copiers: p, name: p.name(i)}
+		worker := &copier{Copiers: p, name: p.Name(i)}
 		if cfg.Options != nil {
 			worker.options = cfg.Options(i)
 		}
@@ -75,7 +75,8 @@ func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 	return p
 }
 
-func (c *Copiers) name(i int) string { return fmt.Sprintf("%s.%d", c.cfg.To, i) }
+// Name returns the transactional ID and group of a copier.
+func (c *Copiers) Name(i int) string { return fmt.Sprintf("%s.%d", c.cfg.To, i) }
 
 // endTxnTimeout limits a commit or abort, including during faults.
 const endTxnTimeout = 2 * time.Minute
@@ -187,7 +188,11 @@ func (c *Copiers) recordOutcome(number int, outcome history.TxnOutcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := &c.mu.all[number]
-	if t.Outcome = outcome; outcome == history.TxnCommitted {
+	switch t.Outcome = outcome; outcome {
+	case history.TxnUnknown:
+		t.CommitInvoked = time.Now()
+	case history.TxnCommitted:
+		t.CommitReturned = time.Now()
 		c.mu.committed[t.Producer]++
 	}
 }
@@ -202,7 +207,7 @@ func (c *copier) recordError(err error) {
 func (c *Copiers) Wait(n int, timeout time.Duration) {
 	c.t.Helper()
 	for i := range c.cfg.Copiers {
-		name := c.name(i)
+		name := c.Name(i)
 		count := func() (int, error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()

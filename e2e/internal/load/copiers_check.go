@@ -68,7 +68,7 @@ func (c *Copiers) checkNoOpenTransactions(ctx context.Context) error {
 // fetchGroupOffsets stores each copier's committed offset in offsets.
 func (c *Copiers) fetchGroupOffsets(ctx context.Context, offsets map[string]int64) error {
 	for i := range c.cfg.Copiers {
-		name := c.name(i)
+		name := c.Name(i)
 		all, err := c.c.Admin().FetchOffsets(ctx, name)
 		if err != nil {
 			return err
