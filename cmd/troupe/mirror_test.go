@@ -63,7 +63,17 @@ func TestMirrorCommands(t *testing.T) {
 	checkLine(t, "mirror delete m --profile new --yes", "read-only topics")
 	await("mirror pause m --profile new", "paused")
 	await("mirror update m --profile new --source-profile old --bytes-per-second 100000", "updated")
+	await("mirror update m --profile new --exclude-groups test.* --start-time 2001-09-09T01:46:40Z "+
+		"--replication-factor 1 --topic-config retention.ms=-1", "updated")
+	for _, want := range []string{
+		`"exclude_groups": "test.*"`, `"start_time_ms": 1000000000000`, `"replication_factor": 1`,
+		`"retention.ms": "-1"`, `"bytes_per_second": 100000`,
+	} {
+		await("mirror status m --profile new -o json", want)
+	}
 	await("mirror resume m --profile new", "resumed")
+	await("mirror recopy m --profile new --topic orders --partition 0 --yes", "orders-0")
+	await("mirror status m --profile new -o json", `"end": 1`)
 	await("mirror promote m --profile new --quiet-period 0 --dry-run", "ready")
 	await("mirror failover m --profile new --dry-run", "possible loss")
 	await("mirror list --profile new", "running")

@@ -1,11 +1,14 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // blocking returns the kind and subject of each blocking difference.
@@ -176,6 +180,54 @@ func TestCheckListsUncopiedSettings(t *testing.T) {
 		if i.Blocked() || !strings.Contains(fmt.Sprint(i.Differences), want) {
 			t.Errorf("got %v, want a note about %s", i.Differences, want)
 		}
+	}
+}
+
+// The group has no members, and commits before each read of its offsets.
+func TestPromoteBlockedByCommitsWithoutMembers(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
+	a.check(a.admin.CommitAllOffsets(a.ctx, "g", offsetAt("t", 0)))
+	var offset atomic.Int64
+	a.ControlKey(kmsg.OffsetFetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		// A failed commit lets the promotion succeed, which fails the test.
+		a.SleepControl(func() { _ = a.admin.CommitAllOffsets(a.ctx, "g", offsetAt("t", offset.Add(1))) })
+		return nil, nil, false
+	})
+	b.mirrorFrom(a, metadata.MirrorOptions{})
+	b.awaitCopy(a)
+	b.awaitBlockers(mirror.PromoteOptions{QuietMS: 10}, `active-groups group "g"`)
+}
+
+// The first fetch is delayed until both partitions have begun their comparison.
+func TestVerifyComparesPartitionsConcurrently(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, troupetest.Topic("t", 1), troupetest.Topic("u", 1)), startSite(t)
+	a.produce(a.Client(), "t", "x")
+	a.produce(a.Client(), "u", "y")
+	b.mirrorFrom(a, metadata.MirrorOptions{})
+	status := b.awaitCopy(a)
+	var fetches fetchCounter
+	b.ControlKey(kmsg.Fetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		b.DropControl()
+		b.SleepControl(func() {
+			err := polltest.Poll(time.Minute, func(context.Context) error { return expect(fetches.Load(), 2) })
+			if err != nil {
+				t.Errorf("fetches from the source: %v", err)
+			}
+		})
+		return nil, nil, false
+	})
+	from := source.Client{Client: a.Client(kgo.WithHooks(&fetches))}
+	r, err := migration.Verification{}.Run(b.ctx, status, from, b.client)
+	b.check(errors.Join(err, expect(r.Records, 2), expect(fetches.Load(), 2)))
+}
+
+type fetchCounter struct{ atomic.Int32 }
+
+func (c *fetchCounter) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Fetch.Int16() {
+		c.Add(1)
 	}
 }
 
