@@ -19,11 +19,6 @@ var errOffsetsRestoring = protocol.Errorf(kerr.CoordinatorLoadInProgress,
 // offsetFetchSyncTimeoutMS limits the wait for current metadata in an OffsetFetch request.
 const offsetFetchSyncTimeoutMS = 5000
 
-func (c *Call) isRestoring(topic string) bool {
-	t := c.Cluster.Image().Topics[topic]
-	return t != nil && t.Restoring
-}
-
 // checkOffsetCommitTopic returns an error if the client may not commit offsets for the topic, or if
 // they would conflict with its restored offsets.
 func (c *Call) checkOffsetCommitTopic(topic string) *protocol.Error {
@@ -43,19 +38,13 @@ func (c *Call) awaitsRestore(fetched []offsets.FetchedOffset) bool {
 	if len(fetched) > 0 {
 		return slices.ContainsFunc(fetched, func(f offsets.FetchedOffset) bool { return c.isRestoring(f.Topic) })
 	}
-	for name, t := range c.Cluster.Image().Topics {
-		if t.Restoring && c.isAllowed(authz.Describe, authz.Topic, name) {
-			return true
-		}
-	}
-	return false
+	return c.isAnyTopicRestoring()
 }
 
 // consumesUnknownTopic reports whether the client may consume a requested topic that this node does
 // not know. Another node may already have reported it as the destination of a restore.
 func (c *Call) consumesUnknownTopic(g kmsg.OffsetFetchRequestGroup) bool {
 	return slices.ContainsFunc(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
-		return t.Topic != "" && c.Cluster.Image().Topics[t.Topic] == nil &&
-			c.isAllowed(authz.Read, authz.Topic, t.Topic) && c.isAllowed(authz.Read, authz.Group, g.Group)
+		return t.Topic != "" && c.isUnknownTopic(t.Topic, authz.Read) && c.isAllowed(authz.Read, authz.Group, g.Group)
 	})
 }

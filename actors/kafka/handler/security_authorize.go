@@ -106,6 +106,28 @@ func (c *Call) uncheckedTopic(name string, id metadata.TopicID, byID bool) (*met
 // topicIDExists reports whether a topic has the given ID. This requires no permission.
 func (c *Call) topicIDExists(id metadata.TopicID) bool { return c.Cluster.Image().ByID[id] != nil }
 
+// isUnknownTopic reports whether a name on which the client may perform o has no topic.
+func (c *Call) isUnknownTopic(name string, o authz.Operation) bool {
+	return c.Cluster.Image().Topics[name] == nil && c.isAllowed(o, authz.Topic, name)
+}
+
+// isRestoring reports whether a topic that the client may describe or read is being restored.
+func (c *Call) isRestoring(name string) bool {
+	t := c.Cluster.Image().Topics[name]
+	return t != nil && t.Restoring &&
+		(c.isAllowed(authz.Describe, authz.Topic, name) || c.isAllowed(authz.Read, authz.Topic, name))
+}
+
+// isAnyTopicRestoring reports whether any topic that the client may describe is being restored.
+func (c *Call) isAnyTopicRestoring() bool {
+	for name, t := range c.Cluster.Image().Topics {
+		if t.Restoring && c.isAllowed(authz.Describe, authz.Topic, name) {
+			return true
+		}
+	}
+	return false
+}
+
 // AuthorizedTopicNames returns the sorted names of the topics on which the client may perform o.
 func (c *Call) AuthorizedTopicNames(i *metadata.Image, o authz.Operation) []string {
 	return slices.DeleteFunc(topicNames(i), func(name string) bool { return !c.isAllowed(o, authz.Topic, name) })
