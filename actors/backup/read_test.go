@@ -27,8 +27,12 @@ type slowReads struct {
 
 func (s *slowReads) Get(ctx context.Context, key string, offset, length int64) ([]byte, error) {
 	s.reads.Add(1)
-	<-time.After(time.Second)
-	return s.Bucket.Get(ctx, key, offset, length)
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(time.Second):
+		return s.Bucket.Get(ctx, key, offset, length)
+	}
 }
 
 func TestBucketReadsOverlap(t *testing.T) {
