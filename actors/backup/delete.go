@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // DeleteRequest selects restore points of the cluster with exactly one of Points, Before and All.
@@ -111,8 +114,13 @@ func (w *Writer) lastCopies(ctx context.Context, deleted, retained []PointInfo) 
 }
 
 func (w *Writer) remove(ctx context.Context, image *metadata.Image, deleted, retained []PointInfo) error {
-	// The sweeps delete the uploads of failed attempts, and sequence numbers can be used again.
+	// The sweeps delete the uploads of failed attempts.
 	w.uploaded, w.swept, w.clean = nil, sweepResult{}, nil
+	if len(deleted) > 0 {
+		if err := w.putTombstone(ctx, deleted[len(deleted)-1]); err != nil {
+			return err
+		}
+	}
 	if err := w.deletePoints(ctx, image, deleted); err != nil {
 		return err
 	}
@@ -139,4 +147,28 @@ func (w *Writer) remove(ctx context.Context, image *metadata.Image, deleted, ret
 	}
 	defer func() { w.swept, w.clean = sweepResult{}, nil }()
 	return w.sweepGaps(ctx, image, retained, append(gapsOf(retained), tail))
+}
+
+// putTombstone prevents the reuse of the sequence numbers up to p's. Otherwise, p would remain the
+// latest point in a replica of the bucket that receives no deletions.
+func (w *Writer) putTombstone(ctx context.Context, p PointInfo) error {
+	previous, err := w.lastDeletedSequence(ctx, p.ClusterID)
+	if err != nil || previous >= p.Sequence {
+		return err
+	}
+	if err := w.Bucket.Put(ctx, tombstoneKey(p.ClusterID, p.Sequence), nil); err != nil || previous == 0 {
+		return err
+	}
+	return w.Bucket.Delete(ctx, tombstoneKey(p.ClusterID, previous))
+}
+
+// lastDeletedSequence returns the highest sequence number that has a tombstone, or 0.
+func (w *Writer) lastDeletedSequence(ctx context.Context, clusterID string) (last uint64, _ error) {
+	err := w.Bucket.List(ctx, tombstonesDir(clusterID), func(o objstore.Object) bool {
+		if sequence, err := strconv.ParseUint(path.Base(o.Key), 10, 64); err == nil {
+			last = max(last, sequence)
+		}
+		return true
+	})
+	return last, err
 }

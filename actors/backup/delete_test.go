@@ -45,8 +45,9 @@ func TestDeleteRequiresAcceptanceForLastCopy(t *testing.T) {
 	c.wantHeld(goneSegment, false)
 	c.wantHeld(keptSegment, true)
 	_, err = c.delete(DeleteRequest{Before: time.UnixMilli(second.Time), AcceptDataLoss: true})
-	if left := append(c.keys("source/backup/"), c.keys("holds/")...); err != nil || len(left) > 0 {
-		t.Errorf("got objects %v (%v), want none", left, err)
+	left := append(c.keys("source/backup/"), c.keys("holds/")...)
+	if err != nil || !slices.Equal(left, []string{"source/backup/deleted/0000000002"}) {
+		t.Errorf("got objects %v (%v), want only the tombstone", left, err)
 	}
 	p := c.create()
 	c.wantHeld(keptSegment, true)
@@ -113,5 +114,18 @@ func TestRemainingPointsSurviveRandomDeletions(t *testing.T) {
 		if got := c.keys(dataDir("source")); err != nil || len(got) != len(live) {
 			t.Errorf("seed %d: got %d objects (%v), want %d", seed, len(got), err, len(live))
 		}
+	}
+}
+
+func TestDeletedSequenceNumbersAreNotReused(t *testing.T) {
+	c, _ := newSource(t, 2)
+	first, second := c.create(), c.create()
+	for _, p := range []PointInfo{second, first} {
+		_, err := c.delete(DeleteRequest{Points: []string{p.ID}, AcceptDataLoss: true})
+		noError(t, err)
+	}
+	c.restartWriter()
+	if next := c.create(); next.Sequence != second.Sequence+1 {
+		t.Errorf("point %s follows the deleted point %s", next.ID, second.ID)
 	}
 }

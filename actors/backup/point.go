@@ -30,8 +30,8 @@ const (
 type PointInfo struct {
 	ClusterID string `json:"cluster_id"` // see metadata.Image.BucketOwnerID
 	ID        string `json:"id"`
-	// Sequence is one more than that of the preceding point. A deposed leader can create a
-	// duplicate.
+	// Sequence is one more than that of the preceding point, even if it was deleted. A deposed leader
+	// can create a duplicate.
 	Sequence uint64 `json:"sequence"`
 	// Time is the end of the cut in Unix milliseconds. The point reflects no later change.
 	Time int64 `json:"time_ms"`
@@ -253,6 +253,12 @@ func (p PointInfo) key() string {
 }
 
 func pointsDir(clusterID string) string { return clusterID + "/backup/points/" }
+
+func tombstonesDir(clusterID string) string { return clusterID + "/backup/deleted/" }
+
+func tombstoneKey(clusterID string, sequence uint64) string {
+	return fmt.Sprintf("%s%010d", tombstonesDir(clusterID), sequence)
+}
 
 func dataDir(clusterID string) string { return clusterID + "/backup/data/" }
 

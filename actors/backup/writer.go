@@ -58,6 +58,7 @@ type Writer struct {
 	omitted  map[metadata.TopicID]bool // topics that the parent lacks
 	repairs  map[string]bool           // keys of the repair requests that uploaded reflects
 	parent   string
+	deleted  uint64 // see lastDeletedSequence
 	full     bool
 	warnings []string // for the next point
 	holds    dailyHold
@@ -100,7 +101,7 @@ func (w *Writer) Create(ctx context.Context, o CreateOptions, progress *Tracker)
 		return Created{}, err
 	}
 	// This ID identifies the attempt. The point receives its own ID and time after the cut.
-	info := newPointInfo(image.BucketOwnerID(), parent.Sequence+1, w.Runtime.Now())
+	info := newPointInfo(image.BucketOwnerID(), max(parent.Sequence, w.deleted)+1, w.Runtime.Now())
 	p := &Point{Version: formatVersion, PointInfo: info}
 	c := &cut{
 		runtime: w.Runtime, source: w.Source, token: p.ID, CreateOptions: o,
@@ -215,6 +216,9 @@ func (r Repository) Latest(ctx context.Context, clusterID string) (PointInfo, er
 func (w *Writer) loadParent(ctx context.Context, image *metadata.Image) (PointInfo, error) {
 	latest, err := w.Latest(ctx, image.BucketOwnerID())
 	if err != nil || w.uploaded != nil && latest.ID == w.parent {
+		return latest, err
+	}
+	if w.deleted, err = w.lastDeletedSequence(ctx, image.BucketOwnerID()); err != nil {
 		return latest, err
 	}
 	parent := new(Point)
