@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
@@ -32,7 +31,7 @@ type RestoreRequest struct {
 	MissingTopics     MissingPolicy
 	SkipAccessControl bool // omit the ACLs and users
 	// Confirmed allows adding ACLs and users to a cluster that is in use, from which an
-	// administrator may have deleted them.
+	// administrator may have deleted them. It also allows restoring records without their ACLs.
 	Confirmed bool
 	DryRun    bool
 }
@@ -246,13 +245,14 @@ func (r *Restorer) plan(
 	plan.report.Warnings = append(plan.report.Warnings,
 		diskSpaceWarnings(plan.topics, image, r.Target.FreeBytes(ctx))...)
 	if req.Topic != "" {
-		return plan, nil
+		return plan, plan.checkExposure()
 	}
 	if len(plan.topics) == 0 {
 		plan.warnf("the point contains no topic that this cluster lacks; " +
 			"to restore deleted topics, select a point from before the deletion with --before or --point")
 	}
-	return plan, plan.planClusterState()
+	// One confirmation covers both checks, so the error must report both.
+	return plan, errors.Join(plan.planClusterState(), plan.checkExposure())
 }
 
 func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
@@ -299,13 +299,12 @@ func (p *restorePlan) planClusterState() error {
 	}
 	p.state = s
 	p.report.ACLs, p.report.Quotas, p.report.Credentials = len(s.ACLs), len(s.Quotas), len(s.Credentials)
-	if addsAccess && p.inUse && !p.Confirmed {
+	if addsAccess && p.inUse {
 		err := fmt.Errorf("the restore would add %s, which may have been deleted deliberately: "+
 			"confirm this with --yes, or omit them with --skip-access-control", s.describeAccess())
-		if !p.DryRun {
+		if err := p.requireConfirmation(err); err != nil {
 			return err
 		}
-		p.warnf("%v", err)
 	}
 	return s.check()
 }
@@ -441,14 +440,4 @@ func diskSpaceWarnings(topics []*topicRestore, image *metadata.Image, free int64
 	}
 	return []string{fmt.Sprintf("the restored replicas need up to %d MiB, and the nodes have %d MiB free; "+
 		"the restore stops if a node approaches its disk reserve", needed>>20, free>>20)}
-}
-
-func appliesToTopic(a metadata.ACL, topic string) bool {
-	switch {
-	case a.Kind != int8(kmsg.ACLResourceTypeTopic):
-		return false
-	case a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed):
-		return strings.HasPrefix(topic, a.Name)
-	}
-	return a.Name == topic || a.Name == "*"
 }

@@ -150,7 +150,8 @@ func backupRestoreCommand(a *adminClient) *cobra.Command {
 	params.Bool("skip-access-control", false, "with --all: do not restore ACLs and users")
 	params.String("missing-topics", "",
 		`if the point lacks a topic or the offsets: "earlier" uses the latest earlier copy, and "skip" omits it`)
-	params.BoolP("yes", "y", false, "with --all: allow adding ACLs and users to a cluster that is in use")
+	params.BoolP("yes", "y", false,
+		"allow restoring records without their ACLs, and adding ACLs and users to a cluster in use")
 	c := backupOperation(a, "/admin/backups/restore", "restored", params, &cobra.Command{
 		Use: "restore (--topic NAME | --all)", Short: "Restore a topic or a whole cluster",
 		Long: `Restore topics with their original offsets. Existing topics, users and quotas are never overwritten.

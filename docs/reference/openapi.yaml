@@ -665,7 +665,7 @@ paths:
           example: false
         - name: "yes"
           in: query
-          description: Allow adding ACLs and users to a cluster that is in use.
+          description: Allow restoring records without their ACLs, and adding ACLs and users to a cluster in use.
           schema: {type: boolean}
           example: false
         - name: skip-existing

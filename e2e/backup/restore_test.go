@@ -97,7 +97,8 @@ func TestRestoreClusterOntoMoreNodes(t *testing.T) {
 	c.check(open.EndTransaction(c.ctx, kgo.TryCommit))
 	c.Close()
 
-	c = start(t, bucket, 3)
+	c = start(t, bucket, 3, troupetest.Setting("super.users", "User:ANONYMOUS"),
+		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"))
 	c.check(c.restore(backup.Selector{ClusterID: p.ClusterID}, ""))
 	c.wantRecords("table", table)
 	c.wantRecords("txn", committed)

@@ -157,6 +157,7 @@ func (s *scenario) restoreTopic(t *topic, selector backup.Selector) {
 	}
 	into, name := pick(s, []*cluster{s.primary, s.standby}), fmt.Sprint("restored", s.nextID())
 	request := backup.RestoreRequest{Selector: backup.Selector{Point: point.ID, Topic: t.name}, NewName: name}
+	request.Confirmed = true // The original's ACLs do not apply to the new name.
 	stopConsumer := s.consumeDuringRestore(into, name, t)
 	report, ok := s.restoreVerified(into, request)
 	if stopConsumer(ok); !ok {
