@@ -223,6 +223,7 @@ func (r *Restorer) plan(
 		RestoreRequest: req, point: p, image: image, local: r.Local, report: Report{Point: p.PointInfo},
 		inUse: slices.Contains(lineage(image), p.ClusterID),
 	}
+	plan.report.Warnings = r.selectionWarnings(ctx, req.Selector, p)
 	for _, t := range image.Topics {
 		plan.inUse = plan.inUse || !t.Internal && !t.Restoring
 	}

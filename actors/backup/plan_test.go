@@ -34,8 +34,8 @@ func TestRestoreFromPartialPointRequiresChoice(t *testing.T) {
 		t.Errorf("verify: got report %+v (%v), want the missing topic", report, err)
 	}
 	report, err = c.restore(RestoreRequest{Selector: Selector{Topic: "t"}, NewName: "new", DryRun: true})
-	if err != nil || report.Point != complete {
-		t.Errorf("topic restore: got point %+v (%v), want %+v", report.Point, err, complete)
+	if err != nil || report.Point != complete || !hasWarning(report, "lacks any later records") {
+		t.Errorf("topic restore: got %+v (%v), want a warning and %+v", report, err, complete)
 	}
 	target := newFakeCluster(t, "copy", c.Bucket)
 	_, err = target.restore(req)
@@ -65,6 +65,26 @@ func TestEarlierCopyIsNeverDeletedTopicOfSameName(t *testing.T) {
 	req := RestoreRequest{Selector: Selector{Point: c.createWithout("t").ID}, MissingTopics: MissingEarlier}
 	if report, err := newFakeCluster(t, "copy", c.Bucket).restore(req); len(report.Omitted) != 1 {
 		t.Errorf("got report %+v (%v), want an omitted topic", report, err)
+	}
+	_, err := c.restore(RestoreRequest{Selector: Selector{Topic: "t"}, NewName: "new"})
+	wantError(t, err, "deleted topic of the same name")
+}
+
+func TestRestoreOfRecreatedTopicNamesOriginal(t *testing.T) {
+	c, _ := newSource(t, 3)
+	c.create()
+	original := c.create()
+	c.deleteTopic("t")
+	c.addLog("t", 1)
+	c.addLog("u", 1)
+	for range 4 {
+		c.create()
+		for topic, want := range map[string]bool{"t": true, "u": false} {
+			report, err := c.restore(RestoreRequest{Selector: Selector{Topic: topic}, NewName: "new", DryRun: true})
+			if noError(t, err); hasWarning(report, "--point "+original.ID) != want {
+				t.Errorf("%s: got warnings %q", topic, report.Warnings)
+			}
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -112,12 +113,59 @@ func (r Repository) Find(ctx context.Context, s Selector) (_ *Point, err error) 
 	switch {
 	case IsDataLoss(err):
 		return nil, fmt.Errorf("%w; run `troupe backup list` and select another point with --point", err)
+	case err == nil && p != nil && lacking != nil && lacking.ID != p.Topic(s.Topic).ID:
+		return nil, fmt.Errorf("topic %q has no backup: %s; to use a deleted topic of the same name, add --point %s",
+			s.Topic, lacking.Reason, p.ID)
 	case err != nil || p != nil:
 		return p, err
 	case lacking != nil:
 		return nil, fmt.Errorf("%w with %s: the backup of the topic failed: %s", errNoPoint, s, lacking.Reason)
 	}
-	return nil, fmt.Errorf("%w with %s: run `troupe backup list`", errNoPoint, s)
+	list := "troupe backup list"
+	if s.FromSource {
+		list += " --from-source"
+	}
+	return nil, fmt.Errorf("%w with %s: run `%s`, and select one with --cluster or --point", errNoPoint, s, list)
+}
+
+// selectionWarnings explains why the point that Find selected for a topic may lack the expected
+// records. It ignores unreadable points, which must not prevent a restore from p.
+func (r Repository) selectionWarnings(ctx context.Context, s Selector, p *Point) (all []string) {
+	if s.Topic == "" || s.Point != "" {
+		return nil
+	}
+	points, err := r.List(ctx, p.ClusterID)
+	at := slices.IndexFunc(points, func(info PointInfo) bool { return info.ID == p.ID })
+	if err != nil || at < 0 {
+		return nil
+	}
+	load := func(i int) *Point {
+		other, _ := r.Load(ctx, points[i])
+		return cmp.Or(other, new(Point))
+	}
+	if next := at + 1; next < len(points) && points[next].Partial && s.allowsTime(points[next].Time) {
+		if o := load(next).Omission(s.Topic); o != nil {
+			all = append(all, fmt.Sprintf("point %s is the last copy of topic %q and lacks any later records, "+
+				"because the next backup omitted the topic: %s", p.ID, s.Topic, o.Reason))
+		}
+	}
+	// A client recreates a deleted topic immediately, so the original precedes the topic's first point.
+	id := p.Topic(s.Topic).ID
+	hasTopic := func(i int) bool {
+		other := load(i)
+		t, o := other.Topic(s.Topic), other.Omission(s.Topic)
+		return t != nil && t.ID == id || o != nil && o.ID == id
+	}
+	if at == 0 || hasTopic(0) {
+		return all
+	}
+	if first := sort.Search(at, hasTopic); first > 0 {
+		if t := load(first - 1).Topic(s.Topic); t != nil && t.ID != id {
+			all = append(all, fmt.Sprintf("topic %q was deleted and recreated before the selected point; "+
+				"for the deleted topic (%d bytes), use --point %s", s.Topic, t.Bytes(), points[first-1].ID))
+		}
+	}
+	return all
 }
 
 var errNoPoint = errors.New("found no restore point")

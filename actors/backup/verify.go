@@ -36,6 +36,7 @@ func (r Repository) Verify(ctx context.Context, req VerifyRequest, t *Tracker) (
 	}
 	report := Report{Point: p.PointInfo}
 	v := &verifier{Repository: r, VerifyRequest: req, point: p, progress: t, budget: r.newDownloadBudget()}
+	v.warnings = r.selectionWarnings(ctx, req.Selector, p)
 	if req.ResumeFrom != "" {
 		if p.Topic(req.ResumeFrom) == nil || !v.selects(req.ResumeFrom) {
 			return report, fmt.Errorf("cannot resume from %q: it is not a selected topic of point %s",
