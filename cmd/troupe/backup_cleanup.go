@@ -70,7 +70,11 @@ func requestCleanup(c *cobra.Command, a *adminClient, p *cli.Printer, q url.Valu
 		return runtimeError{err}
 	case last.Report.Cleanup == nil:
 		return runtimeError{errors.New(cli.Sanitize(last.Error))}
-	case p.JSON:
+	}
+	for _, warning := range last.Report.Warnings {
+		p.Notef("warning: %s", cli.Sanitize(warning))
+	}
+	if p.JSON {
 		return p.PrintJSON(last.Report.Cleanup)
 	}
 	printCleanup(p, last.Report.Cleanup, plan)

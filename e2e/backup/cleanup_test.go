@@ -42,6 +42,9 @@ func TestCleanupOfFormerClusterFollowsRestoredTopic(t *testing.T) {
 	if r := report.Cleanup; r.Points != 1 || !slices.Equal(r.Holders, []string{`topic "events" of this cluster`}) {
 		t.Errorf("report = %+v", r)
 	}
+	if len(report.Warnings) != 1 {
+		t.Errorf("got warnings %q, want one about the missing backup", report.Warnings)
+	}
 	segments, _ := filepath.Glob(filepath.Join(dir, id, "*/*/*/*.seg"))
 	if points, err := c.service().List(c.ctx); err != nil || len(points) > 0 || len(segments) != 1 {
 		t.Fatalf("remaining segments %v and points %v (%v)", segments, points, err)

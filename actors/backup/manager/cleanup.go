@@ -41,11 +41,14 @@ func (m *Manager) Cleanup(ctx context.Context, req tiering.CleanupRequest, t *ba
 		CleanupRequest: req, Owner: m.options.Owner, References: m.referencesOf,
 		Progress: func(description string) { t.Set(backup.Progress{Phase: description}) },
 	})
-	if err == nil && !req.DryRun {
+	if err != nil {
+		return backup.Report{}, err
+	}
+	if !req.DryRun {
 		m.node.Log.Warn("deleted the objects of a former cluster", "event", "bucket.cleaned_up", "owner_id", req.OwnerID,
 			"deleted_objects", report.Deleted.Objects, "retained_objects", report.Retained.Objects)
 	}
-	return backup.Report{Cleanup: report}, err
+	return backup.Report{Cleanup: report, Warnings: report.Warnings}, nil
 }
 
 // referencesOf returns holds for the objects that a topic's partitions reference.
