@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -20,9 +19,7 @@ import (
 const (
 	// silentIntervals exceeds the time for which a running cluster leaves its marker unchanged, which
 	// is longest after a restart.
-	silentIntervals = takeoverIntervals + objectionIntervals + 1
-	// cutWaitSeconds bounds the wait for a backup of this cluster to write its holds.
-	cutWaitSeconds    = 30
+	silentIntervals   = takeoverIntervals + objectionIntervals + 1
 	deleteConcurrency = 16
 	deleteBatchSize   = 256
 	maxNamedHolders   = 5 // in an error
@@ -59,8 +56,7 @@ type Cleanup struct {
 	// BackupDirs contains the key prefixes of the ID's backups, in the order of their deletion. The
 	// points must be first: a restore checks that its point exists after it has written its holds.
 	BackupDirs []string
-	// References returns holds for the objects that a topic of this cluster references now.
-	References func(context.Context, *metadata.Topic) (Holds, error)
+	References References
 	Progress   func(description string)
 }
 
@@ -70,7 +66,7 @@ func (c Cleanup) Run(ctx context.Context) (CleanupResult, error) {
 		return CleanupResult{}, err
 	}
 	c.Progress("finding references")
-	narrowed, err := c.narrowedHolds(ctx)
+	narrowed, err := c.Owner.narrowedHolds(ctx, c.References, remotelog.ClusterDir(c.OwnerID))
 	if err != nil {
 		return CleanupResult{}, err
 	}
@@ -153,51 +149,6 @@ func (c Cleanup) requireHeirsHold(ctx context.Context) error {
 	return err
 }
 
-// narrowedHolds returns replacements, by key, for the holds of this cluster's topics on the former
-// cluster's objects. A topic's hold does not shrink when retention passes the objects.
-func (c Cleanup) narrowedHolds(ctx context.Context) (map[string]Holds, error) {
-	objects, err := loadHoldObjects(ctx, c.Owner, c.OwnerID)
-	if err != nil {
-		return nil, err
-	}
-	image, narrowed := c.Owner.cluster.Image(), make(map[string]Holds)
-	for _, o := range objects {
-		t := heldTopic(image, o.key)
-		if t == nil || t.Restoring || !owns(image.BucketOwnerID(), o.key) ||
-			o.holds.Under(remotelog.ClusterDir(c.OwnerID)) == nil {
-			continue
-		}
-		holds, err := c.References(ctx, t)
-		if err != nil {
-			continue // The existing hold remains in effect.
-		}
-		ownDir := remotelog.TopicDir(image.BucketOwnerID(), t.ID)
-		narrowed[o.key] = slices.DeleteFunc(holds, func(h Hold) bool { return strings.HasPrefix(h.Prefix, ownDir) })
-	}
-	if len(narrowed) == 0 {
-		return nil, nil
-	}
-	return narrowed, c.awaitCut(ctx, image.BucketOwnerID())
-}
-
-// awaitCut waits until no backup of this cluster is between its cut and its holds. Such a backup may
-// have captured references that the topics no longer have, and relies on the topics' holds.
-func (c Cleanup) awaitCut(ctx context.Context, ownID string) error {
-	for range cutWaitSeconds {
-		objects, err := loadHoldObjects(ctx, c.Owner, c.OwnerID)
-		isCut := func(h Hold) bool { return h.Prefix == remotelog.ClusterDir(ownID) }
-		if err != nil || !slices.ContainsFunc(objects, func(o holdObject) bool {
-			return owns(ownID, o.key) && slices.ContainsFunc(o.holds, isCut)
-		}) {
-			return err
-		}
-		if c.Owner.cluster.Wait(time.Second, ctx.Done()) == 0 {
-			return ctx.Err()
-		}
-	}
-	return errors.New("a backup of this cluster is starting or was interrupted: run `troupe backup create` and retry")
-}
-
 // scan calls remove for each object that the cleanup deletes. remove(objstore.Object{}) ends each
 // directory. The holds are loaded after the backups have been visited.
 func (c Cleanup) scan(
@@ -226,7 +177,7 @@ func (c Cleanup) scan(
 			return r, err
 		}
 	}
-	objects, err := loadHoldObjects(ctx, c.Owner, c.OwnerID)
+	objects, err := loadHoldObjects(ctx, c.Owner, holdsDir, c.OwnerID)
 	if err != nil {
 		return r, err
 	}
@@ -250,16 +201,8 @@ func (c Cleanup) scan(
 // execute revokes the owner ID and deletes its unreferenced objects, of which total are expected.
 func (c Cleanup) execute(ctx context.Context, narrowed map[string]Holds, total int64) (CleanupResult, error) {
 	o := c.Owner
-	for _, key := range slices.Sorted(maps.Keys(narrowed)) {
-		var err error
-		if len(narrowed[key]) == 0 {
-			err = o.Delete(ctx, key)
-		} else {
-			err = putJSON(ctx, o, key, narrowed[key])
-		}
-		if err != nil {
-			return CleanupResult{}, err
-		}
+	if err := o.replaceHolds(ctx, narrowed); err != nil {
+		return CleanupResult{}, err
 	}
 	if err := o.Bucket.Put(ctx, revocationKey(c.OwnerID), nil); err != nil {
 		return CleanupResult{}, err

@@ -1,7 +1,7 @@
 // Package tiering is the root of tiered storage. It contains the bucket operations that tiered
 // storage and backups share: proving the ownership of objects (owner.go), building segments
-// (segment.go), protecting objects with holds (holds.go, inherit.go), and deleting unreferenced
-// objects (sweep.go) and those of former clusters (cleanup.go).
+// (segment.go), protecting objects with holds (holds.go, inherit.go, narrow.go), and deleting
+// unreferenced objects (sweep.go) and those of former clusters (cleanup.go).
 //
 // Its subpackages run on every node:
 //

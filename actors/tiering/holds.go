@@ -89,7 +89,7 @@ func listKeys(ctx context.Context, b objstore.Bucket, prefix string) (keys []str
 // LoadHolds returns the holds of all clusters. The caller must determine which objects are
 // unreferenced before the call, and must not delete any if it fails.
 func LoadHolds(ctx context.Context, b objstore.Bucket) (all Holds, _ error) {
-	objects, err := loadHoldObjects(ctx, b, "")
+	objects, err := loadHoldObjects(ctx, b, holdsDir, "")
 	for _, o := range objects {
 		all = append(all, o.holds...)
 	}
@@ -102,10 +102,10 @@ type holdObject struct {
 	holds Holds
 }
 
-// loadHoldObjects returns the holds of all clusters but the given one, which may be empty.
-func loadHoldObjects(ctx context.Context, b objstore.Bucket, except string) (all []holdObject, err error) {
+// loadHoldObjects returns the holds in dir, except those of the given cluster, which may be empty.
+func loadHoldObjects(ctx context.Context, b objstore.Bucket, dir, except string) (all []holdObject, err error) {
 	for range maxHoldLoads {
-		all, err = loadHoldsOnce(ctx, b, except)
+		all, err = loadHoldsOnce(ctx, b, dir, except)
 		if !errors.Is(err, errHoldsChanged) && !errors.Is(err, objstore.ErrNotFound) {
 			break
 		}
@@ -126,8 +126,8 @@ func readHold(ctx context.Context, b objstore.Bucket, key string) (holds Holds, 
 	return holds, err
 }
 
-func loadHoldsOnce(ctx context.Context, b objstore.Bucket, except string) (all []holdObject, _ error) {
-	keys, err := listKeys(ctx, b, holdsDir)
+func loadHoldsOnce(ctx context.Context, b objstore.Bucket, dir, except string) (all []holdObject, _ error) {
+	keys, err := listKeys(ctx, b, dir)
 	if err != nil || len(keys) == 0 {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func loadHoldsOnce(ctx context.Context, b objstore.Bucket, except string) (all [
 	}
 	// A restore may have added its hold after the listing, just before the backup's hold was
 	// narrowed.
-	again, err := listKeys(ctx, b, holdsDir)
+	again, err := listKeys(ctx, b, dir)
 	if err == nil && !slices.Equal(keys, again) {
 		err = errHoldsChanged
 	}

@@ -20,15 +20,7 @@ func TestCleanupOfFormerClusterFollowsRestoredTopic(t *testing.T) {
 	longtest.Require(t)
 	dir, fast := t.TempDir(), troupetest.Setting("remote.log.manager.task.interval.ms", "20")
 	old := start(t, objstore.FileURL(dir), 1, fast)
-	old.createTopic("events", "remote.storage.enable", "true", "local.retention.ms", "1")
-	for end := int64(1); end <= 2; end++ { // one segment each
-		old.produce("events", 1)
-		polltest.Until(t, "the upload", func() bool {
-			starts, _ := old.admin.ListLocalLogStartOffsets(old.ctx, "events")
-			o, _ := starts.Lookup("events", 0)
-			return o.Offset == end
-		})
-	}
+	old.createTieredEvents(t)
 	id := old.createPoint().ClusterID
 	c := start(t, objstore.FileURL(dir), 1, fast)
 	c.check(c.restore(backup.Selector{ClusterID: id, Topic: "events"}, ""))
@@ -51,5 +43,39 @@ func TestCleanupOfFormerClusterFollowsRestoredTopic(t *testing.T) {
 	}
 	if name, _ := remotelog.ParseName(filepath.Base(segments[0])); name.Start != 1 {
 		t.Errorf("the remaining segment is %s", segments[0])
+	}
+}
+
+func TestRestoredTopicReleasesTrimmedObjects(t *testing.T) {
+	longtest.Require(t)
+	dir := t.TempDir()
+	c := start(t, objstore.FileURL(dir), 1, troupetest.Setting("remote.log.manager.task.interval.ms", "20"))
+	c.createTieredEvents(t)
+	c.createPoint()
+	c.check(c.restore(backup.Selector{Topic: "events"}, "new"))
+	_, err := c.admin.DeleteTopic(c.ctx, "events")
+	c.check(err)
+	for at := 1; at <= 2; at++ {
+		_, err = c.admin.DeleteRecords(c.ctx, kadm.Offsets{"new": {0: {Topic: "new", At: int64(at)}}})
+		c.check(err)
+		_, err = c.service().Delete(c.ctx, backup.DeleteRequest{All: true, AcceptDataLoss: true}, new(backup.Tracker))
+		c.check(err)
+		polltest.Until(t, "the deletion of exactly the trimmed segments", func() bool {
+			segments, _ := filepath.Glob(filepath.Join(dir, "*/tiered/*/*/*.seg"))
+			return len(segments) == 2-at
+		})
+	}
+}
+
+// createTieredEvents creates the topic "events" with two remote segments.
+func (c *testCluster) createTieredEvents(t *testing.T) {
+	c.createTopic("events", "remote.storage.enable", "true", "local.retention.ms", "1")
+	for end := int64(1); end <= 2; end++ { // one segment each
+		c.produce("events", 1)
+		polltest.Until(t, "the upload", func() bool {
+			starts, _ := c.admin.ListLocalLogStartOffsets(c.ctx, "events")
+			o, _ := starts.Lookup("events", 0)
+			return o.Offset == end
+		})
 	}
 }

@@ -230,6 +230,9 @@ func (m *Manager) handleDelete(ctx context.Context, req backup.DeleteRequest) (b
 	if err == nil {
 		m.node.Log.Info("restore points deleted on request", "event", "backup.deleted", "points", len(d.Points),
 			"last_copies", len(d.LastCopies))
+		if err := m.options.Owner.NarrowHolds(ctx, m.referencesOf); err != nil {
+			m.node.Log.Warn("failed to release the inherited objects of restored topics", "error", err)
+		}
 	}
 	s.update(func(s *schedulerState) { s.latest, s.latestTime, s.omitted = backup.PointInfo{}, time.Time{}, nil })
 	m.loadLatest(ctx)
@@ -333,6 +336,7 @@ func (m *Manager) expireIfDue(ctx context.Context) error {
 	}
 	if err == nil || backup.IsDataLoss(err) { // An immediate retry would not find the lost object.
 		s.lastExpire = now
+		err = cmp.Or(err, m.options.Owner.NarrowHolds(ctx, m.referencesOf))
 	}
 	return err
 }
