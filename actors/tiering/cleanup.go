@@ -62,7 +62,8 @@ type Cleanup struct {
 
 // Run returns the result so far if it fails.
 func (c Cleanup) Run(ctx context.Context) (CleanupResult, error) {
-	if err := c.requireStopped(ctx); err != nil {
+	last, err := c.requireStopped(ctx)
+	if err != nil {
 		return CleanupResult{}, err
 	}
 	c.Progress("finding references")
@@ -71,6 +72,9 @@ func (c Cleanup) Run(ctx context.Context) (CleanupResult, error) {
 		return CleanupResult{}, err
 	}
 	plan, err := c.scan(ctx, narrowed, func(objstore.Object) error { return nil })
+	if err == nil { // The scan of a large bucket takes minutes.
+		err = c.requireUnchanged(ctx, last)
+	}
 	switch {
 	case err != nil:
 		return CleanupResult{}, err
@@ -90,40 +94,61 @@ func (c Cleanup) Run(ctx context.Context) (CleanupResult, error) {
 
 // requireStopped returns an error unless the owner ID belongs to a cluster that no longer renews its
 // claim, and all clusters that inherited its objects hold them.
-func (c Cleanup) requireStopped(ctx context.Context) error {
+func (c Cleanup) requireStopped(ctx context.Context) (first activity, _ error) {
 	o := c.Owner
 	if err := o.cluster.Sync(); err != nil {
-		return err
+		return first, err
 	}
 	ids, err := listOwnerIDs(ctx, o)
 	switch {
 	case err != nil:
-		return err
+		return first, err
 	case c.OwnerID == o.cluster.Image().BucketOwnerID():
-		return fmt.Errorf("%s is this cluster's owner ID: run the command on another cluster", c.OwnerID)
+		return first, fmt.Errorf("%s is this cluster's owner ID: run the command on another cluster", c.OwnerID)
 	case !slices.Contains(ids, c.OwnerID):
-		return fmt.Errorf("the bucket has no cluster %q; its clusters are %v", c.OwnerID, ids)
+		return first, fmt.Errorf("the bucket has no cluster %q; its clusters are %v", c.OwnerID, ids)
 	}
-	first, err := readMarker(ctx, o, c.OwnerID)
-	if err != nil {
-		return err
+	if first, err = c.readActivity(ctx); err != nil {
+		return first, err
 	}
-	interval := min(cmp.Or(time.Duration(first.IntervalMS)*time.Millisecond, maxRenewInterval), maxRenewInterval)
+	interval := min(cmp.Or(time.Duration(first.intervalMS)*time.Millisecond, maxRenewInterval), maxRenewInterval)
 	for i := range silentIntervals {
 		remaining := time.Duration(silentIntervals-i) * interval
 		c.Progress(fmt.Sprintf("checking that the cluster is stopped: %s left", remaining))
 		if o.cluster.Wait(interval, ctx.Done()) == 0 {
-			return ctx.Err()
+			return first, ctx.Err()
 		}
-		latest, err := readMarker(ctx, o, c.OwnerID)
-		if err != nil {
-			return err
-		}
-		if latest.Token != first.Token {
-			return fmt.Errorf("cluster %s is running and renews its claim to its objects: stop it first", c.OwnerID)
+		if err := c.requireUnchanged(ctx, first); err != nil {
+			return first, err
 		}
 	}
-	return c.requireHeirsHold(ctx)
+	return first, c.requireHeirsHold(ctx)
+}
+
+// activity contains the values that a running cluster changes in every interval.
+type activity struct {
+	token, heartbeat string
+	intervalMS       int64
+}
+
+func (c Cleanup) readActivity(ctx context.Context) (activity, error) {
+	m, err := readMarker(ctx, c.Owner, c.OwnerID)
+	if err != nil {
+		return activity{}, err
+	}
+	heartbeat, err := c.Owner.Get(ctx, heartbeatKey(c.OwnerID), 0, -1)
+	if errors.Is(err, objstore.ErrNotFound) {
+		err = nil
+	}
+	return activity{m.Token, string(heartbeat), m.IntervalMS}, err
+}
+
+func (c Cleanup) requireUnchanged(ctx context.Context, first activity) error {
+	latest, err := c.readActivity(ctx)
+	if err == nil && latest != first {
+		err = fmt.Errorf("cluster %s is running and renews its claim to its objects: stop it first", c.OwnerID)
+	}
+	return err
 }
 
 func (c Cleanup) requireHeirsHold(ctx context.Context) error {

@@ -151,3 +151,18 @@ func TestCleanupHonorsConcurrentRestore(t *testing.T) {
 	}
 	f.wantExist(true, f.segments...)
 }
+
+func TestCleanupRejectsClusterThatStartsDuringItsChecks(t *testing.T) {
+	for startAt := 1; startAt <= silentIntervals+1; startAt++ { // The last step is the scan.
+		f, step := newCleanupFixture(t), 0
+		f.logStart = 10
+		f.progress = func(string) {
+			if step++; step == startAt {
+				f.original.startFromDisks(1).renew(1)
+			}
+		}
+		if _, err := f.run(f.heir, CleanupRequest{}); err == nil || !strings.Contains(err.Error(), "is running") {
+			t.Errorf("start at step %d: error = %v", startAt, err)
+		}
+	}
+}

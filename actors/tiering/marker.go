@@ -63,6 +63,10 @@ func restartKey(c metadata.BucketClaim) string {
 	return fmt.Sprintf("%s.restart-%d", MarkerKey(c.OwnerID), c.Sequence)
 }
 
+// heartbeatKey returns the key of an object that a restarted cluster rewrites until it may renew its
+// claim, so that a cleanup does not consider it stopped.
+func heartbeatKey(ownerID string) string { return MarkerKey(ownerID) + ".heartbeat" }
+
 // revocationKey returns the key of an empty object that forbids the further use of an owner ID.
 func revocationKey(ownerID string) string { return MarkerKey(ownerID) + ".revoked" }
 

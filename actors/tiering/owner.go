@@ -208,7 +208,7 @@ func (o *Owner) Renew(ctx context.Context) error {
 	}
 	if !confirmed && watched < time.Duration(intervals*claim.IntervalMS)*time.Millisecond {
 		o.watched = watched + o.interval
-		return nil
+		return o.Bucket.Put(ctx, heartbeatKey(claim.OwnerID), []byte(rand.Text()))
 	}
 	tentative := !confirmed && !claim.Tentative
 	if tentative {
