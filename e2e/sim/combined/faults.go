@@ -62,7 +62,12 @@ func (s *scenario) injectFault() {
 		}
 		s.hold(&s.faults, d, c.Name+" has no power", c.startAll)
 	case n < 5:
-		s.hold(&s.faults, d, name+" is isolated from its peers", c.Isolate(m.ID))
+		heal := c.Isolate(m.ID)
+		s.hold(&s.faults, d, name+" is isolated from its peers", func() {
+			// A TCP connection cannot lose messages and remain open, even after a brief isolation.
+			c.ResetConnections(m.ID)
+			heal()
+		})
 	case n == 5:
 		s.linkFaults++
 		s.hold(&s.faults, d, "the standby cannot reach the primary", func() { s.linkFaults-- })

@@ -125,6 +125,18 @@ func (w *World) SchedulePeerCheck(from, to metadata.NodeID) {
 	})
 }
 
+// ResetConnections closes a node's peer connections, which fails their pending RPCs. Reachable
+// peers then reconnect.
+func (w *World) ResetConnections(n metadata.NodeID) {
+	for _, other := range w.NodeIDs {
+		for _, r := range []route{{n, other}, {other, n}} {
+			if p := w.Machines[r.from].Process; other != n && p != nil && p.transport != nil {
+				p.After(0, func() { p.transport.setPeerState(r.to, false) })
+			}
+		}
+	}
+}
+
 // Reachable reports whether both machines are running and can communicate in both directions.
 func (w *World) Reachable(a, b metadata.NodeID) bool {
 	up := func(n metadata.NodeID) bool {
