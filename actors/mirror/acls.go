@@ -176,11 +176,12 @@ func (s *syncer) checkExposure(ctx context.Context, topics []string, onSource, l
 }
 
 // enforcedACLs returns this cluster's ACLs, or nil if it has no authorizer.
-func (s *Service) enforcedACLs() []metadata.ACL {
-	if _, enforced, _ := authz.ReadSettings(s.node.Setting); !enforced {
-		return nil
+func (s *Service) enforcedACLs() (_ []metadata.ACL, deniesByDefault bool) {
+	local, enforced, _ := authz.ReadSettings(s.node.Setting)
+	if !enforced {
+		return nil, false
 	}
-	return append([]metadata.ACL{}, s.node.Image().ACLs.All()...)
+	return append([]metadata.ACL{}, s.node.Image().ACLs.All()...), !local.AllowEveryone
 }
 
 // withoutLocalDenials removes the denials that concern local topics and none of the mirrored topics,

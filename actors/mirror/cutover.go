@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ func (s *syncer) prepareCutover(ctx context.Context, o PromoteOptions) diff.List
 	s.report("source", err)
 	var problems diff.List
 	for _, text := range s.status.Problems {
-		subject, detail := splitProblem(text)
+		subject, detail := SplitProblem(text)
 		problems.Addf(diff.Incomplete, true, subject, "%s", detail)
 	}
 	return append(problems, differences...).Resolve(o.Accept)
@@ -59,7 +60,8 @@ func (s *syncer) compareIdleSource(ctx context.Context, o PromoteOptions) (diff.
 	if err != nil {
 		return nil, err
 	}
-	status := s.collectStatus(ctx, s.node.Image(), s.mirror).Filter(s.includes)
+	whole := s.collectStatus(ctx, s.node.Image(), s.mirror)
+	status := whole.Filter(s.includes)
 	if len(status.Partitions) == 0 && (o.Topics != "" || len(s.mirror.CutOverTopics) == 0) {
 		return nil, errors.New("no topic is mirrored, or none matches --topics")
 	}
@@ -74,11 +76,55 @@ func (s *syncer) compareIdleSource(ctx context.Context, o PromoteOptions) (diff.
 	}
 	shares := s.sharePartitions(from.Groups)
 	s.readShareOffsets(ctx, shares, to.Groups)
-	differences := diff.Compare(s.scope(o), from, to)
+	differences := slices.Concat(diff.Compare(s.scope(o), from, to), s.findLateWrites(ctx, whole), s.findLostCopies())
 	if !o.DryRun && len(s.status.Problems) == 0 && len(differences.Resolve(o.Accept).Blocking()) == 0 {
 		s.copyShareOffsets(ctx, shares, from, to)
 	}
 	return differences, nil
+}
+
+// findLostCopies reports the selected source topics whose copy was deleted after its promotion.
+func (s *syncer) findLostCopies() (found diff.List) {
+	image := s.node.Image()
+	for _, name := range s.selector.Topics(s.layout) {
+		if t := image.Topics[name]; s.mirror.IsCutOver(name) && s.only(name) && (t == nil || t.Mirror == nil) {
+			found.Addf(diff.MissingHistory, true, "topic "+name, "its copy was deleted after its promotion: copy "+
+				"it with a new mirror, or exclude it with `troupe mirror update --exclude-topics`")
+		}
+	}
+	return found
+}
+
+// findLateWrites reports the source records that follow the earlier promotion of a selected topic.
+func (s *syncer) findLateWrites(ctx context.Context, status Status) (found diff.List) {
+	status = status.Filter(func(name string) bool { return s.mirror.IsCutOver(name) && s.only(name) })
+	var partitions []source.Partition
+	recreated, copied := make(map[string]bool), make(map[source.Key]int64)
+	for _, t := range status.Topics {
+		from, id := s.layout.Topics[t.Name], metadata.TopicID(t.SourceID)
+		partitions = append(partitions, from.Partitions...)
+		recreated[t.Name] = id != from.ID && id != metadata.TopicID{}
+	}
+	if len(partitions) == 0 {
+		return nil
+	}
+	for _, p := range status.Partitions {
+		if !recreated[p.Topic] {
+			copied[p.Key()] = p.End
+		}
+	}
+	s.promotedEnds = s.client.ListOffsets(ctx, partitions, source.HighWatermark)
+	for _, p := range partitions {
+		switch end := s.promotedEnds[p.Key]; {
+		case end.Err != nil || copied[p.Key] < 0:
+			found.Addf(diff.LateWrites, true, p.Key.String(),
+				"cannot check for writes after its promotion, because it is unavailable in one cluster: retry later")
+		case end.Offset > copied[p.Key]:
+			found.Addf(diff.LateWrites, true, p.Key.String(), "the source has offsets %d to %d, which its earlier "+
+				"promotion did not copy: stop their producer and recover them", copied[p.Key], end.Offset-1)
+		}
+	}
+	return found
 }
 
 // takeSnapshots reads the source, copies its group offsets, and then reads this cluster. It reads
@@ -92,12 +138,13 @@ func (s *syncer) takeSnapshots(ctx context.Context, partitions []PartitionStatus
 	reader, version := s.reader(), s.node.Image().Index
 	reader.Stable = true
 	if from = reader.Source(ctx); s.hasACLs {
-		s.copyOffsets(ctx, from.Groups, partitions, version)
+		s.copyOffsets(ctx, from.Groups, logEnds(partitions, Copying), version)
 	}
 	if to.Groups, err = s.localGroups(ctx); err != nil {
 		return from, to, fmt.Errorf("read the group offsets of this cluster: %w", err)
 	}
-	to.ACLs, to.Logs = s.enforcedACLs(), make(map[source.Key]diff.Log)
+	to.ACLs, to.DeniesByDefault = s.enforcedACLs()
+	to.Logs = make(map[source.Key]diff.Log)
 	for _, p := range partitions {
 		to.Logs[p.Key()] = diff.Log{Start: p.Start, End: p.End}
 	}
@@ -114,7 +161,8 @@ func (s *syncer) scope(o PromoteOptions) diff.Scope {
 		scope.Topics[name] = diff.Cutover
 	}
 	for name, t := range s.node.Image().Topics {
-		scope.Migrated[name] = !t.Mirror.Active()
+		// A local topic with a selected name is a conflict, unless a mirror has promoted it.
+		scope.Migrated[name] = !t.Mirror.Active() && (t.Mirror != nil || !s.selector.MatchesTopic(name))
 	}
 	for _, name := range s.mirror.CutOverTopics {
 		scope.Migrated[name] = true
@@ -122,7 +170,8 @@ func (s *syncer) scope(o PromoteOptions) diff.Scope {
 	return scope
 }
 
-// localGroups returns this cluster's committed offsets for the topics of the pass.
+// localGroups returns this cluster's committed offsets for the topics of the pass. After an error,
+// the result lacks the groups of some coordinators.
 func (s *syncer) localGroups(ctx context.Context) (diff.Groups, error) {
 	groups, t := make(diff.Groups), s.node.Image().Topics[metadata.ConsumerOffsets]
 	if t == nil || !s.selector.HasGroups() {
@@ -143,12 +192,7 @@ func (s *syncer) localGroups(ctx context.Context) (diff.Groups, error) {
 		}
 		groups[string(g.ID)] = local
 	}
-	for _, err := range results {
-		if err != nil {
-			return nil, err
-		}
-	}
-	return groups, nil
+	return groups, cmp.Or(results...)
 }
 
 func (s *syncer) sourceEnds(ctx context.Context) source.Offsets {

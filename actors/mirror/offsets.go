@@ -42,18 +42,23 @@ func (s *syncer) syncOffsets(ctx context.Context) {
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		s.report(diff.GroupSubject(id), groups[id].Err)
 	}
-	s.copyOffsets(ctx, groups, partitions, image.Index)
+	s.copyOffsets(ctx, groups, logEnds(partitions, Copying), image.Index)
+}
+
+// logEnds returns the end of the copied records for the partitions in the given state.
+func logEnds(partitions []PartitionStatus, state string) map[source.Key]int64 {
+	ends := make(map[source.Key]int64)
+	for _, p := range partitions {
+		if p.State == state {
+			ends[p.Key()] = p.End
+		}
+	}
+	return ends
 }
 
 // copyOffsets commits the offsets of the consumer groups. version is a metadata index from before
 // they were read.
-func (s *syncer) copyOffsets(ctx context.Context, groups diff.Groups, partitions []PartitionStatus, version uint64) {
-	ends := make(map[source.Key]int64)
-	for _, p := range partitions {
-		if p.State == Copying {
-			ends[p.Key()] = p.End
-		}
-	}
+func (s *syncer) copyOffsets(ctx context.Context, groups diff.Groups, ends map[source.Key]int64, version uint64) {
 	var copies []offsets.MirroredGroup
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		if translated := translate(groups[id], s.topics, ends); len(translated) > 0 {

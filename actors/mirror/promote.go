@@ -2,7 +2,9 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +23,9 @@ const (
 
 // releaseTimeout limits the wait for the topics to become writable. It allows for elections.
 const releaseTimeout = 20 * time.Second
+
+// limitOffsetsTimeout prevents an unavailable coordinator from withholding the report of a failover.
+const limitOffsetsTimeout = 5 * time.Second
 
 // PromoteOptions configures Admin.Promote.
 type PromoteOptions struct {
@@ -89,6 +94,12 @@ func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Stat
 		before[part.Key()] = part
 	}
 	status, err := p.cutOver(ctx, topics)
+	if !p.Force {
+		status.Differences.Addf(diff.Incomplete, false, "topics",
+			"were already promoted or failed over, so nothing was compared: run `troupe mirror verify`")
+	} else if p.mirror.Recopies > 0 {
+		status.Sync.Problems = append(status.Sync.Problems, p.limitOffsets(ctx, topics)...)
+	}
 	for i := range status.Partitions {
 		part := &status.Partitions[i]
 		if part.LagSeconds = before[part.Key()].LagSeconds; part.Lag == 0 && before[part.Key()].Lag < 0 {
@@ -97,6 +108,29 @@ func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Stat
 	}
 	status.summarize(true)
 	return status, err
+}
+
+// limitOffsets lowers the copied group offsets that exceed the copied records, and returns its
+// problems. An interrupted recopy leaves such offsets, and their groups would skip new records.
+func (p promotion) limitOffsets(ctx context.Context, topics []*metadata.Topic) []string {
+	ctx, cancel := p.node.Timeout(ctx, limitOffsetsTimeout)
+	defer cancel()
+	s := &syncer{Service: p.Service, mirror: p.mirror, topics: make(map[string]*metadata.Topic)}
+	s.selector, _ = source.NewSelector(p.mirror.Options) // Create and Update validated the patterns.
+	for _, t := range topics {
+		s.topics[t.Name] = t
+	}
+	ends := logEnds(p.status(ctx).Partitions, Promoted)
+	groups, err := s.localGroups(ctx)
+	s.report("repeat the failover to limit the group offsets to the copied records", err)
+	for _, g := range groups {
+		maps.DeleteFunc(g.Offsets, func(k source.Key, o diff.Offset) bool { return !o.Copied || o.At <= ends[k] })
+	}
+	s.copyOffsets(ctx, groups, ends, p.node.Image().Index)
+	for _, id := range s.status.MovedGroups {
+		s.report(diff.GroupSubject(id), errors.New("its offset exceeds the copied records: reset it to END"))
+	}
+	return s.status.Problems
 }
 
 func (p promotion) runPlanned(ctx context.Context) (Status, error) {
@@ -132,10 +166,10 @@ func (p promotion) runPlanned(ctx context.Context) (Status, error) {
 		part := &status.Partitions[i]
 		if end, ok := ends[part.Key()]; ok {
 			part.SourceEnd = max(part.SourceEnd, end.Offset)
-		} else { // An earlier promotion reported this partition.
-			part.SourceEnd = part.End
+			part.Lag = max(0, part.SourceEnd-part.End)
+		} else { // The partition was promoted earlier, and the operator has accepted any late writes.
+			part.SourceEnd, part.Lag = max(part.End, final.promotedEnds[part.Key()].Offset), 0
 		}
-		part.Lag = max(0, part.SourceEnd-part.End)
 	}
 	status.summarize(true)
 	return status, nil

@@ -112,7 +112,7 @@ func (s *Service) readGroupsPage(c *group.Coordinator, r groupsRequest) (page gr
 	image, n := s.node.Image(), 0
 	isMirrored := func(name string) bool {
 		t := image.Topics[name]
-		return t != nil && t.Mirror.Active() && t.Mirror.Name == r.Mirror
+		return t != nil && t.Mirror != nil && t.Mirror.Name == r.Mirror
 	}
 	for _, id := range c.GroupIDs() {
 		if id <= string(r.After) {

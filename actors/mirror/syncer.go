@@ -40,6 +40,8 @@ type syncer struct {
 	topics  map[string]*metadata.Topic // mirror topics whose source exists
 	hasACLs bool                       // the ACLs are copied, or the mirror does not copy them
 	status  SyncStatus
+	// promotedEnds contains the source's log ends for the topics of earlier promotions.
+	promotedEnds source.Offsets
 }
 
 // newSyncer returns a syncer whose client the caller must close.
@@ -69,8 +71,8 @@ func (s *syncer) report(subject string, err error) {
 	}
 }
 
-// splitProblem returns the subject and description of a problem.
-func splitProblem(text string) (subject, detail string) {
+// SplitProblem returns the subject and description of an element of SyncStatus.Problems.
+func SplitProblem(text string) (subject, detail string) {
 	subject, detail, _ = strings.Cut(text, ": ")
 	return subject, detail
 }

@@ -74,10 +74,10 @@ func TestMirrorCommands(t *testing.T) {
 	await("mirror resume m --profile new", "resumed")
 	await("mirror recopy m --profile new --topic orders --partition 0 --yes", "orders-0")
 	await("mirror status m --profile new -o json", `"end": 1`)
-	await("mirror promote m --profile new --quiet-period 0 --dry-run", "ready")
+	await("mirror promote m --profile new --quiet-period 0 --accept acls --dry-run", "ready") // The topic has no ACLs.
 	await("mirror failover m --profile new --dry-run", "possible loss")
 	await("mirror list --profile new", "running")
-	await("mirror promote m --profile new --quiet-period 0 --yes", "promoted")
+	await("mirror promote m --profile new --quiet-period 0 --accept acls --yes", "promoted")
 	await("mirror verify m --profile new --source-profile old", "no difference")
 
 	report := await("mirror status m --profile new -o json", "ord.*")

@@ -227,7 +227,9 @@ func (v *verifier) comparePartition(
 	c = Comparison{Topic: p.Topic, Partition: p.Partition}
 	switch {
 	case errors.Is(s.Err, kerr.UnknownTopicOrPartition):
-		c.Difference = "the topic exists only in the destination"
+		if p.State != mirror.Promoted {
+			c.Difference = "the topic exists only in the destination"
+		}
 		return c, nil
 	case s.Err != nil:
 		return c, fmt.Errorf("read the source settings of %s: %w", p.Topic, s.Err)
@@ -242,16 +244,40 @@ func (v *verifier) comparePartition(
 	return c, err
 }
 
+// uncomparedTopics reports the selected topics whose local topic is not part of the mirror, and the
+// promoted topics that the source has deleted.
+func (v *verifier) uncomparedTopics() (found diff.List) {
+	problems := make(map[string]string)
+	for _, text := range v.status.Sync.Problems {
+		subject, detail := mirror.SplitProblem(text)
+		problems[subject] = detail
+	}
+	for _, name := range v.selector.Topics(v.origin.layout) {
+		if _, compared := v.scope.Topics[name]; !compared && v.selected(name) {
+			// Only a running mirror knows whether another mirror copies the topic.
+			problem := problems["topic "+name]
+			found.Addf(diff.Incomplete, problem != "", "topic "+name, "is not compared: %s",
+				cmp.Or(problem, "the local topic does not belong to this mirror"))
+		}
+	}
+	for _, t := range v.status.Topics {
+		if t.State == mirror.TopicPromoted && !v.origin.layout.IsUserTopic(t.Name) {
+			found.Addf(diff.NoRecords, false, "topic "+t.Name, "is not compared, because the source has deleted it")
+		}
+	}
+	return found
+}
+
 // conclude adds the results of the partitions to r.Differences.
 func (v *verifier) conclude(r *Result) {
-	var found diff.List
+	found := v.uncomparedTopics()
 	for _, c := range r.Partitions {
 		r.Records += c.Records
 		switch subject := (source.Key{Topic: c.Topic, Index: c.Partition}).String(); {
 		case c.Difference != "":
 			found.Addf(diff.Incomplete, true, subject, "%s", c.Difference)
 		case c.Uncopied > 0 && v.scope.Topics[c.Topic] == diff.Promoted:
-			found.Addf(diff.Incomplete, true, subject, "the source has %d offsets after the cutover", c.Uncopied)
+			found.Addf(diff.LateWrites, true, subject, "the source has %d offsets after the cutover", c.Uncopied)
 		case c.Records == 0 && c.Uncopied+c.Deleted > 0:
 			found.Addf(diff.NoRecords, false, subject, "the clusters have no records in common to compare")
 		}

@@ -47,6 +47,13 @@ func IsMirrorGrant(a metadata.ACL, principal string) bool {
 			authz.Operation(a.Operation))
 }
 
+// isApplicationGrant reports whether a permits producing or joining a group, which no mirror needs.
+func isApplicationGrant(a metadata.ACL) bool {
+	o := authz.Operation(a.Operation)
+	return a.Permission == authz.Allow && (o == authz.Write || kmsg.ACLOperation(o) == kmsg.ACLOperationAll ||
+		o == authz.Read && authz.Kind(a.Kind) == authz.Group)
+}
+
 func aclSubject(a metadata.ACL) string {
 	name := a.Name
 	if a.Pattern == authz.Prefixed {
@@ -60,6 +67,7 @@ func aclSubject(a metadata.ACL) string {
 type aclScope struct {
 	topics, groups []string        // sorted
 	principals     map[string]bool // have an ACL for one of the topics
+	sharedUser     bool            // an application also uses the mirror's principal
 }
 
 func (s aclScope) contains(a metadata.ACL) bool {
@@ -79,15 +87,38 @@ func (c *comparison) compareAuthorizers() {
 	}
 }
 
+// checkTopicsAreAccessible reports the topics that may be public on the source, but that only super
+// users can access on the destination.
+func (c *comparison) checkTopicsAreAccessible() {
+	if !c.to.DeniesByDefault {
+		return
+	}
+	all := slices.DeleteFunc(slices.Concat(c.from.ACLs, c.to.ACLs), IsWriteDenial)
+	locked := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Topics)), func(name string) bool {
+		return slices.ContainsFunc(all, func(a metadata.ACL) bool { return Matches(a, authz.Topic, name) })
+	})
+	if len(locked) > 0 {
+		c.Addf(ACLs, true, "topics", "have no ACLs, so only super users can access them on the destination (%s): if "+
+			"they are public on the source, grant access to their applications", abbreviate(locked))
+	}
+}
+
 func (c *comparison) compareACLs() {
 	if c.from.ACLsUnknown || c.to.ACLsUnknown {
 		return
 	}
+	c.checkTopicsAreAccessible()
 	if c.compareAuthorizers(); c.from.ACLs == nil {
 		return
 	}
 	scope := aclScope{
-		slices.Sorted(maps.Keys(c.Topics)), slices.Sorted(maps.Keys(c.from.Groups)), map[string]bool{"User:*": true},
+		topics: slices.Sorted(maps.Keys(c.Topics)), principals: map[string]bool{"User:*": true},
+		groups: slices.DeleteFunc(slices.Sorted(maps.Keys(c.from.Groups)), func(id string) bool {
+			return len(c.from.Groups[id].Offsets) == 0 && c.from.Groups[id].Err == nil
+		}),
+		sharedUser: slices.ContainsFunc(c.from.ACLs, func(a metadata.ACL) bool {
+			return a.Principal == c.Principal && isApplicationGrant(a)
+		}),
 	}
 	onSource, onDestination := make(map[metadata.ACL]bool), make(map[metadata.ACL]bool)
 	for i, a := range slices.Concat(c.from.ACLs, c.to.ACLs) {
@@ -117,6 +148,9 @@ func (c *comparison) compareACLs() {
 func (c *comparison) reportMissingACL(a metadata.ACL, scope aclScope) {
 	const missing = "exists only on the source: create it on the destination"
 	switch isTopic := authz.Kind(a.Kind) == authz.Topic; {
+	case IsMirrorGrant(a, c.Principal) && scope.sharedUser:
+		c.Addf(ACLs, true, aclSubject(a), "is not copied, because it belongs to the mirror's user, which can also "+
+			"produce or join groups: create it on the destination if an application needs it")
 	case IsMirrorGrant(a, c.Principal):
 		c.Addf(ACLs, false, aclSubject(a), "is not copied, because it belongs to the mirror's user")
 	case IsWriteDenial(a) && scope.contains(a):

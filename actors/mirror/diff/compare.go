@@ -70,7 +70,8 @@ func (c *comparison) compareLogs() {
 		case b.Start < min(a.Start, b.End):
 			c.Addf(DeletedRecords, phase == Cutover || phase == Copying && !c.FollowLogStart, k.String(),
 				"the destination retains offsets %d to %d, which the source deleted: `troupe mirror update "+
-					"--follow-log-start` copies deletions", b.Start, min(a.Start, b.End)-1)
+					"--follow-log-start` copies deletions unless the retention is overridden",
+				b.Start, min(a.Start, b.End)-1)
 		}
 	}
 	unselected := slices.DeleteFunc(slices.Clone(c.from.OtherTopics), c.Selector.MatchesTopic)
@@ -81,6 +82,12 @@ func (c *comparison) compareLogs() {
 
 // checkGroupCanMove reports a source group that cannot simply restart on the destination.
 func (c *comparison) checkGroupCanMove(id string, g Group) {
+	if g.Active && len(g.Offsets) == 0 && slices.Contains(slices.Collect(maps.Values(c.Topics)), Cutover) {
+		// The subscription is unknown, but the group must move if no topic remains on the source.
+		isLastStage := !slices.ContainsFunc(c.from.OtherTopics, func(name string) bool { return !c.Migrated[name] })
+		c.Addf(ActiveGroups, isLastStage, GroupSubject(id), "has members on the source but no offsets: if it "+
+			"consumes these topics, stop it, and start it on the destination before the producers")
+	}
 	if !slices.ContainsFunc(SortedKeys(g.Offsets), func(k source.Key) bool { return c.Topics[k.Topic] == Cutover }) {
 		return
 	}
@@ -141,7 +148,8 @@ func (c *comparison) compareOffset(k source.Key, from, to Group) (found List) {
 	}
 	if end := min(c.to.Logs[k].Start, log.End); want >= 0 && next < end {
 		found.Addf(MissingRecords, true, "", "has not consumed offsets %d to %d of %s, which the destination lacks: "+
-			"consume them on the source, or increase the retention and recopy the partition", next, end-1, k)
+			"consume them on the source, or correct the retention or --start-time and recopy the partition",
+			next, end-1, k)
 	}
 	switch {
 	case exists && (got.At == want || got.At == from.Offsets[k].At):

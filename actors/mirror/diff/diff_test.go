@@ -114,6 +114,9 @@ func TestCompare(t *testing.T) {
 		"group of migrated and deleted topics": {func(from, _ *Snapshot) {
 			from.Groups["g"] = Group{Offsets: from.Groups["g"].Offsets, OtherTopics: []string{"deleted", "migrated"}}
 		}, all("")},
+		"members that may consume other topics": {
+			func(from, _ *Snapshot) { from.Groups["new"] = Group{Active: true} }, all(""),
+		},
 		"share group to copy": {func(from, _ *Snapshot) { from.Groups["s"] = shareAt(10) }, [3]string{2: ShareGroups}},
 		"share group ahead": {
 			func(from, to *Snapshot) { from.Groups["s"], to.Groups["s"] = shareAt(10), shareAt(20) },
@@ -129,9 +132,15 @@ func TestCompare(t *testing.T) {
 		"grant of another topic":  {onSource(grant("bob", authz.Read, authz.Topic, "other")), all("")},
 		"grant of the mirror":     {onSource(grant("mirror", authz.Read, authz.Topic, "*")), all("")},
 		"write grant of its user": {onSource(grant("mirror", authz.Write, authz.Topic, "*")), all(ACLs)},
-		"frozen topic":            {onSource(denyWrites("orders")), [3]string{WriteDenials}},
-		"fenced cluster":          {onSource(denyWrites("*")), all("")},
-		"no authorizer":           {func(_, to *Snapshot) { to.ACLs = nil }, all(ACLs)},
+		"its user also consumes":  {onSource(grant("mirror", authz.Read, authz.Group, "*")), all(ACLs)},
+		"its user also produces": {func(from, to *Snapshot) {
+			write := grant("mirror", authz.Write, authz.Topic, "orders")
+			from.ACLs = append(from.ACLs, write, grant("mirror", authz.Read, authz.Topic, "*"))
+			to.ACLs = append(to.ACLs, write)
+		}, all(ACLs)},
+		"frozen topic":   {onSource(denyWrites("orders")), [3]string{WriteDenials}},
+		"fenced cluster": {onSource(denyWrites("*")), all("")},
+		"no authorizer":  {func(_, to *Snapshot) { to.ACLs = nil }, all(ACLs)},
 	} {
 		for phase, want := range c.want {
 			var sides [2]Snapshot

@@ -22,6 +22,10 @@ const (
 	WriteDenials   = "write-denials"   // a topic that nobody can write on the source would be writable
 	Visibility     = "visibility"      // the source may hide topics, groups or ACLs
 	NoRecords      = "no-records"      // a verification compared no records
+	LateWrites     = "late-writes"     // the source received records after the topic's promotion
+
+	// UnselectedGroups have offsets for the topics, but are neither selected nor excluded.
+	UnselectedGroups = "unselected-groups"
 
 	// Settings are users, quotas and group settings. They are always informational.
 	Settings = "settings"
@@ -30,7 +34,7 @@ const (
 // Acceptable lists the kinds that an operator can accept.
 var Acceptable = []string{
 	MissingRecords, MissingHistory, DeletedRecords, GroupOffsets, ShareGroups, ActiveGroups, SplitGroups, ACLs,
-	WriteDenials, Visibility, NoRecords,
+	WriteDenials, Visibility, NoRecords, LateWrites, UnselectedGroups,
 }
 
 // CheckAccepted returns an error unless all kinds are acceptable.

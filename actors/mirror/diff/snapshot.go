@@ -25,6 +25,8 @@ type Snapshot struct {
 	// ACLs is nil if the cluster has no authorizer or if ACLsUnknown is set.
 	ACLs        []metadata.ACL
 	ACLsUnknown bool
+	// DeniesByDefault is set if only super users are known to have access to a topic without ACLs.
+	DeniesByDefault bool
 	// OtherTopics contains the sorted names of the user topics that are not compared.
 	OtherTopics []string
 	// Findings do not depend on the other cluster. They include unreadable state.
@@ -34,7 +36,8 @@ type Snapshot struct {
 // Log contains a partition's log start offset and high watermark.
 type Log struct{ Start, End int64 }
 
-// Groups contains the selected groups that have offsets for a compared topic or are unreadable.
+// Groups contains the selected groups that have offsets for a compared topic, have consumers but no
+// offsets at all, or are unreadable.
 type Groups map[string]Group
 
 // Group is a consumer group or share group.
@@ -148,6 +151,9 @@ func (r Reader) Groups(ctx context.Context, withShare bool) (Groups, error) {
 	return all, errors.Join(err, checkCoordinators(r.Layout))
 }
 
+// consumerProtocols omits the groups that only coordinate their members, such as Connect workers.
+var consumerProtocols = []string{"consumer", "streams", offsets.Share}
+
 // readGroups reads one share group or several consumer groups.
 func (r Reader) readGroups(ctx context.Context, ids []string, listed kadm.ListedGroups) Groups {
 	var fetched kadm.FetchOffsetsResponses
@@ -165,7 +171,8 @@ func (r Reader) readGroups(ctx context.Context, ids []string, listed kadm.Listed
 		state := listed[id].State
 		g.Active = state != "" && state != "Empty" && state != "Dead"
 		g.OtherTopics = slices.Compact(g.OtherTopics)
-		if !errors.Is(g.Err, kerr.GroupIDNotFound) && (g.Err != nil || len(g.Offsets) > 0) {
+		mayConsume := g.Active && len(g.OtherTopics) == 0 && slices.Contains(consumerProtocols, listed[id].ProtocolType)
+		if !errors.Is(g.Err, kerr.GroupIDNotFound) && (g.Err != nil || len(g.Offsets) > 0 || mayConsume) {
 			groups[id] = g
 		}
 	}
@@ -217,7 +224,7 @@ func checkCoordinators(l source.Layout) error {
 // Destination returns a snapshot of the groups and ACLs. The caller sets the logs.
 func (r Reader) Destination(ctx context.Context) Snapshot { return r.read(ctx, "destination") }
 
-// Source is like Destination, but also reports hidden topics and settings that are not copied.
+// Source is like Destination, but also reports hidden topics, and uncopied groups and settings.
 func (r Reader) Source(ctx context.Context) Snapshot {
 	s := r.read(ctx, "source")
 	for _, name := range slices.Sorted(maps.Keys(r.Layout.Topics)) {
@@ -226,6 +233,7 @@ func (r Reader) Source(ctx context.Context) Snapshot {
 		}
 	}
 	r.probeTopics(ctx, &s)
+	s.Findings = append(s.Findings, r.unselectedGroups(ctx)...)
 	for _, u := range r.Remote.UncopiedSettings(ctx) {
 		if u.Err != nil {
 			s.Findings.Addf(Settings, false, u.Type, "are not copied and cannot be listed: %.200v", u.Err)
@@ -235,6 +243,29 @@ func (r Reader) Source(ctx context.Context) Snapshot {
 		}
 	}
 	return s
+}
+
+// unselectedGroups reports the groups that would lose their offsets because of the group pattern.
+func (r Reader) unselectedGroups(ctx context.Context) (found List) {
+	unselected, ok := r.Selector.UnselectedGroups()
+	if !ok {
+		return nil
+	}
+	r.Selector, r.Stable = unselected, false
+	groups, err := r.Groups(ctx, true)
+	if err != nil {
+		found.Addf(UnselectedGroups, true, "source", "cannot list the groups: %.500v", err)
+	}
+	const remedy = "add it to --groups or --exclude-groups, which are regular expressions"
+	for _, id := range slices.Sorted(maps.Keys(groups)) {
+		if g := groups[id]; g.Err != nil {
+			found.Addf(UnselectedGroups, true, GroupSubject(id), "may consume the topics (%.200v): %s", g.Err, remedy)
+		} else if len(g.Offsets) > 0 {
+			found.Addf(UnselectedGroups, true, GroupSubject(id), "has offsets for %s that are not copied: %s",
+				SortedKeys(g.Offsets)[0].Topic, remedy)
+		}
+	}
+	return found
 }
 
 func (r Reader) read(ctx context.Context, role string) (s Snapshot) {

@@ -14,6 +14,7 @@ import (
 type Selector struct {
 	topics, excluded, groups, excludedGroups *regexp.Regexp
 	options                                  metadata.MirrorOptions
+	invertGroups                             bool
 }
 
 // NewSelector compiles the patterns of o. An empty pattern matches nothing.
@@ -25,7 +26,7 @@ func NewSelector(o metadata.MirrorOptions) (Selector, error) {
 			return Selector{}, err
 		}
 	}
-	return Selector{compiled[0], compiled[1], compiled[2], compiled[3], o}, nil
+	return Selector{compiled[0], compiled[1], compiled[2], compiled[3], o, false}, nil
 }
 
 func compilePattern(pattern string) (*regexp.Regexp, error) {
@@ -99,5 +100,12 @@ func (s Selector) HasGroups() bool { return s.options.Groups != "" }
 
 // MatchesGroup reports whether a group is selected.
 func (s Selector) MatchesGroup(id string) bool {
-	return id != "" && s.groups.MatchString(id) && !s.excludedGroups.MatchString(id)
+	return id != "" && s.groups.MatchString(id) != s.invertGroups && !s.excludedGroups.MatchString(id)
+}
+
+// UnselectedGroups returns a selector for the groups that s neither selects nor excludes. ok is
+// false if s selects all groups or none.
+func (s Selector) UnselectedGroups() (_ Selector, ok bool) {
+	s.invertGroups = true
+	return s, s.HasGroups() && s.options.Groups != ".*"
 }

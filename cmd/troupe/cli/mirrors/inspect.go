@@ -208,5 +208,12 @@ func printVerification(p *cli.Printer, r migration.Result) error {
 	if r.Records > 0 {
 		p.Notef("no difference in %d records of %d partitions", r.Records, len(r.Partitions))
 	}
+	var uncopied int64
+	for _, c := range r.Partitions {
+		uncopied += c.Uncopied
+	}
+	if uncopied > 0 {
+		p.Notef("%d later source offsets are not copied and were not compared", uncopied)
+	}
 	return nil
 }
