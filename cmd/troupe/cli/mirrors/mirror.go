@@ -183,8 +183,7 @@ func (e *Env) createCommand() *cobra.Command {
 		})
 	c.Example = `  troupe mirror create old --source old.example:9092
   troupe mirror create old --source old.example:9092 --start-time 72h --replication-factor 3
-  troupe mirror create old --source old.example:9092 --topic-config remote.storage.enable=true \
-    --topic-config local.retention.ms=3600000`
+  troupe mirror create old --source old.example:9092 --topic-config remote.storage.enable=true`
 	d.addFlags(c)
 	return c
 }
