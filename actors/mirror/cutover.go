@@ -41,7 +41,7 @@ func (s *syncer) awaitQuietPeriod(ctx context.Context, period time.Duration) (q 
 	if err := q.ends.Err(); err != nil {
 		return q, err
 	}
-	if q.groups, err = s.reader().Groups(ctx, true); err != nil {
+	if q.groups, err = s.reader().Groups(ctx); err != nil {
 		return q, fmt.Errorf("list the groups: %w", err)
 	}
 	if !s.sleep(ctx, period) {
@@ -74,11 +74,11 @@ func (s *syncer) compareIdleSource(ctx context.Context, o PromoteOptions) (diff.
 	for _, p := range status.Partitions {
 		s.report(p.Key().String(), checkDrained(p, quiet.ends, from.Logs, elapsed))
 	}
-	shares := s.sharePartitions(from.Groups)
-	s.readShareOffsets(ctx, shares, to.Groups)
+	shares := s.readShareStates(ctx, from.Groups)
+	addLocalStarts(shares, to.Groups)
 	differences := slices.Concat(diff.Compare(s.scope(o), from, to), s.findLateWrites(ctx, whole), s.findLostCopies())
 	if !o.DryRun && len(s.status.Problems) == 0 && len(differences.Resolve(o.Accept).Blocking()) == 0 {
-		s.copyShareOffsets(ctx, shares, from, to)
+		s.finalizeShareOffsets(ctx, shares, from.Logs)
 	}
 	return differences, nil
 }
@@ -171,7 +171,7 @@ func (s *syncer) scope(o PromoteOptions) diff.Scope {
 }
 
 // localGroups returns this cluster's committed offsets for the topics of the pass. After an error,
-// the result lacks the groups of some coordinators.
+// the result lacks the groups of some coordinators. The offsets of share groups are -1.
 func (s *syncer) localGroups(ctx context.Context) (diff.Groups, error) {
 	groups, t := make(diff.Groups), s.node.Image().Topics[metadata.ConsumerOffsets]
 	if t == nil || !s.selector.HasGroups() {
@@ -183,7 +183,7 @@ func (s *syncer) localGroups(ctx context.Context) (diff.Groups, error) {
 		return err
 	})
 	for _, g := range slices.Concat(listed...) {
-		local := diff.Group{Offsets: make(map[source.Key]diff.Offset)}
+		local := diff.Group{Share: g.Share, Offsets: make(map[source.Key]diff.Offset)}
 		for _, o := range g.Offsets {
 			if t := s.topics[o.Topic]; t != nil && (o.TopicID == t.ID || o.TopicID == metadata.TopicID{}) {
 				k := source.Key{Topic: o.Topic, Index: o.Partition}

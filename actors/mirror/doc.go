@@ -21,7 +21,8 @@
 //   - faults.go: conditions that stop a partition
 //   - syncer.go, offsets.go: topics, settings and group offsets
 //   - acls.go: ACLs, which must precede the data that they protect
-//   - promote.go, cutover.go, shares.go: promotion, and the comparison and copies that precede it
+//   - shares.go: the start offsets of share groups
+//   - promote.go, cutover.go: promotion, and the comparison and copies that precede it
 //   - admin.go, status.go, rpc.go: administration and status
 //   - diff: the differences between both clusters
 //   - source: the client of the source cluster

@@ -30,19 +30,21 @@ func (s *syncer) reader() diff.Reader {
 	}
 }
 
-// syncOffsets copies the committed offsets of the selected consumer groups.
+// syncOffsets copies the offsets of the selected consumer groups and share groups.
 func (s *syncer) syncOffsets(ctx context.Context) {
 	if s.mirror.Options.Groups == "" || len(s.topics) == 0 || !s.hasACLs {
 		return
 	}
 	image := s.node.Image()
 	partitions := s.collectStatus(ctx, image, s.mirror).Partitions
-	groups, err := s.reader().Groups(ctx, false)
+	groups, err := s.reader().Groups(ctx)
 	s.report("list groups", err)
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		s.report(diff.GroupSubject(id), groups[id].Err)
 	}
-	s.copyOffsets(ctx, groups, logEnds(partitions, Copying), image.Index)
+	ends := logEnds(partitions, Copying)
+	s.copyOffsets(ctx, groups, ends, image.Index)
+	s.syncShareOffsets(ctx, groups, ends)
 }
 
 // logEnds returns the end of the copied records for the partitions in the given state.

@@ -123,6 +123,7 @@ func (p promotion) limitOffsets(ctx context.Context, topics []*metadata.Topic) [
 	ends := logEnds(p.status(ctx).Partitions, Promoted)
 	groups, err := s.localGroups(ctx)
 	s.report("repeat the failover to limit the group offsets to the copied records", err)
+	s.limitShareOffsets(ctx, groups, ends)
 	for _, g := range groups {
 		maps.DeleteFunc(g.Offsets, func(k source.Key, o diff.Offset) bool { return !o.Copied || o.At <= ends[k] })
 	}

@@ -49,6 +49,8 @@ type groupsPage struct {
 type listedGroup struct {
 	ID      []byte                `json:"ID"` // not necessarily valid UTF-8
 	Offsets []offsets.LocalOffset `json:"Offsets"`
+	// Share marks a share group. Its Offsets only identify its partitions.
+	Share bool `json:"Share,omitempty"`
 }
 
 // offsetsPerPage is the number of offsets after which a groupsPage ends.
@@ -98,10 +100,12 @@ func (s *Service) initializeShareTopic(now int64, c *group.Coordinator, r shareR
 		return kerr.UnknownTopicID
 	}
 	known, _ := c.Share.InitializedTopics(r.Group)
-	if len(share.FindTopic(known, t.ID).Partitions) >= len(t.Partitions) {
+	old := share.FindTopic(known, t.ID)
+	if len(old.Partitions) >= len(t.Partitions) {
 		return nil
 	}
 	topic := share.InitializedTopic{ID: t.ID, Name: t.Name}
+	topic.FirstAdded = cmp.Or(old.FirstAdded, int32(len(old.Partitions))) // Added partitions start at 0.
 	for _, p := range t.Partitions {
 		topic.Partitions = append(topic.Partitions, p.Index)
 	}
@@ -118,9 +122,21 @@ func (s *Service) readGroupsPage(c *group.Coordinator, r groupsRequest) (page gr
 		if id <= string(r.After) {
 			continue
 		}
-		if all := c.LocalOffsets(id, r.Since, isMirrored); len(all) > 0 {
-			page.Groups = append(page.Groups, listedGroup{[]byte(id), all})
-			if n += len(all); n >= offsetsPerPage {
+		g := listedGroup{ID: []byte(id), Offsets: c.LocalOffsets(id, r.Since, isMirrored)}
+		topics, _ := c.Share.InitializedTopics(id) // Other group types have none.
+		for _, t := range topics {
+			if !isMirrored(t.Name) {
+				continue
+			}
+			for _, index := range t.Partitions {
+				var o offsets.LocalOffset
+				o.Topic, o.TopicID, o.Partition, o.Offset = t.Name, t.ID, index, -1
+				g.Share, g.Offsets = true, append(g.Offsets, o)
+			}
+		}
+		if len(g.Offsets) > 0 {
+			page.Groups = append(page.Groups, g)
+			if n += len(g.Offsets); n >= offsetsPerPage {
 				break
 			}
 		}

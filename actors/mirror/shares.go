@@ -27,6 +27,7 @@ type sharePartition struct {
 	key   source.Key
 	topic *metadata.Topic
 	start int64
+	local *sharestate.State // set by readShareStates; nil if this cluster has no state
 }
 
 // sharePartitions returns the mirror partitions for which a share group has state, in order.
@@ -35,7 +36,7 @@ func (s *syncer) sharePartitions(groups diff.Groups) (all []sharePartition) {
 		if g := groups[id]; g.Share && g.Err == nil {
 			for _, k := range diff.SortedKeys(g.Offsets) {
 				if t := s.topics[k.Topic]; t != nil && k.Index >= 0 && int(k.Index) < len(t.Partitions) {
-					all = append(all, sharePartition{id, k, t, g.Offsets[k].At})
+					all = append(all, sharePartition{id, k, t, g.Offsets[k].At, nil})
 				}
 			}
 		}
@@ -43,37 +44,86 @@ func (s *syncer) sharePartitions(groups diff.Groups) (all []sharePartition) {
 	return all
 }
 
-// readShareOffsets adds the local start offsets of the source's share partitions to local.
-func (s *syncer) readShareOffsets(ctx context.Context, all []sharePartition, local diff.Groups) {
+// readShareStates returns the share partitions of groups with their local states. It reports and
+// omits those whose state is unavailable.
+func (s *syncer) readShareStates(ctx context.Context, groups diff.Groups) (read []sharePartition) {
+	all := s.sharePartitions(groups)
 	if s.node.Image().Topics[metadata.ShareGroupState] == nil {
-		return
+		return all
 	}
-	states := make([]sharestate.State, len(all))
-	results := s.runCommands(ctx, len(all), func(i int) (err error) {
-		states[i], err = s.executeShare(ctx, all[i], sharestate.Command{})
+	results := s.runCommands(ctx, len(all), func(i int) error {
+		state, err := s.executeShare(ctx, all[i], sharestate.Command{})
+		if err == nil {
+			all[i].local = &state
+		}
 		return err
 	})
-	for i, p := range all {
-		switch err := results[i]; {
-		case errors.Is(err, kerr.GroupIDNotFound):
-		case err != nil:
-			s.report(diff.GroupSubject(p.group), err)
-		case states[i].Start != sharestate.Unset:
-			if !local[p.group].Share {
-				local[p.group] = diff.Group{Share: true, Offsets: make(map[source.Key]diff.Offset)}
-			}
-			local[p.group].Offsets[p.key] = diff.Offset{At: states[i].Start}
+	for i, err := range results {
+		if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
+			read = append(read, all[i])
+		} else {
+			s.report(diff.GroupSubject(all[i].group), err)
 		}
+	}
+	return read
+}
+
+// hasLocalStart reports whether this cluster has a start offset that the mirror must not replace.
+func (p sharePartition) hasLocalStart() bool {
+	return p.local != nil && p.local.Start != sharestate.Unset && !p.local.Mirrored()
+}
+
+// addLocalStarts adds the start offsets that a promotion does not replace to local.
+func addLocalStarts(all []sharePartition, local diff.Groups) {
+	for _, p := range all {
+		if !p.hasLocalStart() {
+			continue
+		}
+		if !local[p.group].Share {
+			local[p.group] = diff.Group{Share: true, Offsets: make(map[source.Key]diff.Offset)}
+		}
+		local[p.group].Offsets[p.key] = diff.Offset{At: p.local.Start}
 	}
 }
 
-// copyShareOffsets sets the start offsets that do not exist locally. Only a promotion calls it,
-// because a copied start offset cannot be distinguished from the progress of local consumers.
-func (s *syncer) copyShareOffsets(ctx context.Context, all []sharePartition, from, to diff.Snapshot) {
-	all = slices.DeleteFunc(slices.Clone(all), func(p sharePartition) bool {
-		_, exists := to.Groups[p.group].Offsets[p.key]
-		return p.start < 0 || exists && to.Groups[p.group].Share
-	})
+// syncShareOffsets copies the start offsets that changed, limited to the copied records. If the end
+// of a partition is unknown, a new state starts at 0, because a group without state skips records.
+func (s *syncer) syncShareOffsets(ctx context.Context, groups diff.Groups, ends map[source.Key]int64) {
+	var changed []sharePartition
+	for _, p := range s.readShareStates(ctx, groups) {
+		end, known := ends[p.key]
+		p.start = min(p.start, end)
+		if p.start >= 0 && (p.local == nil || known && p.local.Mirrored() && p.local.Start != p.start) {
+			changed = append(changed, p)
+		}
+	}
+	s.writeShareOffsets(ctx, sharestate.Mirror, changed)
+}
+
+// limitShareOffsets lowers the copied start offsets of the local groups to the copied records.
+func (s *syncer) limitShareOffsets(ctx context.Context, local diff.Groups, ends map[source.Key]int64) {
+	var changed []sharePartition
+	for _, p := range s.readShareStates(ctx, local) {
+		if end, known := ends[p.key]; known && p.local != nil && p.local.Start > end {
+			p.start = end
+			changed = append(changed, p)
+		}
+	}
+	s.writeShareOffsets(ctx, sharestate.Mirror, changed)
+}
+
+// finalizeShareOffsets sets the start offsets for a promotion. A delayed pass cannot change them.
+func (s *syncer) finalizeShareOffsets(ctx context.Context, all []sharePartition, logs map[source.Key]diff.Log) {
+	var changed []sharePartition
+	for _, p := range all {
+		if p.start = min(p.start, logs[p.key].End); p.start >= 0 && !p.hasLocalStart() {
+			changed = append(changed, p)
+		}
+	}
+	s.writeShareOffsets(ctx, sharestate.Set, changed)
+}
+
+func (s *syncer) writeShareOffsets(ctx context.Context, op sharestate.Op, all []sharePartition) {
 	if len(all) == 0 {
 		return
 	}
@@ -85,8 +135,8 @@ func (s *syncer) copyShareOffsets(ctx context.Context, all []sharePartition, fro
 		p := all[i]
 		err := callCoordinator(ctx, s.Service, shareRPC, p.group, shareRequest{p.group, p.topic.ID})
 		if err == nil {
-			state := sharestate.State{Snapshot: sharedelivery.Snapshot{Start: min(p.start, from.Logs[p.key].End)}}
-			_, err = s.executeShare(ctx, p, sharestate.Command{Op: sharestate.Set, State: state})
+			state := sharestate.State{Snapshot: sharedelivery.Snapshot{Start: p.start}}
+			_, err = s.executeShare(ctx, p, sharestate.Command{Op: op, State: state})
 		}
 		return err
 	})

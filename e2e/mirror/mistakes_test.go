@@ -94,9 +94,12 @@ func TestFailoverDuringRecopyLimitsOffsets(t *testing.T) {
 		a.check(a.admin.CommitAllOffsets(a.ctx, "g", offsetAt(topic, 1)))
 		b.eventually("the offset is copied", func() error { return expect(b.committedOffset("g", topic), 1) })
 	}
+	a.setShareStart("workers", 1)
+	b.awaitShareStart("workers", 1)
 	b.check(b.mirrors().SetPaused(b.ctx, name, true))
 	b.check(b.mirrors().Recopy(b.ctx, name, "t", 0))
 	b.promote(mirror.PromoteOptions{Force: true})
+	b.awaitShareStart("workers", 0)
 	b.check(errors.Join(expect(b.committedOffset("g", "t"), 0), expect(b.committedOffset("g", "intact"), 1)))
 
 	b.produce(b.Client(), "t", "new")

@@ -136,17 +136,11 @@ func TestPromoteCopiesShareGroupStartOffset(t *testing.T) {
 	t.Parallel()
 	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
 	a.produce(a.Client(), "t", "done", "pending")
-	setStart := func(s *site, group string, offset int64) {
-		s.eventually("the start offset is set", func() error {
-			altered, err := s.admin.AlterShareGroupOffsets(s.ctx, group, offsetAt("t", offset))
-			return errors.Join(err, altered.Error())
-		})
-	}
-	setStart(a, "workers", 1)
-	setStart(a, "evaluated", 1)
+	a.setShareStart("workers", 1)
+	a.setShareStart("evaluated", 1)
 	b.mirrorFrom(a, metadata.MirrorOptions{})
 	b.awaitCopy(a)
-	setStart(b, "evaluated", 2)
+	b.setShareStart("evaluated", 2)
 	b.awaitBlockers(mirror.PromoteOptions{}, `share-groups group "evaluated"`)
 	b.promote(mirror.PromoteOptions{Accept: []string{diff.ShareGroups}})
 	for group, want := range map[string]int64{"workers": 1, "evaluated": 2} {

@@ -49,6 +49,13 @@ const Untouched = -1
 // administrator has set its start offset yet.
 func (s *State) Uninitialized() bool { return s.Start == Unset && s.Done != Untouched }
 
+// mirroredEpoch is the leader epoch of a state whose last change was a Mirror command.
+const mirroredEpoch = -1
+
+// Mirrored reports whether the start offset is a copy from another cluster that no local consumer
+// has used and no administrator has reset.
+func (s *State) Mirrored() bool { return s.LeaderEpoch == mirroredEpoch }
+
 // Config holds a Coordinator's dependencies.
 type Config struct {
 	Budget coordination.Budget
@@ -111,6 +118,9 @@ const (
 	Delete
 	// Restore creates a state with a snapshot from a backup. It does not change an existing state.
 	Restore
+	// Mirror stores a start offset from another cluster. It changes an existing state only if that
+	// state is Mirrored.
+	Mirror
 )
 
 // Command is a request to the Coordinator.
@@ -118,7 +128,7 @@ type Command struct {
 	Op  Op  `json:"Op"`
 	Key Key `json:"Key"`
 	// State is, for Write, the last returned state with an updated snapshot. Read uses only
-	// LeaderEpoch, and Set uses only Start.
+	// LeaderEpoch, and Set and Mirror use only Start.
 	State State `json:"State"`
 	// MustExist prevents Read from creating a state.
 	MustExist bool `json:"MustExist,omitempty"`
@@ -154,6 +164,7 @@ func (c *Coordinator) execute(now int64, command Command, done Callback) {
 		if state != nil {
 			next = *state
 			next.StateEpoch++
+			next.LeaderEpoch = max(next.LeaderEpoch, 0) // no longer Mirrored
 		}
 		next.Snapshot = sharedelivery.Snapshot{Start: command.State.Start, Done: Untouched}
 		err = c.write(now, k, next)
@@ -165,10 +176,24 @@ func (c *Coordinator) execute(now int64, command Command, done Callback) {
 		if state == nil {
 			err = c.write(now, k, State{Snapshot: command.State.Snapshot, created: now})
 		}
+	case Mirror:
+		err = c.mirrorStart(now, k, state, command.State.Start)
 	default:
 		err = kerr.InvalidRequest
 	}
 	c.respondAfterCommit(k, err, done)
+}
+
+func (c *Coordinator) mirrorStart(now int64, k Key, state *State, start int64) *kerr.Error {
+	next := State{LeaderEpoch: mirroredEpoch, created: now}
+	if state != nil {
+		next = *state
+	}
+	if !next.Mirrored() {
+		return nil
+	}
+	next.Start = start
+	return c.write(now, k, next)
 }
 
 func (c *Coordinator) readAndFence(now int64, k Key, state *State, leader int32) *kerr.Error {

@@ -268,3 +268,22 @@ func TestRetentionDeletesOrphans(t *testing.T) {
 			s.states[all[0].Key], s.states[all[1].Key])
 	}
 }
+
+func TestMirrorStopsAfterLocalUse(t *testing.T) {
+	for op, want := range map[Op]int64{Describe: 3, Read: 5, Set: 7} {
+		s := &testCoordinator{Coordinator: New(Config{})}
+		do := func(op Op, start int64) int64 {
+			c := Command{Op: op, Key: key, State: State{Snapshot: sharedelivery.Snapshot{Start: start}}}
+			state, err := s.executeAndCommit(func(done Callback) { s.Execute(1, c, done) })
+			if err != nil {
+				t.Fatal(err)
+			}
+			return state.Start
+		}
+		do(Mirror, 5)
+		do(op, 7)
+		if got := do(Mirror, 3); got != want {
+			t.Errorf("after operation %d: got start offset %d, want %d", op, got, want)
+		}
+	}
+}

@@ -158,8 +158,7 @@ func (c *comparison) compareOffset(k source.Key, from, to Group) (found List) {
 			found.Addf(kind, phase == Cutover, "", "has no start offset for %s, so it would follow the "+
 				"destination's share.auto.offset.reset: start a consumer on the source first", k)
 		}
-	case from.Share && !exists && phase != Promoted:
-		found.Addf(kind, false, "", "its start offset for %s is copied by a promotion, but not by a failover", k)
+	case from.Share && !exists && phase == Cutover: // The promotion sets the start offset.
 	case !exists:
 		found.Addf(kind, true, "", "has offset %d for %s only on the source", want, k)
 	case !isExpectedOffset(phase, from.Active, got, want):

@@ -117,7 +117,9 @@ func TestCompare(t *testing.T) {
 		"members that may consume other topics": {
 			func(from, _ *Snapshot) { from.Groups["new"] = Group{Active: true} }, all(""),
 		},
-		"share group to copy": {func(from, _ *Snapshot) { from.Groups["s"] = shareAt(10) }, [3]string{2: ShareGroups}},
+		"share group to copy": {
+			func(from, _ *Snapshot) { from.Groups["s"] = shareAt(10) }, [3]string{"", ShareGroups, ShareGroups},
+		},
 		"share group ahead": {
 			func(from, to *Snapshot) { from.Groups["s"], to.Groups["s"] = shareAt(10), shareAt(20) },
 			[3]string{ShareGroups, ShareGroups},
@@ -247,7 +249,7 @@ func TestGroupsNeedFewRoundTrips(t *testing.T) {
 	groups, err := Reader{
 		Remote: fakeRemote{groups: 8000}, Selector: newSelector(t, ".*", ""), Topics: []string{"orders"},
 		Concurrently: func(all ...func()) { roundTrips++; runSequentially(all...) },
-	}.Groups(t.Context(), true)
+	}.Groups(t.Context())
 	if err != nil || len(groups) != 8000 || len(groups["g0"].Offsets) != 1 || roundTrips > 10 {
 		t.Errorf("got %d groups in %d round trips, %v; want 8000 in at most 10", len(groups), roundTrips, err)
 	}

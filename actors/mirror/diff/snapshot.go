@@ -118,9 +118,9 @@ func (r Reader) Logs(ctx context.Context) (map[source.Key]Log, error) {
 	return logs, nil
 }
 
-// Groups returns the consumer groups, and the share groups if withShare is set. After an error, the
-// result lacks the groups of some coordinators.
-func (r Reader) Groups(ctx context.Context, withShare bool) (Groups, error) {
+// Groups returns the consumer groups and share groups. After an error, the result lacks the groups
+// of some coordinators.
+func (r Reader) Groups(ctx context.Context) (Groups, error) {
 	if !r.Selector.HasGroups() || len(r.Topics) == 0 {
 		return nil, nil
 	}
@@ -132,7 +132,7 @@ func (r Reader) Groups(ctx context.Context, withShare bool) (Groups, error) {
 		case !r.Selector.MatchesGroup(id):
 		case listed[id].ProtocolType != offsets.Share:
 			consumers = append(consumers, id)
-		case withShare:
+		default:
 			requests = append(requests, []string{id})
 		}
 	}
@@ -252,7 +252,7 @@ func (r Reader) unselectedGroups(ctx context.Context) (found List) {
 		return nil
 	}
 	r.Selector, r.Stable = unselected, false
-	groups, err := r.Groups(ctx, true)
+	groups, err := r.Groups(ctx)
 	if err != nil {
 		found.Addf(UnselectedGroups, true, "source", "cannot list the groups: %.500v", err)
 	}
@@ -270,7 +270,7 @@ func (r Reader) unselectedGroups(ctx context.Context) (found List) {
 
 func (r Reader) read(ctx context.Context, role string) (s Snapshot) {
 	var err error
-	if s.Groups, err = r.Groups(ctx, true); err != nil {
+	if s.Groups, err = r.Groups(ctx); err != nil {
 		s.Findings.Addf(Incomplete, true, role, "cannot list the groups: %.500v", err)
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Groups)) {

@@ -110,7 +110,6 @@ transaction. If the command is interrupted, run it again.`,
 		}
 		p.Notef("possible loss: %s, all writes of the last %.1f seconds, and %d open transactions "+
 			"(counted per partition)", offsets, status.LagSeconds, open)
-		p.Notef("a failover does not copy share group offsets: set them with `troupe group reset` afterwards")
 		apply, err := confirm(c)
 		if apply {
 			status, err = e.Admin.Promote(ctx, name, mirror.PromoteOptions{Force: true, Topics: topics})
