@@ -22,6 +22,9 @@ import (
 
 var errInjected = errors.New("injected fault")
 
+// startMS is the initial time of a fakeCluster and the timestamp of its records.
+const startMS = 1e12
+
 type fakeLog struct {
 	Position
 	batches []batch.Batch
@@ -37,7 +40,7 @@ func (l *fakeLog) append(b batch.Batch) {
 
 func (l *fakeLog) produce(n int) {
 	for range n {
-		l.append(batch.Build([]batch.Record{{Value: fmt.Append(nil, l.End, l.epoch)}}))
+		l.append(batch.Build([]batch.Record{{Timestamp: startMS, Value: fmt.Append(nil, l.End, l.epoch)}}))
 	}
 }
 
@@ -71,7 +74,7 @@ type fakeCluster struct {
 
 func newFakeCluster(t *testing.T, id string, bucket objstore.Bucket) *fakeCluster {
 	c := &fakeCluster{
-		t: t, now: time.UnixMilli(1e12), meta: metadata.NewMachine(),
+		t: t, now: time.UnixMilli(startMS), meta: metadata.NewMachine(),
 		logs: map[storage.RaftGroupID]*fakeLog{}, marks: map[storage.RaftGroupID]Position{}, segmentOffsets: 2,
 		groups: group.New(group.Config{}, newNonce),
 	}
@@ -167,6 +170,7 @@ func (c *fakeCluster) restore(req RestoreRequest) (Report, error) {
 func (c *fakeCluster) restoredCopy(p PointInfo) *fakeCluster {
 	c.t.Helper()
 	target := newFakeCluster(c.t, "copy", c.Bucket)
+	target.now = time.UnixMilli(0) // Batches with timestamp 0 must not have expired.
 	_, err := target.restore(RestoreRequest{Selector: Selector{Point: p.ID}})
 	noError(c.t, err)
 	return target

@@ -14,9 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
-	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/raft/metadata"
-	"github.com/troupe-mq/troupe/raft/partition"
 )
 
 // RestoreRequest describes a restore. Without Selector.Topic, it restores all topics and the
@@ -33,7 +31,9 @@ type RestoreRequest struct {
 	// Confirmed allows adding ACLs and users to a cluster that is in use, from which an
 	// administrator may have deleted them. It also allows restoring records without their ACLs.
 	Confirmed bool
-	DryRun    bool
+	// AcceptDataLoss allows restoring topics with missing tiered objects or expired records.
+	AcceptDataLoss bool
+	DryRun         bool
 }
 
 // Action is the effect of an operation on a topic.
@@ -174,15 +174,15 @@ func (r *Restorer) findPoint(ctx context.Context, req RestoreRequest, image *met
 		if req.Topic == "" { // The latest point of a new cluster would be empty.
 			return nil, errors.New("a cluster restore requires a cluster ID or restore point: run `troupe backup list`")
 		}
-		return r.findOwn(ctx, s, image)
+		return r.findOwn(ctx, s, Lineage(image))
 	}
 	return r.Find(ctx, s)
 }
 
 // findOwn searches the cluster's own points. If none matches, it continues with those of the
 // clusters from whose disks it was restored.
-func (r *Restorer) findOwn(ctx context.Context, s Selector, image *metadata.Image) (p *Point, err error) {
-	for _, id := range slices.Backward(lineage(image)) {
+func (r Repository) findOwn(ctx context.Context, s Selector, lineage []string) (p *Point, err error) {
+	for _, id := range slices.Backward(lineage) {
 		s.ClusterID = id
 		if p, err = r.Find(ctx, s); !errors.Is(err, errNoPoint) {
 			break
@@ -191,8 +191,8 @@ func (r *Restorer) findOwn(ctx context.Context, s Selector, image *metadata.Imag
 	return p, err
 }
 
-// lineage returns all owner IDs that the cluster has used, oldest first.
-func lineage(image *metadata.Image) []string {
+// Lineage returns all owner IDs that the cluster has used, oldest first.
+func Lineage(image *metadata.Image) []string {
 	return append(slices.Clip(image.Bucket.FormerOwnerIDs), image.BucketOwnerID())
 }
 
@@ -221,7 +221,7 @@ func (r *Restorer) plan(
 ) (*restorePlan, error) {
 	plan := &restorePlan{
 		RestoreRequest: req, point: p, image: image, local: r.Local, report: Report{Point: p.PointInfo},
-		inUse: slices.Contains(lineage(image), p.ClusterID),
+		inUse: slices.Contains(Lineage(image), p.ClusterID),
 	}
 	plan.report.Warnings = r.selectionWarnings(ctx, req.Selector, p)
 	for _, t := range image.Topics {
@@ -246,14 +246,14 @@ func (r *Restorer) plan(
 	plan.report.Warnings = append(plan.report.Warnings,
 		diskSpaceWarnings(plan.topics, image, r.Target.FreeBytes(ctx))...)
 	if req.Topic != "" {
-		return plan, plan.checkExposure()
+		return plan, errors.Join(plan.checkExposure(), r.checkDataLoss(ctx, plan))
 	}
 	if len(plan.topics) == 0 {
 		plan.warnf("the point contains no topic that this cluster lacks; " +
 			"to restore deleted topics, select a point from before the deletion with --before or --point")
 	}
-	// One confirmation covers both checks, so the error must report both.
-	return plan, errors.Join(plan.planClusterState(), plan.checkExposure())
+	// One confirmation covers several checks, so the error must report all of them.
+	return plan, errors.Join(plan.planClusterState(), plan.checkExposure(), r.checkDataLoss(ctx, plan))
 }
 
 func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
@@ -282,7 +282,7 @@ func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
 		plan.report.Topics = append(plan.report.Topics, TopicReport{t.Name, action, t.Partitions, c.Bytes()})
 		if action != ActionSkip {
 			plan.topics = append(plan.topics, t)
-			plan.report.Warnings = append(plan.report.Warnings, r.warnings(plan, t)...)
+			plan.report.Warnings = append(plan.report.Warnings, topicWarnings(plan, t)...)
 		} else if existing.ID != c.topicID() && existing.RestoredFrom == "" {
 			plan.warnf("the skipped topic %q is not the topic in the backup; if a client created it automatically, "+
 				"stop the client, delete the topic and restore it", t.Name)
@@ -392,7 +392,7 @@ func (p *restorePlan) topicConfigs(source *Topic) map[string]string {
 	return configs
 }
 
-func (r *Restorer) warnings(plan *restorePlan, t *topicRestore) (all []string) {
+func topicWarnings(plan *restorePlan, t *topicRestore) (all []string) {
 	point, image := t.point, plan.image
 	differs := func(a metadata.ACL) bool { return appliesToTopic(a, t.source.Name) != appliesToTopic(a, t.Name) }
 	if t.Name != t.source.Name && slices.ContainsFunc(slices.Concat(point.ACLs, image.ACLs.All()), differs) {
@@ -400,25 +400,13 @@ func (r *Restorer) warnings(plan *restorePlan, t *topicRestore) (all []string) {
 			"review them with `troupe acl list`", t.source.Name, t.Name))
 	}
 	if t.source.isTiered() && !plan.FromSource {
-		all = append(all, fmt.Sprintf("the restore does not check the tiered records of topic %q; "+
+		all = append(all, fmt.Sprintf("the restore does not read the tiered records of topic %q; "+
 			"run `troupe backup verify --point %s --topic %s`", t.Name, point.ID, t.source.Name))
 	}
 	if nodes := image.NumEligibleNodes(); t.ReplicationFactor > nodes {
 		all = append(all, fmt.Sprintf("topic %q has only %d of %d replicas, so it tolerates fewer failures; "+
 			"the rest are added as nodes join, unless you set --replication-factor %[2]d",
 			t.Name, nodes, t.ReplicationFactor))
-	}
-	policy := partition.PolicyOf(func(name string) configdef.Value {
-		return plan.local.TopicSetting(image, &metadata.Topic{Configs: t.Configs}, name)
-	})
-	expired := func(s remotelog.Ref) bool {
-		return s.MaxTimestamp >= 0 && r.Runtime.Now().UnixMilli()-s.MaxTimestamp > policy.RetentionMS
-	}
-	if policy.Delete && policy.RetentionMS >= 0 && slices.ContainsFunc(t.source.Partitions, func(p Partition) bool {
-		return slices.ContainsFunc(p.Tiered, expired) || slices.ContainsFunc(p.Segments, expired)
-	}) {
-		all = append(all, fmt.Sprintf("topic %q has records older than its retention.ms, which are deleted after "+
-			"the restore; use --set retention.ms=-1 to retain them", t.Name))
 	}
 	return all
 }

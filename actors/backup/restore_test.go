@@ -93,6 +93,10 @@ func TestCopyOfDisksHasSeparatePoints(t *testing.T) {
 		if err != nil || report.Point != want {
 			t.Errorf("the default point is %+v (%v), want %+v", report.Point, err, want)
 		}
+		report, err = c.Verify(t.Context(), VerifyRequest{Lineage: Lineage(c.meta.Image())}, new(Tracker))
+		if err != nil || report.Point != want {
+			t.Errorf("verified point %+v (%v), want %+v", report.Point, err, want)
+		}
 	}
 	claim := metadata.BucketClaim{OwnerID: "copy", Sequence: 1}
 	c.apply(metadata.Command{UpdateBucket: &metadata.UpdateBucket{Claim: claim}})

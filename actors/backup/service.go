@@ -13,6 +13,9 @@ var ErrNoBucket = errors.New("backups require an object store: set object.store.
 // ErrNoSource is returned for Selector.FromSource by a node that has no source bucket.
 var ErrNoSource = errors.New("reading another bucket requires backup.source.url on every node")
 
+// ErrEmptySource is returned for Selector.FromSource if no cluster has written to the source bucket.
+var ErrEmptySource = errors.New("the source bucket is empty or does not exist: check backup.source.url and its mount")
+
 // Service provides a cluster's backup operations on any node. Its methods block until the operation
 // ends.
 type Service interface {

@@ -22,6 +22,8 @@ type VerifyRequest struct {
 	Selector
 	ResumeFrom string // omit topics whose names sort before this name
 	DryRun     bool
+	// Lineage contains the owner IDs to search if the selector has no cluster or point. A Service sets it.
+	Lineage []string
 }
 
 // Verify applies the checks of a restore that do not depend on the target cluster, and also reads
@@ -30,7 +32,11 @@ type VerifyRequest struct {
 // the backup segments that failed.
 func (r Repository) Verify(ctx context.Context, req VerifyRequest, t *Tracker) (Report, error) {
 	t.startPhase("finding the restore point", 0)
-	p, err := r.Find(ctx, req.Selector)
+	lineage := req.Lineage
+	if req.ClusterID != "" || req.Point != "" || len(lineage) == 0 {
+		lineage = []string{req.ClusterID}
+	}
+	p, err := r.findOwn(ctx, req.Selector, lineage)
 	if err != nil {
 		return Report{}, err
 	}

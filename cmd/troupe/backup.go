@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
@@ -118,11 +119,25 @@ names it and reports a partial point, but exits with code 0 unless --require-com
 	})
 }
 
+// timeFlag converts the times that records.ParseTime accepts to RFC 3339. It is empty if unset.
+type timeFlag string
+
+const timeFlagUsage = ": 2027-01-31 (00:00 UTC), 2027-01-31T09:00:00Z or an age such as 2h"
+
+func (f *timeFlag) String() string { return string(*f) }
+func (f *timeFlag) Type() string   { return "time" }
+
+func (f *timeFlag) Set(text string) error {
+	t, err := records.ParseTime(text, time.Now())
+	*f = timeFlag(t.UTC().Format(time.RFC3339Nano))
+	return err
+}
+
 func pointSelectorFlags(topicUsage string) *pflag.FlagSet {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.String("cluster", "", "ID of the cluster that created the backup (default: this cluster)")
 	f.String("point", "", "ID of the restore point (default: the latest that matches the other flags)")
-	f.String("before", "", "use a restore point from this time or earlier, such as 2027-01-31T09:00:00Z")
+	f.Var(new(timeFlag), "before", "use a restore point from this time or earlier"+timeFlagUsage)
 	f.String("topic", "", topicUsage)
 	f.Bool("from-source", false, fromSourceUsage)
 	return f
@@ -150,6 +165,8 @@ func backupRestoreCommand(a *adminClient) *cobra.Command {
 	params.Bool("skip-access-control", false, "with --all: do not restore ACLs and users")
 	params.String("missing-topics", "",
 		`if the point lacks a topic or the offsets: "earlier" uses the latest earlier copy, and "skip" omits it`)
+	params.Bool("accept-data-loss", false,
+		"allow restoring topics with missing tiered objects or records older than their retention")
 	params.BoolP("yes", "y", false,
 		"allow restoring records without their ACLs, and adding ACLs and users to a cluster in use")
 	c := backupOperation(a, "/admin/backups/restore", "restored", params, &cobra.Command{

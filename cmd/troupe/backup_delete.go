@@ -16,7 +16,7 @@ import (
 
 func backupDeleteCommand(a *adminClient) *cobra.Command {
 	var approval dataLossApproval
-	var before string
+	var before timeFlag
 	var all bool
 	c := &cobra.Command{
 		Use: "delete (POINT... | --before TIME | --all)", Short: "Delete restore points of this cluster",
@@ -26,7 +26,8 @@ a confirmation or --accept-data-loss.`,
 		Example: `  troupe backup delete 0000000042-20270131T090000.000Z-0123abcd --yes
   troupe backup delete --before 2027-01-31T09:00:00Z --dry-run`,
 		RunE: func(c *cobra.Command, ids []string) error {
-			q := url.Values{"point": ids, "before": {before}, "all": {strconv.FormatBool(all)}, "dry-run": {"true"}}
+			q := url.Values{"point": ids, "all": {strconv.FormatBool(all)}, "dry-run": {"true"}}
+			q.Set("before", before.String())
 			p := cli.NewPrinter(c, "text")
 			plan, err := requestBackupDeletion(c, a, p, q)
 			if err != nil {
@@ -53,7 +54,7 @@ a confirmation or --accept-data-loss.`,
 			return err
 		},
 	}
-	c.Flags().StringVar(&before, "before", "", "delete the points from this time or earlier")
+	c.Flags().Var(&before, "before", "delete the points from this time or earlier"+timeFlagUsage)
 	c.Flags().BoolVar(&all, "all", false, "delete all restore points of this cluster")
 	approval.addFlags(c)
 	return c

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,11 +40,7 @@ func printBackupStatus(p *cli.Printer, list adminapi.BackupList) (failure error)
 	if s == nil {
 		return errors.New("the metadata leader did not report the backup status: run `troupe cluster status`")
 	}
-	for _, x := range list.Points { // A new leader knows no point while continuous backup is off.
-		if x.ClusterID == list.ClusterID && x.Sequence > s.Latest.Sequence {
-			s.Latest, s.Omitted, s.AgeMS = x, nil, time.Now().UnixMilli()-x.TimeMS
-		}
-	}
+	updateLatestPoint(s, list)
 	switch {
 	case s.Error != "":
 		failure = fmt.Errorf("the last backup failed: %s", cli.Sanitize(s.Error))
@@ -61,6 +58,9 @@ func printBackupStatus(p *cli.Printer, list adminapi.BackupList) (failure error)
 		age := (time.Duration(s.AgeMS) * time.Millisecond).Round(time.Second)
 		fmt.Fprintf(p.Out, "latest point: %s (%s, %s old)\n",
 			cli.Sanitize(s.Latest.ID), ifElse(s.Latest.Partial, "partial", "complete"), age)
+		if s.Latest.ClusterID != list.ClusterID {
+			fmt.Fprintf(p.Out, "created under the former owner ID %s\n", cli.Sanitize(s.Latest.ClusterID))
+		}
 	}
 	for _, t := range s.Omitted {
 		fmt.Fprintf(p.Out, "omitted topic %q: %s\n", t.Name, cli.Sanitize(t.Reason))
@@ -69,4 +69,16 @@ func printBackupStatus(p *cli.Printer, list adminapi.BackupList) (failure error)
 		fmt.Fprintf(p.Out, "running: %s\n", cli.Sanitize(s.Progress.Phase))
 	}
 	return failure
+}
+
+// updateLatestPoint selects the latest point of the most recent owner ID that has one. A new leader
+// knows no point while continuous backup is off.
+func updateLatestPoint(s *adminapi.BackupStatus, list adminapi.BackupList) {
+	owners := append(slices.Clip(list.FormerOwnerIDs), list.ClusterID)
+	for _, x := range list.Points {
+		owner, latest := slices.Index(owners, x.ClusterID), slices.Index(owners, s.Latest.ClusterID)
+		if owner > latest || x.ClusterID == s.Latest.ClusterID && x.Sequence > s.Latest.Sequence {
+			s.Latest, s.Omitted, s.AgeMS = x, nil, time.Now().UnixMilli()-x.TimeMS
+		}
+	}
 }

@@ -52,7 +52,13 @@ func TestBackupCommands(t *testing.T) {
 	checkLine(t, "backup cleanup --cluster missing --dry-run"+as("guest"), "authorization failed")
 	checkLine(t, "backup restore --all"+admin, "requires a cluster ID")
 	checkLine(t, "backup restore --topic orders --as x --point="+admin, "--point must not be empty")
-	checkLine(t, "backup verify --before yesterday"+admin, "must be a time")
+	checkLine(t, "backup verify --before yesterday"+admin, "invalid time")
+	checkLine(t, "backup verify --before 2001-02-03"+admin, "a time before 2001-02-03T00:00:00Z")
+	expired := "backup restore --topic orders --as expired --set retention.ms=0" + admin
+	checkLine(t, expired, "add --accept-data-loss")
+	if out, err := runLine(expired + " --accept-data-loss"); err != nil {
+		t.Errorf("restore with accepted loss: got %q (%v)", out, err)
+	}
 	checkLine(t, "backup delete --yes"+admin, "exactly one way")
 	checkLine(t, "backup delete --all --yes"+admin, "--accept-data-loss")
 	if out, err := runLine("backup delete --all --accept-data-loss" + admin); err != nil ||
@@ -93,5 +99,21 @@ func TestBackupReportsPartialPoint(t *testing.T) {
 	if got := out.String(); err != nil || strings.Count(got, `"t": no leader`) != 3 ||
 		!strings.Contains(got, "created PARTIAL point") {
 		t.Errorf("got output %q (%v)", got, err)
+	}
+}
+
+func TestBackupStatusUsesFormerOwnerIDs(t *testing.T) {
+	points := []adminapi.RestorePoint{
+		{ClusterID: "other", Sequence: 9}, {ClusterID: "second", Sequence: 2}, {ClusterID: "first", Sequence: 5},
+		{ClusterID: "current", Sequence: 1},
+	}
+	for i, want := range []string{"", "second", "second", "current"} {
+		var s adminapi.BackupStatus
+		updateLatestPoint(&s, adminapi.BackupList{
+			ClusterID: "current", FormerOwnerIDs: []string{"first", "second"}, Points: points[:i+1],
+		})
+		if s.Latest.ClusterID != want {
+			t.Errorf("%d points: got %+v, want a point of %q", i+1, s.Latest, want)
+		}
 	}
 }

@@ -663,6 +663,11 @@ paths:
           description: Do not restore ACLs and users.
           schema: {type: boolean}
           example: false
+        - name: accept-data-loss
+          in: query
+          description: Allow restoring topics with missing tiered objects or records older than their retention.
+          schema: {type: boolean}
+          example: false
         - name: "yes"
           in: query
           description: Allow restoring records without their ACLs, and adding ACLs and users to a cluster in use.
@@ -832,6 +837,7 @@ components:
         status: {anyOf: [{$ref: "#/components/schemas/BackupStatus"}, {type: "null"}]}
         points: {type: [array, "null"], items: {$ref: "#/components/schemas/RestorePoint"}}
         restoring: {type: [object, "null"], additionalProperties: {type: string}}
+        former_owner_ids: {type: [array, "null"], items: {type: string}}
     BackupProgress:
       type: object
       properties:

@@ -41,7 +41,7 @@ func TestRestoreConflictingSettingsFromAnotherBucket(t *testing.T) {
 	if err != nil || len(report.Problems) > 0 {
 		t.Fatalf("got problems %q (%v)", report.Problems, err)
 	}
-	req := backup.RestoreRequest{Selector: s, Configs: map[string]string{"retention.ms": "1"}}
+	req := backup.RestoreRequest{Selector: s, Configs: map[string]string{"retention.ms": "1"}, AcceptDataLoss: true}
 	if _, err := target.service().Restore(c.ctx, req, new(backup.Tracker)); err == nil {
 		t.Fatal("a conflicting override was accepted")
 	}
@@ -53,4 +53,11 @@ func TestRestoreConflictingSettingsFromAnotherBucket(t *testing.T) {
 	c.check(err)
 	c.check(b.List(c.ctx, "", func(o objstore.Object) bool { return b.Delete(c.ctx, o.Key) == nil }))
 	target.wantRecords("t", want)
+}
+
+func TestMissingSourceIsReported(t *testing.T) {
+	c := start(t, newBucket(t), 1, troupetest.Setting("backup.source.url", objstore.FileURL(t.TempDir())+"/missing"))
+	if _, err := c.service().ListSource(c.ctx); !errors.Is(err, backup.ErrEmptySource) {
+		t.Fatalf("got error %v, want ErrEmptySource", err)
+	}
 }

@@ -7,6 +7,8 @@ type BackupList struct {
 	Points    []RestorePoint `json:"points"`
 	// Restoring contains the point ID of each unfinished restore, by topic name.
 	Restoring map[string]string `json:"restoring,omitempty"`
+	// FormerOwnerIDs lists the earlier values of ClusterID, oldest first.
+	FormerOwnerIDs []string `json:"former_owner_ids,omitempty"`
 }
 
 // RestorePoint identifies a backup.

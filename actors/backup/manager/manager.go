@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -224,6 +225,9 @@ func (m *Manager) openRepository(ctx context.Context, fromSource bool) (backup.R
 	case err != nil:
 		return r, err
 	case fromSource:
+		if dirs, err := r.Bucket.ListDirs(ctx, ""); err != nil || len(dirs) == 0 {
+			return r, cmp.Or(err, backup.ErrEmptySource)
+		}
 		return r, tiering.CheckFormat(ctx, r.Bucket)
 	}
 	return r, m.options.Owner.CheckFormat(ctx)
@@ -370,9 +374,7 @@ func (m *Manager) Verify(ctx context.Context, req backup.VerifyRequest, t *backu
 		return backup.Report{}, err
 	}
 	defer release()
-	if req.ClusterID == "" && req.Point == "" {
-		req.ClusterID = m.node.Image().BucketOwnerID()
-	}
+	req.Lineage = backup.Lineage(m.node.Image())
 	if !req.FromSource { // Any cluster may request a repair, so the requests bypass the ownership check.
 		r = backup.NewRepository(m.options.Owner.Bucket, m.node)
 	}

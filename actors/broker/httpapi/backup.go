@@ -31,13 +31,14 @@ func registerBackupRoutes(m *http.ServeMux, n ClusterAdmin, s backup.Service, g 
 				return nil, form.err
 			}
 			points, err := listPoints(ctx)
-			if errors.Is(err, backup.ErrNoBucket) || errors.Is(err, backup.ErrNoSource) {
+			if errors.Is(err, backup.ErrNoBucket) || errors.Is(err, backup.ErrNoSource) ||
+				errors.Is(err, backup.ErrEmptySource) {
 				return nil, badRequest(err.Error())
 			}
 			image := n.Image()
 			list := adminapi.BackupList{
 				ClusterID: image.BucketOwnerID(), Points: convertAll(points, toRestorePoint),
-				Restoring: backup.UnfinishedRestores(image),
+				Restoring: backup.UnfinishedRestores(image), FormerOwnerIDs: image.Bucket.FormerOwnerIDs,
 			}
 			if status, err := s.Status(ctx); err == nil {
 				list.Status = toBackupStatus(status)
@@ -118,7 +119,8 @@ func parseRestore(f *backupForm) backup.RestoreRequest {
 		Selector: f.selector(), NewName: f.FormValue("as"), ReplicationFactor: int(factor),
 		SkipOffsets: f.flag("skip-offsets"), SkipExisting: f.flag("skip-existing"), DryRun: f.flag("dry-run"),
 		SkipAccessControl: f.flag("skip-access-control"), Confirmed: f.flag("yes"),
-		MissingTopics: backup.MissingPolicy(f.FormValue("missing-topics")), Configs: make(map[string]string),
+		AcceptDataLoss: f.flag("accept-data-loss"),
+		MissingTopics:  backup.MissingPolicy(f.FormValue("missing-topics")), Configs: make(map[string]string),
 	}
 	f.require(slices.Contains([]backup.MissingPolicy{"", backup.MissingSkip, backup.MissingEarlier}, r.MissingTopics),
 		`parameter "missing-topics" must be skip or earlier`)

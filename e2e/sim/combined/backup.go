@@ -179,7 +179,8 @@ func isRestored(t *topic) bool { return !strings.HasPrefix(t.name, originalPrefi
 // restoreVerified repeats a restore until it succeeds, or until the point has expired or is
 // damaged.
 func (s *scenario) restoreVerified(into *cluster, request backup.RestoreRequest) (report backup.Report, ok bool) {
-	request.SkipExisting = true // The response of a finished restore can be lost.
+	request.SkipExisting = true   // The response of a finished restore can be lost.
+	request.AcceptDataLoss = true // The model accounts for retention, and detects any other loss.
 	s.eventually("restore the verified point "+request.Point, func() (err error) {
 		report, err = into.restoreBackup(request)
 		s.tracef("restore %s as %q on %s: %v", request.Selector, request.NewName, into.Name, err)

@@ -30,7 +30,7 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 		return Position{}, errors.New("-o means --offset for this command: use --format json for JSON output")
 	}
 	if at, ok := strings.CutPrefix(s, "@"); ok {
-		t, err := parseTime(at, now)
+		t, err := ParseTime(at, now)
 		return Position{From: adminclient.AtTime, N: t.UnixMilli()}, err
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
@@ -45,8 +45,8 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 	return Position{From: adminclient.AtOffset, N: n}, nil
 }
 
-// parseTime parses an absolute time or a duration before now. The default time zone is UTC.
-func parseTime(s string, now time.Time) (time.Time, error) {
+// ParseTime parses an absolute time or a duration before now. The default time zone is UTC.
+func ParseTime(s string, now time.Time) (time.Time, error) {
 	if d, err := time.ParseDuration(strings.TrimPrefix(s, "-")); err == nil && s != "0" {
 		return now.Add(-d), nil
 	}
