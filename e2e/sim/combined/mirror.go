@@ -319,11 +319,12 @@ func (s *scenario) finishMirror() {
 	}
 	s.resumeMirror()
 	var o mirror.PromoteOptions
+	acceptAt := s.Now.Plus(recoveryBound / 3) // Chance alone must not exhaust the bound.
 	s.eventually("promote the mirror", func() error {
 		err := s.promote(o)
 		if err != nil {
 			s.repairMirror()
-			o = s.acceptDifference(o)
+			o = s.acceptDifference(o, s.Now > acceptAt)
 		}
 		return err
 	})
@@ -334,12 +335,13 @@ func (s *scenario) randomPromotion(force bool) mirror.PromoteOptions {
 	if l := s.randomLog(isMirrored); l != nil && s.OneIn(2) {
 		o.Topics, o.Accept = l.Topic, []string{diff.SplitGroups}
 	}
-	return s.acceptDifference(o)
+	return s.acceptDifference(o, false)
 }
 
-// acceptDifference sometimes accepts one kind of difference that has blocked the latest attempt.
-func (s *scenario) acceptDifference(o mirror.PromoteOptions) mirror.PromoteOptions {
-	if len(s.blockers) > 0 && s.OneIn(2) {
+// acceptDifference accepts one kind of difference that has blocked the latest attempt. Unless
+// always is set, it does so in half of the calls.
+func (s *scenario) acceptDifference(o mirror.PromoteOptions, always bool) mirror.PromoteOptions {
+	if len(s.blockers) > 0 && (always || s.OneIn(2)) {
 		if kind := pick(s, s.blockers).Kind; kind != diff.Incomplete && !accepts(o, kind) {
 			o.Accept = append(o.Accept, kind)
 		}
