@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -111,6 +112,23 @@ func (n *Node) Image() *metadata.Image { return n.image.Load() }
 func (n *Node) SetImage(i *metadata.Image) {
 	n.image.Store(i)
 	n.ImageChanged.Fire()
+}
+
+// Health returns the current health of all nodes. It is never nil.
+func (n *Node) Health() *nodehealth.View {
+	local := nodehealth.Status{State: nodehealth.Healthy}
+	if cause := n.Impairment(); n.Fenced() {
+		local = nodehealth.Status{State: nodehealth.Stale, Cause: ErrFenced.Error()}
+	} else if cause != "" {
+		local = nodehealth.Status{State: nodehealth.Impaired, Cause: cause}
+	}
+	v := &nodehealth.View{Self: n.ID, Nodes: map[metadata.NodeID]nodehealth.Status{n.ID: local}}
+	for _, id := range n.Peers() {
+		if n.Alive(id) {
+			v.Nodes[id] = nodehealth.Status{State: nodehealth.Healthy}
+		}
+	}
+	return v
 }
 
 // ErrFenced is the reason that a fenced node rejects requests and is not ready.

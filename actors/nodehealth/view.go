@@ -1,0 +1,59 @@
+package nodehealth
+
+import (
+	"time"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// State classifies a node. If several states apply, the node has the first.
+type State uint8
+
+// The values are sent between nodes.
+const (
+	Down     State = iota // a peer that is disconnected or silent
+	Stale                 // persistently lacks committed metadata, and is therefore fenced
+	Isolated              // reaches no majority of the nodes, directly or through a peer
+	Impaired              // has a faulty disk, blocked replication traffic or the worst connectivity
+	Healthy
+)
+
+// Status is the health of one node, as the local node sees it. The zero value is an unknown node.
+type Status struct {
+	State State
+	// Cause describes the fault and its remedy if the node is stale, isolated or impaired.
+	Cause string
+	// Stopping is true if the node has announced a shutdown. It remains true while the node is down.
+	Stopping bool
+	// Overloaded is true if the node has recently been short of CPU time.
+	Overloaded bool
+	// DownFor is the time since the node went down, or since the local node started. UpFor is the
+	// time since it came up. Both exclude pauses of the local node.
+	DownFor, UpFor time.Duration
+	// HoldDown is the time for which the node must still be healthy before leadership returns to it.
+	HoldDown time.Duration
+}
+
+// Alive reports whether the node is the local node or a responsive peer.
+func (s Status) Alive() bool { return s.State != Down }
+
+// Serving reports whether clients should be directed to the node.
+func (s Status) Serving() bool { return s.State == Healthy }
+
+// CanLead reports whether the node may hold leaderships.
+func (s Status) CanLead() bool { return s.State == Healthy && !s.Stopping }
+
+// Stable reports whether the node may receive leaderships that another node could retain.
+func (s Status) Stable() bool { return s.CanLead() && s.HoldDown == 0 && !s.Overloaded }
+
+// View is the health of all nodes, as one node sees it. It must not be modified.
+type View struct {
+	Self  metadata.NodeID
+	Nodes map[metadata.NodeID]Status // includes Self
+}
+
+// Of returns the status of a node. An unknown node is down.
+func (v *View) Of(id metadata.NodeID) Status { return v.Nodes[id] }
+
+// Local returns the status of the local node, which is never down.
+func (v *View) Local() Status { return v.Nodes[v.Self] }
