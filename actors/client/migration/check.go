@@ -204,19 +204,18 @@ func (i *Inspection) checkRecords(ctx context.Context, c source.Client, t source
 	}
 	for _, p := range t.Partitions {
 		at := source.Position{Partition: p, Offset: starts[p.Key].Offset}
-		// This fetch tests the permission even if the partition is empty.
-		first := source.Fetch(ctx, c.Broker(int(p.Leader)), []source.Position{at},
-			source.FetchOptions{MaxBytes: 1, MaxBatchBytes: batch.MaxBytes})[0]
-		if first.Err != nil && !errors.Is(first.Err, source.ErrThrottled) {
-			return n, fmt.Errorf("read %s: %w", p.Key, first.Err)
+		largest, err := largestBatch(ctx, &source.Reader{Client: c, Position: at, End: ends[p.Key].Offset}, scan)
+		if isTransient(err) { // Retention or an election has invalidated the position.
+			err = retryRead(ctx, func() error {
+				r, err := cluster{Client: c}.reader(ctx, p.Key, source.HighWatermark)
+				if err == nil {
+					largest, err = largestBatch(ctx, r, scan)
+				}
+				return err
+			})
 		}
-		largest := len(first.Batches)
-		if scan {
-			r := &source.Reader{Client: c, Position: at, End: ends[p.Key].Offset}
-			err := eachBatch(ctx, r, func(b batch.Batch) error { largest = max(largest, len(b)); return nil })
-			if err != nil {
-				return n, err
-			}
+		if err != nil {
+			return n, err
 		}
 		if largest > batch.BaseMaxBytes {
 			i.warnf(p.Key.String(), "a batch of %d bytes requires a --memory of 20 times that size on each node",
@@ -224,6 +223,20 @@ func (i *Inspection) checkRecords(ctx context.Context, c source.Client, t source
 		}
 	}
 	return n, nil
+}
+
+// largestBatch returns the size in bytes of r's first batch or, with scan, of its largest batch.
+func largestBatch(ctx context.Context, r *source.Reader, scan bool) (size int, err error) {
+	// This fetch tests the permission even if the partition is empty.
+	first := source.Fetch(ctx, r.Client.Broker(int(r.Leader)), []source.Position{r.Position},
+		source.FetchOptions{MaxBytes: 1, MaxBatchBytes: batch.MaxBytes})[0]
+	if first.Err != nil && !errors.Is(first.Err, source.ErrThrottled) {
+		return 0, fmt.Errorf("read %s: %w", r.Key, first.Err)
+	}
+	if size = len(first.Batches); scan {
+		err = eachBatch(ctx, r, func(b batch.Batch) error { size = max(size, len(b)); return nil })
+	}
+	return size, err
 }
 
 func eachBatch(ctx context.Context, r *source.Reader, f func(batch.Batch) error) error {

@@ -73,13 +73,16 @@ func (c cluster) reader(ctx context.Context, k source.Key, end source.Bound) (*s
 
 const maxReadAttempts = 10
 
+func isTransient(err error) bool {
+	return kerr.IsRetriable(err) || errors.Is(err, kerr.OffsetOutOfRange) ||
+		errors.Is(err, kerr.FencedLeaderEpoch) || errors.As(err, new(*net.OpError))
+}
+
 // retryRead restarts a read that an election or retention interrupted.
 func retryRead(ctx context.Context, read func() error) error {
 	for attempt := 1; ; attempt++ {
 		err := read()
-		transient := kerr.IsRetriable(err) || errors.Is(err, kerr.OffsetOutOfRange) ||
-			errors.Is(err, kerr.FencedLeaderEpoch) || errors.As(err, new(*net.OpError))
-		if !transient || attempt == maxReadAttempts {
+		if !isTransient(err) || attempt == maxReadAttempts {
 			return err
 		}
 		select {
