@@ -31,9 +31,14 @@ tasks:
     cmds: ['go test -tags long -count=1 -timeout 60m -v -run TestRandomizedFailover ./e2e/mirror -runs 30 {{.CLI_ARGS}}']
 
   e2e:migration:
-    summary: Migrate from Apache Kafka with a mirror (requires Java and Maven; E2E_MIRROR_KAFKA=3.9.1)
+    summary: Migrate from Apache Kafka and return to it (requires Java, Maven and jq; E2E_MIRROR_KAFKA=3.9.1)
     deps: [binary]
     cmds: ['go test -tags clients -count=1 -vet=off -timeout 20m -run "^TestKafkaMigration$" ./e2e/clients {{.CLI_ARGS}}']
+
+  e2e:migration:full:
+    summary: Migrate from three Kafka brokers under load and compare six clients (also requires Node.js and Python)
+    deps: [binary]
+    cmds: ['go test -tags clients -count=1 -vet=off -timeout 40m -run "^TestKafkaMigration." ./e2e/clients {{.CLI_ARGS}}']
 
   e2e:tiering:
     summary: Write 20 GB through 2 GB disks to S3 with faults, and measure throughput (requires root and 30 GB of space)

@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -34,8 +35,9 @@ type kafkaMigration struct {
 	from, to *cluster.Cluster
 	secured  seedList // SASL_SSL addresses of Kafka
 	roots    *x509.CertPool
-	dir      string   // the operator's working directory
-	steps    []string // text of the guide's steps, by number
+	dir      string // the operator's working directory
+	guide    string
+	steps    []string // text of the steps in "Migrate data", by number
 }
 
 type seedList []string
@@ -48,8 +50,8 @@ func startKafkaMigration(t *testing.T, nodes int) *kafkaMigration {
 	m := &kafkaMigration{T: t, dir: t.TempDir(), roots: x509.NewCertPool()}
 	guide, err := os.ReadFile("../../docs/guides/migration.md")
 	m.check(err)
-	section := regexp.MustCompile(`(?s)\n## Migrate data\n.*?\n#`).Find(guide)
-	m.steps = regexp.MustCompile(`\n\d+\. `).Split(string(section), -1)
+	m.guide = string(guide)
+	m.steps = m.section("Migrate data")
 	binary, err := cluster.Binary()
 	m.check(errors.Join(err, os.Symlink(binary, m.path("troupe"))))
 
@@ -64,6 +66,12 @@ func startKafkaMigration(t *testing.T, nodes int) *kafkaMigration {
 		troupe acl create --profile old-admin --allow app --operation all --topic '*' --group '*' \
 			--transactional-id '*'`, m.to.Seeds()[0], m.to.Node(1).MetricsAddr(), m.secured[0])))
 	return m
+}
+
+// section returns the introduction of a section of the guide, followed by its numbered steps.
+func (m *kafkaMigration) section(title string) []string {
+	text := regexp.MustCompile(`(?s)## ` + title + `\n.*?\n#`).FindString(m.guide)
+	return regexp.MustCompile(`\n\d+\. `).Split(text, -1)
 }
 
 func (m *kafkaMigration) startKafka(nodes int, options ...cluster.Option) {
@@ -84,6 +92,7 @@ func (m *kafkaMigration) startKafka(nodes int, options ...cluster.Option) {
 		cluster.Set("broker.heartbeat.interval.ms", "2000"), cluster.Set("controller.quorum.fetch.timeout.ms", "8000"),
 		cluster.Set("broker.session.timeout.ms", "9000"), cluster.Set("replica.lag.time.max.ms", "30000"),
 		cluster.Set("log.cleaner.backoff.ms", "200"), cluster.Set("log.cleaner.dedupe.buffer.size", "4194304"),
+		cluster.Set("log.retention.check.interval.ms", "500"), cluster.Set("log.initial.task.delay.ms", "0"),
 		cluster.Set("transaction.state.log.num.partitions", "3"),
 		cluster.Set("transaction.state.log.min.isr", fmt.Sprint((nodes+1)/2)))...)
 	for _, n := range m.from.Nodes {
@@ -129,10 +138,19 @@ func (m *kafkaMigration) appClient(options ...kgo.Opt) *kgo.Client {
 		kgo.SASL(scram.Auth{User: "app", Pass: migrationPassword}.AsSha512Mechanism()))...)
 }
 
+// appEnv returns the environment that connects a client driver to Kafka as the user app.
+func (m *kafkaMigration) appEnv() []string {
+	return []string{
+		"SASL_MECHANISM=SCRAM-SHA-512", "SASL_USER=app", "SASL_PASSWORD=" + migrationPassword,
+		"SASL_BY_TOKEN=false", "SSL_CA=" + m.path("old-ca.pem"),
+	}
+}
+
 // shell runs a script as the operator.
 func (m *kafkaMigration) shell(script string) error {
 	cmd := commandInDir(m.dir, "sh", "-ec", "exec 2>&1\n"+script)
 	cmd.Env = append(cmd.Env, "PATH="+m.dir+":"+os.Getenv("PATH"), "TROUPE_PROFILES="+m.path("profiles.yaml"))
+	started := time.Now()
 	out, err := runCommand(cmd, "")
 	if strings.Contains(out, migrationPassword) {
 		m.Errorf("%s printed a password", script)
@@ -140,28 +158,35 @@ func (m *kafkaMigration) shell(script string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w\n%s", script, err, out)
 	}
-	m.Logf("$ %s\n%s", script, out)
+	m.Logf("$ %s (%.1f s)\n%s", script, time.Since(started).Seconds(), out)
 	return nil
 }
 
-var guideCommand = regexp.MustCompile(`(?m)^ +(troupe (?:.*\\\n)*.*)`)
+var guideCommand = regexp.MustCompile(`(?m)^ *((?:troupe |\./)(?:.*\\\n)*.*)`)
 
-// follow runs the commands of the given steps, and changes only the address of Kafka. Each command
-// must succeed at the first attempt, except the dry run, which the guide instructs you to repeat.
+// follow executes the given steps of "Migrate data".
 func (m *kafkaMigration) follow(steps ...int) {
 	m.Helper()
 	for _, step := range steps {
-		commands := guideCommand.FindAllStringSubmatch(m.steps[step], -1)
-		if m.steps[step] = ""; len(commands) == 0 {
-			m.Fatalf("step %d of the guide has no commands", step)
-		}
-		for _, match := range commands {
-			command := strings.ReplaceAll(match[1], "old.example:9092", m.secured[0])
-			if strings.HasSuffix(command, "--dry-run") {
-				m.eventually("the blockers clear", func(context.Context) error { return m.shell(command) })
-			} else {
-				m.check(m.shell(command))
-			}
+		m.execute(m.steps[step])
+		m.steps[step] = ""
+	}
+}
+
+// execute runs the commands in a part of the guide, and changes only the address of Kafka. Each must
+// succeed at the first attempt, except the dry run, which the guide instructs you to repeat.
+func (m *kafkaMigration) execute(text string) {
+	m.Helper()
+	commands := guideCommand.FindAllStringSubmatch(text, -1)
+	if len(commands) == 0 {
+		m.Fatalf("the guide has no commands in %q", text)
+	}
+	for _, match := range commands {
+		command := strings.ReplaceAll(match[1], "old.example:9092", m.secured[0])
+		if strings.HasSuffix(command, "--dry-run") {
+			m.eventually("the blockers clear", func(context.Context) error { return m.shell(command) })
+		} else {
+			m.check(m.shell(command))
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
@@ -51,9 +52,10 @@ func writeTransaction(ctx context.Context, producer *kgo.Client, outcome kgo.Tra
 	return producer.EndTransaction(ctx, outcome)
 }
 
-// writeHistory creates plain, trimmed, transactional and compacted topics.
+// writeHistory creates plain, trimmed, transactional and compacted topics, and a topic for the
+// first stage.
 func (m *kafkaMigration) writeHistory() {
-	for _, topic := range []string{"plain", "trimmed", "transactional"} {
+	for _, topic := range []string{"plain", "trimmed", "transactional", "billing.payments"} {
 		m.from.CreateTopic(topic, partitions, int16(len(m.from.Nodes)))
 		produceOrders(m.T, m.from, topic, 0, 20*partitions)
 	}
@@ -67,79 +69,146 @@ func (m *kafkaMigration) writeHistory() {
 		producer := m.appClient(kgo.TransactionalID("history"))
 		defer producer.Close()
 		err := errors.Join(writeTransaction(ctx, producer, kgo.TryAbort), writeTransaction(ctx, producer, kgo.TryCommit))
-		if err == nil && readCommitted(m.T, m.from, "compacted", 1)[0].Offset <= 4 {
+		if err == nil && m.readAll(m.from, "compacted")[0].Offset <= 4 {
 			return errors.New("the first committed transaction is still present")
 		}
 		return err
 	})
 }
 
+// bounds returns the log start and end offsets of a topic.
+func (m *kafkaMigration) bounds(c *cluster.Cluster, topic string) (starts, ends kadm.ListedOffsets) {
+	m.eventually("the offsets of "+topic, func(ctx context.Context) error {
+		admin := kadm.NewClient(c.Client()) // The shared client caches the topics.
+		defer admin.Close()
+		var errStarts, errEnds error
+		starts, errStarts = admin.ListStartOffsets(ctx, topic)
+		ends, errEnds = admin.ListEndOffsets(ctx, topic)
+		return errors.Join(errStarts, errEnds, starts.Error(), ends.Error())
+	})
+	return starts, ends
+}
+
+// readAll returns the committed records of an idle topic without empty partitions.
+func (m *kafkaMigration) readAll(c *cluster.Cluster, topic string) (all []*kgo.Record) {
+	_, ends := m.bounds(c, topic)
+	reader := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	defer reader.Close()
+	ctx, cancel := context.WithTimeout(m.Context(), waitTimeout)
+	defer cancel()
+	for unread := ends[topic]; len(unread) > 0; {
+		if ctx.Err() != nil {
+			m.Fatalf("timed out before the end offsets %+v", unread)
+		}
+		for _, r := range reader.PollFetches(ctx).Records() {
+			if !r.Attrs.IsControl() {
+				all = append(all, r)
+			}
+			if r.Offset+1 >= unread[r.Partition].Offset {
+				delete(unread, r.Partition)
+			}
+		}
+	}
+	return all
+}
+
 // checkSameRecords compares the committed records of a topic independently of `troupe mirror
 // verify`.
 func (m *kafkaMigration) checkSameRecords(topic string, atLeast int) {
-	m.eventually("consumers read the same records from "+topic, func(context.Context) error {
-		want := readCommitted(m.T, m.from, topic, atLeast)
-		got := readCommitted(m.T, m.to, topic, len(want))
-		if atLeast = len(got); !reflect.DeepEqual(formatByPartition(got), formatByPartition(want)) {
-			return fmt.Errorf("the %d records in Troupe differ from the %d in Kafka", len(got), len(want))
-		}
-		return nil
+	want, got := m.readAll(m.from, topic), m.readAll(m.to, topic)
+	if len(got) < atLeast || !reflect.DeepEqual(formatByPartition(got), formatByPartition(want)) {
+		m.Errorf("%s: got %d records in Troupe and %d in Kafka, want at least %d equal records",
+			topic, len(got), len(want), atLeast)
+	}
+}
+
+func (m *kafkaMigration) commit(c *cluster.Cluster, group string, offsets kadm.Offsets) {
+	m.eventually("the offset commit", func(ctx context.Context) error {
+		return c.Admin().CommitAllOffsets(ctx, group, offsets)
 	})
 }
 
+// migrateFirstStage moves the billing topics and checks that only those become writable.
+func (m *kafkaMigration) migrateFirstStage() {
+	m.commit(m.from, "billing", offsetsOfAllPartitions("billing.payments", 10))
+	m.execute(m.section("Migrate in stages")[0])
+	committed, err := m.to.Admin().FetchOffsets(m.Context(), "billing")
+	m.check(err)
+	produceOrders(m.T, m.to, "billing.payments", 20*partitions, 40*partitions)
+	for p := range int32(partitions) {
+		at, end := committed["billing.payments"][p].At, m.to.EndOffset("billing.payments", p)
+		if at != 10 || end != 40 {
+			m.Errorf("partition %d: committed offset %d and end offset %d, want 10 and 40", p, at, end)
+		}
+	}
+	m.commit(m.to, "billing", offsetsOfAllPartitions("billing.payments", 30))
+	err = m.to.Client().ProduceSync(m.Context(), &kgo.Record{Topic: "plain"}).FirstErr()
+	if !errors.Is(err, kerr.PolicyViolation) {
+		m.Errorf("write to a topic of the second stage: got %v, want POLICY_VIOLATION", err)
+	}
+}
+
+// TestKafkaMigration migrates from one idle broker in two stages, and returns to it.
 func TestKafkaMigration(t *testing.T) {
 	m := startKafkaMigration(t, 1)
 	m.writeHistory()
-	m.eventually("the offset commit", func(ctx context.Context) error {
-		return m.from.Admin().CommitAllOffsets(ctx, "billing", offsetsOfAllPartitions("plain", 10))
-	})
+	m.commit(m.from, "idle", offsetsOfAllPartitions("transactional", 10))
 	m.createMirror()
+	m.migrateFirstStage()
 	produceOrders(t, m.from, "trimmed", 0, 20*partitions)
+	// Otherwise, the verification would wait for two sync intervals.
+	m.eventually("the mirror copies the offsets", func(ctx context.Context) error {
+		return checkMirroredOffsets(ctx, m.to, "idle", offsetsOfAllPartitions("transactional", 10))
+	})
 	m.follow(5, 6, 7)
 	m.checkSameRecords("trimmed", 33*partitions)
 	m.checkSameRecords("transactional", 20*partitions)
-	committed, err := m.to.Admin().FetchOffsets(t.Context(), "billing")
-	m.check(err)
-	produceOrders(t, m.to, "plain", 0, 20*partitions)
-	for p := range int32(partitions) {
-		if at, end := committed["plain"][p].At, m.to.EndOffset("plain", p); at != 10 || end != 40 {
-			t.Errorf("partition %d: committed offset %d and end offset %d, want 10 and 40", p, at, end)
-		}
-	}
 	m.finish()
+	m.returnToKafka(m.execute)
 }
 
-// startLoad writes to all topics of writeHistory until stop is called.
-func (m *kafkaMigration) startLoad() (stop func()) {
+// repeat calls write ten times per second until stop is called.
+func (m *kafkaMigration) repeat(name string, write func(ctx context.Context, i int) error) (stop func()) {
 	running, cancel := context.WithCancel(m.Context())
-	var writers sync.WaitGroup
-	repeat := func(name string, write func(ctx context.Context, i int) error) {
-		writers.Go(func() {
-			succeeded := 0
-			for i, tick := 0, time.Tick(100*time.Millisecond); running.Err() == nil; i++ {
-				ctx, cancel := context.WithTimeout(m.Context(), waitTimeout)
-				if write(ctx, i) == nil { // Writes can fail while a broker is down.
-					succeeded++
-				}
-				cancel()
-				<-tick
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		succeeded := 0
+		for i, tick := 0, time.Tick(100*time.Millisecond); running.Err() == nil; i++ {
+			ctx, cancel := context.WithTimeout(m.Context(), waitTimeout)
+			if write(ctx, i) == nil { // Writes can fail while a broker is down.
+				succeeded++
 			}
-			if m.Logf("the load completed %d %s", succeeded, name); succeeded == 0 {
-				m.Fail()
-			}
-		})
-	}
-	plain := m.appClient()
-	repeat("writes of 100 records", func(ctx context.Context, i int) error {
-		records := make([]*kgo.Record, 100)
-		for j := range records {
-			records[j] = kgo.KeyStringRecord(fmt.Sprint(j), fmt.Sprint("load ", i))
-			records[j].Topic = []string{"plain", "trimmed"}[j%2]
+			cancel()
+			<-tick
 		}
-		return plain.ProduceSync(ctx, records...).FirstErr()
+		if m.Logf("the load completed %d %s", succeeded, name); succeeded == 0 {
+			m.Fail()
+		}
 	})
+	stop = func() { cancel(); writer.Wait() }
+	m.Cleanup(stop)
+	return stop
+}
+
+// startProducer repeatedly distributes n records over topics in Kafka.
+func (m *kafkaMigration) startProducer(n int, topics ...string) (stop func()) {
+	producer := m.appClient()
+	return m.repeat(fmt.Sprintf("writes of %d records", n), func(ctx context.Context, i int) error {
+		records := make([]*kgo.Record, n)
+		for j := range records {
+			records[j] = kgo.KeyStringRecord(fmt.Sprint(i+j), fmt.Sprint("load ", i))
+			records[j].Topic = topics[j%len(topics)]
+		}
+		return producer.ProduceSync(ctx, records...).FirstErr()
+	})
+}
+
+// startLoad writes to the plain, trimmed, transactional and compacted topics until stop is called.
+func (m *kafkaMigration) startLoad() (stop func()) {
+	stopProducer := m.startProducer(100, "plain", "trimmed")
 	transactional := m.appClient(kgo.TransactionalID("load"))
-	repeat("transactions", func(ctx context.Context, i int) error {
+	stopTransactions := m.repeat("transactions", func(ctx context.Context, i int) error {
 		err := writeTransaction(ctx, transactional, i%3 > 0)
 		if err != nil {
 			transactional.Close()
@@ -147,9 +216,7 @@ func (m *kafkaMigration) startLoad() (stop func()) {
 		}
 		return err
 	})
-	stop = func() { cancel(); writers.Wait() }
-	m.Cleanup(stop)
-	return stop
+	return func() { stopProducer(); stopTransactions() }
 }
 
 // awaitLoad waits until the load has written to each of its topics again.
@@ -176,10 +243,7 @@ func (m *kafkaMigration) awaitLoad() {
 func (m *kafkaMigration) startGroups(c *cluster.Cluster) map[string]*clientProcess {
 	seeds, env := seedList(c.Seeds()), []string(nil)
 	if c == m.from {
-		seeds, env = m.secured, []string{
-			"SASL_MECHANISM=SCRAM-SHA-512", "SASL_USER=app", "SASL_PASSWORD=" + migrationPassword,
-			"SASL_BY_TOKEN=false", "SSL_CA=" + m.path("old-ca.pem"),
-		}
+		seeds, env = m.secured, m.appEnv()
 	}
 	groups := make(map[string]*clientProcess)
 	// Debian's kcat is too old for SCRAM authentication with Kafka 4.

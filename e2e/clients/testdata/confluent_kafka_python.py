@@ -66,7 +66,7 @@ def consume(brokers, topic, group):
             continue
         if r.error():
             raise KafkaException(r.error())
-        print(r.partition(), r.offset(), r.key().decode(), r.value().decode(), sep="\t", flush=True)
+        print(r.partition(), r.offset(), (r.key() or b"").decode(), (r.value() or b"").decode(), sep="\t", flush=True)
     commit(consumer)
     consumer.close()
 
