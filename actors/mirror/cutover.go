@@ -76,6 +76,7 @@ func (s *syncer) compareIdleSource(ctx context.Context, o PromoteOptions) (diff.
 	}
 	shares := s.readShareStates(ctx, from.Groups)
 	addLocalStarts(shares, to.Groups)
+	s.addUnmatchedStarts(ctx, from.Groups, to.Groups)
 	differences := slices.Concat(diff.Compare(s.scope(o), from, to), s.findLateWrites(ctx, whole), s.findLostCopies())
 	if !o.DryRun && len(s.status.Problems) == 0 && len(differences.Resolve(o.Accept).Blocking()) == 0 {
 		s.finalizeShareOffsets(ctx, shares, from.Logs)

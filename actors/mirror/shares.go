@@ -86,6 +86,16 @@ func addLocalStarts(all []sharePartition, local diff.Groups) {
 	}
 }
 
+// addUnmatchedStarts adds the start offsets that exist only on this cluster to local, such as those
+// of a group that the source deleted after they were copied.
+func (s *syncer) addUnmatchedStarts(ctx context.Context, from, local diff.Groups) {
+	for _, p := range s.readShareStates(ctx, local) {
+		if _, onSource := from[p.group].Offsets[p.key]; !onSource && p.local != nil {
+			local[p.group].Offsets[p.key] = diff.Offset{At: p.local.Start, Copied: p.local.Mirrored()}
+		}
+	}
+}
+
 // syncShareOffsets copies the start offsets that changed, limited to the copied records. If the end
 // of a partition is unknown, a new state starts at 0, because a group without state skips records.
 func (s *syncer) syncShareOffsets(ctx context.Context, groups diff.Groups, ends map[source.Key]int64) {

@@ -47,3 +47,17 @@ func TestFailoverPreservesShareGroupBacklog(t *testing.T) {
 	b.check(fetches.Err())
 	b.check(expect(string(fetches.Records()[0].Value), "pending"))
 }
+
+func TestPromoteBlockedByDeletedShareGroup(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	a, b := startSite(t, troupetest.Topic("t", 1)), startSite(t)
+	a.produce(a.Client(), "t", "done", "pending")
+	a.setShareStart("workers", 1)
+	b.mirrorFrom(a, metadata.MirrorOptions{})
+	b.awaitShareStart("workers", 1)
+	a.check(errOf(a.admin.DeleteGroup(a.ctx, "workers")))
+	b.awaitBlockers(mirror.PromoteOptions{}, `group-offsets group "workers"`)
+	b.check(errOf(b.admin.DeleteGroup(b.ctx, "workers")))
+	b.promote(mirror.PromoteOptions{})
+}
