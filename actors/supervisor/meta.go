@@ -1,14 +1,15 @@
 package supervisor
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // PlanMeta returns the reassignment that gives the metadata Raft group its target voter count, on
-// eligible nodes and preferably in different racks. It returns false if no change is needed or a
-// change is in progress. Existing voters are retained where possible, even if their nodes are down.
+// eligible nodes and spread evenly over the racks. It returns false if no change is needed or a
+// change is in progress. A voter is not replaced only because its node is down.
 func PlanMeta(image *metadata.Image, usable func(metadata.NodeID) bool) (Move, bool) {
 	return planMeta(image, usable, nil)
 }
@@ -89,8 +90,8 @@ func hasAvailableQuorum(image *metadata.Image, longDown map[metadata.NodeID]bool
 	return up > len(voters)/2
 }
 
-// chooseVoters selects up to n metadata voters. It prefers current voters, then nodes in racks
-// without a voter. Pending voters that cannot join are the last resort.
+// chooseVoters selects up to n metadata voters. It retains current voters unless a replacement
+// improves the spread over racks. Pending voters that cannot join are the last resort.
 func chooseVoters(
 	image *metadata.Image, n int, usable func(metadata.NodeID) bool, isStuckVoter func(metadata.Replica) bool,
 ) (voters []metadata.NodeID) {
@@ -101,11 +102,11 @@ func chooseVoters(
 		case image.CheckNodeEligible(r.Node) != nil:
 		case r.Role == metadata.Voter && !isStuckVoter(r) && len(voters) < n:
 			voters = append(voters, r.Node)
-		case r.Role == metadata.Reader && isHealthy(r):
+		case isHealthy(r) && !isStuckVoter(r):
 			candidates = append(candidates, r.Node)
 		}
 	}
-	return addFallbackVoters(image, addVotersAcrossRacks(image, voters, candidates, n), n, isHealthy, isStuckVoter)
+	return addFallbackVoters(image, spreadVoters(image, voters, candidates, n, usable), n, isHealthy, isStuckVoter)
 }
 
 // addFallbackVoters extends voters toward n with existing members: first healthy voters that are
@@ -127,23 +128,33 @@ func addFallbackVoters(
 	return voters
 }
 
-// addVotersAcrossRacks extends voters toward n, each time with a candidate from the rack with the
-// fewest voters.
-func addVotersAcrossRacks(image *metadata.Image, voters, candidates []metadata.NodeID, n int) []metadata.NodeID {
-	racks := make(map[string]int)
-	for _, v := range voters {
-		racks[image.Nodes[v].Rack]++
+// spreadVoters extends voters toward n, each time with a candidate from the rack with the fewest
+// voters. It then replaces voters while their rack has at least two more than a candidate's rack.
+// Nodes without a rack count as one rack.
+func spreadVoters(
+	image *metadata.Image, voters, candidates []metadata.NodeID, n int, usable func(metadata.NodeID) bool,
+) []metadata.NodeID {
+	votersInRack := func(id metadata.NodeID) int {
+		return countNodes(voters, func(v metadata.NodeID) bool { return image.Nodes[v].Rack == image.Nodes[id].Rack })
 	}
-	for len(voters) < n && len(candidates) > 0 {
-		best := 0
-		for i, o := range candidates {
-			if racks[image.Nodes[o].Rack] < racks[image.Nodes[candidates[best]].Rack] {
-				best = i
+	byVotersInRack := func(a, b metadata.NodeID) int { return cmp.Compare(votersInRack(a), votersInRack(b)) }
+	for len(candidates) > 0 {
+		added := slices.MinFunc(candidates, byVotersInRack)
+		if len(voters) < n {
+			voters = append(voters, added)
+		} else {
+			replaced := 0 // in the fullest rack, an unusable voter or else the last voter
+			for i, v := range voters {
+				if order := byVotersInRack(v, voters[replaced]); order > 0 || order == 0 && usable(voters[replaced]) {
+					replaced = i
+				}
 			}
+			if votersInRack(voters[replaced]) < votersInRack(added)+2 {
+				break
+			}
+			voters[replaced] = added
 		}
-		racks[image.Nodes[candidates[best]].Rack]++
-		voters = append(voters, candidates[best])
-		candidates = slices.Delete(candidates, best, best+1)
+		candidates = slices.DeleteFunc(candidates, func(c metadata.NodeID) bool { return c == added })
 	}
 	return voters
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// The cluster determines the number of metadata voters and excludes draining nodes. Operators may
-// choose among the remaining nodes. AddVoter and RemoveVoter accept only changes that PlanMeta
-// would not revert.
+// The cluster determines the number of metadata voters, spreads them over racks and excludes
+// draining nodes. Operators may choose within these rules. AddVoter and RemoveVoter accept only
+// changes that PlanMeta would not revert.
 
 // AddVoter returns the command that promotes node id to a metadata voter.
 func AddVoter(
@@ -41,6 +41,10 @@ func AddVoter(
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest,
 			"cluster of %d nodes already has its target of %d metadata voters: remove a voter to "+
 				"make node %d a candidate for replacing it", eligibleNodeCount(image), target, id)
+	case !slices.Contains(chooseVotersFrom(image, voters, usable), id):
+		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest,
+			"cannot add voter %d: rack %q would have too many metadata voters; choose a node in another rack",
+			id, node.Rack)
 	}
 	return withVoters(image, voters), nil
 }
@@ -57,24 +61,39 @@ func RemoveVoter(
 	if r.Role != metadata.Voter {
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.VoterNotFound, "node %d is not a voter", id)
 	}
-	demoted := *image
-	meta := *image.Meta
-	demoted.Meta, meta.Replicas = &meta, slices.Clone(meta.Replicas)
-	for i := range meta.Replicas {
-		if meta.Replicas[i].Node == id {
-			meta.Replicas[i].Role = metadata.Reader
-		}
-	}
 	target := metadata.MetaVoters(eligibleNodeCount(image))
 	isCandidate := func(n metadata.NodeID) bool { return n != id && usable(n) }
-	voters := chooseVoters(&demoted, target, isCandidate, func(metadata.Replica) bool { return false })
+	remaining := slices.DeleteFunc(votersOf(image.Meta), func(n metadata.NodeID) bool { return n == id })
+	voters := chooseVotersFrom(image, remaining, isCandidate)
 	staying := func(n metadata.NodeID) bool { return image.Nodes[n].AcceptsReplicas() }
 	if countNodes(voters, staying) < target { // Draining nodes vote only until they can be replaced.
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest,
 			"cannot remove voter %d: a cluster of %d nodes needs %d metadata voters and no "+
 				"replacement is available; add a node first", id, eligibleNodeCount(image), target)
 	}
+	if slices.Contains(chooseVotersFrom(image, voters, usable), id) {
+		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest,
+			"cannot remove voter %d: rack %q would have too few metadata voters; add a node to that rack first",
+			id, image.Nodes[id].Rack)
+	}
 	return withVoters(image, voters), nil
+}
+
+// chooseVotersFrom returns the voters that the planner would select if the given nodes were the
+// current voters.
+func chooseVotersFrom(
+	image *metadata.Image, voters []metadata.NodeID, usable func(metadata.NodeID) bool,
+) []metadata.NodeID {
+	changed, meta := *image, *image.Meta
+	changed.Meta, meta.Replicas = &meta, slices.Clone(meta.Replicas)
+	for i, r := range meta.Replicas {
+		meta.Replicas[i].Role = metadata.Reader
+		if slices.Contains(voters, r.Node) {
+			meta.Replicas[i].Role = metadata.Voter
+		}
+	}
+	target := metadata.MetaVoters(eligibleNodeCount(image))
+	return chooseVoters(&changed, target, usable, func(metadata.Replica) bool { return false })
 }
 
 // metaReplica returns a node's metadata replica, or VOTER_NOT_FOUND.

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -108,5 +109,49 @@ func TestAddVoterReplacesDrainingNode(t *testing.T) {
 	h.convergeMetadataVoters()
 	if h.isMetadataVoter(2) || !h.isMetadataVoter(5) {
 		t.Fatalf("node 5 did not replace voter 2: %+v", h.image().Meta.Replicas)
+	}
+}
+
+// setRacks registers node i+1 again, in the rack named by the character racks[i].
+func (tc *testCluster) setRacks(racks string) {
+	for i, rack := range racks {
+		n := *tc.image().Nodes[metadata.NodeID(i+1)]
+		n.Rack = string(rack)
+		tc.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
+	}
+}
+
+func TestMetadataVotersSpreadOverRacks(t *testing.T) {
+	h := newTestCluster(t, testNodes(9, 0)...)
+	h.convergeMetadataVoters()
+	for _, step := range []struct {
+		name, racks string
+		down, want  []metadata.NodeID
+	}{
+		{"the third rack is down", "aaabbbccc", []metadata.NodeID{7, 8, 9}, []metadata.NodeID{1, 2, 3, 4, 5}},
+		{"the third rack is up", "aaabbbccc", nil, []metadata.NodeID{1, 2, 4, 5, 7}},
+		{"a rack fails", "aaabbbccc", []metadata.NodeID{1, 2, 3}, []metadata.NodeID{1, 2, 4, 5, 7}},
+		{"a voter changes racks", "aaabbbacc", []metadata.NodeID{1}, []metadata.NodeID{2, 4, 5, 7, 8}},
+	} {
+		h.setRacks(step.racks)
+		for id := range h.image().Nodes {
+			h.down[id] = slices.Contains(step.down, id)
+		}
+		h.convergeMetadataVoters()
+		if got := slices.Sorted(slices.Values(votersOf(h.image().Meta))); !slices.Equal(got, step.want) {
+			t.Fatalf("%s: voters are %v, want %v", step.name, got, step.want)
+		}
+	}
+}
+
+func TestRemoveVoterPreservesRackSpread(t *testing.T) {
+	h := newTestCluster(t, testNodes(7, 0)...)
+	h.setRacks("aaabbbc")
+	h.convergeMetadataVoters()
+	if _, err := RemoveVoter(h.image(), h.usable, 7); err == nil || !strings.Contains(err.Error(), `rack "c"`) {
+		t.Errorf("removing the only voter of a rack returned %v", err)
+	}
+	if _, err := RemoveVoter(h.image(), h.usable, 1); err != nil {
+		t.Errorf("removing a voter with a replacement in its rack: %v", err)
 	}
 }

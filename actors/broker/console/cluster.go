@@ -143,6 +143,7 @@ var problemLabels = map[health.Kind]string{
 	health.Lagging:          "with a lagging replica",
 	health.StoreQuarantined: "store quarantined", health.NotActive: "not active",
 	health.BackupFailing:    "backups failing",
+	health.RackQuorum:       "quorum depends on one rack",
 	health.BackupPartial:    "backups omitting topics",
 	health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor",
 	health.Moving: "reassigning", health.NodeImpaired: "impaired", health.NodeFenced: "fenced",

@@ -125,6 +125,7 @@ const (
 	Moving            Kind = "moving"
 	ConsumersBlocked  Kind = "consumers-blocked"
 	TooFewReplicas    Kind = "too-few-replicas"
+	RackQuorum        Kind = "rack-quorum"
 	OwnershipPending  Kind = "ownership-pending"
 	UploadStalled     Kind = "upload-stalled"
 	RemoteReadFailing Kind = "remote-read-failing"
@@ -133,7 +134,7 @@ const (
 var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
 	Restoring, UnderReplicated, Lagging, RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing,
-	BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
+	BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
@@ -146,7 +147,7 @@ var kindsByPhase = map[Phase]Kind{
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{
 	RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
-	BackupPartial, TooFewReplicas, Moving,
+	BackupPartial, RackQuorum, TooFewReplicas, Moving,
 }
 
 // transientKinds may resolve quickly if no other problem exists.
@@ -179,6 +180,7 @@ func (snap Snapshot) Assess() Cluster {
 		c.Nodes = append(c.Nodes, snap.assessNode(snap.Image.Nodes[id], &c))
 	}
 	snap.assessPartitions(&c)
+	c.Problems = append(c.Problems, assessRacks(snap.Image)...)
 	for _, id := range slices.Sorted(maps.Keys(snap.Reports)) {
 		snap.assessReport(snap.Reports[id], &c)
 	}

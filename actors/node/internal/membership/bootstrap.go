@@ -123,7 +123,9 @@ func formatPeerList(peers map[metadata.NodeID]transport.Address) string {
 	return strings.Join(all, ",")
 }
 
-// bootstrapMetaAppend returns the write that bootstraps the metadata replica of node n.
+// bootstrapMetaAppend returns the write that bootstraps the metadata replica of node n. All nodes
+// must derive the same voters, so it ignores racks, which can change between two handshakes. The
+// supervisor spreads the voters as soon as the initial members have registered.
 func bootstrapMetaAppend(n metadata.NodeID, initialMembers map[metadata.NodeID]uint64) storage.Append {
 	var voters, learners []storage.ReplicaID
 	for _, m := range nodectx.MetaMembers(initialMembers) {
