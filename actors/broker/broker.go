@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"net"
 	"net/http"
 	"runtime/pprof"
@@ -12,9 +11,11 @@ import (
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/actors/broker/console"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
+	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/storage/panics"
@@ -25,6 +26,7 @@ type Broker struct {
 	config     Config
 	hooks      hooks.Options
 	nodeConfig node.Config
+	logs       *logqueue.Queue
 	telemetry  *telemetry.Telemetry // nil if neither HTTP nor OTLP export is configured
 	node       *node.Node
 	http       *httpapi.Server  // nil if HTTP is disabled
@@ -53,7 +55,9 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 		if err := step(); err != nil {
 			b.stopping.Store(true)
 			b.flushTelemetry(ctx)
-			return nil, errors.Join(err, b.closeComponents())
+			err = errors.Join(err, b.closeComponents())
+			b.logs.Flush(ctx)
+			return nil, err
 		}
 	}
 	return b, nil
@@ -196,6 +200,7 @@ func (b *Broker) handleFatalError(err error) {
 		return
 	}
 	if b.config.OnFatal != nil {
+		b.logs.Flush(context.Background()) // OnFatal may exit the process.
 		b.config.OnFatal(err)
 	}
 	panics.Go("shutdown", b.fail, func() {

@@ -39,8 +39,11 @@ type Config struct {
 	// RebuildBytesPerSecond limits the rate at which the broker sends logs to replicas that are being
 	// rebuilt. The default is 64 MiB/s.
 	RebuildBytesPerSecond int64
-	Logger                *slog.Logger   // nil disables logging
-	LogLevel              *slog.LevelVar // Logger's level, which administrators can change; nil if fixed
+	// Logger receives the broker's log records on a separate goroutine; nil disables logging. Only its
+	// handler's Enabled method must not block. If the handler is too slow, the oldest records are dropped
+	// and counted. The broker waits up to a second for queued records before OnFatal and when it stops.
+	Logger   *slog.Logger
+	LogLevel *slog.LevelVar // Logger's level, which administrators can change; nil if fixed
 	// HTTP is the host:port on which to serve metrics, health checks, the admin API and the
 	// console. Port 0 selects a free port. An empty value disables HTTP.
 	HTTP string
@@ -114,17 +117,20 @@ func newBroker(c Config) (*Broker, error) {
 	}
 	c.StopTimeout = cmp.Or(c.StopTimeout, defaultStopTimeout)
 	b := &Broker{started: make(chan struct{}), done: make(chan struct{})}
-	c.Logger = b.guardLogger(cmp.Or(c.Logger, slog.New(slog.DiscardHandler)))
-	b.config = c
 	if h, ok := c.Internal.(*hooks.Options); ok {
 		b.hooks = *h
 	} else if c.Internal != nil {
 		return nil, errors.New("broker: Config.Internal must be nil")
 	}
+	c.Logger = b.newLogger(c.Logger)
+	b.config = c
 	b.hooks.Env = cmp.Or(b.hooks.Env, new(node.DefaultEnv()))
 	a, t := &b.hooks.Audit, &b.hooks.Telemetry
 	a.Node, a.Version, a.Logger, a.Fatal = c.NodeID, b.hooks.Version, c.Logger, b.fail
 	t.NodeID, t.Version, t.Logger, t.Fatal = c.NodeID, b.hooks.Version, c.Logger, b.fail
+	t.Dropped = func() telemetry.DroppedOutput {
+		return telemetry.DroppedOutput{LogRecords: b.logs.Dropped(), AuditEvents: b.nodeConfig.Audit.Dropped()}
+	}
 	t.Partitions = cmp.Or(t.Partitions, telemetry.Auto)
 	b.nodeConfig = b.newNodeConfig()
 	return b, nil

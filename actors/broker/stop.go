@@ -42,6 +42,9 @@ func (b *Broker) shutdown(ctx context.Context, drain bool) {
 	case <-ctx.Done():
 		err = fmt.Errorf("broker shutdown did not complete within %s", time.Since(start).Round(time.Millisecond))
 	}
+	flushCtx, cancel := withDeadlineFraction(ctx, 1, 2) // A blocked log must not fail the shutdown.
+	defer cancel()
+	b.logs.Flush(flushCtx)
 	if cause := b.cause.Load(); cause != nil {
 		err = errors.Join(*cause, err)
 	}

@@ -11,9 +11,11 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools"
@@ -27,6 +29,9 @@ func main() {
 	ran, err := run(rootCommand(), args)
 	if err == nil {
 		return
+	}
+	if errors.As(err, new(serveError)) {
+		time.AfterFunc(logqueue.FlushTimeout, func() { os.Exit(1) })
 	}
 	fmt.Fprintln(os.Stderr, "troupe:", err)
 	if errors.As(err, new(runtimeError)) || errors.As(err, new(cli.Failure)) {
@@ -81,3 +86,10 @@ type runtimeError struct{ error }
 
 // Unwrap returns the underlying error.
 func (e runtimeError) Unwrap() error { return e.error }
+
+// serveError marks the failure of a node. The process must exit even if standard error is blocked, so
+// that its service manager can restart it.
+type serveError struct{ error }
+
+// Unwrap returns the underlying error.
+func (e serveError) Unwrap() error { return e.error }

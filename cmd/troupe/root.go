@@ -128,7 +128,10 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return serve(c.Context(), cfg, f)
+		if err := serve(c.Context(), cfg, f); err != nil {
+			return serveError{err}
+		}
+		return nil
 	}
 	return c
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry/otlp"
+	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/filewatch"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -36,14 +37,17 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
-	startupLog, _ := newLogger(c, nil)
-	logSDKErrors(ctx, startupLog) // Creating the log exporter can already report errors.
+	signal.Ignore(syscall.SIGPIPE) // The node outlives the reader of its log.
+	stderr, level := newStderrQueue(c)
+	defer stderr.Flush(context.Background())
+	logSDKErrors(ctx, newLogger(c, stderr, nil)) // Creating the log exporter can already report errors.
 	logs, err := telemetry.NewLogExporter(telemetryOptions(c))
 	if err != nil {
 		return runtimeError{err}
 	}
 	defer logs.Close()
-	log, level := newLogger(c, logs)
+	log := newLogger(c, stderr, logs)
+	slog.SetDefault(log) // Libraries that use package log or slog must not block either.
 	log.Info("starting node", "event", "node.starting", "version", version(), "settings", c.NonDefaultSettings())
 	for _, w := range c.Warnings {
 		log.Warn("configuration warning", "warning", w)
@@ -51,7 +55,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	limitMemory(c.Memory, log)
 	logSDKErrors(ctx, log)
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
-	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c)}
+	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
 	settings := brokerConfig(c, log, logs)
 	settings.LogLevel, settings.Internal = level, internal
@@ -69,7 +73,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		go filewatch.Watch(watchCtx, actors.Goroutines{}, log, []filewatch.Reloader{identity}, nil)
 	}
 	for {
-		restart, err := runBroker(ctx, c, settings, signals)
+		restart, err := runBroker(ctx, c, settings, stderr, signals)
 		if !restart {
 			return err
 		}
@@ -80,7 +84,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 // runBroker runs a broker until it stops. restart is true if its metadata replica diverged from the
 // cluster after a restore. The replica is then durably quarantined, and the next start replaces it.
 func runBroker(
-	ctx context.Context, c *config.Config, settings broker.Config, signals <-chan os.Signal,
+	ctx context.Context, c *config.Config, settings broker.Config, stderr *logqueue.Queue, signals <-chan os.Signal,
 ) (restart bool, err error) {
 	log := settings.Logger
 	b, err := broker.Start(ctx, settings)
@@ -114,6 +118,7 @@ func runBroker(
 	go func() {
 		<-signals
 		log.Warn("received second signal; exiting immediately")
+		stderr.Flush(context.Background())
 		os.Exit(1)
 	}()
 	stopCtx, cancel := context.WithTimeout(context.Background(), c.ShutdownTimeout)
@@ -215,8 +220,8 @@ func telemetryOptions(c *config.Config) telemetry.Options {
 	}
 }
 
-// newLogger returns the process logger and the variable that controls its level.
-func newLogger(c *config.Config, logs *telemetry.LogExporter) (*slog.Logger, *slog.LevelVar) {
+// newStderrQueue returns the log queue of standard error and the variable that controls its level.
+func newStderrQueue(c *config.Config) (*logqueue.Queue, *slog.LevelVar) {
 	level := &slog.LevelVar{}
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated by config.Load
 	o := &slog.HandlerOptions{Level: level, ReplaceAttr: formatLogAttr}
@@ -225,5 +230,11 @@ func newLogger(c *config.Config, logs *telemetry.LogExporter) (*slog.Logger, *sl
 	if text {
 		h = slog.NewTextHandler(os.Stderr, o)
 	}
-	return slog.New(telemetry.NewLogHandler(logs.Wrap(h))).With("node", c.NodeID), level
+	return logqueue.New(h, nil), level
+}
+
+// newLogger returns the process logger. Rate limiting and export precede the queue, so that they
+// continue while standard error is blocked.
+func newLogger(c *config.Config, stderr *logqueue.Queue, logs *telemetry.LogExporter) *slog.Logger {
+	return slog.New(telemetry.NewLogHandler(logs.Wrap(stderr.Handler()))).With("node", c.NodeID)
 }

@@ -117,6 +117,12 @@ groups:
         annotations:
           summary: 'The p99 write and fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeslowsync
+      - alert: TroupeLogRecordsDropped
+        expr: increase(troupe_log_records_dropped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'Node {{ $labels.instance }} is dropping log records.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelogrecordsdropped
       - alert: TroupeFrequentElections
         expr: >-
           sum by (cluster_id) (increase(troupe_raft_elections_total{result="won"}[10m]))

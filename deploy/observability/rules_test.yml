@@ -349,6 +349,20 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackupstale
   - interval: 1m
     input_series:
+      - series: troupe_log_records_dropped_total{cluster_id="bad", instance="1"}
+        values: 0+5x10
+      - series: troupe_log_records_dropped_total{cluster_id="ok", instance="1"}
+        values: 7x10
+    alert_rule_test:
+      - alertname: TroupeLogRecordsDropped
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, instance: "1"}
+            exp_annotations:
+              summary: Node 1 is dropping log records.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelogrecordsdropped
+  - interval: 1m
+    input_series:
       - series: troupe_backup_omitted_topics{cluster_id="bad", instance="1"}
         values: 2x10
       - series: troupe_backup_omitted_topics{cluster_id="ok", instance="1"}

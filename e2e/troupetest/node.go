@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -77,6 +78,7 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 		listeners = append(listeners, l)
 	}
 	marks := faultinject.Watermarks
+	log := slog.NewTextHandler(m.log, nil)
 	return broker.Config{
 		NodeID:      int32(m.id),
 		DataDir:     m.dir,
@@ -85,9 +87,11 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 		MemoryLimit: brokerMemoryBytes,
 		Listeners:   listeners,
 		Disk:        broker.Disk{MinFreeBytes: marks.FreeBytes, MinFreePercent: marks.FreePercent},
-		Logger:      slog.New(slog.NewTextHandler(m.log, nil)),
+		Logger:      slog.New(log),
 		Internal: &hooks.Options{
 			Env: hooks.WithNetwork(&m.env, c.network, metadata.NodeID(m.id)), Version: "troupetest",
+			// The log is in memory and bypasses this queue, so that Cluster.Log is always current.
+			LogQueue: logqueue.New(log, nil),
 		},
 		OnFatal: func(err error) {
 			if !m.expectFatal.Load() {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
+	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -21,6 +22,9 @@ type Options struct {
 	// error handler of Audit and Telemetry.
 	Audit     audit.Options
 	Telemetry telemetry.Options
+	// LogQueue, if not nil, is the queue that the broker flushes and monitors. The broker then calls
+	// Config.Logger directly, so that logger must not block.
+	LogQueue *logqueue.Queue
 	// FaultHandler, if not nil, serves fault injection endpoints under /dev/.
 	FaultHandler http.Handler
 }

@@ -32,7 +32,7 @@ var prometheusLabels = []string{"instance", "job", "le"}
 func TestDashboardsAndRulesUseExistingMetrics(t *testing.T) {
 	all := make(map[string][]string)
 	var labels []string
-	for _, f := range allFamilies(nil, nil) {
+	for _, f := range allFamilies(nil, nil, nil) {
 		name := prometheusName(f)
 		all[name] = slices.Concat(f.labels, prometheusLabels, []string{clusterLabel})
 		labels = append(labels, all[name]...)

@@ -46,7 +46,7 @@ func TestMetricsDocumentationUpToDate(t *testing.T) {
 func renderMetricsTable() string {
 	var b strings.Builder
 	b.WriteString("| Prometheus name | OTLP name | Type | Unit | Labels | Description |\n|---|---|---|---|---|---|\n")
-	for _, f := range allFamilies(nil, nil) {
+	for _, f := range allFamilies(nil, nil, nil) {
 		labels := ""
 		if len(f.labels) > 0 {
 			labels = "`" + strings.Join(f.labels, "`, `") + "`"
@@ -78,7 +78,7 @@ func TestMetricNamingConventions(t *testing.T) {
 	suffix := regexp.MustCompile(`[._](total|ms|seconds)$`)
 	validUnit := regexp.MustCompile(`^(s|By|\{[a-z]+\})$`) // The unit 1 would add the suffix _ratio.
 	seen := map[string]bool{}
-	for _, f := range allFamilies(nil, nil) {
+	for _, f := range allFamilies(nil, nil, nil) {
 		for _, name := range []string{f.name, prometheusName(f)} {
 			if seen[name] {
 				t.Errorf("duplicate metric %s", name)

@@ -26,13 +26,14 @@ type metricFamily struct {
 	read   func(*scrapeData, *pointSet)
 }
 
-// allFamilies returns all metrics in documentation order. d and f may be nil.
-func allFamilies(d *spanPipeline, f *forward.Forwarder) []metricFamily {
+// allFamilies returns all metrics in documentation order. The arguments may be nil.
+func allFamilies(d *spanPipeline, f *forward.Forwarder, dropped func() DroppedOutput) []metricFamily {
 	var all []metricFamily
 	for _, table := range [][]metricFamily{
 		raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, transactionFamilies,
 		mirrorFamilies, tieringFamilies, backupFamilies,
 		groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f),
+		outputFamilies(dropped),
 	} {
 		all = append(all, table...)
 	}

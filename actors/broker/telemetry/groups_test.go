@@ -52,7 +52,7 @@ func TestGroupLabelsSanitized(t *testing.T) {
 // message for one invalid string.
 func checkLabels(t *testing.T, o *node.Observation) {
 	t.Helper()
-	p := &metricProducer{families: allFamilies(nil, nil), scope: Partitions, started: time.Now()}
+	p := &metricProducer{families: allFamilies(nil, nil, nil), scope: Partitions, started: time.Now()}
 	var source Source = staticSource{o}
 	p.source.Store(&source)
 	all, err := p.Produce(context.Background())

@@ -39,6 +39,8 @@ type Options struct {
 	Logs           *LogExporter // optional; SetSource gives it the cluster ID
 	Logger         *slog.Logger
 	Fatal          func(error) // receives any panic during collection or export
+	// Dropped, if not nil, returns the counters of the log and the audit log.
+	Dropped func() DroppedOutput
 }
 
 // Exporters creates OTLP exporters. protocol is grpc or http. Package otlp has the implementation.
@@ -78,7 +80,8 @@ func New(o Options) (*Telemetry, error) {
 		return nil, err
 	}
 	t.producer = &metricProducer{
-		families: allFamilies(t.spans, t.clients), scope: o.Partitions, started: time.Now(), fatal: o.Fatal,
+		families: allFamilies(t.spans, t.clients, o.Dropped),
+		scope:    o.Partitions, started: time.Now(), fatal: o.Fatal,
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(),

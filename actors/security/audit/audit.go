@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -27,6 +28,9 @@ const (
 	maxClientEventsPerSecond = 50
 	maxQueuedEvents          = 4096 // events waiting to be written
 )
+
+// closeTimeout is the maximum time that a blocked file can delay Close.
+const closeTimeout = 2 * time.Second
 
 // Options configures a Log.
 type Options struct {
@@ -57,6 +61,8 @@ type Log struct {
 	done    chan struct{}
 	err     error // error from closing the file; set before done is closed
 
+	totalDropped atomic.Uint64
+
 	mu             sync.Mutex
 	closed         bool
 	second         int64
@@ -77,7 +83,7 @@ func Open(o Options) (*Log, error) {
 	}
 	panics.Go("audit log", o.Fatal, func() {
 		defer close(l.done)
-		l.err = f.writeAll(l.lines, o.Logger)
+		l.err = f.writeAll(l.lines, o.Logger, &l.totalDropped)
 	})
 	return l, nil
 }
@@ -98,6 +104,7 @@ func (l *Log) Record(d Decision) {
 	defer l.mu.Unlock()
 	if l.closed || !l.allowEvent(preauth.SourcePrefix(d.Client.Host), now.Unix()) {
 		l.dropped++
+		l.totalDropped.Add(1)
 		return
 	}
 	line, err := json.Marshal(l.newEvent(d, now))
@@ -109,7 +116,16 @@ func (l *Log) Record(d Decision) {
 		l.dropped = 0
 	default: // the queue is full
 		l.dropped++
+		l.totalDropped.Add(1)
 	}
+}
+
+// Dropped returns the number of events lost to the rate limits, a full queue or write errors.
+func (l *Log) Dropped() uint64 {
+	if l == nil {
+		return 0
+	}
+	return l.totalDropped.Load()
 }
 
 // allowEvent reports whether an event is within the rate limits for the given Unix second, and
@@ -126,7 +142,7 @@ func (l *Log) allowEvent(from netip.Prefix, second int64) bool {
 	return true
 }
 
-// Close writes all queued events and closes the file.
+// Close writes all queued events and closes the file. It fails if that exceeds closeTimeout.
 func (l *Log) Close() error {
 	if l == nil {
 		return nil
@@ -137,8 +153,13 @@ func (l *Log) Close() error {
 		close(l.lines)
 	}
 	l.mu.Unlock()
-	<-l.done
-	return l.err
+	select {
+	case <-l.done:
+		return l.err
+	case <-time.After(closeTimeout):
+		return fmt.Errorf("close audit log %s: writes did not finish within %s, so the last events may be missing",
+			l.options.File, closeTimeout)
+	}
 }
 
 // ParseOperations parses a comma-separated list of Kafka ACL operation names, including "all".

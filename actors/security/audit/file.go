@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,19 +35,26 @@ func (f *logFile) open() error {
 }
 
 // writeAll writes lines until the channel is closed, flushing whenever it is empty. After rotation,
-// it writes to the old file until a new file can be created.
-func (f *logFile) writeAll(lines <-chan []byte, log *slog.Logger) error {
+// it writes to the old file until a new file can be created. A write error adds all lines since the
+// last flush to dropped.
+func (f *logFile) writeAll(lines <-chan []byte, log *slog.Logger, dropped *atomic.Uint64) error {
+	var unflushed uint64
 	for line := range lines {
 		if err := f.reopenIfRotated(); err != nil {
 			f.logWriteError(log, err)
 		}
+		unflushed++
 		_, err := f.out.Write(line)
 		if err == nil && len(lines) == 0 {
 			err = f.out.Flush()
 		}
 		if err != nil {
 			f.out.Reset(f.f) // bufio.Writer errors are sticky
+			dropped.Add(unflushed)
 			f.logWriteError(log, err)
+		}
+		if f.out.Buffered() == 0 {
+			unflushed = 0
 		}
 	}
 	return errors.Join(f.out.Flush(), f.f.Close())

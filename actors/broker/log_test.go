@@ -1,0 +1,41 @@
+package broker_test
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// consumeInGroup joins a consumer group and waits for a record of topic t.
+func consumeInGroup(t *testing.T, b *broker.Broker) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumeTopics("t"),
+		kgo.ConsumerGroup("g"), kgo.DisableAutoCommit())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	if fetched := client.PollRecords(ctx, 1); fetched.NumRecords() != 1 {
+		t.Fatalf("the group received no record: %v", fetched.Err())
+	}
+}
+
+func TestBlockedLogHandlerStopsNeitherClientsNorShutdown(t *testing.T) {
+	unread, output := io.Pipe()
+	defer unread.Close()
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
+		c.Logger = slog.New(slog.NewJSONHandler(output, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		c.Settings = map[string]string{"group.initial.rebalance.delay.ms": "0"}
+	})
+	produceAndConsume(t, b)
+	consumeInGroup(t, b)
+	stopBrokers(t, b)
+}
