@@ -37,6 +37,7 @@ func (b *builder) openServer() error {
 		Users:        &userStore{n: b.services},
 		Logger:       b.nodeCtx.Log,
 		Now:          b.nodeCtx.Now,
+		ClusterTime:  b.clock.Now,
 	})
 	if err != nil {
 		return err

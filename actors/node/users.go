@@ -49,17 +49,24 @@ func (u *userStore) Token(id string) (metadata.Token, bool) {
 	return t, ok
 }
 
-// expireTokens periodically deletes expired delegation tokens while this node is the metadata
-// leader.
+// ClusterTime implements handler.Cluster.
+func (svc *services) ClusterTime() time.Time { return svc.clock.Now() }
+
+// expireTokens periodically deletes the delegation tokens that have expired by cluster time, while this
+// node is the metadata leader.
 func (svc *services) expireTokens() {
-	svc.nodeCtx.Every(svc.nodeCtx.Settings().Millis("delegation.token.expiry.check.interval.ms"), func(now time.Time) {
-		if svc.MetaLeader() != svc.nodeCtx.ID || !svc.hasExpiredTokens(now.UnixMilli()) {
+	svc.nodeCtx.Every(svc.nodeCtx.Settings().Millis("delegation.token.expiry.check.interval.ms"), func(time.Time) {
+		if svc.MetaLeader() != svc.nodeCtx.ID || len(svc.Image().Tokens) == 0 {
+			return
+		}
+		now := svc.clock.Measure()
+		if !now.OK || !svc.hasExpiredTokens(now.MS) {
 			return
 		}
 		ctx, cancel := svc.nodeCtx.Timeout(svc.nodeCtx.Context, nodectx.CommandTimeout)
 		defer cancel()
 		if _, err := svc.Submit(ctx, metadata.Command{
-			AlterTokens: &metadata.AlterTokens{Before: now.UnixMilli()},
+			AlterTokens: &metadata.AlterTokens{Before: now.MS},
 		}); err != nil {
 			svc.nodeCtx.Log.Warn(
 				"failed to delete expired delegation tokens; they remain invalid and deletion will be retried",

@@ -2,6 +2,7 @@ package security
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -112,5 +114,34 @@ func TestDeletedUserCannotCreateToken(t *testing.T) {
 		if err := createToken(node); err != kerr.DelegationTokenRequestNotAllowed {
 			t.Errorf("%d: %v", i, err)
 		}
+	}
+}
+
+// A wrong clock on the metadata leader affects neither the creation, the use nor the deletion of tokens.
+func TestTokensExpireByClusterTime(t *testing.T) {
+	for _, skew := range []time.Duration{48 * time.Hour, -48 * time.Hour} {
+		s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
+		id := int(hooks.Node(s.cluster.Broker(1)).MetaLeader())
+		s.addrs = s.addrs[id-1 : id]
+		s.cluster.SkewClock(id, skew)
+		polltest.Until(t, "the node has measured its skew", func() bool {
+			return strings.Contains(s.cluster.Log(id), "differs from cluster time")
+		})
+		connection := s.awaitConnection(plain.Auth{User: "bob", Pass: "b"}.AsMechanism())
+		create := func(lifetime time.Duration) kadm.DelegationToken {
+			request := kmsg.NewPtrCreateDelegationTokenRequest()
+			request.MaxLifetimeMillis = lifetime.Milliseconds()
+			r, err := request.RequestWith(ctx, connection)
+			if err != nil || r.ErrorCode != 0 || time.Since(time.UnixMilli(r.IssueTimestamp)).Abs() > time.Hour {
+				t.Fatalf("skew %s: got %+v (%v), want a token that was issued now", skew, r, err)
+			}
+			return kadm.DelegationToken{TokenID: r.TokenID, HMAC: r.HMAC}
+		}
+		valid, expired := create(time.Hour), create(time.Millisecond)
+		polltest.Until(t, "only the expired token is deleted", func() bool {
+			tokens := hooks.Node(s.cluster.Broker(id)).Image().Tokens
+			return tokens[valid.TokenID].ID != "" && tokens[expired.TokenID].ID == ""
+		})
+		s.awaitConnection(tokenAuth(valid).AsSha256Mechanism())
 	}
 }

@@ -26,9 +26,10 @@ func tokenAuth(d kadm.DelegationToken) scram.Auth {
 // tokenCluster is a cluster with delegation tokens enabled and an admin client per user.
 type tokenCluster struct {
 	*testing.T
-	addrs []string
-	super *kgo.Client
-	users map[string]*kadm.Client
+	cluster *troupetest.Cluster
+	addrs   []string
+	super   *kgo.Client
+	users   map[string]*kadm.Client
 }
 
 func startTokenCluster(t *testing.T) tokenCluster {
@@ -40,6 +41,7 @@ func startTokenCluster(t *testing.T) tokenCluster {
 		troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
 		troupetest.Setting(configdef.TokenSecret, "planted-secret"),
 		troupetest.Setting("delegation.token.expiry.check.interval.ms", "100"),
+		troupetest.Setting("log.retention.check.interval.ms", "100"), // also measures the cluster time
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)
 	at, super := c.ListenerAddresses("SASL_PLAINTEXT"), c.Client()
@@ -48,7 +50,7 @@ func startTokenCluster(t *testing.T) tokenCluster {
 		all[user] = kadm.NewClient(c.Client(kgo.SeedBrokers(at...),
 			kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism())))
 	}
-	return tokenCluster{t, at, super, all}
+	return tokenCluster{t, c, at, super, all}
 }
 
 // A delegation token authenticates as its owner on every node until it expires (KIP-48).

@@ -61,11 +61,21 @@ var clockRPC = rpc.Method[rpc.Empty, int64]{Name: "clock"}
 // clockTimeout is the timeout of clockRPC. It also bounds the error that a slow response causes.
 const clockTimeout = 2 * time.Second
 
+// maxMeasurementError is the difference from cluster time below which Now trusts the local clock.
+const maxMeasurementError = 2 * clockTimeout
+
 // Clock measures the cluster time. It is safe for concurrent use.
 type Clock struct {
 	node     *nodectx.Node
-	skewed   atomic.Bool           // the last measured offset exceeded clockSkewWarnThreshold
-	offsetMS atomic.Pointer[int64] // local time minus cluster time; nil if unknown
+	skewed   atomic.Bool                 // the last measured offset exceeded clockSkewWarnThreshold
+	offsetMS atomic.Pointer[int64]       // local time minus cluster time; nil if unknown
+	last     atomic.Pointer[measurement] // the last successful measurement; nil before the first
+}
+
+// measurement is the cluster time at a local instant.
+type measurement struct {
+	clusterMS int64
+	at        time.Time
 }
 
 // New returns the Clock of a node.
@@ -79,7 +89,8 @@ func (c *Clock) RegisterRPCs(t *rpc.Registry) {
 // Measure queries the peers' clocks, stores the local offset and returns the cluster time. It
 // blocks on the responses.
 func (c *Clock) Measure() Time {
-	peers, local := c.node.Peers(), c.node.Now().UnixMilli()
+	start := c.node.Now()
+	peers, local := c.node.Peers(), start.UnixMilli()
 	ctx, cancel := c.node.Timeout(c.node.Context, clockTimeout)
 	defer cancel()
 	clocks := nodectx.NewCollectorExpecting[int64](len(peers))
@@ -102,6 +113,9 @@ func (c *Clock) Measure() Time {
 	} else {
 		c.offsetMS.Store(nil)
 	}
+	if t.OK && c.node.Now().Sub(start) < maxMeasurementError { // otherwise this node was paused
+		c.last.Store(&measurement{t.MS, start})
+	}
 	skewed := t.OK && max(aheadMS, -aheadMS) > clockSkewWarnThreshold.Milliseconds()
 	if c.skewed.Swap(skewed) != skewed && skewed {
 		c.node.Log.Warn("local clock differs from cluster time; synchronize it. Retention and log compaction "+
@@ -119,4 +133,18 @@ func (c *Clock) At(localMS int64) (ms int64, ok bool) {
 		return 0, false
 	}
 	return localMS - *ahead, true
+}
+
+// Now estimates the cluster time for decisions that cannot wait for a measurement. It advances the
+// last measurement by the monotonic clock, so a jump of the wall clock has no effect. It returns the
+// local time if that is within the measurement error, or if no measurement has succeeded yet.
+func (c *Clock) Now() time.Time {
+	now := c.node.Now()
+	if m := c.last.Load(); m != nil {
+		estimate := time.UnixMilli(m.clusterMS).Add(now.Sub(m.at))
+		if estimate.Sub(now).Abs() > maxMeasurementError {
+			return estimate
+		}
+	}
+	return now
 }

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"context"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
@@ -40,6 +41,8 @@ type LocalNode interface {
 	Self() metadata.NodeID
 	// Runtime returns the clock and scheduler. Handlers must use it for all goroutines and waits.
 	Runtime() actors.Runtime
+	// ClusterTime returns the estimated time of the majority of the nodes, without blocking.
+	ClusterTime() time.Time
 	// InFlight returns the counters of in-flight operations.
 	InFlight() *inflight.Counters
 	// SessionBytes returns the memory limit for fetch sessions. In-flight fetches may use four times

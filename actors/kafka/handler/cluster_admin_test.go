@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -71,6 +72,8 @@ func (discardMetrics) Receive(*clientmetrics.Client, []byte) error { return nil 
 func (f *fakeCluster) InFlight() *inflight.Counters { return &f.counters }
 
 func (f *fakeCluster) MaxReplicasPerNode() int { return 1000 }
+
+func (f *fakeCluster) ClusterTime() time.Time { return time.Now() }
 
 func (f *fakeCluster) Runtime() actors.Runtime { return actors.Goroutines{} }
 

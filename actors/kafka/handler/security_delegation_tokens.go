@@ -59,7 +59,7 @@ func (c *Call) findTokenByHMAC(secret []byte) (metadata.Token, bool) {
 	return metadata.Token{}, false
 }
 
-func (c *Call) nowMS() int64 { return c.Cluster.Runtime().Now().UnixMilli() }
+func (c *Call) nowMS() int64 { return c.Cluster.ClusterTime().UnixMilli() }
 
 // tokenDeadline returns now plus the lifetime in the named setting, or plus requested if that is
 // positive and shorter. All values are in milliseconds.

@@ -22,10 +22,11 @@ func DelegationSecret(key, id string) []byte {
 
 // delegationTokens derives SCRAM credentials for delegation tokens.
 type delegationTokens struct {
-	users  Users
-	key    string // delegation.token.secret.key; empty disables tokens
-	now    func() time.Time
-	decoys *sasl.Decoys
+	users       Users
+	key         string // delegation.token.secret.key; empty disables tokens
+	now         func() time.Time
+	clusterTime func() time.Time
+	decoys      *sasl.Decoys
 
 	mu sync.Mutex
 	// credentials caches derived credentials, which take milliseconds to compute.
@@ -71,7 +72,7 @@ func (d *delegationTokens) credential(mech sasl.Scram, id string) sasl.Credentia
 // lookupValid returns a token and reports whether it is currently valid.
 func (d *delegationTokens) lookupValid(id string) (metadata.Token, bool) {
 	t, ok := d.users.Token(id)
-	return t, ok && t.IsValidAt(d.now().UnixMilli())
+	return t, ok && t.IsValidAt(d.clusterTime().UnixMilli())
 }
 
 // delegationExchange wraps a SCRAM exchange so that a delegation token authenticates as its owner
@@ -92,7 +93,8 @@ func (d delegationExchange) Step(token []byte) ([]byte, *sasl.Identity, error) {
 	if !ok || parseErr != nil {
 		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}
 	}
-	expires := time.UnixMilli(min(t.Expires, t.MaxExpiry))
+	// Sessions expire by the local clock.
+	expires := d.tokens.now().Add(time.UnixMilli(min(t.Expires, t.MaxExpiry)).Sub(d.tokens.clusterTime()))
 	return response, &sasl.Identity{
 		User: owner.Name, IsDelegationToken: true, Token: outcome.User, Expires: expires,
 	}, nil

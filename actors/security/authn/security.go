@@ -24,6 +24,7 @@ type Options struct {
 	PeerIdentity Identity          // certificate for peer connections; nil without peer TLS
 	Logger       *slog.Logger
 	Now          func() time.Time // default: the process's clock
+	ClusterTime  func() time.Time // the time by which delegation tokens expire; default: Now
 }
 
 // Users provides SCRAM credentials and delegation tokens. Implementations must be safe for
@@ -73,6 +74,9 @@ func New(o Options) (*Security, error) {
 	if o.Now == nil {
 		o.Now = actors.Goroutines{}.Now
 	}
+	if o.ClusterTime == nil {
+		o.ClusterTime = o.Now
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -93,10 +97,11 @@ func New(o Options) (*Security, error) {
 		return nil, err
 	}
 	s.delegationTokens = &delegationTokens{
-		users:  o.Users,
-		key:    s.settings[configdef.TokenSecret].Text(),
-		now:    o.Now,
-		decoys: s.localDecoys,
+		users:       o.Users,
+		key:         s.settings[configdef.TokenSecret].Text(),
+		now:         o.Now,
+		clusterTime: o.ClusterTime,
+		decoys:      s.localDecoys,
 	}
 	for _, name := range o.Listeners {
 		l, err := s.newListener(name)
