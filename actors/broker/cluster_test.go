@@ -111,17 +111,21 @@ func produceAndConsume(t *testing.T, brokers ...*broker.Broker) {
 // startCluster bootstraps n brokers on an in-process network and waits until they are ready.
 func startCluster(t *testing.T, n int, newEnv func(metadata.NodeID) *node.Env) []*broker.Broker {
 	t.Helper()
-	network, peers := transport.NewNetwork(), map[int32]broker.Peer{}
-	for id := range int32(n) {
-		peers[id+1] = broker.Peer{Control: fmt.Sprintf("n%d:1", id+1), Bulk: fmt.Sprintf("n%d:2", id+1)}
-	}
 	var brokers []*broker.Broker
-	for peer := range peers {
-		id := metadata.NodeID(peer)
-		c := newConfig(id, t.TempDir())
-		c.Peers, hooksOf(&c).Env = peers, hooks.WithNetwork(newEnv(id), network, id)
-		brokers = append(brokers, startBroker(t, c))
+	network := transport.NewNetwork()
+	for id := range metadata.NodeID(n) {
+		brokers = append(brokers, startBroker(t, newMemberConfig(t, id+1, n, newEnv(id+1), network)))
 	}
 	waitReady(t, brokers...)
 	return brokers
+}
+
+// newMemberConfig returns the configuration of one of n initial members.
+func newMemberConfig(t *testing.T, id metadata.NodeID, n int, env *node.Env, network *transport.Network) broker.Config {
+	c := newConfig(id, t.TempDir())
+	c.Peers, hooksOf(&c).Env = map[int32]broker.Peer{}, hooks.WithNetwork(env, network, id)
+	for i := range int32(n) {
+		c.Peers[i+1] = broker.Peer{Control: fmt.Sprintf("n%d:1", i+1), Bulk: fmt.Sprintf("n%d:2", i+1)}
+	}
+	return c
 }

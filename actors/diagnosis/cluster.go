@@ -23,6 +23,7 @@ type Node struct {
 	Connected bool          // the observer has a peer connection to the node
 	Downtime  time.Duration // time since the observer lost that connection
 	Stopped   bool          // the node announced a graceful shutdown
+	EmptyDisk bool          // the node runs without its data; it does not count as connected
 
 	// Results of a request from outside the cluster to the node's Kafka listener.
 	Responds     bool
@@ -86,6 +87,11 @@ func (c Cluster) isConnected(id int32) bool {
 	return n.Connected
 }
 
+func (c Cluster) hasEmptyDisk(id int32) bool {
+	n, _ := c.Node(id)
+	return n.EmptyDisk
+}
+
 func (c Cluster) hasQuorum(voters []int32) bool {
 	return len(filter(voters, c.isConnected)) > len(voters)/2
 }
@@ -101,7 +107,7 @@ func (c Cluster) diagnoseQuorum() Finding {
 	missing := c.disconnected(c.Voters)
 	unverified := filter(missing, func(id int32) bool {
 		n, _ := c.Node(id)
-		return !n.Stopped && !n.Responds && !n.Refused
+		return !n.Stopped && !n.Responds && !n.Refused && !n.EmptyDisk
 	})
 	f := fault(QuorumLost, "the cluster has lost quorum")
 	if len(unverified) > len(c.Voters)/2 { // these voters could form a quorum without the observer
@@ -119,8 +125,11 @@ func (c Cluster) diagnoseQuorum() Finding {
 	if offline := filter(c.Partitions, func(p Partition) bool { return !c.hasQuorum(p.Voters) }); offline != nil {
 		f = f.withEvidence("partitions without a reachable quorum: %s", List(offline))
 	}
-	if len(missing) > 0 {
-		f = f.withRemedy("start %s, or restore the network between the nodes", nodeList(missing))
+	if down := slices.DeleteFunc(slices.Clone(missing), c.hasEmptyDisk); len(down) > 0 {
+		f = f.withRemedy("start %s, or restore the network between the nodes", nodeList(down))
+	}
+	if empty := filter(missing, c.hasEmptyDisk); empty != nil {
+		f = f.withRemedy("stop %s, and restore the original data.dir or its volume if possible", nodeList(empty))
 	}
 	if f.Code == QuorumLost && !running {
 		f = f.withRemedy("%s", recoverCommand(missing))
@@ -134,6 +143,9 @@ func recoverCommand(lost []int32) string {
 }
 
 func (c Cluster) describeOutage(n Node) string {
+	if n.EmptyDisk {
+		return fmt.Sprintf("node %d is running with an empty data directory", n.ID)
+	}
 	text := fmt.Sprintf("node %d is disconnected from node %d", n.ID, c.Observer)
 	if n.Downtime > 0 {
 		text += fmt.Sprintf(" (for %s)", n.Downtime.Round(time.Second))
@@ -181,6 +193,10 @@ func (c Cluster) diagnoseNode(n Node) (all []Finding) {
 
 func (c Cluster) diagnoseOutage(n Node) (f Finding) {
 	switch {
+	case n.EmptyDisk:
+		f = fault(NodeDown, "node %d has started without its data", n.ID).
+			withRemedy("restart node %d with the original data; check data.dir and its volume", n.ID).
+			withRemedy("troupe cluster replace %d   # only if its disk is lost", n.ID)
 	case n.Responds:
 		f = fault(NodeIsolated, "node %d is running but isolated; the other nodes have a quorum", n.ID).
 			withRemedy("check the network path to its control and bulk ports, and its peer certificate")

@@ -27,6 +27,22 @@ type Snapshot struct {
 	// CoordinatedProducers contains the producers of overdue transactions that a coordinator
 	// reports as open. It is nil unless all nodes responded.
 	CoordinatedProducers map[int64]bool
+
+	emptyDisks map[metadata.NodeID]bool
+}
+
+// SetEmptyDisks records the nodes that run without their data. Although connected, they count as
+// down, and their former leaderships are ignored.
+func (snap *Snapshot) SetEmptyDisks(nodes map[metadata.NodeID]bool) {
+	alive, leader := snap.Alive, snap.Leader
+	snap.emptyDisks = nodes
+	snap.Alive = func(id metadata.NodeID) bool { return alive(id) && !nodes[id] }
+	snap.Leader = func(g storage.RaftGroupID) Leader {
+		if l := leader(g); !nodes[l.Node] {
+			return l
+		}
+		return Leader{}
+	}
 }
 
 // Outage describes the loss of a peer connection.
@@ -273,6 +289,8 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		c.Problems = append(c.Problems, Problem{Kind: k, Node: n.ID, Reason: fmt.Sprintf(format, args...)})
 	}
 	switch {
+	case snap.emptyDisks[n.ID]:
+		problem(NodeDown, "running with an empty data directory, so its replicas are unavailable")
 	case !out.Up:
 		c.Problems = append(c.Problems, Problem{
 			Kind: NodeDown, Node: n.ID, MS: snap.Outages[n.ID].Duration.Milliseconds(),

@@ -258,3 +258,13 @@ func TestAssessImpairedAndFencedNode(t *testing.T) {
 		t.Error("the cluster is reported as healthy, or stopping another node as safe")
 	}
 }
+
+func TestEmptyDisksExplainStalledElections(t *testing.T) {
+	s := newTestCluster(t)
+	electing := Stall{RaftGroup: s.Image.Partition("t", 1).RaftGroup, Phase: Electing} // node 2 was its leader
+	s.Reports = map[metadata.NodeID]Report{1: {Node: 1, Stalls: []Stall{electing}}}
+	s.SetEmptyDisks(map[metadata.NodeID]bool{2: true, 3: true})
+	if f := s.Assess().Findings; len(f) != 1 || strings.Count(fmt.Sprint(f), "empty data directory") != 2 {
+		t.Errorf("got %+v, want one finding that names both disks", f)
+	}
+}

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -22,6 +23,16 @@ func (m *Manager) CheckVerified(peer metadata.NodeID) bool {
 	}
 	m.startVerification(peer)
 	return false
+}
+
+// HasEmptyDisk reports whether a registered node is running without the data directory that it
+// registered, and has not been admitted again. It queries only peers that are not verified.
+func (m *Manager) HasEmptyDisk(ctx context.Context, n *metadata.Node) bool {
+	if n.ID == m.nodeCtx.ID || m.verified.Has(n.ID) || !m.nodeCtx.Transport.Up(n.ID) {
+		return false
+	}
+	other, err := handshakeRPC.Call(ctx, m.nodeCtx.Transport, n.ID, m.newHandshake())
+	return err == nil && other.BootstrapMembers == nil && other.Incarnation != n.Incarnation
 }
 
 // OnPeerDisconnected clears a peer's verification, so that its next connection is verified again.

@@ -61,7 +61,9 @@ func (o *Observer) localSnapshot() health.Snapshot {
 // buildSnapshot combines local state with the reports that arrive in time.
 func (o *Observer) buildSnapshot(ctx context.Context) health.Snapshot {
 	p := o.localSnapshot()
-	p.Reports, p.Outages = o.collectReports(ctx, p.Image), o.peerEvents.Outages(o.nodeCtx.Now())
+	reports, emptyDisks := o.collectReports(ctx, p.Image)
+	p.Reports, p.Outages = reports, o.peerEvents.Outages(o.nodeCtx.Now())
+	p.SetEmptyDisks(emptyDisks)
 	// Use a new timeout, because an unresponsive node exhausts the first.
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
@@ -69,19 +71,23 @@ func (o *Observer) buildSnapshot(ctx context.Context) health.Snapshot {
 	return p
 }
 
-// collectReports requests health reports from all live nodes concurrently.
-func (o *Observer) collectReports(ctx context.Context, image *metadata.Image) map[metadata.NodeID]health.Report {
+// collectReports requests health reports from all live nodes concurrently. It also returns the nodes
+// that cannot report because they have lost their data.
+func (o *Observer) collectReports(
+	ctx context.Context, image *metadata.Image,
+) (all map[metadata.NodeID]health.Report, emptyDisks map[metadata.NodeID]bool) {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
-	all := make(map[metadata.NodeID]health.Report)
+	all, emptyDisks = make(map[metadata.NodeID]health.Report), make(map[metadata.NodeID]bool)
 	var mu sync.Mutex
 	var calls []func()
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		if !o.nodeCtx.Alive(id) {
-			continue
-		}
 		calls = append(calls, func() {
-			if r, ok := o.fetchReport(ctx, id); ok {
+			if o.Membership.HasEmptyDisk(ctx, image.Nodes[id]) {
+				mu.Lock()
+				defer mu.Unlock()
+				emptyDisks[id] = true
+			} else if r, ok := o.fetchReport(ctx, id); ok {
 				mu.Lock()
 				defer mu.Unlock()
 				all[id] = r
@@ -89,10 +95,13 @@ func (o *Observer) collectReports(ctx context.Context, image *metadata.Image) ma
 		})
 	}
 	actors.RunConcurrently(o.nodeCtx, calls...)
-	return all
+	return all, emptyDisks
 }
 
 func (o *Observer) fetchReport(ctx context.Context, id metadata.NodeID) (r health.Report, ok bool) {
+	if !o.nodeCtx.Alive(id) {
+		return r, false
+	}
 	if id == o.nodeCtx.ID {
 		short, cancel := o.nodeCtx.Timeout(ctx, observeTimeout)
 		defer cancel()

@@ -84,6 +84,8 @@ func (r scaledTimeoutRuntime) Timeout(parent context.Context, d time.Duration) (
 	return r.Goroutines.Timeout(parent, r.scale(d))
 }
 
+func (stubDeps) HasEmptyDisk(context.Context, *metadata.Node) bool { return false }
+
 func (stubDeps) LastJoinError() string { return "" }
 
 type noBackups struct{}

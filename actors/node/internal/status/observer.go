@@ -26,6 +26,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
@@ -87,8 +88,13 @@ type Shares interface {
 // Mirrors provides the statistics of locally led mirror partitions.
 type Mirrors interface{ Stats() []mirror.Stats }
 
-// Membership provides the error of the last failed join attempt, or "".
-type Membership interface{ LastJoinError() string }
+// Membership provides the admission state of this node and its peers.
+type Membership interface {
+	// LastJoinError returns the error of the last failed join attempt, or "".
+	LastJoinError() string
+	// HasEmptyDisk reports whether a registered node is running without its data.
+	HasEmptyDisk(context.Context, *metadata.Node) bool
+}
 
 // Options holds the components that an Observer monitors.
 type Options struct {
