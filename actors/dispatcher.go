@@ -3,6 +3,7 @@ package actors
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -20,10 +21,16 @@ type dispatcher struct {
 	slots int
 
 	mu          sync.Mutex
-	free        int      // unused slots; zero if waiting is not empty
-	epoch       uint64   // number of revocations; a slot is valid only in the epoch that issued it
-	waiting     []func() // in activation order
-	timerActive bool     // revokeSlots is scheduled; true if waiting is not empty
+	free        int          // unused slots; zero if waiting is not empty
+	epoch       uint64       // number of revocations; a slot is valid only in the epoch that issued it
+	waiting     []activation // in activation order
+	timerActive atomic.Bool  // revokeSlots is scheduled; true if waiting is not empty; written with mu held
+}
+
+// activation is a mailbox that waits for a slot.
+type activation struct {
+	run   func()
+	since time.Time
 }
 
 var _ actor.Dispatcher = (*dispatcher)(nil)
@@ -47,9 +54,8 @@ func (d *dispatcher) Schedule(runMailbox func()) {
 		go d.run(runMailbox, epoch)
 		return
 	}
-	d.waiting = append(d.waiting, runMailbox)
-	if !d.timerActive {
-		d.timerActive = true
+	d.waiting = append(d.waiting, activation{runMailbox, time.Now()})
+	if !d.timerActive.Swap(true) {
 		time.AfterFunc(slotLease, d.revokeSlots)
 	}
 	d.mu.Unlock()
@@ -88,14 +94,28 @@ func (d *dispatcher) revokeSlots() {
 	for d.free = d.slots; d.free > 0 && len(d.waiting) > 0; d.free-- {
 		go d.run(d.dequeueLocked(), d.epoch)
 	}
-	if d.timerActive = len(d.waiting) > 0; d.timerActive {
+	d.timerActive.Store(len(d.waiting) > 0)
+	if len(d.waiting) > 0 {
 		time.AfterFunc(slotLease, d.revokeSlots)
 	}
 }
 
 func (d *dispatcher) dequeueLocked() func() {
-	runMailbox := d.waiting[0]
-	d.waiting[0] = nil
+	runMailbox := d.waiting[0].run
+	d.waiting[0] = activation{}
 	d.waiting = d.waiting[1:]
 	return runMailbox
+}
+
+// delay returns the time for which the oldest waiting mailbox has waited, or 0 if no mailbox is waiting.
+func (d *dispatcher) delay() time.Duration {
+	if !d.timerActive.Load() {
+		return 0
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.waiting) == 0 {
+		return 0
+	}
+	return time.Since(d.waiting[0].since)
 }

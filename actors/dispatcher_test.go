@@ -48,3 +48,32 @@ func TestDispatcherDoesNotCountBlockedMailboxes(t *testing.T) {
 		}
 	})
 }
+
+type priorityActor struct{ actorFunc }
+
+func (priorityActor) HasPriority() bool { return true }
+
+func TestPriorityActorBypassesBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, unblock, handled := NewSystem(Options{}), make(chan struct{}), make(chan struct{})
+		defer s.Shutdown()
+		a, err := s.Spawn("metadata", priorityActor{func([]any) { close(handled) }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 100 * s.dispatcher.slots {
+			s.dispatcher.Schedule(func() { <-unblock })
+		}
+		<-time.After(10 * slotLease)
+		a.Send(1)
+		<-handled
+		if got := s.MailboxDelay(); got != 10*slotLease {
+			t.Errorf("mailbox delay after the priority actor ran = %v, want %v", got, 10*slotLease)
+		}
+		close(unblock)
+		synctest.Wait()
+		if got := s.MailboxDelay(); got != 0 {
+			t.Errorf("mailbox delay without a backlog = %v, want 0", got)
+		}
+	})
+}

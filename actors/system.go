@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"slices"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -21,6 +22,13 @@ type Actor interface {
 	HandleBatch(messages []any)
 	// Stopped is called once, after the last batch.
 	Stopped()
+}
+
+// Prioritized is an optional interface of an Actor.
+type Prioritized interface {
+	// HasPriority reports whether the actor starts immediately, even while other mailboxes wait for the
+	// CPU. Spawn calls it once. The number of such actors must not grow with the number of user partitions.
+	HasPriority() bool
 }
 
 // Options configures a System.
@@ -84,6 +92,9 @@ func shrinkRegistry(table *actor.SliceMap) {
 // Protoactor returns the underlying protoactor system, for use by remote transports.
 func (s *System) Protoactor() *actor.ActorSystem { return s.system }
 
+// MailboxDelay returns the longest time for which a mailbox has currently been waiting to start.
+func (s *System) MailboxDelay() time.Duration { return s.dispatcher.delay() }
+
 // Host runs actors. It is implemented by System and by the simulator.
 type Host interface {
 	// Spawn starts an actor. A name can be used again once its actor has stopped.
@@ -113,12 +124,16 @@ var _ Host = (*System)(nil)
 // Spawn implements Host.
 func (s *System) Spawn(name string, a Actor) (Address, error) {
 	address := &address{system: s, mailbox: &mailbox{fatal: s.fatal}, done: make(chan struct{})}
+	var dispatch actor.Dispatcher = s.dispatcher
+	if p, ok := a.(Prioritized); ok && p.HasPriority() {
+		dispatch = actor.NewDefaultDispatcher(batchesPerYield)
+	}
 	props := actor.PropsFromProducer(
 		func() actor.Actor {
 			return &actorAdapter{system: s, name: name, actor: a, mailbox: address.mailbox, done: address.done}
 		},
 		actor.WithMailbox(func() actor.Mailbox { return address.mailbox }),
-		actor.WithDispatcher(s.dispatcher),
+		actor.WithDispatcher(dispatch),
 		actor.WithGuardian(s.guardian),
 	)
 	pid, err := s.system.Root.SpawnNamed(props, name)

@@ -113,6 +113,9 @@ func (c *coordinator[C]) wallMillis(at time.Time) int64 {
 // as a jump.
 const minClockJumpMillis = 10
 
+// HasPriority implements actors.Prioritized, because a late heartbeat or commit affects many clients.
+func (c *coordinator[C]) HasPriority() bool { return true }
+
 // HandleBatch implements actors.Actor.
 func (c *coordinator[C]) HandleBatch(messages []any) {
 	batchStart := c.options.Runtime.Now()
