@@ -63,6 +63,8 @@ type GroupCommitWriter interface {
 // Host runs the node's actors.
 type Host interface {
 	actors.Host
+	// MailboxDelay returns the current wait of actors for the CPU.
+	MailboxDelay() time.Duration
 	Shutdown()
 }
 

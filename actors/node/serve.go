@@ -61,6 +61,7 @@ func (b *builder) openServer() error {
 		InFlightBytes:   b.requestBytes(),
 		IsAdmin:         b.isSuperUser,
 		DiskBacklogged:  b.shouldDelayRequests,
+		Overloaded:      b.isOverloaded,
 		AllowConnection: b.admitConnection,
 		ResponseBytes:   b.config.Memory / responseMemoryDivisor,
 		Counters:        &b.counters,

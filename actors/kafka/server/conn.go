@@ -34,6 +34,7 @@ type conn struct {
 	handshakeConn      *handshakeConn     // wraps raw to account for handshake memory; nil without TLS
 	scheduledHandshake *preauth.Handshake // wraps handshakeConn to schedule handshake CPU time; nil without TLS
 	loginDeadline      time.Time          // deadline for authentication
+	nextOverloadDelay  time.Time          // earliest start of the next delayIfOverloaded; owned by the reader
 	closed             chan struct{}
 	requestStart       latency.Timestamp // arrival of the current request's first byte, if tracing is enabled
 	once               sync.Once

@@ -159,6 +159,7 @@ func (c *conn) readAndDispatch(grant *requestGrant) (h protocol.Header, err erro
 		err = c.checkRequestAllowed(h)
 	}
 	if err == nil {
+		c.delayIfOverloaded(h.Key)
 		err = c.dispatch(h, rest, grant, len(frame))
 	}
 	return h, err

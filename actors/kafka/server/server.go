@@ -75,6 +75,8 @@ type Options struct {
 	IsAdmin func(authz.Principal) bool
 	// DiskBacklogged, if set, reports whether too many records await the disk to accept more.
 	DiskBacklogged func() bool
+	// Overloaded, if set, reports whether the node lacks the CPU time for more Produce requests.
+	Overloaded func() bool
 	// AllowConnection, if set, reports whether an IP address may open another connection, and
 	// charges it to the address's quota.
 	AllowConnection func(netip.Addr) bool

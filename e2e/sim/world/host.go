@@ -106,3 +106,8 @@ func (m *mailbox) processBatch() {
 		m.process.After(0, done)
 	}
 }
+
+// MailboxDelay implements node.Host.
+func (h simHost) MailboxDelay() time.Duration {
+	return max(0, time.Duration(h.p.busyUntil-h.p.world.Now))
+}
