@@ -167,13 +167,14 @@ func (n *NewTopic) submit(ctx context.Context, c Cluster) (_ metadata.TopicID, e
 func awaitLeaders(ctx context.Context, c Cluster, topic string) {
 	ctx, cancel := c.Runtime().Timeout(ctx, newTopicLeaderTimeout)
 	defer cancel()
+	next := 0 // every election triggers a check, so rechecking earlier partitions would take quadratic time
 	_ = c.AwaitLeaderships(ctx, func() bool {
 		t := c.Image().Topics[topic]
 		if t == nil {
 			return true
 		}
-		for _, p := range t.Partitions {
-			if !c.Leadership(p.RaftGroup).Known {
+		for ; next < len(t.Partitions); next++ {
+			if !c.Leadership(t.Partitions[next].RaftGroup).Known {
 				return false
 			}
 		}
