@@ -80,17 +80,21 @@ func (l *leaderCache) updateLocal(v *replica.View) {
 	}
 }
 
-// updateRemote records announcements received from a peer.
+// updateRemote records announcements received from a peer. It fires no signal for the periodic
+// repetitions, because each signal causes scans of all partitions.
 func (l *leaderCache) updateRemote(from metadata.NodeID, announcements []announcement) {
+	changed := false
 	l.mu.Lock()
 	for _, a := range announcements {
 		a.node = from
 		if prev, ok := l.leaders[a.raftGroup]; !ok || a.supersedes(prev) {
-			l.leaders[a.raftGroup] = a
+			l.leaders[a.raftGroup], changed = a, true
 		}
 	}
 	l.mu.Unlock()
-	l.updated.Fire()
+	if changed {
+		l.updated.Fire()
+	}
 }
 
 func (a announcement) supersedes(other announcement) bool {
