@@ -104,11 +104,16 @@ func (c *compactionWorker) compactPartition(
 	if c.MaxCompactionKeys > 0 {
 		t.Compaction.Keys = min(t.Compaction.Keys, c.MaxCompactionKeys)
 	}
-	begin := c.nodeCtx.Now()
+	begin, pacer := c.nodeCtx.Now(), newOverloadPacer(c.nodeCtx)
 	read, kept, err := (&replica.Compactor{
 		Runtime: c.nodeCtx, Stop: c.nodeCtx.Stopping, Limiter: c.limiter, SyncMetadata: c.Metadata.Sync,
-		ShouldContinue: func() bool { return c.mayCompact(ref.RaftGroup, policy) },
-		HasSpace:       func(remaining int64, started bool) bool { return c.reserveSpace(ref, remaining, started) },
+		ShouldContinue: func() bool {
+			if !c.internal { // a longer log would slow coordinator failover
+				pacer.yield()
+			}
+			return c.mayCompact(ref.RaftGroup, policy)
+		},
+		HasSpace: func(remaining int64, started bool) bool { return c.reserveSpace(ref, remaining, started) },
 
 		ScratchDir:      c.ScratchDir,
 		HasScratchSpace: func(bytes int64) bool { return c.hasSpaceFor(ref, bytes, false) },

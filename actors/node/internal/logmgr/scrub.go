@@ -50,7 +50,7 @@ func (mgr *Manager) RunScrubber() {
 // quarantines its replica.
 func (mgr *Manager) scrubLogs() {
 	r := ratelimit.New(float64(mgr.Scrub.BytesPerSecond))
-	before := int64(0)
+	before, pacer := int64(0), newOverloadPacer(mgr.nodeCtx)
 	// fails only when the node stops
 	_ = storage.Verify(mgr.nodeCtx.Context, mgr.Store, func(v storage.VerifyProgress) {
 		mgr.scrubbed.bytes.Add(v.Bytes - before)
@@ -63,6 +63,7 @@ func (mgr *Manager) scrubLogs() {
 				"partition", mgr.nodeCtx.RaftGroupName(p.RaftGroup),
 				"raft_group", p.RaftGroup, "replica", p.Replica, "corruptions", p.Corruptions)
 		}
+		pacer.yield()
 		if wait := r.Delay(mgr.nodeCtx.Now()); wait > 0 {
 			mgr.nodeCtx.Sleep(wait)
 		}
