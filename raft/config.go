@@ -88,6 +88,8 @@ type Config struct {
 	// and their writes are marked cold (see storage.Append). If nil, all replicas are assumed to
 	// have readers.
 	HasReaders func() bool
+	// PeerHealth returns the health of a member's node. If nil, all members are PeerSuspect.
+	PeerHealth func(storage.ReplicaID) PeerHealth
 }
 
 func (c *Config) validate() error {

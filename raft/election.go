@@ -24,11 +24,11 @@ func (r *Replica) trackElectionAttempts(s *raft.SoftState) {
 }
 
 // shouldSkipTick reports whether to withhold this tick from etcd/raft to extend the election
-// timeout for slow disks.
+// timeout for a slow leader or slow disks.
 func (r *Replica) shouldSkipTick() bool {
 	switch {
 	case r.HasLeader():
-		return false
+		return r.isWaitingForLeader()
 	case !r.Durable():
 		return true
 	case !r.IsCandidate():

@@ -75,7 +75,7 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 // isCaughtUp reports whether a member has the entire log and has responded since the second-to-last
 // heartbeat.
 func (r *Replica) isCaughtUp(m storage.ReplicaID, p *tracker.Progress) bool {
-	return p.State == tracker.StateReplicate && p.Match == r.last &&
+	return p.State == tracker.StateReplicate && p.Match == r.last && r.isRecentlyActive(m) &&
 		r.tracker.lastContact[m]+uint64(r.limits.HeartbeatTicks) >= r.tracker.now
 }
 

@@ -33,6 +33,11 @@ func (t *followerTracker) recordContact(from storage.ReplicaID) {
 	t.lastContact[from] = t.now
 }
 
+// silence returns the ticks since the member's last message, or since the leader changed.
+func (t *followerTracker) silence(id storage.ReplicaID) uint64 {
+	return t.now - max(t.lastContact[id], t.since)
+}
+
 // InSync returns Kafka's ISR: the recently active voters that have all entries committed as of the
 // previous call. Call it about once per heartbeat. Until the leader has applied an entry of its
 // term, match indexes are unknown and all recently active voters are included. The result is sorted
@@ -78,10 +83,11 @@ func (r *Replica) inSync(id storage.ReplicaID, match uint64) bool {
 }
 
 // isRecentlyActive reports whether the member's last message, or the start of this leadership, is
-// within an election timeout.
+// within an election timeout. The limit is one heartbeat interval if its node is down.
 func (r *Replica) isRecentlyActive(id storage.ReplicaID) bool {
-	at := max(r.tracker.lastContact[id], r.tracker.since)
-	return r.tracker.now-at <= uint64(r.limits.ElectionTicks)
+	silence := r.tracker.silence(id)
+	return silence < uint64(r.limits.HeartbeatTicks) ||
+		silence <= uint64(r.limits.ElectionTicks) && r.healthOf(id) != PeerDown
 }
 
 // Progress is a member's replication progress as known to the leader.

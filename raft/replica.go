@@ -62,6 +62,9 @@ type Replica struct {
 	hasReaders func() bool // see Config
 	commits    deferredCommits
 
+	peerHealth    func(storage.ReplicaID) PeerHealth // see Config
+	abandonedTerm uint64                             // last term whose leader is known to have stepped down
+
 	download   logDownload
 	pins       map[storage.ReplicaID]logPin
 	retainsLog bool // see RetainLog
@@ -99,6 +102,7 @@ func Open(c Config) (*Replica, error) {
 		last:       c.Checkpoint.Index,
 		syncCommit: c.SyncCommit,
 		hasReaders: c.HasReaders,
+		peerHealth: c.PeerHealth,
 	}
 	r.state.Commit = r.log.hardState.GetCommit()
 	r.durableCommit = r.state.Commit
@@ -143,7 +147,10 @@ func (r *Replica) Step(m *raftpb.Message) error {
 	}
 	r.tracker.recordContact(storage.ReplicaID(m.GetFrom()))
 	r.recordCommitHint(m)
+	r.observeStepDown(m)
 	switch m.GetType() {
+	case raftpb.MsgForgetLeader:
+		return nil
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		if r.isUninitialized() {
 			return nil
@@ -248,6 +255,7 @@ func (r *Replica) step(m *raftpb.Message) error {
 // Tick advances time by one tick.
 func (r *Replica) Tick() {
 	r.tracker.tick()
+	r.extendQuorumCheck()
 	if !r.transfer.justRequested && !r.shouldSkipTick() { // etcd/raft also times out transfers
 		r.node.Tick()
 	}
@@ -263,8 +271,7 @@ func (r *Replica) Tick() {
 // etcd/raft does this only for voters, so a replica removed during a network partition would report
 // its last leader indefinitely.
 func (r *Replica) tickLearnerTimeout() {
-	if r.role == Learner && r.leader != 0 &&
-		r.tracker.now-max(r.tracker.lastContact[r.leader], r.tracker.since) > 2*uint64(r.limits.ElectionTicks) {
+	if r.role == Learner && r.leader != 0 && r.tracker.silence(r.leader) > 2*uint64(r.limits.ElectionTicks) {
 		r.ForgetLeader()
 	}
 }

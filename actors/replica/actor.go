@@ -137,6 +137,10 @@ type Actor struct {
 	pendingCheckpoints []*Checkpoint
 	reads              pendingReads
 
+	elections      *ElectionLimiter
+	permitTick     uint64 // value of ticks when the election permit was acquired
+	hasCoordinator bool   // see Options
+
 	idle               *idleState        // also published in ref; nil while active
 	sawHeartbeat       bool              // this batch sent or received a heartbeat
 	deferredHeartbeats []*raftpb.Message // received while idle and not yet passed to Raft
@@ -163,7 +167,9 @@ func (a *Actor) HandleBatch(messages []any) {
 		a.serveStatusRequests()
 		return
 	}
-	a.finishBatch()
+	if a.finishBatch(); a.fatalErr == nil {
+		a.updatePermit()
+	}
 	a.ref.transferring.Store(a.replica.IsTransferring())
 	a.updateStalled()
 	a.maybeEnterIdle()
@@ -174,12 +180,7 @@ func (a *Actor) HandleBatch(messages []any) {
 func (a *Actor) handleMessage(message any) error {
 	switch m := message.(type) {
 	case *Step:
-		a.stats.onMessageReceived(m.Message, a.status.Applied, a.timings.batchStart)
-		a.traces.onMessageReceived(m)
-		a.recordUnknownSender(m)
-		a.observeElectionMessage(m.Message)
-		a.sawHeartbeat = a.sawHeartbeat || m.Message.GetType() == raftpb.MsgHeartbeat
-		return a.replica.Step(m.Message)
+		return a.step(m)
 	case *writeDurable:
 		kind, submittedAt := a.timings.onWriteDurable()
 		a.stats.onWriteDurable(kind, submittedAt, a.timings.batchStart)
@@ -214,6 +215,8 @@ func (a *Actor) handleMessage(message any) error {
 		a.stats.statusRequests = append(a.stats.statusRequests, m)
 	case *startMessage:
 		a.startFastElection(noNode)
+	case *permitGranted:
+		a.onPermitGranted()
 	case *MembersChanged:
 		a.onMembersChanged(m)
 	default:
@@ -222,6 +225,16 @@ func (a *Actor) handleMessage(message any) error {
 		}
 	}
 	return nil
+}
+
+// step passes a peer's message to Raft.
+func (a *Actor) step(m *Step) error {
+	a.stats.onMessageReceived(m.Message, a.status.Applied, a.timings.batchStart)
+	a.traces.onMessageReceived(m)
+	a.recordUnknownSender(m)
+	a.observeElectionMessage(m.Message)
+	a.sawHeartbeat = a.sawHeartbeat || m.Message.GetType() == raftpb.MsgHeartbeat
+	return a.replica.Step(m.Message)
 }
 
 // finishBatch executes pending Raft effects, publishes the view and proposes queued requests.
@@ -378,6 +391,8 @@ func (a *Actor) notLeaderError() *protocol.Error {
 // or acknowledges entries.
 func (a *Actor) quarantine(err error) {
 	a.fatalErr = err
+	a.elections.release(a.ref)
+	a.announceStepDown()
 	a.updateStalled()
 	view := *a.ref.View()
 	view.Role, view.Leader, view.InSync = Candidate, 0, nil
@@ -413,7 +428,7 @@ func isControlMessage(m any) bool {
 	switch m.(type) {
 	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *SnapshotFailed, *CorruptionDetected,
 		*NodeDown, *TransferLeadership, *SetDraining, *MembersChanged, *startMessage,
-		*ReadIndex, *Resign:
+		*ReadIndex, *Resign, *permitGranted:
 		return true
 	}
 	return false
@@ -424,6 +439,8 @@ func (a *Actor) Stopped() {
 	a.exitIdle()
 	a.handler.failPending(notLeader(0))
 	a.releaseCheckpointWaiters()
+	a.elections.release(a.ref)
+	a.announceStepDown()
 	a.handler.onStopped()
 	a.ref.FinalCounters.Store(a.buildStatus().Counts)
 	a.ref.viewPublisher.notifyWatchers()

@@ -20,14 +20,14 @@ type RetainLog struct{ On bool }
 // compares followers with the commit index of the previous update.
 const isrTicks = raft.HeartbeatTicks
 
-// dispatchBatch processes the coalesced ticks and then the other messages. On an overloaded node
-// the leader's heartbeat may be in the next frame, so counting every queued tick would trigger
-// needless elections and add load. On error, it quarantines the replica and returns the unprocessed
-// messages.
+// dispatchBatch processes the messages and then the coalesced ticks, so that no timeout expires while
+// the awaited message is in the mailbox. On an overloaded node the leader's heartbeat may also be in
+// the next frame, so counting every queued tick would trigger needless elections. On error, it
+// quarantines the replica and returns the unprocessed messages.
 func (a *Actor) dispatchBatch(messages []any) (unprocessed []any) {
 	ticks := coalesceTicks(messages)
 	if ticks > 0 {
-		if err := a.tick(ticks); err != nil {
+		if err := a.prepareTicks(ticks); err != nil {
 			a.quarantine(err)
 			return messages
 		}
@@ -42,6 +42,7 @@ func (a *Actor) dispatchBatch(messages []any) (unprocessed []any) {
 		}
 	}
 	if ticks > 0 {
+		a.tickRaft(ticks)
 		a.maybeCampaign()
 	}
 	return nil
@@ -59,7 +60,9 @@ func coalesceTicks(messages []any) int {
 	return max(largest, min(total, raft.HeartbeatTicks))
 }
 
-func (a *Actor) tick(n int) error {
+// prepareTicks runs the periodic work that must precede the batch's messages, because it relies on the
+// status of the last Ready.
+func (a *Actor) prepareTicks(n int) error {
 	if err := a.replayIdleHeartbeats(); err != nil {
 		return err
 	}
@@ -67,13 +70,19 @@ func (a *Actor) tick(n int) error {
 	a.ref.followerReads.tick(a.ticks + 1)
 	for range n {
 		a.ticks++
-		a.replica.Tick()
-		if a.status.Role == raft.Leader && a.ticks%isrTicks == 0 {
-			a.inSync = a.replica.InSync()
-		}
 		a.reconcileMembership()
 	}
 	return nil
+}
+
+// tickRaft advances the Raft timers by the n ticks of prepareTicks, and updates the ISR if that is due.
+func (a *Actor) tickRaft(n int) {
+	for range n {
+		a.replica.Tick()
+	}
+	if a.status.Role == raft.Leader && a.ticks%isrTicks < uint64(n) {
+		a.inSync = a.replica.InSync()
+	}
 }
 
 // nodeOf returns the node that hosts replica r, or noNode if unknown.

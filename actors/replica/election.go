@@ -72,6 +72,8 @@ func (a *Actor) maybeCampaign() {
 	case a.draining || a.replica.HasLeader():
 		e.active = false
 		return
+	case !a.ref.holdsPermit():
+		return
 	case !a.replica.Durable():
 		return // the local vote, for this replica or a peer, is not yet durable
 	case a.replica.IsCandidate():
@@ -149,8 +151,12 @@ func (a *Actor) startFastElection(skip metadata.NodeID) {
 		backoffTicks: initialBackoffTicks,
 		downVoters:   downVoters,
 	}
-	if rank == 0 && !a.draining {
-		a.election.waitTicks, a.election.backoffTicks = preferredBackoffTicks, preferredBackoffTicks
+	if rank > 0 || a.draining {
+		return
+	}
+	a.election.backoffTicks = preferredBackoffTicks
+	if a.requestPermit(false); a.ref.holdsPermit() {
+		a.election.waitTicks = preferredBackoffTicks
 		a.replica.Campaign()
 	}
 }

@@ -19,9 +19,11 @@ import (
 // therefore costs a few atomic operations instead of microseconds, and Raft behaves as if it had
 // processed each message.
 type idleState struct {
-	isLeader bool
-	peers    []idlePeer      // members that are not absent
-	outbound []IdleHeartbeat // one per peer, followed by one per absent member
+	isLeader        bool
+	silentIntervals uint8 // intervals since all peers sent a heartbeat; owned by AdvanceTicks
+	self            metadata.NodeID
+	peers           []idlePeer      // members that are not absent
+	outbound        []IdleHeartbeat // one per peer, followed by one per absent member
 
 	// inline backs the slices for a three-replica Raft group. With thousands of replicas, cache
 	// misses dominate heartbeat cost, so the data is contiguous.
@@ -45,7 +47,7 @@ type IdleHeartbeat struct {
 	To      metadata.NodeID
 	Message *raftpb.Message // read-only
 	Wire    []byte          // Message, encoded
-	Absent  bool            // no response is expected; may be skipped if the node is down
+	Absent  bool            // no response is expected
 }
 
 // HandleIdleHeartbeat consumes m if the replica is idle and m is an expected heartbeat or heartbeat
@@ -98,34 +100,72 @@ func (r *Ref) StayedIdle() bool {
 	return stayedIdle
 }
 
+// Between healthy nodes, the node health reports stand in for most heartbeats of idle partitions. The
+// remaining heartbeats only detect the failure of a single replica. Both limits count heartbeat intervals.
+const (
+	// skippedIntervals is the silence after which an idle leader sends heartbeats until all peers respond.
+	skippedIntervals = 3
+	// maxSilentIntervals is the silence that an idle replica tolerates. Waking thousands of replicas for
+	// one late frame would delay their own heartbeats, and wake their peers.
+	maxSilentIntervals = 7
+)
+
 // AdvanceTicks accounts for one heartbeat interval. It returns the ticks to deliver to the actor
 // and the read-only heartbeats to send for an idle leader. An idle replica that received all
-// expected heartbeats needs no ticks, because heartbeats reset its timers. It is not safe for
-// concurrent use.
+// expected heartbeats needs no ticks, because heartbeats reset its timers. Neither does a replica
+// that waits to start its election. It is not safe for concurrent use.
 func (r *Ref) AdvanceTicks(ticks int) (due int, heartbeats []IdleHeartbeat) {
 	i := r.idle.Load()
-	if i == nil {
+	switch {
+	case i == nil && (r.permit.state.Load() == permitWaiting || r.advanceStartDelay(ticks)):
+		return 0, nil
+	case i == nil:
 		return ticks, nil
 	}
-	switch received := i.checkAndResetReceived(); {
-	case !received && i.isLeader:
+	switch overdue := i.endInterval(r.health); {
+	case overdue && i.isLeader && i.silentIntervals < maxSilentIntervals:
 		return ticks, nil
-	case !received:
-		// Include the previous interval, which was skipped because of an earlier heartbeat.
+	case overdue:
+		// Include the previous interval, which was skipped, so that a leader does not become idle again.
 		return 2 * ticks, nil
-	case !i.isLeader:
+	case !i.isLeader || r.canSkipHeartbeats(i):
 		return 0, nil
 	}
 	return 0, i.outbound
 }
 
-// checkAndResetReceived reports whether every peer's heartbeat arrived since the previous call.
-func (i *idleState) checkAndResetReceived() bool {
-	all := true
-	for k := range i.peers {
-		all = i.peers[k].receivedRecently.Swap(false) && all
+// canSkipHeartbeats reports whether all followers of an idle leader tolerate silence in this interval.
+// A follower of the metadata Raft group may not know the leader's node yet.
+func (r *Ref) canSkipHeartbeats(i *idleState) bool {
+	if i.silentIntervals >= skippedIntervals || r.RaftGroup == metadata.MetaRaftGroup ||
+		r.health.of(i.self) != raft.PeerHealthy {
+		return false
 	}
-	return all
+	for k := range i.outbound {
+		b := &i.outbound[k]
+		if health := r.health.of(b.To); health != raft.PeerDown && (b.Absent || health != raft.PeerHealthy) {
+			return false
+		}
+	}
+	return true
+}
+
+// endInterval starts the next heartbeat interval, and reports whether any peer's heartbeat is overdue.
+func (i *idleState) endInterval(health HealthSource) (overdue bool) {
+	silent := false
+	for k := range i.peers {
+		if !i.peers[k].receivedRecently.Swap(false) {
+			silent = true
+			overdue = overdue || i.silentIntervals == maxSilentIntervals ||
+				health.of(i.outbound[k].To) != raft.PeerHealthy
+		}
+	}
+	if silent {
+		i.silentIntervals = min(i.silentIntervals+1, maxSilentIntervals)
+	} else {
+		i.silentIntervals = 0
+	}
+	return overdue
 }
 
 // maybeEnterIdle marks the replica idle if it has no pending work and has just sent (leader) or
@@ -149,7 +189,7 @@ func (a *Actor) maybeEnterIdle() {
 
 // newIdleState pre-encodes the heartbeats. It returns nil if a recipient's node is unknown.
 func (a *Actor) newIdleState(heartbeats []raft.IdleHeartbeat) *idleState {
-	i := &idleState{isLeader: a.status.Role == raft.Leader}
+	i := &idleState{isLeader: a.status.Role == raft.Leader, self: a.self}
 	i.peers, i.outbound = i.inline.peers[:0], i.inline.outbound[:0]
 	wire := heartbeatEncoder(i.inline.wire[:0])
 	var absent []IdleHeartbeat

@@ -569,8 +569,7 @@ func (g *testGroup) connectedNodeBatches() int {
 	return g.totalBatches() - g.nodes[g.isolated-1].batches
 }
 
-// The ISR is computed before a batch's messages are processed. If a follower returns in that batch,
-// the leader must update the ISR before becoming idle.
+// If a follower returns in a batch with ticks, the leader must update the ISR before becoming idle.
 func TestLeaderNotIdleWithStaleISR(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()

@@ -43,6 +43,16 @@ type Options struct {
 	// store.
 	RemoteCache *remotecache.Cache
 
+	// HasCoordinator is set for the log of a coordinator, which is scheduled and elected before other partitions.
+	HasCoordinator bool
+	// Elections is shared by all partitions on the node; nil means unlimited. The metadata replica is exempt.
+	Elections *ElectionLimiter
+	// StartDelayTicks postpones the first election of a replica that is not the preferred leader, unless
+	// the preferred leader's node is down.
+	StartDelayTicks int
+	// Health, if set, extends Raft timeouts for members on healthy nodes.
+	Health HealthSource
+
 	Producers *ProducerLimiter // shared by all replicas on the node; nil means unlimited
 	Metrics   *Metrics         // shared by all replicas of the node; may be nil
 	Tracer    *tracing.Tracer  // nil while tracing is off
@@ -71,7 +81,7 @@ func openActor(
 	if err != nil {
 		return nil, fmt.Errorf("replica %d of Raft group %d: read checkpoint: %w", o.Replica, o.RaftGroup, err)
 	}
-	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, FinalCounters: &FinalCounters{}}
+	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, FinalCounters: &FinalCounters{}, health: o.Health}
 	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, handler: c, timings: k, traces: t}
 	config := raft.Config{
 		State:      o.State,
@@ -81,8 +91,11 @@ func openActor(
 		Limits:     o.Limits,
 		Compact:    isMetadata,
 		SyncCommit: isMetadata,
+		PeerHealth: a.peerHealth,
 	}
-	if !isMetadata { // every node reads metadata locally
+	if !isMetadata {
+		a.elections, a.hasCoordinator = o.Elections, o.HasCoordinator
+		// Only partitions track their readers, because every node reads metadata locally.
 		config.HasReaders = func() bool { return ref.followerReads.wasReadRecently(a.ticks) }
 	}
 	r, err := raft.Open(config)
@@ -91,6 +104,9 @@ func openActor(
 	}
 	c.onRestored(checkpoint.Index)
 	ref.members.Store(&o.Members)
+	if len(o.Members) > 0 && o.Members[0].Replica != o.Replica {
+		ref.startDelay.Store(int32(o.StartDelayTicks))
+	}
 	a.replica = r
 	a.stats = replicaStats{metrics: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
 	a.change.setTarget(o.Members, o.Version)

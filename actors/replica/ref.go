@@ -79,6 +79,9 @@ type Ref struct {
 	idle          atomic.Pointer[idleState]
 	lastIdle      *idleState // accessed only by StayedIdle
 	transferring  atomic.Bool
+	startDelay    atomic.Int32 // remaining ticks of Options.StartDelayTicks
+	permit        electionPermit
+	health        HealthSource
 	stalled       atomic.Bool
 	followerReads followerReadTracker
 	viewPublisher
@@ -87,9 +90,11 @@ type Ref struct {
 // Members returns the replicas of the Raft group, preferred leader first. The result is read-only.
 func (r *Ref) Members() Members { return *r.members.Load() }
 
-// NeedsEveryTick reports whether ticks must be delivered individually, because the replica has no
-// leader or is transferring leadership.
-func (r *Ref) NeedsEveryTick() bool { return r.View().Leader == 0 || r.IsTransferringLeadership() }
+// NeedsEveryTick reports whether ticks must be delivered individually, because the replica holds an
+// election permit or is transferring leadership.
+func (r *Ref) NeedsEveryTick() bool {
+	return r.holdsPermit() && r.View().Leader == 0 || r.IsTransferringLeadership()
+}
 
 // IsTransferringLeadership reports whether a leadership transfer is in progress.
 func (r *Ref) IsTransferringLeadership() bool { return r.transferring.Load() }

@@ -28,5 +28,6 @@ func (a *Actor) updateStalled() {
 func (a *Actor) resignIfStalled() {
 	if a.ref.IsStalled() {
 		a.replica.Resign()
+		a.announceStepDown()
 	}
 }

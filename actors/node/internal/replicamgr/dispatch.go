@@ -56,7 +56,12 @@ func (mgr *Manager) ReportUnreachable(s storage.RaftGroupID, to storage.ReplicaI
 	}
 }
 
-// ReportNodeDown notifies all local replicas that a peer has disconnected.
+// ReportNodeDown notifies the local followers of a peer that it is down. Other replicas are not woken.
 func (mgr *Manager) ReportNodeDown(peer metadata.NodeID) {
-	mgr.replicas.Each(func(ref *replica.Ref) { ref.Send(&replica.NodeDown{Node: peer}) })
+	down := &replica.NodeDown{Node: peer}
+	for _, ref := range mgr.replicas.All() {
+		if ref.MayFollow(peer) {
+			ref.Send(down)
+		}
+	}
 }

@@ -35,7 +35,9 @@ func (b *heartbeatBatcher) add(s storage.RaftGroupID, heartbeat replica.IdleHear
 // send sends all batches and returns the size of the largest.
 func (b *heartbeatBatcher) send(tr transport.Transport) (maxBatch int) {
 	for _, batch := range b.batches {
-		tr.SendHeartbeats(batch.node, batch.messages)
+		if tr.Up(batch.node) { // a send failure would wake every replica in the batch
+			tr.SendHeartbeats(batch.node, batch.messages)
+		}
 		maxBatch = max(maxBatch, len(batch.messages))
 	}
 	return maxBatch

@@ -94,6 +94,7 @@ type Manager struct {
 	replicas          *Replicas
 	assigned          atomic.Int64 // partition replicas assigned to this node
 	snapshotsRestored atomic.Int64 // total since startup
+	elections         *replica.ElectionLimiter
 	lost              *lossTracker
 	source            actors.Address // the log source
 	tasks             taskQueue
@@ -109,14 +110,19 @@ type Manager struct {
 	cleanupIndex atomic.Uint64
 }
 
+// maxConcurrentElections is large enough for elections to share syncs and frames, and small enough for
+// each to finish before the next replica of its group campaigns.
+const maxConcurrentElections = 256
+
 // New returns a Manager with no running replicas and starts its log source.
 func New(nodeCtx *nodectx.Node, r *Replicas, o Options) (*Manager, error) {
 	mgr := &Manager{
-		Options:  o,
-		nodeCtx:  nodeCtx,
-		replicas: r,
-		lost:     newLossTracker(),
-		tasks:    taskQueue{ready: make(chan struct{}, 1)},
+		Options:   o,
+		nodeCtx:   nodeCtx,
+		replicas:  r,
+		elections: replica.NewElectionLimiter(maxConcurrentElections),
+		lost:      newLossTracker(),
+		tasks:     taskQueue{ready: make(chan struct{}, 1)},
 	}
 	return mgr, mgr.startLogSource()
 }

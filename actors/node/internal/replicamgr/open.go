@@ -22,6 +22,7 @@ func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica
 		o.Limits.CheckpointBytes = checkpointBytes(mgr.AssignedCount())
 	}
 	o.State, o.Store, o.Node = state, mgr.Store(), replicaHost{mgr}
+	o.Elections, o.Health = mgr.elections, mgr.nodeCtx.Health
 	raftGroup := state.RaftGroup
 	o.HasDiskSpace = func() bool { return mgr.hasSpaceForRecords(raftGroup) }
 	o.Now = func() int64 { return mgr.nodeCtx.Now().UnixMilli() }

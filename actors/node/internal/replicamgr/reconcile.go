@@ -168,7 +168,7 @@ func (mgr *Manager) openAll(
 	var transientErr error
 	for _, s := range slices.Sorted(maps.Keys(missing)) {
 		p := missing[s]
-		r, err := mgr.openPartition(p, states[p.Replica.ID])
+		r, err := mgr.openPartition(p, states[p.Replica.ID], len(missing))
 		switch {
 		case errors.Is(err, errTransient):
 			transientErr = err
@@ -225,10 +225,25 @@ func InitialAppend(p metadata.PlacedReplica) storage.Append {
 	return raft.Join(p.Partition.RaftGroup, p.Replica.ID)
 }
 
-func (mgr *Manager) openPartition(p metadata.PlacedReplica, state storage.State) (*localReplica, error) {
+// Peers need time to open and elect many replicas. If other replicas won in the meantime, the balancer
+// would have to repeat each election, so their start delay grows with the number of replicas.
+const (
+	replicasPerStartDelayTick = 100
+	maxStartDelayTicks        = 100
+)
+
+// openPartition opens one of count replicas that start together.
+func (mgr *Manager) openPartition(p metadata.PlacedReplica, state storage.State, count int) (*localReplica, error) {
 	h := &localReplica{members: replica.MembersOf(p.Partition), version: p.Partition.Version}
+	o := mgr.replicaOptions(state, h)
+	switch p.Partition.Topic {
+	case metadata.ConsumerOffsets, metadata.TransactionState, metadata.ShareGroupState:
+		o.HasCoordinator = true
+	default:
+		o.StartDelayTicks = min(count/replicasPerStartDelayTick, maxStartDelayTicks)
+	}
 	var err error
-	h.ref, err = replica.OpenPartition(mgr.replicaOptions(state, h), mgr.spawner(h))
+	h.ref, err = replica.OpenPartition(o, mgr.spawner(h))
 	if err != nil {
 		return nil, fmt.Errorf("%s-%d: %w", p.Partition.Topic, p.Partition.Index, err)
 	}

@@ -21,7 +21,6 @@ const tickInterval = 100 * time.Millisecond
 func (mgr *Manager) RunTicker() {
 	singleTick, tick, phases := &replica.Tick{Ticks: 1}, uint64(0), uint64(1)
 	lastBatchSize := 0 // capacity hint for the next heartbeat batch
-	var slots fastTickSlots
 	mgr.nodeCtx.Every(tickInterval, func(time.Time) {
 		tick++
 		all := mgr.replicas.snapshot().refs
@@ -29,13 +28,10 @@ func (mgr *Manager) RunTicker() {
 			phases *= 2 // never decreases, because changing phase distorts one heartbeat interval
 		}
 		batcher := heartbeatBatcher{capacity: lastBatchSize}
-		slots.startTick(tick)
-		for i := range all {
-			index := slots.indexAt(i, len(all))
-			switch r := all[index]; {
-			case !r.IsIdle() && (r.IsTransferringLeadership() || slots.hasFreeSlot() && r.NeedsEveryTick()):
+		for _, r := range all {
+			switch {
+			case r.NeedsEveryTick():
 				r.Send(singleTick)
-				slots.acquire(index)
 			case (uint64(r.RaftGroup)%phases*(stableTickBatch/phases)+tick)%stableTickBatch == 0:
 				mgr.advanceStableReplica(r, &batcher)
 			}
@@ -55,10 +51,7 @@ func (mgr *Manager) advanceStableReplica(r *replica.Ref, batcher *heartbeatBatch
 		r.Send(&replica.Tick{Ticks: due})
 	}
 	for _, s := range heartbeats {
-		// skip absent peers: the send failure would wake the replica
-		if !s.Absent || mgr.nodeCtx.Transport.Up(s.To) {
-			batcher.add(r.RaftGroup, s)
-		}
+		batcher.add(r.RaftGroup, s)
 	}
 }
 

@@ -1,0 +1,173 @@
+package replica
+
+import (
+	"container/list"
+	"sync"
+	"sync/atomic"
+
+	"github.com/troupe-mq/troupe/raft"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// ElectionLimiter limits the number of a node's replicas that run their election timers concurrently.
+// Otherwise, thousands of elections share the CPU, all finish late, and their retries add load. A
+// leaderless replica without a permit votes, but receives no ticks and does not campaign (ADR 5).
+//
+// It is safe for concurrent use.
+type ElectionLimiter struct {
+	mu      sync.Mutex
+	free    int                           // zero if any replica is waiting
+	waiting [numElectionClasses]list.List // of *Ref, oldest first
+}
+
+// NewElectionLimiter returns a limiter with the given number of permits.
+func NewElectionLimiter(permits int) *ElectionLimiter { return &ElectionLimiter{free: permits} }
+
+// electionClass orders the replicas that wait for a permit. Lower classes are served first.
+type electionClass uint8
+
+const (
+	coordinatorElection electionClass = iota
+	preferredElection                 // the replica is the first in its group to campaign
+	fallbackElection                  // another replica will probably win first
+	unlikelyElection                  // no quorum is reachable, or an earlier permit expired
+	numElectionClasses
+)
+
+// permitTicks is the lifetime of a permit. It exceeds the maximum regular election timeout.
+const permitTicks = 30
+
+// The states of an electionPermit.
+const (
+	permitUnused int32 = iota
+	permitWaiting
+	permitHeld
+)
+
+// electionPermit is a replica's state in the ElectionLimiter, whose mutex guards all writes.
+type electionPermit struct {
+	state   atomic.Int32
+	class   electionClass
+	element *list.Element // set while waiting
+}
+
+// permitGranted notifies a waiting replica that it has received a permit.
+type permitGranted struct{}
+
+// acquire gives a permit to r, or queues r for a permitGranted message. A nil limiter has no limit.
+func (l *ElectionLimiter) acquire(r *Ref, class electionClass) {
+	p := &r.permit
+	if l == nil {
+		p.state.Store(permitHeld)
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.free > 0 {
+		l.free--
+		p.state.Store(permitHeld)
+		return
+	}
+	p.class, p.element = class, l.waiting[class].PushBack(r)
+	p.state.Store(permitWaiting)
+}
+
+// release returns the permit of r or cancels its request, if it has either.
+func (l *ElectionLimiter) release(r *Ref) {
+	p := &r.permit
+	if l == nil || p.state.Load() == permitUnused {
+		p.state.Store(permitUnused)
+		return
+	}
+	var next *Ref
+	l.mu.Lock()
+	if p.state.Swap(permitUnused) == permitWaiting {
+		l.waiting[p.class].Remove(p.element)
+		p.element = nil
+	} else {
+		next = l.passPermitLocked()
+	}
+	l.mu.Unlock()
+	if next != nil {
+		next.send(&permitGranted{})
+	}
+}
+
+// passPermitLocked assigns a released permit to the first waiting replica and returns it, or nil.
+func (l *ElectionLimiter) passPermitLocked() *Ref {
+	for class := range l.waiting {
+		if queue := &l.waiting[class]; queue.Len() > 0 {
+			next := queue.Remove(queue.Front()).(*Ref)
+			next.permit.element = nil
+			next.permit.state.Store(permitHeld)
+			return next
+		}
+	}
+	l.free++
+	return nil
+}
+
+func (r *Ref) holdsPermit() bool { return r.permit.state.Load() == permitHeld }
+
+// HasPriority implements actors.Prioritized for the metadata and the logs of coordinators.
+func (a *Actor) HasPriority() bool {
+	return a.hasCoordinator || a.ref.RaftGroup == metadata.MetaRaftGroup
+}
+
+// advanceStartDelay deducts ticks from Options.StartDelayTicks, and reports whether the delay continues.
+func (r *Ref) advanceStartDelay(ticks int) bool {
+	if r.startDelay.Load() <= 0 {
+		return false
+	}
+	if members := r.Members(); len(members) == 0 || r.health.of(members[0].Node) == raft.PeerDown {
+		r.startDelay.Store(0)
+	}
+	return r.startDelay.Add(int32(-ticks)) > 0
+}
+
+// requestPermit requests an election permit, unless the replica holds or awaits a permit, or its start is delayed.
+func (a *Actor) requestPermit(expired bool) {
+	if a.ref.permit.state.Load() != permitUnused || a.ref.startDelay.Load() > 0 {
+		return
+	}
+	class := fallbackElection
+	switch {
+	case expired || !a.isQuorumReachable():
+		class = unlikelyElection
+	case a.hasCoordinator:
+		class = coordinatorElection
+	case a.election.rank == 0 && !a.draining:
+		class = preferredElection
+	}
+	a.permitTick = a.ticks
+	a.elections.acquire(a.ref, class)
+}
+
+// updatePermit requests or releases the election permit at the end of a mailbox batch. A winner retains
+// its permit until its first entry is applied, which is half of the work.
+func (a *Actor) updatePermit() {
+	s, age := &a.status, a.ticks-a.permitTick
+	expired := a.ref.holdsPermit() && (age >= permitTicks || age > 0 && !a.isQuorumReachable())
+	if s.Leader == 0 && s.Role != raft.Learner {
+		if expired {
+			a.elections.release(a.ref)
+		}
+		a.requestPermit(expired)
+		return
+	}
+	a.ref.startDelay.Store(0)
+	if expired || !a.ref.holdsPermit() || s.Role != raft.Leader || s.Established {
+		a.elections.release(a.ref)
+	}
+}
+
+// onPermitGranted resumes the fast election. The wait for the permit replaces any backoff.
+func (a *Actor) onPermitGranted() {
+	a.permitTick = a.ticks
+	if e := &a.election; a.isQuorumReachable() {
+		e.waitTicks = min(e.waitTicks, candidateGraceTicks+e.rank*startupRankDelayTicks)
+		if e.waitTicks == 0 {
+			a.maybeCampaign()
+		}
+	}
+}

@@ -1,0 +1,195 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/nodehealth"
+	"github.com/troupe-mq/troupe/raft"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// reportHealthy gives all replicas a health view in which every node is healthy, and returns its entries.
+func (g *testGroup) reportHealthy() map[metadata.NodeID]nodehealth.Status {
+	view := &nodehealth.View{Nodes: map[metadata.NodeID]nodehealth.Status{}}
+	for _, n := range g.nodes {
+		view.Nodes[n.id] = nodehealth.Status{State: nodehealth.Healthy}
+		n.ref.health = func() *nodehealth.View { return view }
+	}
+	return view.Nodes
+}
+
+func TestTimeoutExtensionIsBounded(t *testing.T) {
+	g := newThreeReplicaGroup(t)
+	g.reportHealthy()
+	g.runUntilIdle()
+	slow, batches := g.leader(), g.totalBatches()
+	g.isolated = slow.id
+	if g.advanceHeartbeats(maxSilentIntervals - skippedIntervals); g.totalBatches() != batches {
+		t.Errorf("late heartbeats caused %d mailbox batches, want 0", g.totalBatches()-batches)
+	}
+	g.advanceHeartbeats(16)
+	for _, n := range g.nodes {
+		if got := n.ref.View().Leader; got != slow.ref.Replica {
+			t.Fatalf("node %d has leader %d after 8 s of silence, want %d", n.id, got, slow.ref.Replica)
+		}
+	}
+	if isr := slow.ref.View().InSync; len(isr) != 1 {
+		t.Errorf("ISR = %v, want no silent follower", isr)
+	}
+	if g.advanceHeartbeats(12); g.leader() == nil || slow.ref.View().Role == Leader {
+		t.Error("the leader was not replaced after 13 s of silence")
+	}
+}
+
+func TestTimeoutExtensionEndsWhenLeaderFails(t *testing.T) {
+	for name, fail := range map[string]func(*testNode){
+		"quarantined": func(n *testNode) {
+			n.expectQuarantine = true
+			n.ref.Send(&CorruptionDetected{Cause: storage.ErrCorrupt})
+		},
+		"stopped":  func(n *testNode) { n.actor.Stopped() },
+		"impaired": func(n *testNode) { n.ref.health().Nodes[n.id] = nodehealth.Status{State: nodehealth.Impaired} },
+	} {
+		g := newThreeReplicaGroup(t)
+		g.reportHealthy()
+		g.runUntilIdle()
+		old := g.leader()
+		fail(old)
+		g.run()
+		g.isolated = old.id
+		if g.advanceHeartbeats(10); g.leader() == nil {
+			t.Errorf("%s leader was not replaced within 4 s", name)
+		}
+	}
+}
+
+func TestQueuedResponsesPrecedeQuorumCheck(t *testing.T) {
+	g := newThreeReplicaGroup(t)
+	g.runUntilIdle()
+	l := g.leader()
+	peer := &l.actor.idle.peers[0]
+	timeout := &Tick{3 * raft.HeartbeatTicks}
+	l.actor.HandleBatch([]any{timeout})
+	l.actor.HandleBatch([]any{timeout, &Step{From: metadata.NodeID(peer.Peer), Message: peer.In}})
+	if l.ref.View().Role != Leader {
+		t.Error("the leader stepped down although a response was in its mailbox")
+	}
+}
+
+func TestFollowerFailureWakesIdleLeaderOnce(t *testing.T) {
+	g := newThreeReplicaGroup(t)
+	health := g.reportHealthy()
+	g.runUntilIdle()
+	g.advanceHeartbeats(2)
+	l, batches := g.leader(), g.leader().batches
+	g.isolated = l.id%3 + 1
+	health[g.isolated] = nodehealth.Status{}
+	if g.advanceHeartbeats(10); l.batches != batches+1 || len(l.ref.View().InSync) != 2 {
+		t.Errorf("got %d mailbox batches and ISR %v, want 1 and 2 replicas", l.batches-batches, l.ref.View().InSync)
+	}
+}
+
+// newLimitedGroup returns an unstarted group whose preferred leader uses the limiter.
+func newLimitedGroup(t *testing.T, l *ElectionLimiter) *testGroup {
+	g := newThreeReplicaGroup(t)
+	g.nodes[0].actor.elections = l
+	return g
+}
+
+func TestElectionLimiterServesCoordinatorsFirst(t *testing.T) {
+	limiter, holder := NewElectionLimiter(1), &Ref{}
+	limiter.acquire(holder, preferredElection)
+	var groups []*testGroup
+	for i := range 3 {
+		g := newLimitedGroup(t, limiter)
+		g.nodes[0].actor.hasCoordinator = i == 2
+		if g.run(); g.leader() != nil {
+			t.Fatal("a replica campaigned without a permit")
+		}
+		groups = append(groups, g)
+	}
+	limiter.release(holder)
+	var order []int
+	for range groups {
+		for i, g := range groups {
+			if g.run(); g.leader() != nil && !slices.Contains(order, i) {
+				order = append(order, i)
+			}
+		}
+	}
+	if !slices.Equal(order, []int{2, 0, 1}) || limiter.free != 1 {
+		t.Errorf("got election order %v and %d free permits, want [2 0 1] and 1", order, limiter.free)
+	}
+}
+
+func TestElectionPermitPassesFromUnsuccessfulReplica(t *testing.T) {
+	for name, end := range map[string]func(*testNode){
+		"expired": func(n *testNode) { n.ref.Send(&Tick{permitTicks}) },
+		"stopped": func(n *testNode) { n.actor.Stopped() },
+		"quarantined": func(n *testNode) {
+			n.expectQuarantine = true
+			n.ref.Send(&CorruptionDetected{Cause: storage.ErrCorrupt})
+		},
+		"no quorum": func(n *testNode) {
+			health := n.group.reportHealthy()
+			health[2], health[3] = nodehealth.Status{}, nodehealth.Status{}
+			n.ref.Send(&Tick{1})
+		},
+	} {
+		limiter := NewElectionLimiter(1)
+		stuck, next := newLimitedGroup(t, limiter), newLimitedGroup(t, limiter)
+		stuck.isolated = 1
+		stuck.run()
+		next.run()
+		end(stuck.nodes[0])
+		stuck.run()
+		if next.run(); next.leader() == nil {
+			t.Errorf("%s: the waiting group has no leader", name)
+		}
+	}
+}
+
+func TestReplicaVotesWithoutElectionPermit(t *testing.T) {
+	limiter := NewElectionLimiter(0)
+	g := newLimitedGroup(t, limiter)
+	g.isolated = 3
+	if g.advanceHeartbeats(2); g.leader() != g.nodes[1] || limiter.waiting[preferredElection].Len() != 0 {
+		t.Error("want the second replica to lead, and the first to cancel its request")
+	}
+}
+
+func TestIdleLeaderSkipsHeartbeatsOnlyWhileHealthy(t *testing.T) {
+	for state, want := range map[nodehealth.State]int{nodehealth.Healthy: 10, nodehealth.Impaired: 40} {
+		g := newThreeReplicaGroup(t)
+		g.reportHealthy()[1] = nodehealth.Status{State: state}
+		g.runUntilIdle()
+		batches, rounds := g.totalBatches(), 0
+		for range 40 {
+			if g.advanceHeartbeat(); g.nodes[1].actor.idle.peers[0].receivedRecently.Load() {
+				rounds++
+			}
+		}
+		if rounds != want || g.totalBatches() != batches {
+			t.Errorf("state %v: got %d heartbeats and %d mailbox batches, want %d and 0",
+				state, rounds, g.totalBatches()-batches, want)
+		}
+	}
+}
+
+func TestStartDelayEndsWhenPreferredLeaderIsDown(t *testing.T) {
+	for state, want := range map[nodehealth.State]int{nodehealth.Healthy: 10, nodehealth.Down: 1} {
+		g := newThreeReplicaGroup(t)
+		g.reportHealthy()[1], g.isolated = nodehealth.Status{State: state}, 1
+		ref, intervals := g.nodes[1].ref, 0
+		ref.startDelay.Store(10 * raft.HeartbeatTicks)
+		g.run()
+		for due := 0; due == 0 && !ref.NeedsEveryTick() && intervals < 100; intervals++ {
+			due, _ = ref.AdvanceTicks(raft.HeartbeatTicks)
+		}
+		if g.advanceHeartbeats(2); intervals != want || g.leader() != g.nodes[1] {
+			t.Errorf("state %v: first tick after %d intervals, want %d and then leadership", state, intervals, want)
+		}
+	}
+}

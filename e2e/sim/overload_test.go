@@ -1,0 +1,44 @@
+package sim
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// The mailboxes of one node lag by more than an election timeout, while its peers have spare CPU time.
+func TestSlowNodeRetainsLeaderships(t *testing.T) {
+	const lag = 6 * time.Second
+	r := run(world.Options{Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
+		w.TimeScale = 1
+		raftGroups, slow := w.setUpFailoverTopic(t), w.Machines[w.NodeIDs[0]].Process.Node
+		terms := func() map[storage.RaftGroupID]int32 {
+			all := make(map[storage.RaftGroupID]int32)
+			for s := range raftGroups {
+				all[s] = slow.Replica(s).View().Epoch
+			}
+			return all
+		}
+		before := terms()
+		// The first round ends the idle state, so that the second round delays the heartbeats.
+		for _, cost := range []time.Duration{time.Microsecond, lag / failoverPartitions} {
+			w.BatchCost = cost
+			for _, p := range slow.Image().Topics[failoverTopic].Partitions {
+				slow.Replica(p.RaftGroup).Send(&replica.SetDraining{}) // a no-op that wakes the replica
+			}
+			w.BatchCost = 0
+			w.Run(w.Now.Plus(time.Millisecond))
+		}
+		if w.Run(w.Now.Plus(3 * lag)); !maps.Equal(terms(), before) {
+			t.Errorf("terms = %v, want %v", terms(), before)
+		}
+		return nil
+	})
+	for _, v := range r.Violations {
+		t.Error(v)
+	}
+}
