@@ -18,6 +18,11 @@ tasks:
     deps: [binary]
     cmds: ['go test -tags diagnosis -count=1 -timeout 15m -v ./e2e/diagnosis {{.CLI_ARGS}}']
 
+  e2e:overload:
+    summary: Check that pauses, CPU starvation and large failovers cause no needless elections (13 minutes)
+    deps: [binary]
+    cmds: ['go test -tags overload -count=1 -timeout 30m -v ./e2e/overload {{.CLI_ARGS}}']
+
   e2e:race:
     summary: Run the acceptance tests against nodes built with the race detector (requires a C compiler)
     env:

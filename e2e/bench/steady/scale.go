@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
@@ -26,6 +27,7 @@ var scaleColumns = []string{
 	"Anonymous memory of an idle node, MiB", "CPU usage of an idle node, % of a core",
 	"1,000 records/s, p50, ms", "1,000 records/s, p99, ms", "Failover p50, ms", "Failover p99, ms",
 	"Failover maximum, ms", "Stalled partitions on other leaders", "Restart, s",
+	"All leaders elected, s", "Term changes on other leaders",
 }
 
 // scaleCommand returns the command that measures a cluster's costs against its partition count.
@@ -73,19 +75,51 @@ func (t *target) measureScale(n int32) []float64 {
 	victim, leaders := t.nodes()[0], t.cluster.WaitInSync(topic)
 	var gaps []time.Duration
 	stalled := 0.0
-	for p, latencies := range t.produceRoundRobin(topic, n, 4000, killAfter+afterKill, victim.Kill) {
+	epochs, elected := t.cluster.LeaderEpochs(topic), make(chan time.Duration, 1)
+	kill := func() {
+		killed := time.Now()
+		victim.Kill()
+		go func() { t.awaitSuccessors(topic, victim); elected <- time.Since(killed) }()
+	}
+	for p, latencies := range t.produceRoundRobin(topic, n, 4000, killAfter+afterKill, kill) {
 		if worst := slices.Max(latencies); leaders[p] == victim.ID {
 			gaps = append(gaps, worst)
 		} else if worst > stallThreshold {
 			stalled++
 		}
 	}
-	failover := summarizeLatencies(gaps)
+	failover, electionTime, termChanges := summarizeLatencies(gaps), <-elected, 0.0
+	for p, epoch := range t.cluster.LeaderEpochs(topic) {
+		if leaders[p] != victim.ID && epoch != epochs[p] {
+			termChanges++
+		}
+	}
 	start = time.Now()
 	victim.Restart()
 	return []float64{
 		float64(n), created, resident, anonymous, cpu, latency.P50, latency.P99,
 		failover.P50, failover.P99, failover.Max, stalled, time.Since(start).Seconds(),
+		electionTime.Seconds(), termChanges,
+	}
+}
+
+// awaitSuccessors polls the last node until it reports a leader other than victim for every partition.
+// The interval grows with the response size, so that polling adds little load.
+func (t *target) awaitSuccessors(topic string, victim *cluster.Node) {
+	ctx, cancel := context.WithTimeout(t.ctx, requestTimeout)
+	defer cancel()
+	leaderless := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 || p.Leader == victim.ID }
+	for {
+		got, err := t.nodes()[len(t.nodes())-1].Topic(ctx, topic)
+		if err == nil && !slices.ContainsFunc(got.Partitions, leaderless) {
+			return
+		}
+		select {
+		case <-time.After(5*time.Millisecond + time.Duration(len(got.Partitions))*20*time.Microsecond):
+		case <-ctx.Done():
+			t.Errorf("wait for new leaders: %v", errors.Join(ctx.Err(), err))
+			return
+		}
 	}
 }
 

@@ -170,6 +170,15 @@ func (c *Cluster) WaitLeaders(topic string) []int32 {
 	return leaderIDs(c.WaitTopic(topic, "leaders", func(kmsg.MetadataResponseTopic) error { return nil }))
 }
 
+// LeaderEpochs is like WaitLeaders, but returns the leader epochs, which are Troupe's Raft terms.
+func (c *Cluster) LeaderEpochs(topic string) (epochs []int32) {
+	c.t.Helper()
+	for _, p := range c.WaitTopic(topic, "leaders", func(kmsg.MetadataResponseTopic) error { return nil }).Partitions {
+		epochs = append(epochs, p.LeaderEpoch)
+	}
+	return epochs
+}
+
 // WaitInSync is WaitLeaders that also waits until every replica is in sync.
 func (c *Cluster) WaitInSync(topic string) []int32 {
 	c.t.Helper()

@@ -1,0 +1,3 @@
+// Package overload tests that pauses, CPU starvation and large failovers cause no needless elections in
+// a cluster of real processes. The tests saturate the machine. Run them with ./task e2e:overload.
+package overload
