@@ -32,6 +32,7 @@ jobs:
           - {task: "e2e:race"}
           - {task: "e2e:failover"}
           - {task: "e2e:diagnosis"}
+          - {task: "e2e:overload"}
           - {task: "e2e:clients", setup: true}
           - {task: "test:kafka", args: -- -workers 4, setup: true}
           - {task: bench}
