@@ -26,6 +26,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/sharemgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -124,7 +125,7 @@ func (b *builder) build() (*Node, error) {
 		}),
 		local:     b.services,
 		lifecycle: b.lifecycle,
-		receiver:  receiver{b.services, b.liveness, b.replicaMgr, b.observer},
+		receiver:  b.receiver(),
 		server:    b.server,
 		security:  b.security,
 		backups:   b.backups,
@@ -136,6 +137,10 @@ func (b *builder) build() (*Node, error) {
 }
 
 func (b *builder) register(c component) { b.lifecycle.register(c) }
+
+func (b *builder) receiver() receiver {
+	return receiver{b.services, b.liveness, b.replicaMgr, b.observer}
+}
 
 func (b *builder) cluster() handler.Cluster { return cluster{b.services, b.transactions, b.replicaMgr} }
 
@@ -151,10 +156,7 @@ func (b *builder) initServices() error {
 	b.replicas, b.quotas = &replicamgr.Replicas{}, quota.NewManager()
 	b.clientMetrics = clientmetrics.NewManager(b.config.ClientMetrics, &b.counters)
 	b.meta = metaclient.New(b.nodeCtx, b.config.maxProposalBytes())
-	b.register(component{
-		name: "metadata client", rpcs: b.meta.RegisterRPCs,
-		runAsMember: tasks{b.meta.Monitor},
-	})
+	b.register(component{name: "metadata client", rpcs: b.meta.RegisterRPCs})
 	b.clock = clustertime.New(b.nodeCtx)
 	b.register(component{name: "cluster clock", rpcs: b.clock.RegisterRPCs})
 	b.host = b.env.Host(actors.Options{Logger: b.nodeCtx.Log, Fatal: b.onActorPanic})
@@ -237,13 +239,23 @@ func (b *builder) initMembership() error {
 		run:         tasks{b.join, b.members.PruneQuarantinedStores, b.members.SendRunReports},
 		runAsMember: tasks{b.members.WatchForRemoval, b.members.MarkIDsSkipped},
 	})
+	b.initLiveness()
+	return b.members.LoadIdentity()
+}
+
+func (b *builder) initLiveness() {
 	probeDisk := b.env.ProbeDisk
 	if probeDisk == nil {
 		probeDisk = b.members.RewriteRecord
 	}
-	b.liveness = liveness.New(b.nodeCtx, liveness.Options{Writer: b.writer, Leaders: b.leaders, ProbeDisk: probeDisk})
-	b.register(component{name: "liveness", rpcs: b.liveness.RegisterRPCs, runAsMember: tasks{b.liveness.Run}})
-	return b.members.LoadIdentity()
+	b.liveness = liveness.New(b.nodeCtx, liveness.Options{
+		Writer: b.writer, Leaders: b.leaders, Metadata: b.meta, ProbeDisk: probeDisk, Overloaded: b.isOverloaded,
+		OnPeerChange: func(id metadata.NodeID, s nodehealth.Status) { b.receiver().onPeerHealthChange(id, s) },
+	})
+	b.register(component{
+		name: "liveness", rpcs: b.liveness.RegisterRPCs,
+		run: tasks{b.liveness.Run}, runAsMember: tasks{b.liveness.ProbeMetadata},
+	})
 }
 
 // join bootstraps or joins the cluster, opens the metadata replica and starts the remaining tasks.

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -86,6 +87,9 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 // node and need not restart it.
 func (n *Node) Removed() <-chan struct{} { return n.local.members.Removed() }
 
+// HealthView returns this node's view of the health of all nodes.
+func (n *Node) HealthView() *nodehealth.View { return n.local.nodeCtx.Health() }
+
 // Stages returns the cumulative latency of produce requests by stage.
 func (n *Node) Stages() latency.Snapshot { return n.stages.Read() }
 
@@ -110,7 +114,7 @@ func (n *Node) Drain(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(n.local.nodeCtx.Context, cancel)() // a failed node cannot transfer leaderships
-	return n.local.leaders.Drain(ctx)
+	return n.local.leaders.Drain(ctx, n.receiver.liveness.AnnounceShutdown)
 }
 
 // Fail reports an unrecoverable error that was detected outside the node. See Config.Fatal.

@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -30,17 +31,18 @@ var _ transport.Receiver = receiver{}
 // notification or dropped. A heartbeat delivered afterwards would restore the failed leader and
 // force the replica to wait for an election timeout.
 func (r receiver) HandleRaft(from metadata.NodeID, messages []transport.RaftMessage) {
-	r.members.RunIfVerified(from, func() {
-		r.liveness.OnRaftMessages(from, messages)
-		r.replicaMgr.DispatchRaftMessages(from, messages)
-	})
+	r.liveness.OnRaftMessages(from, messages)
+	r.members.RunIfVerified(from, func() { r.replicaMgr.DispatchRaftMessages(from, messages) })
 }
 
 // HandleNotification implements transport.Receiver.
 func (r receiver) HandleNotification(from metadata.NodeID, kind string, body []byte) {
+	r.liveness.OnControlReceived(from)
 	var err error
 	switch {
 	case !r.members.CheckVerified(from):
+	case kind == liveness.ReportKind:
+		err = r.liveness.HandleReport(from, body)
 	case kind == membership.RunReportKind:
 		err = r.members.HandleRunReport(from, body)
 	default:
@@ -68,6 +70,7 @@ func (r receiver) HandleChunk(from metadata.NodeID, chunk *raft.Chunk) {
 
 // HandleRPC implements transport.Receiver.
 func (r receiver) HandleRPC(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
+	r.liveness.OnControlReceived(from)
 	r.members.HandleRPC(from, kind, body, reply)
 }
 
@@ -78,16 +81,23 @@ func (r receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {
 
 // OnPeerStateChange implements transport.Receiver.
 func (r receiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
-	r.observer.LogPeerState(peer, up, r.leaders.AnnouncedShutdown(peer))
-	if up {
+	if !up {
+		r.members.OnPeerDisconnected(peer)
+	}
+	r.liveness.OnConnectionChange(peer, up)
+	r.nodeCtx.PeerConnChanged.Fire()
+}
+
+// onPeerHealthChange updates a peer that has come up, or fails over from one that has gone down.
+func (r receiver) onPeerHealthChange(peer metadata.NodeID, s nodehealth.Status) {
+	if s.Alive() {
 		r.nodeCtx.StartTask(func() {
 			r.leaders.SendFullState(peer)
 			r.space.NotifyPeer(peer)
 		})
 	} else {
-		r.members.OnPeerDisconnected(peer)
+		r.nodeCtx.Transport.FailCalls(peer)
 		r.replicaMgr.ReportNodeDown(peer)
 	}
-	r.nodeCtx.PeerConnChanged.Fire()
-	r.leaders.Updates().Fire()
+	r.observer.LogPeerState(peer, s.Alive(), s.Stopping)
 }

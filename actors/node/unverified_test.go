@@ -28,7 +28,7 @@ func TestUnverifiedPeerRPCsNotServed(t *testing.T) {
 			}
 			responses = append(responses, err)
 		})
-		if len(responses) > 0 || r.leaders.IsIneligible(7) {
+		if len(responses) > 0 || r.nodeCtx.Health().Of(7).Stopping || r.space.IsLow(7) {
 			t.Errorf("%s: RPC from an unverified peer was served: %v", kind, responses)
 		}
 		if r.members.OnPeerDisconnected(7); len(responses) != 1 || responses[0] == nil {

@@ -9,11 +9,11 @@ import (
 // State classifies a node. If several states apply, the node has the first.
 type State uint8
 
-// The values are sent between nodes.
+// The states of a node.
 const (
 	Down     State = iota // a peer that is disconnected or silent
 	Stale                 // persistently lacks committed metadata, and is therefore fenced
-	Isolated              // reaches no majority of the nodes, directly or through a peer
+	Isolated              // reaches neither a metadata leader nor a majority of the nodes
 	Impaired              // has a faulty disk, blocked replication traffic or the worst connectivity
 	Healthy
 )
@@ -40,8 +40,9 @@ func (s Status) Alive() bool { return s.State != Down }
 // Serving reports whether clients should be directed to the node.
 func (s Status) Serving() bool { return s.State == Healthy }
 
-// CanLead reports whether the node may hold leaderships.
-func (s Status) CanLead() bool { return s.State == Healthy && !s.Stopping }
+// CanLead reports whether the node may hold leaderships. An isolated node may, because it reaches no
+// better node, and Raft deposes the leaders that lack a quorum.
+func (s Status) CanLead() bool { return (s.State == Healthy || s.State == Isolated) && !s.Stopping }
 
 // Stable reports whether the node may receive leaderships that another node could retain.
 func (s Status) Stable() bool { return s.CanLead() && s.HoldDown == 0 && !s.Overloaded }
@@ -50,6 +51,17 @@ func (s Status) Stable() bool { return s.CanLead() && s.HoldDown == 0 && !s.Over
 type View struct {
 	Self  metadata.NodeID
 	Nodes map[metadata.NodeID]Status // includes Self
+	// FailingOver is true shortly after a peer or one of its links has failed, when elections are expected.
+	FailingOver bool
+}
+
+// HealthyView returns a View in which the given nodes are healthy and all others are down.
+func HealthyView(self metadata.NodeID, peers ...metadata.NodeID) *View {
+	v := &View{Self: self, Nodes: map[metadata.NodeID]Status{self: {State: Healthy}}}
+	for _, id := range peers {
+		v.Nodes[id] = Status{State: Healthy}
+	}
+	return v
 }
 
 // Of returns the status of a node. An unknown node is down.

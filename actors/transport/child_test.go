@@ -112,6 +112,9 @@ func (c *child) runCommand(line []string) string {
 		return "ok"
 	case "routines":
 		return fmt.Sprint(runtime.NumGoroutine())
+	case "reconnect": // id
+		fmt.Sscan(line[1], &a)
+		c.transport.Reconnect(metadata.NodeID(a))
 	case "up": // id
 		fmt.Sscan(line[1], &a)
 		return fmt.Sprint(c.transport.Up(metadata.NodeID(a)), c.ups.Load(), c.downs.Load())

@@ -217,7 +217,7 @@ func (r *GRPCTransport) monitorPeers() {
 	defer due.Stop()
 	for {
 		for _, p := range r.listPeers() {
-			r.updatePeerState(p, r.now())
+			r.updatePeerState(p)
 			r.maybePing(p)
 		}
 		for l := range numClasses {
@@ -370,6 +370,17 @@ func (r *GRPCTransport) terminateEndpoint(l trafficClass, address string) {
 func (r *GRPCTransport) Up(n metadata.NodeID) bool {
 	p := r.peer(n)
 	return p != nil && p.up.Load()
+}
+
+// FailCalls implements Transport.
+func (r *GRPCTransport) FailCalls(n metadata.NodeID) { r.calls.failCallsTo(n) }
+
+// Reconnect implements Transport.
+func (r *GRPCTransport) Reconnect(n metadata.NodeID) {
+	if p := r.peer(n); p != nil && p.up.Load() {
+		p.mustRedial.Store(true)
+		r.wakeMonitor()
+	}
 }
 
 // Stop implements Transport.

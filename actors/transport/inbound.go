@@ -82,7 +82,7 @@ func (i *inbound) dispatchFrame(b []byte) error {
 		return nil // addressed to a previous owner of this address
 	}
 	p := r.peer(f.from)
-	if p != nil && f.class == control && p.observeControlFrame(f, r.now()) {
+	if p != nil && f.class == control && p.observeControlFrame(f) {
 		r.wakeMonitor()
 	}
 	if p != nil {

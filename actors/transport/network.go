@@ -303,6 +303,12 @@ func (t *memoryTransport) Up(n metadata.NodeID) bool {
 	return t.peers[n]
 }
 
+// FailCalls implements Transport.
+func (t *memoryTransport) FailCalls(n metadata.NodeID) { t.calls.failCallsTo(n) }
+
+// Reconnect implements Transport. It has no effect, because in-memory connections cannot stall.
+func (t *memoryTransport) Reconnect(metadata.NodeID) {}
+
 // Stop implements Transport.
 func (t *memoryTransport) Stop() {
 	t.network.mu.Lock()

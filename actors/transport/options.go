@@ -39,14 +39,11 @@ type Options struct {
 
 const (
 	// maxMessage is the gRPC message size limit. It fits a window plus the largest entry.
-	maxMessage   = 256 << 20
-	writerBatch  = 8         // maximum frames per protoactor message
-	frameTarget  = 256 << 10 // size at which a frame is flushed
-	largeMessage = 32 << 10  // minimum size for a dedicated frame
-	pingInterval = 200 * time.Millisecond
-	// pingAfterIdle suppresses pings to peers with more recent traffic.
-	pingAfterIdle = 500 * time.Millisecond
-	peerTimeout   = 1500 * time.Millisecond
+	maxMessage    = 256 << 20
+	writerBatch   = 8         // maximum frames per protoactor message
+	frameTarget   = 256 << 10 // size at which a frame is flushed
+	largeMessage  = 32 << 10  // minimum size for a dedicated frame
+	pingInterval  = 200 * time.Millisecond
 	probeInterval = 10 * time.Second // ping interval while disconnected
 	// dialTimeout limits connection setup, and the time that messages wait for it.
 	dialTimeout    = 10 * time.Second

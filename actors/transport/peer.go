@@ -28,14 +28,13 @@ type peer struct {
 	windows [numClasses]sendWindow
 	metrics *peerMetrics
 
-	up atomic.Bool
-	// lastReceived is the monotonic time of the last control frame, in nanoseconds, or 0 after a
-	// disconnect.
-	lastReceived atomic.Int64
-	bootID       atomic.Uint64 // identifies the peer process; 0 if unknown
-	lost         atomic.Bool   // disconnected or restarted since the last updatePeerState
-	connected    atomic.Bool   // the outgoing control connection is established
-	lastProbe    atomic.Int64  // time of the ping queued while disconnected, or 0
+	up         atomic.Bool
+	confirmed  atomic.Bool   // a pong has arrived since the last disconnect
+	mustRedial atomic.Bool   // Reconnect was called since the last updatePeerState
+	bootID     atomic.Uint64 // identifies the peer process; 0 if unknown
+	lost       atomic.Bool   // disconnected or restarted since the last updatePeerState
+	connected  atomic.Bool   // the outgoing control connection is established
+	lastProbe  atomic.Int64  // time of the ping queued while disconnected, or 0
 
 	mu        sync.Mutex
 	snapshots map[snapshotKey]struct{} // sent in the current bulk session; guarded by mu
@@ -48,20 +47,16 @@ type snapshotKey struct {
 	to        storage.ReplicaID
 }
 
-// observeControlFrame updates liveness and reports whether the peer's state may have changed. Only
-// a pong marks a peer as up, because it confirms both directions. Any frame extends liveness.
-func (p *peer) observeControlFrame(f frame, now int64) bool {
+// observeControlFrame reports whether a frame may have changed the state of the connection. Only a
+// pong marks it as up, because it confirms both directions.
+func (p *peer) observeControlFrame(f frame) bool {
 	if f.kind == framePing || f.kind == framePong {
 		if before := p.bootID.Swap(f.session); before != 0 && before != f.session {
 			p.lost.Store(true) // the peer restarted, even if no disconnect was observed
 			return true
 		}
 	}
-	up := p.up.Load()
-	if up || f.kind == framePong {
-		p.lastReceived.Store(now)
-	}
-	return !up && f.kind == framePong
+	return f.kind == framePong && !p.confirmed.Swap(true)
 }
 
 func (p *peer) addressFor(l trafficClass) string {
@@ -308,12 +303,12 @@ func (r *GRPCTransport) resetBulk(p *peer) {
 // batch.
 func (r *GRPCTransport) Flush() {}
 
-// maybePing pings a peer unless it sent recent traffic, as peers with a common Raft group always
-// do. Pings queue while disconnected, so only one is then sent per probeInterval.
+// maybePing pings a peer until its connection is up. Pings queue while disconnected, so only one is
+// then sent per probeInterval.
 func (r *GRPCTransport) maybePing(p *peer) {
 	now := r.now()
 	switch connected := p.connected.Load(); {
-	case connected && p.up.Load() && time.Duration(now-p.lastReceived.Load()) < pingAfterIdle:
+	case connected && p.up.Load():
 		return
 	case !connected:
 		if probed := p.lastProbe.Load(); probed != 0 && time.Duration(now-probed) < probeInterval {
@@ -326,20 +321,16 @@ func (r *GRPCTransport) maybePing(p *peer) {
 	p.out[control].Send(append(f.newBuffer(len(r.advertised.Control)), r.advertised.Control...))
 }
 
-// isResponsive reports whether a frame arrived from the peer within peerTimeout before now.
-func (p *peer) isResponsive(now int64) bool {
-	lastReceived := p.lastReceived.Load()
-	return lastReceived != 0 && time.Duration(now-lastReceived) < peerTimeout
-}
-
-// updatePeerState marks a peer up or down based on its last activity. On a change it resets the
-// windows and notifies the Receiver.
-func (r *GRPCTransport) updatePeerState(p *peer, now int64) {
-	lost := p.lost.Swap(false)
-	if lost {
-		p.lastReceived.Store(0)
+// updatePeerState marks a connection up or down. On a change it resets the windows and notifies the
+// Receiver.
+func (r *GRPCTransport) updatePeerState(p *peer) {
+	redial := p.mustRedial.Swap(false)
+	up := !p.lost.Swap(false) && !redial
+	if up {
+		up = p.confirmed.Load()
+	} else {
+		p.confirmed.Store(false)
 	}
-	up := p.isResponsive(now)
 	if p.up.Swap(up) == up {
 		return
 	}
@@ -349,9 +340,7 @@ func (r *GRPCTransport) updatePeerState(p *peer, now int64) {
 		r.calls.failCallsTo(p.id)
 	}
 	r.receiver.OnPeerStateChange(p.id, up)
-	if !up && !lost {
-		// Reconnect, because TCP retransmission backoff would delay the recovery of a stalled
-		// connection.
+	if redial {
 		for l := range numClasses {
 			r.disconnect(l, p.addressFor(l))
 		}

@@ -95,8 +95,13 @@ type Transport interface {
 	// RejectedConnections returns the number of connections closed because peer authentication
 	// failed.
 	RejectedConnections() uint64
-	// Up reports whether the control connection to a peer is up.
+	// Up reports whether the control connection to a peer is up. The transport does not time out a
+	// silent peer; package nodehealth decides whether a peer is alive.
 	Up(n metadata.NodeID) bool
+	// FailCalls fails the RPCs that are waiting for a peer. The connections stay open.
+	FailCalls(n metadata.NodeID)
+	// Reconnect closes the connections to a peer that is up, and dials again. It does not block.
+	Reconnect(n metadata.NodeID)
 	// Stop closes all connections.
 	Stop()
 }

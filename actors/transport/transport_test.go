@@ -5,7 +5,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -80,16 +79,6 @@ func TestTrafficStatsMatchOnBothPeers(t *testing.T) {
 
 func TestCall(t *testing.T) {
 	a, b := startPair(t, 0)
-	// On an overloaded machine, a large message can delay pings for longer than peerTimeout. Callers
-	// must then retry after the peers reconnect.
-	call := func(command string) (got string) {
-		polltest.Until(t, command+" completes without a disconnect", func() bool {
-			got = a.runCommand("%s", command)
-			return !strings.Contains(got, "connection to node 2 lost") &&
-				!strings.Contains(got, "node 2 is unreachable")
-		})
-		return got
-	}
 	for _, c := range []struct{ command, want string }{
 		{"ask 2 echo 0 2000", "ok"},
 		{"ask 2 echo 4194304 30000", "ok"},
@@ -99,7 +88,7 @@ func TestCall(t *testing.T) {
 		{"ask 2 late 10 2000", "ok"},
 		{"ask 9 echo 10 50", "error"},
 	} {
-		if got := call(c.command); !strings.HasPrefix(got, c.want) {
+		if got := a.runCommand("%s", c.command); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.command, got, c.want)
 		}
 	}
@@ -199,25 +188,12 @@ func TestReconnectAfterPeerKill(t *testing.T) {
 	}
 }
 
-// An unresponsive peer must be reported within two seconds, including the wait for the next check.
-func TestPeerTimeoutBounds(t *testing.T) {
-	var p peer
-	if p.isResponsive(1) {
-		t.Error("a peer that never sent a frame is responsive")
-	}
-	p.lastReceived.Store(1)
-	for idle, want := range map[time.Duration]bool{time.Second: true, 2*time.Second - pingInterval: false} {
-		if got := p.isResponsive(1 + int64(idle)); got != want {
-			t.Errorf("after %v without a frame: responsive = %t, want %t", idle, got, want)
-		}
-	}
-}
-
-func TestPausedPeerTimesOut(t *testing.T) {
+func TestReconnectToPausedPeer(t *testing.T) {
 	longtest.Require(t)
 	a, b := startPair(t, 0)
 	b.signal(syscall.SIGSTOP)
-	polltest.Until(t, "a detects that b is unresponsive", func() bool { return !a.isConnectedTo(b) })
+	a.runCommand("reconnect 2")
+	polltest.Until(t, "a closes its connection", func() bool { return !a.isConnectedTo(b) })
 	b.signal(syscall.SIGCONT)
 	awaitConnected(t, a, b)
 	sendUntilDelivered(t, a, b, 50, mebi)
@@ -251,24 +227,15 @@ func TestRemovePeerPreservesSharedAddress(t *testing.T) {
 	}
 }
 
-// A peer re-added over an existing connection must be pinged, because it sends no pings while it
-// receives traffic.
-func TestReaddedPeerStaysUp(t *testing.T) {
+// A peer re-added over an existing connection must be pinged, although no connection event occurs.
+func TestReaddedPeerComesUp(t *testing.T) {
 	longtest.Require(t)
 	a, b := startPair(t, 0)
 	a.addPeer(&nodeProcess{t: t, id: 9, address: b.address}) // keeps the connection
 	a.runCommand("forget 2")
 	a.addPeer(b)
 	awaitConnected(t, a, b)
-	begin, last := time.Now(), a.runCommand("up 2")
-	polltest.Until(t, "peer stays up for two timeouts", func() bool {
-		a.send(b, "tell", 1, 10)
-		if now := a.runCommand("up 2"); now != last { // Tolerate occasional timeouts on a busy machine.
-			t.Logf("state, connects, disconnects = %s", now)
-			begin, last = time.Now(), now
-		}
-		return time.Since(begin) > 2*peerTimeout
-	})
+	sendClassUntilDelivered(t, "tell", a, b, 20, 10)
 }
 
 // Protoactor alone would leak the goroutines that dial a peer that never starts.

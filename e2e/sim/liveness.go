@@ -32,27 +32,45 @@ func (sim *simulation) runPersistentFaults() (plan []Fault) {
 	for _, f := range faults {
 		plan = append(plan, f.Fault)
 		sim.Run(max(sim.Now, world.Instant(f.At)))
-		if sim.Stopped || sim.IsExcluded(f.Number) {
-			continue
+		if !sim.Stopped && !sim.IsExcluded(f.Number) {
+			sim.awaitRecovery()
+			sim.runPersistentFault(f, probes)
+			sim.Run(sim.Now.Plus(faultFreeDuration))
 		}
-		sim.expectStatus("without a fault", sim.describeIncompleteRecovery)
-		sim.RecordEvent(sim.Clients, "fault begins")
-		sim.Tracef(sim.Clients, "FAULT %s", f.Fault)
-		f.begin(sim)
-		if f.affected == nil {
-			sim.checkUniformFault(f)
-		} else {
-			sim.checkPartialFault(f, probes)
-		}
-		f.end(sim)
-		sim.Run(sim.Now.Plus(faultFreeDuration))
 	}
-	if !sim.Stopped {
-		sim.expectStatus("without a fault", sim.describeIncompleteRecovery)
+	sim.finishPersistentFaults()
+	return plan
+}
+
+func (sim *simulation) runPersistentFault(f persistentFault, probes []*clients.Probe) {
+	sim.RecordEvent(sim.Clients, "fault begins")
+	sim.Tracef(sim.Clients, "FAULT %s", f.Fault)
+	f.begin(sim)
+	if f.affected == nil {
+		sim.checkUniformFault(f)
+	} else {
+		sim.checkPartialFault(f, probes)
+	}
+	f.end(sim)
+}
+
+func (sim *simulation) finishPersistentFaults() {
+	if sim.awaitRecovery(); !sim.Stopped {
 		sim.heal()
 		sim.converge()
 	}
-	return plan
+}
+
+// awaitRecovery waits for the current hold-downs to end, and verifies that the cluster has recovered.
+func (sim *simulation) awaitRecovery() {
+	var longest time.Duration
+	for _, m := range sim.RunningMachines() {
+		for _, s := range m.Process.Node.HealthView().Nodes {
+			longest = max(longest, s.HoldDown)
+		}
+	}
+	sim.Run(sim.Now.Plus(longest))
+	sim.expectStatus("without a fault", sim.describeIncompleteRecovery)
 }
 
 func (sim *simulation) planPersistentFaults() (plan []persistentFault) {

@@ -15,7 +15,6 @@ func pauseFault(n metadata.NodeID, d time.Duration) Fault {
 		begin: func(w *simulation) {
 			if stopped = w.Machines[n].Process; stopped != nil {
 				stopped.Paused = true
-				w.scheduleAllPeerChecks(n)
 			}
 		},
 		end: func(w *simulation) { w.resumeProcess(stopped) },
@@ -33,18 +32,6 @@ func (sim *simulation) resumeProcess(p *world.Process) {
 		sim.Events.Add(e)
 	}
 	p.Delayed = nil
-	if p.Alive {
-		sim.scheduleAllPeerChecks(p.Machine.ID)
-	}
-}
-
-func (sim *simulation) scheduleAllPeerChecks(n metadata.NodeID) {
-	for _, other := range sim.NodeIDs {
-		if other != n {
-			sim.SchedulePeerCheck(n, other)
-			sim.SchedulePeerCheck(other, n)
-		}
-	}
 }
 
 // shutdownFault stops a node gracefully, like SIGTERM. If leadership transfers outlast the fault,

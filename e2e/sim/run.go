@@ -215,9 +215,6 @@ func (sim *simulation) heal() {
 		}
 		sim.Start(m)
 	}
-	for _, id := range sim.NodeIDs {
-		sim.scheduleAllPeerChecks(id)
-	}
 	if m := sim.maintenanceNode; m != nil {
 		sim.Spawn("operator", func(c *clients.Client) {
 			(&operator{Client: c, world: sim, retryTimeout: longRetryTimeout}).toggleMaintenance(m)

@@ -5,9 +5,8 @@
 // leader limits the memory of proposals and the size of the metadata, so that snapshots can be sent.
 //
 // Client.Sync compares the image with the read index of __meta: the commit index, confirmed by a
-// quorum. It is the barrier that precedes every deletion based on configuration. Client.Monitor
-// fences a node that persistently fails to apply committed metadata. Without a metadata quorum
-// there is no read index, so no data is deleted and no node becomes fenced.
+// quorum. It is the barrier that precedes every deletion based on configuration. Without a
+// metadata quorum there is no read index, so no data is deleted.
 //
 // Invariants:
 //   - Submit never retries a command with an unknown outcome.

@@ -39,7 +39,7 @@ func (cl *Client) Sync() error {
 }
 
 func (cl *Client) syncOnce() error {
-	index, err := cl.readIndex()
+	index, err := cl.ReadIndex()
 	if err != nil {
 		return err
 	}
@@ -52,8 +52,8 @@ func (cl *Client) syncOnce() error {
 	return nil
 }
 
-// readIndex obtains a read index from the metadata leader, directly or else through a peer.
-func (cl *Client) readIndex() (uint64, error) {
+// ReadIndex obtains a read index from the metadata leader, directly or else through a peer.
+func (cl *Client) ReadIndex() (uint64, error) {
 	if index, err := cl.directReadIndex(); err == nil {
 		return index, nil
 	}

@@ -59,14 +59,13 @@ type Node struct {
 
 	ImageChanged    Signal // fires after every new image
 	PeerConnChanged Signal // fires when a peer connects or disconnects
-	LeadersChanged  Signal // fires when a leadership or a peer connection changes
+	LeadersChanged  Signal // fires when a leadership or the health state of a node changes
 
-	image        atomic.Pointer[metadata.Image] // never nil
-	identity     atomic.Pointer[storage.Node]   // nil until loaded from disk
-	meta         atomic.Pointer[replica.Ref]    // metadata replica; nil until opened
-	registration atomic.Pointer[metadata.Node]  // nil until the listeners are bound
-	fenced       atomic.Bool
-	impairment   atomic.Value // string
+	image        atomic.Pointer[metadata.Image]  // never nil
+	identity     atomic.Pointer[storage.Node]    // nil until loaded from disk
+	meta         atomic.Pointer[replica.Ref]     // metadata replica; nil until opened
+	registration atomic.Pointer[metadata.Node]   // nil until the listeners are bound
+	health       atomic.Pointer[nodehealth.View] // never nil
 	fatal        func(error)
 	stop         func()
 	markFailed   func() // closes Failed and stops the node
@@ -102,6 +101,7 @@ func New(o Options) *Node {
 		n.Runtime = guardedRuntime{o.Runtime, n.onPanic}
 	}
 	n.image.Store(metadata.NewMachine().Image())
+	n.health.Store(nodehealth.HealthyView(o.ID))
 	return n
 }
 
@@ -115,39 +115,16 @@ func (n *Node) SetImage(i *metadata.Image) {
 }
 
 // Health returns the current health of all nodes. It is never nil.
-func (n *Node) Health() *nodehealth.View {
-	local := nodehealth.Status{State: nodehealth.Healthy}
-	if cause := n.Impairment(); n.Fenced() {
-		local = nodehealth.Status{State: nodehealth.Stale, Cause: ErrFenced.Error()}
-	} else if cause != "" {
-		local = nodehealth.Status{State: nodehealth.Impaired, Cause: cause}
-	}
-	v := &nodehealth.View{Self: n.ID, Nodes: map[metadata.NodeID]nodehealth.Status{n.ID: local}}
-	for _, id := range n.Peers() {
-		if n.Alive(id) {
-			v.Nodes[id] = nodehealth.Status{State: nodehealth.Healthy}
-		}
-	}
-	return v
-}
+func (n *Node) Health() *nodehealth.View { return n.health.Load() }
+
+// SetHealth publishes the result of Health.
+func (n *Node) SetHealth(v *nodehealth.View) { n.health.Store(v) }
 
 // ErrFenced is the reason that a fenced node rejects requests and is not ready.
 var ErrFenced = errors.New("node is fenced: its metadata is stale; check its disk and its link to the metadata leader")
 
 // Fenced reports whether the image is stale, so that the node must not serve clients or lead.
-func (n *Node) Fenced() bool { return n.fenced.Load() }
-
-// SetFenced fences or unfences the node.
-func (n *Node) SetFenced(fenced bool) { n.fenced.Store(fenced) }
-
-// Impairment describes the partial failure because of which the node must not lead, or returns "".
-func (n *Node) Impairment() string {
-	cause, _ := n.impairment.Load().(string)
-	return cause
-}
-
-// SetImpairment sets the result of Impairment.
-func (n *Node) SetImpairment(cause string) { n.impairment.Store(cause) }
+func (n *Node) Fenced() bool { return n.Health().Local().State == nodehealth.Stale }
 
 // Identity returns the persisted node record. The caller must not modify it.
 func (n *Node) Identity() *storage.Node { return n.identity.Load() }
@@ -194,8 +171,8 @@ func (n *Node) MetaLeader() metadata.NodeID {
 	return -1
 }
 
-// Alive reports whether id is the local node or a connected peer.
-func (n *Node) Alive(id metadata.NodeID) bool { return id == n.ID || n.Transport.Up(id) }
+// Alive reports whether id is the local node or a responsive peer.
+func (n *Node) Alive(id metadata.NodeID) bool { return n.Health().Of(id).Alive() }
 
 // ConfiguredPeers returns the sorted IDs of the configured initial members, excluding this node.
 func (n *Node) ConfiguredPeers() []metadata.NodeID {

@@ -9,9 +9,9 @@ var livenessMutants = []Mutant{
 		MaxSeeds:    48,
 		KnownSeed:   0,
 		Patches: []Patch{{
-			File: "actors/node/internal/liveness/detector.go",
-			Old:  `d.disk.observe(d.isDiskSlow(s))`,
-			New:  `d.disk.observe(!mutant.Enabled("hung-disk-retains-leadership") && d.isDiskSlow(s))`,
+			File: "actors/nodehealth/faults.go",
+			Old:  `m.disk.observe(slow)`,
+			New:  `m.disk.observe(!mutant.Enabled("hung-disk-retains-leadership") && slow)`,
 		}},
 	},
 	{
@@ -21,12 +21,12 @@ var livenessMutants = []Mutant{
 		MaxSeeds:    48,
 		KnownSeed:   1,
 		Patches: []Patch{{
-			File: "actors/node/internal/liveness/monitor.go",
-			Old:  `max(m.writeLatency, now.Sub(m.writeStart))`,
-			New: `max(m.writeLatency, now.Sub(m.writeStart))
-				if mutant.Enabled("slow-disk-retains-leadership") {
-					r.DiskLatency = now.Sub(m.writeStart)
-				}`,
+			File: "actors/node/internal/liveness/probes.go",
+			Old:  `return wait, max(d.latency, wait)`,
+			New: `if mutant.Enabled("slow-disk-retains-leadership") {
+					return wait, wait
+				}
+				return wait, max(d.latency, wait)`,
 		}},
 	},
 	{
@@ -49,8 +49,8 @@ var livenessMutants = []Mutant{
 		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "actors/node/internal/leadership/balance.go",
-			Old:  `mgr.IsIneligible(first.Node)`,
-			New:  `!mutant.Enabled("leadership-returns-to-impaired") && mgr.IsIneligible(first.Node)`,
+			Old:  `!mgr.isStable(first.Node)`,
+			New:  `!mutant.Enabled("leadership-returns-to-impaired") && !mgr.isStable(first.Node)`,
 		}},
 	},
 	{
@@ -60,9 +60,9 @@ var livenessMutants = []Mutant{
 		MaxSeeds:    48,
 		KnownSeed:   3,
 		Patches: []Patch{{
-			File: "actors/node/internal/liveness/detector.go",
-			Old:  `d.link.observe(d.mustYieldForLink(s))`,
-			New:  `d.link.observe(!mutant.Enabled("broken-link-ignored") && d.mustYieldForLink(s))`,
+			File: "actors/nodehealth/links.go",
+			Old:  `m.link.observe(mustYield)`,
+			New:  `m.link.observe(!mutant.Enabled("broken-link-ignored") && mustYield)`,
 		}},
 	},
 	{
@@ -72,9 +72,9 @@ var livenessMutants = []Mutant{
 		MaxSeeds:    48,
 		KnownSeed:   4,
 		Patches: []Patch{{
-			File: "actors/node/internal/liveness/detector.go",
-			Old:  `s.isMajority(faster)`,
-			New:  `(mutant.Enabled("absolute-disk-threshold") || s.isMajority(faster))`,
+			File: "actors/nodehealth/faults.go",
+			Old:  `m.isMajority(faster)`,
+			New:  `(mutant.Enabled("absolute-disk-threshold") || m.isMajority(faster))`,
 		}},
 	},
 	{
@@ -97,8 +97,8 @@ var livenessMutants = []Mutant{
 		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "actors/node/internal/status/status.go",
-			Old:  `case impairment != "":`,
-			New:  `case !mutant.Enabled("impaired-node-ready") && impairment != "":`,
+			Old:  `case local.State == nodehealth.Impaired:`,
+			New:  `case !mutant.Enabled("impaired-node-ready") && local.State == nodehealth.Impaired:`,
 		}},
 	},
 }

@@ -71,9 +71,6 @@ func (w *World) Start(m *Machine) {
 			}
 		})
 	})
-	for _, other := range w.NodeIDs {
-		w.SchedulePeerCheck(other, m.ID)
-	}
 }
 
 // nodeEnv returns the simulated runtime, storage and network for a node.
@@ -204,9 +201,7 @@ func (w *World) Crash(m *Machine, l CrashMode, reason string) {
 		m.Disk.Store.Sync(w.RandIntN(m.Disk.Store.Pending() + 1))
 	}
 	m.Disk.Store.Crash()
-	for _, other := range w.NodeIDs {
-		w.SchedulePeerCheck(other, m.ID)
-	}
+	w.closeConnectionsTo(m.ID)
 	w.Observer.Disconnect(m.ID)
 }
 

@@ -45,18 +45,15 @@ func (w *World) AdjustBlockCount(from, to metadata.NodeID, delta int) {
 	if w.Network.Blocked[route{from, to}] += delta; w.Network.Blocked[route{from, to}] == 0 {
 		delete(w.Network.Blocked, route{from, to}) // lookups in an empty map are faster
 	}
-	w.SchedulePeerCheck(from, to)
-	w.SchedulePeerCheck(to, from)
 }
 
 // Network timing parameters.
 const (
 	MinLatency = 60 * time.Microsecond
 	MaxJitter  = 400 * time.Microsecond
-	// maxConnectDelay bounds the time to connect to a reachable peer.
+	// maxConnectDelay bounds the time between connection attempts.
 	maxConnectDelay = 150 * time.Millisecond
-	peerTimeout     = 1500 * time.Millisecond // time to detect an unresponsive peer
-	MaxResetDelay   = 10 * time.Millisecond   // maximum time to detect a process exit
+	MaxResetDelay   = 10 * time.Millisecond // maximum time to detect a process exit
 )
 
 // sendPacket schedules deliver on the destination process, subject to loss, duplication, delay and
@@ -97,32 +94,13 @@ func (w *World) sendPacket(from, to *Process, bulk bool, deliver func()) {
 	}
 }
 
-// SchedulePeerCheck updates a node's connection state after a detection delay, if the peer's
-// reachability has changed.
-func (w *World) SchedulePeerCheck(from, to metadata.NodeID) {
-	p := w.Machines[from].Process
-	if p == nil || p.transport == nil {
-		return
-	}
-	l, known := p.transport.peers[to]
-	if !known {
-		return
-	}
-	reachable := w.Reachable(from, to)
-	after := w.RandDuration(maxConnectDelay)
-	switch {
-	case reachable == l.up:
-		return
-	case !reachable && w.Machines[to].Process == nil:
-		after = w.RandDuration(MaxResetDelay)
-	case !reachable:
-		after = peerTimeout + w.RandDuration(500*time.Millisecond)
-	}
-	p.After(after, func() {
-		if w.Reachable(from, to) == reachable {
-			p.transport.setPeerState(to, reachable)
+// closeConnectionsTo delivers the TCP resets of a process that has exited.
+func (w *World) closeConnectionsTo(n metadata.NodeID) {
+	for _, m := range w.RunningMachines() {
+		if t := m.Process.transport; t != nil {
+			m.Process.After(w.RandDuration(MaxResetDelay), func() { t.setPeerState(n, false) })
 		}
-	})
+	}
 }
 
 // ResetConnections closes a node's peer connections, which fails their pending RPCs. Reachable

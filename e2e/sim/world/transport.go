@@ -28,7 +28,7 @@ type simTransport struct {
 
 type peerConn struct {
 	up   bool
-	lost chan struct{}              // closed when the connection goes down, which fails its RPCs
+	lost chan struct{}              // closed to fail the pending RPCs
 	out  [2][]transport.RaftMessage // buffered until Flush, by traffic class
 }
 
@@ -50,8 +50,42 @@ func (t *simTransport) SetPeer(n metadata.NodeID, _ transport.Address) {
 	}
 	t.peers[n] = &peerConn{}
 	t.peerIDs = append(t.peerIDs, n)
-	t.p.world.SchedulePeerCheck(t.p.Machine.ID, n)
-	t.p.world.SchedulePeerCheck(n, t.p.Machine.ID)
+	t.dial(n, t.peers[n])
+}
+
+// dial pings a peer until a response arrives, which brings the connection up. Only a process exit,
+// a reset or the node itself closes a connection: a network fault merely delays or drops messages.
+func (t *simTransport) dial(n metadata.NodeID, k *peerConn) {
+	w := t.p.world
+	t.p.After(w.RandDuration(maxConnectDelay), func() {
+		if k.up || t.peers[n] != k {
+			return
+		}
+		t.dial(n, k)
+		m := w.Machines[n]
+		if m == nil || m.Process == nil {
+			return
+		}
+		other := m.Process
+		w.sendPacket(t.p, other, false, func() {
+			if other.transport.receiver != nil {
+				w.sendPacket(other, t.p, false, func() { t.setPeerState(n, true) })
+			}
+		})
+	})
+}
+
+// FailCalls implements transport.Transport.
+func (t *simTransport) FailCalls(n metadata.NodeID) {
+	if t.Up(n) {
+		close(t.peers[n].lost)
+		t.peers[n].lost = make(chan struct{})
+	}
+}
+
+// Reconnect implements transport.Transport.
+func (t *simTransport) Reconnect(n metadata.NodeID) {
+	t.p.After(0, func() { t.setPeerState(n, false) })
 }
 
 // RemovePeer implements transport.Transport.
@@ -75,10 +109,10 @@ func (t *simTransport) setPeerState(n metadata.NodeID, up bool) {
 		k.lost = make(chan struct{})
 	} else {
 		close(k.lost)
+		t.dial(n, k)
 	}
 	t.p.world.Tracef(t.p, "connection to n%d up: %t", n, up)
 	t.receiver.OnPeerStateChange(n, up)
-	t.p.world.SchedulePeerCheck(t.p.Machine.ID, n) // reachability may have changed again
 }
 
 // bulkThresholdBytes is the entry size above which a message uses the bulk traffic class. This

@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"sync/atomic"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/metaclient"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
@@ -21,8 +20,6 @@ type LeaderTracker interface {
 	Updates() *nodectx.Signal
 	// IsIneligible reports whether a node must not hold leaderships.
 	IsIneligible(metadata.NodeID) bool
-	// Uptime returns the time since a peer connected.
-	Uptime(id metadata.NodeID, now time.Time) time.Duration
 }
 
 // ReplicaManager provides the replica operations needed for recovery.

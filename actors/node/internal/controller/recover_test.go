@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -153,11 +154,9 @@ type fakeSurvivors struct {
 	ReplicaManager
 	transport.Transport
 	local, remote []recovery.Survivor
-	down          metadata.NodeID
 }
 
 func (s *fakeSurvivors) Survivors() ([]recovery.Survivor, error) { return s.local, nil }
-func (s *fakeSurvivors) Up(n metadata.NodeID) bool               { return n != s.down }
 
 func (s *fakeSurvivors) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
 	return json.Marshal(s.remote)
@@ -198,7 +197,6 @@ func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 			},
 		},
 		remote: []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 9, Node: 2}},
-		down:   3,
 	}
 	nodeCtx := nodectx.New(nodectx.Options{
 		ID:        1,
@@ -206,6 +204,7 @@ func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 		Log:       slog.New(slog.DiscardHandler),
 		Transport: l,
 	})
+	nodeCtx.SetHealth(nodehealth.HealthyView(1, 2))
 	registerNodes(t, nodeCtx)
 	o := New(nodeCtx, Options{ReplicaMgr: l})
 	if p, err := o.PlanRecovery(t.Context(), []metadata.NodeID{3}); err == nil {
@@ -243,6 +242,7 @@ func TestPlanRecoveryForLostReplicaOnLiveNode(t *testing.T) {
 		Log:       slog.New(slog.DiscardHandler),
 		Transport: l,
 	})
+	nodeCtx.SetHealth(nodehealth.HealthyView(1, 2))
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{
@@ -302,6 +302,7 @@ func TestPlanRecoveryForLostMetadataReplica(t *testing.T) {
 		Log:       slog.New(slog.DiscardHandler),
 		Transport: b,
 	})
+	nodeCtx.SetHealth(nodehealth.HealthyView(1, 2))
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
 	i.Meta = &metadata.Partition{

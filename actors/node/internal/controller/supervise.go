@@ -68,11 +68,11 @@ type supervisorNode struct {
 }
 
 func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
-	return n.Alive(id) && !n.placer.Leaders.IsIneligible(id)
+	return !n.placer.Leaders.IsIneligible(id)
 }
 
 func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
-	stable := id == n.ID || n.Transport.Up(id) && n.placer.Leaders.Uptime(id, n.Now()) >= minUptimeForMoves
+	stable := id == n.ID || n.Health().Of(id).UpFor >= minUptimeForMoves
 	return stable && !n.placer.Space.IsLow(id)
 }
 
@@ -94,7 +94,7 @@ func (pl *Placer) collectMoveReports() []supervisor.Report {
 	reports, _ := pl.handleMoves(pl.nodeCtx.ID, rpc.Empty{})
 	var calls []func()
 	for _, peer := range pl.nodeCtx.Peers() {
-		if !pl.nodeCtx.Transport.Up(peer) {
+		if !pl.nodeCtx.Alive(peer) {
 			continue
 		}
 		calls = append(calls, func() {

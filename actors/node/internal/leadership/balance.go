@@ -9,41 +9,38 @@ import (
 )
 
 const (
-	balanceInterval          = time.Second
-	minPreferredLeaderUptime = 2 * time.Second // uptime required before a node regains leaderships
-	maxTransfersPerRound     = 64              // limits transfers to preferred leaders
+	balanceInterval      = time.Second
+	maxTransfersPerRound = 64 // limits transfers to preferred leaders
 )
 
-// RunBalancer periodically transfers leaderships to preferred leaders that are in sync and have
-// been up long enough. Placement spreads preferred leaders evenly. An ineligible node transfers all
+// RunBalancer periodically transfers leaderships to preferred leaders that are in sync and on
+// stable nodes. Placement spreads preferred leaders evenly. An ineligible node transfers all
 // its leaderships away instead. RunBalancer returns when the node stops.
 func (mgr *Manager) RunBalancer() {
 	ineligible := false
-	mgr.nodeCtx.Every(balanceInterval, func(now time.Time) { ineligible = mgr.balanceOnce(now, ineligible) })
+	mgr.nodeCtx.Every(balanceInterval, func(time.Time) { ineligible = mgr.balanceOnce(ineligible) })
 }
 
 // balanceOnce runs one balancing round and reports whether this node is ineligible to lead.
-func (mgr *Manager) balanceOnce(now time.Time, wasIneligible bool) (ineligible bool) {
-	mgr.uptimes.update(now, mgr.nodeCtx.Peers(), mgr.nodeCtx.Transport.Up)
-	mgr.evacuated.Store(mgr.nodeCtx.Impairment() != "" && !mgr.hasLeader())
+func (mgr *Manager) balanceOnce(wasIneligible bool) (ineligible bool) {
+	mgr.evacuated.Store(mgr.isFaulty() && !mgr.hasLeader())
 	if mgr.draining.Load() {
 		return wasIneligible
 	}
-	mgr.announceHealth()
-	if ineligible = mgr.transferIfIneligible(wasIneligible); !ineligible {
-		mgr.transferToPreferredLeaders(now)
+	if ineligible = mgr.transferIfIneligible(wasIneligible); !ineligible && !mgr.nodeCtx.Health().Local().Overloaded {
+		mgr.transferToPreferredLeaders()
 	}
 	return ineligible
 }
 
 // transferToPreferredLeaders starts up to maxTransfersPerRound leadership transfers.
-func (mgr *Manager) transferToPreferredLeaders(now time.Time) {
+func (mgr *Manager) transferToPreferredLeaders() {
 	remaining := maxTransfersPerRound
 	mgr.replicas.Each(func(ref *replica.Ref) {
 		if remaining == 0 {
 			return
 		}
-		if to := mgr.preferredTarget(ref, now); to != 0 {
+		if to := mgr.preferredTarget(ref); to != 0 {
 			ref.Send(&replica.TransferLeadership{To: to})
 			remaining--
 		}
@@ -52,14 +49,13 @@ func (mgr *Manager) transferToPreferredLeaders(now time.Time) {
 
 // preferredTarget returns the preferred replica if ref should transfer leadership to it now, and 0
 // otherwise.
-func (mgr *Manager) preferredTarget(ref *replica.Ref, now time.Time) storage.ReplicaID {
+func (mgr *Manager) preferredTarget(ref *replica.Ref) storage.ReplicaID {
 	v := ref.View()
 	if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || len(ref.Members()) == 0 {
 		return 0
 	}
 	first := ref.Members()[0]
-	if first.Replica == ref.Replica || mgr.IsIneligible(first.Node) ||
-		mgr.uptimes.uptime(first.Node, now) < minPreferredLeaderUptime {
+	if first.Replica == ref.Replica || !mgr.isStable(first.Node) {
 		return 0
 	}
 	for _, r := range v.InSync {

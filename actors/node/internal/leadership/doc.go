@@ -3,11 +3,11 @@
 // on disk space, and before shutdown.
 //
 // An announcement is a leader's report of its Raft group, epoch and ISR. The leader cache holds the
-// latest announcement per group. A node is ineligible to lead while it is stopping, fenced,
+// latest announcement per group. A node is ineligible to lead while it is down, stopping, fenced,
 // impaired, in maintenance or low on space.
 //
-// Manager owns the cache, the set of stopping peers, peer uptimes and the draining flag. Other
-// components use LeaderOf, WaitUntil and Updates.
+// Manager owns the cache and the draining flag. Package nodehealth judges the nodes. Other components
+// use LeaderOf, WaitUntil and Updates.
 //
 // Invariants:
 //   - A higher epoch supersedes a lower epoch. Within an epoch, the leader's latest announcement

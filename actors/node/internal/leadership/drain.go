@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -16,18 +14,16 @@ const (
 	drainRetryInterval = 500 * time.Millisecond // interval between transfer attempts
 	// Time to wait for the last new leaders to become known. It affects only the logged statistics.
 	drainConfirmTimeout = 100 * time.Millisecond
-	// Time to wait for peers to acknowledge the shutdown and announce their own.
-	drainNotifyTimeout = 100 * time.Millisecond
 )
 
 // Drain transfers all leaderships concurrently and declines new ones, so that the node can stop
 // without downtime. It returns when no transferable leadership remains or ctx is done, and logs the
-// duration.
-func (mgr *Manager) Drain(ctx context.Context) error {
+// duration. It calls announce, which must notify the peers, before the first transfer.
+func (mgr *Manager) Drain(ctx context.Context, announce func()) error {
 	mgr.draining.Store(true)
 	rest := &replica.SetDraining{On: true}
 	mgr.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
-	mgr.announceStopping()
+	announce()
 	start, h := mgr.nodeCtx.Now(), transferTracker{pending: make(map[storage.RaftGroupID]time.Time)}
 	err := mgr.transferAll(ctx, &h)
 	now := mgr.nodeCtx.Now()
@@ -37,23 +33,6 @@ func (mgr *Manager) Drain(ctx context.Context) error {
 	return err
 }
 
-// announceStopping notifies the peers of the shutdown and waits up to drainNotifyTimeout. This
-// prevents nodes that stop together from transferring leaderships back and forth.
-func (mgr *Manager) announceStopping() {
-	var calls []func()
-	for _, peer := range mgr.nodeCtx.Peers() {
-		if mgr.nodeCtx.Transport.Up(peer) {
-			calls = append(calls, func() { rpc.Notify(mgr.nodeCtx, peer, stoppingRPC, peerStopping) })
-		}
-	}
-	done := make(chan struct{})
-	mgr.nodeCtx.StartTask(func() {
-		actors.RunConcurrently(mgr.nodeCtx, calls...)
-		close(done)
-	})
-	mgr.nodeCtx.Wait(drainNotifyTimeout, done)
-}
-
 // drainableLeaders returns the local leaders that have a transfer candidate.
 func (mgr *Manager) drainableLeaders() []*replica.Ref {
 	return slices.DeleteFunc(mgr.transferableLeaders(), func(r *replica.Ref) bool {
@@ -61,14 +40,14 @@ func (mgr *Manager) drainableLeaders() []*replica.Ref {
 	})
 }
 
-// transferCandidates returns the in-sync replicas on other nodes that are not stopping. Replicas on
-// nodes eligible to lead come first.
+// transferCandidates returns the in-sync replicas on other nodes that can lead. Replicas on nodes
+// in maintenance or low on space come last.
 func (mgr *Manager) transferCandidates(r *replica.Ref) []storage.ReplicaID {
 	var eligible, ineligible []storage.ReplicaID
 	v := r.View()
 	for _, m := range mgr.nodeCtx.Members(r.RaftGroup) {
 		switch {
-		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.InSync, m.Replica) || mgr.stopping.Has(m.Node):
+		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.InSync, m.Replica) || mgr.cannotLead(m.Node):
 		case mgr.IsIneligible(m.Node):
 			ineligible = append(ineligible, m.Replica)
 		default:
@@ -79,10 +58,10 @@ func (mgr *Manager) transferCandidates(r *replica.Ref) []storage.ReplicaID {
 }
 
 // drainTarget returns the replica that should take over from r. Zero lets Raft choose the most
-// up-to-date follower, which is done unless a peer is also stopping.
+// up-to-date follower, which is done unless a peer cannot lead.
 func (mgr *Manager) drainTarget(r *replica.Ref) storage.ReplicaID {
 	candidates := mgr.transferCandidates(r)
-	if len(candidates) == 0 || !slices.ContainsFunc(mgr.nodeCtx.Peers(), mgr.stopping.Has) {
+	if len(candidates) == 0 || !slices.ContainsFunc(mgr.nodeCtx.Peers(), mgr.cannotLead) {
 		return 0
 	}
 	return candidates[0]

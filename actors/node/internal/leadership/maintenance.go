@@ -3,25 +3,32 @@ package leadership
 import (
 	"slices"
 
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// IsIneligible reports whether a node must not hold leaderships because it is stopping, fenced,
-// impaired, in maintenance or low on disk space.
+// IsIneligible reports whether a node must not hold leaderships because of its health, its
+// administrative state or its disk space.
 func (mgr *Manager) IsIneligible(id metadata.NodeID) bool {
-	return mgr.isStoppingOrInactive(id) || mgr.space.IsLow(id) || id == mgr.nodeCtx.ID && mgr.isUnhealthy()
+	node := mgr.nodeCtx.Image().Nodes[id]
+	return mgr.cannotLead(id) || node != nil && node.State != metadata.Active || mgr.space.IsLow(id)
 }
 
-// isUnhealthy reports whether this node is fenced or impaired.
-func (mgr *Manager) isUnhealthy() bool { return mgr.nodeCtx.Fenced() || mgr.nodeCtx.Impairment() != "" }
+func (mgr *Manager) cannotLead(id metadata.NodeID) bool {
+	return !mgr.nodeCtx.Health().Of(id).CanLead()
+}
 
-// isStoppingOrInactive reports whether a node is stopping or its administrative state is not
-// active.
-func (mgr *Manager) isStoppingOrInactive(id metadata.NodeID) bool {
-	node := mgr.nodeCtx.Image().Nodes[id]
-	return mgr.stopping.Has(id) || node != nil && node.State != metadata.Active
+// isStable reports whether a node may receive leaderships that another node could hold.
+func (mgr *Manager) isStable(id metadata.NodeID) bool {
+	return mgr.nodeCtx.Health().Of(id).Stable() && !mgr.IsIneligible(id)
+}
+
+// isFaulty reports whether this node is impaired or stale.
+func (mgr *Manager) isFaulty() bool {
+	state := mgr.nodeCtx.Health().Local().State
+	return state == nodehealth.Impaired || state == nodehealth.Stale
 }
 
 // transferIfIneligible transfers all leaderships away if this node is ineligible, and notifies the
@@ -40,7 +47,7 @@ func (mgr *Manager) transferIfIneligible(wasIneligible bool) (ineligible bool) {
 			r.Send(&replica.TransferLeadership{To: to})
 		}
 	}
-	if wasIneligible && mgr.nodeCtx.Impairment() != "" { // transfers are faster, so they get one round first
+	if wasIneligible && mgr.isFaulty() { // transfers are faster, so they get one round first
 		mgr.resignStalledLeaders()
 	}
 	return true
@@ -56,13 +63,11 @@ func (mgr *Manager) resignStalledLeaders() {
 	})
 }
 
-// hasHealthyRemoteQuorum reports whether a majority of the voters is on connected peers that are not
-// stopping, fenced or impaired.
+// hasHealthyRemoteQuorum reports whether a majority of the voters is on peers that can lead.
 func (mgr *Manager) hasHealthyRemoteQuorum(r *replica.Ref) bool {
 	voters, healthy := r.View().Conf.GetVoters(), 0
 	for _, m := range r.Members() {
-		if slices.Contains(voters, uint64(m.Replica)) && m.Node != mgr.nodeCtx.ID && mgr.nodeCtx.Alive(m.Node) &&
-			!mgr.stopping.Has(m.Node) {
+		if slices.Contains(voters, uint64(m.Replica)) && m.Node != mgr.nodeCtx.ID && !mgr.cannotLead(m.Node) {
 			healthy++
 		}
 	}
@@ -75,7 +80,7 @@ func (mgr *Manager) HasStalledLeader() (found bool) {
 	return found
 }
 
-// Evacuated reports whether the node was impaired and had no leader in the last balancing round.
+// Evacuated reports whether the node was faulty and had no leader in the last balancing round.
 func (mgr *Manager) Evacuated() bool { return mgr.evacuated.Load() }
 
 func (mgr *Manager) hasLeader() (found bool) {
@@ -83,14 +88,17 @@ func (mgr *Manager) hasLeader() (found bool) {
 	return found
 }
 
-// successor returns the most preferred in-sync replica on another live, eligible node, or 0 if no
-// replica qualifies.
-func (mgr *Manager) successor(s storage.RaftGroupID, v *replica.View) storage.ReplicaID {
+// successor returns the most preferred in-sync replica on another eligible node, or 0 if no replica
+// qualifies. Stable nodes take precedence.
+func (mgr *Manager) successor(s storage.RaftGroupID, v *replica.View) (fallback storage.ReplicaID) {
 	for _, m := range mgr.nodeCtx.Members(s) {
-		if m.Node != mgr.nodeCtx.ID && slices.Contains(v.InSync, m.Replica) && mgr.nodeCtx.Alive(m.Node) &&
-			!mgr.IsIneligible(m.Node) {
+		switch {
+		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.InSync, m.Replica) || mgr.IsIneligible(m.Node):
+		case mgr.isStable(m.Node):
 			return m.Replica
+		case fallback == 0:
+			fallback = m.Replica
 		}
 	}
-	return 0
+	return fallback
 }

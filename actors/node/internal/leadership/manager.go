@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
@@ -34,13 +33,8 @@ type Manager struct {
 	replicas  Replicas
 	space     SpaceMonitor
 	cache     *leaderCache
-	stopping  nodectx.NodeSet // peers that are stopping, fenced or impaired
-	uptimes   uptimeTracker
 	draining  atomic.Bool // set by Drain and never cleared
 	evacuated atomic.Bool
-	// announcementsLeft counts the remaining rounds of announceHealth. Only RunBalancer accesses it.
-	announcementsLeft int
-	shuttingDown      nodectx.NodeSet // the subset of stopping that announced a shutdown
 }
 
 // New returns a Manager for the node.
@@ -52,11 +46,10 @@ func New(nodeCtx *nodectx.Node, r Replicas, s SpaceMonitor) *Manager {
 // RegisterRPCs registers the leadership RPC handlers.
 func (mgr *Manager) RegisterRPCs(t *rpc.Registry) {
 	announceRPC.Handle(t, mgr.handleAnnounce)
-	stoppingRPC.Handle(t, mgr.handleStopping)
 	transferRPC.Handle(t, mgr.handleTransfer)
 }
 
-// Updates returns a signal that fires when a leadership or a peer connection changes.
+// Updates returns a signal that fires when a leadership or the health state of a node changes.
 func (mgr *Manager) Updates() *nodectx.Signal { return mgr.cache.updated }
 
 // OnViewChanged records a new view of a local replica.
@@ -114,8 +107,3 @@ func (mgr *Manager) InSync(s storage.RaftGroupID, r storage.ReplicaID) bool {
 
 // Draining reports whether Drain has been called.
 func (mgr *Manager) Draining() bool { return mgr.draining.Load() }
-
-// Uptime returns the time since a peer was first seen connected, or 0 if it is down.
-func (mgr *Manager) Uptime(id metadata.NodeID, now time.Time) time.Duration {
-	return mgr.uptimes.uptime(id, now)
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/groupcommit"
 	"github.com/troupe-mq/troupe/actors/internal/clustertime"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -151,6 +152,7 @@ func (t testReplicas) newWorker(free int64) *compactionWorker {
 		Transport: staticTransport{up: true},
 		Log:       slog.New(slog.DiscardHandler),
 	})
+	nodeCtx.SetHealth(nodehealth.HealthyView(1, 2, 3))
 	disk := memory.New()
 	disk.SetCapacity(size)
 	o := SpaceOptions{
@@ -279,6 +281,9 @@ func TestCompactionRespectsFollowerDiskLevel(t *testing.T) {
 		worker := s.newWorker(free)
 		worker.Space.options.Disk.Watermarks.FreeBytes = free
 		worker.nodeCtx.Transport = staticTransport{up: c.up}
+		if !c.up {
+			worker.nodeCtx.SetHealth(nodehealth.HealthyView(1))
+		}
 		if _, err := worker.Space.handleSpaceReport(2, spaceReport{level: c.level, headroom: free}); err != nil {
 			t.Fatal(err)
 		}

@@ -99,7 +99,7 @@ func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 	var mu sync.Mutex
 	var calls []func()
 	for _, peer := range m.nodeCtx.Peers() {
-		if peer == id || !m.nodeCtx.Transport.Up(peer) {
+		if peer == id || !m.nodeCtx.Alive(peer) {
 			continue
 		}
 		calls = append(calls, func() {

@@ -8,14 +8,10 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
-
-// connectedTransport is a directTransport whose peers are all up.
-type connectedTransport struct{ directTransport }
-
-func (connectedTransport) Up(metadata.NodeID) bool { return true }
 
 // The result comes from the Raft group's leader and is cached. Without a leader it is unknown.
 func TestIsReplicaExpendableQueriesLeader(t *testing.T) {
@@ -33,7 +29,8 @@ func TestIsReplicaExpendableQueriesLeader(t *testing.T) {
 		}
 		return []storage.RaftGroupID{4}, nil
 	})
-	nodeCtx.Transport = &connectedTransport{directTransport{registry: leader}}
+	nodeCtx.Transport = &directTransport{registry: leader}
+	nodeCtx.SetHealth(nodehealth.HealthyView(3, 1))
 	m := New(nodeCtx, Options{Leaders: leaders})
 	for _, c := range []struct {
 		raftGroup         storage.RaftGroupID

@@ -2,18 +2,15 @@ package membership
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
-	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
-	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/memory"
 )
 
 // The queue enforces its per-peer and total limits, and releases memory on removal.
@@ -57,28 +54,26 @@ func TestUnverifiedQueueExpiry(t *testing.T) {
 func TestQueuedRPCsDispatchedInOrder(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 1}) // without initial members, no peer is verified
-	space := logmgr.NewSpaceMonitor(nodeCtx, logmgr.SpaceOptions{
-		Store: memory.New(), Writer: fixedBacklog(0),
+	table, received := rpc.NewRegistry(nodeCtx), []int(nil)
+	method := rpc.Method[int, rpc.Empty]{Name: "record"}
+	method.Handle(table, func(_ metadata.NodeID, n int) (rpc.Empty, error) {
+		received = append(received, n)
+		return rpc.Empty{}, nil
 	})
-	leaders, table := leadership.New(nodeCtx, &replicamgr.Replicas{}, space), rpc.NewRegistry(nodeCtx)
-	leaders.RegisterRPCs(table)
-	space.RegisterRPCs(table)
-	m, order := New(nodeCtx, Options{}), []int(nil)
+	m, replies := New(nodeCtx, Options{}), 0
 	m.RegisterRPCs(table)
-	body := []byte("stopping")
-	m.HandleRPC(7, "stopping", body, func([]byte, error) { order = append(order, 1) })
-	copy(body, "eligible") // the buffer is used again
-	m.HandleRPC(7, "disk-space", []byte{0}, func([]byte, error) { order = append(order, 2) })
-	m.verified.Set(7, true)
-	if m.dispatchQueuedRPCs(7); len(order) != 2 || order[0] != 1 || !leaders.IsIneligible(7) {
-		t.Errorf("got order %v, ineligible %v; want [1 2], true", order, leaders.IsIneligible(7))
+	body := make([]byte, 1) // the buffer is used again
+	call := func(digit byte) {
+		body[0] = digit
+		m.HandleRPC(7, method.Name, body, func([]byte, error) { replies++ })
 	}
-	m.HandleRPC(7, "stopping", []byte("eligible"), func([]byte, error) { order = append(order, 3) })
-	if len(order) != 3 || leaders.IsIneligible(7) {
+	call('1')
+	call('2')
+	m.verified.Set(7, true)
+	if m.dispatchQueuedRPCs(7); replies != 2 || !slices.Equal(received, []int{1, 2}) {
+		t.Errorf("got requests %v and %d replies, want [1 2] and 2", received, replies)
+	}
+	if call('3'); replies != 3 || len(received) != 3 {
 		t.Errorf("RPC from a verified peer was not dispatched immediately")
 	}
 }
-
-type fixedBacklog int64
-
-func (b fixedBacklog) UnwrittenBytes() int64 { return int64(b) }

@@ -126,7 +126,7 @@ func (mgr *Manager) filterDurable(reports []metadata.MembershipReport) []metadat
 func (mgr *Manager) queryDurableMembership(
 	node metadata.NodeID, reports []metadata.MembershipReport,
 ) (durable []storage.RaftGroupID) {
-	if !mgr.nodeCtx.Transport.Up(node) {
+	if !mgr.nodeCtx.Alive(node) {
 		return nil
 	}
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, membershipConfirmTimeout)

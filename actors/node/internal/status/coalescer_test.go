@@ -28,7 +28,7 @@ func TestConcurrentHealthChecksAreCoalesced(t *testing.T) {
 			},
 		}, stubDeps{})
 		defer o.nodeCtx.Stop()
-		o.nodeCtx.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}}})
+		o.nodeCtx.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {ID: 2}}})
 		var wg sync.WaitGroup
 		for i := range 50 {
 			wg.Go(func() {

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
@@ -72,7 +73,6 @@ func (t funcTransport) Call(ctx context.Context, to metadata.NodeID, kind string
 }
 func (funcTransport) Stats() []transport.PeerStats { return nil }
 func (funcTransport) RejectedConnections() uint64  { return 3 }
-func (funcTransport) Up(metadata.NodeID) bool      { return true }
 
 // scaledTimeoutRuntime passes each timeout through scale.
 type scaledTimeoutRuntime struct {
@@ -103,6 +103,7 @@ func (noShares) DeadLetterStats() deadletter.Stats          { return deadletter.
 
 func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Observer {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: tr})
+	nodeCtx.SetHealth(nodehealth.HealthyView(1, 2, 3))
 	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets},
 		coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image})
 	return New(nodeCtx, Options{

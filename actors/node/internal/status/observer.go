@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/backup/manager"
@@ -134,6 +135,7 @@ type Observer struct {
 	peerEvents   eventlog.Peers
 	trends       lagtrend.History // lag history of locally coordinated groups
 	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started
+	wasReady     atomic.Bool      // result of the last readiness check of the replicas
 	outOfService sync.Map         // node ID to its last reported out-of-service replica IDs
 	snapshots    coalescer[health.Snapshot]
 	observations coalescer[*Observation]

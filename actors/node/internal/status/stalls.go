@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -188,8 +189,9 @@ func (o *Observer) nodeConditions() (all []health.Stall) {
 	} else if len(s.Omitted) > 0 {
 		all = append(all, health.Stall{Phase: health.BackupOmitting, Detail: backup.DescribeOmissions(s.Omitted)})
 	}
-	if cause := o.nodeCtx.Impairment(); cause != "" {
-		all = append(all, health.Stall{Phase: health.Impaired, Detail: cause})
+	local := o.nodeCtx.Health().Local()
+	if local.State == nodehealth.Impaired {
+		all = append(all, health.Stall{Phase: health.Impaired, Detail: local.Cause})
 	}
 	if o.Space.LocalLevel() != diskspace.OK {
 		all = append(all, health.Stall{
@@ -197,11 +199,8 @@ func (o *Observer) nodeConditions() (all []health.Stall) {
 			Detail: fmt.Sprintf("%d MiB free is below the reserve, so the node rejects writes", o.Space.Free()>>20),
 		})
 	}
-	if o.nodeCtx.Fenced() {
-		all = append(all, health.Stall{
-			Phase:  health.Fenced,
-			Detail: "its metadata is stale, so it rejects clients; check its disk and its link to the metadata leader",
-		})
+	if local.State == nodehealth.Stale {
+		all = append(all, health.Stall{Phase: health.Fenced, Detail: local.Cause})
 	}
 	return all
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -88,7 +89,8 @@ func (o *Observer) isCatchingUp(r *replica.Ref, v *replica.View) bool {
 // CheckReady returns nil if the node can accept new clients, and the reason otherwise. A partition
 // without quorum does not affect readiness, because no other node can serve it either.
 func (o *Observer) CheckReady() error {
-	s, impairment := o.Status(), o.nodeCtx.Impairment()
+	s, view := o.Status(), o.nodeCtx.Health()
+	local := view.Local()
 	switch {
 	case s.Draining:
 		return errors.New("draining: transferring leaderships")
@@ -96,10 +98,23 @@ func (o *Observer) CheckReady() error {
 		return fmt.Errorf("not a member of the cluster yet: %s", o.Membership.LastJoinError())
 	case !s.Joined:
 		return errors.New("not a member of the cluster yet")
-	case o.nodeCtx.Fenced():
+	case local.State == nodehealth.Stale:
 		return nodectx.ErrFenced
-	case impairment != "":
-		return fmt.Errorf("node is impaired: %s", impairment)
+	case local.State == nodehealth.Isolated:
+		return fmt.Errorf("node is isolated: %s", local.Cause)
+	case local.State == nodehealth.Impaired:
+		return fmt.Errorf("node is impaired: %s", local.Cause)
+	case view.FailingOver && o.wasReady.Load():
+		return nil // the elections that a faulty peer causes must not take this node out of service
+	}
+	err := s.checkReplicas()
+	o.wasReady.Store(err == nil)
+	return err
+}
+
+// checkReplicas returns an error if a local replica waits for an election or is catching up.
+func (s *Status) checkReplicas() error {
+	switch {
 	case s.MetaLeader < 0:
 		return errors.New("the metadata has no leader")
 	case s.LeaderlessWithQuorum > 0:

@@ -1,8 +1,8 @@
-package metaclient
+package nodehealth
 
 import "testing"
 
-func TestStaleDetector(t *testing.T) {
+func TestMetadataLag(t *testing.T) {
 	type checks struct {
 		count              int
 		applied, committed uint64
@@ -20,7 +20,7 @@ func TestStaleDetector(t *testing.T) {
 		"catching up":              {fenced, {1, 5, 20, true, true}, {1, 9, 21, true, true}, {1, 21, 22, true, false}},
 		"forced recovery":          {fenced, {1, 6, 6, true, false}},
 	} {
-		var d staleDetector
+		var d metadataLag
 		for i, s := range steps {
 			for range s.count {
 				d.observe(s.applied, s.committed, s.connected)

@@ -1,0 +1,107 @@
+package nodehealth
+
+// tieChecks delays the decision between the equally connected ends of a broken link. Plain writes
+// continue in that case, so failover is less urgent.
+const tieChecks = 5
+
+// rank orders the two ends of a broken link. Coordinators and partition leaders call each other, so
+// only one end may lead. The fields are in order of significance.
+type rank struct {
+	reached    uint64 // members with a working link
+	yielding   bool   // keeps the decision stable when the remaining fields change
+	reliable   uint64 // members whose link has worked throughout unreliablePeriod
+	metaLeader bool
+}
+
+func (m *Machine) rank() rank {
+	r := rank{yielding: m.link.active, metaLeader: m.input.MetaLeader == m.self}
+	for _, p := range m.peers {
+		if p.member && m.reaches(p) {
+			r.reached++
+			if m.now >= p.unreliableUntil {
+				r.reliable++
+			}
+		}
+	}
+	return r
+}
+
+// isBelow reports whether the node with rank r must yield to the other. Between equal ranks, the
+// node with the higher ID yields.
+func (r rank) isBelow(other rank, hasHigherID bool) bool {
+	switch {
+	case r.reached != other.reached:
+		return r.reached < other.reached
+	case r.yielding != other.yielding:
+		return r.yielding
+	case r.reliable != other.reliable:
+		return r.reliable < other.reliable
+	case r.metaLeader != other.metaLeader:
+		return other.metaLeader
+	}
+	return hasHigherID
+}
+
+// reaches reports whether the link to a peer works in both directions.
+func (m *Machine) reaches(p *peer) bool {
+	return p.alive() && (p.report == nil || p.report.linkTo(m.self) != nil)
+}
+
+// brokenLink reports whether p is a member that only other nodes reach, and the rank that they relay.
+func (m *Machine) brokenLink(p *peer) (r rank, broken bool) {
+	if !p.member || m.reaches(p) {
+		return r, false
+	}
+	for _, witness := range m.peers {
+		if !witness.hasReport() || !m.reaches(witness) {
+			continue
+		}
+		if l := witness.report.linkTo(p.id); l != nil && (!broken || l.rank.reached > r.reached) {
+			r, broken = l.rank, true
+		}
+	}
+	return r, broken
+}
+
+// checkLinks decides whether the local node is the worse end of a broken link.
+func (m *Machine) checkLinks() {
+	local, mustYield := m.rank(), false
+	for _, p := range m.peers {
+		other, broken := m.brokenLink(p)
+		if !broken {
+			p.brokenChecks = 0
+			continue
+		}
+		p.brokenChecks++
+		if local.isBelow(other, m.self > p.id) && (local.reached < other.reached || p.brokenChecks > tieChecks) {
+			mustYield = true
+		}
+	}
+	m.link.observe(mustYield)
+}
+
+// outranksMetaLeader reports whether the metadata leader must yield because it cannot reach the local
+// node.
+func (m *Machine) outranksMetaLeader() bool {
+	for _, p := range m.peers {
+		if other, broken := m.brokenLink(p); broken && other.metaLeader {
+			return other.isBelow(m.rank(), p.id > m.self)
+		}
+	}
+	return false
+}
+
+// isCutOff reports whether the local node reaches neither a metadata leader nor, directly or through
+// a peer, a majority of the nodes.
+func (m *Machine) isCutOff() bool {
+	if m.input.MetaLeader >= 0 {
+		return false
+	}
+	reached := 1
+	for _, p := range m.peers {
+		if _, indirect := m.brokenLink(p); indirect || p.member && m.reaches(p) {
+			reached++
+		}
+	}
+	return !m.isMajority(reached)
+}

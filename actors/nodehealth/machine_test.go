@@ -1,0 +1,267 @@
+package nodehealth
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+type nodeID = metadata.NodeID
+
+// cluster exchanges encoded reports between machines. Node IDs are indexes.
+type cluster struct {
+	t     *testing.T
+	nodes []*testNode
+	cuts  map[[2]nodeID]bool // from, to
+}
+
+type testNode struct {
+	*Machine
+	in                  Input
+	paused, bulkBlocked bool
+	reconnects          int
+}
+
+func newCluster(t *testing.T, size, metaLeader nodeID) *cluster {
+	c := &cluster{t: t, cuts: map[[2]nodeID]bool{}}
+	for id := range size {
+		n := &testNode{Machine: NewMachine(id)}
+		n.in = Input{MetaLeader: metaLeader, HasStalledLeader: func() bool { return true }}
+		for other := range size {
+			if other != id {
+				n.in.Members = append(n.in.Members, other)
+				n.SetConnected(other, true)
+			}
+		}
+		c.nodes = append(c.nodes, n)
+	}
+	c.run(minHoldDown)
+	return c
+}
+
+func (c *cluster) run(d rounds) {
+	for range d {
+		for _, n := range c.nodes {
+			if !n.paused {
+				c.runRound(n)
+			}
+		}
+	}
+}
+
+func (c *cluster) runRound(n *testNode) {
+	in := n.in
+	if in.MetaLeader != n.self && !n.peer(in.MetaLeader).alive() {
+		in.MetaLeader = -1
+	}
+	a := n.Round(in)
+	if n.reconnects += len(a.Reconnect); !a.SendReport {
+		return
+	}
+	r, err := DecodeReport(n.Report().Encode())
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, id := range n.Connected() {
+		if to := c.nodes[id]; !c.cuts[[2]nodeID{n.self, id}] {
+			to.ObserveControl(n.self)
+			to.ObserveReport(n.self, r)
+			if a.ProbeBulk && !n.bulkBlocked {
+				to.ObserveBulk(n.self)
+			}
+		}
+	}
+}
+
+func (c *cluster) cut(a nodeID, others ...nodeID) {
+	for _, b := range others {
+		c.cuts[[2]nodeID{a, b}], c.cuts[[2]nodeID{b, a}] = true, true
+	}
+}
+
+// expectUnhealthy checks which nodes consider themselves unhealthy.
+func (c *cluster) expectUnhealthy(want ...nodeID) {
+	c.t.Helper()
+	var got []nodeID
+	for _, n := range c.nodes {
+		if !n.View().Local().Serving() {
+			got = append(got, n.self)
+		}
+	}
+	if !slices.Equal(got, want) {
+		c.t.Fatalf("%d nodes with cuts %v: got unhealthy nodes %v, want %v", len(c.nodes), c.cuts, got, want)
+	}
+}
+
+// status returns node 0's status of node 1.
+func (c *cluster) status() Status { return c.nodes[0].View().Of(1) }
+
+func TestSilentPeerIsDownBeforeItIsDisconnected(t *testing.T) {
+	c := newCluster(t, 3, 0)
+	c.nodes[1].paused = true
+	if c.run(second); !c.status().Alive() {
+		t.Error("the peer is down after 1 s")
+	}
+	if c.run(3); c.status().Alive() || c.nodes[0].reconnects != 0 {
+		t.Errorf("after 1.6 s: got %+v and %d reconnects, want down and 0", c.status(), c.nodes[0].reconnects)
+	}
+	c.run(3 * second)
+	c.nodes[0].SetConnected(1, true) // a connection without traffic is no sign of life
+	if c.status().DownFor != 3*time.Second || c.nodes[0].reconnects != 1 {
+		t.Errorf("got %+v and %d reconnects, want down for 3 s and 1", c.status(), c.nodes[0].reconnects)
+	}
+	c.nodes[1].paused = false
+	for range 10 * second {
+		c.run(1)
+		c.expectUnhealthy()
+	}
+}
+
+func TestOverloadDelaysSuspicionButNotDisconnection(t *testing.T) {
+	for overloaded := range 2 {
+		c := newCluster(t, 3, 0)
+		c.nodes[overloaded].in.Late = true
+		if c.run(1); c.nodes[overloaded].View().Local().Overloaded {
+			t.Error("one pause counts as overload")
+		}
+		if c.run(1); c.nodes[2].View().Of(nodeID(overloaded)).Stable() {
+			t.Error("an overloaded node receives optional transfers")
+		}
+		c.nodes[1].paused = true
+		if c.run(3 * second); !c.status().Alive() {
+			t.Errorf("the peer is down after 3 s, although node %d is overloaded", overloaded)
+		}
+		if c.nodes[0].SetConnected(1, false); c.status().Alive() {
+			t.Error("a disconnected peer is alive")
+		}
+	}
+}
+
+func TestWorstConnectedNodeYields(t *testing.T) {
+	for _, size := range []nodeID{3, 5, 9} {
+		for mask := 1; mask < 1<<(size-1); mask++ {
+			for metaLeader := range nodeID(2) {
+				checkLostLinks(newCluster(t, size, metaLeader), mask)
+			}
+		}
+	}
+}
+
+// checkLostLinks cuts the links of node 0 that mask selects.
+func checkLostLinks(c *cluster, mask int) {
+	in := &c.nodes[0].in
+	lost := slices.DeleteFunc(slices.Clone(in.Members), func(id nodeID) bool { return mask>>(id-1)&1 == 0 })
+	c.cut(0, lost...)
+	yields, want := nodeID(0), Impaired
+	if len(lost) == 1 && lost[0] != in.MetaLeader {
+		yields = lost[0]
+	} else if len(lost) == len(in.Members) {
+		want, in.MetaLeader = Isolated, 1 // Raft deposes an isolated leader
+	}
+	c.run(10 * second)
+	c.expectUnhealthy(yields)
+	if got := c.nodes[yields].View().Local(); got.State != want {
+		c.t.Fatalf("without links to %v: got %+v, want state %d", lost, got, want)
+	}
+	clear(c.cuts)
+	c.run(5 * second)
+	c.expectUnhealthy()
+}
+
+// Under packet loss, the links of one node fail in turn.
+func TestNodeWithUnreliableLinksLosesTie(t *testing.T) {
+	c := newCluster(t, 3, 0)
+	c.cut(0, 1)
+	c.run(second + 1)
+	clear(c.cuts)
+	c.cut(0, 2)
+	c.run(10 * second)
+	for range 2 * unreliablePeriod {
+		c.run(1)
+		c.expectUnhealthy(0)
+	}
+}
+
+func TestHoldDownGrowsAndDecays(t *testing.T) {
+	c := newCluster(t, 3, 0)
+	restart := func(wantSeconds time.Duration) {
+		t.Helper()
+		c.nodes[0].SetConnected(1, false)
+		c.nodes[0].SetConnected(1, true)
+		if s := c.status(); s.HoldDown != wantSeconds*time.Second || s.Stable() {
+			t.Fatalf("got %+v, want a hold-down of %d s", s, wantSeconds)
+		}
+		if c.run(rounds(wantSeconds) * second); !c.status().Stable() {
+			t.Fatalf("not stable after the hold-down: %+v", c.status())
+		}
+	}
+	for _, seconds := range []time.Duration{2, 8, 16, 32, 64, 128, 256, 300, 300} {
+		restart(seconds)
+		c.nodes[0].ObserveShutdown(1)
+		restart(2)
+	}
+	c.run(maxFailures * forgiveInterval)
+	restart(2)
+}
+
+func TestIsolatedNodeDoesNotHoldPeersDown(t *testing.T) {
+	c := newCluster(t, 3, 1)
+	for range 3 {
+		c.cut(0, 1, 2)
+		c.run(5 * second)
+		clear(c.cuts)
+		c.run(5 * second)
+	}
+	if other := c.nodes[1].View().Of(0); !c.status().Stable() || other.Stable() {
+		t.Errorf("got %+v for the peer and %+v for the isolated node, want only the peer stable", c.status(), other)
+	}
+}
+
+func (c *cluster) setDiskMillis(all ...time.Duration) {
+	for i, ms := range all {
+		c.nodes[i].in.DiskWait, c.nodes[i].in.DiskLatency = ms*time.Millisecond, ms*time.Millisecond
+	}
+}
+
+func TestPeersLearnOfLocalFaults(t *testing.T) {
+	for name, test := range map[string]struct {
+		inject func(c *cluster, check int)
+		want   fault
+	}{
+		"slow disk":            {func(c *cluster, _ int) { c.setDiskMillis(5, 2000, 5) }, faultDisk},
+		"moderately slow disk": {func(c *cluster, _ int) { c.setDiskMillis(1, 900, 1) }, noFault},
+		"all disks slow":       {func(c *cluster, _ int) { c.setDiskMillis(2000, 9000, 3000) }, noFault},
+		"no fast majority":     {func(c *cluster, _ int) { c.setDiskMillis(2000, 2000, 5) }, noFault},
+		"brief stalls":         {func(c *cluster, i int) { c.setDiskMillis(5, time.Duration(i%5*1000), 5) }, noFault},
+		"blocked bulk":         {func(c *cluster, _ int) { c.nodes[1].bulkBlocked = true }, faultBulk},
+		"slow bulk":            {func(c *cluster, i int) { c.nodes[1].bulkBlocked = i%3 != 0 }, noFault},
+		"peer down":            {func(c *cluster, _ int) { c.nodes[2].paused = true }, noFault},
+		"stuck component":      {func(c *cluster, _ int) { c.nodes[1].in.Fault = "stuck" }, faultComponent},
+		"stale metadata":       {func(c *cluster, _ int) { c.nodes[1].ObserveMetadata(5, 6) }, faultStale},
+	} {
+		c := newCluster(t, 3, 0)
+		for check := 0; check < 40 && c.status().CanLead(); check++ {
+			test.inject(c, check)
+			c.run(checkInterval)
+		}
+		if s := c.status(); s.State != test.want.state() || s.Cause != test.want.cause() {
+			t.Errorf("%s: got %+v, want cause %q", name, s, test.want.cause())
+		}
+	}
+}
+
+func TestDiskRequiresSustainedRecovery(t *testing.T) {
+	c := newCluster(t, 3, 0)
+	for _, step := range []struct {
+		checks rounds
+		ms     time.Duration
+	}{{6, 2000}, {30, 500}, {9, 5}, {1, 500}, {9, 5}} {
+		c.setDiskMillis(5, step.ms, 5)
+		c.run(step.checks * checkInterval)
+		c.expectUnhealthy(1)
+	}
+	c.run(checkInterval)
+	c.expectUnhealthy()
+}

@@ -1,0 +1,123 @@
+package nodehealth
+
+import (
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Report is a node's periodic description of itself and its links. It is also the node's heartbeat.
+type Report struct {
+	fault       fault
+	stopping    bool
+	overloaded  bool
+	probingDisk bool // asks the peers to probe their disks for comparison
+	diskLatency time.Duration
+	rank        rank
+	links       []link
+}
+
+// link describes a peer that is alive for the sender of a report.
+type link struct {
+	node         metadata.NodeID
+	bulkReceived uint64 // frames from that peer
+	rank         rank   // from that peer's latest report
+}
+
+func (r *Report) linkTo(id metadata.NodeID) *link {
+	for i := range r.links {
+		if r.links[i].node == id {
+			return &r.links[i]
+		}
+	}
+	return nil
+}
+
+const (
+	reportVersion = 1
+	minLinkBytes  = 5
+)
+
+// Encode returns the version and the fields as uvarints. Later releases can append fields and flags
+// without changing the version.
+func (r *Report) Encode() []byte {
+	b := make([]byte, 0, 16+2*minLinkBytes*len(r.links))
+	b = appendUvarints(b, reportVersion, uint64(r.fault), packFlags(r.stopping, r.overloaded, r.probingDisk),
+		uint64(r.diskLatency))
+	b = appendUvarints(r.rank.appendTo(b), uint64(len(r.links)))
+	for _, l := range r.links {
+		b = l.rank.appendTo(appendUvarints(b, uint64(l.node), l.bulkReceived))
+	}
+	return b
+}
+
+func (r rank) appendTo(b []byte) []byte {
+	return appendUvarints(b, r.reached, r.reliable, packFlags(r.yielding, r.metaLeader))
+}
+
+func appendUvarints(b []byte, values ...uint64) []byte {
+	for _, v := range values {
+		b = binary.AppendUvarint(b, v)
+	}
+	return b
+}
+
+func packFlags(flags ...bool) (bits uint64) {
+	for i, set := range flags {
+		if set {
+			bits |= 1 << i
+		}
+	}
+	return bits
+}
+
+var errInvalidReport = errors.New("decode health report: truncated or of an unknown version; run compatible builds")
+
+// DecodeReport reverses Report.Encode.
+func DecodeReport(b []byte) (*Report, error) {
+	d := decoder{rest: b}
+	if d.next() != reportVersion {
+		return nil, errInvalidReport
+	}
+	r := &Report{fault: fault(d.next())}
+	d.flags(&r.stopping, &r.overloaded, &r.probingDisk)
+	r.diskLatency, r.rank = time.Duration(d.next()), d.rank()
+	count := d.next()
+	if count > uint64(len(d.rest)/minLinkBytes) {
+		return nil, errInvalidReport
+	}
+	r.links = make([]link, count)
+	for i := range r.links {
+		r.links[i] = link{node: metadata.NodeID(d.next()), bulkReceived: d.next(), rank: d.rank()}
+	}
+	if d.failed {
+		return nil, errInvalidReport
+	}
+	return r, nil
+}
+
+type decoder struct {
+	rest   []byte
+	failed bool
+}
+
+func (d *decoder) next() uint64 {
+	v, n := binary.Uvarint(d.rest)
+	d.rest, d.failed = d.rest[max(n, 0):], d.failed || n <= 0
+	return v
+}
+
+func (d *decoder) flags(flags ...*bool) {
+	bits := d.next()
+	for i, f := range flags {
+		*f = bits&(1<<i) != 0
+	}
+}
+
+func (d *decoder) rank() rank {
+	r := rank{reached: d.next(), reliable: d.next()}
+	d.flags(&r.yielding, &r.metaLeader)
+	return r
+}
