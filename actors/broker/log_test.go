@@ -2,10 +2,12 @@ package broker_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
@@ -16,14 +18,18 @@ import (
 func consumeInGroup(t *testing.T, b *broker.Broker) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumeTopics("t"),
-		kgo.ConsumerGroup("g"), kgo.DisableAutoCommit())
+		kgo.ConsumerGroup("g"), kgo.DisableAutoCommit(), kgo.RebalanceTimeout(2*testTimeout))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	if fetched := client.PollRecords(ctx, 1); fetched.NumRecords() != 1 {
+	fetched := client.PollRecords(ctx, 1)
+	for errors.Is(fetched.Err(), kerr.UnknownMemberID) { // The client rejoins after a failover during its first join.
+		fetched = client.PollRecords(ctx, 1)
+	}
+	if fetched.NumRecords() != 1 {
 		t.Fatalf("the group received no record: %v", fetched.Err())
 	}
 }

@@ -19,6 +19,7 @@ type coordinator[C coordination.StateMachine] struct {
 	partition string // name for log records
 	send      func(any)
 	unwatch   func()
+	progress  progress
 
 	state                state
 	epoch                int32         // leader epoch of the current or loading state; -1 while idle
@@ -118,6 +119,8 @@ func (c *coordinator[C]) HasPriority() bool { return true }
 
 // HandleBatch implements actors.Actor.
 func (c *coordinator[C]) HandleBatch(messages []any) {
+	c.progress.beginStep()
+	defer c.progress.setIdle()
 	batchStart := c.options.Runtime.Now()
 	if c.state == serving {
 		c.adjustForClockJump()
@@ -142,6 +145,7 @@ func (c *coordinator[C]) HandleBatch(messages []any) {
 		case *deadlineMessage:
 			c.timerAt = 0
 		}
+		c.progress.beginStep()
 	}
 	if c.state != serving {
 		return
@@ -160,6 +164,7 @@ func (c *coordinator[C]) HandleBatch(messages []any) {
 // Stopped implements actors.Actor.
 func (c *coordinator[C]) Stopped() {
 	c.unwatch()
+	c.options.Watchdog.unwatch(&c.progress)
 	c.abandon(errNotCoordinator)
 	if c.timer != nil {
 		c.timer.Stop()
@@ -201,6 +206,7 @@ func (c *coordinator[C]) drainQueue(rejection *protocol.Error) {
 	queued := c.queued
 	c.queued = nil
 	for _, m := range queued {
+		c.progress.beginStep()
 		if rejection != nil {
 			m.reject(rejection)
 		} else {

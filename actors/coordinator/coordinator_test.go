@@ -44,6 +44,7 @@ type groupFixture struct {
 	retention         int64                     // offset retention in milliseconds; 0 means 1e9
 	clusterTime       func(int64) (int64, bool) // see Options
 	syncMeta          func() error
+	watchdog          Watchdog
 }
 
 const raftGroup, offsetsReplica = storage.RaftGroupID(300), storage.ReplicaID(1 << 33)
@@ -152,6 +153,7 @@ func (f *groupFixture) options() Options {
 		Replica:      func(storage.RaftGroupID) *replica.Ref { return f.ref },
 		ClusterTime:  f.clusterTime,
 		SyncMetadata: f.syncMeta,
+		Watchdog:     &f.watchdog,
 		Logger:       slog.New(slog.DiscardHandler),
 	}
 }

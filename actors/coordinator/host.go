@@ -27,6 +27,7 @@ type Options struct {
 	ClusterTime  func(now int64) (int64, bool)
 	HasDiskSpace func() bool // nil means always
 	Logger       *slog.Logger
+	Watchdog     *Watchdog // may be nil
 	// SyncMetadata blocks until Image contains all committed changes. Retention is skipped if it
 	// fails. It must return when the node stops. If it is nil, Image is always current.
 	SyncMetadata func() error
@@ -44,9 +45,15 @@ type Host[C coordination.StateMachine] struct {
 	// mu guards the fields below. It is held while sending, so that no request follows an actor's
 	// stop message.
 	mu             sync.Mutex
-	actors         map[storage.RaftGroupID]actors.Address
+	actors         map[storage.RaftGroupID]*runningActor
 	closed         bool
 	retentionTimer actors.Timer // nil if the kind has no retention
+}
+
+// runningActor is a started coordinator.
+type runningActor struct {
+	actors.Address
+	progress *progress
 }
 
 // New returns a Host for kind k and starts its retention timer, if any.
@@ -55,7 +62,7 @@ func New[C coordination.StateMachine](k Kind[C], o Options) *Host[C] {
 		kind:    k,
 		options: o,
 		budget:  &budget{limit: k.Memory},
-		actors:  make(map[storage.RaftGroupID]actors.Address),
+		actors:  make(map[storage.RaftGroupID]*runningActor),
 	}
 	if k.Retention > 0 {
 		h.scheduleRetention()
@@ -216,11 +223,14 @@ func (h *Host[C]) send(p *metadata.Partition, ref *replica.Ref, r *request[C]) e
 	if err != nil {
 		return err
 	}
+	if address.progress.isStuck() { // its mailbox would grow without limit
+		return fmt.Errorf("the coordinator of %s is stuck", address.progress.partition)
+	}
 	address.Send(r)
 	return nil
 }
 
-func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (actors.Address, error) {
+func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (*runningActor, error) {
 	if h.closed {
 		return nil, fmt.Errorf("this node is stopping")
 	}
@@ -240,9 +250,11 @@ func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (ac
 	}
 	a.send = address.Send
 	a.unwatch = ref.Watch(func() { address.Send(viewChanged) })
-	h.actors[p.RaftGroup] = address
+	a.progress.partition = a.partition
+	h.options.Watchdog.watch(&a.progress)
+	h.actors[p.RaftGroup] = &runningActor{address, &a.progress}
 	address.Send(viewChanged)
-	return address, nil
+	return h.actors[p.RaftGroup], nil
 }
 
 // StopCoordinator stops the coordinator of a Raft group whose local replica was removed.

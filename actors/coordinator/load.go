@@ -62,8 +62,11 @@ func (c *coordinator[C]) onBarrierResult(m *barrierResult) {
 	v, machine := c.ref.View(), c.kind.New(c.host.budget)
 	c.options.Runtime.Go(func() {
 		l := &loadResult[C]{generation: m.generation, machine: machine, startedAt: c.options.Runtime.Now()}
-		l.err = replayLog(l.machine, v, v.LogStart, v.HighWatermark, &l.corrupt)
+		replay := &progress{partition: c.partition}
+		c.options.Watchdog.watch(replay)
+		l.err = replayLog(l.machine, watchedLog{v, replay}, v.LogStart, v.HighWatermark, &l.corrupt)
 		l.machine.OnLoaded(l.startedAt.Add(leaseDuration).UnixMilli()) // the predecessor's lease may last until then
+		c.options.Watchdog.unwatch(replay)
 		c.send(l)
 	})
 }

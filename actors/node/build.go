@@ -47,6 +47,7 @@ type builder struct {
 	stages    latency.Recorder
 	meters    replica.Metrics
 	ready     chan struct{}
+	watchdog  coordinator.Watchdog
 
 	host         Host
 	tiered       tieredStorage
@@ -250,6 +251,7 @@ func (b *builder) initLiveness() {
 	}
 	b.liveness = liveness.New(b.nodeCtx, liveness.Options{
 		Writer: b.writer, Leaders: b.leaders, Metadata: b.meta, ProbeDisk: probeDisk, Overloaded: b.isOverloaded,
+		LocalFault:   b.describeStuckCoordinators,
 		OnPeerChange: func(id metadata.NodeID, s nodehealth.Status) { b.receiver().onPeerHealthChange(id, s) },
 	})
 	b.register(component{
@@ -365,6 +367,7 @@ func (b *builder) initObserver() {
 		Writer:        b.writer,
 		Backups:       b.backups,
 		Groups:        b.groups,
+		Watchdog:      &b.watchdog,
 		Transactions:  b.transactions,
 		Shares:        b.shares,
 		Tiering:       b.tiered.stats,

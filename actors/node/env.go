@@ -79,6 +79,8 @@ type Server interface {
 	Stats() server.Stats
 	// Clients returns up to limit connections that match filter. See server.Server.
 	Clients(filter string, limit int) []server.Client
+	// CloseConnections disconnects all clients, which may then reconnect.
+	CloseConnections()
 	Close() error
 }
 

@@ -126,10 +126,12 @@ func (b *builder) openCoordinators() error {
 		Replica:      b.Replica,
 		ClusterTime:  b.clock.At,
 		HasDiskSpace: b.space.HasSpace,
+		Watchdog:     &b.watchdog,
 		Logger:       b.nodeCtx.Log,
 
 		SyncMetadata: b.meta.Sync,
 	}
+	b.register(component{name: "coordinator watchdog", runAsMember: tasks{b.watchCoordinators}})
 	b.groups = coordinator.New(kind, options)
 	// A coordinator treats its load time as the time of failover, when sessions restart and the initial
 	// rebalance delay is skipped, so loading must not wait for the first request.

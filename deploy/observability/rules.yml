@@ -123,6 +123,12 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} is dropping log records.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelogrecordsdropped
+      - alert: TroupeCoordinatorStuck
+        expr: troupe_coordinators_stuck > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'A coordinator on node {{ $labels.instance }} is stuck.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecoordinatorstuck
       - alert: TroupeFrequentElections
         expr: >-
           sum by (cluster_id) (increase(troupe_raft_elections_total{result="won"}[10m]))

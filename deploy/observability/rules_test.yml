@@ -363,6 +363,20 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelogrecordsdropped
   - interval: 1m
     input_series:
+      - series: troupe_coordinators_stuck{cluster_id="bad", instance="1"}
+        values: 1x10
+      - series: troupe_coordinators_stuck{cluster_id="ok", instance="1"}
+        values: 0x10
+    alert_rule_test:
+      - alertname: TroupeCoordinatorStuck
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster_id: bad, instance: "1"}
+            exp_annotations:
+              summary: A coordinator on node 1 is stuck.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecoordinatorstuck
+  - interval: 1m
+    input_series:
       - series: troupe_backup_omitted_topics{cluster_id="bad", instance="1"}
         values: 2x10
       - series: troupe_backup_omitted_topics{cluster_id="ok", instance="1"}

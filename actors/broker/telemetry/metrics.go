@@ -207,6 +207,9 @@ var groupFamilies = []metricFamily{
 	{"troupe.group.unreadable_records", counter, "{record}", nil,
 		"Total number of __consumer_offsets records that could not be decoded while loading groups.",
 		readScalar(func(o *node.Observation) int64 { return o.GroupsUnreadable })},
+	{"troupe.coordinators.stuck", gauge, "{coordinator}", nil,
+		"Number of group, transaction and share coordinators on this node that have work but make no progress.",
+		readScalar(func(o *node.Observation) int { return o.StuckCoordinators })},
 	{"troupe.group.members", gauge, "{member}", []string{"group"},
 		"Number of group members, reported by the coordinator. Groups beyond the first 1,000 " +
 			"on a node are combined as (others).", func(r *scrapeData, p *pointSet) {

@@ -396,14 +396,14 @@ func (s *Server) Close() error {
 			c.close()
 		}
 	}
-	abandon := time.AfterFunc(s.options.CloseGrace, panics.Guard(componentName, s.options.Fatal, s.closeAll))
+	abandon := time.AfterFunc(s.options.CloseGrace, panics.Guard(componentName, s.options.Fatal, s.CloseConnections))
 	s.running.Wait()
 	abandon.Stop()
 	return errors.Join(errs...)
 }
 
-// closeAll closes all connections immediately.
-func (s *Server) closeAll() {
+// CloseConnections closes all connections immediately. The listeners remain open.
+func (s *Server) CloseConnections() {
 	for _, c := range s.openConns() {
 		c.close()
 	}

@@ -93,7 +93,7 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	},
 	NodeUnresponsive: {"a node is connected but unresponsive", "check the node for CPU overload or a paused process"},
 	BackupFailing:    {"backups are failing", "resolve the reported error, then run troupe backup create"},
-	NodeImpaired:     {"a node is impaired and declines leadership", "check the reported disk or peer connection"},
+	NodeImpaired:     {"a node is impaired and declines leadership", "check the reported disk, link or coordinator"},
 	NodeFenced:       {"a node is fenced and rejects clients", "check its disk and its link to the metadata leader"},
 	Waiting:          {"replica operations are stalled", "check the disks and peer connections of the listed nodes"},
 	Lagging:          {"followers are lagging", "after a restart, wait; otherwise check their disk and network load"},

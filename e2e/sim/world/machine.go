@@ -121,6 +121,9 @@ func (s simServer) Stats() (none server.Stats) { return none }
 // Clients implements node.Server: simulated clients have no connections.
 func (s simServer) Clients(string, int) []server.Client { return nil }
 
+// CloseConnections implements node.Server: simulated clients have no connections.
+func (s simServer) CloseConnections() {}
+
 // Close implements node.Server.
 func (s simServer) Close() error { s.p.Serving = false; return nil }
 

@@ -44,6 +44,8 @@ type Observation struct {
 
 	Backups manager.Stats
 
+	StuckCoordinators int // group, transaction and share coordinators
+
 	GroupBytes       int64 // estimated memory used by groups
 	GroupsUnreadable int64 // records that could not be read when groups were loaded
 
@@ -116,6 +118,7 @@ func (o *Observer) observe() *Observation {
 		RejectedPeerConns: o.nodeCtx.Transport.RejectedConnections(),
 	}
 	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
+	obs.StuckCoordinators = len(o.Watchdog.Stuck())
 	obs.Tiering = o.tieringStats()
 	obs.DeadLetters = o.Shares.DeadLetterStats()
 	obs.Quotas = o.Quotas.TopUsage(MaxQuotaClients)

@@ -111,6 +111,7 @@ type Options struct {
 	Writer       GroupCommitWriter
 	Server       Server
 	Groups       *coordinator.Host[*group.Coordinator]
+	Watchdog     *coordinator.Watchdog
 	Transactions TxnManager
 	Shares       Shares
 	Tiering      func() TieringStats // may be nil
