@@ -10,6 +10,25 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
+func TestCrashWakesOnlyFollowersOfFailedNode(t *testing.T) {
+	run(world.Options{Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
+		w.TimeScale = 1
+		leaders, dead := w.setUpFailoverTopic(t), w.Machines[w.NodeIDs[0]]
+		w.Crash(dead, world.KeepUnsyncedPrefix, "killed")
+		for end := w.Now.Plus(2 * time.Second); w.Now < end; w.Run(w.Now.Plus(10 * time.Millisecond)) {
+			for _, m := range w.RunningMachines() {
+				for s, leader := range leaders {
+					if leader != dead.ID && leader != m.ID && !m.Process.Node.Replica(s).IsIdle() {
+						t.Errorf("the crash of n%d woke a follower of n%d in Raft group %d", dead.ID, leader, s)
+						return nil
+					}
+				}
+			}
+		}
+		return nil
+	})
+}
+
 // The mailboxes of one node lag by more than an election timeout, while its peers have spare CPU time.
 func TestSlowNodeRetainsLeaderships(t *testing.T) {
 	const lag = 6 * time.Second

@@ -47,3 +47,19 @@ func TestLeaderCachePrunesDeletedGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedAnnouncementFiresNoSignal(t *testing.T) {
+	cache := newLeaderCache(1, &nodectx.Signal{})
+	for i, want := range []bool{true, false} {
+		changed, fired := cache.updated.Changed(), false
+		cache.updateRemote(2, []announcement{{raftGroup: 256, epoch: 1, seq: 1}})
+		select {
+		case <-changed:
+			fired = true
+		default:
+		}
+		if fired != want {
+			t.Errorf("announcement %d: fired = %t, want %t", i, fired, want)
+		}
+	}
+}
