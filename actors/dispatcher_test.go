@@ -64,7 +64,7 @@ func TestPriorityActorBypassesBacklog(t *testing.T) {
 		for range 100 * s.dispatcher.slots {
 			s.dispatcher.Schedule(func() { <-unblock })
 		}
-		<-time.After(10 * slotLease)
+		time.Sleep(10 * slotLease) //nolint:forbidigo // advances the synctest clock
 		a.Send(1)
 		<-handled
 		if got := s.MailboxDelay(); got != 10*slotLease {

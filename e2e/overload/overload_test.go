@@ -32,11 +32,11 @@ func TestPauseOfAllNodesCausesNoElection(t *testing.T) {
 		for _, n := range c.Nodes {
 			n.Pause()
 		}
-		<-time.After(pause)
+		elapse(t, pause)
 		for _, n := range c.Nodes {
 			n.Resume()
 		}
-		<-time.After(observationTime)
+		elapse(t, observationTime)
 		if elections := electionsWon(t, c) - before; elections != 0 {
 			t.Fatalf("a pause of %v caused %d elections, want 0", pause, elections)
 		}
@@ -71,7 +71,7 @@ func TestKillChangesNoUnrelatedTerm(t *testing.T) {
 	kill := time.AfterFunc(5*time.Second, func() {
 		defer close(done)
 		victim.Kill()
-		<-time.After(observationTime)
+		elapse(t, observationTime)
 	})
 	defer kill.Stop()
 	produceUntil(t, c, partitions, done)
@@ -86,6 +86,14 @@ func TestKillChangesNoUnrelatedTerm(t *testing.T) {
 	t.Logf("replacing %d leaders took %d terms", lost, terms)
 	if unrelated > 0 {
 		t.Errorf("%d partitions that the killed node did not lead changed their term, want 0", unrelated)
+	}
+}
+
+// elapse waits for the duration of a fault or an observation. Polling would wake the idle replicas.
+func elapse(t *testing.T, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-t.Context().Done():
 	}
 }
 
