@@ -40,5 +40,6 @@
 // # Reading order
 //
 // actor.go (message loop), partition_handler.go (partition requests), publish.go and view.go (published
-// state, read through package logreader), membership.go, idle.go, compaction.go and open.go.
+// state, read through package logreader), membership.go, election.go, election_limiter.go, idle.go,
+// compaction.go and open.go.
 package replica
