@@ -38,6 +38,7 @@ func (b *builder) openServer() error {
 		Logger:       b.nodeCtx.Log,
 		Now:          b.nodeCtx.Now,
 		ClusterTime:  b.clock.Now,
+		Runtime:      b.nodeCtx,
 	})
 	if err != nil {
 		return err

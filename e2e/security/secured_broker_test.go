@@ -96,12 +96,15 @@ func (b securedBroker) testPasswordGuessing() {
 	if err := logIn(b.T, b.saslAddr, b.alice, b.tlsOpt); err != nil {
 		b.Fatal(err)
 	}
-	const maxAttempts = 1000
-	checked := 0
-	for ; checked < maxAttempts && errors.Is(b.tryWrongPassword("mallory"), kerr.SaslAuthenticationFailed); checked++ {
+	const burst, perSecond, attempts = 100, 10, 130
+	start := time.Now()
+	for range attempts {
+		if err := b.tryWrongPassword("mallory"); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+			b.Fatalf("got %v, want SASL_AUTHENTICATION_FAILED", err)
+		}
 	}
-	if checked < 10 || checked == maxAttempts {
-		b.Errorf("broker checked %d guesses, want at least 10 followed by rate limiting", checked)
+	if elapsed := time.Since(start); attempts > burst+perSecond*elapsed.Seconds()+1 {
+		b.Errorf("broker checked %d guesses in %s, which exceeds the rate limit", attempts, elapsed)
 	}
 }
 

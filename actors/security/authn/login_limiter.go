@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 )
 
@@ -23,6 +24,13 @@ const (
 	addressFailuresPerSecond = 50
 )
 
+// An attempt above a limit waits, so that clients with an outdated password delay the correct password but do not
+// lock it out. The wait precedes verification, so an attacker gains nothing by disconnecting early.
+const (
+	maxLoginDelay     = 20 * time.Second // below the login timeout and the default request timeout of clients
+	loginPollInterval = time.Second / userFailuresPerSecond
+)
+
 // maxBuckets limits the limiter's memory. usersPerAddress limits one address's share of it: user
 // names are hashed into that many buckets with a secret seed.
 const (
@@ -32,6 +40,9 @@ const (
 
 // loginLimiter rate-limits failed logins by address and user.
 type loginLimiter struct {
+	runtime  actors.Runtime
+	maxDelay time.Duration // maximum wait of an attempt
+
 	mu      sync.Mutex
 	buckets map[origin]*bucket
 	seed    maphash.Seed // initialized with buckets
@@ -46,7 +57,8 @@ type origin struct {
 // bucket limits the failed logins of one origin. Each failure consumes a token.
 type bucket struct {
 	limiter      *rate.Limiter
-	hasSucceeded bool // the origin has logged in successfully
+	hasSucceeded bool          // the origin has logged in successfully
+	lastDelayed  chan struct{} // closed when the latest delayed attempt ends; nil afterward
 }
 
 // hasToken reports whether another failure is within the limit. A nil bucket is full.
@@ -62,13 +74,94 @@ func (l *loginLimiter) origins(from netip.Addr, user string) [2]origin {
 }
 
 // allowAttempt reports whether a login may be verified. Concurrent attempts, roughly one per CPU,
-// can together exceed the limit, which extends the subsequent lockout.
+// can together exceed the limit, which extends the subsequent delay.
 func (l *loginLimiter) allowAttempt(from netip.Addr, user string, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	origins := l.origins(from, user)
 	addressBucket, userBucket := l.buckets[origins[0]], l.buckets[origins[1]]
 	return userBucket.hasToken(now) && (userBucket != nil && userBucket.hasSucceeded || addressBucket.hasToken(now))
+}
+
+// loginAttempt is a password or SCRAM proof that awaits verification.
+type loginAttempt struct {
+	from      netip.Addr
+	user      string
+	needsSlot bool // verification hashes a password; see passwordCheckSlots
+	now       func() time.Time
+	cancel    <-chan struct{}
+}
+
+// admit waits until the attempt may be verified. The caller must record the outcome and then call release. Delayed
+// attempts of one user and address are admitted in arrival order.
+func (l *loginLimiter) admit(a loginAttempt) (release func(), err error) {
+	if !l.hasDelayedAttempts(a) {
+		if release, err = l.tryAdmit(a); err != errTooManyFailures {
+			return release, err
+		}
+	}
+	previous, dequeue := l.enqueue(a)
+	releaseSlot, err := l.awaitToken(a, previous)
+	if err != nil {
+		dequeue()
+		return nil, err
+	}
+	return func() { releaseSlot(); dequeue() }, nil
+}
+
+func (l *loginLimiter) hasDelayedAttempts(a loginAttempt) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b := l.buckets[l.origins(a.from, a.user)[1]]
+	return b != nil && b.lastDelayed != nil
+}
+
+// enqueue appends a delayed attempt. previous is closed when the preceding attempt ends, and is nil if none exists.
+func (l *loginLimiter) enqueue(a loginAttempt) (previous <-chan struct{}, dequeue func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b, done := l.bucketLocked(l.origins(a.from, a.user)[1], a.now()), make(chan struct{})
+	previous, b.lastDelayed = b.lastDelayed, done
+	return previous, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if close(done); b.lastDelayed == done {
+			b.lastDelayed = nil
+		}
+	}
+}
+
+// awaitToken waits for the previous attempt, then repeats tryAdmit. It holds no password check slot while it waits.
+func (l *loginLimiter) awaitToken(a loginAttempt, previous <-chan struct{}) (release func(), err error) {
+	start := a.now()
+	if previous != nil && l.runtime.Wait(l.maxDelay, a.cancel, previous) == 0 {
+		return nil, errClientDisconnected
+	}
+	for waited := max(a.now().Sub(start), 0); waited < l.maxDelay; waited += loginPollInterval {
+		if release, err = l.tryAdmit(a); err != errTooManyFailures {
+			return release, err
+		}
+		if l.runtime.Wait(loginPollInterval, a.cancel) == 0 {
+			return nil, errClientDisconnected
+		}
+	}
+	return nil, errTooManyFailures
+}
+
+// tryAdmit is like admit, but returns errTooManyFailures instead of waiting for the rate limits.
+func (l *loginLimiter) tryAdmit(a loginAttempt) (release func(), err error) {
+	release = func() {}
+	if a.needsSlot {
+		if !passwordCheckSlots.Acquire(a.from, a.cancel) {
+			return nil, errClientDisconnected
+		}
+		release = passwordCheckSlots.Release
+	}
+	if !l.allowAttempt(a.from, a.user, a.now()) {
+		release()
+		return nil, errTooManyFailures
+	}
+	return release, nil
 }
 
 // recordSuccess exempts the user from the per-address limit.

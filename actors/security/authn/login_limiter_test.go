@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/protocol/jaas"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -37,6 +38,7 @@ func newPasswordListener(t *testing.T) (l *Listener, advanceClock func(time.Dura
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.loginLimiter.maxDelay = 0 // the clock does not advance during a wait
 	return s.Listener("SASL_PLAINTEXT"), func(d time.Duration) { now = now.Add(d) }
 }
 
@@ -233,5 +235,62 @@ func TestAttemptsChargeFailuresBeyondBurst(t *testing.T) {
 	}
 	if a.allowAttempt(from, "alice", now.Add(time.Second)) || !a.allowAttempt(from, "alice", now.Add(2*time.Second)) {
 		t.Error("the excess failures must delay the next attempt by one second")
+	}
+}
+
+// Clients that retry an outdated password delay the correct password, and remain subject to the rate limit.
+func TestLoginLimiterAdmitsCorrectPasswordAmongStaleClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Now: time.Now, Settings: map[string]string{
+			"sasl.enabled.mechanisms":                             "PLAIN",
+			"listener.name.sasl_plaintext.plain.sasl.jaas.config": jaas.Plain + ` required user_app="new";`,
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		const nat = "192.0.2.1"
+		l, start := s.Listener("SASL_PLAINTEXT"), time.Now()
+		for range userFailureBurst {
+			s.loginLimiter.recordFailure(netip.MustParseAddr(nat), "app", start)
+		}
+		var stale sync.WaitGroup
+		var checked atomic.Int64
+		var stop atomic.Bool
+		for range 20 {
+			stale.Go(func() {
+				for ; !stop.Load(); <-time.After(time.Millisecond) {
+					if l.tryPlainLogin(t, nat, "app", "old") == sasl.ErrCredentials {
+						checked.Add(1)
+					}
+				}
+			})
+		}
+		synctest.Wait()
+		for range 3 {
+			if err := l.tryPlainLogin(t, nat, "app", "new"); err != nil {
+				t.Errorf("correct password: %v", err)
+			}
+		}
+		stop.Store(true)
+		stale.Wait()
+		if n, limit := checked.Load(), int64(time.Since(start).Seconds()*userFailuresPerSecond)+1; n == 0 || n > limit {
+			t.Errorf("verified %d wrong passwords, want 1 to %d", n, limit)
+		}
+	})
+}
+
+// Above the limit, a SCRAM exchange can start, but its proof is not verified.
+func TestLoginLimiterAppliesToScramProof(t *testing.T) {
+	l, _ := newPasswordListener(t)
+	from := netip.MustParseAddr("192.0.2.1")
+	for i := range userFailureBurst + 1 {
+		s := l.NewSession(from, nil)
+		_, _ = s.Handshake("SCRAM-SHA-256", 1) // the mechanism is enabled
+		if r, err := s.Authenticate([]byte("n,,n=alice,r=nonce")); err != nil || r.Err != nil {
+			t.Fatalf("first message: got %v and %v", r.Err, err)
+		}
+		if _, err := s.Authenticate([]byte("c=biws,r=nonce,p=AAAA")); (err != nil) != (i == userFailureBurst) {
+			t.Fatalf("proof %d: got error %v, want one only after %d failures", i, err, userFailureBurst)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package authn
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,8 @@ type Options struct {
 	Logger       *slog.Logger
 	Now          func() time.Time // default: the process's clock
 	ClusterTime  func() time.Time // the time by which delegation tokens expire; default: Now
+	// Runtime delays rate-limited logins. The default is actors.Goroutines.
+	Runtime actors.Runtime
 }
 
 // Users provides SCRAM credentials and delegation tokens. Implementations must be safe for
@@ -89,6 +92,8 @@ func New(o Options) (*Security, error) {
 		outcomes:    make(map[Outcome]uint64),
 		localDecoys: sasl.NewDecoys(NewSecret(), nil),
 	}
+	s.loginLimiter.maxDelay = maxLoginDelay
+	s.loginLimiter.runtime = cmp.Or[actors.Runtime](o.Runtime, actors.Goroutines{})
 	var err error
 	if s.settings, err = configdef.ParseBroker(o.Settings); err != nil {
 		return nil, err

@@ -166,31 +166,35 @@ func (s *Session) Authenticate(token []byte) (Response, error) {
 		s.err = errors.New("received SASL token without a preceding SaslHandshake")
 		return Response{Err: protocol.Errorf(kerr.IllegalSaslState, "SaslHandshake must precede SaslAuthenticate")}, nil
 	}
-	if s.mechanism == sasl.NamePlain {
-		if !passwordCheckSlots.Acquire(s.from, s.closed) {
-			return Response{}, s.reject(s.mechanism, errClientDisconnected)
-		}
-		defer passwordCheckSlots.Release()
-	}
-	return s.step(token)
-}
-
-// step advances the current exchange with token and applies the login rate limits.
-func (s *Session) step(token []byte) (Response, error) {
-	now, attempts := s.listener.security.options.Now(), &s.listener.security.loginLimiter
-	if s.claimedUser == "" {
+	isPlain, isFirst := s.mechanism == sasl.NamePlain, s.claimedUser == ""
+	if isFirst {
 		s.claimedUser = sasl.ClaimedUser(s.mechanism, token)
 	}
-	if s.claimedUser != "" && !attempts.allowAttempt(s.from, s.claimedUser, now) {
-		return Response{}, s.reject(s.mechanism, errTooManyFailures)
+	// The first SCRAM message contains no proof. Signed tokens have no claimed user and cannot be guessed.
+	checksPassword := isPlain || !isFirst
+	if checksPassword {
+		security := s.listener.security
+		release, err := security.loginLimiter.admit(loginAttempt{
+			from: s.from, user: s.claimedUser, needsSlot: isPlain, now: security.options.Now, cancel: s.closed,
+		})
+		if err != nil {
+			return Response{}, s.reject(s.mechanism, err)
+		}
+		defer release()
 	}
+	return s.step(token, checksPassword), nil
+}
+
+// step advances the current exchange with token and records the outcome in the login limiter.
+func (s *Session) step(token []byte, checksPassword bool) Response {
+	now, attempts := s.listener.security.options.Now(), &s.listener.security.loginLimiter
 	response, outcome, err := s.exchange.Step(token)
-	if err != nil && s.claimedUser != "" { // signed tokens cannot be guessed and are not rate-limited
+	if err != nil && checksPassword && s.claimedUser != "" {
 		attempts.recordFailure(s.from, s.claimedUser, now)
 	}
 	switch {
 	case err == nil && outcome == nil:
-		return Response{Token: response}, nil
+		return Response{Token: response}
 	case err == nil:
 		err = s.completeLogin(outcome, now)
 	}
@@ -201,7 +205,7 @@ func (s *Session) step(token []byte) (Response, error) {
 			Delay: s.listener.failureDelay,
 			Err: protocol.Errorf(kerr.SaslAuthenticationFailed, "Authentication failed by %s: %s",
 				s.mechanism, clientErrorMessage(err)),
-		}, nil
+		}
 	}
 	attempts.recordSuccess(s.from, s.claimedUser, now)
 	s.recordOutcome(s.mechanism, "ok")
@@ -209,7 +213,7 @@ func (s *Session) step(token []byte) (Response, error) {
 	if !s.expires.IsZero() {
 		a.Lifetime = max(s.expires.Sub(now), time.Millisecond)
 	}
-	return a, nil
+	return a
 }
 
 // completeLogin sets the principal and session expiry. Reauthentication must not change the user.

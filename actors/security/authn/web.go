@@ -42,19 +42,19 @@ func (s *Security) configureWeb(encrypted bool) error {
 }
 
 // AuthenticatePassword verifies the password of a SCRAM or PLAIN user and returns the principal. It
-// waits for a password check slot until ctx is canceled.
+// waits for the login limiter until ctx is canceled.
 func (w *Web) AuthenticatePassword(
 	ctx context.Context, from netip.Addr, user, password string,
 ) (authz.Principal, error) {
-	if !passwordCheckSlots.Acquire(from, ctx.Done()) {
-		return authz.Anonymous, errClientDisconnected
-	}
-	defer passwordCheckSlots.Release()
-	now, attempts := w.listener.security.options.Now(), &w.listener.security.loginLimiter
-	if !attempts.allowAttempt(from, user, now) {
+	clock, attempts := w.listener.security.options.Now, &w.listener.security.loginLimiter
+	attempt := loginAttempt{from: from, user: user, needsSlot: true, now: clock, cancel: ctx.Done()}
+	release, err := attempts.admit(attempt)
+	if err != nil {
 		w.recordOutcome("BASIC", "refused")
-		return authz.Anonymous, errTooManyFailures
+		return authz.Anonymous, err
 	}
+	defer release()
+	now := clock()
 	if user == "" || len(user) > sasl.MaxUserNameBytes || !w.verifyPassword(user, password) {
 		attempts.recordFailure(from, user, now)
 		w.recordOutcome("BASIC", "refused")
