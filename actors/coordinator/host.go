@@ -61,7 +61,7 @@ func New[C coordination.StateMachine](k Kind[C], o Options) *Host[C] {
 	h := &Host[C]{
 		kind:    k,
 		options: o,
-		budget:  &budget{limit: k.Memory},
+		budget:  newBudget(k.Memory),
 		actors:  make(map[storage.RaftGroupID]*runningActor),
 	}
 	if k.Retention > 0 {

@@ -19,11 +19,11 @@ const (
 	cacheMemoryDivisor    = 8
 	windowMemoryDivisor   = 16
 	// Idempotent producer state.
-	producerMemoryDivisor = 16
+	producerMemoryDivisor = 8
 	// Consumer groups and their offsets.
-	groupMemoryDivisor = 16
+	groupMemoryDivisor = 4
 	// Transactional IDs and their transactions.
-	txnMemoryDivisor = 32
+	txnMemoryDivisor = 8
 	// Fetch responses from the sources of mirrors.
 	mirrorMemoryDivisor = 16
 	// Share-partition state.

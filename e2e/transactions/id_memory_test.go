@@ -25,16 +25,16 @@ import (
 // limit is soft when CPU time is scarce.
 const (
 	memoryLimit     = 256 << 20
-	idMemoryLimit   = memoryLimit / 32
+	idMemoryLimit   = memoryLimit / 8
 	memoryTolerance = memoryLimit / 2
 )
 
-// A client registers more transactional IDs than fit in memory: 50,000, or a million with E2E_LONG.
+// A client registers more transactional IDs than fit in memory: 110,000, or a million with E2E_LONG.
 // Registering, listing and reloading them after a crash must not exhaust memory or disrupt an
 // active producer.
 func TestTransactionalIDMemoryBounded(t *testing.T) {
 	longtest.Require(t)
-	ids := 50_000
+	ids := 110_000
 	if os.Getenv("E2E_LONG") != "" {
 		ids = 1_000_000
 	}

@@ -13,6 +13,8 @@ type Budget interface {
 	Charge(owner fairshare.ID, bytes int64)
 	// Available returns the number of bytes that t may still allocate.
 	Available(t fairshare.Tenant) int64
+	// Reserve returns the budget's reserve, or nil if it has none.
+	Reserve() *Reserve
 }
 
 // Account tracks one state machine's usage of a Budget. All memory of a key, such as a group ID, is
@@ -21,6 +23,10 @@ type Account struct {
 	budget Budget
 	usage  fairshare.Usage
 	byKey  map[string]allocation // a key is deleted when its usage reaches zero
+
+	reserve      *Reserve        // may be nil
+	loans        map[string]loan // keys whose latest growth was admitted from the reserve
+	lastBorrower string          // key of the latest loan, which may never have been charged
 
 	caller    fairshare.Tenant
 	hasCaller bool
@@ -32,7 +38,13 @@ type allocation struct {
 }
 
 // NewAccount returns an empty account. A nil budget is unlimited.
-func NewAccount(b Budget) Account { return Account{budget: b, byKey: make(map[string]allocation)} }
+func NewAccount(b Budget) Account {
+	a := Account{budget: b, byKey: make(map[string]allocation), loans: make(map[string]loan)}
+	if b != nil {
+		a.reserve = b.Reserve()
+	}
+	return a
+}
 
 // RunAs calls f with caller as the requesting tenant. Outside of RunAs, growth is attributed to the
 // key's owner. Calls must not be nested.
@@ -72,8 +84,10 @@ func (a *Account) Charge(key string, bytes int64) {
 	a.chargeOwner(e.owner, bytes)
 	if e.bytes += bytes; e.bytes == 0 {
 		delete(a.byKey, key)
+		a.endLoan(key)
 	} else {
 		a.byKey[key] = e
+		a.resizeLoan(key, e.bytes)
 	}
 }
 
@@ -100,6 +114,9 @@ func (a *Account) AdmitGrowth(key string, bytes int64) bool {
 		return true
 	}
 	e := a.allocationOf(key)
+	if a.reserve != nil && e.bytes+bytes > a.reserve.PoolBytes/maxKeyDivisor {
+		return false
+	}
 	if a.hasCaller && a.caller.ID != e.owner {
 		switch available := a.Available(a.caller.ID); {
 		case available >= e.bytes+bytes:
@@ -121,10 +138,18 @@ func (a *Account) WithinFairShare(bytes int64) bool {
 // Used returns the number of bytes currently charged.
 func (a *Account) Used() int64 { return a.usage.Total() }
 
+// LargestKey returns the key that uses the most memory. It takes time linear in the number of keys.
+func (a *Account) LargestKey() (key string, bytes int64) {
+	return fairshare.Largest(a.byKey, func(e allocation) int64 { return e.bytes })
+}
+
 // Close releases all charged memory.
 func (a *Account) Close() {
 	for _, e := range a.byKey {
 		a.chargeOwner(e.owner, -e.bytes)
 	}
 	clear(a.byKey)
+	for key := range a.loans {
+		a.endLoan(key)
+	}
 }

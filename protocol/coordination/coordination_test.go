@@ -237,6 +237,7 @@ func TestBatchesSplitByProducer(t *testing.T) {
 type fakeBudget struct{ left int64 }
 
 func (b *fakeBudget) Charge(_ fairshare.ID, n int64)   { b.left -= n }
+func (b *fakeBudget) Reserve() *Reserve                { return nil }
 func (b *fakeBudget) Available(fairshare.Tenant) int64 { return b.left }
 
 func TestAccountCloseReleasesMemory(t *testing.T) {

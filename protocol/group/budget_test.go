@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
@@ -134,6 +135,7 @@ func TestZeroRebalanceTimeoutDoesNotSpin(t *testing.T) {
 type fakeBudget struct{ available int64 }
 
 func (b *fakeBudget) Charge(_ fairshare.ID, n int64)   { b.available -= n }
+func (b *fakeBudget) Reserve() *coordination.Reserve   { return nil }
 func (b *fakeBudget) Available(fairshare.Tenant) int64 { return b.available }
 
 // BenchmarkNextBesideAFlood measures the deadline lookup while other groups have many pending

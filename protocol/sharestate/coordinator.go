@@ -248,11 +248,12 @@ var ErrMemoryLimit = kerr.ThrottlingQuotaExceeded
 const guaranteedStateBytes = 4 << 10
 
 func (c *Coordinator) write(now int64, k Key, next State) *kerr.Error {
-	growth := next.size(k)
+	growth, priority := next.size(k), coordination.NewKey
 	if state := c.states[k]; state != nil {
 		growth -= max(state.size(k), guaranteedStateBytes)
+		priority = coordination.Unreserved // the large states of one group must not consume the reserve
 	}
-	if !c.memory.AdmitGrowth(k.String(), growth) {
+	if !c.memory.AdmitWithReserve(k.String(), growth, priority) {
 		return ErrMemoryLimit
 	}
 	next.SnapshotEpoch++
@@ -295,6 +296,9 @@ func (c *change) Apply() {
 	}
 	c.coordinator.memory.Charge(c.Key(), growth)
 }
+
+// LargestKey returns the share partition that uses the most memory.
+func (c *Coordinator) LargestKey() (key string, bytes int64) { return c.memory.LargestKey() }
 
 // Replay implements coordination.StateMachine.
 func (c *Coordinator) Replay(by coordination.Producer, r coordination.Record) error {

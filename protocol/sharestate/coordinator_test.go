@@ -136,6 +136,7 @@ func TestWriteFencing(t *testing.T) {
 type fixedBudget struct{ available int64 }
 
 func (b *fixedBudget) Charge(_ fairshare.ID, bytes int64) { b.available -= bytes }
+func (b *fixedBudget) Reserve() *coordination.Reserve     { return nil }
 func (b *fixedBudget) Available(fairshare.Tenant) int64   { return b.available }
 
 // A state can grow within the budget or up to guaranteedStateBytes, and can always shrink.

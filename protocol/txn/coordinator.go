@@ -74,6 +74,9 @@ func New(config Config) *Coordinator {
 	return c
 }
 
+// LargestKey returns the transactional ID that uses the most memory.
+func (c *Coordinator) LargestKey() (key string, bytes int64) { return c.memory.LargestKey() }
+
 // RunAs calls f and attributes the memory that it allocates to caller.
 func (c *Coordinator) RunAs(caller fairshare.Tenant, f func()) { c.memory.RunAs(caller, f) }
 

@@ -3,6 +3,7 @@ package txn
 import (
 	"container/list"
 
+	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
@@ -139,7 +140,7 @@ func (c *Coordinator) ensureMemoryForPartitions(now int64, t *transaction, bytes
 	for freed := int64(0); freed < bytes && !c.memory.AdmitGrowth(t.id, bytes); {
 		n := c.evictOne(now, t.id)
 		if freed += n; n == 0 {
-			return false
+			return c.memory.AdmitWithReserve(t.id, bytes, coordination.Transient)
 		}
 	}
 	return true

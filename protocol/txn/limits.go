@@ -10,7 +10,7 @@ const (
 
 // Estimated memory overhead in bytes, excluding strings.
 const (
-	idOverhead        = 224
+	idOverhead        = 352
 	topicOverhead     = 48
 	partitionOverhead = 4
 )

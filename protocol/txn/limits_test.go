@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
@@ -48,6 +49,7 @@ func TestAddPartitionsEnforcesLimit(t *testing.T) {
 type fakeBudget int64
 
 func (b *fakeBudget) Charge(_ fairshare.ID, bytes int64) { *b -= fakeBudget(bytes) }
+func (b *fakeBudget) Reserve() *coordination.Reserve     { return nil }
 func (b *fakeBudget) Available(fairshare.Tenant) int64   { return int64(*b) }
 
 // newScriptWithBudget returns a script whose memory budget fits the given number of 8-byte IDs.

@@ -17,6 +17,9 @@ const (
 	groupsPerClient = 150
 	offsetRetention = time.Minute      // offsets.retention.minutes
 	maxRequestDelay = 30 * time.Second // a request without a response may take effect within this time
+
+	// maxOffsetMetadataBytes is the default offset.metadata.max.bytes. Large metadata fills the group budget.
+	maxOffsetMetadataBytes = 4096
 )
 
 // RunManyGroups operates on many groups that no other client uses. Each group's offset must match
@@ -112,7 +115,7 @@ func (o *groupOwner) commitNextOffset(name string) {
 	w, g := o.World, o.model(name)
 	o.next++
 	sentAt := w.Now
-	code, err := o.sendOffsetCommit(name, o.next, w.RandIntN(64))
+	code, err := o.sendOffsetCommit(name, o.next, maxOffsetMetadataBytes-w.RandIntN(64))
 	switch {
 	case err != nil || code != 0 && isRetriable(code):
 		g.uncertain = append(g.uncertain, uncertainWrite{o.next, sentAt})

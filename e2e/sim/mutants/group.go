@@ -50,10 +50,10 @@ var groupMutants = []Mutant{
 		Patches: []Patch{{
 			File: "protocol/group/offsets/commit.go",
 			Old: `
-				if !mgr.memory.AdmitGrowth(r.Group, memoryDelta) {
+				if !mgr.memory.AdmitWithReserve(r.Group, memoryDelta, commitPriority(g, retainedDelta)) {
 					reply(`,
 			New: `
-				if !mgr.memory.AdmitGrowth(r.Group, memoryDelta) {
+				if !mgr.memory.AdmitWithReserve(r.Group, memoryDelta, commitPriority(g, retainedDelta)) {
 					if mutant.Enabled("rejected-commit-acked") {
 						reply(out)
 						return

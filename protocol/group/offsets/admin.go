@@ -118,7 +118,7 @@ func (g *Group) planOffsetDeletion(
 			part := kmsg.NewOffsetDeleteResponseTopicPartition()
 			part.Partition = p.Partition
 			k := offsetKey{t.Topic, p.Partition}
-			switch _, has := g.offsets[k]; {
+			switch _, has := g.offsets.get(k); {
 			case p.Partition < 0 || int(p.Partition) >= partitions:
 				part.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case consumed(t.Topic):

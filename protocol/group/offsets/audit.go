@@ -54,9 +54,9 @@ func (g *Group) dumpOffsets() (text string, bytes int64) {
 	var out strings.Builder
 	fmt.Fprintf(&out, "ended=%v\n", g.Tombstoned)
 	for _, k := range g.allOffsetKeys() {
-		if o, ok := g.offsets[k]; ok {
+		if o, ok := g.offsets.get(k); ok {
 			fmt.Fprintf(&out, "%+v %+v\n", k, o)
-			bytes += offsetBytes(k, o)
+			bytes += offsetBytes(o)
 		}
 		if g.hasPendingOffset(k) {
 			fmt.Fprintf(&out, "pending %+v %+v\n", k, g.pendingOffsets[k])

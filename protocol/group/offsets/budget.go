@@ -4,12 +4,17 @@ import "strconv"
 
 // Estimated memory overhead in bytes, excluding variable-length data.
 const (
-	groupOverhead  = 1024
-	offsetOverhead = 192
+	groupOverhead         = 1024
+	offsetOverhead        = 104 // a 65-byte map slot at the average load factor
+	extrasOverhead        = 32
+	pendingOffsetOverhead = 384
 )
 
-func offsetBytes(k offsetKey, o committedOffset) int64 {
-	return int64(len(k.topic)+len(o.metadata)) + offsetOverhead
+func offsetBytes(o committedOffset) int64 {
+	if o.hasExtras() {
+		return offsetOverhead + extrasOverhead + int64(len(o.metadata))
+	}
+	return offsetOverhead
 }
 
 // producerAccountKey returns the key under which a producer's state is charged. A group with the same ID

@@ -62,8 +62,8 @@ func (mgr *Manager) commitOffsets(
 	}
 	expires := requestedExpireTime(now, r)
 	var records []coordination.Record
-	var memoryDelta int64
-	var bytes int // total size of records
+	var memoryDelta, retainedDelta int64 // growth now, and after any transaction has committed
+	var bytes int                        // total size of records
 	if g == nil {
 		memoryDelta += groupOverhead
 	}
@@ -79,13 +79,14 @@ func (mgr *Manager) commitOffsets(
 			o.expireTime = expires
 			k := offsetKey{t.Topic, p.Partition}
 			memoryDelta += g.offsetMemoryDelta(producer, k, o)
+			retainedDelta += g.offsetMemoryDelta(coordination.NoProducer, k, o)
 			if mgr.writer.FitsInWrite(bytes) { // stop encoding an oversized write, which could reach a gigabyte
 				record := offsetRecord(r.Group, k, o)
 				records, bytes = append(records, record), bytes+record.Bytes()
 			}
 			return nil
 		})
-	if !mgr.memory.AdmitGrowth(r.Group, memoryDelta) {
+	if !mgr.memory.AdmitWithReserve(r.Group, memoryDelta, commitPriority(g, retainedDelta)) {
 		reply(reject(kerr.CoordinatorNotAvailable))
 		return
 	}
@@ -96,6 +97,17 @@ func (mgr *Manager) commitOffsets(
 		}
 	}
 	reply(out)
+}
+
+// commitPriority returns the priority of an offset commit when the memory budget is full. g may be nil.
+func commitPriority(g *Group, retainedDelta int64) coordination.Priority {
+	switch {
+	case g == nil:
+		return coordination.Unreserved
+	case retainedDelta > 0:
+		return coordination.Retained
+	}
+	return coordination.Transient
 }
 
 // offsetFromRequest validates and returns the offset to commit for one partition.
@@ -135,11 +147,11 @@ func (g *Group) offsetMemoryDelta(producer coordination.Producer, k offsetKey, o
 		return g.pendingMemoryDelta(producer.ID, k, o)
 	}
 	if g != nil {
-		if before, ok := g.offsets[k]; ok {
-			return offsetBytes(k, o) - offsetBytes(k, before)
+		if before, ok := g.offsets.get(k); ok {
+			return offsetBytes(o) - offsetBytes(before)
 		}
 	}
-	return offsetBytes(k, o)
+	return offsetBytes(o)
 }
 
 // commitError maps RECORD_LIST_TOO_LARGE to INVALID_COMMIT_OFFSET_SIZE, as Kafka does.
@@ -220,7 +232,7 @@ func (mgr *Manager) Fetch(group, topic string, id [16]byte, partitions []int32) 
 		f := FetchedOffset{Topic: topic, Partition: p, Offset: -1, Epoch: -1}
 		if g != nil {
 			f.Unstable = g.hasPendingOffset(offsetKey{topic, p})
-			if o, ok := g.offsets[offsetKey{topic, p}]; ok && o.matchesTopicID(id) {
+			if o, ok := g.offsets.get(offsetKey{topic, p}); ok && o.matchesTopicID(id) {
 				f.Offset, f.Epoch, f.Metadata, f.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
 			}
 		}
@@ -251,7 +263,7 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 			Unstable:  g.hasPendingOffset(k),
 		}
 		id, n := topics(k.topic)
-		o, ok := g.offsets[k]
+		o, ok := g.offsets.get(k)
 		if ok = ok && o.matchesTopicID(id); ok {
 			f.Offset, f.Epoch, f.Metadata, f.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
 		}

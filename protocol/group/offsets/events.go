@@ -52,7 +52,7 @@ func (mgr *Manager) TakeEvents() []Event {
 			continue
 		}
 		topics := map[string]bool{}
-		for k := range g.offsets {
+		for k := range g.offsets.all() {
 			topics[k.topic] = true
 		}
 		e.Type, e.Summary, e.Topics = g.membership.Type(), g.membership.Summary(), slices.Sorted(maps.Keys(topics))

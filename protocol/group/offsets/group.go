@@ -21,7 +21,7 @@ type Group struct {
 
 	manager          *Manager
 	membership       Membership // protocol-specific member state
-	offsets          map[offsetKey]committedOffset
+	offsets          offsetTable
 	persisted        bool  // a record has been written for the group
 	deadline         int64 // lower bound on the next deadline, unless deadlineStale
 	deadlineStale    bool  // deadline must be recomputed
@@ -100,5 +100,7 @@ func (g *Group) OnSessionRenewed(deadline int64) {
 // Charge adds bytes to the memory usage. A negative value releases memory.
 func (g *Group) Charge(bytes int64) { g.manager.memory.Charge(g.ID, bytes) }
 
-// HasCapacity reports whether the group may grow by bytes. See coordination.Account.AdmitGrowth.
-func (g *Group) HasCapacity(bytes int64) bool { return g.manager.memory.AdmitGrowth(g.ID, bytes) }
+// HasCapacity reports whether the group's membership may grow by bytes.
+func (g *Group) HasCapacity(bytes int64) bool {
+	return g.manager.memory.AdmitWithReserve(g.ID, bytes, coordination.Transient)
+}

@@ -60,6 +60,9 @@ func New(config Config, groupTypes GroupTypes) *Manager {
 // RunAs calls f and attributes the memory that it allocates to caller.
 func (mgr *Manager) RunAs(caller fairshare.Tenant, f func()) { mgr.memory.RunAs(caller, f) }
 
+// LargestKey returns the group that uses the most memory.
+func (mgr *Manager) LargestKey() (key string, bytes int64) { return mgr.memory.LargestKey() }
+
 // Replay implements coordination.StateMachine. Like Kafka, it skips unknown record types. Malformed
 // records are handled conservatively:
 //   - A record with an unreadable key is skipped, because no request can address its group.
@@ -137,7 +140,7 @@ func (mgr *Manager) HandleRequest(
 
 // CreateGroup creates an empty group. It returns nil if the memory budget is exhausted.
 func (mgr *Manager) CreateGroup(now int64, id string) *Group {
-	if !mgr.memory.AdmitGrowth(id, groupOverhead) {
+	if !mgr.memory.AdmitWithReserve(id, groupOverhead, coordination.NewKey) {
 		return nil
 	}
 	return mgr.addGroup(now, id)
@@ -145,7 +148,7 @@ func (mgr *Manager) CreateGroup(now int64, id string) *Group {
 
 // addGroup adds an empty group without checking the memory budget.
 func (mgr *Manager) addGroup(now int64, id string) *Group {
-	g := &Group{manager: mgr, ID: id, deadlineStale: true, offsets: make(map[offsetKey]committedOffset)}
+	g := &Group{manager: mgr, ID: id, deadlineStale: true, offsets: make(offsetTable)}
 	mgr.groupTypes.ResetMembership(g, now)
 	mgr.groups[id] = g
 	g.markActive()
@@ -184,8 +187,8 @@ func (mgr *Manager) DeleteMembership(id string) *kerr.Error {
 // removeGroup removes g and releases all of its memory.
 func (mgr *Manager) removeGroup(g *Group) {
 	g.Charge(-g.membership.MemoryBytes())
-	for k, o := range g.offsets {
-		g.Charge(-offsetBytes(k, o))
+	for _, o := range g.offsets.all() {
+		g.Charge(-offsetBytes(o))
 	}
 	for k := range g.pendingOffsets {
 		g.clearPendingOffsets(k)

@@ -74,7 +74,7 @@ func (mgr *Manager) CommitMirrored(now int64, m MirroredGroup, done func(*kerr.E
 
 func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 	g := mgr.groups[m.ID]
-	var stored map[offsetKey]committedOffset
+	var stored offsetTable
 	var growth int64
 	switch {
 	case m.ID == "" || len(m.ID) > MaxGroupIDBytes:
@@ -94,7 +94,7 @@ func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 			offset: o.Offset, leaderEpoch: -1, metadata: o.Metadata, commitTime: now, topicID: o.TopicID,
 			mirrorVersion: m.Version,
 		}
-		if next.replaces(stored[k], mgr.config.RetentionMS/mirrorRefreshDivisor) {
+		if before, _ := stored.get(k); next.replaces(before, mgr.config.RetentionMS/mirrorRefreshDivisor) {
 			growth += g.offsetMemoryDelta(coordination.NoProducer, k, next)
 			records = append(records, offsetRecord(m.ID, k, next))
 		}
@@ -122,7 +122,7 @@ func (g *Group) movedFilter(since int64) func(offsetKey) bool {
 		}
 	}
 	return func(k offsetKey) bool {
-		o, ok := g.offsets[k]
+		o, ok := g.offsets.get(k)
 		return ok && o.mirrorVersion == 0 && o.commitTime >= since || g.hasPendingOffset(k) || subscribes(k.topic)
 	}
 }
@@ -144,7 +144,7 @@ func (mgr *Manager) LocalOffsets(id string, since int64, selected func(topic str
 		return nil
 	}
 	for _, k := range g.offsetKeys(everyOffset) {
-		if o := g.offsets[k]; selected(k.topic) && !o.corrupt {
+		if o, _ := g.offsets.get(k); selected(k.topic) && !o.corrupt {
 			all = append(all,
 				LocalOffset{k.topic, o.topicID, k.partition, o.offset, o.mirrorVersion == 0 && o.commitTime >= since})
 		}

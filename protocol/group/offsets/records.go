@@ -127,14 +127,13 @@ func (o *offsetChange) Apply() {
 
 // setOffset stores the committed offset for k and updates the memory usage.
 func (g *Group) setOffset(k offsetKey, o committedOffset) {
-	g.deleteOffset(k)
-	g.offsets[k] = o
-	g.Charge(offsetBytes(k, o))
+	g.Charge(g.offsetMemoryDelta(coordination.NoProducer, k, o))
+	g.offsets.set(k, o)
 }
 
 func (g *Group) deleteOffset(k offsetKey) {
-	if o, ok := g.offsets[k]; ok {
-		delete(g.offsets, k)
-		g.Charge(-offsetBytes(k, o))
+	if o, ok := g.offsets.get(k); ok {
+		g.offsets.remove(k)
+		g.Charge(-offsetBytes(o))
 	}
 }

@@ -58,7 +58,7 @@ func TestOffsetRecordV1ExpireTimestamp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := c.groups["g"].offsets[offsetKey{"t", 2}]; got.expireTime != want || got.offset != 5 {
+		if got, _ := c.groups["g"].offsets.get(offsetKey{"t", 2}); got.expireTime != want || got.offset != 5 {
 			t.Errorf("%d: %+v", stored, got)
 		}
 	}

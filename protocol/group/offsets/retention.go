@@ -64,7 +64,7 @@ func everyOffset(offsetKey, committedOffset) bool { return true }
 // offsetKeys returns the sorted keys of the committed offsets that satisfy ok.
 func (g *Group) offsetKeys(ok func(offsetKey, committedOffset) bool) []offsetKey {
 	var keys []offsetKey
-	for k, o := range g.offsets {
+	for k, o := range g.offsets.all() {
 		if ok(k, o) {
 			keys = append(keys, k)
 		}

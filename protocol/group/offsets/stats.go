@@ -28,7 +28,8 @@ func (mgr *Manager) Stats(topics TopicLookup) []GroupStats {
 	for _, name := range slices.Sorted(maps.Keys(mgr.groups)) {
 		g := mgr.groups[name]
 		s := GroupStats{Group: name, Kind: g.membership.Type(), Summary: g.membership.Summary()}
-		for k, o := range g.offsets {
+		s.Offsets = slices.Grow(s.Offsets, len(g.offsets))
+		for k, o := range g.offsets.all() {
 			if id, n := topics(k.topic); n > 0 && o.matchesTopicID(id) && !o.corrupt {
 				s.Offsets = append(s.Offsets, PartitionOffset{k.topic, k.partition, o.offset})
 			}

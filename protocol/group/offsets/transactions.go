@@ -99,7 +99,7 @@ func (g *Group) allOffsetKeys() []offsetKey {
 	}
 	keys := maps.Clone(g.offsets)
 	for k := range g.pendingOffsets {
-		keys[k] = committedOffset{}
+		keys.set(k, committedOffset{})
 	}
 	return (&Group{offsets: keys}).offsetKeys(everyOffset)
 }
@@ -150,7 +150,7 @@ func (g *Group) clearPendingOffsets(k offsetKey) {
 // pendingOffsetBytes estimates the memory usage of a pending offset, assuming that it needs its own
 // map.
 func pendingOffsetBytes(k offsetKey, o committedOffset) int64 {
-	return offsetBytes(k, o) + offsetOverhead
+	return int64(len(k.topic)+len(o.metadata)) + pendingOffsetOverhead
 }
 
 // pendingChange is a decoded transactional offset record.
@@ -177,7 +177,7 @@ func (g *Group) completeTransaction(producerID int64, commit bool) {
 		if !ok || !commit {
 			continue
 		}
-		if current, has := g.offsets[k]; !has || current.sequence < o.sequence {
+		if current, has := g.offsets.get(k); !has || current.sequence < o.sequence {
 			g.setOffset(k, o)
 		}
 	}
