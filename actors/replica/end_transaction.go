@@ -28,7 +28,7 @@ func (t *EndTransaction) stage(c *partitionHandler) {
 		return
 	}
 	c.verifier.onMarker(t.Marker, t.Version)
-	until, err := c.machine.StageMarker(t.Marker, t.Version, c.producers.unreservedLimit(), c.now())
+	until, err := c.machine.StageMarker(t.Marker, t.Version, c.producers.unreservedLimit(&c.producerUsage), c.now())
 	switch {
 	case err == nil && until <= c.machine.HighWatermark():
 		c.checks.add(func() { t.Done(nil) }, t.reject)

@@ -72,7 +72,7 @@ func (m *Maintain) stage(c *partitionHandler) {
 	if m.EnforceRetention && m.Expiration > 0 {
 		c.machine.ExpireRejectedBatches(m.Now)
 		if expiration := c.machine.ProducerExpiration(m.Now, m.Expiration,
-			c.producers.partitionLimit()); c.machine.ClockDue(m.Now, expiration) {
+			c.producers.partitionLimit(&c.producerUsage)); c.machine.ClockDue(m.Now, expiration) {
 			c.machine.StageClock(m.Now, expiration)
 		}
 	}

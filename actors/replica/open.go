@@ -53,6 +53,7 @@ type Options struct {
 	// Health, if set, extends Raft timeouts for members on healthy nodes.
 	Health HealthSource
 
+	Topic     string           // topic to which Producers charges this replica
 	Producers *ProducerLimiter // shared by all replicas on the node; nil means unlimited
 	Metrics   *Metrics         // shared by all replicas of the node; may be nil
 	Tracer    *tracing.Tracer  // nil while tracing is off

@@ -266,6 +266,9 @@ func (p *partitionHandler) fillStatus(s *Status) {
 func (p *partitionHandler) onStopped() { p.producers.updateCount(&p.producerUsage, 0) }
 
 func (p *partitionHandler) fillView(v *View, first uint64) {
+	if p.machine.Producers() < p.producerUsage.counted {
+		p.producerUsage.pruneOwners(p.machine)
+	}
 	p.producers.updateCount(&p.producerUsage, p.machine.Producers())
 	v.traced = p.traces.committed
 	v.LogStart = p.machine.Start()
@@ -317,6 +320,8 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 		tail:         logreader.Tail{Limit: o.TailCacheBytes},
 		producers:    o.Producers,
 		verifier:     txnVerifier{sendRequest: o.VerifyTxn, sendToSelf: func(m any) { ref.send(m) }},
+
+		producerUsage: newProducerUsage(o.Topic),
 	}, k, t, false, spawn)
 	return ref, err
 }

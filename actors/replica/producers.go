@@ -1,25 +1,27 @@
 package replica
 
 import (
-	"net/netip"
+	"fmt"
 	"sync"
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
-// ProducerLimiter counts and limits the idempotent producers tracked by all replicas on a node. It
-// is safe for concurrent use. A nil limiter imposes no limit.
+// ProducerLimiter counts the idempotent producers tracked by all replicas on a node, and divides its capacity among
+// topics. It is safe for concurrent use. A nil limiter imposes no limit.
 type ProducerLimiter struct {
 	capacity int64
-	count    atomic.Int64
+	count    atomic.Int64 // copy of byTopic.Total(), readable without mu
 
-	mu        sync.Mutex            // guards the fields below; locked only for new producers
-	lastDecay int64                 // time createdBy was last halved, in Unix milliseconds
-	createdBy map[producerOwner]int // exponentially decayed count of new producers
+	mu       sync.Mutex
+	byTopic  fairshare.Usage
+	replicas map[*producerUsage]struct{} // replicas that have producers
 }
 
 // ProducerBytes is the approximate memory used by one producer's state.
@@ -29,54 +31,81 @@ const ProducerBytes = 256
 const minProducersPerPartition = 128
 
 // Producer IDs are free to obtain or forge, so a client that uses a new ID per batch could exhaust
-// the limit and block all new producers until its IDs expire. One eighth of the capacity is
-// therefore reserved for clients that recently created fewer producers than that.
+// the limit and block all new producers until its IDs expire. The last 1/reserveDivisor of a partition's limit is
+// therefore a reserve, which admits a client only while it has more free slots than the client has producers.
 const (
-	reserveDivisor      = 8
-	decayIntervalMillis = 5 * 60_000 // usage history must outlive the producers
-	maxOwners           = 10_000     // additional owners share one counter
+	reserveDivisor        = 8
+	reserveIntervalMillis = 5 * 60_000
+	// minProducersForOwners is the producer count from which a partition records the owners of new producers.
+	minProducersForOwners = minProducersPerPartition / 2
 )
 
-// A full partition still admits a further 1/adminReserveDivisor of its limit from administrators in each decay
+// A full partition still admits a further 1/adminReserveDivisor of its limit from administrators in each reserve
 // interval. Other clients stop at maxUserProducers, so that this reserve fits below the hard limit.
 const (
 	adminReserveDivisor = 16
 	maxUserProducers    = partition.MaxProducers - partition.MaxProducers/adminReserveDivisor
 )
 
-// producerOwner identifies a client by principal, or by source network if it is anonymous.
-type producerOwner struct {
-	principal authz.Principal
-	network   netip.Prefix
-}
-
-func ownerOf(c authz.Client) producerOwner {
+// ownerOf identifies a client by principal, or by source network if it is anonymous.
+func ownerOf(c authz.Client) fairshare.Tenant {
 	if c.Principal != authz.Anonymous {
-		return producerOwner{principal: c.Principal}
+		return fairshare.Tenant{ID: fairshare.IDOf(c.Principal.String())}
 	}
-	return producerOwner{c.Principal, preauth.SourcePrefix(c.Host)}
+	return fairshare.Tenant{ID: fairshare.IDOf(preauth.SourcePrefix(c.Host).String())}
 }
 
 // NewProducerLimiter returns a limiter for capacity producers.
 func NewProducerLimiter(capacity int64) *ProducerLimiter {
-	return &ProducerLimiter{capacity: capacity, createdBy: make(map[producerOwner]int)}
+	return &ProducerLimiter{capacity: capacity, replicas: make(map[*producerUsage]struct{})}
 }
 
 // Count returns the number of tracked producers.
 func (p *ProducerLimiter) Count() int64 { return p.count.Load() }
 
+// Levels measures the producers of the node, and those of the partition that is closest to its limit.
+func (p *ProducerLimiter) Levels() []fairshare.Level {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	node := fairshare.Level{Pool: "producers", Used: p.byTopic.Total(), Capacity: p.capacity}
+	fullest := fairshare.Level{Pool: "partition_producers", Capacity: partition.MaxProducers}
+	largestID := p.byTopic.Level(node.Pool, p.capacity).Tenant
+	var largestTopic, fullestTopic string
+	for s := range p.replicas {
+		if s.topicID.ID == largestID {
+			largestTopic = s.topic
+		}
+		l := fairshare.Level{Pool: fullest.Pool, Used: int64(s.counted), Capacity: int64(p.partitionLimitLocked(s))}
+		if l.Ratio() > fullest.Ratio() || l.Ratio() == fullest.Ratio() && s.topic < fullestTopic {
+			fullest, fullestTopic = l, s.topic
+		}
+	}
+	node.Object, fullest.Object = fmt.Sprintf("topic %q", largestTopic), fmt.Sprintf("topic %q", fullestTopic)
+	return []fairshare.Level{node, fullest}
+}
+
 // partitionLimit returns the current producer limit for one partition, or 0 for no limit. It is
-// based on the node's free capacity, so that a single partition cannot exhaust it.
-func (p *ProducerLimiter) partitionLimit() int {
+// based on the topic's free capacity, so that a single partition cannot exhaust it.
+func (p *ProducerLimiter) partitionLimit(s *producerUsage) int {
 	if p == nil {
 		return 0
 	}
-	return int(min(max(p.capacity-p.count.Load(), minProducersPerPartition), partition.MaxProducers))
+	if p.capacity-p.count.Load() >= partition.MaxProducers {
+		return partition.MaxProducers
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.partitionLimitLocked(s)
+}
+
+func (p *ProducerLimiter) partitionLimitLocked(s *producerUsage) int {
+	free := p.capacity - p.byTopic.Load(s.topicID, p.capacity)
+	return int(min(max(free, minProducersPerPartition), partition.MaxProducers))
 }
 
 // unreservedLimit returns the part of the partition limit that is available to all clients.
-func (p *ProducerLimiter) unreservedLimit() int {
-	limit := p.partitionLimit()
+func (p *ProducerLimiter) unreservedLimit(s *producerUsage) int {
+	limit := p.partitionLimit(s)
 	return limit - limit/reserveDivisor
 }
 
@@ -85,38 +114,73 @@ func (p *ProducerLimiter) unreservedLimit() int {
 func (p *ProducerLimiter) stageRecords(
 	to *partition.Partition, m *AppendRequest, o partition.StageOptions, s *producerUsage, now func() int64,
 ) (partition.Staged, *protocol.Error) {
-	o.MaxProducers = p.unreservedLimit()
+	o.MaxProducers = p.unreservedLimit(s)
 	at, err := to.Stage(m.Batches, o)
-	if err == partition.ErrTooManyProducers && !p.isHeavyCreator(m.From, now()) {
-		o.MaxProducers = s.limitWithReserve(to.Producers(), p.partitionLimit(), now())
+	if p == nil {
+		return at, err
+	}
+	if err == partition.ErrTooManyProducers {
+		owned := int(s.byOwner.Used(ownerOf(m.From)))
+		o.MaxProducers = max(s.limitWithReserve(to.Producers(), p.partitionLimit(s), now())-owned, 1)
 		if at, err = to.Stage(m.Batches, o); at.NewProducer {
 			s.reserveUsed++
 		}
 	}
-	if err == partition.ErrTooManyProducers && m.Admin && s.hasAdminReserve(p.partitionLimit(), now()) {
+	if err == partition.ErrTooManyProducers && m.Admin && s.hasAdminReserve(p.partitionLimit(s), now()) {
 		o.MaxProducers = partition.MaxProducers
 		if at, err = to.Stage(m.Batches, o); at.NewProducer {
 			s.adminReserveUsed++
 		}
 	}
-	if at.NewProducer {
-		p.recordCreation(m.From, now())
+	// The zero client represents the node.
+	if at.NewProducer && to.Producers() >= minProducersForOwners && m.From != (authz.Client{}) {
+		s.setOwner(batch.Batch(m.Batches).ProducerID(), ownerOf(m.From))
 	}
 	return at, err
 }
 
 // producerUsage is one replica's usage of the ProducerLimiter.
 type producerUsage struct {
-	counted int // contribution to ProducerLimiter.count
+	topic   string
+	topicID fairshare.Tenant // key in ProducerLimiter.byTopic
+	counted int              // contribution to ProducerLimiter.count; written with its mutex held
 	// reserveUsed counts the producers admitted from the reserve since windowStart. It matters if
 	// the partition filled up while the limit was higher.
 	reserveUsed      int
 	adminReserveUsed int   // like reserveUsed, for the administrators' reserve
 	windowStart      int64 // Unix milliseconds
+
+	owners  map[int64]fairshare.ID // by ID, for the producers that this replica admitted as leader
+	byOwner fairshare.Usage        // number of entries in owners
 }
 
-// limitWithReserve returns the limit for clients that may use the reserve, given the partition's
-// producer count. Even a partition over its limit admits some producers in each decay interval.
+func newProducerUsage(topic string) producerUsage {
+	return producerUsage{topic: topic, topicID: fairshare.Tenant{ID: fairshare.IDOf(topic)}}
+}
+
+// setOwner attributes a producer to owner, unless it already has one.
+func (u *producerUsage) setOwner(producerID int64, owner fairshare.Tenant) {
+	if u.owners == nil {
+		u.owners = make(map[int64]fairshare.ID)
+	}
+	if _, ok := u.owners[producerID]; !ok {
+		u.owners[producerID] = owner.ID
+		u.byOwner.Add(owner, 1)
+	}
+}
+
+// pruneOwners deletes the owners of producers that expired or were never committed.
+func (u *producerUsage) pruneOwners(p *partition.Partition) {
+	for id, owner := range u.owners {
+		if !p.HasProducer(id) {
+			delete(u.owners, id)
+			u.byOwner.Add(fairshare.Tenant{ID: owner}, -1)
+		}
+	}
+}
+
+// limitWithReserve returns the limit for a client without producers, given the partition's
+// producer count. Even a partition over its limit admits some producers in each reserve interval.
 func (u *producerUsage) limitWithReserve(count, limit int, now int64) int {
 	u.advanceWindow(now)
 	if count > limit {
@@ -131,57 +195,25 @@ func (u *producerUsage) hasAdminReserve(limit int, now int64) bool {
 	return u.adminReserveUsed < limit/adminReserveDivisor
 }
 
-// advanceWindow replenishes the reserves after each decay interval.
+// advanceWindow replenishes the reserves after each reserve interval.
 func (u *producerUsage) advanceWindow(now int64) {
-	if elapsed := now - u.windowStart; elapsed <= -decayIntervalMillis || elapsed >= decayIntervalMillis {
+	if elapsed := now - u.windowStart; elapsed <= -reserveIntervalMillis || elapsed >= reserveIntervalMillis {
 		u.reserveUsed, u.adminReserveUsed, u.windowStart = 0, 0, now
 	}
 }
 
-// isHeavyCreator reports whether c recently created producers for at least one eighth of the
-// capacity. The zero client, which represents the node, is exempt.
-func (p *ProducerLimiter) isHeavyCreator(c authz.Client, now int64) bool {
-	if p == nil || c == (authz.Client{}) {
-		return false
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return int64(p.createdBy[p.resolveOwnerLocked(c, now)]) >= max(min(p.capacity,
-		partition.MaxProducers)/reserveDivisor, 1)
-}
-
-// recordCreation attributes a new producer to c.
-func (p *ProducerLimiter) recordCreation(c authz.Client, now int64) {
-	if p == nil || c == (authz.Client{}) {
+// updateCount sets a replica's producer count and adjusts the node total.
+func (p *ProducerLimiter) updateCount(s *producerUsage, count int) {
+	if p == nil || s.counted == count {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.createdBy[p.resolveOwnerLocked(c, now)]++
-}
-
-// resolveOwnerLocked returns the accounting key for c and decays the counters if due. The caller
-// must hold p.mu.
-func (p *ProducerLimiter) resolveOwnerLocked(c authz.Client, now int64) producerOwner {
-	if elapsed := now - p.lastDecay; elapsed <= -decayIntervalMillis || elapsed >= decayIntervalMillis {
-		p.lastDecay = now
-		for o, n := range p.createdBy {
-			if p.createdBy[o] = n / 2; n < 2 {
-				delete(p.createdBy, o)
-			}
-		}
-	}
-	o := ownerOf(c)
-	if _, ok := p.createdBy[o]; !ok && len(p.createdBy) >= maxOwners {
-		return producerOwner{}
-	}
-	return o
-}
-
-// updateCount sets a replica's producer count and adjusts the node total.
-func (p *ProducerLimiter) updateCount(s *producerUsage, count int) {
-	if p != nil && s.counted != count {
-		p.count.Add(int64(count - s.counted))
-		s.counted = count
+	p.byTopic.Add(s.topicID, int64(count-s.counted))
+	p.count.Store(p.byTopic.Total())
+	if s.counted = count; count == 0 {
+		delete(p.replicas, s)
+	} else {
+		p.replicas[s] = struct{}{}
 	}
 }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"fmt"
 	"net/netip"
 	"testing"
 
@@ -180,41 +179,48 @@ func TestProducerLimiterReservesCapacity(t *testing.T) {
 		all = append(all, n)
 	}
 	for at, n := range all {
-		if accepted := createProducers(n, fmt.Sprint("other ", at)); accepted < 10 {
+		if accepted := createProducers(n, "alice") + createProducers(n, "bob"); accepted < 10 {
 			t.Errorf("partition %d accepted %d producers from other clients, want at least 10", at, accepted)
 		}
 	}
 }
 
-// Creation counts decay, and the number of tracked owners is bounded.
-func TestProducerLimiterDecayAndOwnerLimit(t *testing.T) {
-	p := NewProducerLimiter(80)
-	from := func(i int) authz.Client {
-		return authz.Client{
-			Principal: authz.Anonymous,
-			Host:      netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}),
+// The reserve depends on the producers that a client holds, regardless of how slowly it created them.
+func TestProducerReserveExcludesSlowCreator(t *testing.T) {
+	n := newSingleNode(t)
+	n.producers = NewProducerLimiter(minProducersPerPartition)
+	n.restart()
+	now, handler := int64(0), n.actor.handler.(*partitionHandler)
+	handler.now = func() int64 { return now }
+	from := func(host string) authz.Client {
+		return authz.Client{Principal: authz.Anonymous, Host: netip.MustParseAddr(host)}
+	}
+	for id := range int64(2 * minProducersPerPartition) {
+		now += 3_600_000
+		n.produceIdempotentAs(from("192.0.2.1"), id, 0)
+	}
+	if a := n.produceIdempotentAs(from("192.0.2.2"), 1000, 0); a.Err != nil {
+		t.Errorf("producer of another client: %v", a.Err)
+	}
+	for _, at := range []int64{1 << 40, 1 << 41} {
+		n.ref.Send(&Maintain{Now: at, EnforceRetention: true, Expiration: 1000, Done: func(MaintenanceResult) {}})
+	}
+	if owned := handler.producerUsage.byOwner.Total(); owned != 0 {
+		t.Errorf("%d expired producers are still charged to their owners", owned)
+	}
+}
+
+func TestProducerLimiterIsolatesTopics(t *testing.T) {
+	p, flooded, other := NewProducerLimiter(80_000), newProducerUsage("flooded"), newProducerUsage("other")
+	p.updateCount(&flooded, 90_000)
+	p.updateCount(&other, 1000)
+	if a, b := p.partitionLimit(&flooded), p.partitionLimit(&other); a != minProducersPerPartition || b != 9000 {
+		t.Errorf("got limits %d and %d, want the minimum and 9000", a, b)
+	}
+	for _, l := range p.Levels() {
+		if l.Object != `topic "flooded"` || l.Ratio() < 1 {
+			t.Errorf("got %+v, want a full pool that names the flooded topic", l)
 		}
-	}
-	for range 10 {
-		p.recordCreation(from(0), 0)
-	}
-	if !p.isHeavyCreator(from(0), decayIntervalMillis-1) || p.isHeavyCreator(from(1), decayIntervalMillis-1) {
-		t.Error("isHeavyCreator misclassified a client")
-	}
-	if p.isHeavyCreator(from(0), decayIntervalMillis) {
-		t.Error("creation count did not decay")
-	}
-	if p.isHeavyCreator(from(0), decayIntervalMillis-1); p.createdBy[ownerOf(from(0))] != 5 {
-		t.Error("out-of-order timestamps caused a second decay")
-	}
-	for i := range 2 * maxOwners {
-		p.recordCreation(from(i), decayIntervalMillis)
-	}
-	if n := len(p.createdBy); n > maxOwners+1 {
-		t.Errorf("tracking %d owners, want at most maxOwners+1", n)
-	}
-	if !p.isHeavyCreator(from(3*maxOwners), decayIntervalMillis) {
-		t.Error("rotating addresses bypassed the limit")
 	}
 }
 
@@ -228,7 +234,7 @@ func TestTenantIsolationProducerState(t *testing.T) {
 		for id < 1000 && n.produceIdempotentAs(from, id, 0).Err == nil {
 			id++
 		}
-		if want := []int64{112, 16, 0, 8}[i]; id-start != want {
+		if want := []int64{112, 8, 4, 10}[i]; id-start != want {
 			t.Errorf("%s created %d producers, want %d", user, id-start, want)
 		}
 	}

@@ -85,6 +85,11 @@ func (p *Partition) atProducerLimit(limit int) bool {
 // Producers returns the number of tracked idempotent producers.
 func (p *Partition) Producers() int { return len(p.producers) }
 
+// HasProducer reports whether the producer has applied or staged state.
+func (p *Partition) HasProducer(id int64) bool {
+	return p.producers[id] != nil || p.staged != nil && p.producer(id) != nil
+}
+
 // BecomeLeader initializes the staged state for term from the entire log, including uncommitted
 // entries.
 func (p *Partition) BecomeLeader(term uint64) {

@@ -24,6 +24,9 @@ func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica
 	o.State, o.Store, o.Node = state, mgr.Store(), replicaHost{mgr}
 	o.Elections, o.Health = mgr.elections, mgr.nodeCtx.Health
 	raftGroup := state.RaftGroup
+	if p := mgr.nodeCtx.Image().RaftGroup(raftGroup); p != nil {
+		o.Topic = p.Topic
+	}
 	o.HasDiskSpace = func() bool { return mgr.hasSpaceForRecords(raftGroup) }
 	o.Now = func() int64 { return mgr.nodeCtx.Now().UnixMilli() }
 	return o
