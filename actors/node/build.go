@@ -156,7 +156,7 @@ func (b *builder) initServices() error {
 	}
 	b.replicas, b.quotas = &replicamgr.Replicas{}, quota.NewManager()
 	b.clientMetrics = clientmetrics.NewManager(b.config.ClientMetrics, &b.counters)
-	b.meta = metaclient.New(b.nodeCtx, b.config.maxProposalBytes())
+	b.meta = metaclient.New(b.nodeCtx, b.config.maxProposalBytes(), b.MaxReplicasPerNode())
 	b.register(component{name: "metadata client", rpcs: b.meta.RegisterRPCs})
 	b.clock = clustertime.New(b.nodeCtx)
 	b.register(component{name: "cluster clock", rpcs: b.clock.RegisterRPCs})

@@ -19,13 +19,18 @@ type Client struct {
 	node        *nodectx.Node
 	proposals   proposalBudget
 	sizeLimiter sizeLimiter
+	replicas    replicaLimiter
 	idsSkipped  atomic.Bool   // see skip.go
 	skipped     chan struct{} // closed when idsSkipped is set
 }
 
-// New returns the Client of a node. proposalBytes is the memory budget for pending proposals.
-func New(node *nodectx.Node, proposalBytes int64) *Client {
-	return &Client{node: node, proposals: proposalBudget{maxBytes: proposalBytes}, skipped: make(chan struct{})}
+// New returns the Client of a node. proposalBytes is the memory budget for pending proposals. maxReplicas is the
+// maximum average number of replicas per node, or 0 for no limit.
+func New(node *nodectx.Node, proposalBytes int64, maxReplicas int) *Client {
+	return &Client{
+		node: node, proposals: proposalBudget{maxBytes: proposalBytes}, skipped: make(chan struct{}),
+		replicas: replicaLimiter{maxPerNode: maxReplicas},
+	}
 }
 
 // RegisterRPCs registers the handlers for forwarded commands and read index requests.

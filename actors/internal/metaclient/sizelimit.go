@@ -26,7 +26,7 @@ const (
 // exceeds the limit still replays.
 type sizeLimiter struct {
 	mu                   sync.Mutex
-	measured             *metadata.Image // last image measured; nil until a command grows the metadata
+	measured             *metadata.Image // last image measured; initially nil
 	usage                fairshare.Usage // estimated size of measured, plus the growth of pending proposals
 	pendingConfigChanges map[any]int     // pending proposals per configResource
 }
@@ -104,9 +104,7 @@ func (s *sizeLimiter) reserve(t fairshare.Tenant, growth int, image func() *meta
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	current := image()
-	chargeImageChanges(&s.usage, cmp.Or(s.measured, &metadata.Image{}), current)
-	s.measured = current
+	s.measureLocked(image())
 	n := s.usage.Total() + int64(growth)
 	if n > maxTotalMetadataBytes || s.usage.Load(t, maxMetadataBytes)+int64(growth) > maxMetadataBytes {
 		return protocol.Errorf(kerr.PolicyViolation,
@@ -115,6 +113,12 @@ func (s *sizeLimiter) reserve(t fairshare.Tenant, growth int, image func() *meta
 	}
 	s.usage.Add(t, int64(growth))
 	return nil
+}
+
+// measureLocked updates the usage to image. The caller must hold s.mu.
+func (s *sizeLimiter) measureLocked(image *metadata.Image) {
+	chargeImageChanges(&s.usage, cmp.Or(s.measured, &metadata.Image{}), image)
+	s.measured = image
 }
 
 // release frees the reservation of a completed command.
@@ -137,7 +141,7 @@ func commandGrowth(i *metadata.Image, c *metadata.Command) int {
 	case c.CreatePartitions != nil:
 		return placementSize(topicOf(i, c.CreatePartitions.ID).Name, c.CreatePartitions.Placement)
 	case c.AlterReplicas != nil:
-		return replicaGrowth(i, i.RaftGroup(c.AlterReplicas.RaftGroup), len(c.AlterReplicas.Targets))
+		return replicaGrowth(i, i.RaftGroup(c.AlterReplicas.RaftGroup), len(c.AlterReplicas.Targets)) * replicaBytes
 	case c.AlterConfigs != nil && c.AlterConfigs.Topic != nil:
 		t := topicOf(i, *c.AlterConfigs.Topic)
 		return settingsGrowth(t.Name, t.Configs, c.AlterConfigs.Set, c.AlterConfigs.Replace)
@@ -178,7 +182,7 @@ func replicaGrowth(i *metadata.Image, p *metadata.Partition, targets int) int {
 		return 0
 	}
 	readers := len(p.Replicas) - p.ReplicationFactor()
-	return max(0, targets-max(len(p.Replicas)+len(p.Leaving), p.TargetVoters+readers)) * replicaBytes
+	return max(0, targets-max(len(p.Replicas)+len(p.Leaving), p.TargetVoters+readers))
 }
 
 func settingsGrowth(resource string, before map[string]string, set map[string]*string, replace bool) int {

@@ -147,7 +147,7 @@ func isRejectedWhenFull(image *metadata.Image, c metadata.Command) (rejected boo
 	}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	nodeCtx.SetImage(&full)
-	New(nodeCtx, 0).Propose(c, 0, func(got Outcome) { rejected = got.Code == kerr.PolicyViolation.Code })
+	New(nodeCtx, 0, 0).Propose(c, 0, func(got Outcome) { rejected = got.Code == kerr.PolicyViolation.Code })
 	return rejected
 }
 
@@ -271,7 +271,7 @@ func TestSizeLimiterCountsPendingProposals(t *testing.T) {
 	m, _ := newBootstrappedMachine(t)
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	nodeCtx.SetImage(m.Image())
-	o := New(nodeCtx, 0)
+	o := New(nodeCtx, 0, 0)
 	o.Propose(samples("name")[0].add, 0, func(Outcome) {})
 	if err := o.sizeLimiter.reserve(mallory, maxMetadataBytes, m.Image); err != nil {
 		t.Fatal(err)

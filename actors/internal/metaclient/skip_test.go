@@ -15,7 +15,7 @@ import (
 // After a full restore, IDs are skipped exactly once, before any other proposal.
 func TestIDsSkippedBeforeFirstProposalAfterRestore(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
-	o := New(nodeCtx, 0)
+	o := New(nodeCtx, 0, 0)
 	failure := protocol.Errorf(kerr.NotController, "not the leader")
 	for i, c := range []struct {
 		rewound bool

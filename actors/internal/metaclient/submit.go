@@ -154,7 +154,7 @@ func (cl *Client) AwaitOutcome(ctx context.Context, start func(done func(Outcome
 // Propose proposes a command of size bytes to the local metadata replica, provided that it fits
 // the size limits.
 func (cl *Client) Propose(c metadata.Command, size int, done func(Outcome)) {
-	release, err := cl.sizeLimiter.admit(&c, cl.node.Image)
+	release, err := cl.admit(&c)
 	if err != nil {
 		done(Outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
@@ -163,6 +163,19 @@ func (cl *Client) Propose(c metadata.Command, size int, done func(Outcome)) {
 		release()
 		done(got)
 	})
+}
+
+// admit reserves the replicas and the metadata size that c adds, until release is called.
+func (cl *Client) admit(c *metadata.Command) (release func(), _ *protocol.Error) {
+	if err := cl.replicas.reserve(c, cl.node.Image); err != nil {
+		return nil, err
+	}
+	releaseSize, err := cl.sizeLimiter.admit(c, cl.node.Image)
+	if err != nil {
+		cl.replicas.release(c)
+		return nil, err
+	}
+	return func() { releaseSize(); cl.replicas.release(c) }, nil
 }
 
 // proposeAdmitted proposes a command that has passed the metadata size check.

@@ -17,7 +17,7 @@ import (
 func TestSubmitRejectsExpiredContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	o := New(nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}}), 1<<20)
+	o := New(nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}}), 1<<20, 0)
 	if _, err := o.Submit(ctx,
 		metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}); err != errExpiredBeforeSubmit ||
 		protocol.Code(err) != kerr.RequestTimedOut.Code {
@@ -31,7 +31,7 @@ func TestWaitForAppliedTimeoutReportsOutcome(t *testing.T) {
 	cancel()
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
 	nodeCtx.SetImage(&metadata.Image{Index: 1})
-	o := New(nodeCtx, 1<<20)
+	o := New(nodeCtx, 1<<20, 0)
 	for code, want := range map[int16]string{
 		0: "the change was committed", kerr.InvalidRequest.Code: "nothing was changed",
 	} {
