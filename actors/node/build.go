@@ -63,6 +63,8 @@ type builder struct {
 	logMgr       *logmgr.Manager
 	security     *authn.Security
 	server       Server
+	handlers     *handler.Table
+	producers    *replica.ProducerLimiter
 	observer     *status.Observer
 }
 
@@ -155,6 +157,7 @@ func (b *builder) initServices() error {
 		b.guard = authz.NewRulesCache(acls)
 	}
 	b.replicas, b.quotas = &replicamgr.Replicas{}, quota.NewManager()
+	b.producers = replica.NewProducerLimiter(maxProducers(b.config.Memory))
 	b.clientMetrics = clientmetrics.NewManager(b.config.ClientMetrics, &b.counters)
 	b.meta = metaclient.New(b.nodeCtx, b.config.maxProposalBytes(), b.MaxReplicasPerNode())
 	b.register(component{name: "metadata client", rpcs: b.meta.RegisterRPCs})
@@ -309,7 +312,7 @@ func (b *builder) initManagers() (err error) {
 		Replica: replica.Options{
 			Limits:    b.raftLimits(),
 			Stages:    &b.stages,
-			Producers: replica.NewProducerLimiter(maxProducers(b.config.Memory)),
+			Producers: b.producers,
 			Metrics:   &b.meters,
 			Tracer:    b.config.Tracer,
 			VerifyTxn: b.transactions.Join,
@@ -372,6 +375,7 @@ func (b *builder) initObserver() {
 		Shares:        b.shares,
 		Tiering:       b.tiered.stats,
 		Quotas:        b.quotas,
+		Pools:         b.newPoolMonitor(),
 		ClientMetrics: b.clientMetrics,
 		Disk:          b.store,
 		InFlight:      &b.counters,

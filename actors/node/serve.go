@@ -51,10 +51,11 @@ func (b *builder) openServer() error {
 	})
 	// Shutdown waits for the tasks after it closes the server, and before it closes anything that they use.
 	b.register(component{name: "tasks", close: withoutError(b.nodeCtx.WaitForTasks)})
+	b.handlers = handler.NewTable(b.cluster(), b.groups, b.transactions, b.shares, b.nodeCtx.Log)
 	o := server.Options{
 		Security: security,
 		Handler: fencingHandler{
-			handler.NewTable(b.cluster(), b.groups, b.transactions, b.shares, b.nodeCtx.Log), b.nodeCtx,
+			b.handlers, b.nodeCtx,
 		},
 		Logger:          b.nodeCtx.Log,
 		Fatal:           b.config.Fatal,

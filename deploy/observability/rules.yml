@@ -218,6 +218,15 @@ groups:
         annotations:
           summary: 'The latest restore point lacks {{ $value }} selected topics.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackuppartial
+      - alert: TroupePoolNearlyFull
+        expr: max by (cluster_id, instance, pool, largest_user) (troupe_pool_usage{largest_user!=""})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }} on node {{ $labels.instance }} is {{ $value | humanizePercentage }} full.
+            Its largest user is {{ $labels.largest_user }}.
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepoolnearlyfull
       - alert: TroupeLongRunningTransaction
         expr: max by (cluster_id) (troupe_transactions_oldest_seconds) > 300
         for: 1m

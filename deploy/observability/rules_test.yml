@@ -391,6 +391,20 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackuppartial
   - interval: 1m
     input_series:
+      - series: troupe_pool_usage{cluster_id="bad", instance="1", pool="groups", largest_user="User:jobs"}
+        values: 0.85x10
+      - series: troupe_pool_usage{cluster_id="ok", instance="1", pool="groups"}
+        values: 0.7x10
+    alert_rule_test:
+      - alertname: TroupePoolNearlyFull
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, instance: "1", pool: groups, largest_user: "User:jobs"}
+            exp_annotations:
+              summary: Pool groups on node 1 is 85% full. Its largest user is User:jobs.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepoolnearlyfull
+  - interval: 1m
+    input_series:
       - series: troupe_transactions_oldest_seconds{cluster_id="bad", instance="1"}
         values: 0+60x20
       - series: troupe_transactions_oldest_seconds{cluster_id="ok", instance="1"}

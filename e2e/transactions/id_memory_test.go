@@ -3,9 +3,11 @@ package transactions
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -56,6 +58,7 @@ func TestTransactionalIDMemoryBounded(t *testing.T) {
 	})
 	checkMemoryDuring(t, n, "listing IDs", func() { listConcurrently(t, n.Addr(), 40) })
 	known := checkRetainedIDs(t, n, first)
+	checkPoolWarning(t, n)
 
 	n.Kill()
 	n.Start()
@@ -111,6 +114,25 @@ func TestFailoverAboveTransactionalIDLimit(t *testing.T) {
 		t.Error(err)
 	}
 	c.Node(3).Restart()
+}
+
+// checkPoolWarning checks that status, the log and the metrics name the transaction pool and its largest user.
+func checkPoolWarning(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	warning := regexp.MustCompile(`pool.*transactions.*User:ANONYMOUS, transactional ID`)
+	series := regexp.MustCompile(`troupe_pool_usage\{.*largest_user="User:ANONYMOUS, .*pool="transactions"`)
+	polltest.Eventually(t, time.Minute, "the full pool is reported", func(ctx context.Context) error {
+		if !n.LogMatches(warning) {
+			return errors.New("the log has no warning")
+		}
+		if status, err := n.Health(ctx); err != nil || !warning.MatchString(fmt.Sprint(status)) {
+			return fmt.Errorf("got status %v and error %v", status, err)
+		}
+		if metrics, err := n.Get(ctx, "/metrics"); err != nil || !series.Match(metrics) {
+			return fmt.Errorf("no metric names the largest user (error: %v)", err)
+		}
+		return nil
+	})
 }
 
 // checkMemoryDuring checks the node's peak memory usage while do runs.

@@ -76,11 +76,35 @@ func (i *Image) admitsGroupConfig(t fairshare.Tenant) bool {
 	if len(i.GroupConfigs) < maxGroupsWithConfigs {
 		return true
 	}
+	return i.groupConfigUsage().Load(t, maxGroupsWithConfigs) < maxGroupsWithConfigs
+}
+
+func (i *Image) groupConfigUsage() *fairshare.Usage {
 	var usage fairshare.Usage
 	for group := range i.GroupConfigs {
 		usage.Add(fairshare.Tenant{ID: i.GroupOwners[group]}, 1)
 	}
-	return usage.Load(t, maxGroupsWithConfigs) < maxGroupsWithConfigs
+	return &usage
+}
+
+// PoolLevels measures the objects whose number the state machine limits.
+func (i *Image) PoolLevels() []fairshare.Level {
+	var tokens fairshare.Usage
+	for _, t := range i.Tokens {
+		tokens.Add(fairshare.Tenant{ID: fairshare.IDOf(t.Requester)}, 1)
+	}
+	perRequester := tokens.Level("principal_delegation_tokens", maxTokensPerRequester)
+	perRequester.Used = perRequester.TenantUsed
+	acls := fairshare.Level{Pool: "acls", Capacity: MaxACLs}
+	if i.ACLs != nil {
+		principal, n := fairshare.Largest(i.ACLs.ByPrincipal, func(all []ACL) int64 { return int64(len(all)) })
+		acls.Used, acls.Tenant, acls.TenantUsed = int64(i.ACLs.Count), fairshare.IDOf(principal), n
+	}
+	return []fairshare.Level{
+		i.groupConfigUsage().Level("group_configs", maxGroupsWithConfigs),
+		tokens.Level("delegation_tokens", MaxTokens), perRequester, acls,
+		{Pool: "client_metrics_subscriptions", Used: int64(len(i.ClientMetrics)), Capacity: maxClientMetrics},
+	}
 }
 
 func (i *Image) setGroupOwner(group string, owner fairshare.ID) {

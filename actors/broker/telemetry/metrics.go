@@ -202,7 +202,7 @@ var groupFamilies = []metricFamily{
 		}},
 	{"troupe.group.bytes", gauge, "By", nil,
 		"Estimated memory used by group state and committed offsets, in bytes. Limited to " +
-			"1/16 of the node's memory.",
+			"1/4 of the node's memory, plus a reserve.",
 		readScalar(func(o *node.Observation) int64 { return o.GroupBytes })},
 	{"troupe.group.unreadable_records", counter, "{record}", nil,
 		"Total number of __consumer_offsets records that could not be decoded while loading groups.",

@@ -40,6 +40,7 @@ func newObservation(partitions int) *node.Observation {
 	o := &node.Observation{
 		Status:  node.Status{Node: 1, ClusterID: "c", MetaLeader: 1},
 		Version: "v1",
+		Pools:   []node.PoolStatus{{Pool: "groups", Ratio: 0.9, LargestUser: "User:a"}},
 		Image:   metadata.NewMachine().Image(),
 		Meters:  &replica.Metrics{},
 		Stages:  &latency.Recorder{},

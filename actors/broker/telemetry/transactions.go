@@ -47,7 +47,7 @@ var transactionFamilies = []metricFamily{
 	{"troupe.transactional_ids", gauge, "{id}", nil, "Number of transactional IDs that this node coordinates.",
 		readScalar(func(o *node.Observation) int { return o.Transactions.IDs })},
 	{"troupe.transaction.bytes", gauge, "By", nil,
-		"Estimated memory used by transaction state, in bytes. Limited to 1/32 of the node's memory.",
+		"Estimated memory used by transaction state, in bytes. Limited to 1/8 of the node's memory.",
 		readScalar(func(o *node.Observation) int64 { return o.Transactions.Bytes })},
 	{"troupe.transaction.unreadable_records", counter, "{record}", nil,
 		"Total number of __transaction_state records that could not be decoded while loading transactions.",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // serverMetrics holds the server's counters and histograms.
@@ -42,6 +43,7 @@ type Stats struct {
 	BytesOut      uint64 // total response bytes
 	InFlightBytes int64  // bytes of requests being read or awaiting a response
 	Security      authn.Stats
+	Pools         []fairshare.Level
 }
 
 // Stats returns a snapshot of the server's metrics.
@@ -56,6 +58,7 @@ func (s *Server) Stats() Stats {
 		BytesOut:      s.metrics.out.Load(),
 		InFlightBytes: s.budget.inUse() + s.preauthBudget.inUse(),
 		Security:      s.options.Security.Stats(),
+		Pools:         s.levels(),
 	}
 	s.metrics.latencies.Range(func(k, h any) bool {
 		o := k.(requestOutcome)

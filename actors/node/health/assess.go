@@ -136,6 +136,7 @@ const (
 	Lagging           Kind = "lagging"
 	StoreQuarantined  Kind = "store-quarantined"
 	BackupFailing     Kind = "backup-failing"
+	PoolNearlyFull    Kind = "pool-nearly-full"
 	BackupPartial     Kind = "backup-partial"
 	NotActive         Kind = "not-active"
 	Moving            Kind = "moving"
@@ -149,21 +150,21 @@ const (
 
 var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
-	Restoring, UnderReplicated, Lagging, RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing,
-	BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas, Moving,
+	Restoring, UnderReplicated, Lagging, PoolNearlyFull, RemoteReadFailing, UploadStalled, OwnershipPending,
+	BackupFailing, BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
 var kindsByPhase = map[Phase]Kind{
 	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
 	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
-	BackupOmitting: BackupPartial,
+	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull,
 }
 
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{
 	RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
-	BackupPartial, RackQuorum, TooFewReplicas, Moving,
+	BackupPartial, RackQuorum, TooFewReplicas, Moving, PoolNearlyFull,
 }
 
 // transientKinds may resolve quickly if no other problem exists.

@@ -112,6 +112,7 @@ const (
 	ReadingRemote  Phase = "reading remote records" // a read from the object store fails
 	// These conditions apply to the whole node.
 	ClaimingBucket Phase = "confirming bucket ownership"
+	PoolFilling    Phase = "resource pool nearly full"
 	BackupFailed   Phase = "backup failing"
 	BackupOmitting Phase = "backup omitting topics"
 	Impaired       Phase = "impaired"

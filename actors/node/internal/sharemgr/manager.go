@@ -81,6 +81,9 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 // isTopicDeleted reports whether the topic ID is absent from the local image.
 func (m *Manager) isTopicDeleted(topic [16]byte) bool { return m.nodeCtx.Image().ByID[topic] == nil }
 
+// Coordinators returns the host of the share coordinators.
+func (m *Manager) Coordinators() *coordinator.Host[*sharestate.Coordinator] { return m.states }
+
 // StopRaftGroup stops the share coordinator and the share-partitions of a Raft group whose replica
 // has left this node.
 func (m *Manager) StopRaftGroup(raftGroup storage.RaftGroupID) {

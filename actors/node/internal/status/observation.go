@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/poolmon"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
@@ -58,6 +59,7 @@ type Observation struct {
 
 	// Quotas lists the most throttled clients, at most MaxQuotaClients per quota type.
 	Quotas []quota.Usage
+	Pools  []poolmon.Status
 
 	QueuedWrites      int   // writes waiting for the next group commit
 	QueuedWriteBytes  int64 // entry bytes in those writes
@@ -121,6 +123,7 @@ func (o *Observer) observe() *Observation {
 	obs.StuckCoordinators = len(o.Watchdog.Stuck())
 	obs.Tiering = o.tieringStats()
 	obs.DeadLetters = o.Shares.DeadLetterStats()
+	obs.Pools = o.Pools.Statuses()
 	obs.Quotas = o.Quotas.TopUsage(MaxQuotaClients)
 	obs.ClientMetrics = o.ClientMetrics.Stats()
 	obs.QueuedWrites, obs.QueuedWriteBytes = o.Writer.Queued()

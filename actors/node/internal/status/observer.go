@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/poolmon"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -116,6 +117,7 @@ type Options struct {
 	Shares       Shares
 	Tiering      func() TieringStats // may be nil
 	Quotas       *quota.Manager
+	Pools        *poolmon.Monitor
 	// ClientMetrics tracks the clients that push telemetry.
 	ClientMetrics *clientmetrics.Manager
 	Disk          storage.Store

@@ -184,6 +184,11 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 
 // nodeConditions reports whether this node is impaired, out of disk space or fenced.
 func (o *Observer) nodeConditions() (all []health.Stall) {
+	for _, p := range o.Pools.Statuses() {
+		if p.IsNearlyFull() {
+			all = append(all, health.Stall{Phase: health.PoolFilling, Detail: p.String()})
+		}
+	}
 	if s := o.Backups.Stats(); s.Enabled && s.Error != "" {
 		all = append(all, health.Stall{Phase: health.BackupFailed, MS: s.AgeMS, Detail: s.Error})
 	} else if len(s.Omitted) > 0 {

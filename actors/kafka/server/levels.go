@@ -1,0 +1,38 @@
+package server
+
+import (
+	"net/netip"
+	"sync"
+
+	"github.com/troupe-mq/troupe/protocol/fairshare"
+)
+
+// levels measures the server's pools.
+func (s *Server) levels() []fairshare.Level {
+	measure := func(pool string, mu *sync.Mutex, usage *fairshare.Usage, capacity int64) fairshare.Level {
+		mu.Lock()
+		defer mu.Unlock()
+		return usage.Level(pool, capacity)
+	}
+	return []fairshare.Level{
+		measure("request_memory", &s.budget.mu, &s.budget.usage, s.budget.limit),
+		measure("login_memory", &s.preauthBudget.mu, &s.preauthBudget.usage, s.preauthBudget.limit),
+		measure("response_memory", &s.responseBudget.mu, &s.responseBudget.usage, s.responseBudget.limit),
+		measure("queued_responses", &s.backlogBudget.mu, &s.backlogBudget.usage, s.backlogBudget.limit),
+		measure("login_connections", &s.mu, &s.connsBySource.usage, int64(s.options.MaxUnauthenticated)),
+		s.connectionLevel(),
+	}
+}
+
+func (s *Server) connectionLevel() fairshare.Level {
+	capacity := s.options.connectionLimits(netip.Addr{}).Total
+	if descriptors := maxClientDescriptor(s.options.Descriptors); descriptors > 0 {
+		capacity = min(capacity, descriptors)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.connsByPrincipal.usage.Level("connections", int64(capacity))
+	address, _ := fairshare.Largest(s.connsByAddress, func(n int) int64 { return int64(n) })
+	l.Used, l.Object = int64(len(s.conns)), "address "+address
+	return l
+}
