@@ -1,6 +1,7 @@
 package troupetest
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -170,7 +171,7 @@ func sendControlResponse(r kmsg.Request, p *server.Pending, response kmsg.Respon
 	produce, _ := r.(*kmsg.ProduceRequest)
 	switch {
 	case err != nil:
-		p.Reject(err)
+		p.Reject(fmt.Errorf("%w: %w", server.ErrUnavailable, err))
 	case response == nil || produce != nil && produce.Acks == 0: // acks=0 has no response
 		p.Resolve(nil)
 	default:

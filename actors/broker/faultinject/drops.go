@@ -1,12 +1,14 @@
 package faultinject
 
 import (
-	"errors"
+	"fmt"
 	"sync"
+
+	"github.com/troupe-mq/troupe/actors/kafka/server"
 )
 
 // errDropped is the reason for closing a connection whose request or response was dropped.
-var errDropped = errors.New("dropped by fault injection")
+var errDropped = fmt.Errorf("%w: dropped by fault injection", server.ErrUnavailable)
 
 // Drops schedules requests and responses to drop. The server closes the connection instead of
 // responding, which simulates a network failure. The zero value drops nothing.

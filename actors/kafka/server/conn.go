@@ -64,6 +64,8 @@ type conn struct {
 	blocked      atomic.Bool
 	readerWakeup chan struct{} // signaled after a response is sent
 	tooSlow      atomic.Bool   // closed as a slow sender to free memory
+	resetOnClose atomic.Bool   // see setResetOnClose
+	unavailable  atomic.Bool   // a request was rejected with ErrUnavailable
 	// mutedUntil is the end of the current throttle, or nil if the connection is not muted.
 	mutedUntil atomic.Pointer[time.Time]
 }
@@ -114,6 +116,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 func (c *conn) close() {
 	c.once.Do(func() {
 		close(c.closed)
+		c.setResetOnClose(c.shouldReset())
 		c.raw.Close() // closing nc would block in TLS if the client does not read
 		if c.scheduledHandshake != nil {
 			c.scheduledHandshake.End()

@@ -67,6 +67,7 @@ type Pending struct {
 	code      int16         // first error code in the response, set when it is encoded
 	encoded   bool
 	rejectErr error
+	last      bool // see CloseAfterResponse
 	ready     chan struct{}
 
 	correlationID  int32

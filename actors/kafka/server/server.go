@@ -283,6 +283,7 @@ func (s *Server) accept(name string, l net.Listener) {
 // admitConn starts the connection's goroutines, or closes it if a limit is exceeded.
 func (s *Server) admitConn(listener string, nc net.Conn) {
 	c := s.newConn(listener, nc)
+	c.setResetOnClose(true)
 	limits := s.options.connectionLimits(c.state.From.Host)
 	evicted, reason := s.evictIfFull(c, limits)
 	s.mu.Lock()
@@ -300,6 +301,7 @@ func (s *Server) admitConn(listener string, nc net.Conn) {
 		return
 	}
 	s.mu.Unlock()
+	c.setResetOnClose(c.shouldReset())
 	nc.Close()
 	if reason != "" {
 		s.metrics.rejected.Add(1)

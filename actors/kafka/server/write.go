@@ -1,10 +1,13 @@
 package server
 
 import (
+	"errors"
 	"math/bits"
 	"net"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/internal/bufpool"
@@ -71,7 +74,9 @@ func (c *conn) writeLoop() {
 		w.flush()
 	}
 	w.releaseBuffer()
-	c.sendCloseNotify()
+	if !c.shouldReset() {
+		c.sendCloseNotify()
+	}
 	c.close()
 	for _, p := range w.sent {
 		c.release(p)
@@ -125,6 +130,7 @@ func (w *writer) writeResponses() error {
 		}
 		w.sent = append(w.sent, p)
 		if p.rejectErr != nil {
+			w.c.unavailable.Store(errors.Is(p.rejectErr, ErrUnavailable))
 			w.c.server.metrics.closedOnError.Add(1)
 			w.c.server.log.warn("closed client connection: request rejected without a response",
 				"client", w.c.nc.RemoteAddr(), "listener", w.c.listener, "error", p.rejectErr)
@@ -132,6 +138,9 @@ func (w *writer) writeResponses() error {
 		}
 		if p.response != nil {
 			w.encode(p)
+		}
+		if p.last {
+			return nil
 		}
 		if w.out.Len() >= flushBytes || w.advanceAfterFlush != nil {
 			if err := w.flush(); err != nil {
@@ -145,6 +154,9 @@ func (w *writer) writeResponses() error {
 func (w *writer) encode(p *Pending) {
 	if w.out.Buf == nil {
 		w.out.Buf = getBuffer(w.out.EstimateSize(p.response))
+	}
+	if p.response.Key() != kmsg.ApiVersions.Int16() {
+		w.c.setResetOnClose(false)
 	}
 	w.setBufferInUse(true)
 	w.out.Append(p.correlationID, p.response)
