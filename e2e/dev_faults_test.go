@@ -102,7 +102,7 @@ func (c *devCluster) client(opts ...kgo.Opt) *kgo.Client {
 		opts = append(opts, kgo.DialTLSConfig(&tls.Config{InsecureSkipVerify: true}),
 			kgo.SASL(scram.Auth{User: c.Secure.User, Pass: c.Secure.Password}.AsSha512Mechanism()))
 	}
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Brokers...), kgo.AlwaysRetryEOF())...)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Brokers...))...)
 	if err != nil {
 		c.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -22,6 +23,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -82,6 +84,9 @@ func (svc *services) Image() *metadata.Image { return svc.nodeCtx.Image() }
 // Alive implements handler.Topology.
 func (svc *services) Alive(id metadata.NodeID) bool { return svc.nodeCtx.Alive(id) }
 
+// Health implements handler.Topology.
+func (svc *services) Health() *nodehealth.View { return svc.nodeCtx.Health() }
+
 // Leadership implements handler.Topology.
 func (svc *services) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	return svc.leaders.LeaderOf(s)
@@ -105,6 +110,11 @@ func (svc *services) IsMetaLeader() bool { return svc.nodeCtx.IsMetaLeader() }
 
 // Replica implements handler.LocalStorage.
 func (svc *services) Replica(s storage.RaftGroupID) *replica.Ref { return svc.replicas.Get(s) }
+
+// HasLeaderReplica implements handler.LocalStorage.
+func (svc *services) HasLeaderReplica() bool {
+	return slices.ContainsFunc(svc.replicas.All(), func(r *replica.Ref) bool { return r.View().Role == replica.Leader })
+}
 
 // StaticSetting implements handler.BrokerConfig.
 func (svc *services) StaticSetting(name string) (string, bool) {

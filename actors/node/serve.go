@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -102,6 +103,7 @@ func (b *builder) serve() {
 
 // fencingHandler closes client connections while the node is fenced, because its ACLs, credentials
 // and topic configurations are outdated. Clients then refresh their metadata from another node.
+// Fetches of rack-aware consumers pass, because they need a redirect. They return no records.
 type fencingHandler struct {
 	server.Handler
 	node *nodectx.Node
@@ -109,8 +111,8 @@ type fencingHandler struct {
 
 // Handle implements server.Handler.
 func (h fencingHandler) Handle(r *server.Request, p *server.Pending) {
-	if h.node.Fenced() {
-		p.Reject(nodectx.ErrFenced)
+	if h.node.Fenced() && !handler.IsRackAwareFetch(r.Body) {
+		p.Reject(fmt.Errorf("%w: %w", server.ErrUnavailable, nodectx.ErrFenced))
 		return
 	}
 	h.Handler.Handle(r, p)

@@ -19,6 +19,7 @@ type Config struct {
 	// local runs the nodes as ordinary processes, which does not require root. It supports only the
 	// kill and pause faults.
 	local bool
+	racks bool // each initial node is in a rack named after its ID
 }
 
 // replicas is the replication factor.

@@ -76,6 +76,9 @@ func Start(t testing.TB, cfg Config) *Run {
 	}
 	r.Cluster = cluster.New(t, cfg.Nodes, options...)
 	for _, n := range r.Cluster.Nodes {
+		if cfg.racks {
+			n.Args(fmt.Sprint("--broker.rack=", n.ID))
+		}
 		r.launch(n)
 	}
 	r.Cluster.WaitReady()

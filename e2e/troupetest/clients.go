@@ -14,13 +14,11 @@ import (
 const metadataMinAge = 50 * time.Millisecond
 
 // Client returns a new franz-go client for the cluster. It is closed automatically by
-// [Cluster.Close] or when the test ends. The client uses [kgo.AlwaysRetryEOF], because a killed or
-// fenced broker can close a new connection, which franz-go otherwise reports as a fatal TLS or SASL
-// misconfiguration.
+// [Cluster.Close] or when the test ends.
 func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
 	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{
-		kgo.SeedBrokers(c.Addresses()...), kgo.MetadataMinAge(metadataMinAge), kgo.AlwaysRetryEOF(),
+		kgo.SeedBrokers(c.Addresses()...), kgo.MetadataMinAge(metadataMinAge),
 	}, c.options.clientOpts, opts)...)
 	if err != nil {
 		c.t.Fatalf("troupetest: %v", err)

@@ -81,8 +81,17 @@ func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
 	return s, nil
 }
 
+// retryingBroker sends requests to one broker and reconnects if necessary. An unhealthy node closes
+// connections to direct clients to other nodes.
+type retryingBroker struct{ *kgo.Broker }
+
+// Request implements kmsg.Requestor.
+func (b retryingBroker) Request(ctx context.Context, r kmsg.Request) (kmsg.Response, error) {
+	return b.RetriableRequest(ctx, r)
+}
+
 // describeBrokers returns the registered nodes. A node marks the peers that it cannot reach as fenced.
-// Metadata responses are unsuitable, because a node without a quorum lists all brokers.
+// Metadata responses are unsuitable, because they can list unreachable brokers.
 func describeBrokers(ctx context.Context, to kmsg.Requestor) ([]kmsg.DescribeClusterResponseBroker, error) {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true
@@ -147,7 +156,7 @@ func (s *Survey) loadVoters(ctx context.Context) {
 	request.Topics = []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
 	}
-	response, err := request.RequestWith(ctx, s.Client.SeedBrokers()[0])
+	response, err := request.RequestWith(ctx, retryingBroker{s.Client.SeedBrokers()[0]})
 	if err != nil || len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 {
 		return
 	}
@@ -165,7 +174,7 @@ func (s *Survey) loadVoters(ctx context.Context) {
 func (s *Survey) LoadPartitions(ctx context.Context, topics ...string) error {
 	request := metadataRequest(topics)
 	request.UnknownTags.Set(clusterinfo.DiagnosisTag, nil)
-	metadata, err := request.RequestWith(ctx, s.Client.SeedBrokers()[0])
+	metadata, err := request.RequestWith(ctx, retryingBroker{s.Client.SeedBrokers()[0]})
 	if err != nil {
 		return fmt.Errorf("describe partitions: %w", err)
 	}
@@ -215,7 +224,7 @@ func (s *Survey) describeMinISR(ctx context.Context, topics map[string]bool) map
 			ConfigNames:  []string{"min.insync.replicas"},
 		})
 	}
-	response, err := request.RequestWith(ctx, s.Client.SeedBrokers()[0])
+	response, err := request.RequestWith(ctx, retryingBroker{s.Client.SeedBrokers()[0]})
 	if err != nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -81,6 +82,8 @@ type MetadataStore interface {
 type Topology interface {
 	// Alive reports whether node n is considered live. The local node is always live.
 	Alive(n metadata.NodeID) bool
+	// Health returns the health of all nodes. It is never nil.
+	Health() *nodehealth.View
 	// Leadership returns the leader and ISR of a Raft group.
 	Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR
 	// AwaitLeaderships blocks until ok returns true or ctx is done. It calls ok again after each
@@ -104,6 +107,8 @@ type LeaderClient interface {
 type LocalStorage interface {
 	// Replica returns the local replica of a Raft group, or nil if this node does not host one.
 	Replica(s storage.RaftGroupID) *replica.Ref
+	// HasLeaderReplica reports whether any local replica leads its Raft group.
+	HasLeaderReplica() bool
 	// Disk returns the path, capacity and free space of the data directory.
 	Disk(ctx context.Context) clusterinfo.DiskUsage
 }

@@ -3,6 +3,7 @@ package handler
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
@@ -35,6 +37,7 @@ type fakeCluster struct {
 	placer     supervisor.Placer // guarded by mu
 	counters   inflight.Counters
 	down       []metadata.NodeID
+	health     map[metadata.NodeID]nodehealth.Status // overrides down
 	leaders    map[storage.RaftGroupID]clusterinfo.LeaderAndISR
 	transfers  []metadata.NodeID // targets of leadership transfers
 	authorizer authz.Authorizer  // nil allows all operations
@@ -58,6 +61,19 @@ func (f *fakeCluster) Image() *metadata.Image {
 
 func (f *fakeCluster) Alive(n metadata.NodeID) bool                              { return !slices.Contains(f.down, n) }
 func (f *fakeCluster) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return f.leaders[s] }
+
+// Health returns the view of node 1.
+func (f *fakeCluster) Health() *nodehealth.View {
+	v := &nodehealth.View{Self: 1, Nodes: map[metadata.NodeID]nodehealth.Status{1: {State: nodehealth.Healthy}}}
+	for id := range f.Image().Nodes {
+		v.Nodes[id] = nodehealth.Status{State: nodehealth.Healthy}
+	}
+	for _, id := range f.down {
+		v.Nodes[id] = nodehealth.Status{DownFor: brokerSessionTimeout}
+	}
+	maps.Copy(v.Nodes, f.health)
+	return v
+}
 
 // ClientMetrics returns a receiver that discards all metrics, so that the telemetry APIs are
 // advertised.

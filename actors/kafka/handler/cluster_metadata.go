@@ -41,7 +41,7 @@ func clusterMetadata(c *Call) {
 	request := c.Body.(*kmsg.MetadataRequest)
 	missing, denied := topicsToAutoCreate(c, request)
 	if len(missing) == 0 {
-		c.Respond(buildMetadataResponse(c, request, denied))
+		c.respondWithMetadata(request, denied)
 		return
 	}
 	c.Go(func() {
@@ -54,8 +54,16 @@ func clusterMetadata(c *Call) {
 				rejected[name] = err
 			}
 		}
-		c.Respond(buildMetadataResponse(c, request, rejected))
+		c.respondWithMetadata(request, rejected)
 	})
+}
+
+func (c *Call) respondWithMetadata(request *kmsg.MetadataRequest, rejected map[string]error) {
+	r := buildMetadataResponse(c, request, rejected)
+	if slices.ContainsFunc(r.Topics, lacksLeader) {
+		c.disconnectIfUnhealthy()
+	}
+	c.Respond(r)
 }
 
 // autoCreateTopic creates a topic that a request refers to. It returns nil if the topic already
@@ -115,19 +123,6 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 	return distinct(names, func(name string) string { return name }), denied
 }
 
-// isIsolated reports whether this node cannot reach a majority of the nodes. An isolated node lists
-// all brokers in Metadata responses, because clients may still reach them. Otherwise a client would
-// discard the other brokers and use only this node until the network partition ends.
-func isIsolated(c Topology, image *metadata.Image) bool {
-	alive := 0
-	for id := range image.Nodes {
-		if c.Alive(id) {
-			alive++
-		}
-	}
-	return 2*alive <= len(image.Nodes)
-}
-
 func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[string]error) *kmsg.MetadataResponse {
 	image := c.Cluster.Image()
 	r := request.ResponseKind().(*kmsg.MetadataResponse)
@@ -136,10 +131,10 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 		r.ClusterID = &image.ClusterID
 	}
 	r.ControllerID = int32(controllerID(c.Cluster))
-	isolated := isIsolated(c.Cluster, image)
+	health := c.Cluster.Health()
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		addr, ok := clientEndpoint(image.Nodes[id], c.Listener)
-		if !ok || !isolated && !c.Cluster.Alive(id) {
+		if !ok || !isListedBroker(health, id) {
 			continue
 		}
 		b := kmsg.NewMetadataResponseBroker()
@@ -303,13 +298,14 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 	voters := p.Reassignment().Replicas
 	readers := p.ReadOnlyNodes(voters) // Clients fetch only from listed replicas.
 	out.Replicas = brokerIDs(append(voters, readers...))
+	health := c.Health()
 	for _, n := range out.Replicas {
-		if !c.Alive(metadata.NodeID(n)) {
+		if !acceptsClients(health.Of(metadata.NodeID(n))) {
 			out.OfflineReplicas = append(out.OfflineReplicas, n)
 		}
 	}
 	l := c.Leadership(p.RaftGroup)
-	if !l.Known {
+	if !l.Known || !acceptsClients(health.Of(l.Node)) {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
 		out.ISR = []int32{}
 		return out

@@ -296,14 +296,12 @@ func (f *fetchState) readPartition(
 	out := &p.response
 	out.Partition, out.PreferredReadReplica = cached.key.partition, -1
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = -1, -1, -1
-	t, err := f.authorizedTopic(image, cached.key)
-	var l localPartition
-	if err == nil {
-		l, err = lookupReadableReplica(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch,
-			f.request.Version)
-	}
+	l, err := f.lookupReplica(image, cached)
 	if err != nil {
-		g.respondNow = true
+		// A replica delays its redirect like an empty result. Otherwise a client would loop without
+		// backoff between two nodes that name each other.
+		out.PreferredReadReplica = int32(f.redirectAfterError(l, err))
+		g.respondNow = g.respondNow || out.PreferredReadReplica < 0 || l.view == nil
 		out.ErrorCode = err.Kafka.Code
 		f.addLeaderHint(l.partition, out, g)
 		return p
@@ -325,16 +323,6 @@ func (f *fetchState) readPartition(
 	p.records = f.readRecords(l.view, cached, out, g)
 	g.addFetchSpans(l.view, l.partition, cached.request.FetchOffset, p.records)
 	return p
-}
-
-// preferredReadReplica returns another node in the consumer's rack from which it should fetch
-// (KIP-392). Only the leader redirects consumers.
-func (f *fetchState) preferredReadReplica(image *metadata.Image, l localPartition) (metadata.NodeID, bool) {
-	c := f.call.Cluster
-	if f.request.Version < 11 || f.request.Rack == "" || l.view.Role != replica.Leader || !image.Broker().RackAware {
-		return 0, false
-	}
-	return selectReplicaInRack(image, l, f.request.Rack, f.call.ClientID, c.Self(), c.Alive)
 }
 
 // readRecords returns a partition's batches, and sets any error or aborted transactions in out. The

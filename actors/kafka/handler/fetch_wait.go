@@ -96,12 +96,7 @@ func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 	var now logProgress
 	for e := f.session.order.Front(); e != nil; e = e.Next() {
 		cached := e.Value.(*cachedPartition)
-		t, err := f.authorizedTopic(image, cached.key)
-		if err != nil {
-			return false
-		}
-		l, err := lookupReadableReplica(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch,
-			f.request.Version)
+		l, err := f.lookupReplica(image, cached)
 		if err != nil || cached.request.FetchOffset < l.view.LocalStart() { // out of range, or loading
 			return false
 		}

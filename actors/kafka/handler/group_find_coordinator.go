@@ -45,7 +45,14 @@ func findCoordinator(c *Call) {
 		c.Respond(buildFindCoordinatorResponse(c, request))
 		return
 	}
-	c.withCoordinatorTopic(*kind, func(*metadata.Topic) { c.Respond(buildFindCoordinatorResponse(c, request)) })
+	c.withCoordinatorTopic(*kind, func(*metadata.Topic) {
+		r := buildFindCoordinatorResponse(c, request)
+		isMissing := func(e kmsg.FindCoordinatorResponseCoordinator) bool { return e.ErrorCode != 0 }
+		if r.ErrorCode != 0 || slices.ContainsFunc(r.Coordinators, isMissing) {
+			c.disconnectIfUnhealthy()
+		}
+		c.Respond(r)
+	})
 }
 
 // withCoordinatorTopic calls then with the coordinator's internal topic, creating it if necessary.
@@ -120,7 +127,7 @@ func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, me
 	}
 	l := c.Cluster.Leadership(t.Partitions[coordination.PartitionOf(key, len(t.Partitions))].RaftGroup)
 	node := image.Nodes[l.Node]
-	if !l.Known || node == nil {
+	if !l.Known || node == nil || !acceptsClients(c.Cluster.Health().Of(l.Node)) {
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable,
 			"the %s's partition of %s currently has no leader", kind.keyName, kind.topic)
 	}

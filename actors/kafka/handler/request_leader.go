@@ -54,16 +54,6 @@ func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (loc
 	return l, nil
 }
 
-// lookupReadableReplica returns the local replica for a Fetch request. Followers serve version 11 and later (KIP-392).
-func lookupReadableReplica(
-	c LocalStorage, t *metadata.Topic, n, epoch int32, version int16,
-) (localPartition, *protocol.Error) {
-	if version < 11 {
-		return lookupLeaderReplica(c, t, n, epoch)
-	}
-	return lookupAnyReplica(c, t, n, epoch)
-}
-
 // lookupAnyReplica is like lookupLeaderReplica, but also accepts a follower or learner that has a known leader.
 func lookupAnyReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (localPartition, *protocol.Error) {
 	l, err := lookupLeaderReplica(c, t, n, epoch)
@@ -101,7 +91,7 @@ func (c *Call) leaderHintFor(p *metadata.Partition) leaderHint {
 	switch {
 	case leader == c.Cluster.Self():
 		return h
-	case node == nil || !c.Cluster.Alive(leader):
+	case node == nil || !acceptsClients(c.Cluster.Health().Of(leader)):
 		return leaderHint{node: -1, epoch: epoch}
 	}
 	addr, ok := clientEndpoint(node, c.Listener)
@@ -137,12 +127,12 @@ func latestKnownLeader(
 	return node, epoch
 }
 
-// selectReplicaInRack selects a live, sufficiently caught-up replica in the client's rack
+// selectReplicaInRack selects a healthy, sufficiently caught-up replica in the client's rack
 // (KIP-392). It prefers read-only replicas and distributes clients by a hash of the client ID. It
 // returns false if the leader is in that rack or no replica qualifies.
 func selectReplicaInRack(
 	image *metadata.Image, l localPartition, rack, client string, self metadata.NodeID,
-	alive func(metadata.NodeID) bool,
+	healthy func(metadata.NodeID) bool,
 ) (metadata.NodeID, bool) {
 	if n := image.Nodes[self]; n == nil || n.Rack == rack {
 		return 0, false
@@ -150,7 +140,7 @@ func selectReplicaInRack(
 	nodesWithRole := func(role metadata.Role) (nodes []metadata.NodeID) {
 		for _, r := range l.partition.Replicas {
 			if n := image.Nodes[r.Node]; n != nil && n.Rack == rack && r.Role == role && r.Node != self &&
-				alive(r.Node) && slices.Contains(l.view.Readers, r.ID) {
+				healthy(r.Node) && slices.Contains(l.view.Readers, r.ID) {
 				nodes = append(nodes, r.Node)
 			}
 		}

@@ -290,8 +290,7 @@ func (c *Cluster) Session(options ...kgo.Opt) (*kgo.GroupTransactSession, error)
 	return kgo.NewGroupTransactSession(slices.Concat(ClientOptions(c.Seeds()...), options)...)
 }
 
-// ClientOptions returns options for fast leader discovery. They also retry an EOF during the
-// handshake, which franz-go otherwise treats as a fatal TLS misconfiguration.
+// ClientOptions returns options for fast leader discovery.
 func ClientOptions(seeds ...string) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
@@ -300,7 +299,6 @@ func ClientOptions(seeds ...string) []kgo.Opt {
 		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
 		kgo.DialTimeout(2 * time.Second),
 		kgo.FetchMaxWait(500 * time.Millisecond),
-		kgo.AlwaysRetryEOF(),
 	}
 }
 

@@ -76,7 +76,7 @@ func (l *Lab) build(o Options) (err error) {
 	if l.subnet, err = freeSubnet(); err != nil {
 		return err
 	}
-	tun, err := openTUN(fmt.Sprintf("troupe%d", os.Getpid()),
+	tun, err := openTUN(fmt.Sprintf("troupe%d", l.subnet.Addr().As4()[2]),
 		netip.PrefixFrom(l.addrWithLastByte(clientsByte), l.subnet.Bits()))
 	if err != nil {
 		return err

@@ -1,0 +1,79 @@
+package handler
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/nodehealth"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// This file directs clients away from unhealthy nodes. docs/internals/client-routing.md describes
+// the client behavior that each rule depends on.
+
+// brokerSessionTimeout is the time for which Metadata responses list a failed broker. It equals
+// Kafka's default broker.session.timeout.ms. librdkafka can lose a request that it is retrying when
+// the broker disappears from the list.
+const brokerSessionTimeout = 9 * time.Second
+
+// Minimum age of a connection that disconnectIfUnhealthy closes. If the node leads a partition, the
+// client may need to reconnect, so the age exceeds the 10 s after which librdkafka resets its
+// reconnect backoff.
+const (
+	minDisconnectAge       = time.Second
+	minLeaderDisconnectAge = 12 * time.Second
+)
+
+// acceptsClients reports whether a node is neither down nor fenced.
+func acceptsClients(s nodehealth.Status) bool { return s.Alive() && s.State != nodehealth.Stale }
+
+// isListedBroker reports whether Metadata responses include a node. An unhealthy node lists all
+// brokers, because its clients may reach brokers that it cannot reach.
+func isListedBroker(health *nodehealth.View, id metadata.NodeID) bool {
+	s := health.Of(id)
+	return acceptsClients(s) || !health.Local().Serving() ||
+		!s.Alive() && !s.Stopping && s.DownFor < brokerSessionTimeout
+}
+
+// disconnectIfUnhealthy must be called before a response that lacks a leader or coordinator. An
+// unhealthy node then closes the connection after the response. Other nodes may know the leader,
+// but Java and librdkafka clients send such requests over an open connection indefinitely.
+func (c *Call) disconnectIfUnhealthy() {
+	if shouldDisconnect(c.Cluster, c.pending.ConnectionAge()) {
+		c.pending.CloseAfterResponse()
+	}
+}
+
+func shouldDisconnect(c Cluster, age time.Duration) bool {
+	return age >= minDisconnectAge && !c.Health().Local().Serving() &&
+		(age >= minLeaderDisconnectAge || !c.HasLeaderReplica())
+}
+
+// lacksLeader reports whether t has a leaderless partition or an error. An isolated node returns an
+// error for a topic that was created during its isolation.
+func lacksLeader(t kmsg.MetadataResponseTopic) bool {
+	return t.ErrorCode != 0 ||
+		slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
+}
+
+// alternativeReplica selects another node for a consumer that this node cannot serve. It prefers
+// the leader, which is -1 if unknown, and then a healthy voter. An unhealthy node finally tries a
+// voter that it cannot reach. It returns -1 if no node qualifies.
+func alternativeReplica(health *nodehealth.View, p *metadata.Partition, leader metadata.NodeID) metadata.NodeID {
+	if leader >= 0 {
+		return leader
+	}
+	fallback := metadata.NodeID(-1)
+	for _, r := range p.Replicas {
+		switch s := health.Of(r.Node); {
+		case r.Node == health.Self || r.Role != metadata.Voter:
+		case s.Serving():
+			return r.Node
+		case fallback < 0 && !s.Alive() && !health.Local().Serving():
+			fallback = r.Node
+		}
+	}
+	return fallback
+}

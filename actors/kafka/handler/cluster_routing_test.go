@@ -1,0 +1,133 @@
+package handler
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+type nodeStatuses = map[metadata.NodeID]nodehealth.Status
+
+var (
+	healthyNode  = nodehealth.Status{State: nodehealth.Healthy}
+	impairedNode = nodehealth.Status{State: nodehealth.Impaired}
+	isolatedNode = nodehealth.Status{State: nodehealth.Isolated}
+	fencedNode   = nodehealth.Status{State: nodehealth.Stale}
+	downNode     = nodehealth.Status{DownFor: 9 * time.Second}
+)
+
+func TestRoutingOfMetadata(t *testing.T) {
+	for name, test := range map[string]struct {
+		local, leader  nodehealth.Status
+		listed, online bool
+	}{
+		"healthy":              {healthyNode, healthyNode, true, true},
+		"impaired":             {healthyNode, impairedNode, true, true},
+		"fenced":               {healthyNode, fencedNode, false, false},
+		"recently crashed":     {healthyNode, nodehealth.Status{DownFor: 8 * time.Second}, true, false},
+		"session expired":      {healthyNode, downNode, false, false},
+		"stopped gracefully":   {healthyNode, nodehealth.Status{Stopping: true}, false, false},
+		"local node isolated":  {isolatedNode, downNode, true, false},
+		"local link is broken": {impairedNode, downNode, true, false},
+	} {
+		c := newFakeCluster(t, 3)
+		c.health = nodeStatuses{1: test.local, 2: test.leader}
+		if got := isListedBroker(c.Health(), 2); got != test.listed {
+			t.Errorf("%s: broker listed = %t, want %t", name, got, test.listed)
+		}
+		p := describePartition(c, c.Image().Topics["t"].Partitions[0])
+		if (p.Leader == 2) != test.online || (len(p.OfflineReplicas) == 0) != test.online {
+			t.Errorf("%s: got leader %d and offline replicas %v", name, p.Leader, p.OfflineReplicas)
+		}
+	}
+}
+
+// leaderCluster is a cluster in which one node leads all Raft groups.
+type leaderCluster struct {
+	*fakeCluster
+	leader metadata.NodeID
+}
+
+func (c leaderCluster) HasLeaderReplica() bool { return c.leader == 1 }
+
+func TestRoutingDisconnectsOnlyOnUnhealthyNode(t *testing.T) {
+	for name, test := range map[string]struct {
+		local  nodehealth.Status
+		leader metadata.NodeID
+		age    time.Duration
+		want   bool
+	}{
+		"healthy":                {healthyNode, 2, time.Hour, false},
+		"isolated":               {isolatedNode, 2, time.Second, true},
+		"impaired":               {impairedNode, 2, time.Second, true},
+		"new connection":         {isolatedNode, 2, time.Millisecond, false},
+		"leader":                 {isolatedNode, 1, 10 * time.Second, false},
+		"leader, old connection": {isolatedNode, 1, time.Hour, true},
+	} {
+		c := leaderCluster{newFakeCluster(t, 3), test.leader}
+		c.health = nodeStatuses{1: test.local}
+		if got := shouldDisconnect(c, test.age); got != test.want {
+			t.Errorf("%s: disconnect = %t, want %t", name, got, test.want)
+		}
+	}
+}
+
+func TestRoutingOfRejectedFetch(t *testing.T) {
+	for name, test := range map[string]struct {
+		health       nodeStatuses
+		leader, want metadata.NodeID
+	}{
+		"known leader":         {nil, 3, 3},
+		"unreachable leader":   {nodeStatuses{1: impairedNode, 2: downNode}, -1, 3},
+		"isolated":             {nodeStatuses{1: isolatedNode, 2: downNode, 3: downNode}, -1, 2},
+		"isolated with a peer": {nodeStatuses{1: isolatedNode, 2: isolatedNode, 3: downNode}, -1, 3},
+		"other replicas down":  {nodeStatuses{2: downNode, 3: downNode}, -1, -1},
+	} {
+		c := newFakeCluster(t, 3)
+		c.health = test.health
+		if got := alternativeReplica(c.Health(), c.Image().Topics["t"].Partitions[0], test.leader); got != test.want {
+			t.Errorf("%s: got node %d, want %d", name, got, test.want)
+		}
+	}
+}
+
+func newRackFetch(c Cluster) *fetchState {
+	return &fetchState{
+		call: &Call{Cluster: c, Request: &server.Request{}},
+		request: &kmsg.FetchRequest{
+			Version: 11, Rack: "b", ReplicaID: -1, ReplicaState: kmsg.NewFetchRequestReplicaState(),
+		},
+	}
+}
+
+func TestRoutingPrefersOnlyHealthyFollowers(t *testing.T) {
+	c := newFakeCluster(t, 3)
+	c.Image().Nodes[2].Rack = "b"
+	l := localPartition{
+		partition: &metadata.Partition{Replicas: []metadata.Replica{{ID: 20, Node: 2}}},
+		view:      &replica.View{Role: replica.Leader, Readers: []storage.ReplicaID{20}},
+	}
+	for _, s := range []nodehealth.Status{healthyNode, impairedNode, isolatedNode, fencedNode, downNode} {
+		c.health = nodeStatuses{2: s}
+		if _, got := newRackFetch(c).preferredReadReplica(c.Image(), l); got != (s == healthyNode) {
+			t.Errorf("follower in state %v: preferred = %t", s.State, got)
+		}
+	}
+}
+
+func TestRoutingHidesOutdatedErrorsOfFencedNode(t *testing.T) {
+	c := noReplicaCluster{newFakeCluster(t, 3)}
+	c.health = nodeStatuses{1: fencedNode}
+	_, err := newRackFetch(c).lookupReplica(c.Image(), &cachedPartition{key: fetchKey{topic: "new"}})
+	if err == nil || err.Kafka != kerr.NotLeaderForPartition {
+		t.Errorf("got error %v, want NOT_LEADER_OR_FOLLOWER", err)
+	}
+}
