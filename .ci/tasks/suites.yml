@@ -23,6 +23,14 @@ tasks:
     deps: [binary]
     cmds: ['go test -tags overload -count=1 -timeout 30m -v ./e2e/overload {{.CLI_ARGS}}']
 
+  e2e:recovery:
+    summary: Measure client recovery during persistent faults (requires root, Java, Maven and Python; -- -kafka -update)
+    deps: ['require:root', binary]
+    cmds:
+      - >-
+        go test -tags clients,root -count=1 -vet=off -parallel 2 -timeout 40m -v -run TestRecoveryMatrix
+        ./e2e/clients {{.CLI_ARGS}}
+
   e2e:race:
     summary: Run the acceptance tests against nodes built with the race detector (requires a C compiler)
     env:

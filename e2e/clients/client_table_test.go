@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "regenerate the client table in docs/reference/compatibility.md")
+var update = flag.Bool("update", false, "regenerate the tables in docs that the selected tests publish")
 
 // coverage describes a test and the clients it uses, for the compatibility table.
 type coverage struct {

@@ -1,0 +1,117 @@
+//go:build clients && root && linux
+
+package clients
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+var recoveryOnKafka = flag.Bool("kafka", false, "run TestRecoveryMatrix on a three-node Apache Kafka cluster")
+
+const (
+	recoveryData   = "../../docs/bench/recovery.json"
+	recoveryPage   = "../../docs/bench/recovery.md"
+	recoveryMarker = "<!-- TestRecoveryMatrix generates the rest of this page. -->\n"
+)
+
+// isRecoveryException reports whether a client may exceed its limit. This requires a node that
+// cannot respond, and a published Kafka result in which the same client exceeds the limit during that
+// type of fault. A client that resumed on Kafka must resume.
+func isRecoveryException(f recoveryFault, row recoveryRow, gap recoveryGap, kafka map[string]recoveryColumn) bool {
+	return slices.ContainsFunc(recoveryFaults, func(control recoveryFault) bool {
+		sameType := f.silent && control.silent || f.name == "crash" && control.name == "crash"
+		onKafka := kafka[control.name].Gaps[row.String()]
+		return sameType && onKafka.exceeds(row) && (onKafka.Stalled || !gap.Stalled)
+	})
+}
+
+// recoveryGap is the longest time for which a client made no progress on a partition.
+type recoveryGap struct {
+	Seconds float64 `json:"seconds"`
+	Stalled bool    `json:"stalled,omitempty"` // the client had not resumed at the end of the run
+}
+
+func (g recoveryGap) exceeds(row recoveryRow) bool { return g.Seconds > row.limit().Seconds() }
+
+func (g recoveryGap) String() string {
+	if g.Stalled {
+		return fmt.Sprintf("> %.0f", g.Seconds)
+	}
+	return fmt.Sprintf("%.0f", g.Seconds)
+}
+
+// recoveryColumn is the result of one fault on one system.
+type recoveryColumn struct {
+	LoadAverage string                 `json:"load_average"` // of the last minute
+	Gaps        map[string]recoveryGap `json:"gaps"`         // by row
+}
+
+// recoveryFilesMu guards recoveryData and recoveryPage.
+var recoveryFilesMu sync.Mutex
+
+// reportRecovery checks the results of one fault. With -update, it also publishes them.
+func reportRecovery(t *testing.T, system string, f recoveryFault, gaps map[string]recoveryGap) {
+	recoveryFilesMu.Lock()
+	defer recoveryFilesMu.Unlock()
+	var published map[string]map[string]recoveryColumn // by system and fault
+	data, dataErr := os.ReadFile(recoveryData)
+	page, pageErr := os.ReadFile(recoveryPage)
+	load, loadErr := os.ReadFile("/proc/loadavg")
+	if err := errors.Join(dataErr, pageErr, loadErr, json.Unmarshal(data, &published)); err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range recoveryRows() {
+		gap := gaps[row.String()]
+		if gap.exceeds(row) && !*recoveryOnKafka && !isRecoveryException(f, row, gap, published["kafka"]) {
+			t.Errorf("%s: %s s, want at most %s", row, gap, row.limit())
+		} else {
+			t.Logf("%s: %s s", row, gap)
+		}
+	}
+	if !*update {
+		return
+	}
+	published[system][f.name] = recoveryColumn{strings.Fields(string(load))[0], gaps}
+	text, _, _ := strings.Cut(string(page), recoveryMarker)
+	text += recoveryMarker + recoveryTable("Troupe", published["troupe"]) + recoveryTable("Kafka", published["kafka"])
+	data, err := json.Marshal(published)
+	if err = errors.Join(err, os.WriteFile(recoveryData, append(data, '\n'), 0o644),
+		os.WriteFile(recoveryPage, []byte(text), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// recoveryTable formats the measured faults of one system as a Markdown section.
+func recoveryTable(title string, columns map[string]recoveryColumn) string {
+	text := "\n### " + title + "\n\n"
+	addLine := func(start string, cell func(fault string) string) {
+		text += "| " + start
+		for _, f := range recoveryFaults {
+			if _, measured := columns[f.name]; measured {
+				text += " | " + cell(f.name)
+			}
+		}
+		text += " |\n"
+	}
+	addLine("Client | Limit", func(fault string) string { return fault })
+	addLine("--- | ---", func(string) string { return "---" })
+	for _, row := range recoveryRows() {
+		addLine(fmt.Sprint(row, " | ", row.limit().Seconds()), func(fault string) string {
+			gap := columns[fault].Gaps[row.String()]
+			if gap.exceeds(row) {
+				return "**" + gap.String() + "**"
+			}
+			return gap.String()
+		})
+	}
+	addLine("*Load average* |", func(fault string) string { return columns[fault].LoadAverage })
+	return text
+}
