@@ -8,6 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -66,10 +68,33 @@ func (mgr *Manager) OnReplicaRemoved(s storage.RaftGroupID) { mgr.cache.removeLo
 // or down.
 func (mgr *Manager) LeaderOf(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	w, ok := mgr.cache.get(s)
-	if !ok || !mgr.nodeCtx.Alive(w.node) || w.node == mgr.nodeCtx.ID && !mgr.isLeaderInEpoch(s, w.epoch) {
+	if !ok || !mgr.isCurrent(w) {
 		return clusterinfo.LeaderAndISR{}
 	}
 	return clusterinfo.LeaderAndISR{Known: true, Node: w.node, Epoch: w.epoch, InSync: mgr.LiveNodesOf(s, w.inSync)}
+}
+
+// isCurrent reports whether the sender of an announcement can still be the leader. Only a successor
+// replaces an announcement, and a group of isolated nodes does not hear from the successor.
+func (mgr *Manager) isCurrent(a announcement) bool {
+	if a.node == mgr.nodeCtx.ID {
+		return mgr.isLeaderInEpoch(a.raftGroup, a.epoch)
+	}
+	view := mgr.nodeCtx.Health()
+	if leader := view.Of(a.node); leader.State != nodehealth.Isolated {
+		return leader.Alive()
+	}
+	p := mgr.nodeCtx.Image().RaftGroup(a.raftGroup)
+	if p == nil {
+		return false
+	}
+	voters, alive := health.VoterNodes(p), 0
+	for _, id := range voters {
+		if view.Of(id).Alive() {
+			alive++
+		}
+	}
+	return 2*alive > len(voters)
 }
 
 // WaitUntil blocks until ok returns true or ctx is done. It reevaluates ok after every leadership
