@@ -28,7 +28,7 @@ const (
 func (sim *simulation) runPersistentFaults() (plan []Fault) {
 	faults := sim.planPersistentFaults()
 	sim.startCluster()
-	probes := sim.StartProbes()
+	probes := sim.StartProbes(0)
 	for _, f := range faults {
 		plan = append(plan, f.Fault)
 		sim.Run(max(sim.Now, world.Instant(f.At)))
@@ -46,7 +46,7 @@ func (sim *simulation) runPersistentFault(f persistentFault, probes []*clients.P
 	sim.RecordEvent(sim.Clients, "fault begins")
 	sim.Tracef(sim.Clients, "FAULT %s", f.Fault)
 	f.begin(sim)
-	if f.affected == nil {
+	if f.affected == nil && !f.harmless {
 		sim.checkUniformFault(f)
 	} else {
 		sim.checkPartialFault(f, probes)
@@ -98,19 +98,20 @@ func (sim *simulation) checkUniformFault(f persistentFault) {
 
 // checkPartialFault verifies that writes resume and continue, and that the status shows the fault.
 func (sim *simulation) checkPartialFault(f persistentFault, probes []*clients.Probe) {
-	start := sim.Now
-	sim.Run(start.Plus(failoverLimit))
-	witness := sim.healthyMachine(f.affected)
+	start, witness := sim.Now, sim.healthyMachine(f.affected)
 	before := sim.probeEpochs(witness)
+	if sim.Run(start.Plus(failoverLimit)); !f.harmless {
+		before = sim.probeEpochs(witness)
+	}
 	for ; sim.Now < start.Plus(f.Duration) && !sim.Stopped; sim.Run(sim.Now.Plus(time.Second)) {
 		for _, p := range probes {
-			if gap := time.Duration(sim.Now - p.LastSuccess); gap > maxProbeGap {
+			if gap := time.Duration(sim.Now - p.WaitingSince); gap > maxProbeGap {
 				sim.ReportViolation(world.Available, "%s: after %s, %s has accepted no write for %s",
 					f.Description, time.Duration(sim.Now-start), p.Name, gap)
 			}
 		}
 	}
-	if after := sim.probeEpochs(witness); f.evicts && !slices.Equal(before, after) {
+	if after := sim.probeEpochs(witness); (f.evicts || f.harmless) && !slices.Equal(before, after) {
 		sim.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v after the failover",
 			f.Description, before, after)
 	}
@@ -161,6 +162,7 @@ func (sim *simulation) describeHiddenFault(f persistentFault, witness *world.Mac
 	if sim.Stopped {
 		return ""
 	}
+	unready := 0
 	for _, id := range f.affected {
 		reported := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
 			return p.Node == id && slices.Contains(nodeProblems, p.Kind)
@@ -170,6 +172,12 @@ func (sim *simulation) describeHiddenFault(f persistentFault, witness *world.Mac
 		if reported && (ready || h.Healthy) || !ready && h.Healthy || f.evicts && !reported {
 			return fmt.Sprintf("n%d has ready=%t, but cluster healthy=%t: %+v", id, ready, h.Healthy, h.Problems)
 		}
+		if !ready {
+			unready++
+		}
+	}
+	if f.yields && unready != 1 {
+		return fmt.Sprintf("%d of the nodes %v are not ready, want 1", unready, f.affected)
 	}
 	if f.evicts {
 		return sim.describeStaleLeadership(witness.Process.Node, f.affected[0])

@@ -8,13 +8,15 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// persistentFault is a fault of the liveness scenario, with the behavior that it requires.
+// persistentFault is a fault of the liveness or health scenario, with the behavior that it requires.
 type persistentFault struct {
 	Fault
 	affected []metadata.NodeID // all other nodes must be ready; nil if the fault affects all nodes equally
 	// evicts is set if the first affected node must lose its readiness, leaderships and ISR
 	// memberships.
-	evicts bool
+	evicts   bool
+	yields   bool // exactly one affected node must lose its readiness
+	harmless bool // writes must resume without any change of leadership
 	// restarts is set if a fault that affects all nodes includes a restart, so leaders may change.
 	restarts bool
 }

@@ -109,7 +109,7 @@ func newSimulation(o world.Options) *simulation {
 		lateResponseOneIn = clients.DuplicateOneIn
 	}
 	w := world.New(o, scenario.settings, lateResponseOneIn)
-	w.Memory = scenario.memory
+	w.Memory, w.Racks = scenario.memory, scenario.racks
 	load := clients.New(w, scenario.topics, replicas, scenario.transactional)
 	load.TopicDefaults = scenario.topicDefaults
 	load.OffsetsExpire = scenario.expiresOffsets()
@@ -118,6 +118,9 @@ func newSimulation(o world.Options) *simulation {
 
 // runPlan injects the planned faults, heals them and runs the final checks.
 func (sim *simulation) runPlan() []Fault {
+	if sim.scenario.healthFaults {
+		return sim.runHealthFaults()
+	}
 	if sim.scenario.persistentFaults {
 		return sim.runPersistentFaults()
 	}
@@ -150,6 +153,11 @@ func (sim *simulation) runPlan() []Fault {
 
 // startCluster starts the machines and clients.
 func (sim *simulation) startCluster() {
+	sim.startMachines()
+	sim.startClients()
+}
+
+func (sim *simulation) startMachines() {
 	if sim.scenario.bootstrapFaults {
 		sim.startWithBootstrapFaults()
 	} else {
@@ -157,7 +165,6 @@ func (sim *simulation) startCluster() {
 			sim.After(sim.RandDuration(2*time.Second), func() { sim.Start(sim.Machines[id]) })
 		}
 	}
-	sim.startClients()
 }
 
 // teardown kills all processes and releases their resources.

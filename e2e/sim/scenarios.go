@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -18,7 +19,10 @@ type Scenario struct {
 	Name        string
 	Description string // one-line summary
 
-	minNodes, maxNodes int // range of the random cluster size
+	minNodes, maxNodes int           // range of the random cluster size
+	sizes              []int         // if set, consecutive seeds cycle through these sizes instead
+	racks              int           // see World.Racks
+	duration           time.Duration // default of Options.Duration
 	// maxReplicas bounds the random replication factor. Zero selects min(3, nodes).
 	maxReplicas     int
 	replicateToAll  bool        // every node has a replica
@@ -34,6 +38,7 @@ type Scenario struct {
 	needsOffsets         bool // the workload requires committed offsets to be retained
 	transactional        bool // the workload includes transactions
 	persistentFaults     bool // inject one fault at a time and check liveness while it lasts
+	healthFaults         bool // like persistentFaults, with the faults of health.go
 	combined             bool // package combined provides the workloads, faults and checks
 	workloads            []workload
 }
@@ -167,6 +172,7 @@ var Scenarios = []Scenario{
 		settings:  map[string]string{"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"},
 		workloads: defaultWorkloads,
 	},
+	healthScenario,
 	tieredScenario,
 	tieredChangesScenario(),
 	{
@@ -190,7 +196,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 5
+	explicitOnlyScenarios = 6
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )
@@ -278,7 +284,10 @@ func resolveScenario(o *world.Options) (k Scenario, replicas int) {
 	if err != nil {
 		panic(err)
 	}
-	if o.Nodes == 0 {
+	o.Duration = cmp.Or(o.Duration, k.duration)
+	if o.Nodes == 0 && k.sizes != nil {
+		o.Nodes = k.sizes[o.Seed%uint64(len(k.sizes))]
+	} else if o.Nodes == 0 {
 		o.Nodes = k.minNodes + nodes%(k.maxNodes-k.minNodes+1)
 	}
 	if k.replicateToAll {

@@ -34,15 +34,20 @@ func (c *conn) shouldReset() bool {
 	return c.resetOnClose.Load() && (c.unavailable.Load() || c.server.isStopping())
 }
 
-// ConnectionAge returns the time since the request's connection was accepted, or 0 for an
-// in-process request.
+// ConnectionAge returns the time since the request's connection was accepted.
 func (p *Pending) ConnectionAge() time.Duration {
 	if p.conn == nil {
-		return 0
+		return p.connectionAge
 	}
 	return time.Since(p.conn.since)
 }
 
+// SetConnectionAge sets the result of ConnectionAge for an in-process request. The default is 0.
+func (p *Pending) SetConnectionAge(age time.Duration) { p.connectionAge = age }
+
 // CloseAfterResponse closes the connection once the response is sent. Later requests receive no
 // response. It must be called before Resolve.
 func (p *Pending) CloseAfterResponse() { p.last = true }
+
+// ClosesConnection reports whether CloseAfterResponse was called.
+func (p *Pending) ClosesConnection() bool { return p.last }

@@ -70,6 +70,7 @@ type Pending struct {
 	last      bool // see CloseAfterResponse
 	ready     chan struct{}
 
+	connectionAge  time.Duration // see SetConnectionAge
 	correlationID  int32
 	bytes          int           // request size
 	requestGrant   *requestGrant // memory held in the request budget

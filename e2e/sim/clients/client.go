@@ -36,6 +36,7 @@ type connection struct {
 	to             *world.Process
 	closed         chan struct{}
 	state          *server.Connection
+	openedAt       world.Instant
 	lastRequestAt  world.Instant // arrival time of the latest request
 	lastResponseAt world.Instant
 }
@@ -79,9 +80,10 @@ func (c *Client) connect(n metadata.NodeID) *connection {
 	closed := make(chan struct{})
 	c.World.connectionCount++
 	k := &connection{
-		to:     p,
-		closed: closed,
-		state:  &server.Connection{ID: c.World.connectionCount, Closed: closed, Values: map[string]any{}},
+		to:       p,
+		closed:   closed,
+		openedAt: c.World.Now,
+		state:    &server.Connection{ID: c.World.connectionCount, Closed: closed, Values: map[string]any{}},
 	}
 	c.conns[n] = k
 	c.World.connections = append(c.World.connections, k)
@@ -169,6 +171,7 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 	}
 	p := k.to
 	pending := server.NewPending()
+	pending.SetConnectionAge(time.Duration(ld.Now - k.openedAt))
 	p.Pending = append(p.Pending, world.PendingRequest{
 		Pending: pending,
 		Request: request,
@@ -189,7 +192,9 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 					q.err = errConnectionLost
 					k.close()
 				}
-				close(q.done)
+				if close(q.done); completed.ClosesConnection() {
+					k.close()
+				}
 			}})
 		},
 	})

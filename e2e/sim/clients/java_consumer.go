@@ -29,7 +29,7 @@ type position struct {
 // RunJavaConsumer runs a javaConsumer that occasionally pauses for longer than the retention time.
 func RunJavaConsumer(c *Client) {
 	w := c.World
-	f := &javaConsumer{Client: c, rack: world.Rack(c.RandomNode()), positions: map[Partition]*position{}}
+	f := &javaConsumer{Client: c, rack: c.World.Rack(c.RandomNode()), positions: map[Partition]*position{}}
 	for !w.Stopping {
 		p := w.randomSharedPartition()
 		if f.positions[p] == nil {

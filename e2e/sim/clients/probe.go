@@ -2,6 +2,7 @@ package clients
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -25,27 +26,31 @@ const (
 	probedCoordinators = 3
 )
 
-// Probe repeatedly writes to one partition or coordinator.
+// Probe repeatedly writes to one partition or coordinator. Like the Java and librdkafka clients, a
+// partition's probe requests Metadata from its last leader for as long as that connection is open.
 type Probe struct {
-	Name        string
-	LastSuccess world.Instant
+	Name string
+	// WaitingSince is the end of the pause that follows the last success.
+	WaitingSince world.Instant
 
 	client    *Client
-	bootstrap metadata.NodeID // resolves the leader; advances after each failure
+	bootstrap metadata.NodeID   // resolves the leader
+	brokers   []metadata.NodeID // from the last Metadata response; nil unless it probes a partition
 }
 
 // StartProbes starts a probe for the metadata, each partition of ProbePlan, and each group and
-// transaction coordinator.
-func (ld *Load) StartProbes() (all []*Probe) {
+// transaction coordinator. A probe additionally waits for pause after each success.
+func (ld *Load) StartProbes(pause time.Duration) (all []*Probe) {
 	start := func(name string, write func(*Probe) bool) {
 		p := &Probe{Name: name}
 		all = append(all, p)
 		ld.Spawn(name, func(c *Client) {
 			for p.client = c; !ld.Stopping; c.Wait(probeInterval) {
 				if write(p) {
-					p.LastSuccess = ld.Now
+					p.WaitingSince = ld.Now.Plus(pause)
+					c.Wait(pause)
 				} else {
-					p.bootstrap = (p.bootstrap + 1) % metadata.NodeID(len(ld.NodeIDs))
+					p.selectBootstrap()
 				}
 			}
 		})
@@ -59,6 +64,17 @@ func (ld *Load) StartProbes() (all []*Probe) {
 		start(fmt.Sprint("transaction-", i), (*Probe).restartTransaction)
 	}
 	return all
+}
+
+// selectBootstrap selects the node to ask after a failure.
+func (p *Probe) selectBootstrap() {
+	known := p.brokers
+	if known == nil {
+		known = p.client.World.NodeIDs
+	} else if k := p.client.conns[p.bootstrap]; k != nil && !isClosed(k.closed) {
+		return
+	}
+	p.bootstrap = known[(slices.Index(known, p.bootstrap)+1)%len(known)]
 }
 
 // request returns the response, or nil if the request failed.
@@ -86,8 +102,17 @@ func (p *Probe) produce(partition int32) bool {
 	if !ok || m.Topics[0].ErrorCode != 0 {
 		return false
 	}
+	p.brokers = nil
+	for _, b := range m.Brokers {
+		p.brokers = append(p.brokers, metadata.NodeID(b.NodeID))
+	}
+	leader := metadata.NodeID(m.Topics[0].Partitions[partition].Leader)
+	if !slices.Contains(p.brokers, leader) {
+		return false
+	}
+	p.bootstrap = leader
 	records := batch.Build([]batch.Record{{Timestamp: p.client.World.Now.Time().UnixMilli(), Value: []byte("probe")}})
-	r, ok := p.request(metadata.NodeID(m.Topics[0].Partitions[partition].Leader), &kmsg.ProduceRequest{
+	r, ok := p.request(leader, &kmsg.ProduceRequest{
 		Version: 9, Acks: -1, TimeoutMillis: 4000, Topics: []kmsg.ProduceRequestTopic{{
 			Topic:      ProbePlan.Name,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: records}},

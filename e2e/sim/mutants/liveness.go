@@ -101,4 +101,44 @@ var livenessMutants = []Mutant{
 			New:  `case !mutant.Enabled("impaired-node-ready") && local.State == nodehealth.Impaired:`,
 		}},
 	},
+	{
+		Name:        "pause-counts-as-silence",
+		Description: "a node makes up for the rounds that it missed while it was paused",
+		Scenario:    "health",
+		MaxSeeds:    12,
+		KnownSeed:   0,
+		Patches: []Patch{{
+			File: "actors/node/internal/liveness/monitor.go",
+			Old:  `previous = now`,
+			New: `for mutant.Enabled("pause-counts-as-silence") && now.Sub(previous) > 2*nodehealth.RoundInterval {
+					previous = previous.Add(nodehealth.RoundInterval)
+					m.runRound(nodehealth.Input{Members: m.node.Peers(), HasStalledLeader: func() bool { return false }})
+				}
+				previous = now`,
+		}},
+	},
+	{
+		Name:        "best-connected-node-yields",
+		Description: "the wrong end of a broken link yields",
+		Scenario:    "health",
+		MaxSeeds:    12,
+		KnownSeed:   4,
+		Patches: []Patch{{
+			File: "actors/nodehealth/links.go",
+			Old:  `return r.reached < other.reached`,
+			New:  `return (r.reached < other.reached) != mutant.Enabled("best-connected-node-yields")`,
+		}},
+	},
+	{
+		Name:        "isolated-rack-traps-clients",
+		Description: "isolated nodes name each other as leaders",
+		Scenario:    "health",
+		MaxSeeds:    12,
+		KnownSeed:   4,
+		Patches: []Patch{{
+			File: "actors/node/internal/leadership/manager.go",
+			Old:  `return 2*alive > len(voters)`,
+			New:  `return mutant.Enabled("isolated-rack-traps-clients") || 2*alive > len(voters)`,
+		}},
+	},
 }

@@ -47,7 +47,7 @@ var (
 	AuthorizedAccess = Invariant{14, "AuthorizedAccess", "every access to data is authorized"}
 	VerifiedResults  = Invariant{20, "VerifiedResults", "a command that reports success has verified its result"}
 	Available        = Invariant{15, "Available", "a healthy majority accepts writes while one fault persists"}
-	AccurateStatus   = Invariant{0, "AccurateStatus", "readiness, the ISR and cluster health reflect a fault"}
+	AccurateStatus   = Invariant{20, "AccurateStatus", "readiness, the ISR and cluster health reflect a fault"}
 	StableLeaders    = Invariant{0, "StableLeaders", "leadership changes only if a fault requires it"}
 	NoUnexpectedExit = Invariant{0, "NoUnexpectedExit", "no process panics or exits unless a disk fault was injected"}
 	Converges        = Invariant{0, "Converges", "the cluster recovers after all faults are healed"}

@@ -135,7 +135,7 @@ func (w *World) nodeConfig(m *Machine) node.Config {
 	return node.Config{
 		ID:        m.ID,
 		Dir:       "sim",
-		Rack:      Rack(m.ID),
+		Rack:      w.Rack(m.ID),
 		Listeners: []node.Listener{{Name: "PLAINTEXT", AdvertisedHost: m.Name(), AdvertisedPort: 9092}},
 		Control:   node.Endpoint{Advertised: m.controlAddr()},
 		Bulk:      node.Endpoint{Advertised: m.Name() + ":9095"},
@@ -229,5 +229,10 @@ func (w *World) handleProcessExit(p *Process, cause any, stack []byte) {
 	w.After(time.Second+w.RandDuration(4*time.Second), func() { w.Start(m) })
 }
 
-// Rack returns the rack name of a node.
-func Rack(n metadata.NodeID) string { return fmt.Sprintf("rack-%d", n) }
+// Rack returns the rack name of a node. A rack holds consecutive IDs.
+func (w *World) Rack(n metadata.NodeID) string {
+	if w.Racks > 0 {
+		return fmt.Sprintf("rack-%d", int(n)*w.Racks/w.Options.Nodes)
+	}
+	return fmt.Sprintf("rack-%d", n)
+}

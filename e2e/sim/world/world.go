@@ -73,6 +73,7 @@ type World struct {
 	deepCopyMessages  bool  // do not share entries between nodes
 	ExactClocks       bool  // nodes start without clock skew
 	Memory            int64 // memory budget per node in bytes; 0 if unspecified
+	Racks             int   // number of racks; 0 gives each node its own
 	// BatchCost is the simulated CPU time per mailbox batch. Batches queue for a node's single CPU.
 	BatchCost time.Duration
 
