@@ -111,11 +111,16 @@ func allClientIndexes() (all []int) {
 // setUpFailoverTopic starts the cluster, creates the topic and returns its leaders. The first node
 // must lead a third of the partitions.
 func (sim *simulation) setUpFailoverTopic(t *testing.T) map[storage.RaftGroupID]metadata.NodeID {
+	return sim.setUpPartitions(t, failoverPartitions)
+}
+
+// setUpPartitions is like setUpFailoverTopic with the given number of partitions.
+func (sim *simulation) setUpPartitions(t *testing.T, count int) map[storage.RaftGroupID]metadata.NodeID {
 	sim.startCluster()
 	sim.Run(world.Instant(8 * time.Second))
 	sim.Spawn("creator", func(c *clients.Client) {
 		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = failoverTopic, failoverPartitions, 3
+		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = failoverTopic, int32(count), 3
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.TimeoutMillis, r.Topics = 7, 5000, append(r.Topics, topic)
 		for sim.Image().Topics[failoverTopic] == nil {
@@ -125,15 +130,15 @@ func (sim *simulation) setUpFailoverTopic(t *testing.T) map[storage.RaftGroupID]
 	})
 	sim.Run(world.Instant(20 * time.Second))
 	led := sim.leaders()
-	if len(led) != failoverPartitions {
-		t.Fatalf("got %d partitions with a leader, want %d", len(led), failoverPartitions)
+	if len(led) != count {
+		t.Fatalf("got %d partitions with a leader, want %d", len(led), count)
 	}
 	each := make(map[metadata.NodeID]int)
 	for _, n := range led {
 		each[n]++
 	}
-	if n := each[sim.NodeIDs[0]]; n != failoverPartitions/3 {
-		t.Fatalf("n%d leads %d of %d partitions", sim.NodeIDs[0], n, failoverPartitions)
+	if n := each[sim.NodeIDs[0]]; n != count/3 {
+		t.Fatalf("n%d leads %d of %d partitions", sim.NodeIDs[0], n, count)
 	}
 	return led
 }

@@ -61,3 +61,30 @@ func TestSlowNodeRetainsLeaderships(t *testing.T) {
 		t.Error(v)
 	}
 }
+
+// More leaders fail than the survivors have election permits.
+func TestLargeFailoverNeedsOneTermPerLostLeader(t *testing.T) {
+	const partitions = 1800
+	r := run(world.Options{Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
+		w.TimeScale, w.Memory, w.BatchCost = 1, 4<<30, 100*time.Microsecond
+		leaders, want := w.setUpPartitions(t, partitions), make(map[storage.RaftGroupID]int32)
+		dead, survivor := w.Machines[w.NodeIDs[0]], w.Machines[w.NodeIDs[1]].Process.Node
+		for s, leader := range leaders {
+			if want[s] = survivor.Replica(s).View().Epoch; leader == dead.ID {
+				want[s]++
+			}
+		}
+		w.Crash(dead, world.KeepUnsyncedPrefix, "killed")
+		w.Run(w.Now.Plus(5 * time.Second))
+		maps.DeleteFunc(want, func(s storage.RaftGroupID, term int32) bool {
+			return survivor.Replica(s).View().Epoch == term
+		})
+		if led := len(w.leaders()); led != partitions || len(want) > 0 {
+			t.Errorf("got %d leaders and %d unexpected terms, want %d and 0", led, len(want), partitions)
+		}
+		return nil
+	})
+	for _, v := range r.Violations {
+		t.Error(v)
+	}
+}
