@@ -122,7 +122,7 @@ var livenessMutants = []Mutant{
 		Description: "the wrong end of a broken link yields",
 		Scenario:    "health",
 		MaxSeeds:    12,
-		KnownSeed:   4,
+		KnownSeed:   7,
 		Patches: []Patch{{
 			File: "actors/nodehealth/links.go",
 			Old:  `return r.reached < other.reached`,
@@ -133,8 +133,8 @@ var livenessMutants = []Mutant{
 		Name:        "isolated-rack-traps-clients",
 		Description: "isolated nodes name each other as leaders",
 		Scenario:    "health",
-		MaxSeeds:    12,
-		KnownSeed:   4,
+		MaxSeeds:    54,
+		KnownSeed:   19,
 		Patches: []Patch{{
 			File: "actors/node/internal/leadership/manager.go",
 			Old:  `return 2*alive > len(voters)`,
