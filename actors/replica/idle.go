@@ -157,7 +157,7 @@ func (i *idleState) endInterval(health HealthSource) (overdue bool) {
 		if !i.peers[k].receivedRecently.Swap(false) {
 			silent = true
 			overdue = overdue || i.silentIntervals == maxSilentIntervals ||
-				health.of(i.outbound[k].To) != raft.PeerHealthy
+				health.of(i.outbound[k].To) != raft.PeerHealthy || i.isLeader && health.hasJustReturned(i.outbound[k].To)
 		}
 	}
 	if silent {

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
@@ -23,6 +25,13 @@ func (h HealthSource) of(node metadata.NodeID) raft.PeerHealth {
 		return raft.PeerDown
 	}
 	return raft.PeerSuspect
+}
+
+// hasJustReturned reports whether a node may have restarted since an idle leader's last heartbeat. Its
+// health then does not imply that it still has its replicas.
+func (h HealthSource) hasJustReturned(node metadata.NodeID) bool {
+	status := h().Of(node)
+	return status.HoldDown > 0 && status.UpFor < 2*time.Second
 }
 
 func (a *Actor) peerHealth(id storage.ReplicaID) raft.PeerHealth {
