@@ -91,6 +91,11 @@ func (sim *simulation) checkUniformFault(f persistentFault) {
 	if after := sim.probeEpochs(sim.healthyMachine(nil)); !f.restarts && !slices.Equal(before, after) {
 		sim.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v", f.Description, before, after)
 	}
+	for _, m := range sim.RunningMachines() {
+		if s := m.Process.Node.HealthView().Local(); !s.Serving() {
+			sim.ReportViolation(world.AccurateStatus, "%s: %s is unhealthy: %s", f.Description, m.Name(), s.Cause)
+		}
+	}
 	if f.restarts {
 		sim.expectStatus(f.Description, func() string { return sim.describeUnready(nil) })
 	}
