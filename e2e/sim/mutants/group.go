@@ -15,7 +15,7 @@ var groupMutants = []Mutant{
 			New: `
 				k := offsetKey{t.Topic, p.Partition}
 				if g != nil && mutant.Enabled("stale-commit-timestamp") {
-					if previous, ok := g.offsets[k]; ok {
+					if previous, ok := g.offsets[k.pack()]; ok {
 						o.commitTime = previous.commitTime
 					}
 				}
