@@ -29,7 +29,7 @@ func isRecoveryException(f recoveryFault, row recoveryRow, gap recoveryGap, kafk
 	return slices.ContainsFunc(recoveryFaults, func(control recoveryFault) bool {
 		sameType := f.silent && control.silent || f.name == "crash" && control.name == "crash"
 		onKafka := kafka[control.name].Gaps[row.String()]
-		return sameType && onKafka.exceeds(row) && (onKafka.Stalled || !gap.Stalled)
+		return sameType && row.library != "Reference" && onKafka.exceeds(row) && (onKafka.Stalled || !gap.Stalled)
 	})
 }
 
