@@ -186,14 +186,14 @@ func TestNodeWithUnreliableLinksLosesTie(t *testing.T) {
 
 func TestHoldDownGrowsAndDecays(t *testing.T) {
 	c := newCluster(t, 3, 0)
-	restart := func(wantSeconds time.Duration) {
+	restart := func(want time.Duration) {
 		t.Helper()
 		c.nodes[0].SetConnected(1, false)
 		c.nodes[0].SetConnected(1, true)
-		if s := c.status(); s.HoldDown != wantSeconds*time.Second || s.Stable() {
-			t.Fatalf("got %+v, want a hold-down of %d s", s, wantSeconds)
+		if s := c.status(); s.HoldDown != want*time.Second || s.Stable() {
+			t.Fatalf("got %+v, want a hold-down of %d s", s, want)
 		}
-		if c.run(rounds(wantSeconds) * second); !c.status().Stable() {
+		if c.run(rounds(want) * second); !c.status().Stable() {
 			t.Fatalf("not stable after the hold-down: %+v", c.status())
 		}
 	}
