@@ -16,7 +16,6 @@ import (
 
 // startPair returns a source whose topics have one record each, and an empty destination.
 func startPair(t *testing.T, topics ...string) (from, to *site) {
-	longtest.Require(t)
 	t.Parallel()
 	from = startSite(t)
 	for _, topic := range topics {
@@ -27,6 +26,7 @@ func startPair(t *testing.T, topics ...string) (from, to *site) {
 }
 
 func TestLastStageChecksEarlierStages(t *testing.T) {
+	longtest.Require(t)
 	a, b := startPair(t, "a-deleted", "a-late", "a-recreated", "a-retired", "b")
 	b.mirrorFrom(a, metadata.MirrorOptions{})
 	b.awaitCopy(a)
@@ -49,6 +49,7 @@ func TestLastStageChecksEarlierStages(t *testing.T) {
 }
 
 func TestPromoteBlockedByUnselectedGroup(t *testing.T) {
+	longtest.Require(t)
 	a, b := startPair(t, "t")
 	for _, group := range []string{"selected", "forgotten", "excluded"} {
 		a.check(a.admin.CommitAllOffsets(a.ctx, group, offsetAt("t", 0)))
@@ -61,6 +62,7 @@ func TestPromoteBlockedByUnselectedGroup(t *testing.T) {
 }
 
 func TestPromoteBlockedByConsumerWithoutOffsets(t *testing.T) {
+	longtest.Require(t)
 	a, b := startPair(t, "t")
 	consumer := a.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 	a.check(consumer.PollFetches(a.ctx).Err())
@@ -71,6 +73,7 @@ func TestPromoteBlockedByConsumerWithoutOffsets(t *testing.T) {
 }
 
 func TestLocalTopicDoesNotCountAsCopy(t *testing.T) {
+	longtest.Require(t)
 	a, b := startPair(t, "t", "taken")
 	b.CreateTopic("taken", 1)
 	for _, topic := range []string{"t", "taken"} {
@@ -88,6 +91,7 @@ func TestLocalTopicDoesNotCountAsCopy(t *testing.T) {
 }
 
 func TestFailoverDuringRecopyLimitsOffsets(t *testing.T) {
+	longtest.Require(t)
 	a, b := startPair(t, "t", "intact")
 	b.mirrorFrom(a, metadata.MirrorOptions{})
 	for _, topic := range []string{"t", "intact"} {
