@@ -324,6 +324,7 @@ func (a *Actor) onRoleOrTermChange(before raft.Status) {
 		a.handler.failPending(a.notLeaderError())
 	}
 	if a.status.Role == raft.Leader {
+		a.ref.confirmed.Store(true)
 		a.handler.onBecomeLeader(a.status.Term)
 		a.inSync = a.replica.InSync()
 	}
@@ -334,6 +335,9 @@ func (a *Actor) onRoleOrTermChange(before raft.Status) {
 
 func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 	a.stats.onMessageSent(m)
+	if !a.ref.IsConfirmed() && confirmsLog(m) {
+		a.ref.confirmed.Store(true)
+	}
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
 	if node == noNode ||
@@ -342,6 +346,13 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 		}) {
 		a.reportUnreachable(to)
 	}
+}
+
+// confirmsLog reports whether m accepts a heartbeat or an append, which a replica that has lost committed
+// entries does not. The response to a deposed leader has no index.
+func confirmsLog(m *raftpb.Message) bool {
+	return m.GetType() == raftpb.MsgHeartbeatResp ||
+		m.GetType() == raftpb.MsgAppResp && !m.GetReject() && m.GetIndex() > 0
 }
 
 func (a *Actor) reportUnreachable(r storage.ReplicaID) {
@@ -391,6 +402,7 @@ func (a *Actor) notLeaderError() *protocol.Error {
 // or acknowledges entries.
 func (a *Actor) quarantine(err error) {
 	a.fatalErr = err
+	a.ref.confirmed.Store(false)
 	a.elections.release(a.ref)
 	a.announceStepDown()
 	a.updateStalled()

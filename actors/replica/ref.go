@@ -83,12 +83,17 @@ type Ref struct {
 	permit        electionPermit
 	health        HealthSource
 	stalled       atomic.Bool
+	confirmed     atomic.Bool
 	followerReads followerReadTracker
 	viewPublisher
 }
 
 // Members returns the replicas of the Raft group, preferred leader first. The result is read-only.
 func (r *Ref) Members() Members { return *r.members.Load() }
+
+// IsConfirmed reports whether the replica is in service and, since it was opened, has won an election
+// or shown a leader that it still has all entries that it acknowledged to that leader.
+func (r *Ref) IsConfirmed() bool { return r.confirmed.Load() }
 
 // NeedsEveryTick reports whether ticks must be delivered individually, because the replica holds an
 // election permit or is transferring leadership.

@@ -29,6 +29,7 @@ type Snapshot struct {
 	CoordinatedProducers map[int64]bool
 
 	emptyDisks map[metadata.NodeID]bool
+	unreported []metadata.NodeID // see ConfirmISRs
 }
 
 // SetEmptyDisks records the nodes that run without their data. Although connected, they count as

@@ -28,6 +28,8 @@ type Report struct {
 	OverdueTxns []OverdueTxn `json:"OverdueTxns,omitempty"`
 	// Voters of the Raft groups led by this node that are changing membership.
 	Members []VoterSets `json:"Members,omitempty"`
+	// Replicas in service that have led, or matched a leader's log, since the node started.
+	Confirmed []storage.ReplicaID `json:"Confirmed,omitempty"`
 }
 
 // VoterSets lists the voter nodes of a Raft group: one set, or two during joint consensus. A

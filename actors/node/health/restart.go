@@ -14,7 +14,7 @@ func (snap Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 		return []string{fmt.Sprintf("node %d does not exist in the cluster", n)}
 	}
 	// An impaired node remains in the ISR of idle partitions, but may be unable to persist a write.
-	unavailable := []metadata.NodeID{n}
+	unavailable := append([]metadata.NodeID{n}, snap.unreported...)
 	for id, r := range snap.Reports {
 		if slices.ContainsFunc(r.Stalls, func(s Stall) bool { return s.Phase == Impaired }) {
 			unavailable = append(unavailable, id)
@@ -29,7 +29,7 @@ func (snap Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 }
 
 // stopBlocker returns the reason why the partition cannot tolerate stopping node n, or "" if it
-// can. unavailable lists n and the impaired nodes.
+// can. unavailable lists n and the nodes that are impaired or sent no report.
 func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, unavailable []metadata.NodeID) string {
 	sets := snap.voterSets(part)
 	if !slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return slices.Contains(voters, n) }) {

@@ -64,6 +64,7 @@ func (o *Observer) buildSnapshot(ctx context.Context) health.Snapshot {
 	reports, emptyDisks := o.collectReports(ctx, p.Image)
 	p.Reports, p.Outages = reports, o.peerEvents.Outages(o.nodeCtx.Now())
 	p.SetEmptyDisks(emptyDisks)
+	p.ConfirmISRs(o.Leaders.InSync)
 	// Use a new timeout, because an unresponsive node exhausts the first.
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()

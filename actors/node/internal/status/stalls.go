@@ -169,6 +169,9 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 	var toQuery []*replica.Ref
 	o.Replicas.Each(func(ref *replica.Ref) {
 		r.Replicas++
+		if ref.IsConfirmed() {
+			r.Confirmed = append(r.Confirmed, ref.Replica)
+		}
 		if ref.IsIdleAndFullyReplicated() {
 			r.Leaders++
 		} else if ref.View().Role == replica.Leader {
