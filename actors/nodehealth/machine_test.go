@@ -186,18 +186,18 @@ func TestNodeWithUnreliableLinksLosesTie(t *testing.T) {
 
 func TestHoldDownGrowsAndDecays(t *testing.T) {
 	c := newCluster(t, 3, 0)
-	restart := func(want time.Duration) {
+	restart := func(seconds int) {
 		t.Helper()
 		c.nodes[0].SetConnected(1, false)
 		c.nodes[0].SetConnected(1, true)
-		if s := c.status(); s.HoldDown != want*time.Second || s.Stable() {
-			t.Fatalf("got %+v, want a hold-down of %d s", s, want)
+		if s := c.status(); s.HoldDown != time.Duration(seconds)*time.Second || s.Stable() {
+			t.Fatalf("got %+v, want a hold-down of %d s", s, seconds)
 		}
-		if c.run(rounds(want) * second); !c.status().Stable() {
+		if c.run(rounds(seconds) * second); !c.status().Stable() {
 			t.Fatalf("not stable after the hold-down: %+v", c.status())
 		}
 	}
-	for _, seconds := range []time.Duration{2, 8, 16, 32, 64, 128, 256, 300, 300} {
+	for _, seconds := range []int{2, 8, 16, 32, 64, 128, 256, 300, 300} {
 		restart(seconds)
 		c.nodes[0].ObserveShutdown(1)
 		restart(2)
