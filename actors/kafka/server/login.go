@@ -42,6 +42,7 @@ func (c *conn) beginAuthentication() error {
 			"client", evicted.nc.RemoteAddr(), "listener", evicted.listener,
 			"limit", c.server.options.MaxUnauthenticated)
 	}
+	session.SetDisconnectProbe(c.probeDisconnect)
 	c.loginDeadline = time.Now().Add(c.server.options.LoginTimeout)
 	t, encrypted := c.nc.(*tls.Conn)
 	if !encrypted {
@@ -69,6 +70,16 @@ func (c *conn) beginAuthentication() error {
 	c.state.From.Principal = session.Principal()
 	c.leavePreauthIfAuthenticated()
 	return nil
+}
+
+// probeDisconnect reports whether the client has closed the connection and left no unread data. It consumes no
+// input and must run on the reader goroutine.
+func (c *conn) probeDisconnect() bool {
+	err := c.setReadTimeout(time.Millisecond) // an expired deadline would prevent the read
+	if err == nil {
+		_, err = c.in.Peek(1)
+	}
+	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // leavePreauthIfAuthenticated removes an authenticated connection from the pre-authentication

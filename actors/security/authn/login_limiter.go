@@ -90,6 +90,8 @@ type loginAttempt struct {
 	needsSlot bool // verification hashes a password; see passwordCheckSlots
 	now       func() time.Time
 	cancel    <-chan struct{}
+
+	isDisconnected func() bool // optional; see Session.SetDisconnectProbe
 }
 
 // admit waits until the attempt may be verified. The caller must record the outcome and then call release. Delayed
@@ -138,6 +140,9 @@ func (l *loginLimiter) awaitToken(a loginAttempt, previous <-chan struct{}) (rel
 		return nil, errClientDisconnected
 	}
 	for waited := max(a.now().Sub(start), 0); waited < l.maxDelay; waited += loginPollInterval {
+		if a.isDisconnected != nil && a.isDisconnected() {
+			return nil, errClientDisconnected
+		}
 		if release, err = l.tryAdmit(a); err != errTooManyFailures {
 			return release, err
 		}

@@ -22,6 +22,8 @@ type Session struct {
 	from     netip.Addr
 	closed   <-chan struct{} // closed when the connection closes
 
+	isDisconnected func() bool // optional; see SetDisconnectProbe
+
 	principal          authz.Principal
 	authenticated      bool      // principal has been verified
 	token              string    // ID of the delegation token used to log in, if any
@@ -38,6 +40,10 @@ type Session struct {
 func (l *Listener) NewSession(from netip.Addr, closed <-chan struct{}) *Session {
 	return &Session{listener: l, from: from, closed: closed, principal: authz.Anonymous}
 }
+
+// SetDisconnectProbe sets a function that reports whether the client has disconnected. Authenticate calls it
+// before it verifies a rate-limited login, so that an abandoned attempt does not delay later ones.
+func (s *Session) SetDisconnectProbe(probe func() bool) { s.isDisconnected = probe }
 
 // Principal returns the client's principal, which is anonymous before authentication.
 func (s *Session) Principal() authz.Principal { return s.principal }
@@ -176,6 +182,7 @@ func (s *Session) Authenticate(token []byte) (Response, error) {
 		security := s.listener.security
 		release, err := security.loginLimiter.admit(loginAttempt{
 			from: s.from, user: s.claimedUser, needsSlot: isPlain, now: security.options.Now, cancel: s.closed,
+			isDisconnected: s.isDisconnected,
 		})
 		if err != nil {
 			return Response{}, s.reject(s.mechanism, err)
