@@ -44,7 +44,8 @@ func listCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List groups", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			rows, err := List(ctx, s, states, types)
+			rows, err := cli.ListFromCoordinators(ctx, s.Client, "__consumer_offsets",
+				func(ctx context.Context) ([]Listing, error) { return List(ctx, s, states, types) })
 			if err != nil && len(rows) == 0 {
 				return err
 			}

@@ -53,7 +53,10 @@ func listCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List transactional IDs and their states", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			all, err := s.Admin.ListTransactions(ctx, nil, states)
+			all, err := cli.ListFromCoordinators(ctx, s.Client, "__transaction_state",
+				func(ctx context.Context) (kadm.ListedTransactions, error) {
+					return s.Admin.ListTransactions(ctx, nil, states)
+				})
 			if err != nil && len(all) == 0 {
 				return err
 			}
