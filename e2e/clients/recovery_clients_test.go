@@ -6,9 +6,11 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,8 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+var debugProducers = flag.Bool("debug-producers", false,
+	"write debug logs of the librdkafka and franz-go producers in TestRecoveryMatrix")
+
 // recoveryInterval is the time between the writes of one producer to one partition.
-const recoveryInterval = 500 * time.Millisecond
+const recoveryInterval = time.Second
 
 // recoveryClient is one running client of the recovery matrix. Producers write to the topic "out",
 // and consumers read the topic "in". A transactional producer is replaced after an error.
@@ -100,6 +105,20 @@ func startRecoveryDriver(t *testing.T, cmd *exec.Cmd, logFile string, clients []
 			t.Errorf("%s: %v; see %s", cmd.Path, err, logFile)
 		}
 	})
+}
+
+// franzLogger returns the logger option of c. With -debug-producers, a producer logs to a file in dir.
+func (c *recoveryClient) franzLogger(t *testing.T, dir string) kgo.Opt {
+	if !*debugProducers || c.role.action == "consume" {
+		return kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelNone, nil))
+	}
+	log, err := os.Create(filepath.Join(dir, c.name+".log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = log.Close() })
+	timestamp := func() string { return time.Now().Format("15:04:05.000 ") }
+	return kgo.WithLogger(kgo.BasicLogger(log, kgo.LogLevelDebug, timestamp))
 }
 
 // startFranz runs c with franz-go until the test ends.

@@ -37,6 +37,8 @@ func isRecoveryException(f recoveryFault, row recoveryRow, gap recoveryGap, kafk
 type recoveryGap struct {
 	Seconds float64 `json:"seconds"`
 	Stalled bool    `json:"stalled,omitempty"` // the client had not resumed at the end of the run
+	// LateClients is the number of clients in the row that exceeded the limit.
+	LateClients int `json:"late_clients,omitempty"`
 }
 
 func (g recoveryGap) exceeds(row recoveryRow) bool { return g.Seconds > row.limit().Seconds() }
@@ -92,26 +94,29 @@ func reportRecovery(t *testing.T, system string, f recoveryFault, gaps map[strin
 // recoveryTable formats the measured faults of one system as a Markdown section.
 func recoveryTable(title string, columns map[string]recoveryColumn) string {
 	text := "\n### " + title + "\n\n"
-	addLine := func(start string, cell func(fault string) string) {
+	addLine := func(start string, cell func(f recoveryFault) string) {
 		text += "| " + start
 		for _, f := range recoveryFaults {
 			if _, measured := columns[f.name]; measured {
-				text += " | " + cell(f.name)
+				text += " | " + cell(f)
 			}
 		}
 		text += " |\n"
 	}
-	addLine("Client | Limit", func(fault string) string { return fault })
-	addLine("--- | ---", func(string) string { return "---" })
+	addLine("Client | Limit", func(f recoveryFault) string { return f.name })
+	addLine("--- | ---", func(recoveryFault) string { return "---" })
 	for _, row := range recoveryRows() {
-		addLine(fmt.Sprint(row, " | ", row.limit().Seconds()), func(fault string) string {
-			gap := columns[fault].Gaps[row.String()]
+		addLine(fmt.Sprint(row, " | ", row.limit().Seconds()), func(f recoveryFault) string {
+			gap := columns[f.name].Gaps[row.String()]
+			if gap.exceeds(row) && f.silent {
+				return fmt.Sprintf("**%s** (%d/%d)", gap, gap.LateClients, row.sampleSize())
+			}
 			if gap.exceeds(row) {
 				return "**" + gap.String() + "**"
 			}
 			return gap.String()
 		})
 	}
-	addLine("*Load average* |", func(fault string) string { return columns[fault].LoadAverage })
+	addLine("*Load average* |", func(f recoveryFault) string { return columns[f.name].LoadAverage })
 	return text
 }

@@ -27,11 +27,10 @@ const (
 	// maxFaultDuration ends a fault even if clients stall repeatedly.
 	maxFaultDuration = 200 * time.Second
 	// maxNormalGap is the longest time without progress that does not count as a stall.
-	maxNormalGap  = 3 * time.Second
-	flapInterval  = 6 * time.Second
-	recoveryRacks = 3
-	// silentFaultClients is the number of clients per row if the result depends on their random choice of brokers.
-	silentFaultClients = 4
+	maxNormalGap = 3 * time.Second
+	flapInterval = 6 * time.Second
+	// recoveryNodes is the cluster size of both Troupe and Kafka. Each node has its own rack.
+	recoveryNodes = 3
 )
 
 // recoveryRole is a type of client application.
@@ -50,6 +49,16 @@ type recoveryRow struct {
 
 func (r recoveryRow) String() string       { return r.library + " " + r.role.title }
 func (r recoveryRow) limit() time.Duration { return failoverAllowance + r.timeout }
+
+// sampleSize returns the number of clients during a silent fault, in which only the clients that
+// select the faulty node again exceed the limit. Larger samples in all rows overload two cores.
+func (r recoveryRow) sampleSize() int {
+	if r.library == "franz-go" && r.role.action == "produce" ||
+		r.library == "librdkafka" && r.role.action == "transact" {
+		return 16
+	}
+	return 4
+}
 
 // recoveryRows returns all clients of the matrix. The reference producer has short timeouts. It
 // supplies the consumers, and shows when the partitions are available again.
@@ -76,8 +85,7 @@ func recoveryRows() []recoveryRow {
 
 // recoveryFault is a column of the matrix.
 type recoveryFault struct {
-	name  string
-	nodes int
+	name string
 	// targets are the affected nodes, as offsets from the ID of the metadata leader.
 	targets []int
 	inject  func(*recoveryRun)
@@ -86,15 +94,15 @@ type recoveryFault struct {
 }
 
 var recoveryFaults = []recoveryFault{
-	{name: "crash", nodes: 3, targets: []int{0}, inject: func(r *recoveryRun) { r.targets[0].Kill() }},
-	{name: "pause", nodes: 3, targets: []int{0}, inject: (*recoveryRun).togglePause, silent: true},
-	{name: "hung-disk", nodes: 3, targets: []int{0}, inject: (*recoveryRun).freezeDisk},
-	{name: "isolation", nodes: 3, targets: []int{0}, inject: func(r *recoveryRun) { r.cutFrom(1, 2, 3) }},
-	{name: "leader-link", nodes: 3, targets: []int{0, 1}, inject: (*recoveryRun).cutLink},
-	{name: "follower-link", nodes: 3, targets: []int{1, 2}, inject: (*recoveryRun).cutLink},
-	{name: "flapping", nodes: 3, targets: []int{0}, inject: (*recoveryRun).togglePause, repeat: true},
-	{name: "rack-loss", nodes: 6, targets: []int{0, recoveryRacks}, silent: true, inject: func(r *recoveryRun) {
-		r.cutFrom(hosts.Clients, 1, 2, 3, 4, 5, 6)
+	{name: "crash", targets: []int{0}, inject: func(r *recoveryRun) { r.targets[0].Kill() }},
+	{name: "pause", targets: []int{0}, inject: (*recoveryRun).togglePause, silent: true},
+	{name: "hung-disk", targets: []int{0}, inject: (*recoveryRun).freezeDisk},
+	{name: "isolation", targets: []int{0}, inject: func(r *recoveryRun) { r.cutFrom(1, 2, 3) }},
+	{name: "leader-link", targets: []int{0, 1}, inject: (*recoveryRun).cutLink},
+	{name: "follower-link", targets: []int{1, 2}, inject: (*recoveryRun).cutLink},
+	{name: "flapping", targets: []int{0}, inject: (*recoveryRun).togglePause, repeat: true},
+	{name: "rack-loss", targets: []int{0}, silent: true, inject: func(r *recoveryRun) {
+		r.cutFrom(hosts.Clients, 1, 2, 3)
 	}},
 }
 
@@ -111,16 +119,13 @@ func TestRecoveryMatrix(t *testing.T) {
 	}
 	for _, f := range recoveryFaults {
 		t.Run(f.name, func(t *testing.T) {
-			if *recoveryOnKafka {
-				f.nodes = recoveryRacks
-			}
-			r := &recoveryRun{t: t, lab: hosts.New(t, hosts.Options{Hosts: f.nodes, Disk: 4 << 30})}
+			r := &recoveryRun{t: t, lab: hosts.New(t, hosts.Options{Hosts: recoveryNodes, Disk: 4 << 30})}
 			t.Parallel()
 			r.startCluster(flavor, f)
 			seeds := strings.Join(r.cluster.Seeds(), ",")
 			r.startClients(f, map[string]*exec.Cmd{
 				"Java":       java.javaCommand(classes, "Recovery", seeds),
-				"librdkafka": exec.Command(python, testdataPath(t, "recovery.py"), seeds),
+				"librdkafka": exec.Command(python, testdataPath(t, "recovery.py"), seeds, fmt.Sprint(*debugProducers)),
 			})
 			r.holdFault(f)
 			reportRecovery(t, flavor.Name(), f, r.results())
@@ -138,14 +143,14 @@ type recoveryRun struct {
 	paused  bool
 }
 
-func rackOfNode(n *cluster.Node) string { return fmt.Sprint("rack", n.ID%recoveryRacks) }
+func rackOfNode(n *cluster.Node) string { return fmt.Sprint("rack", n.ID) }
 
 // startCluster starts the nodes and creates the topics. Node i leads partition i-1.
 func (r *recoveryRun) startCluster(flavor cluster.Flavor, f recoveryFault) {
-	c := cluster.New(r.t, f.nodes, cluster.WithFlavor(flavor), cluster.NoVerify(),
+	c := cluster.New(r.t, recoveryNodes, cluster.WithFlavor(flavor), cluster.NoVerify(),
 		cluster.OnMachines(func(id int32) cluster.Machine { return r.lab.Host(int(id)) }),
-		cluster.Set("offsets.topic.num.partitions", fmt.Sprint(f.nodes)),
-		cluster.Set("transaction.state.log.num.partitions", fmt.Sprint(f.nodes)))
+		cluster.Set("offsets.topic.num.partitions", fmt.Sprint(recoveryNodes)),
+		cluster.Set("transaction.state.log.num.partitions", fmt.Sprint(recoveryNodes)))
 	r.cluster = c
 	var assignment [][]int32
 	for _, n := range c.Nodes {
@@ -156,7 +161,7 @@ func (r *recoveryRun) startCluster(flavor cluster.Flavor, f recoveryFault) {
 			n.Args("--broker.rack=" + rackOfNode(n))
 		}
 		n.Start()
-		assignment = append(assignment, []int32{n.ID, n.ID%int32(f.nodes) + 1, (n.ID+1)%int32(f.nodes) + 1})
+		assignment = append(assignment, []int32{n.ID, n.ID%recoveryNodes + 1, (n.ID+1)%recoveryNodes + 1})
 	}
 	r.t.Cleanup(func() { // The fault never ends, so the nodes would fail the checks for an idle cluster.
 		for _, n := range c.Running() {
@@ -170,9 +175,8 @@ func (r *recoveryRun) startCluster(flavor cluster.Flavor, f recoveryFault) {
 	c.CreateTopicAt("out", assignment...)
 	controller := int(c.Controller().ID)
 	for _, offset := range f.targets {
-		r.targets = append(r.targets, c.Nodes[(controller-1+offset)%f.nodes])
+		r.targets = append(r.targets, c.Nodes[(controller-1+offset)%recoveryNodes])
 	}
-	r.targets = slices.Compact(r.targets)
 }
 
 // newClient returns a client that depends on the target, which is also its coordinator.
@@ -209,21 +213,22 @@ func (r *recoveryRun) newClient(row recoveryRow, target *cluster.Node) *recovery
 
 // startClients starts every row for each target and waits until all clients make progress.
 func (r *recoveryRun) startClients(f recoveryFault, drivers map[string]*exec.Cmd) {
-	targets := r.targets
-	if f.silent {
-		targets = slices.Repeat(targets, silentFaultClients/len(targets))
-	}
 	byLibrary, seeds := map[string][]*recoveryClient{}, r.cluster.Seeds()
 	for _, row := range recoveryRows() {
+		targets := r.targets
+		if f.silent {
+			targets = slices.Repeat(targets, row.sampleSize())
+		}
 		for _, target := range targets {
 			byLibrary[row.library] = append(byLibrary[row.library], r.newClient(row, target))
 		}
 	}
+	logDir := filepath.Dir(r.targets[0].Dir)
 	for library, cmd := range drivers {
-		startRecoveryDriver(r.t, cmd, filepath.Join(r.targets[0].Dir, "..", library+".log"), byLibrary[library])
+		startRecoveryDriver(r.t, cmd, filepath.Join(logDir, library+".log"), byLibrary[library])
 	}
 	for _, c := range byLibrary["franz-go"] {
-		c.startFranz(r.t, kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic("out"))
+		c.startFranz(r.t, kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic("out"), c.franzLogger(r.t, logDir))
 	}
 	for _, c := range byLibrary["Reference"] {
 		c.startFranz(r.t, append(cluster.ClientOptions(seeds...), kgo.DefaultProduceTopic("in"),
@@ -232,11 +237,11 @@ func (r *recoveryRun) startClients(f recoveryFault, drivers map[string]*exec.Cmd
 	}
 	for range 2 { // In the second round, rack-aware consumers have moved to their followers.
 		pace(r.t.Context(), maxNormalGap)
+		waiting := slices.Clone(r.clients)
 		polltest.Eventually(r.t, 3*time.Minute, "all clients make progress", func(context.Context) error {
-			for _, c := range r.clients {
-				if c.currentGap() > maxNormalGap {
-					return fmt.Errorf("%s is stalled", c)
-				}
+			waiting = slices.DeleteFunc(waiting, func(c *recoveryClient) bool { return c.currentGap() <= maxNormalGap })
+			if len(waiting) > 0 {
+				return fmt.Errorf("%s is stalled", waiting[0])
 			}
 			return nil
 		})
@@ -274,9 +279,15 @@ func (r *recoveryRun) results() map[string]recoveryGap {
 		current := c.currentGap()
 		completed, errs := c.takeResults()
 		seconds := max(current, completed).Round(100 * time.Millisecond).Seconds()
-		if seconds > gaps[c.String()].Seconds {
-			gaps[c.String()] = recoveryGap{Seconds: seconds, Stalled: current > max(completed, maxNormalGap)}
+		gap := gaps[c.String()]
+		if seconds > gap.Seconds {
+			gap.Seconds, gap.Stalled = seconds, current > max(completed, maxNormalGap)
 		}
+		if seconds > c.limit().Seconds() {
+			gap.LateClients++
+			r.t.Logf("%s %s exceeded its limit: %.0f s", c, c.name, seconds)
+		}
+		gaps[c.String()] = gap
 		if len(errs) > 0 {
 			r.t.Logf("%s reported %d errors, starting with: %s", c, len(errs), errs[0])
 			if c.role.action == "produce" && !*recoveryOnKafka {

@@ -7,7 +7,8 @@ import time
 from confluent_kafka import Consumer, KafkaException, Producer
 
 CONFIG = {"bootstrap.servers": sys.argv[1]}
-INTERVAL = 0.5
+DEBUG = {"debug": "broker,protocol"} if sys.argv[2] == "true" else {}
+INTERVAL = 1
 
 
 def report(name, result):
@@ -15,7 +16,7 @@ def report(name, result):
 
 
 def produce(name, partitions, _):
-    producer = Producer(CONFIG)
+    producer = Producer({**CONFIG, **DEBUG, "client.id": name})
     while True:
         for p in partitions:
             producer.produce("out", b"x", partition=p, on_delivery=lambda e, m: report(name, e or m.partition()))
@@ -25,7 +26,7 @@ def produce(name, partitions, _):
 
 def transact(name, partitions, _):
     while True:
-        producer = Producer({**CONFIG, "transactional.id": name})
+        producer = Producer({**CONFIG, **DEBUG, "client.id": name, "transactional.id": name})
         try:
             producer.init_transactions()
             while True:
@@ -49,7 +50,7 @@ def consume(name, _, rack):
             report(name, m.error() or m.partition())
 
 
-for spec in sys.argv[2:]:
+for spec in sys.argv[3:]:
     name, action, partitions, rack = spec.split(":")
     run = {"produce": produce, "transact": transact, "consume": consume}[action]
     threading.Thread(target=run, args=(name, [int(p) for p in partitions.split()], rack)).start()

@@ -11,7 +11,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 
 /** Runs Java clients with default settings. recovery_clients_test.go defines the arguments and the output. */
 public record Recovery(String servers, String name, String action, int[] partitions, String rack) implements Runnable {
-    private static final long INTERVAL_MS = 500;
+    private static final long INTERVAL_MS = 1000;
 
     public static void main(String[] args) throws Exception {
         for (int i = 1; i < args.length; i++) {
