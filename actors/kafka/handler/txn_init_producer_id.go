@@ -1,6 +1,8 @@
 package handler
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -43,6 +45,7 @@ func (i *producerIDAllocator) initProducerID(c *Call) {
 		id, err := i.allocate(c)
 		if err != nil {
 			r.ErrorCode = protocol.Code(err)
+			c.disconnectIfUnhealthy()
 		} else {
 			r.ProducerID, r.ProducerEpoch = id, 0
 		}
@@ -59,14 +62,22 @@ func (c *Call) authorizeIdempotentProducer() *protocol.Error {
 	return nil
 }
 
-// producerIDTimeoutMS is the timeout for reserving a block of producer IDs, in milliseconds.
-const producerIDTimeoutMS = 10_000
+// producerIDTimeout limits the wait for earlier requests, and then the reservation of a block.
+const producerIDTimeout = 10 * time.Second
 
+// allocate returns an unused producer ID. An unhealthy node may be unable to reserve a block, so it
+// waits only until disconnectIfUnhealthy can send the client to another node.
 func (i *producerIDAllocator) allocate(c *Call) (int64, error) {
-	i.sem.AcquireBlocking(c.Cluster.Runtime())
+	timeout := producerIDTimeout
+	if !c.Cluster.Health().Local().Serving() {
+		timeout = minDisconnectAge
+	}
+	if c.Cluster.Runtime().Wait(timeout, i.sem) < 0 {
+		return 0, protocol.Errorf(kerr.CoordinatorNotAvailable, "timed out waiting for a block of producer IDs")
+	}
 	defer i.sem.Release()
 	if i.next == i.end {
-		ctx, cancel := c.contextWithTimeout(producerIDTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(int32(timeout.Milliseconds()))
 		defer cancel()
 		result, err := i.cluster.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
 		if err != nil {
