@@ -47,8 +47,11 @@ func (c *Call) disconnectIfUnhealthy() {
 }
 
 func shouldDisconnect(c Cluster, age time.Duration) bool {
-	return age >= minDisconnectAge && !c.Health().Local().Serving() &&
-		(age >= minLeaderDisconnectAge || !c.HasLeaderReplica())
+	local := c.Health().Local()
+	if local.State == nodehealth.Impaired && local.Overloaded {
+		return false // CPU starvation can resemble a slow disk, and reconnecting clients would add load.
+	}
+	return age >= minDisconnectAge && !local.Serving() && (age >= minLeaderDisconnectAge || !c.HasLeaderReplica())
 }
 
 // lacksLeader reports whether t has a leaderless partition or an error. An isolated node returns an

@@ -68,6 +68,8 @@ func TestRoutingDisconnectsOnlyOnUnhealthyNode(t *testing.T) {
 		"healthy":                {healthyNode, 2, time.Hour, false},
 		"isolated":               {isolatedNode, 2, time.Second, true},
 		"impaired":               {impairedNode, 2, time.Second, true},
+		"impaired, overloaded":   {nodehealth.Status{State: nodehealth.Impaired, Overloaded: true}, 2, time.Hour, false},
+		"isolated, overloaded":   {nodehealth.Status{State: nodehealth.Isolated, Overloaded: true}, 2, time.Hour, true},
 		"new connection":         {isolatedNode, 2, time.Millisecond, false},
 		"leader":                 {isolatedNode, 1, 10 * time.Second, false},
 		"leader, old connection": {isolatedNode, 1, time.Hour, true},
