@@ -13,9 +13,8 @@ const (
 	requestBackoff     = 100 * time.Millisecond // doubles after each attempt
 )
 
-// NewRepository returns a Repository that retries failed reads, writes and deletions. One operation
-// can need thousands of requests, and the providers' libraries retry neither timeouts nor truncated
-// downloads.
+// NewRepository returns a Repository that retries failed requests. One operation can need thousands
+// of requests, and the providers' libraries retry neither timeouts nor truncated responses.
 func NewRepository(b objstore.Bucket, r actors.Runtime) Repository {
 	return Repository{retryingBucket{b, r}, r}
 }
@@ -46,6 +45,29 @@ func (b retryingBucket) Get(ctx context.Context, key string, offset, length int6
 		return err
 	})
 	return data, err
+}
+
+// List visits each object once: a retry skips the keys that earlier attempts have passed.
+func (b retryingBucket) List(ctx context.Context, prefix string, visit func(objstore.Object) bool) error {
+	var last string
+	return b.retry(ctx, func() error {
+		resumeAfter := last
+		return b.Bucket.List(ctx, prefix, func(o objstore.Object) bool {
+			if o.Key <= resumeAfter {
+				return true
+			}
+			last = o.Key
+			return visit(o)
+		})
+	})
+}
+
+func (b retryingBucket) ListDirs(ctx context.Context, prefix string) (dirs []string, err error) {
+	err = b.retry(ctx, func() (err error) {
+		dirs, err = b.Bucket.ListDirs(ctx, prefix)
+		return err
+	})
+	return dirs, err
 }
 
 func (b retryingBucket) Delete(ctx context.Context, key string) error {
