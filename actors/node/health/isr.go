@@ -3,6 +3,7 @@ package health
 import (
 	"slices"
 
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -12,15 +13,12 @@ import (
 //
 // A node without a report is already a problem for Assess, so only StopBlockers excludes it.
 func (snap *Snapshot) ConfirmISRs(isAnnounced func(storage.RaftGroupID, storage.ReplicaID) bool) {
-	confirmed := make(map[storage.ReplicaID]bool)
 	for id := range snap.Image.Nodes {
 		r, ok := snap.Reports[id]
 		if !ok {
 			snap.unreported = append(snap.unreported, id)
 		}
-		for _, replica := range r.Confirmed {
-			confirmed[replica] = true
-		}
+		slices.Sort(r.Confirmed)
 	}
 	leader := snap.Leader
 	snap.Leader = func(g storage.RaftGroupID) Leader {
@@ -28,14 +26,20 @@ func (snap *Snapshot) ConfirmISRs(isAnnounced func(storage.RaftGroupID, storage.
 		if part == nil {
 			return l
 		}
-		announced := l.InSync
-		l.InSync = nil
-		for _, r := range part.Members() {
-			if !r.Lost && slices.Contains(announced, r.Node) && isAnnounced(g, r.ID) &&
-				(confirmed[r.ID] || slices.Contains(snap.unreported, r.Node)) {
-				l.InSync = append(l.InSync, r.Node)
-			}
+		members := part.Members()
+		isUnconfirmed := func(node metadata.NodeID) bool {
+			return !slices.ContainsFunc(members, func(r metadata.Replica) bool {
+				return r.Node == node && !r.Lost && isAnnounced(g, r.ID) && snap.isConfirmedOrUnreported(r)
+			})
+		}
+		if slices.ContainsFunc(l.InSync, isUnconfirmed) {
+			l.InSync = slices.DeleteFunc(slices.Clone(l.InSync), isUnconfirmed)
 		}
 		return l
 	}
+}
+
+func (snap *Snapshot) isConfirmedOrUnreported(r metadata.Replica) bool {
+	_, confirmed := slices.BinarySearch(snap.Reports[r.Node].Confirmed, r.ID)
+	return confirmed || slices.Contains(snap.unreported, r.Node)
 }

@@ -166,6 +166,7 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 		})
 	}
 	r.Quarantined = o.quarantined()
+	r.Confirmed = make([]storage.ReplicaID, 0, len(o.Replicas.All()))
 	var toQuery []*replica.Ref
 	o.Replicas.Each(func(ref *replica.Ref) {
 		r.Replicas++
