@@ -47,7 +47,7 @@ var standaloneTests = map[string]coverage{
 // docs/guides/testing.md.
 var otherTests = []string{
 	"TestClients", "TestLogins", "TestScenarios", "TestExamples", "TestClientTableUpToDate",
-	"TestKafkaMigration", "TestKafkaMigrationInStages", "TestKafkaMigrationUnderLoad",
+	"TestKafkaMigration", "TestKafkaMigrationInStages", "TestKafkaMigrationUnderLoad", "TestRecoveryMatrix",
 }
 
 // TestClientTableUpToDate compares docs/reference/compatibility.md with the test definitions. The
