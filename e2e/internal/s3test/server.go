@@ -30,6 +30,9 @@ const (
 	region     = "us-east-1"
 )
 
+// secret is common to all servers, because the environment holds only one set of credentials.
+var secret = rand.Text()
+
 // Server is a running S3 server with one empty bucket.
 type Server struct {
 	*Proxy
@@ -45,7 +48,6 @@ func (s *Server) URL() string {
 // cannot be parallel.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	secret := rand.Text()
 	for name, value := range map[string]string{
 		"AWS_ACCESS_KEY_ID": accessKey, "AWS_SECRET_ACCESS_KEY": secret, "AWS_SESSION_TOKEN": "",
 		"MINIO_ROOT_USER": accessKey, "MINIO_ROOT_PASSWORD": secret, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
