@@ -266,7 +266,7 @@ async function mirrors(open, cluster) {
     await until('the records are mirrored', async () => await tab.go('/console/mirrors?name=old') && /invoices-0 \S+ 3 0 /.test(await tab.text()))
     await tab.expectText(source.ready.bootstrap_servers)
     await tab.checkPage()
-    cluster.troupe('', 'mirror', 'promote', 'old', '--yes') // later scenarios expect a healthy cluster
+    cluster.troupe('', 'mirror', 'promote', 'old', '--yes', '--accept', 'acls') // later scenarios expect a healthy cluster
   } finally {
     await source.stop()
   }
