@@ -35,6 +35,7 @@ var combinedMutants = []Mutant{
 		Description: "compaction starts after 64 KiB, regardless of segment.bytes",
 		Scenario:    "combined",
 		MaxSeeds:    60,
+		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "raft/partition/plan.go",
 			Old:  `maxAge := min(policy.SegmentMS, policy.MaxLagMS)`,
@@ -50,7 +51,7 @@ var combinedMutants = []Mutant{
 		Description: "a restore point contains changes that are later than its time",
 		Scenario:    "combined",
 		MaxSeeds:    120,
-		KnownSeed:   13,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "actors/backup/writer.go",
 			Old:  `p.PointInfo = newPointInfo(p.ClusterID, p.Sequence, w.Runtime.Now().Add(time.Millisecond-1))`,
@@ -107,7 +108,7 @@ var combinedMutants = []Mutant{
 		Description: "a mirror assumes that its source retains tombstones and markers for a minute",
 		Scenario:    "combined",
 		MaxSeeds:    200,
-		KnownSeed:   1008,
+		KnownSeed:   23,
 		Patches: []Patch{{
 			File: "actors/mirror/gaps.go",
 			Old:  `lag := now - t.syncedAt`,
@@ -123,7 +124,7 @@ var combinedMutants = []Mutant{
 		Description: "a promotion does not copy the start offsets of share groups",
 		Scenario:    "combined",
 		MaxSeeds:    40,
-		KnownSeed:   5,
+		KnownSeed:   10,
 		Patches: []Patch{{
 			File: "actors/mirror/shares.go",
 			Old:  `g.Share && g.Err == nil`,
@@ -135,7 +136,7 @@ var combinedMutants = []Mutant{
 		Description: "a promotion succeeds although the mirror has records that the source deleted",
 		Scenario:    "combined",
 		MaxSeeds:    100,
-		KnownSeed:   6,
+		KnownSeed:   15,
 		Patches: []Patch{{
 			File: "actors/mirror/diff/compare.go",
 			Old:  `b.Start < min(a.Start, b.End)`,

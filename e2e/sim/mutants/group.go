@@ -66,7 +66,7 @@ var groupMutants = []Mutant{
 		Description: "pending member requests receive no response after coordinator failover",
 		Scenario:    "many-groups",
 		MaxSeeds:    24,
-		KnownSeed:   5,
+		KnownSeed:   8,
 		Patches: []Patch{{
 			File: "protocol/group/classic/group.go",
 			Old:  `m.rejectPendingRequests(cause)`,

@@ -130,7 +130,7 @@ var partitionMutants = []Mutant{
 		Description: "compaction removes an empty final batch, so consumers never reach the log end",
 		Scenario:    "compaction",
 		MaxSeeds:    48,
-		KnownSeed:   6,
+		KnownSeed:   10,
 		Patches: []Patch{{
 			File: "raft/partition/compactor.go",
 			Old:  `if c.emptyTail != nil {`,
@@ -173,6 +173,7 @@ var partitionMutants = []Mutant{
 		Description: "records are deleted after half of retention.ms",
 		Scenario:    "compaction",
 		MaxSeeds:    10,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "raft/partition/plan.go",
 			Old: `
@@ -193,7 +194,7 @@ var partitionMutants = []Mutant{
 		Description: "log compaction waits indefinitely for a replica that lost leadership",
 		Scenario:    "compaction",
 		MaxSeeds:    90,
-		KnownSeed:   40,
+		KnownSeed:   19,
 		Patches: []Patch{{
 			File: "actors/node/internal/logmgr/compaction.go",
 			Old:  `ref.Send(&replica.Maintain{Policy: policy, Now: now, Done: func(got replica.MaintenanceResult) { t = got; close(done) }})`,
@@ -210,7 +211,7 @@ var partitionMutants = []Mutant{
 		Name:        "trimmed-epoch-unknown",
 		Description: "a trimmed leader epoch is reported as unknown, which Java consumers treat as truncation",
 		MaxSeeds:    40,
-		KnownSeed:   1,
+		KnownSeed:   26,
 		Patches: []Patch{{
 			File: "raft/partition/epochs.go",
 			Old: `

@@ -116,7 +116,7 @@ var replicationMutants = []Mutant{
 		Name:        "uncommitted-records-visible",
 		Description: "consumers can read uncommitted records",
 		MaxSeeds:    12,
-		KnownSeed:   3,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `v.LastStable = p.machine.LastStable()`,
