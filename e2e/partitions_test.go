@@ -89,7 +89,13 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	c.CreateTopicAt("isolated", []int32{3, 1, 2}, []int32{4, 5, 1}, []int32{5, 4, 2})
 	waitPreferred(t, c, "isolated", 3, 4, 5)
 	seeds := kgo.SeedBrokers(c.Node(4).Addr(), c.Node(5).Addr())
-	before := measureLatencies(t, c, seeds, 4*time.Second, 1, 2)
+	// The producers start before the pause. A new producer can request its ID from a paused node, which
+	// remains in the broker list for 9 seconds, as in Kafka.
+	producers := make(map[int32]*kgo.Client)
+	for _, p := range []int32{1, 2} {
+		producers[p] = c.Client(manualPartitioner(), seeds, kgo.ProducerLinger(0))
+	}
+	before := measureLatencies(t, producers, 4*time.Second)
 
 	c.Node(1).Pause()
 	c.Node(2).Pause()
@@ -97,7 +103,7 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	acked := make(chan error, 1)
 	cut.Produce(context.Background(), &kgo.Record{Topic: "isolated", Value: []byte("cut")},
 		func(_ *kgo.Record, err error) { acked <- err })
-	during := measureLatencies(t, c, seeds, 8*time.Second, 1, 2)
+	during := measureLatencies(t, producers, 8*time.Second)
 	select {
 	case err := <-acked:
 		t.Errorf("produce completed without a quorum (%v), want it to block", err)
@@ -149,25 +155,22 @@ func (l latency) String() string {
 }
 
 // measureLatencies runs one sequential producer per partition concurrently for duration d.
-func measureLatencies(
-	t *testing.T, c *cluster.Cluster, seeds kgo.Opt, d time.Duration, partitions ...int32,
-) map[int32]latency {
+func measureLatencies(t *testing.T, producers map[int32]*kgo.Client, d time.Duration) map[int32]latency {
 	t.Helper()
 	type result struct {
 		partition int32
 		l         latency
 		err       error
 	}
-	results := make(chan result, len(partitions))
-	for _, p := range partitions {
-		cl := c.Client(manualPartitioner(), seeds, kgo.ProducerLinger(0))
+	results := make(chan result, len(producers))
+	for p, cl := range producers {
 		go func() {
 			l, err := measureLatency(cl, "isolated", p, d)
 			results <- result{p, l, err}
 		}()
 	}
 	all := map[int32]latency{}
-	for range partitions {
+	for range producers {
 		r := <-results
 		if r.err != nil {
 			t.Fatalf("partition %d: %v", r.partition, r.err)
