@@ -188,8 +188,8 @@ func TestMalformedBatchesRejected(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, got, test.want)
 		}
 		line := regexp.MustCompile(`client=127\.0\.0\.1:\d+ .*topic=refuse partition=0 error=.*` + test.wantLog)
-		if c.Flavor() == "troupe" && !c.Node(1).LogMatches(line) {
-			t.Errorf("%s: no log line contains the client address and %q:\n%s", name, test.wantLog, c.Node(1).Tail(5))
+		if c.Flavor() == "troupe" {
+			polltest.Until(t, name+" is logged with its client", func() bool { return c.Node(1).LogMatches(line) })
 		}
 	}
 	if end := c.EndOffset("refuse", 0); end != 0 {
