@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
-// generation contains all points with one sequence number. Any of them can be the parent of the next
-// point, so they are retained or deleted together.
+// generation contains all points with one sequence number. Any of them can be the parent of the
+// next point, so they are retained or deleted together.
 type generation []PointInfo
 
 func generationsOf(points []PointInfo) (all []generation) {
@@ -74,7 +74,8 @@ func pointsInUse(image *metadata.Image) map[string]string {
 }
 
 // expiredByAge reports which generations are older than cutoff, except for the two latest. A point
-// whose time exceeds that of the latest point came from a fast clock, and expires with its successor.
+// whose time exceeds that of the latest point came from a fast clock, and expires with its
+// successor.
 func expiredByAge(all []generation, cutoff int64) []bool {
 	expired, latest := make([]bool, len(all)), all[len(all)-1][0].Time
 	successorIsOld := false

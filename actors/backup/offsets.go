@@ -73,8 +73,8 @@ func isCoordinatorTopic(name string, _ bool) bool {
 	return name == metadata.ConsumerOffsets || name == metadata.ShareGroupState
 }
 
-// planOffsets selects the coordinator topics. Each topic receives the offsets of its own point or of
-// an earlier point, because later offsets could skip records.
+// planOffsets selects the coordinator topics. Each topic receives the offsets of its own point or
+// of an earlier point, because later offsets could skip records.
 func (r *Restorer) planOffsets(ctx context.Context, plan *restorePlan) error {
 	indexes := make(map[*Point]topicIndex)
 	for _, t := range plan.topics {

@@ -42,7 +42,8 @@ func (c *fakeCluster) addLog(topic string, records int) *fakeLog {
 	return c.log(topic, 0)
 }
 
-// tier moves a topic's records to a tiered segment, which a manifest page lists. It returns the keys.
+// tier moves a topic's records to a tiered segment, which a manifest page lists. It returns the
+// keys.
 func (c *fakeCluster) tier(topic string) (segmentKey, pageKey string) {
 	l, dir := c.log(topic, 0), remotelog.PartitionDir("source", c.meta.Image().Topics[topic].ID, 0)
 	segment, err := c.putSegment(l, dir+"0.seg", 0, l.End)
