@@ -86,9 +86,12 @@ func (b *builder) openServer() error {
 	return nil
 }
 
-// serve registers the node in the cluster metadata and then accepts clients.
+// serve registers the node in the cluster metadata, waits for current ACLs and then accepts clients.
 func (b *builder) serve() {
 	if !b.members.Register() {
+		return
+	}
+	if b.liveness.AwaitCurrentMetadata(); b.nodeCtx.Stopped() {
 		return
 	}
 	b.warnMalformedSettings()

@@ -147,6 +147,38 @@ func TestStaleMetadataFencesNodeWithoutDeletingRecords(t *testing.T) {
 	})
 }
 
+func TestRestartedNodeServesNoClientWithOutdatedMetadata(t *testing.T) {
+	runRetentionTest(t, 3, func(s retentionFixture) {
+		machine := s.Machines[s.follower]
+		s.Crash(machine, world.KeepUnsyncedPrefix, "killed")
+		s.sever(s.metaLeader, s.follower, 1)
+		s.configure("retention.ms", "-1")
+		s.Start(machine)
+		for range 40 {
+			if s.advance(500 * time.Millisecond); s.request(s.follower, &kmsg.MetadataRequest{}) != nil {
+				t.Error("the node served a client before it applied the change")
+				break
+			}
+		}
+		s.sever(s.metaLeader, s.follower, -1)
+		if s.advance(15 * time.Second); s.request(s.follower, &kmsg.MetadataRequest{}) == nil {
+			t.Error("the node rejects clients after it has caught up")
+		}
+	})
+}
+
+func TestNodeRestartsWithoutMetadataQuorum(t *testing.T) {
+	runRetentionTest(t, 1, func(s retentionFixture) {
+		for _, m := range s.RunningMachines() {
+			s.Crash(m, world.KeepUnsyncedPrefix, "killed")
+		}
+		s.Start(s.Machines[s.follower])
+		if s.advance(5 * time.Second); s.request(s.follower, &kmsg.MetadataRequest{}) == nil {
+			t.Error("the node rejects clients")
+		}
+	})
+}
+
 func TestBriefMetadataLagCausesNoFailover(t *testing.T) {
 	runRetentionTest(t, 3, func(s retentionFixture) {
 		for range 5 {

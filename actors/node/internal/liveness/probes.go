@@ -16,6 +16,31 @@ const (
 	idleIntervals    = 5
 )
 
+// A starting node tries to reach the metadata quorum for startupQuorumTimeout, which outlasts an election.
+const (
+	startupQuorumTimeout = 3 * time.Second
+	startupRetryInterval = 50 * time.Millisecond
+)
+
+// AwaitCurrentMetadata blocks until the image contains the changes that committed while the node was
+// down, or until the node is fenced or stops. If the quorum is unreachable, it returns after
+// startupQuorumTimeout, so that existing partitions are available (ADR 13).
+func (m *Monitor) AwaitCurrentMetadata() {
+	ctx, cancel := m.node.Timeout(m.node.Context, startupQuorumTimeout)
+	defer cancel()
+	committed, err := m.options.Metadata.ReadIndex()
+	for err != nil && m.node.Wait(startupRetryInterval, ctx.Done(), m.node.LeadersChanged.Changed()) != 0 {
+		committed, err = m.options.Metadata.ReadIndex()
+	}
+	for {
+		changed := m.node.ImageChanged.Changed()
+		if m.node.Image().Index >= committed || m.node.Fenced() ||
+			m.node.Wait(metadataInterval, m.node.Stopping, changed) == 0 {
+			return
+		}
+	}
+}
+
 // ProbeMetadata compares the image with the read index until the node stops.
 func (m *Monitor) ProbeMetadata() {
 	ticks := 0
