@@ -74,7 +74,7 @@ func (m *Machine) checkLinks() {
 		}
 		p.brokenChecks++
 		if local.isBelow(other, m.self > p.id) && (local.reached < other.reached || p.brokenChecks > tieChecks) {
-			mustYield = true
+			mustYield, m.yieldsTo = true, p.id
 		}
 	}
 	m.link.observe(mustYield)

@@ -2,6 +2,7 @@ package nodehealth
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -69,6 +70,7 @@ type Machine struct {
 	disk, bulk, link         condition
 	probingDisk, probingBulk bool
 	lag                      metadataLag
+	yieldsTo                 metadata.NodeID // the other end of the broken link, while link is active
 }
 
 // NewMachine returns the state of a healthy node without connections.
@@ -249,6 +251,10 @@ func (m *Machine) View() *View {
 	}
 	if f == faultComponent {
 		local.Cause = m.input.Fault
+	}
+	if f == faultLink {
+		local.Cause = fmt.Sprintf("it cannot connect to node %d, which its other peers can reach; "+
+			"check the network between the nodes", m.yieldsTo)
 	}
 	nodes[m.self] = local
 	return &View{Self: m.self, Nodes: nodes, FailingOver: m.now < m.failoverUntil}

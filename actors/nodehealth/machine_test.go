@@ -2,6 +2,7 @@ package nodehealth
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -168,6 +169,15 @@ func checkLostLinks(c *cluster, mask int) {
 	clear(c.cuts)
 	c.run(5 * second)
 	c.expectUnhealthy()
+}
+
+func TestYieldingNodeNamesOtherEndOfLink(t *testing.T) {
+	c := newCluster(t, 3, 0)
+	c.cut(1, 2)
+	c.run(10 * second)
+	if cause := c.nodes[2].View().Local().Cause; !strings.Contains(cause, "node 1") {
+		t.Errorf("got cause %q, want a reference to node 1", cause)
+	}
 }
 
 // Under packet loss, the links of one node fail in turn.

@@ -50,8 +50,11 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 	for _, voters := range sets {
 		remaining := intersect(voters, rest)
 		if need := len(voters)/2 + 1; len(remaining) < need {
-			return fmt.Sprintf("%d of %d voters would remain in sync, %d are needed; not in sync: %s",
-				len(remaining), len(voters), need, snap.formatNodes(without(voters, append(remaining, n))))
+			reason := fmt.Sprintf("%d of %d voters would remain in sync, %d are needed", len(remaining), len(voters), need)
+			if lagging := without(voters, append(remaining, n)); len(lagging) > 0 {
+				reason += "; not in sync: " + snap.formatNodes(lagging)
+			}
+			return reason
 		}
 	}
 	if len(rest) < minISR {
