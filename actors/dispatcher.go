@@ -21,10 +21,11 @@ type dispatcher struct {
 	slots int
 
 	mu          sync.Mutex
-	free        int          // unused slots; zero if waiting is not empty
+	free        int          // unused slots; zero if a mailbox is waiting
 	epoch       uint64       // number of revocations; a slot is valid only in the epoch that issued it
 	waiting     []activation // in activation order
-	timerActive atomic.Bool  // revokeSlots is scheduled; true if waiting is not empty; written with mu held
+	urgent      []activation // like waiting, but served first
+	timerActive atomic.Bool  // revokeSlots is scheduled; true if a mailbox is waiting; written with mu held
 }
 
 // activation is a mailbox that waits for a slot.
@@ -45,7 +46,24 @@ func newDispatcher() *dispatcher {
 func (d *dispatcher) Throughput() int { return batchesPerYield }
 
 // Schedule implements actor.Dispatcher. It does not block.
-func (d *dispatcher) Schedule(runMailbox func()) {
+func (d *dispatcher) Schedule(runMailbox func()) { d.schedule(runMailbox, &d.waiting) }
+
+// urgentDispatcher selects the queue for each activation of an Urgent actor.
+type urgentDispatcher struct {
+	*dispatcher
+	actor Urgent
+}
+
+// Schedule implements actor.Dispatcher.
+func (d urgentDispatcher) Schedule(runMailbox func()) {
+	if d.actor.IsUrgent() {
+		d.schedule(runMailbox, &d.urgent)
+	} else {
+		d.schedule(runMailbox, &d.waiting)
+	}
+}
+
+func (d *dispatcher) schedule(runMailbox func(), queue *[]activation) {
 	d.mu.Lock()
 	if d.free > 0 {
 		d.free--
@@ -54,7 +72,7 @@ func (d *dispatcher) Schedule(runMailbox func()) {
 		go d.run(runMailbox, epoch)
 		return
 	}
-	d.waiting = append(d.waiting, activation{runMailbox, time.Now()})
+	*queue = append(*queue, activation{runMailbox, time.Now()})
 	if !d.timerActive.Swap(true) {
 		time.AfterFunc(slotLease, d.revokeSlots)
 	}
@@ -79,7 +97,7 @@ func (d *dispatcher) releaseSlot(epoch uint64) func() {
 	switch {
 	case epoch != d.epoch:
 		return nil
-	case len(d.waiting) == 0:
+	case !d.hasWaitingLocked():
 		d.free++
 		return nil
 	}
@@ -91,19 +109,25 @@ func (d *dispatcher) revokeSlots() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.epoch++
-	for d.free = d.slots; d.free > 0 && len(d.waiting) > 0; d.free-- {
+	for d.free = d.slots; d.free > 0 && d.hasWaitingLocked(); d.free-- {
 		go d.run(d.dequeueLocked(), d.epoch)
 	}
-	d.timerActive.Store(len(d.waiting) > 0)
-	if len(d.waiting) > 0 {
+	d.timerActive.Store(d.hasWaitingLocked())
+	if d.hasWaitingLocked() {
 		time.AfterFunc(slotLease, d.revokeSlots)
 	}
 }
 
+func (d *dispatcher) hasWaitingLocked() bool { return len(d.waiting)+len(d.urgent) > 0 }
+
 func (d *dispatcher) dequeueLocked() func() {
-	runMailbox := d.waiting[0].run
-	d.waiting[0] = activation{}
-	d.waiting = d.waiting[1:]
+	queue := &d.waiting
+	if len(d.urgent) > 0 {
+		queue = &d.urgent
+	}
+	runMailbox := (*queue)[0].run
+	(*queue)[0] = activation{}
+	*queue = (*queue)[1:]
 	return runMailbox
 }
 

@@ -77,3 +77,28 @@ func TestPriorityActorBypassesBacklog(t *testing.T) {
 		}
 	})
 }
+
+type urgentActor struct{ actorFunc }
+
+func (urgentActor) IsUrgent() bool { return true }
+
+func TestUrgentActorReceivesNextSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, unblock, handled := NewSystem(Options{}), make(chan struct{}), make(chan struct{})
+		defer s.Shutdown()
+		defer close(unblock)
+		a, err := s.Spawn("candidate", urgentActor{func([]any) { close(handled) }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		for range 100 * s.dispatcher.slots {
+			s.dispatcher.Schedule(func() { <-unblock })
+		}
+		start := time.Now()
+		a.Send(1)
+		if <-handled; time.Since(start) > slotLease {
+			t.Errorf("the actor waited %v of simulated time, want at most %v", time.Since(start), slotLease)
+		}
+	})
+}

@@ -31,6 +31,13 @@ type Prioritized interface {
 	HasPriority() bool
 }
 
+// Urgent is an optional interface of an Actor that has no permanent priority.
+type Urgent interface {
+	// IsUrgent reports whether the actor currently starts before the other mailboxes that wait for the
+	// CPU. Senders call it concurrently with the other methods.
+	IsUrgent() bool
+}
+
 // Options configures a System.
 type Options struct {
 	Logger *slog.Logger
@@ -127,6 +134,8 @@ func (s *System) Spawn(name string, a Actor) (Address, error) {
 	var dispatch actor.Dispatcher = s.dispatcher
 	if p, ok := a.(Prioritized); ok && p.HasPriority() {
 		dispatch = actor.NewDefaultDispatcher(batchesPerYield)
+	} else if u, ok := a.(Urgent); ok {
+		dispatch = urgentDispatcher{s.dispatcher, u}
 	}
 	props := actor.PropsFromProducer(
 		func() actor.Actor {

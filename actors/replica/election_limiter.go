@@ -114,6 +114,10 @@ func (a *Actor) HasPriority() bool {
 	return a.hasCoordinator || a.ref.RaftGroup == metadata.MetaRaftGroup
 }
 
+// IsUrgent implements actors.Urgent for candidates and their voters. An election has several round
+// trips, each of which would otherwise wait for the client requests of all other partitions.
+func (a *Actor) IsUrgent() bool { return a.ref.permit.state.Load() != permitUnused }
+
 // advanceStartDelay deducts ticks from Options.StartDelayTicks, and reports whether the delay continues.
 func (r *Ref) advanceStartDelay(ticks int) bool {
 	if r.startDelay.Load() <= 0 {
