@@ -7,6 +7,11 @@ tasks:
     deps: [binary]
     cmds: ['go run ./e2e/bench kafka {{.CLI_ARGS}}']
 
+  bench:builds:
+    summary: Compare two or more Troupe binaries in alternating runs (-- BASELINE bin/troupe)
+    deps: [binary]
+    cmds: ['go run ./e2e/bench builds {{.CLI_ARGS}}']
+
   bench:core:
     summary: Compare the microbenchmarks with docs/bench/core.txt (RECORD=1 updates that baseline)
     cmds:

@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	partitions   = 16
-	recordBytes  = 1 << 10
-	lowRateBytes = 4 << 10
+	partitions     = 16
+	busyPartitions = 1000
+	recordBytes    = 1 << 10
+	lowRateBytes   = 4 << 10
 )
 
 var randomBytes = sync.OnceValue(func() []byte {

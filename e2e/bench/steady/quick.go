@@ -11,13 +11,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 var quickWorkloads = []string{"sequential", "rate", "end-to-end", "throughput"}
@@ -52,7 +49,8 @@ func Command() *cobra.Command {
 	f.StringSliceVar(&q.only, "only", quickWorkloads, "workloads to run")
 	f.StringArrayVar(&q.Settings, "set", nil, "setting to apply to every node, as name=value (repeatable)")
 	f.BoolVar(&q.profile, "profile", false, "write a CPU profile of node 1 for each workload to --out")
-	c.AddCommand(compareCommand(), scaleCommand(), soakCommand(), growthCommand(), compactionCommand(), mirrorCommand())
+	c.AddCommand(compareCommand(), buildsCommand(), memoryCommand(),
+		scaleCommand(), soakCommand(), growthCommand(), compactionCommand(), mirrorCommand())
 	return c
 }
 
@@ -63,13 +61,8 @@ func (q *quickRun) run(ctx context.Context, o *options) error {
 	if err := checkNames("--only", q.only, quickWorkloads...); err != nil {
 		return err
 	}
-	var settings []cluster.Option
-	for _, s := range q.Settings {
-		name, value, _ := strings.Cut(s, "=")
-		settings = append(settings, cluster.Set(name, value))
-	}
 	q.environment = o.describe()
-	return o.withTarget(ctx, 3, settings, func(t *target) {
+	return o.withTarget(ctx, 3, parseSettings(q.Settings), func(t *target) {
 		q.measureDisk(t)
 		for _, name := range q.only {
 			q.runWorkload(t, name)
@@ -130,7 +123,7 @@ func (q *quickRun) measureLoad(t *target, l *load) {
 		defer func() { t.check(<-saved, "save the CPU profile") }()
 	}
 	w := t.sample(q.Series, q.windows, l)
-	produced, p50, p99 := mib(int64(w.Operations)*recordBytes), "", ""
+	produced, p50, p99 := w.sizeMiB(), "", ""
 	if len(w.latencies) > 0 {
 		p50, p99 = formatNumber(w.P50), formatNumber(w.P99)
 	}

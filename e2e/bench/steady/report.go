@@ -17,15 +17,15 @@ type report interface {
 	charts() []chart
 }
 
-// save writes name.json, name.md and name.svg to the output directory.
+// save writes name.json, name.md and, if there are charts, name.svg to the output directory.
 func (o *options) save(name string, r report) error {
 	path := filepath.Join(o.out, name)
-	page := fmt.Sprintf("%s\n\n![Plots](%s.svg)\n", strings.TrimSpace(r.markdown()), name)
-	return errors.Join(
-		saveJSON(path+".json", r),
-		os.WriteFile(path+".md", []byte(page), 0o644),
-		os.WriteFile(path+".svg", []byte(renderCharts(r.charts())), 0o644),
-	)
+	page, err := strings.TrimSpace(r.markdown())+"\n", saveJSON(path+".json", r)
+	if charts := r.charts(); len(charts) > 0 {
+		page += fmt.Sprintf("\n![Plots](%s.svg)\n", name)
+		err = errors.Join(err, os.WriteFile(path+".svg", []byte(renderCharts(charts)), 0o644))
+	}
+	return errors.Join(err, os.WriteFile(path+".md", []byte(page), 0o644))
 }
 
 // environment records the conditions of a measurement.

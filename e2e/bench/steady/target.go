@@ -94,6 +94,15 @@ func (o *options) withTarget(ctx context.Context, nodes int, settings []cluster.
 	})
 }
 
+// parseSettings converts name=value pairs to node settings.
+func parseSettings(pairs []string) (settings []cluster.Option) {
+	for _, s := range pairs {
+		name, value, _ := strings.Cut(s, "=")
+		settings = append(settings, cluster.Set(name, value))
+	}
+	return settings
+}
+
 // startCluster starts a local cluster that runs until h finishes.
 func startCluster(h *Host, nodes int, settings ...cluster.Option) (c *cluster.Cluster) {
 	h.Cleanup(func() { // A failed cluster retains its logs, but its data would fill the disk.
@@ -156,6 +165,13 @@ func (t *target) nodes() []*cluster.Node {
 		return nil
 	}
 	return t.cluster.Nodes
+}
+
+// killNodes kills the local brokers. At the end of a run, this skips the wait for them to become idle.
+func (t *target) killNodes() {
+	for _, n := range t.nodes() {
+		n.Kill()
+	}
 }
 
 func (t *target) isLocalTroupe() bool {

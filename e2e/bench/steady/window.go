@@ -23,6 +23,7 @@ type window struct {
 
 func (w window) rate() float64         { return float64(w.Operations) / w.Seconds }
 func (w window) mibPerSecond() float64 { return w.rate() * recordBytes / MiB }
+func (w window) sizeMiB() float64      { return mib(int64(w.Operations) * recordBytes) }
 func (w window) residentMiB() float64  { return mib(w.Usage.Resident) }
 func (w window) anonymousMiB() float64 { return mib(w.Usage.Anonymous) }
 func (w window) diskMiB() float64      { return mib(w.DiskBytes) }

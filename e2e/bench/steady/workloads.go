@@ -208,6 +208,25 @@ func (r *runner) measureColdReads() {
 	}
 }
 
+// readRepeatedly reads a topic until the reads total at least d. It calls prepare, which is not measured,
+// before each read. An operation in the result is recordBytes of values.
+func (t *target) readRepeatedly(topic string, d time.Duration, prepare func()) window {
+	var reads []window
+	for total := 0.0; total < d.Seconds(); {
+		prepare()
+		before := t.usage()
+		size, seconds := t.readTopic(topic)
+		if size == 0 {
+			t.Fatalf("read %s: the topic is empty", topic)
+		}
+		total += seconds
+		reads = append(reads, window{
+			Seconds: seconds, Operations: int(size * MiB / recordBytes), Usage: t.usage().Since(before),
+		})
+	}
+	return combine(reads)
+}
+
 // readTopic consumes a topic from the start. It returns the size of the values and the elapsed time.
 func (t *target) readTopic(topic string) (sizeMiB, seconds float64) {
 	remaining := t.retainedRecords(topic)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -19,20 +20,20 @@ import (
 )
 
 // Troupe is the Flavor that runs the troupe binary.
-type Troupe struct{}
+type Troupe struct {
+	Binary string // absolute path; empty selects the result of the Binary function
+}
 
 // Name implements Flavor.
 func (Troupe) Name() string { return "troupe" }
 
 // Command implements Flavor. All default server flags are defined here.
-func (Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
+func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 	bin, err := Binary()
 	if err != nil {
 		return nil, err
 	}
-	if n.binary != "" {
-		bin = n.binary
-	}
+	bin = cmp.Or(n.binary, t.Binary, bin)
 	args := []string{
 		"server",
 		"--node.id=" + strconv.Itoa(int(n.ID)),
