@@ -113,6 +113,8 @@ type Node struct {
 	// yet advanced its ID counters. Until then, the metadata could reallocate IDs that exist on
 	// some disks.
 	Rewound bool `json:"Rewound,omitempty"`
+	// Scrub lets background verification resume after a restart.
+	Scrub ScrubProgress `json:"Scrub,omitzero"`
 }
 
 // Restored returns the node record to use after a cluster-wide restore from backups. It clears the

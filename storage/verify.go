@@ -28,6 +28,23 @@ type VerifyProgress struct {
 	Total    int            `json:"Total"` // replicas to verify; Replicas counts those completed
 	Bytes    int64          `json:"Bytes"` // entry bytes read
 	Report   *ReplicaReport `json:"Report"`
+	Cursor   VerifyCursor   `json:"-"` // resumes the verification; see VerifyFrom
+}
+
+// VerifyCursor is the position of a verification, which visits replicas in ID order. The zero value
+// is the beginning.
+type VerifyCursor struct {
+	Replica ReplicaID `json:"Replica"`
+	Next    uint64    `json:"Next"` // first unverified entry
+	// Last is the last entry to verify. It is fixed, because a log can grow faster than it is read.
+	Last uint64 `json:"Last"`
+}
+
+// ScrubProgress is the persistent state of a node's periodic verification.
+type ScrubProgress struct {
+	// IdleSince is the start of the wait for the next pass, in Unix milliseconds. It is 0 during a pass.
+	IdleSince int64        `json:"IdleSince,omitempty"`
+	Cursor    VerifyCursor `json:"Cursor,omitzero"`
 }
 
 const (
@@ -39,12 +56,19 @@ const (
 // after each read, and with a Report after each replica. Concurrent writes are allowed. Corruption
 // is reported through onProgress; cancellation and other store errors are returned.
 func Verify(ctx context.Context, s Store, onProgress func(VerifyProgress)) error {
+	return VerifyFrom(ctx, s, VerifyCursor{}, onProgress)
+}
+
+// VerifyFrom is like Verify, but skips the replicas and entries that precede the cursor.
+func VerifyFrom(ctx context.Context, s Store, from VerifyCursor, onProgress func(VerifyProgress)) error {
 	suspect := s.SuspectReplicas()
 	states, err := s.Replicas()
 	if err != nil {
 		return err
 	}
-	v := &verifier{store: s, onProgress: onProgress, progress: VerifyProgress{Total: len(states) + len(suspect)}}
+	states = slices.DeleteFunc(states, func(s State) bool { return s.Replica < from.Replica })
+	v := &verifier{store: s, onProgress: onProgress}
+	v.progress = VerifyProgress{Total: len(states) + len(suspect), Cursor: from}
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
 		v.reportReplica(&ReplicaReport{Replica: r, Corruptions: []string{suspect[r].Error()}})
 	}
@@ -88,7 +112,11 @@ func (v *verifier) reportReplica(p *ReplicaReport) {
 func (v *verifier) verifyReplica(ctx context.Context, s State) (*ReplicaReport, error) {
 	p := &ReplicaReport{RaftGroup: s.RaftGroup, Replica: s.Replica, First: s.Start.Index + 1, Last: s.Last.Index}
 	v.pendingErr = nil
-	for next := p.First; next <= p.Last; {
+	next := p.First
+	if from := v.progress.Cursor; from.Replica == s.Replica {
+		next, p.Last = max(next, from.Next), min(p.Last, from.Last)
+	}
+	for next <= p.Last {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -102,6 +130,7 @@ func (v *verifier) verifyReplica(ctx context.Context, s State) (*ReplicaReport, 
 			return v.finishRemoved(p), nil
 		}
 		next += read
+		v.progress.Cursor = VerifyCursor{Replica: s.Replica, Next: next, Last: p.Last}
 		v.onProgress(v.progress)
 	}
 	c, err := v.store.Checkpoint(s.Replica)

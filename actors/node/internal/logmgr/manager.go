@@ -17,8 +17,13 @@ type Replicas interface {
 // Metadata provides the barrier that must precede every deletion. See metaclient.Client.
 type Metadata interface{ Sync() error }
 
-// Membership reports why the cluster still needs a node's data, or "" if it does not.
-type Membership interface{ DiskLossBlocker(metadata.NodeID) string }
+// Membership provides the operations of membership.Manager that scrubbing needs.
+type Membership interface {
+	// DiskLossBlocker reports why the cluster still needs a node's data, or "" if it does not.
+	DiskLossBlocker(metadata.NodeID) string
+	// SaveScrubProgress persists the progress in the node record.
+	SaveScrubProgress(storage.ScrubProgress)
+}
 
 // Backups reports whether compaction should wait for a backup to read a partition.
 type Backups interface {

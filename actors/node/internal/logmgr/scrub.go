@@ -33,26 +33,52 @@ func (mgr *Manager) ScrubStats() ScrubStats {
 	return ScrubStats{mgr.scrubbed.bytes.Load(), mgr.scrubbed.passes.Load(), mgr.scrubbed.corruptions.Load()}
 }
 
-// RunScrubber periodically verifies all stored data until the node stops.
+// scrubSaveInterval bounds the work that a scrub repeats after a restart.
+const scrubSaveInterval = 10 * time.Second
+
+// RunScrubber periodically verifies all stored data until the node stops. It continues the pass or
+// the wait that the last restart interrupted.
 func (mgr *Manager) RunScrubber() {
-	interval := mgr.Scrub.Interval
-	if interval <= 0 {
+	if mgr.Scrub.Interval <= 0 {
 		return
 	}
-	for mgr.nodeCtx.Wait(interval, mgr.nodeCtx.Stopping) != 0 {
-		mgr.scrubLogs()
+	for progress := mgr.nodeCtx.Identity().Scrub; ; progress = (storage.ScrubProgress{}) {
+		if progress.Cursor == (storage.VerifyCursor{}) {
+			mgr.waitForScrub(progress.IdleSince)
+		}
+		mgr.scrubLogs(progress.Cursor)
 		mgr.scrubTables()
+		if mgr.nodeCtx.Stopped() {
+			return
+		}
 		mgr.scrubbed.passes.Add(1)
 	}
 }
 
-// scrubLogs reads all entries and checkpoints at the configured rate. Reading corrupt data
-// quarantines its replica.
-func (mgr *Manager) scrubLogs() {
+// waitForScrub blocks until one interval after idleSince, or until the node stops. If idleSince is 0
+// or the clock has moved back before it, the interval starts now.
+func (mgr *Manager) waitForScrub(idleSince int64) {
+	now := mgr.nodeCtx.Now()
+	if idleSince == 0 || idleSince > now.UnixMilli() {
+		idleSince = now.UnixMilli()
+		mgr.Membership.SaveScrubProgress(storage.ScrubProgress{IdleSince: idleSince})
+	}
+	if remaining := mgr.Scrub.Interval - now.Sub(time.UnixMilli(idleSince)); remaining > 0 {
+		mgr.nodeCtx.Sleep(remaining)
+	}
+}
+
+// scrubLogs reads the entries and checkpoints from the cursor onward at the configured rate. Reading
+// corrupt data quarantines its replica.
+func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
+	if mgr.nodeCtx.Stopped() {
+		return
+	}
+	savedAt := mgr.nodeCtx.Now()
 	r := ratelimit.New(float64(mgr.Scrub.BytesPerSecond))
 	before, pacer := int64(0), newOverloadPacer(mgr.nodeCtx)
 	// fails only when the node stops
-	_ = storage.Verify(mgr.nodeCtx.Context, mgr.Store, func(v storage.VerifyProgress) {
+	_ = storage.VerifyFrom(mgr.nodeCtx.Context, mgr.Store, from, func(v storage.VerifyProgress) {
 		mgr.scrubbed.bytes.Add(v.Bytes - before)
 		r.Reserve(mgr.nodeCtx.Now(), int(v.Bytes-before))
 		before = v.Bytes
@@ -62,6 +88,10 @@ func (mgr *Manager) scrubLogs() {
 			mgr.nodeCtx.Log.Error("scrub detected corruption",
 				"partition", mgr.nodeCtx.RaftGroupName(p.RaftGroup),
 				"raft_group", p.RaftGroup, "replica", p.Replica, "corruptions", p.Corruptions)
+		}
+		if mgr.nodeCtx.Now().Sub(savedAt) >= scrubSaveInterval {
+			mgr.Membership.SaveScrubProgress(storage.ScrubProgress{Cursor: v.Cursor})
+			savedAt = mgr.nodeCtx.Now()
 		}
 		pacer.yield()
 		if wait := r.Delay(mgr.nodeCtx.Now()); wait > 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
 // A disk that is replaced by an older copy is internally consistent, but lacks writes that its
@@ -142,6 +143,16 @@ func (m *Manager) updateRecord(change func(*storage.Node)) error {
 	m.recordVersion = version + 1
 	m.nodeCtx.SetIdentity(&id)
 	return nil
+}
+
+// SaveScrubProgress persists p in the node record, unless the disk is full. A failure is fatal.
+func (m *Manager) SaveScrubProgress(p storage.ScrubProgress) {
+	if m.Space.LocalLevel() == diskspace.Full {
+		return
+	}
+	if err := m.updateRecord(func(n *storage.Node) { n.Scrub = p }); err != nil {
+		m.nodeCtx.FatalUnlessStopping(err)
+	}
 }
 
 // MarkIDsSkipped waits until the metadata has skipped IDs after a full restore, and persists that.

@@ -1,0 +1,75 @@
+package logmgr
+
+import (
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// scrubbedNode holds the state that survives a crash of a node that scrubs 1 MiB/s every hour.
+type scrubbedNode struct {
+	Membership
+	clock  fakeClockRuntime
+	store  storage.Store
+	record storage.Node
+}
+
+func (n *scrubbedNode) SaveScrubProgress(p storage.ScrubProgress) { n.record.Scrub = p }
+
+// runUntilCrash runs a new scrubber for the given virtual time.
+func (n *scrubbedNode) runUntilCrash(uptime time.Duration) ScrubStats {
+	crashAt := n.clock.now.Add(uptime)
+	n.clock.after = func() {
+		if n.clock.now.After(crashAt) {
+			n.clock.now = crashAt
+			runtime.Goexit()
+		}
+	}
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: &n.clock})
+	nodeCtx.SetHealth(nodehealth.HealthyView(1))
+	nodeCtx.SetIdentity(&n.record)
+	mgr := New(nodeCtx, Options{Membership: n, Store: n.store, Scrub: ScrubConfig{time.Hour, 1 << 20}})
+	crashed := make(chan struct{})
+	go func() {
+		defer close(crashed)
+		mgr.RunScrubber()
+	}()
+	<-crashed
+	return mgr.ScrubStats()
+}
+
+// The node runs for less time than the interval and than a pass over its only replica, which also
+// grows faster than it is verified.
+func TestScrubCompletesDespiteRestarts(t *testing.T) {
+	const entries, size = 30, 1_000_000
+	l := newTestLeader(t, 256)
+	l.produce(entries, 1, size)
+	start := time.Unix(1_700_000_000, 0)
+	n := &scrubbedNode{clock: fakeClockRuntime{now: start}, store: l.store}
+	var stats ScrubStats
+	var bytes int64
+	for stats.Passes == 0 {
+		stats = n.runUntilCrash(12 * time.Second)
+		bytes += stats.Bytes
+		if elapsed := n.clock.now.Sub(start); elapsed > time.Hour+time.Minute || elapsed < time.Hour && bytes > 0 {
+			t.Fatalf("verified %d bytes after %v, want a pass in the minute after the first hour", bytes, elapsed)
+		}
+		if stats.Bytes > 0 {
+			l.produce(15, 1, size)
+		}
+	}
+	if bytes < entries*size {
+		t.Errorf("the pass verified %d bytes, want at least %d", bytes, entries*size)
+	}
+	if stats = n.runUntilCrash(59 * time.Minute); stats.Bytes != 0 {
+		t.Errorf("verified %d bytes before the next pass was due", stats.Bytes)
+	}
+	n.clock.now = start.AddDate(-1, 0, 0)
+	if stats = n.runUntilCrash(90 * time.Minute); stats.Passes != 1 || stats.Bytes < l.ref.View().Written() {
+		t.Errorf("after the clock moved back: got %+v, want one pass over the entire log", stats)
+	}
+}
