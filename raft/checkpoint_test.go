@@ -138,3 +138,44 @@ func TestRetainLogSuspendsReclamation(t *testing.T) {
 		}
 	}
 }
+
+// trimmedMachine reports a fixed index as reclaimable.
+type trimmedMachine struct {
+	noopMachine
+	index uint64
+}
+
+func (m *trimmedMachine) Reclaimable() uint64 { return m.index }
+
+// A replica that was checkpointed while it retained its log may never apply another entry.
+func TestReclamationResumesAfterRestart(t *testing.T) {
+	initial := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
+	disk := newDisk(t, initial)
+	r, err := Open(Config{
+		State: initial.State, Checkpoint: initial.Checkpoint, Entries: disk, Machine: &trimmingMachine{},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.RetainLog(true)
+	r.Campaign()
+	writeAll(t, r, disk)
+	fx, err := r.Checkpoint()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := disk.Write(fx.Writes); err != nil {
+		t.Fatal(err)
+	}
+	last := fx.Writes[0]
+	if r, err = Open(Config{
+		State: last.State, Checkpoint: last.Checkpoint, Entries: disk,
+		Machine: &trimmedMachine{index: last.State.Last.Index},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	writeAll(t, r, disk)
+	if states, _ := disk.Replicas(); states[0].Start != states[0].Last {
+		t.Errorf("got state %+v, want an empty log", states[0])
+	}
+}

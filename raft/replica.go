@@ -117,6 +117,7 @@ func Open(c Config) (*Replica, error) {
 	}
 	r.node = guardedNode{node, r.log}
 	r.role = r.roleForState(raft.StateFollower)
+	r.updateReclaimPending() // the log may have been pinned at the last checkpoint
 	return r, nil
 }
 

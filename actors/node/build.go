@@ -351,7 +351,8 @@ func (b *builder) initManagers() (err error) {
 		MaxCompactionKeys: b.config.maxCompactionKeys(),
 	})
 	b.register(component{
-		name: "log manager", runAsMember: tasks{b.logMgr.RunRetention, b.logMgr.RunCompaction, b.logMgr.RunScrubber},
+		name:        "log manager",
+		runAsMember: tasks{b.logMgr.RunRetention, b.logMgr.RunCompaction, b.logMgr.RunErasure, b.logMgr.RunScrubber},
 	})
 	return nil
 }

@@ -37,6 +37,14 @@ type AppendCompacted struct {
 	Done func(*protocol.Error)
 }
 
+// ReleaseEntries requests that the leader make the entries up to Index reclaimable on all replicas.
+// Index must come from ObsoleteIndex of one of the replica's views. There is no response.
+type ReleaseEntries struct{ Index uint64 }
+
+func (m *ReleaseEntries) stage(c *partitionHandler) { c.machine.StageRelease(m.Index) }
+
+func (*ReleaseEntries) reject(*protocol.Error) {}
+
 // leaderRequest is a request that is queued until the leader builds its next proposal.
 type leaderRequest interface {
 	actors.Request

@@ -9,6 +9,7 @@ var (
 	_ actors.Request = (*verificationResult)(nil)
 	_ actors.Request = (*Trim)(nil)
 	_ actors.Request = (*Maintain)(nil)
+	_ actors.Request = (*ReleaseEntries)(nil)
 	_ actors.Request = (*AppendCompacted)(nil)
 	_ actors.Request = (*ConfirmLeadership)(nil)
 	_ actors.Request = (*Barrier)(nil)
@@ -26,6 +27,9 @@ func (t *Trim) OnUndelivered() { t.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
 func (m *Maintain) OnUndelivered() { m.reject(notLeader(0)) }
+
+// OnUndelivered implements actors.Request.
+func (*ReleaseEntries) OnUndelivered() {}
 
 // OnUndelivered implements actors.Request.
 func (a *AppendCompacted) OnUndelivered() { a.reject(notLeader(0)) }

@@ -119,25 +119,20 @@ func (p *Partition) applyCompactionEntry(e tailEntry) error {
 	p.transactions.dropAbortedBefore(int64(end.upto))
 	p.segments.onCompacted(int64(end.upto), end.index, end.originalBytes)
 	c.runs.dropReclaimed(p.segments.reclaimable)
-	p.updateObsoleteIndex()
+	if p.segments.lastRecordsIndex <= c.Index { // The log is fully compacted, so only this output is live.
+		p.releaseEntries(p.index)
+	}
 	return nil
 }
 
-// updateObsoleteIndex makes everything before the first retained entry of a fully compacted log
-// reclaimable. That range contains only the output of superseded or abandoned compactions, and an
-// idle log has no later compaction to release it. The index is derived and not stored in snapshots.
-// It must not be called while a compaction is reading the log.
-func (p *Partition) updateObsoleteIndex() {
-	c := &p.compaction
-	if c.Upto == 0 || p.segments.lastRecordsIndex > c.Index {
-		return
+// releaseEntries makes the entries up to index reclaimable, but stops before the output of the last
+// compaction. They must not contain uncompacted records at or after the local start offset.
+func (p *Partition) releaseEntries(index uint64) {
+	if retained := p.compaction.Retained; len(retained) > 0 {
+		index = min(index, retained[0].Index-1)
 	}
-	p.obsoleteIndex = p.index
-	for _, retained := range [][]RetainedEntry{c.pending.retained, c.Retained} {
-		if len(retained) > 0 {
-			p.obsoleteIndex = retained[0].Index - 1
-		}
-	}
+	p.segments.markReclaimable(index)
+	p.compaction.runs.dropReclaimed(p.segments.reclaimable)
 }
 
 // finish replaces the compacted range with the pending retained entries.

@@ -11,8 +11,8 @@
 //
 // In a KindRecords entry, base offset is the offset of the first record, and max timestamp covers
 // the entire log up to and including the entry. The batches are served to consumers unchanged. A
-// KindTrim entry has the new log start as its base offset and no payload. A KindClock entry
-// carries the leader's time (see clockEntry).
+// KindTrim entry has the new log start as its base offset, and optionally an 8-byte reclaimable
+// index (see StageRelease). A KindClock entry carries the leader's time (see clockEntry).
 //
 // Log compaction only appends (ADR 11). The leader scans the records below an offset, appends the
 // survivors with their original offsets as KindRetained entries, and finishes with a

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"encoding/binary"
 	"fmt"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -14,11 +15,10 @@ import (
 type Partition struct {
 	limits Limits
 	appliedState
-	tail          []tailEntry               // unapplied entries, contiguous after the applied index
-	staged        *stagedState              // nil unless leading
-	expired       map[int64]expiredProducer // producers expired since the last restore
-	rejected      []RejectedBatch           // one per producer, oldest first
-	obsoleteIndex uint64                    // see updateObsoleteIndex
+	tail     []tailEntry               // unapplied entries, contiguous after the applied index
+	staged   *stagedState              // nil unless leading
+	expired  map[int64]expiredProducer // producers expired since the last restore
+	rejected []RejectedBatch           // one per producer, oldest first
 }
 
 // Limits bound a partition's entries. Zero fields take the default.
@@ -211,6 +211,9 @@ func (p *Partition) Apply(index, term uint64, _ []byte) (any, error) {
 		p.applyRemote(e)
 	case KindTrim:
 		p.trim(e.header.BaseOffset)
+		if len(e.data) == releaseBytes {
+			p.releaseEntries(min(binary.BigEndian.Uint64(Payload(e.data)), index))
+		}
 	case KindClock:
 		p.applyClock(parseClock(e.data))
 	case KindRetained, KindCompactionEnd:

@@ -175,8 +175,8 @@ func (s *segmentIndex) markReclaimable(index uint64) { s.reclaimable = max(s.rec
 
 // Reclaimable returns the highest index up to which all entries are applied and either below Start
 // or replaced by compaction, or 0. It is exact for a fully trimmed log and otherwise low by at most
-// about 1% of the log. It never decreases.
-func (p *Partition) Reclaimable() uint64 { return max(p.segments.reclaimable, p.obsoleteIndex) }
+// about 1% of the log, until StageRelease corrects it. It never decreases.
+func (p *Partition) Reclaimable() uint64 { return p.segments.reclaimable }
 
 // LastRecords returns the index of the last applied KindRecords entry, or 0.
 func (p *Partition) LastRecords() uint64 { return p.segments.lastRecordsIndex }

@@ -55,7 +55,7 @@ func (p *Partition) Snapshot() []byte {
 func (p *Partition) Restore(b []byte) error {
 	p.appliedState, p.tail, p.staged = emptyState(), nil, nil
 	clear(p.expired)
-	p.rejected, p.obsoleteIndex = nil, 0
+	p.rejected = nil
 	if len(b) == 0 {
 		return nil
 	}
@@ -80,7 +80,6 @@ func (p *Partition) Restore(b []byte) error {
 	if r.bad || len(r.b) > 0 {
 		return errInvalidSnapshot
 	}
-	p.updateObsoleteIndex()
 	return nil
 }
 

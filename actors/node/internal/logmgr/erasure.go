@@ -1,0 +1,63 @@
+package logmgr
+
+import (
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// logPrefix identifies a state of a log's deleted prefix.
+type logPrefix struct {
+	start, compactedTo int64
+	firstRetained      uint64 // index of the first live compaction output, or 0
+	hasUncompacted     bool
+}
+
+func prefixOf(v *replica.View) logPrefix {
+	compacted := v.Source().Cleaned
+	p := logPrefix{start: v.LocalStart(), compactedTo: compacted.Upto}
+	p.hasUncompacted = max(p.start, p.compactedTo) < v.HighWatermark
+	if len(compacted.Retained) > 0 {
+		p.firstRetained = compacted.Retained[0].Index
+	}
+	return p
+}
+
+// releasedPrefixes holds the prefixes that have no obsolete entries, so that unchanged logs are not
+// read again.
+type releasedPrefixes map[storage.RaftGroupID]logPrefix
+
+// RunErasure periodically releases the log entries that contain only deleted records, until the
+// node stops. A trim or compaction releases only whole segments, and an idle partition would retain
+// the remainder indefinitely (invariant 21).
+func (mgr *Manager) RunErasure() {
+	interval := mgr.nodeCtx.Settings().Millis("log.retention.check.interval.ms")
+	var released releasedPrefixes
+	mgr.nodeCtx.Every(interval, func(time.Time) { released = mgr.releaseObsoleteEntries(released) })
+}
+
+// releaseObsoleteEntries runs one pass over the led partitions. It takes the result of the previous
+// pass. It needs no metadata barrier, because the deletions are already committed.
+func (mgr *Manager) releaseObsoleteEntries(previous releasedPrefixes) releasedPrefixes {
+	released := make(releasedPrefixes)
+	mgr.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, _ *metadata.Topic) {
+		v := ref.View()
+		prefix := prefixOf(v)
+		if previous[ref.RaftGroup] == prefix || mgr.nodeCtx.Stopped() {
+			released[ref.RaftGroup] = prefix
+			return
+		}
+		switch index, err := v.ObsoleteIndex(); {
+		case err != nil: // usually a concurrent trim
+			mgr.nodeCtx.Log.Debug("search for obsolete log entries failed; it will be retried",
+				"topic", p.Topic, "partition", p.Index, "error", err)
+		case index > 0:
+			ref.Send(&replica.ReleaseEntries{Index: index}) // the next pass verifies the result
+		default:
+			released[ref.RaftGroup] = prefix
+		}
+	})
+	return released
+}
