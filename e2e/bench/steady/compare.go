@@ -3,6 +3,7 @@ package steady
 import (
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,10 +25,11 @@ const kafkaVersion = "4.4.0"
 
 // System names.
 const (
-	kafka      = "kafka"
-	kafkaFsync = "kafka-fsync"
-	troupe     = "troupe"
-	existing   = "existing"
+	kafka        = "kafka"
+	kafkaFsync   = "kafka-fsync"
+	troupe       = "troupe"
+	troupeBadger = "troupe-badger"
+	existing     = "existing"
 )
 
 // comparison is the content of comparison.json.
@@ -46,12 +48,18 @@ type run struct {
 	Warnings      []string           `json:"warnings,omitempty"`
 	WarmUpWindows map[string]int     `json:"warm_up_windows"`
 	Series        series             `json:"series"`
+	Completed     []string           `json:"completed,omitempty"` // workloads
+	Failure       string             `json:"failure,omitempty"`   // set if the run must be resumed
 }
 
 type compareOptions struct {
 	options
 	rounds        int
 	systems, only []string
+
+	tlsListener cluster.Option
+	tlsClient   *tls.Config
+	sharedKafka func() *cluster.Cluster // starts the cluster on the first call
 }
 
 // compareCommand returns the command that compares Troupe with Apache Kafka.
@@ -60,8 +68,11 @@ func compareCommand() *cobra.Command {
 	c := o.newCommand("kafka", "Compare Troupe with Apache Kafka in steady state, resuming from --out", o.compare)
 	o.addLoadFlags(c)
 	f := c.Flags()
-	f.IntVar(&o.rounds, "rounds", 3, "total runs per system; 0 only regenerates the table and plots")
-	f.StringSliceVar(&o.systems, "systems", []string{kafka, troupe, kafkaFsync}, "systems to measure")
+	f.IntVar(&o.rounds, "rounds", 1, "total runs per system; 0 only regenerates the table and plots")
+	f.StringSliceVar(&o.systems, "systems", []string{kafka, troupe, troupeBadger},
+		"systems to measure; "+kafkaFsync+" is also available")
+	f.IntVar(&o.JSONRate, "json-rate", 1000, "records per second in the json workload")
+	f.IntVar(&o.JITFactor, "jit-factor", 1, "multiplier of the JIT warm-up limits; 0 warms up for two windows")
 	f.StringSliceVar(&o.only, "only", workloadNames(), "workloads to run")
 	f.StringSliceVar(&o.Brokers, "brokers", nil, "saturate and measure this existing cluster instead (host:port)")
 	c.MarkFlagsMutuallyExclusive("brokers", "systems")
@@ -86,28 +97,41 @@ func checkNames(flag string, names []string, valid ...string) error {
 
 func (o *compareOptions) compare(ctx context.Context) error {
 	if err := errors.Join(checkNames("--only", o.only, workloadNames()...),
-		checkNames("--systems", o.systems, kafka, troupe, kafkaFsync)); err != nil {
+		checkNames("--systems", o.systems, kafka, troupe, troupeBadger, kafkaFsync)); err != nil {
 		return err
 	}
-	if o.rounds < 0 {
-		return fmt.Errorf("--rounds is %d: must not be negative", o.rounds)
+	if o.rounds < 0 || o.JITFactor < 0 || o.JSONRate < 1 {
+		return errors.New("--rounds and --jit-factor must not be negative, and --json-rate must be positive")
 	}
 	if len(o.Brokers) > 0 {
 		o.systems = []string{existing}
 	}
-	return withHost(func(h *Host) error {
+	return withHost(func(h *Host) (err error) {
+		if o.tlsListener, o.tlsClient, err = setUpTLS(h); err != nil {
+			return fmt.Errorf("create a TLS certificate: %w", err)
+		}
 		// All Kafka runs share one cluster, because its JVMs can take longer than a run to warm up.
-		sharedKafka := sync.OnceValue(func() *cluster.Cluster { return startKafka(ctx, h) })
-		return o.runRounds(ctx, func(ctx context.Context, r *run) error {
-			if r.System == kafka || r.System == kafkaFsync {
-				return o.withCluster(ctx, sharedKafka(), func(t *target) { o.measureKafka(t, r) })
-			}
-			return o.withTarget(ctx, 3, nil, func(t *target) { o.measureRun(t, r) })
-		})
+		o.sharedKafka = sync.OnceValue(func() *cluster.Cluster { return o.startKafka(ctx, h) })
+		return o.runRounds(ctx, o.measureRun)
 	})
 }
 
-// runRounds executes the missing runs and saves the results after each. It continues after a failed run.
+// findRun returns the run of a system in a round, and adds it if it is missing.
+func (c *comparison) findRun(system string, round int) (r *run, added bool) {
+	for _, r := range c.Runs {
+		if r.System == system && r.Round == round {
+			return r, false
+		}
+	}
+	r = &run{
+		System: system, Round: round, Started: time.Now().UTC(),
+		Values: map[string]float64{}, WarmUpWindows: map[string]int{}, Series: series{},
+	}
+	c.Runs = append(c.Runs, r)
+	return r, true
+}
+
+// runRounds executes the missing and failed runs and saves the results after each. It continues after a failed run.
 func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Context, *run) error) error {
 	c, err := o.loadComparison()
 	if err != nil {
@@ -117,20 +141,18 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 	for round := range o.rounds {
 		for i := range o.systems {
 			system := o.systems[(i+round)%len(o.systems)] // each system runs once in each position
-			done := slices.ContainsFunc(c.Runs, func(r *run) bool { return r.System == system && r.Round == round+1 })
-			if done || ctx.Err() != nil {
+			if ctx.Err() != nil {
+				break
+			}
+			r, added := c.findRun(system, round+1)
+			if !added && r.Failure == "" {
 				continue
 			}
-			r := &run{
-				System: system, Round: round + 1, Started: time.Now().UTC(),
-				Values: map[string]float64{}, WarmUpWindows: map[string]int{}, Series: series{},
-			}
+			r.Failure = ""
 			if err := execute(ctx, r); err != nil {
-				Logf("round %d, %s failed: %v", r.Round, system, err)
+				r.Failure = err.Error()
 				failures = errors.Join(failures, fmt.Errorf("round %d, %s: %w", r.Round, system, err))
-				continue
 			}
-			c.Runs = append(c.Runs, r)
 			if err := o.save("comparison", c); err != nil {
 				return err
 			}
@@ -140,7 +162,7 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 	return errors.Join(failures, ctx.Err(), o.save("comparison", c))
 }
 
-// loadComparison returns the saved comparison, or a new comparison if no run has completed.
+// loadComparison returns the saved comparison, or a new comparison if it has no results.
 func (o *compareOptions) loadComparison() (*comparison, error) {
 	c, path := &comparison{}, filepath.Join(o.out, "comparison.json")
 	text, err := os.ReadFile(path)
@@ -160,14 +182,17 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 		}
 	}
 	fingerprint := fmt.Sprintf("%x", sha256.Sum256(
-		fmt.Appendln(binary, kafkaVersion, o.Window, o.RetentionMiB, o.Producers, o.Brokers, o.only)))
+		fmt.Appendln(binary, kafkaVersion, o.Window, o.RetentionMiB, o.Producers, o.JSONRate, o.JITFactor,
+			o.Brokers, o.only)))
+	c.Runs = slices.DeleteFunc(c.Runs, func(r *run) bool { return r.Failure != "" && len(r.Values) == 0 })
 	if len(c.Runs) == 0 {
 		return &comparison{environment: o.describe(), Fingerprint: fingerprint}, nil
 	}
 	if c.Fingerprint != fingerprint {
 		return nil, fmt.Errorf("%s was measured with another binary or other flags; choose a new --out", path)
 	}
-	if len(o.Brokers) > 0 && len(c.Runs) >= o.rounds { // the cluster may have changed since
+	failed := slices.ContainsFunc(c.Runs, func(r *run) bool { return r.Failure != "" })
+	if len(o.Brokers) > 0 && len(c.Runs) >= o.rounds && !failed { // the cluster may have changed since
 		return nil, fmt.Errorf("%s already has all runs; choose a new --out to measure the cluster again", path)
 	}
 	return c, nil
@@ -175,43 +200,97 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 
 // startKafka starts three brokers. The internal topics are small, so that idle partitions cannot
 // add much to Kafka's replication latency.
-func startKafka(ctx context.Context, h *Host) *cluster.Cluster {
+func (o *compareOptions) startKafka(ctx context.Context, h *Host) *cluster.Cluster {
 	jars, err := cluster.KafkaJars(ctx, kafkaVersion)
 	if err != nil {
 		h.Fatal(err)
 	}
-	return startCluster(h, 3, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}),
+	return startCluster(h, 3, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}), o.tlsListener,
 		cluster.Set("offsets.topic.num.partitions", "3"), cluster.Set("transaction.state.log.num.partitions", "3"))
 }
 
-// measureKafka sets the flush policy and measures a run. It then waits for Kafka's delayed file
-// deletion, which would disturb the next run.
-func (o *compareOptions) measureKafka(t *target, result *run) {
+func isKafka(system string) bool { return system == kafka || system == kafkaFsync }
+
+// withSystem calls f with the shared Kafka cluster, the existing cluster or a new Troupe cluster.
+func (o *compareOptions) withSystem(ctx context.Context, system string, f func(*target)) error {
+	if isKafka(system) {
+		return withHost(func(*Host) error { // converts a failed start to an error
+			return o.withCluster(ctx, o.sharedKafka(), func(t *target) {
+				t.setKafkaFsync(system == kafkaFsync)
+				f(t)
+			})
+		})
+	}
+	settings := []cluster.Option{o.tlsListener}
+	if system == troupeBadger {
+		settings = append(settings, cluster.Set("disk.extents.enabled", "false"))
+	}
+	return o.withTarget(ctx, 3, settings, func(t *target) {
+		f(t)
+		t.killNodes()
+	})
+}
+
+func (t *target) setKafkaFsync(enabled bool) {
 	flush := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: "log.flush.interval.messages"}
-	if result.System == kafkaFsync {
+	if enabled {
 		flush.Op, flush.Value = kadm.SetConfig, new("1")
 	}
 	altered, err := t.admin.AlterBrokerConfigs(t.ctx, []kadm.AlterConfig{flush})
 	t.check(err, "set "+flush.Name)
 	t.check(altered[0].Err, "set "+flush.Name)
-	o.measureRun(t, result)
-	for start := time.Now(); t.diskBytes() > 512<<20 && time.Since(start) < requestTimeout; {
-		t.pause(time.Second)
-	}
 }
 
-func (o *compareOptions) measureRun(t *target, result *run) {
-	defer t.deleteTopics()
-	r, ticks := &runner{target: t, run: result}, readCPUTicks()
-	for _, w := range workloads {
-		if slices.Contains(o.only, w.name) {
-			t.Logf("round %d, %s, %.0f s: %s", r.Round, r.System, time.Since(r.Started).Seconds(), w.name)
-			w.run(r)
-			r.deleteFinishedTopics()
-		}
-	}
-	r.measureColdReads()
+func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
+	ticks := readCPUTicks()
+	err := o.runWorkloads(ctx, r, func(w workload) error {
+		return o.withSystem(ctx, r.System, func(t *target) {
+			if !t.isLocalTroupe() {
+				defer t.deleteTopics()
+			}
+			w.run(&runner{target: t, run: r, tls: o.tlsClient})
+		})
+	})
 	if stolen := readCPUTicks().stolenSince(ticks); stolen >= 0.05 {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("CPU steal time was %.0f%%", 100*stolen))
+		r.warn("CPU steal time was %.0f%%", 100*stolen)
+	}
+	if isKafka(r.System) && ctx.Err() == nil {
+		err = errors.Join(err, withHost(func(*Host) error {
+			return o.withCluster(ctx, o.sharedKafka(), func(t *target) { o.quiesceKafka(t, r.Round) })
+		}))
+	}
+	return err
+}
+
+// runWorkloads measures the selected workloads that r has not completed. It continues after a failure.
+func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(workload) error) (failures error) {
+	for _, w := range workloads {
+		pending := slices.Contains(o.only, w.name) && !slices.Contains(r.Completed, w.name)
+		if !pending || w.localOnly && r.System == existing || ctx.Err() != nil {
+			continue
+		}
+		Logf("round %d, %s, %.0f s: %s", r.Round, r.System, time.Since(r.Started).Seconds(), w.name)
+		if err := measure(w); err != nil {
+			Logf("%s failed: %v", w.name, err)
+			failures = errors.Join(failures, fmt.Errorf("%s: %w", w.name, err))
+			continue
+		}
+		r.Completed = append(r.Completed, w.name)
+	}
+	return errors.Join(failures, ctx.Err())
+}
+
+// quiesceKafka keeps Kafka from disturbing the next run. It waits for delayed file deletion if another run
+// may need the cluster, and removes the cluster otherwise.
+func (o *compareOptions) quiesceKafka(t *target, round int) {
+	if round < o.rounds || slices.Contains(o.systems, kafka) && slices.Contains(o.systems, kafkaFsync) {
+		for start := time.Now(); t.diskBytes() > 512<<20 && time.Since(start) < requestTimeout; {
+			t.pause(time.Second)
+		}
+		return
+	}
+	for _, n := range t.nodes() {
+		n.Crash()
+		t.check(os.RemoveAll(n.Data()), "delete Kafka's data")
 	}
 }

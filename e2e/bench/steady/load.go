@@ -111,12 +111,14 @@ func (t *target) startSequential() *load {
 }
 
 // startOpenLoop produces rate records per second. Latency starts at the scheduled send time.
-func (t *target) startOpenLoop(name, topic string, rate int, linger time.Duration, next recordFunc) *load {
+func (t *target) startOpenLoop(
+	name, topic string, rate int, linger time.Duration, next recordFunc, overrides ...kgo.Opt,
+) *load {
 	return t.startLoad(name, func(l *load, cl *kgo.Client) {
 		pace(l.ctx, rate, 24*time.Hour, func(due time.Time) {
 			cl.Produce(l.ctx, next(due), func(_ *kgo.Record, err error) { l.record(due, err) })
 		})
-	}, t.newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger)))
+	}, t.newClient(append(overrides, kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger))...))
 }
 
 func (t *target) startLowRate(topic string) *load {
@@ -124,10 +126,14 @@ func (t *target) startLowRate(topic string) *load {
 		func(time.Time) *kgo.Record { return newRecord(lowRateBytes) })
 }
 
+func (t *target) createBulkTopic() string {
+	return t.createTopic("bulk", partitions,
+		fmt.Sprint("retention.bytes=", t.RetentionMiB<<20), fmt.Sprint("segment.bytes=", t.RetentionMiB<<20/2))
+}
+
 // startBulk saturates a new topic with size-based retention.
 func (t *target) startBulk() (topic string, _ *load) {
-	topic = t.createTopic("bulk", partitions,
-		fmt.Sprint("retention.bytes=", t.RetentionMiB<<20), fmt.Sprint("segment.bytes=", t.RetentionMiB<<20/2))
+	topic = t.createBulkTopic()
 	return topic, t.startSaturating("bulk", topic, t.Producers)
 }
 

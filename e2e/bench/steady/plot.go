@@ -31,7 +31,9 @@ const (
 	divisions, logDecades   = 5, 5
 )
 
-var colors = map[string]string{troupe: "#0072b2", kafka: "#d55e00", kafkaFsync: "#009e73", existing: "#000000"}
+var colors = map[string]string{
+	troupe: "#0072b2", troupeBadger: "#cc79a7", kafka: "#d55e00", kafkaFsync: "#009e73", existing: "#000000",
+}
 
 // renderCharts returns an SVG image of the non-empty charts, in two columns.
 func renderCharts(charts []chart) string {
@@ -86,7 +88,7 @@ func (c chart) render(b *strings.Builder) {
 	var legend []string
 	for _, l := range c.lines {
 		if !slices.Contains(legend, l.system) {
-			label(float64(120*len(legend)), -10, fmt.Sprintf("fill=%q", colors[l.system]), systemTitles[l.system])
+			label(float64(104*len(legend)), -10, fmt.Sprintf("fill=%q", colors[l.system]), systemTitles[l.system])
 			legend = append(legend, l.system)
 		}
 		fmt.Fprintf(b, `<polyline fill="none" stroke=%q stroke-width="1.5" points="`, colors[l.system])

@@ -2,7 +2,6 @@ package steady
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -97,17 +96,11 @@ func (q *quickRun) runWorkload(t *target, name string) {
 func (q *quickRun) measureEndToEnd(t *target, topic string) {
 	producer := t.startOpenLoop("producer", topic, 1000, 0, func(due time.Time) *kgo.Record {
 		r := newRecord(recordBytes)
-		r.Key = binary.BigEndian.AppendUint64(nil, uint64(due.UnixNano()))
+		r.Key = encodeSendTime(due)
 		return r
 	})
 	defer producer.stop()
-	q.measureLoad(t, t.startLoad("end-to-end", func(l *load, cl *kgo.Client) {
-		fetches := cl.PollFetches(l.ctx)
-		if err := fetches.Err(); err != nil {
-			l.fail(err)
-		}
-		fetches.EachRecord(func(r *kgo.Record) { l.record(time.Unix(0, int64(binary.BigEndian.Uint64(r.Key))), nil) })
-	}, t.newClient(kgo.ConsumeTopics(topic))))
+	q.measureLoad(t, t.startConsumers("end-to-end", t.newClient(kgo.ConsumeTopics(topic))))
 	t.check(context.Cause(producer.ctx), "produce")
 }
 

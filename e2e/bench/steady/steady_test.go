@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestWarmUpRequiresAgreeingWindows(t *testing.T) {
+func TestSteadyStateRequiresAgreeingWindows(t *testing.T) {
 	sample := func(operations int, latency time.Duration, cpu float64) window {
 		return window{
 			Seconds: 1, Operations: operations, Usage: Usage{CPU: cpu}, latencies: []time.Duration{latency},
@@ -60,7 +60,7 @@ func TestComparisonResumesMissingRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| 20 (10–90) | 10 (5–11) | 0.5× | ≥ 1.5×: **missed** |",
+		"| 20 (10–90) | 10 (5–11) | 0.5× | ≥ 1.3×: **missed** |",
 		"|  | 0.5 (0.5–0.5) |  |  |", // no verdict without a baseline
 	} {
 		if !strings.Contains(c.markdown(), want) {
@@ -149,5 +149,34 @@ func TestMemoryRunDetectsExcessAndStalls(t *testing.T) {
 		if err := m.verify(); (err != nil) != c.wantErr {
 			t.Errorf("%s: got error %v, want an error: %t", name, err, c.wantErr)
 		}
+	}
+}
+
+func TestComparisonRepeatsOnlyFailedWorkloads(t *testing.T) {
+	o := &compareOptions{
+		options: options{out: t.TempDir(), binary: "doc.go"}, rounds: 1,
+		systems: []string{troupe}, only: []string{"rate", "sequential", "json"},
+	}
+	var order []string
+	execute := func(ctx context.Context, r *run) error {
+		return o.runWorkloads(ctx, r, func(w workload) error {
+			if order = append(order, w.name); len(order) == 2 {
+				return errors.New("broker crashed")
+			}
+			r.Values[w.name+".p50"] = 1
+			return nil
+		})
+	}
+	if o.runRounds(t.Context(), execute) == nil {
+		t.Fatal("the failed workload was not reported")
+	}
+	if err := o.runRounds(t.Context(), execute); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"rate", "sequential", "json", "sequential"}; !slices.Equal(order, want) {
+		t.Errorf("ran %v, want %v", order, want)
+	}
+	if c, err := o.loadComparison(); err != nil || len(c.Runs) != 1 || len(c.Runs[0].Values) != 3 {
+		t.Errorf("loaded %+v, %v, want one run with three values", c, err)
 	}
 }

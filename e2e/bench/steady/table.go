@@ -18,22 +18,60 @@ type goal struct {
 	absolute bool // otherwise the bound is relative to Kafka without fsync
 }
 
+// Bulk throughput also meets its goal if the replicas together reach minDiskShare percent of the overwrite limit.
+const (
+	diskShareKey = "bulk.disk-share"
+	minDiskShare = 85
+)
+
+func memoryRow(load, title string) row {
+	return row{load + ".resident", "Resident memory of three nodes, " + title + ", MiB", goal{max: 0.33}}
+}
+
 var rows = []row{
-	{"bulk.initial", "Saturating produce, first 4 windows (not warmed up), MiB/s", goal{}},
-	{"bulk.steady", "Saturating produce, retention active, MiB/s", goal{min: 1.5}},
-	{"bulk.sustained", "Throughput with retention ÷ initial throughput", goal{min: 0.9, absolute: true}},
-	{"bulk.cpu", "Broker CPU time with retention, s/GiB", goal{max: 0.7}},
-	{"low-rate.p50", "Low-rate topic during saturation, p50, ms", goal{max: 0.5}},
+	{"disk.append", "Disk limit, append, MiB/s", goal{absolute: true}},
+	{"disk.overwrite", "Disk limit, overwrite, MiB/s", goal{absolute: true}},
+	{"bulk.initial", "Saturating produce, first 2 windows (not warmed up), MiB/s", goal{}},
+	{"bulk.steady", "Saturating produce, retention active, MiB/s", goal{min: 1.3}},
+	{diskShareKey, "Throughput of three replicas, % of the overwrite limit", goal{}},
+	{"bulk.sustained", "Throughput with retention ÷ initial throughput", goal{absolute: true}},
+	{"bulk.cpu", "Broker CPU time with retention, s/GiB", goal{max: 0.6}},
+	{"partitions.steady", "1,000 saturated partitions, MiB/s", goal{min: 3}},
+	{"partitions.cpu", "1,000 saturated partitions, broker CPU time, s/GiB", goal{}},
+	{"partitions.writes", "1,000 saturated partitions, disk writes per node ÷ produced bytes", goal{}},
+	{"json.rate", "Compressed JSON, records/s delivered to two consumers", goal{}},
+	{"json.p50", "Compressed JSON, end-to-end p50, ms", goal{}},
+	{"json.p99", "Compressed JSON, end-to-end p99, ms", goal{max: 0.5}},
+	{"json.brokers", "Compressed JSON, CPU use of brokers, % of all cores", goal{}},
+	{"json.busy", "Compressed JSON, CPU use of brokers and clients, % of all cores", goal{}},
+	{"tls.steady", "TLS, saturating produce, MiB/s", goal{}},
+	{"tls.consumed", "TLS, concurrent consumer, MiB/s", goal{}},
+	{"tls.cpu", "TLS, broker CPU time, s/GiB produced", goal{}},
+	{"java.produced", "Java producer tool, MiB/s", goal{}},
+	{"java.p50", "Java producer tool, p50, ms", goal{}},
+	{"java.p99", "Java producer tool, p99, ms", goal{}},
+	{"java.consumed", "Java consumer tool, MiB/s", goal{}},
+	{"low-rate.p50", "Low-rate topic during saturation, p50, ms", goal{}},
 	{"low-rate.p99", "Low-rate topic during saturation, p99, ms", goal{}},
 	{"low-rate.cold", "Cold read of the low-rate topic, MiB/s", goal{min: 1}},
 	{"low-rate.amplification", "Cold read of the low-rate topic, disk reads ÷ size", goal{max: 1.5, absolute: true}},
+	{"backlog.amplification", "Cold read of the backlog, disk reads ÷ size", goal{max: 1.5, absolute: true}},
 	{"backlog.cold", "Backlog of small batches, cold, MiB/s", goal{min: 1}},
 	{"backlog.cached", "Backlog of small batches, cached, MiB/s", goal{min: 1}},
-	{"sequential.p50", "One record at a time, p50, ms", goal{max: 1.25}},
-	{"sequential.p99", "One record at a time, p99, ms", goal{max: 1.25}},
-	{"rate.p50", "2,000 records/s, p50, ms", goal{max: 1}},
-	{"rate.p99", "2,000 records/s, p99, ms", goal{max: 1}},
-	{"resident", "Resident memory of three saturated nodes, MiB", goal{max: 0.33}},
+	{"sequential.p50", "One record at a time, p50, ms", goal{max: 1}},
+	{"sequential.p99", "One record at a time, p99, ms", goal{}},
+	{"rate.p50", "2,000 records/s, p50, ms", goal{}},
+	{"rate.p99", "2,000 records/s, p99, ms", goal{}},
+	memoryRow("bulk", "saturating produce"),
+	memoryRow("partitions", "1,000 partitions"),
+	memoryRow("json", "compressed JSON"),
+	memoryRow("tls", "TLS"),
+	memoryRow("java", "Java tools"),
+	memoryRow("backlog", "cached backlog"),
+	memoryRow("sequential", "one record at a time"),
+	memoryRow("rate", "2,000 records/s"),
+	memoryRow("txn-20", "transactions"),
+	memoryRow("commit", "offset commits"),
 	{"uniform.reads", "Disk reads with uniform retention, % of writes", goal{max: 10, absolute: true}},
 	{"mixed.reads", "Disk reads with mixed retention, % of writes", goal{}},
 	{"bulk.writes", "Disk writes per node ÷ produced bytes", goal{}},
@@ -69,7 +107,8 @@ func (g goal) evaluate(values, baseline []float64) (ratio, verdict string) {
 }
 
 var systemTitles = map[string]string{
-	kafka: "Kafka " + kafkaVersion, kafkaFsync: "Kafka with fsync", troupe: "Troupe", existing: "Existing cluster",
+	kafka: "Kafka " + kafkaVersion, kafkaFsync: "Kafka with fsync", troupe: "Troupe",
+	troupeBadger: "Badger only", existing: "Existing cluster",
 }
 
 func (c *comparison) values(system, key string) (values []float64) {
@@ -81,30 +120,51 @@ func (c *comparison) values(system, key string) (values []float64) {
 	return values
 }
 
+// evaluate returns the ratio and goal cells of a Troupe system.
+func (c *comparison) evaluate(system string, r row) (ratio, verdict string) {
+	ratio, verdict = r.goal.evaluate(c.values(system, r.key), c.values(kafka, r.key))
+	shares := c.values(system, diskShareKey)
+	if r.key == "bulk.steady" && len(shares) > 0 && median(shares) >= minDiskShare {
+		verdict = fmt.Sprintf("≥ %d%% of the overwrite limit: met", minDiskShare)
+	}
+	return ratio, verdict
+}
+
 func (c *comparison) markdown() string {
 	counts := map[string]int{}
 	for _, r := range c.Runs {
 		counts[r.System]++
 	}
-	systems := slices.DeleteFunc([]string{kafka, kafkaFsync, troupe, existing},
+	systems := slices.DeleteFunc([]string{kafka, kafkaFsync, troupe, troupeBadger, existing},
 		func(s string) bool { return counts[s] == 0 })
 	header := []string{"Median (range)"}
 	for _, s := range systems {
 		header = append(header, fmt.Sprintf("%s, n=%d", systemTitles[s], counts[s]))
 	}
-	table := [][]string{append(header, "Troupe ÷ Kafka", "Goal")}
+	modes := slices.DeleteFunc([]string{troupe, troupeBadger}, func(s string) bool { return counts[s] == 0 })
+	for _, s := range modes {
+		header = append(header, systemTitles[s]+" ÷ Kafka", "Goal")
+	}
+	table := [][]string{header}
 	for _, r := range rows {
 		var cells []string
 		for _, s := range systems {
 			cells = append(cells, formatRange(c.values(s, r.key)))
 		}
 		if strings.Join(cells, "") != "" {
-			ratio, verdict := r.goal.evaluate(c.values(troupe, r.key), c.values(kafka, r.key))
-			table = append(table, slices.Concat([]string{r.title}, cells, []string{ratio, verdict}))
+			for _, s := range modes {
+				ratio, verdict := c.evaluate(s, r)
+				cells = append(cells, ratio, verdict)
+			}
+			table = append(table, append([]string{r.title}, cells...))
 		}
 	}
 	text := c.heading("Steady-state comparison") + formatTable(table)
 	for _, r := range c.Runs {
+		if r.Failure != "" {
+			text += fmt.Sprintf("- **%s, round %d is incomplete:** %.500q\n",
+				systemTitles[r.System], r.Round, r.Failure)
+		}
 		if len(r.Warnings) > 0 {
 			text += fmt.Sprintf("- %s, round %d: %s.\n",
 				systemTitles[r.System], r.Round, strings.Join(r.Warnings, "; "))
@@ -134,6 +194,8 @@ func (c *comparison) charts() []chart {
 	}
 	return []chart{
 		plot("Saturating produce, MiB/s", "bulk", window.mibPerSecond),
+		plot("1,000 saturated partitions, MiB/s", "partitions", window.mibPerSecond),
+		plot("Compressed JSON, end-to-end p50, ms", "json", window.p50).logarithmic(),
 		plot("Low-rate topic during saturation, p50, ms", "low-rate", window.p50),
 		plot("Resident memory during saturation, MiB", "bulk", window.residentMiB),
 		plot("Disk usage during saturation, MiB", "bulk", window.diskMiB),

@@ -28,6 +28,8 @@ type options struct {
 	Window       time.Duration `json:"window_ns,omitempty"`
 	RetentionMiB int64         `json:"retention_mib,omitempty"`
 	Producers    int           `json:"producers,omitempty"`
+	JSONRate     int           `json:"json_rate,omitempty"`
+	JITFactor    int           `json:"jit_factor,omitempty"`
 	Brokers      []string      `json:"brokers,omitempty"`
 }
 
@@ -82,6 +84,8 @@ type target struct {
 	admin   *kadm.Client
 	started time.Time
 	topics  []string // created and not yet deleted
+
+	clientOptions []kgo.Opt // override the defaults of newClient
 }
 
 // withTarget calls f with the cluster at o.Brokers, or else with a new local cluster.
@@ -180,7 +184,7 @@ func (t *target) isLocalTroupe() bool {
 
 // newClient returns an idempotent client with acks=all. The caller must close it.
 func (t *target) newClient(overrides ...kgo.Opt) *kgo.Client {
-	cl, err := kgo.NewClient(append([]kgo.Opt{
+	cl, err := kgo.NewClient(slices.Concat([]kgo.Opt{
 		kgo.SeedBrokers(t.seeds...),
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
@@ -189,7 +193,7 @@ func (t *target) newClient(overrides ...kgo.Opt) *kgo.Client {
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
 		kgo.MaxBufferedRecords(32 << 10),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-	}, overrides...)...)
+	}, t.clientOptions, overrides)...)
 	t.check(err, "create client")
 	return cl
 }
@@ -215,20 +219,18 @@ func (t *target) createTopic(name string, partitions int32, settings ...string) 
 	return topic
 }
 
-// deleteTopics deletes the topics from createTopic, except for keep, and any groups with the same
+// deleteTopics deletes the topics from createTopic and any groups with the same
 // names. An error fails the run, but neither skips the other topics nor hides an earlier error.
-func (t *target) deleteTopics(keep ...string) {
+func (t *target) deleteTopics() {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	for _, topic := range t.topics {
-		if !slices.Contains(keep, topic) {
-			_, _ = t.admin.DeleteGroup(ctx, topic) // fails if it is missing or has members; it then expires
-			if _, err := t.admin.DeleteTopic(ctx, topic); err != nil {
-				t.Errorf("delete topic %s: %v", topic, err)
-			}
+		_, _ = t.admin.DeleteGroup(ctx, topic) // fails if it is missing or has members; it then expires
+		if _, err := t.admin.DeleteTopic(ctx, topic); err != nil {
+			t.Errorf("delete topic %s: %v", topic, err)
 		}
 	}
-	t.topics = keep
+	t.topics = nil
 }
 
 // listOffsets returns one offset per partition, in no particular order.

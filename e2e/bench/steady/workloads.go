@@ -2,6 +2,7 @@ package steady
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"slices"
 	"time"
@@ -10,49 +11,55 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// runner measures one system on one cluster. Durations are in windows.
+// runner measures one workload on one system. Durations are in windows.
 type runner struct {
 	*target
 	*run
-	coldTopics []namedTopic // read after all workloads
+	tls *tls.Config // trusts the local brokers
 }
 
-type namedTopic struct{ name, topic string }
-
-// workloads share a cluster, so that the JVM warms up only once. Saturation is last, because its
-// dirty pages and background work would affect the other workloads.
-var workloads = []struct {
-	name string
-	run  func(*runner)
-}{
-	{"rate", (*runner).measureRate},
-	{"transactions", (*runner).measureTransactions},
-	{"groups", (*runner).measureGroups},
-	{"sequential", (*runner).measureSequential},
-	{"saturation", (*runner).measureSaturation},
+type workload struct {
+	name      string
+	run       func(*runner)
+	localOnly bool // skipped on an existing cluster
 }
 
-// maxWarmUpWindows limits the warm-up after JIT compilation.
-const maxWarmUpWindows = 8
+// workloads share Kafka's cluster, so that its JVMs warm up only once. The saturating workloads are last,
+// because their background work would affect the latencies of the others.
+var workloads = []workload{
+	{"rate", (*runner).measureRate, false},
+	{"sequential", (*runner).measureSequential, false},
+	{"json", (*runner).measureJSON, false},
+	{"transactions", (*runner).measureTransactions, false},
+	{"groups", (*runner).measureGroups, false},
+	{"backlog", (*runner).measureBacklog, false},
+	{"disk", (*runner).measureDiskLimits, true},
+	{"saturation", (*runner).measureSaturation, false},
+	{"tls", (*runner).measureTLS, true},
+	{"java", (*runner).measureJavaTools, false},
+	{"partitions", (*runner).measurePartitions, false},
+}
 
-// warmUp samples l until it is steady, considering only windows from the given index onward.
-func (r *runner) warmUp(l *load, from int) {
-	for extra := 0; !isSteady(r.Series[l.name][from:]); extra++ {
-		if extra == maxWarmUpWindows {
-			r.Warnings = append(r.Warnings, l.name+" was not steady after warm-up")
-			break
-		}
-		r.sample(r.Series, 1, l)
+// readWindows is the minimum total duration of measured reads.
+const readWindows = 2
+
+func (r *run) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// checkSteady adds a warning if the last four windows of l disagree.
+func (r *runner) checkSteady(l *load) {
+	if !isSteady(r.Series[l.name]) {
+		r.warn("%s was not steady", l.name)
 	}
-	r.WarmUpWindows[l.name] = len(r.Series[l.name])
 }
 
-// awaitJIT samples l until the brokers stop compiling, for at most maxWindows. Comparing windows is
-// insufficient: a busy JVM improves by less than the noise per window, but for many minutes. The
-// compiler threads of an existing cluster are not visible, so it always gets maxWindows.
+// awaitJIT samples l until the brokers stop compiling, for at most JITFactor × maxWindows. Comparing windows
+// is insufficient: a busy JVM improves by less than the noise per window, but for many minutes. The
+// compiler threads of an existing cluster are not visible, so it always gets the full time.
 func (r *runner) awaitJIT(l *load, maxWindows int) {
 	const step = 2
-	for range maxWindows / step {
+	for range max(1, r.JITFactor*maxWindows/step) {
 		w := r.sample(r.Series, step, l)
 		if r.cluster != nil && w.jitPercent() <= maxJITPercent {
 			return
@@ -61,54 +68,69 @@ func (r *runner) awaitJIT(l *load, maxWindows int) {
 	}
 }
 
-// deleteFinishedTopics deletes all topics that the cold reads do not need.
-func (r *runner) deleteFinishedTopics() {
-	var keep []string
-	for _, c := range r.coldTopics {
-		keep = append(keep, c.topic)
-	}
-	r.deleteTopics(keep...)
-}
-
-// measureLoad warms up l, records its throughput and latency, and stops it.
-func (r *runner) measureLoad(l *load, maxJITWindows, windows int) {
+// measureLoad warms up l, records its results and stops it. It also samples the other loads while it measures.
+func (r *runner) measureLoad(l *load, maxJITWindows, windows int, others ...*load) window {
 	defer l.stop()
 	r.awaitStart(l)
 	r.awaitJIT(l, maxJITWindows)
-	r.warmUp(l, 0)
-	r.recordLoad(l, r.sample(r.Series, windows, l))
+	r.WarmUpWindows[l.name] = len(r.Series[l.name])
+	w := r.sample(r.Series, windows, append([]*load{l}, others...)...)
+	r.checkSteady(l)
+	r.recordLoad(l, w)
+	r.recordUsage(l.name, w)
+	return w
 }
 
 func (r *runner) recordLoad(l *load, w window) {
 	if r.Values[l.name+".rate"] = w.rate(); w.Operations == 0 {
-		r.Warnings = append(r.Warnings, l.name+" completed no operations")
-		return
+		r.warn("%s completed no operations", l.name)
 	}
-	r.Values[l.name+".p50"], r.Values[l.name+".p99"] = w.P50, w.P99
+	if len(w.latencies) > 0 {
+		r.Values[l.name+".p50"], r.Values[l.name+".p99"] = w.P50, w.P99
+	}
+}
+
+// recordUsage records the memory of local brokers, and adds a warning if they were still compiling.
+func (r *runner) recordUsage(name string, w window) {
+	if r.cluster != nil {
+		r.Values[name+".resident"] = w.residentMiB()
+	}
 	if w.jitPercent() > maxJITPercent {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("JIT used %.0f%% of CPU time in %s", w.jitPercent(), l.name))
+		r.warn("JIT used %.0f%% of CPU time in %s", w.jitPercent(), name)
+	}
+}
+
+func (r *runner) recordThroughput(name string, w window) {
+	if r.Values[name+".steady"] = w.mibPerSecond(); r.cluster != nil {
+		r.recordRatio(name+".cpu", w.Usage.CPU, w.sizeMiB()/1024)
+		r.recordRatio(name+".writes", mib(w.Usage.Written)/float64(len(r.nodes())), w.sizeMiB())
 	}
 }
 
 func (r *runner) measureRate() {
-	topic := r.createTopic("rate", partitions)
-	r.measureLoad(r.startOpenLoop("rate", topic, 2000, 0, newDefaultRecord), 84, 4)
-	// Repeated reads fill the page cache and warm up the fetch path. Only the second half is measured.
-	var rates []float64
-	for start := time.Now(); len(rates) < 4 || time.Since(start) < 2*r.Window; {
-		size, seconds := r.readTopic(topic)
-		rates = append(rates, size/seconds)
-	}
-	r.Values["backlog.cached"] = median(rates[len(rates)/2:])
-	r.coldTopics = append(r.coldTopics, namedTopic{"backlog", topic})
+	r.measureLoad(r.startOpenLoop("rate", r.createTopic("rate", partitions), 2000, 0, newDefaultRecord), 30, 2)
+}
+
+func (r *runner) measureBacklog() {
+	topic := r.createBacklog(2 * int(r.RetentionMiB))
+	r.readRepeatedly(topic, r.Window, func() {}) // fills the page cache and warms up the fetch path
+	w := r.readRepeatedly(topic, readWindows*r.Window, func() {})
+	r.Values["backlog.cached"] = w.mibPerSecond()
+	r.recordUsage("backlog", w)
+	r.measureColdReads("backlog", topic)
+}
+
+func (r *runner) measurePartitions() {
+	l := r.startSaturating("partitions", r.createTopic("partitions", busyPartitions), r.Producers)
+	r.recordThroughput(l.name, r.measureLoad(l, 8, 4))
 }
 
 func (r *runner) measureTransactions() {
-	r.measureLoad(r.startTransactions(20), 36, 2)
-	r.measureLoad(r.startTransactions(1), 6, 2)
+	r.measureLoad(r.startTransactions(20), 4, 2)
+	r.measureLoad(r.startTransactions(1), 2, 2)
 }
 
-func (r *runner) measureSequential() { r.measureLoad(r.startSequential(), 24, 2) }
+func (r *runner) measureSequential() { r.measureLoad(r.startSequential(), 6, 2) }
 
 // measureGroups measures offset commits and KIP-848 rebalances. Heartbeat intervals dominate the
 // rebalance times, so those need no warm-up.
@@ -119,7 +141,7 @@ func (r *runner) measureGroups() {
 		start, offsets := time.Now(), kadm.Offsets{}
 		offsets.AddOffset(name, 0, start.UnixMicro(), -1)
 		l.record(start, kadm.NewClient(cl).CommitAllOffsets(l.ctx, name, offsets))
-	}, r.newClient()), 12, 1)
+	}, r.newClient()), 2, 2)
 	r.Values["group.join"], r.Values["group.leave"] = r.measureRebalances(name, size)
 }
 
@@ -141,15 +163,13 @@ func (t *target) awaitRetention(topic string, wait func()) {
 }
 
 func (r *runner) measureSaturation() {
-	const uniformWindows, mixedWindows = 4, 12
+	const uniformWindows, mixedWindows = 2, 6
 	lowTopic := r.createTopic("low-rate", 1)
 	topic, bulk := r.startBulk()
 	defer bulk.stop()
-	r.Values["bulk.initial"] = r.sample(r.Series, 4, bulk).mibPerSecond()
+	r.Values["bulk.initial"] = r.sample(r.Series, 2, bulk).mibPerSecond()
 	r.awaitRetention(topic, func() { r.sample(r.Series, 1, bulk) })
-	from := len(r.Series[bulk.name])
-	r.awaitJIT(bulk, 12)
-	r.warmUp(bulk, from)
+	r.awaitJIT(bulk, 8)
 	uniform := r.Series.last(uniformWindows, bulk)
 
 	low := r.startLowRate(lowTopic)
@@ -157,19 +177,21 @@ func (r *runner) measureSaturation() {
 	r.sample(r.Series, 1, bulk, low) // excludes connection setup
 	r.WarmUpWindows[bulk.name], r.WarmUpWindows[low.name] = len(r.Series[bulk.name]), 1
 	mixed := r.sample(r.Series, mixedWindows, bulk, low)
-	r.Values["bulk.steady"] = mixed.mibPerSecond()
+	bulk.stop()
+	low.stop()
+	r.checkSteady(bulk)
+	r.recordThroughput(bulk.name, mixed)
+	r.recordUsage(bulk.name, mixed)
 	r.recordRatio("bulk.sustained", r.Values["bulk.steady"], r.Values["bulk.initial"])
 	r.recordLoad(low, r.Series.last(mixedWindows, low))
 	if r.cluster == nil {
 		return
 	}
-	produced := mib(int64(mixed.Operations) * recordBytes)
-	r.recordRatio("bulk.cpu", mixed.Usage.CPU, produced/1024)
-	r.recordRatio("bulk.writes", mib(mixed.Usage.Written)/float64(len(r.nodes())), produced)
+	r.recordRatio(diskShareKey, 100*float64(len(r.nodes()))*mixed.mibPerSecond(), r.Values["disk.overwrite"])
 	r.recordRatio("uniform.reads", 100*mib(uniform.Usage.Read), mib(uniform.Usage.Written))
 	r.recordRatio("mixed.reads", 100*mib(mixed.Usage.Read), mib(mixed.Usage.Written))
-	r.Values["resident"], r.Values["disk"] = mixed.residentMiB(), mixed.diskMiB()
-	r.coldTopics = append(r.coldTopics, namedTopic{"low-rate", lowTopic})
+	r.Values["disk"] = mixed.diskMiB()
+	r.measureColdReads(low.name, lowTopic)
 }
 
 // recordRatio omits an undefined ratio, which JSON cannot represent.
@@ -179,33 +201,41 @@ func (r *runner) recordRatio(key string, numerator, denominator float64) {
 	}
 }
 
-// measureColdReads reads topics from disk. It restarts Troupe first, because dropping the page cache
-// evicts neither its mapped files nor its record cache. Kafka has neither for log data, and stays warm.
-func (r *runner) measureColdReads() {
-	if r.cluster == nil || len(r.coldTopics) == 0 {
+// measureColdReads reads a topic from disk repeatedly. It restarts Troupe first to empty its record cache.
+// Kafka has no such cache, and its JVMs stay warm.
+func (r *runner) measureColdReads(name, topic string) {
+	if r.cluster == nil {
+		return
+	}
+	if err := dropPageCache(); err != nil {
+		r.warn("cold reads of %s skipped: %v", name, err)
 		return
 	}
 	if r.isLocalTroupe() {
-		for _, n := range r.nodes() {
-			n.Kill()
-		}
+		r.killNodes()
 		for _, n := range r.nodes() {
 			n.Start()
 		}
 		r.cluster.WaitReady()
 	}
-	r.pause(2 * r.Window) // lets retention and leader balancing finish
-	for _, c := range slices.Backward(r.coldTopics) {
-		r.cluster.WaitInSync(c.topic)
-		if err := dropPageCache(); err != nil {
-			r.Warnings = append(r.Warnings, fmt.Sprint("cold reads skipped: ", err))
-			return
+	r.pause(r.Window) // lets retention finish
+	r.cluster.WaitInSync(topic)
+	w := r.readRepeatedly(topic, readWindows*r.Window, func() {
+		syncDisks()            // dirty pages cannot be evicted
+		if r.isLocalTroupe() { // Kafka does not map records
+			for _, n := range r.nodes() {
+				r.check(evictMappedFiles(n.Pid(), n.Data()), "evict mapped files")
+			}
 		}
-		before := r.usage()
-		size, seconds := r.readTopic(c.topic)
-		r.Values[c.name+".cold"], r.Values[c.name+".size_mib"] = size/seconds, size
-		r.recordRatio(c.name+".amplification", mib(r.usage().Read-before.Read), size)
+		r.check(dropPageCache(), "prepare a cold read")
+	})
+	amplification := mib(w.Usage.Read) / w.sizeMiB()
+	if amplification < 1-tolerance {
+		r.warn("cold reads of %s omitted: only %.0f%% of %.0f MiB/s came from disk",
+			name, 100*amplification, w.mibPerSecond())
+		return
 	}
+	r.Values[name+".cold"], r.Values[name+".amplification"] = w.mibPerSecond(), amplification
 }
 
 // readRepeatedly reads a topic until the reads total at least d. It calls prepare, which is not measured,

@@ -28,6 +28,7 @@ type Cluster struct {
 	settings map[string]string
 	peers    []*Node // initial members
 	verify   bool
+	tls      bool                   // nodes also have a TLS listener
 	machine  func(id int32) Machine // nil runs all nodes on the local host
 	cleanups []func()               // called after all nodes have stopped
 
@@ -43,6 +44,14 @@ func Set(name, value string) Option { return func(c *Cluster) { c.settings[name]
 
 // WithFlavor overrides the broker implementation selected by the environment.
 func WithFlavor(f Flavor) Option { return func(c *Cluster) { c.flavor = f } }
+
+// WithTLSListener adds a client listener at Node.TLSAddr. keyStore is a PEM file with a key and its certificate.
+func WithTLSListener(keyStore string) Option {
+	return func(c *Cluster) {
+		c.tls = true
+		c.settings["ssl.keystore.type"], c.settings["ssl.keystore.location"] = "PEM", keyStore
+	}
+}
 
 // NoVerify skips the final replica comparison, for tests that leave replicas lost or unreachable.
 func NoVerify() Option { return func(c *Cluster) { c.verify = false } }

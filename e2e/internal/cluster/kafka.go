@@ -95,6 +95,9 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 	if k.KeyStore != "" {
 		listeners, security = listeners+",SASL_SSL://"+k.SASLAddr(n), security+",SASL_SSL:SASL_SSL"
 	}
+	if c.tls {
+		listeners, security = listeners+",SSL://"+n.TLSAddr(), security+",SSL:SSL"
+	}
 	lines := []string{
 		"process.roles=broker,controller",
 		fmt.Sprintf("node.id=%d", n.ID),

@@ -61,6 +61,9 @@ func (n *Node) AddCleanup(f func()) { n.c.cleanups = append(n.c.cleanups, f) }
 // Addr returns the node's Kafka listener address.
 func (n *Node) Addr() string { return n.addrForPort(n.Ports.Kafka) }
 
+// TLSAddr returns the address of the listener that WithTLSListener adds.
+func (n *Node) TLSAddr() string { return n.addrForPort(n.Ports.TLS) }
+
 // addrForPort returns the address of a port on the node's host.
 func (n *Node) addrForPort(port int) string {
 	if n.machine == nil {

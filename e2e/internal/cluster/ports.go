@@ -17,6 +17,7 @@ type Ports struct {
 	Control int // Kafka+1: Raft messages and RPCs
 	Metrics int // Kafka+2: /readyz, /debug
 	Bulk    int // Kafka+3: snapshots and logs between nodes
+	TLS     int // Kafka+4: clients, only with WithTLSListener
 }
 
 const (
@@ -31,7 +32,7 @@ const (
 var defaultPorts = portsFrom(9092)
 
 func portsFrom(base int) Ports {
-	return Ports{Kafka: base, Control: base + 1, Metrics: base + 2, Bulk: base + 3}
+	return Ports{Kafka: base, Control: base + 1, Metrics: base + 2, Bulk: base + 3, TLS: base + 4}
 }
 
 // reservePorts reserves the ports for one node.

@@ -34,12 +34,16 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 		return nil, err
 	}
 	bin = cmp.Or(n.binary, t.Binary, bin)
+	listeners := "PLAINTEXT://" + n.Addr()
+	if c.tls {
+		listeners += ",SSL://" + n.TLSAddr()
+	}
 	args := []string{
 		"server",
 		"--node.id=" + strconv.Itoa(int(n.ID)),
 		"--data.dir=" + n.Data(),
-		"--listeners=PLAINTEXT://" + n.Addr(),
-		"--advertised.listeners=PLAINTEXT://" + n.Addr(),
+		"--listeners=" + listeners,
+		"--advertised.listeners=" + listeners,
 		"--control.listen=" + n.addrForPort(n.Ports.Control),
 		"--bulk.listen=" + n.addrForPort(n.Ports.Bulk),
 		"--metrics.listen=" + n.metricsListenAddr(),

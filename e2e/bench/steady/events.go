@@ -1,0 +1,74 @@
+package steady
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"runtime"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// maxBusyPercent is the CPU use above which latency mostly measures queueing.
+const maxBusyPercent = 70
+
+// newJSONRecord returns an order event of about 1 KiB.
+func newJSONRecord(due time.Time) *kgo.Record {
+	value := fmt.Appendf(nil, `{"type":"order.created","id":"%016x","time":%q,"customer":%d,"items":[`,
+		rand.Uint64(), due.Format(time.RFC3339Nano), rand.IntN(1e6))
+	for range 10 {
+		value = fmt.Appendf(value,
+			`{"sku":"SKU-%05d","quantity":%d,"price":%.2f,"currency":"EUR","warehouse":"eu-central-%d"},`,
+			rand.IntN(1e5), 1+rand.IntN(5), 100*rand.Float64(), rand.IntN(4))
+	}
+	return &kgo.Record{Key: encodeSendTime(due), Value: append(value[:len(value)-1], "]}"...)}
+}
+
+// encodeSendTime returns the key from which startConsumers measures a record's latency.
+func encodeSendTime(due time.Time) []byte {
+	return binary.BigEndian.AppendUint64(nil, uint64(due.UnixNano()))
+}
+
+// startConsumers counts the records that the clients receive. Keys must be empty or from encodeSendTime.
+func (t *target) startConsumers(name string, clients ...*kgo.Client) *load {
+	return t.startLoad(name, func(l *load, cl *kgo.Client) {
+		fetches := cl.PollFetches(l.ctx)
+		if err := fetches.Err(); err != nil {
+			l.fail(err)
+		}
+		fetches.EachRecord(func(r *kgo.Record) {
+			var sent time.Time
+			if len(r.Key) > 0 {
+				sent = time.Unix(0, int64(binary.BigEndian.Uint64(r.Key)))
+			}
+			l.record(sent, nil)
+		})
+	}, clients...)
+}
+
+// measureJSON measures the time from the scheduled send of compressed events until two groups receive them.
+func (r *runner) measureJSON() {
+	topic := r.createTopic("json", partitions)
+	producer := r.startOpenLoop("json-producer", topic, r.JSONRate, 5*time.Millisecond, newJSONRecord,
+		kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.RecordPartitioner(kgo.StickyPartitioner()))
+	defer producer.stop()
+	w := r.measureLoad(r.startConsumers("json",
+		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-1")),
+		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-2"))), 12, 4)
+	r.check(context.Cause(producer.ctx), "produce")
+	if want := float64(2 * r.JSONRate); math.Abs(w.rate()-want) > tolerance*want {
+		r.warn("json delivered %.0f records/s instead of %.0f", w.rate(), want)
+	}
+	if r.cluster == nil {
+		return
+	}
+	percent := 100 / w.Seconds / float64(runtime.NumCPU())
+	busy := percent * (w.Usage.CPU + w.ClientCPU)
+	r.Values["json.brokers"], r.Values["json.busy"] = percent*w.Usage.CPU, busy
+	if busy > maxBusyPercent {
+		r.warn("json used %.0f%% of all cores (reduce --json-rate)", busy)
+	}
+}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package steady
+
+import "errors"
+
+func evictMappedFiles(int, string) error { return errors.ErrUnsupported }
