@@ -35,6 +35,7 @@ func TestBitFlipsHeal(t *testing.T) {
 		// Reduce the load, because the last round rebuilds the data from all rounds.
 		r.produceInterval = 20 * time.Millisecond
 	}
+	r.writeExtent()
 	r.startLoad()
 	r.startWatch()
 	outcomes := map[string]int{}

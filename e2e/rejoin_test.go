@@ -64,6 +64,16 @@ func (r *rejoinFixture) prefill(n int) {
 	}
 }
 
+// writeExtent writes a bulk append to a separate topic.
+func (r *rejoinFixture) writeExtent() {
+	r.t.Helper()
+	r.c.CreateTopic("bulk", 1, 3)
+	record := &kgo.Record{Topic: "bulk", Value: []byte(strings.Repeat("x", 200_000))}
+	if err := r.c.Client(noCompression).ProduceSync(timeoutContext(r.t, time.Minute), record).FirstErr(); err != nil {
+		r.t.Fatalf("write a bulk append: %v", err)
+	}
+}
+
 // startLoad starts the producers and returns their starting offset in each partition.
 func (r *rejoinFixture) startLoad() kadm.ListedOffsets {
 	r.t.Helper()
@@ -229,6 +239,7 @@ func (r *rejoinFixture) flushWAL() {
 func TestRejoinWithFlippedByte(t *testing.T) {
 	t.Parallel()
 	r := startRejoin(t)
+	r.writeExtent()
 	r.startLoad()
 	r.startWatch()
 	r.flushWAL()

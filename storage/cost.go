@@ -2,8 +2,8 @@ package storage
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// Cost measures an append against the transaction size limits. Small values are stored with their
-// keys and count toward Bytes; large values do not.
+// Cost measures an append against the transaction size limits. Keys and small records count toward
+// Bytes; entry data does not.
 type Cost struct {
 	Keys  int
 	Bytes int
@@ -19,10 +19,17 @@ const (
 	MaxEntryBytes = 60 << 20
 )
 
+// A store packs consecutive entries under one key, up to these limits. A single entry may be larger. With
+// its header, a pack fits the 1 MiB buffers of the fetch path.
 const (
-	recordOverheadBytes  = 160     // key, metadata and a state record
+	MaxPackBytes   = 992 << 10
+	MaxPackEntries = 1000
+)
+
+const (
+	recordCostBytes      = 224     // a key and a small value
+	pointerCostBytes     = 64      // a key and the location of a large value
 	checkpointChunkBytes = 4 << 20 // checkpoint bytes per key
-	inlineValueThreshold = 1 << 10 // values of at least this size are stored separately
 )
 
 // Plus adds two costs.
@@ -33,23 +40,26 @@ func (c Cost) Fits() bool { return c.Keys <= MaxKeys && c.Bytes <= MaxBytes }
 
 // Cost returns the transaction cost of the append.
 func (a *Append) Cost() Cost {
-	c := Cost{Keys: 2, Bytes: 2 * recordOverheadBytes}.Plus(entriesCost(a.Entries)).Plus(entriesCost(a.NextEntries))
+	c := Cost{Keys: 1, Bytes: recordCostBytes}.Plus(entriesCost(a.Entries)).Plus(entriesCost(a.NextEntries))
+	if a.Remove {
+		c.Keys += 2 // the tombstone and the checkpoint
+	}
 	if a.Checkpoint != nil {
-		c.Keys += 1 + len(a.Checkpoint.Machine)/checkpointChunkBytes
-		c.Bytes += inlineValueThreshold + recordOverheadBytes
+		chunks := len(a.Checkpoint.Machine) / checkpointChunkBytes
+		c = c.Plus(Cost{Keys: 1 + chunks, Bytes: recordCostBytes + chunks*pointerCostBytes})
 	}
 	return c
 }
 
+// entriesCost returns an upper bound. If a pack ends because of its size, it exceeds MaxPackBytes together
+// with the next pack.
 func entriesCost(entries []*raftpb.Entry) Cost {
-	c := Cost{Keys: len(entries)}
+	bytes := 0
 	for _, e := range entries {
-		c.Bytes += recordOverheadBytes / 2
-		if len(e.Data) < inlineValueThreshold {
-			c.Bytes += len(e.Data)
-		}
+		bytes += len(e.Data)
 	}
-	return c
+	packs := min(len(entries), 1+len(entries)/MaxPackEntries+2*bytes/MaxPackBytes)
+	return Cost{Keys: packs, Bytes: packs * pointerCostBytes}
 }
 
 // DataBytes returns the bytes of entry data in the append.

@@ -218,8 +218,9 @@ type Usage struct {
 	Free int64 // free bytes on the file system, 0 if unknown
 	// Live is the size of live entry and checkpoint data, accurate to about 1/30 of each log.
 	Live int64
-	// Unpacked is the estimated size of the live entries that are stored individually instead of in extents.
-	Unpacked int64
+	// InBadger and InExtents are the sizes of the stored entries in Badger and in extent files. They
+	// include framing, and deleted entries that are still indexed.
+	InBadger, InExtents int64
 	// Reclaimed is the space freed by garbage collection since the store was opened.
 	Reclaimed uint64
 }

@@ -96,6 +96,7 @@ type Disk struct {
 	SlowSyncThreshold   time.Duration // disk.slow.sync.threshold
 	ScrubInterval       time.Duration // disk.scrub.interval
 	ScrubBytesPerSecond int64         // disk.scrub.bytes.per.second
+	DisableExtents      bool          // the inverse of disk.extents.enabled
 }
 
 // SchemaDecoder converts a key or value in Confluent's wire format to JSON. It must be safe for
@@ -153,6 +154,7 @@ func (b *Broker) newNodeConfig() node.Config {
 		Disk: node.Disk{
 			Watermarks:   diskspace.Watermarks{FreeBytes: c.Disk.MinFreeBytes, FreePercent: c.Disk.MinFreePercent},
 			BallastBytes: c.Disk.BallastBytes, SlowSync: c.Disk.SlowSyncThreshold,
+			DisableExtents: c.Disk.DisableExtents,
 		},
 		Scrub:  node.Scrub{Interval: c.Disk.ScrubInterval, BytesPerSecond: c.Disk.ScrubBytesPerSecond},
 		Memory: c.MemoryLimit,

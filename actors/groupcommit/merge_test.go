@@ -153,9 +153,7 @@ func TestMergeMatchesIndividualAppends(t *testing.T) {
 		}
 		for left := writes; len(left) > 0; {
 			n := rapid.IntRange(1, len(left)).Draw(t, "group")
-			for _, appends := range Merge(left[:n]) {
-				must(t, grouped.Write(appends))
-			}
+			must(t, grouped.Write(Merge(left[:n])))
 			left = left[n:]
 		}
 		if a, b := describeStore(t, plain), describeStore(t, grouped); a != b {
@@ -194,36 +192,9 @@ func describeStore(t *rapid.T, s storage.Store) (text string) {
 func TestMergedWriteAfterRemovalIsRejected(t *testing.T) {
 	s := memory.New()
 	gone := storage.Append{State: bootstrapAppend(1).State, Remove: true}
-	for _, appends := range Merge([]Write{{Append: bootstrapAppend(1)}, {Append: gone}, {Append: bootstrapAppend(1)}}) {
-		if err := s.Write(appends); !errors.Is(err, storage.ErrRemoved) {
-			t.Fatalf("%v, want ErrRemoved", err)
-		}
-	}
-}
-
-func TestMergeSplitsOversizedAppend(t *testing.T) {
-	s := memory.New()
-	a := appendN(bootstrapAppend(1).State, 3*storage.MaxKeys, []byte("some data"))
-	a.State.Commit, a.Checkpoint = a.State.Last.Index, bootstrapAppend(1).Checkpoint
-	parts := Merge([]Write{{Append: a}})
-	if len(parts) < 4 {
-		t.Fatalf("%d parts", len(parts))
-	}
-	for _, appends := range parts {
-		if len(appends) != 1 || !fitsTransaction(&appends[0]) {
-			t.Fatalf("part with %d appends exceeds the size limit", len(appends))
-		}
-		if err := s.Write(appends); err != nil {
-			t.Fatal(err)
-		}
-		states, _ := s.Replicas()
-		if states[0].Commit > states[0].Last.Index {
-			t.Fatalf("a crash here leaves commit %d above the last entry %d", states[0].Commit, states[0].Last.Index)
-		}
-	}
-	got, err := s.Entries(1, 11, a.State.Last.Index+1, 1<<62)
-	if err != nil || len(got) != len(a.Entries) {
-		t.Fatalf("%d entries, %v", len(got), err)
+	appends := Merge([]Write{{Append: bootstrapAppend(1)}, {Append: gone}, {Append: bootstrapAppend(1)}})
+	if err := s.Write(appends); !errors.Is(err, storage.ErrRemoved) {
+		t.Fatalf("%v, want ErrRemoved", err)
 	}
 }
 

@@ -84,12 +84,10 @@ func (wr *Writer) markRejected(r storage.ReplicaID, err error) {
 	wr.rejected[r] = err
 }
 
-// writeMerged merges g and writes the resulting transactions.
+// writeMerged merges g and writes the resulting transaction.
 func (wr *Writer) writeMerged(g []Write) error {
-	for _, appends := range Merge(g) {
-		if err := wr.writeTransaction(appends, g); err != nil {
-			return err
-		}
+	if appends := Merge(g); len(appends) > 0 {
+		return wr.writeTransaction(appends, g)
 	}
 	return nil
 }

@@ -136,6 +136,9 @@ func openBadger(c Config) (storage.Store, error) {
 		Fatal:        c.Fatal,
 		BallastBytes: c.Disk.BallastBytes,
 		Watermarks:   c.Disk.Watermarks,
+
+		DisableExtents:   c.Disk.DisableExtents,
+		WriteBufferBytes: c.Memory / writeBufferMemoryDivisor,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open the data directory %s: %w", c.Dir, err)

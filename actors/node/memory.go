@@ -32,6 +32,8 @@ const (
 	compactionMemoryDivisor = 32
 	// Metadata proposals that are not yet durable.
 	proposalMemoryDivisor = 32
+	// Each of the two write buffers of the store.
+	writeBufferMemoryDivisor = 32
 )
 
 // defaultProposalBytes is the metadata proposal budget when no memory limit is set.

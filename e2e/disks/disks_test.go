@@ -94,9 +94,9 @@ func nextAppend(state *storage.State, size int) storage.Append {
 // appended to the WAL, and the largest bypass it (ADR 7).
 const mixedSizes = 0
 
-// extentSize selects writes that reach extent files through the WAL. Sizes other than extentSize and
+// extentSize selects writes to extent files. Sizes other than extentSize and
 // mixedSizes are tested without extent files.
-const extentSize = 9000
+const extentSize = badger.BulkBytes
 
 // sizeAt is the size of an entry.
 func sizeAt(index uint64, size int) int {
@@ -197,9 +197,8 @@ func openAndVerify(t *testing.T, dir string, size int) (*wal.Store, storage.Stat
 // power loss.
 func TestRecoveredEntriesDurableAfterFailedSync(t *testing.T) {
 	for _, fs := range filesystems {
-		// The sizes cover extent files, the value log and the LSM tree, which flushes and compacts
-		// during the failure.
-		for size, writes := range map[int]int{300: 4000, 5000: 1500, extentSize: 300, mixedSizes: 300} {
+		// The sizes cover extent files, the value log and the WAL.
+		for size, writes := range map[int]int{300: 4000, 5000: 1500, extentSize: 50, mixedSizes: 300} {
 			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) { testFailedSync(t, fs, size, writes) })
 		}
 	}

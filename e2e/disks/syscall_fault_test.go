@@ -154,7 +154,7 @@ func TestNodeDurableAfterSyscallFailure(t *testing.T) {
 	all := []syscallFault{
 		{"open /store/N.vlog", 3, unix.EMFILE},
 		{"fsync /store/MANIFEST", 1, unix.EIO},
-		{"pwrite /store/commit-N.log", 30, unix.EIO},
+		{"pwrite /store/wal-N.log", 30, unix.EIO},
 	}
 	if os.Getenv("TROUPE_SYSCALL_FAULTS") == "all" {
 		t.Run("none", func(t *testing.T) { all = sampleFaults(syscallFault{}.checkDurability(t)) })

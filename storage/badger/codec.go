@@ -5,33 +5,18 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/troupe-mq/troupe/storage"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-const (
-	sealBytes        = 8
-	entryHeaderBytes = 17
-)
+// sealBytes is the size of the length and checksum that precede a value.
+const sealBytes = 8
 
 var nodeKey = []byte{'N'}
 
 func replicaKey(kind byte, r storage.ReplicaID) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, uint64(r))
-}
-
-func entryKey(r storage.ReplicaID, generation uint32, index uint64) []byte {
-	key := make([]byte, 0, 21)
-	key = binary.BigEndian.AppendUint64(append(key, 'L'), uint64(r))
-	key = binary.BigEndian.AppendUint32(key, generation)
-	return binary.BigEndian.AppendUint64(key, index)
-}
-
-func parseEntryKey(key []byte) (r storage.ReplicaID, generation uint32, index uint64) {
-	return parseReplica(key), binary.BigEndian.Uint32(key[9:]), binary.BigEndian.Uint64(key[13:])
 }
 
 func parseReplica(key []byte) storage.ReplicaID {
@@ -69,38 +54,6 @@ func unsealValue(value []byte) ([]byte, error) {
 	return body, nil
 }
 
-// encodeEntry encodes e into buf, which must be empty and have sufficient capacity.
-func encodeEntry(buf []byte, e *raftpb.Entry) []byte {
-	b := buf[:sealBytes]
-	b = append(b, byte(e.GetType()))
-	b = binary.BigEndian.AppendUint64(b, e.GetTerm())
-	b = binary.BigEndian.AppendUint64(b, e.GetIndex())
-	return sealValue(append(b, e.Data...))
-}
-
-// decodeEntry verifies and decodes the entry at index. The entry's data aliases value.
-func decodeEntry(value []byte, index uint64) (*raftpb.Entry, error) {
-	body, err := unsealValue(value)
-	if err != nil {
-		return nil, err
-	}
-	if len(body) < entryHeaderBytes || binary.BigEndian.Uint64(body[9:]) != index {
-		return nil, fmt.Errorf("%w: value does not contain entry %d", storage.ErrCorrupt, index)
-	}
-	// One allocation holds the entry and the targets of its pointer fields.
-	decoded := &struct {
-		entry       raftpb.Entry
-		entryType   raftpb.EntryType
-		term, index uint64
-	}{entryType: raftpb.EntryType(body[0]), term: binary.BigEndian.Uint64(body[1:]), index: index}
-	e := &decoded.entry
-	e.Type, e.Term, e.Index = &decoded.entryType, &decoded.term, &decoded.index
-	if len(body) > entryHeaderBytes {
-		e.Data = body[entryHeaderBytes:]
-	}
-	return e, nil
-}
-
 // recordWords is the number of integers in a replica record.
 const recordWords = 18
 
@@ -109,12 +62,7 @@ type replicaRecord struct {
 	storage.ReplicaStatus
 	chunks uint32 // number of checkpoint chunks
 	layout
-	looseBytes int64 // estimated encoded size of the loose entries; not persisted
 }
-
-// maxInlineRecordBytes is the largest replica record that storage.Cost accounts for. Larger records
-// are padded to valueThreshold, because the value log does not count toward the transaction limit.
-const maxInlineRecordBytes = 296
 
 func (r *replicaRecord) words() [recordWords]uint64 {
 	s := &r.State
@@ -134,14 +82,11 @@ func boolToUint64(b bool) uint64 {
 }
 
 func encodeRecord(h replicaRecord) []byte {
-	b := newValueBuffer(8 * recordWords)
+	b := newValueBuffer(valueThreshold) // usually sufficient for the layout
 	for _, v := range h.words() {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
-	if b = appendLayout(b, h.layout); len(b) > maxInlineRecordBytes && len(b) < valueThreshold {
-		b = append(b, make([]byte, valueThreshold-len(b))...)
-	}
-	return sealValue(b)
+	return sealValue(appendLayout(b, h.layout))
 }
 
 func decodeRecord(value []byte) (h replicaRecord, err error) {

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-mq/troupe/storage"
@@ -15,8 +14,8 @@ import (
 )
 
 // writeSmallEntries interleaves 1,000 entries of 4 KiB for each of two replicas, then fills the
-// value log file. It returns the first log and the file path.
-func writeSmallEntries(t testing.TB, s *Store) (*logGenerator, string) {
+// value log file.
+func writeSmallEntries(t testing.TB, s *Store) {
 	if !s.options.DisableExtents {
 		t.Fatal("bulk writes would go to extent files and never fill the value log")
 	}
@@ -29,7 +28,6 @@ func writeSmallEntries(t testing.TB, s *Store) (*logGenerator, string) {
 	for files.Newest(s.options.Dir, "*.vlog") == first {
 		mustWrite(t, s, rest.nextAppend(4))
 	}
-	return l, first
 }
 
 // evictFile drops a file from the page cache.
@@ -72,42 +70,6 @@ func cachedPagesInRange(t *testing.T, path string, offset int64, bytes int) (n i
 	return n
 }
 
-// A major page fault blocks a Go scheduler P and its goroutines, so entries must be resident before
-// they are read through a memory map.
-func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
-	s := mustOpen(t, t.TempDir())
-	defer mustClose(t, s)
-	l, path := writeSmallEntries(t, s)
-	files.ReleaseSealedMappings(s.db)
-	if err := evictFile(path); err != nil {
-		t.Fatal(err)
-	}
-	if n := cachedPages(t, path); n > 100 {
-		t.Fatalf("%d pages resident after eviction, want at most 100", n)
-	}
-	err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
-		r := &entryReader{
-			txn:   txn,
-			state: h.State,
-			log:   files.NewValueLogReader(s.options.Dir),
-			maps:  files.NewMmapReader(s.db, new(files.ResidencySampler)),
-		}
-		defer r.log.Close()
-		found, err := r.locateRange(11, 1011, 1<<30)
-		if len(found) != 1000 {
-			t.Errorf("located %d entries, want 1000", len(found))
-		}
-		return err
-	})
-	if n := cachedPages(t, path); err != nil || n < 1000 {
-		t.Errorf("%d pages resident before the read, want at least 1000: %v", n, err)
-	}
-	if entries, err := s.Entries(1, 11, 1011, 1<<30); err != nil || len(entries) != 1000 ||
-		!allHaveData(entries, l.data) {
-		t.Errorf("%d entries, %v", len(entries), err)
-	}
-}
-
 // Log tails are scattered across the value log. With page fault readahead around each, Open would
 // read most of the store.
 func TestOpenReadsOnlyLogTails(t *testing.T) {
@@ -136,8 +98,8 @@ func cachedFraction(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) 
 	resident, all := 0, 0
 	for _, x := range indexedExtents(t, s, r) {
 		if lo <= x.from && x.to <= hi {
-			resident += cachedPagesInRange(t, extentPath(s.options.Dir, x), int64(x.at.Block)<<12, int(x.at.Bytes))
-			all += int(x.at.Bytes+4095) >> 12
+			resident += cachedPagesInRange(t, extentPath(s.options.Dir, x), int64(x.extent.Block)<<12, int(x.extent.Bytes))
+			all += int(x.extent.Bytes+4095) >> 12
 		}
 	}
 	if all == 0 {

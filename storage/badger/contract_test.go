@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 }
 
 // testOptions returns options with small files and a Fatal handler that fails the test.
-// testOptions disables extents, so that tests exercise the value log. See extentOptions.
+// It disables extents, so that tests exercise the value log. See extentOptions.
 func testOptions(t testing.TB, dir string) Options {
 	return Options{
 		Dir:             dir,

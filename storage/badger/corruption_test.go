@@ -17,7 +17,7 @@ import (
 )
 
 // populatedDir returns a closed store with replicas 1 to 3. Each has entries 11 to 50, of 1 to 9
-// KiB.
+// KiB, in packs of 10.
 func populatedDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -41,19 +41,40 @@ func populatedDir(t *testing.T) string {
 		for i := uint64(11); i <= 50; i++ {
 			e := crashEntry(r, i)
 			e.Data = append(e.Data, make([]byte, 1000)...)
-			a.Entries = append(a.Entries, e)
-		}
-		if err := s.Write([]storage.Append{a}); err != nil {
-			t.Fatal(err)
+			if a.Entries, a.State.Last.Index = append(a.Entries, e), i; i%10 == 0 {
+				mustWrite(t, s, a)
+				a.Entries, a.Checkpoint = nil, nil
+			}
 		}
 	}
 	mustClose(t, s)
 	return dir
 }
 
+// packOf returns the pack of entries [from, to) in the first generation and epoch.
+func packOf(r storage.ReplicaID, from, to uint64) packRef {
+	return packRef{replica: r, span: span{indexRange: indexRange{0, from, to}}}
+}
+
+// putRawPack stores the entries [from, to) of replica 2, as written by populatedDir.
+func putRawPack(txn *badger.Txn, from, to uint64) error {
+	var entries []*raftpb.Entry
+	for i := from; i < to; i++ {
+		e := crashEntry(2, i)
+		e.Data = append(e.Data, make([]byte, 1000)...)
+		entries = append(entries, e)
+	}
+	return new(Store).putPack(txn, &appendPacks(nil, 2, span{}, entries, placement{})[0])
+}
+
 func mustOpen(t *testing.T, dir string) *Store {
 	t.Helper()
-	s, err := Open(testOptions(t, dir))
+	return mustOpenWith(t, testOptions(t, dir))
+}
+
+func mustOpenWith(t *testing.T, o Options) *Store {
+	t.Helper()
+	s, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,12 +114,12 @@ func TestCorruptionMakesOnlyAffectedReplicaSuspect(t *testing.T) {
 		corrupt func(*badger.Txn) error
 		reason  string
 	}{
-		{"an entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 30)) },
-			"entry 30 is missing"},
-		{"the first entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 11)) },
+		{"an entry is missing", func(txn *badger.Txn) error { return txn.Delete(packOf(2, 21, 31).key()) },
+			"entry 21 is missing"},
+		{"the first entry is missing", func(txn *badger.Txn) error { return txn.Delete(packOf(2, 11, 21).key()) },
 			"entry 11 is missing"},
-		{"the last entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 50)) },
-			"ends at 49"},
+		{"the last entry is missing", func(txn *badger.Txn) error { return txn.Delete(packOf(2, 41, 51).key()) },
+			"entry 41 is missing"},
 		{"the record is missing", func(txn *badger.Txn) error { return txn.Delete(replicaKey('H', 2)) },
 			"replica record is missing"},
 		{"the record is torn", func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), []byte("torn")) },
@@ -108,7 +129,7 @@ func TestCorruptionMakesOnlyAffectedReplicaSuspect(t *testing.T) {
 				encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: 3}}}))
 		}, "belongs to replica 3"},
 		{"an older record", func(txn *badger.Txn) error {
-			return txn.Set(entryKey(2, 0, 51), encodeEntry(make([]byte, 4<<10), crashEntry(2, 51)))
+			return putRawPack(txn, 51, 52)
 		}, "newer than the replica record"},
 		{"the checkpoint is missing", func(txn *badger.Txn) error { return txn.Delete(chunkKey(2, 0)) }, "checkpoint:"},
 		{"the checkpoint is torn", func(txn *badger.Txn) error { return txn.Set(chunkKey(2, 0), []byte("torn")) },
@@ -149,7 +170,7 @@ func checkOnlyReplica2Suspect(t *testing.T, dir, reason string) {
 		t.Fatal(err)
 	}
 	reclaimAll(t, s)
-	if n := countEntryKeys(t, s, 2); n != 0 {
+	if n := countPacks(t, s, 2); n != 0 {
 		t.Fatalf("removed replica has %d entries, want 0", n)
 	}
 	mustClose(t, s)
@@ -170,8 +191,8 @@ func reclaimAll(t *testing.T, s *Store) {
 	}
 }
 
-// countEntryKeys returns the number of stored entry keys of replica r.
-func countEntryKeys(t *testing.T, s *Store, r storage.ReplicaID) (n int) {
+// countPacks returns the number of stored packs of replica r.
+func countPacks(t *testing.T, s *Store, r storage.ReplicaID) (n int) {
 	t.Helper()
 	s.view(s.version, func(txn *badger.Txn) error {
 		o := badger.DefaultIteratorOptions
@@ -207,21 +228,24 @@ func TestResurrectedKeysAreDeletedAgain(t *testing.T) {
 	mustClose(t, s)
 	// Write the record last, so that the keys have older versions.
 	updateRawDB(t, dir, func(txn *badger.Txn) error {
-		return errors.Join(txn.Set(entryKey(2, 0, 15), encodeEntry(make([]byte, 4<<10), crashEntry(2, 15))),
-			txn.Set(entryKey(2, 0, 45), encodeEntry(make([]byte, 4<<10), crashEntry(2, 45))))
+		return errors.Join(putRawPack(txn, 15, 16), putRawPack(txn, 45, 46), // trimmed and truncated
+			putRawPack(txn, 21, 23), putRawPack(txn, 33, 36)) // merged
 	})
-	updateRawDB(t, dir, func(txn *badger.Txn) error {
-		return txn.Set(replicaKey('H', 2),
-			encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: state, Checkpoint: at}, chunks: 1}))
-	})
+	updateRawDB(t, dir, func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), encodeRecord(s.records[2])) })
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
 	if suspect := s.SuspectReplicas(); len(suspect) != 0 {
 		t.Fatalf("suspect: %v", suspect)
 	}
 	reclaimAll(t, s)
-	if n := countEntryKeys(t, s, 2); n != 20 {
+	if n := countPacks(t, s, 2); n != 4 {
 		t.Fatalf("%d keys are left, want those of entries 21 to 40", n)
+	}
+	for lo := uint64(21); lo < 41; lo++ {
+		entries, err := s.Entries(2, lo, 41, 1<<30)
+		if err != nil || len(entries) != int(41-lo) || entries[len(entries)-1].GetIndex() != 40 {
+			t.Errorf("read overlapping packs from %d: got %d entries, %v", lo, len(entries), err)
+		}
 	}
 }
 
@@ -340,7 +364,7 @@ func TestPointerFields(t *testing.T) {
 		if p, ok := compat.ValuePointerOf(small); ok {
 			t.Errorf("small value has value log pointer %+v, want inline", p)
 		}
-		large, err := txn.Get(entryKey(1, 0, 11))
+		large, err := txn.Get(packOf(1, 11, 21).key())
 		if err != nil {
 			return err
 		}
@@ -414,7 +438,7 @@ func TestFlippedByteInTree(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := string(entryKey(1, 0, acked-4*crashEntriesPerWrite)) // not in the last group
+	key := string(seekKey(1, span{}, acked-4*crashEntriesPerWrite)) // not in the last group
 	at := strings.Index(string(content), key)
 	if at < 0 {
 		t.Fatal("key not found in memtable log")

@@ -1,8 +1,8 @@
 // Package badger implements storage.Store with one Badger database per node.
 //
-// Each Write commits with one synced Badger transaction. An entry is either loose, stored under its
-// own key, or packed with its neighbors into an extent. Extents are stored in append-only files and
-// indexed in Badger. Large appends are packed immediately and smaller appends in the background.
+// Each Write commits with one synced Badger transaction. A log's consecutive entries in a
+// transaction form a pack, which has one key. A pack is a value in Badger's value log. Only the pack
+// of a bulk append can be an extent in a separate file, in which case the value is its location.
 // Badger silently discards unreadable data, so every value carries its own length and checksum, and
 // every log is checked for gaps on open. See ADRs 7 and 8.
 //
@@ -11,26 +11,28 @@
 //	'N'                                      → the node record, JSON
 //	'H' replica:8                            → record of a replica
 //	'C' replica:8 chunk:4                    → checkpoint, in chunks of 4 MiB
-//	'L' replica:8 generation:4 index:8       → loose entry
-//	'E' replica:8 generation:4 epoch:4 last:8 → extent: entries:4 file:4 block:4 bytes:4
+//	'L' replica:8 generation:4 epoch:4 last:8 count:2 → pack, or extent location: file:4 block:4 bytes:4
 //	'X' replica:8                            → tombstone of a removed replica, no body
 //	'Q'                                      → suspect replicas: history was lost; 8 bytes each
 //	'V'                                      → 1 byte, set by every transaction to record its version
-//	'P' n:2                                  → padding, overwritten to make Badger flush its memtable
 //
-// All values except 'V' and 'P' are sealed with this header:
+// A pack's header and all other values except 'V' are sealed with this header:
 //
 //	0          4          8
 //	+----------+----------+---------------------+
 //	| length:4 | crc32c:4 | body, length bytes  |
 //	+----------+----------+---------------------+
 //
-// The body of an entry:
+// A pack consists of a header and the data of each entry. The body of the header is the 'L' key,
+// followed by these fields for each entry:
 //
-//	0        1          9           17
-//	+--------+----------+-----------+----------------------+
-//	| type:1 | term:8   | index:8   | data                 |
-//	+--------+----------+-----------+----------------------+
+//	0        1          9          13         17
+//	+--------+----------+----------+----------+
+//	| type:1 | term:8   | length:4 | crc32c:4 |
+//	+--------+----------+----------+----------+
+//
+// A small pack is padded with zeros, so that Badger stores it in the value log. An extent starts at a
+// 4 KiB block of a file in the extents directory.
 //
 // The body of a record: eighteen integers of 8 bytes.
 //
@@ -39,11 +41,7 @@
 //	start and last of the next generation (index and term of each), 1 if quarantined
 //
 // A record's layout follows as varints, unless it is zero: the epoch, the number of spans, and the
-// generation, epoch, first index and entry count of each span. Zeros may follow as padding.
-//
-// An extent starts at a 4 KiB block of a file in the extents directory. It consists of sealed
-// values: a header, then each entry. The body of the header is the 'E' key, followed by the data
-// size of each entry in 4 bytes.
+// generation, epoch, first index and entry count of each span.
 //
 // The body of a checkpoint, after concatenating its chunks:
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 	"github.com/troupe-mq/troupe/storage/storagetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func extentOptions(t *testing.T, dir string) Options {
@@ -26,19 +27,15 @@ func extentOptions(t *testing.T, dir string) Options {
 
 func openWithExtents(t *testing.T, dir string) *Store {
 	t.Helper()
-	s, err := Open(extentOptions(t, dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return mustOpenWith(t, extentOptions(t, dir))
 }
 
-// indexedExtents returns the index records of replica r, or of all replicas if r is 0.
-func indexedExtents(t *testing.T, s *Store, r storage.ReplicaID) (refs []extentRef) {
+// indexedPacks returns the index records of replica r, or of all replicas if r is 0.
+func indexedPacks(t *testing.T, s *Store, r storage.ReplicaID) (refs []packRef) {
 	t.Helper()
 	err := s.view(s.DurableVersion(), func(txn *badger.Txn) error {
-		return scanKeys(txn, []byte{'E'}, nil, func(item *badger.Item) bool {
-			x, err := decodeExtentRef(item)
+		return scanKeys(txn, []byte{'L'}, nil, func(item *badger.Item) bool {
+			x, err := decodePackRef(item)
 			if err != nil {
 				t.Error(err)
 			} else if r == 0 || x.replica == r {
@@ -53,8 +50,12 @@ func indexedExtents(t *testing.T, s *Store, r storage.ReplicaID) (refs []extentR
 	return refs
 }
 
-func extentPath(dir string, x extentRef) string {
-	return filepath.Join(dir, extentDirName, extent.FileName(x.at.File))
+func indexedExtents(t *testing.T, s *Store, r storage.ReplicaID) []packRef {
+	return slices.DeleteFunc(indexedPacks(t, s, r), func(p packRef) bool { return !p.isExtent() })
+}
+
+func extentPath(dir string, x packRef) string {
+	return filepath.Join(dir, extentDirName, extent.FileName(x.extent.File))
 }
 
 // checkNoLeaks finishes all cleanup, and checks that the keys and retained extents match the logs.
@@ -63,23 +64,19 @@ func checkNoLeaks(t *testing.T, s *Store) (err error) {
 		more, err = s.Reclaim()
 	}
 	var indexed int64
-	for _, x := range indexedExtents(t, s, 0) {
-		indexed += int64(x.at.Bytes+4095) &^ 4095
+	var want sizeTracker
+	for _, x := range indexedPacks(t, s, 0) {
+		want.addPack(x, 1)
+		indexed += int64(x.extent.Bytes+4095) &^ 4095
 		if _, live := s.records[x.replica].spanOf(x.span); !live && s.suspect[x.replica] == nil {
-			err = errors.Join(err, fmt.Errorf("obsolete extent %+v is indexed", x))
+			err = errors.Join(err, fmt.Errorf("obsolete pack %+v is indexed", x))
 		}
 	}
 	if retained := s.extents.dir.Usage().Live; retained != indexed {
 		err = errors.Join(err, fmt.Errorf("%d bytes are retained, but %d are indexed", retained, indexed))
 	}
-	for r, h := range s.records {
-		want := 0
-		for _, loose := range h.looseRanges() {
-			want += int(loose.count())
-		}
-		if got := countEntryKeys(t, s, r); got != want && !h.Suspect {
-			err = errors.Join(err, fmt.Errorf("replica %d has %d entry keys, want %d", r, got, want))
-		}
+	if u := s.Usage(); u.InBadger != want.inBadger || u.InExtents != want.inExtents {
+		err = errors.Join(err, fmt.Errorf("got usage %+v, want %+v", u, want))
 	}
 	return err
 }
@@ -100,9 +97,19 @@ func (s auditedStore) Close() error {
 	return s.Store.Close()
 }
 
-func TestContractWithExtents(t *testing.T) {
+func TestContractWithExtents(t *testing.T) { runAuditedContract(t, func() bool { return true }) }
+
+func TestContractWhileSwitchingModes(t *testing.T) {
+	longtest.Require(t)
+	opens := 0
+	runAuditedContract(t, func() bool { opens++; return opens%2 == 1 })
+}
+
+func runAuditedContract(t *testing.T, useExtents func() bool) {
 	storagetest.Run(t, func(dir string) (storage.Store, error) {
-		s, err := Open(extentOptions(t, dir))
+		o := testOptions(t, dir)
+		o.DisableExtents = !useExtents()
+		s, err := Open(o)
 		if err != nil {
 			return nil, err
 		}
@@ -144,85 +151,70 @@ func writeDistinct(t *testing.T, s *Store, l *logGenerator, n, size int) []*raft
 	return a.Entries
 }
 
-func TestPackingStartsEarlierWithManyReplicas(t *testing.T) {
-	for replicas, wantExtents := range map[int]int{1: 0, 1024: 1} {
-		s := openWithExtents(t, t.TempDir())
-		var others []storage.Append
-		for i := 1; i < replicas; i++ {
-			others = append(others, newLogGenerator(storage.ReplicaID(1+i), 1<<40, 1).nextAppend(1))
-		}
-		mustWrite(t, s, others...)
-		l := newLogGenerator(1, 1<<40, 0)
-		want := append(writeDistinct(t, s, l, 10, 2000), writeDistinct(t, s, l, 10, 2000)...)
+func TestOnlyBulkAppendsUseExtents(t *testing.T) {
+	s := openWithExtents(t, t.TempDir())
+	defer mustClose(t, s)
+	for i, c := range []struct{ entries, size, buffered, extents int }{
+		{1, BulkBytes - 1, 0, 0}, {4, BulkBytes / 4, 0, 1}, {40, BulkBytes / 4, 1, 0}, {1, BulkBytes, 1, 1},
+	} {
+		a := newLogGenerator(storage.ReplicaID(i+1), 1<<40, c.size).nextAppend(c.entries)
+		err := s.Commit(Transaction{Version: s.version + 1, Appends: []storage.Append{a}, Buffered: c.buffered})
 		reclaimAll(t, s)
-		if got := len(indexedExtents(t, s, 0)); got != wantExtents {
-			t.Errorf("%d replicas: got %d extents, want %d", replicas, got, wantExtents)
+		if got := len(indexedExtents(t, s, a.State.Replica)); err != nil || got != c.extents {
+			t.Errorf("%+v: got %d extents, %v", c, got, err)
 		}
-		checkLog(t, s, 1, want)
-		mustClose(t, s)
 	}
 }
 
-// Packing is repeatedly interrupted between writing extents and indexing them.
-func TestEnablingExtentsPacksExistingEntries(t *testing.T) {
+// The move is repeatedly interrupted.
+func TestDisablingExtentsMovesEntriesToBadger(t *testing.T) {
 	dir := t.TempDir()
-	s, l := mustOpen(t, dir), newLogGenerator(1, 1<<40, 0)
+	s, l := openWithExtents(t, dir), newLogGenerator(1, 1<<40, 0)
 	var want []*raftpb.Entry
 	for i := range 10 {
 		want = append(want, writeDistinct(t, s, l, 500, []int{100, 8000}[i%2])...)
 	}
-	reclaimAll(t, s)
-	if _, err := os.Stat(filepath.Join(dir, extentDirName)); err == nil ||
-		len(encodeRecord(s.records[1])) != sealBytes+8*recordWords {
-		t.Fatal("extents were written although they are disabled")
-	}
 	for range 2 {
 		mustClose(t, s)
-		s = openWithExtents(t, dir)
+		if s = mustOpen(t, dir); s.Usage().InExtents == 0 {
+			t.Fatal("test setup: no extents remain")
+		}
 		for range 2 {
-			want = append(want, writeDistinct(t, s, l, 1, minDirectBytes)...)
+			want = append(want, writeDistinct(t, s, l, 1, BulkBytes)...)
 			checkLog(t, s, 1, want)
 			<-s.maintenance.job.done
 		}
 	}
 	defer mustClose(t, s)
-	if err := checkNoLeaks(t, s); err != nil || countEntryKeys(t, s, 1) != 0 || len(s.records[1].spans) != 1 {
-		t.Errorf("got layout %v and error %v, want one span and no entry keys", s.records[1].layout, err)
+	if err := checkNoLeaks(t, s); err != nil || s.Usage().InExtents != 0 {
+		t.Errorf("got usage %+v and error %v, want no extents", s.Usage(), err)
 	}
 	checkLog(t, s, 1, want)
 }
 
-func TestPackingDiscardsReplacedEntries(t *testing.T) {
+func TestMergeDoesNotRestoreReplacedEntries(t *testing.T) {
 	s, l := openWithExtents(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
 	defer mustClose(t, s)
-	want := writeDistinct(t, s, l, packEntries, 10)
+	var want []*raftpb.Entry
+	for range mergePacks {
+		want = append(want, writeDistinct(t, s, l, 1, 10)...)
+	}
 	<-s.maintenance.job.done
 	l.state.Last.Index -= 5
-	want = append(want[:packEntries-5], writeDistinct(t, s, l, 5, 10)...)
+	want = append(want[:mergePacks-5], writeDistinct(t, s, l, 5, 10)...)
 	checkLog(t, s, 1, want)
-	if err := checkNoLeaks(t, s); err != nil {
-		t.Error(err)
+	if err := checkNoLeaks(t, s); err != nil || countPacks(t, s, 1) != 2 {
+		t.Errorf("got %d packs and error %v, want 2", countPacks(t, s, 1), err)
 	}
 	checkLog(t, s, 1, want)
 }
 
-// Packing is paused, so the log alternates between packed and loose entries.
-func TestLayoutIsBoundedAndReadableOnLowDisk(t *testing.T) {
-	o := extentOptions(t, t.TempDir())
-	o.Watermarks.FreePercent = 100
-	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestReadLimitAcrossBadgerAndExtents(t *testing.T) {
+	s, l := openWithExtents(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
 	defer mustClose(t, s)
-	l := newLogGenerator(1, 1<<40, 0)
 	var want []*raftpb.Entry
-	for i := range 3 * maxLooseRanges {
-		want = append(want, writeDistinct(t, s, l, 2, []int{2000, 20_000}[i%2])...)
-	}
-	reclaimAll(t, s)
-	if n := len(s.records[1].spans); n != maxLooseRanges {
-		t.Errorf("got %d spans, want %d", n, maxLooseRanges)
+	for i := range 10 {
+		want = append(want, writeDistinct(t, s, l, 2, []int{2000, 40_000}[i%2])...)
 	}
 	for lo := range 4 {
 		var size uint64
@@ -244,7 +236,7 @@ func TestLayoutSurvivesManyTruncations(t *testing.T) {
 	s, l := openWithExtents(t, dir), newLogGenerator(1, 1<<40, 0)
 	var want []*raftpb.Entry
 	for range 50 {
-		want = append(want, writeDistinct(t, s, l, 2, minDirectBytes/2)[0])
+		want = append(want, writeDistinct(t, s, l, 2, BulkBytes/2)[0])
 		l.state.Last.Index--
 	}
 	want = append(want, writeDistinct(t, s, l, 1, 10)...)
@@ -259,25 +251,25 @@ func TestLayoutSurvivesManyTruncations(t *testing.T) {
 
 // dirWithExtents returns a store of three replicas and the three extents of replica 2. Each replica
 // has its own file.
-func dirWithExtents(t *testing.T) (string, []extentRef) {
+func dirWithExtents(t *testing.T) (string, []packRef) {
 	s := openWithExtents(t, t.TempDir())
 	defer mustClose(t, s)
 	for r := range storage.ReplicaID(3) {
 		l := newLogGenerator(r+1, 1<<40, 0)
 		for range 3 {
-			writeDistinct(t, s, l, 10, 4000)
+			writeDistinct(t, s, l, 10, 8000)
 		}
-		s.extents.direct.Close()
+		s.extents.appender.Close()
 	}
 	return s.options.Dir, indexedExtents(t, s, 2)
 }
 
-func flipExtentBit(dir string, x extentRef, offset int) error {
+func flipExtentBit(dir string, x packRef, offset int) error {
 	content, err := os.ReadFile(extentPath(dir, x))
 	if err != nil {
 		return err
 	}
-	content[int(x.at.Block)<<12+offset] ^= 1
+	content[int(x.extent.Block)<<12+offset] ^= 1
 	return os.WriteFile(extentPath(dir, x), content, 0o600)
 }
 
@@ -286,24 +278,24 @@ func TestExtentLossMakesOnlyAffectedReplicaSuspect(t *testing.T) {
 		updateRawDB(t, dir, func(txn *badger.Txn) error { return txn.Delete(key) })
 		return nil
 	}
-	for reason, corrupt := range map[string]func(*testing.T, string, []extentRef) error{
-		".ext is missing": func(_ *testing.T, dir string, x []extentRef) error {
+	for reason, corrupt := range map[string]func(*testing.T, string, []packRef) error{
+		".ext is missing": func(_ *testing.T, dir string, x []packRef) error {
 			return os.Remove(extentPath(dir, x[0]))
 		},
-		"expected at least": func(_ *testing.T, dir string, x []extentRef) error {
+		"expected at least": func(_ *testing.T, dir string, x []packRef) error {
 			return os.Truncate(extentPath(dir, x[0]), 50_000)
 		},
-		"checksum mismatch": func(_ *testing.T, dir string, x []extentRef) error {
-			return flipExtentBit(dir, x[2], int(x[2].at.Bytes)-1)
+		"checksum mismatch": func(_ *testing.T, dir string, x []packRef) error {
+			return flipExtentBit(dir, x[2], int(x[2].extent.Bytes)-1)
 		},
-		"another extent": func(_ *testing.T, dir string, x []extentRef) error {
+		"another pack": func(_ *testing.T, dir string, x []packRef) error {
 			path := extentPath(dir, x[0])
 			return errors.Join(os.Remove(path), os.Symlink(extent.FileName(1), path))
 		},
-		"entry 21 is missing": func(t *testing.T, dir string, x []extentRef) error {
+		"entry 21 is missing": func(t *testing.T, dir string, x []packRef) error {
 			return deleteKey(t, dir, x[1].key())
 		},
-		"record is missing": func(t *testing.T, dir string, _ []extentRef) error {
+		"record is missing": func(t *testing.T, dir string, _ []packRef) error {
 			return deleteKey(t, dir, replicaKey('H', 2))
 		},
 	} {
@@ -317,7 +309,7 @@ func TestExtentLossMakesOnlyAffectedReplicaSuspect(t *testing.T) {
 	}
 }
 
-// The flips cover the extent header, the first entry header and entry data.
+// The flips cover the extent header, the entry headers and entry data.
 func TestExtentBitFlipIsReportedOnRead(t *testing.T) {
 	dir, refs := dirWithExtents(t)
 	s, err := Inspect(dir, nil)
@@ -325,7 +317,7 @@ func TestExtentBitFlipIsReportedOnRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer mustClose(t, s)
-	for offset := 0; offset < refs[0].headerBytes()+entryOverheadBytes+3; offset += 3 {
+	for offset := 0; offset < refs[0].headerBytes()+3; offset += 3 {
 		flipErr := flipExtentBit(dir, refs[0], offset)
 		_, err := s.Entries(2, 11, 41, 1<<20)
 		if !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "entry 11 of replica 2") {
@@ -344,8 +336,7 @@ func TestExtentWriteFailurePreservesLog(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(s.options.Dir, extentDirName), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	want := writeDistinct(t, s, l, packEntries, 10)
-	reclaimAll(t, s) // must not retry indefinitely
+	want := writeDistinct(t, s, l, 10, 100)
 	if err := s.Write([]storage.Append{l.nextAppend(2000)}); err == nil || errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("got error %v, want a write failure", err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -182,7 +183,8 @@ func TestFlushFailureUnblocksWriter(t *testing.T) {
 	go func() { // write to Badger directly, because the store rejects new writes
 		for n := uint64(1); ; n++ {
 			txn := s.db.NewTransactionAt(n, true)
-			if err := errors.Join(addPadding(txn, padReclaimKeys), txn.CommitAt(s.version+n, nil),
+			compat.SealMemtable(s.db)
+			if err := errors.Join(txn.Set(versionKey, []byte{1}), txn.CommitAt(s.version+n, nil),
 				failure()); err != nil {
 				ended <- err
 				return

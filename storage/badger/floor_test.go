@@ -27,7 +27,7 @@ func TestFloorSurvivesBitFlip(t *testing.T) {
 			b[at+bit/8] ^= 1 << (bit % 8)
 			r, err := readFloor(strings.NewReader(string(b)))
 			closed := at != closedSlot
-			if want := (floorState{known: true, number: 3, slotCorrupt: closed, closed: closed}); err != nil ||
+			if want := (floorState{known: true, number: 12, slotCorrupt: closed, closed: closed}); err != nil ||
 				r != want {
 				t.Fatalf("bit %d of the slot at %d: %+v, want %+v (%v)", bit, at, r, want, err)
 			}

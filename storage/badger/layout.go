@@ -24,41 +24,31 @@ func (r indexRange) intersect(o indexRange) indexRange {
 	return indexRange{r.generation, max(r.from, o.from), min(r.to, o.to)}
 }
 
-// appendDifference appends the parts of r that are outside the sorted, disjoint ranges in holes.
-func appendDifference(out []indexRange, r indexRange, holes ...indexRange) []indexRange {
-	for _, hole := range holes {
-		if hole = hole.intersect(r); hole.count() == 0 {
-			continue
-		}
-		if r.from < hole.from {
-			out = append(out, indexRange{r.generation, r.from, hole.from})
-		}
-		r.from = hole.to
+// around returns the parts of r before and after inner, which must be empty or within r.
+func (r indexRange) around(inner indexRange) [2]indexRange {
+	if inner.count() == 0 {
+		return [2]indexRange{r}
 	}
-	if r.count() > 0 {
-		out = append(out, r)
-	}
-	return out
+	return [2]indexRange{{r.generation, r.from, inner.from}, {r.generation, inner.to, r.to}}
 }
 
-// span is a range of entries that are stored in the extents of one epoch.
+// span is a range of entries that were written in one epoch.
 type span struct {
 	indexRange
 	epoch uint32
 }
 
-// layout records where a replica's entries are stored. An entry within a span is packed: it is in
-// an extent. Any other entry is loose: it has its own key. Keys that the layout does not select are
-// obsolete, so reads never depend on their deletion.
+// layout selects the packs that hold a replica's entries. All other packs are obsolete, so reads never
+// depend on their deletion.
 type layout struct {
-	// epoch is incremented whenever entries are truncated or replaced. An index is therefore packed
-	// at most once per epoch, and an obsolete extent never becomes live again.
+	// epoch is incremented whenever entries are truncated or replaced. An index therefore has at most one
+	// entry per epoch, and an obsolete pack never becomes live again.
 	epoch uint32
-	// spans are sorted, disjoint and within the logs. The slice is shared with readers and immutable.
+	// spans are sorted and disjoint, and cover the logs. The slice is shared with readers and immutable.
 	spans []span
 }
 
-// spanAt returns the span that contains an entry, or false if the entry is not packed.
+// spanAt returns the span that contains an entry, or false if the entry does not exist.
 func (l layout) spanAt(generation uint32, index uint64) (span, bool) {
 	for _, s := range l.spans {
 		if s.generation == generation && s.from <= index && index < s.to {
@@ -68,7 +58,7 @@ func (l layout) spanAt(generation uint32, index uint64) (span, bool) {
 	return span{}, false
 }
 
-// spanOf returns the span that uses an extent with the given entries, or false if it is obsolete.
+// spanOf returns the span that uses a pack with the given entries, or false if it is obsolete.
 func (l layout) spanOf(entries span) (span, bool) {
 	for _, s := range l.spans {
 		if s.epoch == entries.epoch && s.intersect(entries.indexRange).count() > 0 {
@@ -78,7 +68,7 @@ func (l layout) spanOf(entries span) (span, bool) {
 	return span{}, false
 }
 
-// addSpan marks r, which must not overlap a span, as packed in the current epoch.
+// addSpan adds r, which must not overlap a span, to the current epoch.
 func (l *layout) addSpan(r indexRange) {
 	if r.count() == 0 {
 		return
@@ -108,30 +98,6 @@ func (r *replicaRecord) logRange(generation uint32) indexRange {
 	return indexRange{generation: generation}
 }
 
-// isLoose reports whether an entry exists and is stored under its own key.
-func (r *replicaRecord) isLoose(generation uint32, index uint64) bool {
-	log := r.logRange(generation)
-	_, packed := r.spanAt(generation, index)
-	return log.from <= index && index < log.to && !packed
-}
-
-// looseWithin returns the parts of the given ranges that are not packed.
-func (l layout) looseWithin(ranges ...indexRange) (loose []indexRange) {
-	packed := make([]indexRange, len(l.spans))
-	for i, s := range l.spans {
-		packed[i] = s.indexRange
-	}
-	for _, r := range ranges {
-		loose = appendDifference(loose, r, packed...)
-	}
-	return loose
-}
-
-// looseRanges returns the loose entries of the current and next generations, in order.
-func (r *replicaRecord) looseRanges() []indexRange {
-	return r.looseWithin(r.logRange(r.State.Generation), r.logRange(r.State.Generation+1))
-}
-
 // appendLayout encodes l. The zero layout is omitted.
 func appendLayout(b []byte, l layout) []byte {
 	if l.epoch == 0 && len(l.spans) == 0 {
@@ -146,7 +112,7 @@ func appendLayout(b []byte, l layout) []byte {
 	return b
 }
 
-// decodeLayout decodes the result of appendLayout, which may be followed by zeros.
+// decodeLayout decodes the result of appendLayout.
 func decodeLayout(b []byte) (l layout, err error) {
 	if len(b) == 0 {
 		return l, nil
@@ -162,7 +128,7 @@ func decodeLayout(b []byte) (l layout, err error) {
 		generation, epoch, from, count := uint32(next()), uint32(next()), next(), next()
 		l.spans = append(l.spans, span{indexRange{generation, from, from + count}, epoch})
 	}
-	if !valid || slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) {
+	if !valid || len(b) > 0 {
 		return layout{}, fmt.Errorf("%w: replica record has an invalid layout", storage.ErrCorrupt)
 	}
 	return l, nil

@@ -12,54 +12,51 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 )
 
-// Extent maintenance runs in a background job, so that writes never wait for a read. The job
-// releases obsolete extents and copies loose entries into new extents. It does not modify Badger:
-// the writer commits its result with a later transaction. Losing a result loses no data.
+// Maintenance runs in a background job, so that writes never wait for a read. The job finds obsolete
+// packs and reads the packs that must be rewritten. It does not modify Badger: the writer commits its
+// result with a later transaction, and then starts the next job. A result never becomes invalid, because
+// the entries of an epoch are immutable. Losing a result loses no data.
 const (
-	// The loose entries at the end of a log are packed once they reach packEntries or the size that
-	// packThreshold returns.
-	packEntries  = 256
-	maxPackBytes = 128 << 10
-	// totalTailBytes is the target for the loose entries of all logs. At half of a value log file,
-	// entries are packed before GC reaches their file, and while it is still in the page cache.
-	totalTailBytes = minValueLogBytes / 2
+	// MinPackBytes is the average size below which consecutive packs are merged. At this size, a cold
+	// read loads 1.5 times the data.
+	MinPackBytes = 8 << 10
+	// Small packs are merged when they reach either limit.
+	mergeBytes = 64 << 10
+	mergePacks = 64
 
-	// Limits of one job.
-	maxJobBytes    = 8 << 20
-	maxJobExtents  = 128
-	maxJobReleases = 4096
+	// A job stops at these limits. Its last rewrite can exceed the counts by mergePacks.
+	maxJobBytes     = 8 << 20
+	maxJobPacks     = 128
+	maxJobDeletions = 4096
 
-	// packRetryInterval is the delay before a replica is packed again after a failure.
-	packRetryInterval = time.Minute
 	// jobWaitTimeout is the maximum time that Reclaim waits for a job, and thus delays a new write.
 	jobWaitTimeout = time.Millisecond
 )
 
-// maintenanceState is owned by the writer. Open rebuilds the queues.
+// maintenanceState is owned by the writer. Open rebuilds it.
 type maintenanceState struct {
-	toPack    map[storage.ReplicaID]struct{}
-	toRelease map[storage.ReplicaID]keyBounds
-	retryAt   map[storage.ReplicaID]time.Time // see packRetryInterval
-	job       *maintenanceJob                 // nil once its result is committed
-	// releasedKeys are the index keys of released extents, queued for deletion.
-	releasedKeys [][]byte
+	queued    taskQueues
+	job       *maintenanceJob                  // nil once its result is committed
+	fragments map[storage.ReplicaID]*fragments // at the end of each log
 }
 
-// keyBounds selects the extents that contain any entry from first to last, which are extent keys.
-type keyBounds struct{ first, last []byte }
+// taskQueues holds tasks in the order of their execution.
+type taskQueues struct {
+	required []task // free space or erase data
+	optional []task // improve the layout; these wait while the disk is nearly full
+}
+
+// task adds to the result of a job. It returns false if the next job must continue it.
+type task func(*maintenanceJob) (finished bool)
 
 // maintenanceJob is owned by its goroutine until done is closed.
 type maintenanceJob struct {
-	done chan struct{}
+	done  chan struct{}
+	tasks taskQueues // the job leaves the unfinished tasks
 
-	toPack    []replicaRecord
-	packBytes int64                           // see packThreshold
-	toRelease map[storage.ReplicaID]keyBounds // the job leaves the unprocessed part
-
-	packed       []extentRef // durable, but not yet indexed
-	failed       []storage.ReplicaID
-	releasedKeys [][]byte
-	hasBacklog   bool // the job reached a limit
+	obsolete  map[string]packRef // packs to delete, by key
+	rewritten []newPack
+	onCommit  func() // may be nil
 }
 
 func (j *maintenanceJob) isDone() bool {
@@ -74,202 +71,198 @@ func (j *maintenanceJob) isDone() bool {
 	}
 }
 
-// queueRelease schedules a search for obsolete extents among those that overlap entries.
-func (s *Store) queueRelease(r storage.ReplicaID, entries span) {
-	s.maintenance.addBounds(r, keyBounds{extentKey(r, entries, entries.from), extentKey(r, entries, entries.to-1)})
+func (j *maintenanceJob) isFull() bool {
+	return len(j.obsolete) >= maxJobDeletions || len(j.rewritten) >= maxJobPacks ||
+		valueLogBytes(j.rewritten) >= maxJobBytes
 }
 
-// queueReleaseAll is like queueRelease for all extents of a replica.
-func (s *Store) queueReleaseAll(r storage.ReplicaID) {
-	last := span{indexRange{generation: math.MaxUint32}, math.MaxUint32}
-	s.maintenance.addBounds(r, keyBounds{extentKey(r, span{}, 0), extentKey(r, last, math.MaxUint64)})
-}
-
-func (m *maintenanceState) addBounds(r storage.ReplicaID, b keyBounds) {
-	queued, ok := m.toRelease[r]
-	if ok && bytes.Compare(queued.first, b.first) < 0 {
-		b.first = queued.first
+// run executes tasks until the job is full, and returns the unfinished tasks.
+func (j *maintenanceJob) run(tasks []task) []task {
+	for len(tasks) > 0 && !j.isFull() && tasks[0](j) {
+		tasks[0], tasks = nil, tasks[1:]
 	}
-	if ok && bytes.Compare(queued.last, b.last) > 0 {
-		b.last = queued.last
-	}
-	m.toRelease[r] = b
-}
-
-// packThreshold returns the size in bytes at which a log's loose tail is packed. It decreases above
-// 256 replicas, but not below the size that limits the padding of an extent to 1/8.
-func (s *Store) packThreshold() int64 {
-	return min(max(totalTailBytes/int64(max(len(s.records), 1)), minDirectBytes), maxPackBytes)
-}
-
-// packableRanges returns the loose entries of the current log, except for a tail below packBytes.
-func (r *replicaRecord) packableRanges(packBytes int64) []indexRange {
-	log := r.logRange(r.State.Generation)
-	loose := r.looseWithin(log)
-	if n := len(loose); n > 0 && loose[n-1].to == log.to && loose[n-1].count() < packEntries &&
-		r.looseBytes < packBytes {
-		return loose[:n-1]
-	}
-	return loose
-}
-
-// queuePacking adds a replica to the packing queue or removes it, according to its durable record.
-func (s *Store) queuePacking(r storage.ReplicaID, h replicaRecord) {
-	m := &s.maintenance
-	if at, ok := m.retryAt[r]; ok && h.Known && time.Now().Before(at) {
-		delete(m.toPack, r)
-		return
-	}
-	delete(m.retryAt, r)
-	if s.extents.writable.Load() && !h.Suspect && len(h.packableRanges(s.packThreshold())) > 0 {
-		m.toPack[r] = struct{}{}
-	} else {
-		delete(m.toPack, r)
-	}
+	return tasks
 }
 
 // startMaintenance starts a job if work is queued and the previous result is committed.
 func (s *Store) startMaintenance() {
 	m := &s.maintenance
-	if m.job != nil || s.floor == nil || len(m.releasedKeys) >= maxJobReleases {
+	if m.job != nil || s.floor == nil {
 		return
 	}
-	// Badger may free the originals only after all loose entries are copied.
-	pack := len(m.toPack) > 0 && s.spareBytes() > s.sizes.loose+maxJobBytes
-	if !pack && len(m.toRelease) == 0 {
+	optional := len(m.queued.optional) > 0 && s.spareBytes() > maxJobBytes
+	if !optional && len(m.queued.required) == 0 {
 		return
 	}
-	j := &maintenanceJob{done: make(chan struct{}), packBytes: s.packThreshold(), toRelease: m.toRelease}
-	for r := range m.toPack { // the random order prevents starvation
-		if !pack || len(j.toPack) == maxJobExtents {
-			break
-		}
-		j.toPack = append(j.toPack, s.records[r])
-	}
+	j := &maintenanceJob{done: make(chan struct{}), tasks: m.queued, obsolete: make(map[string]packRef)}
 	started := s.reclaim.goUnlessClosing(s.options.Fatal, func() {
-		s.releaseExtents(j)
-		s.packLooseEntries(j)
-		close(j.done)
-		if j.hasBacklog {
-			s.cleanupPending.Store(true)
+		if j.tasks.required = j.run(j.tasks.required); optional {
+			j.tasks.optional = j.run(j.tasks.optional)
 		}
+		s.cleanupBacklog.Store(len(j.tasks.required) > 0)
+		close(j.done)
 	})
 	if started {
-		m.job, m.toRelease = j, make(map[storage.ReplicaID]keyBounds)
+		m.job, m.queued = j, taskQueues{}
 	}
 }
 
-// releaseExtents releases the selected extents that the durable replica record does not use. The
-// extents of a suspect replica are retained until it is removed.
-func (s *Store) releaseExtents(j *maintenanceJob) {
-	var obsolete []extent.Location
-	for r, bounds := range j.toRelease {
-		if len(obsolete) == maxJobReleases {
-			break
-		}
-		delete(j.toRelease, r)
-		s.mu.RLock()
-		h, version := s.lookupRecord(r), s.version
-		s.mu.RUnlock()
-		if !h.Removed && (!h.Known || h.Suspect) {
-			continue
-		}
-		// Reading at the record's version hides newer extents, which the record does not list. The
-		// scan fails only after a fatal write error.
-		_ = s.view(version, func(txn *badger.Txn) error {
-			return scanKeys(txn, replicaKey('E', r), bounds.first, func(item *badger.Item) bool {
-				if len(obsolete) == maxJobReleases {
-					j.toRelease[r] = keyBounds{item.KeyCopy(nil), bounds.last}
-					return false
-				}
-				x, err := decodeExtentRef(item)
-				if _, live := h.spanOf(x.span); err == nil && !live {
-					obsolete, j.releasedKeys = append(obsolete, x.at), append(j.releasedKeys, x.key())
-				}
-				return bytes.Compare(item.Key(), bounds.last) < 0
-			})
-		})
-	}
-	s.extents.dir.Release(obsolete)
-}
-
-// packLooseEntries copies loose entries to extents. After a failure, the entries remain loose.
-func (s *Store) packLooseEntries(j *maintenanceJob) {
-	var batch extentBatch
-	budget := int64(maxJobBytes)
-	for _, h := range j.toPack {
-		err := s.collectLooseEntries(h, j.packBytes, &batch, &budget)
-		if err != nil && !errors.Is(err, storage.ErrOutOfRange) && !errors.Is(err, storage.ErrNotFound) {
-			s.options.Logger.Warn("cannot read log entries for packing; retrying later",
-				"replica", h.State.Replica, "error", err)
-			j.failed = append(j.failed, h.State.Replica)
-		}
-	}
-	j.hasBacklog = budget <= 0 || len(batch.refs) >= maxJobExtents || len(j.toRelease) > 0
-	var err error
-	if j.packed, err = batch.write(s.extents.packed); err != nil {
-		s.options.Logger.Warn("cannot write packed log entries; retrying later", "error", err)
-		for _, h := range j.toPack {
-			j.failed = append(j.failed, h.State.Replica)
-		}
-	}
-}
-
-// collectLooseEntries adds packable entries to batch. The log may have changed since h was copied;
-// applyMaintenance detects that.
-func (s *Store) collectLooseEntries(h replicaRecord, packBytes int64, batch *extentBatch, budget *int64) error {
-	r := h.State.Replica
-	for _, loose := range h.packableRanges(packBytes) {
-		for loose.count() > 0 && *budget > 0 && len(batch.refs) < maxJobExtents {
-			entries, err := s.Entries(r, loose.from, min(loose.to, loose.from+maxExtentEntries), maxExtentBytes)
-			if err != nil {
-				return err
-			}
-			batch.add(r, loose.generation, h.epoch, entries, false)
-			loose.from += uint64(len(entries))
-			*budget -= encodedBytes(entries)
-		}
-	}
-	return nil
-}
-
-// applyMaintenance adds the result of a finished job to updates, and returns the extents to index.
-// It discards extents whose entries may have been replaced during the job.
-func (s *Store) applyMaintenance(updates replicaUpdates) (refs []extentRef) {
+// takeResult returns the finished job, whose result the caller must commit, or else an empty job.
+func (s *Store) takeResult() *maintenanceJob {
 	m := &s.maintenance
 	j := m.job
 	if !j.isDone() {
-		return nil
+		return &maintenanceJob{}
 	}
-	m.job, m.releasedKeys = nil, append(m.releasedKeys, j.releasedKeys...)
-	for r, bounds := range j.toRelease {
-		m.addBounds(r, bounds)
+	s.cleanupBacklog.Store(false)
+	m.job, m.queued = nil, taskQueues{
+		required: append(j.tasks.required, m.queued.required...),
+		optional: append(j.tasks.optional, m.queued.optional...),
 	}
-	for _, r := range j.failed {
-		m.retryAt[r] = time.Now().Add(packRetryInterval)
-		s.queuePacking(r, s.records[r])
-	}
-	for _, x := range j.packed {
-		h := s.recordAfter(updates, x.replica)
-		live := x.intersect(h.logRange(x.generation))
-		if h.Suspect || h.epoch != x.epoch || live.count() == 0 {
-			s.extents.dir.Release([]extent.Location{x.at})
-			continue
-		}
-		s.updateFor(updates, x.replica).after.addSpan(live)
-		refs = append(refs, x)
-	}
-	return refs
+	return j
 }
 
-// deleteReleasedKeys adds up to limit deletions to txn and returns their number.
-func (m *maintenanceState) deleteReleasedKeys(txn *badger.Txn, limit int) (int, error) {
-	n := min(limit, len(m.releasedKeys))
-	for _, key := range m.releasedKeys[:n] {
-		if err := txn.Delete(key); err != nil {
-			return 0, err
+// releaseSpace allows the space of the obsolete packs to be freed after their deletion is durable.
+func (s *Store) releaseSpace(j *maintenanceJob) {
+	var extents []extent.Location
+	for _, p := range j.obsolete {
+		if p.isExtent() {
+			extents = append(extents, p.extent)
+		} else {
+			s.reclaim.dead += uint64(p.bytes)
 		}
 	}
-	m.releasedKeys = m.releasedKeys[n:]
-	return n, nil
+	if s.extents.dir.Release(extents); j.onCommit != nil {
+		j.onCommit()
+	}
+}
+
+// queueDeletion schedules the deletion of the obsolete packs among those that overlap entries.
+func (s *Store) queueDeletion(r storage.ReplicaID, entries span) {
+	s.queueDeletionBetween(r, seekKey(r, entries, entries.from), seekKey(r, entries, entries.to-1))
+}
+
+// queueDeletionOfAll is like queueDeletion for all packs of a replica.
+func (s *Store) queueDeletionOfAll(r storage.ReplicaID) {
+	last := span{indexRange{generation: math.MaxUint32}, math.MaxUint32}
+	s.queueDeletionBetween(r, replicaKey('L', r), seekKey(r, last, math.MaxUint64))
+}
+
+func (s *Store) queueDeletionBetween(r storage.ReplicaID, next, last []byte) {
+	s.maintenance.queued.required = append(s.maintenance.queued.required, func(j *maintenanceJob) bool {
+		next = s.findObsoletePacks(j, r, next, last)
+		return next == nil
+	})
+}
+
+// findObsoletePacks adds the packs between two seek keys that the durable replica record does not use.
+// It returns the key at which to continue, or nil. The packs of a suspect replica are retained until it
+// is removed.
+func (s *Store) findObsoletePacks(j *maintenanceJob, r storage.ReplicaID, first, last []byte) (next []byte) {
+	s.mu.RLock()
+	h, version := s.lookupRecord(r), s.version
+	s.mu.RUnlock()
+	if !h.Removed && (!h.Known || h.Suspect) {
+		return nil
+	}
+	// Reading at the record's version hides newer packs, which the record does not list. The scan fails
+	// only after a fatal write error.
+	_ = s.view(version, func(txn *badger.Txn) error {
+		return scanKeys(txn, replicaKey('L', r), first, func(item *badger.Item) bool {
+			if len(j.obsolete) >= maxJobDeletions {
+				next = item.KeyCopy(nil)
+				return false
+			}
+			p, err := decodePackRef(item)
+			if _, live := h.spanOf(p.span); h.Removed || err == nil && !live {
+				j.obsolete[string(item.Key())] = p
+			}
+			return bytes.Compare(item.Key(), last) < 0
+		})
+	})
+	return next
+}
+
+// fragments describes consecutive packs whose average size is below MinPackBytes.
+type fragments struct {
+	span
+	packs, bytes int
+}
+
+// trackFragments records the next pack of a log, and queues a merge if it is due.
+func (s *Store) trackFragments(p packRef) {
+	f := s.maintenance.fragments[p.replica]
+	if f == nil {
+		f = &fragments{}
+		s.maintenance.fragments[p.replica] = f
+	}
+	if f.packs == 0 || f.generation != p.generation || f.epoch != p.epoch || f.to != p.from {
+		*f = fragments{span: p.span}
+	}
+	f.to, f.packs, f.bytes = p.to, f.packs+1, f.bytes+p.bytes
+	switch {
+	case f.bytes >= f.packs*MinPackBytes:
+		f.packs = 0
+	case f.bytes >= mergeBytes || f.packs == mergePacks:
+		s.queueRewrite(p.replica, f.span)
+		f.packs = 0
+	}
+}
+
+// queueRewrite schedules an optional rewrite. After a failure, the packs remain until the next Open.
+func (s *Store) queueRewrite(r storage.ReplicaID, entries span) {
+	s.maintenance.queued.optional = append(s.maintenance.queued.optional, func(j *maintenanceJob) bool {
+		if err := s.rewritePacks(j, r, entries); err != nil {
+			s.options.Logger.Warn("cannot read log entries for rewriting", "replica", r, "error", err)
+		}
+		return true
+	})
+}
+
+var errNoSpaceForRewrite = errors.New("the disk is nearly full; free some space")
+
+// rewritePacks replaces the packs that overlap entries with Badger values that contain only their live
+// entries. It skips a single, entirely live pack, unless it is an extent and extents are disabled.
+func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries span) error {
+	err := s.readReplica(r, func(txn *badger.Txn, h replicaRecord) error {
+		live, ok := h.spanOf(entries)
+		if !ok {
+			return nil
+		}
+		reader := s.newLogReader(txn, h, func(bytes int) []byte { return make([]byte, bytes) })
+		defer reader.close()
+		old, err := reader.locatePacks(span{live.intersect(entries.indexRange), live.epoch}, math.MaxUint64)
+		if err != nil || j.replacesAny(old) {
+			return err
+		}
+		live.from, live.to = max(live.from, old[0].from), min(live.to, old[len(old)-1].to)
+		if old[0].span == live && (s.extents.enabled || !old[0].isExtent()) {
+			return nil
+		}
+		if !s.hasSpaceFor(2 * maxJobBytes) {
+			return errNoSpaceForRewrite
+		}
+		retained, err := reader.read(live.indexRange, math.MaxUint64)
+		if err != nil {
+			return err
+		}
+		j.rewritten = appendPacks(j.rewritten, r, live, retained, placement{})
+		for _, p := range old {
+			j.obsolete[string(p.key())] = p
+		}
+		return nil
+	})
+	if errors.Is(err, storage.ErrNotFound) { // the replica was removed
+		return nil
+	}
+	return err
+}
+
+func (j *maintenanceJob) replacesAny(packs []packRef) bool {
+	for _, p := range packs {
+		if _, ok := j.obsolete[string(p.key())]; ok {
+			return true
+		}
+	}
+	return false
 }

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
@@ -24,29 +26,32 @@ type Options struct {
 	// reclaim space sooner, because deletions take effect in the value log only after flush and
 	// compaction.
 	MemTableBytes int64
-	// ValueLogBytes is the size of value log files, from 64 MiB to 1 GiB. It defaults to the minimum,
-	// because Badger frees only whole files and retains up to three files of obsolete values.
+	// ValueLogBytes is the size of value log files, from 64 MiB to 1 GiB. The default is the smallest
+	// size at which maxValueLogFiles fill the file system, because Badger frees only whole files.
 	ValueLogBytes int64
 	// ExtentFileBytes is the size of extent files, from 64 MiB to 1 GiB. It defaults to 128 MiB.
 	ExtentFileBytes int64
-	// DisableExtents stores new entries only in Badger, as on a file system without hole punching.
-	// Existing extents remain readable.
+	// DisableExtents stores all entries in Badger, as on a file system without hole punching. Existing
+	// extents remain readable, and are moved to Badger in the background.
 	DisableExtents bool
 	// BallastBytes is the size of the ballast file, which is deleted if the disk is too full to
 	// open the store. Zero disables it. See RestoreBallast.
 	BallastBytes int64
 	// Watermarks are the node's free-space limits. Below twice the limit, the store frees all
-	// obsolete extents immediately and stops packing entries.
+	// obsolete extents immediately and stops merging packs.
 	Watermarks diskspace.Watermarks
 	// Advise controls whether active log files get random-access memory advice, so that the kernel
 	// writes back pages instead of large folios (Linux only). It is on by default, which measured
 	// faster.
 	Advise Advise
 
+	// WriteBufferBytes limits each of the two write buffers of package wal. It defaults to 32 MiB.
+	WriteBufferBytes int64
 	// WAL is the optional write-ahead log in front of the store.
 	WAL WAL
 
-	readOnly bool // Dir is a shadow directory created by Inspect
+	readOnly       bool  // Dir is a shadow directory created by Inspect
+	baseLevelBytes int64 // size at which the LSM tree gets a second level; set by tests
 }
 
 // Advise selects whether madvise is applied to active log files.
@@ -68,6 +73,23 @@ const (
 	_ = uint(minValueLogBytes - storage.MaxEntryBytes - 1<<20)
 )
 
+// maxValueLogFiles is a quarter of Linux's default vm.max_map_count. Each file needs a memory mapping
+// and a file descriptor.
+const maxValueLogFiles = 16 << 10
+
+// valueLogBytesFor returns the value log file size for a file system of the given size.
+func valueLogBytesFor(capacity int64) int64 {
+	return min(max(capacity/maxValueLogFiles, minValueLogBytes), maxValueLogBytes)
+}
+
+// capacityOf returns the size of the file system of dir, which need not exist yet, or 0.
+func capacityOf(dir string) int64 {
+	if total := files.DiskSpace(dir).Total; total > 0 || filepath.Dir(dir) == dir {
+		return total
+	}
+	return capacityOf(filepath.Dir(dir))
+}
+
 func setIfZero(field *int64, value int64) {
 	if *field == 0 {
 		*field = value
@@ -76,7 +98,8 @@ func setIfZero(field *int64, value int64) {
 
 func (o *Options) setDefaults() {
 	setIfZero(&o.MemTableBytes, minMemTableBytes)
-	setIfZero(&o.ValueLogBytes, minValueLogBytes)
+	setIfZero(&o.ValueLogBytes, valueLogBytesFor(capacityOf(o.Dir)))
+	setIfZero(&o.baseLevelBytes, 256<<20)
 	setIfZero(&o.ExtentFileBytes, 128<<20)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -104,24 +127,23 @@ func (o *Options) validate() error {
 	return errors.Join(errs...)
 }
 
-// valueThreshold is the minimum size, in bytes, of a value stored in the value log.
-const valueThreshold = 1 << 10
+// valueThreshold is the minimum size, in bytes, of a value stored in the value log. It exceeds the
+// usual size of a replica record. storage.Cost depends on it.
+const valueThreshold = 200
 
 // Badger limits a transaction to 15% of the memtable size in bytes, and to that divided by 96 in
-// keys. These compile-time assertions check that the largest Write fits, including added deletions
-// and padding.
+// keys. These compile-time assertions check that the largest Write fits, including the result of a
+// maintenance job.
 const (
 	maxBadgerTxnBytes = 15 * minMemTableBytes / 100
 	maxBadgerTxnKeys  = maxBadgerTxnBytes / 96
-	deleteBytes       = 48 // per deletion
-	// A packed extent adds an index record and a replica record.
-	packedKeys  = 2 * maxJobExtents
-	packedBytes = (2*deleteBytes + maxInlineRecordBytes) * maxJobExtents
+	keyCostBytes      = packKeyBytes + 24 // with a value pointer and Badger's overhead
+	// A rewritten pack also adds a replica record.
+	jobKeys  = maxJobDeletions + mergePacks + 2*(maxJobPacks+mergePacks)
+	jobBytes = jobKeys*keyCostBytes + maxJobPacks*valueThreshold
 
-	_ = uint(maxBadgerTxnKeys - storage.MaxKeys - maxDeletesPerTxn - packedKeys - padWriteKeys - 100)
-	_ = uint(maxBadgerTxnBytes - storage.MaxBytes - maxDeletesPerTxn*deleteBytes - packedBytes -
-		padWriteKeys*padBytes - 10_000)
-	_ = uint(maxBadgerTxnBytes - maxDeletesPerTxn*deleteBytes - packedBytes - padReclaimKeys*padBytes - 10_000)
+	_ = uint(maxBadgerTxnKeys - storage.MaxKeys - jobKeys - 500)
+	_ = uint(maxBadgerTxnBytes - storage.MaxBytes - jobBytes - 100_000)
 )
 
 // maxImmutableMemtables is the maximum number of full memtables queued for flushing.
@@ -145,7 +167,7 @@ func (o *Options) badgerOptions(log *failStopLogger) badger.Options {
 		WithNumLevelZeroTables(1).
 		WithNumLevelZeroTablesStall(10).
 		WithBaseTableSize(max(4<<20, o.MemTableBytes/2)).
-		WithBaseLevelSize(256 << 20).
+		WithBaseLevelSize(o.baseLevelBytes).
 		WithValueLogFileSize(o.ValueLogBytes).
 		WithNumCompactors(2).
 		WithLogger(log)

@@ -16,13 +16,14 @@ import (
 
 // The entry sizes include each boundary of Badger's varint length encoding.
 func TestLargeEntriesReadIntoCallerBuffers(t *testing.T) {
-	dir := t.TempDir()
-	s := mustOpen(t, dir)
+	o := testOptions(t, t.TempDir())
+	o.Watermarks.FreePercent = 100 // prevents merges
+	s := mustOpenWith(t, o)
 	defer mustClose(t, s)
-	sizes := []int{1, 100, minLargeValueBytes - 100, minLargeValueBytes, 200_000, 1 << 20, 3 << 20}
+	sizes := []int{1, 100, minAllocBytes - 100, minAllocBytes, 200_000, 1 << 20, 3 << 20}
 	for _, edge := range []int{1 << 14, 1 << 21} { // varint length boundaries
 		for n := edge - 3; n < edge+3; n++ {
-			sizes = append(sizes, n-sealBytes-entryHeaderBytes)
+			sizes = append(sizes, n-packOf(1, 0, 1).headerBytes())
 		}
 	}
 	l := newLogGenerator(1, uint64(len(sizes)), 0)
@@ -45,8 +46,8 @@ func TestLargeEntriesReadIntoCallerBuffers(t *testing.T) {
 		if !bytes.Equal(entries[i].Data, bytes.Repeat([]byte{byte(i + 1)}, n)) {
 			t.Errorf("%d-byte entry has unexpected data", n)
 		}
-		if n >= minLargeValueBytes {
-			large += n + sealBytes + entryHeaderBytes
+		if n >= minAllocBytes {
+			large += n + packOf(1, 0, 1).headerBytes()
 		}
 	}
 	if allocated != large {
@@ -70,24 +71,18 @@ func checkMaxBytes(t *testing.T, s *Store, sizes []int) {
 	}
 }
 
-// If a value log file is missing or its data fails verification, the read is retried through
-// Badger.
+// If a value log file is missing or truncated, as after GC, the read is retried through Badger.
 func TestDirectReadFallsBackToBadger(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)
 	l := newLogGenerator(1, 10, 100_000)
 	mustWrite(t, s, l.nextAppend(3))
-	for name, dir := range map[string]string{"no file": t.TempDir(), "another file": zeroedValueLogDir(t)} {
+	for name, dir := range map[string]string{"no file": t.TempDir(), "empty file": emptyValueLogDir(t)} {
 		err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
-			r := &entryReader{
-				txn:   txn,
-				state: h.State,
-				log:   files.NewValueLogReader(dir),
-				maps:  files.NewMmapReader(s.db, new(files.ResidencySampler)),
-				alloc: func(n int) []byte { return make([]byte, n) },
-			}
-			defer r.log.Close()
-			entries, err := r.readRange(11, 14, 1<<20)
+			r := s.newLogReader(txn, h, nil)
+			defer r.close()
+			r.values = files.NewValueLogReader(dir)
+			entries, err := r.read(indexRange{0, 11, 14}, 1<<20)
 			if len(entries) != 3 || !allHaveData(entries, l.data) {
 				t.Errorf("%s: %d entries were read", name, len(entries))
 			}
@@ -105,7 +100,7 @@ func TestUnreadableSectorIsCorruption(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)
 	intact, small, large := newLogGenerator(1, 1<<40, 2<<10), newLogGenerator(2, 1<<40, 2<<10),
-		newLogGenerator(3, 1<<40, minLargeValueBytes)
+		newLogGenerator(3, 1<<40, minAllocBytes)
 	a := small.nextAppend(10)
 	a.Checkpoint = &storage.Checkpoint{Position: a.State.Start, Conf: &raftpb.ConfState{}, Machine: make([]byte, 2<<10)}
 	// Values within a write are unordered, so truncate inside a separate, unused value.
@@ -133,11 +128,11 @@ func TestUnreadableSectorIsCorruption(t *testing.T) {
 	}
 }
 
-// zeroedValueLogDir returns a directory with a value log of zeros.
-func zeroedValueLogDir(t *testing.T) string {
+// emptyValueLogDir returns a directory with empty value log files.
+func emptyValueLogDir(t *testing.T) string {
 	dir := t.TempDir()
 	for _, name := range []string{"000001.vlog", "000002.vlog"} {
-		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, 1<<20), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,7 +1,6 @@
 package badger
 
 import (
-	"encoding/binary"
 	"errors"
 	"os"
 	"slices"
@@ -13,19 +12,20 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
-// Value log space is reclaimed in three steps. First, writes delete obsolete keys. Badger counts their values
-// as dead only after flush and compaction, so once enough is deleted, the writer pads the memtable
-// to force a flush. Finally, a goroutine waits for the compaction and runs value log GC. The
-// writer's only extra cost is one memtable of padding per one or two value log files deleted; see
-// reclaimThreshold.
+// Value log space is reclaimed in three steps. First, writes delete obsolete keys. Badger counts their
+// values as dead only after flush and compaction, so once enough is deleted, the writer seals the
+// memtable. Finally, a goroutine waits for the compaction and runs value log GC.
 const (
-	padBytes               = 900
-	padWriteKeys           = 288 // per Write
-	padReclaimKeys         = 512 // per Reclaim
-	gcRatio                = 0.5 // minimum dead fraction of a file for GC
+	// Minimum dead fraction of a file for GC, normally and on a nearly full disk.
+	gcRatio         = 0.5
+	lowSpaceGCRatio = 0.125
+	// lsmRewriteDivisor amortizes the compaction, which can rewrite the entire LSM tree: GC starts only
+	// after this fraction of the data is dead.
+	lsmRewriteDivisor      = 32
 	compactionTimeout      = 2 * time.Minute
 	compactionPollInterval = 50 * time.Millisecond
 )
@@ -33,9 +33,8 @@ const (
 // reclaimState tracks dead bytes and reclamation progress. Fields that are not shared with the GC
 // goroutine are owned by the writer.
 type reclaimState struct {
-	dead     uint64 // bytes deleted or overwritten since the last reclaim
-	padding  bool   // the memtable is being filled
-	flushing string // the memtable's file when padding began
+	dead    uint64 // bytes deleted or overwritten since the last reclaim
+	sealing string // file of the memtable that the next transaction seals, or ""
 
 	reclaimedBytes atomic.Uint64 // value log bytes freed
 	// retryNeeded is set if the last GC ran before the deletions were compacted.
@@ -48,51 +47,22 @@ type reclaimState struct {
 	wg      sync.WaitGroup
 }
 
-// reclaimThreshold returns the dead bytes that trigger reclamation on a busy store: a quarter of
-// the loose entries, clamped to between one and two value log files.
-func reclaimThreshold(live, file int64) uint64 { return uint64(min(max(live/4, file), 2*file)) }
-
-// deletionBudget returns the number of keys to delete in a transaction that covers the given
-// numbers of writes and replicas. It aims to exceed the keys added, so that garbage does not
-// accumulate under load, and may use any spare transaction capacity.
-func deletionBudget(writes, replicas int, cost storage.Cost) int {
-	spare := min(storage.MaxKeys-cost.Keys, (storage.MaxBytes-cost.Bytes)/deleteBytes)
-	return min(200*writes+4*replicas+cost.Keys, maxDeletesPerTxn+spare)
+// isGCDue reports whether enough of the value log is dead. A busy store waits for a quarter of its size,
+// clamped to between one and two files.
+func (s *Store) isGCDue(idle bool) bool {
+	dead, live, file := int64(s.reclaim.dead), s.sizes.inBadger, s.options.ValueLogBytes
+	threshold := min(max(live/4, file), 2*file)
+	if idle {
+		threshold = file / 2
+	}
+	return s.reclaim.retryNeeded.Load() || dead >= threshold && (dead >= live/lsmRewriteDivisor || s.spareBytes() <= 0)
 }
 
-// addCleanup adds deletions and padding to a transaction.
-func (s *Store) addCleanup(txn *badger.Txn, updates replicaUpdates, deletions, pads int) error {
-	deleted, err := s.maintenance.deleteReleasedKeys(txn, deletions)
-	if err != nil {
-		return err
-	}
-	bytes, err := s.deleteGarbage(txn, updates, deletions-deleted)
-	if err != nil {
-		return err
-	}
-	s.reclaim.dead += uint64(bytes)
-	if s.reclaim.padding {
-		return addPadding(txn, pads)
-	}
-	return nil
-}
-
-// discardCheckpoint counts the current checkpoint of replica r as dead. With extents, checkpoints
-// can be the only content of the value log.
+// discardCheckpoint counts the current checkpoint of replica r as dead.
 func (s *Store) discardCheckpoint(r storage.ReplicaID) {
 	if size := s.sizes.replicas[r]; size != nil {
 		s.reclaim.dead += uint64(size.checkpoint)
 	}
-}
-
-func addPadding(txn *badger.Txn, n int) error {
-	for i := range n {
-		key := binary.BigEndian.AppendUint16([]byte{'P'}, uint16(i))
-		if err := txn.Set(key, make([]byte, padBytes)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Reclaim implements storage.Reclaimer.
@@ -103,10 +73,9 @@ func (s *Store) Reclaim() (more bool, err error) {
 	defer s.releaseDB()
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	if s.idleReclaimDue() {
-		s.startPadding()
+	if s.startMaintenance(); s.idleReclaimDue() {
+		s.sealMemtable()
 	}
-	s.startMaintenance()
 	if !s.hasPendingCleanup() {
 		if s.maintenance.job == nil {
 			return false, s.floor.sync()
@@ -117,47 +86,38 @@ func (s *Store) Reclaim() (more bool, err error) {
 		}
 		return true, nil
 	}
-	updates := replicaUpdates{}
-	err = s.commitUpdates(s.version+1, updates, func(txn *badger.Txn) error {
-		return s.addCleanup(txn, updates, maxDeletesPerTxn, padReclaimKeys)
-	})
+	err = s.write(Transaction{Version: s.version + 1})
 	return err == nil, err
 }
 
 // idleReclaimDue reports whether an idle store should start reclaiming space.
-func (s *Store) idleReclaimDue() bool {
-	c := &s.reclaim
-	return len(s.garbage.list) == 0 && (c.dead >= uint64(s.options.ValueLogBytes)/2 || c.retryNeeded.Load())
+func (s *Store) idleReclaimDue() bool { return s.maintenance.job == nil && s.isGCDue(true) }
+
+// hasPendingCleanup reports whether a memtable or a maintenance result awaits a transaction.
+func (s *Store) hasPendingCleanup() bool {
+	return s.reclaim.sealing != "" || s.maintenance.job.isDone()
 }
 
-// hasPendingCleanup reports whether deletions, padding or a maintenance result await a transaction.
-func (s *Store) hasPendingCleanup() bool { return s.hasUrgentCleanup() || s.maintenance.job.isDone() }
-
-// hasUrgentCleanup reports whether cleanup justifies an early WAL flush. A small maintenance result
-// does not, because an early flush creates more loose entries.
-func (s *Store) hasUrgentCleanup() bool {
-	return len(s.garbage.list) > 0 || s.reclaim.padding || len(s.maintenance.releasedKeys) > 0
-}
-
-// afterCommit starts padding or GC, if due, after a transaction.
+// afterCommit seals the memtable or starts GC, if due, after a transaction.
 func (r *reclaimState) afterCommit(s *Store) {
-	switch {
-	case r.padding && files.IsMemtableSealed(r.flushing):
-		r.padding, r.dead = false, 0
-		r.startGC(s, r.flushing)
-	case !r.padding && (r.dead >= reclaimThreshold(s.sizes.loose, s.options.ValueLogBytes) || r.retryNeeded.Load()):
-		s.startPadding()
+	if r.sealing != "" {
+		r.startGC(s, r.sealing)
+		r.sealing = ""
+	} else if s.isGCDue(false) {
+		s.sealMemtable()
 	}
-	m := &s.maintenance
-	blocked := m.job != nil && len(m.toRelease) > 0 || m.job.isDone() && m.job.hasBacklog
-	s.cleanupPending.Store(s.hasUrgentCleanup() || blocked)
+	s.cleanupPending.Store(r.sealing != "" || s.maintenance.job != nil)
 }
 
-func (s *Store) startPadding() {
-	c := &s.reclaim
-	if !c.padding && !c.isGCRunning() {
-		c.flushing = files.Newest(s.options.Dir, "*.mem")
-		c.padding = c.flushing != ""
+// sealMemtable makes the next transaction flush the memtable and start GC.
+func (s *Store) sealMemtable() {
+	r := &s.reclaim
+	if r.sealing != "" || r.isGCRunning() || s.checkWritable() != nil {
+		return
+	}
+	if r.sealing = files.Newest(s.options.Dir, "*.mem"); r.sealing != "" {
+		r.dead = 0
+		compat.SealMemtable(s.db)
 	}
 }
 
@@ -191,11 +151,15 @@ func (r *reclaimState) startGC(s *Store, flushing string) {
 // eligible value log files.
 func (s *Store) runValueLogGC(flushing string) {
 	s.reclaim.retryNeeded.Store(!s.waitForCompaction(flushing))
+	s.flattenTree()
 	rewritten := 0
 	for !s.reclaim.waitForQuit(0) {
-		dead := files.DiscardStats(s.options.Dir)
-		err := s.rewriteValueLog()
-		if u, ok := errors.AsType[unsafeRewriteError](err); ok && s.deferRewrite(u) == nil {
+		dead, ratio := files.DiscardStats(s.options.Dir), gcRatio
+		if s.spareBytes() <= 0 && files.DiskSpace(s.options.Dir).Free > 2*s.options.ValueLogBytes {
+			ratio = lowSpaceGCRatio
+		}
+		err := s.rewriteValueLog(ratio)
+		if u, ok := errors.AsType[unsafeRewriteError](err); ok && s.deferRewrite(u, ratio) == nil {
 			continue
 		}
 		if err != nil {
@@ -208,6 +172,18 @@ func (s *Store) runValueLogGC(flushing string) {
 		rewritten++
 	}
 	s.log.Infof("value log GC reclaimed %d files", rewritten)
+}
+
+// flattenTree compacts an LSM tree that has outgrown one level. Otherwise deletions would remain in the
+// upper level until it is full, and GC would treat their values as live.
+func (s *Store) flattenTree() {
+	levels := slices.DeleteFunc(s.db.Levels()[1:], func(l badger.LevelInfo) bool { return l.NumTables == 0 })
+	if len(levels) < 2 || s.reclaim.waitForQuit(0) {
+		return
+	}
+	if err := s.db.Flatten(1); err != nil {
+		s.log.Warningf("compaction before value log GC failed: %v", err)
+	}
 }
 
 // waitForCompaction waits until the memtable is flushed and compacted, so that the discard

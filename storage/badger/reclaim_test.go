@@ -126,12 +126,11 @@ func TestPrematureGCIsRetried(t *testing.T) {
 		mustWrite(t, s, l.nextAppend(16))
 	}
 	l.retainEntries = 8
+	s.reclaim.running = true // prevents GC
 	mustWrite(t, s, l.nextAppend(1))
+	reclaimAll(t, s)
+	s.reclaim.running = false
 	small := newLogGenerator(2, 1<<40, 100)
-	for len(s.garbage.list) > 0 || s.reclaim.padding {
-		s.reclaim.padding, s.reclaim.dead = false, 0
-		mustWrite(t, s, small.nextAppend(1))
-	}
 	full := len(files.ValueLogs(dir))
 	if full < 6 {
 		t.Fatalf("got %d value log files before the retry, want at least 6", full)
@@ -167,5 +166,39 @@ func TestPrematureGCIsRetriedWhenIdle(t *testing.T) {
 			t.Fatal("timed out waiting for the GC retry")
 		case <-poll.C:
 		}
+	}
+}
+
+// Badger compacts a level only when it is full, so deletions do not reach the keys in a lower level.
+func TestSpaceReclaimedWithSeveralLevels(t *testing.T) {
+	longtest.Require(t)
+	o := testOptions(t, t.TempDir())
+	o.baseLevelBytes = 64 << 10
+	s := mustOpenWith(t, o)
+	defer mustClose(t, s)
+	var others []storage.Append
+	for r := range storage.ReplicaID(2000) {
+		others = append(others, newLogGenerator(r+2, 1<<40, 1).nextAppend(1))
+	}
+	mustWrite(t, s, others...)
+	l := newLogGenerator(1, 1<<40, 1<<20)
+	for range 8 {
+		mustWrite(t, s, l.nextAppend(17))
+	}
+	s.reclaim.retryNeeded.Store(true) // compacts the keys into the last level
+	reclaimUntilFileCount(t, s, 3)
+	mustWrite(t, s, storage.Append{State: l.state, Remove: true})
+	reclaimUntilFileCount(t, s, 1)
+}
+
+func TestValueLogFileCountIsBounded(t *testing.T) {
+	const defaultMaxMapCount = 65530
+	for _, capacity := range []int64{100e9, 4e12, 16e12} {
+		if n := capacity / valueLogBytesFor(capacity); n > defaultMaxMapCount/3 {
+			t.Errorf("%d GB need %d mapped files", capacity/1e9, n)
+		}
+	}
+	if capacityOf(t.TempDir()+"/new/store") == 0 {
+		t.Error("the capacity of a new directory is unknown")
 	}
 }

@@ -41,23 +41,23 @@ func TestRemovedReplicaRetainsOnlyTombstone(t *testing.T) {
 // Open may scan millions of undeleted entries of removed replicas, so it must not build an error
 // for each.
 func TestLoadingRemovedEntriesDoesNotAllocate(t *testing.T) {
-	const count = 1000
+	const count = 4
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)
-	mustWrite(t, s, newLogGenerator(1, count, 8).nextAppend(count))
+	mustWrite(t, s, newLogGenerator(1, 1<<40, 8).nextAppend(count*storage.MaxPackEntries))
 	delete(s.records, 1)
 	s.removed[1] = struct{}{}
 	err := s.view(s.version, func(txn *badger.Txn) error {
 		l, entries := &loader{Store: s, txn: txn}, 0
 		l.scanPrefix('L', func(item *badger.Item) {
 			if entries++; entries == count/2 {
-				if n := testing.AllocsPerRun(10, func() { l.loadEntry(item) }); n > 0 {
-					t.Errorf("loadEntry allocates %v times, want 0", n)
+				if n := testing.AllocsPerRun(10, func() { l.loadPack(item) }); n > 0 {
+					t.Errorf("loadPack allocates %v times, want 0", n)
 				}
 			}
 		})
 		if entries != count {
-			t.Errorf("scanned %d entries, want 1000", entries)
+			t.Errorf("scanned %d packs, want %d", entries, count)
 		}
 		return nil
 	})

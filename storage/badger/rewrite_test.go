@@ -57,7 +57,7 @@ func (f *gcFixture) collectFirstFile() error {
 	if err := files.SetDiscardBytes(f.options.Dir, n, uint64(files.ValueLogs(f.options.Dir)[n])); err != nil {
 		return err
 	}
-	return f.rewriteValueLog()
+	return f.rewriteValueLog(gcRatio)
 }
 
 // A Write has filled a value log file but not yet inserted its keys. GC must not discard the

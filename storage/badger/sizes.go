@@ -13,7 +13,17 @@ import (
 type sizeTracker struct {
 	replicas map[storage.ReplicaID]*replicaSize
 	total    int64
-	loose    int64 // sum of replicaRecord.looseBytes
+	// inBadger and inExtents are the sizes of the indexed packs.
+	inBadger, inExtents int64
+}
+
+// addPack accounts for a new pack if sign is 1, and for a deleted pack if it is -1.
+func (t *sizeTracker) addPack(p packRef, sign int64) {
+	if p.isExtent() {
+		t.inExtents += sign * int64(p.bytes)
+	} else {
+		t.inBadger += sign * int64(p.bytes)
+	}
 }
 
 // replicaSize holds the sizes of one replica's logs and checkpoint.

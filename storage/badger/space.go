@@ -80,7 +80,7 @@ func (s *Store) Usage() (u storage.Usage) {
 	u.Reclaimed = s.reclaim.reclaimedBytes.Load() + uint64(extents.Reclaimed)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	u.Live, u.Unpacked = s.sizes.total, s.sizes.loose
+	u.Live, u.InBadger, u.InExtents = s.sizes.total, s.sizes.inBadger, s.sizes.inExtents
 	return u
 }
 
@@ -92,6 +92,12 @@ func (o *Options) spareBytes(space storage.DiskSpace) int64 {
 		return math.MaxInt64
 	}
 	return space.Free - 2*o.Watermarks.LowThreshold(space.Total)
+}
+
+// hasSpaceFor reports whether the node can continue to replicate after a write of the given size.
+func (s *Store) hasSpaceFor(bytes int64) bool {
+	space := files.DiskSpace(s.options.Dir)
+	return space.Total == 0 || space.Free-bytes > s.options.Watermarks.LowThreshold(space.Total)/2
 }
 
 // DiskSpace implements storage.Store. It reports no free space while file descriptors are nearly

@@ -42,7 +42,6 @@ type Store struct {
 
 	// writer serializes writes and guards the following fields, unless noted otherwise.
 	writer      sync.Mutex
-	garbage     deletionQueue
 	reclaim     reclaimState
 	advisor     *files.Advisor
 	prefill     *files.Prefiller
@@ -55,13 +54,14 @@ type Store struct {
 	identityWALActive bool
 	walActive         bool          // the WAL may hold unflushed writes
 	scratch           scratchBuffer // holds the values of the current Write
+	mappedBytes       int64         // see maxMappedBytes
 
-	cleanupPending atomic.Bool            // see HasPendingCleanup
-	residency      files.ResidencySampler // predicts whether reads hit the page cache
-	descriptorsLow atomic.Bool            // as of the last DiskSpace call
-	repairs        []string               // performed by Open
-	onClose        func() error           // set only by Inspect
-	hasBallast     bool                   // owned by the caller of RestoreBallast
+	cleanupPending atomic.Bool  // see HasPendingCleanup
+	cleanupBacklog atomic.Bool  // see HasCleanupBacklog
+	descriptorsLow atomic.Bool  // as of the last DiskSpace call
+	repairs        []string     // performed by Open
+	onClose        func() error // set only by Inspect
+	hasBallast     bool         // owned by the caller of RestoreBallast
 }
 
 var (
@@ -186,11 +186,7 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
 	s.prefill = files.NewPrefiller(s.advisor)
-	s.extents = extentState{
-		dir:    extents,
-		direct: extents.NewAppender(o.ExtentFileBytes),
-		packed: extents.NewAppender(o.ExtentFileBytes),
-	}
+	s.extents = extentState{extents, extents.NewAppender(o.ExtentFileBytes), o.canWriteExtents()}
 	if err := s.loadAll(recorded); err != nil {
 		return nil, errors.Join(err, s.closeDB())
 	}
@@ -198,10 +194,10 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 		o.Logger.Warn("repaired corrupt store metadata", "dir", o.Dir, "repair", m)
 	}
 	if f != nil {
-		s.startExtents()
+		s.startExtentReclaimer()
 	}
 	db.SetDiscardTs(s.version)
-	s.cleanupPending.Store(s.hasPendingCleanup())
+	s.cleanupPending.Store(len(s.maintenance.queued.required) > 0)
 	return s, nil
 }
 
@@ -239,7 +235,8 @@ func (s *Store) view(version uint64, f func(*badger.Txn) error) error {
 	txn := s.db.NewTransactionAt(version, false)
 	defer txn.Discard()
 	err := f(txn)
-	if failed := s.log.err(); failed != nil && errors.Is(err, storage.ErrCorrupt) {
+	if failed := s.log.err(); failed != nil &&
+		(errors.Is(err, storage.ErrCorrupt) || errors.Is(err, badger.ErrDBClosed)) {
 		return failed
 	}
 	return err
@@ -432,8 +429,7 @@ func (s *Store) Close() error {
 	}
 	s.closed = true
 	s.prefill.Close()
-	s.extents.direct.Close()
-	s.extents.packed.Close()
+	s.extents.appender.Close()
 	s.extents.dir.Close()
 	if err := s.closeFiles(); err != nil {
 		return fmt.Errorf("storage/badger: close: %w", err)

@@ -12,9 +12,9 @@ import (
 type replicaUpdate struct {
 	before, after replicaRecord
 	// added holds the new entries of after's current and next generations. Each slice is a suffix of
-	// its log. placeEntries removes the entries that it assigns to extents.
+	// its log.
 	added [2][]*raftpb.Entry
-	cold  bool
+	placement
 }
 
 // replicaUpdates holds the updates of one transaction.
@@ -27,14 +27,6 @@ func (s *Store) updateFor(updates replicaUpdates, r storage.ReplicaID) *replicaU
 		updates[r] = &replicaUpdate{before: h, after: h}
 	}
 	return updates[r]
-}
-
-// recordAfter returns the record that replica r has once updates are applied.
-func (s *Store) recordAfter(updates replicaUpdates, r storage.ReplicaID) replicaRecord {
-	if u := updates[r]; u != nil {
-		return u.after
-	}
-	return s.records[r]
 }
 
 // addedTo returns the new entries of a generation.
@@ -86,9 +78,8 @@ func (u *replicaUpdate) startsEpoch() bool {
 		staged.intersect(u.retained(g+1)).count() < staged.count())
 }
 
-// placeEntries computes the updated layout, and moves a log's new entries to batch if they have at
-// least minBytes.
-func (s *Store) placeEntries(r storage.ReplicaID, u *replicaUpdate, minBytes int64, batch *extentBatch) {
+// packEntries computes the updated layout, and appends the new entries to packs.
+func (s *Store) packEntries(packs []newPack, r storage.ReplicaID, u *replicaUpdate) []newPack {
 	h := &u.after
 	if u.startsEpoch() {
 		h.epoch++
@@ -99,41 +90,16 @@ func (s *Store) placeEntries(r storage.ReplicaID, u *replicaUpdate, minBytes int
 		if kept.count() > 0 {
 			h.spans = append(h.spans, span{kept, old.epoch})
 		}
-		for _, dropped := range appendDifference(nil, old.indexRange, kept) {
-			s.queueRelease(r, span{dropped, old.epoch})
+		for _, dropped := range old.around(kept) {
+			if dropped.count() > 0 && !h.Removed {
+				s.queueDeletion(r, span{dropped, old.epoch})
+			}
 		}
 	}
 	for i, entries := range u.added {
-		if s.extents.writable.Load() && encodedBytes(entries) >= minBytes && len(h.looseRanges()) <= maxLooseRanges {
-			g := h.State.Generation + uint32(i)
-			batch.add(r, g, h.epoch, entries, u.cold)
-			h.addSpan(rangeOf(g, entries))
-			u.added[i] = nil
-		}
+		added := rangeOf(h.State.Generation+uint32(i), entries)
+		h.addSpan(added)
+		packs = appendPacks(packs, r, span{added, h.epoch}, entries, u.placement)
 	}
-}
-
-// queueObsoleteEntries queues the keys of the entries that are no longer loose for deletion, and
-// updates looseBytes. It must run before the update is applied to s.sizes.
-func (s *Store) queueObsoleteEntries(r storage.ReplicaID, u *replicaUpdate) {
-	before, after := u.before.looseRanges(), u.after.looseRanges()
-	var obsolete []indexRange
-	var count uint64
-	for _, loose := range before {
-		obsolete, count = appendDifference(obsolete, loose, after...), count+loose.count()
-	}
-	remaining := u.before.looseBytes
-	for _, o := range obsolete {
-		bytes := int64(float64(u.before.looseBytes) * float64(o.count()) / float64(count))
-		if w := s.sizes.replicas[r]; w != nil && w.generation == o.generation && len(u.before.spans) == 0 {
-			// The size index is more accurate, unless its samples include packed entries.
-			bytes = w.log.bytesBetween(o.from-1, o.to-1) + int64(o.count())*entryOverheadBytes
-		}
-		s.garbage.add(keyRange{r, o.generation, o.from, o.to, bytes})
-		remaining -= bytes
-	}
-	if len(after) == 0 {
-		remaining = 0
-	}
-	u.after.looseBytes = max(remaining, 0) + encodedBytes(u.added[0]) + encodedBytes(u.added[1])
+	return packs
 }

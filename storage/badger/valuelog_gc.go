@@ -3,6 +3,7 @@ package badger
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
@@ -45,9 +46,9 @@ func (u unsafeRewriteError) Error() string {
 		u.file, u.from, u.live)
 }
 
-// rewriteValueLog runs Badger's GC on the file with the most dead bytes. It converts a deliberate
-// abort into an error.
-func (s *Store) rewriteValueLog() (err error) {
+// rewriteValueLog runs Badger's GC on the file with the most dead bytes, if they reach ratio. It
+// converts a deliberate abort into an error.
+func (s *Store) rewriteValueLog(ratio float64) (err error) {
 	defer func() {
 		r := recover()
 		if r == nil {
@@ -61,7 +62,7 @@ func (s *Store) rewriteValueLog() (err error) {
 			panic(r)
 		}
 	}()
-	return s.db.RunValueLogGC(gcRatio)
+	return s.db.RunValueLogGC(ratio)
 }
 
 // abortUnsafeRewrite panics if rewriting file would lose live values. It first waits for the
@@ -85,10 +86,10 @@ func (s *Store) abortUnsafeRewrite(file uint32) {
 
 // deferRewrite lowers the file's discard count so that GC skips it until the live values after the
 // corruption are dead.
-func (s *Store) deferRewrite(u unsafeRewriteError) error {
+func (s *Store) deferRewrite(u unsafeRewriteError, ratio float64) error {
 	s.options.Logger.Error("value log file is corrupt; space reclamation is delayed", "dir", s.options.Dir, "error", u)
-	half := uint64(files.ValueLogs(s.options.Dir)[u.file]+1) / 2 // the GC threshold
-	return files.SetDiscardBytes(s.options.Dir, u.file, half-min(half, max(uint64(u.live), 1)))
+	threshold := uint64(math.Ceil(ratio * float64(files.ValueLogs(s.options.Dir)[u.file])))
+	return files.SetDiscardBytes(s.options.Dir, u.file, threshold-min(threshold, max(uint64(u.live), 1)))
 }
 
 // liveBytesFrom returns the bytes in file, at or after offset from, that are referenced at version.

@@ -112,23 +112,29 @@ func (s *Store) ReplicaStatus(r storage.ReplicaID) storage.ReplicaStatus {
 	return s.lookupRecord(r).ReplicaStatus
 }
 
-// WriteAtVersion persists appends in one transaction that covers all versions up to number. It is
-// used for WAL flushes and writes that bypass the WAL. If n is non-nil, it replaces the node
-// record. Errors are as for Write.
-func (s *Store) WriteAtVersion(number uint64, appends []storage.Append, n *storage.Node) error {
+// Transaction is a WAL flush, a write that bypasses the WAL, or both.
+type Transaction struct {
+	Version  uint64 // the transaction covers all versions up to this one
+	Appends  []storage.Append
+	Buffered int           // number of leading appends that come from the write buffer
+	Node     *storage.Node // if non-nil, replaces the node record
+}
+
+// Commit persists t atomically. Errors are as for Write.
+func (s *Store) Commit(t Transaction) error {
 	if err := s.acquireDB(); err != nil {
 		return err
 	}
 	defer s.releaseDB()
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	if number <= s.version {
-		return fmt.Errorf("storage/badger: version %d is not greater than current version %d", number, s.version)
+	if t.Version <= s.version {
+		return fmt.Errorf("storage/badger: version %d is not greater than current version %d", t.Version, s.version)
 	}
-	if err := s.write(number, appends, n); err != nil || n == nil {
+	if err := s.write(t); err != nil || t.Node == nil {
 		return err
 	}
-	return s.updateIdentityFile(*n)
+	return s.updateIdentityFile(*t.Node)
 }
 
 // RaiseFloor records that all versions up to number are durable in the WAL.
@@ -145,6 +151,9 @@ func (s *Store) SyncFloor() error { return s.floor.sync() }
 // HasPendingCleanup reports whether deletions or other cleanup are waiting to be added to later
 // transactions.
 func (s *Store) HasPendingCleanup() bool { return s.cleanupPending.Load() }
+
+// HasCleanupBacklog reports whether the pending deletions need more than one transaction.
+func (s *Store) HasCleanupBacklog() bool { return s.cleanupBacklog.Load() }
 
 // EqualExceptVersions reports whether two node records are equal, ignoring Run.DurableVersion of
 // the node and its peers.

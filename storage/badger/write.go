@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/dgraph-io/badger/v4"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -25,29 +24,26 @@ func (s *Store) Write(appends []storage.Append) error {
 	defer s.releaseDB()
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	return s.write(s.version+1, appends, nil)
+	return s.write(Transaction{Version: s.version + 1, Appends: appends})
 }
 
-// write commits appends and the optional node record n as version number. The caller must have
-// called acquireDB and hold s.writer.
-func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) error {
-	steps, updates, cost, err := s.planAppends(appends)
+// write commits t. The caller must have called acquireDB and hold s.writer.
+func (s *Store) write(t Transaction) error {
+	steps, updates, err := s.planAppends(t)
 	if err != nil {
 		return err
 	}
-	return s.commitUpdates(number, updates, func(txn *badger.Txn) error {
-		if n != nil {
-			if err := s.putNode(txn, *n); err != nil {
-				return err
-			}
-		}
+	return s.commitUpdates(t.Version, updates, func(txn *badger.Txn) error {
 		for i := range steps {
 			if err := s.putAppend(txn, &steps[i]); err != nil {
 				a := steps[i].State
 				return fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", a.Replica, a.RaftGroup, err)
 			}
 		}
-		return s.addCleanup(txn, updates, deletionBudget(int(number-s.version), len(steps), cost), padWriteKeys)
+		if t.Node == nil {
+			return nil
+		}
+		return s.putNode(txn, *t.Node)
 	})
 }
 
@@ -57,71 +53,68 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	var batch extentBatch
-	minBytes := directThreshold(updates)
+	packs := make([]newPack, 0, len(updates))
 	for r, u := range updates {
-		s.placeEntries(r, u, minBytes, &batch)
+		packs = s.packEntries(packs, r, u)
 	}
-	refs, err := batch.write(s.extents.direct)
-	if err != nil {
-		return fmt.Errorf("storage/badger: %w", err)
-	}
-	refs = append(refs, s.applyMaintenance(updates)...)
 	s.scratch.reset()
-	if !s.reclaim.isGCRunning() { // GC also writes to the value log, and cannot start until this write ends
-		s.prefill.Prepare(valueLogBytes(updates))
+	if err := s.writeExtents(packs); err != nil {
+		return err
 	}
-	err = s.commitAtVersion(number, func(txn *badger.Txn) error {
-		for _, x := range refs {
-			if err := txn.Set(x.key(), x.value()); err != nil {
-				return fmt.Errorf("storage/badger: index extent of replica %d: %w", x.replica, err)
-			}
-		}
-		for r, u := range updates {
-			if err := s.putUpdate(txn, r, u); err != nil {
-				return fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", r, u.after.State.RaftGroup, err)
-			}
-		}
-		return f(txn)
-	}, func() { s.publish(updates) })
+	for i := range packs {
+		s.trackFragments(packs[i].packRef)
+	}
+	job := s.takeResult()
+	for _, p := range job.rewritten {
+		s.updateFor(updates, p.replica) // a pack must not be newer than its replica record
+		packs = append(packs, p)
+	}
+	if !s.reclaim.isGCRunning() { // GC also writes to the value log, and cannot start until this write ends
+		s.prefill.Prepare(valueLogBytes(packs))
+	}
+	err := s.commitAtVersion(number, func(txn *badger.Txn) error {
+		return errors.Join(s.putLogs(txn, updates, packs, job.obsolete), f(txn))
+	}, func() { s.publish(updates, packs, job.obsolete) })
 	if err != nil {
 		return err
 	}
-	for r, u := range updates {
-		s.queuePacking(r, u.after)
+	if s.mappedBytes += valueLogBytes(packs); s.mappedBytes >= maxMappedBytes {
+		s.mappedBytes = 0
+		s.advisor.ReleaseActiveMapping(s.db)
 	}
-	s.reclaim.afterCommit(s)
+	s.releaseSpace(job)
 	s.startMaintenance()
+	s.reclaim.afterCommit(s)
 	return nil
 }
 
-// planAppends validates all appends before any is applied. It also returns their net effect and
-// total cost.
-func (s *Store) planAppends(
-	appends []storage.Append,
-) (_ []plannedAppend, _ replicaUpdates, cost storage.Cost, _ error) {
-	steps := make([]plannedAppend, len(appends))
-	updates := make(replicaUpdates, len(appends))
-	for i := range appends {
-		a := &appends[i]
+// maxMappedBytes is the amount of new value log data that may count toward the resident memory.
+const maxMappedBytes = 8 << 20
+
+// planAppends validates all appends before any is applied. It also returns their net effect.
+func (s *Store) planAppends(t Transaction) ([]plannedAppend, replicaUpdates, error) {
+	steps := make([]plannedAppend, len(t.Appends))
+	updates := make(replicaUpdates, len(t.Appends))
+	var cost storage.Cost
+	for i := range t.Appends {
+		a := &t.Appends[i]
 		r := a.State.Replica
 		u := s.updateFor(updates, r)
 		p, err := planAppend(a, u.after)
 		if err != nil {
-			return nil, nil, cost, fmt.Errorf("storage/badger: replica %d of Raft group %d: %w",
-				r, a.State.RaftGroup, err)
+			return nil, nil, fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", r, a.State.RaftGroup, err)
 		}
 		steps[i] = p
 		u.merge(&p)
+		u.bulk = u.bulk || s.extents.enabled && isBulk(a, i < t.Buffered)
 		cost = cost.Plus(a.Cost())
 	}
 	if !cost.Fits() {
-		return nil, nil, cost,
-			fmt.Errorf("storage/badger: %w: write of %d keys and %d inline bytes exceeds the transaction "+
-				"limits of %d keys and %d bytes",
-				storage.ErrInvalidAppend, cost.Keys, cost.Bytes, storage.MaxKeys, storage.MaxBytes)
+		return nil, nil, fmt.Errorf("storage/badger: %w: write of %d keys and %d inline bytes exceeds the transaction "+
+			"limits of %d keys and %d bytes",
+			storage.ErrInvalidAppend, cost.Keys, cost.Bytes, storage.MaxKeys, storage.MaxBytes)
 	}
-	return steps, updates, cost, nil
+	return steps, updates, nil
 }
 
 func planAppend(a *storage.Append, before replicaRecord) (p plannedAppend, err error) {
@@ -140,15 +133,28 @@ func planAppend(a *storage.Append, before replicaRecord) (p plannedAppend, err e
 	return p, err
 }
 
-// putUpdate adds a replica's record and new loose entries to txn.
-func (s *Store) putUpdate(txn *badger.Txn, r storage.ReplicaID, u *replicaUpdate) error {
-	s.queueObsoleteEntries(r, u)
-	if !u.after.Known { // removed, or suspect because its record is missing
-		return nil
+// putLogs adds the replica records and the changes to their packs to txn. Deletions come first, because
+// a pack retains its key when it moves from an extent to Badger.
+func (s *Store) putLogs(txn *badger.Txn, updates replicaUpdates, packs []newPack, obsolete map[string]packRef) error {
+	for key := range obsolete {
+		if err := txn.Delete([]byte(key)); err != nil {
+			return fmt.Errorf("storage/badger: delete obsolete entries: %w", err)
+		}
 	}
-	g := u.after.State.Generation
-	return errors.Join(s.putEntries(txn, r, g, u.added[0]), s.putEntries(txn, r, g+1, u.added[1]),
-		txn.Set(replicaKey('H', r), encodeRecord(u.after)))
+	for i := range packs {
+		if err := s.putPack(txn, &packs[i]); err != nil {
+			return fmt.Errorf("storage/badger: entries of replica %d: %w", packs[i].replica, err)
+		}
+	}
+	for r, u := range updates {
+		if !u.after.Known { // removed, or suspect because its record is missing
+			continue
+		}
+		if err := txn.Set(replicaKey('H', r), encodeRecord(u.after)); err != nil {
+			return fmt.Errorf("storage/badger: record of replica %d: %w", r, err)
+		}
+	}
+	return nil
 }
 
 // putAppend adds the checkpoint or removal in p to txn, and updates the replica's size.
@@ -170,16 +176,6 @@ func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend) error {
 	return putChunks(txn, p.State.Replica, p.chunks, p.before.chunks)
 }
 
-func (s *Store) putEntries(txn *badger.Txn, r storage.ReplicaID, generation uint32, entries []*raftpb.Entry) error {
-	for _, e := range entries {
-		value := encodeEntry(s.scratch.alloc(sealBytes+entryHeaderBytes+len(e.Data)), e)
-		if err := txn.Set(entryKey(r, generation, e.GetIndex()), value); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // putRemoval replaces a replica's record and checkpoint with a tombstone, and queues its entries
 // for deletion.
 func (s *Store) putRemoval(txn *badger.Txn, p *plannedAppend) error {
@@ -194,16 +190,21 @@ func (s *Store) putRemoval(txn *badger.Txn, p *plannedAppend) error {
 		return err
 	}
 	s.discardCheckpoint(r)
-	s.queueReleaseAll(r)
-	s.releaseQuarantined(r)
+	s.queueDeletionOfAll(r)
+	delete(s.maintenance.fragments, r)
 	return txn.Set(replicaKey('X', r), sealValue(newValueBuffer(0)))
 }
 
 // publish installs durable records in memory. The caller must hold s.mu.
-func (s *Store) publish(updates replicaUpdates) {
+func (s *Store) publish(updates replicaUpdates, packs []newPack, obsolete map[string]packRef) {
+	for i := range packs {
+		s.sizes.addPack(packs[i].packRef, 1)
+	}
+	for _, p := range obsolete {
+		s.sizes.addPack(p, -1)
+	}
 	for r, u := range updates {
 		h := u.after
-		s.sizes.loose += h.looseBytes - u.before.looseBytes
 		s.records[r] = h
 		s.sizes.updateTotal(r, h)
 		switch _, known := s.suspect[r]; {
@@ -217,20 +218,6 @@ func (s *Store) publish(updates replicaUpdates) {
 	}
 }
 
-// valueLogBytes returns a lower bound on the bytes that a Write adds to the value log.
-func valueLogBytes(updates replicaUpdates) (bytes int64) {
-	for _, u := range updates {
-		for _, entries := range u.added {
-			for _, e := range entries {
-				if n := sealBytes + entryHeaderBytes + len(e.Data); n >= valueThreshold {
-					bytes += int64(n)
-				}
-			}
-		}
-	}
-	return bytes
-}
-
 // maxScratchBytes is the maximum scratch buffer size retained between writes.
 const maxScratchBytes = 8 << 20
 
@@ -242,7 +229,7 @@ type scratchBuffer struct {
 }
 
 func (s *scratchBuffer) reset() {
-	if s.used > len(s.b) {
+	if s.used > len(s.b) && len(s.b) < maxScratchBytes {
 		s.b = make([]byte, min(s.used+s.used/4, maxScratchBytes))
 	}
 	s.used = 0

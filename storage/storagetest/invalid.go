@@ -74,21 +74,18 @@ func testLargestWrite(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
 	f.write(a)
-	n := uint64(storage.MaxKeys - 2)
-	b := appendAfter(a.State, makeEntries(11, 11+n, 5, 0)...)
-	for _, size := range []int{8, 16} {
-		c := appendAfter(a.State, makeEntries(11, 11+n, 5, size)...)
-		if cost := c.Cost(); cost.Fits() {
-			b = c
-		}
+	b := appendAfter(a.State, makeEntries(11, 11+2*storage.MaxKeys, 5, 8)...)
+	all := []storage.Append{b}
+	for cost := b.Cost(); cost.Fits(); {
+		first := bootstrapAppend(storage.ReplicaID(len(all) + 1))
+		next := appendAfter(first.State, makeEntries(11, 12, 5, 8)...)
+		all, cost = append(all, next), cost.Plus(next.Cost())
 	}
-	f.write(b)
-	f.checkDurable(1, b.State, b.Entries)
-
-	c := appendAfter(b.State, makeEntries(b.State.Last.Index+1, b.State.Last.Index+1+uint64(storage.MaxKeys), 5, 0)...)
-	if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrInvalidAppend) {
+	if err := f.Write(all); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("a write beyond the bounds: %v, want ErrInvalidAppend", err)
 	}
+	f.write(all[:len(all)-1]...)
+	f.checkDurable(1, b.State, b.Entries)
 	next := b.State.Last.Index + 1
 	large := appendAfter(b.State, makeEntries(next, next+2, 5, storage.MaxEntryBytes)...)
 	f.write(large)

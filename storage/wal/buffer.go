@@ -2,10 +2,12 @@ package wal
 
 import (
 	"bytes"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
 )
 
 // writeBuffer holds unflushed writes, merged per replica. Only the writer modifies it, and readers
@@ -14,10 +16,11 @@ type writeBuffer struct {
 	number  uint64 // last sequence number; 0 if empty
 	changed map[storage.ReplicaID]*replicaChange
 	node    *storage.Node
-	cost    storage.Cost
-	bytes   int64 // total size of the WAL records
-	writes  int   // number of WAL records
-	trims   bool  // contains a trim, which must be flushed to free space
+	created time.Time
+	cost    storage.Cost // excluding reservedCost
+	bytes   int64        // total size of the WAL records and their decoded entries
+	writes  int          // number of WAL records
+	trims   bool         // contains a trim, which must be flushed to free space
 }
 
 // replicaChange holds one replica's merged appends in a write buffer.
@@ -27,22 +30,43 @@ type replicaChange struct {
 }
 
 func newWriteBuffer() *writeBuffer {
-	return &writeBuffer{changed: make(map[storage.ReplicaID]*replicaChange)}
+	return &writeBuffer{created: time.Now(), changed: make(map[storage.ReplicaID]*replicaChange)}
 }
 
 func (b *writeBuffer) isEmpty() bool { return b.number == 0 }
 
+// addedCost returns the increase in the buffer's transaction cost from merging a.
+func (b *writeBuffer) addedCost(a *storage.Append) (cost storage.Cost) {
+	c := b.changed[a.State.Replica]
+	if c == nil {
+		cost = replicaCost
+	}
+	if a.Checkpoint != nil && (c == nil || c.Checkpoint == nil) {
+		cost = cost.Plus(checkpointCost)
+	}
+	return cost
+}
+
+// canAdd reports whether the buffer fits in one transaction after w is added.
+func (b *writeBuffer) canAdd(w *writeBatch) bool {
+	cost := b.cost.Plus(reservedCost)
+	for i := range w.appends {
+		cost = cost.Plus(b.addedCost(&w.appends[i]))
+	}
+	return cost.Fits()
+}
+
 // add merges w, whose WAL record has the given sequence number and size, into the buffer.
 func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, bytes int) {
 	b.number = number
-	b.bytes += int64(bytes)
+	b.bytes += int64(bytes + w.entryCount()*entryMemoryBytes)
 	b.writes++
 	if w.node != nil {
 		b.node = w.node
 	}
 	for i := range w.appends {
 		a := &w.appends[i]
-		b.cost = b.cost.Plus(a.Cost())
+		b.cost = b.cost.Plus(b.addedCost(a))
 		c := b.changed[a.State.Replica]
 		switch {
 		case c == nil:
@@ -56,13 +80,13 @@ func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, b
 	}
 }
 
-// appends returns one merged append per replica.
-func (b *writeBuffer) appends() []storage.Append {
+// transaction returns the contents of the buffer, with one merged append per replica.
+func (b *writeBuffer) transaction() badger.Transaction {
 	all := make([]storage.Append, 0, len(b.changed))
 	for _, c := range b.changed {
 		all = append(all, c.Append)
 	}
-	return all
+	return badger.Transaction{Version: b.number, Appends: all, Buffered: len(all), Node: b.node}
 }
 
 // firstIndex returns the index from which c overrides older data.
@@ -73,13 +97,14 @@ func (c *replicaChange) firstIndex() uint64 {
 	return c.State.Last.Index + 1
 }
 
-// appendEntryCopies appends deep copies of the entries of src in [lo, hi) until the byte budget is
-// exhausted. If entries is empty, the first entry is copied regardless of its size.
+// appendEntryCopies appends deep copies of the entries [lo, hi), which src must contain, until the
+// byte budget is exhausted. If entries is empty, the first entry is copied regardless of its size.
 func appendEntryCopies(entries, src []*raftpb.Entry, lo, hi uint64, budget *int64) []*raftpb.Entry {
-	for _, e := range src {
-		if e.GetIndex() < lo || e.GetIndex() >= hi {
-			continue
-		}
+	if lo >= hi {
+		return entries
+	}
+	first := src[0].GetIndex()
+	for _, e := range src[lo-first : hi-first] {
 		if *budget -= int64(len(e.Data)); *budget < 0 && len(entries) > 0 {
 			return entries
 		}

@@ -19,7 +19,7 @@ func TestBufferPreservesColdHint(t *testing.T) {
 		if err := s.Write([]storage.Append{{State: state, Entries: []*raftpb.Entry{e}, Cold: cold}}); err != nil {
 			t.Fatal(err)
 		}
-		if all := s.active.appends(); len(all) != 1 || all[0].Cold != cold {
+		if all := s.active.transaction().Appends; len(all) != 1 || all[0].Cold != cold {
 			t.Fatalf("after append with Cold=%v, buffer has %+v", cold, all)
 		}
 	}

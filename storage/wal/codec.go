@@ -29,6 +29,11 @@ type writeBatch struct {
 	appends []storage.Append
 }
 
+// estimateBytes returns a buffer size that is usually sufficient for encode.
+func (w *writeBatch) estimateBytes() int {
+	return 256 + 48*len(w.appends) + 8*w.entryCount() + int(w.dataBytes())
+}
+
 func (w *writeBatch) encode(b []byte) ([]byte, error) {
 	var node []byte
 	if w.node != nil {
@@ -175,20 +180,23 @@ func (d *decoder) readAppend(a *storage.Append) error {
 
 // readEntries reads n consecutive entries that end at index last.
 func (d *decoder) readEntries(n int, last uint64) []*raftpb.Entry {
+	// One allocation holds the entries and the targets of their pointer fields.
+	decoded := make([]struct {
+		entry       raftpb.Entry
+		kind        raftpb.EntryType
+		index, term uint64
+	}, n)
 	all := make([]*raftpb.Entry, n)
 	for i := range all {
 		if len(d.b) == 0 {
 			d.failed = true
 			return nil
 		}
-		kind := raftpb.EntryType(d.b[0])
-		d.b = d.b[1:]
-		all[i] = &raftpb.Entry{
-			Type:  &kind,
-			Index: new(last - uint64(n-1-i)),
-			Term:  new(d.readUvarint()),
-			Data:  d.readBytes(),
-		}
+		v := &decoded[i]
+		v.kind, d.b = raftpb.EntryType(d.b[0]), d.b[1:]
+		v.index, v.term = last-uint64(n-1-i), d.readUvarint()
+		v.entry.Type, v.entry.Index, v.entry.Term, v.entry.Data = &v.kind, &v.index, &v.term, d.readBytes()
+		all[i] = &v.entry
 	}
 	return all
 }

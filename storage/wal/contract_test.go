@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/storagetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestMain(m *testing.M) {
@@ -22,8 +23,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// testOptions disables extents, whose background maintenance would hide pending deletions. The
-// layout, kill and system call tests enable them.
+// testOptions disables extents. The layout, kill and system call tests enable them.
 func testOptions(t testing.TB, dir string) badger.Options {
 	return badger.Options{
 		Dir:             dir,
@@ -32,6 +32,15 @@ func testOptions(t testing.TB, dir string) badger.Options {
 		ExtentFileBytes: 64 << 20,
 		DisableExtents:  true,
 	}
+}
+
+func TestContractWithExtents(t *testing.T) {
+	longtest.Require(t)
+	storagetest.Run(t, func(dir string) (storage.Store, error) {
+		o := testOptions(t, dir)
+		o.DisableExtents = false
+		return Open(o)
+	})
 }
 
 func TestContract(t *testing.T) {

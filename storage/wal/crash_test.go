@@ -172,8 +172,8 @@ func TestRoutingBySize(t *testing.T) {
 		size, entries int
 		buffered      bool
 	}{
-		{largeEntryBytes - 1, maxRecordBytes / largeEntryBytes, true}, {1500, 500, true},
-		{largeEntryBytes - 1, maxRecordBytes/largeEntryBytes + 1, false},
+		{largeEntryBytes - 1, denseWriteBytes / largeEntryBytes, true}, {1500, 500, true},
+		{largeEntryBytes - 1, denseWriteBytes/largeEntryBytes + 1, false},
 		{largeEntryBytes, bypassBytes / largeEntryBytes, false},
 	} {
 		s, states := newTestStore(t)
@@ -198,31 +198,28 @@ func TestRoutingBySize(t *testing.T) {
 	}
 }
 
-// The crash occurs with one buffer being flushed and the other full. Together they exceed the
+// The crash occurs with one buffer being flushed and the other nearly full. Together they exceed the
 // limits of one transaction.
 func TestReplayTwoFullSegments(t *testing.T) {
-	s, states := newTestStore(t)
-	unflushedDir := crashImage(t, s) // Badger before any flush
-	var cost storage.Cost
-	for range 8 { // four writes per buffer
-		state := &states[0]
-		a := storage.Append{}
-		for range 1000 {
-			state.Last.Index++
-			a.Entries = append(a.Entries, lastEntry(*state, 20))
-		}
-		a.State = *state
-		if cost = cost.Plus(a.Cost()); s.Write([]storage.Append{a}) != nil {
-			t.Fatal("Write failed")
-		}
+	s, _ := newTestStore(t)
+	states := make([]storage.State, 4000)
+	for i := range states {
+		states[i] = storage.State{RaftGroup: 9, Replica: storage.ReplicaID(replicas + 1 + i)}
 	}
-	if cost.Fits() {
-		t.Fatalf("test setup: cost %+v fits in one transaction", cost)
+	for part := range slices.Chunk(states, 1000) { // creation bypasses the WAL
+		appendToAll(t, s, part, 3000)
+	}
+	unflushedDir := crashImage(t, s)
+	for part := range slices.Chunk(states, 1000) {
+		appendToAll(t, s, part, 3000)
+	}
+	if s.lastFlush == nil || s.segments.offset <= segmentBytes {
+		t.Fatal("test setup: the writes did not extend both segments")
 	}
 	copyWAL(t, s, unflushedDir)
-	want := []uint64{states[0].Last.Index, 10, 10}
-	if lastIndexes, suspect := openAndVerify(t, unflushedDir, 20); !slices.Equal(lastIndexes, want) || suspect > 0 {
-		t.Errorf("got last indexes %v, want %v; %d suspect replicas", lastIndexes, want, suspect)
+	want := slices.Concat([]uint64{10, 10, 10}, slices.Repeat([]uint64{2}, len(states)))
+	if lastIndexes, suspect := openAndVerify(t, unflushedDir, 3000); !slices.Equal(lastIndexes, want) || suspect > 0 {
+		t.Errorf("got last indexes %v and %d suspect replicas", slices.Compact(lastIndexes), suspect)
 	}
 }
 

@@ -9,8 +9,9 @@
 // replicas go to the WAL. All other writes commit directly to Badger, together with the buffered
 // writes. thresholds.go defines the limits for routing and flushing.
 //
-// The WAL consists of two 4 MiB segments in the store directory, one per buffer, which are reused
-// after a flush. They are zero-filled in advance, so that a sync writes no file system metadata.
+// The WAL consists of two segments in the store directory, one per buffer, which are reused after a
+// flush. Their first 4 MiB are zero-filled in advance, so that a sync writes no file system metadata.
+// With many busy replicas, the buffers and segments grow.
 // Integers are little-endian:
 //
 //	file:    0                   10       18       22      4096

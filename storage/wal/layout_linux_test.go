@@ -209,23 +209,38 @@ func TestLayoutBoundsDiskUsageWithMixedRetention(t *testing.T) {
 }
 
 func TestLayoutBoundsColdReadAmplification(t *testing.T) {
-	f := newLayoutFixture(t, true)
-	f.run(workload{partitions: 4, perWrite: 2, entryBytes: 100_000, permanent: 4, lowRateBytes: 16_000}, 40*mib)
-	f.reclaimUntil(func() bool { return true })
-	for r := range storage.ReplicaID(2) {
-		if ratio := f.coldRead(r + 1); ratio > 2 {
-			t.Errorf("cold read of replica %d read %.1f times its size, want at most 2", r+1, ratio)
+	for size, extents := range map[int]bool{16_000: true, 3000: false, 500: true} {
+		f := newLayoutFixture(t, extents)
+		f.run(workload{partitions: 4, perWrite: 2, entryBytes: 100_000, permanent: 4, lowRateBytes: size}, 40*mib)
+		f.reclaimUntil(func() bool { return true })
+		for r := range storage.ReplicaID(2) {
+			if ratio := f.coldRead(r + 1); ratio > 2 {
+				t.Errorf("%d-byte entries: cold read of replica %d read %.1f times its size, want at most 2", size, r+1, ratio)
+			}
 		}
 	}
 }
 
-func TestLayoutWritesManyBusyPartitionsOnce(t *testing.T) {
-	f := newLayoutFixture(t, true)
-	const total = 8 * mib
-	f.run(workload{partitions: 128, perWrite: 64, entryBytes: 16_000, permanent: 128}, total)
-	if n := files.SizeOf(f.options.Dir, "*.vlog"); n > total/10 {
-		t.Errorf("the value log received %d of %d bytes, want at most 10%%", n, total)
+func TestLayoutBoundsWritesToManyBusyPartitions(t *testing.T) {
+	const total = 48 * mib
+	for size, limit := range map[int]float64{16_000: 1.2, 2000: 2.5} {
+		f := newLayoutFixture(t, true)
+		io := countIO(t, func() {
+			f.run(workload{partitions: 1000, perWrite: 128, entryBytes: size, permanent: 1000}, total)
+			f.check(f.writeThrough(nil, nil))
+		})
+		if ratio, u := float64(io["write_bytes"])/total, f.Usage(); ratio > limit || u.InExtents > 0 {
+			t.Errorf("%d-byte entries: wrote %.2f times the data, want at most %.1f and no extents: %+v", size, ratio, limit, u)
+		}
 	}
+}
+
+// Each flush also deletes trimmed packs.
+func TestLayoutRespectsTransactionLimitWith10000Partitions(t *testing.T) {
+	longtest.Require(t)
+	f := newLayoutFixture(t, true)
+	f.run(workload{partitions: 10_000, perWrite: 1300, entryBytes: 100, retainBytes: 400}, 16*mib)
+	f.reclaimUntil(func() bool { return f.Usage().InBadger <= 3*f.live })
 }
 
 // BenchmarkLayout produces the measurements in ADR 8. Run it with -benchtime 1x.

@@ -54,13 +54,13 @@ func (s *Store) replay(f *recoveredLog, flush func() error) error {
 		if err != nil {
 			return fmt.Errorf("replay record %d: %w", r.number, err)
 		}
-		s.active.add(r.number, w, effects, alignToBlock(recordHeaderBytes+len(r.body)))
-		s.lastSeq.Store(r.number)
-		if s.active.isFull() {
+		if s.isFull() || !s.active.canAdd(&w) {
 			if err := flush(); err != nil {
 				return err
 			}
 		}
+		s.active.add(r.number, w, effects, alignToBlock(recordHeaderBytes+len(r.body)))
+		s.lastSeq.Store(r.number)
 	}
 	return nil
 }

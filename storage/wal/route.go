@@ -30,7 +30,12 @@ func (w *writeBatch) dataBytes() (n int64) {
 	return n
 }
 
-func (w *writeBatch) cost() storage.Cost { return costOf(w.appends) }
+func (w *writeBatch) entryCount() (n int) {
+	for i := range w.appends {
+		n += len(w.appends[i].Entries)
+	}
+	return n
+}
 
 // appendEffect describes the effect of an append on its replica.
 type appendEffect struct {
@@ -65,14 +70,14 @@ func (s *Store) routeWrite(w writeBatch) (effects []appendEffect, useWAL bool, e
 // must bypass the WAL.
 func (s *Store) planAppends(appends []storage.Append) (effects []appendEffect, eligible bool, err error) {
 	effects = make([]appendEffect, len(appends))
+	previous := make(map[storage.ReplicaID]int, len(appends))
 	for i := range appends {
 		a := &appends[i]
 		before := s.replicaStatus(a.State.Replica)
-		for k := range i {
-			if appends[k].State.Replica == a.State.Replica {
-				before = effects[k].after
-			}
+		if k, ok := previous[a.State.Replica]; ok {
+			before = effects[k].after
 		}
+		previous[a.State.Replica] = i
 		if !isWALEligible(before, a) {
 			return nil, false, nil
 		}

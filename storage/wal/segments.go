@@ -155,7 +155,7 @@ func isSegment(path string, header []byte) bool {
 	actual := make([]byte, len(header))
 	_, err = f.ReadAt(actual, 0)
 	info, statErr := f.Stat()
-	return err == nil && statErr == nil && bytes.Equal(actual, header) && info.Size() == segmentBytes
+	return err == nil && statErr == nil && bytes.Equal(actual, header) && info.Size() >= segmentBytes
 }
 
 // createSegment zero-fills and syncs a file to allocate its blocks, then writes the header. On
@@ -186,12 +186,7 @@ func createSegment(path string, header []byte) (err error) {
 	return f.Sync()
 }
 
-// fits reports whether a record with this body fits in the active segment.
-func (s *segmentWriter) fits(body []byte) bool {
-	return s.offset+int64(alignToBlock(recordHeaderBytes+len(body))) <= segmentBytes
-}
-
-// append writes a record and returns when it is durable.
+// append writes a record and returns when it is durable. It extends the segment if necessary.
 func (s *segmentWriter) append(number uint64, body []byte) error {
 	n := recordHeaderBytes + len(body)
 	b := s.alignedBuffer(alignToBlock(n))

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,9 +17,10 @@ import (
 
 // Store implements storage.Store as a Badger store with a write-ahead log.
 type Store struct {
-	base     *badger.Store  // not embedded, because its reads miss buffered writes
-	segments *segmentWriter // nil if the WAL is disabled
-	fatal    func(error)
+	base        *badger.Store  // not embedded, because its reads miss buffered writes
+	segments    *segmentWriter // nil if the WAL is disabled
+	fatal       func(error)
+	bufferBytes int64 // see badger.Options.WriteBufferBytes
 
 	writer    sync.Mutex // serializes writes; acquired before mu
 	closed    bool
@@ -62,6 +64,7 @@ func Open(o badger.Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{base: base, active: newWriteBuffer(), fatal: o.Fatal}
+	s.bufferBytes = min(cmp.Or(o.WriteBufferBytes, maxFlushBytes), maxFlushBytes)
 	s.lastSeq.Store(base.DurableVersion())
 	if err := s.replayAndFlush(recovered); err != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: replay: %w", err), base.Close())
@@ -158,11 +161,11 @@ func (s *Store) latchError(err error) error {
 // appendToWAL makes w durable in the WAL and adds it to the active buffer. The caller must hold
 // s.writer.
 func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
-	body, err := w.encode(make([]byte, 0, w.cost().Bytes+int(w.dataBytes())))
+	body, err := w.encode(make([]byte, 0, w.estimateBytes()))
 	if err != nil {
 		return err
 	}
-	if !s.segments.fits(body) {
+	if !s.active.canAdd(&w) {
 		if err := s.startFlush(); err != nil {
 			return err
 		}
@@ -209,7 +212,7 @@ func (s *Store) startFlush() error {
 	panics.Go("WAL flush", s.fatal, func() {
 		defer close(job.done)
 		job.err = panics.Catch("WAL flush", func() error {
-			return s.base.WriteAtVersion(l.number, l.appends(), l.node)
+			return s.base.Commit(l.transaction())
 		})
 		if job.err != nil {
 			s.fatal(job.err)
@@ -258,25 +261,22 @@ func (s *Store) writeThrough(appends []storage.Append, n *storage.Node) error {
 	if err := s.waitForFlush(); err != nil {
 		return err
 	}
-	l := s.active
-	if !l.isEmpty() && !l.cost.Plus(costOf(appends)).Fits() {
-		if err := s.base.WriteAtVersion(l.number, l.appends(), l.node); err != nil {
+	t := s.active.transaction()
+	if !s.active.isEmpty() && !costOf(t.Appends).Plus(costOf(appends)).Fits() {
+		if err := s.base.Commit(t); err != nil {
 			return err
 		}
 		s.resetActiveBuffer()
-		l = s.active
+		t = badger.Transaction{}
 	}
-	number := s.lastSeq.Load()
-	if len(appends) > 0 || n != nil || l.isEmpty() {
-		number++
-	}
-	if n == nil {
-		n = l.node
+	t.Version, t.Appends, t.Node = s.lastSeq.Load(), append(t.Appends, appends...), cmp.Or(n, t.Node)
+	if len(appends) > 0 || n != nil || s.active.isEmpty() {
+		t.Version++
 	}
 	removing := s.toggleRemoval(appends)
-	err := s.base.WriteAtVersion(number, append(l.appends(), appends...), n)
+	err := s.base.Commit(t)
 	if err == nil {
-		s.lastSeq.Store(number)
+		s.lastSeq.Store(t.Version)
 		s.resetActiveBuffer()
 	}
 	if removing {

@@ -32,52 +32,32 @@ func TestWriteNodeRecordSizes(t *testing.T) {
 	}
 }
 
-// The test continuously trims as much as it appends, on a log larger than a write buffer.
+// The test continuously trims as much as it appends.
 func TestDeletionsKeepUpWithABusyStore(t *testing.T) {
 	s, states := newTestStore(t)
+	const retain, entryBytes = 8000, 37 // including the header
 	for range 600 {
-		appendAndTrim(t, s, &states[0], 50, 8000)
+		appendAndTrim(t, s, &states[0], 500, retain)
 	}
-	if s.base.ReplicaStatus(1).State.Last.Index < 10_000 {
+	if s.base.ReplicaStatus(1).State.Last.Index < 20*retain {
 		t.Fatal("test setup: too few entries were flushed to Badger")
 	}
-	if err := s.waitForFlush(); err != nil {
-		t.Fatal(err)
-	}
-	if s.base.NeedsReclaim() {
-		t.Error("trimmed entries were not deleted")
+	if stored := s.base.Usage().InBadger; stored > 4*retain*entryBytes {
+		t.Errorf("Badger has %d entries, but only %d are retained", stored/entryBytes, retain)
 	}
 }
 
 // After a large trim, writes are too small to fill a buffer but too frequent for idle cleanup.
 func TestLowWriteRateReclaimsSpace(t *testing.T) {
 	s, states := newTestStore(t)
-	for range 5 {
-		a := storage.Append{}
-		for range 4000 {
-			states[0].Last.Index++
-			a.Entries = append(a.Entries, lastEntry(states[0], 40))
-		}
-		a.State = states[0]
-		if err := s.Write([]storage.Append{a}); err != nil {
-			t.Fatal(err)
-		}
-	}
+	appendToAll(t, s, states[:1], 1<<20)
 	appendAndTrim(t, s, &states[0], 1, 0)
-	if _, err := s.Reclaim(); err != nil { // flushes the trim to Badger
-		t.Fatal(err)
-	}
-	if !s.base.NeedsReclaim() {
-		t.Fatal("test setup: no deletions are pending")
-	}
-	for range 200 {
+	for writes := 0; s.base.Usage().InBadger >= 1<<20; writes++ {
+		s.active.created = s.active.created.Add(-cleanupDelay / 10)
 		appendToAll(t, s, states, 10)
-		if err := s.waitForFlush(); err != nil {
-			t.Fatal(err)
+		if err := s.waitForFlush(); err != nil || writes == 500 {
+			t.Fatalf("trimmed entries were not deleted: %v", err)
 		}
-	}
-	if s.base.NeedsReclaim() {
-		t.Error("trimmed entries were not deleted")
 	}
 }
 

@@ -328,7 +328,7 @@ var regressionFaults = []fault{
 	{kind: "open N.sst", number: 8, errno: unix.EMFILE},
 	// A stale memtable log resurrected deleted keys.
 	{kind: "munmap N.mem", number: 2, errno: unix.ENOMEM},
-	{kind: "pwrite commit-N.log", number: 9, errno: unix.EIO},
+	{kind: "pwrite wal-N.log", number: 9, errno: unix.EIO},
 	{kind: "ftruncate N.mem", number: 2, errno: unix.ENOSPC},
 	{kind: "pwrite N.ext", number: 2, always: true, errno: unix.ENOSPC},
 	{kind: "fsync N.ext", number: 2, errno: unix.EIO},
@@ -389,7 +389,7 @@ func TestOpenWithUnreadableLogTail(t *testing.T) {
 	if err := errors.Join(s.WriteNode(storage.Node{NodeID: 3}), s.Write([]storage.Append{a}), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	log := fault{kind: "read commit-N.log", number: 1, errno: unix.EIO}
+	log := fault{kind: "read wal-N.log", number: 1, errno: unix.EIO}
 	for _, c := range []struct {
 		fault
 		exits, corrupt bool
@@ -435,7 +435,7 @@ func TestOpenIgnoresUnreadableDisabledWAL(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := runFaultChild(t, dir, 1, 1, fault{kind: "read commit-N.log", number: 1, errno: unix.EIO})
+	r := runFaultChild(t, dir, 1, 1, fault{kind: "read wal-N.log", number: 1, errno: unix.EIO})
 	if r.hung || len(r.corruptions) > 0 || strings.Contains(r.stderr, "ended:") {
 		t.Errorf("hung: %v, corruption: %v\n%s", r.hung, r.corruptions, r.stderr)
 	}

@@ -1,60 +1,77 @@
 package wal
 
-import "github.com/troupe-mq/troupe/storage"
+import (
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+)
 
 // This file defines all thresholds of the write-ahead log. ADR 7 has the measurements.
 
 // Routing. A write is appended to the WAL unless it is large. A large write bypasses the WAL and
-// commits directly to Badger, so that bulk data is written only once.
+// commits directly to Badger, so that its data is written only once.
 const (
-	// bypassBytes is the size at which a write bypasses the WAL. It applies to the total of large
-	// entries and checkpoints, and separately to the write's LSM tree cost (storage.Cost.Bytes).
+	// bypassBytes is the total size of large entries and checkpoints at which a write bypasses the WAL.
 	bypassBytes = 128 << 10
 	// largeEntryBytes is the minimum size of a large entry. Smaller entries are exempt because a bypass
 	// flushes the write buffer synchronously, and group commits for many small producers would
 	// otherwise cause such a flush every few writes.
-	largeEntryBytes = 64 << 10
-	// maxRecordBytes and maxRecordKeys limit the data in a WAL record, whatever its entry sizes.
-	maxRecordBytes = 768 << 10
-	maxRecordKeys  = storage.MaxKeys / 2
+	largeEntryBytes = badger.BulkBytes
+	// A write of denseWriteBytes also bypasses the WAL if its appends average denseAppendBytes, because
+	// buffering is then unnecessary to form packs.
+	denseWriteBytes  = 768 << 10
+	denseAppendBytes = badger.MinPackBytes * 3 / 2
+	// maxRecordBytes limits the data in a WAL record.
+	maxRecordBytes = 4 << 20
 )
 
 // Flushing. The write buffer is flushed to Badger as one transaction when it is full. At
 // most two buffers exist, one per segment, so these limits also bound memory use and replay time.
 const (
-	// segmentBytes is the size of each of the two WAL files. It is part of the stored format.
+	// segmentBytes is the initial size of each of the two WAL files. A file grows if its buffer does.
 	segmentBytes = 4 << 20
-	// flushBytes is the total size of WAL records above which the buffer is full.
-	flushBytes = 3 << 20
-	// flushCostKeys and flushCostBytes keep the buffer within the limits of one transaction.
-	flushCostKeys  = storage.MaxKeys / 2
-	flushCostBytes = storage.MaxBytes / 2
-	// reclaimFlushWrites is the number of writes after which the buffer is flushed while Badger has
-	// pending deletions. Deletions commit with Badger transactions, so a continuous low write rate
-	// would otherwise delay freeing disk space for minutes.
-	reclaimFlushWrites = 32
+	// A buffer is full at replicaFlushBytes per changed replica, clamped to the other two limits.
+	replicaFlushBytes = 2 * badger.MinPackBytes
+	minFlushBytes     = 3 << 20
+	maxFlushBytes     = 32 << 20
+	// entryMemoryBytes is the size of a buffered entry in addition to its WAL record.
+	entryMemoryBytes = 128
+
+	// Deletions commit with Badger transactions, so a continuous low write rate could delay them for
+	// minutes. While any are pending, a buffer is flushed after cleanupDelay. If they need several
+	// transactions, it is flushed after backlogFlushWrites.
+	cleanupDelay       = 4 * time.Second
+	backlogFlushWrites = 32
 )
 
-// A buffer that is not full must have capacity for one more record. A negative value does not compile.
-const (
-	_ = uint(segmentBytes - blockBytes - flushBytes - maxRecordBytes - bypassBytes)
-	_ = uint(storage.MaxKeys - flushCostKeys - maxRecordKeys)
-	_ = uint(storage.MaxBytes - flushCostBytes - bypassBytes)
+// The cost of a buffer is replicaCost per changed replica, checkpointCost per checkpoint, and
+// reservedCost for the further packs of long appends. A full buffer needs fewer than 400 of those.
+var (
+	replicaCost    = (&storage.Append{Entries: []*raftpb.Entry{{}}}).Cost()
+	checkpointCost = (&storage.Append{}).Cost()
+	reservedCost   = storage.Cost{Keys: 512, Bytes: 32 << 10}
 )
 
 // isLarge reports whether w must bypass the WAL because of its size.
 func (w *writeBatch) isLarge() bool {
-	total, cost := w.dataBytes(), w.cost()
-	return total-w.smallEntryBytes() >= bypassBytes || cost.Bytes >= bypassBytes ||
-		total >= maxRecordBytes || cost.Keys > maxRecordKeys
+	total := w.dataBytes()
+	return total-w.smallEntryBytes() >= bypassBytes ||
+		total >= denseWriteBytes && total >= denseAppendBytes*int64(len(w.appends)) ||
+		total > maxRecordBytes || w.entryCount()*entryMemoryBytes > maxRecordBytes || !new(writeBuffer).canAdd(w)
 }
 
-// isFull reports whether the buffer must be flushed before it accepts another write.
-func (b *writeBuffer) isFull() bool {
-	return b.bytes > flushBytes || b.cost.Keys > flushCostKeys || b.cost.Bytes > flushCostBytes
+// isFull reports whether the active buffer must be flushed before it accepts another write.
+func (s *Store) isFull() bool {
+	return s.active.bytes > max(min(replicaFlushBytes*int64(len(s.active.changed)), s.bufferBytes), minFlushBytes)
 }
 
 // shouldFlush reports whether to flush the active buffer. The caller must hold s.writer.
 func (s *Store) shouldFlush() bool {
-	return s.active.isFull() || s.active.writes >= reclaimFlushWrites && s.base.HasPendingCleanup() && s.isFlushIdle()
+	b := s.active
+	cleanupDue := b.writes >= backlogFlushWrites && s.base.HasCleanupBacklog() ||
+		(b.trims || s.base.HasPendingCleanup()) && time.Since(b.created) >= cleanupDelay
+	return s.isFull() || cleanupDue && s.isFlushIdle()
 }

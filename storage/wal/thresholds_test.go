@@ -32,13 +32,13 @@ func TestBufferFlushesOnlyWhenFull(t *testing.T) {
 	for range 20 {
 		appendToAll(t, s, states, 10)
 	}
-	for buffered := s.active.bytes; buffered <= flushBytes; {
+	for buffered := s.active.bytes; buffered <= minFlushBytes; {
 		if err := s.write(nextWrite(&states[0], largeEntryBytes)); err != nil {
 			t.Fatal(err)
 		}
-		buffered += largeEntryBytes + blockBytes
-		if flushed := s.active.isEmpty(); flushed != (buffered > flushBytes) {
-			t.Fatalf("after %d bytes: flushed = %v, threshold is %d", buffered, flushed, flushBytes)
+		buffered += largeEntryBytes + blockBytes + entryMemoryBytes
+		if flushed := s.active.isEmpty(); flushed != (buffered > minFlushBytes) {
+			t.Fatalf("after %d bytes: flushed = %v, threshold is %d", buffered, flushed, minFlushBytes)
 		}
 	}
 }

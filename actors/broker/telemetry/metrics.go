@@ -352,9 +352,12 @@ var storageFamilies = []metricFamily{
 		"Size of the retained entries and snapshots on this node, in bytes. Excludes storage " +
 			"overhead and deleted data that is not yet reclaimed.",
 		readScalar(func(o *node.Observation) int64 { return o.Store.Live })},
-	{"troupe.storage.unpacked", gauge, "By", nil,
-		"Estimated size of the retained entries that are not yet packed into extent files, in bytes.",
-		readScalar(func(o *node.Observation) int64 { return o.Store.Unpacked })},
+	{"troupe.storage.records", gauge, "By", []string{"location"},
+		"Size of the log entries that are stored in Badger and in extent files, in bytes. The location is badger or extents.",
+		func(r *scrapeData, p *pointSet) {
+			p.addValue(float64(r.Store.InBadger), "badger")
+			p.addValue(float64(r.Store.InExtents), "extents")
+		}},
 	{"troupe.storage.reclaimed", counter, "By", nil,
 		"Total disk space reclaimed from trimmed or deleted data, in bytes.",
 		readScalar(func(o *node.Observation) uint64 { return o.Store.Reclaimed })},

@@ -64,7 +64,7 @@ func newObservation(partitions int) *node.Observation {
 			{Peer: 2, Up: true, RPCs: []transport.RPCStats{{Kind: "handshake", Failed: 1}}},
 		},
 	}
-	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, Unpacked: 1000, Reclaimed: 2000}
+	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, InBadger: 1000, InExtents: 2100, Reclaimed: 2000}
 	o.Meters.TailReads.Store(7)
 	o.Peers[0].Classes[0].Name, o.Peers[0].Classes[1].Name = "control", "bulk"
 	o.Peers[0].Snapshots = []transport.SnapshotStats{{Type: "offer", Received: 1}}

@@ -22,7 +22,7 @@ const (
 	growthPartitions = 500
 	growthTimeout    = time.Hour // for one fill, startup, scrub or compaction
 	// growthProducedEntries is the number of entries per partition that a client writes after preloading, so that
-	// startup has loose entries and a log tail to replay.
+	// startup has small packs and a log tail to replay.
 	growthProducedEntries = 256
 )
 

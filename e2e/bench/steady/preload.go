@@ -16,11 +16,10 @@ import (
 	"github.com/troupe-mq/troupe/storage/wal"
 )
 
-// The store packs small appends into an extent at this size or entry count. Preloading with the same limits
-// yields the layout that a producer would create.
+// Preloading with these limits yields about the packs that a producer of small appends would create.
 const (
-	preloadBytes   = 128 << 10
-	preloadEntries = 256
+	preloadBytes   = 32 << 10
+	preloadEntries = 64
 )
 
 // offlineLog is the only replica of a partition while its node is stopped.

@@ -106,7 +106,7 @@ func (s *simWriter) scheduleWrite() {
 // completeGroup.
 func (s *simWriter) writeGroup() {
 	group := s.queue.NextGroup(maxGroupBytes)
-	for _, appends := range groupcommit.Merge(group) {
+	if appends := groupcommit.Merge(group); len(appends) > 0 {
 		if err := s.disk.Store.Write(appends); err != nil {
 			s.fatal(err)
 			return

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -32,14 +31,6 @@ func releasePages(mapped []byte) {
 	if len(mapped) > 0 {
 		_ = unix.Madvise(mapped, unix.MADV_DONTNEED) // failure is harmless
 	}
-}
-
-// mincore sets the low bit of pages[i] if page i of mapped is resident. It returns false on
-// failure.
-func mincore(mapped, pages []byte) bool {
-	_, _, err := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)),
-		uintptr(unsafe.Pointer(&pages[0])))
-	return err == 0
 }
 
 // populatePages faults in a file mapping and reports whether a page was unreadable. Before Linux
@@ -95,3 +86,6 @@ func PrefetchRange(f *os.File, offset, n int64) {
 func EvictRange(f *os.File, offset, n int64) {
 	_ = unix.Fadvise(int(f.Fd()), offset, n, unix.FADV_DONTNEED)
 }
+
+// DisableReadahead limits reads of f to the requested pages.
+func DisableReadahead(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) }

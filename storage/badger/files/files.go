@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,17 +33,6 @@ func Newest(dir, pattern string) string {
 		return ""
 	}
 	return files[len(files)-1]
-}
-
-// IsMemtableSealed reports whether a memtable log has a successor or was deleted. Unlike Newest, it
-// costs at most two system calls.
-func IsMemtableSealed(memtable string) bool {
-	next := filepath.Join(filepath.Dir(memtable), fmt.Sprintf(nameFormats[memTable], Number(memtable)+1))
-	if _, err := os.Lstat(next); err == nil {
-		return true
-	}
-	_, err := os.Lstat(memtable)
-	return errors.Is(err, os.ErrNotExist)
 }
 
 // SizeOf returns the allocated bytes of the matching files. Badger's files are sparse, so this

@@ -42,25 +42,3 @@ func TestFilesAreListedByAge(t *testing.T) {
 		t.Errorf("Newest = %s, want 100001.mem", newest)
 	}
 }
-
-// A memtable is sealed once its successor exists, and remains sealed after both are deleted.
-func TestIsMemtableSealed(t *testing.T) {
-	dir := t.TempDir()
-	log := func(name string) string { return filepath.Join(dir, name) }
-	create := func(name string) {
-		if err := os.WriteFile(log(name), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	create("99999.mem")
-	if IsMemtableSealed(log("99999.mem")) {
-		t.Error("active memtable is reported as sealed")
-	}
-	create("100000.mem")
-	if !IsMemtableSealed(log("99999.mem")) || IsMemtableSealed(log("100000.mem")) {
-		t.Error("want only the older memtable to be sealed")
-	}
-	if err := os.RemoveAll(dir); err != nil || !IsMemtableSealed(log("99999.mem")) {
-		t.Errorf("deleted memtable is not reported as sealed: %v", err)
-	}
-}

@@ -10,3 +10,8 @@ import (
 // so accessed pages would otherwise count toward the process's RSS. The data stays in the page
 // cache. Files that are currently locked are skipped until the next call.
 func ReleaseSealedMappings(db *badger.DB) { compat.ForEachSealedMapping(db, releasePages) }
+
+// ReleaseActiveMapping is like ReleaseSealedMappings for the active value log file.
+func (a *Advisor) ReleaseActiveMapping(db *badger.DB) {
+	compat.WithMapping(db, uint32(a.newest[valueLog]), releasePages)
+}

@@ -31,6 +31,9 @@ func ProbeValue(db *badger.DB, file, offset, length uint32) (err error) {
 	return nil
 }
 
+// pageOf rounds offset down to a page boundary.
+func pageOf(offset int64) int64 { return offset / pageBytes * pageBytes }
+
 // touchPages reads one byte of each page. The result prevents the compiler from removing the reads.
 //
 //go:noinline

@@ -37,7 +37,7 @@ func ValueAt(file, offset, length uint32, keyLen int) (v ValueLocation, ok bool)
 
 func uvarintBytes(n int) int { return (bits.Len(uint(n)|1) + 6) / 7 }
 
-// ValueLogReader reads large values with pread instead of Badger's memory maps. A cache miss then
+// ValueLogReader reads values with pread instead of Badger's memory maps. A cache miss then
 // blocks one thread instead of a scheduler P, the pages do not count toward RSS, and reads can be
 // prefetched. Badger truncates a file before deleting it, so a concurrent read may be incomplete.
 type ValueLogReader struct {
@@ -49,12 +49,12 @@ type ValueLogReader struct {
 // NewValueLogReader returns a reader for the value log in dir. The caller must close it.
 func NewValueLogReader(dir string) *ValueLogReader { return &ValueLogReader{dir: dir} }
 
-// Read fills b with a value.
-func (l *ValueLogReader) Read(v ValueLocation, b []byte) error {
+// ReadAt fills b from the given offset within a value.
+func (l *ValueLogReader) ReadAt(v ValueLocation, b []byte, offset int) error {
 	if err := l.open(v.File); err != nil {
 		return err
 	}
-	_, err := l.file.ReadAt(b, v.Offset)
+	_, err := l.file.ReadAt(b, v.Offset+int64(offset))
 	return err
 }
 
@@ -70,9 +70,17 @@ func (l *ValueLogReader) open(number uint32) (err error) {
 		return nil
 	}
 	l.Close()
-	l.file, err = os.Open(filepath.Join(l.dir, fmt.Sprintf(nameFormats[valueLog], number)))
+	if l.file, err = os.Open(ValueLogPath(l.dir, number)); err != nil {
+		return err
+	}
 	l.number = number
-	return err
+	DisableReadahead(l.file) // adjacent values are unrelated
+	return nil
+}
+
+// ValueLogPath returns the path of a value log file.
+func ValueLogPath(dir string, number uint32) string {
+	return filepath.Join(dir, fmt.Sprintf(nameFormats[valueLog], number))
 }
 
 // Close closes the current file, if any.

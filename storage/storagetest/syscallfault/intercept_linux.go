@@ -139,6 +139,7 @@ var interceptedCalls = map[int]struct {
 	unix.SYS_FSYNC:      {"fsync", pathFromDescriptor(0)},
 	unix.SYS_FDATASYNC:  {"fdatasync", pathFromDescriptor(0)},
 	unix.SYS_WRITE:      {"write", pathFromDescriptor(0)},
+	unix.SYS_PWRITEV:    {"pwrite", pathFromDescriptor(0)},
 	unix.SYS_PWRITE64:   {"pwrite", pathFromDescriptor(0)},
 	unix.SYS_READ:       {"read", pathFromDescriptor(0)},
 	unix.SYS_PREAD64:    {"pread", pathFromDescriptor(0)},

@@ -25,6 +25,8 @@ type DiskConfig struct {
 	// startup.
 	BallastBytes int64
 	SlowSync     time.Duration // a sync that takes longer is reported
+	// DisableExtents stores all records in Badger.
+	DisableExtents bool
 }
 
 const (

@@ -82,6 +82,7 @@ type Config struct {
 	DiskFreeBytes, DiskBallastBytes int64
 	DiskFreePercent                 float64
 	DiskSlowSync                    time.Duration
+	ExtentsEnabled                  bool
 	ScrubInterval                   time.Duration
 	ScrubBytes, RebuildBytes        int64 // rate limits in bytes per second
 	LogLevel, LogFormat             string
@@ -146,6 +147,7 @@ func (r *resolver) resolve() *Config {
 	c.DiskFreePercent, _ = strconv.ParseFloat(v["disk.free.min.percent"], 64)
 	c.DiskBallastBytes, _ = strconv.ParseInt(v["disk.ballast.bytes"], 10, 64)
 	c.DiskSlowSync, _ = time.ParseDuration(v["disk.slow.sync.threshold"])
+	c.ExtentsEnabled = v["disk.extents.enabled"] == "true"
 	c.ScrubInterval, _ = time.ParseDuration(v["disk.scrub.interval"])
 	c.ScrubBytes, _ = strconv.ParseInt(v["disk.scrub.bytes.per.second"], 10, 64)
 	c.RebuildBytes, _ = strconv.ParseInt(v["rebuild.bytes.per.second"], 10, 64)

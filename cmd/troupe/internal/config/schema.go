@@ -142,6 +142,10 @@ var Settings = []Setting{
 		Doc:      "Disk sync duration above which the node logs a slow sync warning.",
 		validate: validatePositiveDuration,
 	},
+	{Name: "disk.extents.enabled", Group: "Disk", Default: "true",
+		Doc: "Whether bulk appends, of at least 64 KiB to one partition, are stored in extent files. If " +
+			"false, all records are stored in Badger, and existing extents are moved there in the background.",
+		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "disk.scrub.interval", Group: "Disk", Default: "1h",
 		Doc: "Interval between scrub passes, which read all stored data to detect corruption while " +
 			"other replicas can still repair it. 0s disables scrubbing.", validate: validateNonNegativeDuration},

@@ -42,6 +42,12 @@ func ExitFlushLoop(db *badger.DB) {
 	runtime.Goexit()
 }
 
+// SealMemtable makes the next write start a new memtable and flush the current one. No write or value log
+// GC may be in progress.
+func SealMemtable(db *badger.DB) {
+	fields.opt.addr(fields.mt.value(reflect.ValueOf(db))).MemTableSize = 0 // the memtable's own copy
+}
+
 // SetManifestRewriteThreshold sets the number of table deletions after which Badger may rewrite the
 // MANIFEST. It is for tests, which must call it before the first write.
 func SetManifestRewriteThreshold(db *badger.DB, deletions int) {

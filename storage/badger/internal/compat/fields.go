@@ -19,9 +19,11 @@ var fields, errLayout = resolveLayout(
 // layout lists every private field that Troupe accesses, under Badger's name for the field.
 type layout struct {
 	// DB
-	isClosed                      field[atomic.Uint32]
-	flushCond                     field[*sync.Cond]
-	flushChan, lc, manifest, vlog opaqueField
+	isClosed                          field[atomic.Uint32]
+	flushCond                         field[*sync.Cond]
+	flushChan, lc, manifest, mt, vlog opaqueField
+	// memTable
+	opt field[badger.Options]
 	// levelsController and levelHandler
 	levels  opaqueField
 	l0stall field[*sync.Cond]
@@ -50,6 +52,7 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 		l.flushChan.resolve(db, "flushChan", "chan *badger.memTable"),
 		l.lc.resolve(db, "lc", "*badger.levelsController"),
 		l.manifest.resolve(db, "manifest", "*badger.manifestFile"),
+		l.mt.resolve(db, "mt", "*badger.memTable"),
 		l.vlog.resolve(db, "vlog", "badger.valueLog"),
 		l.db.resolve(txn, "db"),
 		l.meta.resolve(item, "meta"),
@@ -63,6 +66,7 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 	err = errors.Join(
 		l.levels.resolve(l.lc.typ.Elem(), "levels", "[]*badger.levelHandler"),
 		l.deletionsRewriteThreshold.resolve(l.manifest.typ.Elem(), "deletionsRewriteThreshold"),
+		l.opt.resolve(l.mt.typ.Elem(), "opt"),
 		l.filesMap.resolve(l.vlog.typ, "filesMap", "map[uint32]*badger.logFile"),
 		l.filesLock.resolve(l.vlog.typ, "filesLock"),
 	)

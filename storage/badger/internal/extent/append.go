@@ -3,23 +3,23 @@ package extent
 import (
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-const (
-	// MaxCachedColdBytes is the amount of recent cold data that stays in the page cache, for
-	// followers that lag in applying entries and for newly elected leaders. See ADR 8.
-	MaxCachedColdBytes = 32 << 20
-	// maxBufferBytes is the maximum size of the buffer retained between appends.
-	maxBufferBytes = 4 << 20
-)
+// MaxCachedColdBytes is the amount of recent cold data that stays in the page cache, for followers
+// that lag in applying entries and for newly elected leaders. See ADR 8.
+const MaxCachedColdBytes = 32 << 20
 
 // Source provides the contents of a new extent.
 type Source struct {
-	Encode func(buf []byte) []byte // appends at least one byte to the empty buffer
-	Cold   bool                    // the extent need not stay in the page cache
+	// Parts are concatenated without a copy. There must be fewer than 1,024, with at least one byte in total.
+	Parts [][]byte
+	Cold  bool // the extent need not stay in the page cache
 }
+
+var padding [blockBytes]byte
 
 // Appender writes extents to its own sequence of files. It never extends a file after a failure or
 // a restart, because the page cache may then differ from the disk (ADR 7). It is not safe for
@@ -31,7 +31,6 @@ type Appender struct {
 	file   *os.File // nil until the next append
 	number uint32
 	end    uint32 // first unused block
-	buf    []byte
 
 	cold      []Location // cached cold extents, oldest first
 	coldBytes int64
@@ -75,14 +74,13 @@ func (a *Appender) Append(sources []Source) (locations []Location, err error) {
 func (a *Appender) writeAndSync(sources []Source) ([]Location, error) {
 	locations := make([]Location, len(sources))
 	for i, source := range sources {
-		b := source.Encode(a.buf[:0])
-		l := Location{File: a.number, Block: a.end, Bytes: uint32(len(b))}
-		b = append(b, make([]byte, int(l.blocks().bytes())-len(b))...)
-		if cap(b) <= maxBufferBytes {
-			a.buf = b
+		l := Location{File: a.number, Block: a.end}
+		for _, part := range source.Parts {
+			l.Bytes += uint32(len(part))
 		}
 		locations[i], a.end = l, l.blocks().to
-		if _, err := a.file.WriteAt(b, l.offset()); err != nil {
+		parts := append(slices.Clip(source.Parts), padding[:l.blocks().bytes()-int64(l.Bytes)])
+		if err := writeParts(a.file, parts, l); err != nil {
 			return nil, err
 		}
 	}

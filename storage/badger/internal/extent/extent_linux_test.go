@@ -63,7 +63,7 @@ func writeFile(t *testing.T, d *Dir, n int) []Location {
 	t.Helper()
 	sources := make([]Source, n)
 	for i := range sources {
-		sources[i].Encode = func(b []byte) []byte { return append(b, content...) }
+		sources[i].Parts = [][]byte{content[:7], nil, content[7:]}
 	}
 	locations, err := d.NewAppender(1).Append(sources)
 	if err != nil {
@@ -124,7 +124,7 @@ func TestAppendStartsNewFileAfterFailure(t *testing.T) {
 	d := mustOpen(t, t.TempDir())
 	a := d.NewAppender(1 << 30)
 	defer a.Close()
-	sources := []Source{{Encode: func(b []byte) []byte { return append(b, content...) }}}
+	sources := []Source{{Parts: [][]byte{content}}}
 	before, err := a.Append(sources)
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func TestAppendStartsNewFileAfterFailure(t *testing.T) {
 
 func TestAppendToDeletedFileFails(t *testing.T) {
 	d := mustOpen(t, t.TempDir())
-	a, sources := d.NewAppender(1<<20), []Source{{Encode: func(b []byte) []byte { return append(b, content...) }}}
+	a, sources := d.NewAppender(1<<20), []Source{{Parts: [][]byte{content}}}
 	defer a.Close()
 	locations, err := a.Append(sources)
 	if err != nil {

@@ -41,7 +41,7 @@ func (r *Reader) open(number uint32) (err error) {
 		return err
 	}
 	r.number = number
-	disableReadahead(r.file) // adjacent extents are unrelated
+	files.DisableReadahead(r.file) // adjacent extents are unrelated
 	return nil
 }
 

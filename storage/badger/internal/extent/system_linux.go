@@ -1,6 +1,7 @@
 package extent
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -29,4 +30,14 @@ func punchHole(f *os.File, r blockRange) error {
 	}
 }
 
-func disableReadahead(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) }
+// writeParts writes the parts, which must fill the blocks of l.
+func writeParts(f *os.File, parts [][]byte, l Location) error {
+	n, err := unix.Pwritev(int(f.Fd()), parts, l.offset())
+	if err != nil && err != unix.EINTR {
+		return &os.PathError{Op: "write", Path: f.Name(), Err: err}
+	}
+	if n = max(n, 0); int64(n) < l.blocks().bytes() {
+		_, err = f.WriteAt(bytes.Join(parts, nil)[n:], l.offset()+int64(n))
+	}
+	return err
+}

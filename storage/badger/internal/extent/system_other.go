@@ -12,4 +12,4 @@ func Supported(string) bool { return false }
 
 func punchHole(*os.File, blockRange) error { return errors.ErrUnsupported }
 
-func disableReadahead(*os.File) {}
+func writeParts(*os.File, [][]byte, Location) error { return errors.ErrUnsupported }

@@ -1,0 +1,229 @@
+package badger
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"syscall"
+
+	"github.com/dgraph-io/badger/v4"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
+)
+
+// minAllocBytes is the minimum size of a read into a caller's buffer.
+const minAllocBytes = 8 << 10
+
+// logReader reads a replica's log at one version. It uses pread for both kinds of pack.
+type logReader struct {
+	txn     *badger.Txn
+	record  replicaRecord
+	alloc   func(bytes int) []byte // may be nil
+	values  *files.ValueLogReader
+	extents *extent.Reader
+	pooled  *readBuffer // nil until needed
+
+	entries []*raftpb.Entry
+	budget  int64 // remaining data bytes; negative once the result is complete
+}
+
+// readBuffer can hold any pack that has more than one entry.
+type readBuffer [sealBytes + packKeyBytes + storage.MaxPackEntries*entryHeaderBytes + storage.MaxPackBytes]byte
+
+var readBuffers = sync.Pool{New: func() any { return new(readBuffer) }}
+
+// newLogReader returns a reader, which the caller must close.
+func (s *Store) newLogReader(txn *badger.Txn, h replicaRecord, alloc func(bytes int) []byte) *logReader {
+	return &logReader{
+		txn: txn, record: h, alloc: alloc,
+		values: files.NewValueLogReader(s.options.Dir), extents: s.extents.dir.NewReader(),
+	}
+}
+
+func (r *logReader) close() {
+	r.values.Close()
+	r.extents.Close()
+	if r.pooled != nil {
+		readBuffers.Put(r.pooled)
+	}
+}
+
+// read returns a prefix of want, limited to maxBytes but at least one entry.
+func (r *logReader) read(want indexRange, maxBytes uint64) (_ []*raftpb.Entry, err error) {
+	r.entries, r.budget = nil, int64(min(maxBytes, math.MaxInt64))
+	for lo := want.from; err == nil && want.count() > 0 && r.budget >= 0; want.from = lo + uint64(len(r.entries)) {
+		s, ok := r.record.spanAt(want.generation, want.from)
+		if !ok {
+			return nil, missingEntryError(r.record.State.Replica, want.from)
+		}
+		err = r.readSpan(span{s.intersect(want), s.epoch})
+	}
+	return r.entries, err
+}
+
+func missingEntryError(r storage.ReplicaID, index uint64) error {
+	return fmt.Errorf("entry %d of replica %d: %w: index record is missing or invalid", index, r, storage.ErrCorrupt)
+}
+
+// readSpan reads a prefix of want. It prefetches about twice the budget, which covers the next call
+// of a sequential reader.
+func (r *logReader) readSpan(want span) error {
+	refs, err := r.locatePacks(want, 2*uint64(r.budget))
+	if err != nil {
+		return err
+	}
+	for _, p := range refs[1:] {
+		if p.isExtent() {
+			r.extents.Prefetch(p.extent)
+		} else {
+			r.values.Prefetch(p.value)
+		}
+	}
+	first := want.from - uint64(len(r.entries))
+	for i := 0; i < len(refs) && r.budget >= 0; i++ {
+		p := refs[i]
+		err := r.readPack(p, p.intersect(want.indexRange))
+		if want.from = first + uint64(len(r.entries)); err != nil {
+			return fmt.Errorf("entry %d of replica %d in %s: %w", want.from, p.replica, p.fileName(), err)
+		}
+	}
+	return nil
+}
+
+// locatePacks returns at least one pack. The packs cover a prefix of want with about maxBytes. They
+// overlap only if Badger has resurrected a key, in which case their common entries are equal.
+func (r *logReader) locatePacks(want span, maxBytes uint64) (refs []packRef, _ error) {
+	replica := r.record.State.Replica
+	seek, bytes := seekKey(replica, want, want.from), uint64(0)
+	err := scanKeys(r.txn, seek[:epochPrefixBytes], seek, func(item *badger.Item) bool {
+		p, err := decodePackRef(item)
+		if err != nil || p.from > want.from || p.to <= want.from {
+			return err == nil && p.to <= want.from+storage.MaxPackEntries
+		}
+		refs, bytes = append(refs, p), bytes+p.dataBytes(want.indexRange)
+		want.from = p.to
+		return want.count() > 0 && bytes < maxBytes
+	})
+	if err == nil && len(refs) == 0 {
+		err = missingEntryError(replica, want.from)
+	}
+	return refs, err
+}
+
+// readPack reads the entries in want that fit the budget. An entire pack needs one system call.
+func (r *logReader) readPack(p packRef, want indexRange) error {
+	var b []byte
+	var shared bool
+	if want == p.indexRange && (want.count() == 1 && len(r.entries) == 0 || p.dataBytes(want) <= uint64(r.budget)) {
+		b, shared = r.buffer(p.bytes, want)
+	} else {
+		b = make([]byte, p.headerBytes())
+	}
+	if err := r.readAt(p, b, 0); err != nil {
+		return err
+	}
+	table, err := p.decodeHeader(b[:p.headerBytes()])
+	if err != nil {
+		return err
+	}
+	want, offset, length := r.applyBudget(table, want)
+	if b = b[p.headerBytes():]; len(b) < length {
+		b, shared = r.buffer(length, want)
+		if err := r.readAt(p, b, p.headerBytes()+offset); err != nil {
+			return err
+		}
+	}
+	for i := want.from; i < want.to; i++ {
+		n := table.dataBytes(i)
+		e, err := table.decodeEntry(i, b[:n:n])
+		if err != nil {
+			return err
+		}
+		if shared {
+			e.Data = bytes.Clone(e.Data)
+		}
+		r.entries, b = append(r.entries, e), b[n:]
+	}
+	return nil
+}
+
+// applyBudget returns the prefix of want that fits the budget, and its position in the pack's data.
+func (r *logReader) applyBudget(table entryTable, want indexRange) (_ indexRange, offset, length int) {
+	for i := table.from; i < want.from; i++ {
+		offset += table.dataBytes(i)
+	}
+	for i := want.from; i < want.to; i++ {
+		if r.budget -= int64(table.dataBytes(i)); r.budget < 0 && (i > want.from || len(r.entries) > 0) {
+			want.to = i
+			break
+		}
+		length += table.dataBytes(i)
+	}
+	return want, offset, length
+}
+
+// buffer returns n bytes for the given entries. If shared is true, each entry must be copied, so that
+// a caller that retains one entry does not retain its neighbors.
+func (r *logReader) buffer(n int, entries indexRange) (_ []byte, shared bool) {
+	switch {
+	case r.alloc != nil && n >= minAllocBytes:
+		return r.alloc(n), false
+	case r.alloc != nil || entries.count() == 1 || n > len(r.pooled):
+		return make([]byte, n), false
+	case r.pooled == nil:
+		r.pooled = readBuffers.Get().(*readBuffer)
+	}
+	return r.pooled[:n], true
+}
+
+// readAt fills b from an offset within a pack. The caller must verify the data.
+func (r *logReader) readAt(p packRef, b []byte, offset int) error {
+	if p.isExtent() {
+		return packReadError(r.extents.ReadAt(p.extent, b, offset))
+	}
+	if err := r.values.ReadAt(p.value, b, offset); err == nil || errors.Is(err, syscall.EIO) {
+		return packReadError(err)
+	}
+	// GC may have moved the value, or no file descriptor is available.
+	value, err := getValue(r.txn, p.key())
+	if err == nil && copy(b, value[min(offset, len(value)):]) < len(b) {
+		return packReadError(errPackLength)
+	}
+	return notFoundAsCorrupt(err)
+}
+
+// packReadError wraps err with storage.ErrCorrupt unless it is nil or transient.
+func packReadError(err error) error {
+	if err == nil {
+		return nil
+	}
+	if err = classifyReadError(err); errors.Is(err, errTransient) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", storage.ErrCorrupt, err)
+}
+
+// scanKeys calls f for the keys with the given prefix, starting at seek, until f returns false. f
+// must not block, because an open iterator delays the deletion of value log files.
+func scanKeys(txn *badger.Txn, prefix, seek []byte, f func(*badger.Item) bool) (err error) {
+	defer func() {
+		// NewIterator panics after a write failure. See compat.UnblockWriters.
+		if cause := recover(); cause == badger.ErrDBClosed {
+			err = fmt.Errorf("storage/badger: read after a write failure: %w", badger.ErrDBClosed)
+		} else if cause != nil {
+			panic(cause)
+		}
+	}()
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
+	defer it.Close()
+	it.Seek(seek)
+	for it.Valid() && f(it.Item()) {
+		it.Next()
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package badger
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
+)
+
+// extentDirName is the subdirectory that holds the extent files.
+const extentDirName = "extents"
+
+const (
+	// BulkBytes is the minimum data size of a bulk append. Only bulk appends are stored in extent files.
+	BulkBytes = 64 << 10
+	// minColdEntryBytes is the minimum average entry size of an extent that is evicted from the page
+	// cache. Coordinators write smaller entries, and load them on failover.
+	minColdEntryBytes = 8 << 10
+)
+
+// isBulk reports whether a is a bulk append. A buffered append is the sum of many appends, so only the
+// size of its entries is significant.
+func isBulk(a *storage.Append, buffered bool) bool {
+	if buffered {
+		return slices.ContainsFunc(a.Entries, func(e *raftpb.Entry) bool { return len(e.Data) >= BulkBytes })
+	}
+	return a.DataBytes() >= BulkBytes
+}
+
+// extentState is the writer's view of the extent files.
+type extentState struct {
+	dir      *extent.Dir // safe for concurrent use
+	appender *extent.Appender
+	enabled  bool // constant after Open
+}
+
+// canWriteExtents reports whether extents are enabled and the file system can free them.
+func (o *Options) canWriteExtents() bool {
+	if o.DisableExtents || o.readOnly {
+		return false
+	}
+	supported := extent.Supported(o.Dir)
+	if !supported {
+		o.Logger.Info("hole punching is unavailable; storing all log entries in Badger", "dir", o.Dir)
+	}
+	return supported
+}
+
+// startExtentReclaimer starts freeing extents after the index has been loaded.
+func (s *Store) startExtentReclaimer() {
+	if len(s.suspect) == 0 && !s.lost { // otherwise the index may be incomplete
+		s.extents.dir.ReleaseUnreferenced()
+	}
+	s.extents.dir.StartReclaimer(s.options.Logger, s.options.Fatal, func() bool {
+		return !s.extents.enabled || s.spareBytes() <= 0
+	})
+}
+
+// placement selects the destination of new entries.
+type placement struct {
+	bulk bool // write to an extent file instead of the value log
+	cold bool // see storage.Append
+}
+
+// newPack is a pack that is not yet committed.
+type newPack struct {
+	packRef
+	placement
+	entries []*raftpb.Entry
+}
+
+// appendPacks divides the entries of s into packs.
+func appendPacks(packs []newPack, r storage.ReplicaID, s span, entries []*raftpb.Entry, to placement) []newPack {
+	for len(entries) > 0 {
+		n, bytes := 1, len(entries[0].Data)
+		for n < min(len(entries), storage.MaxPackEntries) && bytes+len(entries[n].Data) <= storage.MaxPackBytes {
+			n, bytes = n+1, bytes+len(entries[n].Data)
+		}
+		p := packRef{replica: r, span: span{rangeOf(s.generation, entries[:n]), s.epoch}}
+		if p.bytes = p.headerBytes() + bytes; !to.bulk {
+			p.bytes = max(p.bytes, valueThreshold) // Erase requires that the LSM tree holds no entries.
+		}
+		packs, entries = append(packs, newPack{p, to, entries[:n]}), entries[n:]
+	}
+	return packs
+}
+
+// writeExtents makes the bulk packs durable with one sync, and sets their locations.
+func (s *Store) writeExtents(packs []newPack) error {
+	var sources []extent.Source
+	for i := range packs {
+		if p := &packs[i]; p.bulk {
+			parts := append(make([][]byte, 0, 1+len(p.entries)), p.encodeHeader(s.scratch.alloc(p.headerBytes()), p.entries))
+			for _, e := range p.entries {
+				parts = append(parts, e.Data)
+			}
+			cold := p.cold && p.bytes/len(p.entries) >= minColdEntryBytes
+			sources = append(sources, extent.Source{Parts: parts, Cold: cold})
+		}
+	}
+	locations, err := s.extents.appender.Append(sources)
+	if err != nil {
+		return fmt.Errorf("storage/badger: %w", err)
+	}
+	for i := range packs {
+		if packs[i].bulk {
+			packs[i].extent, locations = locations[0], locations[1:]
+		}
+	}
+	return nil
+}
+
+// putPack adds a pack, or the location of its extent, to txn.
+func (s *Store) putPack(txn *badger.Txn, p *newPack) error {
+	if p.bulk {
+		return txn.Set(p.key(), encodeLocation(p.extent))
+	}
+	value := p.encodeHeader(s.scratch.alloc(p.bytes), p.entries)
+	for _, e := range p.entries {
+		value = append(value, e.Data...)
+	}
+	clear(value[len(value):p.bytes])
+	return txn.Set(p.key(), value[:p.bytes])
+}
+
+// valueLogBytes returns the size of the packs that are written to the value log.
+func valueLogBytes(packs []newPack) (bytes int64) {
+	for i := range packs {
+		if !packs[i].bulk {
+			bytes += int64(packs[i].bytes)
+		}
+	}
+	return bytes
+}
+
+// rangeOf returns the indexes of consecutive entries.
+func rangeOf(generation uint32, entries []*raftpb.Entry) indexRange {
+	if len(entries) == 0 {
+		return indexRange{generation: generation}
+	}
+	from := entries[0].GetIndex()
+	return indexRange{generation, from, from + uint64(len(entries))}
+}
