@@ -7,6 +7,7 @@ package storage
 
 import (
 	"errors"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -223,4 +224,6 @@ type Usage struct {
 	InBadger, InExtents int64
 	// Reclaimed is the space freed by garbage collection since the store was opened.
 	Reclaimed uint64
+	// ErasureOverdue is the time by which deleted entries may have outlived the erasure deadline, or 0.
+	ErasureOverdue time.Duration
 }

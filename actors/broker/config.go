@@ -97,6 +97,7 @@ type Disk struct {
 	ScrubInterval       time.Duration // disk.scrub.interval
 	ScrubBytesPerSecond int64         // disk.scrub.bytes.per.second
 	DisableExtents      bool          // the inverse of disk.extents.enabled
+	ErasureDeadline     time.Duration // disk.erasure.deadline
 }
 
 // SchemaDecoder converts a key or value in Confluent's wire format to JSON. It must be safe for
@@ -154,7 +155,7 @@ func (b *Broker) newNodeConfig() node.Config {
 		Disk: node.Disk{
 			Watermarks:   diskspace.Watermarks{FreeBytes: c.Disk.MinFreeBytes, FreePercent: c.Disk.MinFreePercent},
 			BallastBytes: c.Disk.BallastBytes, SlowSync: c.Disk.SlowSyncThreshold,
-			DisableExtents: c.Disk.DisableExtents,
+			DisableExtents: c.Disk.DisableExtents, ErasureDeadline: c.Disk.ErasureDeadline,
 		},
 		Scrub:  node.Scrub{Interval: c.Disk.ScrubInterval, BytesPerSecond: c.Disk.ScrubBytesPerSecond},
 		Memory: c.MemoryLimit,

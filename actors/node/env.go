@@ -138,6 +138,7 @@ func openBadger(c Config) (storage.Store, error) {
 		Watermarks:   c.Disk.Watermarks,
 
 		DisableExtents:   c.Disk.DisableExtents,
+		ErasureDeadline:  c.Disk.ErasureDeadline,
 		WriteBufferBytes: c.Memory / writeBufferMemoryDivisor,
 	})
 	if err != nil {

@@ -171,7 +171,7 @@ func brokerConfig(c *config.Config, log *slog.Logger, logs *telemetry.LogExporte
 			MinFreeBytes: c.DiskFreeBytes, MinFreePercent: c.DiskFreePercent,
 			BallastBytes: c.DiskBallastBytes, SlowSyncThreshold: c.DiskSlowSync,
 			ScrubInterval: c.ScrubInterval, ScrubBytesPerSecond: c.ScrubBytes,
-			DisableExtents: !c.ExtentsEnabled,
+			DisableExtents: !c.ExtentsEnabled, ErasureDeadline: c.ErasureDeadline,
 		},
 		RebuildBytesPerSecond: c.RebuildBytes,
 		MemoryLimit:           c.Memory,

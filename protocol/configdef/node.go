@@ -7,7 +7,7 @@ import "slices"
 var nodeSettings = []string{
 	"admin.token", "audit.allowed.operations", "audit.log", "bulk.advertised", "bulk.listen", "console.enabled",
 	"control.advertised", "control.listen", "data.dir", "disk.ballast.bytes",
-	"disk.extents.enabled", "disk.free.min.bytes",
+	"disk.erasure.deadline", "disk.extents.enabled", "disk.free.min.bytes",
 	"disk.free.min.percent", "disk.scrub.bytes.per.second", "disk.scrub.interval", "disk.slow.sync.threshold", "join",
 	"log.format", "log.level", "memory", "metrics.allow.anonymous", "metrics.listen", "metrics.partitions",
 	"otlp.endpoint", "otlp.metrics.interval", "otlp.protocol", "peer.tls.ca", "peer.tls.certificate", "peer.tls.stage",

@@ -51,7 +51,8 @@
 //	+----------+----------+--------------+--------------------+-----------+
 //
 // The FLOOR file records the minimum version that the store must contain. See floor.go. The name
-// of the empty FORMAT-N file records the store format. See format.go.
+// of the empty FORMAT-N file records the store format. See format.go. The ERASURE file records the
+// progress of erasure. See erase.go.
 //
 // Key versions are transaction sequence numbers. An entry is never newer than its replica record,
 // unless an update of that record was lost.

@@ -56,7 +56,7 @@ type maintenanceJob struct {
 
 	obsolete  map[string]packRef // packs to delete, by key
 	rewritten []newPack
-	onCommit  func() // may be nil
+	onCommit  []func()
 }
 
 func (j *maintenanceJob) isDone() bool {
@@ -132,8 +132,9 @@ func (s *Store) releaseSpace(j *maintenanceJob) {
 			s.reclaim.dead += uint64(p.bytes)
 		}
 	}
-	if s.extents.dir.Release(extents); j.onCommit != nil {
-		j.onCommit()
+	s.extents.dir.Release(extents)
+	for _, f := range j.onCommit {
+		f()
 	}
 }
 
@@ -225,14 +226,17 @@ var errNoSpaceForRewrite = errors.New("the disk is nearly full; free some space"
 // entries. It skips a single, entirely live pack, unless it is an extent and extents are disabled.
 func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries span) error {
 	err := s.readReplica(r, func(txn *badger.Txn, h replicaRecord) error {
-		live, ok := h.spanOf(entries)
+		live, ok := h.spanOf(span{indexRange{entries.generation, 0, math.MaxUint64}, entries.epoch})
 		if !ok {
 			return nil
 		}
 		reader := s.newLogReader(txn, h, func(bytes int) []byte { return make([]byte, bytes) })
 		defer reader.close()
-		old, err := reader.locatePacks(span{live.intersect(entries.indexRange), live.epoch}, math.MaxUint64)
-		if err != nil || j.replacesAny(old) {
+		// If the entries have been deleted, their pack can still be live as the first or last of the span.
+		nearest := live
+		nearest.from, nearest.to = min(max(entries.from, live.from), live.to-1), min(max(entries.to, live.from+1), live.to)
+		old, err := reader.locatePacks(nearest, math.MaxUint64)
+		if err != nil || old[0].intersect(entries.indexRange).count() == 0 || j.replacesAny(old) {
 			return err
 		}
 		live.from, live.to = max(live.from, old[0].from), min(live.to, old[len(old)-1].to)

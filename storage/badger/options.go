@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -47,6 +48,8 @@ type Options struct {
 
 	// WriteBufferBytes limits each of the two write buffers of package wal. It defaults to 32 MiB.
 	WriteBufferBytes int64
+	// ErasureDeadline is the time within which package wal erases deleted entries. Zero disables erasure.
+	ErasureDeadline time.Duration
 	// WAL is the optional write-ahead log in front of the store.
 	WAL WAL
 

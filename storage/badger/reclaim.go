@@ -37,8 +37,10 @@ type reclaimState struct {
 	sealing string // file of the memtable that the next transaction seals, or ""
 
 	reclaimedBytes atomic.Uint64 // value log bytes freed
-	// retryNeeded is set if the last GC ran before the deletions were compacted.
+	// retryNeeded is set if the last GC ran before the deletions were compacted, or if Erase requests GC.
 	retryNeeded atomic.Bool
+	// rewriting is held while GC or Erase modifies sealed files. It is acquired before Store.writer.
+	rewriting sync.Mutex
 
 	mu      sync.Mutex
 	running bool
@@ -159,7 +161,8 @@ func (s *Store) runValueLogGC(flushing string) {
 			ratio = lowSpaceGCRatio
 		}
 		err := s.rewriteValueLog(ratio)
-		if u, ok := errors.AsType[unsafeRewriteError](err); ok && s.deferRewrite(u, ratio) == nil {
+		if u, ok := errors.AsType[unsafeRewriteError](err); ok {
+			s.deferRewrite(u, ratio)
 			continue
 		}
 		if err != nil {

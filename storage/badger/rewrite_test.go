@@ -2,11 +2,9 @@ package badger
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
@@ -27,13 +26,6 @@ type gcFixture struct {
 func newGCFixture(t *testing.T, fatal func(error), hook logHook) *gcFixture {
 	t.Helper()
 	dir := t.TempDir()
-	hint := make([]byte, 1<<20) // preallocate a discard slot for each file
-	for file := range uint64(8) {
-		binary.BigEndian.PutUint64(hint[file*discardSlotBytes:], file+1)
-	}
-	if err := os.WriteFile(filepath.Join(dir, discardName), hint, 0o600); err != nil {
-		t.Fatal(err)
-	}
 	o := testOptions(t, dir)
 	o.Fatal, o.Logger = fatal, slog.New(hook)
 	s, err := Open(o)
@@ -54,9 +46,7 @@ func (f *gcFixture) fillFirstFile() error {
 // collectFirstFile marks the whole first file as dead and runs GC.
 func (f *gcFixture) collectFirstFile() error {
 	n := files.Number(f.first)
-	if err := files.SetDiscardBytes(f.options.Dir, n, uint64(files.ValueLogs(f.options.Dir)[n])); err != nil {
-		return err
-	}
+	compat.SetDiscardBytes(f.db, n, files.ValueLogs(f.options.Dir)[n])
 	return f.rewriteValueLog(gcRatio)
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -49,6 +48,8 @@ func (u unsafeRewriteError) Error() string {
 // rewriteValueLog runs Badger's GC on the file with the most dead bytes, if they reach ratio. It
 // converts a deliberate abort into an error.
 func (s *Store) rewriteValueLog(ratio float64) (err error) {
+	s.reclaim.rewriting.Lock()
+	defer s.reclaim.rewriting.Unlock()
 	defer func() {
 		r := recover()
 		if r == nil {
@@ -72,7 +73,7 @@ func (s *Store) abortUnsafeRewrite(file uint32) {
 	s.writer.Lock()
 	version := s.version
 	s.writer.Unlock()
-	end, written, err := files.ReadableUpTo(filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", file)))
+	end, written, err := files.ReadableUpTo(files.ValueLogPath(s.options.Dir, file))
 	if err != nil {
 		panic(fmt.Errorf("%w: %w", unsafeRewriteError{file: file}, err))
 	}
@@ -86,10 +87,10 @@ func (s *Store) abortUnsafeRewrite(file uint32) {
 
 // deferRewrite lowers the file's discard count so that GC skips it until the live values after the
 // corruption are dead.
-func (s *Store) deferRewrite(u unsafeRewriteError, ratio float64) error {
+func (s *Store) deferRewrite(u unsafeRewriteError, ratio float64) {
 	s.options.Logger.Error("value log file is corrupt; space reclamation is delayed", "dir", s.options.Dir, "error", u)
-	threshold := uint64(math.Ceil(ratio * float64(files.ValueLogs(s.options.Dir)[u.file])))
-	return files.SetDiscardBytes(s.options.Dir, u.file, threshold-min(threshold, max(uint64(u.live), 1)))
+	threshold := int64(math.Ceil(ratio * float64(files.ValueLogs(s.options.Dir)[u.file])))
+	compat.SetDiscardBytes(s.db, u.file, threshold-max(u.live, 1))
 }
 
 // liveBytesFrom returns the bytes in file, at or after offset from, that are referenced at version.

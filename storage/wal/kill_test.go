@@ -131,12 +131,12 @@ func killChildMain(dir string) {
 	}
 	fmt.Println("begun")
 	o := badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: exitOnError, ExtentFileBytes: 64 << 20}
-	o.DisableExtents = done < extentsStep
+	o.DisableExtents, o.ErasureDeadline = done < extentsStep, 50*time.Millisecond
 	s, err := Open(o)
 	exitOnError(err)
 	reopen := func() {
 		exitOnError(s.Close())
-		o.DisableExtents = done < extentsStep
+		o.DisableExtents = !o.DisableExtents
 		s, err = Open(o)
 		exitOnError(err)
 	}
@@ -171,7 +171,7 @@ func applyStep(t *testing.T, model *memory.Store, step uint64) {
 }
 
 // extentsStep is the step after which the store is reopened with extents. The earlier steps leave
-// more than one value log file to be packed and reclaimed during fault injection.
+// more than one value log file to be reclaimed during fault injection.
 const extentsStep = 62
 
 // randomStep returns an operation that is determined by the step number and the model's state.

@@ -216,6 +216,32 @@ func (s *segmentWriter) alignedBuffer(n int) []byte {
 // rotate switches to the other segment, whose records must have been flushed.
 func (s *segmentWriter) rotate() { s.current, s.offset = 1-s.current, blockBytes }
 
+// erase durably clears both segments and restores their initial size. Their records must have been flushed.
+func (s *segmentWriter) erase() error {
+	zeros := s.alignedBuffer(1 << 20)
+	clear(zeros)
+	for _, f := range s.files {
+		err := f.Truncate(segmentBytes)
+		for at := blockBytes; at < segmentBytes && err == nil; at += len(zeros) {
+			_, err = f.WriteAt(zeros[:min(len(zeros), segmentBytes-at)], int64(at))
+		}
+		if err = errors.Join(err, f.Sync()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeSegments deletes the segments of a store that runs without a WAL.
+func removeSegments(dir string) error {
+	for _, name := range segmentNames {
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *segmentWriter) close() (err error) {
 	for _, f := range s.files {
 		if f != nil {

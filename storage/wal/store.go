@@ -22,6 +22,10 @@ type Store struct {
 	fatal       func(error)
 	bufferBytes int64 // see badger.Options.WriteBufferBytes
 
+	dir        string
+	stopEraser func()                    // nil without an erasure deadline
+	erasureDue atomic.Pointer[time.Time] // deadline of the oldest deletion that may not be erased
+
 	writer    sync.Mutex // serializes writes; acquired before mu
 	closed    bool
 	writeErr  error         // permanent error of a write with unknown outcome
@@ -63,17 +67,14 @@ func Open(o badger.Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{base: base, active: newWriteBuffer(), fatal: o.Fatal}
+	s := &Store{base: base, active: newWriteBuffer(), fatal: o.Fatal, dir: o.Dir}
 	s.bufferBytes = min(cmp.Or(o.WriteBufferBytes, maxFlushBytes), maxFlushBytes)
 	s.lastSeq.Store(base.DurableVersion())
 	if err := s.replayAndFlush(recovered); err != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: replay: %w", err), base.Close())
 	}
+	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if s.segments, err = openSegments(o.Dir, recovered.salt); err != nil {
-		logger := o.Logger
-		if logger == nil {
-			logger = slog.New(slog.DiscardHandler)
-		}
 		logger.Warn("WAL disabled: cannot create segments; small writes are slower until the node "+
 			"restarts with enough disk space", "dir", o.Dir, "error", err)
 	}
@@ -81,6 +82,9 @@ func Open(o badger.Options) (*Store, error) {
 	if err := base.SetWALActive(s.segments != nil); err != nil && s.segments != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: mark WAL as active: %w", err), s.segments.close(),
 			base.Close())
+	}
+	if o.ErasureDeadline > 0 {
+		s.startEraser(o.ErasureDeadline, logger)
 	}
 	return s, nil
 }
@@ -357,7 +361,11 @@ func (s *Store) Usage() storage.Usage {
 		case <-t.C:
 		}
 	}
-	return s.base.Usage()
+	u := s.base.Usage()
+	if due := s.erasureDue.Load(); due != nil {
+		u.ErasureOverdue = max(time.Since(*due), 0)
+	}
+	return u
 }
 
 // tryStartFlush starts a flush of a non-empty buffer unless a write or flush is in flight. It
@@ -375,6 +383,9 @@ func (s *Store) tryStartFlush() *flushJob {
 
 // Close implements storage.Store.
 func (s *Store) Close() error {
+	if s.stopEraser != nil {
+		s.stopEraser()
+	}
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	if s.closed {

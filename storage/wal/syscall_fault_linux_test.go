@@ -4,6 +4,7 @@ package wal
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -73,6 +74,7 @@ func faultChildMain(dir string) {
 		}
 		if done == failReopen {
 			waitForReclaim(s, exitOnError)
+			_ = s.Erase(context.Background()) // the store must survive a failure, or reject the next write
 		}
 		if done == failReopen || done == extentsStep {
 			exitOnError(s.Close())
@@ -331,6 +333,7 @@ var regressionFaults = []fault{
 	{kind: "pwrite wal-N.log", number: 9, errno: unix.EIO},
 	{kind: "ftruncate N.mem", number: 2, errno: unix.ENOSPC},
 	{kind: "pwrite N.ext", number: 2, always: true, errno: unix.ENOSPC},
+	{kind: "fsync N.vlog", number: 2, errno: unix.EIO},
 	{kind: "fsync N.ext", number: 2, errno: unix.EIO},
 }
 

@@ -358,6 +358,9 @@ var storageFamilies = []metricFamily{
 			p.addValue(float64(r.Store.InBadger), "badger")
 			p.addValue(float64(r.Store.InExtents), "extents")
 		}},
+	{"troupe.storage.erasure.overdue", gauge, "s", nil,
+		"Time by which deleted records may have outlived disk.erasure.deadline on this node, in seconds. Normally 0.",
+		readScalar(func(o *node.Observation) int64 { return int64(o.Store.ErasureOverdue.Seconds()) })},
 	{"troupe.storage.reclaimed", counter, "By", nil,
 		"Total disk space reclaimed from trimmed or deleted data, in bytes.",
 		readScalar(func(o *node.Observation) uint64 { return o.Store.Reclaimed })},

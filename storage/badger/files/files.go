@@ -81,35 +81,11 @@ func DiscardStats(dir string) map[uint32]uint64 {
 		if file == 0 {
 			break
 		}
-		if length, ok := lengths[file]; ok {
-			dead[file] = min(n, uint64(length))
+		if length, ok := lengths[file]; ok && n <= uint64(length) { // a higher count only requests GC
+			dead[file] = n
 		}
 	}
 	return dead
-}
-
-// SetDiscardBytes overwrites Badger's dead-byte count for a value log file. It takes effect
-// immediately because DISCARD is memory-mapped. If Badger reorders the slots concurrently, another
-// file's count may be overwritten, which is acceptable for a hint.
-func SetDiscardBytes(dir string, file uint32, dead uint64) error {
-	f, err := os.OpenFile(filepath.Join(dir, "DISCARD"), os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	slot := make([]byte, 16)
-	for at := int64(0); ; at += int64(len(slot)) {
-		if _, err := f.ReadAt(slot, at); err != nil {
-			return err
-		}
-		switch binary.BigEndian.Uint64(slot) {
-		case 0:
-			return nil
-		case uint64(file):
-			_, err := f.WriteAt(binary.BigEndian.AppendUint64(nil, dead), at+8)
-			return err
-		}
-	}
 }
 
 // Number returns N of ".../N.ext".

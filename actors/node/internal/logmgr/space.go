@@ -27,6 +27,8 @@ type DiskConfig struct {
 	SlowSync     time.Duration // a sync that takes longer is reported
 	// DisableExtents stores all records in Badger.
 	DisableExtents bool
+	// ErasureDeadline is the time within which deleted records leave the disk, or 0 for no limit.
+	ErasureDeadline time.Duration
 }
 
 const (

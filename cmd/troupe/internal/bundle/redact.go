@@ -34,7 +34,7 @@ var (
 	// allowedSettings extends the numeric and boolean Kafka settings, which are always allowed.
 	allowedSettings = []string{
 		"audit.allowed.operations", "authorizer.class.name", "compression.type", "console.enabled",
-		"disk.ballast.bytes", "disk.extents.enabled",
+		"disk.ballast.bytes", "disk.erasure.deadline", "disk.extents.enabled",
 		"disk.free.min.bytes", "disk.free.min.percent", "disk.scrub.bytes.per.second",
 		"disk.scrub.interval", "disk.slow.sync.threshold", "log.cleanup.policy", "log.format", "log.level", "memory",
 		"metrics.allow.anonymous", "metrics.partitions", "node.id", "otlp.metrics.interval", "otlp.protocol",

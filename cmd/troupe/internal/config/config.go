@@ -83,6 +83,7 @@ type Config struct {
 	DiskFreePercent                 float64
 	DiskSlowSync                    time.Duration
 	ExtentsEnabled                  bool
+	ErasureDeadline                 time.Duration
 	ScrubInterval                   time.Duration
 	ScrubBytes, RebuildBytes        int64 // rate limits in bytes per second
 	LogLevel, LogFormat             string
@@ -148,6 +149,7 @@ func (r *resolver) resolve() *Config {
 	c.DiskBallastBytes, _ = strconv.ParseInt(v["disk.ballast.bytes"], 10, 64)
 	c.DiskSlowSync, _ = time.ParseDuration(v["disk.slow.sync.threshold"])
 	c.ExtentsEnabled = v["disk.extents.enabled"] == "true"
+	c.ErasureDeadline, _ = time.ParseDuration(v["disk.erasure.deadline"])
 	c.ScrubInterval, _ = time.ParseDuration(v["disk.scrub.interval"])
 	c.ScrubBytes, _ = strconv.ParseInt(v["disk.scrub.bytes.per.second"], 10, 64)
 	c.RebuildBytes, _ = strconv.ParseInt(v["rebuild.bytes.per.second"], 10, 64)

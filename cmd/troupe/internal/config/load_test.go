@@ -19,7 +19,7 @@ var nonDefaultValues = map[string]string{
 	"disk.ballast.bytes": "0", "disk.slow.sync.threshold": "2s",
 	"peer.tls.stage": "offered", "security.insecure": "true", "console.enabled": "false", "disk.scrub.interval": "5m",
 	"disk.scrub.bytes.per.second": "1", "rebuild.bytes.per.second": "1",
-	"disk.extents.enabled":    "false",
+	"disk.erasure.deadline": "1m", "disk.extents.enabled": "false",
 	"metrics.allow.anonymous": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317",
 	"otlp.protocol": "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
 }

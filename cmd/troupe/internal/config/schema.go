@@ -146,6 +146,10 @@ var Settings = []Setting{
 		Doc: "Whether bulk appends, of at least 64 KiB to one partition, are stored in extent files. If " +
 			"false, all records are stored in Badger, and existing extents are moved there in the background.",
 		validate: oneOf("true", "false"), ignoreCase: true},
+	{Name: "disk.erasure.deadline", Group: "Disk", Default: "24h",
+		Doc: "Time within which deleted records are removed from the files in data.dir; at least 10s. " +
+			"The node scans its log index twice per deadline, so large nodes need several hours.",
+		validate: validateErasureDeadline},
 	{Name: "disk.scrub.interval", Group: "Disk", Default: "1h",
 		Doc: "Interval between scrub passes, which read all stored data to detect corruption while " +
 			"other replicas can still repair it. 0s disables scrubbing.", validate: validateNonNegativeDuration},

@@ -42,6 +42,13 @@ func validatePositiveDuration(v string) error {
 	return nil
 }
 
+func validateErasureDeadline(v string) error {
+	if d, err := time.ParseDuration(v); err != nil || d < 10*time.Second {
+		return errors.New("must be a duration of at least 10s, such as 24h")
+	}
+	return nil
+}
+
 func validateNonNegativeDuration(v string) error {
 	if d, err := time.ParseDuration(v); err != nil || d < 0 {
 		return errors.New("must be a non-negative duration, such as 1h")

@@ -30,8 +30,9 @@ type layout struct {
 	// manifestFile
 	deletionsRewriteThreshold field[int]
 	// valueLog
-	filesMap  opaqueField
-	filesLock field[sync.RWMutex]
+	filesMap, discardStats opaqueField
+	numEntriesWritten      field[uint32]
+	filesLock              field[sync.RWMutex]
 	// logFile
 	lock     field[sync.RWMutex]
 	mmapFile field[*z.MmapFile]
@@ -68,6 +69,8 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 		l.deletionsRewriteThreshold.resolve(l.manifest.typ.Elem(), "deletionsRewriteThreshold"),
 		l.opt.resolve(l.mt.typ.Elem(), "opt"),
 		l.filesMap.resolve(l.vlog.typ, "filesMap", "map[uint32]*badger.logFile"),
+		l.discardStats.resolve(l.vlog.typ, "discardStats", "*badger.discardStats"),
+		l.numEntriesWritten.resolve(l.vlog.typ, "numEntriesWritten"),
 		l.filesLock.resolve(l.vlog.typ, "filesLock"),
 	)
 	if err != nil {

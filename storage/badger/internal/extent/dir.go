@@ -42,7 +42,8 @@ func blocksFor(bytes int64) uint32 { return uint32((bytes + blockBytes - 1) / bl
 type Dir struct {
 	path string
 
-	createMu sync.Mutex // serializes file creation; acquired before mu
+	// These serialize file creation and reclaim tasks, and are acquired before mu.
+	createMu, taskMu sync.Mutex
 
 	mu         sync.Mutex
 	files      map[uint32]*file
@@ -63,6 +64,7 @@ type file struct {
 	live   blockSet
 	dead   int64 // allocated bytes outside live
 	active bool  // an Appender may extend the file
+	erased bool  // all blocks outside live are durably freed
 }
 
 // Usage is the disk usage of a Dir in bytes.
@@ -149,7 +151,7 @@ func (d *Dir) Release(extents []Location) {
 
 func (d *Dir) addDeadLocked(number uint32, bytes int64) {
 	f := d.files[number]
-	f.dead += bytes
+	f.dead, f.erased = f.dead+bytes, false
 	d.usage.Dead += bytes
 	if f.dead > 0 || len(f.live) == 0 {
 		d.candidates[number] = f

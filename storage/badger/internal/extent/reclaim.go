@@ -1,12 +1,17 @@
 package extent
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -36,12 +41,12 @@ func (d *Dir) StartReclaimer(log *slog.Logger, fatal func(error), lowSpace func(
 				retry = nil
 				clear(failed)
 			}
-			task, ok := d.nextTask(lowSpace(), failed)
-			if !ok {
+			number, err := d.reclaimNext(lowSpace(), failed)
+			if number == 0 {
 				continue
 			}
-			if err := d.runTask(task); err != nil {
-				failed[task.number] = true
+			if err != nil {
+				failed[number] = true
 				if retry == nil {
 					log.Warn("cannot free space in extent file; retrying", "error", err, "delay", retryInterval)
 					retry = time.After(retryInterval)
@@ -50,6 +55,54 @@ func (d *Dir) StartReclaimer(log *slog.Logger, fatal func(error), lowSpace func(
 			d.WakeReclaimer()
 		}
 	}))
+}
+
+// reclaimNext runs one task and returns the number of its file, or 0 if no task is due.
+func (d *Dir) reclaimNext(lowSpace bool, skip map[uint32]bool) (uint32, error) {
+	d.taskMu.Lock()
+	defer d.taskMu.Unlock()
+	task, ok := d.nextTask(lowSpace, skip)
+	if !ok {
+		return 0, nil
+	}
+	return task.number, d.runTask(task)
+}
+
+// Erase durably frees all space that is not retained. It must not run concurrently with Close.
+func (d *Dir) Erase(ctx context.Context) (err error) {
+	d.mu.Lock()
+	numbers := slices.Collect(maps.Keys(d.files))
+	d.mu.Unlock()
+	if len(numbers) == 0 {
+		return nil
+	}
+	for _, number := range numbers {
+		if ctx.Err() == nil {
+			err = cmp.Or(err, d.eraseFile(number))
+		}
+	}
+	return cmp.Or(err, ctx.Err(), files.SyncDir(d.path))
+}
+
+func (d *Dir) eraseFile(number uint32) error {
+	d.taskMu.Lock()
+	defer d.taskMu.Unlock()
+	var task reclaimTask
+	d.mu.Lock()
+	f := d.files[number]
+	if f != nil && !f.erased {
+		task, f.erased = d.taskForLocked(number), true
+	}
+	d.mu.Unlock()
+	if len(task.holes) == 0 {
+		return nil
+	}
+	task.sync = true
+	err := d.runTask(task)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f.erased = f.erased && err == nil
+	return err
 }
 
 // WakeReclaimer makes the reclaimer reevaluate lowSpace. It never blocks.
@@ -73,6 +126,21 @@ type reclaimTask struct {
 	dead   int64
 	remove bool
 	holes  blockSet
+	sync   bool // make the holes durable
+}
+
+// isDeletableLocked reports whether a file is no longer needed.
+func (d *Dir) isDeletableLocked(number uint32) bool {
+	f := d.files[number]
+	return len(f.live) == 0 && !f.active && number != d.newest
+}
+
+// taskForLocked returns the task that frees all dead blocks of a file.
+func (d *Dir) taskForLocked(number uint32) reclaimTask {
+	f := d.files[number]
+	return reclaimTask{
+		number: number, dead: f.dead, remove: d.isDeletableLocked(number), holes: f.live.complement(blocksFor(f.size)),
+	}
 }
 
 // nextTask selects a file to delete, or else the file with the most dead bytes.
@@ -82,8 +150,8 @@ func (d *Dir) nextTask(lowSpace bool, skip map[uint32]bool) (task reclaimTask, o
 	for number, f := range d.candidates {
 		switch {
 		case skip[number]:
-		case len(f.live) == 0 && !f.active && number != d.newest:
-			return reclaimTask{number: number, dead: f.dead, remove: true}, true
+		case d.isDeletableLocked(number):
+			return d.taskForLocked(number), true
 		case f.dead > task.dead:
 			task = reclaimTask{number: number, dead: f.dead}
 		}
@@ -91,12 +159,10 @@ func (d *Dir) nextTask(lowSpace bool, skip map[uint32]bool) (task reclaimTask, o
 	if task.dead == 0 || !lowSpace && d.usage.Dead <= MinDeadBytes+d.usage.Live/deadDivisor {
 		return task, false
 	}
-	f := d.files[task.number]
-	task.holes = f.live.complement(blocksFor(f.size))
-	return task, true
+	return d.taskForLocked(task.number), true
 }
 
-// runTask does not sync. If a power loss reverts it, ReleaseUnreferenced finds the space again.
+// runTask normally does not sync. If a power loss reverts it, ReleaseUnreferenced finds the space again.
 func (d *Dir) runTask(task reclaimTask) (err error) {
 	if task.remove {
 		err = os.Remove(d.filePath(task.number))
@@ -136,6 +202,9 @@ func (d *Dir) punchHoles(task reclaimTask) error {
 		if err := punchHole(f, hole); err != nil {
 			return &fs.PathError{Op: "punch hole in", Path: f.Name(), Err: err}
 		}
+	}
+	if task.sync {
+		return f.Sync()
 	}
 	return nil
 }

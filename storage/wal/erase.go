@@ -1,0 +1,90 @@
+package wal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/troupe-mq/troupe/storage/panics"
+)
+
+// A pass starts every deadline/passesPerDeadline, which leaves the rest of the deadline for the pass
+// itself and for retries.
+const (
+	passesPerDeadline  = 2
+	retriesPerDeadline = 16
+)
+
+// startEraser calls Erase periodically until Close. The schedule continues across restarts.
+func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	s.stopEraser = func() { cancel(); <-done }
+	last, interval := s.base.LastErasure(), deadline/passesPerDeadline
+	if s.DurableVersion() == 0 { // a new store has nothing to erase
+		last = time.Now()
+	} else if last.IsZero() || last.After(time.Now()) {
+		last = time.Now().Add(-interval)
+	}
+	s.erasureDue.Store(new(last.Add(deadline)))
+	panics.Go("eraser", s.fatal, func() {
+		defer close(done)
+		for next := last.Add(interval); ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(time.Until(next)):
+			}
+			started := time.Now()
+			if err := s.Erase(ctx); err == nil {
+				next = started.Add(interval)
+				s.erasureDue.Store(new(started.Add(deadline)))
+				log.Debug("erased deleted records", "elapsed", time.Since(started))
+			} else if next = time.Now().Add(deadline / retriesPerDeadline); ctx.Err() == nil {
+				log.Warn("cannot erase deleted records; retrying", "error", err, "delay", deadline/retriesPerDeadline)
+			}
+		}
+	})
+}
+
+// Erase removes all entries and checkpoints that earlier writes have deleted from the WAL, Badger and the
+// extent files. It must not run concurrently with Close or another call, so it is only for stores without
+// an ErasureDeadline.
+func (s *Store) Erase(ctx context.Context) error {
+	started := time.Now()
+	err := s.flushAndRun(s.eraseSegments)
+	if err == nil {
+		err = s.base.Erase(ctx, started, func() error { return s.flushAndRun(func() error { return nil }) })
+	}
+	if err != nil {
+		return fmt.Errorf("storage/wal: erase: %w", err)
+	}
+	return nil
+}
+
+// flushAndRun commits a transaction with all buffered writes, and then calls f before the next write. An
+// error fails all later writes.
+func (s *Store) flushAndRun(f func() error) error {
+	s.writer.Lock()
+	defer s.writer.Unlock()
+	if err := errors.Join(s.writeErr, s.flushError()); err != nil {
+		return err
+	}
+	if err := s.writeThrough(nil, nil); err != nil {
+		return s.latchError(err)
+	}
+	return s.latchError(f())
+}
+
+// eraseSegments clears the flushed WAL. The floor replaces its records as proof of the last version.
+func (s *Store) eraseSegments() error {
+	if err := s.base.SyncFloor(); err != nil {
+		return err
+	}
+	if s.segments == nil {
+		return removeSegments(s.dir)
+	}
+	return s.segments.erase()
+}

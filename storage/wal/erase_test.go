@@ -1,0 +1,153 @@
+//go:build !race
+
+// Excluded from race builds because of value log GC; see storage/badger/reclaim_test.go.
+
+package wal
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
+)
+
+const secret = "SECRET"
+
+// erasureFixture applies each write to a store and to a model.
+type erasureFixture struct {
+	*Store
+	t       *testing.T
+	options badger.Options
+	model   *memory.Store
+}
+
+func newErasureFixture(t *testing.T, o badger.Options) *erasureFixture {
+	f := &erasureFixture{t: t, options: o, model: memory.New()}
+	f.open()
+	t.Cleanup(func() { f.check(f.Close()) })
+	return f
+}
+
+func (f *erasureFixture) check(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *erasureFixture) open() {
+	s, err := Open(f.options)
+	f.check(err)
+	f.Store = s
+}
+
+func (f *erasureFixture) apply(a storage.Append) {
+	a.Checkpoint = &storage.Checkpoint{Position: a.State.Last, Conf: &raftpb.ConfState{}}
+	f.check(errors.Join(f.Write([]storage.Append{a}), f.model.Write([]storage.Append{a})))
+}
+
+// add appends one entry of size bytes per text.
+func (f *erasureFixture) add(state *storage.State, size int, texts ...string) {
+	var entries []*raftpb.Entry
+	for _, text := range texts {
+		state.Last.Index++
+		entries = append(entries, lastEntry(*state, size))
+		copy(entries[len(entries)-1].Data, text)
+	}
+	f.apply(storage.Append{State: *state, Entries: entries})
+}
+
+// findSecret returns an error that names the files with deleted data. It reads their first 16 MiB.
+func (f *erasureFixture) findSecret() (found error) {
+	b := make([]byte, 16<<20)
+	f.check(filepath.WalkDir(f.options.Dir, func(path string, _ fs.DirEntry, _ error) error {
+		if file, err := os.Open(path); err == nil {
+			defer file.Close()
+			if n, _ := file.ReadAt(b, 0); bytes.Contains(b[:n], []byte(secret)) {
+				found = errors.Join(found, fmt.Errorf("%s contains deleted data", filepath.Base(path)))
+			}
+		}
+		return nil
+	}))
+	return found
+}
+
+// deleteSecrets writes and deletes secrets in every way, next to retained entries.
+func (f *erasureFixture) deleteSecrets() {
+	for i, size := range []int{10, 3000, 70_000} {
+		id := storage.ReplicaID(2*i + 1)
+		kept, removed := storage.State{RaftGroup: 1, Replica: id}, storage.State{RaftGroup: 1, Replica: id + 1}
+		f.add(&kept, size, secret)
+		f.add(&removed, size, secret)
+		f.add(&kept, size, secret, "kept")
+		f.Usage() // flushes
+		f.add(&kept, size, "kept", secret)
+		f.add(&removed, size, secret)
+		f.apply(storage.Append{State: removed, Remove: true})
+		kept.Start.Index, kept.Last.Index = 2, 4
+		f.add(&kept, size, "replaced")
+	}
+}
+
+func TestEraseRemovesOnlyDeletedEntries(t *testing.T) {
+	for _, disableExtents := range []bool{false, true} {
+		o := testOptions(t, t.TempDir())
+		o.DisableExtents = disableExtents
+		f := newErasureFixture(t, o)
+		if f.deleteSecrets(); f.findSecret() == nil {
+			t.Fatal("test setup: no file contains deleted data")
+		}
+		f.check(f.Erase(t.Context()))
+		f.check(errors.Join(f.findSecret(), compareStores(f.Store, f.model), f.Close()))
+		f.open()
+		f.check(compareStores(f.Store, f.model))
+		if end, written, err := files.ReadableUpTo(files.ValueLogPath(o.Dir, 1)); err != nil || end != written {
+			t.Errorf("the erased file is valid up to byte %d of %d: %v", end, written, err)
+		}
+	}
+}
+
+func TestOverdueErasureRunsAfterRestart(t *testing.T) {
+	f := newErasureFixture(t, testOptions(t, t.TempDir()))
+	f.check(f.base.Erase(t.Context(), time.Now().Add(-13*time.Hour), func() error { return f.writeThrough(nil, nil) }))
+	f.deleteSecrets()
+	f.check(f.Close())
+	f.options.ErasureDeadline = 24 * time.Hour
+	f.open()
+	polltest.Eventually(t, time.Minute, "the data is erased", func(context.Context) error { return f.findSecret() })
+}
+
+// Each pass seals a file. GC must combine these files, and find the live values between the fillers.
+func TestRepeatedErasureBoundsFileCount(t *testing.T) {
+	longtest.Require(t)
+	f := newErasureFixture(t, testOptions(t, t.TempDir()))
+	kept, trimmed := storage.State{RaftGroup: 1, Replica: 1}, storage.State{RaftGroup: 1, Replica: 2}
+	for range 9 {
+		f.add(&trimmed, 1500_000, secret)
+		f.add(&kept, 1600_000, "kept")
+		trimmed.Start = trimmed.Last
+		f.apply(storage.Append{State: trimmed})
+		f.check(f.Erase(t.Context()))
+	}
+	polltest.Eventually(t, time.Minute, "GC combines the files", func(context.Context) error {
+		if _, err := f.Reclaim(); err != nil || len(files.ValueLogs(f.options.Dir)) > 3 {
+			return fmt.Errorf("files %v, error %v", files.ValueLogs(f.options.Dir), err)
+		}
+		return nil
+	})
+	f.check(errors.Join(f.findSecret(), compareStores(f.Store, f.model)))
+}
