@@ -335,11 +335,32 @@ func TestFlippedByte(t *testing.T) {
 	}
 }
 
-// TestFlippedByteInNewestFile corrupts the active value log file. Badger truncates it on open, so
+func TestFlippedByteInNewestFileAfterCleanClose(t *testing.T) {
+	dir := populatedDir(t)
+	corruptEntries(t, valueLogFile(t, dir), crashEntry(2, 11))
+	for range 2 {
+		s := mustOpen(t, dir)
+		for r, want := range map[storage.ReplicaID]error{1: nil, 2: storage.ErrCorrupt, 3: nil} {
+			if _, err := s.Entries(r, 11, 51, 1<<62); !errors.Is(err, want) {
+				t.Errorf("replica %d: got error %v, want %v", r, err, want)
+			}
+		}
+		mustClose(t, s)
+	}
+}
+
+// TestFlippedByteInNewestFile corrupts the active value log file. Badger truncates it after a crash, so
 // every replica that wrote at or after that offset must become suspect.
 func TestFlippedByteInNewestFile(t *testing.T) {
 	dir := populatedDir(t)
 	corruptEntries(t, valueLogFile(t, dir), crashEntry(2, 11))
+	floor, _, err := openFloor(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(floor.markOpen(), floor.close()); err != nil {
+		t.Fatal(err)
+	}
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
 	suspect := s.SuspectReplicas()

@@ -25,7 +25,7 @@ import (
 // corruption and silently discards data on other corruption. It repairs parts that contain no
 // Troupe data. An error that wraps storage.ErrCorrupt means that the store is unreadable. A locked
 // directory is skipped, and Badger reports the conflict.
-func (o *Options) checkFiles(log *failStopLogger) (repairs []string, err error) {
+func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs []string, err error) {
 	unlock, err := files.Lock(o.Dir, false)
 	if err != nil {
 		return nil, nil
@@ -35,7 +35,7 @@ func (o *Options) checkFiles(log *failStopLogger) (repairs []string, err error) 
 		return nil, err
 	}
 	if !o.readOnly {
-		if err := errors.Join(o.checkDiscardFile(log), checkNewestValueLog(o.Dir)); err != nil {
+		if err := errors.Join(o.checkDiscardFile(log), checkNewestValueLog(o.Dir, closedCleanly)); err != nil {
 			return nil, err
 		}
 	}

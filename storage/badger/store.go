@@ -153,7 +153,7 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 // load opens Badger and verifies its contents. If f is nil, the store is read-only.
 func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	log := &failStopLogger{log: o.Logger, fatal: o.Fatal}
-	repairs, err := o.checkFiles(log)
+	repairs, err := o.checkFiles(log, recorded.closed)
 	if err != nil {
 		return nil, err
 	}

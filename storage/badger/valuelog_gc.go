@@ -20,14 +20,21 @@ import (
 // checkNewestValueLog verifies that the newest value log file is readable. Badger scans it through
 // a memory map, where an unreadable sector crashes the process (see files.ProbeValue). The file is
 // not truncated, because the I/O error may be temporary.
-func checkNewestValueLog(dir string) error {
+//
+// After a clean close, an invalid entry is not a torn write. An empty successor then prevents Badger
+// from truncating the file, so that the corruption affects only one value.
+func checkNewestValueLog(dir string, closedCleanly bool) error {
 	logs, err := files.List(dir, "*.vlog")
 	if err != nil || len(logs) == 0 {
 		return err
 	}
 	newest := logs[len(logs)-1]
-	if _, _, err := files.ReadableUpTo(newest); err != nil {
+	end, written, err := files.ReadableUpTo(newest)
+	if err != nil {
 		return fileReadError(newest, err)
+	}
+	if closedCleanly && written > end {
+		return replaceFile(files.ValueLogPath(dir, files.Number(newest)+1), make([]byte, logHeaderBytes))
 	}
 	return nil
 }
