@@ -237,6 +237,8 @@ func (b *builder) initMembership() error {
 		Replicas: b.replicas,
 		Writer:   b.writer,
 		Metadata: b.meta,
+
+		ErasureDeadline: b.config.Disk.ErasureDeadline,
 	})
 	b.register(component{
 		name: "membership", rpcs: b.members.RegisterRPCs,
@@ -348,6 +350,7 @@ func (b *builder) initManagers() (err error) {
 		Store:             b.replicaMgr.RetryingStore(),
 		ScratchDir:        b.scratchDir(),
 		Scrub:             b.config.Scrub,
+		ErasureDeadline:   b.config.Disk.ErasureDeadline,
 		MaxCompactionKeys: b.config.maxCompactionKeys(),
 	})
 	b.register(component{

@@ -52,7 +52,7 @@ var TopicSettings = []Setting{
 	boolSetting("errors.deadletterqueue.group.enable", "false", "",
 		"Whether share groups can use this topic as a dead-letter queue."),
 	notApplicable(longSetting("file.delete.delay.ms", "60000", "log.segment.delete.delay.ms", 0, maxLong,
-		noSegmentFiles)),
+		"the node setting disk.erasure.deadline limits the time that deleted records remain on disk")),
 	notApplicable(longSetting("flush.messages", "9223372036854775807", "log.flush.interval.messages", 1, maxLong,
 		syncedWrites)),
 	notApplicable(longSetting("flush.ms", "9223372036854775807", "log.flush.interval.ms", 0, maxLong,

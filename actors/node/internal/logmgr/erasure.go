@@ -8,6 +8,9 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
+// erasurePassesPerDeadline leaves most of the deadline to the store, which needs about half of it.
+const erasurePassesPerDeadline = 10
+
 // logPrefix identifies a state of a log's deleted prefix.
 type logPrefix struct {
 	start, compactedTo int64
@@ -34,6 +37,9 @@ type releasedPrefixes map[storage.RaftGroupID]logPrefix
 // the remainder indefinitely (invariant 21).
 func (mgr *Manager) RunErasure() {
 	interval := mgr.nodeCtx.Settings().Millis("log.retention.check.interval.ms")
+	if mgr.ErasureDeadline > 0 {
+		interval = min(interval, mgr.ErasureDeadline/erasurePassesPerDeadline)
+	}
 	var released releasedPrefixes
 	mgr.nodeCtx.Every(interval, func(time.Time) { released = mgr.releaseObsoleteEntries(released) })
 }

@@ -1,6 +1,8 @@
 package logmgr
 
 import (
+	"time"
+
 	"github.com/troupe-mq/troupe/actors/internal/clustertime"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -42,7 +44,8 @@ type Options struct {
 	Store             storage.Store // wraps Disk; quarantines a replica when a read finds corruption
 	ScratchDir        string        // directory for temporary files; empty without a disk
 	Scrub             ScrubConfig
-	MaxCompactionKeys int // capacity of the compaction key map; 0 selects the partition's limit
+	ErasureDeadline   time.Duration // see DiskConfig
+	MaxCompactionKeys int           // capacity of the compaction key map; 0 selects the partition's limit
 }
 
 // Manager runs retention, log compaction and scrubbing. It is safe for concurrent use.

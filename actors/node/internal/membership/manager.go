@@ -31,6 +31,8 @@ type Options struct {
 	Replicas *replicamgr.Replicas
 	Writer   replicamgr.GroupCommitWriter
 	Metadata *metaclient.Client
+	// ErasureDeadline limits the retention of quarantined stores. 0 means no limit.
+	ErasureDeadline time.Duration
 }
 
 // Manager manages this node's cluster membership. Its methods are safe for concurrent use unless

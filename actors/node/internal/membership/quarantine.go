@@ -70,10 +70,10 @@ func (m *Manager) PruneQuarantinedStores() {
 	if !ok {
 		return
 	}
-	m.nodeCtx.Every(quarantineCheckInterval, func(time.Time) {
-		admitted := m.nodeCtx.Identity().BootstrapMembers != nil
-		for _, e := range deletableStores(k.QuarantinedStores(), admitted, m.Space.LocalLevel() == diskspace.OK,
-			m.Disk.DiskSpace().Free) {
+	m.nodeCtx.Every(quarantineCheckInterval, func(now time.Time) {
+		all, admitted := k.QuarantinedStores(), m.nodeCtx.Identity().BootstrapMembers != nil
+		mayRetain := m.Space.LocalLevel() == diskspace.OK && !isErasureDue(all, now, m.ErasureDeadline)
+		for _, e := range deletableStores(all, admitted, mayRetain, m.Disk.DiskSpace().Free) {
 			m.nodeCtx.Log.Warn("deleting quarantined store", "dir", e.Dir, "bytes", e.Bytes, "cause", e.Cause)
 			if err := k.DeleteQuarantined(e); err != nil {
 				m.nodeCtx.Log.Warn("failed to delete quarantined store", "dir", e.Dir, "error", err)
@@ -82,14 +82,20 @@ func (m *Manager) PruneQuarantinedStores() {
 	})
 }
 
+// isErasureDue reports whether the newest store was quarantined at least half the erasure deadline
+// ago. Its deleted records may have used the other half before the quarantine.
+func isErasureDue(all []storage.QuarantinedStore, now time.Time, deadline time.Duration) bool {
+	return len(all) > 0 && deadline > 0 && now.Sub(all[len(all)-1].At) >= deadline/2
+}
+
 // deletableStores returns the quarantined stores that may be deleted. All are retained until the
 // node is admitted, which shows that the cluster does not need their data. Then only the newest is
-// retained, and only while the level is OK and at least twice its size is free.
-func deletableStores(all []storage.QuarantinedStore, admitted, hasSpace bool, free int64) []storage.QuarantinedStore {
+// retained, and only while mayRetain is set and at least twice its size is free.
+func deletableStores(all []storage.QuarantinedStore, admitted, mayRetain bool, free int64) []storage.QuarantinedStore {
 	switch {
 	case !admitted || len(all) == 0:
 		return nil
-	case !hasSpace || free < 2*all[len(all)-1].Bytes:
+	case !mayRetain || free < 2*all[len(all)-1].Bytes:
 		return all
 	}
 	return all[:len(all)-1]

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
@@ -151,6 +152,16 @@ func TestDeletableStores(t *testing.T) {
 		if got := deletableStores(c.all, c.admitted, c.hasSpace, c.free); len(got) != c.want ||
 			fmt.Sprint(got) != fmt.Sprint(c.all[:c.want]) {
 			t.Errorf("%+v: got deletable %v, want the first %d", c, got, c.want)
+		}
+	}
+}
+
+func TestQuarantinedStoreExpires(t *testing.T) {
+	at := time.Unix(1_700_000_000, 0)
+	all := []storage.QuarantinedStore{{At: at.AddDate(0, -1, 0)}, {At: at}}
+	for age, want := range map[time.Duration]bool{11 * time.Hour: false, 12 * time.Hour: true} {
+		if got := isErasureDue(all, at.Add(age), 24*time.Hour); got != want {
+			t.Errorf("after %v: erasure due = %t, want %t", age, got, want)
 		}
 	}
 }
