@@ -5,14 +5,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/asynkron/protoactor-go/actor"
 )
 
 // slotLease is the maximum time for which a running mailbox can keep a waiting mailbox from starting.
 const slotLease = 5 * time.Millisecond
 
-// dispatcher gives each running mailbox its own goroutine, and paces their start during bursts (ADR 2).
+// dispatcher paces the start of mailboxes during bursts (ADR 2).
 //
 // A node failure activates thousands of mailboxes together. If all became runnable, the transport and disk goroutines
 // would wait behind them, and peers would time out. A mailbox therefore needs a slot to start. While mailboxes wait,
@@ -28,13 +26,14 @@ type dispatcher struct {
 	timerActive atomic.Bool  // revokeSlots is scheduled; true if a mailbox is waiting; written with mu held
 }
 
-// activation is a mailbox that waits for a slot.
+// activation is one run of a mailbox, which lasts until the mailbox is empty.
 type activation struct {
-	run   func()
-	since time.Time
+	runner *runner
+	run    func()
+	since  time.Time // start of the wait for a slot
+	epoch  uint64    // epoch that issued the slot
+	turn   int       // number of activations that used the slot immediately before this one
 }
-
-var _ actor.Dispatcher = (*dispatcher)(nil)
 
 // newDispatcher allows several slots per CPU, because mailboxes also wait briefly for locks and reads.
 func newDispatcher() *dispatcher {
@@ -42,66 +41,63 @@ func newDispatcher() *dispatcher {
 	return &dispatcher{slots: slots, free: slots}
 }
 
-// Throughput implements actor.Dispatcher.
-func (d *dispatcher) Throughput() int { return batchesPerYield }
-
-// Schedule implements actor.Dispatcher. It does not block.
-func (d *dispatcher) Schedule(runMailbox func()) { d.schedule(runMailbox, &d.waiting) }
-
-// urgentDispatcher selects the queue for each activation of an Urgent actor.
-type urgentDispatcher struct {
-	*dispatcher
-	actor Urgent
-}
-
-// Schedule implements actor.Dispatcher.
-func (d urgentDispatcher) Schedule(runMailbox func()) {
-	if d.actor.IsUrgent() {
-		d.schedule(runMailbox, &d.urgent)
-	} else {
-		d.schedule(runMailbox, &d.waiting)
-	}
-}
-
-func (d *dispatcher) schedule(runMailbox func(), queue *[]activation) {
+// schedule starts a as soon as it has a slot. It does not block.
+func (d *dispatcher) schedule(a activation, isUrgent bool) {
 	d.mu.Lock()
 	if d.free > 0 {
 		d.free--
-		epoch := d.epoch
+		a.epoch = d.epoch
 		d.mu.Unlock()
-		go d.run(runMailbox, epoch)
+		d.start(a)
 		return
 	}
-	*queue = append(*queue, activation{runMailbox, time.Now()})
+	if a.since = time.Now(); isUrgent {
+		d.urgent = append(d.urgent, a)
+	} else {
+		d.waiting = append(d.waiting, a)
+	}
 	if !d.timerActive.Swap(true) {
 		time.AfterFunc(slotLease, d.revokeSlots)
 	}
 	d.mu.Unlock()
 }
 
-// run processes a mailbox until it is empty. The slot and the goroutine then pass to the next waiting mailbox.
-func (d *dispatcher) run(runMailbox func(), epoch uint64) {
-	for count := 1; runMailbox != nil; count++ {
-		if count%batchesPerYield == 0 {
-			runtime.Gosched()
-		}
-		runMailbox()
-		runMailbox = d.releaseSlot(epoch)
+// start runs a on the goroutine of its mailbox, or on a temporary goroutine if the mailbox is not active.
+func (d *dispatcher) start(a activation) {
+	if !a.runner.handOff(a) {
+		go d.runTemporary(a)
 	}
 }
 
-// releaseSlot returns the mailbox that takes over a slot, or nil if the slot was revoked or no mailbox is waiting.
-func (d *dispatcher) releaseSlot(epoch uint64) func() {
+// runTemporary runs a, and then the mailboxes that take over its slot, until one has its own goroutine.
+func (d *dispatcher) runTemporary(a activation) {
+	next, ok := d.run(a)
+	for ok && !next.runner.handOff(next) {
+		next, ok = d.run(next)
+	}
+}
+
+// run processes a mailbox until it is empty. It returns the activation that takes over the slot, or false if
+// there is no valid slot or no mailbox is waiting.
+func (d *dispatcher) run(a activation) (next activation, ok bool) {
+	if (a.turn+1)%batchesPerYield == 0 {
+		runtime.Gosched() // Goroutines that wake each other share one time slice.
+	}
+	if a.run(); a.runner.hasPriority {
+		return next, false
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case epoch != d.epoch:
-		return nil
+	case a.epoch != d.epoch:
+		return next, false
 	case !d.hasWaitingLocked():
 		d.free++
-		return nil
+		return next, false
 	}
-	return d.dequeueLocked()
+	next = d.dequeueLocked()
+	next.turn = a.turn + 1
+	return next, true
 }
 
 // revokeSlots reissues all slots, and repeats while mailboxes are waiting.
@@ -110,7 +106,7 @@ func (d *dispatcher) revokeSlots() {
 	defer d.mu.Unlock()
 	d.epoch++
 	for d.free = d.slots; d.free > 0 && d.hasWaitingLocked(); d.free-- {
-		go d.run(d.dequeueLocked(), d.epoch)
+		d.start(d.dequeueLocked())
 	}
 	d.timerActive.Store(d.hasWaitingLocked())
 	if d.hasWaitingLocked() {
@@ -120,15 +116,16 @@ func (d *dispatcher) revokeSlots() {
 
 func (d *dispatcher) hasWaitingLocked() bool { return len(d.waiting)+len(d.urgent) > 0 }
 
-func (d *dispatcher) dequeueLocked() func() {
+func (d *dispatcher) dequeueLocked() activation {
 	queue := &d.waiting
 	if len(d.urgent) > 0 {
 		queue = &d.urgent
 	}
-	runMailbox := (*queue)[0].run
+	a := (*queue)[0]
+	a.epoch = d.epoch
 	(*queue)[0] = activation{}
 	*queue = (*queue)[1:]
-	return runMailbox
+	return a
 }
 
 // delay returns the time for which the oldest waiting mailbox has waited, or 0 if no mailbox is waiting.

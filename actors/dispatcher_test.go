@@ -7,13 +7,16 @@ import (
 	"time"
 )
 
+// activateNew schedules run as the first activation of a new mailbox.
+func activateNew(d *dispatcher, run func()) { (&runner{dispatcher: d}).Schedule(run) }
+
 func TestDispatcherPacesBursts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const burst = 10_000
 		d, unblock := newDispatcher(), make(chan struct{})
 		var started atomic.Int64
 		for range burst {
-			d.Schedule(func() { started.Add(1); <-unblock })
+			activateNew(d, func() { started.Add(1); <-unblock })
 		}
 		for leases := 1; leases <= 3; leases++ {
 			synctest.Wait()
@@ -35,12 +38,12 @@ func TestDispatcherDoesNotCountBlockedMailboxes(t *testing.T) {
 		d, unblock := newDispatcher(), make(chan struct{})
 		defer close(unblock)
 		for range 4 * d.slots {
-			d.Schedule(func() { <-unblock })
+			activateNew(d, func() { <-unblock })
 		}
 		time.Sleep(time.Second) //nolint:forbidigo // advances the synctest clock
 		start, done := time.Now(), make(chan struct{})
 		for range 1000 {
-			d.Schedule(func() { done <- struct{}{} })
+			activateNew(d, func() { done <- struct{}{} })
 			<-done
 		}
 		if delay := time.Since(start); delay > slotLease {
@@ -62,7 +65,7 @@ func TestPriorityActorBypassesBacklog(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 100 * s.dispatcher.slots {
-			s.dispatcher.Schedule(func() { <-unblock })
+			activateNew(s.dispatcher, func() { <-unblock })
 		}
 		time.Sleep(10 * slotLease) //nolint:forbidigo // advances the synctest clock
 		a.Send(1)
@@ -93,7 +96,7 @@ func TestUrgentActorReceivesNextSlot(t *testing.T) {
 		}
 		synctest.Wait()
 		for range 100 * s.dispatcher.slots {
-			s.dispatcher.Schedule(func() { <-unblock })
+			activateNew(s.dispatcher, func() { <-unblock })
 		}
 		start := time.Now()
 		a.Send(1)

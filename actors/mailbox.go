@@ -21,7 +21,7 @@ const maxIdleQueueCapacity = 256
 const batchesPerYield = 8
 
 // mailbox is a protoactor mailbox that delivers all queued messages as one batch. An active mailbox runs on its own
-// goroutine, provided by the dispatcher; an idle mailbox has none (ADR 2). System messages have
+// goroutine, provided by its runner; an idle mailbox has none (ADR 2). System messages have
 // priority. A PoisonPill is delivered separately, after the messages that precede it.
 type mailbox struct {
 	mu     sync.Mutex
@@ -94,8 +94,8 @@ func (m *mailbox) schedule() {
 	}
 }
 
-// run is the mailbox goroutine. It processes batches until the mailbox is empty. A message that arrives after the
-// final check finds scheduled false and starts a new goroutine.
+// run is one activation. It processes batches until the mailbox is empty. A message that arrives after the
+// final check finds scheduled false and schedules the next activation.
 func (m *mailbox) run() {
 	for {
 		for batches := 1; m.processNext(); batches++ {

@@ -131,18 +131,19 @@ var _ Host = (*System)(nil)
 // Spawn implements Host.
 func (s *System) Spawn(name string, a Actor) (Address, error) {
 	address := &address{system: s, mailbox: &mailbox{fatal: s.fatal}, done: make(chan struct{})}
-	var dispatch actor.Dispatcher = s.dispatcher
-	if p, ok := a.(Prioritized); ok && p.HasPriority() {
-		dispatch = actor.NewDefaultDispatcher(batchesPerYield)
-	} else if u, ok := a.(Urgent); ok {
-		dispatch = urgentDispatcher{s.dispatcher, u}
+	r := &runner{dispatcher: s.dispatcher}
+	if p, ok := a.(Prioritized); ok {
+		r.hasPriority = p.HasPriority()
 	}
+	r.urgent, _ = a.(Urgent)
 	props := actor.PropsFromProducer(
 		func() actor.Actor {
-			return &actorAdapter{system: s, name: name, actor: a, mailbox: address.mailbox, done: address.done}
+			return &actorAdapter{
+				system: s, name: name, actor: a, mailbox: address.mailbox, runner: r, done: address.done,
+			}
 		},
 		actor.WithMailbox(func() actor.Mailbox { return address.mailbox }),
-		actor.WithDispatcher(dispatch),
+		actor.WithDispatcher(r),
 		actor.WithGuardian(s.guardian),
 	)
 	pid, err := s.system.Root.SpawnNamed(props, name)
@@ -177,6 +178,7 @@ type actorAdapter struct {
 	name     string
 	actor    Actor
 	mailbox  *mailbox
+	runner   *runner
 	done     chan struct{}
 	panicked bool
 	// stopping is true while Stopped runs. If Stopped panics, protoactor does not deliver
@@ -187,6 +189,7 @@ type actorAdapter struct {
 // signalStopped fails pending requests and wakes the callers of Stop.
 func (a *actorAdapter) signalStopped() {
 	a.mailbox.close()
+	a.runner.stop()
 	close(a.done)
 }
 
