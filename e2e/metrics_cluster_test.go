@@ -79,30 +79,44 @@ func (pm *partitionMetrics) testStorageMetrics(t *testing.T) {
 			t.Errorf("%g bytes of the disk are used at node %d and %g are free, %d were sent",
 				disk, n.ID, m.Value("troupe_storage_free_bytes"), sent)
 		}
-		// Each of the two topics caches at most 2 MiB.
-		if cached := m.Value("troupe_storage_cache_bytes"); cached < 512<<10 || cached > 4<<20 {
-			t.Errorf("got %g cached bytes on node %d, want between one record and 4 MiB", cached, n.ID)
-		}
 	}
-	leader := pm.c.Leader("stored", 0)
-	reads := func(description string, offset int64, memory, store float64) {
-		t.Helper()
-		valueOf := func(source string) float64 {
-			return pm.scrape(leader).Value("troupe_storage_reads_total", "source", source)
-		}
-		m, s := valueOf("memory"), valueOf("store")
-		pm.fetchBatch(t, leader, "stored", offset, 512<<10)
-		checkEqual(t, description+" in memory", valueOf("memory")-m, memory)
-		checkEqual(t, description+" in the store", valueOf("store")-s, store)
-	}
-	reads("the first record", 0, 0, 1)
-	reads("the last record", 7, 1, 0)
+	pm.checkCacheMetrics(t, cl)
 	if _, err := pm.c.Admin().DeleteTopics(timeoutContext(t, 20*time.Second), "stored"); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range pm.c.Nodes {
 		baseline := before[n.ID].Value("troupe_storage_live_bytes")
 		live(n, baseline-slack, baseline+slack)
+	}
+}
+
+// checkCacheMetrics verifies that the leader serves a new record from memory, and that all caches expire.
+func (pm *partitionMetrics) checkCacheMetrics(t *testing.T, cl *kgo.Client) {
+	t.Helper()
+	const size = 512 << 10
+	leader := pm.c.Leader("stored", 0)
+	read := func(offset int64) (memory, store float64) {
+		const name = "troupe_storage_reads_total"
+		before := pm.scrape(leader)
+		pm.fetchBatch(t, leader, "stored", offset, size)
+		after := pm.scrape(leader)
+		return after.Value(name, "source", "memory") - before.Value(name, "source", "memory"),
+			after.Value(name, "source", "store") - before.Value(name, "source", "store")
+	}
+	memory, store := read(0)
+	checkEqual(t, "the first record in memory", memory, 0)
+	checkEqual(t, "the first record in the store", store, 1)
+	polltest.Until(t, "a read of a new record before it expires from the cache", func() bool {
+		r := &kgo.Record{Topic: "stored", Value: make([]byte, size)}
+		produce(t, cl, r)
+		cached := pm.scrape(leader).Value("troupe_storage_cache_bytes")
+		memory, store := read(r.Offset)
+		return cached >= size && cached <= 4<<20 && memory == 1 && store == 0
+	})
+	for _, n := range pm.c.Nodes {
+		polltest.Until(t, "the cache of node "+nodeLabel(n)+" to expire", func() bool {
+			return pm.scrape(n).Value("troupe_storage_cache_bytes") < size
+		})
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // durableLog implements raft.Storage over the entries that have been reported durable. It caches
-// recent entries for replication to followers.
+// recent entries until they are applied and replicated.
 //
 // Invariant: start.Index <= firstRunIndex <= last.Index+1, and runs covers [firstRunIndex,
 // last.Index].
@@ -221,6 +221,18 @@ func (l *durableLog) truncate(from uint64) {
 
 func (l *durableLog) shrinkCache() {
 	for l.cacheBytes > l.cacheLimit && len(l.cache) > 1 {
+		l.evictThrough(l.cache[0].GetIndex())
+	}
+}
+
+// hasCachedThrough reports whether any entry up to index is cached.
+func (l *durableLog) hasCachedThrough(index uint64) bool {
+	return len(l.cache) > 0 && l.cache[0].GetIndex() <= index
+}
+
+// evictThrough removes the entries up to index from the cache.
+func (l *durableLog) evictThrough(index uint64) {
+	for l.hasCachedThrough(index) {
 		l.cacheBytes -= uint64(len(l.cache[0].Data))
 		l.cache[0] = nil
 		l.cache = l.cache[1:]
@@ -233,10 +245,7 @@ func (l *durableLog) onCompacted(p storage.Position) {
 		return
 	}
 	l.start = p
-	for len(l.cache) > 0 && l.cache[0].GetIndex() <= p.Index {
-		l.cacheBytes -= uint64(len(l.cache[0].Data))
-		l.cache = l.cache[1:]
-	}
+	l.evictThrough(p.Index)
 }
 
 // reset replaces the log with the range (start, snap.Position].

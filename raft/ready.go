@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/storage"
@@ -37,9 +38,23 @@ func (r *Replica) Ready() (Effects, error) {
 		}
 	}
 	r.advanceDownload(&fx)
+	r.releaseCachedEntries()
 	fx.Messages = append(fx.Messages, r.outbox...)
 	r.outbox, r.commits.heartbeatAcked, r.transfer.justRequested = nil, false, false
 	return fx, r.log.readErr
+}
+
+// releaseCachedEntries evicts the applied entries that no responsive follower still needs from this replica.
+func (r *Replica) releaseCachedEntries() {
+	through := r.applied.Index
+	if r.role == Leader && r.log.hasCachedThrough(through) {
+		r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+			if p.Match < through && r.isRecentlyActive(storage.ReplicaID(id)) {
+				through = p.Match
+			}
+		})
+	}
+	r.log.evictThrough(through)
 }
 
 // hasReady reports whether drainReady has work.
@@ -226,15 +241,15 @@ func (r *Replica) submitWrite(w pendingWrite, fx *Effects) {
 		Entries:     w.entries,
 		NextEntries: w.chunkEntries,
 		Checkpoint:  checkpoint,
-		Cold:        r.isCold(),
+		Cold:        r.IsCold(),
 	})
 	w.commit, w.submittedAt = r.state.Commit, r.tracker.now
 	r.inflight = append(r.inflight, w)
 	r.log.compactingIndex = r.state.Start.Index
 }
 
-// isCold reports whether newly appended entries are unlikely to be read from this replica.
-func (r *Replica) isCold() bool { return r.role != Leader && r.hasReaders != nil && !r.hasReaders() }
+// IsCold reports whether newly appended entries are unlikely to be read from this replica.
+func (r *Replica) IsCold() bool { return r.role != Leader && r.hasReaders != nil && !r.hasReaders() }
 
 // appendToMachine passes entries to Machine.Append and advances the last index.
 func (r *Replica) appendToMachine(entries []*raftpb.Entry) error {

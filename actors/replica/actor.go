@@ -84,8 +84,9 @@ type requestHandler interface {
 	leadershipChecks() *leadershipChecks
 	// onProposalDropped reports that Raft rejected the last buildEntries result.
 	onProposalDropped()
-	// onApplied delivers a committed entry and its state machine result.
-	onApplied(raft.Applied)
+	// onApplied delivers a committed entry and its state machine result. mayBeRead is false on a
+	// follower without consumers.
+	onApplied(e raft.Applied, mayBeRead bool)
 	// sendResponses completes the applied requests. It is called after the view is published, so
 	// that clients can read their acknowledged writes.
 	sendResponses()
@@ -100,6 +101,8 @@ type requestHandler interface {
 	logBytes() int64
 	// fillView copies state machine state into v. first is the first readable entry index.
 	fillView(v *View, first uint64)
+	// expireTail evicts old cached records, and removes them from the unpublished view v.
+	expireTail(v *View)
 	// fillStatus sets the handler-specific status fields.
 	fillStatus(*Status)
 }
@@ -154,7 +157,7 @@ func (a *Actor) Name() string { return fmt.Sprintf("replica-%d", a.ref.Replica) 
 
 // HandleBatch implements actors.Actor. It processes one mailbox batch.
 func (a *Actor) HandleBatch(messages []any) {
-	if a.serveStatusWhileIdle(messages) {
+	if messages = a.handleTailExpiry(messages); a.serveStatusWhileIdle(messages) {
 		return
 	}
 	a.timings.beginBatch()
@@ -301,7 +304,7 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 		a.node.OnSnapshotRestored(a.ref.RaftGroup, a.ref.Replica, fx.Restored)
 	}
 	for _, e := range fx.Applied {
-		a.handler.onApplied(e)
+		a.handler.onApplied(e, !a.replica.IsCold())
 	}
 	a.reads.complete(fx.Reads)
 	if fx.Confirmed != 0 {

@@ -542,7 +542,7 @@ func TestIdleLeaderDetectsFollowerFailure(t *testing.T) {
 		Epoch:   -1,
 		Done:    func(AppendResult) {},
 	})
-	w.advanceHeartbeats(4)
+	w.advanceHeartbeats(1 + 2*tailExpiryIntervals)
 	absent, batches := w.nodes[w.isolated-1], w.connectedNodeBatches()
 	if w.advanceHeartbeats(100); w.connectedNodeBatches() != batches {
 		t.Errorf("got %d mailbox batches with a follower down, want 0", w.connectedNodeBatches()-batches)

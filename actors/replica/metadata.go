@@ -91,7 +91,7 @@ func (h *metadataHandler) onProposalDropped() {
 	h.proposing = nil
 }
 
-func (h *metadataHandler) onApplied(e raft.Applied) {
+func (h *metadataHandler) onApplied(e raft.Applied, _ bool) {
 	h.publishImage()
 	if len(h.inLog) == 0 || h.inLog[0].index != e.Index {
 		return

@@ -31,7 +31,7 @@ type Options struct {
 	// HasDiskSpace, if set, reports whether the disk can accept records. It must be safe for
 	// concurrent use.
 	HasDiskSpace func() bool
-	// TailCacheBytes returns the capacity of the cache of recent records. The default is 2 MiB. It
+	// TailCacheBytes returns the capacity of the cache of recent records. The default is 1 MiB. It
 	// must be safe for concurrent use.
 	TailCacheBytes func() int
 	// VerifyTxn requests that the transaction coordinator add or verify this partition. It must not

@@ -190,10 +190,10 @@ func (p *partitionHandler) onProposalDropped() {
 	p.machine.DiscardStagedEntries()
 }
 
-func (p *partitionHandler) onApplied(e raft.Applied) {
+func (p *partitionHandler) onApplied(e raft.Applied, mayBeRead bool) {
 	p.last = e.Index
 	a := e.Result.(partition.Applied)
-	if h, ok := p.tail.Push(e.Index, e.Data, a.Next); ok {
+	if h, ok := p.tail.Push(e.Index, e.Data, a.Next, mayBeRead); ok {
 		p.maxTimestamp = h.MaxTimestamp
 		p.countCommitted(a.Next-h.BaseOffset, len(e.Data)-partition.HeaderBytes)
 	}

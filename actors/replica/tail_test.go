@@ -56,3 +56,30 @@ func TestReadsAreCounted(t *testing.T) {
 		t.Errorf("cached %d of %d bytes, want between one record and %d", s.TailBytes, s.LogBytes, logreader.TailBytes)
 	}
 }
+
+// Only the leader and followers with consumers cache records, and idle replicas release them.
+func TestTailIsKeptOnlyForReaders(t *testing.T) {
+	g := newThreeReplicaGroup(t)
+	g.runUntilIdle()
+	leader, reader := g.leader(), g.nodes[2]
+	reader.ref.RecordFollowerRead()
+	records := batch.Build([]batch.Record{{Value: []byte("v")}})
+	leader.ref.Append(&AppendRequest{Batches: records, Epoch: -1, Done: func(AppendResult) {}})
+	g.run()
+	g.advanceHeartbeats(tailExpiryIntervals)
+	for _, n := range g.nodes {
+		if v := n.ref.View(); v.HighWatermark != 1 || v.HasTail() != (n == leader || n == reader) {
+			t.Errorf("node %d: high watermark = %d, has a tail = %t", n.id, v.HighWatermark, v.HasTail())
+		}
+	}
+	g.advanceHeartbeats(tailExpiryIntervals)
+	for _, n := range g.nodes {
+		v := n.ref.View()
+		if v.HasTail() || !n.ref.IsIdle() {
+			t.Errorf("node %d: has a tail = %t, idle = %t, want false and true", n.id, v.HasTail(), n.ref.IsIdle())
+		}
+		if chunks, err := v.Read(0, logreader.Limits{MinOne: true, Upto: 1}); err != nil || len(chunks) != 1 {
+			t.Errorf("node %d: read %d chunks, %v, want 1", n.id, len(chunks), err)
+		}
+	}
+}

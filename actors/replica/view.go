@@ -75,6 +75,7 @@ type viewPublisher struct {
 	current atomic.Pointer[View]
 	end     atomic.Int64 // log end offset, including uncommitted records
 	logs    logreader.Shared
+	expiry  tailExpiry
 
 	mu       sync.Mutex
 	watchers map[*watcher]struct{}
@@ -104,9 +105,15 @@ func (v *viewPublisher) Watch(wake func()) (cancel func()) {
 
 // publish stores view and notifies the watchers.
 func (v *viewPublisher) publish(view *View) {
+	v.setView(view)
+	v.notifyWatchers()
+}
+
+// setView stores view without notifying the watchers.
+func (v *viewPublisher) setView(view *View) {
 	v.current.Store(view)
 	v.logs.Publish(&view.Log)
-	v.notifyWatchers()
+	v.expiry.hasEntries.Store(view.HasTail())
 }
 
 // notifyWatchers wakes all watchers. It is also called when the replica stops, so that waiting

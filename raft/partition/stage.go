@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"sync"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
@@ -18,7 +20,6 @@ type stagedState struct {
 	open   []byte   // entry under construction with its header, or empty
 	header Header   // header of open
 	done   [][]byte // finished entries
-	spare  []byte   // a buffer for the next entry
 }
 
 // stagedProducer is a producer's state after all staged entries. producer is nil if those entries
@@ -303,12 +304,12 @@ func (s *stagedState) reserve(n, limit int) {
 	if len(s.open) > 0 {
 		return
 	}
-	if need := HeaderBytes + n; cap(s.spare) < need {
-		s.spare = make([]byte, need)
+	if b, ok := entryBuffers.Get().(*[]byte); ok && cap(*b) >= HeaderBytes+n {
+		s.open = (*b)[:HeaderBytes]
+		clear(s.open)
+	} else {
+		s.open = make([]byte, HeaderBytes, HeaderBytes+n)
 	}
-	s.open = s.spare[:HeaderBytes]
-	clear(s.open)
-	s.spare = nil
 	s.header = Header{Kind: KindRecords, BaseOffset: s.next}
 }
 
@@ -335,17 +336,18 @@ func (p *Partition) TakeStagedEntries() [][]byte {
 	return done
 }
 
-// maxSpareBufferBytes limits the reusable buffer, which each of thousands of partitions may hold.
-const maxSpareBufferBytes = 256 << 10
+// entryBuffers holds the buffers of proposed entries. All partitions share it, so that an idle leader retains none.
+var entryBuffers sync.Pool // of *[]byte
 
-// Recycle offers an entry's buffer for reuse after Raft has copied it. Oversized buffers are
-// discarded.
-func (p *Partition) Recycle(entry []byte) {
-	s := p.staged
-	if s == nil || cap(entry) > maxSpareBufferBytes || cap(entry) > 8*len(entry) || cap(entry) <= cap(s.spare) {
-		return
+// maxPooledEntryBytes is the capacity of the largest buffer in entryBuffers.
+const maxPooledEntryBytes = 2 << 20
+
+// Recycle offers an entry's buffer for reuse after Raft has copied it. Only buffers of produced records are
+// reused, because other entries may belong to the caller of StageEntry.
+func (*Partition) Recycle(entry []byte) {
+	if h, ok, _ := ParseHeader(entry); ok && h.Kind == KindRecords && cap(entry) <= maxPooledEntryBytes {
+		entryBuffers.Put(&entry)
 	}
-	s.spare = entry[:0]
 }
 
 // StageTrim stages an entry that advances the log start to offset; -1 means the high watermark. It

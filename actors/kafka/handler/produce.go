@@ -50,7 +50,8 @@ type produceState struct {
 // produce handles a Produce request. It validates each batch and sends it to the partition's leader
 // replica without waiting for the commit.
 func produce(c *Call) {
-	request := c.Body.(*kmsg.ProduceRequest)
+	request := new(*c.Body.(*kmsg.ProduceRequest)) // a copy, because in-process callers reuse their requests
+	c.Body = request
 	r := request.ResponseKind().(*kmsg.ProduceResponse)
 	p := &produceState{
 		call:            c,
@@ -66,6 +67,7 @@ func produce(c *Call) {
 	for i := range request.Topics {
 		p.appendTopic(image, &request.Topics[i], &r.Topics[i], requestErr)
 	}
+	request.Topics = nil // The replicas copy the records, so the frame can be freed before they are committed.
 	timeout := time.Duration(request.TimeoutMillis) * time.Millisecond
 	p.scheduleDeferredAppends(timeout)
 	if request.Acks != 0 {

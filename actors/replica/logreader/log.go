@@ -75,6 +75,9 @@ func (l *Log) SetCaches(tail *Tail, shared *Shared) {
 	}
 }
 
+// HasTail reports whether any records are cached.
+func (l *Log) HasTail() bool { return len(l.tail.chunks) > 0 }
+
 // DropTail detaches the cached records so that all reads use the store.
 func (l *Log) DropTail() { l.tail.chunks = nil }
 

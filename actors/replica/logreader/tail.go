@@ -44,11 +44,12 @@ type anchor struct {
 // Tail caches the most recent committed entries and maintains a sparse offset index. It is owned by
 // the replica actor. Published Logs share its arrays, which is safe because they are append-only.
 type Tail struct {
-	Limit func() int // bytes; the newest entry is always cached; nil means TailBytes
+	Limit func() int // bytes; the newest entry may exceed it; nil means TailBytes
 
 	chunks           []chunk
 	bytes            int
-	dropped          int // evicted bytes still referenced by the backing array
+	dropped          int    // evicted bytes still referenced by the backing array
+	expireThrough    uint64 // last index that the next Expire evicts
 	anchors          []anchor
 	bytesSinceAnchor int
 	anchorInterval   int // in bytes; 0 means anchorBytes
@@ -61,15 +62,31 @@ func (t *Tail) snapshot() tailSnapshot {
 // Bytes returns the size of the cached entries.
 func (t *Tail) Bytes() int { return t.bytes }
 
-// Push caches an applied entry and returns its header, or false if it has no records. next is the
-// offset after its last record.
-func (t *Tail) Push(index uint64, data []byte, next int64) (partition.Header, bool) {
+// Push indexes an applied entry and returns its header, or false if it has no records. next is the
+// offset after its last record. If cache is false, the cache is emptied, because it must not have gaps.
+func (t *Tail) Push(index uint64, data []byte, next int64, cache bool) (partition.Header, bool) {
 	h, ok, err := partition.ParseHeader(data)
 	if !ok || err != nil || h.Kind != partition.KindRecords {
 		return h, false
 	}
-	t.push(chunk{index: index, base: h.BaseOffset, next: next, maxTimestamp: h.MaxTimestamp, data: data})
+	c := chunk{index: index, base: h.BaseOffset, next: next, maxTimestamp: h.MaxTimestamp, data: data}
+	if cache {
+		t.push(c)
+	} else {
+		t.maybeAddAnchor(c)
+		t.evictOldest(len(t.chunks), 0)
+	}
 	return h, true
+}
+
+// Expire evicts the entries that were already cached at the previous call.
+func (t *Tail) Expire() {
+	if len(t.chunks) == 0 {
+		return
+	}
+	n := sort.Search(len(t.chunks), func(i int) bool { return t.chunks[i].index > t.expireThrough })
+	t.expireThrough = t.chunks[len(t.chunks)-1].index
+	t.evictOldest(n, 0)
 }
 
 func (t *Tail) push(c chunk) {
@@ -98,7 +115,9 @@ func (t *Tail) evictOldest(n, limit int) {
 		t.dropped += len(c.data)
 	}
 	t.chunks = t.chunks[n:]
-	if t.dropped > limit/evictedSlackDivisor || len(t.chunks) == cap(t.chunks) {
+	if len(t.chunks) == 0 {
+		t.chunks, t.dropped = nil, 0
+	} else if t.dropped > limit/evictedSlackDivisor || len(t.chunks) == cap(t.chunks) {
 		t.chunks, t.dropped = append(make([]chunk, 0, 2*len(t.chunks)+8), t.chunks...), 0
 	}
 }
