@@ -2,11 +2,9 @@ package transport
 
 import (
 	"errors"
-	"fmt"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -30,9 +28,9 @@ func (m *RaftMessage) Decode() error {
 	if m.Message != nil {
 		return nil
 	}
-	heartbeat := &raftpb.Message{}
-	if err := proto.Unmarshal(m.Wire, heartbeat); err != nil {
-		return fmt.Errorf("%w: %v", errFrame, err)
+	heartbeat, err := parseMessage(m.Wire, len(m.Wire))
+	if err != nil {
+		return err
 	}
 	t := heartbeat.GetType()
 	if t != raftpb.MsgHeartbeat && t != raftpb.MsgHeartbeatResp || len(heartbeat.GetEntries()) > 0 ||
