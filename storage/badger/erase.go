@@ -76,7 +76,7 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 		}
 	}
 	liveBytes, err := s.eraseValueLog(ctx, commit)
-	if err = errors.Join(err, s.extents.dir.Erase(ctx), rewriteErr); err != nil {
+	if err = errors.Join(err, s.eraseExtents(ctx), rewriteErr); err != nil {
 		return err
 	}
 	body, err := json.Marshal(erasureRecord{started, liveBytes})
@@ -118,6 +118,18 @@ func (s *Store) afterQueuedTasks(f func()) {
 		j.onCommit = append(j.onCommit, f)
 		return true
 	})
+}
+
+// eraseExtents frees all dead extents. During the first round, the writer can start to reuse a file. After
+// it, only files that expired later are reusable.
+func (s *Store) eraseExtents(ctx context.Context) error {
+	if err := s.extents.dir.Erase(ctx); err != nil {
+		return err
+	}
+	s.writer.Lock()
+	s.extents.appender.ReleaseSpare()
+	s.writer.Unlock()
+	return s.extents.dir.Erase(ctx)
 }
 
 // eraseValueLog seals the active file and overwrites the dead values of all sealed files. It returns their

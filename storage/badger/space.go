@@ -76,7 +76,7 @@ func (s *Store) Usage() (u storage.Usage) {
 	u.Disk = files.SizeOf(s.options.Dir, "*") - files.SizeOf(s.options.Dir, ballastName)
 	u.Free = s.DiskSpace().Free
 	extents := s.extents.dir.Usage()
-	u.Disk += extents.Live + extents.Dead
+	u.Disk += extents.Live + extents.Dead + extents.Spare
 	u.Reclaimed = s.reclaim.reclaimedBytes.Load() + uint64(extents.Reclaimed)
 	s.mu.RLock()
 	defer s.mu.RUnlock()

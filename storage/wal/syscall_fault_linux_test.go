@@ -334,7 +334,7 @@ var regressionFaults = []fault{
 	{kind: "ftruncate N.mem", number: 2, errno: unix.ENOSPC},
 	{kind: "pwrite N.ext", number: 2, always: true, errno: unix.ENOSPC},
 	{kind: "fsync N.vlog", number: 2, errno: unix.EIO},
-	{kind: "fsync N.ext", number: 2, errno: unix.EIO},
+	{kind: "fdatasync N.ext", number: 2, errno: unix.EIO},
 }
 
 // A second fault occurs while opening and closing the store left by a first fault.

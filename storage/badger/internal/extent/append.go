@@ -84,7 +84,7 @@ func (a *Appender) writeAndSync(sources []Source) ([]Location, error) {
 			return nil, err
 		}
 	}
-	if err := a.file.Sync(); err != nil {
+	if err := syncData(a.file); err != nil {
 		return nil, err
 	}
 	// Writes to a deleted file succeed, but readers open the file by name.
@@ -99,7 +99,10 @@ func (d *Dir) recordAppend(number uint32, written blockRange, durable bool) {
 	defer d.mu.Unlock()
 	f := d.files[number]
 	f.size = int64(written.to) * blockBytes
-	if durable {
+	overwritten := min(f.spare, written.bytes())
+	f.spare -= overwritten
+	d.usage.Spare -= overwritten
+	if f.reusable = f.reusable && durable; durable {
 		d.usage.Live += f.live.add(written)
 	} else {
 		d.addDeadLocked(number, written.bytes())
@@ -128,6 +131,17 @@ func (a *Appender) Close() {
 	a.file = nil
 	a.dir.mu.Lock()
 	defer a.dir.mu.Unlock()
-	a.dir.files[a.number].active = false
+	f := a.dir.files[a.number]
+	a.dir.usage.Spare -= f.spare
+	a.dir.addDeadLocked(a.number, f.spare)
+	f.active, f.size, f.spare = false, f.size+f.spare, 0
+	f.reusable = f.reusable && f.size >= a.fileBytes
 	a.dir.WakeReclaimer()
+}
+
+// ReleaseSpare seals the current file if it contains stale data, so that the data can be freed.
+func (a *Appender) ReleaseSpare() {
+	if a.dir.Usage().Spare > 0 {
+		a.Close()
+	}
 }

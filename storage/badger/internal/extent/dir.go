@@ -1,5 +1,5 @@
-// Package extent stores immutable byte strings, called extents, in append-only files, and frees
-// their space without reading or moving any data. See ADR 8.
+// Package extent stores immutable byte strings, called extents, in sequentially written files, and
+// frees their space without reading or moving any data. See ADR 8.
 //
 // The package persists no metadata. The caller stores each [Location] in its own index, and reports
 // the indexed locations with [Dir.Retain] after a restart. It relies on three invariants:
@@ -7,6 +7,9 @@
 //   - An extent is durable before [Appender.Append] returns its location.
 //   - Extents never share a block, so writing or freeing an extent cannot affect another.
 //   - A location is never reused, so releasing it repeatedly is harmless.
+//
+// An expired file can be renamed and overwritten, which is faster than allocating blocks. A read of a
+// released location can therefore return another extent's data, which the caller must detect.
 package extent
 
 import (
@@ -65,12 +68,16 @@ type file struct {
 	dead   int64 // allocated bytes outside live
 	active bool  // an Appender may extend the file
 	erased bool  // all blocks outside live are durably freed
+	// reusable is true if this process has filled the file without an error, and no reclaim task has selected it.
+	reusable bool
+	spare    int64 // stale bytes after size, while a reused file is active
 }
 
 // Usage is the disk usage of a Dir in bytes.
 type Usage struct {
 	Live      int64 // retained extents, including padding
 	Dead      int64 // released but not yet freed
+	Spare     int64 // stale data in a reused file that is not yet overwritten
 	Reclaimed int64 // freed since Open
 }
 
@@ -136,7 +143,7 @@ func (d *Dir) ReleaseUnreferenced() {
 }
 
 // Release allows the space of the extents to be freed. Later reads of them may fail or return
-// zeros.
+// other data.
 func (d *Dir) Release(extents []Location) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -166,7 +173,7 @@ func (d *Dir) Usage() Usage {
 	return d.usage
 }
 
-// createFile durably creates the next file and marks it active.
+// createFile durably creates the next file and marks it active. It reuses an expired file if possible.
 func (d *Dir) createFile() (*os.File, uint32, error) {
 	d.createMu.Lock()
 	defer d.createMu.Unlock()
@@ -177,7 +184,11 @@ func (d *Dir) createFile() (*os.File, uint32, error) {
 	d.lastNumber++
 	number := d.lastNumber
 	d.mu.Unlock()
-	f, err := os.OpenFile(d.filePath(number), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	flags, spare := os.O_WRONLY, d.renameExpiredFile(number)
+	if spare == 0 {
+		flags |= os.O_CREATE | os.O_EXCL
+	}
+	f, err := os.OpenFile(d.filePath(number), flags, 0o600)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -186,7 +197,41 @@ func (d *Dir) createFile() (*os.File, uint32, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.files[number], d.newest = &file{active: true}, number
+	d.files[number], d.newest = &file{active: true, reusable: true, spare: spare}, number
+	d.usage.Spare += spare
 	d.WakeReclaimer() // the previous file may now be deleted
 	return f, number, nil
+}
+
+// renameExpiredFile gives a new number to a reusable file without live extents. It returns the size of the
+// file, or 0 if no file was renamed.
+func (d *Dir) renameExpiredFile(to uint32) int64 {
+	number, f := d.takeExpiredFile()
+	if f == nil {
+		return 0
+	}
+	err := os.Rename(d.filePath(number), d.filePath(to))
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err != nil { // leave the file to the reclaimer
+		d.files[number], d.candidates[number], f.reusable = f, f, false
+		return 0
+	}
+	d.usage.Dead -= f.dead
+	d.usage.Reclaimed += f.dead
+	return f.size
+}
+
+// takeExpiredFile hides a reusable file from the reclaimer and returns it, or nil.
+func (d *Dir) takeExpiredFile() (uint32, *file) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for number, f := range d.candidates {
+		if f.reusable && d.isDeletableLocked(number) && f.dead <= d.maxDeadLocked() {
+			delete(d.files, number)
+			delete(d.candidates, number)
+			return number, f
+		}
+	}
+	return 0, nil
 }

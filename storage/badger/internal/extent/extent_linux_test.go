@@ -2,6 +2,7 @@ package extent
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"testing"
@@ -65,7 +66,9 @@ func writeFile(t *testing.T, d *Dir, n int) []Location {
 	for i := range sources {
 		sources[i].Parts = [][]byte{content[:7], nil, content[7:]}
 	}
-	locations, err := d.NewAppender(1).Append(sources)
+	a := d.NewAppender(1 << 30)
+	defer a.Close()
+	locations, err := a.Append(sources)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,4 +159,52 @@ func TestAppendToDeletedFileFails(t *testing.T) {
 	if _, err := a.Append(sources); err == nil {
 		t.Error("an append to a deleted file succeeded")
 	}
+}
+
+// expireFullFile returns an Appender and the first extent of a full file that has been released.
+func expireFullFile(t *testing.T, d *Dir) (*Appender, Location) {
+	a, stale := d.NewAppender(1<<20), Source{Parts: [][]byte{bytes.Repeat([]byte("stale"), 1<<18)}}
+	t.Cleanup(a.Close)
+	locations, err := a.Append([]Source{stale})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.Release(append(writeFile(t, d, 1), locations...))
+	return a, locations[0]
+}
+
+func TestExpiredFileIsReusedAndErased(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		d := mustOpen(t, t.TempDir())
+		a, expired := expireFullFile(t, d)
+		reclaimNow(t, d, false)
+		reused, err := a.Append([]Source{{Parts: [][]byte{content}}})
+		if err != nil || reused[0].File == expired.File || d.Usage().Spare < 1<<20 {
+			t.Fatalf("got %v, %v and usage %+v, want a reused file with a new number", reused, err, d.Usage())
+		}
+		d.Release([]Location{expired})
+		if a.ReleaseSpare(); restart {
+			d = mustOpen(t, d.path)
+			err = d.Retain(reused[0])
+		}
+		if err := errors.Join(err, d.Erase(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		checkOnlyExtent(t, d, reused[0])
+	}
+}
+
+func TestFileWithReclaimTaskIsNotReused(t *testing.T) {
+	d := mustOpen(t, t.TempDir())
+	a, _ := expireFullFile(t, d)
+	task, _ := d.nextTask(true, nil)
+	written, err := a.Append([]Source{{Parts: [][]byte{content}}})
+	if err != nil || d.Usage().Spare > 0 {
+		t.Fatalf("got %v and usage %+v, want a new file", err, d.Usage())
+	}
+	if err := d.runTask(task); err != nil {
+		t.Fatal(err)
+	}
+	reclaimNow(t, d, true)
+	checkOnlyExtent(t, d, written[0])
 }

@@ -15,13 +15,15 @@ import (
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
-// A file without live extents is deleted immediately. Holes are punched in other files only while
-// the dead bytes exceed MinDeadBytes plus 1/deadDivisor of the live bytes. A hole can cost a discard
-// request to the device, and the delay allows adjacent extents or the whole file to expire.
+// Space is freed only while the dead bytes exceed MinDeadBytes plus 1/deadDivisor of the live bytes. The
+// delay allows whole files to expire and be reused. An expired file that cannot be reused is deleted
+// immediately.
 const (
 	MinDeadBytes = 32 << 20
-	deadDivisor  = 8
+	deadDivisor  = 4
 )
+
+func (d *Dir) maxDeadLocked() int64 { return MinDeadBytes + d.usage.Live/deadDivisor }
 
 // retryInterval is the delay after a failure to free space.
 const retryInterval = 10 * time.Second
@@ -68,7 +70,8 @@ func (d *Dir) reclaimNext(lowSpace bool, skip map[uint32]bool) (uint32, error) {
 	return task.number, d.runTask(task)
 }
 
-// Erase durably frees all space that is not retained. It must not run concurrently with Close.
+// Erase durably frees all space that is not retained, except for that of Appender.ReleaseSpare. It must not
+// run concurrently with Close.
 func (d *Dir) Erase(ctx context.Context) (err error) {
 	d.mu.Lock()
 	numbers := slices.Collect(maps.Keys(d.files))
@@ -119,8 +122,8 @@ func (d *Dir) Close() {
 	d.reclaimer.Wait()
 }
 
-// reclaimTask deletes a file or punches holes in it. Dead blocks never become live, so a task
-// remains valid without a lock.
+// reclaimTask deletes a file or punches holes in it. The file is no longer reusable, so its dead
+// blocks never become live, and the task remains valid without a lock.
 type reclaimTask struct {
 	number uint32
 	dead   int64
@@ -138,9 +141,9 @@ func (d *Dir) isDeletableLocked(number uint32) bool {
 // taskForLocked returns the task that frees all dead blocks of a file.
 func (d *Dir) taskForLocked(number uint32) reclaimTask {
 	f := d.files[number]
-	return reclaimTask{
-		number: number, dead: f.dead, remove: d.isDeletableLocked(number), holes: f.live.complement(blocksFor(f.size)),
-	}
+	holes := f.live.complement(blocksFor(f.size))
+	f.reusable = f.reusable && len(holes) == 0
+	return reclaimTask{number: number, dead: f.dead, remove: d.isDeletableLocked(number), holes: holes}
 }
 
 // nextTask selects a file to delete, or else the file with the most dead bytes.
@@ -150,13 +153,13 @@ func (d *Dir) nextTask(lowSpace bool, skip map[uint32]bool) (task reclaimTask, o
 	for number, f := range d.candidates {
 		switch {
 		case skip[number]:
-		case d.isDeletableLocked(number):
+		case d.isDeletableLocked(number) && !f.reusable:
 			return d.taskForLocked(number), true
 		case f.dead > task.dead:
 			task = reclaimTask{number: number, dead: f.dead}
 		}
 	}
-	if task.dead == 0 || !lowSpace && d.usage.Dead <= MinDeadBytes+d.usage.Live/deadDivisor {
+	if task.dead == 0 || !lowSpace && d.usage.Dead <= d.maxDeadLocked() {
 		return task, false
 	}
 	return d.taskForLocked(task.number), true

@@ -41,3 +41,12 @@ func writeParts(f *os.File, parts [][]byte, l Location) error {
 	}
 	return err
 }
+
+// syncData does not wait for the modification time, so an overwrite needs no journal commit.
+func syncData(f *os.File) error {
+	for {
+		if err := unix.Fdatasync(int(f.Fd())); err != unix.EINTR {
+			return os.NewSyscallError("fdatasync "+f.Name(), err)
+		}
+	}
+}

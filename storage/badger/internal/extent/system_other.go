@@ -13,3 +13,5 @@ func Supported(string) bool { return false }
 func punchHole(*os.File, blockRange) error { return errors.ErrUnsupported }
 
 func writeParts(*os.File, [][]byte, Location) error { return errors.ErrUnsupported }
+
+func syncData(f *os.File) error { return f.Sync() }
