@@ -42,7 +42,11 @@ func ReadFrame(r io.Reader, limit int, grow func(n int) error) ([]byte, error) {
 	}
 	var frame []byte
 	for len(frame) < n {
-		step := nextFrameBytes(len(frame), n)
+		factor := growthFactor
+		if len(frame) >= largeFrameBytes {
+			factor = largeGrowthFactor
+		}
+		step := min(n, max(initialFrameBytes, factor*len(frame)))
 		if err := grow(step - len(frame)); err != nil {
 			return nil, err
 		}
@@ -54,19 +58,6 @@ func ReadFrame(r io.Reader, limit int, grow func(n int) error) ([]byte, error) {
 		frame = larger
 	}
 	return frame, nil
-}
-
-// nextFrameBytes returns the next buffer size for a frame of n bytes. It divides n by the growth factor, so that
-// the last step is a full one and the least data is copied.
-func nextFrameBytes(received, n int) int {
-	factor := growthFactor
-	if received >= largeFrameBytes {
-		factor = largeGrowthFactor
-	}
-	for n > max(initialFrameBytes, factor*received) {
-		n = (n + factor - 1) / factor
-	}
-	return n
 }
 
 func readSize(r io.Reader, limit int) (int, error) {

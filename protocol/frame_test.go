@@ -68,19 +68,6 @@ func TestReadFrameAllocatesIncrementally(t *testing.T) {
 	}
 }
 
-func TestReadFrameCopiesOnlyAThirdOfTheFrame(t *testing.T) {
-	for _, n := range []int{5000, 65 << 10, 257 << 10, 1<<20 + 100} {
-		received, copied := 0, 0
-		_, err := ReadFrame(bytes.NewReader(frameOf(make([]byte, n))), n, func(more int) error {
-			received, copied = received+more, copied+received
-			return nil
-		})
-		if err != nil || copied > n/3 {
-			t.Errorf("copied %d of %d bytes, %v, want at most a third", copied, n, err)
-		}
-	}
-}
-
 func TestReadFrameReturnsGrowError(t *testing.T) {
 	growErr := errors.New("no memory")
 	_, err := ReadFrame(bytes.NewReader(frameOf(make([]byte, 100))), 1<<20, func(int) error { return growErr })

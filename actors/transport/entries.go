@@ -11,27 +11,19 @@ import (
 
 // Field numbers of raftpb.
 const (
-	messageKind    = 1
-	messageTo      = 2
-	messageFrom    = 3
-	messageTerm    = 4
-	messageLogTerm = 5
-	messageIndex   = 6
 	messageEntries = 7
-	messageCommit  = 8
-
-	entryType  = 1
-	entryTerm  = 2
-	entryIndex = 3
-	entryData  = 4
+	entryType      = 1
+	entryTerm      = 2
+	entryIndex     = 3
+	entryData      = 4
 )
 
 // parseMessage decodes a Raft message from a frame of size frameBytes. Entry data that fills at
 // least half of the frame aliases b. Smaller entries are copied so that they do not pin a large
 // frame.
 func parseMessage(b []byte, frameBytes int) (*raftpb.Message, error) {
-	m, values := &raftpb.Message{}, &messageValues{}
-	var rest []byte // uncommon fields
+	m := &raftpb.Message{}
+	var rest []byte // the message without its entries
 	for remaining := b; len(remaining) > 0; {
 		number, kind, n := protowire.ConsumeTag(remaining)
 		if n < 0 {
@@ -43,9 +35,6 @@ func parseMessage(b []byte, frameBytes int) (*raftpb.Message, error) {
 		}
 		field := remaining[:n+value]
 		remaining = remaining[n+value:]
-		if kind == protowire.VarintType && values.set(m, number, field[n:]) {
-			continue
-		}
 		if number != messageEntries || kind != protowire.BytesType {
 			rest = append(rest, field...)
 			continue
@@ -57,39 +46,10 @@ func parseMessage(b []byte, frameBytes int) (*raftpb.Message, error) {
 		}
 		m.Entries = append(m.Entries, e)
 	}
-	if len(rest) == 0 {
-		return m, nil
+	if len(m.Entries) == 0 {
+		return m, unmarshal(b, m)
 	}
 	return m, merge(rest, m)
-}
-
-// messageValues holds the common integer fields of a message, which protobuf would allocate separately.
-type messageValues struct {
-	kind                                   raftpb.MessageType
-	to, from, term, logTerm, index, commit uint64
-}
-
-// set assigns a valid varint to a field of m. It returns false if the field is not a common one.
-func (s *messageValues) set(m *raftpb.Message, number protowire.Number, varint []byte) bool {
-	switch v, _ := protowire.ConsumeVarint(varint); number {
-	case messageKind:
-		s.kind, m.Type = raftpb.MessageType(v), &s.kind
-	case messageTo:
-		s.to, m.To = v, &s.to
-	case messageFrom:
-		s.from, m.From = v, &s.from
-	case messageTerm:
-		s.term, m.Term = v, &s.term
-	case messageLogTerm:
-		s.logTerm, m.LogTerm = v, &s.logTerm
-	case messageIndex:
-		s.index, m.Index = v, &s.index
-	case messageCommit:
-		s.commit, m.Commit = v, &s.commit
-	default:
-		return false
-	}
-	return true
 }
 
 func unmarshal(b []byte, m *raftpb.Message) error {

@@ -2,9 +2,11 @@ package transport
 
 import (
 	"errors"
+	"fmt"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -28,9 +30,9 @@ func (m *RaftMessage) Decode() error {
 	if m.Message != nil {
 		return nil
 	}
-	heartbeat, err := parseMessage(m.Wire, len(m.Wire))
-	if err != nil {
-		return err
+	heartbeat := &raftpb.Message{}
+	if err := proto.Unmarshal(m.Wire, heartbeat); err != nil {
+		return fmt.Errorf("%w: %v", errFrame, err)
 	}
 	t := heartbeat.GetType()
 	if t != raftpb.MsgHeartbeat && t != raftpb.MsgHeartbeatResp || len(heartbeat.GetEntries()) > 0 ||

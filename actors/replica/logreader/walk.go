@@ -28,12 +28,12 @@ func (l *Log) readStore(offset int64, r *batchCollector) error {
 	if b := r.limits.Blocks; b != nil {
 		alloc, r.mark = b.Alloc, b.Mark()
 	}
-	var mark bookmark
+	var mark *bookmark
 	err = l.walkEntries(from, readOptions{alloc: alloc, nextReadSize: r.prepareNextRead},
 		func(index uint64, data []byte) (bool, error) {
 			more := r.addEntry(data)
-			if mark.index = 0; index > 0 && len(r.out) > 0 {
-				mark = bookmark{r.next, index}
+			if mark = nil; index > 0 && len(r.out) > 0 {
+				mark = &bookmark{r.next, index}
 				if more {
 					mark.index++
 				}
@@ -42,8 +42,8 @@ func (l *Log) readStore(offset int64, r *batchCollector) error {
 			return more && !r.full, nil
 		})
 	r.releaseSparseBuffers()
-	if l.shared != nil && mark.index > 0 && offset >= l.src.Cleaned.Upto {
-		l.shared.bookmarks.record(readRange{bookmark{offset, from.index}, mark})
+	if l.shared != nil && mark != nil {
+		l.shared.bookmarks.put(mark)
 	}
 	return err
 }
@@ -52,7 +52,7 @@ func (l *Log) readStore(offset int64, r *batchCollector) error {
 // entry if offset was compacted.
 func (l *Log) startIndexFor(offset int64) (uint64, error) {
 	if l.shared != nil && offset >= l.src.Cleaned.Upto {
-		if _, index := l.shared.bookmarks.find(offset); index >= l.src.First && index <= l.src.LastRecordsIndex {
+		if index := l.shared.bookmarks.lookupIndex(offset); index >= l.src.First && index <= l.src.LastRecordsIndex {
 			return index, nil
 		}
 	}
