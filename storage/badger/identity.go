@@ -61,9 +61,9 @@ func readIdentityBody(dir string) ([]byte, error) {
 	return unsealValue(value)
 }
 
-// withoutVersions returns n normalized for comparison, with all durable versions cleared.
+// withoutVersions returns n normalized for comparison, without durable versions and scrub progress.
 func withoutVersions(n storage.Node) storage.Node {
-	n.Run.DurableVersion = 0
+	n.Run.DurableVersion, n.Scrub = 0, storage.ScrubProgress{}
 	peers := make(map[storage.NodeID]storage.Run, len(n.Peers))
 	for id, run := range n.Peers {
 		run.DurableVersion = 0

@@ -156,7 +156,7 @@ func (s *Store) HasPendingCleanup() bool { return s.cleanupPending.Load() }
 func (s *Store) HasCleanupBacklog() bool { return s.cleanupBacklog.Load() }
 
 // EqualExceptVersions reports whether two node records are equal, ignoring Run.DurableVersion of
-// the node and its peers.
+// the node and its peers, and the scrub progress.
 func EqualExceptVersions(a, b storage.Node) bool {
 	return reflect.DeepEqual(withoutVersions(a), withoutVersions(b))
 }
