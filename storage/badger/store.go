@@ -196,6 +196,7 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	if f != nil {
 		s.startExtentReclaimer()
 	}
+	files.ReleaseSealedMappings(db) // Badger has scanned the newest file
 	db.SetDiscardTs(s.version)
 	s.cleanupPending.Store(len(s.maintenance.queued.required) > 0)
 	return s, nil

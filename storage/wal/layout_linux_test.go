@@ -214,7 +214,8 @@ func TestLayoutBoundsColdReadAmplification(t *testing.T) {
 		f.run(workload{partitions: 4, perWrite: 2, entryBytes: 100_000, permanent: 4, lowRateBytes: size}, 40*mib)
 		f.reclaimUntil(func() bool { return true })
 		for r := range storage.ReplicaID(2) {
-			if ratio := f.coldRead(r + 1); ratio > 2 {
+			ratio := f.coldRead(r + 1)
+			if t.Logf("%d-byte entries, replica %d: %.2f", size, r+1, ratio); ratio > 2 {
 				t.Errorf("%d-byte entries: cold read of replica %d read %.1f times its size, want at most 2", size, r+1, ratio)
 			}
 		}
