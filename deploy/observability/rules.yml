@@ -75,6 +75,13 @@ groups:
         annotations:
           summary: 'The store on {{ $labels.instance }} was corrupt and has been replaced.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupestorequarantined
+      - alert: TroupeErasureOverdue
+        expr: troupe_storage_erasure_overdue_seconds > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Deleted records on {{ $labels.instance }} may have outlived the erasure deadline.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeerasureoverdue
       - alert: TroupeDataCorruption
         expr: increase(troupe_scrub_corruptions_total[1h]) > 0
         labels: {severity: warning}

@@ -391,6 +391,20 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackuppartial
   - interval: 1m
     input_series:
+      - series: troupe_storage_erasure_overdue_seconds{cluster_id="bad", instance="1"}
+        values: 1+60x15
+      - series: troupe_storage_erasure_overdue_seconds{cluster_id="ok", instance="1"}
+        values: 0x15
+    alert_rule_test:
+      - alertname: TroupeErasureOverdue
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, instance: "1"}
+            exp_annotations:
+              summary: Deleted records on 1 may have outlived the erasure deadline.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeerasureoverdue
+  - interval: 1m
+    input_series:
       - series: troupe_pool_usage{cluster_id="bad", instance="1", pool="groups", largest_user="User:jobs"}
         values: 0.85x10
       - series: troupe_pool_usage{cluster_id="ok", instance="1", pool="groups"}
