@@ -18,6 +18,16 @@ tasks:
     deps: [binary]
     cmds: ['go test -tags diagnosis -count=1 -timeout 15m -v ./e2e/diagnosis {{.CLI_ARGS}}']
 
+  e2e:storage-modes:
+    summary: Run the crash, power loss, corruption and full disk tests with other storage modes (requires root)
+    deps: ['require:root', binary]
+    env: {E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'}
+    cmds:
+      - for: ['off', alternate]
+        cmd: >-
+          E2E_EXTENTS={{.ITEM}} go test -tags long,root -count=1 -vet=off -timeout 20m ./e2e ./e2e/chaos ./e2e/disks
+          -run '^Test(PowerLoss$|OneDiskFills|AllDisksFill|KillsUnderLoad|CorruptMajority|Scrub|NodeDurable|TopicDeletion)'
+
   e2e:overload:
     summary: Check that pauses, CPU starvation and large failovers cause no needless elections (13 minutes)
     deps: [binary]

@@ -37,6 +37,7 @@ type Node struct {
 	binary         string // empty selects Binary
 	decommissioned bool   // exited permanently; Verify does not restart it
 	process        *process
+	starts         int // number of processes started
 	startFunc      func(*exec.Cmd) error // nil selects cmd.Start
 
 	once   sync.Once
@@ -150,7 +151,7 @@ func (n *Node) start() error {
 		return err
 	}
 	p := &process{cmd: cmd, exited: make(chan struct{})}
-	n.process = p
+	n.process, n.starts = p, n.starts+1
 	go func() { p.err = cmd.Wait(); close(p.exited) }()
 	return nil
 }
@@ -167,9 +168,13 @@ func (n *Node) launch(cmd *exec.Cmd) error {
 }
 
 // environment returns the test's environment without TROUPE_ variables. Only nodes on separate
-// machines get TROUPE_SECURITY_INSECURE.
+// machines get TROUPE_SECURITY_INSECURE. E2E_EXTENTS=off disables extent files, and
+// E2E_EXTENTS=alternate disables them in every second run of a node.
 func (n *Node) environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "TROUPE_") })
+	if mode := os.Getenv("E2E_EXTENTS"); mode == "off" || mode == "alternate" && n.starts%2 == 1 {
+		env = append(env, "TROUPE_DISK_EXTENTS_ENABLED=false")
+	}
 	if n.machine == nil {
 		return env
 	}
