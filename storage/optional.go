@@ -57,7 +57,7 @@ type TableChecker interface {
 // BallastRestorer is a Store that reserves disk space in a ballast file, which it deletes if the
 // disk is too full to open the store.
 type BallastRestorer interface {
-	// RestoreBallast creates the ballast file if it is missing and twice its size is free. Creation
-	// may be slow. It must not be called concurrently.
+	// RestoreBallast creates the ballast file if it is missing and twice its size is free above the
+	// low watermark. Creation may be slow. It must not be called concurrently.
 	RestoreBallast() error
 }

@@ -75,11 +75,17 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 			}
 		}
 	}
-	liveBytes, err := s.eraseValueLog(ctx, commit)
-	if err = errors.Join(err, s.eraseExtents(ctx), rewriteErr); err != nil {
+	s.writer.Lock()
+	compat.SealValueLog(s.db)
+	s.writer.Unlock()
+	if err := commit(); err != nil {
 		return err
 	}
-	body, err := json.Marshal(erasureRecord{started, liveBytes})
+	defer s.combineShortFiles()
+	if err := errors.Join(s.eraseValueLog(ctx), s.eraseExtents(ctx), rewriteErr); err != nil {
+		return err
+	}
+	body, err := json.Marshal(erasureRecord{started, s.reclaim.erased})
 	if err != nil {
 		return err
 	}
@@ -132,12 +138,11 @@ func (s *Store) eraseExtents(ctx context.Context) error {
 	return s.extents.dir.Erase(ctx)
 }
 
-// eraseValueLog seals the active file and overwrites the dead values of all sealed files. It returns their
-// live bytes.
-func (s *Store) eraseValueLog(ctx context.Context, commit func() error) (map[uint32]int64, error) {
-	lengths, err := s.sealValueLog(commit)
-	if err != nil {
-		return nil, err
+// eraseValueLog overwrites the dead values of all sealed files. The caller must hold s.reclaim.rewriting.
+func (s *Store) eraseValueLog(ctx context.Context) error {
+	lengths, err := s.sealedValueLogs()
+	if err != nil || len(lengths) == 0 {
+		return err
 	}
 	liveBytes, counts := make(map[uint32]int64, len(lengths)), make(map[uint32]int)
 	for file := range lengths {
@@ -149,9 +154,11 @@ func (s *Store) eraseValueLog(ctx context.Context, commit func() error) (map[uin
 			counts[p.File]++
 		}
 	})
-	erased := readErasureRecord(s.options.Dir).LiveBytes
+	if s.reclaim.erased == nil {
+		s.reclaim.erased = readErasureRecord(s.options.Dir).LiveBytes
+	}
 	pending := slices.DeleteFunc(slices.Sorted(maps.Keys(lengths)), func(file uint32) bool {
-		before, known := erased[file]
+		before, known := s.reclaim.erased[file]
 		return known && before == liveBytes[file] || logHeaderBytes+liveBytes[file] == lengths[file]
 	})
 	for err == nil && len(pending) > 0 {
@@ -161,19 +168,15 @@ func (s *Store) eraseValueLog(ctx context.Context, commit func() error) (map[uin
 		}
 		err = s.eraseFiles(ctx, batch)
 	}
-	s.combineShortFiles(lengths)
-	return liveBytes, err
+	if err == nil {
+		s.reclaim.erased = liveBytes
+	}
+	return err
 }
 
-// sealValueLog durably starts a new value log file, and returns the lengths of the other files. All their
-// live values are indexed.
-func (s *Store) sealValueLog(commit func() error) (map[uint32]int64, error) {
-	s.writer.Lock()
-	compat.SealValueLog(s.db)
-	s.writer.Unlock()
-	if err := commit(); err != nil {
-		return nil, err
-	}
+// sealedValueLogs returns the lengths of the files that have a durable successor. All their live values
+// are indexed.
+func (s *Store) sealedValueLogs() (map[uint32]int64, error) {
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	lengths, err := files.ListValueLogs(s.options.Dir)
@@ -238,7 +241,8 @@ func (s *Store) scanValuePointers(ctx context.Context, f func(compat.ValuePointe
 }
 
 // combineShortFiles makes GC collect the files that were sealed early, which bounds the number of files.
-func (s *Store) combineShortFiles(lengths map[uint32]int64) {
+func (s *Store) combineShortFiles() {
+	lengths, _ := s.sealedValueLogs() // after an error, the next pass combines the files
 	maps.DeleteFunc(lengths, func(_ uint32, length int64) bool { return length >= s.options.ValueLogBytes/2 })
 	if len(lengths) < maxShortFiles || s.spareBytes() < s.options.ValueLogBytes {
 		return

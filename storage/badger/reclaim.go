@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"context"
 	"errors"
 	"os"
 	"slices"
@@ -20,9 +21,9 @@ import (
 // values as dead only after flush and compaction, so once enough is deleted, the writer seals the
 // memtable. Finally, a goroutine waits for the compaction and runs value log GC.
 const (
-	// Minimum dead fraction of a file for GC, normally and on a nearly full disk.
-	gcRatio         = 0.5
-	lowSpaceGCRatio = 0.125
+	// gcRatio is the minimum dead fraction of a file for GC. It rises up to maxGCRatio on a full disk.
+	gcRatio    = 0.5
+	maxGCRatio = 0.99
 	// lsmRewriteDivisor amortizes the compaction, which can rewrite the entire LSM tree: GC starts only
 	// after this fraction of the data is dead.
 	lsmRewriteDivisor      = 32
@@ -37,15 +38,16 @@ type reclaimState struct {
 	sealing string // file of the memtable that the next transaction seals, or ""
 
 	reclaimedBytes atomic.Uint64 // value log bytes freed
-	// retryNeeded is set if the last GC ran before the deletions were compacted, or if Erase requests GC.
+	// retryNeeded is set if the last GC ran before the deletions were compacted, or to request GC for another reason.
 	retryNeeded atomic.Bool
 	// rewriting is held while GC or Erase modifies sealed files. It is acquired before Store.writer.
 	rewriting sync.Mutex
+	erased    map[uint32]int64 // see erasureRecord.LiveBytes; guarded by rewriting
 
 	mu      sync.Mutex
 	running bool
 	closing bool
-	quit    chan struct{}
+	cancel  context.CancelFunc // stops GC; nil until its first run
 	wg      sync.WaitGroup
 }
 
@@ -137,12 +139,11 @@ func (r *reclaimState) startGC(s *Store, flushing string) {
 	if r.running || r.closing {
 		return
 	}
-	if r.quit == nil {
-		r.quit = make(chan struct{})
-	}
-	r.running = true
+	ctx, cancel := context.WithCancel(context.Background())
+	r.running, r.cancel = true, cancel
 	r.wg.Go(panics.Guard("value log GC", s.options.Fatal, func() {
-		s.runValueLogGC(flushing)
+		defer cancel()
+		s.runValueLogGC(ctx, flushing)
 		r.mu.Lock()
 		r.running = false
 		r.mu.Unlock()
@@ -150,19 +151,40 @@ func (r *reclaimState) startGC(s *Store, flushing string) {
 }
 
 // runValueLogGC waits for the given memtable to be flushed and compacted, then rewrites all
-// eligible value log files.
-func (s *Store) runValueLogGC(flushing string) {
-	s.reclaim.retryNeeded.Store(!s.waitForCompaction(flushing))
-	s.flattenTree()
+// eligible value log files. On a nearly full disk, it also punches holes for the remaining dead values,
+// which needs no free space.
+func (s *Store) runValueLogGC(ctx context.Context, flushing string) {
+	s.reclaim.retryNeeded.Store(!s.waitForCompaction(ctx, flushing))
+	s.flattenTree(ctx)
+	if s.rewriteEligibleFiles(ctx); s.spareBytes() > 0 && s.hasSpaceFor(s.options.ValueLogBytes) {
+		return
+	}
+	s.reclaim.rewriting.Lock()
+	err := s.eraseValueLog(ctx)
+	s.reclaim.rewriting.Unlock()
+	if err != nil && ctx.Err() == nil {
+		s.options.Logger.Warn("cannot free the space of deleted records", "error", err)
+	}
+	s.rewriteEligibleFiles(ctx)
+}
+
+// gcRatioFor returns a dead fraction at which the live values of a file fit in half of the free space.
+// Badger crashes if they do not fit.
+func gcRatioFor(space storage.DiskSpace, fileBytes int64) float64 {
+	if space.Total == 0 {
+		return gcRatio
+	}
+	return min(max(1-float64(space.Free/2)/float64(fileBytes), gcRatio), maxGCRatio)
+}
+
+func (s *Store) rewriteEligibleFiles(ctx context.Context) {
 	rewritten := 0
-	for !s.reclaim.waitForQuit(0) {
-		dead, ratio := files.DiscardStats(s.options.Dir), gcRatio
-		if s.spareBytes() <= 0 && files.DiskSpace(s.options.Dir).Free > 2*s.options.ValueLogBytes {
-			ratio = lowSpaceGCRatio
-		}
+	for ctx.Err() == nil {
+		dead := files.DiscardStats(s.options.Dir)
+		ratio := gcRatioFor(files.DiskSpace(s.options.Dir), s.options.ValueLogBytes)
 		err := s.rewriteValueLog(ratio)
 		if u, ok := errors.AsType[unsafeRewriteError](err); ok {
-			s.deferRewrite(u, ratio)
+			s.deferRewrite(u)
 			continue
 		}
 		if err != nil {
@@ -179,9 +201,9 @@ func (s *Store) runValueLogGC(flushing string) {
 
 // flattenTree compacts an LSM tree that has outgrown one level. Otherwise deletions would remain in the
 // upper level until it is full, and GC would treat their values as live.
-func (s *Store) flattenTree() {
+func (s *Store) flattenTree(ctx context.Context) {
 	levels := slices.DeleteFunc(s.db.Levels()[1:], func(l badger.LevelInfo) bool { return l.NumTables == 0 })
-	if len(levels) < 2 || s.reclaim.waitForQuit(0) {
+	if len(levels) < 2 || ctx.Err() != nil {
 		return
 	}
 	if err := s.db.Flatten(1); err != nil {
@@ -191,15 +213,17 @@ func (s *Store) flattenTree() {
 
 // waitForCompaction waits until the memtable is flushed and compacted, so that the discard
 // statistics include its deletions. It returns false on timeout or close.
-func (s *Store) waitForCompaction(flushing string) bool {
+func (s *Store) waitForCompaction(ctx context.Context, flushing string) bool {
 	var w compactionTracker
 	for begin := time.Now(); time.Since(begin) < compactionTimeout; {
 		_, err := os.Stat(flushing)
 		if w.update(errors.Is(err, os.ErrNotExist), s.db.Tables()) {
 			return true
 		}
-		if s.reclaim.waitForQuit(compactionPollInterval) {
+		select {
+		case <-ctx.Done():
 			return false
+		case <-time.After(compactionPollInterval):
 		}
 	}
 	s.log.Warningf("deletions not compacted after %s; space reclamation is delayed", compactionTimeout)
@@ -238,26 +262,6 @@ func (r *reclaimState) countReclaimed(dead map[uint32]uint64, remaining map[uint
 	}
 }
 
-// waitForQuit blocks for at most wait and reports whether the store is closing.
-func (r *reclaimState) waitForQuit(wait time.Duration) bool {
-	select {
-	case <-r.quit:
-		return true
-	default:
-	}
-	if wait == 0 {
-		return false
-	}
-	t := time.NewTimer(wait)
-	defer t.Stop()
-	select {
-	case <-r.quit:
-		return true
-	case <-t.C:
-		return false
-	}
-}
-
 // goUnlessClosing runs f in a goroutine that stop waits for. It returns false after stop.
 func (r *reclaimState) goUnlessClosing(fatal func(error), f func()) bool {
 	r.mu.Lock()
@@ -271,11 +275,8 @@ func (r *reclaimState) goUnlessClosing(fatal func(error), f func()) bool {
 // stop disables GC and maintenance jobs, and waits for those that are running.
 func (r *reclaimState) stop() {
 	r.mu.Lock()
-	if !r.closing {
-		r.closing = true
-		if r.quit != nil {
-			close(r.quit)
-		}
+	if r.closing = true; r.cancel != nil {
+		r.cancel()
 	}
 	r.mu.Unlock()
 	r.wg.Wait()

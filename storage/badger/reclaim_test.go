@@ -7,11 +7,13 @@
 package badger
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
@@ -200,5 +202,39 @@ func TestValueLogFileCountIsBounded(t *testing.T) {
 	}
 	if capacityOf(t.TempDir()+"/new/store") == 0 {
 		t.Error("the capacity of a new directory is unknown")
+	}
+}
+
+// A small part of a file is dead before the disk runs low, and nothing is deleted afterwards.
+func TestLowDiskFreesPartsOfFiles(t *testing.T) {
+	longtest.Require(t)
+	s := mustOpen(t, t.TempDir())
+	defer mustClose(t, s)
+	if !extent.Supported(s.options.Dir) {
+		t.Skip("the file system cannot punch holes")
+	}
+	kept, removed := newLogGenerator(1, 1<<40, 1<<20), newLogGenerator(2, 1<<40, 1<<20)
+	kept.data = bytes.Repeat([]byte("k"), 1<<20)
+	mustWrite(t, s, kept.nextAppend(61), removed.nextAppend(4))
+	mustWrite(t, s, storage.Append{State: removed.state, Remove: true})
+	reclaimAll(t, s)
+	s.options.Watermarks.FreePercent = 100
+	s.DiskSpace()
+	reclaimUntilFileCount(t, s, 2)
+	if used := files.SizeOf(s.options.Dir, "*.vlog"); used > 62<<20 {
+		t.Errorf("the value log uses %d MiB, want 61", used>>20)
+	}
+	if entries, err := s.Entries(1, 11, 72, 1<<30); len(entries) != 61 || !allHaveData(entries, kept.data) {
+		t.Errorf("got %d retained entries, %v", len(entries), err)
+	}
+}
+
+func TestGCMovesOnlyWhatFitsOnDisk(t *testing.T) {
+	const file = minValueLogBytes
+	for _, free := range []int64{1 << 20, 15 << 20, 40 << 20, 1 << 30} {
+		ratio := gcRatioFor(storage.DiskSpace{Free: free, Total: 1 << 40}, file)
+		if moved := int64((1 - ratio) * file); moved >= free || moved <= 0 || free >= file && ratio != gcRatio {
+			t.Errorf("with %d bytes free, GC moves up to %d", free, moved)
+		}
 	}
 }

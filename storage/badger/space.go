@@ -39,7 +39,10 @@ func (o *Options) dropBallast() error {
 // RestoreBallast implements storage.BallastRestorer.
 func (s *Store) RestoreBallast() error {
 	want := s.options.BallastBytes
-	if want == 0 || s.hasBallast || files.DiskSpace(s.options.Dir).Free < 2*want {
+	if want == 0 || s.hasBallast {
+		return nil
+	}
+	if space := files.DiskSpace(s.options.Dir); space.Free < 2*want+s.options.Watermarks.LowThreshold(space.Total) {
 		return nil
 	}
 	if info, err := os.Stat(s.options.ballastPath()); err == nil && info.Size() == want {
@@ -104,8 +107,12 @@ func (s *Store) hasSpaceFor(bytes int64) bool {
 // exhausted.
 func (s *Store) DiskSpace() storage.DiskSpace {
 	r := files.DiskSpace(s.options.Dir)
-	if s.options.spareBytes(r) <= 0 && s.extents.dir.Usage().Dead > 0 {
+	lowSpace := s.options.spareBytes(r) <= 0
+	if lowSpace && s.extents.dir.Usage().Dead > 0 {
 		s.extents.dir.WakeReclaimer()
+	}
+	if !s.spaceLow.Swap(lowSpace) && lowSpace {
+		s.reclaim.retryNeeded.Store(true) // GC now frees all dead values
 	}
 	low := files.DescriptorsLow()
 	if low {

@@ -56,12 +56,12 @@ type Store struct {
 	scratch           scratchBuffer // holds the values of the current Write
 	mappedBytes       int64         // see maxMappedBytes
 
-	cleanupPending atomic.Bool  // see HasPendingCleanup
-	cleanupBacklog atomic.Bool  // see HasCleanupBacklog
-	descriptorsLow atomic.Bool  // as of the last DiskSpace call
-	repairs        []string     // performed by Open
-	onClose        func() error // set only by Inspect
-	hasBallast     bool         // owned by the caller of RestoreBallast
+	cleanupPending           atomic.Bool  // see HasPendingCleanup
+	cleanupBacklog           atomic.Bool  // see HasCleanupBacklog
+	spaceLow, descriptorsLow atomic.Bool  // as of the last DiskSpace call
+	repairs                  []string     // performed by Open
+	onClose                  func() error // set only by Inspect
+	hasBallast               bool         // owned by the caller of RestoreBallast
 }
 
 var (

@@ -94,9 +94,9 @@ func (s *Store) abortUnsafeRewrite(file uint32) {
 
 // deferRewrite lowers the file's discard count so that GC skips it until the live values after the
 // corruption are dead.
-func (s *Store) deferRewrite(u unsafeRewriteError, ratio float64) {
+func (s *Store) deferRewrite(u unsafeRewriteError) {
 	s.options.Logger.Error("value log file is corrupt; space reclamation is delayed", "dir", s.options.Dir, "error", u)
-	threshold := int64(math.Ceil(ratio * float64(files.ValueLogs(s.options.Dir)[u.file])))
+	threshold := int64(math.Ceil(gcRatio * float64(files.ValueLogs(s.options.Dir)[u.file])))
 	compat.SetDiscardBytes(s.db, u.file, threshold-max(u.live, 1))
 }
 

@@ -89,3 +89,13 @@ func EvictRange(f *os.File, offset, n int64) {
 
 // DisableReadahead limits reads of f to the requested pages.
 func DisableReadahead(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) }
+
+// PunchHole frees n bytes of a file, which then read as zeros.
+func PunchHole(f *os.File, offset, n int64) error {
+	for {
+		err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE, offset, n)
+		if err != unix.EINTR {
+			return err
+		}
+	}
+}

@@ -2,7 +2,10 @@
 
 package files
 
-import "os"
+import (
+	"errors"
+	"os"
+)
 
 const canAdvise = false
 
@@ -21,3 +24,6 @@ func EvictRange(*os.File, int64, int64) {}
 
 // DisableReadahead has no effect on this platform.
 func DisableReadahead(*os.File) {}
+
+// PunchHole is unsupported on this platform.
+func PunchHole(*os.File, int64, int64) error { return errors.ErrUnsupported }

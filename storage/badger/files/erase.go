@@ -76,11 +76,23 @@ func (e *gapEraser) erase(from, to int64) error {
 		e.filler, e.stored = slices.Grow(e.filler[:0], n)[:n], slices.Grow(e.stored[:0], n)[:n]
 		encodeFiller(e.filler)
 		if _, err := e.file.ReadAt(e.stored, from); err != nil || !bytes.Equal(e.stored, e.filler) {
-			if _, err := e.file.WriteAt(e.filler, from); err != nil {
+			if err := e.writeFiller(from); err != nil {
 				return err
 			}
 		}
 		from += int64(n)
 	}
 	return nil
+}
+
+// writeFiller stores e.filler. If possible, its pages of zeros become a hole, which frees their space.
+func (e *gapEraser) writeFiller(at int64) error {
+	from, to := pageOf(at+minFillerBytes+pageBytes-1), pageOf(at+int64(len(e.filler))-checksumBytes)
+	if from >= to || PunchHole(e.file, from, to-from) != nil {
+		_, err := e.file.WriteAt(e.filler, at)
+		return err
+	}
+	_, headErr := e.file.WriteAt(e.filler[:from-at], at)
+	_, tailErr := e.file.WriteAt(e.filler[to-at:], to)
+	return errors.Join(headErr, tailErr)
 }

@@ -190,6 +190,10 @@ func (d *Dir) runTask(task reclaimTask) (err error) {
 	return nil
 }
 
+func punchHole(f *os.File, r blockRange) error {
+	return files.PunchHole(f, int64(r.from)*blockBytes, r.bytes())
+}
+
 func (d *Dir) punchHoles(task reclaimTask) error {
 	f, err := os.OpenFile(d.filePath(task.number), os.O_WRONLY, 0)
 	if err != nil {

@@ -21,15 +21,6 @@ func Supported(dir string) bool {
 	return !errors.Is(punchHole(f, blockRange{0, 1}), errors.ErrUnsupported)
 }
 
-func punchHole(f *os.File, r blockRange) error {
-	const mode = unix.FALLOC_FL_KEEP_SIZE | unix.FALLOC_FL_PUNCH_HOLE
-	for {
-		if err := unix.Fallocate(int(f.Fd()), mode, int64(r.from)*blockBytes, r.bytes()); err != unix.EINTR {
-			return err
-		}
-	}
-}
-
 // writeParts writes the parts, which must fill the blocks of l.
 func writeParts(f *os.File, parts [][]byte, l Location) error {
 	n, err := unix.Pwritev(int(f.Fd()), parts, l.offset())

@@ -10,8 +10,6 @@ import (
 // Supported returns false, because hole punching is implemented only on Linux.
 func Supported(string) bool { return false }
 
-func punchHole(*os.File, blockRange) error { return errors.ErrUnsupported }
-
 func writeParts(*os.File, [][]byte, Location) error { return errors.ErrUnsupported }
 
 func syncData(f *os.File) error { return f.Sync() }
