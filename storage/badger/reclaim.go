@@ -38,8 +38,15 @@ type reclaimState struct {
 	sealing string // file of the memtable that the next transaction seals, or ""
 
 	reclaimedBytes atomic.Uint64 // value log bytes freed
-	// retryNeeded is set if the last GC ran before the deletions were compacted, or to request GC for another reason.
+	// retryNeeded requests GC regardless of the dead bytes, for example if the last run was incomplete.
 	retryNeeded atomic.Bool
+	// pinnedVersion, unless 0, is the last version whose deletions a compaction may drop. GC moves values
+	// that were deleted later, and reinserts their keys. Dropping such a deletion before it meets the
+	// reinserted key would resurrect the key.
+	pinnedVersion atomic.Uint64
+	// flushMoves is true if the next run must only flush the keys that the previous run reinserted. It is
+	// owned by the GC goroutine.
+	flushMoves bool
 	// rewriting is held while GC or Erase modifies sealed files. It is acquired before Store.writer.
 	rewriting sync.Mutex
 	erased    map[uint32]int64 // see erasureRecord.LiveBytes; guarded by rewriting
@@ -120,7 +127,9 @@ func (s *Store) sealMemtable() {
 		return
 	}
 	if r.sealing = files.Newest(s.options.Dir, "*.mem"); r.sealing != "" {
-		r.dead = 0
+		if r.dead = 0; r.pinnedVersion.CompareAndSwap(0, s.version) {
+			s.db.SetDiscardTs(s.version)
+		}
 		compat.SealMemtable(s.db)
 	}
 }
@@ -150,12 +159,29 @@ func (r *reclaimState) startGC(s *Store, flushing string) {
 	}))
 }
 
-// runValueLogGC waits for the given memtable to be flushed and compacted, then rewrites all
-// eligible value log files. On a nearly full disk, it also punches holes for the remaining dead values,
-// which needs no free space.
+// runValueLogGC waits for the given memtable to be flushed and compacted, and then frees the dead values.
 func (s *Store) runValueLogGC(ctx context.Context, flushing string) {
-	s.reclaim.retryNeeded.Store(!s.waitForCompaction(ctx, flushing))
-	s.flattenTree(ctx)
+	r := &s.reclaim
+	r.retryNeeded.Store(false)
+	switch {
+	case !s.waitForCompaction(ctx, flushing) || !s.flattenTree(ctx):
+	case r.flushMoves:
+		r.flushMoves = false
+		r.pinnedVersion.Store(0)
+	default:
+		s.freeDeadValues(ctx)
+		// Usually, one memtable holds both the later deletions and the reinserted keys.
+		if r.flushMoves = files.Number(files.Newest(s.options.Dir, "*.mem")) != files.Number(flushing)+1; !r.flushMoves {
+			r.pinnedVersion.Store(0)
+			return
+		}
+	}
+	r.retryNeeded.Store(true)
+}
+
+// freeDeadValues rewrites all eligible value log files. On a nearly full disk, it also punches holes for the
+// remaining dead values, which needs no free space.
+func (s *Store) freeDeadValues(ctx context.Context) {
 	if s.rewriteEligibleFiles(ctx); s.spareBytes() > 0 && s.hasSpaceFor(s.options.ValueLogBytes) {
 		return
 	}
@@ -200,15 +226,17 @@ func (s *Store) rewriteEligibleFiles(ctx context.Context) {
 }
 
 // flattenTree compacts an LSM tree that has outgrown one level. Otherwise deletions would remain in the
-// upper level until it is full, and GC would treat their values as live.
-func (s *Store) flattenTree(ctx context.Context) {
+// upper level until it is full, and GC would treat their values as live. It reports whether it succeeded.
+func (s *Store) flattenTree(ctx context.Context) bool {
 	levels := slices.DeleteFunc(s.db.Levels()[1:], func(l badger.LevelInfo) bool { return l.NumTables == 0 })
 	if len(levels) < 2 || ctx.Err() != nil {
-		return
+		return len(levels) < 2
 	}
-	if err := s.db.Flatten(1); err != nil {
+	err := s.db.Flatten(1)
+	if err != nil {
 		s.log.Warningf("compaction before value log GC failed: %v", err)
 	}
+	return err == nil
 }
 
 // waitForCompaction waits until the memtable is flushed and compacted, so that the discard

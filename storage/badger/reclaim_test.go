@@ -8,11 +8,14 @@ package badger
 
 import (
 	"bytes"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -236,5 +239,32 @@ func TestGCMovesOnlyWhatFitsOnDisk(t *testing.T) {
 		if moved := int64((1 - ratio) * file); moved >= free || moved <= 0 || free >= file && ratio != gcRatio {
 			t.Errorf("with %d bytes free, GC moves up to %d", free, moved)
 		}
+	}
+}
+
+// GC moves a value whose deletion is in the previous memtable. Compacting that memtable must not drop the
+// deletion.
+func TestGCDoesNotResurrectDeletedPacks(t *testing.T) {
+	longtest.Require(t)
+	var f *gcFixture
+	deleted := newLogGenerator(2, 1<<40, 1000)
+	f = newGCFixture(t, func(err error) { t.Error(err) }, func(line string) {
+		if strings.HasPrefix(line, "Rewriting fid") {
+			mustWrite(t, f.Store, storage.Append{State: deleted.state, Remove: true})
+			reclaimAll(t, f.Store)
+			f.writer.Lock()
+			defer f.writer.Unlock()
+			compat.SealMemtable(f.db)
+		}
+	})
+	defer mustClose(t, f.Store)
+	mustWrite(t, f.Store, deleted.nextAppend(1), f.generator.nextAppend(65))
+	mustWrite(t, f.Store, storage.Append{State: f.generator.state, Remove: true})
+	reclaimUntilFileCount(t, f.Store, 1)
+	if !f.waitForCompaction(t.Context(), filepath.Join(f.options.Dir, "00002.mem")) {
+		t.Fatal("the deletion was not compacted")
+	}
+	if n := countPacks(t, f.Store, 2); n != 0 {
+		t.Errorf("the removed replica has %d packs", n)
 	}
 }

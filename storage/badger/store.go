@@ -271,6 +271,12 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	if err := errors.Join(f(txn), txn.Set(versionKey, encodePrevVersion(s.version, next))); err != nil {
 		return err
 	}
+	if s.reclaim.pinnedVersion.Load() != 0 {
+		// With versionKey, this extends the next compaction over all deletions that the pin retains.
+		if err := txn.Delete([]byte{'A'}); err != nil {
+			return err
+		}
+	}
 	if err := txn.CommitAt(next, nil); err != nil {
 		return fmt.Errorf("storage/badger: commit: %w", err)
 	}
@@ -284,7 +290,7 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	s.version = next
 	publish()
 	s.mu.Unlock()
-	s.db.SetDiscardTs(next)
+	s.db.SetDiscardTs(cmp.Or(s.reclaim.pinnedVersion.Load(), next))
 	if s.advisor.Refresh() {
 		files.ReleaseSealedMappings(s.db)
 	}

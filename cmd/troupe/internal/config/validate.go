@@ -44,7 +44,7 @@ func validatePositiveDuration(v string) error {
 
 func validateErasureDeadline(v string) error {
 	if d, err := time.ParseDuration(v); err != nil || d < 10*time.Second {
-		return errors.New("must be a duration of at least 10s, such as 24h")
+		return errors.New("must be a duration of at least 10s with the unit s, m or h, such as 168h")
 	}
 	return nil
 }
