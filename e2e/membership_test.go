@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -105,9 +106,10 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 // remaining partition counts.
 func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []int) {
 	t.Helper()
-	polltest.Eventually(t, 90*time.Second, fmt.Sprintf("node %d is removed", id), func(context.Context) error {
-		s, err := clusterMoves(t, observer)
-		if err != nil {
+	polltest.Eventually(t, 90*time.Second, fmt.Sprintf("node %d is removed", id), func(ctx context.Context) error {
+		var s adminapi.Moves
+		body, err := observer.Get(ctx, "/admin/moves") // The CLI is too slow to observe a short drain.
+		if err = errors.Join(err, json.Unmarshal(body, &s)); err != nil {
 			return err
 		}
 		at := slices.IndexFunc(s.Nodes, func(n adminapi.NodeLoad) bool { return n.ID == id })
