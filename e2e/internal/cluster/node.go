@@ -37,7 +37,7 @@ type Node struct {
 	binary         string // empty selects Binary
 	decommissioned bool   // exited permanently; Verify does not restart it
 	process        *process
-	starts         int // number of processes started
+	starts         int                   // number of processes started
 	startFunc      func(*exec.Cmd) error // nil selects cmd.Start
 
 	once   sync.Once
