@@ -62,14 +62,16 @@ func (d *dispatcher) schedule(a activation, isUrgent bool) {
 	d.mu.Unlock()
 }
 
-// start runs a on the goroutine of its mailbox, or on a temporary goroutine if the mailbox is not active.
+// start runs a on the goroutine of its mailbox, or on a temporary goroutine if the mailbox is not
+// active.
 func (d *dispatcher) start(a activation) {
 	if !a.runner.handOff(a) {
 		go d.runTemporary(a)
 	}
 }
 
-// runTemporary runs a, and then the mailboxes that take over its slot, until one has its own goroutine.
+// runTemporary runs a, and then the mailboxes that take over its slot, until one has its own
+// goroutine.
 func (d *dispatcher) runTemporary(a activation) {
 	next, ok := d.run(a)
 	for ok && !next.runner.handOff(next) {
@@ -77,8 +79,8 @@ func (d *dispatcher) runTemporary(a activation) {
 	}
 }
 
-// run processes a mailbox until it is empty. It returns the activation that takes over the slot, or false if
-// there is no valid slot or no mailbox is waiting.
+// run processes a mailbox until it is empty. It returns the activation that takes over the slot, or
+// false if there is no valid slot or no mailbox is waiting.
 func (d *dispatcher) run(a activation) (next activation, ok bool) {
 	if (a.turn+1)%batchesPerYield == 0 {
 		runtime.Gosched() // Goroutines that wake each other share one time slice.

@@ -94,8 +94,8 @@ func (m *mailbox) schedule() {
 	}
 }
 
-// run is one activation. It processes batches until the mailbox is empty. A message that arrives after the
-// final check finds scheduled false and schedules the next activation.
+// run is one activation. It processes batches until the mailbox is empty. A message that arrives
+// after the final check finds scheduled false and schedules the next activation.
 func (m *mailbox) run() {
 	for {
 		for batches := 1; m.processNext(); batches++ {

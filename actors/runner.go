@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// A mailbox is active after activeAfter activations without a pause of maxPause. Periodic maintenance of an idle
-	// replica takes fewer, so it does not leave a stack behind for each of thousands of replicas.
+	// A mailbox is active after activeAfter activations without a pause of maxPause. Periodic
+	// maintenance of an idle replica takes fewer, so it does not leave a stack behind for each of
+	// thousands of replicas.
 	activeAfter = 16
 	maxPause    = time.Second
 	// releaseInterval is the interval at which an active mailbox is checked for inactivity.
@@ -18,16 +19,16 @@ const (
 	retainedStackBytes = 16 << 10
 )
 
-// runner is the actor.Dispatcher of one mailbox. It owns the long-lived goroutine of an active mailbox, which
-// avoids growing a new stack for each activation (ADR 2).
+// runner is the actor.Dispatcher of one mailbox. It owns the long-lived goroutine of an active
+// mailbox, which avoids growing a new stack for each activation (ADR 2).
 type runner struct {
 	dispatcher  *dispatcher
 	hasPriority bool   // the mailbox needs no slot
 	urgent      Urgent // may be nil
 
 	mu sync.Mutex
-	// wake is nil unless the mailbox is active. A send never blocks, because a mailbox is not scheduled again
-	// before its previous activation has started.
+	// wake is nil unless the mailbox is active. A send never blocks, because a mailbox is not
+	// scheduled again before its previous activation has started.
 	wake        chan activation
 	timer       *time.Timer // calls releaseIfInactive; nil unless the mailbox is active
 	activations int         // since the last check if the mailbox is active, and otherwise since the last pause
@@ -79,8 +80,8 @@ func (r *runner) serve(wake <-chan activation) {
 	}
 }
 
-// awaitActivation receives from wake in a large frame. Each garbage collection halves the stacks of which less
-// than a quarter is in use, and the next activation would have to grow the stack again.
+// awaitActivation receives from wake in a large frame. Each garbage collection halves the stacks of
+// which less than a quarter is in use, and the next activation would have to grow the stack again.
 //
 //go:noinline
 func awaitActivation(wake <-chan activation) (activation, bool) {

@@ -33,8 +33,8 @@ type Prioritized interface {
 
 // Urgent is an optional interface of an Actor that has no permanent priority.
 type Urgent interface {
-	// IsUrgent reports whether the actor currently starts before the other mailboxes that wait for the
-	// CPU. Senders call it concurrently with the other methods.
+	// IsUrgent reports whether the actor currently starts before the other mailboxes that wait for
+	// the CPU. Senders call it concurrently with the other methods.
 	IsUrgent() bool
 }
 

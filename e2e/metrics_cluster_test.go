@@ -90,7 +90,8 @@ func (pm *partitionMetrics) testStorageMetrics(t *testing.T) {
 	}
 }
 
-// checkCacheMetrics verifies that the leader serves a new record from memory, and that all caches expire.
+// checkCacheMetrics verifies that the leader serves a new record from memory, and that all caches
+// expire.
 func (pm *partitionMetrics) checkCacheMetrics(t *testing.T, cl *kgo.Client) {
 	t.Helper()
 	const size = 512 << 10

@@ -44,7 +44,8 @@ func (r *Replica) Ready() (Effects, error) {
 	return fx, r.log.readErr
 }
 
-// releaseCachedEntries evicts the applied entries that no responsive follower still needs from this replica.
+// releaseCachedEntries evicts the applied entries that no responsive follower still needs from this
+// replica.
 func (r *Replica) releaseCachedEntries() {
 	through := r.applied.Index
 	if r.role == Leader && r.log.hasCachedThrough(through) {

@@ -19,8 +19,8 @@ const (
 	MaxEntryBytes = 60 << 20
 )
 
-// A store packs consecutive entries under one key, up to these limits. A single entry may be larger. With
-// its header, a pack fits the 1 MiB buffers of the fetch path.
+// A store packs consecutive entries under one key, up to these limits. A single entry may be
+// larger. With its header, a pack fits the 1 MiB buffers of the fetch path.
 const (
 	MaxPackBytes   = 992 << 10
 	MaxPackEntries = 1000
@@ -51,8 +51,8 @@ func (a *Append) Cost() Cost {
 	return c
 }
 
-// entriesCost returns an upper bound. If a pack ends because of its size, it exceeds MaxPackBytes together
-// with the next pack.
+// entriesCost returns an upper bound. If a pack ends because of its size, it exceeds MaxPackBytes
+// together with the next pack.
 func entriesCost(entries []*raftpb.Entry) Cost {
 	bytes := 0
 	for _, e := range entries {

@@ -219,11 +219,12 @@ type Usage struct {
 	Free int64 // free bytes on the file system, 0 if unknown
 	// Live is the size of live entry and checkpoint data, accurate to about 1/30 of each log.
 	Live int64
-	// InBadger and InExtents are the sizes of the stored entries in Badger and in extent files. They
-	// include framing, and deleted entries that are still indexed.
+	// InBadger and InExtents are the sizes of the stored entries in Badger and in extent files.
+	// They include framing, and deleted entries that are still indexed.
 	InBadger, InExtents int64
 	// Reclaimed is the space freed by garbage collection since the store was opened.
 	Reclaimed uint64
-	// ErasureOverdue is the time by which deleted entries may have outlived the erasure deadline, or 0.
+	// ErasureOverdue is the time by which deleted entries may have outlived the erasure deadline,
+	// or 0.
 	ErasureOverdue time.Duration
 }

@@ -42,7 +42,8 @@ type VerifyCursor struct {
 
 // ScrubProgress is the persistent state of a node's periodic verification.
 type ScrubProgress struct {
-	// IdleSince is the start of the wait for the next pass, in Unix milliseconds. It is 0 during a pass.
+	// IdleSince is the start of the wait for the next pass, in Unix milliseconds. It is 0 during a
+	// pass.
 	IdleSince int64        `json:"IdleSince,omitempty"`
 	Cursor    VerifyCursor `json:"Cursor,omitzero"`
 }

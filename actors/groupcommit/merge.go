@@ -2,8 +2,8 @@ package groupcommit
 
 import "github.com/troupe-mq/troupe/storage"
 
-// Merge converts a group of writes to one transaction, merging each replica's appends where possible
-// and omitting barriers.
+// Merge converts a group of writes to one transaction, merging each replica's appends where
+// possible and omitting barriers.
 func Merge(g []Write) []storage.Append {
 	indexByReplica := make(map[storage.ReplicaID]int, len(g))
 	merged := make([]storage.MergedAppend, 0, len(g))

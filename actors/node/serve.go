@@ -86,7 +86,8 @@ func (b *builder) openServer() error {
 	return nil
 }
 
-// serve registers the node in the cluster metadata, waits for current ACLs and then accepts clients.
+// serve registers the node in the cluster metadata, waits for current ACLs and then accepts
+// clients.
 func (b *builder) serve() {
 	if !b.members.Register() {
 		return

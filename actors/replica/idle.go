@@ -113,7 +113,8 @@ const (
 // AdvanceTicks accounts for one heartbeat interval. It returns the ticks to deliver to the actor
 // and the read-only heartbeats to send for an idle leader. An idle replica that received all
 // expected heartbeats needs no ticks, because heartbeats reset its timers. Neither does a replica
-// that waits to start its election. It also expires the tail cache. It is not safe for concurrent use.
+// that waits to start its election. It also expires the tail cache. It is not safe for concurrent
+// use.
 func (r *Ref) AdvanceTicks(ticks int) (due int, heartbeats []IdleHeartbeat) {
 	if r.expiry.advance() {
 		r.send(expireTail{})

@@ -5,11 +5,13 @@ import (
 	"sync/atomic"
 )
 
-// tailExpiryIntervals is the number of heartbeat intervals between expirations of the tail cache. An entry
-// survives one expiration, so it outlasts the default wait of a fetch. Slower consumers read from the store.
+// tailExpiryIntervals is the number of heartbeat intervals between expirations of the tail cache.
+// An entry survives one expiration, so it outlasts the default wait of a fetch. Slower consumers
+// read from the store.
 const tailExpiryIntervals = 2
 
-// expireTail requests that the actor evict the old entries of its tail cache. It does not end the idle state.
+// expireTail requests that the actor evict the old entries of its tail cache. It does not end the
+// idle state.
 type expireTail struct{}
 
 // tailExpiry schedules expireTail messages while a replica caches records.
@@ -27,8 +29,8 @@ func (e *tailExpiry) advance() bool {
 	return e.intervals == 0
 }
 
-// handleTailExpiry handles the expireTail messages of a batch and returns the other messages. It must run
-// first, while the published view matches the cache.
+// handleTailExpiry handles the expireTail messages of a batch and returns the other messages. It
+// must run first, while the published view matches the cache.
 func (a *Actor) handleTailExpiry(messages []any) []any {
 	rest := slices.DeleteFunc(messages, func(m any) bool { return m == expireTail{} })
 	if len(rest) == len(messages) || a.fatalErr != nil || a.replica.Restoring() {

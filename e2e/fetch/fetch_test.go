@@ -80,7 +80,7 @@ func newFixture(t *testing.T) *fixture {
 	return s
 }
 
-// valueSizes covers small values, which are stored in the LSM tree, and large values, which are
+// valueSizes covers small values and large values, which are
 // read into reused buffers.
 var valueSizes = []int{minValueBytes, 500, 5 << 10, 40 << 10, 300 << 10, 800 << 10}
 

@@ -336,14 +336,15 @@ func (p *Partition) TakeStagedEntries() [][]byte {
 	return done
 }
 
-// entryBuffers holds the buffers of proposed entries. All partitions share it, so that an idle leader retains none.
+// entryBuffers holds the buffers of proposed entries. All partitions share it, so that an idle
+// leader retains none.
 var entryBuffers sync.Pool // of *[]byte
 
 // maxPooledEntryBytes is the capacity of the largest buffer in entryBuffers.
 const maxPooledEntryBytes = 2 << 20
 
-// Recycle offers an entry's buffer for reuse after Raft has copied it. Only buffers of produced records are
-// reused, because other entries may belong to the caller of StageEntry.
+// Recycle offers an entry's buffer for reuse after Raft has copied it. Only buffers of produced
+// records are reused, because other entries may belong to the caller of StageEntry.
 func (*Partition) Recycle(entry []byte) {
 	if h, ok, _ := ParseHeader(entry); ok && h.Kind == KindRecords && cap(entry) <= maxPooledEntryBytes {
 		entryBuffers.Put(&entry)

@@ -349,8 +349,8 @@ func TestFlippedByteInNewestFileAfterCleanClose(t *testing.T) {
 	}
 }
 
-// TestFlippedByteInNewestFile corrupts the active value log file. Badger truncates it after a crash, so
-// every replica that wrote at or after that offset must become suspect.
+// TestFlippedByteInNewestFile corrupts the active value log file. Badger truncates it after a
+// crash, so every replica that wrote at or after that offset must become suspect.
 func TestFlippedByteInNewestFile(t *testing.T) {
 	dir := populatedDir(t)
 	corruptEntries(t, valueLogFile(t, dir), crashEntry(2, 11))

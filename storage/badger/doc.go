@@ -1,10 +1,10 @@
 // Package badger implements storage.Store with one Badger database per node.
 //
 // Each Write commits with one synced Badger transaction. A log's consecutive entries in a
-// transaction form a pack, which has one key. A pack is a value in Badger's value log. Only the pack
-// of a bulk append can be an extent in a separate file, in which case the value is its location.
-// Badger silently discards unreadable data, so every value carries its own length and checksum, and
-// every log is checked for gaps on open. See ADRs 7 and 8.
+// transaction form a pack, which has one key. A pack is a value in Badger's value log. Only the
+// pack of a bulk append can be an extent in a separate file, in which case the value is its
+// location. Badger silently discards unreadable data, so every value carries its own length and
+// checksum, and every log is checked for gaps on open. See ADRs 7 and 8.
 //
 // Keys (integers big-endian):
 //
@@ -32,8 +32,8 @@
 //	| type:1 | term:8   | length:4 | crc32c:4 |
 //	+--------+----------+----------+----------+
 //
-// A small pack is padded with zeros, so that Badger stores it in the value log. An extent starts at a
-// 4 KiB block of a file in the extents directory.
+// A small pack is padded with zeros, so that Badger stores it in the value log. An extent starts at
+// a 4 KiB block of a file in the extents directory.
 //
 // The body of a record: eighteen integers of 8 bytes.
 //

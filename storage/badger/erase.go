@@ -21,22 +21,25 @@ import (
 )
 
 // Space reclamation tolerates dead data indefinitely. Erasure removes it regardless of its amount
-// (invariant 21, ADR 8). It overwrites dead values in place: forcing GC would mix the surviving values with
-// new data, and so move them again in every pass.
+// (invariant 21, ADR 8). It overwrites dead values in place: forcing GC would mix the surviving
+// values with new data, and so move them again in every pass.
 const (
 	erasureName = "ERASURE"
-	// erasurePollInterval is the time between the transactions that commit an erasure's maintenance.
+	// erasurePollInterval is the time between the transactions that commit an erasure's
+	// maintenance.
 	erasurePollInterval = 50 * time.Millisecond
 	// maxErasureRanges limits the live values whose locations are held in memory, at 8 bytes each.
 	maxErasureRanges = 2 << 20
-	// maxShortFiles is the number of value log files below half of the full size at which GC combines them.
+	// maxShortFiles is the number of value log files below half of the full size at which GC
+	// combines them.
 	maxShortFiles = 8
 )
 
 // erasureRecord is the content of the ERASURE file. Without it, the next pass checks all files.
 type erasureRecord struct {
 	Started time.Time `json:"started"` // of the last complete pass
-	// LiveBytes has the referenced bytes of each sealed value log file at that time. They can only decrease.
+	// LiveBytes has the referenced bytes of each sealed value log file at that time. They can only
+	// decrease.
 	LiveBytes map[uint32]int64 `json:"live_bytes"`
 }
 
@@ -48,16 +51,16 @@ func readErasureRecord(dir string) (r erasureRecord) {
 	return r
 }
 
-// LastErasure returns the time passed to the last successful Erase, also of an earlier process, or the
-// zero time.
+// LastErasure returns the time passed to the last successful Erase, also of an earlier process, or
+// the zero time.
 func (s *Store) LastErasure() time.Time { return readErasureRecord(s.options.Dir).Started }
 
-// Erase removes all entries and checkpoints that are currently obsolete from the store's files, except
-// those of suspect replicas. It then records started, which is the time before which all deletions were
-// committed. commit must make the writer commit a transaction, which may be empty.
+// Erase removes all entries and checkpoints that are currently obsolete from the store's files,
+// except those of suspect replicas. It then records started, which is the time before which all
+// deletions were committed. commit must make the writer commit a transaction, which may be empty.
 //
-// Reads and writes may run concurrently, but Close and other calls of Erase must not. Value log GC waits.
-// After an error, the store remains usable.
+// Reads and writes may run concurrently, but Close and other calls of Erase must not. Value log GC
+// waits. After an error, the store remains usable.
 func (s *Store) Erase(ctx context.Context, started time.Time, commit func() error) error {
 	// GC could otherwise move a deleted value to a file that this pass does not cover.
 	s.reclaim.rewriting.Lock()
@@ -92,8 +95,9 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 	return replaceFile(filepath.Join(s.options.Dir, erasureName), sealValue(append(newValueBuffer(0), body...)))
 }
 
-// queueErasure schedules a rewrite of the packs at both ends of each span, which can contain trimmed or
-// truncated entries. The result is closed when these and all earlier deletions are committed.
+// queueErasure schedules a rewrite of the packs at both ends of each span, which can contain
+// trimmed or truncated entries. The result is closed when these and all earlier deletions are
+// committed.
 func (s *Store) queueErasure(firstErr *error) <-chan struct{} {
 	s.writer.Lock()
 	defer s.writer.Unlock()
@@ -112,7 +116,8 @@ func (s *Store) queueErasure(firstErr *error) <-chan struct{} {
 			}
 		}
 	}
-	// A pack that became obsolete before its rewrite has a later deletion task, so the queue is drained twice.
+	// A pack that became obsolete before its rewrite has a later deletion task, so the queue is
+	// drained twice.
 	s.afterQueuedTasks(func() { s.afterQueuedTasks(func() { close(done) }) })
 	s.startMaintenance()
 	return done
@@ -126,8 +131,8 @@ func (s *Store) afterQueuedTasks(f func()) {
 	})
 }
 
-// eraseExtents frees all dead extents. During the first round, the writer can start to reuse a file. After
-// it, only files that expired later are reusable.
+// eraseExtents frees all dead extents. During the first round, the writer can start to reuse a
+// file. After it, only files that expired later are reusable.
 func (s *Store) eraseExtents(ctx context.Context) error {
 	if err := s.extents.dir.Erase(ctx); err != nil {
 		return err
@@ -138,7 +143,8 @@ func (s *Store) eraseExtents(ctx context.Context) error {
 	return s.extents.dir.Erase(ctx)
 }
 
-// eraseValueLog overwrites the dead values of all sealed files. The caller must hold s.reclaim.rewriting.
+// eraseValueLog overwrites the dead values of all sealed files. The caller must hold
+// s.reclaim.rewriting.
 func (s *Store) eraseValueLog(ctx context.Context) error {
 	lengths, err := s.sealedValueLogs()
 	if err != nil || len(lengths) == 0 {
@@ -174,8 +180,8 @@ func (s *Store) eraseValueLog(ctx context.Context) error {
 	return err
 }
 
-// sealedValueLogs returns the lengths of the files that have a durable successor. All their live values
-// are indexed.
+// sealedValueLogs returns the lengths of the files that have a durable successor. All their live
+// values are indexed.
 func (s *Store) sealedValueLogs() (map[uint32]int64, error) {
 	s.writer.Lock()
 	defer s.writer.Unlock()
@@ -207,8 +213,8 @@ func (s *Store) eraseFiles(ctx context.Context, live map[uint32][]files.Range) e
 	return err
 }
 
-// scanValuePointers calls f for each referenced value. Badger's iterators silently stop at a corrupt table
-// block, so it fails unless the scan finds every indexed byte and the last key.
+// scanValuePointers calls f for each referenced value. Badger's iterators silently stop at a
+// corrupt table block, so it fails unless the scan finds every indexed byte and the last key.
 func (s *Store) scanValuePointers(ctx context.Context, f func(compat.ValuePointer)) error {
 	var found sizeTracker
 	// The writer must not let compactions discard this version until the iterator is open.
@@ -240,7 +246,8 @@ func (s *Store) scanValuePointers(ctx context.Context, f func(compat.ValuePointe
 	return errors.Join(err, s.checkWritable())
 }
 
-// combineShortFiles makes GC collect the files that were sealed early, which bounds the number of files.
+// combineShortFiles makes GC collect the files that were sealed early, which bounds the number of
+// files.
 func (s *Store) combineShortFiles() {
 	lengths, _ := s.sealedValueLogs() // after an error, the next pass combines the files
 	maps.DeleteFunc(lengths, func(_ uint32, length int64) bool { return length >= s.options.ValueLogBytes/2 })

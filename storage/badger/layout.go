@@ -38,13 +38,14 @@ type span struct {
 	epoch uint32
 }
 
-// layout selects the packs that hold a replica's entries. All other packs are obsolete, so reads never
-// depend on their deletion.
+// layout selects the packs that hold a replica's entries. All other packs are obsolete, so reads
+// never depend on their deletion.
 type layout struct {
-	// epoch is incremented whenever entries are truncated or replaced. An index therefore has at most one
-	// entry per epoch, and an obsolete pack never becomes live again.
+	// epoch is incremented whenever entries are truncated or replaced. An index therefore has at
+	// most one entry per epoch, and an obsolete pack never becomes live again.
 	epoch uint32
-	// spans are sorted and disjoint, and cover the logs. The slice is shared with readers and immutable.
+	// spans are sorted and disjoint, and cover the logs. The slice is shared with readers and
+	// immutable.
 	spans []span
 }
 

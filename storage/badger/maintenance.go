@@ -12,13 +12,13 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 )
 
-// Maintenance runs in a background job, so that writes never wait for a read. The job finds obsolete
-// packs and reads the packs that must be rewritten. It does not modify Badger: the writer commits its
-// result with a later transaction, and then starts the next job. A result never becomes invalid, because
-// the entries of an epoch are immutable. Losing a result loses no data.
+// Maintenance runs in a background job, so that writes never wait for a read. The job finds
+// obsolete packs and reads the packs that must be rewritten. It does not modify Badger: the writer
+// commits its result with a later transaction, and then starts the next job. A result never becomes
+// invalid, because the entries of an epoch are immutable. Losing a result loses no data.
 const (
-	// MinPackBytes is the average size below which consecutive packs are merged. At this size, a cold
-	// read loads 1.5 times the data.
+	// MinPackBytes is the average size below which consecutive packs are merged. At this size, a
+	// cold read loads 1.5 times the data.
 	MinPackBytes = 8 << 10
 	// Small packs are merged when they reach either limit.
 	mergeBytes = 64 << 10
@@ -156,9 +156,9 @@ func (s *Store) queueDeletionBetween(r storage.ReplicaID, next, last []byte) {
 	})
 }
 
-// findObsoletePacks adds the packs between two seek keys that the durable replica record does not use.
-// It returns the key at which to continue, or nil. The packs of a suspect replica are retained until it
-// is removed.
+// findObsoletePacks adds the packs between two seek keys that the durable replica record does not
+// use. It returns the key at which to continue, or nil. The packs of a suspect replica are retained
+// until it is removed.
 func (s *Store) findObsoletePacks(j *maintenanceJob, r storage.ReplicaID, first, last []byte) (next []byte) {
 	s.mu.RLock()
 	h, version := s.lookupRecord(r), s.version
@@ -166,8 +166,8 @@ func (s *Store) findObsoletePacks(j *maintenanceJob, r storage.ReplicaID, first,
 	if !h.Removed && (!h.Known || h.Suspect) {
 		return nil
 	}
-	// Reading at the record's version hides newer packs, which the record does not list. The scan fails
-	// only after a fatal write error.
+	// Reading at the record's version hides newer packs, which the record does not list. The scan
+	// fails only after a fatal write error.
 	_ = s.view(version, func(txn *badger.Txn) error {
 		return scanKeys(txn, replicaKey('L', r), first, func(item *badger.Item) bool {
 			if len(j.obsolete) >= maxJobDeletions {
@@ -210,7 +210,8 @@ func (s *Store) trackFragments(p packRef) {
 	}
 }
 
-// queueRewrite schedules an optional rewrite. After a failure, the packs remain until the next Open.
+// queueRewrite schedules an optional rewrite. After a failure, the packs remain until the next
+// Open.
 func (s *Store) queueRewrite(r storage.ReplicaID, entries span) {
 	s.maintenance.queued.optional = append(s.maintenance.queued.optional, func(j *maintenanceJob) bool {
 		if err := s.rewritePacks(j, r, entries); err != nil {
@@ -222,8 +223,9 @@ func (s *Store) queueRewrite(r storage.ReplicaID, entries span) {
 
 var errNoSpaceForRewrite = errors.New("the disk is nearly full; free some space")
 
-// rewritePacks replaces the packs that overlap entries with Badger values that contain only their live
-// entries. It skips a single, entirely live pack, unless it is an extent and extents are disabled.
+// rewritePacks replaces the packs that overlap entries with Badger values that contain only their
+// live entries. It skips a single, entirely live pack, unless it is an extent and extents are
+// disabled.
 func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries span) error {
 	err := s.readReplica(r, func(txn *badger.Txn, h replicaRecord) error {
 		live, ok := h.spanOf(span{indexRange{entries.generation, 0, math.MaxUint64}, entries.epoch})
@@ -232,7 +234,8 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 		}
 		reader := s.newLogReader(txn, h, func(bytes int) []byte { return make([]byte, bytes) })
 		defer reader.close()
-		// If the entries have been deleted, their pack can still be live as the first or last of the span.
+		// If the entries have been deleted, their pack can still be live as the first or last of
+		// the span.
 		nearest := live
 		nearest.from, nearest.to = min(max(entries.from, live.from), live.to-1), min(max(entries.to, live.from+1), live.to)
 		old, err := reader.locatePacks(nearest, math.MaxUint64)

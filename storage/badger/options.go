@@ -27,13 +27,14 @@ type Options struct {
 	// reclaim space sooner, because deletions take effect in the value log only after flush and
 	// compaction.
 	MemTableBytes int64
-	// ValueLogBytes is the size of value log files, from 64 MiB to 1 GiB. The default is the smallest
-	// size at which maxValueLogFiles fill the file system, because Badger frees only whole files.
+	// ValueLogBytes is the size of value log files, from 64 MiB to 1 GiB. The default is the
+	// smallest size at which maxValueLogFiles fill the file system, because Badger frees only whole
+	// files.
 	ValueLogBytes int64
 	// ExtentFileBytes is the size of extent files, from 64 MiB to 1 GiB. It defaults to 128 MiB.
 	ExtentFileBytes int64
-	// DisableExtents stores all entries in Badger, as on a file system without hole punching. Existing
-	// extents remain readable, and are moved to Badger in the background.
+	// DisableExtents stores all entries in Badger, as on a file system without hole punching.
+	// Existing extents remain readable, and are moved to Badger in the background.
 	DisableExtents bool
 	// BallastBytes is the size of the ballast file, which is deleted if the disk is too full to
 	// open the store. Zero disables it. See RestoreBallast.
@@ -48,7 +49,8 @@ type Options struct {
 
 	// WriteBufferBytes limits each of the two write buffers of package wal. It defaults to 32 MiB.
 	WriteBufferBytes int64
-	// ErasureDeadline is the time within which package wal erases deleted entries. Zero disables erasure.
+	// ErasureDeadline is the time within which package wal erases deleted entries. Zero disables
+	// erasure.
 	ErasureDeadline time.Duration
 	// WAL is the optional write-ahead log in front of the store.
 	WAL WAL
@@ -76,8 +78,8 @@ const (
 	_ = uint(minValueLogBytes - storage.MaxEntryBytes - 1<<20)
 )
 
-// maxValueLogFiles is a quarter of Linux's default vm.max_map_count. Each file needs a memory mapping
-// and a file descriptor.
+// maxValueLogFiles is a quarter of Linux's default vm.max_map_count. Each file needs a memory
+// mapping and a file descriptor.
 const maxValueLogFiles = 16 << 10
 
 // valueLogBytesFor returns the value log file size for a file system of the given size.

@@ -114,9 +114,9 @@ func decodePackRef(item *badger.Item) (p packRef, err error) {
 	return p, nil
 }
 
-// encodeHeader writes the header of a pack to buf, which must be empty and have sufficient capacity.
-// The header contains the key and the checksum of each entry, so stale data in reused space is never
-// valid.
+// encodeHeader writes the header of a pack to buf, which must be empty and have sufficient
+// capacity. The header contains the key and the checksum of each entry, so stale data in reused
+// space is never valid.
 func (p packRef) encodeHeader(buf []byte, entries []*raftpb.Entry) []byte {
 	b := append(buf[:sealBytes], p.key()...)
 	for _, e := range entries {

@@ -22,8 +22,8 @@ type loadedSpan struct {
 	sizes sizeIndex
 }
 
-// loadPack accounts for an indexed pack, and either verifies its position or queues it for deletion.
-// It does not read the pack.
+// loadPack accounts for an indexed pack, and either verifies its position or queues it for
+// deletion. It does not read the pack.
 func (l *loader) loadPack(item *badger.Item) {
 	r := parseReplica(item.Key())
 	h := l.recordOfEntries(r)
@@ -71,7 +71,8 @@ func (l *loader) loadedPrefix(r storage.ReplicaID, s span) *loadedSpan {
 	return loaded
 }
 
-// checkLog verifies that packs cover a generation of a replica's log, and adds their sizes to sizes.
+// checkLog verifies that packs cover a generation of a replica's log, and adds their sizes to
+// sizes.
 func (l *loader) checkLog(h *replicaRecord, generation uint32, sizes *sizeIndex) {
 	r := h.State.Replica
 	for log := h.logRange(generation); log.count() > 0; {

@@ -167,8 +167,8 @@ func (r *logReader) applyBudget(table entryTable, want indexRange) (_ indexRange
 	return want, offset, length
 }
 
-// buffer returns n bytes for the given entries. If shared is true, each entry must be copied, so that
-// a caller that retains one entry does not retain its neighbors.
+// buffer returns n bytes for the given entries. If shared is true, each entry must be copied, so
+// that a caller that retains one entry does not retain its neighbors.
 func (r *logReader) buffer(n int, entries indexRange) (_ []byte, shared bool) {
 	switch {
 	case r.alloc != nil && n >= minAllocBytes:

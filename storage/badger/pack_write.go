@@ -15,15 +15,16 @@ import (
 const extentDirName = "extents"
 
 const (
-	// BulkBytes is the minimum data size of a bulk append. Only bulk appends are stored in extent files.
+	// BulkBytes is the minimum data size of a bulk append. Only bulk appends are stored in extent
+	// files.
 	BulkBytes = 64 << 10
-	// minColdEntryBytes is the minimum average entry size of an extent that is evicted from the page
-	// cache. Coordinators write smaller entries, and load them on failover.
+	// minColdEntryBytes is the minimum average entry size of an extent that is evicted from the
+	// page cache. Coordinators write smaller entries, and load them on failover.
 	minColdEntryBytes = 8 << 10
 )
 
-// isBulk reports whether a is a bulk append. A buffered append is the sum of many appends, so only the
-// size of its entries is significant.
+// isBulk reports whether a is a bulk append. A buffered append is the sum of many appends, so only
+// the size of its entries is significant.
 func isBulk(a *storage.Append, buffered bool) bool {
 	if buffered {
 		return slices.ContainsFunc(a.Entries, func(e *raftpb.Entry) bool { return len(e.Data) >= BulkBytes })

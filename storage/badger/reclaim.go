@@ -17,15 +17,16 @@ import (
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
-// Value log space is reclaimed in three steps. First, writes delete obsolete keys. Badger counts their
-// values as dead only after flush and compaction, so once enough is deleted, the writer seals the
-// memtable. Finally, a goroutine waits for the compaction and runs value log GC.
+// Value log space is reclaimed in three steps. First, writes delete obsolete keys. Badger counts
+// their values as dead only after flush and compaction, so once enough is deleted, the writer seals
+// the memtable. Finally, a goroutine waits for the compaction and runs value log GC.
 const (
-	// gcRatio is the minimum dead fraction of a file for GC. It rises up to maxGCRatio on a full disk.
+	// gcRatio is the minimum dead fraction of a file for GC. It rises up to maxGCRatio on a full
+	// disk.
 	gcRatio    = 0.5
 	maxGCRatio = 0.99
-	// lsmRewriteDivisor amortizes the compaction, which can rewrite the entire LSM tree: GC starts only
-	// after this fraction of the data is dead.
+	// lsmRewriteDivisor amortizes the compaction, which can rewrite the entire LSM tree: GC starts
+	// only after this fraction of the data is dead.
 	lsmRewriteDivisor      = 32
 	compactionTimeout      = 2 * time.Minute
 	compactionPollInterval = 50 * time.Millisecond
@@ -38,16 +39,18 @@ type reclaimState struct {
 	sealing string // file of the memtable that the next transaction seals, or ""
 
 	reclaimedBytes atomic.Uint64 // value log bytes freed
-	// retryNeeded requests GC regardless of the dead bytes, for example if the last run was incomplete.
+	// retryNeeded requests GC regardless of the dead bytes, for example if the last run was
+	// incomplete.
 	retryNeeded atomic.Bool
-	// pinnedVersion, unless 0, is the last version whose deletions a compaction may drop. GC moves values
-	// that were deleted later, and reinserts their keys. Dropping such a deletion before it meets the
-	// reinserted key would resurrect the key.
+	// pinnedVersion, unless 0, is the last version whose deletions a compaction may drop. GC moves
+	// values that were deleted later, and reinserts their keys. Dropping such a deletion before it
+	// meets the reinserted key would resurrect the key.
 	pinnedVersion atomic.Uint64
-	// flushMoves is true if the next run must only flush the keys that the previous run reinserted. It is
-	// owned by the GC goroutine.
+	// flushMoves is true if the next run must only flush the keys that the previous run reinserted.
+	// It is owned by the GC goroutine.
 	flushMoves bool
-	// rewriting is held while GC or Erase modifies sealed files. It is acquired before Store.writer.
+	// rewriting is held while GC or Erase modifies sealed files. It is acquired before
+	// Store.writer.
 	rewriting sync.Mutex
 	erased    map[uint32]int64 // see erasureRecord.LiveBytes; guarded by rewriting
 
@@ -58,8 +61,8 @@ type reclaimState struct {
 	wg      sync.WaitGroup
 }
 
-// isGCDue reports whether enough of the value log is dead. A busy store waits for a quarter of its size,
-// clamped to between one and two files.
+// isGCDue reports whether enough of the value log is dead. A busy store waits for a quarter of its
+// size, clamped to between one and two files.
 func (s *Store) isGCDue(idle bool) bool {
 	dead, live, file := int64(s.reclaim.dead), s.sizes.inBadger, s.options.ValueLogBytes
 	threshold := min(max(live/4, file), 2*file)
@@ -159,7 +162,8 @@ func (r *reclaimState) startGC(s *Store, flushing string) {
 	}))
 }
 
-// runValueLogGC waits for the given memtable to be flushed and compacted, and then frees the dead values.
+// runValueLogGC waits for the given memtable to be flushed and compacted, and then frees the dead
+// values.
 func (s *Store) runValueLogGC(ctx context.Context, flushing string) {
 	r := &s.reclaim
 	r.retryNeeded.Store(false)
@@ -179,8 +183,8 @@ func (s *Store) runValueLogGC(ctx context.Context, flushing string) {
 	r.retryNeeded.Store(true)
 }
 
-// freeDeadValues rewrites all eligible value log files. On a nearly full disk, it also punches holes for the
-// remaining dead values, which needs no free space.
+// freeDeadValues rewrites all eligible value log files. On a nearly full disk, it also punches
+// holes for the remaining dead values, which needs no free space.
 func (s *Store) freeDeadValues(ctx context.Context) {
 	if s.rewriteEligibleFiles(ctx); s.spareBytes() > 0 && s.hasSpaceFor(s.options.ValueLogBytes) {
 		return
@@ -194,8 +198,8 @@ func (s *Store) freeDeadValues(ctx context.Context) {
 	s.rewriteEligibleFiles(ctx)
 }
 
-// gcRatioFor returns a dead fraction at which the live values of a file fit in half of the free space.
-// Badger crashes if they do not fit.
+// gcRatioFor returns a dead fraction at which the live values of a file fit in half of the free
+// space. Badger crashes if they do not fit.
 func gcRatioFor(space storage.DiskSpace, fileBytes int64) float64 {
 	if space.Total == 0 {
 		return gcRatio
@@ -225,8 +229,9 @@ func (s *Store) rewriteEligibleFiles(ctx context.Context) {
 	s.log.Infof("value log GC reclaimed %d files", rewritten)
 }
 
-// flattenTree compacts an LSM tree that has outgrown one level. Otherwise deletions would remain in the
-// upper level until it is full, and GC would treat their values as live. It reports whether it succeeded.
+// flattenTree compacts an LSM tree that has outgrown one level. Otherwise deletions would remain in
+// the upper level until it is full, and GC would treat their values as live. It reports whether it
+// succeeded.
 func (s *Store) flattenTree(ctx context.Context) bool {
 	levels := slices.DeleteFunc(s.db.Levels()[1:], func(l badger.LevelInfo) bool { return l.NumTables == 0 })
 	if len(levels) < 2 || ctx.Err() != nil {

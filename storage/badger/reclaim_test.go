@@ -174,7 +174,8 @@ func TestPrematureGCIsRetriedWhenIdle(t *testing.T) {
 	}
 }
 
-// Badger compacts a level only when it is full, so deletions do not reach the keys in a lower level.
+// Badger compacts a level only when it is full, so deletions do not reach the keys in a lower
+// level.
 func TestSpaceReclaimedWithSeveralLevels(t *testing.T) {
 	longtest.Require(t)
 	o := testOptions(t, t.TempDir())
@@ -242,8 +243,8 @@ func TestGCMovesOnlyWhatFitsOnDisk(t *testing.T) {
 	}
 }
 
-// GC moves a value whose deletion is in the previous memtable. Compacting that memtable must not drop the
-// deletion.
+// GC moves a value whose deletion is in the previous memtable. Compacting that memtable must not
+// drop the deletion.
 func TestGCDoesNotResurrectDeletedPacks(t *testing.T) {
 	longtest.Require(t)
 	var f *gcFixture

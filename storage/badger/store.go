@@ -272,7 +272,8 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 		return err
 	}
 	if s.reclaim.pinnedVersion.Load() != 0 {
-		// With versionKey, this extends the next compaction over all deletions that the pin retains.
+		// With versionKey, this extends the next compaction over all deletions that the pin
+		// retains.
 		if err := txn.Delete([]byte{'A'}); err != nil {
 			return err
 		}

@@ -21,8 +21,8 @@ import (
 // a memory map, where an unreadable sector crashes the process (see files.ProbeValue). The file is
 // not truncated, because the I/O error may be temporary.
 //
-// After a clean close, an invalid entry is not a torn write. An empty successor then prevents Badger
-// from truncating the file, so that the corruption affects only one value.
+// After a clean close, an invalid entry is not a torn write. An empty successor then prevents
+// Badger from truncating the file, so that the corruption affects only one value.
 func checkNewestValueLog(dir string, closedCleanly bool) error {
 	logs, err := files.List(dir, "*.vlog")
 	if err != nil || len(logs) == 0 {

@@ -133,8 +133,8 @@ func planAppend(a *storage.Append, before replicaRecord) (p plannedAppend, err e
 	return p, err
 }
 
-// putLogs adds the replica records and the changes to their packs to txn. Deletions come first, because
-// a pack retains its key when it moves from an extent to Badger.
+// putLogs adds the replica records and the changes to their packs to txn. Deletions come first,
+// because a pack retains its key when it moves from an extent to Badger.
 func (s *Store) putLogs(txn *badger.Txn, updates replicaUpdates, packs []newPack, obsolete map[string]packRef) error {
 	for key := range obsolete {
 		if err := txn.Delete([]byte(key)); err != nil {

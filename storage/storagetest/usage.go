@@ -29,7 +29,7 @@ func testUsage(t *testing.T, open Opener) {
 	b := appendAfter(a.State, makeEntries(11, 51, 5, 5000)...)
 	f.write(b)
 	checkLive("forty entries", 40*5000)
-	c := appendAfter(b.State, makeEntries(41, 46, 6, 800)...) // small entries are stored inline
+	c := appendAfter(b.State, makeEntries(41, 46, 6, 800)...)
 	f.write(c)
 	checkLive("a tail replaced", 30*5000+5*800)
 	d := storage.Append{State: c.State, Checkpoint: checkpointAt(30, 5, make([]byte, 100_000))}

@@ -198,8 +198,8 @@ func TestRoutingBySize(t *testing.T) {
 	}
 }
 
-// The crash occurs with one buffer being flushed and the other nearly full. Together they exceed the
-// limits of one transaction.
+// The crash occurs with one buffer being flushed and the other nearly full. Together they exceed
+// the limits of one transaction.
 func TestReplayTwoFullSegments(t *testing.T) {
 	s, _ := newTestStore(t)
 	states := make([]storage.State, 4000)

@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
-// A pass starts every deadline/passesPerDeadline, which leaves the rest of the deadline for the pass
-// itself and for retries.
+// A pass starts every deadline/passesPerDeadline, which leaves the rest of the deadline for the
+// pass itself and for retries.
 const (
 	passesPerDeadline  = 2
 	retriesPerDeadline = 16
@@ -49,9 +49,9 @@ func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 	})
 }
 
-// Erase removes all entries and checkpoints that earlier writes have deleted from the WAL, Badger and the
-// extent files. It must not run concurrently with Close or another call, so it is only for stores without
-// an ErasureDeadline.
+// Erase removes all entries and checkpoints that earlier writes have deleted from the WAL, Badger
+// and the extent files. It must not run concurrently with Close or another call, so it is only for
+// stores without an ErasureDeadline.
 func (s *Store) Erase(ctx context.Context) error {
 	started := time.Now()
 	err := s.flushAndRun(s.eraseSegments)
@@ -64,8 +64,8 @@ func (s *Store) Erase(ctx context.Context) error {
 	return nil
 }
 
-// flushAndRun commits a transaction with all buffered writes, and then calls f before the next write. An
-// error fails all later writes.
+// flushAndRun commits a transaction with all buffered writes, and then calls f before the next
+// write. An error fails all later writes.
 func (s *Store) flushAndRun(f func() error) error {
 	s.writer.Lock()
 	defer s.writer.Unlock()
@@ -78,7 +78,8 @@ func (s *Store) flushAndRun(f func() error) error {
 	return s.latchError(f())
 }
 
-// eraseSegments clears the flushed WAL. The floor replaces its records as proof of the last version.
+// eraseSegments clears the flushed WAL. The floor replaces its records as proof of the last
+// version.
 func (s *Store) eraseSegments() error {
 	if err := s.base.SyncFloor(); err != nil {
 		return err

@@ -131,7 +131,8 @@ func TestOverdueErasureRunsAfterRestart(t *testing.T) {
 	polltest.Eventually(t, time.Minute, "the data is erased", func(context.Context) error { return f.findSecret() })
 }
 
-// Each pass seals a file. GC must combine these files, and find the live values between the fillers.
+// Each pass seals a file. GC must combine these files, and find the live values between the
+// fillers.
 func TestRepeatedErasureBoundsFileCount(t *testing.T) {
 	longtest.Require(t)
 	f := newErasureFixture(t, testOptions(t, t.TempDir()))

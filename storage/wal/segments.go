@@ -216,7 +216,8 @@ func (s *segmentWriter) alignedBuffer(n int) []byte {
 // rotate switches to the other segment, whose records must have been flushed.
 func (s *segmentWriter) rotate() { s.current, s.offset = 1-s.current, blockBytes }
 
-// erase durably clears both segments and restores their initial size. Their records must have been flushed.
+// erase durably clears both segments and restores their initial size. Their records must have been
+// flushed.
 func (s *segmentWriter) erase() error {
 	zeros := s.alignedBuffer(1 << 20)
 	clear(zeros)

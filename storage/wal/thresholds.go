@@ -14,14 +14,15 @@ import (
 // Routing. A write is appended to the WAL unless it is large. A large write bypasses the WAL and
 // commits directly to Badger, so that its data is written only once.
 const (
-	// bypassBytes is the total size of large entries and checkpoints at which a write bypasses the WAL.
+	// bypassBytes is the total size of large entries and checkpoints at which a write bypasses the
+	// WAL.
 	bypassBytes = 128 << 10
 	// largeEntryBytes is the minimum size of a large entry. Smaller entries are exempt because a bypass
 	// flushes the write buffer synchronously, and group commits for many small producers would
 	// otherwise cause such a flush every few writes.
 	largeEntryBytes = badger.BulkBytes
-	// A write of denseWriteBytes also bypasses the WAL if its appends average denseAppendBytes, because
-	// buffering is then unnecessary to form packs.
+	// A write of denseWriteBytes also bypasses the WAL if its appends average denseAppendBytes,
+	// because buffering is then unnecessary to form packs.
 	denseWriteBytes  = 768 << 10
 	denseAppendBytes = badger.MinPackBytes * 3 / 2
 	// maxRecordBytes limits the data in a WAL record.
@@ -31,7 +32,8 @@ const (
 // Flushing. The write buffer is flushed to Badger as one transaction when it is full. At
 // most two buffers exist, one per segment, so these limits also bound memory use and replay time.
 const (
-	// segmentBytes is the initial size of each of the two WAL files. A file grows if its buffer does.
+	// segmentBytes is the initial size of each of the two WAL files. A file grows if its buffer
+	// does.
 	segmentBytes = 4 << 20
 	// A buffer is full at replicaFlushBytes per changed replica, clamped to the other two limits.
 	replicaFlushBytes = 2 * badger.MinPackBytes
@@ -40,9 +42,9 @@ const (
 	// entryMemoryBytes is the size of a buffered entry in addition to its WAL record.
 	entryMemoryBytes = 128
 
-	// Deletions commit with Badger transactions, so a continuous low write rate could delay them for
-	// minutes. While any are pending, a buffer is flushed after cleanupDelay. If they need several
-	// transactions, it is flushed after backlogFlushWrites.
+	// Deletions commit with Badger transactions, so a continuous low write rate could delay them
+	// for minutes. While any are pending, a buffer is flushed after cleanupDelay. If they need
+	// several transactions, it is flushed after backlogFlushWrites.
 	cleanupDelay       = 4 * time.Second
 	backlogFlushWrites = 32
 )

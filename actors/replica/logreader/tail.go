@@ -63,7 +63,8 @@ func (t *Tail) snapshot() tailSnapshot {
 func (t *Tail) Bytes() int { return t.bytes }
 
 // Push indexes an applied entry and returns its header, or false if it has no records. next is the
-// offset after its last record. If cache is false, the cache is emptied, because it must not have gaps.
+// offset after its last record. If cache is false, the cache is emptied, because it must not have
+// gaps.
 func (t *Tail) Push(index uint64, data []byte, next int64, cache bool) (partition.Header, bool) {
 	h, ok, err := partition.ParseHeader(data)
 	if !ok || err != nil || h.Kind != partition.KindRecords {

@@ -173,8 +173,9 @@ func (j *job) uploadSegment(
 		return false, err
 	}
 	if image.Bucket.Claim.Sequence == 0 || j.owner.IsWaiting() {
-		// Only deletions after the first claim are recorded, so the topic must be looked up again. The
-		// wait can also outlast this leadership and the next leader's sweep for abandoned uploads.
+		// Only deletions after the first claim are recorded, so the topic must be looked up again.
+		// The wait can also outlast this leadership and the next leader's sweep for abandoned
+		// uploads.
 		_, err := j.owner.Acquire(j.node.Context)
 		return err == nil, err
 	}

@@ -131,7 +131,8 @@ func (c *comparison) findRun(system string, round int) (r *run, added bool) {
 	return r, true
 }
 
-// runRounds executes the missing and failed runs and saves the results after each. It continues after a failed run.
+// runRounds executes the missing and failed runs and saves the results after each. It continues
+// after a failed run.
 func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Context, *run) error) error {
 	c, err := o.loadComparison()
 	if err != nil {
@@ -262,7 +263,8 @@ func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
 	return err
 }
 
-// runWorkloads measures the selected workloads that r has not completed. It continues after a failure.
+// runWorkloads measures the selected workloads that r has not completed. It continues after a
+// failure.
 func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(workload) error) (failures error) {
 	for _, w := range workloads {
 		pending := slices.Contains(o.only, w.name) && !slices.Contains(r.Completed, w.name)
@@ -280,8 +282,8 @@ func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(
 	return errors.Join(failures, ctx.Err())
 }
 
-// quiesceKafka keeps Kafka from disturbing the next run. It waits for delayed file deletion if another run
-// may need the cluster, and removes the cluster otherwise.
+// quiesceKafka keeps Kafka from disturbing the next run. It waits for delayed file deletion if
+// another run may need the cluster, and removes the cluster otherwise.
 func (o *compareOptions) quiesceKafka(t *target, round int) {
 	if round < o.rounds || slices.Contains(o.systems, kafka) && slices.Contains(o.systems, kafkaFsync) {
 		for start := time.Now(); t.diskBytes() > 512<<20 && time.Since(start) < requestTimeout; {

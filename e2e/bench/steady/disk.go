@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// measureDiskLimits measures one writer that syncs each MiB. It appends to new files while it deletes old
-// files, and then overwrites the remaining files.
+// measureDiskLimits measures one writer that syncs each MiB. It appends to new files while it
+// deletes old files, and then overwrites the remaining files.
 func (r *runner) measureDiskLimits() {
 	const fileMiB, retainedFiles = 128, 8
 	dir, err := os.MkdirTemp(r.dir, "troupe-bench-disk-")

@@ -1,6 +1,6 @@
 // Package steady implements all cluster benchmarks: the short default run, the comparisons with Apache
-// Kafka, MirrorMaker and other builds, the soak and memory tests, and the costs of partitions, stored
-// data and compaction. docs/bench/README.md describes the method.
+// Kafka, MirrorMaker and other builds, the soak and memory tests, and the costs of partitions,
+// stored data and compaction. docs/bench/README.md describes the method.
 //
 // A load runs continuously against a target, which samples it in fixed windows. Methods of target
 // abort the run on failure, like a test, and must be called on the goroutine that created it.

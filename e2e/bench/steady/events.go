@@ -32,7 +32,8 @@ func encodeSendTime(due time.Time) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(due.UnixNano()))
 }
 
-// startConsumers counts the records that the clients receive. Keys must be empty or from encodeSendTime.
+// startConsumers counts the records that the clients receive. Keys must be empty or from
+// encodeSendTime.
 func (t *target) startConsumers(name string, clients ...*kgo.Client) *load {
 	return t.startLoad(name, func(l *load, cl *kgo.Client) {
 		fetches := cl.PollFetches(l.ctx)
@@ -49,7 +50,8 @@ func (t *target) startConsumers(name string, clients ...*kgo.Client) *load {
 	}, clients...)
 }
 
-// measureJSON measures the time from the scheduled send of compressed events until two groups receive them.
+// measureJSON measures the time from the scheduled send of compressed events until two groups
+// receive them.
 func (r *runner) measureJSON() {
 	topic := r.createTopic("json", partitions)
 	producer := r.startOpenLoop("json-producer", topic, r.JSONRate, 5*time.Millisecond, newJSONRecord,

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// evictMappedFiles evicts the pages that a process has mapped from files in dir. Dropping the page cache skips them.
+// evictMappedFiles evicts the pages that a process has mapped from files in dir. Dropping the page
+// cache skips them.
 func evictMappedFiles(pid int, dir string) error {
 	mappings, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid))
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// Summary lines of Kafka's performance tools. The first group is the record count. Their MB is a MiB.
+// Summary lines of Kafka's performance tools. The first group is the record count. Their MB is a
+// MiB.
 var (
 	// The other groups are the throughput, p50 and p99.
 	producerSummary = regexp.MustCompile(`(\d+) records sent, .*\(([\d.]+) MB/sec\).* (\d+) ms 50th.* (\d+) ms 99th`)
@@ -32,7 +33,8 @@ func (r *runner) measureJavaTools() {
 	r.recordUsage("java", window{Usage: r.usage().Since(before)})
 }
 
-// runJavaTool checks that a tool processes all records, and returns the other numbers in its summary.
+// runJavaTool checks that a tool processes all records, and returns the other numbers in its
+// summary.
 func (t *target) runJavaTool(class, topic string, records int, summary *regexp.Regexp, args ...string) []float64 {
 	jars, err := cluster.KafkaJars(t.ctx, kafkaVersion)
 	t.check(err, "download Kafka")

@@ -16,7 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/wal"
 )
 
-// Preloading with these limits yields about the packs that a producer of small appends would create.
+// Preloading with these limits yields about the packs that a producer of small appends would
+// create.
 const (
 	preloadBytes   = 32 << 10
 	preloadEntries = 64

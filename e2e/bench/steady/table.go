@@ -18,7 +18,8 @@ type goal struct {
 	absolute bool // otherwise the bound is relative to Kafka without fsync
 }
 
-// Bulk throughput also meets its goal if the replicas together reach minDiskShare percent of the overwrite limit.
+// Bulk throughput also meets its goal if the replicas together reach minDiskShare percent of the
+// overwrite limit.
 const (
 	diskShareKey = "bulk.disk-share"
 	minDiskShare = 85

@@ -12,7 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// setUpTLS returns an option that adds a TLS listener to a cluster, and the configuration of its clients.
+// setUpTLS returns an option that adds a TLS listener to a cluster, and the configuration of its
+// clients.
 func setUpTLS(h *Host) (cluster.Option, *tls.Config, error) {
 	ca, err := certs.NewAuthority("bench-ca")
 	if err != nil {

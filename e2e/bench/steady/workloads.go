@@ -24,8 +24,8 @@ type workload struct {
 	localOnly bool // skipped on an existing cluster
 }
 
-// workloads share Kafka's cluster, so that its JVMs warm up only once. The saturating workloads are last,
-// because their background work would affect the latencies of the others.
+// workloads share Kafka's cluster, so that its JVMs warm up only once. The saturating workloads are
+// last, because their background work would affect the latencies of the others.
 var workloads = []workload{
 	{"rate", (*runner).measureRate, false},
 	{"sequential", (*runner).measureSequential, false},
@@ -54,9 +54,10 @@ func (r *runner) checkSteady(l *load) {
 	}
 }
 
-// awaitJIT samples l until the brokers stop compiling, for at most JITFactor × maxWindows. Comparing windows
-// is insufficient: a busy JVM improves by less than the noise per window, but for many minutes. The
-// compiler threads of an existing cluster are not visible, so it always gets the full time.
+// awaitJIT samples l until the brokers stop compiling, for at most JITFactor × maxWindows.
+// Comparing windows is insufficient: a busy JVM improves by less than the noise per window, but for
+// many minutes. The compiler threads of an existing cluster are not visible, so it always gets the
+// full time.
 func (r *runner) awaitJIT(l *load, maxWindows int) {
 	const step = 2
 	for range max(1, r.JITFactor*maxWindows/step) {
@@ -68,7 +69,8 @@ func (r *runner) awaitJIT(l *load, maxWindows int) {
 	}
 }
 
-// measureLoad warms up l, records its results and stops it. It also samples the other loads while it measures.
+// measureLoad warms up l, records its results and stops it. It also samples the other loads while
+// it measures.
 func (r *runner) measureLoad(l *load, maxJITWindows, windows int, others ...*load) window {
 	defer l.stop()
 	r.awaitStart(l)
@@ -201,8 +203,8 @@ func (r *runner) recordRatio(key string, numerator, denominator float64) {
 	}
 }
 
-// measureColdReads reads a topic from disk repeatedly. It restarts Troupe first to empty its record cache.
-// Kafka has no such cache, and its JVMs stay warm.
+// measureColdReads reads a topic from disk repeatedly. It restarts Troupe first to empty its record
+// cache. Kafka has no such cache, and its JVMs stay warm.
 func (r *runner) measureColdReads(name, topic string) {
 	if r.cluster == nil {
 		return
@@ -238,8 +240,8 @@ func (r *runner) measureColdReads(name, topic string) {
 	r.Values[name+".cold"], r.Values[name+".amplification"] = w.mibPerSecond(), amplification
 }
 
-// readRepeatedly reads a topic until the reads total at least d. It calls prepare, which is not measured,
-// before each read. An operation in the result is recordBytes of values.
+// readRepeatedly reads a topic until the reads total at least d. It calls prepare, which is not
+// measured, before each read. An operation in the result is recordBytes of values.
 func (t *target) readRepeatedly(topic string, d time.Duration, prepare func()) window {
 	var reads []window
 	for total := 0.0; total < d.Seconds(); {

@@ -45,7 +45,8 @@ func Set(name, value string) Option { return func(c *Cluster) { c.settings[name]
 // WithFlavor overrides the broker implementation selected by the environment.
 func WithFlavor(f Flavor) Option { return func(c *Cluster) { c.flavor = f } }
 
-// WithTLSListener adds a client listener at Node.TLSAddr. keyStore is a PEM file with a key and its certificate.
+// WithTLSListener adds a client listener at Node.TLSAddr. keyStore is a PEM file with a key and its
+// certificate.
 func WithTLSListener(keyStore string) Option {
 	return func(c *Cluster) {
 		c.tls = true

@@ -14,7 +14,8 @@ import (
 // Range is the range of bytes [From, To) in a value log file.
 type Range struct{ From, To uint32 }
 
-// A filler is a valid value log entry that contains only zeros. It is marked as deleted, so GC skips it.
+// A filler is a valid value log entry that contains only zeros. It is marked as deleted, so GC
+// skips it.
 const (
 	fillerMeta     = 1 // Badger's bitDelete
 	fillerKeyBytes = 9 // including the version
@@ -31,11 +32,12 @@ func encodeFiller(b []byte) {
 	binary.BigEndian.PutUint32(b[end:], crc32.Checksum(b[:end], castagnoli))
 }
 
-// EraseDeadValues durably replaces everything in a value log file except the live entries with fillers.
-// It sorts live. An interrupted call can leave an invalid filler, which the next call repairs.
+// EraseDeadValues durably replaces everything in a value log file except the live entries with
+// fillers. It sorts live. An interrupted call can leave an invalid filler, which the next call
+// repairs.
 //
-// GC must not run concurrently. The file must have a durable successor, because Badger truncates the
-// newest file at the first invalid entry.
+// GC must not run concurrently. The file must have a durable successor, because Badger truncates
+// the newest file at the first invalid entry.
 func EraseDeadValues(ctx context.Context, path string, live []Range) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -85,7 +87,8 @@ func (e *gapEraser) erase(from, to int64) error {
 	return nil
 }
 
-// writeFiller stores e.filler. If possible, its pages of zeros become a hole, which frees their space.
+// writeFiller stores e.filler. If possible, its pages of zeros become a hole, which frees their
+// space.
 func (e *gapEraser) writeFiller(at int64) error {
 	from, to := pageOf(at+minFillerBytes+pageBytes-1), pageOf(at+int64(len(e.filler))-checksumBytes)
 	if from >= to || PunchHole(e.file, from, to-from) != nil {

@@ -16,14 +16,15 @@ const (
 	idleIntervals    = 5
 )
 
-// A starting node tries to reach the metadata quorum for startupQuorumTimeout, which outlasts an election.
+// A starting node tries to reach the metadata quorum for startupQuorumTimeout, which outlasts an
+// election.
 const (
 	startupQuorumTimeout = 3 * time.Second
 	startupRetryInterval = 50 * time.Millisecond
 )
 
-// AwaitCurrentMetadata blocks until the image contains the changes that committed while the node was
-// down, or until the node is fenced or stops. If the quorum is unreachable, it returns after
+// AwaitCurrentMetadata blocks until the image contains the changes that committed while the node
+// was down, or until the node is fenced or stops. If the quorum is unreachable, it returns after
 // startupQuorumTimeout, so that existing partitions are available (ADR 13).
 func (m *Monitor) AwaitCurrentMetadata() {
 	ctx, cancel := m.node.Timeout(m.node.Context, startupQuorumTimeout)

@@ -55,8 +55,8 @@ func (mgr *Manager) RunScrubber() {
 	}
 }
 
-// waitForScrub blocks until one interval after idleSince, or until the node stops. If idleSince is 0
-// or the clock has moved back before it, the interval starts now.
+// waitForScrub blocks until one interval after idleSince, or until the node stops. If idleSince is
+// 0 or the clock has moved back before it, the interval starts now.
 func (mgr *Manager) waitForScrub(idleSince int64) {
 	now := mgr.nodeCtx.Now()
 	if idleSince == 0 || idleSince > now.UnixMilli() {
@@ -68,8 +68,8 @@ func (mgr *Manager) waitForScrub(idleSince int64) {
 	}
 }
 
-// scrubLogs reads the entries and checkpoints from the cursor onward at the configured rate. Reading
-// corrupt data quarantines its replica.
+// scrubLogs reads the entries and checkpoints from the cursor onward at the configured rate.
+// Reading corrupt data quarantines its replica.
 func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
 	if mgr.nodeCtx.Stopped() {
 		return

@@ -42,8 +42,8 @@ func ExitFlushLoop(db *badger.DB) {
 	runtime.Goexit()
 }
 
-// SealMemtable makes the next write start a new memtable and flush the current one. No write or value log
-// GC may be in progress.
+// SealMemtable makes the next write start a new memtable and flush the current one. No write or
+// value log GC may be in progress.
 func SealMemtable(db *badger.DB) {
 	fields.opt.addr(fields.mt.value(reflect.ValueOf(db))).MemTableSize = 0 // the memtable's own copy
 }

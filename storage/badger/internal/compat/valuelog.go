@@ -36,16 +36,16 @@ func DatabaseOf(item *badger.Item) *badger.DB {
 	return *fields.db.addr(reflect.ValueOf(txn))
 }
 
-// SealValueLog makes the next write start a new value log file when it ends, unless the active file is
-// empty. No write or value log GC may be in progress.
+// SealValueLog makes the next write start a new value log file when it ends, unless the active file
+// is empty. No write or value log GC may be in progress.
 func SealValueLog(db *badger.DB) {
 	if entries := fields.numEntriesWritten.addr(fields.vlog.value(reflect.ValueOf(db))); *entries > 0 {
 		*entries = db.Opts().ValueLogMaxEntries + 1
 	}
 }
 
-// SetDiscardBytes replaces the dead-byte count by which GC selects a value log file. A negative count
-// means zero.
+// SetDiscardBytes replaces the dead-byte count by which GC selects a value log file. A negative
+// count means zero.
 func SetDiscardBytes(db *badger.DB, file uint32, bytes int64) {
 	v := fields.discardStats.value(fields.vlog.value(reflect.ValueOf(db)))
 	stats := reflect.NewAt(v.Type().Elem(), v.UnsafePointer()).Interface().(interface{ Update(uint32, int64) int64 })

@@ -14,7 +14,8 @@ const MaxCachedColdBytes = 32 << 20
 
 // Source provides the contents of a new extent.
 type Source struct {
-	// Parts are concatenated without a copy. There must be fewer than 1,024, with at least one byte in total.
+	// Parts are concatenated without a copy. There must be fewer than 1,024, with at least one byte
+	// in total.
 	Parts [][]byte
 	Cold  bool // the extent need not stay in the page cache
 }

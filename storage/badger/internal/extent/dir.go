@@ -8,8 +8,8 @@
 //   - Extents never share a block, so writing or freeing an extent cannot affect another.
 //   - A location is never reused, so releasing it repeatedly is harmless.
 //
-// An expired file can be renamed and overwritten, which is faster than allocating blocks. A read of a
-// released location can therefore return another extent's data, which the caller must detect.
+// An expired file can be renamed and overwritten, which is faster than allocating blocks. A read of
+// a released location can therefore return another extent's data, which the caller must detect.
 package extent
 
 import (
@@ -68,7 +68,8 @@ type file struct {
 	dead   int64 // allocated bytes outside live
 	active bool  // an Appender may extend the file
 	erased bool  // all blocks outside live are durably freed
-	// reusable is true if this process has filled the file without an error, and no reclaim task has selected it.
+	// reusable is true if this process has filled the file without an error, and no reclaim task
+	// has selected it.
 	reusable bool
 	spare    int64 // stale bytes after size, while a reused file is active
 }
@@ -173,7 +174,8 @@ func (d *Dir) Usage() Usage {
 	return d.usage
 }
 
-// createFile durably creates the next file and marks it active. It reuses an expired file if possible.
+// createFile durably creates the next file and marks it active. It reuses an expired file if
+// possible.
 func (d *Dir) createFile() (*os.File, uint32, error) {
 	d.createMu.Lock()
 	defer d.createMu.Unlock()
@@ -203,8 +205,8 @@ func (d *Dir) createFile() (*os.File, uint32, error) {
 	return f, number, nil
 }
 
-// renameExpiredFile gives a new number to a reusable file without live extents. It returns the size of the
-// file, or 0 if no file was renamed.
+// renameExpiredFile gives a new number to a reusable file without live extents. It returns the size
+// of the file, or 0 if no file was renamed.
 func (d *Dir) renameExpiredFile(to uint32) int64 {
 	number, f := d.takeExpiredFile()
 	if f == nil {

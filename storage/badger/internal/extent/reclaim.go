@@ -15,9 +15,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
-// Space is freed only while the dead bytes exceed MinDeadBytes plus 1/deadDivisor of the live bytes. The
-// delay allows whole files to expire and be reused. An expired file that cannot be reused is deleted
-// immediately.
+// Space is freed only while the dead bytes exceed MinDeadBytes plus 1/deadDivisor of the live
+// bytes. The delay allows whole files to expire and be reused. An expired file that cannot be
+// reused is deleted immediately.
 const (
 	MinDeadBytes = 32 << 20
 	deadDivisor  = 4
@@ -70,8 +70,8 @@ func (d *Dir) reclaimNext(lowSpace bool, skip map[uint32]bool) (uint32, error) {
 	return task.number, d.runTask(task)
 }
 
-// Erase durably frees all space that is not retained, except for that of Appender.ReleaseSpare. It must not
-// run concurrently with Close.
+// Erase durably frees all space that is not retained, except for that of Appender.ReleaseSpare. It
+// must not run concurrently with Close.
 func (d *Dir) Erase(ctx context.Context) (err error) {
 	d.mu.Lock()
 	numbers := slices.Collect(maps.Keys(d.files))
@@ -165,7 +165,8 @@ func (d *Dir) nextTask(lowSpace bool, skip map[uint32]bool) (task reclaimTask, o
 	return d.taskForLocked(task.number), true
 }
 
-// runTask normally does not sync. If a power loss reverts it, ReleaseUnreferenced finds the space again.
+// runTask normally does not sync. If a power loss reverts it, ReleaseUnreferenced finds the space
+// again.
 func (d *Dir) runTask(task reclaimTask) (err error) {
 	if task.remove {
 		err = os.Remove(d.filePath(task.number))
