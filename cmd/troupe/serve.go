@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -39,7 +40,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	signal.Notify(signals, stopSignals()...)
 	signal.Ignore(syscall.SIGPIPE) // The node outlives the reader of its log.
 	stderr, level := newStderrQueue(c)
-	defer stderr.Flush(context.Background())
+	defer stderr.Close()
 	logSDKErrors(ctx, newLogger(c, stderr, nil)) // Creating the log exporter can already report errors.
 	logs, err := telemetry.NewLogExporter(telemetryOptions(c))
 	if err != nil {
@@ -57,8 +58,9 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
-	settings := brokerConfig(c, log, logs)
+	settings := brokerConfig(c, log)
 	settings.LogLevel, settings.Internal = level, internal
+	settings.OnFatal = func(err error) { exitOnFatalError(err, stderr, logs) }
 	if f != nil {
 		internal.Env, internal.FaultHandler = new(f.WrapEnv(node.DefaultEnv())), f.Handler()
 	}
@@ -146,9 +148,21 @@ func stopSignals() []os.Signal {
 	return all
 }
 
-// brokerConfig builds the broker configuration. A fatal error exits the process immediately,
-// because the node can no longer guarantee durability.
-func brokerConfig(c *config.Config, log *slog.Logger, logs *telemetry.LogExporter) broker.Config {
+// exitOnFatalError exits without a shutdown, because the node can no longer guarantee durability.
+// Other goroutines still log, so it repeats the error as the last line of standard error.
+func exitOnFatalError(err error, stderr *logqueue.Queue, logs *telemetry.LogExporter) {
+	logs.Flush()
+	if errors.Is(err, raft.ErrDiverged) { // see runBroker
+		return
+	}
+	time.AfterFunc(logqueue.FlushTimeout, func() { os.Exit(1) }) // Standard error may be blocked.
+	stderr.Close()
+	fmt.Fprintln(os.Stderr, "troupe:", err)
+	os.Exit(1)
+}
+
+// brokerConfig builds the broker configuration.
+func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 	peers := map[int32]broker.Peer{}
 	for id, p := range c.Peers {
 		peers[id] = broker.Peer{Control: p.Control, Bulk: p.Bulk}
@@ -183,12 +197,6 @@ func brokerConfig(c *config.Config, log *slog.Logger, logs *telemetry.LogExporte
 		SchemaDecoder:         newSchemaDecoder(c, log),
 		PublicMetrics:         c.Telemetry.AllowAnonymous,
 		StopTimeout:           c.ShutdownTimeout,
-		OnFatal: func(err error) {
-			logs.Flush()
-			if !errors.Is(err, raft.ErrDiverged) { // see runBroker
-				os.Exit(1)
-			}
-		},
 	}
 }
 

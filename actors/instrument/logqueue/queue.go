@@ -31,6 +31,7 @@ type Queue struct {
 	bytes      int
 	unreported int           // records dropped immediately before entries[0]
 	drained    chan struct{} // closed when the goroutine exits; nil if it is not running
+	closed     bool
 }
 
 type entry struct {
@@ -67,6 +68,15 @@ func (q *Queue) Flush(ctx context.Context) {
 	q.awaitDrained(ctx)
 }
 
+// Close discards all later records and flushes the queue. The caller's next output is then the last
+// line of the log.
+func (q *Queue) Close() {
+	q.mu.Lock()
+	q.closed = true
+	q.mu.Unlock()
+	q.Flush(context.Background())
+}
+
 // awaitDrained waits for an empty queue for at most half of FlushTimeout.
 func (q *Queue) awaitDrained(ctx context.Context) {
 	q.mu.Lock()
@@ -85,6 +95,9 @@ func (q *Queue) awaitDrained(ctx context.Context) {
 func (q *Queue) enqueue(e entry) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.closed {
+		return
+	}
 	for len(q.entries) > 0 && q.bytes+e.bytes > maxQueuedBytes {
 		q.dropOldestLocked()
 	}

@@ -105,3 +105,17 @@ func TestQueuedRecordsMatchSynchronousOutput(t *testing.T) {
 		}
 	})
 }
+
+func TestCloseWritesOnlyEarlierRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newSlowWriter(time.Millisecond)
+		q := New(slog.NewTextHandler(w, nil), nil)
+		slog.New(q.Handler()).Info("before")
+		q.Close()
+		slog.New(q.Handler()).Info("after")
+		q.Flush(t.Context())
+		if got := w.String(); !strings.HasSuffix(got, "msg=before\n") {
+			t.Errorf("got %q, want only the record before Close", got)
+		}
+	})
+}
