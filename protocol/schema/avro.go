@@ -1,23 +1,57 @@
 package schema
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"sync"
 
 	"github.com/twmb/avro"
 )
 
-// avroSchema converts Avro values. Calls are serialized because they share one budget.
+// avroSchema is a parsed Avro schema.
 type avroSchema struct {
-	schema *avro.Schema
+	root      *avroType
+	parser    avroParser // read-only
+	textBytes int        // including references
+
+	// codec compiles the JSON converter on first use. Conversions hold mu because they share budget.
+	codec  func() (*avro.Schema, error)
 	mu     sync.Mutex
 	budget sizeBudget
 }
+
+// parseAvro parses an Avro schema and its references.
+func parseAvro(text string, references []Source) (_ typedSchema, err error) {
+	s := &avroSchema{parser: avroParser{named: map[avroName]*avroType{}}, textBytes: len(text)}
+	s.codec = sync.OnceValues(s.compileCodec)
+	for _, r := range references {
+		if _, err := s.parser.parseText(r.Text); err != nil {
+			return nil, fmt.Errorf("referenced schema %s: %w", r.Name, err)
+		}
+		s.textBytes += len(r.Text)
+	}
+	s.root, err = s.parser.parseText(text)
+	return s, err
+}
+
+// isLocal reports whether the schema itself defines t, as opposed to a reference.
+func (s *avroSchema) isLocal(t *avroType) bool { return t.source == s.parser.source }
+
+func (s *avroSchema) canonical() string {
+	return avroPrinter{named: s.parser.named, define: s.isLocal}.print(s.root)
+}
+
+func (s *avroSchema) normalized() string {
+	return avroPrinter{named: s.parser.named, define: s.isLocal, normalize: true}.print(s.root)
+}
+
+func (s *avroSchema) format(name string) (string, error) {
+	if name != "resolved" {
+		return "", nil
+	}
+	return avroPrinter{named: s.parser.named}.print(s.root), nil
+}
+
+func (s *avroSchema) memoryBytes() int { return 1024 + 32*s.textBytes }
 
 // sizeBudget limits the decoded size of a value, in bytes. Avro nulls occupy no bytes, so a few
 // kilobytes of input can expand to gigabytes.
@@ -48,10 +82,9 @@ func (b *sizeBudget) chargeAvroValue(v any, _ *avro.SchemaNode) (any, error) {
 	return v, nil
 }
 
-// compileAvro compiles an Avro schema and its references.
-func compileAvro(text string, parts []referencedSchema) (Schema, error) {
-	s := &avroSchema{}
-	var options []avro.SchemaOpt
+// compileCodec compiles the schema with the Avro library.
+func (s *avroSchema) compileCodec() (*avro.Schema, error) {
+	options := []avro.SchemaOpt{avro.WithLaxNames(func(string) error { return nil })}
 	for _, kind := range []string{"record", "array", "map", "enum"} {
 		options = append(options,
 			avro.WithCustomType(avro.CustomType{AvroType: kind, Decode: s.budget.chargeAvroValue}))
@@ -60,94 +93,46 @@ func compileAvro(text string, parts []referencedSchema) (Schema, error) {
 	for _, kind := range []string{"int", "long", "bytes", "fixed"} {
 		options = append(options, avro.WithCustomType(avro.CustomType{AvroType: kind}))
 	}
-	cache, seen := new(avro.SchemaCache), map[string]bool{}
-	parse := func(text string) (*avro.Schema, error) {
-		if err := checkNamespaceLengths(text); err != nil {
-			return nil, err
-		}
-		return cache.Parse(text, options...)
+	if codec, err := avro.Parse(avroPrinter{named: s.parser.named}.print(s.root), options...); err == nil {
+		return codec, nil
 	}
-	for _, p := range parts {
-		if seen[p.text] {
-			continue
-		}
-		seen[p.text] = true
-		if _, err := parse(p.text); err != nil {
-			return nil, fmt.Errorf("referenced schema %s: %w", p.name, err)
-		}
-	}
-	var err error
-	s.schema, err = parse(text)
-	return s, err
-}
-
-// checkNamespaceLengths rejects long namespaces, because every named type stores a copy of its
-// namespace.
-func checkNamespaceLengths(text string) error {
-	var v any
-	if err := json.Unmarshal([]byte(text), &v); err != nil {
-		return err
-	}
-	if hasLongNamespace(v) {
-		return fmt.Errorf("namespace exceeds %d bytes", maxNameBytes)
-	}
-	return nil
-}
-
-func hasLongNamespace(v any) bool {
-	switch v := v.(type) {
-	case []any:
-		return slices.ContainsFunc(v, hasLongNamespace)
-	case map[string]any:
-		scope, _ := v["namespace"].(string)
-		name, _ := v["name"].(string)
-		return len(scope) > maxNameBytes || strings.LastIndexByte(name, '.') > maxNameBytes ||
-			slices.ContainsFunc(slices.Collect(maps.Values(v)), hasLongNamespace)
-	}
-	return false
+	// The library rejects invalid defaults and logical types, which do not affect the encoding.
+	return avro.Parse(avroPrinter{named: s.parser.named, encodingOnly: true}.print(s.root), options...)
 }
 
 // ToJSON implements Schema.
 func (s *avroSchema) ToJSON(data []byte) ([]byte, error) {
+	codec, err := s.codec()
+	if err != nil {
+		return nil, err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.budget.remaining = maxDecodedBytes
 	var v any
 	// Tagged unions let the encoder select the branch without trying each type.
-	rest, err := s.schema.Decode(data, &v, avro.TaggedUnions())
+	rest, err := codec.Decode(data, &v, avro.TaggedUnions())
 	if err != nil {
 		return nil, err
 	}
 	if len(rest) > 0 {
 		return nil, fmt.Errorf("%d trailing bytes after Avro value", len(rest))
 	}
-	return s.schema.EncodeJSON(v)
+	return codec.EncodeJSON(v)
 }
 
 // FromJSON implements Schema.
 func (s *avroSchema) FromJSON(text []byte) ([]byte, error) {
+	codec, err := s.codec()
+	if err != nil {
+		return nil, err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.budget.remaining = maxDecodedBytes
 	var v any
-	if err := s.schema.DecodeJSON(text, &v, avro.TaggedUnions(), avro.RejectUnknownKeys()); err != nil {
+	if err := codec.DecodeJSON(text, &v, avro.TaggedUnions(), avro.RejectUnknownKeys()); err != nil {
 		return nil, err
 	}
-	return s.schema.Encode(v)
-}
-
-// jsonSchema passes through data that is already JSON.
-type jsonSchema struct{}
-
-// ToJSON implements Schema.
-func (jsonSchema) ToJSON(data []byte) ([]byte, error) { return validateJSON(data) }
-
-// FromJSON implements Schema. It checks JSON syntax only, not schema conformance.
-func (jsonSchema) FromJSON(text []byte) ([]byte, error) { return validateJSON(text) }
-
-func validateJSON(data []byte) ([]byte, error) {
-	if !json.Valid(data) {
-		return nil, errors.New("invalid JSON")
-	}
-	return data, nil
+	return codec.Encode(v)
 }

@@ -10,20 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// Limits on a schema including its transitive references.
-const (
-	maxSchemaBytes = 512 << 10
-	maxReferences  = 50
-)
-
-// referencedSchema is the name and source of a schema dependency.
-type referencedSchema struct{ name, text string }
-
 // schemaFetcher downloads one schema and its transitive references.
 type schemaFetcher struct {
 	*Registry
 	seen  map[sr.SchemaReference]bool
-	parts []referencedSchema // in dependency order
+	parts []Source // in dependency order
 	size  int
 }
 
@@ -33,7 +24,7 @@ type transportError struct{ error }
 // Unwrap returns the underlying error.
 func (e *transportError) Unwrap() error { return e.error }
 
-// fetchOne performs one registry request and enforces maxSchemaBytes on the running total.
+// fetchOne performs one registry request and enforces MaxSchemaBytes on the running total.
 func (f *schemaFetcher) fetchOne(
 	ctx context.Context, request func(context.Context) (sr.Schema, error),
 ) (sr.Schema, error) {
@@ -42,13 +33,11 @@ func (f *schemaFetcher) fetchOne(
 	if err != nil && !errors.As(err, &respErr) && !errors.As(err, new(*http.MaxBytesError)) {
 		return s, &transportError{err}
 	}
-	if f.size += len(s.Schema); f.size > maxSchemaBytes {
+	if f.size += len(s.Schema); f.size > MaxSchemaBytes {
 		return s, errSchemaTooLarge
 	}
 	return s, err
 }
-
-var errSchemaTooLarge = fmt.Errorf("schema and its references exceed %d KiB", maxSchemaBytes>>10)
 
 // fetchWithReferences fetches a schema and stores its transitive references in f.parts.
 func (f *schemaFetcher) fetchWithReferences(
@@ -67,8 +56,8 @@ func (f *schemaFetcher) fetchReferences(ctx context.Context, all []sr.SchemaRefe
 		if f.seen[one] {
 			continue
 		}
-		if f.seen[one] = true; len(f.seen) > maxReferences {
-			return fmt.Errorf("schema has more than %d references", maxReferences)
+		if f.seen[one] = true; len(f.seen) > MaxReferences {
+			return errTooManyReferences
 		}
 		s, err := f.fetchOne(ctx, func(ctx context.Context) (sr.Schema, error) {
 			found, err := f.client.SchemaByVersion(ctx, one.Subject, one.Version)
@@ -80,28 +69,18 @@ func (f *schemaFetcher) fetchReferences(ctx context.Context, all []sr.SchemaRefe
 		if err != nil {
 			return fmt.Errorf("referenced schema %s: %w", one.Subject, err)
 		}
-		f.parts = append(f.parts, referencedSchema{one.Name, s.Schema})
+		f.parts = append(f.parts, Source{one.Name, s.Schema})
 	}
 	return nil
 }
 
-// compile compiles a schema. It recovers from parser panics so that a malformed schema cannot crash
-// the node.
-func compile(s sr.Schema, parts []referencedSchema) (compiled Schema, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			compiled, err = nil, fmt.Errorf("schema compiler panicked: %v", p)
-		}
-	}()
-	switch s.Type {
-	case sr.TypeAvro:
-		return compileAvro(s.Schema, parts)
-	case sr.TypeProtobuf:
-		return compileProtobuf(s.Schema, parts)
-	case sr.TypeJSON:
-		return jsonSchema{}, nil
+// compile parses a schema from a registry response.
+func compile(s sr.Schema, references []Source) (Schema, error) {
+	parsed, err := Parse(s.Type.String(), s.Schema, references)
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("unknown schema type %v", s.Type)
+	return parsed, nil
 }
 
 // userFacingError converts a registry or compiler error to a short message for display.

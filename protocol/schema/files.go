@@ -1,14 +1,14 @@
 package schema
 
 import (
-	"embed"
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
@@ -19,76 +19,109 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// builtinProtos holds files that schemas can import without a reference. Confluent's registry
-// includes them, and its connectors use them.
-//
-//go:embed confluent
-var builtinProtos embed.FS
-
 // Limits on schema files.
 const (
 	maxDepth            = 100
 	maxNameBytes        = 255 // JSON repeats the name for each value
 	maxPackageNameBytes = 511 // same limit as protoc
-	maxCompiledBytes    = 32 << 20
-	fileOverheadBytes   = 32 << 10 // excludes declarations; the entire cost of a standard Google import
+	maxCompiledBytes    = 64 << 20
+	fileOverheadBytes   = 8 << 10 // excludes declarations; the entire cost of a Google import
+	importBytes         = 256     // for each file that is visible to another file
 )
 
 // fileCompiler compiles a Protobuf schema and its imports. Unlike protocompile's compiler, it
-// leaves no work running after it returns. It uses only protocompile's parser, because the custom
-// options that the linker resolves do not affect decoding.
+// starts no goroutines. It uses only protocompile's parser, because the linker follows every path
+// through public imports, which can take exponential time.
 type fileCompiler struct {
-	texts    map[string]string // uncompiled sources by path
-	registry protoregistry.Files
-	paths    []string // compiled files
-	bytes    int      // estimated memory of the compiled files
+	texts         map[string]string   // uncompiled sources by path
+	publicImports map[string][]string // by importing path; has an entry once compilation starts
+	registry      protoregistry.Files
+	bytes         int // estimated memory of the compiled files
+	rootBytes     int // share of bytes for the declarations of the root file
 }
 
-// compileFile compiles and registers a file after its imports.
-func (f *fileCompiler) compileFile(path string) error {
+// compileImport compiles a referenced or built-in file unless it is already registered.
+func (f *fileCompiler) compileImport(path string) error {
 	if _, err := f.registry.FindFileByPath(path); err == nil {
 		return nil
 	}
-	all := protocompile.WithStandardImports(protocompile.ResolverFunc(f.resolveFile))
-	found, err := all.FindFileByPath(path)
-	if err != nil {
-		return err
+	if _, started := f.publicImports[path]; started {
+		return fmt.Errorf("import %q forms a cycle", path)
 	}
-	one := found.Desc
-	if f.bytes += fileOverheadBytes; one == nil {
-		if one, err = f.linkFile(found.Proto); err != nil {
-			return err
-		}
+	text, referenced := f.texts[path]
+	builtin, err := googleImports.FindFileByPath(path)
+	// References cannot replace google/protobuf/*, because the libraries depend on its definitions.
+	if err == nil && (!referenced || strings.HasPrefix(path, "google/protobuf/")) {
+		f.bytes += fileOverheadBytes
+		return f.registry.RegisterFile(builtin.Desc)
 	}
-	f.paths = append(f.paths, path)
-	return f.registry.RegisterFile(one)
-}
-
-// resolveFile loads a file's descriptor. Each source resolves only once, so import cycles fail.
-func (f *fileCompiler) resolveFile(path string) (found protocompile.SearchResult, err error) {
-	text, ok := f.texts[path]
-	if delete(f.texts, path); !ok {
-		b, err := builtinProtos.ReadFile(path)
+	if !referenced {
+		b, err := confluentProtos.ReadFile(path)
 		if err != nil {
-			return found, fmt.Errorf("import %q not found", path)
+			return fmt.Errorf("import %q not found: add a reference with that name", path)
 		}
 		text = string(b)
 	}
-	found.Proto, err = f.loadDescriptor(path, text)
-	return found, err
+	_, _, err = f.compileText(path, text)
+	return err
 }
 
-// linkFile compiles the imports of d and builds its file descriptor.
-func (f *fileCompiler) linkFile(d *descriptorpb.FileDescriptorProto) (protoreflect.FileDescriptor, error) {
-	for _, path := range d.Dependency {
-		if err := f.compileFile(path); err != nil {
-			return nil, err
+// compileText compiles and registers a file after its imports. It returns the descriptor before and
+// after linking.
+func (f *fileCompiler) compileText(
+	path, text string,
+) (*descriptorpb.FileDescriptorProto, protoreflect.FileDescriptor, error) {
+	d, err := f.loadDescriptor(path, text)
+	if err != nil {
+		return nil, nil, err
+	}
+	if path == rootSchemaPath {
+		f.rootBytes = f.bytes
+	}
+	if hasDuplicates(d.Dependency) || hasDuplicates(d.PublicDependency) {
+		return nil, nil, fmt.Errorf("%s imports a file twice", path)
+	}
+	f.publicImports[path] = nil
+	for i, imported := range d.Dependency {
+		if err := f.compileImport(imported); err != nil {
+			return nil, nil, err
+		}
+		if slices.Contains(d.PublicDependency, int32(i)) {
+			f.publicImports[path] = append(f.publicImports[path], imported)
 		}
 	}
-	// Import all compiled files directly. Following every path through public imports can take
-	// exponential time.
-	d.Dependency, d.PublicDependency, d.WeakDependency, d.OptionDependency = f.paths, nil, nil, nil
-	return protodesc.NewFile(d, &f.registry)
+	if len(f.publicImports[path]) != len(d.PublicDependency) {
+		return nil, nil, fmt.Errorf("%s has an invalid public import index", path)
+	}
+	file, err := f.linkFile(d)
+	if err != nil {
+		return nil, nil, err
+	}
+	return d, file, cmp.Or(f.charge(fileOverheadBytes+importBytes*file.Imports().Len()), f.registry.RegisterFile(file))
+}
+
+func hasDuplicates[T cmp.Ordered](items []T) bool {
+	return len(slices.Compact(slices.Sorted(slices.Values(items)))) < len(items)
+}
+
+// linkFile builds a file whose imports are registered. It replaces public imports with direct
+// imports of all visible files, so that no library follows every path. It modifies neither f nor d.
+func (f *fileCompiler) linkFile(d *descriptorpb.FileDescriptorProto) (protoreflect.FileDescriptor, error) {
+	flat := proto.CloneOf(d)
+	flat.Dependency, flat.PublicDependency, flat.WeakDependency, flat.OptionDependency = nil, nil, nil, nil
+	seen := map[string]bool{}
+	var add func(paths []string)
+	add = func(paths []string) {
+		for _, path := range paths {
+			if !seen[path] {
+				seen[path] = true
+				flat.Dependency = append(flat.Dependency, path)
+				add(f.publicImports[path])
+			}
+		}
+	}
+	add(d.Dependency)
+	return protodesc.NewFile(flat, &f.registry)
 }
 
 // loadDescriptor parses either a base64 descriptor, as Confluent's clients register, or .proto
@@ -99,7 +132,8 @@ func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDe
 		return f.parse(path, text)
 	}
 	d = new(descriptorpb.FileDescriptorProto)
-	err = proto.UnmarshalOptions{RecursionLimit: maxDepth}.Unmarshal(described, d)
+	// The empty resolver leaves custom options encoded, regardless of the packages in the binary.
+	err = proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: new(protoregistry.Types)}.Unmarshal(described, d)
 	if err != nil {
 		return nil, err
 	}
@@ -109,15 +143,15 @@ func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDe
 
 func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorProto, error) {
 	if nestingDepth(text) > maxDepth {
-		return nil, errors.New("schema nesting is too deep")
+		return nil, errSchemaTooDeep
 	}
-	handler := reporter.NewHandler(nil)
+	handler := reporter.NewHandler(reporter.NewReporter(allowMapEntryOption, nil))
 	tree, err := parser.Parse(path, strings.NewReader(text), handler)
 	if err != nil {
 		return nil, err
 	}
 	parsed, err := parser.ResultFromAST(tree, true, handler)
-	if err != nil {
+	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) { // ErrInvalidSource: all errors were allowed
 		return nil, err
 	}
 	if err := f.checkSize(parsed.FileDescriptorProto()); err != nil {
@@ -125,6 +159,14 @@ func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorPro
 	}
 	_, err = options.InterpretUnlinkedOptions(parsed)
 	return parsed.FileDescriptorProto(), err
+}
+
+// allowMapEntryOption accepts explicit map entry messages, which Confluent's Java library prints.
+func allowMapEntryOption(err reporter.ErrorWithPos) error {
+	if strings.HasSuffix(err.Error(), "map_entry option should not be set explicitly; use map type instead") {
+		return nil
+	}
+	return err
 }
 
 // commentsAndStrings matches source text in which brackets do not affect nesting.
@@ -156,7 +198,12 @@ func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
 	if w.maxNameLen > maxNameBytes {
 		return fmt.Errorf("name exceeds %d bytes", maxNameBytes)
 	}
-	if f.bytes += w.bytes; f.bytes > maxCompiledBytes {
+	return f.charge(w.bytes)
+}
+
+// charge adds to the memory estimate and enforces its limit.
+func (f *fileCompiler) charge(bytes int) error {
+	if f.bytes += bytes; f.bytes > maxCompiledBytes {
 		return fmt.Errorf("compiled schema and its references exceed %d MiB", maxCompiledBytes>>20)
 	}
 	return nil
@@ -173,9 +220,13 @@ func (e *sizeEstimate) add(m protoreflect.Message, scope int) {
 		e.maxNameLen = max(e.maxNameLen, name)
 		scope += name + 1
 	}
-	e.bytes += scope + 1000
+	e.bytes += scope + len(m.GetUnknown()) + 1000
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
+		case f.Kind() == protoreflect.StringKind && !f.IsList():
+			e.bytes += len(v.String())
+		case f.Kind() == protoreflect.BytesKind && !f.IsList():
+			e.bytes += len(v.Bytes())
 		case f.Message() == nil || f.IsMap():
 		case f.IsList():
 			for i := range v.List().Len() {

@@ -1,59 +1,112 @@
 package schema
 
 import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
-	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
 // protobufSchema is a compiled Protobuf file. Encoded data starts with the index of its message
 // type.
 type protobufSchema struct {
-	protoreflect.FileDescriptor
+	file  protoreflect.FileDescriptor
+	files *fileCompiler // read-only
 	types *dynamicpb.Types
-	bytes int // estimated memory use
+	// descriptor has qualified type names, encoded options and the declared imports.
+	descriptor *descriptorpb.FileDescriptorProto
+	text       string // canonical
 }
 
-// rootSchemaPath is the file path assigned to the schema being compiled.
-const rootSchemaPath = "schema"
+// rootSchemaPath is the file path of the schema being compiled, as in Confluent's registry.
+const rootSchemaPath = "default"
 
-// compileProtobuf compiles a Protobuf schema and its references.
-func compileProtobuf(text string, parts []referencedSchema) (Schema, error) {
-	all := fileCompiler{texts: map[string]string{}}
-	for _, p := range parts {
-		all.texts[p.name] = p.text
+// parseProtobuf compiles a Protobuf schema and its references.
+func parseProtobuf(text string, references []Source) (typedSchema, error) {
+	if strings.TrimSpace(text) == "" {
+		return nil, errors.New("schema is empty")
 	}
-	all.texts[rootSchemaPath] = text
-	if err := all.compileFile(rootSchemaPath); err != nil {
-		return nil, err
+	files := &fileCompiler{texts: map[string]string{}, publicImports: map[string][]string{}}
+	for _, r := range references {
+		files.texts[r.Name] = r.Text
 	}
-	f, err := all.registry.FindFileByPath(rootSchemaPath)
-	return protobufSchema{f, dynamicpb.NewTypes(&all.registry), all.bytes}, err
-}
-
-// messageAtIndex returns the message type at a path of nested declaration indexes.
-func (s protobufSchema) messageAtIndex(index []int) (m protoreflect.MessageDescriptor, err error) {
-	all := s.Messages()
-	for _, i := range index {
-		if i < 0 || i >= all.Len() {
-			return nil, fmt.Errorf("schema has no message at index %v", index)
-		}
-		m = all.Get(i)
-		all = m.Messages()
-	}
-	return m, nil
-}
-
-// ToJSON implements Schema.
-func (s protobufSchema) ToJSON(data []byte) ([]byte, error) {
-	index, data, err := new(sr.ConfluentHeader).DecodeIndex(data, maxDepth)
+	delete(files.texts, rootSchemaPath)
+	d, file, err := files.compileText(rootSchemaPath, text)
 	if err != nil {
 		return nil, err
 	}
-	m, err := s.messageAtIndex(index)
+	files.texts = nil
+	s := &protobufSchema{file: file, files: files, types: dynamicpb.NewTypes(&files.registry), text: text}
+	s.descriptor = s.describe(d, file)
+	// The printer shortens names even if another declaration shadows them, and source cannot express
+	// every descriptor. The submitted text is the last resort.
+	for _, qualify := range []bool{false, true} {
+		if printed, err := s.printVerified(s.descriptor, printStyle{qualify: qualify}); err == nil {
+			s.text = printed
+			break
+		}
+	}
+	return s, nil
+}
+
+func (s *protobufSchema) canonical() string { return s.text }
+
+func (s *protobufSchema) memoryBytes() int { return s.files.bytes + len(s.text) }
+
+func (s *protobufSchema) normalized() string {
+	if text, err := s.printVerified(s.descriptor, printStyle{qualify: true, sort: true}); err == nil {
+		return text
+	}
+	return s.text
+}
+
+func (s *protobufSchema) format(name string) (string, error) {
+	switch name {
+	case "serialized":
+		b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s.descriptor)
+		return base64.StdEncoding.EncodeToString(b), err
+	case "ignore_extensions":
+		return s.print(withoutExtensions(s.descriptor), printStyle{qualify: true})
+	}
+	return "", nil
+}
+
+var errMessageIndexes = errors.New("data does not start with valid message indexes")
+
+// selectMessage returns the type that the message indexes select, and the data after them.
+func (s *protobufSchema) selectMessage(data []byte) (m protoreflect.MessageDescriptor, rest []byte, err error) {
+	count, n := binary.Varint(data)
+	if n <= 0 || count < 0 {
+		return nil, nil, errMessageIndexes
+	}
+	if count > 0 { // otherwise the zero is also the only index
+		data = data[n:]
+	}
+	messages := s.file.Messages()
+	for range max(count, 1) {
+		i, n := binary.Varint(data)
+		if n <= 0 {
+			return nil, nil, errMessageIndexes
+		}
+		if i < 0 || i >= int64(messages.Len()) {
+			return nil, nil, fmt.Errorf("schema has no message at index %d", i)
+		}
+		m = messages.Get(int(i))
+		messages, data = m.Messages(), data[n:]
+	}
+	return m, data, nil
+}
+
+// ToJSON implements Schema.
+func (s *protobufSchema) ToJSON(data []byte) ([]byte, error) {
+	m, data, err := s.selectMessage(data)
 	if err != nil {
 		return nil, err
 	}
@@ -61,11 +114,12 @@ func (s protobufSchema) ToJSON(data []byte) ([]byte, error) {
 }
 
 // FromJSON implements Schema. It encodes the file's first message type.
-func (s protobufSchema) FromJSON(text []byte) ([]byte, error) {
-	m, err := s.messageAtIndex([]int{0})
+func (s *protobufSchema) FromJSON(text []byte) ([]byte, error) {
+	indexes := []byte{0}
+	m, _, err := s.selectMessage(indexes)
 	if err != nil {
 		return nil, err
 	}
 	data, err := messageSchema{m, s.types}.FromJSON(text)
-	return slices.Concat([]byte{0}, data), err
+	return slices.Concat(indexes, data), err
 }

@@ -1,7 +1,3 @@
-// Package schema converts schema-encoded records to and from JSON. Records use Confluent's wire
-// format: a zero byte, the registry's schema ID and, for Protobuf, a message index. Producers
-// control the data and often the schema, so the package limits the resources that either can
-// consume.
 package schema
 
 import (
@@ -35,7 +31,7 @@ const (
 type Registry struct {
 	client   *Client
 	workSlot chan struct{} // semaphore that serializes memory-intensive compilation and decoding
-	compiler func(sr.Schema, []referencedSchema) (Schema, error)
+	compiler func(sr.Schema, []Source) (Schema, error)
 
 	mu     sync.Mutex
 	cache  map[int]cacheEntry
@@ -52,7 +48,7 @@ type cacheEntry struct {
 
 // New returns a Registry that fetches schemas on demand.
 func New(o Options) (*Registry, error) {
-	client, err := NewClient(o, 2*maxSchemaBytes) // allow for JSON escaping
+	client, err := NewClient(o, 2*MaxSchemaBytes) // allow for JSON escaping
 	return &Registry{
 		client:   client,
 		workSlot: make(chan struct{}, 1),
@@ -188,8 +184,8 @@ func (r *Registry) storeResult(id int, a cacheEntry, size int, err error) {
 
 // estimateSize approximates the memory used by s, given its source length in bytes.
 func estimateSize(s Schema, text int) int {
-	if s, ok := s.(protobufSchema); ok {
-		return s.bytes
+	if s, ok := s.(*Parsed); ok {
+		return s.Bytes()
 	}
 	return 16 * text
 }

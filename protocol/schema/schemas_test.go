@@ -181,6 +181,7 @@ func TestHostileSchemas(t *testing.T) {
 	}
 	long := strings.Repeat("n", 300<<10)
 	array := "\xfe\xff\x03" + strings.Repeat("\x00", 32767) + "\x00" // 32,767 elements of a byte
+	longArray := strings.Repeat(array[:len(array)-1], 2) + array
 	name := strings.Repeat("message a{", 5000) + strings.Repeat("}", 5000)
 	option := func(open, end string) string {
 		return `syntax="proto3"; option o={` + strings.Repeat(open, 60_000) + "a:1" + strings.Repeat(end, 60_000) +
@@ -212,12 +213,12 @@ func TestHostileSchemas(t *testing.T) {
 				nulls(5000) + `]}}`,
 		}, array, "MiB"},
 		"a long name": {sr.Schema{
-			Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"` + long +
+			Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"` + long[:255] +
 				`","type":"boolean"}]}}`,
-		}, array, "MiB"},
+		}, longArray, "MiB"},
 		"a long symbol": {sr.Schema{
-			Schema: `{"type":"array","items":{"type":"enum","name":"e","symbols":["` + long + `"]}}`,
-		}, array, "MiB"},
+			Schema: `{"type":"array","items":{"type":"enum","name":"e","symbols":["` + long[:255] + `"]}}`,
+		}, longArray, "MiB"},
 		"itself": {sr.Schema{
 			Schema: `{"type":"record","name":"r","fields":[{"name":"f","type":"r"}]}`,
 		}, "", ""},
@@ -289,13 +290,13 @@ func descriptorSchema(t *testing.T, scope string, m *descriptorpb.DescriptorProt
 
 // Public imports can form exponentially many paths.
 func TestCompilePublicAndCyclicImports(t *testing.T) {
-	var parts []referencedSchema
+	var parts []Source
 	for i := range 50 {
 		text := `syntax="proto3"; message m` + jsonNumber(i) + `{}`
 		for j := max(0, i-2); j < i; j++ {
 			text += `import public "` + jsonNumber(j) + `";`
 		}
-		parts = append(parts, referencedSchema{jsonNumber(i), text})
+		parts = append(parts, Source{jsonNumber(i), text})
 	}
 	if _, err := compile(sr.Schema{
 		Type:   sr.TypeProtobuf,
@@ -303,7 +304,7 @@ func TestCompilePublicAndCyclicImports(t *testing.T) {
 	}, parts); err != nil {
 		t.Error(err)
 	}
-	cyclicImports := []referencedSchema{{"a", `syntax="proto3"; import "b";`}, {"b", `syntax="proto3"; import "a";`}}
+	cyclicImports := []Source{{"a", `syntax="proto3"; import "b";`}, {"b", `syntax="proto3"; import "a";`}}
 	if _, err := compile(sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; import "a";`}, cyclicImports); err == nil {
 		t.Error("import cycle was accepted")
 	}
@@ -345,7 +346,7 @@ func TestCompileContinuesAfterCancel(t *testing.T) {
 	r := serveSchema(t, sr.Schema{Schema: `"long"`})
 	var compilations atomic.Int32
 	end := make(chan struct{})
-	r.compiler = func(s sr.Schema, parts []referencedSchema) (Schema, error) {
+	r.compiler = func(s sr.Schema, parts []Source) (Schema, error) {
 		compilations.Add(1)
 		<-end
 		return compile(s, parts)

@@ -1,0 +1,116 @@
+package schema
+
+import "slices"
+
+// avroPrinter prints a schema in the layout of Java's Schema.toString.
+type avroPrinter struct {
+	named        map[avroName]*avroType
+	define       func(*avroType) bool // selects the named types to define at their first use; nil selects all
+	normalize    bool                 // sort properties and aliases
+	encodingOnly bool                 // omit defaults, aliases and properties
+	defined      map[*avroType]bool
+}
+
+func (p avroPrinter) print(t *avroType) string {
+	p.defined = map[*avroType]bool{}
+	return string(appendJSON(nil, p.typeJSON(t, "")))
+}
+
+func (p avroPrinter) typeJSON(t *avroType, namespace string) any {
+	switch {
+	case t.kind == "union":
+		return jsonArray(t.branches, func(branch *avroType) any { return p.typeJSON(branch, namespace) })
+	case t.name.short != "":
+		if p.defined[t] || p.define != nil && !p.define(t) {
+			return p.reference(t.name, namespace)
+		}
+		p.defined[t] = true
+		return p.definitionJSON(t, namespace)
+	case t.element == nil && len(t.properties) == 0:
+		return t.kind
+	}
+	o := jsonObject{{"type", t.kind}}
+	if t.element != nil {
+		o.add(avroElementKeys[t.kind], p.typeJSON(t.element, namespace))
+	}
+	p.addValues(&o, t.properties)
+	return o
+}
+
+// reference returns the shortest spelling that resolves to name within namespace.
+func (p avroPrinter) reference(name avroName, namespace string) string {
+	if name.namespace == namespace && !slices.Contains(avroPrimitives, name.short) ||
+		name.namespace == "" && p.named[avroName{namespace, name.short}] == nil {
+		return name.short
+	}
+	return name.namespace + "." + name.short
+}
+
+func (p avroPrinter) definitionJSON(t *avroType, namespace string) jsonObject {
+	o := jsonObject{{"type", t.kind}, {"name", t.name.short}}
+	if t.isError {
+		o[0].value = "error"
+	}
+	if t.name.namespace != namespace {
+		o.add("namespace", t.name.namespace)
+	}
+	if t.doc != nil {
+		o.add("doc", *t.doc)
+	}
+	switch t.kind {
+	case "record":
+		o.add("fields", jsonArray(t.fields, func(f *avroField) any { return p.fieldJSON(f, t.name.namespace) }))
+	case "enum":
+		o.add("symbols", jsonArray(t.symbols, func(s string) any { return s }))
+	case "fixed":
+		o.add("size", t.size)
+	}
+	if t.hasDefault {
+		o.add("default", t.defaultValue)
+	}
+	p.addValues(&o, t.properties)
+	p.addAliases(&o, t.aliases, t.name.namespace)
+	return o
+}
+
+func (p avroPrinter) fieldJSON(f *avroField, namespace string) jsonObject {
+	o := jsonObject{{"name", f.name}, {"type", p.typeJSON(f.typ, namespace)}}
+	if f.doc != nil {
+		o.add("doc", *f.doc)
+	}
+	if f.hasDefault {
+		p.addValues(&o, jsonObject{{"default", f.defaultValue}})
+	}
+	if f.order != "" {
+		o.add("order", f.order)
+	}
+	p.addAliases(&o, f.aliases, "")
+	p.addValues(&o, f.properties)
+	return o
+}
+
+// addValues appends members that hold arbitrary JSON.
+func (p avroPrinter) addValues(o *jsonObject, members jsonObject) {
+	if p.normalize {
+		members = sortJSONKeys(members).(jsonObject)
+	}
+	if !p.encodingOnly {
+		*o = append(*o, members...)
+	}
+}
+
+func (p avroPrinter) addAliases(o *jsonObject, aliases []avroName, namespace string) {
+	if len(aliases) == 0 || p.encodingOnly {
+		return
+	}
+	names := make([]string, len(aliases))
+	for i, alias := range aliases {
+		if names[i] = alias.short; alias.namespace != namespace {
+			names[i] = alias.namespace + "." + alias.short
+		}
+	}
+	if p.normalize {
+		slices.Sort(names)
+	}
+	o.add("aliases", jsonArray(names, func(s string) any { return s }))
+}

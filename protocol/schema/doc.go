@@ -1,0 +1,8 @@
+// Package schema parses, prints and compares Avro, Protobuf and JSON schemas, validates records and
+// converts them to and from JSON. Parse compiles a schema without I/O; Registry fetches schemas
+// from a registry over HTTP.
+//
+// Records use Confluent's wire format: a zero byte, the registry's schema ID and, for Protobuf,
+// message indexes. Producers control the data and often the schema, so the package limits the
+// resources that either can consume. See docs/reference/schema-formats.md.
+package schema

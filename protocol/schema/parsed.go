@@ -1,0 +1,138 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+)
+
+// Limits on a schema including its transitive references.
+const (
+	MaxSchemaBytes = 2 << 20
+	MaxReferences  = 1000
+)
+
+var (
+	errSchemaTooLarge    = fmt.Errorf("schema and its references exceed %d KiB", MaxSchemaBytes>>10)
+	errTooManyReferences = fmt.Errorf("schema has more than %d references", MaxReferences)
+	errSchemaTooDeep     = errors.New("schema nesting is too deep")
+)
+
+// Source is the name and text of a referenced schema.
+type Source struct{ Name, Text string }
+
+// typedSchema implements the methods of Parsed for one schema type.
+type typedSchema interface {
+	Schema
+	canonical() string
+	normalized() string
+	format(name string) (string, error)
+	// incompatibilities requires a writer of the same type.
+	incompatibilities(writer typedSchema, lenient bool) []string
+	validate(data []byte) error
+	memoryBytes() int
+}
+
+// Parsed is a compiled schema. It is safe for concurrent use, and its results are deterministic.
+type Parsed struct {
+	schemaType string
+	typed      typedSchema
+	canonical  string
+	normalized func() string
+}
+
+// Parse compiles a schema of type AVRO, PROTOBUF or JSON. references holds its transitive
+// references in dependency order. Parse performs no I/O.
+func Parse(schemaType, text string, references []Source) (_ *Parsed, err error) {
+	defer recoverError(&err)
+	maxBytes := MaxSchemaBytes
+	for _, r := range references {
+		maxBytes -= len(r.Text)
+	}
+	var typed typedSchema
+	switch {
+	case len(references) > MaxReferences:
+		err = errTooManyReferences
+	case len(text) > maxBytes:
+		err = errSchemaTooLarge
+	case schemaType == "AVRO":
+		typed, err = parseAvro(text, references)
+	case schemaType == "PROTOBUF":
+		typed, err = parseProtobuf(text, references)
+	case schemaType == "JSON":
+		typed, err = parseJSON(text, references)
+	default:
+		err = fmt.Errorf("unknown schema type %q: use AVRO, PROTOBUF or JSON", schemaType)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%.1000v", err) // it may quote the schema
+	}
+	// Stored text must parse again, so the size limit also applies to it.
+	p := &Parsed{schemaType: schemaType, typed: typed, canonical: typed.canonical()}
+	if len(p.canonical) > maxBytes {
+		return nil, errSchemaTooLarge
+	}
+	p.normalized = sync.OnceValue(func() string {
+		if text := typed.normalized(); len(text) <= maxBytes {
+			return text
+		}
+		return p.canonical
+	})
+	return p, nil
+}
+
+// recoverError converts a panic to an error, so that malformed input cannot crash the node through
+// a library. The caller must defer it.
+func recoverError(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("schema library panicked: %.300v", p)
+	}
+}
+
+// Canonical returns the text that a registry stores. Parsing it yields the same canonical text.
+func (p *Parsed) Canonical() string { return p.canonical }
+
+// Normalized returns the text that a registry stores if normalization is enabled.
+func (p *Parsed) Normalized() string { return p.normalized() }
+
+// Identity is equal for schemas that a lookup without normalization treats as equal, such as
+// Protobuf source and its descriptor. It does not cover the references.
+func (p *Parsed) Identity() string { return p.canonical }
+
+// Format returns another representation: "resolved" for Avro, and "serialized" or
+// "ignore_extensions" for Protobuf. It returns "" if name does not apply to the schema type.
+func (p *Parsed) Format(name string) (_ string, err error) {
+	defer recoverError(&err)
+	return p.typed.format(name)
+}
+
+// Incompatibilities returns the reasons why p cannot read data written with writer. lenient selects
+// the LENIENT policy, which affects only JSON Schema.
+func (p *Parsed) Incompatibilities(writer *Parsed, lenient bool) []string {
+	if p.schemaType != writer.schemaType {
+		return []string{fmt.Sprintf("SCHEMA_TYPE_CHANGED: the reader uses %s, but the writer uses %s",
+			p.schemaType, writer.schemaType)}
+	}
+	return p.typed.incompatibilities(writer.typed, lenient)
+}
+
+// Validate checks the data that follows the schema ID. Protobuf data starts with message indexes.
+func (p *Parsed) Validate(data []byte) (err error) {
+	defer recoverError(&err)
+	return p.typed.validate(data)
+}
+
+// ToJSON implements Schema.
+func (p *Parsed) ToJSON(data []byte) (_ []byte, err error) {
+	defer recoverError(&err)
+	return p.typed.ToJSON(data)
+}
+
+// FromJSON implements Schema.
+func (p *Parsed) FromJSON(text []byte) (_ []byte, err error) {
+	defer recoverError(&err)
+	return p.typed.FromJSON(text)
+}
+
+// Bytes returns the estimated memory use of p.
+func (p *Parsed) Bytes() int { return p.typed.memoryBytes() + 2*len(p.canonical) }
