@@ -77,6 +77,9 @@ func (f *schemaFetcher) fetchReferences(ctx context.Context, all []sr.SchemaRefe
 // compile parses a schema from a registry response.
 func compile(s sr.Schema, references []Source) (Schema, error) {
 	parsed, err := Parse(s.Type.String(), s.Schema, references)
+	if err != nil && s.Type == sr.TypeJSON {
+		return unparsedJSONSchema{err}, nil
+	}
 	if err != nil {
 		return nil, err
 	}

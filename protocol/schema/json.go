@@ -1,41 +1,56 @@
 package schema
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
+
+	"github.com/troupe-mq/troupe/protocol/schema/jsonschema"
 )
 
-// jsonSchema passes through data that is already JSON. It checks syntax only.
-type jsonSchema struct{ text string }
+// jsonSchema adapts a JSON Schema. Its records are already JSON, so they need no conversion.
+type jsonSchema struct{ schema *jsonschema.Schema }
 
-func parseJSON(text string, _ []Source) (typedSchema, error) {
-	var b bytes.Buffer
-	err := json.Compact(&b, []byte(text))
-	return jsonSchema{b.String()}, err
+func parseJSON(text string, references []Source) (typedSchema, error) {
+	texts := make(map[string]string, len(references))
+	for _, r := range references {
+		texts[r.Name] = r.Text
+	}
+	s, err := jsonschema.Parse(text, texts)
+	return jsonSchema{s}, err
 }
 
-func (s jsonSchema) canonical() string           { return s.text }
-func (s jsonSchema) normalized() string          { return s.text }
-func (s jsonSchema) memoryBytes() int            { return len(s.text) }
+func (s jsonSchema) canonical() string           { return s.schema.Canonical() }
+func (s jsonSchema) normalized() string          { return s.schema.Normalized() }
+func (s jsonSchema) memoryBytes() int            { return s.schema.Bytes() }
+func (s jsonSchema) validate(data []byte) error  { return s.schema.Validate(data) }
 func (jsonSchema) format(string) (string, error) { return "", nil }
 
-func (s jsonSchema) incompatibilities(writer typedSchema, _ bool) []string {
-	if s.text != writer.canonical() {
-		return []string{"the JSON schemas differ"}
-	}
-	return nil
+func (s jsonSchema) incompatibilities(writer typedSchema, lenient bool) []string {
+	return s.schema.Incompatibilities(writer.(jsonSchema).schema, lenient)
 }
 
-func (jsonSchema) validate(data []byte) error {
+// ToJSON implements Schema. It checks only the syntax, so that tools can show nonconforming records.
+func (jsonSchema) ToJSON(data []byte) ([]byte, error) {
 	if !json.Valid(data) {
-		return errors.New("invalid JSON")
+		return nil, errors.New("invalid JSON")
 	}
-	return nil
+	return data, nil
 }
-
-// ToJSON implements Schema.
-func (s jsonSchema) ToJSON(data []byte) ([]byte, error) { return data, s.validate(data) }
 
 // FromJSON implements Schema.
-func (s jsonSchema) FromJSON(text []byte) ([]byte, error) { return text, s.validate(text) }
+func (s jsonSchema) FromJSON(text []byte) ([]byte, error) {
+	if err := s.validate(text); err != nil {
+		return nil, err
+	}
+	return text, nil
+}
+
+// unparsedJSONSchema represents a schema from an external registry that Parse rejects, for example
+// because it refers to a URL. Its records can be displayed, but not produced.
+type unparsedJSONSchema struct{ cause error }
+
+// ToJSON implements Schema.
+func (unparsedJSONSchema) ToJSON(data []byte) ([]byte, error) { return jsonSchema{}.ToJSON(data) }
+
+// FromJSON implements Schema.
+func (s unparsedJSONSchema) FromJSON([]byte) ([]byte, error) { return nil, s.cause }

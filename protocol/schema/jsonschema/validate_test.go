@@ -1,0 +1,147 @@
+package jsonschema
+
+import (
+	"bytes"
+	"errors"
+	"regexp"
+	"strings"
+	"testing"
+
+	compiler "github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+var validationCases = []struct{ schema, valid, invalid, want string }{
+	{`true`, `null`, `nul`, "invalid JSON"},
+	{`{}`, `"é"`, "\"\xff\"", "UTF-8"},
+	{`{}`, `{"a":1,"b":1}`, `{"a":1,"\u0061":1}`, "duplicate property"},
+	{`{}`, `1e308`, `1e999999999`, "number exceeds"},
+	{`{"type":"integer"}`, `1.20e1`, `1.25e1`, "must have type integer"},
+	{`{"enum":[{"a":10,"b":0}]}`, `{"b":-0.0,"a":1e1}`, `{"a":1,"b":0}`, "enum"},
+	{`{"enum":[1,2],"const":2}`, `2`, `1`, "const"},
+	{`{"maximum":9007199254740992}`, `9007199254740992`, `9007199254740993`, "maximum"},
+	{`{` + draft4 + `"minimum":-2,"exclusiveMinimum":true}`, `-1.99`, `-2`, "exclusiveMinimum"},
+	{`{"multipleOf":0.08}`, `1e300`, `0.12`, "multipleOf"},
+	{`{"maxLength":2,"format":"date"}`, `"éé"`, `"abc"`, "maxLength"},
+	{`{"minLength":1,"maxLength":18446744073709551615}`, `"a"`, `""`, "minLength"},
+	{`{"$schema":"urn:unknown","pattern":"^\\u0041+$"}`, `"AA"`, `"AB"`, "pattern"},
+	{`{"items":[{}],"additionalItems":false}`, `[1]`, `[1,2]`, `"#/1" is not allowed`},
+	{`{"uniqueItems":true}`, `[1,"1",[1]]`, `[[1],[1.0]]`, "uniqueItems"},
+	{`{"contains":{"const":1}}`, `[0,1]`, `[0]`, "contains"},
+	{`{` + draft2019 + `"contains":{"const":1},"maxContains":1}`, `[0,1]`, `[1,1]`, "maxContains"},
+	{`{"properties":{"a/b":{"required":["c"]}}}`, `{}`, `{"a/b":{}}`, `"#/a~1b" lacks required property c`},
+	{`{"patternProperties":{"^x":{}},"additionalProperties":false}`, `{"xa":1}`, `{"ax":1}`, "not allowed"},
+	{`{"propertyNames":{"maxLength":1}}`, `{"a":1}`, `{"ab":1}`, "propertyNames"},
+	{`{"dependencies":{"a":["b"]}}`, `{"b":1}`, `{"a":1}`, "property b"},
+	{`{"dependencies":{"a":{"minProperties":2}}}`, `{"b":1}`, `{"a":1}`, "minProperties"},
+	{`{"anyOf":[{"const":1},{"const":2}]}`, `2`, `3`, "no alternative"},
+	{`{"oneOf":[{"minimum":1},{"maximum":2}]}`, `3`, `2`, "several alternatives"},
+	{`{"not":{"const":1}}`, `2`, `1`, `"not"`},
+	{`{"if":{"minimum":5},"then":{"const":6},"else":{"const":1}}`, `6`, `2`, "#/else"},
+	{`{"$ref":"#/$defs/a","const":9,"$defs":{"a":{"minimum":1}}}`, `1`, `0`, "minimum"},
+	{`{` + draft2020 + `"$ref":"#/$defs/a","const":9,"$defs":{"a":{}}}`, `9`, `1`, "const"},
+	{`{` + draft2020 + `"allOf":[{"prefixItems":[{}]}],"unevaluatedItems":false}`, `[1]`, `[1,2]`, "unevaluated"},
+	{`{` + draft2019 + `"anyOf":[{},{"properties":{"a":{"const":1}}}],"unevaluatedProperties":false}`,
+		`{"a":1}`, `{"a":2}`, "unevaluated"},
+	{`{` + draft2020 + `"$ref":"urn:list","$defs":{"item":{"$dynamicAnchor":"T","minimum":1},` +
+		`"list":{"$id":"urn:list","$dynamicAnchor":"T","items":{"$dynamicRef":"#T"}}}}`, `[1]`, `[0]`, "minimum"},
+	{`{` + draft2019 + `"$recursiveAnchor":true,"minimum":1,"$ref":"urn:list","$defs":{` +
+		`"list":{"$id":"urn:list","$recursiveAnchor":true,"items":{"$recursiveRef":"#"}}}}`, `[1]`, `[0]`, "minimum"},
+
+	// An unsupported pattern never causes a rejection, and the other keywords still apply.
+	{`{"pattern":"^(?!a)","minLength":1}`, `"a"`, `""`, "minLength"},
+	{`{"not":{"pattern":"(?<=a)b"}}`, `"c"`, `1`, `"not"`},
+	{`{"oneOf":[{"pattern":"(a)\\1"},{"pattern":"b"}]}`, `"b"`, `1`, "several"},
+	{`{"if":{"pattern":"(?=a)"},"then":false}`, `"b"`, `1`, "#/then"},
+}
+
+func TestValidate(t *testing.T) {
+	for _, tc := range validationCases {
+		s := mustParse(t, tc.schema)
+		if err := s.Validate([]byte(tc.valid)); err != nil {
+			t.Errorf("%s rejects %s: %v", tc.schema, tc.valid, err)
+		}
+		if err := s.Validate([]byte(tc.invalid)); err == nil || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%s with %s: got %v, want %q", tc.schema, tc.invalid, err, tc.want)
+		}
+	}
+}
+
+func TestValidateLimits(t *testing.T) {
+	nested := func(n int) string { return strings.Repeat("[", n) + strings.Repeat("]", n) }
+	for _, tc := range []struct{ schema, record, want string }{
+		{exponential("allOf", `{}`), `1`, "step limit"},
+		{exponential("anyOf", `false`), `1`, "step limit"},
+		{exponential("allOf", `{"uniqueItems":true}`), `[` + list(5000, `@`) + `]`, "step limit"},
+		{`{"not":{"$ref":"#"}}`, `1`, "step limit"},
+		{`{"$ref":"#"}`, `"` + strings.Repeat("a", 1<<20) + `"`, "step limit"},
+		{`{"oneOf":[{"items":{"$ref":"#"}},{"items":{"$ref":"#"}}]}`, nested(100), "step limit"},
+		{`{"not":{"pattern":"a{1000}b"}}`, `"` + strings.Repeat("a", 10_000) + `"`, "step limit"},
+		{`{}`, nested(maxNesting + 1), "nesting exceeds"},
+		{`{}`, `[` + strings.Repeat("0,", maxValues) + `0]`, "values"},
+	} {
+		err := mustParse(t, tc.schema).Validate([]byte(tc.record))
+		if err == nil || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%.80s: got %v, want %q", tc.schema, err, tc.want)
+		}
+	}
+}
+
+// FuzzValidate checks the canonical text and compares validation with the library's validator.
+func FuzzValidate(f *testing.F) {
+	for _, tc := range validationCases {
+		f.Add(tc.schema, []byte(tc.valid))
+		f.Add(tc.schema, []byte(tc.invalid))
+	}
+	// The library asserts formats, applies const next to $ref in draft 7 and mishandles large numbers.
+	differs := regexp.MustCompile(`format|\$ref|\$schema":"http://json-schema.org/schema|\d{19}|\d[eE]\+?\d\d`)
+	f.Fuzz(func(t *testing.T, text string, record []byte) {
+		s, err := Parse(text, nil)
+		if err != nil {
+			return
+		}
+		if again := mustParse(t, s.Canonical()); again.canonical != s.canonical || again.normalized != s.normalized {
+			t.Fatalf("text changed from %s to %s", s.canonical, again.canonical)
+		}
+		got := s.Validate(record)
+		if _, err := parseJSON(record, false); err != nil || errors.Is(got, errValidationLimit) {
+			return
+		}
+		if differs.MatchString(s.canonical) || hugeExponent.Match(record) {
+			return
+		}
+		document, schemaErr := compiler.UnmarshalJSON(strings.NewReader(text))
+		instance, recordErr := compiler.UnmarshalJSON(bytes.NewReader(record))
+		c := compiler.NewCompiler()
+		c.DefaultDraft(compiler.Draft7)
+		c.UseLoader(nil)
+		if err := errors.Join(schemaErr, recordErr, c.AddResource(rootURL, document)); err != nil {
+			t.Fatal(err)
+		}
+		if reference, err := c.Compile(rootURL); err == nil {
+			if want := reference.Validate(instance); (got == nil) != (want == nil) {
+				t.Fatalf("got %v, want %v", got, want)
+			}
+		}
+	})
+}
+
+var hugeExponent = regexp.MustCompile(`[eE][-+]?\d{5}`)
+
+// FuzzPattern compares the matcher with package regexp.
+func FuzzPattern(f *testing.F) {
+	for _, source := range []string{``, `^a.c$`, `(?i)\bB+|é{2,3}`, `(?ms)^(a*)*.$`, `[^\d]\pL?\z`} {
+		for _, text := range []string{"", "abc", "a\nc", "1 b", "éé"} {
+			f.Add(source, text)
+		}
+	}
+	f.Fuzz(func(t *testing.T, source, text string) {
+		m := matcher{budget: maxPatternCost}
+		p, err := compilePattern(source, &m.budget)
+		if err != nil || p.program == nil || strings.Contains(source, `\u`) {
+			return
+		}
+		if got := m.matches(p, text); m.budget >= 0 && got != regexp.MustCompile(source).MatchString(text) {
+			t.Fatalf("%q on %q: got %v", source, text, got)
+		}
+	})
+}
