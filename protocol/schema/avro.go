@@ -82,6 +82,41 @@ func (b *sizeBudget) chargeAvroValue(v any, _ *avro.SchemaNode) (any, error) {
 	return v, nil
 }
 
+// chargeAvroDefault deducts the expanded size of a default. The library fills omitted fields with
+// their own defaults, which can take exponential time.
+func (b *sizeBudget) chargeAvroDefault(t *avroType, v any, depth int) {
+	if b.remaining -= 16; b.remaining < 0 || depth > maxJSONDepth {
+		b.remaining = -1
+		return
+	}
+	for _, branch := range t.branches {
+		b.chargeAvroDefault(branch, v, depth+1)
+	}
+	switch v := v.(type) {
+	case string:
+		b.remaining -= len(v)
+	case []any:
+		for i := 0; i < len(v) && t.element != nil; i++ {
+			b.chargeAvroDefault(t.element, v[i], depth+1)
+		}
+	case jsonObject:
+		members := map[string]any{}
+		for _, m := range v {
+			b.remaining -= 16 + len(m.key)
+			if members[m.key] = m.value; t.element != nil {
+				b.chargeAvroDefault(t.element, m.value, depth+1)
+			}
+		}
+		for _, f := range t.fields {
+			value, ok := members[f.name]
+			if !ok {
+				value = f.defaultValue
+			}
+			b.chargeAvroDefault(f.typ, value, depth+1)
+		}
+	}
+}
+
 // compileCodec compiles the schema with the Avro library.
 func (s *avroSchema) compileCodec() (*avro.Schema, error) {
 	options := []avro.SchemaOpt{avro.WithLaxNames(func(string) error { return nil })}
@@ -93,10 +128,18 @@ func (s *avroSchema) compileCodec() (*avro.Schema, error) {
 	for _, kind := range []string{"int", "long", "bytes", "fixed"} {
 		options = append(options, avro.WithCustomType(avro.CustomType{AvroType: kind}))
 	}
-	if codec, err := avro.Parse(avroPrinter{named: s.parser.named}.print(s.root), options...); err == nil {
-		return codec, nil
+	defaults := sizeBudget{maxDecodedBytes}
+	for _, t := range s.parser.named {
+		for _, f := range t.fields {
+			defaults.chargeAvroDefault(f.typ, f.defaultValue, 0)
+		}
 	}
-	// The library rejects invalid defaults and logical types, which do not affect the encoding.
+	if defaults.remaining >= 0 {
+		if codec, err := avro.Parse(avroPrinter{named: s.parser.named}.print(s.root), options...); err == nil {
+			return codec, nil
+		}
+	}
+	// Defaults and logical types do not affect the encoding, so omit them if they are unusable.
 	return avro.Parse(avroPrinter{named: s.parser.named, encodingOnly: true}.print(s.root), options...)
 }
 

@@ -84,12 +84,8 @@ func (c *avroChecker) compareNamed(r, w *avroType) {
 		path := r.String() + "." + f.name
 		i, found := w.positions[f.name]
 		for _, alias := range f.aliases {
-			if j, ok := w.positions[alias.String()]; ok {
-				if found && j != i {
-					c.reportf("AMBIGUOUS_FIELD_ALIAS", path, "the field matches the writer's fields %s and %s",
-						w.fields[i].name, alias)
-				}
-				i, found = j, true
+			if !found {
+				i, found = w.positions[alias.String()]
 			}
 		}
 		if found {

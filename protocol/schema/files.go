@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
@@ -22,6 +23,7 @@ import (
 // Limits on schema files.
 const (
 	maxDepth            = 100
+	maxSourceTokens     = 400_000
 	maxNameBytes        = 255 // JSON repeats the name for each value
 	maxPackageNameBytes = 511 // same limit as protoc
 	maxCompiledBytes    = 64 << 20
@@ -142,8 +144,8 @@ func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDe
 }
 
 func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorProto, error) {
-	if nestingDepth(text) > maxDepth {
-		return nil, errSchemaTooDeep
+	if err := checkSourceLimits(text); err != nil {
+		return nil, err
 	}
 	handler := reporter.NewHandler(reporter.NewReporter(allowMapEntryOption, nil))
 	tree, err := parser.Parse(path, strings.NewReader(text), handler)
@@ -173,19 +175,29 @@ func allowMapEntryOption(err reporter.ErrorWithPos) error {
 var commentsAndStrings = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?\*/)|` +
 	`"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'`)
 
-// nestingDepth returns the maximum bracket nesting depth of .proto source.
-func nestingDepth(text string) (deepest int) {
-	open := 0
-	for _, c := range commentsAndStrings.ReplaceAllString(text, " ") {
+// checkSourceLimits bounds the depth and size of the syntax tree before the parser builds it.
+func checkSourceLimits(text string) error {
+	depth, tokens, inWord := 0, 0, false
+	for _, c := range commentsAndStrings.ReplaceAllString(text, `"`) {
 		switch c {
 		case '{', '<', '[', '(':
-			open++
+			depth++
 		case '}', '>', ']', ')':
-			open--
+			depth--
 		}
-		deepest = max(deepest, open)
+		if depth > maxDepth {
+			return errSchemaTooDeep
+		}
+		isWord := c == '_' || unicode.IsLetter(c) || unicode.IsDigit(c)
+		if c > ' ' && !(isWord && inWord) {
+			tokens++
+		}
+		inWord = isWord
 	}
-	return deepest
+	if tokens > maxSourceTokens {
+		return fmt.Errorf("schema has more than %d tokens", maxSourceTokens)
+	}
+	return nil
 }
 
 // checkSize enforces name lengths and adds d to the memory estimate before it is linked.
