@@ -65,7 +65,8 @@ func TestAvroCompatibility(t *testing.T) {
 		{avroSample, avroSample, ""},
 	} {
 		expectIncompatibility(t, mustParse(t, "AVRO", c.reader), mustParse(t, "AVRO", c.writer), c.want)
-		if err := avro.CheckCompatibility(avro.MustParse(c.writer), avro.MustParse(c.reader)); (err == nil) != (c.want == "") {
+		err := avro.CheckCompatibility(avro.MustParse(c.writer), avro.MustParse(c.reader))
+		if (err == nil) != (c.want == "") {
 			t.Errorf("%v: the Avro library disagrees: %v", c, err)
 		}
 	}

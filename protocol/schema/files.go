@@ -22,13 +22,14 @@ import (
 
 // Limits on schema files.
 const (
-	maxDepth            = 100
-	maxSourceTokens     = 400_000
-	maxNameBytes        = 255 // JSON repeats the name for each value
-	maxPackageNameBytes = 511 // same limit as protoc
-	maxCompiledBytes    = 64 << 20
-	fileOverheadBytes   = 8 << 10 // excludes declarations; the entire cost of a Google import
-	importBytes         = 256     // for each file that is visible to another file
+	maxDepth             = 100
+	maxSourceTokens      = 400_000
+	maxNameBytes         = 255 // JSON repeats the name for each value
+	maxPackageNameBytes  = 511 // same limit as protoc
+	maxPackageComponents = 32  // the cost of resolving a name is quadratic in this number
+	maxCompiledBytes     = 64 << 20
+	fileOverheadBytes    = 8 << 10 // excludes declarations; the entire cost of a Google import
+	importBytes          = 256     // for each file that is visible to another file
 )
 
 // fileCompiler compiles a Protobuf schema and its imports. Unlike protocompile's compiler, it
@@ -123,7 +124,43 @@ func (f *fileCompiler) linkFile(d *descriptorpb.FileDescriptorProto) (protorefle
 		}
 	}
 	add(d.Dependency)
-	return protodesc.NewFile(flat, &f.registry)
+	f.qualifyFieldTypes(flat, seen)
+	file, err := protodesc.NewFile(flat, &f.registry)
+	if err != nil || file.Syntax() != protoreflect.Editions {
+		return file, err
+	}
+	// protodesc applies delimited encoding only to fields that are already known to be messages.
+	return protodesc.NewFile(protodesc.ToFileDescriptorProto(file), &f.registry)
+}
+
+// qualifyFieldTypes resolves simple type names. Unlike protoc, protodesc also matches declarations
+// that are not types, and therefore rejects fields such as "Address Address = 1".
+func (f *fileCompiler) qualifyFieldTypes(d *descriptorpb.FileDescriptorProto, visible map[string]bool) {
+	local := map[protoreflect.FullName]bool{}
+	forEachDeclaration(d, func(name protoreflect.FullName, m proto.Message) {
+		switch m.(type) {
+		case *descriptorpb.DescriptorProto, *descriptorpb.EnumDescriptorProto:
+			local[name] = true
+		}
+	})
+	isImported := func(name protoreflect.FullName) bool {
+		switch found, _ := f.registry.FindDescriptorByName(name); found.(type) {
+		case protoreflect.MessageDescriptor, protoreflect.EnumDescriptor:
+			return visible[found.ParentFile().Path()]
+		}
+		return false
+	}
+	forEachDeclaration(d, func(scope protoreflect.FullName, m proto.Message) {
+		field, _ := m.(*descriptorpb.FieldDescriptorProto)
+		name := protoreflect.Name(field.GetTypeName())
+		for scope != "" && name.IsValid() {
+			scope = scope.Parent()
+			if full := scope.Append(name); local[full] || len(scope) <= len(d.GetPackage()) && isImported(full) {
+				field.TypeName = new("." + string(full))
+				return
+			}
+		}
+	})
 }
 
 // loadDescriptor parses either a base64 descriptor, as Confluent's clients register, or .proto
@@ -160,7 +197,18 @@ func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorPro
 		return nil, err
 	}
 	_, err = options.InterpretUnlinkedOptions(parsed)
+	forEachDeclaration(parsed.FileDescriptorProto(), clearMapEntryLabels)
 	return parsed.FileDescriptorProto(), err
+}
+
+// clearMapEntryLabels ignores "optional" in an explicit proto3 map entry, which protodesc rejects.
+func clearMapEntryLabels(_ protoreflect.FullName, m proto.Message) {
+	if entry, ok := m.(*descriptorpb.DescriptorProto); ok && entry.GetOptions().GetMapEntry() {
+		entry.OneofDecl = nil
+		for _, field := range entry.Field {
+			field.OneofIndex, field.Proto3Optional = nil, nil
+		}
+	}
 }
 
 // allowMapEntryOption accepts explicit map entry messages, which Confluent's Java library prints.
@@ -204,6 +252,9 @@ func checkSourceLimits(text string) error {
 func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
 	if len(d.GetPackage()) > maxPackageNameBytes {
 		return fmt.Errorf("package name exceeds %d bytes", maxPackageNameBytes)
+	}
+	if strings.Count(d.GetPackage(), ".") >= maxPackageComponents {
+		return fmt.Errorf("package name has more than %d components", maxPackageComponents)
 	}
 	w := sizeEstimate{}
 	w.add(d.ProtoReflect(), len(d.GetPackage()))

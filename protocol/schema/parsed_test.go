@@ -58,6 +58,7 @@ func TestParseRejectsInvalidSchemas(t *testing.T) {
 		{"AVRO", strings.Repeat("[", 1000), "too deep"},
 		{"AVRO", strings.Repeat(" ", MaxSchemaBytes+1), "KiB"},
 		{"PROTOBUF", strings.Repeat(";", maxSourceTokens+1), "tokens"},
+		{"PROTOBUF", "package " + strings.Repeat("a.", maxPackageComponents) + "a;", "components"},
 		{"PROTOBUF", "", "empty"},
 		{"PROTOBUF", `import "testdata/order.proto";`, "not found"},
 		{"PROTOBUF", `import "default";`, "cycle"},

@@ -82,7 +82,9 @@ func removeUninterpreted(options protoreflect.Message, remove func(*descriptorpb
 
 // setEnumDefault applies o if it is the default of an enum field, which the parser cannot interpret
 // before linking.
-func (s *protobufSchema) setEnumDefault(f *descriptorpb.FieldDescriptorProto, o *descriptorpb.UninterpretedOption) bool {
+func (s *protobufSchema) setEnumDefault(
+	f *descriptorpb.FieldDescriptorProto, o *descriptorpb.UninterpretedOption,
+) bool {
 	if o.Name[0].GetIsExtension() || o.Name[0].GetNamePart() != "default" {
 		return false
 	}

@@ -54,7 +54,7 @@ func TestProtobufText(t *testing.T) {
 	expectText(t, mustParse(t, "PROTOBUF", proto3+`message M { M b = 2; bool a = 1; }`).Normalized(),
 		"syntax = \"proto3\";\n\nmessage M {\n  bool a = 1;\n  .M b = 2;\n}\n")
 	expectText(t, mustParse(t, "PROTOBUF", proto3+`message M { repeated AEntry a = 1;
-		message AEntry { option map_entry = true; string key = 1; bool value = 2; } }`).Identity(),
+		message AEntry { option map_entry = true; optional string key = 1; bool value = 2; } }`).Identity(),
 		mustParse(t, "PROTOBUF", proto3+`message M { map<string,bool> a = 1; }`).Identity())
 	text := mustFormat(t, mustParse(t, "PROTOBUF", proto2Sample), "ignore_extensions")
 	if strings.Contains(text, "exten") || !strings.Contains(text, "[default = A]") {
@@ -66,6 +66,7 @@ func TestProtobufPrintingPreservesMeaning(t *testing.T) {
 	for _, c := range []struct{ schema, data, want string }{
 		{mapSample, "\x04\x00\x00\x08\x01", `{"a":1}`},
 		{mapSample, "\x04\x00\x04\x08\x01", `{"b":1}`},
+		{proto3 + "message M { M M = 1; }", "\x00\x0a\x00", `{"M":{}}`},
 		{shadowSample, "\x00\x0a\x02\x08\x01", `{"t":{"outer":1}}`},
 	} {
 		p := mustParse(t, "PROTOBUF", c.schema)
@@ -122,7 +123,7 @@ func TestProtobufCompatibility(t *testing.T) {
 		expectIncompatibility(t, parse(c.reader), parse(c.writer), c.want)
 	}
 	importing := func(body string) *Parsed {
-		return mustParse(t, "PROTOBUF", proto3+`import "i"; message M { I i = 1; }`, Source{"i", "message I {" + body + "}"})
+		return mustParse(t, "PROTOBUF", proto3+`import "i"; message M { I I = 1; }`, Source{"i", "message I {" + body + "}"})
 	}
 	expectIncompatibility(t, importing(a), importing("optional float a = 1;"), "at I.a")
 	expectIncompatibility(t, parse(a), mustParse(t, "PROTOBUF", "package p;"), "PACKAGE_CHANGED")
@@ -141,6 +142,7 @@ func TestProtobufValidate(t *testing.T) {
 		{proto3Sample, "\x00\x2a\x01\x08", "shop.Order.Line.pieces"},
 		{proto2Sample, "\x00\x08\x01\x13\x0a\x01\xff\x14", ""},
 		{proto2Sample, "\x00\x08\x01\x13", "tag"},
+		{`edition="2023"; message M { M m = 1 [features.message_encoding = DELIMITED]; }`, "\x00\x0b\x0c", ""},
 		{proto2Sample, "\x00", "required field M.e"},
 		{proto3 + "message M { M m = 1; }", "\x00" + nestedMessage(200), "too deep"},
 	} {
