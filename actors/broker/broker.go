@@ -30,6 +30,7 @@ type Broker struct {
 	telemetry  *telemetry.Telemetry // nil if neither HTTP nor OTLP export is configured
 	node       *node.Node
 	http       *httpapi.Server  // nil if HTTP is disabled
+	registry   *httpapi.Server  // nil if the schema registry is disabled
 	console    *console.Console // nil if the console is disabled
 
 	started       chan struct{}         // closed when the fields above are set or Start has failed
@@ -51,7 +52,7 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	defer close(b.started)
 	b.nodeConfig.ProfileLabels = profileLabels(ctx)
 	b.captureEvents()
-	for _, step := range []func() error{b.startTelemetry, b.startNode, b.startHTTP} {
+	for _, step := range []func() error{b.startTelemetry, b.bindRegistry, b.startNode, b.serveRegistry, b.startHTTP} {
 		if err := step(); err != nil {
 			b.stopping.Store(true)
 			b.flushTelemetry(ctx)
@@ -107,25 +108,14 @@ func (b *Broker) startHTTP() (err error) {
 		return nil
 	}
 	c := &b.nodeConfig
-	users := b.node.Security().Web()
 	if b.http, err = httpapi.Listen(b.config.HTTP, c.Logger); err != nil {
 		return err
 	}
-	localToken, err := httpauth.WriteLocalToken(c.Dir, b.http.Address())
-	if err != nil {
+	o := b.gateOptions()
+	if o.LocalToken, err = httpauth.WriteLocalToken(c.Dir, b.http.Address()); err != nil {
 		return err
 	}
-	g := httpauth.New(httpauth.Options{
-		Token:       b.config.AdminToken,
-		LocalToken:  localToken,
-		Access:      b.node.Authorizer,
-		Users:       users,
-		HostAliases: b.advertisedHosts(),
-		Audit:       c.Audit,
-		Logger:      c.Logger,
-
-		RequireAuthentication: b.allListenersAuthenticate(),
-	})
+	g := httpauth.New(o)
 	b.http.Serve(b.failOnPanic(g.AuditDenials(httpapi.Handler(httpapi.Options{
 		Node:          b.node,
 		Mirrors:       b.node.Mirrors(),
@@ -137,9 +127,23 @@ func (b *Broker) startHTTP() (err error) {
 		Gate:          g,
 		Console:       b.openConsole(g),
 		Faults:        b.hooks.FaultHandler,
-	}))), users.TLS)
-	panics.Go("HTTP server", b.fail, b.watchHTTPServer)
+	}))), b.httpTLS(b.config.HTTPS))
+	panics.Go("HTTP server", b.fail, func() { b.watchHTTPServer(b.http) })
 	return nil
+}
+
+// gateOptions returns the access control settings that the HTTP servers share.
+func (b *Broker) gateOptions() httpauth.Options {
+	return httpauth.Options{
+		Token:       b.config.AdminToken,
+		Access:      b.node.Authorizer,
+		Users:       b.node.Security().Web(),
+		HostAliases: b.advertisedHosts(),
+		Audit:       b.nodeConfig.Audit,
+		Logger:      b.config.Logger,
+
+		RequireAuthentication: b.allListenersAuthenticate(),
+	}
 }
 
 // failOnPanic stops the broker if an API request panics, because the API changes the state of the
@@ -166,14 +170,14 @@ func (b *Broker) allListenersAuthenticate() bool {
 	return true
 }
 
-// watchHTTPServer shuts the broker down gracefully if its HTTP server fails.
-func (b *Broker) watchHTTPServer() {
+// watchHTTPServer shuts the broker down gracefully if s fails.
+func (b *Broker) watchHTTPServer(s *httpapi.Server) {
 	select {
-	case <-b.http.Done():
+	case <-s.Done():
 	case <-b.done:
 		return
 	}
-	if err := b.http.Err(); err != nil {
+	if err := s.Err(); err != nil {
 		b.cause.CompareAndSwap(nil, &err)
 		b.shutdownAfterFailure(true)
 	}
@@ -260,6 +264,7 @@ type Addresses struct {
 	// Control and Bulk are the peer listeners for Raft control messages and log data.
 	Control, Bulk ListenerAddress
 	HTTP          string // host:port, or empty if HTTP is disabled
+	RegistryURL   string // advertised URL of the schema registry, or empty if it is disabled
 }
 
 // Addresses returns the broker's listener addresses. A configured port of 0 is replaced by the
@@ -269,6 +274,8 @@ func (b *Broker) Addresses() Addresses {
 	a := Addresses{
 		Control: ListenerAddress{"control", addrs.Control.Listen, addrs.Control.Advertised},
 		Bulk:    ListenerAddress{"bulk", addrs.Bulk.Listen, addrs.Bulk.Advertised},
+
+		RegistryURL: b.nodeConfig.Registry.URL,
 	}
 	for _, l := range addrs.Listeners {
 		a.Kafka = append(a.Kafka, ListenerAddress{

@@ -102,6 +102,9 @@ func (b *Broker) flushTelemetry(ctx context.Context) {
 // closeComponents closes every component that was started.
 func (b *Broker) closeComponents() error {
 	var errs []error
+	if b.registry != nil { // first, so that its clients fail over
+		errs = append(errs, b.registry.Close())
+	}
 	if b.node != nil {
 		errs = append(errs, b.node.Stop())
 	}

@@ -33,7 +33,7 @@ func buildBatch(writes []*coordination.Write, timestamp int64) batch.Batch {
 	for _, w := range writes {
 		for _, r := range w.Records {
 			records = append(records, batch.Record{
-				Timestamp: timestamp, Key: r.Key, Value: r.Value, Headers: encodeOwner(r.Owner),
+				Timestamp: timestamp, Key: r.Key, Value: r.Value, Headers: EncodeOwner(r.Owner),
 			})
 		}
 	}

@@ -68,14 +68,16 @@ func (h *Host[C]) Level(pool string) fairshare.Level {
 // omitted for the anonymous principal.
 const ownerHeader = "owner"
 
-func encodeOwner(owner fairshare.ID) []batch.Header {
+// EncodeOwner returns the record headers that persist owner.
+func EncodeOwner(owner fairshare.ID) []batch.Header {
 	if owner == 0 {
 		return nil
 	}
 	return []batch.Header{{Key: ownerHeader, Value: binary.BigEndian.AppendUint64(nil, uint64(owner))}}
 }
 
-func decodeOwner(headers []batch.Header) fairshare.ID {
+// DecodeOwner is the inverse of EncodeOwner.
+func DecodeOwner(headers []batch.Header) fairshare.ID {
 	for _, h := range headers {
 		if h.Key == ownerHeader && len(h.Value) == 8 {
 			return fairshare.ID(binary.BigEndian.Uint64(h.Value))

@@ -121,7 +121,7 @@ func replayBatch(machine coordination.StateMachine, b batch.Batch, d *corruptRec
 	producer := producerOf(b)
 	for _, r := range records {
 		if err := machine.Replay(producer, coordination.Record{
-			Key: r.Key, Value: r.Value, Timestamp: r.Timestamp, Owner: decodeOwner(r.Headers),
+			Key: r.Key, Value: r.Value, Timestamp: r.Timestamp, Owner: DecodeOwner(r.Headers),
 		}); err != nil {
 			d.records++
 			if d.first == nil {

@@ -50,6 +50,8 @@ func (n *Node) registration() metadata.Node {
 		Bulk:     addrs.Bulk.Advertised,
 		Version:  n.local.config.Version,
 		Features: metadata.Features,
+
+		RegistryURL: n.local.config.Registry.URL,
 	}
 	for _, l := range addrs.Listeners {
 		d.Listeners = append(d.Listeners, metadata.Listener{

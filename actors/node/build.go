@@ -113,6 +113,7 @@ func (b *builder) build() (*Node, error) {
 		{"archiver", withoutError(b.initArchiver)},
 		{"coordinators", b.openCoordinators},
 		{"replica manager", b.initManagers},
+		{"schema registry", withoutError(b.initRegistry)},
 		{"Kafka server", b.openServer},
 		{"status", withoutError(b.initObserver)},
 	} {

@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
@@ -52,6 +53,7 @@ type services struct {
 	guard         *authz.RulesCache // nil if authorization is disabled
 	quotas        *quota.Manager
 	clientMetrics *clientmetrics.Manager // KIP-714 client telemetry
+	registry      host.Service           // nil if the schema registry is disabled
 	counters      inflight.Counters
 }
 

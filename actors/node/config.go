@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
@@ -67,6 +68,8 @@ type Config struct {
 	History               *history.Store  // console history served to peers; nil if disabled
 	// ClientMetrics receives metrics pushed by clients (KIP-714). If nil, no metrics are requested.
 	ClientMetrics clientmetrics.Receiver
+	// Registry configures the schema registry. The zero value disables it.
+	Registry host.Config
 	// ProfileLabels are added to the pprof labels of the node's goroutines.
 	ProfileLabels pprof.LabelSet
 	// Fatal is called on an unrecoverable error or a panic, from any goroutine and possibly more than

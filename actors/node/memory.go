@@ -26,6 +26,8 @@ const (
 	txnMemoryDivisor = 8
 	// Fetch responses from the sources of mirrors.
 	mirrorMemoryDivisor = 16
+	// Schemas in the registry.
+	registryMemoryDivisor = 8
 	// Share-partition state.
 	shareStateMemoryDivisor = 32
 	// The key map of each of the two concurrent log compactions.

@@ -104,6 +104,10 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		m.reject(err)
 		return err
 	}
+	if m.ExpectedEnd != nil && *m.ExpectedEnd != p.machine.StagedEnd() {
+		m.reject(ErrUnexpectedEnd)
+		return ErrUnexpectedEnd
+	}
 	if p.hasDiskSpace != nil && !p.hasDiskSpace() {
 		p.machine.RecordRejection(m.Batches)
 		m.reject(errDiskFull)
@@ -146,6 +150,9 @@ func (p *partitionHandler) appendTime(m *AppendRequest) int64 {
 	}
 	return p.now()
 }
+
+// ErrUnexpectedEnd rejects an AppendRequest whose ExpectedEnd is not the log end offset.
+var ErrUnexpectedEnd = protocol.Errorf(kerr.OffsetOutOfRange, "another writer has appended to the log")
 
 // errDiskFull uses an error code that causes clients to refresh metadata and retry, because
 // leadership moves to nodes with free space.

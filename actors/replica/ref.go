@@ -34,6 +34,9 @@ type AppendRequest struct {
 	Batches []byte
 	// Epoch is the expected leader epoch, or -1 for any. A mismatch returns NOT_LEADER_OR_FOLLOWER.
 	Epoch int32
+	// ExpectedEnd, if not nil, makes the append conditional on the log end offset, which includes
+	// uncommitted records. A mismatch returns ErrUnexpectedEnd.
+	ExpectedEnd *int64
 	// UseLogAppendTime replaces record timestamps with the leader's time
 	// (message.timestamp.type=LogAppendTime).
 	UseLogAppendTime bool

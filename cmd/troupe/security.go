@@ -27,7 +27,7 @@ func checkSecurity(c *config.Config, warnings io.Writer) error {
 		names = append(names, l.Name)
 	}
 	s, err := authn.New(authn.Options{
-		Listeners: names, Settings: c.Kafka, HTTPS: c.HTTPS,
+		Listeners: names, Settings: c.Kafka, HTTPS: c.HTTPS || c.RegistryServer.HTTPS,
 		Logger: slog.New(warningHandler{warnings, nil}),
 	})
 	if err == nil {

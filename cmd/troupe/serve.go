@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/broker/registryapi"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
@@ -58,6 +59,10 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
+	if s := c.RegistryServer; s.Listen != "" {
+		internal.Registry = registryapi.Hook(s.Listen)
+		internal.Registry.HTTPS, internal.Registry.AdvertisedURL = s.HTTPS, s.AdvertisedURL
+	}
 	settings := brokerConfig(c, log)
 	settings.LogLevel, settings.Internal = level, internal
 	settings.OnFatal = func(err error) { exitOnFatalError(err, stderr, logs) }

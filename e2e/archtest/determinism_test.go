@@ -22,7 +22,7 @@ var (
 	simulatedRoots = []string{
 		"actors/coordinator", "actors/kafka/handler", "actors/node", "actors/security/authn",
 		"actors/security/filewatch", "actors/supervisor", "actors/backup", "actors/topicadmin", "actors/internal",
-		"actors/mirror",
+		"actors/mirror", "actors/schemaregistry",
 	}
 
 	// unsimulatedPackages are the packages in simulatedRoots that the simulator replaces.

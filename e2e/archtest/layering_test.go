@@ -75,7 +75,9 @@ func TestBrokerBinaryExcludesTestPackages(t *testing.T) {
 
 // Applications that import the broker or troupetest must not compile optional features.
 func TestEmbeddedBrokerExcludesOptionalPackages(t *testing.T) {
-	optional := []string{"storage/objstore/cloud", "actors/broker/telemetry/otlp", "protocol/schema", "cmd"}
+	optional := []string{
+		"storage/objstore/cloud", "actors/broker/telemetry/otlp", "protocol/schema", "protocol/registry", "cmd",
+	}
 	requireExist(t, optional...)
 	for _, f := range transitiveFiles(t, func(sourceFile) bool { return true }, "e2e/troupetest") {
 		for _, dir := range f.moduleImports() {

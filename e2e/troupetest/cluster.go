@@ -146,6 +146,20 @@ func (c *Cluster) ListenerAddresses(listener string) []string {
 	return all
 }
 
+// RegistryURLs returns the schema registry URL of each broker, in the order of [Cluster.Addresses].
+// A broker retains its URL when it restarts. It requires the option registrytest.Enable.
+func (c *Cluster) RegistryURLs() []string {
+	c.t.Helper()
+	if c.options.registry == nil {
+		c.t.Fatalf("troupetest: the schema registry is disabled; pass registrytest.Enable() to Start")
+	}
+	all := make([]string, len(c.nodes))
+	for i, m := range c.nodes {
+		all[i] = m.registryURL
+	}
+	return all
+}
+
 // Log returns the last 100 lines that a broker logged.
 func (c *Cluster) Log(id int) string {
 	c.t.Helper()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"runtime/pprof"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,7 @@ type testNode struct {
 	log            *logTail
 	address        string          // client address; empty before the first start
 	extraAddresses []string        // addresses of options.listeners, in order
+	registryURL    string          // empty before the first start, or without a registry
 	broker         *broker.Broker  // nil while stopped
 	image          *metadata.Image // metadata at the last shutdown
 	status         nodeStatus      // captured by Close
@@ -77,6 +79,11 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 		}
 		listeners = append(listeners, l)
 	}
+	registry := c.options.registry
+	if m.registryURL != "" {
+		registry = new(*registry)
+		registry.Listen = strings.TrimPrefix(m.registryURL, "http://")
+	}
 	marks := faultinject.Watermarks
 	log := slog.NewTextHandler(m.log, nil)
 	return broker.Config{
@@ -92,6 +99,7 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 			Env: hooks.WithNetwork(&m.env, c.network, metadata.NodeID(m.id)), Version: "troupetest",
 			// The log is in memory and bypasses this queue, so that Cluster.Log is always current.
 			LogQueue: logqueue.New(log, nil),
+			Registry: registry,
 		},
 		OnFatal: func(err error) {
 			if !m.expectFatal.Load() {
@@ -113,7 +121,7 @@ func (c *Cluster) startNode(m *testNode) {
 		})
 		if err == nil {
 			m.broker, m.address, m.extraAddresses = b, b.Addresses().Kafka[0].Advertised, nil
-			m.status = nodeStatus{}
+			m.status, m.registryURL = nodeStatus{}, b.Addresses().RegistryURL
 			for _, l := range b.Addresses().Kafka[1:] {
 				m.extraAddresses = append(m.extraAddresses, l.Advertised)
 			}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 )
 
 // Option configures a cluster. Pass options to [Start].
@@ -18,7 +20,8 @@ type options struct {
 	topics       []topicSpec
 	settings     map[string]string
 	onDisk       bool
-	kafkaVersion string // empty for the latest release
+	registry     *hooks.Registry // nil without a schema registry
+	kafkaVersion string          // empty for the latest release
 
 	listeners  []string // in addition to PLAINTEXT
 	clientOpts []kgo.Opt
@@ -106,3 +109,8 @@ func Seed(n uint64) Option { return func(o *options) { o.seed = n } }
 // OnDisk stores broker data in temporary directories, with fsync as in production, instead of in
 // memory. On Windows, which has no disk store, [Start] skips the test.
 func OnDisk() Option { return func(o *options) { o.onDisk = true } }
+
+// Internal is reserved for package registrytest.
+func Internal(registry any) Option {
+	return func(o *options) { o.registry = registry.(*hooks.Registry) }
+}

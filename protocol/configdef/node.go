@@ -11,8 +11,8 @@ var nodeSettings = []string{
 	"disk.free.min.percent", "disk.scrub.bytes.per.second", "disk.scrub.interval", "disk.slow.sync.threshold", "join",
 	"log.format", "log.level", "memory", "metrics.allow.anonymous", "metrics.listen", "metrics.partitions",
 	"otlp.endpoint", "otlp.metrics.interval", "otlp.protocol", "peer.tls.ca", "peer.tls.certificate", "peer.tls.stage",
-	"peers", "rebuild.bytes.per.second", "schema.registry.basic.auth.user.info", "schema.registry.url",
-	"security.insecure", "shutdown.timeout", "trace.ratio",
+	"peers", "rebuild.bytes.per.second", "schema.registry.advertised.url", "schema.registry.basic.auth.user.info",
+	"schema.registry.listen", "schema.registry.url", "security.insecure", "shutdown.timeout", "trace.ratio",
 }
 
 // IsStartupOnly reports whether name is a broker setting that only the startup configuration can set.

@@ -31,6 +31,9 @@ const (
 	ShareGroupState  = "__share_group_state"
 )
 
+// Schemas is the topic of the schema registry. It is not internal, because an external registry may own it.
+const Schemas = "_schemas"
+
 // Image is an immutable view of the cluster metadata at one applied index. Applying a command
 // creates a new image that shares unchanged data. Readers need no lock.
 type Image struct {
@@ -112,6 +115,8 @@ type Node struct {
 	Control     string     `json:"Control"`   // host:port for control traffic from peers
 	Bulk        string     `json:"Bulk"`      // host:port for bulk traffic from peers
 	Version     string     `json:"Version"`   // build version
+	// RegistryURL is the advertised URL of the node's schema registry, or empty if it is disabled.
+	RegistryURL string `json:"RegistryURL,omitempty"`
 
 	// Features lists the supported levels. nil means baseFeatures.
 	Features map[string]LevelRange `json:"Features,omitempty"`

@@ -3,9 +3,11 @@ package hooks
 import (
 	"net/http"
 
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -27,6 +29,19 @@ type Options struct {
 	LogQueue *logqueue.Queue
 	// FaultHandler, if not nil, serves fault injection endpoints under /dev/.
 	FaultHandler http.Handler
+	Registry     *Registry // nil disables the schema registry
+}
+
+// Registry configures the schema registry. Obtain it from registryapi.Hook. The broker does not import
+// the implementation, so that applications without a registry do not compile it.
+type Registry struct {
+	Listen string // host:port; port 0 selects a free port
+	HTTPS  bool   // use the certificate of broker.Config.HTTPS
+	// AdvertisedURL defaults to the bound port on the first Kafka listener's advertised host, or to the
+	// bound address if that is a loopback address.
+	AdvertisedURL string
+	NewService    func(host.Node) host.Service
+	NewHandler    func(host.Service, *httpauth.Gate) http.Handler
 }
 
 // Node returns the node of a *broker.Broker.

@@ -58,7 +58,13 @@ func (s *Server) Address() net.Addr { return s.listener.Addr() }
 
 // Serve serves requests in a new goroutine until Close. It uses TLS if tlsConfig is not nil.
 func (s *Server) Serve(h http.Handler, tlsConfig *tls.Config) {
-	s.http.Handler = bufferRequestBody(h, headerTimeout)
+	s.ServeStreaming(bufferRequestBody(h, headerTimeout), tlsConfig)
+}
+
+// ServeStreaming is like Serve, but h must limit the size and duration of the request bodies that it
+// reads.
+func (s *Server) ServeStreaming(h http.Handler, tlsConfig *tls.Config) {
+	s.http.Handler = h
 	listener := net.Listener(s.listener)
 	if tlsConfig != nil {
 		listener = tls.NewListener(listener, tlsConfig)

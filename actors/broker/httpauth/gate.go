@@ -60,8 +60,9 @@ type Users interface {
 // Options configures a Gate. The zero value allows all reads, and changes from the local machine.
 type Options struct {
 	Token string // admin bearer token; empty if not configured
-	// RequireAuthentication rejects anonymous callers regardless of ACLs. A Token implies it.
-	RequireAuthentication bool
+	// RequireAuthentication rejects anonymous callers regardless of ACLs. A Token implies it, unless
+	// TokenOptional is set.
+	RequireAuthentication, TokenOptional bool
 	// LocalToken, if not nil, is an admin token for programs that can read the node's data
 	// directory.
 	LocalToken *LocalToken
@@ -90,7 +91,7 @@ func New(o Options) *Gate {
 	if o.Access == nil {
 		o.Access = func() authz.Authorizer { return authz.AllowAll{} }
 	}
-	o.RequireAuthentication = o.RequireAuthentication || o.Token != ""
+	o.RequireAuthentication = o.RequireAuthentication || o.Token != "" && !o.TokenOptional
 	return &Gate{
 		options: o, now: time.Now, changeLimiter: rate.NewLimiter(changesPerSecond, changeBurst),
 		failureLogLimiter: rate.NewLimiter(failureLogsPerSecond, failureLogBurst),
@@ -290,6 +291,10 @@ func (g *Gate) RequireAlter(next http.HandlerFunc) http.HandlerFunc {
 
 // writeAuditEvent records an authorization decision on the cluster resource.
 func (g *Gate) writeAuditEvent(r *http.Request, v Caller, o authz.Operation, denial *Denial) {
+	g.auditResource(r, v, o, authz.ClusterResource, denial)
+}
+
+func (g *Gate) auditResource(r *http.Request, v Caller, o authz.Operation, resource authz.Resource, denial *Denial) {
 	markDenialAudited(r, denial)
 	if v.IsAdmin {
 		v.Principal = adminPrincipal
@@ -299,7 +304,7 @@ func (g *Gate) writeAuditEvent(r *http.Request, v Caller, o authz.Operation, den
 		Service:   "HTTP",
 		API:       r.Method + " " + r.URL.Path,
 		Operation: o,
-		Resource:  authz.ClusterResource,
+		Resource:  resource,
 		Allowed:   denial == nil,
 	})
 }

@@ -57,7 +57,13 @@ type Telemetry struct {
 	TraceRatio             float64
 }
 
-// Registry configures the schema registry. An empty URL disables it.
+// RegistryServer configures the built-in schema registry. An empty Listen disables it.
+type RegistryServer struct {
+	Listen, AdvertisedURL string
+	HTTPS                 bool
+}
+
+// Registry configures an external schema registry. An empty URL disables it.
 type Registry struct{ URL, UserInfo string }
 
 // Config is a valid configuration with every default filled in.
@@ -74,7 +80,8 @@ type Config struct {
 	AdminToken             string   // empty if no token is configured
 	Console                string   // auto, true or false
 	Registry               Registry // schema registry used by the console
-	AuditLog, AuditAllowed string   // file path; operations to log even when allowed
+	RegistryServer         RegistryServer
+	AuditLog, AuditAllowed string // file path; operations to log even when allowed
 	// initial members; empty for a single node or if Join is set
 	Peers                           map[int32]Peer
 	PeerTLS                         PeerTLS

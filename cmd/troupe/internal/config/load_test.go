@@ -21,7 +21,8 @@ var nonDefaultValues = map[string]string{
 	"disk.scrub.bytes.per.second": "1", "rebuild.bytes.per.second": "1",
 	"disk.erasure.deadline": "1m", "disk.extents.enabled": "false",
 	"metrics.allow.anonymous": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317",
-	"otlp.protocol": "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
+	"schema.registry.advertised.url": "https://r",
+	"otlp.protocol":                  "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
 }
 
 func testValue(s Setting) string {

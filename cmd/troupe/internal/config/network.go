@@ -77,13 +77,25 @@ func (r *resolver) resolveEndpoints(c *Config) {
 	self := c.Peers[c.NodeID]
 	c.ControlListen, c.ControlAdvertised = r.resolvePeerEndpoint(c, "control", peerHost, port+1, self.Control)
 	c.BulkListen, c.BulkAdvertised = r.resolvePeerEndpoint(c, "bulk", peerHost, port+3, self.Bulk)
-	r.values["metrics.listen"], c.HTTPS = strings.CutPrefix(strings.TrimPrefix(r.values["metrics.listen"], "http://"),
-		"https://")
-	c.MetricsListen, _ = r.resolveAddress("metrics.listen", joinHostPort(host, port+2))
-	if c.HTTPS {
-		r.values["metrics.listen"] = "https://" + c.MetricsListen
+	c.MetricsListen, c.HTTPS = r.resolveHTTPAddress("metrics.listen", joinHostPort(host, port+2))
+	if s := &c.RegistryServer; r.values["schema.registry.listen"] != "" {
+		s.Listen, s.HTTPS = r.resolveHTTPAddress("schema.registry.listen", joinHostPort(host, defaultRegistryPort))
+		s.AdvertisedURL = r.values["schema.registry.advertised.url"]
 	}
 	r.checkPortConflicts(c)
+}
+
+// defaultRegistryPort applies if schema.registry.listen contains only a scheme.
+const defaultRegistryPort = 8081
+
+// resolveHTTPAddress is like resolveAddress for a setting with an optional http:// or https:// prefix.
+func (r *resolver) resolveHTTPAddress(name, def string) (address string, https bool) {
+	r.values[name], https = strings.CutPrefix(strings.TrimPrefix(r.values[name], "http://"), "https://")
+	address, _ = r.resolveAddress(name, def)
+	if https {
+		r.values[name] = "https://" + address
+	}
+	return address, https
 }
 
 func (r *resolver) resolvePeerEndpoint(
@@ -126,6 +138,7 @@ func (r *resolver) checkPortConflicts(c *Config) {
 	type binding struct{ setting, address string }
 	bindings := []binding{
 		{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}, {"metrics.listen", c.MetricsListen},
+		{"schema.registry.listen", c.RegistryServer.Listen},
 	}
 	for _, l := range c.Listeners {
 		bindings = append(bindings, binding{"listeners", l.Listen})

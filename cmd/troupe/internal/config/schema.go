@@ -103,6 +103,14 @@ var Settings = []Setting{
 			"who log in over TLS. true also allows anonymous remote access if remote Kafka " +
 			"clients can connect without authentication and admin.token is empty. false disables the console.",
 		validate: oneOf("auto", "true", "false"), ignoreCase: true},
+	{Name: "schema.registry.listen", Group: "Network",
+		Doc: "Listen address of the built-in schema registry, such as :8081. Use https://host:port to enable " +
+			"TLS with the same certificate as metrics.listen. If empty, this node does not serve the registry. " +
+			"While any node serves it, clients cannot write to the _schemas topic."},
+	{Name: "schema.registry.advertised.url", Group: "Network",
+		Doc: "URL at which the CLI finds this node's built-in schema registry. Defaults to the port of " +
+			"schema.registry.listen on the first listener's advertised host.",
+		validate: httpURLValidator("http://broker1:8081")},
 	{Name: "schema.registry.url", Group: "Network",
 		Doc: "Schema registry URL, such as http://localhost:8081. Used only by the console, to " +
 			"display Avro and Protobuf records as JSON. If empty, the console displays raw bytes.",

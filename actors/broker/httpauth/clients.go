@@ -1,0 +1,59 @@
+package httpauth
+
+import (
+	"net/http"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
+)
+
+// AuthenticateClient identifies the caller of an API for applications, such as the schema registry.
+// Unlike the admin API, such an API accepts changes from every caller that a Kafka listener would
+// accept. It still rejects changes that a website sends through a browser.
+func (g *Gate) AuthenticateClient(r *http.Request) (Caller, *Denial) {
+	if reason := crossSiteReason(r); reason != "" && r.Method != http.MethodGet {
+		return anonymousCaller(r), newDenial(http.StatusForbidden, "%s", reason)
+	}
+	v, denial := g.Authenticate(r)
+	if denial == nil && r.Header.Get("Authorization") == "" {
+		denial = g.checkDNSRebinding(r)
+	}
+	SetAuditCaller(r, v)
+	return v, denial
+}
+
+// Authorize checks an operation on any resource and records the decision in the audit log.
+func (g *Gate) Authorize(r *http.Request, v Caller, o authz.Operation, resource authz.Resource) (denial *Denial) {
+	if !g.Allows(v, o, resource) {
+		denial = newDenial(http.StatusForbidden, "%s is not authorized: requires the %s permission on %s %.200q",
+			v.Principal, o, resource.Kind, resource.Name)
+		if v.Principal == authz.Anonymous {
+			denial.Code = http.StatusUnauthorized
+		}
+	}
+	g.auditResource(r, v, o, resource, denial)
+	return denial
+}
+
+// TenantOf returns the tenant to which the caller's stored objects are charged.
+func (g *Gate) TenantOf(v Caller) fairshare.Tenant {
+	if v.IsAdmin {
+		return fairshare.Tenant{ID: fairshare.IDOf(adminPrincipal.String()), Admin: true}
+	}
+	if v.Principal == authz.Anonymous {
+		return fairshare.Tenant{}
+	}
+	rules, ok := g.options.Access().(*authz.Rules)
+	return fairshare.Tenant{ID: fairshare.IDOf(v.Principal.String()), Admin: ok && rules.IsSuperUser(v.Principal)}
+}
+
+// LogRegistryChange logs a change of the schema registry.
+func (g *Gate) LogRegistryChange(r *http.Request, v Caller, operation, subject string) {
+	if v.IsAdmin {
+		v.Principal = adminPrincipal
+	}
+	g.options.Logger.Info("schema registry changed", "event", "registry.changed", "operation", operation,
+		"subject", protocol.SanitizeLabel(subject), "principal", protocol.SanitizeLabel(v.Principal.String()),
+		"client", r.RemoteAddr)
+}

@@ -1,0 +1,58 @@
+package broker
+
+import (
+	"cmp"
+	"crypto/tls"
+	"net"
+
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/storage/panics"
+)
+
+// bindRegistry binds the schema registry's listener, if configured. It precedes the node's start,
+// because the node registers the URL in the cluster metadata.
+func (b *Broker) bindRegistry() (err error) {
+	o := b.hooks.Registry
+	if o == nil {
+		return nil
+	}
+	if b.registry, err = httpapi.Listen(o.Listen, b.config.Logger); err != nil {
+		return err
+	}
+	bound, advertisedHost, scheme := b.registry.Address().(*net.TCPAddr), "", "http://"
+	if !bound.IP.IsLoopback() {
+		advertisedHost = b.config.Listeners[0].AdvertisedHost
+	}
+	if o.HTTPS {
+		scheme, b.nodeConfig.HTTPS = "https://", true
+	}
+	url := scheme + transport.Advertise(net.JoinHostPort(advertisedHost, "0"), bound.String())
+	b.nodeConfig.Registry = host.Config{URL: cmp.Or(o.AdvertisedURL, url), New: o.NewService}
+	return nil
+}
+
+// serveRegistry starts the schema registry's server, if configured. A panic fails only its request,
+// because handlers read immutable state.
+func (b *Broker) serveRegistry() error {
+	if b.registry == nil {
+		return nil
+	}
+	o := b.gateOptions()
+	o.TokenOptional = true // Applications do not have the admin token.
+	g := httpauth.New(o)
+	handler := b.hooks.Registry.NewHandler(b.node.Registry(), g)
+	b.registry.ServeStreaming(g.AuditDenials(handler), b.httpTLS(b.hooks.Registry.HTTPS))
+	panics.Go("schema registry server", b.fail, func() { b.watchHTTPServer(b.registry) })
+	return nil
+}
+
+// httpTLS returns the TLS configuration of the HTTP servers if enabled is set, and otherwise nil.
+func (b *Broker) httpTLS(enabled bool) *tls.Config {
+	if !enabled {
+		return nil
+	}
+	return b.node.Security().Web().TLS
+}

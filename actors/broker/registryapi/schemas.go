@@ -1,0 +1,171 @@
+package registryapi
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/troupe-mq/troupe/protocol/registry"
+)
+
+// render returns v in the requested format, unless err is set.
+func (r *request) render(v *registry.Version, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	format := r.query.Get("format")
+	if format != "" || len(v.Text)+len(v.Metadata)+len(v.RuleSet) > largeResponseBytes {
+		err = r.admit()
+	}
+	if format == "" || err != nil {
+		return v, err
+	}
+	compiled, err := r.state.Compile(v.Subject, v.Schema, r.formats())
+	if err != nil {
+		return nil, err
+	}
+	text, err := compiled.Format(strings.ToLower(format))
+	if err != nil {
+		return nil, registry.Errorf(registry.InvalidSchema, "Cannot convert the schema to format %q: %v", format, err)
+	}
+	formatted := *v
+	formatted.Text = cmp.Or(text, v.Text)
+	return &formatted, nil
+}
+
+// textOnly reduces the response of an endpoint that returns a version to its text.
+func textOnly(serve func(*request) (any, error)) func(*request) (any, error) {
+	return func(r *request) (any, error) {
+		body, err := serve(r)
+		if err != nil {
+			return nil, err
+		}
+		return plainText(body.(*registry.Version).Text), nil
+	}
+}
+
+// withID yields the versions with the ID in the path.
+func (r *request) withID() iter.Seq[*registry.Version] {
+	id, err := strconv.ParseInt(r.args[0], 10, 32)
+	if err != nil {
+		id = -1
+	}
+	return r.state.ByID(int32(id), r.subjectHint())
+}
+
+func (r *request) subjectHint() string { return registry.Qualify(r.context, r.query.Get("subject")) }
+
+// withGUID yields the versions with the GUID in the path.
+func (r *request) withGUID() iter.Seq[*registry.Version] {
+	guid, _ := uuid.Parse(r.args[0]) // no version has the zero GUID
+	return r.state.ByGUID(guid)
+}
+
+// getByID uses the cached state if possible, because the schema of an ID never changes. If that state
+// lacks the ID under the given subject, the ID may be from a new registration in another context.
+func getByID(r *request) (any, error) {
+	_, hint := registry.SplitSubject(r.subjectHint())
+	hasHint := func(v *registry.Version) bool {
+		_, name := registry.SplitSubject(v.Subject)
+		return hint == "" || name == hint
+	}
+	r.state = r.service.Cached()
+	if v, err := r.firstVisible(registry.Where(r.withID(), hasHint)); v != nil {
+		return r.render(v, err)
+	}
+	r.syncIfPossible()
+	return r.render(r.findWithFallback(func() (*registry.Version, error) { return r.firstVisible(r.withID()) }))
+}
+
+func getByGUID(r *request) (any, error) {
+	return r.render(r.findCached(func() (*registry.Version, error) { return r.firstVisible(r.withGUID()) }))
+}
+
+// listUsages lists the versions that share an ID or GUID.
+func (r *request) listUsages(
+	all func() iter.Seq[*registry.Version], f registry.Filter, project func(*registry.Version) any,
+) (any, error) {
+	if err := r.sync(); err != nil {
+		return nil, err
+	}
+	if _, err := r.firstVisible(all()); err != nil {
+		return nil, err
+	}
+	return page(r, registry.Where(r.visible(all()), f.Matches), project)
+}
+
+func subjectOf(v *registry.Version) any { return v.Subject }
+
+func listSubjectsOfID(r *request) (any, error) { return r.listUsages(r.withID, r.filter(), subjectOf) }
+
+func listVersionsOfID(r *request) (any, error) {
+	return r.listUsages(r.withID, r.filter(), func(v *registry.Version) any {
+		return struct {
+			Subject string `json:"subject"`
+			Version int32  `json:"version"`
+		}{v.Subject, v.Number}
+	})
+}
+
+func listIDsOfGUID(r *request) (any, error) {
+	return r.listUsages(r.withGUID, registry.All, func(v *registry.Version) any {
+		return struct {
+			Context string `json:"context"`
+			ID      int32  `json:"id"`
+		}{registry.ContextName(registry.ContextOf(v.Subject)), v.ID}
+	})
+}
+
+// withPrefix yields the visible versions that match the subjectPrefix parameter, or else fallback.
+func (r *request) withPrefix(fallback string) iter.Seq[*registry.Version] {
+	prefix := r.query.Get("subjectPrefix")
+	if !r.query.Has("subjectPrefix") {
+		prefix = fallback
+	}
+	if r.context != "" {
+		prefix = strings.TrimPrefix(prefix, registry.AllContexts)
+	}
+	return r.visible(r.state.WithPrefix(registry.Qualify(r.context, prefix), r.filter()))
+}
+
+func listSchemas(r *request) (any, error) {
+	if err := r.sync(); err != nil {
+		return nil, err
+	}
+	all := r.withPrefix("")
+	if r.flag("latestOnly") {
+		all = registry.Where(all, func(v *registry.Version) bool {
+			return v == registry.First(r.state.NewestFirst(v.Subject, r.filter()))
+		})
+	}
+	return page(r, all, func(v *registry.Version) any { return v })
+}
+
+func listSubjects(r *request) (any, error) {
+	if err := r.sync(); err != nil {
+		return nil, err
+	}
+	all := r.withPrefix(registry.AllContexts)
+	if r.filter() == registry.SoftDeleted { // A subject is deleted if all of its versions are.
+		all = registry.Where(all, func(v *registry.Version) bool {
+			return v == registry.First(r.state.NewestFirst(v.Subject, registry.All)) &&
+				registry.First(r.state.NewestFirst(v.Subject, registry.Live)) == nil
+		})
+	}
+	return page(r, all, subjectOf)
+}
+
+func listContexts(r *request) (any, error) {
+	if err := cmp.Or(r.sync(), r.admit()); err != nil {
+		return nil, err
+	}
+	contexts := slices.DeleteFunc(r.state.Contexts(), func(context string) bool {
+		all := r.state.WithPrefix(context, registry.All)
+		return context != "" && registry.First(all) != nil && registry.First(r.visible(all)) == nil
+	})
+	return page(r, slices.Values(contexts), func(context string) any { return registry.ContextName(context) })
+}

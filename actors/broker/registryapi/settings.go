@@ -1,0 +1,98 @@
+package registryapi
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol/registry"
+)
+
+// readScope returns the request's scope and whether the response includes inherited settings.
+func (r *request) readScope() (scope string, inherit bool, err error) {
+	if scope, err = r.scope(authz.Describe); err == nil {
+		err = r.sync()
+	}
+	return scope, scope == "" || len(r.args) == 0 || r.flag("defaultToGlobal"), err
+}
+
+// changeScope executes a command on the request's scope.
+func (r *request) changeScope(c registry.Command) (_ registry.Result, err error) {
+	if c.Subject, err = r.scope(authz.AlterConfigs); err != nil {
+		return registry.Result{}, err
+	}
+	return r.execute(c)
+}
+
+func getConfig(r *request) (any, error) {
+	scope, inherit, err := r.readScope()
+	if err != nil {
+		return nil, err
+	}
+	effective := r.state.EffectiveConfig(scope)
+	own, isSet := r.state.Config(scope)
+	switch own.Level = effective.Level; { // Clients require a level.
+	case inherit:
+		return effective, nil
+	case isSet:
+		return own, nil
+	}
+	return nil, registry.Errorf(registry.ConfigNotFound,
+		"Subject '%s' does not have subject-level compatibility configured", scope)
+}
+
+// setConfig echoes the request, in which the level has a different name than in a response to GET.
+func setConfig(r *request) (any, error) {
+	var body struct {
+		registry.Config
+		Compatibility string `json:"compatibility,omitempty"`
+	}
+	if err := r.readBody(&body); err != nil {
+		return nil, err
+	}
+	c := registry.Command{Operation: registry.SetConfig, Config: body.Config}
+	c.Config.Level = cmp.Or(body.Compatibility, body.Level)
+	_, err := r.changeScope(c)
+	return body, err
+}
+
+func deleteConfig(r *request) (any, error) {
+	result, err := r.changeScope(registry.Command{Operation: registry.DeleteConfig})
+	return result.Config, err
+}
+
+type modeBody struct {
+	Mode registry.Mode `json:"mode"`
+}
+
+func getMode(r *request) (any, error) {
+	scope, inherit, err := r.readScope()
+	if err != nil {
+		return nil, err
+	}
+	if !inherit && r.state.Mode(scope) == "" {
+		return nil, registry.Errorf(registry.ModeNotFound, "Subject '%s' does not have subject-level mode configured", scope)
+	}
+	return modeBody{r.state.EffectiveMode(scope)}, nil
+}
+
+func setMode(r *request) (any, error) {
+	var body modeBody
+	if err := r.readBody(&body); err != nil {
+		return nil, err
+	}
+	mode := registry.Mode(strings.ToUpper(string(body.Mode)))
+	_, err := r.changeScope(registry.Command{Operation: registry.SetMode, Mode: mode, Force: r.flag("force")})
+	return modeBody{mode}, err
+}
+
+func deleteMode(r *request) (any, error) {
+	result, err := r.changeScope(registry.Command{Operation: registry.DeleteMode})
+	return modeBody{result.Mode}, err
+}
+
+func deleteContext(r *request) (any, error) {
+	r.context, r.args = registry.ContextPrefix(r.args[0]), nil
+	_, err := r.changeScope(registry.Command{Operation: registry.DeleteContext})
+	return nil, err
+}

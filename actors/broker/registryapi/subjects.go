@@ -1,0 +1,174 @@
+package registryapi
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol/registry"
+)
+
+func register(r *request) (any, error) {
+	var body struct {
+		registry.Schema
+		ID      int32  `json:"id"`
+		Version int32  `json:"version"`
+		GUID    string `json:"guid"`
+	}
+	r.syncIfPossible()
+	if err := r.readBody(&body); err != nil {
+		return nil, err
+	}
+	guid, err := uuid.Parse(cmp.Or(body.GUID, uuid.Nil.String()))
+	if err != nil {
+		return nil, registry.Errorf(registry.BadRequest, "Invalid guid: %v", err)
+	}
+	c := registry.Command{
+		Operation: registry.Register, Schema: body.Schema, ID: body.ID, Version: body.Version, GUID: guid,
+		Normalize: r.flag("normalize"),
+	}
+	v, err := r.findWithFallback(func() (_ *registry.Version, err error) {
+		if c.Subject, err = r.subjectFor(authz.Write, c.Schema); err != nil {
+			return nil, err
+		}
+		return r.state.FindRegistered(c, r.formats())
+	})
+	if v == nil && err == nil && c.ID > 0 { // All subjects of a context share its IDs.
+		err = r.authorize(authz.AlterConfigs, authz.ClusterResource)
+	}
+	if v != nil || err != nil {
+		return r.render(v, err)
+	}
+	result, err := r.execute(c)
+	return r.render(result.Version, err)
+}
+
+func lookUp(r *request) (any, error) {
+	var schema registry.Schema
+	r.syncIfPossible()
+	if err := r.readBody(&schema); err != nil {
+		return nil, err
+	}
+	return r.render(r.findWithFallback(func() (*registry.Version, error) {
+		subject, err := r.subjectFor(authz.Describe, schema)
+		if err != nil {
+			return nil, err
+		}
+		return r.state.Lookup(subject, schema, r.flag("normalize"), r.filter(), r.formats())
+	}))
+}
+
+func checkCompatibility(r *request) (any, error) {
+	var schema registry.Schema
+	number, err := r.versionNumber()
+	if err = cmp.Or(err, r.readBody(&schema)); err != nil {
+		return nil, err
+	}
+	subject, err := r.subjectFor(authz.Describe, schema)
+	if err != nil {
+		return nil, err
+	}
+	reasons, err := r.state.CheckCompatibility(subject, number, schema, r.formats())
+	body := map[string]any{"is_compatible": len(reasons) == 0}
+	if r.flag("verbose") {
+		body["messages"] = append([]string{}, reasons...)
+	}
+	return body, err
+}
+
+// version returns the version in the path.
+func (r *request) version(f registry.Filter) (*registry.Version, error) {
+	number, err := r.versionNumber()
+	if err != nil {
+		return nil, err
+	}
+	subject, err := r.subject(authz.Describe)
+	if err != nil {
+		return nil, err
+	}
+	return r.state.Version(subject, cmp.Or(number, registry.Latest), f)
+}
+
+// getVersion serves a numbered version from the cache during an outage, because deserializers need it
+// to resolve references.
+func getVersion(r *request) (any, error) {
+	find := func() (*registry.Version, error) { return r.version(r.filter()) }
+	if number, _ := r.versionNumber(); number <= 0 {
+		return r.render(find())
+	}
+	r.syncIfPossible()
+	return r.render(r.findWithFallback(find))
+}
+
+func listVersions(r *request) (any, error) {
+	latest, err := r.version(min(r.filter(), registry.All))
+	if err != nil {
+		return nil, err
+	}
+	return page(r, slices.Values(r.state.Versions(latest.Subject, r.filter())), func(v *registry.Version) any {
+		if v.Deleted && r.flag("deletedAsNegative") {
+			return -v.Number
+		}
+		return v.Number
+	})
+}
+
+func listReferrers(r *request) (any, error) {
+	v, err := r.version(registry.All)
+	if err = cmp.Or(err, r.admit()); err != nil {
+		return nil, err
+	}
+	var ids []int32
+	for referrer := range r.visible(r.state.Referrers(v, registry.Live)) {
+		ids = append(ids, referrer.ID)
+	}
+	slices.Sort(ids)
+	return page(r, slices.Values(ids), func(id int32) any { return id })
+}
+
+// getByMetadata returns the latest version that has all given properties.
+func getByMetadata(r *request) (any, error) {
+	keys, values := r.query["key"], r.query["value"]
+	if len(keys) != len(values) {
+		return nil, registry.Errorf(registry.BadRequest, "Each key parameter needs a value parameter")
+	}
+	latest, err := r.version(r.filter())
+	if err = cmp.Or(err, r.admit()); err != nil {
+		return nil, err
+	}
+	for v := range r.state.NewestFirst(latest.Subject, r.filter()) {
+		properties := v.Properties()
+		if slices.EqualFunc(keys, values, func(key, value string) bool { return properties[key] == value }) {
+			return r.render(v, nil)
+		}
+	}
+	return nil, registry.Errorf(registry.SchemaNotFound, "Schema not found")
+}
+
+// delete returns the numbers of the deleted versions.
+func (r *request) delete(o registry.Operation) ([]int32, error) {
+	number, err := r.versionNumber()
+	if err != nil {
+		return nil, err
+	}
+	subject, err := r.subject(authz.Delete)
+	if err != nil {
+		return nil, err
+	}
+	result, err := r.execute(registry.Command{
+		Operation: o, Subject: subject, Version: number, Permanent: r.flag("permanent"),
+	})
+	return result.Deleted, err
+}
+
+func deleteSubject(r *request) (any, error) { return r.delete(registry.DeleteSubject) }
+
+func deleteVersion(r *request) (any, error) {
+	deleted, err := r.delete(registry.DeleteVersion)
+	if err != nil {
+		return nil, err
+	}
+	return deleted[0], nil
+}

@@ -1,0 +1,28 @@
+package node
+
+import (
+	"cmp"
+
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+)
+
+// defaultRegistryBytes is the capacity of the schema registry when no memory limit is set.
+const defaultRegistryBytes = 256 << 20
+
+// Registry returns the node's schema registry, or nil if it is disabled.
+func (n *Node) Registry() host.Service { return n.local.registry }
+
+// initRegistry creates the schema registry, if it is enabled. Every node serves the registry's log,
+// because any node can lead that partition.
+func (b *builder) initRegistry() {
+	log := host.NewLog(b.nodeCtx, b.services, b.rpcs, b.meta.Sync)
+	b.register(component{name: "schema log", rpcs: log.RegisterRPCs})
+	if b.config.Registry.New == nil {
+		return
+	}
+	b.registry = b.config.Registry.New(host.Node{
+		Node: b.nodeCtx, Schemas: log, Ready: b.ready,
+		MaxBytes: cmp.Or(b.config.Memory/registryMemoryDivisor, defaultRegistryBytes),
+	})
+	b.register(component{name: "schema registry", rpcs: b.registry.RegisterRPCs, runAsMember: tasks{b.registry.Run}})
+}

@@ -1,0 +1,122 @@
+package schemaregistry
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/coordinator"
+	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/registry"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// outcome is the result of one attempt to execute a command.
+type outcome struct {
+	Result registry.Result `json:"Result"`
+	// Err has the code Unavailable if the attempt had no effect and may be repeated.
+	Err       *registry.Error `json:"Err"`
+	Ambiguous bool            `json:"Ambiguous"` // the command may still take effect, despite Err
+}
+
+var executeRPC = rpc.Method[registry.Command, outcome]{Name: "registry-execute"}
+
+// attemptTimeout leaves time for an attempt on another node.
+const attemptTimeout = RequestTimeout / 2
+
+// RegisterRPCs implements host.Service.
+func (s *Service) RegisterRPCs(r *rpc.Registry) {
+	executeRPC.HandleInGoroutine(r, func(_ metadata.NodeID, c registry.Command) (outcome, error) {
+		ctx, cancel := s.node.Timeout(s.node.Context, attemptTimeout)
+		defer cancel()
+		return s.executeLocally(ctx, c), nil
+	})
+}
+
+// Execute applies an authorized command. It returns after the change is durable on a majority. It
+// retries until ctx is done, but does not repeat a deletion whose outcome is unknown.
+func (s *Service) Execute(ctx context.Context, c registry.Command) (registry.Result, error) {
+	for ambiguous := false; ; {
+		o := s.attempt(ctx, c)
+		switch ambiguous = ambiguous || o.Ambiguous; {
+		case o.Err == nil:
+			ctx, cancel := s.node.Timeout(ctx, pollInterval)
+			defer cancel()
+			_, _ = s.Current(ctx) // updates Cached; the change is durable even if this fails
+			return o.Result, nil
+		case o.Err.Code != registry.Unavailable:
+		case (!ambiguous || c.Operation.Idempotent()) && s.pause(ctx):
+			continue
+		case ambiguous:
+			o.Err = registry.Errorf(registry.Timeout, "The change was not confirmed and may still take effect. %v", o.Err)
+		}
+		return registry.Result{}, o.Err
+	}
+}
+
+// attempt executes c on the partition's leader, or locally if that node does not run the registry.
+func (s *Service) attempt(ctx context.Context, c registry.Command) outcome {
+	ctx, cancel := s.node.Timeout(ctx, attemptTimeout)
+	defer cancel()
+	leader, _ := s.node.Schemas.Leader()
+	if n := s.node.Image().Nodes[leader]; n == nil || n.RegistryURL == "" || leader == s.node.ID || !s.node.Alive(leader) {
+		return s.executeLocally(ctx, c)
+	}
+	o, err := executeRPC.Call(ctx, s.node.Transport, leader, c)
+	if err != nil {
+		return outcome{Err: unavailable(err), Ambiguous: true}
+	}
+	return o
+}
+
+func (s *Service) executeLocally(ctx context.Context, c registry.Command) outcome {
+	if s.node.Wait(actors.Forever, s.writer, ctx.Done()) != 0 {
+		return failure(errors.New("too many changes are in progress"))
+	}
+	defer s.writer.Release()
+	if _, err := s.Current(ctx); err != nil {
+		return failure(err)
+	}
+	current, topic := s.published.Load(), s.node.Schemas.Topic()
+	env := registry.Environment{Formats: s.Formats(ctx), MaxBytes: s.node.MaxBytes}
+	if topic != nil {
+		env.Log = hex.EncodeToString(topic.ID[:])
+	}
+	result, records, err := current.state.Decide(c, env)
+	switch {
+	case err != nil:
+		return failure(err)
+	case len(records) == 0:
+		return outcome{Result: result}
+	case topic == nil: // Until the first change, a mirror or restore can still create the topic.
+		return failure(errors.Join(errors.New("the _schemas topic does not exist yet"), s.node.Schemas.Create(ctx)))
+	case topic.Partitions[0].RaftGroup != current.position.RaftGroup:
+		return failure(errors.New("the _schemas topic was replaced"))
+	}
+	if err := host.CheckWritable(topic); err != nil {
+		return failure(registry.Errorf(registry.NotPermitted, "The schema registry is read-only: %s", err.Detail))
+	}
+	if err := s.node.Schemas.Append(ctx, current.position, s.buildBatch(records)); err != nil {
+		return outcome{Err: unavailable(err), Ambiguous: !errors.As(err, new(host.RejectedError))}
+	}
+	return outcome{Result: result}
+}
+
+// failure returns the outcome of an attempt that had no effect.
+func failure(err error) outcome {
+	if e, ok := errors.AsType[*registry.Error](err); ok {
+		return outcome{Err: e}
+	}
+	return outcome{Err: unavailable(err)}
+}
+
+func (s *Service) buildBatch(records []registry.Record) batch.Batch {
+	all, now := make([]batch.Record, len(records)), s.node.Now().UnixMilli()
+	for i, r := range records {
+		all[i] = batch.Record{Timestamp: now, Key: r.Key, Value: r.Value, Headers: coordinator.EncodeOwner(r.Owner)}
+	}
+	return batch.Build(all)
+}

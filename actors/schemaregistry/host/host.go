@@ -1,0 +1,31 @@
+package host
+
+import (
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
+)
+
+// Config enables the registry on a node.
+type Config struct {
+	URL string // advertised address of the REST API
+	New func(Node) Service
+}
+
+// Node holds the dependencies of a Service.
+type Node struct {
+	*nodectx.Node
+	Schemas *Log
+	Ready   <-chan struct{} // closed when the node may serve clients
+	// MaxBytes is the capacity of the registry's state.
+	MaxBytes int64
+}
+
+// Service is a node's registry. Its methods are safe for concurrent use.
+type Service interface {
+	RegisterRPCs(*rpc.Registry)
+	// Run follows the log until the node stops.
+	Run()
+	// Level measures the memory of the state.
+	Level() fairshare.Level
+}

@@ -1,0 +1,168 @@
+package registry
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Formats parses and compares schemas. Its results must be deterministic, except that any call may
+// fail with an *Error when the request has run out of time.
+type Formats interface {
+	// Compile parses text. references contains the transitive references in dependency order.
+	Compile(schemaType, text string, references []Source) (Compiled, error)
+	// Incompatibilities returns the reasons why reader cannot read the data of writer.
+	Incompatibilities(reader, writer Compiled, lenient bool) ([]string, error)
+}
+
+// Source is the name and text of a referenced schema.
+type Source struct{ Name, Text string }
+
+// Compiled is a parsed schema. See Parsed in protocol/schema for the methods.
+type Compiled interface {
+	Canonical() string
+	Normalized() string
+	Identity() string
+	Format(name string) (string, error)
+	Validate(data []byte) error
+	ToJSON(data []byte) ([]byte, error)
+}
+
+// maxReferenceVisits bounds the traversal of a schema's references. Formats has a lower limit on the
+// distinct references.
+const maxReferenceVisits = 10_000
+
+// Compile parses a schema together with its references, which are relative to the context of subject.
+// It fails with InvalidSchema or an error of f.
+func (s *State) Compile(subject string, schema Schema, f Formats) (Compiled, error) {
+	r := referenceResolver{state: s, seen: map[Reference]bool{}}
+	if err := r.resolve(ContextOf(subject), schema.References); err != nil {
+		return nil, err
+	}
+	compiled, err := f.Compile(schema.Type, schema.Text, r.sources)
+	if err != nil && !errors.As(err, new(*Error)) {
+		err = Errorf(InvalidSchema, "Invalid %.20s schema: %v", schema.Type, err)
+	}
+	return compiled, err
+}
+
+type referenceResolver struct {
+	state   *State
+	seen    map[Reference]bool // with qualified subjects
+	visits  int
+	sources []Source
+}
+
+func (r *referenceResolver) resolve(context string, references []Reference) error {
+	for _, ref := range references {
+		if r.visits++; r.visits > maxReferenceVisits {
+			return Errorf(InvalidSchema, "Invalid schema: it has more than %d transitive references", maxReferenceVisits)
+		}
+		v := r.state.versionAt(ref.target(context))
+		if v == nil {
+			return missingReference(ref)
+		}
+		if ref.Subject = v.Subject; r.seen[ref] {
+			continue
+		}
+		r.seen[ref] = true
+		if err := r.resolve(v.context, v.References); err != nil {
+			return err
+		}
+		r.sources = append(r.sources, Source{ref.Name, v.Text})
+	}
+	return nil
+}
+
+func missingReference(r Reference) error {
+	return Errorf(InvalidSchema, "Invalid schema: reference %q needs version %d of subject '%s'; register it first",
+		r.Name, r.Version, r.Subject)
+}
+
+// fingerprint identifies a schema regardless of its formatting, and after normalization.
+type fingerprint struct{ identity, normalized [sha256.Size]byte }
+
+func fingerprintOf(c Compiled) *fingerprint {
+	return &fingerprint{sha256.Sum256([]byte(c.Identity())), sha256.Sum256([]byte(c.Normalized()))}
+}
+
+// storedFingerprint returns the zero fingerprint for text that only another registry could parse.
+func (s *State) storedFingerprint(v *Version, f Formats) (*fingerprint, error) {
+	if cached := v.fingerprint.Load(); cached != nil {
+		return cached, nil
+	}
+	compiled, err := s.Compile(v.Subject, v.Schema, f)
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == InvalidSchema {
+		return new(fingerprint), nil
+	} else if err != nil {
+		return nil, err
+	}
+	v.fingerprint.Store(fingerprintOf(compiled))
+	return v.fingerprint.Load(), nil
+}
+
+// CheckCompatibility returns the reasons why the subject's configuration rejects a schema. It compares
+// the schema with version number, which may be Latest. If number is 0, it compares the schema with the
+// same versions as a registration.
+func (s *State) CheckCompatibility(subject string, number int32, schema Schema, f Formats) ([]string, error) {
+	previous := slices.Collect(s.NewestFirst(subject, Live))
+	if number > 0 {
+		v, err := s.Version(subject, number, Live)
+		if err != nil {
+			return nil, Errorf(VersionNotFound, "Version %d not found.", number)
+		}
+		previous = []*Version{v}
+	} else if number == Latest {
+		previous = previous[:min(1, len(previous))]
+	}
+	c, err := s.newCandidate(subject, schema, false, Live, f)
+	if err != nil {
+		return nil, err
+	}
+	c.inheritContract(First(s.NewestFirst(subject, Live)), c.config, s.highestVersion(subject)+1)
+	return c.incompatibilities(previous)
+}
+
+// incompatibilities checks the candidate against previous, which is in descending order. It stops at
+// the first incompatible version.
+func (c *candidate) incompatibilities(previous []*Version) ([]string, error) {
+	direction, transitive := strings.CutSuffix(c.config.Level, "_TRANSITIVE")
+	group, properties := valueOf(c.config.Group), c.Properties()
+	for _, v := range previous {
+		if direction == "NONE" || group != "" && v.Properties()[group] != properties[group] {
+			continue
+		}
+		if reasons, err := c.compareWith(v, direction); err != nil || len(reasons) > 0 || !transitive {
+			return reasons, err
+		}
+	}
+	return nil, nil
+}
+
+func (c *candidate) compareWith(v *Version, direction string) (reasons []string, err error) {
+	old, err := c.state.Compile(v.Subject, v.Schema, c.formats)
+	if e, ok := errors.AsType[*Error](err); ok {
+		return nil, Errorf(e.Code, "Cannot compare the schema with version %d: %v", v.Number, e)
+	}
+	for _, check := range []struct {
+		skippedBy, summary string
+		reader, writer     Compiled
+	}{
+		{"FORWARD", "the new schema cannot read data of version %d: %s", c.compiled, old},
+		{"BACKWARD", "version %d cannot read data of the new schema: %s", old, c.compiled},
+	} {
+		if direction == check.skippedBy {
+			continue
+		}
+		found, err := c.formats.Incompatibilities(check.reader, check.writer, c.config.Policy == "LENIENT")
+		if err != nil {
+			return nil, err
+		}
+		for _, reason := range found {
+			reasons = append(reasons, fmt.Sprintf(check.summary, v.Number, reason))
+		}
+	}
+	return reasons, nil
+}

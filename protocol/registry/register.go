@@ -1,0 +1,181 @@
+package registry
+
+import (
+	"crypto/md5"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+)
+
+const (
+	// maxVersions limits the versions of a subject, so that one batch can delete all of them.
+	maxVersions = 5000
+	// MaxRecordBytes limits the record of a version, so that it fits in Kafka's default message size.
+	MaxRecordBytes = 1000 << 10
+	// inheritedIDGap is the number of IDs that are skipped in a log that another registry or cluster
+	// wrote. That writer may have assigned IDs that this copy lacks, and that records still contain.
+	inheritedIDGap = 10_000
+)
+
+// FindRegistered returns the version that makes a Register command redundant, or nil. Such a command
+// succeeds even in a read-only registry, because serializers register their schema at every start.
+func (s *State) FindRegistered(c Command, f Formats) (*Version, error) {
+	v, err := s.Lookup(c.Subject, c.Schema, c.Normalize, Live, f)
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == Timeout {
+		return nil, err
+	}
+	if v == nil || c.ID > 0 && c.ID != v.ID || c.Version > 0 && c.Version != v.Number {
+		return nil, nil
+	}
+	return v, nil
+}
+
+func (d *decision) register() (err error) {
+	if context, name := SplitSubject(d.Subject); name == "" || context == globalScope {
+		return Errorf(InvalidSubject, "The subject '%s' is not valid: it is empty or in a reserved context", d.Subject)
+	}
+	latest := First(d.state.NewestFirst(d.Subject, Live))
+	if s := &d.Schema; s.Text == "" && latest != nil && (omitNull(s.Metadata) != nil || omitNull(s.RuleSet) != nil) {
+		s.Type, s.Text, s.References = latest.Type, latest.Text, latest.References // only the contract changes
+	}
+	if d.result.Version, err = d.state.FindRegistered(d.Command, d.Formats); d.result.Version != nil || err != nil {
+		return err
+	}
+	if err := d.checkWritable(); err != nil {
+		return err
+	}
+	switch importing := d.state.EffectiveMode(d.Subject) == Import; {
+	case importing && d.ID > 0:
+		return d.importVersion()
+	case importing:
+		return Errorf(NotPermitted, "Subject '%s' is in import mode; specify the schema's ID", d.Subject)
+	case d.ID > 0:
+		return Errorf(NotPermitted, "Subject '%s' is not in import mode; omit the schema's ID", d.Subject)
+	}
+	return d.addVersion(latest)
+}
+
+// highestVersion returns the subject's highest version number, or 0.
+func (s *State) highestVersion(subject string) int32 {
+	return valueOf(First(s.NewestFirst(subject, All))).Number
+}
+
+func (d *decision) addVersion(latest *Version) error {
+	c, err := d.state.newCandidate(d.Subject, d.Schema, d.Normalize, Live, d.Formats)
+	if err != nil {
+		return err
+	}
+	number := d.state.highestVersion(d.Subject) + 1
+	if d.Version > 0 && d.Version != number {
+		return Errorf(InvalidSchema, "Version is not one more than previous version: got %d, want %d", d.Version, number)
+	}
+	c.inheritContract(latest, c.config, number)
+	if err := checkContract(c.Metadata, c.RuleSet); err != nil {
+		return err
+	}
+	reasons, err := c.incompatibilities(slices.Collect(d.state.NewestFirst(d.Subject, Live)))
+	if err != nil {
+		return err
+	}
+	if len(reasons) > 0 {
+		return Errorf(Incompatible, "Schema being registered is incompatible with an earlier schema for subject %q "+
+			"under %s compatibility: %s", d.Subject, c.config.Level, strings.Join(reasons, "; "))
+	}
+	// The stored text can be longer than the client's, and must also be within the limits.
+	if _, err := d.state.Compile(d.Subject, c.Schema, d.Formats); err != nil {
+		return err
+	}
+	v := &Version{Subject: d.Subject, Number: number, GUID: d.state.guidFor(&c.Schema), Schema: c.Schema}
+	if twin := First(Where(d.state.ByGUID(v.GUID), func(other *Version) bool {
+		return other.context == ContextOf(d.Subject) && other.equal(&v.Schema)
+	})); twin != nil {
+		v.ID = twin.ID
+	} else {
+		v.ID = d.highestID() + 1
+	}
+	return d.writeVersion(v)
+}
+
+// guidFor returns the schema's digest. If a different schema has that GUID, it derives another.
+func (s *State) guidFor(schema *Schema) uuid.UUID {
+	for guid := schema.digest(); ; guid = md5.Sum(append(guid[:], encodeJSON(schema)...)) {
+		if other := First(s.ByGUID(guid)); other == nil || other.equal(schema) {
+			return guid
+		}
+	}
+}
+
+func (d *decision) importVersion() error {
+	c, err := d.state.newCandidate(d.Subject, d.Schema, false, All, d.Formats)
+	if err != nil {
+		return err
+	}
+	v := &Version{Subject: d.Subject, Number: d.Version, ID: d.ID, GUID: d.GUID, Schema: c.Schema}
+	if isDescriptor := c.Type == Protobuf && !strings.ContainsAny(d.Schema.Text, ";{"); !isDescriptor {
+		v.Text = d.Schema.Text
+	}
+	if !slices.ContainsFunc(d.Schema.References, func(r Reference) bool { return r.Version == Latest }) {
+		v.References = d.Schema.References // in their original order, even if the subject normalizes
+	}
+	if v.Number <= 0 {
+		v.Number = d.state.highestVersion(d.Subject) + 1
+	}
+	if twin := First(d.state.ByID(v.ID, ContextOf(d.Subject))); twin != nil {
+		if !twin.equal(&v.Schema) && !twin.equal(&c.Schema) {
+			return Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: it identifies a different "+
+				"schema; import into another context", v.ID)
+		}
+		v.Schema, v.GUID = twin.Schema, twin.GUID
+	} else if v.GUID == uuid.Nil {
+		v.GUID = d.state.guidFor(&v.Schema)
+	} else if other := First(d.state.ByGUID(v.GUID)); other != nil && !other.equal(&v.Schema) {
+		return Errorf(NotPermitted, "GUID %s identifies a different schema", v.GUID)
+	}
+	if old := d.state.versionAt(v.key()); old != nil && old.ID != v.ID {
+		return Errorf(IDMismatch, "Version %d of subject '%s' is already registered with id %d instead of input id %d",
+			v.Number, v.Subject, old.ID, v.ID)
+	}
+	return d.writeVersion(v)
+}
+
+func (d *decision) writeVersion(v *Version) error {
+	switch {
+	case v.ID < 0: // overflow
+		return Errorf(NotPermitted, "The context of subject '%s' has no more schema IDs; use another context", v.Subject)
+	case v.Number < 0 || len(d.state.Versions(d.Subject, All)) >= maxVersions:
+		return Errorf(NotPermitted, "Subject '%s' has reached the limit of %d versions or the highest version number; "+
+			"permanently delete unused versions", v.Subject, maxVersions)
+	}
+	context := ContextOf(d.Subject)
+	if _, exists := d.state.objectAt(keyContext, context); !exists && context != "" {
+		d.write(key{Type: keyContext, Subject: context}, contextValue{defaultTenant, ContextName(context)})
+	}
+	if highest, _ := d.state.highestIDs.Get(context); highest.Log != d.Log {
+		d.persistHighestID(v.ID)
+	}
+	v.owner = d.Caller.ID
+	r := v.record()
+	if len(r.Value) > MaxRecordBytes {
+		return Errorf(SchemaTooLarge, "The schema exceeds %d KiB; split it by using references", MaxRecordBytes>>10)
+	}
+	d.records, d.result.Version = append(d.records, r), v
+	return d.admit(v.bytes())
+}
+
+// highestID returns the highest ID that the command's context may have used.
+func (d *decision) highestID() int32 {
+	highest, exists := d.state.highestIDs.Get(ContextOf(d.Subject))
+	if exists && highest.Log != d.Log {
+		return min(highest.ID, math.MaxInt32-inheritedIDGap) + inheritedIDGap
+	}
+	return highest.ID
+}
+
+// persistHighestID must precede every tombstone of a version, which may have the highest ID.
+func (d *decision) persistHighestID(atLeast int32) {
+	d.write(key{Type: keyNoop, Subject: ContextOf(d.Subject) + highestIDSubject},
+		highestID{max(d.highestID(), atLeast), d.Log})
+}

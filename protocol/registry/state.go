@@ -1,0 +1,277 @@
+package registry
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/google/uuid"
+	"github.com/tidwall/btree"
+
+	"github.com/troupe-mq/troupe/protocol/fairshare"
+)
+
+// State is the result of applying a prefix of the log. One goroutine owns it and passes snapshots to
+// readers. All methods other than Apply and Snapshot are safe for concurrent use on a snapshot.
+type State struct {
+	// The three indexes contain the same versions, including the soft-deleted versions.
+	bySubject, byID, byGUID *btree.BTreeG[*Version]
+
+	references *btree.BTreeG[referenceEdge]
+	objects    *btree.BTreeG[object]
+	highestIDs *btree.Map[string, highestID]   // by context; IDs never decrease
+	usage      *btree.Map[fairshare.ID, int64] // estimated bytes by owner
+	// spellings lists the other encodings of a key that have a value in the log. Each needs a tombstone.
+	spellings *btree.Map[string, []string]
+}
+
+type referenceEdge struct{ target, source key }
+
+// object is the latest record for a key, other than a version. An object of type keySchema marks a
+// version that CLEAR_SUBJECT removed without a tombstone.
+type object struct {
+	key
+	config *Config
+	mode   Mode
+	owner  fairshare.ID
+	bytes  int64
+}
+
+// NewState returns the state of an empty log.
+func NewState() *State {
+	return &State{
+		bySubject: newTree(compareBySubject),
+		byID:      newTree(compareByID),
+		byGUID: newTree(func(a, b *Version) int {
+			if c := bytes.Compare(a.GUID[:], b.GUID[:]); c != 0 {
+				return c
+			}
+			return compareByID(a, b)
+		}),
+		references: newTree(func(a, b referenceEdge) int {
+			return cmp.Or(a.target.compare(b.target), a.source.compare(b.source))
+		}),
+		objects:    newTree(func(a, b object) int { return a.compare(b.key) }),
+		highestIDs: new(btree.Map[string, highestID]),
+		usage:      new(btree.Map[fairshare.ID, int64]),
+		spellings:  new(btree.Map[string, []string]),
+	}
+}
+
+func compareBySubject(a, b *Version) int {
+	return cmp.Or(strings.Compare(a.Subject, b.Subject), cmp.Compare(a.Number, b.Number))
+}
+
+func compareByID(a, b *Version) int {
+	return cmp.Or(strings.Compare(a.context, b.context), cmp.Compare(a.ID, b.ID), compareBySubject(a, b))
+}
+
+func (k key) compare(other key) int {
+	return cmp.Or(strings.Compare(k.Type, other.Type), strings.Compare(k.Subject, other.Subject),
+		cmp.Compare(k.Version, other.Version))
+}
+
+func newTree[T any](compare func(a, b T) int) *btree.BTreeG[T] {
+	return btree.NewBTreeGOptions(func(a, b T) bool { return compare(a, b) < 0 }, btree.Options{NoLocks: true})
+}
+
+// ascend yields the items from pivot until inRange returns false.
+func ascend[T any](tree *btree.BTreeG[T], pivot T, inRange func(T) bool) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		tree.Ascend(pivot, func(item T) bool { return inRange(item) && yield(item) })
+	}
+}
+
+// Snapshot returns an independent copy in constant time.
+func (s *State) Snapshot() *State {
+	return &State{
+		s.bySubject.Copy(), s.byID.Copy(), s.byGUID.Copy(), s.references.Copy(), s.objects.Copy(),
+		s.highestIDs.Copy(), s.usage.Copy(), s.spellings.Copy(),
+	}
+}
+
+// Apply applies a committed record, in log order. A malformed record returns an error and changes
+// nothing. Apply does not retain r.
+func (s *State) Apply(r Record) error {
+	k, seq, err := decodeKey(r.Key)
+	switch {
+	case err != nil:
+	case r.Value == nil:
+		s.removeVersion(k)
+		s.removeObject(k)
+	case seq != nil && *seq != r.Offset:
+		return nil // In Redpanda, this write lost a race.
+	case k.Type == keySchema:
+		err = s.applySchema(k, r)
+	case k.Type == keyClearSubject:
+		s.clearDeleted(k.Subject)
+	case k.Type == keyNoop && strings.HasSuffix(k.Subject, highestIDSubject),
+		slices.Contains([]string{keyConfig, keyMode, keyDeleteSubject, keyContext}, k.Type):
+		err = s.applyObject(k, r)
+	default:
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("decode the record at offset %d: %w", r.Offset, err)
+	}
+	s.trackSpelling(k, r)
+	return nil
+}
+
+func (s *State) applySchema(k key, r Record) error {
+	var value schemaValue
+	if err := json.Unmarshal(r.Value, &value); err != nil {
+		return err
+	}
+	if k.Subject == "" || k.Version < 1 || value.ID < 0 {
+		return fmt.Errorf("invalid subject %.200q, version %d or ID %d", k.Subject, k.Version, value.ID)
+	}
+	v := &Version{
+		Subject: k.Subject, Number: k.Version, ID: value.ID, Schema: value.withDefaults(), Deleted: value.Deleted,
+		context: ContextOf(k.Subject), owner: r.Owner, fingerprint: new(atomic.Pointer[fingerprint]),
+	}
+	if len(value.MD5) == len(v.GUID) {
+		v.GUID = uuid.UUID(value.MD5)
+	} else {
+		v.GUID = v.digest()
+	}
+	s.removeObject(k)
+	s.putVersion(v)
+	highest, _ := s.highestIDs.Get(v.context)
+	s.highestIDs.Set(v.context, highestID{max(highest.ID, v.ID), highest.Log})
+	return nil
+}
+
+func (s *State) applyObject(k key, r Record) error {
+	var value struct { // the fields of all object types
+		Config
+		highestID
+		Mode    Mode  `json:"mode"`
+		Version int32 `json:"version"`
+	}
+	if err := json.Unmarshal(r.Value, &value); err != nil {
+		return err
+	}
+	o := object{key: k, mode: value.Mode, owner: r.Owner, bytes: r.bytes()}
+	switch k.Type {
+	case keyConfig:
+		o.config = new(value.inherit(Config{}))
+	case keyNoop:
+		highest, _ := s.highestIDs.Get(ContextOf(k.Subject))
+		s.highestIDs.Set(ContextOf(k.Subject), highestID{max(highest.ID, value.ID), value.Log})
+	case keyDeleteSubject:
+		for _, v := range s.Versions(k.Subject, Live) {
+			if v.Number <= value.Version {
+				s.putVersion(v.softDeleted())
+			}
+		}
+	}
+	s.removeObject(k)
+	s.objects.Set(o)
+	s.charge(o.owner, o.bytes)
+	return nil
+}
+
+func (r Record) bytes() int64 { return int64(objectOverheadBytes + len(r.Key) + len(r.Value)) }
+
+func (v *Version) softDeleted() *Version {
+	deleted := *v
+	deleted.Deleted = true
+	return &deleted
+}
+
+// clearDeleted removes the soft-deleted versions in a scope. Only other registries write this record.
+func (s *State) clearDeleted(scope string) {
+	for _, v := range slices.Collect(s.inScope(scope, SoftDeleted)) {
+		s.removeVersion(v.key())
+		s.objects.Set(object{key: v.key()})
+	}
+}
+
+func (s *State) putVersion(v *Version) {
+	s.removeVersion(v.key())
+	s.bySubject.Set(v)
+	s.byID.Set(v)
+	s.byGUID.Set(v)
+	for _, r := range v.References {
+		s.references.Set(referenceEdge{r.target(v.context), v.key()})
+	}
+	s.charge(v.owner, v.bytes())
+}
+
+func (r Reference) target(context string) key {
+	return key{keySchema, Qualify(context, r.Subject), r.Version}
+}
+
+func (s *State) removeVersion(k key) {
+	v := s.versionAt(k)
+	if v == nil || k.Type != keySchema {
+		return
+	}
+	s.bySubject.Delete(v)
+	s.byID.Delete(v)
+	s.byGUID.Delete(v)
+	for _, r := range v.References {
+		s.references.Delete(referenceEdge{r.target(v.context), k})
+	}
+	s.charge(v.owner, -v.bytes())
+}
+
+func (s *State) removeObject(k key) {
+	if o, ok := s.objects.Delete(object{key: k}); ok {
+		s.charge(o.owner, -o.bytes)
+	}
+}
+
+func (s *State) objectAt(keyType, scope string) (object, bool) {
+	return s.objects.Get(object{key: key{Type: keyType, Subject: scope}})
+}
+
+func (s *State) charge(owner fairshare.ID, bytes int64) {
+	if used, _ := s.usage.Get(owner); used+bytes == 0 {
+		s.usage.Delete(owner)
+	} else {
+		s.usage.Set(owner, used+bytes)
+	}
+}
+
+// Usage returns the estimated memory of the state in bytes, by tenant.
+func (s *State) Usage() *fairshare.Usage {
+	var u fairshare.Usage
+	for owner, bytes := range s.usage.Scan {
+		u.Add(fairshare.Tenant{ID: owner}, bytes)
+	}
+	return &u
+}
+
+func (s *State) trackSpelling(k key, r Record) {
+	canonical := string(k.encode())
+	if canonical == string(r.Key) {
+		return
+	}
+	all, _ := s.spellings.Get(canonical)
+	all = slices.DeleteFunc(slices.Clone(all), func(spelling string) bool { return spelling == string(r.Key) })
+	if r.Value != nil {
+		all = append(all, string(r.Key))
+	}
+	if len(all) == 0 {
+		s.spellings.Delete(canonical)
+	} else {
+		s.spellings.Set(canonical, all)
+	}
+}
+
+// tombstones returns the records that delete every spelling of k.
+func (s *State) tombstones(k key) []Record {
+	records := []Record{{Key: k.encode()}}
+	spellings, _ := s.spellings.Get(string(records[0].Key))
+	for _, spelling := range spellings {
+		records = append(records, Record{Key: []byte(spelling)})
+	}
+	return records
+}
