@@ -2,11 +2,20 @@ package httpauth
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
+
+// Tokens verifies the tokens of applications. Implementations must be safe for concurrent use.
+type Tokens interface {
+	// AuthenticateBearer returns the principal of an OAuth token.
+	AuthenticateBearer(token string) (authz.Principal, error)
+	// DelegationOwner returns the owner of a delegation token, and whether the token is valid.
+	DelegationOwner(id, secret string) (authz.Principal, bool)
+}
 
 // AuthenticateClient identifies the caller of an API for applications, such as the schema registry.
 // Unlike the admin API, such an API accepts changes from every caller that a Kafka listener would
@@ -15,12 +24,41 @@ func (g *Gate) AuthenticateClient(r *http.Request) (Caller, *Denial) {
 	if reason := crossSiteReason(r); reason != "" && r.Method != http.MethodGet {
 		return anonymousCaller(r), newDenial(http.StatusForbidden, "%s", reason)
 	}
-	v, denial := g.Authenticate(r)
-	if denial == nil && r.Header.Get("Authorization") == "" {
+	v, denial := g.identifyClient(r)
+	switch {
+	case denial != nil || v.IsAdmin || v.Principal != authz.Anonymous:
+	case g.options.RequireRemoteAuthentication && (!isLoopbackRequest(r) || IsForwarded(r)):
+		denial = newDenial(http.StatusUnauthorized,
+			"authentication required, because no Kafka listener accepts anonymous remote clients; log in as a Kafka user")
+	default:
 		denial = g.checkDNSRebinding(r)
 	}
 	SetAuditCaller(r, v)
 	return v, denial
+}
+
+// identifyClient is like Authenticate, but also accepts delegation tokens and OAuth tokens.
+func (g *Gate) identifyClient(r *http.Request) (Caller, *Denial) {
+	if g.options.Tokens == nil || r.TLS == nil && !isLoopbackRequest(r) {
+		return g.Authenticate(r)
+	}
+	v := anonymousCaller(r)
+	if id, secret, ok := r.BasicAuth(); ok {
+		if v.Principal, ok = g.options.Tokens.DelegationOwner(id, secret); ok {
+			return v, nil
+		}
+	}
+	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	if isJWT := ok && strings.HasPrefix(token, "ey") && strings.Count(token, ".") == 2; !isJWT {
+		return g.Authenticate(r)
+	}
+	var err error
+	if v.Principal, err = g.options.Tokens.AuthenticateBearer(token); err != nil {
+		denial := newDenial(http.StatusUnauthorized, "invalid OAuth token: %v", err)
+		g.logFailedLogin(r, denial)
+		return v, denial
+	}
+	return v, nil
 }
 
 // Authorize checks an operation on any resource and records the decision in the audit log.

@@ -69,6 +69,9 @@ type Options struct {
 	// Access returns the current authorizer. If nil, ACLs allow all operations.
 	Access func() authz.Authorizer
 	Users  Users // nil disables password and certificate authentication
+	// Tokens and RequireRemoteAuthentication apply only to AuthenticateClient.
+	Tokens                      Tokens
+	RequireRemoteAuthentication bool // reject anonymous callers on other machines
 	// HostAliases lists the node's host names other than the machine's own.
 	HostAliases []string
 	Audit       *audit.Log

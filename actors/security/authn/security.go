@@ -63,7 +63,8 @@ type Security struct {
 	web              *Web
 	sources          []*certs.Source
 	watched          []filewatch.Reloader
-	keySets          []*keySet // JWKS caches of remote issuers
+	keySets          []*keySet      // JWKS caches of remote issuers
+	jwtVerifiers     []*jwtVerifier // of the listeners that enable OAUTHBEARER
 	loginLimiter     loginLimiter
 	localDecoys      *sasl.Decoys // derived from a per-process secret
 	delegationTokens *delegationTokens

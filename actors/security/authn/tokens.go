@@ -48,6 +48,7 @@ func (l *Listener) configureOAuthBearer(in listenerSettings) (func() (sasl.Excha
 	if v.keys, err = l.security.newKeyLookup(in, endpoint); err != nil {
 		return nil, err
 	}
+	l.security.jwtVerifiers = append(l.security.jwtVerifiers, &v)
 	return func() (sasl.Exchange, error) { return sasl.NewBearer(v.verify), nil }, nil
 }
 

@@ -2,8 +2,11 @@ package authn
 
 import (
 	"context"
+	"crypto/hmac"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/netip"
 
@@ -63,6 +66,33 @@ func (w *Web) AuthenticatePassword(
 	attempts.recordSuccess(from, user, now)
 	w.recordOutcome("BASIC", "ok")
 	return authz.Principal{Type: authz.Anonymous.Type, Name: user}, nil
+}
+
+// AuthenticateBearer returns the principal of an OAuth token that any Kafka listener accepts.
+func (w *Web) AuthenticateBearer(token string) (authz.Principal, error) {
+	err := errors.New("no listener enables OAUTHBEARER")
+	for _, v := range w.listener.security.jwtVerifiers {
+		var identity sasl.Identity
+		if identity, err = v.verify(token); err == nil {
+			w.recordOutcome(sasl.NameOAuthBearer, "ok")
+			return authz.Principal{Type: authz.Anonymous.Type, Name: identity.User}, nil
+		}
+	}
+	w.recordOutcome(sasl.NameOAuthBearer, "refused")
+	return authz.Anonymous, err
+}
+
+// DelegationOwner returns the owner of a delegation token, and whether the token and its base64 secret
+// are valid. The secret is too long to guess, so attempts are not limited.
+func (w *Web) DelegationOwner(id, secret string) (authz.Principal, bool) {
+	tokens := w.listener.security.delegationTokens
+	want := base64.StdEncoding.EncodeToString(DelegationSecret(tokens.key, id))
+	if tokens.key == "" || !hmac.Equal([]byte(secret), []byte(want)) {
+		return authz.Anonymous, false
+	}
+	t, valid := tokens.lookupValid(id)
+	owner, err := authz.ParsePrincipal(t.Owner)
+	return owner, valid && err == nil
 }
 
 // AuthenticateCertificate maps a verified certificate to a principal using
