@@ -40,6 +40,12 @@ has 'prometheus.io/scheme: https' "$out"
 has 'mountPath: /etc/troupe/https}' "$out"
 has 'listener.name.https.ssl.keystore.location: "/etc/troupe/https/tls.crt,/etc/troupe/https/tls.key"' "$out"
 has 'listener.name.https.ssl.client.auth: "requested"' "$out"
+out=$(render --set "$secure,schemaRegistry.enabled=true")
+has 'schema.registry.listen: "https://:8081"' "$out"
+has 'name: registry, containerPort: 8081' "$out"
+has 'port: 8081, targetPort: registry' "$out"
+has 'schema.registry.listen: ":8081"' "$(render --set schemaRegistry.enabled=true)"
+expect_rejected 'only over TLS' --set schemaRegistry.enabled=true,security=SASL_PLAINTEXT,sasl.secretName=users
 # Helm parses numbers in values files differently from --set.
 out=$(render -f <(printf 'settings: {whole: 1048576, part: 0.25, word: 1GiB, switch: true, text: "9223372036854775807"}'))
 has 'whole: "1048576"' "$out"

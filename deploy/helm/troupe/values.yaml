@@ -60,6 +60,11 @@ peerTLS:
 httpTLS:
   secretName: ""
 
+# Serve the schema registry on port 8081 of every broker and of the bootstrap Service. It uses TLS if httpTLS or tls
+# provides a certificate.
+schemaRegistry:
+  enabled: false
+
 # Bootstrap Service for clients inside Kubernetes and for HTTP. Kafka clients outside Kubernetes need external.
 service:
   type: ClusterIP

@@ -59,6 +59,9 @@ control.advertised: "{{ $host }}:9093"
 bulk.listen: ":9095"
 bulk.advertised: "{{ $host }}:9095"
 metrics.listen: "{{ if include "troupe.httpSecret" $root }}https://{{ end }}:9094"
+{{- if $v.schemaRegistry.enabled }}
+schema.registry.listen: "{{ if include "troupe.httpSecret" $root }}https://{{ end }}:8081"
+{{- end }}
 security.insecure: "{{ $v.insecure }}"
 {{- if $v.external.enabled }}
 {{- $external := printf "%s:%s" (include "troupe.externalHost" .) (include "troupe.externalPort" .) }}

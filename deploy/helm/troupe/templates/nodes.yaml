@@ -89,6 +89,9 @@ spec:
             - {name: control, containerPort: 9093}
             - {name: http, containerPort: 9094}
             - {name: bulk, containerPort: 9095}
+            {{- if .Values.schemaRegistry.enabled }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
             {{- if .Values.external.enabled }}
             - {name: external, containerPort: 9096}
             {{- end }}

@@ -11,6 +11,9 @@ spec:
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
     - {name: http, port: 9094, targetPort: http}
+    {{- if .Values.schemaRegistry.enabled }}
+    - {name: registry, port: 8081, targetPort: registry}
+    {{- end }}
 ---
 # Headless service for pod DNS names. Peers must resolve each other before they are ready.
 apiVersion: v1
@@ -28,3 +31,6 @@ spec:
     - {name: control, port: 9093}
     - {name: http, port: 9094}
     - {name: bulk, port: 9095}
+    {{- if .Values.schemaRegistry.enabled }}
+    - {name: registry, port: 8081}
+    {{- end }}

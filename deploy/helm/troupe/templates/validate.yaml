@@ -9,7 +9,7 @@
 
 {{- $managed := list "node.id" "broker.id" "data.dir" "peers" "join" "listeners" "advertised.listeners"
   "listener.security.protocol.map" "control.listen" "control.advertised" "bulk.listen" "bulk.advertised"
-  "metrics.listen" "security.insecure" }}
+  "metrics.listen" "schema.registry.listen" "security.insecure" }}
 {{- if $v.rackAwareness.enabled }}{{ $managed = append $managed "broker.rack" }}{{ end }}
 {{- if $v.superUsers }}{{ $managed = concat $managed (list "super.users" "authorizer.class.name") }}{{ end }}
 {{- if $v.sasl.secretName }}{{ $managed = append $managed "sasl.scram.bootstrap.users.file" }}{{ end }}
@@ -41,6 +41,9 @@
 {{- end }}
 {{- if and $sasl (not $v.sasl.secretName) (not (regexMatch "users\\.file|jaas\\.config|jwks" $names)) }}
 {{- fail (print $v.security " requires users: set sasl.secretName, or configure PLAIN or OAUTHBEARER in settings") }}
+{{- end }}
+{{- if and $v.schemaRegistry.enabled (or $sasl $mtls) (not (include "troupe.httpSecret" .)) }}
+{{- fail "schemaRegistry accepts credentials only over TLS: set httpTLS.secretName or certManager.enabled=true" }}
 {{- end }}
 {{- if and $v.sasl.secretName (not $sasl) }}
 {{- fail "sasl.secretName requires security to be SASL_SSL or SASL_PLAINTEXT" }}
