@@ -322,6 +322,10 @@ func TestLocalCluster(t *testing.T) {
 
 	r = local("--demo")
 	r.waitOutput(fmt.Sprintf("Web console: http://127.0.0.1:%d/console/", base+2), 30*time.Second)
+	if got := consumeValues(t, base, "demo-payments", 1); len(got) == 0 ||
+		!strings.HasPrefix(got[0], "\x00\x00\x00\x00\x02") {
+		t.Errorf("got demo payments %q, want schema ID 2", got)
+	}
 	if got := consumeValues(t, base, "demo-orders", 1); len(got) == 0 || strings.Contains(r.output(), "node-1 ") {
 		t.Errorf("got %d sample records, want at least one and no node logs in the output:\n%s", len(got), r.output())
 	}

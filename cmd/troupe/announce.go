@@ -43,7 +43,8 @@ func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
 		kafka[i] = l.Advertised
 	}
 	if !isTerminal(os.Stderr) || c.LogFormat == "json" {
-		log.Info("ready for clients", "kafka", strings.Join(kafka, ","), "http", addrs.HTTP, "event", "node.ready")
+		log.Info("ready for clients", "kafka", strings.Join(kafka, ","), "http", addrs.HTTP,
+			"schema_registry", addrs.RegistryURL, "event", "node.ready")
 		return
 	}
 	status := ""
@@ -53,6 +54,9 @@ func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
 			scheme = "https"
 		}
 		status = fmt.Sprintf("; status: %s://%s/", scheme, addrs.HTTP)
+	}
+	if addrs.RegistryURL != "" {
+		status += "; schema registry: " + addrs.RegistryURL
 	}
 	fmt.Fprintf(os.Stderr, "\nready. Clients connect to %s%s\n\n%s\nCtrl-C stops the node; its data stays in %s.\n\n",
 		strings.Join(kafka, ", "), status, quickStartHelp(kafka[0]), c.DataDir)

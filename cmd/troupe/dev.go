@@ -25,6 +25,12 @@ import (
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
+// Default ports of the first node.
+const (
+	devBasePort     = 9092
+	devRegistryPort = 8081
+)
+
 // devFlags holds the flags of `troupe dev`.
 type devFlags struct {
 	dev.Options
@@ -46,6 +52,9 @@ func devCommand() *cobra.Command {
 port +1 and +3, and HTTP on that port +2. Data persists across runs. Crashed nodes restart with exponential backoff.
 The nodes share the default memory budget of one node. Press Ctrl-C to stop gracefully, or twice to stop immediately.
 
+Each node serves the schema registry on its Kafka port +4. With the default ports, the first node uses port 8081 instead
+if it is free.
+
 Development defaults apply: groups have no initial rebalance delay, replication factors are capped at the node count
 with a warning, and the minimum free disk space is 2 GiB regardless of disk size. Override them with --set.
 
@@ -64,7 +73,8 @@ The cluster stops when the test closes standard input or exits.`,
 	}
 	f := c.Flags()
 	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
-	f.IntVar(&l.BasePort, "base-port", 9092, "Kafka port of the first node; increases by 10 for each additional node")
+	f.IntVar(&l.BasePort, "base-port", devBasePort,
+		"Kafka port of the first node; increases by 10 for each additional node")
 	f.StringVar(&l.ports,
 		"ports", "", "set to auto to select free ports and, unless --data is set, use a temporary data directory")
 	f.StringVar(&l.print,
@@ -74,7 +84,10 @@ The cluster stops when the test closes standard input or exits.`,
 		"stop when standard input closes, for example because the parent process exited")
 	f.StringArrayVar(&l.topics, "topic", nil, "topic to create at startup, as NAME or NAME:PARTITIONS")
 	f.StringVar(&l.Dir, "data", filepath.Join("data", "cluster"), "parent directory of the node data directories")
-	f.BoolVar(&l.Demo, "demo", false, "generate sample traffic in the topic demo-orders, with two consumer groups")
+	f.BoolVar(&l.Demo, "demo", false,
+		"generate sample traffic in the topics demo-orders (two consumer groups) and demo-payments (Avro)")
+	f.BoolVar(&l.Registry, "registry", true,
+		"serve the schema registry; pass --registry=false if another registry uses the _schemas topic")
 	f.BoolVar(&l.verbose, "verbose", false,
 		"print node logs instead of writing them to nodes.log in the data directory")
 	f.BoolVar(&l.fresh, "fresh", false,
@@ -167,6 +180,9 @@ func (f *devFlags) run(c *cobra.Command) error {
 			}
 			defer os.RemoveAll(f.Dir)
 		}
+	}
+	if f.BasePort == devBasePort { // Only one cluster can use this port, so clusters do not compete.
+		f.RegistryPort = devRegistryPort
 	}
 	if !f.verbose && f.Ready == nil {
 		f.LogFile = filepath.Join(f.Dir, "nodes.log")

@@ -74,18 +74,24 @@ func (c *Credentials) adminOptions() (opts []kgo.Opt, err error) {
 		return nil, nil
 	}
 	if c.options.TLS {
-		ca, err := os.ReadFile(c.path(caFile))
+		config, err := c.clientTLS()
 		if err != nil {
 			return nil, err
 		}
-		pool := x509.NewCertPool()
-		pool.AppendCertsFromPEM(ca)
-		opts = append(opts, kgo.DialTLSConfig(&tls.Config{RootCAs: pool}))
+		opts = append(opts, kgo.DialTLSConfig(config))
 	}
 	if c.options.SASL {
 		opts = append(opts, kgo.SASL(scram.Auth{User: c.users[0].Name, Pass: c.users[0].Password}.AsSha512Mechanism()))
 	}
 	return opts, nil
+}
+
+// clientTLS returns a configuration that trusts the cluster's CA.
+func (c *Credentials) clientTLS() (*tls.Config, error) {
+	ca, err := os.ReadFile(c.path(caFile))
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM(ca)
+	return &tls.Config{RootCAs: pool}, err
 }
 
 // clientConfigs returns the contents of the Java and librdkafka configuration files.

@@ -39,6 +39,9 @@ func (c *cluster) startDemo() (stop func()) {
 		})
 	}
 	run("demo-shop", produceDemoOrders)
+	if c.nodes[0].RegistryURL != "" {
+		run("demo-checkout", c.produceDemoPayments)
+	}
 	for group, perTick := range demoGroups {
 		// The instance ID lets the next run replace this member without a session timeout.
 		run(group, func(ctx context.Context, client *kgo.Client) error {
@@ -64,11 +67,18 @@ func (c *cluster) runDemoClient(
 	return work(ctx, client)
 }
 
-func produceDemoOrders(ctx context.Context, client *kgo.Client) error {
+func createDemoTopic(ctx context.Context, client *kgo.Client, topic string, partitions int32) error {
 	settings := map[string]*string{"retention.ms": new("3600000")}
-	_, err := kadm.NewClient(client).CreateTopic(ctx, demoPartitions, -1, settings, demoTopic)
+	_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, -1, settings, topic)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create topic %s: %w", demoTopic, err)
+		return fmt.Errorf("create topic %s: %w", topic, err)
+	}
+	return nil
+}
+
+func produceDemoOrders(ctx context.Context, client *kgo.Client) error {
+	if err := createDemoTopic(ctx, client, demoTopic, demoPartitions); err != nil {
+		return err
 	}
 	products := []string{"keyboard", "monitor", "headset", "webcam", "cable"}
 	start, order := time.Now(), 0

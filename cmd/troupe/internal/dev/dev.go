@@ -44,6 +44,10 @@ type Options struct {
 	// LogFile receives the output of all nodes. If it is empty, the output is written to Out.
 	LogFile string
 	Demo    bool // generate sample traffic
+	// Registry serves the schema registry on every node.
+	Registry bool
+	// RegistryPort, if set and free, replaces the first node's registry port.
+	RegistryPort int
 }
 
 // Node is the configuration of one node.
@@ -55,6 +59,7 @@ type Node struct {
 	Bucket string // URL of the object store that all nodes share
 	Set    []string
 
+	RegistryURL  string // empty if the schema registry is disabled
 	Memory       int64
 	Release      string
 	BlockedPeers []int // IDs of the peers that are unreachable at startup
@@ -64,9 +69,10 @@ type Node struct {
 
 // Each node uses portsPerNode consecutive ports. The ranges start portStride apart.
 const (
-	portStride     = 10
-	httpPortOffset = 2 // relative to the node's Kafka port
-	portsPerNode   = faultAPIPortOffset + 1
+	portStride         = 10
+	httpPortOffset     = 2 // relative to the node's Kafka port
+	registryPortOffset = 4
+	portsPerNode       = faultAPIPortOffset + 1
 )
 
 // ServerArgs returns the arguments for `troupe dev node`, which is `troupe server` with fault
@@ -80,6 +86,9 @@ func (n Node) ServerArgs() []string {
 	}
 	if n.Peers != "" {
 		args = append(args, "--peers="+n.Peers)
+	}
+	if n.RegistryURL != "" {
+		args = append(args, "--set="+registrySetting+"="+n.RegistryURL)
 	}
 	if n.Release != "" {
 		args = append(args, "--as-version="+n.Release)
@@ -138,6 +147,7 @@ func (o *Options) nodeConfigs() []Node {
 			Memory:  o.Memory,
 			Release: o.Release,
 		}
+		all[i].RegistryURL = o.registryURL(all[i])
 		if o.Secure != nil {
 			all[i].Set = append(o.Secure.nodeSettings(port), o.Set...)
 			all[i].faultToken = o.Secure.faultToken()

@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -78,4 +79,25 @@ func TestDevDefaultsCanBeOverridden(t *testing.T) {
 	if args := (Node{}).ServerArgs(); strings.Contains(strings.Join(args, " "), "disk.free.min.percent") {
 		t.Errorf("development default overrides the environment variable: %q", args)
 	}
+}
+
+func TestRegistryPortSelection(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := Options{Nodes: 2, BasePort: 9092, Registry: true, RegistryPort: l.Addr().(*net.TCPAddr).Port}
+	check := func(first, second string) {
+		t.Helper()
+		if all := o.nodeConfigs(); all[0].RegistryURL != first || all[1].RegistryURL != second {
+			t.Errorf("got %q and %q, want %q and %q", all[0].RegistryURL, all[1].RegistryURL, first, second)
+		}
+	}
+	check("http://127.0.0.1:9096", "http://127.0.0.1:9106")
+	l.Close()
+	check("http://"+l.Addr().String(), "http://127.0.0.1:9106")
+	o.Set = []string{registrySetting + "="}
+	check("", "")
+	o.Set, o.Registry = nil, false
+	check("", "")
 }

@@ -19,6 +19,8 @@ type ClusterInfo struct {
 	Secure    *SecureEndpoint `json:"secure,omitempty"`
 	// FaultsToken is the bearer token for the fault injection API. It is empty without SASL.
 	FaultsToken string `json:"faults_token,omitempty"`
+	// Registry is the first node's schema registry URL. It is empty if the registry is disabled.
+	Registry string `json:"schema_registry_url,omitempty"`
 }
 
 // NodeInfo describes one node in ClusterInfo.
@@ -27,6 +29,8 @@ type NodeInfo struct {
 	Kafka string `json:"kafka"` // host:port
 	HTTP  string `json:"http"`  // base URL of the health, metrics and admin endpoints
 	PID   int    `json:"pid"`
+
+	Registry string `json:"schema_registry_url,omitempty"`
 }
 
 func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {
@@ -34,9 +38,10 @@ func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {
 		l.Brokers = append(l.Brokers, n.kafkaAddress())
 		l.Nodes = append(l.Nodes, NodeInfo{
 			n.ID, n.kafkaAddress(), fmt.Sprintf("http://127.0.0.1:%d", n.Port+httpPortOffset),
-			c.children[n.ID].cmd.Process.Pid,
+			c.children[n.ID].cmd.Process.Pid, n.RegistryURL,
 		})
 	}
+	l.Registry = nodes[0].RegistryURL
 	l.Faults = "http://" + c.options.faultAPIAddress()
 	if s := c.options.Secure; s != nil {
 		l.Secure, l.FaultsToken = new(s.endpoint(l.Brokers)), s.faultToken()
@@ -113,11 +118,17 @@ func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 			fmt.Sprintf("  node %d: Kafka %s, health %s/readyz, process %d", n.ID, n.Kafka, n.HTTP, n.PID))
 	}
 	table = append(table, "", "Web console: "+l.Nodes[0].HTTP+"/console/")
+	if l.Registry != "" {
+		table = append(table, "Schemas:     "+l.Registry+" (schema.registry.url)")
+	}
 	if c.options.LogFile != "" {
 		table = append(table, "Node logs:   "+c.options.LogFile+" (--verbose prints them here)")
 	}
 	if c.options.Demo {
 		table = append(table, "Demo:        one producer and two consumer groups use the topic "+demoTopic)
+		if l.Registry != "" {
+			table = append(table, "             "+demoSchemaTopic+" contains Avro records with a registered schema")
+		}
 	}
 	first, quickStart := l.Brokers[0], ""
 	if c.options.FirstMessage != nil {
