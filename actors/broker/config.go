@@ -58,7 +58,8 @@ type Config struct {
 	// Console is the access mode of the web console: [ConsoleAuto] (the default), [ConsoleOpen] or
 	// [ConsoleOff].
 	Console string
-	// SchemaDecoder decodes records for the console. If it is nil, the console shows raw values.
+	// SchemaDecoder decodes records for the console. If it is nil, the console uses the built-in
+	// schema registry if that is enabled.
 	SchemaDecoder SchemaDecoder
 	// StopTimeout limits the automatic shutdown after a failure. The default is 10 seconds.
 	StopTimeout time.Duration
@@ -103,7 +104,9 @@ type Disk struct {
 // SchemaDecoder converts a key or value in Confluent's wire format to JSON. It must be safe for
 // concurrent use.
 type SchemaDecoder interface {
-	DecodeToJSON(ctx context.Context, data []byte) ([]byte, error)
+	// DecodeToJSON decodes data of the subject TOPIC-key or TOPIC-value. If a record header identifies
+	// the schema, data starts with the header's value.
+	DecodeToJSON(ctx context.Context, subject string, data []byte) ([]byte, error)
 }
 
 // defaultStopTimeout is Config.StopTimeout's default.

@@ -65,6 +65,9 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 			"set metrics.listen to an https:// address")
 	}
 	o.Schemas = b.config.SchemaDecoder
+	if h := b.hooks.Registry; h != nil {
+		o.Registry = h.NewConsole(b.node.Registry(), g)
+	}
 	o.Mirrors = b.node.Mirrors()
 	b.console = console.New(o)
 	return httpapi.GuardConsole(b.console, open, b.advertisedHosts())

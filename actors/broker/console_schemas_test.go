@@ -8,9 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/broker/registryapi"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
@@ -67,4 +71,36 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 	if n := requests.Load(); n != 2 {
 		t.Errorf("got %d registry requests, want 2", n)
 	}
+}
+
+func TestConsoleUsesBuiltInRegistry(t *testing.T) {
+	b, client := startConsoleBrokerWith(t, func(c *broker.Config) {
+		c.Internal.(*hooks.Options).Registry = registryapi.Hook("127.0.0.1:0")
+	})
+	createTopic(t, client, "t", 1, nil)
+	registry, err := schema.NewClient(schema.Options{URL: b.Addresses().RegistryURL}, schema.MaxSchemaBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer registry.Close()
+	var latest sr.SubjectSchema
+	for _, text := range []string{`"int"`, `"long"`} {
+		if latest, err = registry.CreateSchema(t.Context(), "t-value", sr.Schema{Schema: text}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	guid := uuid.MustParse(latest.GUID)
+	produceRecords(t, client,
+		&kgo.Record{Topic: "t", Key: []byte("\x00\x00\x01\x9a1234"),
+			Value: append(schema.Header(latest.ID), 0x80, 0x20)},
+		&kgo.Record{Topic: "t", Value: []byte{0x80, 0x40},
+			Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: append([]byte{1}, guid[:]...)}}})
+
+	page := getPage(t, b, "/console/topics/t/messages")
+	checkContains(t, page, ">2048<", ">4096<")
+	if strings.Contains(page, "cannot decode") {
+		t.Errorf("got a warning for an integer key:\n%s", page)
+	}
+	checkContains(t, getPage(t, b, "/console/schemas"), "t-value")
+	checkContains(t, getPage(t, b, "/console/subject?name=t-value"), "<del>- &#34;int", "<ins>+ &#34;long")
 }

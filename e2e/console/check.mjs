@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { adminForms, charts, events, logout } from './admin.mjs'
 import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, start } from './cluster.mjs'
 import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
+import { schemas } from './schemas.mjs'
 import { browserPath, chromium, only, short, until } from './tools.mjs'
 
 const shown = '␇␛[31m⟨202E⟩' + attack // rendered form of the hostile name
@@ -29,7 +30,7 @@ async function links(open, cluster) {
   }
 }
 
-// everyPage checks one page per template, except those of the backups and mirrors scenarios.
+// everyPage checks one page per template, except those of the backups, mirrors and schemas scenarios.
 async function everyPage(open) {
   const tab = await open()
   for (const [path, ...texts] of [
@@ -298,8 +299,9 @@ async function deadNode(open, cluster) {
 // The open transaction expires after 15 minutes, so it is checked first. Mutating scenarios run
 // last.
 const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
-  withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, adminForms, logout, charts, deadNode, events]
-const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous, backups, mirrors]
+  withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, adminForms, logout, charts, schemas,
+  deadNode, events]
+const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous, backups, mirrors, schemas]
 
 async function runScenario(scenario, browser, cluster) {
   const [begun, pages] = [Date.now(), seen.pages]

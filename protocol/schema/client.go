@@ -15,6 +15,7 @@ import (
 // Options configures the connection to a schema registry.
 type Options struct {
 	URL       string
+	Fallbacks []string      // URLs to try if a request receives no response; use them only for reads
 	Login     string        // basic auth as name:password; if empty, the URL's credentials apply
 	Token     string        // bearer token, as an alternative to Login
 	TLS       *tls.Config   // nil uses the system defaults
@@ -39,7 +40,8 @@ func NewClient(o Options, maxResponseBytes int64) (*Client, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = o.TLS, 8
-	options := []sr.ClientOpt{sr.URLs(at.String()), sr.UserAgent(cmp.Or(o.UserAgent, "troupe")),
+	urls := append([]string{at.String()}, o.Fallbacks...)
+	options := []sr.ClientOpt{sr.URLs(urls...), sr.UserAgent(cmp.Or(o.UserAgent, "troupe")),
 		sr.BearerToken(o.Token), sr.HTTPClient(&http.Client{
 			Transport: guardedTransport{transport, maxResponseBytes}, Timeout: o.Timeout,
 			// do not follow redirects to untrusted hosts

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 
 	"github.com/twmb/franz-go/pkg/sr"
 )
@@ -24,16 +25,34 @@ type transportError struct{ error }
 // Unwrap returns the underlying error.
 func (e *transportError) Unwrap() error { return e.error }
 
+// requestSchema requests a schema without its references.
+func (r *Registry) requestSchema(ctx context.Context, key schemaKey) (s sr.SubjectSchema, err error) {
+	if key.guid != "" {
+		return r.client.SchemaByGUID(ctx, key.guid)
+	}
+	path := fmt.Sprintf("/schemas/ids/%d", key.id)
+	err = r.client.Do(sr.WithParams(ctx, sr.Subject(key.subject)), http.MethodGet, path, nil, &s)
+	if key.subject != "" && isNotFound(err) { // The producer may name its subjects differently.
+		err = r.client.Do(ctx, http.MethodGet, path, nil, &s)
+	}
+	return s, err
+}
+
+func isNotFound(err error) bool {
+	resp, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && resp.StatusCode == http.StatusNotFound
+}
+
 // fetchOne performs one registry request and enforces MaxSchemaBytes on the running total.
 func (f *schemaFetcher) fetchOne(
-	ctx context.Context, request func(context.Context) (sr.Schema, error),
-) (sr.Schema, error) {
+	ctx context.Context, request func(context.Context) (sr.SubjectSchema, error),
+) (sr.SubjectSchema, error) {
 	s, err := request(ctx)
 	var respErr *sr.ResponseError
 	if err != nil && !errors.As(err, &respErr) && !errors.As(err, new(*http.MaxBytesError)) {
 		return s, &transportError{err}
 	}
-	if f.size += len(s.Schema); f.size > MaxSchemaBytes {
+	if f.size += len(s.Schema.Schema); f.size > MaxSchemaBytes {
 		return s, errSchemaTooLarge
 	}
 	return s, err
@@ -41,35 +60,40 @@ func (f *schemaFetcher) fetchOne(
 
 // fetchWithReferences fetches a schema and stores its transitive references in f.parts.
 func (f *schemaFetcher) fetchWithReferences(
-	ctx context.Context, request func(context.Context) (sr.Schema, error),
+	ctx context.Context, request func(context.Context) (sr.SubjectSchema, error),
 ) (sr.Schema, error) {
 	s, err := f.fetchOne(ctx, request)
 	if err == nil {
 		f.seen = map[sr.SchemaReference]bool{}
-		err = f.fetchReferences(ctx, s.References)
+		err = f.fetchReferences(ctx, s)
 	}
-	return s, err
+	return s.Schema, err
 }
 
-func (f *schemaFetcher) fetchReferences(ctx context.Context, all []sr.SchemaReference) error {
-	for _, one := range all {
+// contextPrefix matches the context of a qualified subject.
+var contextPrefix = regexp.MustCompile(`^:\.[^:]*:`)
+
+func (f *schemaFetcher) fetchReferences(ctx context.Context, parent sr.SubjectSchema) error {
+	for _, one := range parent.References {
+		if !contextPrefix.MatchString(one.Subject) {
+			one.Subject = contextPrefix.FindString(parent.Subject) + one.Subject
+		}
 		if f.seen[one] {
 			continue
 		}
 		if f.seen[one] = true; len(f.seen) > MaxReferences {
 			return errTooManyReferences
 		}
-		s, err := f.fetchOne(ctx, func(ctx context.Context) (sr.Schema, error) {
-			found, err := f.client.SchemaByVersion(ctx, one.Subject, one.Version)
-			return found.Schema, err
+		s, err := f.fetchOne(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
+			return f.client.SchemaByVersion(ctx, one.Subject, one.Version)
 		})
 		if err == nil {
-			err = f.fetchReferences(ctx, s.References)
+			err = f.fetchReferences(ctx, s)
 		}
 		if err != nil {
 			return fmt.Errorf("referenced schema %s: %w", one.Subject, err)
 		}
-		f.parts = append(f.parts, Source{one.Name, s.Schema})
+		f.parts = append(f.parts, Source{one.Name, s.Schema.Schema})
 	}
 	return nil
 }

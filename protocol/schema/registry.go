@@ -1,13 +1,16 @@
 package schema
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
@@ -34,7 +37,7 @@ type Registry struct {
 	compiler func(sr.Schema, []Source) (Schema, error)
 
 	mu     sync.Mutex
-	cache  map[int]cacheEntry
+	cache  map[schemaKey]cacheEntry
 	bytes  int        // estimated cache size
 	outage cacheEntry // last registry-wide failure
 }
@@ -53,7 +56,7 @@ func New(o Options) (*Registry, error) {
 		client:   client,
 		workSlot: make(chan struct{}, 1),
 		compiler: compile,
-		cache:    map[int]cacheEntry{},
+		cache:    map[schemaKey]cacheEntry{},
 	}, err
 }
 
@@ -67,24 +70,55 @@ func ParseID(data []byte) (id int, ok bool) {
 	return id, err == nil && id > 0
 }
 
-// DecodeToJSON converts data to JSON using the schema identified in its header.
-func (r *Registry) DecodeToJSON(ctx context.Context, data []byte) ([]byte, error) {
-	id, ok := ParseID(data)
-	if !ok {
+// schemaKey identifies a schema by its GUID, or by its ID and a subject that selects the context.
+type schemaKey struct {
+	id            int
+	guid, subject string
+}
+
+func (k schemaKey) String() string { return cmp.Or(k.guid, strconv.Itoa(k.id)) }
+
+// ParseGUID returns the schema GUID at the start of data, and the remaining bytes.
+func ParseGUID(data []byte) (guid uuid.UUID, rest []byte, ok bool) {
+	const magic, end = 1, 1 + len(guid)
+	if len(data) < end || data[0] != magic {
+		return guid, nil, false
+	}
+	return uuid.UUID(data[1:end]), data[end:], true
+}
+
+// HasSubject reports whether a subject has a version, which may be soft-deleted.
+func (r *Registry) HasSubject(ctx context.Context, subject string) (bool, error) {
+	_, err := r.client.SubjectVersions(sr.WithParams(ctx, sr.ShowDeleted), subject)
+	if isNotFound(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// DecodeToJSON converts data that starts with a schema ID or GUID to JSON. If a record header
+// identifies the schema, prepend the header's value. subject may be empty.
+func (r *Registry) DecodeToJSON(ctx context.Context, subject string, data []byte) ([]byte, error) {
+	var key schemaKey
+	if id, ok := ParseID(data); ok {
+		key, data = schemaKey{id: id, subject: subject}, data[5:]
+	} else if guid, rest, ok := ParseGUID(data); ok {
+		key, data = schemaKey{guid: guid.String()}, rest
+	} else {
 		return nil, errors.New("data has no schema ID")
 	}
-	s, err := r.schemaByID(ctx, id)
+	s, err := r.schemaByKey(ctx, key)
 	if err != nil {
-		return nil, fmt.Errorf("schema %d: %w", id, err)
+		return nil, fmt.Errorf("schema %s: %w", key, err)
 	}
 	done, err := r.acquireWorkSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	text, err := s.ToJSON(data[5:])
+	text, err := s.ToJSON(data)
 	if err != nil {
-		return nil, fmt.Errorf("data does not match schema %d: %.300v", id, err)
+		return nil, fmt.Errorf("data does not match schema %s: %.300v", key, err)
 	}
 	return text, nil
 }
@@ -105,35 +139,35 @@ func (r *Registry) acquireWorkSlot(ctx context.Context) (done func(), err error)
 	}
 }
 
-// schemaByID returns a cached schema, or fetches and compiles it.
-func (r *Registry) schemaByID(ctx context.Context, id int) (Schema, error) {
-	if a, ok := r.lookupCache(id); ok {
+// schemaByKey returns a cached schema, or fetches and compiles it.
+func (r *Registry) schemaByKey(ctx context.Context, key schemaKey) (Schema, error) {
+	if a, ok := r.lookupCache(key); ok {
 		return a.schema, a.err
 	}
 	g := schemaFetcher{Registry: r}
-	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.Schema, error) {
-		return r.client.SchemaByID(ctx, id)
+	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
+		return r.requestSchema(ctx, key)
 	})
 	if ctx.Err() != nil {
 		return nil, errTimeout // do not cache cancellations
 	}
 	if err != nil {
 		a := cacheEntry{err: userFacingError(err), retryAt: time.Now().Add(failureTTL)}
-		r.storeResult(id, a, g.size, err)
+		r.storeResult(key, a, g.size, err)
 		return nil, a.err
 	}
-	return r.compile(ctx, id, s, &g)
+	return r.compile(ctx, key, s, &g)
 }
 
 // compile compiles and caches a schema unless it is already cached. Compilation cannot be
 // interrupted: if ctx ends, it continues in the background, holding the work slot, and caches its
 // result.
-func (r *Registry) compile(ctx context.Context, id int, s sr.Schema, g *schemaFetcher) (Schema, error) {
+func (r *Registry) compile(ctx context.Context, key schemaKey, s sr.Schema, g *schemaFetcher) (Schema, error) {
 	done, err := r.acquireWorkSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if a, ok := r.lookupCache(id); ok {
+	if a, ok := r.lookupCache(key); ok {
 		done()
 		return a.schema, a.err
 	}
@@ -147,7 +181,7 @@ func (r *Registry) compile(ctx context.Context, id int, s sr.Schema, g *schemaFe
 			// limit retries to 1% of elapsed time
 			a.retryAt = time.Now().Add(failureTTL + 100*time.Since(from))
 		}
-		r.storeResult(id, a, estimateSize(compiled, g.size), nil)
+		r.storeResult(key, a, estimateSize(compiled, g.size), nil)
 		ended <- a
 	}()
 	select {
@@ -158,17 +192,17 @@ func (r *Registry) compile(ctx context.Context, id int, s sr.Schema, g *schemaFe
 	}
 }
 
-func (r *Registry) lookupCache(id int) (cacheEntry, bool) {
+func (r *Registry) lookupCache(key schemaKey) (cacheEntry, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	if a, ok := r.cache[id]; ok && (a.err == nil || now.Before(a.retryAt)) {
+	if a, ok := r.cache[key]; ok && (a.err == nil || now.Before(a.retryAt)) {
 		return a, true
 	}
 	return r.outage, now.Before(r.outage.retryAt)
 }
 
-func (r *Registry) storeResult(id int, a cacheEntry, size int, err error) {
+func (r *Registry) storeResult(key schemaKey, a cacheEntry, size int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if isRegistryUnavailable(err) {
@@ -179,7 +213,7 @@ func (r *Registry) storeResult(id int, a cacheEntry, size int, err error) {
 		clear(r.cache)
 		r.bytes = size
 	}
-	r.cache[id] = a
+	r.cache[key] = a
 }
 
 // estimateSize approximates the memory used by s, given its source length in bytes.
@@ -202,18 +236,18 @@ func isRegistryUnavailable(err error) bool {
 func (r *Registry) Lookup(ctx context.Context, subject string) (Schema, int, error) {
 	g := schemaFetcher{Registry: r}
 	var id int
-	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.Schema, error) {
+	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
 		if _, err := fmt.Sscanf(subject, "%d", &id); err == nil && fmt.Sprint(id) == subject {
-			return r.client.SchemaByID(ctx, id)
+			return r.requestSchema(ctx, schemaKey{id: id})
 		}
 		newest, err := r.client.SchemaByVersion(ctx, subject, -1)
 		id = newest.ID
-		return newest.Schema, err
+		return newest, err
 	})
 	if err != nil {
 		return nil, 0, fmt.Errorf("schema %s: %w", subject, userFacingError(err))
 	}
-	compiled, err := r.compile(ctx, id, s, &g)
+	compiled, err := r.compile(ctx, schemaKey{id: id, subject: subject}, s, &g)
 	return compiled, id, err
 }
 

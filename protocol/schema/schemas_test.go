@@ -79,7 +79,7 @@ func TestDecodeConfluentRecords(t *testing.T) {
 	g, server := readGolden(t)
 	r := newTestRegistry(t, server.URL())
 	for name, want := range wantJSON {
-		if got, err := r.DecodeToJSON(t.Context(), g.Records[name]); err != nil || string(got) != want {
+		if got, err := r.DecodeToJSON(t.Context(), "", g.Records[name]); err != nil || string(got) != want {
 			t.Errorf("%s: %v\n%s, want\n%s", name, err, got, want)
 		}
 	}
@@ -266,7 +266,7 @@ func TestHostileSchemas(t *testing.T) {
 		}, "\x00" + nestedMessage(1000), "recursion"},
 	} {
 		from := time.Now()
-		got, err := serveSchema(t, c.schema).DecodeToJSON(t.Context(), append(Header(1), c.data...))
+		got, err := serveSchema(t, c.schema).DecodeToJSON(t.Context(), "", append(Header(1), c.data...))
 		if err == nil || !strings.Contains(err.Error(), c.wantErr) {
 			t.Errorf("%s: %.100q, %.300v, want %q", what, got, err, c.wantErr)
 		}
@@ -354,13 +354,13 @@ func TestCompileContinuesAfterCancel(t *testing.T) {
 	data := append(Header(1), 2)
 	for range 3 {
 		shortCtx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		if got, err := r.DecodeToJSON(shortCtx, data); err == nil {
+		if got, err := r.DecodeToJSON(shortCtx, "", data); err == nil {
 			t.Errorf("got %s before compilation finished, want an error", got)
 		}
 		cancel()
 	}
 	close(end)
-	if got, err := r.DecodeToJSON(t.Context(), data); err != nil || string(got) != "1" {
+	if got, err := r.DecodeToJSON(t.Context(), "", data); err != nil || string(got) != "1" {
 		t.Errorf("%s, %v", got, err)
 	}
 	if n := compilations.Load(); n != 1 {
@@ -399,20 +399,22 @@ func TestRegistryUnavailable(t *testing.T) {
 	}))
 	defer server.Close()
 	r := newTestRegistry(t, server.URL)
-	if _, err := r.DecodeToJSON(shortCtx, []byte("\x00\x00\x00\x00\x01\x02")); err == nil {
+	if _, err := r.DecodeToJSON(shortCtx, "", []byte("\x00\x00\x00\x00\x01\x02")); err == nil {
 		t.Error("canceled request succeeded")
 	}
-	if got, err := r.DecodeToJSON(t.Context(), []byte("\x00\x00\x00\x00\x01\x02")); err != nil || string(got) != "1" {
+	if got, err := r.DecodeToJSON(t.Context(), "", []byte("\x00\x00\x00\x00\x01\x02")); err != nil ||
+		string(got) != "1" {
 		t.Errorf("%s, %v", got, err)
 	}
 	server.Close()
 	for id := byte(2); id < 10; id++ {
-		if _, err := r.DecodeToJSON(t.Context(), []byte{0, 0, 0, 0, id, 2}); err == nil ||
+		if _, err := r.DecodeToJSON(t.Context(), "", []byte{0, 0, 0, 0, id, 2}); err == nil ||
 			!strings.Contains(err.Error(), "is unreachable") {
 			t.Error(err)
 		}
 	}
-	if got, err := r.DecodeToJSON(t.Context(), []byte("\x00\x00\x00\x00\x01\x02")); err != nil || string(got) != "1" {
+	if got, err := r.DecodeToJSON(t.Context(), "", []byte("\x00\x00\x00\x00\x01\x02")); err != nil ||
+		string(got) != "1" {
 		t.Errorf("cached schema unavailable during outage: %s, %v", got, err)
 	}
 	if n := requests.Load(); n != 2 {

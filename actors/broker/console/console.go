@@ -44,7 +44,8 @@ type Options struct {
 	// SASLListener is the Kafka listener for password logins, or nil.
 	SASLListener *SASLListener
 	Gate         *httpauth.Gate // authenticates requests and authorizes access to cluster state
-	Schemas      SchemaDecoder  // nil disables schema decoding
+	Schemas      SchemaDecoder  // external registry; if nil, Registry decodes records
+	Registry     OpenRegistry   // nil if the built-in registry is disabled
 	Logger       *slog.Logger   // nil disables logging
 	Version      string         // build version
 	// Access returns the current authorizer. If nil, all operations are allowed.
@@ -120,6 +121,8 @@ func (c *Console) registerRoutes() {
 	c.mux.HandleFunc("GET "+Path+"groups", c.pageHandler("groups", c.groupsPage))
 	// Group IDs can contain any character, so they are passed as a query parameter.
 	c.mux.HandleFunc("GET "+Path+"group", c.pageHandler("group", c.groupPage))
+	c.mux.HandleFunc("GET "+Path+"schemas", c.pageHandler("schemas", c.schemasPage))
+	c.mux.HandleFunc("GET "+Path+"subject", c.pageHandler("subject", c.subjectPage))
 	c.mux.HandleFunc("GET "+Path+"transactions", c.pageHandler("transactions", c.transactionsPage))
 	c.mux.HandleFunc("GET "+Path+"access", c.pageHandler("access", c.accessPage))
 	c.mux.HandleFunc("GET "+Path+"quotas", c.pageHandler("quotas", c.quotasPage))
@@ -141,6 +144,7 @@ func (c *Console) registerRoutes() {
 		{"new-topic", "new-topic", c.newTopicPage, c.createTopic},
 		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord},
 		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redriveOne},
+		{"subject/check", "check-schema", c.checkSchemaPage, nil},
 		{"group/reset", "reset", c.resetPage, c.applyOffsetReset},
 		{"group/letters", "dead-letters", c.deadLettersPage, c.redriveSelected},
 		{"group/redrive", "redrive-job", c.redriveJobPage, c.startOrStopRedriveJob},

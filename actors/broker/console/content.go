@@ -67,6 +67,14 @@ func (o displayOptions) newMessage(r batch.Record) *message {
 		Value:  formatContent(r.Value, o.maxValueBytes, o.format),
 	}
 	for _, h := range r.Headers {
+		if o.format == formatAuto && len(h.Value) <= o.maxKeyBytes {
+			switch h.Key {
+			case "__key_schema_id":
+				m.Key.setSchemaHeader(h.Value, r.Key)
+			case "__value_schema_id":
+				m.Value.setSchemaHeader(h.Value, r.Value)
+			}
+		}
 		m.Trace = cmp.Or(m.Trace, parseTraceHeader(h))
 		m.Headers = append(m.Headers, header{
 			escapeControlChars(h.Key[:min(len(h.Key), o.maxKeyBytes)], false),

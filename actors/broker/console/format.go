@@ -39,6 +39,7 @@ var sections = []section{
 	{"cluster", "", "Cluster"},
 	{"topics", "topics", "Topics"},
 	{"groups", "groups", "Groups"},
+	{"schemas", "schemas", "Schemas"},
 	{"transactions", "transactions", "Transactions"},
 	{"mirrors", "mirrors", "Mirrors"},
 	{"backups", "backups", "Backups"},

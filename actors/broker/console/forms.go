@@ -28,7 +28,8 @@ func (c *Console) computeHMAC(texts ...string) []byte {
 }
 
 // formHandler returns a POST handler that checks the CSRF token, calls submit and redirects to the
-// returned location. If submit fails, it renders the form again with the entered values.
+// returned location. If submit fails, it renders the form again with the entered values. A form
+// without submit changes nothing and displays its own result.
 func (c *Console) formHandler(
 	name string, form func(context.Context, *http.Request) (*pageData, error),
 	submit func(context.Context, *http.Request) (location string, err error),
@@ -48,6 +49,10 @@ func (c *Console) formHandler(
 				http.StatusForbidden,
 				"form was submitted from another site or loaded before the node restarted; reload the page",
 			})
+			return
+		}
+		if submit == nil {
+			c.pageHandler(name, form)(w, r)
 			return
 		}
 		location, submitErr := submit(ctx, r)

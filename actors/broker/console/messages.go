@@ -165,7 +165,7 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	p.Read, p.Bytes, p.Took = reader.records.Load(), reader.bytes.Load(), time.Since(from)
 	v.warnUnreadablePartitions(cursors)
 	p.setNextPageURL(cursors, reader.backward)
-	c.decodeMessages(ctx, v, p.Rows...)
+	c.decodeMessages(ctx, r, v, p.Rows...)
 	if n := len(d.Partitions); p.Key != "" && p.Partition == "" && n > 1 {
 		at := kgo.StickyKeyPartitioner(nil).ForTopic(d.Topic).Partition(&kgo.Record{Key: []byte(p.Key)}, n)
 		p.KeyPartition = strconv.Itoa(at)
@@ -380,7 +380,7 @@ func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, 
 		Section: "topics",
 		Body:    p,
 	}
-	c.decodeMessages(ctx, v, p.message)
+	c.decodeMessages(ctx, r, v, p.message)
 	return v, nil
 }
 

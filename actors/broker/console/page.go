@@ -70,6 +70,9 @@ type httpError struct {
 
 func (e httpError) Error() string { return e.text }
 
+// StatusError returns an error that the console displays with an HTTP status code.
+func StatusError(status int, text string) error { return httpError{status, text} }
+
 func notFound(text string) error { return httpError{http.StatusNotFound, text} }
 func badInput(text string) error { return httpError{http.StatusBadRequest, text} }
 

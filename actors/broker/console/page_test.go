@@ -16,6 +16,7 @@ var pageBodies = map[string]any{
 	"new-message": produceForm{},
 	"new-topic":   newTopicForm{}, "node": &nodeView{}, "partition": &partitionView{}, "quotas": &quotasView{},
 	"redrive": &redriveView{}, "redrive-job": &redriveJobView{}, "reset": &resetView{}, "topic": &topicView{},
+	"schemas": schemasView{}, "subject": subjectView{}, "check-schema": subjectView{},
 	"topics": &topicsView{}, "transactions": &transactionsView{},
 }
 

@@ -3,6 +3,7 @@ package hooks
 import (
 	"net/http"
 
+	"github.com/troupe-mq/troupe/actors/broker/console"
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
@@ -42,6 +43,7 @@ type Registry struct {
 	AdvertisedURL string
 	NewService    func(host.Node) host.Service
 	NewHandler    func(host.Service, *httpauth.Gate) http.Handler
+	NewConsole    func(host.Service, *httpauth.Gate) console.OpenRegistry
 }
 
 // Node returns the node of a *broker.Broker.

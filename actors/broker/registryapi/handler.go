@@ -22,6 +22,7 @@ import (
 func Hook(listen string) *hooks.Registry {
 	return &hooks.Registry{
 		Listen: listen, NewService: schemaregistry.New,
+		NewConsole: newConsole,
 		NewHandler: func(s host.Service, g *httpauth.Gate) http.Handler {
 			return &handler{service: s.(*schemaregistry.Service), gate: g, admission: newAdmission()}
 		},

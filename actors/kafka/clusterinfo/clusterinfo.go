@@ -51,6 +51,7 @@ type DiskUsage struct {
 // DiagnosisTag is a private tagged field for state that the Kafka protocol cannot express (ADR 30).
 // A response contains it only if the request does. Kafka ignores it.
 //
+//   - Metadata broker: the URL of its schema registry, if enabled.
 //   - Metadata partition: the number of read replicas at the end of the replica list, as an unsigned varint.
 //   - DescribeLogDirs directory: one byte, which is 1 if DiskUsage.Low is set and 0 otherwise.
 const DiagnosisTag = 29299

@@ -131,6 +131,7 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 		r.ClusterID = &image.ClusterID
 	}
 	r.ControllerID = int32(controllerID(c.Cluster))
+	_, diagnostic := clusterinfo.FindDiagnosisTag(&request.UnknownTags)
 	health := c.Cluster.Health()
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		addr, ok := clientEndpoint(image.Nodes[id], c.Listener)
@@ -139,11 +140,13 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 		}
 		b := kmsg.NewMetadataResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack = int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id])
+		if url := image.Nodes[id].RegistryURL; diagnostic && url != "" {
+			b.UnknownTags.Set(clusterinfo.DiagnosisTag, []byte(url))
+		}
 		r.Brokers = append(r.Brokers, b)
 	}
 	wanted := c.requestedMetadataTopics(image, request)
 	r.Topics = slices.Grow(r.Topics, len(wanted))
-	_, diagnostic := clusterinfo.FindDiagnosisTag(&request.UnknownTags)
 	for _, t := range wanted {
 		r.Topics = append(r.Topics, c.describeTopic(image, t, request, rejected, diagnostic))
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
 	"net/url"
 	"os"
@@ -25,15 +26,44 @@ func (t *Tool) Registry(address string) (*schema.Registry, error) {
 	return schema.New(*o)
 }
 
-// ErrNoRegistry is returned when a command requires a schema registry and none is configured.
-var ErrNoRegistry = Usagef("no schema registry configured: use --registry URL or set schema.registry.url")
+// BuiltInRegistry returns the cluster's schema registry, or ErrNoRegistry if no node serves it.
+func (t *Tool) BuiltInRegistry(ctx context.Context) (*schema.Registry, error) {
+	o, err := t.discoverRegistry(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o.Timeout = min(t.Timeout, registryTimeout)
+	return schema.New(*o)
+}
 
-// RegistryClient returns a client for arbitrary schema registry requests. Requests are limited by
-// their context and by maxResponseBytes.
-func (t *Tool) RegistryClient(address string, maxResponseBytes int64) (*schema.Client, error) {
+// ErrNoRegistry is returned when a command requires a schema registry and finds none.
+var ErrNoRegistry = Usagef("no schema registry configured: use --registry URL, set schema.registry.url, " +
+	"or set schema.registry.listen on the nodes to an address that clients can reach")
+
+// RegistryClient returns a client for arbitrary requests to the configured registry, or else to the
+// built-in registry. Requests are limited by their context and by maxResponseBytes.
+func (t *Tool) RegistryClient(ctx context.Context, address string, maxResponseBytes int64) (*schema.Client, error) {
 	o, err := t.registryOptions(address)
-	if o == nil {
-		return nil, cmp.Or(err, ErrNoRegistry)
+	if o == nil && err == nil {
+		o, err = t.discoverRegistry(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	o.Fallbacks = nil // A change without a response may have been applied, so it must not be repeated.
+	return schema.NewClient(*o, maxResponseBytes)
+}
+
+// SourceRegistryClient is like RegistryClient for the source of an import. It ignores the profile and
+// the connection settings, whose credentials belong to the destination.
+func (t *Tool) SourceRegistryClient(address, caFile string, maxResponseBytes int64) (*schema.Client, error) {
+	o, err := settings{
+		"ssl.ca.location":                      caFile,
+		"schema.registry.basic.auth.user.info": os.Getenv("TROUPE_X_FROM_USER_INFO"),
+		"schema.registry.bearer.auth.token":    os.Getenv("TROUPE_X_FROM_TOKEN"),
+	}.registryOptions(address, t.Version)
+	if err != nil {
+		return nil, err
 	}
 	return schema.NewClient(*o, maxResponseBytes)
 }
@@ -47,6 +77,10 @@ func (t *Tool) registryOptions(address string) (*schema.Options, error) {
 	if address = cmp.Or(address, s["schema.registry.url"]); address == "" {
 		return nil, nil
 	}
+	return s.registryOptions(address, t.Version)
+}
+
+func (s settings) registryOptions(address, version string) (*schema.Options, error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address // as in rpk
 	}
@@ -67,6 +101,6 @@ func (t *Tool) registryOptions(address string) (*schema.Options, error) {
 		Login:     s["schema.registry.basic.auth.user.info"],
 		Token:     s["schema.registry.bearer.auth.token"],
 		TLS:       c,
-		UserAgent: "troupe/" + t.Version,
+		UserAgent: "troupe/" + version,
 	}, nil
 }

@@ -55,7 +55,7 @@ var knownSettings = []setting{
 		"comma-separated admin API addresses (metrics.listen); default: bootstrap.servers with port + 2"},
 	{"admin.token", "", "admin API bearer token; default: log in with the SASL password or client certificate"},
 	{"schema.registry.url", "registry.hosts",
-		"schema registry URL for consume, produce and registry, such as http://localhost:8081"},
+		"schema registry URL for consume, produce and registry; default: the cluster's built-in registry"},
 	{"schema.registry.basic.auth.user.info", "basic.auth.user.info", "schema registry credentials, as name:password"},
 	{"schema.registry.bearer.auth.token", "bearer.auth.token",
 		"schema registry bearer token, as an alternative to basic authentication"},

@@ -46,15 +46,16 @@ FROM:TO selects a range: @2026-01-31:2026-02-01, 100:200, :end.
 --format is text (the value), json (one complete record per line) or a template: %t topic, %p partition, %o offset,
 %k key, %v value, %h{%k=%v } headers, %d timestamp in ms, %d{strftime[%F %T]}, %v{hex}, %v{base64}, \t and \n.
 
-Avro and Protobuf data is displayed and searched as JSON if you configure a schema registry (--registry or
-schema.registry.url) or pass --proto. Data that cannot be decoded is printed unchanged.
+The text format displays and searches data as JSON if the built-in schema registry has the subject TOPIC-key or
+TOPIC-value. Other formats and --raw preserve the bytes. With --decode, --registry, schema.registry.url or --proto, all
+formats and topics are decoded. Data that cannot be decoded is printed unchanged.
 
-On a terminal, control characters are escaped and long records are truncated. Piped output is not modified.`,
+On a terminal, control characters are escaped and long records are truncated. Neither applies to piped output.`,
 		Example: `  troupe consume greetings --exit
   troupe consume orders --offset -10 --exit                     # the last ten records of each partition
   troupe consume orders --offset @1h --grep '"total": ?[0-9]{4}'
   troupe consume orders --format '%p %o %k %v\n' --num 5
-  troupe consume orders --registry http://localhost:8081        # decode Avro or Protobuf to JSON
+  troupe consume orders --format json --decode                  # decode Avro or Protobuf to JSON
   troupe consume orders --proto order.proto:shop.Order
   troupe consume orders --group billing                         # join a group and commit offsets
   troupe consume tasks --share-group workers --num 1            # acquire one record from a share group`,
@@ -74,7 +75,8 @@ On a terminal, control characters are escaped and long records are truncated. Pi
 	f.Int64VarP(&o.limit, "num", "n", 0, "exit after printing this many records")
 	f.BoolVarP(&o.exit, "exit", "e", false, "exit at the end offsets observed when the command starts")
 	f.BoolVar(&o.readCommitted, "read-committed", false, "use the read_committed isolation level")
-	f.BoolVar(&o.raw, "raw", false, "do not escape control characters or truncate long records on a terminal")
+	f.BoolVar(&o.raw, "raw", false, "do not decode automatically, or escape and truncate records on a terminal")
+	f.BoolVar(&o.schemas.always, "decode", false, "decode all formats and topics with the schema registry")
 	f.StringVar(&o.rack, "rack", "", "prefer replicas in this rack for fetching")
 	f.StringVar(&o.schemas.registry, "registry", "", "schema registry URL for decoding keys and values")
 	f.StringVar(&o.schemas.message,
@@ -173,7 +175,7 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	ctx := cli.SignalContext(c)
 	out, err := o.newSink(cli.NewPrinter(c, "text"))
 	if err == nil {
-		out.decode, err = o.schemas.newDecoder(ctx, t, out.Notef)
+		out.decode, err = o.schemas.newDecoder(ctx, t, o.format == "text" && !o.raw, out.Notef)
 	}
 	if err != nil {
 		return err

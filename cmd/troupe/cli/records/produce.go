@@ -42,14 +42,14 @@ if a record fails or no acknowledgement arrives within --timeout. A missing topi
 --format is text (one value per line), json (the output of consume --format json) or a template: %k key, %v value,
 %h{%k=%v } headers, %p partition, %d timestamp in ms, \t and \n. For binary data, use a length prefix such as %V{big32}%v.
 
-With --schema, JSON values are encoded as Avro or Protobuf using the schema registry (--registry or schema.registry.url).
+With --schema, JSON values are validated and encoded with an Avro, Protobuf or JSON schema from the schema registry.
 An Avro union uses the first matching branch unless you write the value as {"type name": value}.`,
 		Example: `  troupe produce greetings hello
   echo hello | troupe produce greetings
   troupe produce orders --key 42 --header source=shop '{"total": 9}'
   troupe produce orders --format '%k\t%v\n' < orders.tsv
   troupe produce orders --key 42 --tombstone      # write a null value so that compaction deletes the key
-  troupe produce orders --registry http://localhost:8081 --schema orders-value '{"total": 9}'
+  troupe produce orders --schema orders-value '{"total": 9}'
   troupe consume orders --exit --format json | troupe produce copy --format json`,
 		RunE: func(c *cobra.Command, args []string) error {
 			next, err := p.newSource(c.InOrStdin(), args[1:])
@@ -69,7 +69,7 @@ An Avro union uses the first matching branch unless you write the value as {"typ
 	f.BoolVarP(&p.tombstone, "tombstone", "Z", false,
 		"write empty values as null; with --key and no VALUE, write a single tombstone")
 	f.StringVarP(&p.compression, "compression", "z", "snappy", "compression codec: none, gzip, snappy, lz4 or zstd")
-	f.StringVar(&p.schemas.registry, "registry", "", "schema registry URL")
+	f.StringVar(&p.schemas.registry, "registry", "", "schema registry URL (default: the built-in registry)")
 	f.StringVar(&p.schemas.value, "schema", "", "value schema: a subject (latest version) or a schema ID")
 	f.StringVar(&p.schemas.key, "key-schema", "", "key schema: a subject (latest version) or a schema ID")
 	f.StringVar(&p.acks, "acks", "all", "required acknowledgements: all, 1 or 0")

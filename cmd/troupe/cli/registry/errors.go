@@ -29,6 +29,8 @@ var hintsByCode = map[int]string{
 	sr.ErrContextNotEmpty.Code:       "delete its subjects first, with --permanent",
 }
 
+const addressHint = " (check --registry or schema.registry.url)"
+
 const unsupportedHint = "the registry does not support this operation, or the URL is incorrect"
 
 // hintsByStatus maps HTTP status codes to fallback remedies.
@@ -59,8 +61,7 @@ func describeError(err error) string {
 	case errors.As(err, new(*json.SyntaxError)), errors.As(err, new(*json.UnmarshalTypeError)):
 		return errInvalidResponse.Error()
 	case isURLErr:
-		return "no response from the registry: " + cli.Sanitize(urlErr.Err.Error()) +
-			" (check --registry or schema.registry.url)"
+		return "no response from the registry: " + cli.Sanitize(urlErr.Err.Error()) + addressHint
 	case errors.Unwrap(err) != nil:
 		return "failed to read the registry response: " + cli.Sanitize(errors.Unwrap(err).Error())
 	}

@@ -31,24 +31,22 @@ func Command(t *cli.Tool) *cobra.Command {
 		Use:     "registry",
 		Aliases: []string{"sr"},
 		Short:   "Manage subjects, schemas and compatibility in a schema registry",
-		Long: `Manage an external Confluent-compatible schema registry; Troupe does not include one. Specify it with --registry URL
-or schema.registry.url. For authentication and TLS settings, see troupe profile --help.
+		Long: `Manage the cluster's built-in schema registry, or the Confluent-compatible registry at --registry URL or
+schema.registry.url. For authentication and TLS settings, see troupe profile --help.
 
 A subject, such as orders-value for the values of the topic orders, has one schema per version. Records refer to schemas
 by ID. If the registry supports contexts, select one with --context NAME.`,
-		Example: `  troupe profile set dev schema.registry.url=http://localhost:8081 && troupe profile use dev
-  troupe registry schema create orders-value --schema order.avsc
+		Example: `  troupe registry schema create orders-value --schema order.avsc
   troupe registry schema get orders-value --print-schema
   troupe registry schema check-compatibility orders-value --schema order.avsc`,
 	}
 	t.AddFlags(c)
 	f := c.PersistentFlags()
-	f.Lookup("brokers").Hidden, f.Lookup("bootstrap-server").Hidden = true, true
 	f.Lookup("timeout").Usage = "total timeout for all registry requests"
 	f.StringVarP(&r.url, "registry", "R", "", "schema registry URL (overrides schema.registry.url)")
 	f.StringVar(&r.context, "context", "", "registry context, such as .staging")
 	c.AddCommand(r.subjectCommand(), r.schemaCommand(), r.settingCommand(compatibilitySetting),
-		r.settingCommand(modeSetting), r.contextCommand())
+		r.settingCommand(modeSetting), r.contextCommand(), r.importCommand())
 	c.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(flagAliases[name], name))
 	})
@@ -88,7 +86,7 @@ func (r *registry) withSession(
 		if err := r.validateFlags(c); err != nil {
 			return err
 		}
-		client, err := r.tool.RegistryClient(r.url, maxResponseBytes)
+		client, err := r.tool.RegistryClient(cli.SignalContext(c), r.url, maxResponseBytes)
 		if err != nil {
 			return err
 		}

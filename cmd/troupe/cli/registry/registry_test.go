@@ -203,7 +203,7 @@ func TestUsageErrors(t *testing.T) {
 		err:  "--registry is empty",
 		code: 2,
 	})
-	shell{t, ""}.runAndCheck(expect{line: "subject list", err: "--registry URL", code: 2})
+	shell{t, ""}.runAndCheck(expect{line: "subject list -b 127.0.0.1:1", err: "--registry URL", code: 1})
 }
 
 func TestReferences(t *testing.T) {

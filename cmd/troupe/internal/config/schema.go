@@ -112,8 +112,8 @@ var Settings = []Setting{
 			"schema.registry.listen on the first listener's advertised host.",
 		validate: httpURLValidator("http://broker1:8081")},
 	{Name: "schema.registry.url", Group: "Network",
-		Doc: "Schema registry URL, such as http://localhost:8081. Used only by the console, to " +
-			"display Avro and Protobuf records as JSON. If empty, the console displays raw bytes.",
+		Doc: "External schema registry URL, such as http://localhost:8081. Used only by the console, to " +
+			"display Avro and Protobuf records as JSON. If empty, the console uses the built-in registry.",
 		validate: httpURLValidator("http://localhost:8081")},
 	{
 		Name:     "schema.registry.basic.auth.user.info",

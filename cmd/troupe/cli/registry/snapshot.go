@@ -1,0 +1,244 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	model "github.com/troupe-mq/troupe/protocol/registry"
+	"github.com/troupe-mq/troupe/protocol/schema"
+)
+
+const (
+	sourceName       = "source"
+	maxSnapshotBytes = 1 << 30
+	progressInterval = 2 * time.Second
+)
+
+// versionKey identifies a version. Its subject includes the context.
+type versionKey struct {
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+}
+
+func (k versionKey) String() string { return fmt.Sprintf("%q version %d", k.Subject, k.Version) }
+func (k versionKey) path() string   { return versionPath(k.Subject, int(k.Version)) }
+
+func (k versionKey) resolve(r model.Reference) versionKey {
+	return versionKey{model.Qualify(model.ContextOf(k.Subject), r.Subject), r.Version}
+}
+
+// storedVersion is a version in the REST API's encoding. Unlike sr.Schema, it preserves unknown
+// fields of metadata and rules.
+type storedVersion struct {
+	versionKey
+	model.Schema
+	ID      int32  `json:"id"`
+	GUID    string `json:"guid,omitempty"`
+	deleted bool
+}
+
+// scopeSettings holds the settings of a scope, which is a subject or a context prefix.
+type scopeSettings struct {
+	config model.Config
+	mode   model.Mode // for a context, the effective mode
+}
+
+func isContextScope(scope string) bool { return scope == model.ContextOf(scope) }
+
+func describeScope(scope string) string {
+	if isContextScope(scope) {
+		return fmt.Sprintf("context %q", model.ContextName(scope))
+	}
+	return fmt.Sprintf("subject %q", scope)
+}
+
+func scopePath(resource, scope string) string {
+	if scope == "" {
+		return resource
+	}
+	return resource + "/" + url.PathEscape(scope)
+}
+
+// snapshot is the content of a registry.
+type snapshot struct {
+	mu       sync.Mutex // guards the fields while the snapshot is read
+	versions map[versionKey]*storedVersion
+	scopes   map[string]scopeSettings
+	bytes    int
+}
+
+func (s *snapshot) add(v *storedVersion) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.versions[v.versionKey] = v
+	s.bytes += rowOverheadBytes + len(v.Subject) + len(v.Text) + len(v.Metadata) + len(v.RuleSet)
+	for _, r := range v.References {
+		s.bytes += rowOverheadBytes + len(r.Name) + len(r.Subject)
+	}
+	if s.bytes > maxSnapshotBytes {
+		return fmt.Errorf("the schemas exceed %d MiB", maxSnapshotBytes>>20)
+	}
+	return nil
+}
+
+// endpoint is the source or the destination of an import.
+type endpoint struct {
+	name    string
+	client  *schema.Client
+	timeout time.Duration // per request
+	printer *cli.Printer
+}
+
+// endpointError describes a failed request without the registry's URL.
+type endpointError struct {
+	request string
+	cause   error
+}
+
+func (e endpointError) Error() string {
+	// The hint names the destination's flag, which would mislead for the source.
+	return e.request + ": " + strings.TrimSuffix(describeError(e.cause), addressHint)
+}
+
+// Unwrap returns the client's error.
+func (e endpointError) Unwrap() error { return e.cause }
+
+func (e endpoint) do(ctx context.Context, method, path string, body, into any, params ...sr.Param) error {
+	ctx, cancel := context.WithTimeout(sr.WithParams(ctx, params...), e.timeout)
+	defer cancel()
+	err := e.client.Do(ctx, method, path, body, into)
+	if resp, ok := errors.AsType[*sr.ResponseError](err); ok && e.name == sourceName &&
+		resp.StatusCode == http.StatusUnauthorized {
+		return errors.New("the source requires valid credentials: set TROUPE_X_FROM_USER_INFO or TROUPE_X_FROM_TOKEN")
+	}
+	if err != nil {
+		return endpointError{e.name + ": " + method + " " + path, err}
+	}
+	return nil
+}
+
+// getOptional leaves into unchanged if the registry lacks the resource.
+func (e endpoint) getOptional(ctx context.Context, path string, into any, params ...sr.Param) error {
+	if err := e.do(ctx, http.MethodGet, path, nil, into, params...); !isNotFoundOrUnsupported(err) {
+		return err
+	}
+	return nil
+}
+
+// newProgress returns a function that counts one of total steps, and periodically prints the count.
+func (e endpoint) newProgress(action string, total int) func() {
+	done, printed := 0, time.Now()
+	return func() {
+		if done++; done == total || time.Since(printed) >= progressInterval {
+			e.printer.Notef("%s: %d of %d %s", e.name, done, total, action)
+			printed = time.Now()
+		}
+	}
+}
+
+// listScopes returns all contexts and subjects.
+func (e endpoint) listScopes(ctx context.Context) (scopes []string, err error) {
+	var contexts []string
+	if err := e.getOptional(ctx, "/contexts", &contexts); err != nil {
+		return nil, err
+	}
+	if !slices.Contains(contexts, defaultContext) {
+		contexts = append(contexts, defaultContext)
+	}
+	for _, name := range contexts {
+		var subjects []string
+		prefix := model.ContextPrefix(name)
+		err := e.do(ctx, http.MethodGet, "/subjects", nil, &subjects, sr.ShowDeleted, sr.SubjectPrefix(prefix))
+		if err != nil {
+			return nil, err
+		}
+		scopes = append(scopes, prefix)
+		for _, subject := range subjects {
+			if !isSubject(subject) {
+				return nil, fmt.Errorf("%s: subject %q is not valid in a URL; delete it permanently", e.name, subject)
+			}
+			if model.ContextOf(subject) == prefix || prefix == "" {
+				scopes = append(scopes, subject)
+			}
+		}
+	}
+	slices.Sort(scopes)
+	return slices.Compact(scopes), nil
+}
+
+// read returns the registry's content. It includes the settings of the extra scopes, because
+// registries do not list scopes without versions.
+func (e endpoint) read(ctx context.Context, extra []string) (*snapshot, error) {
+	listed, err := e.listScopes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	scopes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(listed, extra))))
+	s := &snapshot{versions: map[versionKey]*storedVersion{}, scopes: map[string]scopeSettings{}}
+	step := e.newProgress("subjects and contexts read", len(scopes))
+	return s, forEachConcurrently(ctx, scopes, func(ctx context.Context, _ int, scope string) error {
+		settings, err := e.readSettings(ctx, scope)
+		if _, exists := slices.BinarySearch(listed, scope); err == nil && exists && !isContextScope(scope) {
+			err = e.readVersions(ctx, scope, s)
+		}
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.scopes[scope] = settings
+		step()
+		return nil
+	})
+}
+
+type modeBody struct {
+	Mode model.Mode `json:"mode"`
+}
+
+func (e endpoint) readSettings(ctx context.Context, scope string) (s scopeSettings, err error) {
+	if isContextScope(scope) {
+		ctx = sr.WithParams(ctx, sr.DefaultToGlobal)
+	}
+	var body modeBody
+	if err = e.getOptional(ctx, scopePath("/config", scope), &s.config); err == nil {
+		err = e.getOptional(ctx, scopePath("/mode", scope), &body)
+	}
+	s.mode = body.Mode
+	return s, err
+}
+
+func (e endpoint) readVersions(ctx context.Context, subject string, s *snapshot) error {
+	var all, live []int32
+	path := scopePath("/subjects", subject) + "/versions"
+	err := cmp.Or(e.do(ctx, http.MethodGet, path, nil, &all, sr.ShowDeleted), e.getOptional(ctx, path, &live))
+	if err != nil {
+		return err
+	}
+	for _, number := range all {
+		key, v := versionKey{subject, number}, &storedVersion{deleted: !slices.Contains(live, number)}
+		if err := e.do(ctx, http.MethodGet, key.path(), nil, v, sr.ShowDeleted); err != nil {
+			return err
+		}
+		if v.versionKey != key || v.ID <= 0 {
+			return fmt.Errorf("%s: requested %s but received %s with ID %d; remove the subject's alias, if any",
+				e.name, key, v.versionKey, v.ID)
+		}
+		v.Type = cmp.Or(v.Type, model.Avro)
+		if err := s.add(v); err != nil {
+			return fmt.Errorf("%s: %w", e.name, err)
+		}
+	}
+	return nil
+}
