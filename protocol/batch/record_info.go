@@ -60,7 +60,7 @@ func (s *recordScanner) readRecordInfo() (o RecordInfo) {
 	if o.Tombstone = n < 0; n > 0 {
 		s.skip(n)
 	}
-	s.skipHeaders(end)
+	s.readHeaders(end, nil)
 	if s.read != end {
 		s.fail("record is %d bytes shorter than its declared length", end-s.read)
 	}
@@ -105,8 +105,8 @@ func (s *recordScanner) readKey(n int64) []byte {
 	return s.key
 }
 
-// skipHeaders validates and discards a record's headers.
-func (s *recordScanner) skipHeaders(end int64) {
+// readHeaders validates a record's headers. It discards them unless in selects them. in may be nil.
+func (s *recordScanner) readHeaders(end int64, in *Inspector) {
 	n := s.readInt32()
 	if n < 0 || n > (end-s.read)/2 {
 		s.fail("invalid header count %d: record has %d bytes remaining", n, end-s.read)
@@ -116,6 +116,10 @@ func (s *recordScanner) skipHeaders(end int64) {
 		if key < 0 {
 			s.fail("record header has a null key")
 			return
+		}
+		if in != nil {
+			s.inspectHeader(in, key, end)
+			continue
 		}
 		s.skip(key)
 		if value := s.readLength(end); value > 0 {

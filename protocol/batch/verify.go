@@ -15,6 +15,8 @@ type VerifyOptions struct {
 	// Inclusive timestamp bounds in Unix milliseconds. -1 (no timestamp) is always accepted.
 	MinTimestamp, MaxTimestamp int64
 	MaxDecompressedBytes       int // limit on the decompressed size of the records
+	// Inspector, if set, receives the records without a second decompression.
+	Inspector *Inspector
 }
 
 // RejectReason identifies the constraint that a record violates.
@@ -50,8 +52,14 @@ func (b Batch) Verify(d VerifyOptions) (v VerifyResult, _ *protocol.Error) {
 	s := b.newScanner(d.MaxDecompressedBytes)
 	defer s.close()
 	v.MaxTimestamp = -1
+	inspecting := d.Inspector != nil
 	for i := range b.Count() {
-		o := s.readRecordInfo()
+		var o RecordInfo
+		if inspecting {
+			o, inspecting = s.inspectRecord(d.Inspector)
+		} else {
+			o = s.readRecordInfo()
+		}
 		if s.err == nil && o.Offset != int64(i) {
 			s.fail("record %d has the offset delta %d", i, o.Offset)
 		}
