@@ -114,8 +114,8 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		return errDiskFull
 	}
 	fresh := m.Transaction != nil && !m.Transaction.VerifyOnly
-	at, err := p.producers.stageRecords(p.machine, m,
-		partition.StageOptions{AppendTime: p.appendTime(m), RequireSequenceZero: fresh}, &p.producerUsage, p.now)
+	options := partition.StageOptions{AppendTime: p.appendTime(m), RequireSequenceZero: fresh, Rejection: m.Rejection}
+	at, err := p.producers.stageRecords(p.machine, m, options, &p.producerUsage, p.now)
 	if err != nil {
 		p.rejectRecords(m, err)
 		return err

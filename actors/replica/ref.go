@@ -37,6 +37,9 @@ type AppendRequest struct {
 	// ExpectedEnd, if not nil, makes the append conditional on the log end offset, which includes
 	// uncommitted records. A mismatch returns ErrUnexpectedEnd.
 	ExpectedEnd *int64
+	// Rejection, if set, fails the request unless it is an idempotent producer's retry of a batch that
+	// is already in the log. Nothing is appended in either case.
+	Rejection *protocol.Error
 	// UseLogAppendTime replaces record timestamps with the leader's time
 	// (message.timestamp.type=LogAppendTime).
 	UseLogAppendTime bool

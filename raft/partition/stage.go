@@ -48,6 +48,8 @@ type StageOptions struct {
 	// RequireSequenceZero requires an unknown producer to start at sequence 0, as KIP-890 producers
 	// do in every transaction.
 	RequireSequenceZero bool
+	// Rejection, if set, fails the batches unless they duplicate an earlier append.
+	Rejection *protocol.Error
 }
 
 // MaxProducers is the hard limit on idempotent producers per partition. Each uses about 200 bytes,
@@ -197,6 +199,9 @@ func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Err
 		if isNew = known == nil && first.BaseSequence() >= 0; isNew {
 			p.clearRejected(id)
 		}
+	}
+	if o.Rejection != nil {
+		return Staged{}, o.Rejection
 	}
 	at := p.staged.appendBatches(batches, count, o, p)
 	at.NewProducer = isNew
