@@ -47,6 +47,14 @@ var clusterBoard = board{
 		newPanel("Mirror failures", "short", "Run `troupe mirror status` for the causes and remedies.",
 			sumBy("mirror", `troupe_mirror_partitions_stopped`).named("stopped partitions"),
 			maxBy("mirror", `troupe_mirror_sync_problems`).named("synchronization errors")),
+		newPanel("Schema registry requests", "reqps", "REST API requests by HTTP status.",
+			rateBy("status", `troupe_registry_requests_total`)),
+		newPanel("Schema versions", "short", "Each node has a copy of the registry, so the counts should be equal.",
+			maxBy("instance", `troupe_registry_versions`)),
+		newPanel("Schema validation", "short", "Records per second that are sent to topics with schema validation.",
+			rateBy("result", `troupe_schema_validation_records_total`)),
+		newPanel("Schema violations", "short", "Invalid records per second. The node's log contains the reasons.",
+			rateBy("topic, client_id, action", `troupe_schema_violations_total`)),
 	},
 }
 

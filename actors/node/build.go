@@ -366,6 +366,7 @@ func (b *builder) initObserver() {
 		LeaderClient:  b.LeaderClient,
 		Server:        b.server,
 		Mirrors:       b.mirrors,
+		Registry:      b.services,
 		Version:       b.config.Version,
 		Leaders:       b.leaders,
 		ReplicaMgr:    b.replicaMgr,

@@ -54,6 +54,7 @@ type services struct {
 	quotas        *quota.Manager
 	clientMetrics *clientmetrics.Manager // KIP-714 client telemetry
 	registry      host.Service           // nil if the schema registry is disabled
+	schemaMeters  host.Meters
 	counters      inflight.Counters
 }
 

@@ -12,6 +12,14 @@ const defaultRegistryBytes = 256 << 20
 // Registry returns the node's schema registry, or nil if it is disabled.
 func (n *Node) Registry() host.Service { return n.local.registry }
 
+// SchemaRegistry implements handler.ClientServices.
+func (svc *services) SchemaRegistry() (host.Service, *host.Meters) {
+	return svc.registry, &svc.schemaMeters
+}
+
+// RegistryStats implements status.Registry.
+func (svc *services) RegistryStats() host.Stats { return svc.schemaMeters.Stats(svc.registry) }
+
 // initRegistry creates the schema registry, if it is enabled. Every node serves the registry's log,
 // because any node can lead that partition.
 func (b *builder) initRegistry() {
@@ -21,7 +29,7 @@ func (b *builder) initRegistry() {
 		return
 	}
 	b.registry = b.config.Registry.New(host.Node{
-		Node: b.nodeCtx, Schemas: log, Ready: b.ready,
+		Node: b.nodeCtx, Schemas: log, Meters: &b.schemaMeters, Ready: b.ready,
 		MaxBytes: cmp.Or(b.config.Memory/registryMemoryDivisor, defaultRegistryBytes),
 	})
 	b.register(component{name: "schema registry", rpcs: b.registry.RegisterRPCs, runAsMember: tasks{b.registry.Run}})

@@ -5,5 +5,7 @@
 // its snapshot and appends the records on the condition that the log has not grown. Only that condition
 // is needed for safety: forwarding avoids conflicts.
 //
+// Produced records are validated against the snapshots, on the goroutine of their connection.
+//
 // Package actors/broker/registryapi authorizes requests and implements the REST API.
 package schemaregistry

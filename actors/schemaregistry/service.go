@@ -33,6 +33,10 @@ type Service struct {
 	published atomic.Pointer[snapshot] // never nil
 	wake      chan struct{}            // holds a token while pending may be set
 
+	smallLane, largeLane actors.Semaphore // see newLanes
+	// unreachable is set from a validator's failed wait for the log until the next linearizable read.
+	unreachable atomic.Bool
+
 	mu      sync.Mutex
 	pending *syncRound // the next linearizable read, if a request waits for it
 }
@@ -52,6 +56,7 @@ type syncRound struct {
 // New returns a *Service. It has the signature of host.Config.New.
 func New(n host.Node) host.Service {
 	s := &Service{node: n, compiler: newCompiler(n), writer: actors.NewSemaphore(), wake: make(chan struct{}, 1)}
+	s.smallLane, s.largeLane = newLanes(n.MaxBytes)
 	s.published.Store(&snapshot{state: registry.NewState()})
 	return s
 }
@@ -65,7 +70,9 @@ func (s *Service) Run() {
 		s.pending = nil
 		s.mu.Unlock()
 		if err := s.catchUp(&working, round != nil); round != nil {
-			round.err = err
+			if round.err = err; err == nil {
+				s.unreachable.Store(false)
+			}
 			close(round.done)
 		}
 		s.node.Wait(actors.UntilDue(s.node.Now(), s.node.StartTime, pollInterval), s.wake, s.node.Stopping)
@@ -176,6 +183,12 @@ func (s *Service) CheckServing() error {
 	}
 	return nil
 }
+
+// NumVersions implements host.Service.
+func (s *Service) NumVersions() int { return s.Cached().NumVersions() }
+
+// CountRequest counts a request of the REST API in the node's metrics.
+func (s *Service) CountRequest(r host.Request) { s.node.Meters.CountRequest(r) }
 
 // Level implements host.Service.
 func (s *Service) Level() fairshare.Level {

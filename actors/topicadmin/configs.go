@@ -32,6 +32,9 @@ func AlterConfigs(
 	if err := checkConfigs(c, t.Name, t, after); err != nil {
 		return err
 	}
+	if err := checkSchemaValidation(c, t.Configs, after); err != nil && !t.Mirror.Active() {
+		return err
+	}
 	if validateOnly {
 		return nil
 	}

@@ -65,6 +65,9 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if err := n.checkConfigs(c); err != nil {
 		return err
 	}
+	if err := checkSchemaValidation(c, nil, n.Configs); err != nil && n.Mirror == nil && n.RestoredFrom == "" {
+		return err
+	}
 	if err := n.resolveCounts(c); err != nil {
 		return err
 	}

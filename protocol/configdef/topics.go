@@ -13,7 +13,7 @@ import (
 
 const maxLong = math.MaxInt64
 
-// TopicSettings lists Kafka 4's topic settings, sorted by name.
+// TopicSettings lists Kafka 4's topic settings and Troupe's extensions, sorted by name.
 var TopicSettings = []Setting{
 	enumListSetting("cleanup.policy", "delete", "log.cleanup.policy",
 		"Cleanup policy: delete removes records by age or size, and compact retains the "+
@@ -120,6 +120,13 @@ var TopicSettings = []Setting{
 	longSetting("segment.ms", "604800000", "log.roll.ms", 1, maxLong,
 		"Age in milliseconds after which the active segment becomes eligible for log "+
 			"compaction or upload. Troupe's segments are logical ranges, not files."),
+	schemaSubjectsSetting("key"),
+	schemaValidationSetting("key"),
+	enumSetting("troupe.schema.validation.action", "reject", "",
+		"Handling of a batch that fails schema validation: reject, or report to count and append it. Troupe only.",
+		"reject", "report"),
+	schemaSubjectsSetting("value"),
+	schemaValidationSetting("value"),
 	rejected(boolSetting("unclean.leader.election.enable", "false", "unclean.leader.election.enable",
 		"Raft does not allow unclean leader elections")),
 }
@@ -147,7 +154,7 @@ func Topic(name string) *Setting { return topicsByName[name] }
 func ParseTopic(name, text string) (Value, *protocol.Error) {
 	s := topicsByName[name]
 	if s == nil {
-		return Value{}, protocol.Errorf(kerr.InvalidConfig, "Unknown topic config name: %s", name)
+		return Value{}, protocol.Errorf(kerr.InvalidConfig, "Unknown topic config name: %s%s", name, schemaSettingHint(name))
 	}
 	return s.Parse(text)
 }

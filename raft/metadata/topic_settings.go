@@ -22,6 +22,34 @@ type TopicSettings struct {
 	DeadLetters     bool  // share groups may write dead-letter records to the topic
 	Policy          partition.Policy
 	Tier            partition.TierPolicy
+	Schemas         SchemaPolicy
+}
+
+// SchemaPolicy configures the schema validation of produced records. The zero value disables it.
+type SchemaPolicy struct {
+	Key, Value SchemaRule
+	ReportOnly bool // invalid records are counted and appended
+}
+
+// Enabled reports whether keys or values are validated.
+func (p *SchemaPolicy) Enabled() bool { return p.Key.RequireID || p.Value.RequireID }
+
+// SchemaRule configures the validation of either keys or values.
+type SchemaRule struct {
+	RequireID bool   // the level is id or full
+	Decode    bool   // the level is full
+	Subjects  string // comma-separated subjects and prefixes; empty selects the topic's own subject
+}
+
+func schemaPolicyOf(value func(name string) configdef.Value) SchemaPolicy {
+	rule := func(level, subjects string) SchemaRule {
+		return SchemaRule{value(level).Text() != "none", value(level).Text() == "full", value(subjects).Text()}
+	}
+	return SchemaPolicy{
+		Key:        rule("troupe.key.schema.validation", "troupe.key.schema.subjects"),
+		Value:      rule("troupe.value.schema.validation", "troupe.value.schema.subjects"),
+		ReportOnly: value("troupe.schema.validation.action").Text() == "report",
+	}
 }
 
 // BrokerSettings caches the broker settings used on the request path.
@@ -43,6 +71,7 @@ func newTopicSettings(value func(name string) configdef.Value, maxBatchBytes int
 		DeadLetters:     value("errors.deadletterqueue.group.enable").Bool(),
 		Policy:          partition.PolicyOf(value),
 		Tier:            partition.TierPolicyOf(value),
+		Schemas:         schemaPolicyOf(value),
 	}
 }
 

@@ -106,7 +106,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	defer cancel()
 	r := &request{handler: h, ctx: ctx, http: hr, response: w, query: hr.URL.Query()}
 	defer r.releaseSlot()
+	r.labels = host.Request{Route: "other", Status: http.StatusOK}
 	r.respond(r.dispatch())
+	h.service.CountRequest(r.labels)
 }
 
 func (r *request) dispatch() (any, error) {
@@ -127,7 +129,7 @@ func (r *request) dispatch() (any, error) {
 	status := http.StatusNotFound
 	for _, route := range routes {
 		if args, ok := match(route.path, path); ok && route.method == r.http.Method {
-			r.args = args
+			r.args, r.labels.Route = args, route.method+" /"+route.path
 			return route.serve(r)
 		} else if ok {
 			status = http.StatusMethodNotAllowed
@@ -181,12 +183,12 @@ func (r *request) respond(body any, err error) {
 		if e.Code.Status() == http.StatusUnauthorized {
 			w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 		}
-		w.WriteHeader(e.Code.Status())
+		r.writeStatus(e.Code.Status())
 		body = e
 	}
 	switch body := body.(type) {
 	case nil:
-		w.WriteHeader(http.StatusNoContent)
+		r.writeStatus(http.StatusNoContent)
 	case plainText:
 		_, _ = io.WriteString(w, string(body))
 	case jsonArray:
@@ -202,6 +204,11 @@ func (r *request) respond(body any, err error) {
 	default:
 		_, _ = io.WriteString(w, encodeJSON(body))
 	}
+}
+
+func (r *request) writeStatus(status int) {
+	r.labels.Status = status
+	r.response.WriteHeader(status)
 }
 
 func encodeJSON(v any) string {

@@ -17,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/protocol/registry"
@@ -44,6 +45,8 @@ type request struct {
 	caller   httpauth.Caller
 	state    *registry.State // set by sync, or to the cached state
 	release  func()          // set by admit
+
+	labels host.Request // of the request counter
 }
 
 // admit waits until the request may use significant CPU time or memory.

@@ -31,7 +31,7 @@ func allFamilies(d *spanPipeline, f *forward.Forwarder, dropped func() DroppedOu
 	var all []metricFamily
 	for _, table := range [][]metricFamily{
 		raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, transactionFamilies,
-		mirrorFamilies, tieringFamilies, backupFamilies, poolFamilies,
+		mirrorFamilies, tieringFamilies, backupFamilies, registryFamilies, poolFamilies,
 		groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f),
 		outputFamilies(dropped),
 	} {

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
@@ -61,6 +62,8 @@ type ClientServices interface {
 	Quotas() *quota.Manager
 	// ClientMetrics returns the receiver for client telemetry (KIP-714).
 	ClientMetrics() *clientmetrics.Manager
+	// SchemaRegistry returns this node's registry, which is nil if it is disabled, and its counters.
+	SchemaRegistry() (host.Service, *host.Meters)
 }
 
 // MetadataStore reads and updates the cluster metadata, which the __meta Raft group replicates.

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -36,6 +37,7 @@ type produceState struct {
 	recordErrorCount int               // record errors in the response; used only by the reader goroutine
 	firstTxnBatches  int               // see countFirstTxnBatches
 	deferred         []partitionAppend // appends delayed by throttling
+	schemas          host.Validator    // nil unless a topic validates schemas; used only by the reader goroutine
 
 	mu        sync.Mutex
 	remaining int // partitions without a result, plus one until all appends have started
@@ -68,6 +70,7 @@ func produce(c *Call) {
 		p.appendTopic(image, &request.Topics[i], &r.Topics[i], requestErr)
 	}
 	request.Topics = nil // The replicas copy the records, so the frame can be freed before they are committed.
+	p.schemas = nil
 	timeout := time.Duration(request.TimeoutMillis) * time.Millisecond
 	p.scheduleDeferredAppends(timeout)
 	if request.Acks != 0 {
@@ -216,6 +219,7 @@ func (p *produceState) appendPartition(
 	}
 	validator := newBatchValidator(p.call.Cluster, t)
 	validator.recordErrorBudget = maxRecordErrors - p.recordErrorCount
+	validator.inspector = p.beginSchemaValidation(t)
 	b, err = validator.validate(b)
 	p.recordErrorCount += len(validator.recordErrors)
 	if err != nil {
@@ -229,6 +233,11 @@ func (p *produceState) appendPartition(
 		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
 			len(l.view.InSync), minISR)
 	}
+	rejection, recordErrors, err := p.finishSchemaValidation(t, b)
+	if err != nil {
+		l.ref.NotifyRejected(b)
+		return err
+	}
 	part.ErrorCode = pendingErrorCode
 	p.mu.Lock()
 	p.remaining++
@@ -239,13 +248,18 @@ func (p *produceState) appendPartition(
 		Batches:          b,
 		Epoch:            -1,
 		UseLogAppendTime: validator.settings.AppendTime,
+		Rejection:        rejection,
 		Transaction:      join,
 		From:             p.call.From,
 		Admin:            p.call.Tenant.Admin,
 		Trace:            p.call.startProduceTrace(l.partition, b),
 		Done: func(a replica.AppendResult) {
 			p.counters.Release(inflight.Records, 1)
-			p.recordResult(func() { p.setAppendResult(l.partition, part, a) })
+			p.recordResult(func() {
+				if p.setAppendResult(l.partition, part, a); a.Err == rejection {
+					part.ErrorRecords = recordErrors
+				}
+			})
 		},
 	}})
 	return nil

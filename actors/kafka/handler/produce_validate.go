@@ -31,8 +31,9 @@ var compressionSlots = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
 type batchValidator struct {
 	topic             *metadata.Topic
 	settings          *metadata.TopicSettings
-	now               int64 // ms since the epoch
-	recordErrorBudget int   // maximum number of per-record errors to report
+	now               int64            // ms since the epoch
+	recordErrorBudget int              // maximum number of per-record errors to report
+	inspector         *batch.Inspector // nil unless schema IDs are validated
 
 	recordErrors []kmsg.ProduceResponseTopicPartitionErrorRecord // invalid records of the rejected batch
 	// malformed is set if the batch was rejected because its records could not be decoded.
@@ -110,6 +111,7 @@ func (bv *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *p
 // settings.
 func (bv *batchValidator) recordConstraints() batch.VerifyOptions {
 	constraints := batch.VerifyOptions{
+		Inspector:    bv.inspector,
 		RequireKey:   bv.settings.Policy.Compact,
 		MinTimestamp: math.MinInt64, MaxTimestamp: math.MaxInt64,
 		MaxDecompressedBytes: min(max(minDecompressionLimit, 4*bv.settings.MaxMessageBytes), batch.MaxDecompressed),
@@ -163,7 +165,8 @@ func (bv *batchValidator) recordErrorMessage(f batch.InvalidRecord) *string {
 }
 
 // Append writes a broker-generated batch to a partition that this node leads, with the same
-// validation as Produce. done is called exactly once, on any goroutine, and must not block.
+// validation as Produce. Schemas are not validated, because a dead-letter topic must accept the records
+// that consumers could not decode. done is called exactly once, on any goroutine, and must not block.
 func Append(
 	c LocalNode, s LocalStorage, t *metadata.Topic, partition int32, b batch.Batch, done func(*protocol.Error),
 ) {

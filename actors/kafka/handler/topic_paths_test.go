@@ -3,6 +3,7 @@ package handler
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -149,6 +150,7 @@ func TestEveryPathRejectsTheSameInput(t *testing.T) {
 	for _, configs := range []map[string]string{
 		{"no.such.setting": "1"},
 		{"retention.ms": "soon"},
+		{"troupe.value.schema.subjects": "a*b"},
 		{"min.compaction.lag.ms": "10", "max.compaction.lag.ms": "5"},
 		{"remote.storage.enable": "true", "cleanup.policy": "compact"},
 	} {
@@ -179,4 +181,15 @@ func TestAutoCreationSharesThePartitionLimit(t *testing.T) {
 	n := &topicadmin.NewTopic{Name: "n", Partitions: 1, Replicas: 1, Budget: budget}
 	assertKafkaError(t, "one more partition", (&Call{Cluster: c}).autoCreateTopic(t.Context(), n),
 		kerr.PolicyViolation, "partitions per request")
+}
+
+func TestOnlyCopiedTopicsValidateSchemasWithoutRegistry(t *testing.T) {
+	c := resolvingCluster{&limitedCluster{newFakeCluster(t, 4), 1000}, 1}
+	configs := map[string]string{"troupe.key.schema.validation": "id"}
+	for name, create := range creationPaths {
+		err := create(t, c, topicChange{strings.ReplaceAll(name, " ", "-"), 1, configs})
+		if want := name != "mirror creation" && name != "restore"; (protocol.Code(err) == kerr.InvalidConfig.Code) != want {
+			t.Errorf("%s: got error %v, want INVALID_CONFIG = %t", name, err, want)
+		}
+	}
 }

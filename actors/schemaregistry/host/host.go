@@ -16,6 +16,7 @@ type Config struct {
 type Node struct {
 	*nodectx.Node
 	Schemas *Log
+	Meters  *Meters
 	Ready   <-chan struct{} // closed when the node may serve clients
 	// MaxBytes is the capacity of the registry's state.
 	MaxBytes int64
@@ -28,4 +29,9 @@ type Service interface {
 	Run()
 	// Level measures the memory of the state.
 	Level() fairshare.Level
+	// NumVersions counts the versions of all subjects, including the soft-deleted versions.
+	NumVersions() int
+	// NewValidator returns the validator for one Produce request. canDescribe reports whether the client
+	// has the Describe permission on a topic resource.
+	NewValidator(canDescribe func(topic string) bool) Validator
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/poolmon"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -54,6 +55,7 @@ type Observation struct {
 	DeadLetters  deadletter.Stats     // dead-letter records for locally led partitions
 	Shares       sharepartition.Stats // locally led share-partitions
 	Mirrors      []mirror.Stats       // locally led mirror partitions
+	Registry     host.Stats           // schema registry and validation
 
 	ClientMetrics clientmetrics.Stats // KIP-714 telemetry received by this node
 
@@ -110,6 +112,7 @@ func (o *Observer) observe() *Observation {
 		Image:             o.nodeCtx.Image(),
 		Backups:           o.Backups.Stats(),
 		Mirrors:           o.Mirrors.Stats(),
+		Registry:          o.Registry.RegistryStats(),
 		Meters:            o.Meters,
 		Stages:            o.Stages,
 		Store:             o.Disk.Usage(),

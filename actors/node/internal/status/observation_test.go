@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -109,6 +110,7 @@ func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Obse
 	return New(nodeCtx, Options{
 		LeaderClient:  NewLeaderClient(nodeCtx, b, b),
 		Mirrors:       noMirrors{},
+		Registry:      noRegistry{},
 		Leaders:       b,
 		ReplicaMgr:    b,
 		Replicas:      b,
@@ -199,3 +201,7 @@ func TestExpectedISRSizeCountsOnlyVoters(t *testing.T) {
 }
 
 func (stubDeps) Updates() *nodectx.Signal { return &nodectx.Signal{} }
+
+type noRegistry struct{}
+
+func (noRegistry) RegistryStats() host.Stats { return host.Stats{} }

@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol/group"
@@ -90,6 +91,9 @@ type Shares interface {
 // Mirrors provides the statistics of locally led mirror partitions.
 type Mirrors interface{ Stats() []mirror.Stats }
 
+// Registry provides the metrics of the schema registry and of schema validation.
+type Registry interface{ RegistryStats() host.Stats }
+
 // Membership provides the admission state of this node and its peers.
 type Membership interface {
 	// LastJoinError returns the error of the last failed join attempt, or "".
@@ -102,6 +106,7 @@ type Membership interface {
 type Options struct {
 	*LeaderClient
 	Mirrors      Mirrors
+	Registry     Registry
 	Version      string // build version
 	Leaders      LeaderTracker
 	ReplicaMgr   ReplicaManager

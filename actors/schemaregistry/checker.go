@@ -1,0 +1,194 @@
+package schemaregistry
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/registry"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// The names and schema headers of a record's fields.
+var (
+	fieldNames  = [2]string{"key", "value"}
+	headerNames = [2]string{"__key_schema_id", "__value_schema_id"}
+)
+
+// These errors mean that the caller must resolve the condition and check the record again.
+var (
+	errStaleState  = errors.New("the state may lack the schema")
+	errNotCompiled = errors.New("the schema is not compiled")
+)
+
+// recordChecker checks the records of one request against a snapshot. It never blocks.
+type recordChecker struct {
+	state       *registry.State
+	isCurrent   bool             // state includes all changes that preceded the request
+	cache       registry.Formats // fails instead of parsing
+	canDescribe func(topic string) bool
+
+	topic      string
+	policy     *metadata.SchemaPolicy
+	fields     [2]fieldChecker
+	lookups    int // searches of state for this topic
+	compiled   map[*registry.Version]compileResult
+	uncompiled *registry.Version // the cause of errNotCompiled
+}
+
+// fieldChecker holds the rule for keys or values, and the schemas that have satisfied it.
+type fieldChecker struct {
+	metadata.SchemaRule
+	name, header string
+	subjects     []string
+	known        map[string]*registry.Version // by identifier; may lack last
+	lastID       registry.Identifier
+	last         *registry.Version
+}
+
+type compileResult struct {
+	schema registry.Compiled
+	err    error
+}
+
+func (c *recordChecker) setTopic(topic string, policy *metadata.SchemaPolicy) {
+	if topic == c.topic && policy == c.policy {
+		return
+	}
+	c.topic, c.policy, c.lookups = topic, policy, 0
+	for i, rule := range [2]metadata.SchemaRule{policy.Key, policy.Value} {
+		if c.fields[i] = (fieldChecker{SchemaRule: rule, name: fieldNames[i], header: headerNames[i]}); rule.RequireID {
+			c.fields[i].subjects = configdef.List(cmp.Or(rule.Subjects, topic+"-"+fieldNames[i]))
+		}
+	}
+}
+
+// newInspector returns an inspector that reads the identifiers, and maxBytes of each decoded field.
+func (c *recordChecker) newInspector(maxBytes int, visit func(*[2]batch.Field) bool) batch.Inspector {
+	in := batch.Inspector{HeaderNames: headerNames, Visit: visit}
+	for i := range c.fields {
+		if c.fields[i].Decode {
+			in.MaxBytes[i] = maxBytes
+		} else if c.fields[i].RequireID {
+			in.MaxBytes[i] = registry.MaxIdentifierBytes
+		}
+	}
+	return in
+}
+
+// check returns the record's first violation, errStaleState, errNotCompiled or nil.
+func (c *recordChecker) check(record *[2]batch.Field) error {
+	for i := range record {
+		if f := &c.fields[i]; f.RequireID && record[i].Data != nil {
+			if err := c.checkField(f, &record[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkField prefers the header to the prefix, as deserializers do.
+func (c *recordChecker) checkField(f *fieldChecker, field *batch.Field) error {
+	id, data := registry.CutIdentifier(field.Data)
+	if field.Header != nil {
+		if id, data = registry.CutIdentifier(field.Header); id == nil {
+			return fmt.Errorf("header %s contains no schema ID or GUID", f.header)
+		}
+	} else if id == nil {
+		return fmt.Errorf("the %s has neither a schema ID prefix nor the header %s; use a schema registry serializer",
+			f.name, f.header)
+	}
+	if !bytes.Equal(id, f.lastID) {
+		if err := c.lookUp(f, id); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !f.Decode:
+		return nil
+	case field.Header == nil:
+		return c.decode(f, data)
+	case f.last.Type != registry.Protobuf:
+		return c.decode(f, field.Data)
+	case !isIndexList(data):
+		return fmt.Errorf("header %s has malformed Protobuf message indexes", f.header)
+	}
+	return c.decode(f, slices.Concat(data, field.Data))
+}
+
+// isIndexList reports whether b consists of a count and that number of varints.
+func isIndexList(b []byte) bool {
+	count, n := binary.Varint(b)
+	for ; n > 0 && count > 0; count-- {
+		b = b[n:]
+		_, n = binary.Varint(b)
+	}
+	return count == 0 && n > 0 && n == len(b)
+}
+
+// lookUp sets f.last to the identified version.
+func (c *recordChecker) lookUp(f *fieldChecker, id registry.Identifier) error {
+	v := f.known[string(id)]
+	if v == nil {
+		c.lookups++
+		switch v = c.state.Identified(id, f.subjects); {
+		case v == nil && !c.isCurrent:
+			return errStaleState
+		case v == nil:
+			return fmt.Errorf("the %s has schema %v, which is not registered under subject %.300s",
+				f.name, id, strings.Join(f.subjects, " or "))
+		case f.last == nil: // Most requests use one schema, and need no map.
+		case f.known == nil:
+			f.known = map[string]*registry.Version{string(id): v}
+		case len(f.known) < maxInlineLookups:
+			f.known[string(id)] = v
+		}
+	}
+	f.lastID, f.last = append(f.lastID[:0], id...), v
+	return nil
+}
+
+// decode validates data with f.last. Errors reveal parts of the schema, so they require its permission.
+func (c *recordChecker) decode(f *fieldChecker, data []byte) error {
+	compiled, ok := c.compile(f.last, c.cache)
+	if !ok {
+		c.uncompiled = f.last
+		return errNotCompiled
+	}
+	err := compiled.err
+	if err == nil {
+		err = compiled.schema.Validate(data)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case !c.canDescribe(registry.TopicOf(f.last.Subject)):
+		err = errors.New("the details require the Describe permission for its subject")
+	}
+	return fmt.Errorf("the %s does not match schema %v: %.500v", f.name, f.lastID, err)
+}
+
+// compile retains its result for the rest of the request, so that an eviction cannot prevent progress.
+// It returns false if formats has run out of time.
+func (c *recordChecker) compile(v *registry.Version, formats registry.Formats) (compileResult, bool) {
+	r, ok := c.compiled[v]
+	if ok {
+		return r, true
+	}
+	r.schema, r.err = c.state.Compile(v.Subject, v.Schema, formats)
+	if e, ok := errors.AsType[*registry.Error](r.err); ok && e.Code != registry.InvalidSchema {
+		return r, false
+	}
+	if c.compiled == nil {
+		c.compiled = map[*registry.Version]compileResult{}
+	}
+	c.compiled[v] = r
+	return r, true
+}
