@@ -37,17 +37,59 @@ func (b Batch) Inspect(from int32, in *Inspector) error {
 // inspectRecord is like readRecordInfo, but also passes the record to in. The key may be truncated.
 func (s *recordScanner) inspectRecord(in *Inspector) (o RecordInfo, more bool) {
 	end := s.beginRecord()
-	s.readByte() // attributes are unused
-	o.Timestamp, o.Offset = s.varint(binary.MaxVarintLen64), s.readInt32()
-	for i := range in.fields {
-		in.fields[i].Data, in.fields[i].Header = s.readPrefix(s.readLength(end), in.MaxBytes[i], &in.buffers[i].Data), nil
+	if !s.readBufferedFields(end, in, &o) {
+		s.readByte() // attributes are unused
+		o.Timestamp, o.Offset = s.varint(binary.MaxVarintLen64), s.readInt32()
+		for i := range in.fields {
+			in.fields[i] = Field{Data: s.readPrefix(s.readLength(end), in.MaxBytes[i], &in.buffers[i].Data)}
+		}
+		s.readHeaders(end, in)
 	}
 	o.Key, o.Tombstone = in.fields[0].Data, in.fields[1].Data == nil
-	s.readHeaders(end, in)
 	if s.read != end {
 		s.fail("record is %d bytes shorter than its declared length", end-s.read)
 	}
 	return o, s.err == nil && in.Visit(&in.fields)
+}
+
+// readBufferedFields is the fast path of inspectRecord. It reads a buffered, well-formed record with
+// short varints and without headers. For any other record, it consumes nothing and returns false.
+func (s *recordScanner) readBufferedFields(end int64, in *Inspector, o *RecordInfo) bool {
+	size := int(end - s.read)
+	if s.err != nil || size > len(s.buf)-s.pos || s.buf[s.pos+size-1] != 0 {
+		return false
+	}
+	b := s.buf[s.pos : s.pos+size]
+	timestamp, at := shortVarint(b, 1)
+	offset, at := shortVarint(b, at)
+	for i := range in.fields {
+		var n int
+		if n, at = shortVarint(b, at); n < -1 || n > size-at {
+			return false
+		}
+		if in.fields[i] = (Field{}); n >= 0 {
+			in.fields[i].Data = b[at : at+min(n, in.MaxBytes[i])]
+			at += n
+		}
+	}
+	if at != size-1 { // the header count
+		return false
+	}
+	o.Timestamp, o.Offset, s.pos, s.read = int64(timestamp), int64(offset), s.pos+size, end
+	return true
+}
+
+// shortVarint decodes a varint of one or two bytes that starts before the last byte of b. On failure,
+// next is len(b).
+func shortVarint(b []byte, at int) (v, next int) {
+	if at+1 >= len(b) || b[at]&b[at+1] >= 0x80 {
+		return 0, len(b)
+	}
+	if v = int(b[at]); v >= 0x80 {
+		at++
+		v = v&0x7f | int(b[at])<<7
+	}
+	return v>>1 ^ -(v & 1), at + 1
 }
 
 // inspectHeader reads a header, starting after the length of its name.

@@ -37,3 +37,21 @@ func TestInspectorWithEveryCodec(t *testing.T) {
 		}
 	}
 }
+
+func TestInspectorDoesNotChangeVerifyResult(t *testing.T) {
+	valid := Build([]Record{
+		{Key: []byte("k"), Value: make([]byte, 70)}, {Timestamp: 300},
+		{Timestamp: 1 << 20, Value: []byte{}, Headers: []Header{{Key: "v", Value: []byte{0}}}},
+	})
+	in := &Inspector{HeaderNames: [2]string{"k", "v"}, Visit: func(*[2]Field) bool { return true }}
+	for at := HeaderBytes; at < len(valid); at++ {
+		for c := range 256 {
+			b := slices.Clone(valid)
+			b[at] = byte(c)
+			want := fmt.Sprint(b.Verify(VerifyOptions{RequireKey: true}))
+			if got := fmt.Sprint(b.Verify(VerifyOptions{RequireKey: true, Inspector: in})); got != want {
+				t.Fatalf("byte %d = %#x: got %s, want %s", at, c, got, want)
+			}
+		}
+	}
+}
