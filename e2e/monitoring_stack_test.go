@@ -233,10 +233,12 @@ func TestObserve(t *testing.T) {
 		cluster.Set("remote.log.manager.task.interval.ms", "1000"),
 		cluster.Set("transaction.state.log.num.partitions", "3"), cluster.Set("offsets.topic.num.partitions", "3"))
 	var targets []string
+	var registry string
 	certFile, caFile := writePeerCertificates(t, dir)
 	for _, n := range c.Nodes {
 		targets = append(targets, n.MetricsAddr())
-		n.Args("--peer.tls.certificate", certFile, "--peer.tls.ca", caFile)
+		registry = freeAddress(t)
+		n.Args("--peer.tls.certificate", certFile, "--peer.tls.ca", caFile, "--set", "schema.registry.listen="+registry)
 		n.Start()
 	}
 	c.WaitReady()
@@ -276,6 +278,7 @@ func TestObserve(t *testing.T) {
 			&kgo.Record{Topic: "observed", Value: make([]byte, 900<<10)})
 	}
 	exerciseOptionalFeatures(t, c)
+	exerciseRegistry(t, c, registry)
 	if _, err := c.Node(1).RunAdminCommand(t.Context(), "mirror", "create", "m", "--source", source); err != nil {
 		t.Fatal(err)
 	}
@@ -366,6 +369,24 @@ func exerciseOptionalFeatures(t *testing.T, c *cluster.Cluster) {
 		}
 		return nil
 	})
+}
+
+// exerciseRegistry sends a registry request and a record without a schema.
+func exerciseRegistry(t *testing.T, c *cluster.Cluster, address string) {
+	t.Helper()
+	resp, err := (&http.Client{Timeout: time.Minute}).Get("http://" + address + "/subjects")
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	settings := map[string]*string{
+		"troupe.value.schema.validation": new("id"), "troupe.schema.validation.action": new("report"),
+	}
+	if _, err := c.Admin().CreateTopic(t.Context(), 1, 3, settings, "validated"); err != nil {
+		t.Fatal(err)
+	}
+	c.WaitLeaders("validated")
+	produce(t, c.Client(), &kgo.Record{Topic: "validated", Value: []byte("text")})
 }
 
 // checkCollectedLogs checks that the collector printed log records, including the cluster ID.
