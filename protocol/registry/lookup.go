@@ -58,6 +58,9 @@ func (s *State) Lookup(subject string, schema Schema, normalize bool, filter Fil
 	if First(s.NewestFirst(subject, filter)) == nil {
 		return nil, subjectNotFound(subject)
 	}
+	if strings.TrimSpace(schema.Text) == "" {
+		return nil, Errorf(SchemaNotFound, "Schema not found: the field \"schema\" is empty")
+	}
 	// Identical text needs no compilation, and matches even if only another registry could parse it.
 	if v := s.findIdentical(subject, schema.withDefaults(), filter); v != nil {
 		return v, nil
@@ -96,7 +99,9 @@ func (c *candidate) findEquivalent(filter Filter) (*Version, error) {
 		if err != nil {
 			return nil, err
 		}
-		if got.identity == want.identity || c.normalize && got.normalized == want.normalized {
+		// Karapace sorts JSON keys although its clients do not request normalization.
+		storedNormalized := got.identity == want.normalized
+		if got.identity == want.identity || storedNormalized || c.normalize && got.normalized == want.normalized {
 			return v, nil
 		}
 	}

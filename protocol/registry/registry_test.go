@@ -175,16 +175,16 @@ func TestRandomHistoriesPreserveIDs(t *testing.T) {
 
 func TestCompatibilityLevels(t *testing.T) {
 	for level, accepted := range map[string][]string{
-		"NONE": {"a", "b", "b a", "a b d", "a b c", "d"}, "FULL": {"b a"}, "FULL_TRANSITIVE": {},
-		"BACKWARD": {"b a", "a b d", "a b c"}, "BACKWARD_TRANSITIVE": {"a b c"},
-		"FORWARD": {"a", "b", "b a"}, "FORWARD_TRANSITIVE": {"a"},
+		"NONE": {"a", "b", "a b", "a b d", "a b c", "d"}, "FULL": {"a b"}, "FULL_TRANSITIVE": {},
+		"BACKWARD": {"a b", "a b d", "a b c"}, "BACKWARD_TRANSITIVE": {"a b c"},
+		"FORWARD": {"a", "b", "a b"}, "FORWARD_TRANSITIVE": {"a"},
 	} {
 		l := newTestLog(t)
 		l.expect(0, Command{Operation: SetConfig, Config: Config{Level: "NONE"}})
 		l.expect(0, registration("s", "a c"))
-		l.expect(0, registration("s", "a b"))
+		l.expect(0, registration("s", "b a"))
 		l.expect(0, Command{Operation: SetConfig, Subject: "s", Config: Config{Level: level}})
-		for _, text := range []string{"a", "b", "b a", "a b d", "a b c", "d"} {
+		for _, text := range []string{"a", "b", "a b", "a b d", "a b c", "d"} {
 			if _, _, err := l.Decide(registration("s", text), l.env); (err == nil) != slices.Contains(accepted, text) {
 				t.Errorf("%s, %q: got error %v; want only %q accepted", level, text, err, accepted)
 			}

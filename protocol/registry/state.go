@@ -101,7 +101,7 @@ func (s *State) Apply(r Record) error {
 	k, seq, err := decodeKey(r.Key)
 	switch {
 	case err != nil:
-	case r.Value == nil:
+	case len(r.Value) == 0: // Karapace deletes with an empty value instead of a tombstone.
 		s.removeVersion(k)
 		s.removeObject(k)
 	case seq != nil && *seq != r.Offset:
@@ -256,7 +256,7 @@ func (s *State) trackSpelling(k key, r Record) {
 	}
 	all, _ := s.spellings.Get(canonical)
 	all = slices.DeleteFunc(slices.Clone(all), func(spelling string) bool { return spelling == string(r.Key) })
-	if r.Value != nil {
+	if len(r.Value) > 0 {
 		all = append(all, string(r.Key))
 	}
 	if len(all) == 0 {
