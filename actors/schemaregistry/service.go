@@ -61,6 +61,17 @@ func New(n host.Node) host.Service {
 	return s
 }
 
+// ClusterID returns the Kafka cluster ID.
+func (s *Service) ClusterID() string { return s.node.Image().ClusterID }
+
+// BuildVersion returns the version of Troupe with which this node has registered.
+func (s *Service) BuildVersion() string {
+	if n := s.node.Image().Nodes[s.node.ID]; n != nil {
+		return n.Version
+	}
+	return ""
+}
+
 // Run implements host.Service.
 func (s *Service) Run() {
 	working := snapshot{state: registry.NewState()}

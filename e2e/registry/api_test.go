@@ -62,7 +62,12 @@ func schemaBody(s sr.Schema) string {
 // Each request goes to the next node, which must reflect all earlier changes.
 func TestAPIAcrossNodes(t *testing.T) {
 	t.Parallel()
-	urls := troupetest.Start(t, troupetest.Nodes(3), registrytest.Enable()).RegistryURLs()
+	c := troupetest.Start(t, troupetest.Nodes(3), registrytest.Enable())
+	urls := c.RegistryURLs()
+	metadata, err := c.Admin().BrokerMetadata(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
 	v1, v2 := schemaBody(avroRecord("R", "")), schemaBody(avroRecord("R", `{"name":"total","type":"int"}`))
 	user := `{"schema":"[\"null\",\"R\"]","references":[{"name":"R","subject":"a/b","version":1}]}`
 	for i, step := range []struct {
@@ -94,6 +99,12 @@ func TestAPIAcrossNodes(t *testing.T) {
 		{"GET /subjects/user/versions", "", 404, "40401"},
 		{"GET /subjects?deletedOnly=true", "", 200, `["user"]`},
 		{"GET /schemas/ids/3", "", 200, "references"},
+		{"GET /schemas/ids/1?fetchMaxId=true", "", 200, `"maxId":3`},
+		{"POST /subjects/a%2Fb", `{"schema":""}`, 404, "40403"},
+		{"PUT /config/other", `{"compatibility":"full"}`, 200, `{"compatibility":"FULL"}`},
+		{"PUT /config/other", `{"normalize":true}`, 200, `{"normalize":true,"compatibility":"FULL"}`},
+		{"GET /v1/metadata/id", "", 200, `"kafka-cluster":"` + metadata.Cluster + `"`},
+		{"GET /v1/metadata/version", "", 200, `"version"`},
 		{"GET /associations/resources/-/orders", "", 200, "[]"},
 		{"GET /schemas/ids/9", "", 404, "40403"},
 		{"GET /subjects/user/versions/0", "", 422, "42202"},

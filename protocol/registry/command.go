@@ -57,7 +57,7 @@ type Command struct {
 type Result struct {
 	Version *Version `json:"version,omitzero"` // the new or existing version
 	Deleted []int32  `json:"deleted,omitzero"` // numbers of the deleted versions
-	Config  Config   `json:"config,omitzero"`  // the deleted configuration
+	Config  Config   `json:"config,omitzero"`  // the stored or deleted configuration
 	Mode    Mode     `json:"mode,omitzero"`    // the deleted mode
 }
 

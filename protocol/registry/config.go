@@ -140,6 +140,7 @@ func (d *decision) setConfig() error {
 	old, _ := d.state.Config(d.Subject)
 	c := d.Config.inherit(old)
 	c.Alias = cmp.Or(c.Alias, old.Alias)
+	d.result.Config = c
 	return d.put(key{Type: keyConfig, Subject: d.Subject}, configValue{d.Subject, c})
 }
 

@@ -121,6 +121,12 @@ func (s *State) ByID(id int32, subject string) iter.Seq[*Version] {
 	})
 }
 
+// MaxID returns the highest ID that a context has used or skipped, or 0.
+func (s *State) MaxID(context string) int32 {
+	highest, _ := s.highestIDs.Get(context)
+	return highest.ID
+}
+
 // ByIDInSubject returns the subject's highest version with an ID, or nil. It may be soft-deleted.
 func (s *State) ByIDInSubject(id int32, subject string) (found *Version) {
 	pivot := &Version{context: ContextOf(subject), ID: id, Subject: subject, Number: math.MaxInt32}

@@ -37,7 +37,7 @@ type route struct {
 
 // The table does not use http.ServeMux, whose errors and redirects are not JSON.
 var routes = []route{
-	{"GET", "schemas/ids/*", getByID},
+	{"GET", "schemas/ids/*", getByIDWithMaxID},
 	{"GET", "schemas/ids/*/schema", textOnly(getByID)},
 	{"GET", "schemas/ids/*/subjects", listSubjectsOfID},
 	{"GET", "schemas/ids/*/versions", listVersionsOfID},
@@ -74,6 +74,8 @@ var routes = []route{
 	{"DELETE", "contexts/*", deleteContext},
 	// Serializers request a topic's associations first. None can exist, so they use the topic name.
 	{"GET", "associations/resources/*/*", constant([]any{})},
+	{"GET", "v1/metadata/id", getClusterID},
+	{"GET", "v1/metadata/version", getServerVersion},
 	{"GET", "", constant(struct{}{})},
 }
 

@@ -81,6 +81,23 @@ func getByID(r *request) (any, error) {
 	return r.render(r.findWithFallback(func() (*registry.Version, error) { return r.firstVisible(r.withID()) }))
 }
 
+// getByIDWithMaxID adds the context's highest ID to the response, if the client requests it.
+func getByIDWithMaxID(r *request) (any, error) {
+	body, err := getByID(r)
+	if err != nil || !r.flag("fetchMaxId") {
+		return body, err
+	}
+	current, err := r.service.Current(r.ctx)
+	if err != nil {
+		return nil, err
+	}
+	v := body.(*registry.Version)
+	return struct {
+		*registry.Version
+		MaxID int32 `json:"maxId"`
+	}{v, current.MaxID(registry.ContextOf(v.Subject))}, nil
+}
+
 func getByGUID(r *request) (any, error) {
 	return r.render(r.findCached(func() (*registry.Version, error) { return r.firstVisible(r.withGUID()) }))
 }

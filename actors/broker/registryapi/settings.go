@@ -41,7 +41,7 @@ func getConfig(r *request) (any, error) {
 		"Subject '%s' does not have subject-level compatibility configured", scope)
 }
 
-// setConfig echoes the request, in which the level has a different name than in a response to GET.
+// setConfig returns the stored configuration. The level has a different name than in a response to GET.
 func setConfig(r *request) (any, error) {
 	var body struct {
 		registry.Config
@@ -52,7 +52,9 @@ func setConfig(r *request) (any, error) {
 	}
 	c := registry.Command{Operation: registry.SetConfig, Config: body.Config}
 	c.Config.Level = cmp.Or(body.Compatibility, body.Level)
-	_, err := r.changeScope(c)
+	result, err := r.changeScope(c)
+	body.Config = result.Config
+	body.Compatibility, body.Level = body.Level, ""
 	return body, err
 }
 
