@@ -15,6 +15,7 @@ tasks:
       - task: site
       - task: vulncheck
       - task: e2e:examples
+      - task: e2e:serializers
       - task: e2e:migration
       - task: test:kafka:short
       - task: test:s3
@@ -58,6 +59,11 @@ tasks:
         go test -tags clients -count=1 -vet=off -timeout 20m
         -run 'TestClients/readme|TestExamples/(pytest|node|junit)|TestClientTableUpToDate' ./e2e/clients
 
+  e2e:serializers:
+    summary: Test the schema registry with Confluent's Python and Node.js serializers and with franz-go
+    deps: [binary]
+    cmds: ['go test -tags clients -count=1 -vet=off -timeout 20m -run TestSerializers ./e2e/clients']
+
   # One worker, because starting a JVM costs as much CPU time as ten tests.
   test:kafka:short:
     summary: Run the short subset of Apache Kafka's integration tests
@@ -89,7 +95,7 @@ tasks:
     deps: [binary]
     cmds:
       - >-
-        go test -short -vet=off -run '^$' -bench . -benchtime 1x ./protocol/batch ./raft ./storage/badger
+        go test -short -vet=off -run '^$' -bench . -benchtime 1x ./protocol/batch ./protocol/registry ./raft ./storage/badger
         $(grep -rl '^func Benchmark' --include='*_test.go' ./actors | sed 's,/[^/]*$,,' | sort -u)
       - go run ./e2e/bench --window 500ms --windows 1 --rates 1000
 

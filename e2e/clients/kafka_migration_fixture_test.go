@@ -46,7 +46,7 @@ func (s seedList) Seeds() []string { return s }
 
 // startKafkaMigration meets the guide's prerequisites. E2E_MIRROR_KAFKA selects another Kafka
 // version, such as 3.9.1.
-func startKafkaMigration(t *testing.T, nodes int) *kafkaMigration {
+func startKafkaMigration(t *testing.T, nodes int, troupeOptions ...cluster.Option) *kafkaMigration {
 	m := &kafkaMigration{T: t, dir: t.TempDir(), roots: x509.NewCertPool()}
 	guide, err := os.ReadFile("../../docs/guides/migration.md")
 	m.check(err)
@@ -58,7 +58,7 @@ func startKafkaMigration(t *testing.T, nodes int) *kafkaMigration {
 	authorizer := cluster.Set("authorizer.class.name", configdef.StandardAuthorizer)
 	superUsers := cluster.Set("super.users", "User:ANONYMOUS;User:admin")
 	m.startKafka(nodes, authorizer, superUsers)
-	m.to = cluster.Start(t, nodes, authorizer, superUsers)
+	m.to = cluster.Start(t, nodes, append(troupeOptions, authorizer, superUsers)...)
 	m.check(m.shell(fmt.Sprintf(`troupe profile set new bootstrap.servers=%s admin.url=%s
 		troupe profile use new
 		troupe profile set old-admin bootstrap.servers=%s security.protocol=SASL_SSL ssl.ca.location=old-ca.pem \
