@@ -172,6 +172,10 @@ func (b *builder) openCoordinators() error {
 type internalClient struct{ *services }
 
 func (c internalClient) Append(topic string, partition int32, b batch.Batch, done func(*protocol.Error)) {
+	if err := c.Image().CheckNotRegistryOwned(topic); err != nil {
+		done(err)
+		return
+	}
 	t := c.Image().Topics[topic]
 	if t == nil {
 		done(protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", topic))

@@ -29,7 +29,7 @@ func AlterConfigs(
 		change.Set[name] = new(v.Text())
 	}
 	after := metadata.MergeConfigs(t.Configs, change.Set, change.Replace)
-	if err := checkConfigs(c, t.Name, t, after); err != nil {
+	if err := cmp.Or(checkConfigs(c, t.Name, t, after), checkSchemasConfigs(c, t, after)); err != nil {
 		return err
 	}
 	if err := checkSchemaValidation(c, t.Configs, after); err != nil && !t.Mirror.Active() {

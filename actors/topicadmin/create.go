@@ -71,6 +71,9 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if err := n.resolveCounts(c); err != nil {
 		return err
 	}
+	if err := n.checkSchemas(c); err != nil {
+		return err
+	}
 	if err := c.Image().ValidatePlacement(n.Placement, n.Replicas); err != nil {
 		return err
 	}

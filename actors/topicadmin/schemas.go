@@ -3,6 +3,9 @@ package topicadmin
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -15,4 +18,42 @@ func EnsureSchemas(ctx context.Context, c Cluster) error {
 		// Every node replays the topic at startup, so compaction must start early.
 		Configs: map[string]string{"cleanup.policy": "compact", "segment.bytes": "16777216"},
 	}))
+}
+
+var errSchemasPolicy = protocol.Errorf(kerr.InvalidConfig,
+	"topic %s stores the built-in schema registry: set cleanup.policy=compact", metadata.Schemas)
+
+// checkSchemas rejects a topic that the registry owns but could not use. A mirror or restore must
+// reproduce its source, so the registry reports the problems of such a topic instead.
+func (n *NewTopic) checkSchemas(c Cluster) error {
+	switch {
+	case !c.Image().RegistryOwns(n.Name) || n.Mirror != nil || n.RestoredFrom != "":
+	case n.Partitions != 1:
+		return protocol.Errorf(kerr.InvalidPartitions,
+			"topic %s stores the built-in schema registry: use one partition, or let the registry create it", n.Name)
+	case n.Configs["cleanup.policy"] != "compact":
+		return errSchemasPolicy
+	}
+	return nil
+}
+
+// checkSchemasConfigs rejects a change of the registry's cleanup.policy to any value but compact.
+func checkSchemasConfigs(c Cluster, t *metadata.Topic, configs map[string]string) *protocol.Error {
+	policy := configs["cleanup.policy"]
+	if c.Image().RegistryOwns(t.Name) && !t.Mirror.Active() &&
+		policy != "compact" && policy != t.Configs["cleanup.policy"] {
+		return errSchemasPolicy
+	}
+	return nil
+}
+
+// CheckSchemasDeletion returns an error if t stores the schema registry and its deletion has not been
+// enabled. A read-only mirror or an unfinished restore can be deleted, because it is only a copy.
+func CheckSchemasDeletion(c Cluster, t *metadata.Topic) error {
+	const setting = "troupe.registry.deletable"
+	if !c.Image().RegistryOwns(t.Name) || t.Mirror.Active() || t.Restoring || c.TopicSetting(t, setting).Bool() {
+		return nil
+	}
+	return protocol.Errorf(kerr.PolicyViolation, "deleting topic %s would delete all schemas and let the registry "+
+		"reuse their IDs: to allow this, run `troupe topic alter %[1]s --set %s=true`", t.Name, setting)
 }

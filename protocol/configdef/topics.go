@@ -122,6 +122,8 @@ var TopicSettings = []Setting{
 			"compaction or upload. Troupe's segments are logical ranges, not files."),
 	schemaSubjectsSetting("key"),
 	schemaValidationSetting("key"),
+	boolSetting("troupe.registry.deletable", "false", "",
+		"Whether the _schemas topic can be deleted while the built-in schema registry is enabled. Troupe only."),
 	enumSetting("troupe.schema.validation.action", "reject", "",
 		"Handling of a batch that fails schema validation: reject, or report to count and append it. Troupe only.",
 		"reject", "report"),

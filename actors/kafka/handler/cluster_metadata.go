@@ -108,7 +108,7 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 	anyTopic := c.isAllowedOnCluster(authz.Create)
 	for _, t := range request.Topics {
 		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil ||
-			topicadmin.IsInternal(*t.Topic) {
+			topicadmin.IsInternal(*t.Topic) || c.Cluster.Image().RegistryOwns(*t.Topic) {
 			continue
 		}
 		if _, err := c.Topic(*t.Topic, t.TopicID, false, authz.Describe); err == nil || err == errTopicDenied {

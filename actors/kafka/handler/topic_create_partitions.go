@@ -51,6 +51,9 @@ func (c *Call) authorizeAndAddPartitions(
 		}
 		return unknown
 	}
+	if err := c.Cluster.Image().CheckNotRegistryOwned(t.Name); err != nil {
+		return err
+	}
 	if err := t.CheckWritable(); err != nil {
 		return err
 	}

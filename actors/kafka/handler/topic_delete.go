@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -102,5 +103,5 @@ func (c *Call) findDeletableTopic(want kmsg.DeleteTopicsRequestTopic) (*metadata
 			"the internal topic %s cannot be deleted: internal topics store group offsets and transaction state",
 			t.Name)
 	}
-	return t, nil
+	return t, topicadmin.CheckSchemasDeletion(c.Cluster, t)
 }

@@ -103,6 +103,9 @@ func (c *Call) findTrimmableTopic(name string) (*metadata.Topic, *protocol.Error
 		return nil, protocol.Errorf(kerr.InvalidTopicException, "records of the internal topic %s cannot be deleted",
 			name)
 	}
+	if err := c.Cluster.Image().CheckNotRegistryOwned(t.Name); err != nil {
+		return nil, err
+	}
 	if err := t.CheckWritable(); err != nil {
 		return nil, err
 	}

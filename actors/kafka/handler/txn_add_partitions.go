@@ -135,6 +135,8 @@ func (c *Call) addTxnPartitionsForClient(a txn.AddPartitionsRequest, verifyOnly 
 		topic, err := c.Topic(t.Name, metadata.TopicID{}, false, authz.Write)
 		if err == nil && topic.Internal {
 			err = errTopicDenied // As in Kafka, clients may not cause marker writes to internal topics.
+		} else if err == nil {
+			err = c.Cluster.Image().CheckNotRegistryOwned(t.Name)
 		}
 		for _, p := range t.Partitions {
 			missing := err

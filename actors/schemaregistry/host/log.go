@@ -82,7 +82,8 @@ func CheckWritable(t *metadata.Topic) *protocol.Error {
 		return err
 	}
 	if policy := t.Settings().Policy; !policy.Compact || policy.Delete {
-		return protocol.Errorf(kerr.InvalidConfig, "retention would delete schemas: set cleanup.policy=compact on topic %s", t.Name)
+		return protocol.Errorf(kerr.InvalidConfig,
+			"its topic has the wrong cleanup policy: run `troupe topic alter %s --set cleanup.policy=compact`", t.Name)
 	}
 	return nil
 }

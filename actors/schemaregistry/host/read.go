@@ -87,7 +87,7 @@ func (l *Log) serveRead(_ metadata.NodeID, r readRequest) (ReadResult, error) {
 		return ReadResult{}, t.CheckAvailable()
 	case len(t.Partitions) > 1:
 		return ReadResult{}, fmt.Errorf("topic %s has %d partitions instead of one, so it is not a registry's log; "+
-			"unset schema.registry.listen and delete the topic", t.Name, len(t.Partitions))
+			"delete the topic, or unset schema.registry.listen", t.Name, len(t.Partitions))
 	case r.From.RaftGroup > ref.View().RaftGroup:
 		return ReadResult{}, errNotLeader
 	case (r.Linearizable || !canResume(ref.View(), r.From)) && !l.confirmLeadership(ref):

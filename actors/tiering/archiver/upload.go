@@ -249,7 +249,7 @@ func (j *job) applyLocalRetention(t *metadata.Topic, plan partition.TierPlan) er
 // applyRetention advances the log start past the expired segments. The collector then deletes their
 // objects.
 func (j *job) applyRetention(t *metadata.Topic, plan partition.TierPlan) error {
-	start, err := plan.RetentionStartOffset(t.Settings().Policy, j.now, j.loadPage)
+	start, err := plan.RetentionStartOffset(j.node.Image().RetentionPolicy(t), j.now, j.loadPage)
 	if start <= plan.LogStart {
 		return err
 	}

@@ -29,7 +29,7 @@ func (mgr *Manager) expireState(deleteRecords bool) {
 		expiration = 0 // prevents writing a timestamp to the log
 	}
 	mgr.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
-		policy := t.Settings().Policy
+		policy := mgr.nodeCtx.Image().RetentionPolicy(t)
 		policy.Delete = policy.Delete && deleteRecords
 		ref.Send(&replica.Maintain{
 			Policy:           policy,
