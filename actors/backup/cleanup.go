@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -69,8 +68,7 @@ func (r Repository) cleanupWarnings(ctx context.Context, image *metadata.Image, 
 	backedUp := make(map[metadata.TopicID]bool) // has a key for each topic and its origin
 	for _, t := range image.Topics {
 		saved := own.Topic(t.Name)
-		_, origin, _ := strings.Cut(strings.TrimSuffix(t.RestoredFrom, clusterOriginSuffix), "/")
-		for _, id := range []metadata.TopicID{t.ID, parseTopicID(origin)} {
+		for _, id := range []metadata.TopicID{t.ID, originTopic(t)} {
 			backedUp[id] = backedUp[id] || saved != nil && saved.topicID() == t.ID
 		}
 	}

@@ -160,18 +160,39 @@ func coordinatorGroups(image *metadata.Image) (groups []storage.RaftGroupID) {
 	return groups
 }
 
+// markPass orders the marks of a cut, so that a record is marked no later than the records it refers to.
+type markPass int
+
+const (
+	passOffsets markPass = iota // consumer offsets never exceed the data
+	passData
+	passSchemas // every record has its schema
+)
+
+func passOf(t *metadata.Topic) markPass {
+	switch {
+	case t.Internal:
+		return passOffsets
+	case t.Name == metadata.Schemas:
+		return passSchemas
+	}
+	return passData
+}
+
 // mark records the positions while commits are paused. The image is read during the pause, so that
-// it contains every partition of every committed transaction. Consumer offsets are marked first, so
-// that they never exceed the data.
+// it contains every partition of every committed transaction.
 func (c *cut) mark(ctx context.Context) error {
-	for _, internal := range []bool{true, false} {
+	for pass := passOffsets; pass <= passSchemas; pass++ {
+		if pass == passSchemas && c.image.Topics[metadata.Schemas] == nil && !c.image.RegistryOwns(metadata.Schemas) {
+			break
+		}
 		image, err := c.source.CurrentImage()
 		if err != nil {
 			return err
 		}
 		topics := slices.DeleteFunc(selectTopics(image, c.Selects), func(t *metadata.Topic) bool {
 			// A topic whose restore finished after the first pass has no offsets in this cut.
-			return t.Internal != internal || c.image != nil && c.image.ByID[t.ID] != nil && c.image.ByID[t.ID].Restoring
+			return passOf(t) != pass || c.image != nil && c.image.ByID[t.ID] != nil && c.image.ByID[t.ID].Restoring
 		})
 		c.findLeaders(topics)
 		c.image, c.topics = image, append(c.topics, topics...)
@@ -189,7 +210,8 @@ func (c *cut) release(ctx context.Context) {
 func selectTopics(image *metadata.Image, selects func(topic string) bool) (topics []*metadata.Topic) {
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		t := image.Topics[name]
-		if name != metadata.TransactionState && !t.Restoring && (t.Internal || selects(name)) {
+		if name != metadata.TransactionState && !t.Restoring &&
+			(t.Internal || image.RegistryOwns(name) || selects(name)) {
 			topics = append(topics, t)
 		}
 	}

@@ -134,7 +134,8 @@ func (c *fakeCluster) apply(command metadata.Command) {
 
 func (c *fakeCluster) addTopic(t NewTopic) *metadata.Topic {
 	c.apply(metadata.Command{CreateTopic: &metadata.CreateTopic{
-		Name: t.Name, ID: metadata.TopicID([]byte(newNonce())), Internal: t.Name[0] == '_', Configs: t.Configs,
+		Name: t.Name, ID: metadata.TopicID([]byte(newNonce())), Configs: t.Configs,
+		Internal:     t.Name[0] == '_' && t.Name != metadata.Schemas,
 		RestoredFrom: t.Origin, Placement: slices.Repeat([][]metadata.NodeID{{1}}, t.Partitions),
 	}})
 	topic := c.meta.Image().Topics[t.Name]

@@ -29,7 +29,7 @@ type RestoreRequest struct {
 	MissingTopics     MissingPolicy
 	SkipAccessControl bool // omit the ACLs and users
 	// Confirmed allows adding ACLs and users to a cluster that is in use, from which an
-	// administrator may have deleted them. It also allows restoring records without their ACLs.
+	// administrator may have deleted them. It also allows restoring records without their ACLs or schemas.
 	Confirmed bool
 	// AcceptDataLoss allows restoring topics with missing tiered objects or expired records.
 	AcceptDataLoss bool
@@ -134,6 +134,12 @@ func sameSource(a, b string) bool {
 func originPoint(t *metadata.Topic) string {
 	id, _, _ := strings.Cut(t.RestoredFrom, "/")
 	return id
+}
+
+// originTopic returns the ID of the topic from whose backup t was restored, or zero.
+func originTopic(t *metadata.Topic) metadata.TopicID {
+	_, id, _ := strings.Cut(strings.TrimSuffix(t.RestoredFrom, clusterOriginSuffix), "/")
+	return parseTopicID(id)
 }
 
 // UnfinishedRestores returns the point ID of each running or interrupted restore, by topic name.
@@ -246,14 +252,15 @@ func (r *Restorer) plan(
 	plan.report.Warnings = append(plan.report.Warnings,
 		diskSpaceWarnings(plan.topics, image, r.Target.FreeBytes(ctx))...)
 	if req.Topic != "" {
-		return plan, errors.Join(plan.checkExposure(), r.checkDataLoss(ctx, plan))
+		return plan, errors.Join(plan.checkExposure(), plan.checkSchemaIDs(), r.checkDataLoss(ctx, plan))
 	}
 	if len(plan.topics) == 0 {
 		plan.warnf("the point contains no topic that this cluster lacks; " +
 			"to restore deleted topics, select a point from before the deletion with --before or --point")
 	}
 	// One confirmation covers several checks, so the error must report all of them.
-	return plan, errors.Join(plan.planClusterState(), plan.checkExposure(), r.checkDataLoss(ctx, plan))
+	return plan, errors.Join(plan.planClusterState(), plan.checkExposure(), plan.checkSchemaIDs(),
+		r.checkDataLoss(ctx, plan))
 }
 
 func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {

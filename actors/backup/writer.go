@@ -172,7 +172,7 @@ func (w *Writer) forEachUpload(
 }
 
 // omitFailedTopics moves the topics that failed to p.Omitted. It fails if the attempt should be
-// repeated, or if only internal topics would remain.
+// repeated, or if only internal topics and schemas would remain.
 func omitFailedTopics(p *Point, c *cut) error {
 	if err := c.firstIntolerable(c.topics); err != nil {
 		return err
@@ -194,7 +194,9 @@ func omitFailedTopics(p *Point, c *cut) error {
 			first = cmp.Or(first, err)
 		}
 	}
-	if first != nil && !slices.ContainsFunc(complete, func(t Topic) bool { return !t.Internal }) {
+	if first != nil && !slices.ContainsFunc(complete, func(t Topic) bool {
+		return !t.Internal && !c.image.RegistryOwns(t.Name)
+	}) {
 		return fmt.Errorf("no selected topic could be backed up: %w", first)
 	}
 	p.Topics, p.Partial = complete, len(p.Omitted) > 0

@@ -168,7 +168,7 @@ func backupRestoreCommand(a *adminClient) *cobra.Command {
 	params.Bool("accept-data-loss", false,
 		"allow restoring topics with missing tiered objects or records older than their retention")
 	params.BoolP("yes", "y", false,
-		"allow restoring records without their ACLs, and adding ACLs and users to a cluster in use")
+		"allow restoring records without their ACLs or schemas, and adding ACLs and users to a cluster in use")
 	c := backupOperation(a, "/admin/backups/restore", "restored", params, &cobra.Command{
 		Use: "restore (--topic NAME | --all)", Short: "Restore a topic or a whole cluster",
 		Long: `Restore topics with their original offsets. Existing topics, users and quotas are never overwritten.

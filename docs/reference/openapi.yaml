@@ -670,7 +670,7 @@ paths:
           example: false
         - name: "yes"
           in: query
-          description: Allow restoring records without their ACLs, and adding ACLs and users to a cluster in use.
+          description: Allow restoring records without their ACLs or schemas, and adding ACLs and users to a cluster in use.
           schema: {type: boolean}
           example: false
         - name: skip-existing
