@@ -100,6 +100,10 @@ func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Stat
 	} else if p.mirror.Recopies > 0 {
 		status.Sync.Problems = append(status.Sync.Problems, p.limitOffsets(ctx, topics)...)
 	}
+	if conflictsWithRegistry(p.node.Image(), p.mirror) {
+		status.Differences.Addf(diff.Incomplete, false, "topic "+metadata.Schemas,
+			"was not copied: do not decode the mirrored records with this cluster's schema registry")
+	}
 	for i := range status.Partitions {
 		part := &status.Partitions[i]
 		if part.LagSeconds = before[part.Key()].LagSeconds; part.Lag == 0 && before[part.Key()].Lag < 0 {

@@ -82,6 +82,19 @@ func (s *syncer) includes(topic string) bool {
 	return !s.mirror.IsCutOver(topic) && (s.only == nil || s.only(topic))
 }
 
+var errRegistryConflict = errors.New("this cluster has its own schema registry, in which the IDs of the mirrored " +
+	"records can identify other schemas: delete the local topic, " +
+	"or exclude it with `troupe mirror update --exclude-topics`")
+
+// conflictsWithRegistry reports whether the mirror selects the built-in registry's topic, although the
+// local topic is not a copy from the same source.
+func conflictsWithRegistry(image *metadata.Image, m *metadata.Mirror) bool {
+	selector, _ := source.NewSelector(m.Options) // Create and Update validated the patterns.
+	t := image.Topics[metadata.Schemas]
+	return t != nil && image.RegistryOwns(t.Name) && selector.MatchesTopic(t.Name) && !m.IsCutOver(t.Name) &&
+		(t.Mirror == nil || image.Mirrors[t.Mirror.Name].SourceClusterID != m.SourceClusterID)
+}
+
 // syncTopics copies the ACLs, creates the selected topics, and updates the partition counts and
 // settings of all mirror topics. The ACLs precede a topic in the metadata log, so every node that
 // knows the topic also enforces them.
@@ -96,6 +109,8 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 	var names []string
 	for _, name := range s.selector.Topics(s.layout) {
 		switch t := image.Topics[name]; {
+		case name == metadata.Schemas && conflictsWithRegistry(image, s.mirror): // affects the records of every topic
+			s.report("topic "+name, errRegistryConflict)
 		case !s.includes(name):
 		case t == nil:
 			names = append(names, name)

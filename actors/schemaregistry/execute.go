@@ -4,10 +4,13 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/registry"
@@ -92,7 +95,7 @@ func (s *Service) executeLocally(ctx context.Context, c registry.Command) outcom
 	case len(records) == 0:
 		return outcome{Result: result}
 	case topic == nil: // Until the first change, a mirror or restore can still create the topic.
-		return failure(errors.Join(errors.New("the _schemas topic does not exist yet"), s.node.Schemas.Create(ctx)))
+		return s.createTopic(ctx)
 	case topic.Partitions[0].RaftGroup != current.position.RaftGroup:
 		return failure(errors.New("the _schemas topic was replaced"))
 	}
@@ -103,6 +106,20 @@ func (s *Service) executeLocally(ctx context.Context, c registry.Command) outcom
 		return outcome{Err: unavailable(err), Ambiguous: !errors.As(err, new(host.RejectedError))}
 	}
 	return outcome{Result: result}
+}
+
+// createTopic creates the topic for the next attempt, unless a mirror may still create it.
+func (s *Service) createTopic(ctx context.Context) outcome {
+	mirrors := s.node.Image().Mirrors
+	for _, name := range slices.Sorted(maps.Keys(mirrors)) {
+		selector, err := source.NewSelector(mirrors[name].Options)
+		if err == nil && selector.MatchesTopic(metadata.Schemas) && !mirrors[name].IsCutOver(metadata.Schemas) {
+			return failure(registry.Errorf(registry.NotPermitted, "The schema registry is read-only, because mirror "+
+				"%q selects the _schemas topic: use the source's registry, promote the mirror, or exclude the topic "+
+				"with `troupe mirror update %[1]s --exclude-topics`", name))
+		}
+	}
+	return failure(errors.Join(errors.New("the _schemas topic does not exist yet"), s.node.Schemas.Create(ctx)))
 }
 
 // failure returns the outcome of an attempt that had no effect.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"runtime/pprof"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -80,7 +81,9 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 		listeners = append(listeners, l)
 	}
 	registry := c.options.registry
-	if m.registryURL != "" {
+	if on := c.options.registryOn; on != nil && !slices.Contains(on, m.id) {
+		registry = nil
+	} else if m.registryURL != "" {
 		registry = new(*registry)
 		registry.Listen = strings.TrimPrefix(m.registryURL, "http://")
 	}

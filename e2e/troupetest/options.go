@@ -21,6 +21,7 @@ type options struct {
 	settings     map[string]string
 	onDisk       bool
 	registry     *hooks.Registry // nil without a schema registry
+	registryOn   []int           // nodes that serve the registry; nil selects all
 	kafkaVersion string          // empty for the latest release
 
 	listeners  []string // in addition to PLAINTEXT
@@ -111,6 +112,6 @@ func Seed(n uint64) Option { return func(o *options) { o.seed = n } }
 func OnDisk() Option { return func(o *options) { o.onDisk = true } }
 
 // Internal is reserved for package registrytest.
-func Internal(registry any) Option {
-	return func(o *options) { o.registry = registry.(*hooks.Registry) }
+func Internal(registry any, nodes ...int) Option {
+	return func(o *options) { o.registry, o.registryOn = registry.(*hooks.Registry), nodes }
 }
