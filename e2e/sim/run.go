@@ -110,6 +110,9 @@ func newSimulation(o world.Options) *simulation {
 	}
 	w := world.New(o, scenario.settings, lateResponseOneIn)
 	w.Memory, w.Racks = scenario.memory, scenario.racks
+	if scenario.registry {
+		enableRegistry(w)
+	}
 	load := clients.New(w, scenario.topics, replicas, scenario.transactional)
 	load.TopicDefaults = scenario.topicDefaults
 	load.OffsetsExpire = scenario.expiresOffsets()
@@ -241,6 +244,7 @@ func (sim *simulation) converge() {
 	sim.CheckShareGroup()
 	sim.CheckStreamsGroup()
 	sim.CheckConsumerGroup()
+	sim.CheckRegistry()
 	if !sim.waitForConvergence() { // a paused client may have sent its last batches during the checks
 		return
 	}

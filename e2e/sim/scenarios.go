@@ -40,6 +40,7 @@ type Scenario struct {
 	persistentFaults     bool // inject one fault at a time and check liveness while it lasts
 	healthFaults         bool // like persistentFaults, with the faults of health.go
 	combined             bool // package combined provides the workloads, faults and checks
+	registry             bool // nodes run the schema registry
 	workloads            []workload
 }
 
@@ -179,6 +180,7 @@ var Scenarios = []Scenario{
 		Name: "combined", Description: "two clusters and a bucket with tiering, backups, disk copies and mirroring",
 		minNodes: 1, maxNodes: 3, combined: true,
 	},
+	registryScenario,
 }
 
 // repeatWorkload returns n identical workloads with distinct names.
@@ -196,7 +198,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 6
+	explicitOnlyScenarios = 7
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

@@ -68,6 +68,8 @@ type Load struct {
 	PendingTxnCrashes int
 	// successors counts the clients that replaced an abandoned transactional ID.
 	successors int
+
+	registry registryModel
 }
 
 // New returns a Load without clients. plans lists the topics other than the main topic.
@@ -91,6 +93,7 @@ func New(w *world.World, plans []TopicPlan, replicas int, transactional bool) *L
 			Commits: map[history.GroupPartition][]history.OffsetObservation{},
 			Reads:   map[history.GroupPartition][]history.OffsetObservation{},
 		},
+		registry: registryModel{textByID: make(map[int32]string)},
 	}
 	if slices.ContainsFunc(plans, func(t TopicPlan) bool { return t.Name == jobsTopic }) {
 		l.jobs = &shareGroupModel{due: make(map[string]time.Time), all: make(map[recordKey]*shareRecordState)}

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -132,6 +133,10 @@ func (w *World) nodeConfig(m *Machine) node.Config {
 	if m.UseJoin {
 		peers, join = nil, w.joinAddresses(m)
 	}
+	var registry host.Config
+	if w.Registry != nil {
+		registry = w.Registry(m)
+	}
 	return node.Config{
 		ID:        m.ID,
 		Dir:       "sim",
@@ -145,6 +150,7 @@ func (w *World) nodeConfig(m *Machine) node.Config {
 		Version:   "sim",
 		Limits:    w.raftLimits(),
 		Memory:    w.Memory,
+		Registry:  registry,
 		Logger:    slog.New(slog.DiscardHandler),
 		Fatal:     func(err error) { panic(fatalExit{err}) },
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -87,6 +88,8 @@ type World struct {
 	// MirrorSource connects a process to the source of all mirrors. Set it before creating a
 	// mirror.
 	MirrorSource func(Runtime, source.DialOptions) source.Remote
+	// Registry, if set, configures the schema registry of a node.
+	Registry func(*Machine) host.Config
 }
 
 // New creates a World. All options except Duration must be resolved.
