@@ -161,3 +161,14 @@ func TestRegistryImportWithholdsCredentials(t *testing.T) {
 		line: "registry import -X bearer.auth.token=private --from " + source.URL, err: "source: GET /contexts", code: 1,
 	})
 }
+
+func TestRegistryImportSkipsUnlistedIDs(t *testing.T) {
+	source, destination := startRegistryShell(t), startRegistryShell(t)
+	source.callRegistry(`POST /subjects/a/versions {"schema":"\"int\""}`)
+	destination.checkCommands(expect{
+		line: "registry import --from " + source.cluster.RegistryURLs()[0], out: "verified", err: "read",
+	})
+	if got := destination.callRegistry(`POST /subjects/b/versions {"schema":"\"long\""}`); !strings.Contains(got, `"id":10002`) {
+		t.Errorf("got %s, want ID 10002", got)
+	}
+}

@@ -165,6 +165,9 @@ func (d *decision) setMode() error {
 
 func (d *decision) deleteMode() error {
 	d.result.Mode = cmp.Or(d.state.Mode(d.Subject), ReadWrite)
+	if d.SkipIDs && d.result.Mode == Import && d.Subject == ContextOf(d.Subject) {
+		d.persistHighestID(0)
+	}
 	if !d.deleteObject(keyMode) && d.Subject != "" {
 		return subjectNotFound(d.Subject)
 	}

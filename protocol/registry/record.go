@@ -107,6 +107,8 @@ type (
 	highestID struct {
 		ID  int32  `json:"id"`
 		Log string `json:"log"` // Environment.Log of the writer
+		// Inherited is set once the context has skipped the IDs of another registry.
+		Inherited bool `json:"inherited,omitempty"`
 	}
 )
 

@@ -94,7 +94,7 @@ func (d *decision) addVersion(latest *Version) error {
 	})); twin != nil {
 		v.ID = twin.ID
 	} else {
-		v.ID = d.highestID() + 1
+		v.ID = d.highestID().ID + 1
 	}
 	return d.writeVersion(v)
 }
@@ -166,16 +166,29 @@ func (d *decision) writeVersion(v *Version) error {
 }
 
 // highestID returns the highest ID that the command's context may have used.
-func (d *decision) highestID() int32 {
+func (d *decision) highestID() highestID {
 	highest, exists := d.state.highestIDs.Get(ContextOf(d.Subject))
-	if exists && highest.Log != d.Log {
-		return min(highest.ID, math.MaxInt32-inheritedIDGap) + inheritedIDGap
+	inherited := exists && highest.Log != d.Log
+	if !exists { // An inherited log can lack a whole context.
+		inherited = slices.ContainsFunc(d.state.highestIDs.Values(), func(other highestID) bool {
+			return other.Inherited || other.Log != d.Log
+		})
 	}
-	return highest.ID
+	if highest.Log = d.Log; inherited {
+		highest.skip()
+	}
+	return highest
+}
+
+func (h *highestID) skip() {
+	h.ID, h.Inherited = min(h.ID, math.MaxInt32-inheritedIDGap)+inheritedIDGap, true
 }
 
 // persistHighestID must precede every tombstone of a version, which may have the highest ID.
 func (d *decision) persistHighestID(atLeast int32) {
-	d.write(key{Type: keyNoop, Subject: ContextOf(d.Subject) + highestIDSubject},
-		highestID{max(d.highestID(), atLeast), d.Log})
+	highest := d.highestID()
+	if highest.ID = max(highest.ID, atLeast); d.SkipIDs {
+		highest.skip()
+	}
+	d.write(key{Type: keyNoop, Subject: ContextOf(d.Subject) + highestIDSubject}, highest)
 }

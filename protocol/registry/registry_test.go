@@ -201,6 +201,10 @@ func TestCopiedLogSkipsIDsOnce(t *testing.T) {
 			t.Errorf("got ID %d, want %d", got, want)
 		}
 	}
+	l.compactAndReplay()
+	if got := l.expect(0, registration(":.lost:a", "a")).ID; got != inheritedIDGap+1 {
+		t.Errorf("got ID %d in a context that the copy lacks, want %d", got, inheritedIDGap+1)
+	}
 }
 
 func TestFullRegistryServesOtherTenantsAndDeletions(t *testing.T) {

@@ -143,7 +143,8 @@ func (s *State) applySchema(k key, r Record) error {
 	s.removeObject(k)
 	s.putVersion(v)
 	highest, _ := s.highestIDs.Get(v.context)
-	s.highestIDs.Set(v.context, highestID{max(highest.ID, v.ID), highest.Log})
+	highest.ID = max(highest.ID, v.ID)
+	s.highestIDs.Set(v.context, highest)
 	return nil
 }
 
@@ -163,7 +164,7 @@ func (s *State) applyObject(k key, r Record) error {
 		o.config = new(value.inherit(Config{}))
 	case keyNoop:
 		highest, _ := s.highestIDs.Get(ContextOf(k.Subject))
-		s.highestIDs.Set(ContextOf(k.Subject), highestID{max(highest.ID, value.ID), value.Log})
+		s.highestIDs.Set(ContextOf(k.Subject), highestID{max(highest.ID, value.ID), value.Log, value.Inherited})
 	case keyDeleteSubject:
 		for _, v := range s.Versions(k.Subject, Live) {
 			if v.Number <= value.Version {

@@ -89,7 +89,7 @@ func setMode(r *request) (any, error) {
 }
 
 func deleteMode(r *request) (any, error) {
-	result, err := r.changeScope(registry.Command{Operation: registry.DeleteMode})
+	result, err := r.changeScope(registry.Command{Operation: registry.DeleteMode, SkipIDs: r.flag("skipIds")})
 	return modeBody{result.Mode}, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -182,7 +183,8 @@ func (e endpoint) leaveImportMode(ctx context.Context, p *importPlan) error {
 		if !isContextScope(scope) || !p.written[scope] && p.destination.scopes[scope].mode != model.Import {
 			continue
 		}
-		err := e.do(ctx, http.MethodDelete, scopePath("/mode", scope), nil, nil)
+		err := e.do(ctx, http.MethodDelete, scopePath("/mode", scope), nil, nil,
+			sr.RawParams(url.Values{"skipIds": {"true"}})) // The source does not list permanently deleted IDs.
 		if err != nil && !isNotFoundOrUnsupported(err) {
 			return err
 		}
