@@ -100,7 +100,7 @@ func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Stat
 	} else if p.mirror.Recopies > 0 {
 		status.Sync.Problems = append(status.Sync.Problems, p.limitOffsets(ctx, topics)...)
 	}
-	if conflictsWithRegistry(p.node.Image(), p.mirror) {
+	if checkRegistry(p.node.Image(), p.mirror) == errRegistryConflict {
 		status.Differences.Addf(diff.Incomplete, false, "topic "+metadata.Schemas,
 			"was not copied: do not decode the mirrored records with this cluster's schema registry")
 	}

@@ -86,13 +86,22 @@ var errRegistryConflict = errors.New("this cluster has its own schema registry, 
 	"records can identify other schemas: delete the local topic, " +
 	"or exclude it with `troupe mirror update --exclude-topics`")
 
-// conflictsWithRegistry reports whether the mirror selects the built-in registry's topic, although the
-// local topic is not a copy from the same source.
-func conflictsWithRegistry(image *metadata.Image, m *metadata.Mirror) bool {
+var errRegistryUnselected = errors.New("the source has a schema registry, and this cluster's registry can assign " +
+	"its IDs to other schemas: select the topic with `troupe mirror update --topics`, or confirm with --exclude-topics")
+
+// checkRegistry returns an error if the source's _schemas topic will not become the built-in registry's
+// log, unless the operator has excluded it.
+func checkRegistry(image *metadata.Image, m *metadata.Mirror) error {
 	selector, _ := source.NewSelector(m.Options) // Create and Update validated the patterns.
-	t := image.Topics[metadata.Schemas]
-	return t != nil && image.RegistryOwns(t.Name) && selector.MatchesTopic(t.Name) && !m.IsCutOver(t.Name) &&
-		(t.Mirror == nil || image.Mirrors[t.Mirror.Name].SourceClusterID != m.SourceClusterID)
+	switch t := image.Topics[metadata.Schemas]; {
+	case !image.RegistryOwns(metadata.Schemas) || selector.Excludes(metadata.Schemas) || m.IsCutOver(metadata.Schemas):
+	case t != nil && t.Mirror != nil && image.Mirrors[t.Mirror.Name].SourceClusterID == m.SourceClusterID:
+	case !selector.MatchesTopic(metadata.Schemas):
+		return errRegistryUnselected
+	case t != nil:
+		return errRegistryConflict
+	}
+	return nil
 }
 
 // syncTopics copies the ACLs, creates the selected topics, and updates the partition counts and
@@ -106,12 +115,14 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 		return err
 	}
 	image := s.node.Image()
+	registryErr := checkRegistry(image, s.mirror)
+	if registryErr != nil && s.layout.IsUserTopic(metadata.Schemas) { // affects the records of every topic
+		s.report("topic "+metadata.Schemas, registryErr)
+	}
 	var names []string
 	for _, name := range s.selector.Topics(s.layout) {
 		switch t := image.Topics[name]; {
-		case name == metadata.Schemas && conflictsWithRegistry(image, s.mirror): // affects the records of every topic
-			s.report("topic "+name, errRegistryConflict)
-		case !s.includes(name):
+		case name == metadata.Schemas && registryErr != nil, !s.includes(name):
 		case t == nil:
 			names = append(names, name)
 		case t.Mirror != nil && t.Mirror.Name == s.mirror.Name:

@@ -45,6 +45,32 @@ func (s *site) awaitSubjects(want string) {
 	s.eventually("the subjects are "+want, func() error { return s.expect(1, "GET /subjects", "", want) })
 }
 
+// registerAfterGap registers a schema and checks that its ID is far above those of the original registry.
+func (s *site) registerAfterGap(subject string) {
+	s.t.Helper()
+	s.register(subject, `"version":1,`)
+	if v, err := newClients(s.t, s.Cluster)[0].SchemaByVersion(s.ctx, subject, 1); v.ID <= 10_000 {
+		s.t.Fatalf("got ID %d, want more than 10,000 (error: %v)", v.ID, err)
+	}
+}
+
+func TestUnselectedRegistryBlocksPromotion(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, registrytest.Enable()), startSite(t, registrytest.Enable())
+	a.writeOrder()
+	mirrors, options := b.node().Mirrors(), metadata.MirrorOptions{Topics: "orders", SyncIntervalMS: 100}
+	b.check(mirrors.Create(b.ctx, mirrorName, mirror.Definition{
+		Source: &metadata.MirrorSource{Brokers: a.Addresses()}, Options: new(options),
+	}))
+	status, err := mirrors.Promote(b.ctx, mirrorName, mirror.PromoteOptions{})
+	if !strings.Contains(fmt.Sprint(status.Blockers), "the source has a schema registry") {
+		t.Fatalf("got blockers %q (%v), want the registry", status.Blockers, err)
+	}
+	options.ExcludeTopics = metadata.Schemas
+	b.check(mirrors.Update(b.ctx, mirrorName, mirror.Definition{Options: &options}))
+	b.promote()
+}
+
 func TestMirrorPromotionAndFailback(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
@@ -59,7 +85,7 @@ func TestMirrorPromotionAndFailback(t *testing.T) {
 	cutover := b.promote()
 	b.checkOrder(version)
 	a.register("late", `"id":2,`)
-	b.register("new", `"id":10002,`)
+	b.registerAfterGap("new")
 	b.wantError(errorOf(b.admin.DeleteTopic(b.ctx, metadata.Schemas)), kerr.PolicyViolation)
 
 	t.Cleanup(a.Close) // The leak check of b would otherwise see the fetches of a.
@@ -130,6 +156,7 @@ func TestRestoreFromBucketAlone(t *testing.T) {
 	bucket := troupetest.Setting("object.store.url", "file://"+t.TempDir())
 	a := startSite(t, registrytest.Enable(), bucket, troupetest.Setting("backup.topics", "orders"))
 	version := a.writeOrder()
+	a.check(a.alterSchemas("troupe.registry.deletable", "true"))
 	request := a.backUp()
 	a.Close()
 
@@ -141,7 +168,8 @@ func TestRestoreFromBucketAlone(t *testing.T) {
 	b.deleteSchemas()
 	b.check(b.restore(request))
 	b.checkOrder(version)
-	b.register("new", `"id":10002,`)
+	b.registerAfterGap("new")
+	b.wantError(errorOf(b.admin.DeleteTopic(b.ctx, metadata.Schemas)), kerr.PolicyViolation)
 }
 
 func TestMisconfiguredTopicRetainsSchemas(t *testing.T) {
@@ -165,5 +193,5 @@ func TestMisconfiguredTopicRetainsSchemas(t *testing.T) {
 	s.check(s.expect(1, "GET /subjects", "", `["total"]`))
 	s.register("new", "cleanup.policy=compact")
 	s.check(s.alterSchemas("cleanup.policy", "compact"))
-	s.register("new", `"id":10002,`)
+	s.registerAfterGap("new")
 }
