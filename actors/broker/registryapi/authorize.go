@@ -51,14 +51,23 @@ func (r *request) scope(o authz.Operation) (string, error) {
 	return scope, r.authorize(o, authz.ClusterResource)
 }
 
-// subjectFor is like subject, but also authorizes the references of a schema. Error messages and the
-// resolved format would otherwise reveal them.
+// subjectFor is like subject, but also authorizes the references of a schema.
 func (r *request) subjectFor(o authz.Operation, s registry.Schema) (string, error) {
 	subject, err := r.subject(o)
-	for i := 0; i < len(s.References) && err == nil; i++ {
-		err = r.authorize(authz.Describe, resourceOf(registry.Qualify(registry.ContextOf(subject), s.References[i].Subject)))
+	if err == nil {
+		err = r.authorizeReferences(subject, s.References)
 	}
 	return subject, err
+}
+
+// authorizeReferences covers the transitive references, which error messages and the resolved format reveal.
+func (r *request) authorizeReferences(subject string, references []registry.Reference) error {
+	for _, target := range r.state.ReferencedSubjects(subject, references) {
+		if err := r.authorize(authz.Describe, resourceOf(target)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // visible yields the versions that the caller may read.

@@ -24,6 +24,9 @@ func (r *request) render(v *registry.Version, err error) (any, error) {
 	if format == "" || err != nil {
 		return v, err
 	}
+	if err := r.authorizeReferences(v.Subject, v.References); err != nil {
+		return nil, err
+	}
 	compiled, err := r.state.Compile(v.Subject, v.Schema, r.formats())
 	if err != nil {
 		return nil, err
