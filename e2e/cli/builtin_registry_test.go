@@ -162,13 +162,19 @@ func TestRegistryImportWithholdsCredentials(t *testing.T) {
 	})
 }
 
-func TestRegistryImportSkipsUnlistedIDs(t *testing.T) {
+func TestRegistryImportProtectsUnlistedIDs(t *testing.T) {
+	const registerLong = `POST /subjects/b/versions {"schema":"\"long\""}`
 	source, destination := startRegistryShell(t), startRegistryShell(t)
 	source.callRegistry(`POST /subjects/a/versions {"schema":"\"int\""}`)
-	destination.checkCommands(expect{
-		line: "registry import --from " + source.cluster.RegistryURLs()[0], out: "verified", err: "read",
-	})
-	if got := destination.callRegistry(`POST /subjects/b/versions {"schema":"\"long\""}`); !strings.Contains(got, `"id":10002`) {
-		t.Errorf("got %s, want ID 10002", got)
+	destination.callRegistry(registerLong, "DELETE /subjects/b")
+	client, _ := sr.NewClient(sr.URLs(destination.cluster.RegistryURLs()...), sr.HTTPClient(http.DefaultClient))
+	if _, err := client.DeleteSubject(t.Context(), "b", sr.HardDelete); err != nil {
+		t.Fatal(err)
+	}
+	command := "registry import --from " + source.cluster.RegistryURLs()[0]
+	destination.checkCommands(expect{line: command, err: "--reuse-ids; nothing was changed", code: 1},
+		expect{line: command + " --reuse-ids", out: "verified", err: "read"})
+	if got := destination.callRegistry(registerLong); strings.Contains(got, `"id":2,`) {
+		t.Errorf("got %s, but the source can also assign ID 2", got)
 	}
 }

@@ -79,6 +79,8 @@ type decision struct {
 	state   *State
 	result  Result
 	records []Record
+
+	highestPurgedID int32
 }
 
 // Decide evaluates a command without changing the state. It returns no records if the command has no

@@ -1,6 +1,9 @@
 package registry
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 func (d *decision) deleteVersion() error {
 	filter := All
@@ -71,6 +74,7 @@ func (d *decision) checkDeletion(versions ...*Version) error {
 
 // purge permanently deletes versions, and the subject's other records together with its last version.
 func (d *decision) purge(versions ...*Version) {
+	d.highestPurgedID = slices.MaxFunc(versions, compareByID).ID
 	d.persistHighestID(0)
 	for _, v := range versions {
 		d.records = append(d.records, d.state.tombstones(v.key())...)

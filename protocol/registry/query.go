@@ -163,3 +163,9 @@ func (s *State) Contexts() []string {
 	}
 	return contexts
 }
+
+// HighestDeletedID returns the highest ID of a context's permanently deleted versions, or 0.
+func (s *State) HighestDeletedID(context string) int32 {
+	highest, _ := s.highestIDs.Get(context)
+	return highest.Deleted
+}

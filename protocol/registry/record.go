@@ -108,7 +108,8 @@ type (
 		ID  int32  `json:"id"`
 		Log string `json:"log"` // Environment.Log of the writer
 		// Inherited is set once the context has skipped the IDs of another registry.
-		Inherited bool `json:"inherited,omitempty"`
+		Inherited bool  `json:"inherited,omitempty"`
+		Deleted   int32 `json:"deletedId,omitempty"` // highest ID of a permanently deleted version
 	}
 )
 

@@ -3,6 +3,7 @@ package registry
 import (
 	"crypto/md5"
 	"errors"
+	"hash/crc32"
 	"math"
 	"slices"
 	"strings"
@@ -15,9 +16,10 @@ const (
 	maxVersions = 5000
 	// MaxRecordBytes limits the record of a version, so that it fits in Kafka's default message size.
 	MaxRecordBytes = 1000 << 10
-	// inheritedIDGap is the number of IDs that are skipped in a log that another registry or cluster
+	// inheritedIDGap is the minimum number of IDs that are skipped in a log that another registry or cluster
 	// wrote. That writer may have assigned IDs that this copy lacks, and that records still contain.
 	inheritedIDGap = 10_000
+	maxExtraIDGap  = 1_000_000
 )
 
 // FindRegistered returns the version that makes a Register command redundant, or nil. Such a command
@@ -180,13 +182,16 @@ func (d *decision) highestID() highestID {
 	return highest
 }
 
+// skip adds a gap that depends on the log, so that two copies of one log are unlikely to share IDs.
 func (h *highestID) skip() {
-	h.ID, h.Inherited = min(h.ID, math.MaxInt32-inheritedIDGap)+inheritedIDGap, true
+	gap := inheritedIDGap + int32(crc32.ChecksumIEEE([]byte(h.Log))%maxExtraIDGap)
+	h.ID, h.Inherited = min(h.ID, math.MaxInt32-gap)+gap, true
 }
 
 // persistHighestID must precede every tombstone of a version, which may have the highest ID.
 func (d *decision) persistHighestID(atLeast int32) {
 	highest := d.highestID()
+	highest.Deleted = max(highest.Deleted, d.highestPurgedID)
 	if highest.ID = max(highest.ID, atLeast); d.SkipIDs {
 		highest.skip()
 	}

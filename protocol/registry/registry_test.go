@@ -192,18 +192,21 @@ func TestCompatibilityLevels(t *testing.T) {
 	}
 }
 
-func TestCopiedLogSkipsIDsOnce(t *testing.T) {
-	l := newTestLog(t)
-	l.expect(0, registration("a", "a"))
-	l.env.Log = "restored"
-	for i, name := range []string{"b", "c"} {
-		if got, want := l.expect(0, registration(name, name)).ID, int32(inheritedIDGap+2+i); got != want {
-			t.Errorf("got ID %d, want %d", got, want)
+func TestCopiesOfLogUseDistinctIDs(t *testing.T) {
+	seen := map[int32]bool{}
+	for _, name := range []string{"first copy", "second copy"} {
+		l := newTestLog(t)
+		l.expect(0, registration("a", "a"))
+		l.env.Log = name
+		first, second := l.expect(0, registration("b", "b")).ID, l.expect(0, registration("c", "c")).ID
+		if first <= inheritedIDGap || second != first+1 || seen[first] {
+			t.Errorf("%s assigned the IDs %d and %d; other copies assigned %v", name, first, second, seen)
 		}
-	}
-	l.compactAndReplay()
-	if got := l.expect(0, registration(":.lost:a", "a")).ID; got != inheritedIDGap+1 {
-		t.Errorf("got ID %d in a context that the copy lacks, want %d", got, inheritedIDGap+1)
+		seen[first] = true
+		l.compactAndReplay()
+		if got := l.expect(0, registration(":.lost:a", "a")).ID; got <= inheritedIDGap {
+			t.Errorf("got ID %d in a context that the copy lacks", got)
+		}
 	}
 }
 

@@ -164,7 +164,7 @@ func (s *State) applyObject(k key, r Record) error {
 		o.config = new(value.inherit(Config{}))
 	case keyNoop:
 		highest, _ := s.highestIDs.Get(ContextOf(k.Subject))
-		s.highestIDs.Set(ContextOf(k.Subject), highestID{max(highest.ID, value.ID), value.Log, value.Inherited})
+		s.highestIDs.Set(ContextOf(k.Subject), highestID{max(highest.ID, value.ID), value.Log, value.Inherited, value.Deleted})
 	case keyDeleteSubject:
 		for _, v := range s.Versions(k.Subject, Live) {
 			if v.Number <= value.Version {

@@ -75,6 +75,9 @@ func getMode(r *request) (any, error) {
 	if !inherit && r.state.Mode(scope) == "" {
 		return nil, registry.Errorf(registry.ModeNotFound, "Subject '%s' does not have subject-level mode configured", scope)
 	}
+	if r.flag("fetchDeletedId") { // for troupe registry import
+		return map[string]any{"mode": r.state.EffectiveMode(scope), "deletedId": r.state.HighestDeletedID(scope)}, nil
+	}
 	return modeBody{r.state.EffectiveMode(scope)}, nil
 }
 

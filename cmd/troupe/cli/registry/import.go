@@ -20,7 +20,7 @@ const maxConflictsShown = 20
 
 func (r *registry) importCommand() *cobra.Command {
 	var from, caFile string
-	var dryRun bool
+	var dryRun, reuseIDs bool
 	c := &cobra.Command{
 		Use:   "import --from URL",
 		Short: "Copy the schemas of another registry with their IDs",
@@ -46,7 +46,7 @@ TROUPE_X_FROM_TOKEN to a bearer token.`,
 		}
 		defer client.Close()
 		result, err := runImport(cli.SignalContext(c), endpoint{sourceName, client, r.tool.Timeout, s.Printer},
-			endpoint{"destination", s.Client, r.tool.Timeout, s.Printer}, dryRun)
+			endpoint{"destination", s.Client, r.tool.Timeout, s.Printer}, dryRun, reuseIDs)
 		if err != nil {
 			return cli.Failure{Err: errors.New(err.Error())} // see withSession
 		}
@@ -55,6 +55,7 @@ TROUPE_X_FROM_TOKEN to a bearer token.`,
 	c.Flags().StringVar(&from, "from", "", "URL of the source registry")
 	c.Flags().StringVar(&caFile, "from-ca", "", "PEM file with additional CA certificates for the source")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "check for conflicts and count the changes without applying them")
+	c.Flags().BoolVar(&reuseIDs, "reuse-ids", false, "import IDs that the destination may have permanently deleted")
 	_ = c.MarkFlagRequired("from") // the flag exists
 	return c
 }
@@ -67,12 +68,16 @@ type importResult struct {
 	Result   string `json:"result"`
 }
 
-func runImport(ctx context.Context, from, to endpoint, dryRun bool) (importResult, error) {
+func runImport(ctx context.Context, from, to endpoint, dryRun, reuseIDs bool) (importResult, error) {
 	source, err := from.read(ctx, nil)
 	if err != nil {
 		return importResult{}, err
 	}
 	p, err := to.plan(ctx, source)
+	if err == nil && p.reusedIDs > 0 && !reuseIDs {
+		err = fmt.Errorf("the destination may have used %d of these IDs for permanently deleted schemas, whose "+
+			"records would decode incorrectly: delete those records and add --reuse-ids", p.reusedIDs)
+	}
 	if err != nil {
 		return importResult{}, fmt.Errorf("%w; nothing was changed", err)
 	}

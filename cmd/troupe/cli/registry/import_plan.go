@@ -22,6 +22,7 @@ type importPlan struct {
 	configs    []string         // scopes
 	modes      []string         // subjects
 	conflicts  []string
+	reusedIDs  int // new IDs that the destination may have used and permanently deleted
 
 	written     map[string]bool // scopes that must accept changes
 	visited     map[versionKey]bool
@@ -119,6 +120,9 @@ func (p *importPlan) planVersion(v *storedVersion) {
 }
 
 func (p *importPlan) planRegistration(v *storedVersion) {
+	if p.identifiers[identifiersOf(v)[0]] == nil && int(v.ID) <= p.destination.scopes[model.ContextOf(v.Subject)].deletedID {
+		p.reusedIDs++
+	}
 	for _, name := range identifiersOf(v) {
 		if other := p.identifiers[name]; other == nil {
 			p.identifiers[name] = v

@@ -50,8 +50,9 @@ type storedVersion struct {
 
 // scopeSettings holds the settings of a scope, which is a subject or a context prefix.
 type scopeSettings struct {
-	config model.Config
-	mode   model.Mode // for a context, the effective mode
+	config    model.Config
+	mode      model.Mode // for a context, the effective mode
+	deletedID int        // highest permanently deleted ID of a context; only Troupe reports it
 }
 
 func isContextScope(scope string) bool { return scope == model.ContextOf(scope) }
@@ -209,13 +210,16 @@ type modeBody struct {
 
 func (e endpoint) readSettings(ctx context.Context, scope string) (s scopeSettings, err error) {
 	if isContextScope(scope) {
-		ctx = sr.WithParams(ctx, sr.DefaultToGlobal)
+		ctx = sr.WithParams(ctx, sr.DefaultToGlobal, sr.RawParams(url.Values{"fetchDeletedId": {"true"}}))
 	}
-	var body modeBody
+	var body struct {
+		modeBody
+		DeletedID int
+	}
 	if err = e.getOptional(ctx, scopePath("/config", scope), &s.config); err == nil {
 		err = e.getOptional(ctx, scopePath("/mode", scope), &body)
 	}
-	s.mode = body.Mode
+	s.mode, s.deletedID = body.Mode, body.DeletedID
 	return s, err
 }
 
