@@ -166,8 +166,15 @@ func (r *Replica) tickDownload() {
 		return // waiting for the local disk
 	}
 	if p.idleTicks++; p.idleTicks >= chunkTimeoutTicks {
+		if r.isThrottled(r.id) {
+			p.retries = 0
+		}
 		p.retry(r.state.Next)
 	}
+}
+
+func (r *Replica) isThrottled(id storage.ReplicaID) bool {
+	return r.throttled != nil && r.throttled(id)
 }
 
 // advanceDownload submits writes for the received chunks and requests more chunks.

@@ -196,6 +196,23 @@ func TestDownloadRestartsAfterSourceTrim(t *testing.T) {
 	w.waitForCatchUp(leader, lagging)
 }
 
+// A throttled download outlasts its retry limit and the timeout of its pin.
+func TestThrottledDownloadDoesNotTimeOut(t *testing.T) {
+	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	always := func(storage.ReplicaID) bool { return true }
+	leader.source.IsPaused, leader.replica.throttled, lagging.replica.throttled = always, always, always
+	for lagging.replica.download.snapshot == nil {
+		w.advanceTicks(1)
+	}
+	for tick := range 2 * maxChunkRetries * chunkTimeoutTicks {
+		if w.advanceTicks(1); lagging.replica.download.snapshot == nil || len(leader.replica.pins) == 0 {
+			t.Fatalf("the download or its pin ended after %d ticks", tick)
+		}
+	}
+	leader.source.IsPaused = nil
+	w.waitForCatchUp(leader, lagging)
+}
+
 // A stalled download retains the log prefix until its pin expires.
 func TestLogPinRetainsPrefix(t *testing.T) {
 	w, leader, lagging := newGroupWithLaggingMember(t, 200)

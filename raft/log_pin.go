@@ -47,13 +47,13 @@ func (r *Replica) unpin(to storage.ReplicaID) {
 }
 
 // RenewLogPin records that a replica requested the log from index next. The pin is extended only
-// while the replica makes progress.
+// while the replica makes progress or is throttled.
 func (r *Replica) RenewLogPin(to storage.ReplicaID, next uint64) {
 	l, ok := r.pins[to]
 	switch {
 	case next <= r.state.Start.Index:
 		return // already compacted
-	case !ok || next > l.from:
+	case !ok || next > l.from || next == l.from && r.isThrottled(to):
 		r.setPin(to, logPin{snapshotIndex: l.snapshotIndex, from: next})
 	}
 }

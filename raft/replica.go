@@ -67,7 +67,8 @@ type Replica struct {
 
 	download   logDownload
 	pins       map[storage.ReplicaID]logPin
-	retainsLog bool // see RetainLog
+	retainsLog bool                         // see RetainLog
+	throttled  func(storage.ReplicaID) bool // see Config.IsThrottled
 
 	bytesSinceCheckpoint, entriesSinceCheckpoint uint64 // applied since the last checkpoint
 
@@ -103,6 +104,7 @@ func Open(c Config) (*Replica, error) {
 		syncCommit: c.SyncCommit,
 		hasReaders: c.HasReaders,
 		peerHealth: c.PeerHealth,
+		throttled:  c.IsThrottled,
 	}
 	r.state.Commit = r.log.hardState.GetCommit()
 	r.durableCommit = r.state.Commit

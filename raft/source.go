@@ -2,6 +2,7 @@ package raft
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -10,6 +11,7 @@ import (
 // the send rate. Stream state may be discarded at any time, because the next request recreates it.
 type ChunkSource struct {
 	ChunkBytes uint64                             // as in Limits
+	IsPaused   func(storage.ReplicaID) bool       // reports whether a requester must wait; may be nil
 	streams    map[storage.ReplicaID]*chunkStream // keyed by requester
 	queue      []storage.ReplicaID                // round-robin queue of streams with credit
 }
@@ -44,16 +46,26 @@ func (s *ChunkSource) HandleRequest(p *ChunkRequest) {
 	}
 }
 
-// HasPending reports whether a chunk is ready to send.
+// HasPending reports whether a chunk is ready to send. Paused streams retain their place in the queue.
 func (s *ChunkSource) HasPending() bool {
-	for len(s.queue) > 0 {
-		if st := s.streams[s.queue[0]]; st != nil && st.canSend() {
+	for i := 0; i < len(s.queue); {
+		requester := s.queue[i]
+		switch st := s.streams[requester]; {
+		case st == nil || !st.canSend():
+			s.queue = slices.Delete(s.queue, i, i+1) // the stream restarted without credit
+		case s.IsPaused != nil && s.IsPaused(requester):
+			i++
+		default:
+			copy(s.queue[1:], s.queue[:i])
+			s.queue[0] = requester
 			return true
 		}
-		s.queue = s.queue[1:] // the stream restarted without credit
 	}
 	return false
 }
+
+// HasPaused reports whether paused streams remain. HasPending must have returned false.
+func (s *ChunkSource) HasPaused() bool { return len(s.queue) > 0 }
 
 // Next returns the next chunk in round-robin order and the size of its entry data. HasPending must
 // have returned true. A read error affects only that stream, and the returned chunk is marked

@@ -43,6 +43,16 @@ func (s *ChunkSource) expectNoChunk(t *testing.T) {
 	}
 }
 
+func TestChunkSourceSkipsPausedStream(t *testing.T) {
+	logs, s := newSourceStore(t), &ChunkSource{ChunkBytes: 40, IsPaused: func(r storage.ReplicaID) bool { return r == 8 }}
+	s.HandleRequest(&ChunkRequest{RaftGroup: 7, From: 8, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 1})
+	s.HandleRequest(&ChunkRequest{RaftGroup: 7, From: 9, To: 2, Stream: 1, Next: 51, Upto: 110, Credit: 1})
+	s.expectChunk(t, logs, 9, 0, 51)
+	s.expectNoChunk(t)
+	s.IsPaused = nil
+	s.expectChunk(t, logs, 8, 0, 11)
+}
+
 func TestChunkSourceRoundRobinWithinCredit(t *testing.T) {
 	logs, s := newSourceStore(t), &ChunkSource{ChunkBytes: 40}
 	a := ChunkRequest{RaftGroup: 7, From: 8, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 2}
