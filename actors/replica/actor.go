@@ -125,6 +125,7 @@ type Actor struct {
 	timings  *latencyTracker
 	stats    replicaStats
 	traces   *entryTracer
+	throttle Throttle // may be nil
 	fatalErr error
 
 	cachedNotLeader *protocol.Error // see notLeaderError
@@ -337,6 +338,10 @@ func (a *Actor) onRoleOrTermChange(before raft.Status) {
 }
 
 func (a *Actor) sendRaftMessage(m *raftpb.Message) {
+	if !passThrottle(a.throttle, a.replica.Members(), m) {
+		a.reportUnreachable(storage.ReplicaID(m.GetTo())) // Raft retries after the next heartbeat.
+		return
+	}
 	a.stats.onMessageSent(m)
 	if !a.ref.IsConfirmed() && confirmsLog(m) {
 		a.ref.confirmed.Store(true)

@@ -52,6 +52,8 @@ type Options struct {
 	StartDelayTicks int
 	// Health, if set, extends Raft timeouts for members on healthy nodes.
 	Health HealthSource
+	// Throttle is shared by all partitions on the node; nil means unlimited. The metadata replica is exempt.
+	Throttle Throttle
 
 	Topic     string           // topic to which Producers charges this replica
 	Producers *ProducerLimiter // shared by all replicas on the node; nil means unlimited
@@ -96,6 +98,9 @@ func openActor(
 	}
 	if !isMetadata {
 		a.elections, a.hasCoordinator = o.Elections, o.HasCoordinator
+		if o.Throttle != nil {
+			a.throttle, config.IsThrottled = o.Throttle, o.Throttle.Applies
+		}
 		// Only partitions track their readers, because every node reads metadata locally.
 		config.HasReaders = func() bool { return ref.followerReads.wasReadRecently(a.ticks) }
 	}
