@@ -43,6 +43,7 @@ func (svc *services) setBoundAddresses(addrs []net.Addr) {
 // registration returns the record that this node registers in the cluster metadata.
 func (n *Node) registration() metadata.Node {
 	addrs := n.Addresses()
+	cordoned, _ := n.local.StaticSetting("cordoned.log.dirs")
 	d := metadata.Node{
 		ID:       n.local.nodeCtx.ID,
 		Rack:     n.local.config.Rack,
@@ -51,7 +52,8 @@ func (n *Node) registration() metadata.Node {
 		Version:  n.local.config.Version,
 		Features: metadata.Features,
 
-		RegistryURL: n.local.config.Registry.URL,
+		RegistryURL:     n.local.config.Registry.URL,
+		StartedCordoned: cordoned != "",
 	}
 	for _, l := range addrs.Listeners {
 		d.Listeners = append(d.Listeners, metadata.Listener{

@@ -324,6 +324,7 @@ func (b *builder) initManagers() (err error) {
 		},
 		Memory:                b,
 		RebuildBytesPerSecond: b.config.RebuildBytesPerSecond,
+		LeaderOf:              b.leaderNode,
 	})
 	if err != nil {
 		return err

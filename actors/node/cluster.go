@@ -95,6 +95,8 @@ func (svc *services) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR 
 	return svc.leaders.LeaderOf(s)
 }
 
+func (svc *services) leaderNode(s storage.RaftGroupID) metadata.NodeID { return svc.Leadership(s).Node }
+
 // AwaitLeaderships implements handler.Topology.
 func (svc *services) AwaitLeaderships(ctx context.Context, ok func() bool) error {
 	return svc.leaders.WaitUntil(ctx, ok)
@@ -192,5 +194,10 @@ func (svc *services) Submit(ctx context.Context, c metadata.Command) (metadata.R
 
 // Place implements topicadmin.Cluster.
 func (svc *services) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	return svc.placer.Place(ctx, r)
+	result, err := svc.placer.Place(ctx, r)
+	if r.Raised && metadata.CommandError(result, err) == nil {
+		svc.nodeCtx.Log.Warn("raised the replication factor from 2 to 3 to tolerate a node failure",
+			"topic", r.CreateTopic.Name, "initial_replicas", r.ReplicationFactor, "setting", configdef.RaiseTwoReplicas)
+	}
+	return result, err
 }

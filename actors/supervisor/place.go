@@ -16,7 +16,8 @@ import (
 func CheckReplicationFactor(replicationFactor, nodes int) error {
 	if replicationFactor < 1 || replicationFactor > nodes {
 		return protocol.Errorf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): "+
-			"The target replication factor of %d cannot be reached because only %d broker(s) are registered.",
+			"The target replication factor of %d cannot be reached because only %d broker(s) are registered "+
+			"or some brokers have all their log directories cordoned.",
 			replicationFactor, replicationFactor, nodes)
 	}
 	return nil
@@ -86,7 +87,7 @@ func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *c
 	byNode := make(map[metadata.NodeID]*nodeLoad, len(image.Nodes))
 	l := &clusterLoad{byNode: byNode, failoverCounts: make(map[nodePair]int), followerCounts: make(map[nodePair]int)}
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		if image.CheckNodeEligible(id) != nil {
+		if image.CheckPlacementNode(id) != nil {
 			continue
 		}
 		b := &nodeLoad{node: id, rack: image.Nodes[id].Rack, usable: usable(id)}

@@ -22,6 +22,8 @@ type Request struct {
 	CreatePartitions  *metadata.CreatePartitions `json:"CreatePartitions,omitempty"`
 	Partitions        int                        `json:"Partitions,omitempty"`
 	ReplicationFactor int                        `json:"ReplicationFactor,omitempty"`
+	// Raised tells the requesting node to log that CreateTopic has three target voters instead of two.
+	Raised bool `json:"-"`
 
 	ReadReplicas *ReadReplicas `json:"ReadReplicas,omitempty"`
 }

@@ -60,8 +60,8 @@ type Move struct {
 // target voter count in as many racks as possible. Replica and preferred leader counts on usable
 // nodes differ by at most one. Plan is deterministic and minimizes the number of moved replicas.
 //
-// Unusable nodes receive no replicas, and lose replicas only if they are draining. Pinned partitions
-// count toward node load, but are only repaired.
+// Unusable and cordoned nodes receive no replicas, and lose replicas only if they are draining. Pinned
+// partitions count toward node load, but are only repaired, as are all while rebalancing is paused.
 func Plan(image *metadata.Image, usable func(metadata.NodeID) bool) []Move {
 	return computePlan(planInput{image: image, usable: usable})
 }
@@ -79,8 +79,13 @@ type planInput struct {
 func computePlan(in planInput) []Move {
 	s := newPlanState(in)
 	s.planRepairs(in.longDown)
-	s.balanceReplicas()
-	s.balanceLeaders()
+	if !in.image.IsRebalancingPaused() {
+		for _, p := range s.partitions {
+			s.spreadAcrossRacks(p)
+		}
+		s.balanceReplicas()
+		s.balanceLeaders()
+	}
 	return s.sortedMoves()
 }
 
@@ -92,9 +97,6 @@ func (s *planState) planRepairs(longDown map[metadata.NodeID]bool) {
 	}
 	for _, p := range s.partitions {
 		s.addMissingVoters(p)
-	}
-	for _, p := range s.partitions {
-		s.spreadAcrossRacks(p)
 	}
 }
 
@@ -124,7 +126,8 @@ type planState struct {
 type planNode struct {
 	id           metadata.NodeID
 	rack         string
-	usable       bool
+	available    bool // can rebuild or reinstate its own replicas
+	usable       bool // available and not cordoned
 	inCooldown   bool // receives only mandatory moves
 	replicas     int
 	internal     int // replicas of internal topics
@@ -171,7 +174,8 @@ func newPlanState(in planInput) *planState {
 		if image.CheckNodeEligible(id) != nil {
 			continue
 		}
-		h := &planNode{id: id, rack: n.Rack, usable: usable(id), inCooldown: in.cooldown[id]}
+		h := &planNode{id: id, rack: n.Rack, available: usable(id), inCooldown: in.cooldown[id]}
+		h.usable = h.available && !image.IsCordoned(id)
 		s.nodes, s.byID[id] = append(s.nodes, h), h
 		if h.usable {
 			racks[h.rack] = true
@@ -241,7 +245,7 @@ func (s *planState) replaceLostAndDraining(p *planPartition) {
 		h := s.byID[r.Node]
 		n := s.image.Nodes[r.Node]
 		switch {
-		case h != nil && h.usable && s.image.IsReplicaLost(r):
+		case h != nil && h.available && s.image.IsReplicaLost(r):
 			p.markChanged(ReasonRestore)
 		case h == nil && (n == nil || n.State != metadata.Replacing):
 			if to := s.selectDestination(p, i); to != nil {

@@ -29,7 +29,7 @@ type movePosition struct {
 	upto                   uint64 // sum of the pending replicas' log indexes
 }
 
-// update advances the timers by one round.
+// update advances the timers by one round. A throttled move can wait for any time without being stalled.
 func (t *stallTracker) update(in Input, m *transferTracker) {
 	downSeconds := make(map[metadata.NodeID]float64)
 	for id := range in.Image.Nodes {
@@ -43,7 +43,7 @@ func (t *stallTracker) update(in Input, m *transferTracker) {
 			continue
 		}
 		now := moveProgress{position: m.positionOf(p)}
-		if before, known := t.moves[p.RaftGroup]; known && before.position == now.position {
+		if before, known := t.moves[p.RaftGroup]; known && before.position == now.position && !in.Image.IsThrottled(p) {
 			now.seconds = before.seconds + in.Seconds
 		}
 		moves[p.RaftGroup] = now

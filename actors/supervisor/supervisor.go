@@ -86,7 +86,7 @@ type planDependency struct {
 	usable       bool
 	longDown     bool // pending replicas are redirected
 	targetVoters int  // partitions only
-	pinned       bool // partitions only
+	frozen       bool // the node is cordoned, or the partition is excluded from rebalancing
 }
 
 // New returns a supervisor with no history.
@@ -155,12 +155,13 @@ func planDependencies(in Input, longDown map[metadata.NodeID]bool) (all []planDe
 	for _, id := range slices.Sorted(maps.Keys(in.Image.Nodes)) {
 		n := in.Image.Nodes[id]
 		all = append(all, planDependency{
-			uint64(id), true, n.Incarnation, n.State, n.Rack, in.Usable(id), longDown[id], 0, false,
+			uint64(id), true, n.Incarnation, n.State, n.Rack, in.Usable(id), longDown[id], 0, in.Image.IsCordoned(id),
 		})
 	}
+	paused := in.Image.IsRebalancingPaused()
 	for p := range allPartitions(in.Image) {
 		all = append(all, planDependency{
-			id: uint64(p.RaftGroup), targetVoters: targetVoterCount(in.Image, p, in.Internal), pinned: p.Pinned,
+			id: uint64(p.RaftGroup), targetVoters: targetVoterCount(in.Image, p, in.Internal), frozen: p.Pinned || paused,
 		})
 	}
 	return all

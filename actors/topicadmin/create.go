@@ -33,6 +33,7 @@ type NewTopic struct {
 	// is -1, it overrides the broker default.
 	TargetReplicas int
 	Clamped        bool    // set by Plan if it reduced the replication factor to the node count
+	Raised         bool    // set by Plan if it raised the target replication factor from 2 to 3
 	Budget         *Budget // shared by the topics of one request; may be nil
 
 	internal bool
@@ -108,6 +109,9 @@ func (n *NewTopic) resolveCounts(c Cluster) error {
 	if n.Replicas == -1 {
 		n.useDefaultReplicationFactor(c, "default.replication.factor")
 	}
+	if n.Raised { // Commit is retrying, possibly with fewer nodes.
+		n.Replicas = min(n.Replicas, 2)
+	}
 	if eligible := c.Image().NumEligibleNodes(); n.Replicas > eligible && eligible > 0 &&
 		c.Setting("replication.factor.clamp.enable").Bool() {
 		n.TargetReplicas, n.Replicas, n.Clamped = n.Replicas, eligible, true
@@ -119,7 +123,17 @@ func (n *NewTopic) resolveCounts(c Cluster) error {
 	if n.Partitions > MaxPartitionsPerRequest {
 		return ErrTooManyPartitions
 	}
-	return supervisor.CheckReplicationFactor(n.Replicas, c.Image().NumEligibleNodes())
+	n.raiseTwoReplicas(c)
+	return supervisor.CheckReplicationFactor(n.Replicas, c.Image().NumPlacementNodes())
+}
+
+// raiseTwoReplicas replaces a replication factor of 2, which tolerates a failure in Kafka but not in
+// Raft, with 3. Without a third node, the replica is added when one joins.
+func (n *NewTopic) raiseTwoReplicas(c Cluster) {
+	if n.Raised || max(n.Replicas, n.TargetReplicas) == 2 && c.Setting(configdef.RaiseTwoReplicas).Bool() {
+		n.Raised, n.TargetReplicas = true, 3
+		n.Replicas = max(n.Replicas, min(3, c.Image().NumPlacementNodes()))
+	}
 }
 
 // useDefaultReplicationFactor takes the target replication factor from the named setting, unless it
@@ -165,7 +179,9 @@ func (n *NewTopic) submit(ctx context.Context, c Cluster) (_ metadata.TopicID, e
 	if n.Placement != nil {
 		result, err = c.Submit(ctx, metadata.Command{CreateTopic: n.command()})
 	} else {
-		r := supervisor.Request{CreateTopic: n.command(), Partitions: n.Partitions, ReplicationFactor: n.Replicas}
+		r := supervisor.Request{
+			CreateTopic: n.command(), Partitions: n.Partitions, ReplicationFactor: n.Replicas, Raised: n.Raised,
+		}
 		result, err = c.Place(ctx, r)
 	}
 	return result.TopicID, metadata.CommandError(result, err)

@@ -42,7 +42,7 @@ func AddPartitions(
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			added, len(placement))
 	}
-	eligibleNodes := c.Image().NumEligibleNodes()
+	eligibleNodes := c.Image().NumPlacementNodes()
 	replicas := max(first.ReplicationFactor(), min(first.TargetVoters, eligibleNodes))
 	if placement == nil {
 		if err := supervisor.CheckReplicationFactor(replicas, eligibleNodes); err != nil {

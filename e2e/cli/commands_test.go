@@ -195,7 +195,8 @@ func isValidJSON(text string) bool {
 // TestCommands runs the command suites sequentially on one cluster.
 func TestCommands(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3))}
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3),
+		troupetest.Setting("replication.factor.raise.enable", "false"))}
 	for _, tc := range []struct {
 		name string
 		test func(shell)

@@ -61,7 +61,7 @@ func newFixture(t *testing.T) *fixture {
 	t.Logf("seed %d", seed)
 	s := &fixture{verifier: newVerifier(partitions), t: t, random: rand.New(rand.NewPCG(seed, 0))}
 	s.cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.OnDisk(), troupetest.Listener("SSL"),
-		tlsKeystoreOption(t))
+		tlsKeystoreOption(t), troupetest.Setting("replication.factor.raise.enable", "false"))
 	s.client = s.cluster.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProducerBatchMaxBytes(900<<10))

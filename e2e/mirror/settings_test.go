@@ -90,7 +90,7 @@ func TestOverridesAreValidatedAndApplied(t *testing.T) {
 			t.Fatalf("%+v: got %v, want an error about %s", o, err, want)
 		}
 	}
-	b.mirrorFrom(a, metadata.MirrorOptions{ReplicationFactor: 2})
+	b.mirrorFrom(a, metadata.MirrorOptions{ReplicationFactor: 1})
 	b.awaitCopy(a)
-	b.check(expect(b.topic("t").Partitions[0].ReplicationFactor(), 2))
+	b.check(expect(b.topic("t").Partitions[0].ReplicationFactor(), 1))
 }

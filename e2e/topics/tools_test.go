@@ -211,7 +211,7 @@ var masks = []javatools.Mask{
 	// Error details that only one broker includes.
 	{
 		Pattern: regexp.MustCompile(
-			` or some brokers have all their log directories cordoned|: set it in the node's startup configuration| \(group\.[a-z., ]*\)`),
+			`: set it in the node's startup configuration| \(group\.[a-z., ]*\)`),
 		Replacement: "",
 	},
 }

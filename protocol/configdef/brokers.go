@@ -80,10 +80,6 @@ func buildBrokerSettings() []Setting {
 			"Time in milliseconds after which a partition discards the state of an idle idempotent producer."),
 		readOnly(longSetting("queued.max.request.bytes", "-1", "", -1, maxLong,
 			"Maximum total size of in-flight requests per node, in bytes. -1 uses 1/8 of the node's memory.")),
-		notApplicable(longSetting("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
-			rebuildRate)),
-		notApplicable(longSetting("leader.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
-			rebuildRate)),
 		enumSetting("replica.selector.class", RackSelector,
 			"", "Replica selector for follower fetching (KIP-392). By default, consumers that set "+
 				"client.rack fetch from a replica in their rack. If empty, consumers fetch from the leader.",
@@ -102,7 +98,7 @@ func buildBrokerSettings() []Setting {
 	all = append(all, shareBrokerSettings()...)
 	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()),
 		readOnly(telemetryMaxBytesSetting()))
-	all = append(all, tieringSettings()...)
+	all = slices.Concat(all, tieringSettings(), moveSettings())
 	for _, t := range TopicSettings {
 		if t.Broker != "" {
 			t.Name = t.Broker

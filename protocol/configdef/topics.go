@@ -57,9 +57,11 @@ var TopicSettings = []Setting{
 		syncedWrites)),
 	notApplicable(longSetting("flush.ms", "9223372036854775807", "log.flush.interval.ms", 0, maxLong,
 		syncedWrites)),
-	throttledReplicasSetting("follower.replication.throttled.replicas"),
+	throttledReplicasSetting("follower.replication.throttled.replicas",
+		"New replicas to which follower.replication.throttled.rate applies, as PARTITION:BROKER pairs or *."),
 	notApplicable(intSetting("index.interval.bytes", "4096", "log.index.interval.bytes", 0, noSegmentFiles)),
-	throttledReplicasSetting("leader.replication.throttled.replicas"),
+	throttledReplicasSetting("leader.replication.throttled.replicas",
+		"Leaders to which leader.replication.throttled.rate applies, as PARTITION:BROKER pairs or *."),
 	longSetting("local.retention.bytes", "-2", "log.local.retention.bytes", -2, maxLong,
 		"Size of the local log of a tiered partition, in bytes, above which uploaded records are deleted from "+
 			"the nodes. -1 is unlimited, and -2 uses retention.bytes."),
@@ -136,8 +138,8 @@ var TopicSettings = []Setting{
 var throttledReplicas = regexp.MustCompile(`^(\*|\d+:\d+(,\d+:\d+)*)?$`)
 
 // throttledReplicasSetting defines a replica list that reassignment tools modify.
-func throttledReplicasSetting(name string) Setting {
-	s := notApplicable(listSetting(name, "", rebuildRate))
+func throttledReplicasSetting(name, doc string) Setting {
+	s := listSetting(name, "", doc)
 	s.validate = func(v Value) *protocol.Error {
 		if !throttledReplicas.MatchString(v.text) {
 			return v.invalid("Value must be * or a list of PARTITION:BROKER pairs")

@@ -19,7 +19,6 @@ const (
 	peerTLS         = "peers use their own listeners, secured by the peer.tls settings"
 	quotaWindows    = "quotas do not use sample windows"
 	raftReplication = "partitions replicate through Raft"
-	rebuildRate     = "rebuild.bytes.per.second limits replica transfers"
 	syncedWrites    = "every acknowledged batch is synced to disk"
 	uncompressed    = "coordinators write uncompressed records"
 )
@@ -39,7 +38,6 @@ var unusedSettings = []unusedSetting{
 	{"add.partitions.to.txn.retry.backoff.ms", kmsg.ConfigTypeInt, "20", true, internalTuning},
 	{"alter.log.dirs.replication.quota.window.num", kmsg.ConfigTypeInt, "11", true, quotaWindows},
 	{"alter.log.dirs.replication.quota.window.size.seconds", kmsg.ConfigTypeInt, "1", true, quotaWindows},
-	{"auto.leader.rebalance.enable", kmsg.ConfigTypeBoolean, "true", true, alwaysEnabled},
 	{"background.threads", kmsg.ConfigTypeInt, "10", false, internalTuning},
 	{"broker.heartbeat.interval.ms", kmsg.ConfigTypeInt, "2000", true, noKRaft},
 	{"broker.session.timeout.ms", kmsg.ConfigTypeInt, "9000", true, noKRaft},
@@ -58,7 +56,6 @@ var unusedSettings = []unusedSetting{
 	{"controller.quota.window.num", kmsg.ConfigTypeInt, "11", true, quotaWindows},
 	{"controller.quota.window.size.seconds", kmsg.ConfigTypeInt, "1", true, quotaWindows},
 	{"controller.socket.timeout.ms", kmsg.ConfigTypeInt, "30000", true, noKRaft},
-	{"cordoned.log.dirs", kmsg.ConfigTypeList, "", false, oneDirectory},
 	{"delete.records.purgatory.purge.interval.requests", kmsg.ConfigTypeInt, "1", true, internalTuning},
 	{"early.start.listeners", kmsg.ConfigTypeList, "", true, noKRaft},
 	{"fetch.purgatory.purge.interval.requests", kmsg.ConfigTypeInt, "1000", true, internalTuning},
@@ -78,7 +75,6 @@ var unusedSettings = []unusedSetting{
 	{"internal.metadata.max.batch.size.in.bytes", kmsg.ConfigTypeInt, "8388608", true, noKRaft},
 	{"kafka.metrics.polling.interval.secs", kmsg.ConfigTypeInt, "10", true, noJMX},
 	{"kafka.metrics.reporters", kmsg.ConfigTypeList, "", true, noJMX},
-	{"leader.imbalance.check.interval.seconds", kmsg.ConfigTypeLong, "300", true, internalTuning},
 	{"log.cleaner.dedupe.buffer.size", kmsg.ConfigTypeLong, "134217728", false, internalTuning},
 	{"log.cleaner.io.buffer.load.factor", kmsg.ConfigTypeDouble, "0.9", false, internalTuning},
 	{"log.cleaner.io.buffer.size", kmsg.ConfigTypeInt, "524288", false, internalTuning},

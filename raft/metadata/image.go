@@ -117,6 +117,8 @@ type Node struct {
 	Version     string     `json:"Version"`   // build version
 	// RegistryURL is the advertised URL of the node's schema registry, or empty if it is disabled.
 	RegistryURL string `json:"RegistryURL,omitempty"`
+	// StartedCordoned is set if the startup configuration has cordoned.log.dirs. See Image.IsCordoned.
+	StartedCordoned bool `json:"StartedCordoned,omitempty"`
 
 	// Features lists the supported levels. nil means baseFeatures.
 	Features map[string]LevelRange `json:"Features,omitempty"`

@@ -105,7 +105,7 @@ func (a *AlterReplicas) validateTargets(i *Image, p *Partition) *protocol.Error 
 	for at, t := range a.Targets {
 		node := i.Nodes[t.Node]
 		_, reused := p.findReusableReplica(i, t)
-		rejection := i.CheckNodeEligible(t.Node)
+		rejection := i.checkReplicaNode(p, t.Node)
 		switch {
 		case node == nil:
 			return rejection

@@ -163,9 +163,23 @@ func (i *Image) CheckCapacityWithout(n NodeID) *protocol.Error {
 					"topic %q has %d replicas per partition, but removing node %d leaves only %d nodes: "+
 						"add a node first, or lower the topic's replication factor", name, len(p.Replicas), n, eligible)
 			}
+			if i.countHostsWithout(p, n) < len(p.Replicas) && slices.Contains(p.Nodes(), n) {
+				return protocol.Errorf(kerr.InvalidReplicationFactor, "cannot decommission node %d: only cordoned "+
+					"nodes could receive its replica of %s-%d; add or uncordon a node first", n, name, p.Index)
+			}
 		}
 	}
 	return nil
+}
+
+// countHostsWithout returns the number of nodes other than n that can retain or receive a replica of p.
+func (i *Image) countHostsWithout(p *Partition, n NodeID) (hosts int) {
+	for id, node := range i.Nodes {
+		if id != n && node.AcceptsReplicas() && (!i.IsCordoned(id) || slices.Contains(p.Nodes(), id)) {
+			hosts++
+		}
+	}
+	return hosts
 }
 
 func (n *ReplaceNode) apply(i *Image, _ *Result) *protocol.Error {

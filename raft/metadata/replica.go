@@ -63,8 +63,8 @@ func (s NodeState) String() string { return nodeStates[s] }
 // AcceptsReplicas reports whether the node's state allows new replicas.
 func (n *Node) AcceptsReplicas() bool { return n.State == Active || n.State == Maintenance }
 
-// CheckNodeEligible returns an error if new replicas cannot be placed on n. All placement paths use
-// it.
+// CheckNodeEligible returns an error if the state of n allows no new replicas. CheckPlacementNode
+// also considers cordons.
 func (i *Image) CheckNodeEligible(n NodeID) *protocol.Error {
 	switch node := i.Nodes[n]; {
 	case node == nil:

@@ -52,7 +52,7 @@ func (i *Image) ValidatePlacement(placement [][]NodeID, replicas int) *protocol.
 				return protocol.Errorf(kerr.InvalidReplicaAssignment,
 					"The manual partition assignment includes the broker %d more than once.", n)
 			}
-			if err := i.CheckNodeEligible(n); err != nil {
+			if err := i.CheckPlacementNode(n); err != nil {
 				return err
 			}
 		}
@@ -65,7 +65,7 @@ func (i *Image) ValidatePlacement(placement [][]NodeID, replicas int) *protocol.
 	return nil
 }
 
-// NumEligibleNodes returns the number of nodes that accept new replicas.
+// NumEligibleNodes returns the number of nodes that can host replicas, including cordoned nodes.
 func (i *Image) NumEligibleNodes() (n int) {
 	for id := range i.Nodes {
 		if i.CheckNodeEligible(id) == nil {

@@ -16,6 +16,7 @@ import (
 // Version notes
 //
 //	4  total and usable file system bytes (KIP-827)
+//	5  whether the directory is cordoned (KIP-1066)
 
 // logDirsTimeoutMS is the timeout for measuring local disk usage, in milliseconds.
 const logDirsTimeoutMS = 5_000
@@ -36,6 +37,7 @@ func describeLogDirs(c *Call) {
 		disk := c.Cluster.Disk(ctx)
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		dir.Dir, dir.TotalBytes, dir.UsableBytes = disk.Dir, disk.Total, disk.Free
+		dir.IsCordoned = c.Cluster.Image().IsCordoned(c.Cluster.Self())
 		dir.Topics = localReplicaSizes(c.Cluster, request)
 		if _, ok := clusterinfo.FindDiagnosisTag(&request.UnknownTags); ok {
 			var low byte

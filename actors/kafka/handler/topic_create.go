@@ -92,13 +92,26 @@ func createTopic(
 	} else {
 		out.ConfigErrorCode = errTopicDenied.Kafka.Code
 	}
-	out.ErrorMessage = c.warnIfTwoReplicas(n.Name, max(n.Replicas, n.TargetReplicas))
-	if n.Clamped {
-		text := fmt.Sprintf("Warning: %d replicas were requested, but the cluster has %d nodes: using replication "+
-			"factor %d (replication.factor.clamp.enable).", n.TargetReplicas, n.Replicas, n.Replicas)
-		out.ErrorMessage = &text
-	}
+	out.ErrorMessage = c.replicationNotice(n)
 	return out
+}
+
+// replicationNotice returns the message for a topic whose replication factor differs from the request or
+// is 2, and otherwise nil.
+func (c *Call) replicationNotice(n *topicadmin.NewTopic) *string {
+	requested := max(n.Replicas, n.TargetReplicas)
+	if n.Raised {
+		requested = 2
+	}
+	switch {
+	case n.Clamped:
+		return new(fmt.Sprintf("Warning: %d replicas were requested, but the cluster has %d nodes: using replication "+
+			"factor %d (replication.factor.clamp.enable).", requested, n.Replicas, n.Replicas))
+	case n.Raised && n.Replicas == 3:
+		return new("Warning: 2 replicas were requested, but tolerating a node failure requires 3: using replication " +
+			"factor 3 (replication.factor.raise.enable).")
+	}
+	return c.warnIfTwoReplicas(n.Name, requested)
 }
 
 // planAndCreate validates the topic. Unless validateOnly is set, it charges the mutation quota and

@@ -123,14 +123,14 @@ func TestCreatePartitionsRejectsInternalTopics(t *testing.T) {
 	}
 }
 
-// A replication factor of 2 is accepted with a warning that it tolerates no node failure.
+// A replication factor of 2 is raised, and the response reports this.
 func TestCreateTopicsWarnsAboutTwoReplicas(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	for replicas, warned := range map[int16]bool{1: false, 2: true, 3: false} {
 		r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics,
 			createTopicsRequest([]string{"n"}, 1, replicas)).Topics[0]
 		if r.ErrorCode != 0 || (r.ErrorMessage != nil) != warned ||
-			warned && !strings.Contains(*r.ErrorMessage, "unavailable while either node is down") {
+			warned && (r.ReplicationFactor != 3 || !strings.Contains(*r.ErrorMessage, "using replication factor 3")) {
 			t.Errorf("%d replicas: %d, %v",
 				replicas, r.ErrorCode, protocol.Detail(responseError(r.ErrorCode, r.ErrorMessage)))
 		}

@@ -104,6 +104,7 @@ func normalizeSetting(name, value string) string {
 // storage.
 func isCopied(name string) bool {
 	return configdef.Topic(name).Support == configdef.Implemented && name != "min.insync.replicas" &&
+		!strings.HasSuffix(name, ".throttled.replicas") &&
 		!strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.retention.")
 }
 

@@ -144,6 +144,9 @@ const (
 	ConsumersBlocked  Kind = "consumers-blocked"
 	TooFewReplicas    Kind = "too-few-replicas"
 	RackQuorum        Kind = "rack-quorum"
+	TwoReplicas       Kind = "two-replicas"
+	Cordoned          Kind = "cordoned"
+	RebalancingPaused Kind = "rebalancing-paused"
 	OwnershipPending  Kind = "ownership-pending"
 	UploadStalled     Kind = "upload-stalled"
 	RemoteReadFailing Kind = "remote-read-failing"
@@ -152,7 +155,8 @@ const (
 var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
 	Restoring, UnderReplicated, Lagging, PoolNearlyFull, RemoteReadFailing, UploadStalled, OwnershipPending,
-	BackupFailing, BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas, Moving,
+	BackupFailing, BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas,
+	TwoReplicas, Cordoned, RebalancingPaused, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
@@ -165,7 +169,7 @@ var kindsByPhase = map[Phase]Kind{
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{
 	RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
-	BackupPartial, RackQuorum, TooFewReplicas, Moving, PoolNearlyFull,
+	BackupPartial, RackQuorum, TooFewReplicas, Moving, PoolNearlyFull, TwoReplicas, Cordoned, RebalancingPaused,
 }
 
 // transientKinds may resolve quickly if no other problem exists.
@@ -199,6 +203,7 @@ func (snap Snapshot) Assess() Cluster {
 	}
 	snap.assessPartitions(&c)
 	c.Problems = append(c.Problems, assessRacks(snap.Image)...)
+	c.Problems = append(c.Problems, assessPlacement(snap.Image)...)
 	for _, id := range slices.Sorted(maps.Keys(snap.Reports)) {
 		snap.assessReport(snap.Reports[id], &c)
 	}
@@ -302,6 +307,9 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		problem(NodeUnresponsive, "connected, but its health report timed out")
 	case r.Draining:
 		problem(NotActive, "transferring leaderships before shutdown")
+	}
+	if snap.Image.IsCordoned(n.ID) {
+		problem(Cordoned, "receives no new replicas (cordoned.log.dirs)")
 	}
 	if n.State != metadata.Active {
 		problem(NotActive, "node state is %s", n.State)

@@ -54,6 +54,9 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 			if lagging := without(voters, append(remaining, n)); len(lagging) > 0 {
 				reason += "; not in sync: " + snap.formatNodes(lagging)
 			}
+			if staysAtTwoVoters(part) {
+				reason += "; two replicas tolerate no failure, so " + twoReplicasRemedy
+			}
 			return reason
 		}
 	}

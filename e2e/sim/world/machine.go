@@ -161,7 +161,7 @@ func (w *World) allSettings() map[string]string {
 	all := map[string]string{
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "2",
 		"group.initial.rebalance.delay.ms": "100", "auto.create.topics.enable": "false",
-		"group.min.session.timeout.ms": "1000",
+		"group.min.session.timeout.ms": "1000", "replication.factor.raise.enable": "false",
 	}
 	maps.Copy(all, w.Settings)
 	return all

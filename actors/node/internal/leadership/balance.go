@@ -28,13 +28,24 @@ func (mgr *Manager) balanceOnce(wasIneligible bool) (ineligible bool) {
 		return wasIneligible
 	}
 	if ineligible = mgr.transferIfIneligible(wasIneligible); !ineligible && !mgr.nodeCtx.Health().Local().Overloaded {
-		mgr.transferToPreferredLeaders()
+		mgr.rebalanceIfDue()
 	}
 	return ineligible
 }
 
-// transferToPreferredLeaders starts up to maxTransfersPerRound leadership transfers.
-func (mgr *Manager) transferToPreferredLeaders() {
+// rebalanceIfDue applies auto.leader.rebalance.enable and its interval. A rebalance that reaches
+// maxTransfersPerRound continues in the next round.
+func (mgr *Manager) rebalanceIfDue() {
+	mgr.sinceRebalance += balanceInterval
+	if mgr.nodeCtx.Setting("auto.leader.rebalance.enable").Bool() &&
+		int64(mgr.sinceRebalance/time.Second) >= mgr.nodeCtx.Setting("leader.imbalance.check.interval.seconds").Int() &&
+		mgr.transferToPreferredLeaders() < maxTransfersPerRound {
+		mgr.sinceRebalance = 0
+	}
+}
+
+// transferToPreferredLeaders starts up to maxTransfersPerRound leadership transfers and returns their number.
+func (mgr *Manager) transferToPreferredLeaders() int {
 	remaining := maxTransfersPerRound
 	mgr.replicas.Each(func(ref *replica.Ref) {
 		if remaining == 0 {
@@ -45,6 +56,7 @@ func (mgr *Manager) transferToPreferredLeaders() {
 			remaining--
 		}
 	})
+	return maxTransfersPerRound - remaining
 }
 
 // preferredTarget returns the preferred replica if ref should transfer leadership to it now, and 0

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
@@ -37,6 +38,8 @@ type Manager struct {
 	cache     *leaderCache
 	draining  atomic.Bool // set by Drain and never cleared
 	evacuated atomic.Bool
+
+	sinceRebalance time.Duration // accessed only by RunBalancer
 }
 
 // New returns a Manager for the node.

@@ -2,6 +2,7 @@ package replicamgr
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
@@ -18,7 +19,9 @@ type logSource struct {
 	source    raft.ChunkSource
 	nodes     map[storage.ReplicaID]metadata.NodeID // node of each requesting replica
 	rate      ratelimit.Limiter
-	throttled bool // a resumeSending timer is pending
+	throttled bool      // a resumeSending timer is pending
+	throttle  *throttle // limits individual transfers, in addition to rate
+	polling   bool      // a pollThrottle timer is pending
 }
 
 // peerChunkRequest is a chunk request and the node that sent it.
@@ -30,12 +33,20 @@ type peerChunkRequest struct {
 // resumeSending notifies the logSource that its rate limit delay has elapsed.
 type resumeSending struct{}
 
-func (mgr *Manager) startLogSource() error {
+// pollThrottle makes the logSource recheck its paused transfers, whose rates can change at any time.
+type pollThrottle struct{}
+
+// throttlePollInterval is shorter than the burst of a ratelimit.Limiter, so polling costs no throughput.
+const throttlePollInterval = 50 * time.Millisecond
+
+func (mgr *Manager) startLogSource(t *throttle) error {
 	l := &logSource{
-		mgr:    mgr,
-		source: raft.ChunkSource{ChunkBytes: mgr.Replica.Limits.ChunkBytes},
-		nodes:  make(map[storage.ReplicaID]metadata.NodeID),
+		throttle: t,
+		mgr:      mgr,
+		source:   raft.ChunkSource{ChunkBytes: mgr.Replica.Limits.ChunkBytes},
+		nodes:    make(map[storage.ReplicaID]metadata.NodeID),
 	}
+	l.source.IsPaused = func(to storage.ReplicaID) bool { return t.delay(to) > 0 }
 	if l.source.ChunkBytes == 0 {
 		l.source.ChunkBytes = raft.DefaultChunkBytes
 	}
@@ -79,6 +90,8 @@ func (l *logSource) HandleBatch(messages []any) {
 			l.source.HandleRequest(m.request)
 		case *resumeSending:
 			l.throttled = false
+		case *pollThrottle:
+			l.polling = false
 		}
 	}
 	for !l.throttled && l.source.HasPending() {
@@ -89,6 +102,10 @@ func (l *logSource) HandleBatch(messages []any) {
 		}
 		l.sendNextChunk()
 	}
+	if !l.throttled && !l.polling && l.source.HasPaused() {
+		l.polling = true
+		l.mgr.nodeCtx.After(throttlePollInterval, func() { l.address.Send(&pollThrottle{}) })
+	}
 }
 
 // sendNextChunk reads and sends one chunk. If it is lost or exceeds the send window, the receiver
@@ -96,6 +113,7 @@ func (l *logSource) HandleBatch(messages []any) {
 func (l *logSource) sendNextChunk() {
 	c, bytes, err := l.source.Next(l.mgr.Store())
 	l.rate.Reserve(l.mgr.nodeCtx.Now(), bytes)
+	l.throttle.Charge(c.To, bytes)
 	if err != nil {
 		l.mgr.nodeCtx.Log.Error("failed to read log chunk for a rebuilding replica",
 			"partition", l.mgr.nodeCtx.RaftGroupName(c.RaftGroup),

@@ -84,6 +84,8 @@ type Options struct {
 	Replica               replica.Options
 	Memory                MemoryBudget
 	RebuildBytesPerSecond int64 // rate limit for sending log chunks
+	// LeaderOf returns the last known leader of any Raft group.
+	LeaderOf func(storage.RaftGroupID) metadata.NodeID
 }
 
 // Manager runs the replicas that the metadata assigns to this node. It is safe for concurrent use
@@ -124,7 +126,9 @@ func New(nodeCtx *nodectx.Node, r *Replicas, o Options) (*Manager, error) {
 		lost:      newLossTracker(),
 		tasks:     taskQueue{ready: make(chan struct{}, 1)},
 	}
-	return mgr, mgr.startLogSource()
+	t := &throttle{self: nodeCtx.ID, now: nodeCtx.Now, image: nodeCtx.Image, leaderOf: o.LeaderOf}
+	mgr.Replica.Throttle = t
+	return mgr, mgr.startLogSource(t)
 }
 
 // RegisterRPCs registers the replica manager's RPC handlers.

@@ -146,6 +146,7 @@ func (r *resolver) resolve() *Config {
 	v := r.values
 	id, _ := strconv.ParseInt(v["node.id"], 10, 32)
 	c.NodeID, c.DataDir, c.Rack = int32(id), v["data.dir"], v["broker.rack"]
+	r.checkCordonedDirs()
 	c.AdminToken, c.Insecure, c.Console = v["admin.token"], v["security.insecure"] == "true", v["console.enabled"]
 	c.Registry = Registry{v["schema.registry.url"], v["schema.registry.basic.auth.user.info"]}
 	c.AuditLog, c.AuditAllowed = v["audit.log"], v["audit.allowed.operations"]

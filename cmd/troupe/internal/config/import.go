@@ -27,6 +27,7 @@ func Import(file string, known Catalog) (text string, todos []string, err error)
 	c := r.resolve()
 	r.checkImportedSecurity(c, needsPeers)
 	r.warnUnused()
+	r.noteTwoReplicas()
 	if r.sources["data.dir"] != "" {
 		r.warnf("data.dir must be an empty directory, because Troupe cannot read Kafka's data files")
 	}
@@ -51,6 +52,16 @@ func Import(file string, known Catalog) (text string, todos []string, err error)
 		fmt.Fprintf(&b, "%s: %q\n", name, values[name])
 	}
 	return b.String(), todos, nil
+}
+
+// noteTwoReplicas explains the effect of each replication factor of 2.
+func (r *resolver) noteTwoReplicas() {
+	for _, name := range sortedKeys(r.importedValues()) {
+		if strings.HasSuffix(name, ".replication.factor") && strings.TrimSpace(r.values[name]) == "2" {
+			r.warnf("%s=2: two replicas tolerate no failure in Troupe, so new topics get three unless %s is false; "+
+				"plan for 50%% more disk space", name, configdef.RaiseTwoReplicas)
+		}
+	}
 }
 
 // escapeSequence matches a backslash and the text that it escapes, if any.

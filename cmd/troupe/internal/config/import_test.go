@@ -32,3 +32,16 @@ func TestImportPreservesConfig(t *testing.T) {
 		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
 	}
 }
+
+func TestImportReportsPlacementSettings(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(file, []byte("default.replication.factor=2\ncordoned.log.dirs=/other\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	yaml, _, err := Import(file, Catalog{Known: func(string) bool { return true }, Validate: testCatalog.Validate})
+	for _, want := range []string{"NOTE: default.replication.factor=2: two", "TODO: cordoned.log.dirs: /other"} {
+		if err != nil || !strings.Contains(yaml, want) {
+			t.Errorf("got error %v, want %q in:\n%s", err, want, yaml)
+		}
+	}
+}

@@ -58,6 +58,7 @@ final class NodeConfig {
         this.node = node;
         // Kafka's defaults, where those of Troupe differ.
         settings.putAll(Map.of("default.replication.factor", "1", "group.streams.task.offset.interval.ms", "60000"));
+        settings.put("replication.factor.raise.enable", "false"); // Tests assert the requested factor.
         controller.originals().forEach(this::copy);
         broker.originals().forEach(this::copy);
         configureAuthorizer();

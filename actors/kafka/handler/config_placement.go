@@ -1,0 +1,41 @@
+package handler
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// checkPlacementSettings validates the scope of the placement settings and the cordoned directories.
+func checkPlacementSettings(
+	ctx context.Context, c Cluster, node metadata.NodeID, set map[string]*string,
+) *protocol.Error {
+	dirs := set[configdef.CordonedLogDirs]
+	switch {
+	case set[configdef.AutoReplicaRebalance] != nil && node != metadata.DefaultNode:
+		return protocol.Errorf(kerr.InvalidRequest,
+			"%s applies to the whole cluster: set it with --entity-default", configdef.AutoReplicaRebalance)
+	case dirs == nil:
+		return nil
+	case node == metadata.DefaultNode:
+		return protocol.Errorf(kerr.InvalidRequest, "Cannot update these configs at default cluster level, "+
+			"broker id must be specified: [%s]", configdef.CordonedLogDirs)
+	}
+	for _, dir := range configdef.List(*dirs) {
+		switch {
+		case dir == "*":
+		case node != c.Self():
+			return protocol.Errorf(kerr.InvalidRequest,
+				"cannot verify the directories in cordoned.log.dirs: use *, or send the request to node %d", node)
+		case filepath.Clean(dir) != filepath.Clean(c.Disk(ctx).Dir):
+			return protocol.Errorf(kerr.InvalidRequest, "Invalid entry in cordoned.log.dirs: %s. "+
+				"All cordoned log dirs must be entries of log.dirs or log.dir.", dir)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package supervisor
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+func setNodeConfig(node metadata.NodeID, name, value string) metadata.Command {
+	return metadata.Command{AlterConfigs: &metadata.AlterConfigs{Node: &node, Set: map[string]*string{name: &value}}}
+}
+
+func TestCordonedNodeReceivesNoReplicas(t *testing.T) {
+	h := newTestCluster(t, testNodes(4, 0)...)
+	h.createTopic("old", slices.Repeat([][]metadata.NodeID{{1}}, 8)...)
+	h.createTopic("kept", []metadata.NodeID{4})
+	h.mustApply(setNodeConfig(4, configdef.CordonedLogDirs, "*"))
+	h.placeTopic("new", 8, 2)
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
+	h.runUntilStable()
+	for p := range allPartitions(h.image()) {
+		if slices.Contains(p.Nodes(), 4) != (p.Topic == "kept") {
+			t.Errorf("%s-%d is on nodes %v", p.Topic, p.Index, p.Nodes())
+		}
+	}
+	if h.image().CheckCapacityWithout(2) == nil {
+		t.Error("accepted a drain that requires the cordoned node")
+	}
+	h.mustApply(setNodeConfig(4, configdef.CordonedLogDirs, ""))
+	if len(Plan(h.image(), h.usable)) == 0 {
+		t.Error("no moves were planned after uncordoning")
+	}
+}
+
+func TestPauseDiscardsPlannedMovesButAllowsDrains(t *testing.T) {
+	h := newTestCluster(t, testNodes(3, 0)...)
+	h.createTopic("t", slices.Repeat([][]metadata.NodeID{{1}}, 30)...)
+	s := New(DefaultLimits)
+	planned := func() int { return len(s.RunRound(Input{Image: h.image(), Usable: h.usable}).Status.Planned) }
+	before := planned()
+	h.mustApply(setNodeConfig(metadata.DefaultNode, configdef.AutoReplicaRebalance, "false"))
+	if after := planned(); before == 0 || after > 0 {
+		t.Errorf("planned %d moves before the pause and %d during it", before, after)
+	}
+	if h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}}); planned() == 0 {
+		t.Error("the pause stopped a drain")
+	}
+}
