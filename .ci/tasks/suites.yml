@@ -92,7 +92,7 @@ tasks:
         ./e2e/groups {{.CLI_ARGS}}
 
   e2e:topics:
-    summary: Compare the output of Kafka's topic and config tools with Apache Kafka (requires Java and Maven)
+    summary: Compare Kafka's admin tools with Apache Kafka, and remove a broker with them (requires Java and Maven)
     cmds: ['go test -tags kafka -count=1 -timeout 15m -v ./e2e/topics {{.CLI_ARGS}}']
 
   e2e:guides:
