@@ -69,10 +69,16 @@ func normalizeFlagHelp(c *cobra.Command) {
 // suggestFlag adds a correction to an unknown flag error.
 func suggestFlag(c *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
-	if !ok || unknown.GetSpecifiedShortnames() != "" {
+	if !ok {
 		return err
 	}
 	name := unknown.GetSpecifiedName()
+	if equivalent := suggest.CommandFlagEquivalents[c.CommandPath()][name]; equivalent != "" {
+		return fmt.Errorf("%w: use --%s", err, equivalent)
+	}
+	if unknown.GetSpecifiedShortnames() != "" {
+		return err
+	}
 	if equivalent := suggest.FlagEquivalents[name]; equivalent != "" && c.Flag(strings.Fields(equivalent)[0]) != nil {
 		return fmt.Errorf("%w: use --%s", err, equivalent)
 	}

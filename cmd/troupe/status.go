@@ -80,15 +80,23 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 // under-replicated because a node is down.
 func summarizeEffects(effects []adminapi.Problem) string {
 	count := map[string]int{}
+	var metadata []string
 	for _, x := range effects {
-		count[x.Kind]++
+		if x.Partition == "__meta" { // not counted in the summary line either
+			metadata = append(metadata, x.Kind)
+		} else {
+			count[x.Kind]++
+		}
 	}
-	if len(count) == 0 {
+	if len(effects) == 0 {
 		return ""
 	}
 	var parts []string
 	for _, kind := range slices.Sorted(maps.Keys(count)) {
 		parts = append(parts, fmt.Sprintf("%s %d", kind, count[kind]))
+	}
+	if metadata != nil {
+		parts = append(parts, "metadata "+strings.Join(slices.Compact(metadata), " and "))
 	}
 	return "; resulting problems: " + strings.Join(parts, ", ") + " (use --format json for details)"
 }

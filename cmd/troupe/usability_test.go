@@ -57,7 +57,7 @@ func (h fixedHealth) Health(context.Context) health.Cluster { return h.cluster }
 // Problems caused by a failed node are counted instead of listed individually.
 func TestStatusGroupsProblemsByCause(t *testing.T) {
 	c := health.Cluster{Problems: []health.Problem{{Kind: health.NodeDown, Node: 3, Reason: "no heartbeat"}}}
-	for _, partition := range []string{"a-0", "a-1"} {
+	for _, partition := range []string{"__meta", "a-0", "a-1"} {
 		c.Problems = append(c.Problems, health.Problem{
 			Kind:      health.UnderReplicated,
 			Node:      -1,
@@ -66,7 +66,7 @@ func TestStatusGroupsProblemsByCause(t *testing.T) {
 		})
 	}
 	if text, _ := runAdmin(t, fixedHealth{cluster: c}, "cluster", "status"); strings.Contains(text, "a-1") ||
-		!strings.Contains(text, "no heartbeat; resulting problems: under-replicated 2 (") {
+		!strings.Contains(text, "no heartbeat; resulting problems: under-replicated 2, metadata under-replicated (") {
 		t.Error(text)
 	}
 }
@@ -123,6 +123,7 @@ func TestUnknownFlagSuggestions(t *testing.T) {
 		"topic list --bootstrap-servers a:1":    "(did you mean --bootstrap-server?)",
 		"consume t --from-beginning":            "use --offset start",
 		"topic create t --replication-factor 3": "use --replicas",
+		"topic describe t -p":                   "use --section partitions",
 		"produce --topic t":                     "troupe produce TOPIC [VALUE…] [flags]",
 		"topic list --from-beginning":           "unknown flag: --from-beginning",
 	} {

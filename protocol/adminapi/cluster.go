@@ -35,7 +35,7 @@ type NodeHealth struct {
 	DiskFreeBytes    int64  `json:"disk_free_bytes"`
 }
 
-// PartitionCounts counts partitions and replicas by state. The replica counts include the metadata
+// PartitionCounts counts partitions and replicas by state. All counts exclude the metadata
 // Raft group.
 type PartitionCounts struct {
 	Total               int `json:"total"`

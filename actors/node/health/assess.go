@@ -93,8 +93,7 @@ type Node struct {
 	DiskFree         int64
 }
 
-// Partitions holds partition counts. The metadata Raft group is not a partition, but its replicas are
-// included in the replica counts.
+// Partitions holds partition counts. The metadata Raft group is not a partition, so all counts exclude it.
 type Partitions struct {
 	Total           int
 	Leaderless      int
@@ -493,7 +492,9 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 		return fmt.Sprintf("Raft group %d", s)
 	}
 	for _, q := range r.Quarantined {
-		c.Partitions.Quarantined++
+		if q.RaftGroup != metadata.MetaRaftGroup {
+			c.Partitions.Quarantined++
+		}
 		c.Problems = append(c.Problems, Problem{
 			Kind:      OutOfService,
 			Node:      r.Node,
@@ -509,7 +510,9 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 				a.Dir, a.Bytes>>20, a.Cause)})
 	}
 	for _, b := range r.Lagging {
-		c.Partitions.Lagging++
+		if b.RaftGroup != metadata.MetaRaftGroup {
+			c.Partitions.Lagging++
+		}
 		reason := fmt.Sprintf("%d entries behind", b.Entries)
 		if !b.RecentActive {
 			reason += ", unresponsive"

@@ -193,7 +193,8 @@ func FinishReset(
 		err = s.Admin.ApplyReset(ctx, g, plan)
 	}
 	if errors.Is(err, adminclient.ErrGroupActive) {
-		err = cli.Failf("%s was not reset: it has %d members", cli.Sanitize(g.Name), len(g.Members))
+		err = cli.Failf("%s was not reset: it has %d %s", cli.Sanitize(g.Name), len(g.Members),
+			cli.IfElse(len(g.Members) == 1, "member", "members"))
 	}
 	if err != nil {
 		return nil, err

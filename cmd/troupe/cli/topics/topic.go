@@ -41,8 +41,7 @@ func newTopicRow(d kadm.TopicDetail) topicRow {
 	for _, p := range d.Partitions {
 		if p.Leader < 0 {
 			row.Leaderless++
-		}
-		if len(p.ISR) < len(p.Replicas) {
+		} else if len(p.ISR) < len(p.Replicas) {
 			row.UnderReplicated++
 		}
 	}

@@ -15,6 +15,16 @@ var FlagEquivalents = map[string]string{
 	"replication-factor": "replicas",
 }
 
+// CommandFlagEquivalents is like FlagEquivalents for rpk flags and shorthands that apply to one command.
+var CommandFlagEquivalents = map[string]map[string]string{
+	"troupe topic describe": {
+		"p": "section partitions", "print-partitions": "section partitions",
+		"c": "section configs", "print-configs": "section configs",
+		"s": "section summary", "print-summary": "section summary",
+		"a": "defaults", "print-all": "defaults",
+	},
+}
+
 // Closest returns the candidate that is most similar to name, or "" if all of them differ in more than
 // a third of its characters.
 func Closest(name string, candidates []string) string {
