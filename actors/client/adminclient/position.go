@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Origin is the reference point of a Position.
@@ -52,10 +53,67 @@ func (cl Client) ListBounds(ctx context.Context, readCommitted bool, topics ...s
 	if readCommitted {
 		listEnds = cl.ListCommittedOffsets
 	}
+	return awaitBounds(ctx,
+		func() (kadm.ListedOffsets, error) { return cl.ListStartOffsets(ctx, topics...) },
+		func() (kadm.ListedOffsets, error) { return listEnds(ctx, topics...) })
+}
+
+// ListPartitionBounds is like ListBounds, but does not depend on the other partitions of the topics.
+func (cl Client) ListPartitionBounds(ctx context.Context, readCommitted bool, set kadm.TopicsSet) (Bounds, error) {
+	const earliest, latest = -2, -1
+	return awaitBounds(ctx,
+		func() (kadm.ListedOffsets, error) { return cl.listOffsets(ctx, set, earliest, false) },
+		func() (kadm.ListedOffsets, error) { return cl.listOffsets(ctx, set, latest, readCommitted) })
+}
+
+// listOffsets sends ListOffsets requests for individual partitions, which kadm does not support.
+func (cl Client) listOffsets(
+	ctx context.Context, set kadm.TopicsSet, timestamp int64, readCommitted bool,
+) (kadm.ListedOffsets, error) {
+	request := kmsg.NewPtrListOffsetsRequest()
+	if readCommitted {
+		request.IsolationLevel = 1
+	}
+	for topic, partitions := range set {
+		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for partition := range partitions {
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp = partition, timestamp
+			t.Partitions = append(t.Partitions, p)
+		}
+		request.Topics = append(request.Topics, t)
+	}
+	listed := kadm.ListedOffsets{}
+	var failed []kadm.ShardError
+	for _, shard := range cl.Raw.RequestSharded(ctx, request) {
+		if shard.Err != nil {
+			failed = append(failed, kadm.ShardError{Req: shard.Req, Err: shard.Err, Broker: shard.Meta})
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			if listed[t.Topic] == nil {
+				listed[t.Topic] = map[int32]kadm.ListedOffset{}
+			}
+			for _, p := range t.Partitions {
+				listed[t.Topic][p.Partition] = kadm.ListedOffset{
+					Topic: t.Topic, Partition: p.Partition, Timestamp: p.Timestamp, Offset: p.Offset,
+					LeaderEpoch: p.LeaderEpoch, Err: kerr.ErrorForCode(p.ErrorCode),
+				}
+			}
+		}
+	}
+	if failed != nil {
+		return listed, &kadm.ShardErrors{Name: "ListOffsets", AllFailed: len(listed) == 0, Errs: failed}
+	}
+	return listed, nil
+}
+
+// awaitBounds lists both bounds, and retries for up to leaderWaitTimeout while a partition has no leader.
+func awaitBounds(ctx context.Context, starts, ends func() (kadm.ListedOffsets, error)) (b Bounds, err error) {
 	for end := time.Now().Add(leaderWaitTimeout); ; {
 		var endsErr error
-		if b.Starts, err = cl.ListStartOffsets(ctx, topics...); err == nil || len(b.Starts) > 0 {
-			b.Ends, endsErr = listEnds(ctx, topics...)
+		if b.Starts, err = starts(); err == nil || len(b.Starts) > 0 {
+			b.Ends, endsErr = ends()
 		}
 		if err = cmp.Or(err, endsErr); !b.hasLeaderlessPartition(err) || time.Now().After(end) {
 			return b, err
@@ -110,13 +168,18 @@ func lookupListed(all kadm.ListedOffsets, topic string, partition int32) kadm.Li
 // it returns partial results and a *kadm.ShardErrors.
 func (cl Client) Resolve(ctx context.Context, p Position, b Bounds) (all []Target, err error) {
 	var byTime kadm.ListedOffsets
-	topics := slices.Sorted(maps.Keys(b.Starts))
-	if p.From == AtTime && len(topics) > 0 {
-		if byTime, err = cl.ListOffsetsAfterMilli(ctx, p.N, topics...); len(byTime) == 0 && err != nil {
+	available := kadm.TopicsSet{}
+	b.Starts.Each(func(o kadm.ListedOffset) {
+		if o.Err == nil {
+			available.Add(o.Topic, o.Partition)
+		}
+	})
+	if p.From == AtTime && len(available) > 0 {
+		if byTime, err = cl.listOffsets(ctx, available, p.N, false); len(byTime) == 0 && err != nil {
 			return nil, err
 		}
 	}
-	for _, topic := range topics {
+	for _, topic := range slices.Sorted(maps.Keys(b.Starts)) {
 		for _, partition := range slices.Sorted(maps.Keys(b.Starts[topic])) {
 			t := b.target(topic, partition)
 			switch p.From {
@@ -128,6 +191,9 @@ func (cl Client) Resolve(ctx context.Context, p Position, b Bounds) (all []Targe
 				t.MoveTo(p.N)
 			case AtTime:
 				o := lookupListed(byTime, topic, partition)
+				if o.Offset < 0 { // all records are older
+					o.Offset = t.End
+				}
 				t.MoveTo(o.Offset)
 				t.Err = cmp.Or(t.Err, o.Err)
 			}

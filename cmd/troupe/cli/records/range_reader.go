@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -49,41 +48,54 @@ func newRangeReader(
 		}
 	}
 	r := &rangeReader{Session: s, topics: details}
-	bounds, err := s.Admin.ListBounds(ctx, o.readCommitted, topics...)
+	bounds, err := ListBounds(ctx, s, o.readCommitted, o.partitions, topics)
 	if err != nil {
 		return nil, err
 	}
-	if r.next, err = ResolveOffsets(ctx, s, o.partitions, from, bounds); err != nil {
+	if r.next, err = ResolveOffsets(ctx, s, from, bounds); err != nil {
 		return nil, err
 	}
 	if to != nil {
-		r.stop, err = ResolveOffsets(ctx, s, o.partitions, *to, bounds)
+		r.stop, err = ResolveOffsets(ctx, s, *to, bounds)
 	}
 	return r, err
 }
 
-// ResolveOffsets resolves p in the given partitions of each topic in b, or in all partitions if only
-// is nil.
-func ResolveOffsets(
-	ctx context.Context, s *cli.Session, only []int32, p Position, b adminclient.Bounds,
-) (kadm.Offsets, error) {
-	targets, err := s.Admin.Resolve(ctx, p, b)
-	found := kadm.Offsets{}
-	for _, t := range targets {
-		if err = cmp.Or(err, t.Err); only == nil || slices.Contains(only, t.Partition) {
-			found.AddOffset(t.Topic, t.Partition, t.Offset, -1)
-		}
+// ListBounds returns the bounds of the given partitions of each topic, or of all partitions if only
+// is nil. Other partitions may be offline.
+func ListBounds(
+	ctx context.Context, s *cli.Session, readCommitted bool, only []int32, topics []string,
+) (b adminclient.Bounds, err error) {
+	if only == nil {
+		return s.Admin.ListBounds(ctx, readCommitted, topics...)
 	}
+	existing, err := s.ResolvePartitions(ctx, nil, topics...)
 	if err != nil {
-		return nil, err
+		return b, err
 	}
-	for topic, partitions := range b.Starts {
+	selected := kadm.TopicsSet{}
+	for topic, partitions := range existing {
 		for _, p := range only {
 			if _, ok := partitions[p]; !ok {
-				return nil, cli.Usagef("%s has no partition %d (partition count: %d)",
+				return b, cli.Usagef("%s has no partition %d (partition count: %d)",
 					cli.Sanitize(topic), p, len(partitions))
 			}
 		}
+		selected.Add(topic, only...)
+	}
+	return s.Admin.ListPartitionBounds(ctx, readCommitted, selected)
+}
+
+// ResolveOffsets resolves p in each partition of b.
+func ResolveOffsets(ctx context.Context, s *cli.Session, p Position, b adminclient.Bounds) (kadm.Offsets, error) {
+	targets, err := s.Admin.Resolve(ctx, p, b)
+	found := kadm.Offsets{}
+	for _, t := range targets {
+		err = cmp.Or(err, t.Err)
+		found.AddOffset(t.Topic, t.Partition, t.Offset, -1)
+	}
+	if err != nil {
+		return nil, err
 	}
 	return found, nil
 }

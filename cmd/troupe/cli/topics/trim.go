@@ -45,11 +45,11 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return cli.UsageError(err)
 			}
-			b, err := s.Admin.ListBounds(ctx, false, args...)
+			b, err := records.ListBounds(ctx, s, false, partitions, args)
 			if err != nil {
 				return err
 			}
-			targets, err := records.ResolveOffsets(ctx, s, partitions, p, b)
+			targets, err := records.ResolveOffsets(ctx, s, p, b)
 			if err != nil {
 				return err
 			}

@@ -1,0 +1,23 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+)
+
+func TestConsumePartitionWhileAnotherIsOffline(t *testing.T) {
+	longtest.Require(t)
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3))}
+	s.checkCommands(
+		expect{line: "kafka-topics --create --topic t --replica-assignment 1,3", out: "Created"},
+		expect{line: "produce t -p 0 hello", err: "1 record written"},
+	)
+	s.cluster.Kill(3)
+	s.awaitOutput(expect{line: "topic list --unhealthy", out: "t 2 1 1 0"}) // leaderless, not under-replicated
+	s.checkCommands(
+		expect{line: "consume t -p 0 --exit", out: "hello"},
+		expect{line: "consume t -p 0 --offset @1h:2200-01-01 --read-committed", out: "hello"},
+	)
+}
