@@ -94,3 +94,18 @@ func TestTimeoutReportsLastBrokerError(t *testing.T) {
 	s.awaitOutput(expect{line: "produce t x --timeout 1s", err: "last broker error: NOT_ENOUGH_REPLICAS", code: 1})
 	s.awaitOutput(expect{line: "topic create u --timeout 1s", err: "NOT_CONTROLLER", code: 1})
 }
+
+func TestProduceExplainsTopicCreationAndInvalidRecords(t *testing.T) {
+	s := startRegistryShell(t)
+	s.checkCommands(
+		expect{line: "produce typo x", err: "topic typo did not exist and was created automatically"},
+		expect{line: "topic create checked -p 1 --set troupe.value.schema.validation=id", out: "created"},
+		expect{line: "produce checked x", err: "--schema SUBJECT` (accepted: checked-value)", code: 1},
+		expect{line: "produce checked x", err: "starts at record 1 of the input", code: 1},
+		expect{line: "topic create keyed -p 1 --set cleanup.policy=compact", out: "created"},
+		expect{line: "produce keyed x", err: "every record requires a key", code: 1},
+	)
+	if got := s.run("", "produce", "typo", "x"); got.code != 0 || contains(got.err, "created") {
+		t.Errorf("got exit code %d and %q for an existing topic", got.code, got.err)
+	}
+}

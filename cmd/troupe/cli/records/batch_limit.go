@@ -1,11 +1,8 @@
 package records
 
 import (
-	"context"
 	"strconv"
 	"sync/atomic"
-
-	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
 // batchLimit is the producer's maximum batch size for the target topic. The broker rejects a larger
@@ -24,20 +21,9 @@ func (b *batchLimit) forTopic(string) int32 {
 	return defaultMaxMessageBytes
 }
 
-// loadFromTopic reads the topic's max.message.bytes. The default remains if the topic does not
-// exist or cannot be described.
-func (b *batchLimit) loadFromTopic(ctx context.Context, s *cli.Session, topic string) {
-	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
-	defer cancel()
-	all, err := s.Admin.DescribeTopicConfigs(ctx, topic)
-	if err != nil {
-		return
-	}
-	for _, resource := range all {
-		for _, c := range resource.Configs {
-			if n, err := strconv.ParseInt(c.MaybeValue(), 10, 32); c.Key == "max.message.bytes" && err == nil {
-				b.maxBytes.Store(int32(min(max(n, 512), maxRecordBytes))) // The client's minimum is 512.
-			}
-		}
+// loadFromTopic applies the topic's max.message.bytes. The default remains if it is unknown.
+func (b *batchLimit) loadFromTopic(t targetTopic) {
+	if n, err := strconv.ParseInt(t.settings["max.message.bytes"], 10, 32); err == nil {
+		b.maxBytes.Store(int32(min(max(n, 512), maxRecordBytes))) // The client's minimum is 512.
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
@@ -157,8 +158,9 @@ func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next f
 		return err
 	}
 	defer s.Client.Close()
-	p.batch.loadFromTopic(ctx, s, topic)
-	report, err := p.newReporter(s.Printer, topic)
+	target := describeTarget(ctx, s, topic)
+	p.batch.loadFromTopic(target)
+	report, err := p.newReporter(s.Printer, target)
 	if err != nil {
 		return err
 	}
@@ -189,15 +191,16 @@ func (p *produceOptions) applyFlags(r *kgo.Record) {
 // deliveryReporter counts acknowledged records and optionally prints them.
 type deliveryReporter struct {
 	*cli.Printer
-	topic  string
+	topic  targetTopic
 	format func([]byte, *kgo.Record) ([]byte, error) // nil to print only a summary
 	mu     sync.Mutex
 	n      int
 	last   *kgo.Record
 	err    error // first error
+	errAt  int   // input position of the record that caused err
 }
 
-func (p *produceOptions) newReporter(out *cli.Printer, topic string) (r *deliveryReporter, err error) {
+func (p *produceOptions) newReporter(out *cli.Printer, topic targetTopic) (r *deliveryReporter, err error) {
 	r = &deliveryReporter{Printer: out, topic: topic}
 	if p.outputFormat != "" {
 		r.format, err = newRecordFormatter(p.outputFormat)
@@ -206,7 +209,7 @@ func (p *produceOptions) newReporter(out *cli.Printer, topic string) (r *deliver
 }
 
 // onDelivery records the result of one record. It is safe for concurrent use.
-func (r *deliveryReporter) onDelivery(record *kgo.Record, err error) {
+func (r *deliveryReporter) onDelivery(position int, record *kgo.Record, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil && r.format != nil {
@@ -217,9 +220,12 @@ func (r *deliveryReporter) onDelivery(record *kgo.Record, err error) {
 	}
 	if err != nil {
 		if r.err == nil {
-			r.err = err
+			r.err, r.errAt = err, position
 		}
 		return
+	}
+	if r.n == 0 && r.topic.missing {
+		r.Notef("topic %s did not exist and was created automatically", cli.Sanitize(r.topic.name))
 	}
 	r.n, r.last = r.n+1, record
 }
@@ -228,11 +234,11 @@ func (r *deliveryReporter) onDelivery(record *kgo.Record, err error) {
 func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next func() (*kgo.Record, error)) error {
 	watchdog, ctx, cancel := newAckWatchdog(ctx, s.Tool.Timeout)
 	defer cancel()
-	send := func(record *kgo.Record) {
+	send := func(position int, record *kgo.Record) {
 		watchdog.onSend()
 		s.Client.Produce(ctx, record, func(record *kgo.Record, err error) {
 			watchdog.onResponse()
-			if r.onDelivery(record, err); err != nil {
+			if r.onDelivery(position, record, err); err != nil {
 				cancel()
 			}
 		})
@@ -258,14 +264,17 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 	if timeoutErr := new(ackTimeoutError); failed != nil && errors.As(context.Cause(ctx), timeoutErr) {
 		failed = s.WithLastBrokerError(*timeoutErr)
 	}
+	if errors.Is(failed, kerr.InvalidRecord) {
+		failed = errors.New(r.topic.explainInvalidRecord(r.errAt))
+	}
 	if failed = cmp.Or(failed, sourceErr); failed != nil {
-		return cli.Failf("%s: after %d records: %s", cli.Sanitize(r.topic), r.n, cli.DescribeError(failed, ""))
+		return cli.Failf("%s: after %d records: %s", cli.Sanitize(r.topic.name), r.n, cli.DescribeError(failed, ""))
 	}
 	return nil
 }
 
-// sendAll passes records from next to send until EOF, an input error or cancellation.
-func sendAll(ctx context.Context, next func() (*kgo.Record, error), send func(*kgo.Record)) error {
+// sendAll passes records and their 1-based positions to send until EOF, an input error or cancellation.
+func sendAll(ctx context.Context, next func() (*kgo.Record, error), send func(int, *kgo.Record)) error {
 	for read := 1; ; read++ {
 		record, err := next()
 		switch {
@@ -278,7 +287,7 @@ func sendAll(ctx context.Context, next func() (*kgo.Record, error), send func(*k
 		case err != nil:
 			return fmt.Errorf("record %d of the input does not match --format: %w", read, err)
 		}
-		send(record)
+		send(read, record)
 	}
 }
 
@@ -287,9 +296,9 @@ func (r *deliveryReporter) printSummary() {
 	switch {
 	case r.n == 1:
 		r.Notef("1 record written to %s, partition %d, offset %d",
-			cli.Sanitize(r.topic), r.last.Partition, r.last.Offset)
+			cli.Sanitize(r.topic.name), r.last.Partition, r.last.Offset)
 	case r.n > 1:
-		r.Notef("%d records written to %s", r.n, cli.Sanitize(r.topic))
+		r.Notef("%d records written to %s", r.n, cli.Sanitize(r.topic.name))
 	}
 }
 

@@ -1,0 +1,61 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+)
+
+// targetTopic is the state of a topic before the first record is produced.
+type targetTopic struct {
+	name     string
+	missing  bool
+	settings map[string]string // empty if the topic cannot be described
+}
+
+func describeTarget(ctx context.Context, s *cli.Session, name string) targetTopic {
+	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
+	defer cancel()
+	t := targetTopic{name: name, settings: map[string]string{}}
+	all, _ := s.Admin.DescribeTopicConfigs(ctx, name) // Producing does not require this permission.
+	for _, resource := range all {
+		t.missing = errors.Is(resource.Err, kerr.UnknownTopicOrPartition)
+		for _, c := range resource.Configs {
+			t.settings[c.Key] = c.MaybeValue()
+		}
+	}
+	return t
+}
+
+// explainInvalidRecord lists the topic's requirements for records. franz-go discards the indexes and
+// reasons in the broker's response, so only first, the input position of the batch, is known.
+func (t targetTopic) explainInvalidRecord(first int) string {
+	lines := []string{
+		fmt.Sprintf("INVALID_RECORD: the broker rejected the batch that starts at record %d of the input", first),
+	}
+	for _, f := range []struct{ field, flag string }{{"key", "--key-schema"}, {"value", "--schema"}} {
+		prefix := "troupe." + f.field + ".schema."
+		if cmp.Or(t.settings[prefix+"validation"], "none") != "none" &&
+			t.settings["troupe.schema.validation.action"] != "report" {
+			lines = append(lines, fmt.Sprintf(
+				"the topic requires %ss with a registered schema: use `troupe produce %s SUBJECT` (accepted: %s)",
+				f.field, f.flag, cli.Sanitize(cmp.Or(t.settings[prefix+"subjects"], t.name+"-"+f.field))))
+		}
+	}
+	if len(lines) > 1 {
+		lines = append(lines, `for the reason, search the partition leader's log for "failed schema validation"`)
+	}
+	if strings.Contains(t.settings["cleanup.policy"], "compact") {
+		lines = append(lines, "the topic is compacted, so every record requires a key")
+	}
+	if len(t.settings) == 0 {
+		lines = append(lines, "the topic may require a registered schema (`troupe produce --schema`) or a key")
+	}
+	return strings.Join(lines, "\n")
+}
