@@ -42,6 +42,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 		Logger:  c.Logger,
 		Version: b.nodeConfig.Version,
 	}
+	o.TopicDefault = b.node.TopicDefault
 	o.SASLListener = b.selectSASLListener()
 	var publicAddrs []string
 	for _, l := range b.node.Addresses().Listeners {

@@ -3,10 +3,13 @@ package broker_test
 import (
 	"net/http"
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/broker"
 )
 
 // Administrative forms require confirmation and the user's own permissions. e2e/console checks their effects.
@@ -30,8 +33,8 @@ func TestConsoleAdminFormsRequireConfirmationAndACLs(t *testing.T) {
 	}
 	for _, c := range []struct{ path, form, confirm string }{
 		{"access/new-acl", acl + "read", ""},
-		{"topics/orders/settings", "settings=retention.ms=1", "on"},
-		{"topics/orders/settings", "original=retention.ms=1", "on"},
+		{"topics/orders/settings", "retention.ms=1", "on"},
+		{"topics/orders/settings", "original_retention.ms=1", "on"},
 		{"topics/orders/add-partitions", "total=5", "on"},
 		{"topics/orders/delete", "", "orders"},
 		{"access/delete-acl?" + acl + "read", "", "on"},
@@ -66,4 +69,22 @@ func TestConsoleLinksTopicsAndGroups(t *testing.T) {
 	checkContains(t, getPage(t, b, "/console/topics/orders"), `/console/group?name=billing`, `<td class="n">2</tr>`)
 	checkContains(t, getPage(t, b, "/console/topics/unread"), "No groups found")
 	checkContains(t, getPage(t, b, "/console/group?name=billing"), `href="/console/topics/orders"`)
+}
+
+func TestConsoleAccessPageWithoutAuthorizer(t *testing.T) {
+	b, _ := startConsoleBroker(t)
+	page := getPage(t, b, "/console/access")
+	checkContains(t, page, "Authorization is disabled", "New user")
+	if strings.Contains(page, "SECURITY_DISABLED") || strings.Contains(page, "New ACL") {
+		t.Errorf("page shows an error or offers to create an ACL:\n%s", page)
+	}
+}
+
+func TestConsoleSettingsEditorShowsEffectiveDefault(t *testing.T) {
+	b, client := startConsoleBrokerWith(t, func(c *broker.Config) {
+		c.Settings = map[string]string{"log.retention.hours": "2"}
+	})
+	createTopic(t, client, "orders", 1, map[string]*string{"retention.ms": new("86400000")})
+	checkContains(t, getPage(t, b, "/console/topics/orders/settings"),
+		"Record retention time", "Current: 1 day (86400000)", "Default: 2 hours (7200000)")
 }

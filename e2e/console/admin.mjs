@@ -26,8 +26,8 @@ export async function adminForms(open, cluster) {
   const admin = await open(), restricted = await open({ httpCredentials: auditor })
   const password = text => ({ password: text, repeat: text })
   for (const { from, link, fields = {}, confirm, present, absent, logins = {} } of [
-    { from: 'topics/scratch', link: 'Edit settings', fields: { settings: 'retention.ms=7654321' }, confirm: true,
-      present: 'retention.ms 7654321', absent: 'max.message.bytes 54321' },
+    { from: 'topics/scratch', link: 'Edit settings', fields: { 'retention.ms': '7654321', 'max.message.bytes': '' }, confirm: true,
+      present: 'retention.ms 2.1 hours (7654321)', absent: '(54321)' },
     { from: 'topics/scratch', link: 'Add partitions', fields: { total: '4' }, confirm: true, present: 'partitions 4' },
     { from: 'group?name=retired', link: 'Delete', confirm: 'retired', present: 'billing', absent: 'retired' },
     { from: 'topics/scratch', link: 'Delete', confirm: 'scratch', present: 'orders', absent: 'scratch' },
@@ -96,20 +96,25 @@ export async function logout(open) {
 export async function events(open) {
   const tab = await open()
   await tab.go('/console/events?find=scratch')
-  await tab.expectText('topic.deleted', 'topic: scratch', 'principal: User:admin')
+  await tab.expectText('topic.deleted User:admin deleted topic scratch.')
+  if ((await tab.text()).includes('principal:')) tab.reportFailure('details are expanded by default')
+  await tab.page.getByText('deleted topic scratch').click()
+  await tab.expectText('topic: scratch', 'principal: User:admin')
   await tab.go('/console/events?problems=on')
-  await tab.expectText('WARN node.lost')
+  await tab.expectText('WARN node.lost Nodes 1 and 2 lost the connection to node 3.')
   await tab.checkPage('events')
   const restricted = await open({ httpCredentials: auditor })
   restricted.secrets = ['orders', 'payments', 'billing', 'retired']
   for (const query of ['', '?page=2', '?find=topic.']) await restricted.go('/console/events' + query)
-  await restricted.expectText('topic: scratch')
+  await restricted.expectText('deleted topic scratch')
 }
 
 export async function charts(open) {
   const tab = await open()
   await until('the charts show throughput, latency and lag', async () => await tab.go('/console/') &&
     /peak [1-9][^/]*B\/s.*peak [\d.]+ ms.*peak [1-9]\d* offsets/.test(await tab.text()))
+  const axes = (await tab.page.locator('.ticks').allInnerTexts()).join()
+  if (!/B\/s\s0,.* ms\s0,.*offsets?\s0$/s.test(axes)) tab.reportFailure(`unexpected axis labels: ${axes}`)
   await tab.expectAbsent('history is unavailable')
   await tab.checkPage('charts')
 }

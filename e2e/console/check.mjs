@@ -34,13 +34,14 @@ async function links(open, cluster) {
 async function everyPage(open) {
   const tab = await open()
   for (const [path, ...texts] of [
-    ['', 'nodes up 3 of 3'], ['nodes/1', 'orders-0'], ['topics', 'payments', 'retention.ms = 3600000'], ['new-topic'],
+    ['', 'nodes up 3 of 3'], ['nodes/1', 'orders-0'], ['topics', 'payments', 'retention.ms = 1 hour (3600000)'], ['new-topic'],
     ['topics/orders', 'retention.ms', 'billing'], ['topics/payments/0', 'open since offset 2'], ['topics/orders/new'],
     ['topics/payments/messages', 'aborted taken back', 'open undecided'], ['topics/orders/2/0', 'traced'], ['topics/dlq.orders/0/0/redrive'],
     ['groups', 'billing', 'crew', shown], ['group?name=billing', 'orders-0 3 6 3'], ['group/reset?name=billing'],
     ['group/letters?name=crew', `orders-0 at ${unsafeInteger}`], ['group/redrive?name=crew'],
     ['transactions', `${shown} Ongoing`], ['access', 'alice', 'shelf-0'], ['quotas', 'alice'],
-    ['events'], ['access/new-acl'],
+    ['events', 'User:admin created topic payments with 1 partition.'], ['access/new-acl'],
+    ['topics/orders/settings', 'retention.ms Record retention time', 'ms Current: 1 hour (3600000) Default: 7 days (604800000)'],
   ]) {
     await tab.go('/console/' + path)
     await tab.expectText(...texts)

@@ -7,8 +7,9 @@ const browser = await chromium.launch({ executablePath: browserPath() })
 const page = await browser.newPage({ baseURL: root })
 page.setDefaultTimeout(timeoutMs)
 for (const [name, path, width, height, colorScheme = 'light'] of [
-  ['cluster', '', 1200, 570],
-  ['events', 'events', 1200, 520],
+  ['cluster', '', 1200, 560],
+  ['settings', 'topics/demo-orders/settings', 1200, 785],
+  ['events', 'events', 1200, 529],
   ['messages', 'topics/demo-orders/messages', 1200, 480],
   ['group', 'group?name=demo-analytics', 1200, 720, 'dark'],
   ['phone', '', 360, 720],

@@ -2,11 +2,13 @@ package console
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // accessView is the template data for the SCRAM users and one page of ACLs.
@@ -18,6 +20,7 @@ type accessView struct {
 	pager
 
 	UsersLoaded, ACLsLoaded bool // false if the request failed, so the list may be incomplete
+	NoAuthorizer            bool
 }
 
 type userRow struct {
@@ -45,7 +48,9 @@ func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, e
 	v.addWarning("cannot list users", err)
 	p.UsersLoaded = err == nil
 	acls, err := p.listACLs(ctx, client)
-	v.addWarning("cannot list ACLs", err)
+	if p.NoAuthorizer = errors.Is(err, kerr.SecurityDisabled); !p.NoAuthorizer {
+		v.addWarning("cannot list ACLs", err)
+	}
 	p.ACLsLoaded = err == nil
 	p.pager, p.Rows = paginate(r, acls)
 	return v, nil

@@ -16,11 +16,13 @@ type adminForm struct {
 	Back        string // target of the Cancel link
 	Fields      []formField
 	Destructive bool
+
+	Settings, MoreSettings []settingField // precede Fields; MoreSettings is collapsed
 }
 
 type formField struct {
 	Name, Label, Value, Placeholder string
-	Type                            string   // an HTML input type or "textarea"; empty means text
+	Type                            string   // an HTML input type; empty means text
 	Options                         []string // choices of a select element
 	Required                        bool
 }

@@ -3,81 +3,12 @@ package console
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
-	"strings"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 func topicURL(name string) string { return Path + "topics/" + url.PathEscape(name) }
-
-func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request) (*adminForm, error) {
-	topic := r.PathValue("topic")
-	settings, err := describeTopicSettings(ctx, client, topic)
-	if err != nil {
-		return nil, err
-	}
-	var overrides strings.Builder
-	for _, s := range settings[topic] {
-		if s.Set {
-			fmt.Fprintf(&overrides, "%s=%s\n", s.Name, s.Value)
-		}
-	}
-	return &adminForm{
-		Title: "Change settings", Subject: topic, Back: topicURL(topic),
-		Help: "Remove a line to restore the default. Only the lines that you change are applied.",
-		Fields: []formField{
-			{Name: "original", Type: "hidden", Value: overrides.String()},
-			{
-				Name: "settings", Label: "settings, one per line", Type: "textarea", Value: overrides.String(),
-				Placeholder: "retention.ms=86400000",
-			},
-			confirmCheckbox("Allow retention and compaction changes, which can permanently delete records"),
-		},
-	}, nil
-}
-
-// diffSettings returns the user's edits. Applying only these preserves concurrent changes.
-func diffSettings(original, edited [][2]string) (changes []kadm.AlterConfig) {
-	for _, s := range edited {
-		if !slices.Contains(original, s) {
-			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: s[0], Value: &s[1]})
-		}
-	}
-	for _, s := range original {
-		if !slices.ContainsFunc(edited, func(e [2]string) bool { return e[0] == s[0] }) {
-			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: s[0]})
-		}
-	}
-	return changes
-}
-
-func alterTopicSettings(ctx context.Context, client *userClient, r *http.Request) (string, error) {
-	original, originalErr := parsePairs("settings", r.PostFormValue("original"), "=")
-	edited, err := parsePairs("settings", r.PostFormValue("settings"), "=")
-	if err = cmp.Or(err, originalErr); err != nil {
-		return "", err
-	}
-	changes := diffSettings(original, edited)
-	for _, c := range changes {
-		if c.Name == "cleanup.policy" || strings.Contains(c.Name, "retention") ||
-			strings.Contains(c.Name, "compaction") {
-			if err := requireCheckbox(r, "changing "+c.Name+" can delete records"); err != nil {
-				return "", err
-			}
-		}
-	}
-	topic := r.PathValue("topic")
-	results, err := client.AlterTopicConfigs(ctx, changes, topic)
-	for _, result := range results {
-		err = cmp.Or(err, withBrokerMessage(result.Err, result.ErrMessage))
-	}
-	return topicURL(topic), err
-}
 
 func addPartitionsForm(ctx context.Context, client *userClient, r *http.Request) (*adminForm, error) {
 	d, err := describePathTopic(ctx, client, r)

@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +21,8 @@ const minChartSpan = 2 * time.Minute
 // chart is the template data for a line chart whose vertical axis starts at zero.
 type chart struct {
 	Title, Scope string
-	Peak         string // top of the vertical axis; empty if the chart has no data
+	Peak         string   // highest value; empty if the chart has no data
+	Ticks        []string // labels of the vertical axis, from top to bottom
 	From, To     string
 	Lines        []chartLine
 }
@@ -37,6 +39,34 @@ type chartSeries struct {
 	values []int64
 }
 
+// valueAxis describes the unit of a chart's values.
+type valueAxis struct {
+	format func(int64) string
+	base   int64 // ratio between consecutive unit prefixes
+	minTop int64 // avoids labels that format cannot display exactly
+}
+
+var (
+	throughputAxis = valueAxis{func(n int64) string { return formatBytes(n) + "/s" }, 1024, 2}
+	latencyAxis    = valueAxis{formatLatency, 1000, int64(time.Millisecond)}
+	lagAxis        = valueAxis{formatOffsets, 1000, 2}
+)
+
+// top rounds peak up so that the top and the middle of the axis have short labels.
+func (a valueAxis) top(peak int64) int64 {
+	peak = max(peak, a.minTop)
+	prefix := int64(1)
+	for peak/prefix >= a.base {
+		prefix *= a.base
+	}
+	for _, n := range []int64{1, 2, 4, 6, 8, 10, 20, 40, 60, 80, 100, 200, 400, 600, 800, a.base} {
+		if n <= math.MaxInt64/prefix && n*prefix >= peak {
+			return n * prefix
+		}
+	}
+	return peak
+}
+
 // timeAxis holds the ascending timestamps of a chart. All fields are in milliseconds.
 type timeAxis struct {
 	times  []int64
@@ -49,7 +79,7 @@ func (a timeAxis) connectsToPrevious(s chartSeries, i int) bool {
 	return i > 0 && i < len(s.values) && min(s.values[i-1], s.values[i]) >= 0 && a.times[i]-a.times[i-1] <= a.maxGap
 }
 
-func (a timeAxis) plot(title, scope string, format func(int64) string, series ...chartSeries) chart {
+func (a timeAxis) plot(title, scope string, vertical valueAxis, series ...chartSeries) chart {
 	from := a.now - minChartSpan.Milliseconds()
 	if len(a.times) > 0 {
 		from = min(from, a.times[0])
@@ -62,6 +92,8 @@ func (a timeAxis) plot(title, scope string, format func(int64) string, series ..
 			peak = max(peak, v)
 		}
 	}
+	top, format := vertical.top(peak), vertical.format
+	c.Ticks = []string{format(top), format(top / 2), "0"}
 	if peak >= 0 {
 		c.Peak = format(peak)
 	}
@@ -72,7 +104,7 @@ func (a timeAxis) plot(title, scope string, format func(int64) string, series ..
 				continue
 			}
 			x := chartWidth * float64(a.times[i]-from) / float64(a.now-from)
-			y := chartHeight * (1 - float64(v)/float64(max(peak, 1)))
+			y := chartHeight * (1 - float64(v)/float64(top))
 			switch {
 			case a.connectsToPrevious(s, i):
 				fmt.Fprintf(&path, "L%.0f %.1f", x, y)
@@ -129,10 +161,9 @@ func clusterCharts(reports []history.Report, now time.Time) []chart {
 		p50, p99 = append(p50, s.P50), append(p99, s.P99)
 	}
 	return []chart{
-		axis.plot("Throughput", "Kafka clients", func(n int64) string { return formatBytes(n) + "/s" },
-			chartSeries{"in", in}, chartSeries{"out", out}),
-		axis.plot("Produce latency", "slowest node", formatLatency, chartSeries{"p99", p99}, chartSeries{"p50", p50}),
-		axis.plot("Consumer lag", "all groups", formatOffsets, chartSeries{"lag", lag}),
+		axis.plot("Throughput", "Kafka clients", throughputAxis, chartSeries{"in", in}, chartSeries{"out", out}),
+		axis.plot("Produce latency", "slowest node", latencyAxis, chartSeries{"p99", p99}, chartSeries{"p50", p50}),
+		axis.plot("Consumer lag", "all groups", lagAxis, chartSeries{"lag", lag}),
 	}
 }
 
@@ -161,7 +192,7 @@ func lagChart(s lagtrend.Series) chart {
 	for _, p := range s {
 		axis.times, lag = append(axis.times, p.At), append(lag, p.Records)
 	}
-	return axis.plot("Consumer lag", "up to one hour", formatOffsets, chartSeries{"lag", lag})
+	return axis.plot("Consumer lag", "up to one hour", lagAxis, chartSeries{"lag", lag})
 }
 
 func formatLatency(ns int64) string { return formatRate(float64(ns)/1e6) + " ms" }

@@ -30,6 +30,9 @@ func TestClusterChartsCombineNodesAndShowGaps(t *testing.T) {
 	if got, want := charts[2].Lines[0].Dots, "M540 100.0h0M660 75.0h0"; got != want {
 		t.Errorf("got isolated points %q, want %q", got, want)
 	}
+	if got, want := charts[0].Ticks, []string{"400 B/s", "200 B/s", "0"}; !slices.Equal(got, want) {
+		t.Errorf("got axis labels %q, want %q", got, want)
+	}
 	want := []string{"Node 2 is not included before 00:01:40 UTC."}
 	if got := partialHistories(reports, now); !slices.Equal(got, want) {
 		t.Errorf("got notes %q, want %q", got, want)

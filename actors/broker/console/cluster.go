@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/troupe-mq/troupe/actors/diagnosis"
+	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/history"
 	"github.com/troupe-mq/troupe/actors/supervisor"
@@ -15,6 +17,7 @@ import (
 // clusterView is the template data for the cluster overview.
 type clusterView struct {
 	health.Cluster
+	Outage    string // replaces the problem count in the headline
 	Up        int
 	Issues    rootCauseList // problems that make the cluster unhealthy
 	Notices   rootCauseList // intentional or harmless conditions
@@ -70,11 +73,15 @@ func (c *rootCauseList) add(cause health.Cause) {
 
 // effectGroup holds a root cause's effects of one kind.
 type effectGroup struct {
-	Label   string
-	Count   int
-	Shown   []health.Problem
-	Omitted int
+	Label    string
+	Count    int  // affected partitions
+	Metadata bool // the metadata Raft group, which is not a partition, is also affected
+	Shown    []health.Problem
+	Omitted  int
 }
+
+// metadataGroup is the name of the metadata Raft group in a health.Problem.
+const metadataGroup = "__meta"
 
 // maxEffectsShown is the maximum number of listed effects per kind.
 const maxEffectsShown = 40
@@ -89,13 +96,13 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 	h := c.options.Node.Health(ctx)
 	p := &clusterView{Cluster: h, Issues: rootCauseList{Name: "problems"}, Notices: rootCauseList{Name: "notices"}}
 	v := &pageData{Title: "Cluster", Body: p, RefreshSeconds: 5}
-	statusCtx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if h.MetaLeader < 0 {
-		cancel() // waiting for a leader would delay the diagnosis until the page times out
+	p.Outage = describeOutage(h.Findings)
+	var status node.ClusterStatus
+	var err error
+	if h.MetaLeader >= 0 && p.Outage == "" { // waiting for a leader would delay the diagnosis
+		status, err = c.options.Node.Cluster(ctx)
+		v.addWarning("cannot load reassignments", err)
 	}
-	status, err := c.options.Node.Cluster(statusCtx)
-	v.addWarning("cannot load reassignments", err)
 	p.History, err = c.loadHistory(ctx, r, history.Query{Samples: true, Events: overviewEventsFetched})
 	v.addWarning("cannot load history", err)
 	p.History.Events = p.History.Events[:min(len(p.History.Events), overviewEventsShown)]
@@ -125,6 +132,17 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 		p.Moving, p.Omitted = p.Moving[:maxMovesShown], len(p.Moving)-maxMovesShown
 	}
 	return v, nil
+}
+
+// describeOutage returns a headline if this node cannot reach the metadata quorum, and "" otherwise.
+func describeOutage(findings []diagnosis.Finding) string {
+	switch {
+	case diagnosis.Has(findings, diagnosis.QuorumLost):
+		return "Quorum lost"
+	case diagnosis.Has(findings, diagnosis.QuorumUnreachable):
+		return "Quorum lost or node isolated"
+	}
+	return ""
 }
 
 // causesByImpact returns the causes with the most effects first, so that the elections after a node
@@ -166,7 +184,7 @@ func newRootCause(cause health.Cause) rootCause {
 	} else if cause.Node >= 0 {
 		c.Location = fmt.Sprintf("node %d", cause.Node)
 	}
-	hasOtherProblem := map[string]bool{}
+	hasOtherProblem, counted := map[string]bool{}, map[[2]string]bool{}
 	for _, e := range cause.Effects {
 		hasOtherProblem[e.Partition] = hasOtherProblem[e.Partition] || e.Kind != health.Lagging
 	}
@@ -179,7 +197,13 @@ func newRootCause(cause health.Cause) rootCause {
 			i, c.Groups = len(c.Groups), append(c.Groups, effectGroup{Label: problemLabel(e.Kind)})
 		}
 		g := &c.Groups[i]
-		if g.Count++; len(g.Shown) < maxEffectsShown {
+		if key := [2]string{g.Label, e.Partition}; e.Partition == metadataGroup {
+			g.Metadata = true
+		} else if !counted[key] { // several replicas of a partition can have the same problem
+			counted[key] = true
+			g.Count++
+		}
+		if len(g.Shown) < maxEffectsShown {
 			g.Shown = append(g.Shown, e)
 		} else {
 			g.Omitted++

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/redrive"
+	"github.com/troupe-mq/troupe/actors/diagnosis"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/history"
@@ -89,11 +90,11 @@ func TestClusterPageGroupsProblemsByCause(t *testing.T) {
 		Nodes:      []health.Node{{ID: 1, Up: true, Kafka: injection}, {ID: 3, Rack: `"><img src=x onerror=alert(1)>`}},
 	}
 	h.Problems = []health.Problem{{Kind: health.NodeDown, Node: 3, Reason: "node is unreachable"}}
-	for range 100 {
+	for i := range 100 {
 		h.Problems = append(h.Problems, health.Problem{
 			Kind:      health.UnderReplicated,
 			Node:      -1,
-			Partition: "orders-1",
+			Partition: fmt.Sprint("orders-", i),
 			Reason:    injection,
 			CausedBy:  []metadata.NodeID{3},
 		})
@@ -123,6 +124,25 @@ func TestClusterPageGroupsProblemsByCause(t *testing.T) {
 	}
 	if n := strings.Count(page, `<li class="wrong">`); n != 2 {
 		t.Errorf("%d causes, want 2", n)
+	}
+}
+
+func TestClusterPageDuringQuorumLoss(t *testing.T) {
+	h := health.Cluster{MetaLeader: -1, Findings: []diagnosis.Finding{{Code: diagnosis.QuorumLost}}}
+	h.Problems = []health.Problem{{Kind: health.NodeDown, Node: 3}}
+	for _, name := range []string{"__meta", "t-0", "t-1"} {
+		h.Problems = append(h.Problems,
+			health.Problem{Kind: health.Leaderless, Node: -1, Partition: name, CausedBy: []metadata.NodeID{3}})
+	}
+	c := New(Options{Node: fakeNode{health: h, err: context.Canceled}})
+	defer c.Close()
+	_, page := getPage(t, c, Path)
+	for text, want := range map[string]bool{
+		">Quorum lost<": true, "2\u00a0partitions and the metadata leaderless": true, "canceled": false,
+	} {
+		if strings.Contains(page, text) != want {
+			t.Errorf("page contains %q: got %t, want %t", text, !want, want)
+		}
 	}
 }
 

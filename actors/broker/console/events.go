@@ -18,8 +18,8 @@ import (
 // historyView is the template data for the charts and the event timeline.
 type historyView struct {
 	Charts []chart
-	Events []eventRow // newest first
-	Notes  []string   // describe missing data
+	Events []*eventRow // newest first
+	Notes  []string    // describe missing data
 }
 
 // eventsView is the template data for one page of the timeline.
@@ -28,13 +28,6 @@ type eventsView struct {
 	Find         string
 	ProblemsOnly bool
 	pager
-}
-
-type eventRow struct {
-	At                   time.Time
-	Node                 int32
-	Level, Kind, Message string
-	Details              []string // as "name: value"
 }
 
 // Number of events that the overview requests from each node, and the number that it displays.
@@ -55,17 +48,16 @@ func (c *Console) loadHistory(ctx context.Context, r *http.Request, q history.Qu
 	for _, id := range missing {
 		v.Notes = append(v.Notes, fmt.Sprintf("Node %d is not included because its history is unavailable.", id))
 	}
+	var records []eventRecord
 	for _, report := range reports {
-		for _, e := range slices.Backward(report.Events) {
+		for _, e := range report.Events {
 			if attrs, visible := visibleAttrs(e, allows); visible {
-				v.Events = append(v.Events, eventRow{
-					time.UnixMilli(e.At), report.Node, slog.Level(e.Level).String(), e.Kind, e.Message,
-					formatAttrs(attrs),
-				})
+				e.Attrs = attrs
+				records = append(records, eventRecord{e, report.Node})
 			}
 		}
 	}
-	slices.SortStableFunc(v.Events, func(a, b eventRow) int { return b.At.Compare(a.At) })
+	v.Events = buildTimeline(records)
 	return v, nil
 }
 
@@ -106,8 +98,9 @@ func isExactName(a history.Attr) bool {
 		!strings.ContainsRune(a.Value, utf8.RuneError)
 }
 
-// formatAttrs returns one "name: value" string per attribute, with list elements joined.
+// formatAttrs returns one "name: value" string per non-empty attribute, with list elements joined.
 func formatAttrs(attrs []history.Attr) (details []string) {
+	attrs = slices.DeleteFunc(slices.Clone(attrs), func(a history.Attr) bool { return a.Value == "" && !a.Truncated })
 	for i, a := range attrs {
 		if a.Key == "partitions" {
 			a.Value = strings.ReplaceAll(a.Value, ",", ", ") // allows line breaks between names
@@ -133,9 +126,8 @@ func (c *Console) eventsPage(ctx context.Context, r *http.Request) (*pageData, e
 		return nil, err
 	}
 	p := &eventsView{historyView: h, Find: formText(r, "find"), ProblemsOnly: r.FormValue("problems") != ""}
-	p.pager, p.Events = paginate(r, slices.DeleteFunc(h.Events, func(e eventRow) bool {
-		text := strings.ToLower(e.Kind + " " + e.Message + " " + strings.Join(e.Details, " "))
-		return p.ProblemsOnly && e.Level == slog.LevelInfo.String() || !strings.Contains(text, strings.ToLower(p.Find))
+	p.pager, p.Events = paginate(r, slices.DeleteFunc(h.Events, func(e *eventRow) bool {
+		return p.ProblemsOnly && e.Level == slog.LevelInfo.String() || !e.contains(p.Find)
 	}))
 	return &pageData{Title: "Events", Body: p, RefreshSeconds: 10}, nil
 }

@@ -21,6 +21,7 @@ func TestEventsHideUnauthorizedNames(t *testing.T) {
 		{[]any{"topic", "a", "group", "secret"}, ""},
 		{[]any{"group", strings.Repeat("x", 300)}, ""},
 		{[]any{"topics", []string{"a", "secret", "b"}, "peer", 3}, "peer: 3; topics: a, b"},
+		{[]any{"principal", "", "peer", 3}, "peer: 3"},
 		{[]any{"topics", "a,secret", "peer", 3}, "peer: 3; topics: a"},
 		{[]any{"topics", "secret and 2 more", "peer", 3}, "peer: 3"},
 		{[]any{"topic", "a", "principal", "User:x", "error", "secret-0 failed"}, "topic: a; principal: User:x"},

@@ -21,6 +21,7 @@ var templateFuncs = template.FuncMap{
 	"preview": content.oneLinePreview, "isDeadLetter": (*messageView).isDeadLetter,
 	"countOrDash": formatCountOrDash, "rate": formatRate, "role": formatRole, "kind": problemLabel,
 	"lagChart": lagChart, "topicsOf": topicsOf, "editQuotaURL": editQuotaURL,
+	"setting": formatSetting, "attrs": formatAttrs, "unixMilli": time.UnixMilli,
 	"sections": func() []section { return sections },
 	"bytes":    formatBytes, "count": formatCount, "since": formatAge, "ms": func(ms int64) string {
 		return formatDuration(time.Duration(ms) * time.Millisecond)

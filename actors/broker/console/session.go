@@ -43,6 +43,8 @@ func (l *SASLListener) AcceptsPasswords() bool {
 type userClient struct {
 	adminclient.Client
 	owner string // identifies the user independently of the authentication method
+
+	topicDefault func(name string) string // see Options.TopicDefault
 }
 
 // newUserClient returns a client without coordinator retries, which would delay the rest of a page.
@@ -187,6 +189,7 @@ func (c *Console) clientForRequest(r *http.Request) (*userClient, error) {
 	client, err := c.clientForCaller(caller, r)
 	if err == nil {
 		client.owner = fmt.Sprint(caller.IsAdmin, caller.Principal)
+		client.topicDefault = c.options.TopicDefault
 	}
 	return client, err
 }

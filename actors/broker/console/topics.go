@@ -136,7 +136,7 @@ func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) 
 		}
 		for _, s := range set[t.Name] {
 			if s.Set && s.Value != s.Default {
-				t.Overrides = append(t.Overrides, s.Name+" = "+s.Value)
+				t.Overrides = append(t.Overrides, s.Name+" = "+formatSetting(s.Name, s.Value))
 			}
 		}
 	}
@@ -164,6 +164,11 @@ func describeTopicSettings(ctx context.Context, client *userClient, topics ...st
 		byTopic[r.Name] = convertSettings(r.Configs, func(s kmsg.ConfigSource) bool {
 			return s == kmsg.ConfigSourceDynamicTopicConfig
 		})
+		for i, s := range byTopic[r.Name] {
+			if s.Set && client.topicDefault != nil && configdef.Topic(s.Name) != nil {
+				byTopic[r.Name][i].Default = client.topicDefault(s.Name)
+			}
+		}
 	}
 	return byTopic, err
 }

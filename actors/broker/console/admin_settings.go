@@ -1,0 +1,141 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+// settingField is one row of the settings editor. An empty Input selects the default.
+type settingField struct {
+	Name, Doc, Default, Unit string
+	Original, Input          string
+}
+
+// emptyValue is the input that overrides a setting with an empty string.
+const emptyValue = `""`
+
+// commonSettings are visible without expanding the editor, as are all overrides.
+var commonSettings = []string{
+	"cleanup.policy", "compression.type", "max.message.bytes", "min.insync.replicas", "retention.bytes", "retention.ms",
+}
+
+func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request) (*adminForm, error) {
+	topic := r.PathValue("topic")
+	settings, err := describeTopicSettings(ctx, client, topic)
+	if err != nil {
+		return nil, err
+	}
+	form := &adminForm{
+		Title: "Change settings", Subject: topic, Back: topicURL(topic),
+		Help: "Clear a field to restore its default. Only the fields that you change are applied.",
+		Fields: []formField{
+			confirmCheckbox("Allow retention, compaction and tiering changes, which can permanently delete records"),
+		},
+	}
+	for _, s := range settings[topic] {
+		def := configdef.Topic(s.Name)
+		if def == nil || def.Support != configdef.Implemented && !s.Set {
+			continue
+		}
+		f := settingField{Name: s.Name, Doc: def.Doc, Default: s.Value, Unit: settingUnit(s.Name)}
+		if s.Set {
+			f.Default, f.Original = s.Default, cmp.Or(s.Value, emptyValue)
+		}
+		f.Input = f.Original
+		if r.PostForm.Has(s.Name) { // restore the input after a failed submission
+			f.Original, f.Input = r.PostForm.Get("original_"+s.Name), r.PostForm.Get(s.Name)
+		}
+		if s.Set || f.Input != "" || slices.Contains(commonSettings, s.Name) {
+			form.Settings = append(form.Settings, f)
+		} else {
+			form.MoreSettings = append(form.MoreSettings, f)
+		}
+	}
+	return form, nil
+}
+
+// editedSettings returns the user's edits. Applying only these preserves concurrent changes.
+func editedSettings(r *http.Request) (changes []kadm.AlterConfig) {
+	for _, def := range configdef.TopicSettings {
+		switch input := strings.TrimSpace(r.PostFormValue(def.Name)); input {
+		case strings.TrimSpace(r.PostFormValue("original_" + def.Name)):
+		case "":
+			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: def.Name})
+		case emptyValue:
+			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: def.Name, Value: new("")})
+		default:
+			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: def.Name, Value: &input})
+		}
+	}
+	return changes
+}
+
+func canDeleteRecords(setting string) bool {
+	return strings.Contains(setting, "retention") || strings.Contains(setting, "compaction") ||
+		slices.Contains([]string{"cleanup.policy", "remote.storage.enable", "remote.log.delete.on.disable"}, setting)
+}
+
+func alterTopicSettings(ctx context.Context, client *userClient, r *http.Request) (string, error) {
+	changes := editedSettings(r)
+	for _, c := range changes {
+		if canDeleteRecords(c.Name) {
+			if err := requireCheckbox(r, "changing "+c.Name+" can delete records"); err != nil {
+				return "", err
+			}
+		}
+	}
+	topic := r.PathValue("topic")
+	results, err := client.AlterTopicConfigs(ctx, changes, topic)
+	for _, result := range results {
+		err = cmp.Or(err, withBrokerMessage(result.Err, result.ErrMessage))
+	}
+	return topicURL(topic), err
+}
+
+// settingUnit returns "ms", "bytes" or "" for a topic setting.
+func settingUnit(name string) string {
+	if suffix := name[strings.LastIndex(name, ".")+1:]; suffix == "ms" || suffix == "bytes" {
+		return suffix
+	}
+	return ""
+}
+
+// formatSetting formats the value of a topic setting, such as "7 days (604800000)". It includes the
+// exact value because the converted value can be rounded.
+func formatSetting(name, value string) string {
+	n, err := strconv.ParseInt(value, 10, 64)
+	switch unit := settingUnit(name); {
+	case err != nil || unit == "":
+		return value
+	case n == math.MaxInt64, n == -1 && strings.Contains(name, "retention"):
+		return "unlimited (" + value + ")"
+	case n < 1000:
+		return value
+	case unit == "bytes":
+		return formatBytes(n) + " (" + value + ")"
+	}
+	amount, noun := float64(n)/1000, "second"
+	for _, next := range []struct {
+		factor float64
+		noun   string
+	}{{60, "minute"}, {60, "hour"}, {24, "day"}} {
+		if amount < next.factor {
+			break
+		}
+		amount, noun = amount/next.factor, next.noun
+	}
+	text := strings.TrimSuffix(strconv.FormatFloat(amount, 'f', 1, 64), ".0")
+	if text != "1" {
+		noun += "s"
+	}
+	return text + " " + noun + " (" + value + ")"
+}

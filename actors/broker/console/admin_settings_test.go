@@ -1,0 +1,40 @@
+package console
+
+import (
+	"net/http"
+	"net/url"
+	"reflect"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+func TestFormatSetting(t *testing.T) {
+	for _, c := range [][3]string{
+		{"retention.ms", "604800000", "7 days (604800000)"},
+		{"retention.ms", "5400000", "1.5 hours (5400000)"},
+		{"retention.ms", "-1", "unlimited (-1)"},
+		{"remote.copy.lag.ms", "-1", "-1"},
+		{"segment.bytes", "1073741824", "1.0 GiB (1073741824)"},
+		{"flush.messages", "5000", "5000"},
+	} {
+		if got := formatSetting(c[0], c[1]); got != c[2] {
+			t.Errorf("%s=%s: got %q, want %q", c[0], c[1], got, c[2])
+		}
+	}
+}
+
+func TestEditedSettingsOmitsUnchangedFields(t *testing.T) {
+	got := editedSettings(&http.Request{PostForm: url.Values{
+		"cleanup.policy": {`""`}, "retention.bytes": {" 5 "}, "segment.bytes": {""},
+		"retention.ms": {""}, "original_retention.ms": {"1"}, "segment.ms": {"2"}, "original_segment.ms": {"2"},
+	}})
+	want := []kadm.AlterConfig{
+		{Op: kadm.SetConfig, Name: "cleanup.policy", Value: new("")},
+		{Op: kadm.SetConfig, Name: "retention.bytes", Value: new("5")},
+		{Op: kadm.DeleteConfig, Name: "retention.ms"},
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
