@@ -82,8 +82,8 @@ func TestStores(t *testing.T) {
 		}
 	}
 	for wantErr, s := range map[string]Store{
-		"keytool":                   {Location: file("old.jks", []byte{0xFE, 0xED, 0xFE, 0xED, 0, 0, 0, 2})},
-		"-deststoretype PKCS12":     {Type: "JKS", Location: "x"},
+		"corrupt store":             {Location: file("old.jks", []byte{0xFE, 0xED, 0xFE, 0xED, 0, 0, 0, 2})},
+		"not a PKCS12 or JKS":       {Type: "JKS", Location: file("text", []byte("hunter2"))},
 		"does not match":            {Text: string(other.key) + string(m.certificate)},
 		"did not sign":              {Text: string(m.key) + string(m.certificate) + string(other.ca)},
 		"no private key":            {Text: string(m.certificate)},

@@ -41,9 +41,9 @@ func (i *Identity) checkValidAt(at time.Time) error {
 	return nil
 }
 
-// checkCanReplace returns an error if i is invalid and old is valid. If both are invalid, it
+// CheckCanReplace returns an error if i is invalid and old is valid. If both are invalid, it
 // accepts i, which may have different CAs.
-func (i *Identity) checkCanReplace(old *Identity, at time.Time) error {
+func (i *Identity) CheckCanReplace(old *Identity, at time.Time) error {
 	if old.checkValidAt(at) != nil {
 		return nil
 	}

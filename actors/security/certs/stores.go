@@ -17,11 +17,11 @@ type Stores struct{ Keys, Trust Store }
 
 // Store is a key store or trust store, given as inline PEM in Text or as files in Location.
 type Store struct {
-	Type     string // PEM or PKCS12; detected if empty
+	Type     string // PEM, PKCS12 or JKS; detected if empty
 	Location string // comma-separated paths; the key and chain may be separate files
-	Password string // PKCS12 password
+	Password string // PKCS12 or JKS password
 	Text     string // inline PEM
-	// KeyPassword decrypts an encrypted PEM private key.
+	// KeyPassword decrypts an encrypted PEM private key or a JKS key.
 	KeyPassword string
 }
 
@@ -53,25 +53,18 @@ func Open(name string, s Stores) (*Source, error) {
 		}
 		return newIdentity(keys.key, keys.chain, trust.chain)
 	})
-	source.SetValidator(func(current, next *Identity) error { return next.checkCanReplace(current, time.Now()) })
+	source.SetValidator(func(current, next *Identity) error { return next.CheckCanReplace(current, time.Now()) })
 	return source, err
 }
 
-// jksUnsupportedMessage explains how to convert a Java keystore.
-const jksUnsupportedMessage = "the Java keystore (JKS) format is not supported: convert it to PKCS12 (keytool " +
-	"-importkeystore -srckeystore OLD.jks -destkeystore NEW.p12 -deststoretype PKCS12) or " +
-	"PEM, and update the store type"
-
 func (s Store) check() error {
 	switch t := strings.ToUpper(s.Type); {
-	case t == "JKS":
-		return errors.New(jksUnsupportedMessage)
-	case t != "" && t != "PEM" && t != "PKCS12":
-		return fmt.Errorf("unsupported store type %q: use PEM or PKCS12", s.Type)
+	case t != "" && t != "PEM" && t != "PKCS12" && t != "JKS":
+		return fmt.Errorf("unsupported store type %q: use PEM, PKCS12 or JKS", s.Type)
 	case s.Text != "" && s.Location != "":
 		return errors.New("specify either a store location or inline PEM, not both")
-	case s.Text != "" && t == "PKCS12":
-		return errors.New("an inline store must be PEM, not PKCS12")
+	case s.Text != "" && t != "" && t != "PEM":
+		return fmt.Errorf("an inline store must be PEM, not %s", t)
 	}
 	return nil
 }
@@ -90,11 +83,33 @@ func (s Store) load(files [][]byte, asTrustStore bool) (storeContents, error) {
 	if len(files) == 0 {
 		return storeContents{}, nil
 	}
+	// As in Java, the types JKS and PKCS12 accept both formats.
 	switch {
-	case bytes.HasPrefix(files[0], []byte{0xFE, 0xED, 0xFE, 0xED}):
-		return storeContents{}, errors.New(jksUnsupportedMessage)
-	case strings.EqualFold(s.Type, "PKCS12"), s.Type == "" && !bytes.Contains(files[0], []byte("-----BEGIN")):
-		return parsePKCS12(files, s.Password, asTrustStore)
+	case strings.EqualFold(s.Type, "PEM"), s.Type == "" && !IsBinaryStore(files[0]):
+		return parsePEM(bytes.Join(files, []byte("\n")), s.KeyPassword)
+	case !IsBinaryStore(files[0]): // A parser's error could quote the file.
+		return storeContents{}, errors.New("the file is not a PKCS12 or JKS store")
+	case bytes.HasPrefix(files[0], jksMagic):
+		return s.parseJKS(files, asTrustStore)
 	}
-	return parsePEM(bytes.Join(files, []byte("\n")), s.KeyPassword)
+	return parsePKCS12(files, s.Password, asTrustStore)
+}
+
+// IsBinaryStore reports whether file begins like a JKS or PKCS12 store.
+func IsBinaryStore(file []byte) bool {
+	const asn1Sequence, longLength = 0x30, 0x80
+	return bytes.HasPrefix(file, jksMagic) || len(file) > 1 && file[0] == asn1Sequence && file[1] >= longLength
+}
+
+// ToPEM returns the certificates and any unencrypted key in file, which it reads with the passwords of
+// s. If asTrustStore is set, it returns the trust anchors.
+func (s Store) ToPEM(file []byte, asTrustStore bool) (certificates, key []byte, err error) {
+	contents, err := s.load([][]byte{file}, asTrustStore)
+	for _, c := range contents.chain {
+		certificates = append(certificates, certificatePEM(c)...)
+	}
+	if err == nil && contents.key != nil {
+		key = keyPEM(contents.key)
+	}
+	return certificates, key, err
 }

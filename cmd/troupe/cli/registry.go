@@ -92,7 +92,7 @@ func (s settings) registryOptions(address, version string) (*schema.Options, err
 		return nil, err
 	}
 	if all, err := x509.SystemCertPool(); err == nil && c.RootCAs != nil {
-		pem, _ := os.ReadFile(s["ssl.ca.location"]) // tlsConfig has just read this file successfully.
+		pem, _ := s.authorities() // tlsConfig has just read this file successfully.
 		all.AppendCertsFromPEM(pem)
 		c.RootCAs = all // Trust both the broker CAs and the system CAs.
 	}

@@ -33,10 +33,12 @@ type setting struct{ name, alias, doc string }
 var knownSettings = []setting{
 	{"bootstrap.servers", "brokers", "comma-separated bootstrap servers (host:port)"},
 	{"security.protocol", "", "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; default: inferred from the other settings"},
-	{"ssl.ca.location", "tls.ca", "PEM file with the CA certificates used to verify brokers; default: the system CAs"},
-	{"ssl.certificate.location", "tls.cert", "PEM file with the client's certificate"},
+	{"ssl.ca.location", "tls.ca", "PEM, PKCS12 or JKS file with the CAs that verify brokers; default: the system CAs"},
+	{"ssl.certificate.location", "tls.cert", "PEM file with the client's certificate, or a PKCS12 or JKS keystore"},
 	{"ssl.key.location", "tls.key", "PEM file with the client's private key"},
-	{"ssl.key.password", "", "password of an encrypted private key (PKCS#8)"},
+	{"ssl.key.password", "", "password of an encrypted private key (PKCS#8 or JKS)"},
+	{"ssl.keystore.password", "", "password of a PKCS12 or JKS file in ssl.certificate.location"},
+	{"ssl.truststore.password", "", "password of a PKCS12 or JKS file in ssl.ca.location"},
 	{"enable.ssl.certificate.verification", "", "false disables broker certificate verification (for testing only)"},
 	{"sasl.mechanism", "sasl.mechanisms", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (default), OAUTHBEARER or AWS_MSK_IAM"},
 	{"sasl.username", "user", "SASL user name, or access key ID; default for AWS_MSK_IAM: the AWS credential chain"},
@@ -66,6 +68,7 @@ var knownSettings = []setting{
 var secretSettings = []string{
 	"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info",
 	"schema.registry.bearer.auth.token", "admin.token", "ssl.key.password", "sasl.oauthbearer.client.secret",
+	"ssl.keystore.password", "ssl.truststore.password",
 }
 
 // pathSettings lists the settings whose values are file paths.
@@ -254,7 +257,7 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 		InsecureSkipVerify: s["enable.ssl.certificate.verification"] == "false",
 	}
 	if file := s["ssl.ca.location"]; file != "" {
-		pem, err := os.ReadFile(file)
+		pem, err := s.authorities()
 		if err != nil {
 			return nil, fmt.Errorf("ssl.ca.location: %w", err)
 		}
@@ -276,10 +279,26 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 	return c, nil
 }
 
+// authorities returns the certificates in ssl.ca.location as PEM.
+func (s settings) authorities() ([]byte, error) {
+	file, err := os.ReadFile(s["ssl.ca.location"])
+	if err == nil && certs.IsBinaryStore(file) {
+		file, _, err = certs.Store{Password: s["ssl.truststore.password"]}.ToPEM(file, true)
+	}
+	return file, err
+}
+
 // clientKeyPair returns the client's certificate and its unencrypted key as PEM.
 func (s settings) clientKeyPair() (certificate, key []byte, err error) {
 	if certificate, err = os.ReadFile(s["ssl.certificate.location"]); err != nil {
 		return nil, nil, fmt.Errorf("ssl.certificate.location: %w", err)
+	}
+	if certs.IsBinaryStore(certificate) {
+		store := certs.Store{Password: s["ssl.keystore.password"], KeyPassword: s["ssl.key.password"]}
+		if certificate, key, err = store.ToPEM(certificate, false); err != nil {
+			return nil, nil, fmt.Errorf("ssl.certificate.location: %w", err)
+		}
+		return certificate, key, nil
 	}
 	if key, err = os.ReadFile(cmp.Or(s["ssl.key.location"], s["ssl.certificate.location"])); err == nil {
 		key, err = certs.DecryptKey(key, s["ssl.key.password"])
@@ -293,7 +312,7 @@ func (s settings) clientKeyPair() (certificate, key []byte, err error) {
 // credentials returns the SASL settings, and the TLS settings on which mechanisms depend.
 func (s settings) credentials() (m metadata.MirrorSource, err error) {
 	if m.TLS = s.usesTLS(); s["ssl.ca.location"] != "" {
-		ca, err := os.ReadFile(s["ssl.ca.location"])
+		ca, err := s.authorities()
 		if err != nil {
 			return m, fmt.Errorf("ssl.ca.location: %w", err)
 		}

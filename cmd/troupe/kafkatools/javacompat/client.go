@@ -34,7 +34,7 @@ func (c *Client) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.Servers,
 		"bootstrap-server", "", "comma-separated broker host:port addresses (default: the bootstrap.servers property, "+
 			"then the profile or TROUPE_BROKERS)")
-	f.StringVar(&c.File, "command-config", "", "Java client properties file; certificates must be in PEM format")
+	f.StringVar(&c.File, "command-config", "", "Java client properties file")
 	f.StringArrayVar(&c.property, "command-property", nil, "client property as name=value; overrides --command-config")
 }
 
@@ -76,7 +76,7 @@ var renamedProperties = map[string]string{
 // connectionProperties lists the connection properties that are passed through unchanged.
 var connectionProperties = []string{
 	"security.protocol", "sasl.mechanism", "sasl.username", "sasl.password", "sasl.tokenauth", "sasl.oauthbearer.token",
-	"client.id", "ssl.key.password",
+	"client.id", "ssl.key.password", "ssl.keystore.password", "ssl.truststore.password",
 	"ssl.ca.location", "ssl.certificate.location", "ssl.key.location", "enable.ssl.certificate.verification",
 }
 
@@ -170,7 +170,8 @@ func translateConnectionSettings(java map[string]string) (set []string, err erro
 			}
 			set = append(set, credentials...)
 		case renamedProperties[name] != "":
-			if kind := strings.ToUpper(java[strings.TrimSuffix(name, "location")+"type"]); kind != "" && kind != "PEM" {
+			kind := strings.ToUpper(java[strings.TrimSuffix(name, "location")+"type"])
+			if !slices.Contains([]string{"", "PEM", "PKCS12", "JKS"}, kind) {
 				return nil, fmt.Errorf(
 					"%s is an unsupported %s store: convert it to PEM (keytool -exportcert -rfc, or "+
 						"openssl pkcs12) and set %s", name, kind, renamedProperties[name])

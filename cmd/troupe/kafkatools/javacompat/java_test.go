@@ -40,7 +40,7 @@ func TestCommandConfig(t *testing.T) {
 	}
 	for name, set := range map[string]map[string]string{
 		"no user":                         {"sasl.jaas.config": "org.example.Kerberos required;"},
-		"a JKS store":                     {"ssl.truststore.type": "JKS", "ssl.truststore.location": "x.jks"},
+		"a BCFKS store":                   {"ssl.truststore.type": "BCFKS", "ssl.truststore.location": "x"},
 		"host name verification disabled": {"ssl.endpoint.identification.algorithm": ""},
 	} {
 		if got, err := translateConnectionSettings(set); err == nil {

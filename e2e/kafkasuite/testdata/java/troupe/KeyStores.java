@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.regex.Pattern;
 
-/** Converts JKS stores, which Troupe does not read, to PEM files. Other formats are left unchanged. */
+/** Converts JKS stores to PEM files. Other formats are left unchanged. */
 final class KeyStores {
     private static final Pattern LOCATION = Pattern.compile("(.*ssl\\.)(keystore|truststore)\\.location");
 
