@@ -23,7 +23,7 @@ func (fixedAddrConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10
 
 // Clients returns the oldest matching connections up to the limit.
 func TestClientsFilterAndLimit(t *testing.T) {
-	s := &Server{conns: map[*conn]struct{}{}}
+	s := &Server{connPool: newConnPool(0)}
 	for i, id := range []string{"billing", "orders", "billing-2", "audit"} {
 		c := &conn{state: &Connection{}, raw: fixedAddrConn{}, since: time.Unix(int64(i), 0)}
 		c.publishIdentity(id)

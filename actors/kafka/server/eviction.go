@@ -63,22 +63,22 @@ func (c *conn) markIdle() {
 }
 
 // nextEvictionCandidate returns the connection to evict, or the zero value if none qualifies. The
-// caller must hold s.mu.
-func (s *Server) nextEvictionCandidate() evictionCandidate {
+// caller must hold Server.mu.
+func (p *connPool) nextEvictionCandidate() evictionCandidate {
 	now := latency.Now()
-	if s.idle.lastEmptyScan != 0 && time.Duration(s.idle.lastEmptyScan.NanosUntil(now)) < defaultMinIdleTime/10 {
+	if p.idle.lastEmptyScan != 0 && time.Duration(p.idle.lastEmptyScan.NanosUntil(now)) < defaultMinIdleTime/10 {
 		return evictionCandidate{}
 	}
 	for {
-		for len(s.idle.all) > 0 {
-			first := s.idle.all[0]
-			s.idle.all = s.idle.all[1:]
-			if _, open := s.conns[first.c]; open && first.c.idleSince() == first.since && s.hasFairShare(first.c) {
+		for len(p.idle.all) > 0 {
+			first := p.idle.all[0]
+			p.idle.all = p.idle.all[1:]
+			if _, open := p.conns[first.c]; open && first.c.idleSince() == first.since && p.hasFairShare(first.c) {
 				return first
 			}
 		}
-		if s.idle = (evictionCandidates{all: s.findIdle(now)}); len(s.idle.all) == 0 {
-			s.idle.lastEmptyScan = now
+		if p.idle = (evictionCandidates{all: p.findIdle(now)}); len(p.idle.all) == 0 {
+			p.idle.lastEmptyScan = now
 			return evictionCandidate{}
 		}
 	}
@@ -86,8 +86,8 @@ func (s *Server) nextEvictionCandidate() evictionCandidate {
 
 // hasFairShare reports whether c's address has at least the average number of connections per
 // address.
-func (s *Server) hasFairShare(c *conn) bool {
-	return s.connsByAddress[c.address]*len(s.connsByAddress) >= len(s.conns)
+func (p *connPool) hasFairShare(c *conn) bool {
+	return p.connsByAddress[c.address]*len(p.connsByAddress) >= len(p.conns)
 }
 
 // isUnused reports whether the client has never sent a complete request.
@@ -95,21 +95,21 @@ func (c *conn) isUnused() bool { return c.identity.Load() == nil }
 
 // hasManyUnusedConns reports whether eviction is restricted to unused connections. See
 // unusedConnDivisor.
-func (s *Server) hasManyUnusedConns() bool {
+func (p *connPool) hasManyUnusedConns() bool {
 	unused := 0
-	for c := range s.conns {
-		if c.isUnused() && s.hasFairShare(c) {
+	for c := range p.conns {
+		if c.isUnused() && p.hasFairShare(c) {
 			unused++
 		}
 	}
-	return unused*unusedConnDivisor > len(s.conns)
+	return unused*unusedConnDivisor > len(p.conns)
 }
 
-func (s *Server) findIdle(now latency.Timestamp) (all []evictionCandidate) {
-	unusedOnly := s.hasManyUnusedConns()
-	for c := range s.conns {
+func (p *connPool) findIdle(now latency.Timestamp) (all []evictionCandidate) {
+	unusedOnly := p.hasManyUnusedConns()
+	for c := range p.conns {
 		since := c.idleSince()
-		if since == 0 || time.Duration(since.NanosUntil(now)) < s.options.MinIdleTime || !s.hasFairShare(c) ||
+		if since == 0 || time.Duration(since.NanosUntil(now)) < p.minIdleTime || !p.hasFairShare(c) ||
 			unusedOnly && !c.isUnused() {
 			continue
 		}
@@ -123,14 +123,18 @@ func (s *Server) findIdle(now latency.Timestamp) (all []evictionCandidate) {
 	return all
 }
 
-// evictIfFull closes a connection if the server has no capacity for c or the next connection,
+// evictIfFull closes a connection if the server or listener has no capacity for c or the next connection,
 // and reports whether it did. A non-empty reason means that a per-address limit rejects c
 // regardless of capacity.
 func (s *Server) evictIfFull(c *conn, limits ConnectionLimits) (evicted bool, reason string) {
 	last, victim := s.isAtDescriptorLimit(), evictionCandidate{}
 	var active *conn
 	s.mu.Lock()
-	if reason = s.checkAddressLimits(c, limits); reason == "" && (last || len(s.conns) >= limits.Total) {
+	switch reason = s.checkAddressLimits(c, limits); {
+	case reason != "":
+	case len(s.poolOf(c).conns) >= limits.listener:
+		victim = s.poolOf(c).nextEvictionCandidate()
+	case last || len(s.conns) >= limits.Total:
 		if victim = s.nextEvictionCandidate(); victim.c == nil {
 			active = s.victimForLogin(c)
 		}

@@ -109,11 +109,7 @@ func TestEvictionIncludesPartialFirstRequest(t *testing.T) {
 
 // Addresses with few connections are exempt, and candidates are sorted longest idle first.
 func TestEvictionSkipsAddressesBelowAverage(t *testing.T) {
-	s := &Server{
-		conns:          make(map[*conn]struct{}),
-		connsByAddress: make(map[string]int),
-		options:        Options{MinIdleTime: time.Second},
-	}
+	s := &Server{connPool: newConnPool(time.Second)}
 	now, oldest := latency.Timestamp(time.Hour), latency.Timestamp(time.Hour)
 	for n := range 1000 {
 		c := &conn{address: "10.0.0.9"}
@@ -185,11 +181,7 @@ func TestIdleTimeExcludesHandshakeProcessing(t *testing.T) {
 // A burst of connections without requests evicts its own connections rather than paused clients.
 func TestEvictionPrefersUnusedConnections(t *testing.T) {
 	const maxConns, pausing = 100, 10
-	s := &Server{
-		conns:          make(map[*conn]struct{}),
-		connsByAddress: make(map[string]int),
-		options:        Options{MinIdleTime: time.Second},
-	}
+	s := &Server{connPool: newConnPool(time.Second)}
 	now := latency.Timestamp(time.Hour)
 	addConns := func(n int, address string, idle time.Duration, identity *clientIdentity) {
 		for range n {

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
@@ -51,6 +53,8 @@ type Options struct {
 	// ConnectionLimits, if set, replaces MaxConnections and MaxPerAddress. It is called for every new
 	// connection, so the limits can change at run time.
 	ConnectionLimits func(from netip.Addr) ConnectionLimits
+	// ListenerLimits, if set, is also called for every new connection.
+	ListenerLimits func(listener string) ListenerLimits
 	// Descriptors is the open file limit, part of which is reserved for storage. It defaults to the
 	// OS limit.
 	Descriptors int
@@ -90,13 +94,14 @@ type Options struct {
 type ConnectionLimits struct {
 	Total      int
 	PerAddress int // 0 blocks the address
+	listener   int // from ListenerLimits
 }
 
 func (o *Options) connectionLimits(from netip.Addr) ConnectionLimits {
 	if o.ConnectionLimits != nil {
 		return o.ConnectionLimits(from)
 	}
-	return ConnectionLimits{o.MaxConnections, o.MaxPerAddress}
+	return ConnectionLimits{Total: o.MaxConnections, PerAddress: o.MaxPerAddress}
 }
 
 func (o *Options) setDefaults() {
@@ -176,6 +181,7 @@ type Server struct {
 	backlogBudget  backlogBudget
 	metrics        serverMetrics
 	listeners      []net.Listener
+	connectionRate *rate.Limiter  // shared by all listeners
 	lastConnID     atomic.Uint64  // most recently assigned connection ID
 	stopping       chan struct{}  // closed when no more requests are read
 	running        sync.WaitGroup // acceptors, readers and writers
@@ -183,11 +189,10 @@ type Server struct {
 	// finish, and Close does not wait for it.
 	orphans sync.WaitGroup
 
-	mu             sync.Mutex
-	conns          map[*conn]struct{}
-	connsByAddress map[string]int // connection count per client IP address
-	idle           evictionCandidates
-	closed         bool
+	mu         sync.Mutex
+	*connPool  // all connections
+	byListener map[string]*connPool
+	closed     bool
 
 	connsByPrincipal tenantConns // authenticated connections; guarded by mu
 	connsBySource    tenantConns // unauthenticated connections; guarded by mu
@@ -206,8 +211,9 @@ func Listen(o Options) (*Server, error) {
 		log:              newLimitedLog(o.Logger, time.Second, linesPerSecond),
 		wrongProtocolLog: newLimitedLog(o.Logger, time.Minute, wrongProtocolLinesPerMinute),
 		stopping:         make(chan struct{}),
-		conns:            make(map[*conn]struct{}),
-		connsByAddress:   make(map[string]int),
+		connPool:         newConnPool(o.MinIdleTime),
+		byListener:       make(map[string]*connPool),
+		connectionRate:   newConnectionRate(),
 		responseBudget:   &responseBudget{limit: o.ResponseBytes, counters: o.Counters},
 		budget: &requestBudget{
 			limit:             o.InFlightBytes,
@@ -263,6 +269,7 @@ func (s *Server) startGoroutine(group *sync.WaitGroup, f func()) {
 const acceptRetry = 10 * time.Millisecond
 
 func (s *Server) accept(name string, l net.Listener) {
+	listenerRate := newConnectionRate()
 	for {
 		c, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -270,35 +277,38 @@ func (s *Server) accept(name string, l net.Listener) {
 		}
 		if err != nil { // probably out of file descriptors, which can be temporary
 			s.log.warn("failed to accept client connection", "error", err)
-			select {
-			case <-time.After(acceptRetry):
-			case <-s.stopping:
-			}
+			s.pauseAccepting(acceptRetry)
 			continue
 		}
-		s.admitConn(name, c)
+		// Rejected connections are not charged, so that a blocked address cannot delay other clients.
+		if s.admitConn(name, c) {
+			limits, now := s.options.listenerLimits(name), time.Now()
+			s.pauseAccepting(max(chargeConnection(listenerRate, limits.Rate, now),
+				chargeConnection(s.connectionRate, limits.NodeRate, now)))
+		}
 	}
 }
 
 // admitConn starts the connection's goroutines, or closes it if a limit is exceeded.
-func (s *Server) admitConn(listener string, nc net.Conn) {
+func (s *Server) admitConn(listener string, nc net.Conn) (admitted bool) {
 	c := s.newConn(listener, nc)
 	c.setResetOnClose(true)
 	limits := s.options.connectionLimits(c.state.From.Host)
+	limits.listener = s.options.listenerLimits(listener).Connections
 	evicted, reason := s.evictIfFull(c, limits)
 	s.mu.Lock()
 	if reason == "" {
 		reason = s.checkCapacity(c, limits, evicted)
 	}
 	if reason == "" && !s.closed {
-		s.conns[c] = struct{}{}
+		s.add(c)
 		s.tenantIndexOf(c).add(c)
-		s.connsByAddress[c.address]++
+		s.poolOf(c).add(c)
 		s.metrics.accepted.Add(1)
 		s.startGoroutine(&s.running, c.readLoop)
 		s.startGoroutine(&s.running, c.writeLoop)
 		s.mu.Unlock()
-		return
+		return true
 	}
 	s.mu.Unlock()
 	c.setResetOnClose(c.shouldReset())
@@ -307,6 +317,7 @@ func (s *Server) admitConn(listener string, nc net.Conn) {
 		s.metrics.rejected.Add(1)
 		s.log.warn("rejected client connection: "+reason, "client", nc.RemoteAddr(), "listener", listener)
 	}
+	return false
 }
 
 // checkAddressLimits returns the reason why a per-address limit rejects c, or "". The caller must
@@ -322,7 +333,7 @@ func (s *Server) checkAddressLimits(c *conn, limits ConnectionLimits) string {
 	return ""
 }
 
-// checkCapacity returns the reason why a node-wide limit rejects c, or "". evicted indicates that a
+// checkCapacity returns the reason why a node or listener limit rejects c, or "". evicted indicates that a
 // connection was closed to admit c. The caller must hold s.mu.
 func (s *Server) checkCapacity(c *conn, limits ConnectionLimits, evicted bool) string {
 	o := &s.options
@@ -331,6 +342,9 @@ func (s *Server) checkCapacity(c *conn, limits ConnectionLimits, evicted bool) s
 		last += descriptorSlack
 	}
 	switch {
+	case len(s.poolOf(c).conns) >= limits.listener:
+		return fmt.Sprintf("listener's max.connections (%d) reached and no idle connection can be evicted",
+			limits.listener)
 	case len(s.conns) >= limits.Total:
 		return fmt.Sprintf("max.connections (%d) reached and no idle connection can be evicted", limits.Total)
 	case upperBound > 0 && descriptorOf(c.raw) > last:
@@ -350,11 +364,9 @@ func (s *Server) removeConn(c *conn) {
 	if _, known := s.conns[c]; !known {
 		return
 	}
-	delete(s.conns, c)
+	s.remove(c)
 	s.tenantIndexOf(c).remove(c)
-	if s.connsByAddress[c.address]--; s.connsByAddress[c.address] == 0 {
-		delete(s.connsByAddress, c.address)
-	}
+	s.poolOf(c).remove(c)
 }
 
 // Connections returns the number of open client connections.

@@ -64,7 +64,7 @@ func (l *logBuffer) String() string {
 func startServer(t testing.TB, o Options, handle func(*Request, *Pending)) (*Server, string, *logBuffer) {
 	t.Helper()
 	l := &logBuffer{}
-	o.Listeners = []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}
+	o.Listeners = append([]Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, o.Listeners...)
 	if o.Counters == nil {
 		o.Counters = &inflight.Counters{}
 	}
