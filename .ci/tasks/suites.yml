@@ -73,7 +73,7 @@ tasks:
         -run 'TestVolume|TestMeasure' {{.CLI_ARGS}}
 
   e2e:acls:
-    summary: Compare ACL decisions and tool output with Apache Kafka (requires Java and Maven)
+    summary: Compare ACLs and tools with Apache Kafka, and rotate certificates (requires Java and Maven)
     deps: [binary]
     cmds: ['go test -tags kafka -count=1 -timeout 30m -v ./e2e/access/kafka {{.CLI_ARGS}}']
 

@@ -11,13 +11,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// brokerConfigsOf returns the dynamic broker settings by node. It omits unknown settings, which
+// brokerConfigsOf returns the dynamic broker settings by node. It omits secrets, and unknown settings, which
 // have no effect and may contain the secrets of a Kafka plugin.
 func brokerConfigsOf(image *metadata.Image) map[metadata.NodeID]map[string]string {
 	all := make(map[metadata.NodeID]map[string]string)
 	for node, configs := range image.NodeConfigs {
 		known := maps.Clone(configs)
-		maps.DeleteFunc(known, func(name, _ string) bool { return configdef.Broker(name) == nil })
+		maps.DeleteFunc(known, func(name, _ string) bool {
+			s := configdef.Broker(name)
+			return s == nil || s.Secret()
+		})
 		if len(known) > 0 {
 			all[node] = known
 		}

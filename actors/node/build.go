@@ -146,7 +146,9 @@ func (b *builder) receiver() receiver {
 	return receiver{b.services, b.liveness, b.replicaMgr, b.observer}
 }
 
-func (b *builder) cluster() handler.Cluster { return cluster{b.services, b.transactions, b.replicaMgr} }
+func (b *builder) cluster() handler.Cluster {
+	return cluster{b.services, b.transactions, b.replicaMgr, b.security}
+}
 
 // initServices creates the services that depend on no other component.
 func (b *builder) initServices() error {

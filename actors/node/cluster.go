@@ -27,6 +27,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
@@ -63,7 +64,11 @@ type cluster struct {
 	*services
 	transactions *txnmgr.Manager
 	replicaMgr   *replicamgr.Manager
+	security     *authn.Security // nil in components that open before the Kafka server
 }
+
+// ListenerSecurity implements handler.ClientServices.
+func (c cluster) ListenerSecurity() *authn.Security { return c.security }
 
 // JoinTransaction implements handler.TxnParticipant.
 func (c cluster) JoinTransaction(j txn.JoinRequest, done func(*protocol.Error)) {

@@ -40,6 +40,8 @@ func (b *builder) openServer() error {
 		Now:          b.nodeCtx.Now,
 		ClusterTime:  b.clock.Now,
 		Runtime:      b.nodeCtx,
+
+		DynamicSettings: func() map[string]string { return b.Image().NodeConfigs[b.nodeCtx.ID] },
 	})
 	if err != nil {
 		return err
@@ -73,6 +75,7 @@ func (b *builder) openServer() error {
 		IdleTimeout:     b.nodeCtx.Settings().Millis("connections.max.idle.ms"),
 	}
 	o.ConnectionLimits = b.connectionLimits
+	o.ListenerLimits = b.listenerLimits
 	for _, l := range b.config.Listeners {
 		o.Listeners = append(o.Listeners, server.Listener{Name: l.Name, Listen: l.Listen})
 	}
@@ -99,6 +102,7 @@ func (b *builder) serve() {
 	b.warnIgnoredSettings()
 	b.nodeCtx.Log.Info("node started", "event", "node.started", "version", b.config.Version,
 		"cluster_id", b.Image().ClusterID, "elapsed", b.nodeCtx.Now().Sub(b.nodeCtx.StartTime))
+	b.security.ReloadStores()
 	b.server.Start()
 	close(b.ready)
 	b.replicaMgr.ScheduleOrphanCleanup()

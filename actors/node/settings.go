@@ -101,3 +101,13 @@ func (svc *services) connectionLimits(from netip.Addr) server.ConnectionLimits {
 		PerAddress: configdef.AddressLimit(svc.Setting, from),
 	}
 }
+
+// listenerLimits returns the current limits of a listener.
+func (svc *services) listenerLimits(listener string) server.ListenerLimits {
+	prefix := configdef.ListenerPrefix(listener)
+	return server.ListenerLimits{
+		Connections: int(svc.Setting(prefix + configdef.MaxConnections).Int()),
+		Rate:        int(svc.Setting(prefix + configdef.MaxConnectionRate).Int()),
+		NodeRate:    int(svc.Setting(configdef.MaxConnectionRate).Int()),
+	}
+}

@@ -138,6 +138,11 @@ func TestSettingsReachComponents(t *testing.T) {
 		"max.connections.per.ip":         func(n *services) any { return n.connectionLimits(netip.Addr{}).PerAddress },
 		"offset.metadata.max.bytes":      func(n *services) any { return n.groupConfig().Offsets.MaxMetadataBytes },
 		"queued.max.request.bytes":       func(n *services) any { return n.requestBytes() },
+
+		"max.connection.creation.rate":    func(n *services) any { return n.listenerLimits("A").NodeRate },
+		"listener.name.a.max.connections": func(n *services) any { return n.listenerLimits("A").Connections },
+
+		"listener.name.a.max.connection.creation.rate": func(n *services) any { return n.listenerLimits("A").Rate },
 	} {
 		n, _ := newConfiguredNode(t, map[string]string{name: "77"})
 		if got := fmt.Sprint(read(n)); got != "77" {

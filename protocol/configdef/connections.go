@@ -12,6 +12,12 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
+// The connection limits that can also be set per listener.
+const (
+	MaxConnections    = "max.connections"
+	MaxConnectionRate = "max.connection.creation.rate"
+)
+
 const (
 	perAddressLimit     = "max.connections.per.ip"
 	perAddressOverrides = "max.connections.per.ip.overrides"
@@ -24,9 +30,12 @@ func connectionLimitSettings() []Setting {
 	overrides.refine = refineAddressOverrides
 	return []Setting{
 		// Kafka allows 0, but exempts its inter-broker listener. Here, no client could revert the change.
-		intSetting("max.connections", "2147483647", "", 1,
+		intSetting(MaxConnections, "2147483647", "", 1,
 			"Maximum number of client connections per node. At the limit, the longest-idle "+
-				"connection is closed to admit a new connection."),
+				"connection is closed to admit a new connection. A listener prefix sets an additional limit."),
+		intSetting(MaxConnectionRate, "2147483647", "", 1,
+			"Maximum number of new client connections per second and node. Further connections are "+
+				"delayed. A listener prefix sets an additional limit."),
 		intSetting(perAddressLimit, "2147483647", "", 0,
 			"Maximum number of client connections from one IP address. 0 requires "+perAddressOverrides+"."),
 		overrides,

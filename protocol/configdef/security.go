@@ -7,30 +7,33 @@ import (
 )
 
 // securitySettings are the TLS and SASL settings read by actors/security/authn. The names match
-// Kafka's, except for the user files. See lookupListenerSetting for per-listener overrides.
+// Kafka's, except for the SASL files and the groups claim. See lookupListenerSetting for per-listener
+// overrides.
 var securitySettings = []Setting{
 	stringSetting("ssl.keystore.type", "", "",
-		"Keystore format: PEM or PKCS12. If empty, the format is detected from the file. JKS "+
-			"is not supported."),
+		"Keystore format: PEM, PKCS12 or JKS. If empty, the format is detected from the file."),
 	stringSetting("ssl.keystore.location", "", "",
 		"Comma-separated paths of the files containing a TLS listener's private key and "+
 			"certificates. Reloaded on change."),
-	passwordSetting("ssl.keystore.password", "Password of the PKCS12 keystore."),
+	passwordSetting("ssl.keystore.password", "Password of the PKCS12 or JKS keystore."),
 	passwordSetting("ssl.keystore.key", "Inline PEM private key, as an alternative to ssl.keystore.location."),
 	passwordSetting("ssl.key.password",
 		"Password of an encrypted PKCS#8 PEM private key (BEGIN ENCRYPTED PRIVATE KEY) in a "+
-			"file or in ssl.keystore.key. Also used for the key of peer.tls.certificate."),
+			"file or in ssl.keystore.key, or of a JKS key. Also used for the key of peer.tls.certificate."),
 	stringSetting("ssl.keystore.certificate.chain", "", "",
 		"Inline PEM certificate chain, leaf certificate first, as an alternative to ssl.keystore.location."),
 	stringSetting("ssl.truststore.type", "", "",
-		"Truststore format: PEM or PKCS12. If empty, the format is detected from the file. "+
-			"JKS is not supported."),
+		"Truststore format: PEM, PKCS12 or JKS. If empty, the format is detected from the file."),
 	stringSetting("ssl.truststore.location", "", "",
 		"Comma-separated paths of the CA certificates used to verify client certificates "+
 			"(mTLS). Reloaded on change."),
-	passwordSetting("ssl.truststore.password", "Password of the PKCS12 truststore."),
+	passwordSetting("ssl.truststore.password", "Password of the PKCS12 or JKS truststore."),
 	stringSetting("ssl.truststore.certificates", "", "",
 		"Inline PEM CA certificates, as an alternative to ssl.truststore.location."),
+	boolSetting("ssl.allow.dn.changes", "false", "",
+		"Whether a dynamic keystore update may change the certificate's distinguished name."),
+	boolSetting("ssl.allow.san.changes", "false", "",
+		"Whether a dynamic keystore update may remove subject alternative names from the certificate."),
 	ignoreCase(enumSetting("ssl.client.auth", "none", "",
 		"Client certificate authentication (mTLS): required, requested (optional) or none. Applies to a "+
 			"SASL_SSL listener only if set with the listener prefix.",
@@ -47,6 +50,9 @@ var securitySettings = []Setting{
 		"Authentication mechanisms enabled on SASL listeners: SCRAM-SHA-256, SCRAM-SHA-512, "+
 			"PLAIN or OAUTHBEARER."),
 	passwordSetting("sasl.jaas.config", "JAAS configuration that defines SASL/PLAIN users as user_NAME=\"PASSWORD\"."),
+	stringSetting("sasl.jaas.file", "", "",
+		"Path of a JAAS file, as in Java's java.security.auth.login.config. Its LISTENER.KafkaServer or "+
+			"KafkaServer section applies if sasl.jaas.config is not set. Read at startup."),
 	stringSetting("sasl.scram.bootstrap.users.file", "", "",
 		"Path of a file with user:password lines that creates the cluster's initial SCRAM "+
 			"users. Ignored once the cluster has had any user."),
@@ -66,7 +72,16 @@ var securitySettings = []Setting{
 	longSetting("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", "", 1, maxLong,
 		"JWKS refresh interval in milliseconds. An unknown key ID triggers an immediate refresh."),
 	listSetting("sasl.oauthbearer.expected.audience", "",
-		"Accepted OAuth token audiences (aud claim); at least one must match. Required for OAUTHBEARER."),
+		"Accepted OAuth token audiences (aud claim); at least one must match. Required for OAUTHBEARER "+
+			"unless sasl.oauthbearer.allow.unverified.audience is true."),
+	boolSetting("sasl.oauthbearer.allow.unverified.audience", "false", "",
+		"Whether sasl.oauthbearer.expected.audience may be empty. Tokens with any audience or without "+
+			"an audience are then accepted."),
+	stringSetting("sasl.oauthbearer.groups.claim.name", "", "",
+		"Name or dot-separated path of the OAuth token claim that lists the user's groups. ACLs for "+
+			"Group:NAME apply to the members. If empty, users have no groups."),
+	boolSetting("sasl.oauthbearer.groups.claim.required", "true", "",
+		"Whether to reject tokens that lack the claim in sasl.oauthbearer.groups.claim.name."),
 	stringSetting("sasl.oauthbearer.expected.issuer", "", "",
 		"Expected OAuth token issuer (iss claim). Required for OAUTHBEARER."),
 	intSetting("sasl.oauthbearer.clock.skew.seconds", "30", "", 0,
@@ -120,6 +135,12 @@ func lookupListenerSetting(name string) *Setting {
 	if mechanism, base, _ := strings.Cut(rest, "."); allowsMechanismPrefix(mechanism, base) {
 		return brokersByName[base]
 	}
+	if base := brokersByName[rest]; base != nil &&
+		(isStoreSetting(rest) || rest == MaxConnections || rest == MaxConnectionRate) {
+		dynamic := *base
+		dynamic.Name, dynamic.ReadOnly = name, false
+		return &dynamic
+	}
 	if rest != "sasl.scram.bootstrap.users.file" && hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",
 		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "num.network.threads") {
 		return brokersByName[rest]
@@ -135,4 +156,21 @@ func allowsMechanismPrefix(mechanism, name string) bool {
 			"sasl.login.", "sasl.client.callback.", "sasl.server.callback.")
 	}
 	return false
+}
+
+// ListenerPrefix returns the prefix of a listener's overrides.
+func ListenerPrefix(listener string) string {
+	return "listener.name." + strings.ToLower(listener) + "."
+}
+
+// StoreListener returns the lowercase name of the listener whose keystore or truststore a setting
+// overrides. It returns false for all other settings.
+func StoreListener(name string) (listener string, ok bool) {
+	rest, ok := strings.CutPrefix(name, "listener.name.")
+	listener, rest, _ = strings.Cut(rest, ".")
+	return listener, ok && isStoreSetting(rest)
+}
+
+func isStoreSetting(name string) bool {
+	return hasAnyPrefix(name, "ssl.keystore.", "ssl.truststore.", "ssl.key.password")
 }

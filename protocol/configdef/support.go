@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/troupe-mq/troupe/protocol"
 )
 
@@ -70,11 +68,7 @@ func rejectedSettings() []Setting {
 		pluginSetting("group.share.persister.class.name",
 			"org.apache.kafka.server.share.persister.DefaultStatePersister"),
 		rejected(boolSetting("log.cleaner.enable", "true", "", "log compaction cannot be disabled")),
-		rejected(Setting{Name: "max.connection.creation.rate", Type: kmsg.ConfigTypeInt, Default: "2147483647",
-			Doc: "only the per-address connection_creation_rate quota is supported"}),
 		pluginSetting("principal.builder.class", securityPackage+"authenticator.DefaultKafkaPrincipalBuilder"),
-		rejected(boolSetting("sasl.oauthbearer.allow.unverified.audience", "false", "",
-			"the token audience is always verified")),
 		rejected(boolSetting("sasl.oauthbearer.allow.unverified.issuer", "false", "",
 			"the token issuer is always verified")),
 		pluginSetting("sasl.oauthbearer.jwt.validator.class",

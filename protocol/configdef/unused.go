@@ -6,7 +6,6 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 const (
 	alwaysEnabled   = "this feature is always enabled"
 	builtInTiering  = "tiered storage is built in and configured with object.store.url"
-	certReload      = "certificates are reloaded from files instead of through the admin API"
 	fixedTLS        = "TLS uses Go's implementation with the versions in ssl.enabled.protocols"
 	internalTuning  = "Troupe manages these threads, buffers and timers internally"
 	noJMX           = "metrics are exported through Prometheus and OTLP"
@@ -204,8 +203,6 @@ var unusedSettings = []unusedSetting{
 	{"socket.listen.backlog.size", kmsg.ConfigTypeInt, "50", true, internalTuning},
 	{"socket.receive.buffer.bytes", kmsg.ConfigTypeInt, "102400", true, internalTuning},
 	{"socket.send.buffer.bytes", kmsg.ConfigTypeInt, "102400", true, internalTuning},
-	{"ssl.allow.dn.changes", kmsg.ConfigTypeBoolean, "false", true, certReload},
-	{"ssl.allow.san.changes", kmsg.ConfigTypeBoolean, "false", true, certReload},
 	{"ssl.endpoint.identification.algorithm", kmsg.ConfigTypeString, "https", true, peerTLS},
 	{"ssl.protocol", kmsg.ConfigTypeString, "TLSv1.3", true, fixedTLS},
 	{"ssl.secure.random.implementation", kmsg.ConfigTypeString, "", true, fixedTLS},

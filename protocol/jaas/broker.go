@@ -47,8 +47,11 @@ var BrokerOptions = []OptionClass{
 		configdef.NotApplicable, clientOptionDoc},
 	{OAuthBearer, []string{"debug", "serviceName"}, configdef.NotApplicable, ignoredOptionDoc},
 	{OAuthBearer, []string{"unsecuredValidator*"}, configdef.Rejected, "Unsigned tokens are never accepted."},
-	{OAuthBearer, []string{"ssl.*"}, configdef.Rejected,
-		"The JWKS endpoint is verified with the system CAs. On Linux, set SSL_CERT_FILE to change them."},
+	{OAuthBearer, []string{
+		"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type", "ssl.truststore.certificates",
+	}, configdef.Implemented, "Replaces the system CAs for the JWKS endpoint."},
+	{OAuthBearer, []string{"ssl.protocol"}, configdef.NotApplicable, "The JWKS endpoint must support TLS 1.2 or 1.3."},
+	{OAuthBearer, []string{"ssl.*"}, configdef.Rejected, "Only the truststore of the JWKS client is configurable."},
 	{OAuthBearer, []string{"*"}, configdef.Rejected,
 		"Options for custom callback handlers are not applied. Use the sasl.oauthbearer settings."},
 }

@@ -26,7 +26,7 @@ var controlFlags = []string{"required", "requisite", "sufficient", "optional"}
 // Parse returns the modules in text. The result is empty if text contains only whitespace and
 // comments.
 func Parse(text string) (all []Module, err error) {
-	s := scanner{text}
+	s := scanner{rest: text}
 	for class := s.next(); class.kind != tokenEOF; class = s.next() {
 		if flag := s.next(); class.kind != tokenWord || !slices.Contains(controlFlags, strings.ToLower(flag.text)) {
 			return nil, errors.New("login module must start with a class name and one of " +
@@ -42,7 +42,10 @@ func Parse(text string) (all []Module, err error) {
 }
 
 // scanner tokenizes the remaining input.
-type scanner struct{ rest string }
+type scanner struct {
+	rest   string
+	braces string // "{}" if braces are punctuation, as in a file
+}
 
 // parseOptions reads a module's options and terminating semicolon.
 func (s *scanner) parseOptions() (map[string]string, error) {
@@ -63,7 +66,7 @@ func (s *scanner) parseOptions() (map[string]string, error) {
 
 // token is a bare or quoted word, a punctuation character, or the end of input.
 type token struct {
-	kind byte // tokenWord, tokenEOF, '=' or ';'
+	kind byte // tokenWord, tokenEOF, or the punctuation character
 	text string
 }
 
@@ -77,15 +80,17 @@ func (s *scanner) next() token {
 	if s.rest == "" {
 		return token{kind: tokenEOF}
 	}
-	switch c := s.rest[0]; c {
-	case '=', ';':
+	switch c := s.rest[0]; {
+	case c == '=', c == ';', strings.IndexByte(s.braces, c) >= 0:
 		s.rest = s.rest[1:]
 		return token{kind: c}
-	case '"', '\'':
+	case c == '"', c == '\'':
 		s.rest = s.rest[1:]
 		return token{tokenWord, s.readQuoted(c)}
 	}
-	return token{tokenWord, s.readUntil(func(r rune) bool { return r <= ' ' || strings.ContainsRune(`=;"'/`, r) })}
+	return token{tokenWord, s.readUntil(func(r rune) bool {
+		return r <= ' ' || strings.ContainsRune(`=;"'/`+s.braces, r)
+	})}
 }
 
 // skipSpaceAndComments advances to the next token.

@@ -27,6 +27,9 @@ type Exchange interface {
 // Identity is the result of successful authentication.
 type Identity struct {
 	User string
+	// Groups holds the user's groups in the encoding of the token verifier. It is nil if the
+	// mechanism is not configured to supply groups.
+	Groups *string
 	// Expires is the credential's expiry time, or zero if it never expires.
 	Expires time.Time
 	// IsDelegationToken is true if User is a delegation token ID. The client then acts as the

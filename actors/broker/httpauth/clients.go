@@ -11,8 +11,8 @@ import (
 
 // Tokens verifies the tokens of applications. Implementations must be safe for concurrent use.
 type Tokens interface {
-	// AuthenticateBearer returns the principal of an OAuth token.
-	AuthenticateBearer(token string) (authz.Principal, error)
+	// AuthenticateBearer returns the principal and groups of an OAuth token.
+	AuthenticateBearer(token string) (authz.Principal, authz.Groups, error)
 	// DelegationOwner returns the owner of a delegation token, and whether the token is valid.
 	DelegationOwner(id, secret string) (authz.Principal, bool)
 }
@@ -53,7 +53,7 @@ func (g *Gate) identifyClient(r *http.Request) (Caller, *Denial) {
 		return g.Authenticate(r)
 	}
 	var err error
-	if v.Principal, err = g.options.Tokens.AuthenticateBearer(token); err != nil {
+	if v.Principal, v.Groups, err = g.options.Tokens.AuthenticateBearer(token); err != nil {
 		denial := newDenial(http.StatusUnauthorized, "invalid OAuth token: %v", err)
 		g.logFailedLogin(r, denial)
 		return v, denial

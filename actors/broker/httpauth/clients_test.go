@@ -9,8 +9,8 @@ import (
 
 type validTokens struct{}
 
-func (validTokens) AuthenticateBearer(string) (authz.Principal, error) {
-	return authz.Principal{Type: "User", Name: "app"}, nil
+func (validTokens) AuthenticateBearer(string) (authz.Principal, authz.Groups, error) {
+	return authz.Principal{Type: "User", Name: "app"}, "ops\n", nil
 }
 
 func (validTokens) DelegationOwner(string, string) (authz.Principal, bool) {
@@ -40,5 +40,13 @@ func TestAuthenticateClient(t *testing.T) {
 		if _, denial := g.AuthenticateClient(r); (denial == nil) != (c.want == 0) || denial != nil && denial.Code != c.want {
 			t.Errorf("%+v: got %#v", c, denial)
 		}
+	}
+}
+
+func TestBearerCallerHasGroups(t *testing.T) {
+	r := httptest.NewRequest("GET", "https://localhost/subjects", nil)
+	r.Header.Set("Authorization", "Bearer ey.a.b")
+	if v, denial := New(Options{Tokens: validTokens{}}).AuthenticateClient(r); denial != nil || v.Groups != "ops\n" {
+		t.Errorf("got groups %q and denial %v", v.Groups, denial)
 	}
 }

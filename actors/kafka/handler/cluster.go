@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
@@ -56,6 +57,8 @@ type LocalNode interface {
 type ClientServices interface {
 	// Authorizer returns the authorizer for the latest metadata.
 	Authorizer() authz.Authorizer
+	// ListenerSecurity returns the TLS and SASL state of this node's listeners.
+	ListenerSecurity() *authn.Security
 	// Audit returns the log of authorization decisions, or nil if audit logging is disabled.
 	Audit() *audit.Log
 	// Quotas returns the tracker of client quota usage on this node.

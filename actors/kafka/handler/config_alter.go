@@ -211,11 +211,22 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 		checkAddressLimits(c.Cluster, target.node, a)); err != nil {
 		return err
 	}
+	command.Node = &target.node
+	return c.commitBrokerChange(ctx, &command, a)
+}
+
+// commitBrokerChange validates the affected TLS stores, and commits command unless a.validateOnly is set.
+func (c *Call) commitBrokerChange(ctx context.Context, command *metadata.AlterConfigs, a configChange) error {
+	if err := checkStores(c.Cluster, *command.Node, a); err != nil {
+		return err
+	}
 	if a.validateOnly {
 		return nil
 	}
-	command.Node = &target.node
-	return submitCommand(ctx, c.Cluster, metadata.Command{AlterConfigs: &command})
+	if len(changedStores(c.Cluster.Image().NodeConfigs[*command.Node], a)) > 0 {
+		defer c.Cluster.ListenerSecurity().ReloadStores() // An unchanged path also requests a reload.
+	}
+	return submitCommand(ctx, c.Cluster, metadata.Command{AlterConfigs: command})
 }
 
 // canonicalize validates *text and replaces it with the canonical form.
@@ -236,6 +247,8 @@ func checkBrokerSetting(name string, value *string) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidRequest, "the setting name must not be empty")
 	case value == nil:
 		return nil // Any setting may be deleted.
+	case d != nil && len(name) > maxUnknownNameBytes:
+		return protocol.Errorf(kerr.InvalidRequest, "the listener name in %.100s is too long", name)
 	case configdef.IsStartupOnly(name):
 		return protocol.Errorf(kerr.InvalidRequest,
 			"Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)

@@ -103,6 +103,7 @@ func describeTopicOrBrokerConfigs(
 		out = append(out, describeConfig(request, d, synonyms))
 	}
 	if target.topic == nil {
+		out = append(out, describeListenerSettings(c.Cluster, request, names, target.node)...)
 		out = append(out, describeUnknownSettings(c.Cluster.Image(), names, target.node)...)
 	}
 	return out

@@ -104,6 +104,12 @@ func (c *Call) authorizeDeadLetterChange(set map[string]*string) *protocol.Error
 		return protocol.Errorf(kerr.TopicAuthorizationFailed, "setting %s requires Write on topic %q",
 			configdef.DeadLetterTopic, *topic)
 	}
+	if topic != nil && *topic != "" && c.From.Groups != "" && !deadletter.AllowsOwner(
+		c.Cluster.Authorizer(), c.From, authz.Write, authz.Resource{Kind: authz.Topic, Name: *topic}) {
+		return protocol.Errorf(kerr.TopicAuthorizationFailed,
+			"setting %s requires Write on topic %q for the user, not only for a Group principal",
+			configdef.DeadLetterTopic, *topic)
+	}
 	owner := &c.From
 	if _, disabled := c.Cluster.Authorizer().(authz.AllowAll); disabled {
 		owner = nil // The client may have no permissions once ACLs are enabled.

@@ -230,7 +230,7 @@ func newGroupEnv(image *metadata.Image, c *Call, tracker *coordinator.TopicTrack
 		HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "consumer.heartbeat.interval.ms"),
 	}
 	if rules, on := c.Cluster.Authorizer().(*authz.Rules); on {
-		env.ACLVersion = member.ACLVersion(rules.Version(c.From.Principal))
+		env.ACLVersion = member.ACLVersion(rules.Version(c.From))
 	}
 	return env
 }

@@ -36,7 +36,7 @@ func (c *Call) checkTokenRequestsAllowed() *protocol.Error {
 	if !c.Connection.Session.CanManageTokens() {
 		return protocol.Errorf(kerr.DelegationTokenRequestNotAllowed,
 			"Delegation token requests require a client that is authenticated by a method other "+
-				"than a delegation token")
+				"than a delegation token or OAuth with groups")
 	}
 	if c.Cluster.Setting(configdef.TokenSecret).Text() == "" {
 		return errTokensDisabled

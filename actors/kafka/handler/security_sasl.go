@@ -46,7 +46,7 @@ func saslAuthenticate(c *Call) {
 		c.CloseConnection(err)
 		return
 	}
-	c.Connection.From.Principal = session.Principal()
+	c.Connection.From.Principal, c.Connection.From.Groups = session.Principal(), session.Groups()
 	if result.Err != nil {
 		r.ErrorCode, r.ErrorMessage = result.Err.Kafka.Code, protocol.Detail(result.Err)
 	}

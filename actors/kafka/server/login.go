@@ -196,7 +196,7 @@ func (c *conn) exchangeRawSASLToken() error {
 		c.server.sleepUntil(time.Now().Add(response.Delay), c.closed, c.server.stopping)
 		return c.checkSession() // v0 reports failure only by closing the connection
 	}
-	c.state.From.Principal = c.state.Session.Principal()
+	c.state.From.Principal, c.state.From.Groups = c.state.Session.Principal(), c.state.Session.Groups()
 	c.nc.SetWriteDeadline(time.Now().Add(c.server.options.StallTimeout))
 	if _, err := c.nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response.Token))),
 		response.Token...)); err != nil {

@@ -2,6 +2,7 @@ package authn
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -15,8 +16,10 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/actors/security/filewatch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/jaas"
 )
 
 // Limits for fetching an issuer's JWKS. minJWKSFetchInterval applies to fetches triggered by an
@@ -33,6 +36,7 @@ const (
 // stay valid while the issuer is unavailable.
 type keySet struct {
 	url             string
+	trust           *certs.Source // nil selects the system CAs
 	refreshInterval time.Duration
 	now             func() time.Time
 	keys            atomic.Pointer[jose.JSONWebKeySet]
@@ -66,6 +70,9 @@ func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (func(kid 
 	case "http", "https":
 		interval := in.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms")
 		k := &keySet{url: endpoint, refreshInterval: max(interval, jwksRetryInterval), now: s.options.Now}
+		if k.trust, err = s.openJWKSTrustStore(in); err != nil {
+			return nil, err
+		}
 		s.keySets = append(s.keySets, k)
 		return k.find, nil
 	}
@@ -97,15 +104,38 @@ func (k *keySet) fetchIfStale(ctx context.Context, maxAge time.Duration) error {
 	return err
 }
 
-// jwksClient is the HTTP client for JWKS endpoints.
-var jwksClient = &http.Client{Timeout: jwksFetchTimeout}
+// openJWKSTrustStore loads the trust store in the login module's options, or returns nil if it has none.
+func (s *Security) openJWKSTrustStore(in listenerSettings) (*certs.Source, error) {
+	modules, err := jaas.Parse(in.jaasConfig())
+	for _, m := range modules {
+		store := trustStore(func(name string) string { return m.Options[name] })
+		if m.Is(jaas.OAuthBearer) && store.Location+store.Text != "" {
+			source, err := certs.Open("the CAs of the JWKS endpoint", certs.Stores{Trust: store})
+			s.watched = append(s.watched, source)
+			return source, err
+		}
+	}
+	return nil, err
+}
+
+// client returns an HTTP client that trusts the current CAs.
+func (k *keySet) client() *http.Client {
+	c := &http.Client{Timeout: jwksFetchTimeout}
+	if k.trust != nil {
+		c.Transport = &http.Transport{
+			Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: jwksFetchTimeout,
+			TLSClientConfig: &tls.Config{RootCAs: k.trust.Get().Authorities},
+		}
+	}
+	return c
+}
 
 func (k *keySet) fetch(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, k.url, nil)
 	if err != nil {
 		return nil, err
 	}
-	response, err := jwksClient.Do(r)
+	response, err := k.client().Do(r)
 	if failed := (*url.Error)(nil); errors.As(err, &failed) {
 		err = failed.Err // without the URL
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
@@ -57,18 +58,14 @@ func (l *Listener) RequiresAuthentication() bool {
 
 // configureTLS loads the listener's certificates, TLS options and principal mapping rules.
 func (l *Listener) configureTLS(in listenerSettings) error {
-	source, err := certs.Open("the certificate of listener "+l.Name, in.stores())
-	if err != nil {
-		return err
-	}
 	clientAuth := in.text("ssl.client.auth")
 	if _, ok := in.override("ssl.client.auth"); !ok && l.Protocol == SASLSSL && clientAuth != "none" {
 		clientAuth = "none" // KIP-684
 		l.security.options.Logger.Warn("broker-wide ssl.client.auth does not apply to SASL_SSL listeners; "+
 			"use the listener setting to request client certificates",
-			"setting", listenerPrefix(l.Name)+"ssl.client.auth")
+			"setting", configdef.ListenerPrefix(l.Name)+"ssl.client.auth")
 	}
-	l.TLS, err = certs.ServerConfig(source, certs.ServerOptions{
+	source, err := newListenerStores(l, certs.ServerOptions{
 		ClientAuth: clientAuth,
 		Protocols:  in.list("ssl.enabled.protocols"),
 		Ciphers:    in.list("ssl.cipher.suites"),
@@ -76,6 +73,7 @@ func (l *Listener) configureTLS(in listenerSettings) error {
 	if err != nil {
 		return err
 	}
+	l.TLS = &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: source.configForClient}
 	l.requiresClientCert = clientAuth == "required"
 	if i := source.Get(); l.security.options.Now().After(i.NotAfter) {
 		l.security.options.Logger.Error("listener certificate has expired; clients cannot connect",
@@ -89,6 +87,10 @@ func (l *Listener) configureTLS(in listenerSettings) error {
 
 // configureSASL sets up the enabled SASL mechanisms and their limits.
 func (l *Listener) configureSASL(in listenerSettings) error {
+	in, err := in.withJAASFile(l.Name)
+	if err != nil {
+		return err
+	}
 	names := in.list("sasl.enabled.mechanisms")
 	if len(names) == 0 {
 		return errors.New("sasl.enabled.mechanisms must list at least one mechanism")

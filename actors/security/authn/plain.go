@@ -26,9 +26,9 @@ func (p passwords) add(user, password string) {
 // configurePlain sets up SASL/PLAIN for users from the users file, the JAAS setting and the
 // cluster's SCRAM credentials.
 func (l *Listener) configurePlain(in listenerSettings) (func() (sasl.Exchange, error), error) {
-	text := in.text("sasl.jaas.config")
+	text := in.jaasConfig()
 	if configured, err := parseJAAS(text); err == nil && configured == nil && strings.TrimSpace(text) != "" {
-		return nil, errors.New("sasl.jaas.config for PLAIN has no " + jaas.Plain)
+		return nil, errors.New("sasl.jaas.config for PLAIN has no " + jaas.Plain + "; also check sasl.jaas.file")
 	}
 	check, err := l.newPasswordVerifier(in)
 	return func() (sasl.Exchange, error) { return sasl.NewPlain(check), nil }, err
@@ -37,7 +37,7 @@ func (l *Listener) configurePlain(in listenerSettings) (func() (sasl.Exchange, e
 // newPasswordVerifier returns a function that checks a password against all user sources.
 func (l *Listener) newPasswordVerifier(in listenerSettings) (func(user, password string) bool, error) {
 	in = in.forMechanism(sasl.NamePlain)
-	configured, err := parseJAAS(in.text("sasl.jaas.config"))
+	configured, err := parseJAAS(in.jaasConfig())
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func TestJAASInvalidConfigRejected(t *testing.T) {
 		`org.example.LdapPlainLoginModule required user_alice="hunter2";`,
 		`PlainLoginModule required user_alice="hunter2"; org.example.OtpModule required;`,
 		`PlainLoginModule required; OAuthBearerLoginModule required unsecuredValidatorRequiredScope="hunter2";`,
-		`PlainLoginModule required; OAuthBearerLoginModule required ssl.truststore.password="hunter2";`,
+		`PlainLoginModule required; OAuthBearerLoginModule required ssl.keystore.password="hunter2";`,
 		`PlainLoginModule required; OAuthBearerLoginModule required hunter2="x";`,
 		`/* PlainLoginModule */ OtherModule required user_alice="hunter2";`,
 	} {

@@ -26,6 +26,8 @@ type Options struct {
 	Logger       *slog.Logger
 	Now          func() time.Time // default: the process's clock
 	ClusterTime  func() time.Time // the time by which delegation tokens expire; default: Now
+	// DynamicSettings, if set, returns this node's dynamic broker settings.
+	DynamicSettings func() map[string]string
 	// Runtime delays rate-limited logins. The default is actors.Goroutines.
 	Runtime actors.Runtime
 }
@@ -61,7 +63,7 @@ type Security struct {
 	settings         configdef.Values // parsed options.Settings
 	listeners        map[string]*Listener
 	web              *Web
-	sources          []*certs.Source
+	sources          []*listenerStores
 	watched          []filewatch.Reloader
 	keySets          []*keySet      // JWKS caches of remote issuers
 	jwtVerifiers     []*jwtVerifier // of the listeners that enable OAUTHBEARER

@@ -25,6 +25,7 @@ type Session struct {
 	isDisconnected func() bool // optional; see SetDisconnectProbe
 
 	principal          authz.Principal
+	groups             *string   // see sasl.Identity
 	authenticated      bool      // principal has been verified
 	token              string    // ID of the delegation token used to log in, if any
 	hadScramCredential bool      // the user had a SCRAM credential at login
@@ -48,6 +49,14 @@ func (s *Session) SetDisconnectProbe(probe func() bool) { s.isDisconnected = pro
 // Principal returns the client's principal, which is anonymous before authentication.
 func (s *Session) Principal() authz.Principal { return s.principal }
 
+// Groups returns the client's groups as of its latest authentication.
+func (s *Session) Groups() authz.Groups {
+	if s.groups == nil {
+		return ""
+	}
+	return authz.Groups(*s.groups)
+}
+
 // IsAuthenticated reports whether authentication has completed. It returns true for a nil Session,
 // which requires none.
 func (s *Session) IsAuthenticated() bool { return s == nil || s.authenticated }
@@ -68,9 +77,9 @@ func (s *Session) AbortExchange() bool {
 
 // CanManageTokens reports whether the client may create or modify delegation tokens. It must have
 // authenticated without a delegation token. A user deleted since login is denied, because a token
-// would restore access.
+// would restore access. So is a user who can have groups, because a token would escape their denials.
 func (s *Session) CanManageTokens() bool {
-	if s == nil || !s.authenticated || s.token != "" ||
+	if s == nil || !s.authenticated || s.token != "" || s.groups != nil ||
 		s.hadScramCredential && !s.listener.security.hasScramUser(s.principal.Name) {
 		return false
 	}
@@ -233,7 +242,7 @@ func (s *Session) completeLogin(o *sasl.Identity, now time.Time) error {
 	}
 	s.principal.Name, s.authenticated, s.token = o.User, true, o.Token
 	s.hadScramCredential = s.listener.security.hasScramUser(o.User)
-	s.expires = o.Expires
+	s.groups, s.expires = o.Groups, o.Expires
 	life := s.listener.findMechanism(s.mechanism).maxSessionLifetime
 	if life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
 		s.expires = now.Add(life)

@@ -14,23 +14,21 @@ import (
 
 // listenerSettings resolves Kafka broker settings with one listener's overrides.
 type listenerSettings struct {
-	all      configdef.Values
-	prefixes []string // in order of precedence
-}
-
-func listenerPrefix(listener string) string {
-	return "listener.name." + strings.ToLower(listener) + "."
+	all         configdef.Values
+	prefixes    []string // in order of precedence
+	jaasSection string   // see withJAASFile
 }
 
 // settingsOf returns the settings of a listener.
 func (s *Security) settingsOf(listener string) listenerSettings {
-	return listenerSettings{s.settings, []string{listenerPrefix(listener)}}
+	return listenerSettings{all: s.settings, prefixes: []string{configdef.ListenerPrefix(listener)}}
 }
 
 // forMechanism returns settings that prefer listener.name.LISTENER.MECHANISM.NAME.
 func (s listenerSettings) forMechanism(mechanism string) listenerSettings {
 	listener := s.prefixes[len(s.prefixes)-1]
-	return listenerSettings{s.all, []string{listener + strings.ToLower(mechanism) + ".", listener}}
+	s.prefixes = []string{listener + strings.ToLower(mechanism) + ".", listener}
+	return s
 }
 
 // override returns the most specific prefixed value of a setting, if any.
@@ -75,12 +73,16 @@ func (s listenerSettings) stores() certs.Stores {
 				s.text("ssl.keystore.certificate.chain")),
 			KeyPassword: s.text("ssl.key.password"),
 		},
-		Trust: certs.Store{
-			Type:     s.text("ssl.truststore.type"),
-			Location: s.text("ssl.truststore.location"),
-			Password: s.text("ssl.truststore.password"),
-			Text:     s.text("ssl.truststore.certificates"),
-		},
+		Trust: trustStore(s.text),
+	}
+}
+
+func trustStore(text func(name string) string) certs.Store {
+	return certs.Store{
+		Type:     text("ssl.truststore.type"),
+		Location: text("ssl.truststore.location"),
+		Password: text("ssl.truststore.password"),
+		Text:     text("ssl.truststore.certificates"),
 	}
 }
 
@@ -88,7 +90,7 @@ func (s listenerSettings) stores() certs.Stores {
 // overrides of nonexistent listeners, such as a KRaft controller listener.
 func (s *Security) checkSettings() error {
 	for _, name := range slices.Sorted(maps.Keys(s.settings)) {
-		appliesTo := func(listener string) bool { return strings.HasPrefix(name, listenerPrefix(listener)) }
+		appliesTo := func(listener string) bool { return strings.HasPrefix(name, configdef.ListenerPrefix(listener)) }
 		if strings.HasPrefix(name, "listener.name.") && !appliesTo(WebListener) &&
 			!slices.ContainsFunc(s.options.Listeners, appliesTo) {
 			s.options.Logger.Warn("ignoring setting for a listener that does not exist", "setting", name)

@@ -24,24 +24,31 @@ var signatureAlgorithms = []jose.SignatureAlgorithm{
 
 // jwtVerifier validates OAuth bearer tokens according to sasl.oauthbearer.*.
 type jwtVerifier struct {
-	keys      func(kid string) []jose.JSONWebKey
-	audience  []string
-	issuer    string
-	userClaim string // the claim that names the user
-	skew      time.Duration
-	now       func() time.Time
+	keys        func(kid string) []jose.JSONWebKey
+	audience    []string
+	anyAudience bool // the audience is not verified
+	groups      groupsClaim
+	issuer      string
+	userClaim   string // the claim that names the user
+	skew        time.Duration
+	now         func() time.Time
 }
 
 func (l *Listener) configureOAuthBearer(in listenerSettings) (func() (sasl.Exchange, error), error) {
 	v := jwtVerifier{
 		audience: in.list("sasl.oauthbearer.expected.audience"), issuer: in.text("sasl.oauthbearer.expected.issuer"),
 		userClaim: in.text("sasl.oauthbearer.sub.claim.name"), now: l.security.options.Now,
+		groups: groupsClaim{
+			in.text("sasl.oauthbearer.groups.claim.name"), in.value("sasl.oauthbearer.groups.claim.required").Bool(),
+		},
 	}
+	v.anyAudience = len(v.audience) == 0 && in.value("sasl.oauthbearer.allow.unverified.audience").Bool()
 	endpoint := in.text("sasl.oauthbearer.jwks.endpoint.url")
-	if endpoint == "" || len(v.audience) == 0 || v.issuer == "" {
+	if endpoint == "" || len(v.audience) == 0 && !v.anyAudience || v.issuer == "" {
 		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, " +
 			"sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience: without the " +
-			"last two, tokens issued for other services would be accepted")
+			"last two, tokens issued for other services would be accepted. For tokens without an audience, " +
+			"set sasl.oauthbearer.allow.unverified.audience to true")
 	}
 	v.skew = time.Duration(in.value("sasl.oauthbearer.clock.skew.seconds").Int()) * time.Second
 	var err error
@@ -78,7 +85,15 @@ func (v *jwtVerifier) verify(token string) (sasl.Identity, error) {
 	if err := v.validateClaims(claims); err != nil {
 		return sasl.Identity{}, &sasl.AuthError{User: user, Err: err}
 	}
-	return sasl.Identity{User: user, Expires: claims.Expiry.Time()}, nil
+	identity := sasl.Identity{User: user, Expires: claims.Expiry.Time()}
+	if v.groups.name != "" {
+		groups, err := v.groups.read(all)
+		if err != nil {
+			return sasl.Identity{}, &sasl.AuthError{User: user, Err: fmt.Errorf("%w: %w", errGroupsClaim, err)}
+		}
+		identity.Groups = new(string(groups))
+	}
+	return identity, nil
 }
 
 var errSignature = errors.New("token signature matches no key published by the issuer")
@@ -105,7 +120,7 @@ func (v *jwtVerifier) validateClaims(c jwt.Claims) error {
 	switch {
 	case c.Issuer != v.issuer:
 		return fmt.Errorf("unexpected token issuer %.100q", c.Issuer)
-	case !slices.ContainsFunc(v.audience, c.Audience.Contains):
+	case !v.anyAudience && !slices.ContainsFunc(v.audience, c.Audience.Contains):
 		return errors.New("token audience does not match sasl.oauthbearer.expected.audience")
 	case c.Expiry == nil:
 		return errors.New("token has no exp claim")

@@ -1,6 +1,7 @@
 package authn
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/tls"
@@ -39,6 +40,10 @@ func (s *Security) configureWeb(encrypted bool) error {
 			return err
 		}
 	}
+	in, err := in.withJAASFile(WebListener)
+	if err != nil {
+		return err
+	}
 	verify, err := l.newPasswordVerifier(in)
 	s.web = &Web{l.TLS, l, verify}
 	return err
@@ -68,18 +73,31 @@ func (w *Web) AuthenticatePassword(
 	return authz.Principal{Type: authz.Anonymous.Type, Name: user}, nil
 }
 
-// AuthenticateBearer returns the principal of an OAuth token that any Kafka listener accepts.
-func (w *Web) AuthenticateBearer(token string) (authz.Principal, error) {
+// AuthenticateBearer returns the principal and groups of an OAuth token that any Kafka listener accepts.
+// It consults every listener, so that a listener without a groups claim cannot hide a group's denials.
+func (w *Web) AuthenticateBearer(token string) (authz.Principal, authz.Groups, error) {
+	var user string
+	var groups authz.Groups
 	err := errors.New("no listener enables OAUTHBEARER")
 	for _, v := range w.listener.security.jwtVerifiers {
+		if user != "" && v.groups.name == "" {
+			continue
+		}
 		var identity sasl.Identity
-		if identity, err = v.verify(token); err == nil {
-			w.recordOutcome(sasl.NameOAuthBearer, "ok")
-			return authz.Principal{Type: authz.Anonymous.Type, Name: identity.User}, nil
+		if identity, err = v.verify(token); errors.Is(err, errGroupsClaim) {
+			user = ""
+			break
+		}
+		if user = cmp.Or(user, identity.User); identity.Groups != nil {
+			groups += authz.Groups(*identity.Groups)
 		}
 	}
-	w.recordOutcome(sasl.NameOAuthBearer, "refused")
-	return authz.Anonymous, err
+	if user == "" {
+		w.recordOutcome(sasl.NameOAuthBearer, "refused")
+		return authz.Anonymous, "", err
+	}
+	w.recordOutcome(sasl.NameOAuthBearer, "ok")
+	return authz.Principal{Type: authz.Anonymous.Type, Name: user}, groups, nil
 }
 
 // DelegationOwner returns the owner of a delegation token, and whether the token and its base64 secret

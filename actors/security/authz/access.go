@@ -127,10 +127,11 @@ var Anonymous = Principal{Type: "User", Name: "ANONYMOUS"}
 // String returns the principal as Type:name.
 func (p Principal) String() string { return p.Type + ":" + p.Name }
 
-// Client is the principal and source address of a request.
+// Client is the principal, source address and groups of a request.
 type Client struct {
 	Principal Principal
 	Host      netip.Addr
+	Groups    Groups
 }
 
 // Authorizer makes access decisions. Its methods run for every request, so they must be safe for

@@ -69,12 +69,12 @@ func (r *Rules) WithACLs(acls *metadata.ACLs) *Rules {
 // All covers the entire ACL set, and Own covers the ACLs that apply to the principal.
 type Version struct{ All, Own uint64 }
 
-// Version returns the version of p's permissions. With AllowEveryone, every ACL affects it.
-func (r *Rules) Version(p Principal) Version {
-	e, own := Version{All: uint64(r.version)}, r.byPrincipal[p]
+// Version returns the version of c's permissions. With AllowEveryone or groups, every ACL affects it.
+func (r *Rules) Version(c Client) Version {
+	e, own := Version{All: uint64(r.version)}, r.byPrincipal[c.Principal]
 	switch {
 	case own != nil && own.super:
-	case r.protected != nil:
+	case r.protected != nil, c.Groups != "":
 		e.Own = e.All
 	default:
 		e.Own = own.versionOrZero()<<32 | r.wildcard.versionOrZero()
@@ -90,6 +90,9 @@ func (r *Rules) IsSuperUser(p Principal) bool {
 
 // Allows implements Authorizer.
 func (r *Rules) Allows(c Client, o Operation, resource Resource) bool {
+	if c.Groups != "" {
+		return r.allowsMember(c, o, resource)
+	}
 	own := r.byPrincipal[c.Principal]
 	if own != nil && own.super {
 		return true
@@ -100,7 +103,12 @@ func (r *Rules) Allows(c Client, o Operation, resource Resource) bool {
 	if ownIndex.evaluate(&q, resource.Name); !q.isDecided() {
 		all.evaluate(&q, resource.Name)
 	}
-	return !q.denied && (q.allowed || r.protected != nil && !r.protected().contains(resource))
+	return !q.denied && (q.allowed || r.isOpen(resource))
+}
+
+// isOpen reports whether AllowEveryone applies to the resource.
+func (r *Rules) isOpen(resource Resource) bool {
+	return r.protected != nil && !r.protected().contains(resource)
 }
 
 // AllowsAny implements Authorizer according to KIP-679: an allow counts unless a deny covers its
@@ -111,7 +119,7 @@ func (r *Rules) AllowsAny(c Client, o Operation, k Kind) bool {
 	}
 	var allows []metadata.ACL
 	denies := make(map[pattern]bool)
-	for _, b := range []*principalACLs{r.byPrincipal[c.Principal], r.wildcard} {
+	for _, b := range r.appendACLsOf(nil, c) {
 		for _, a := range b.acls() {
 			switch {
 			case Kind(a.Kind) != k || Operation(a.Operation) != o && Operation(a.Operation) != All ||

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	alice = Client{Principal{"User", "alice"}, netip.MustParseAddr("10.0.0.1")}
+	alice = Client{Principal: Principal{"User", "alice"}, Host: netip.MustParseAddr("10.0.0.1")}
 	foo   = Resource{Topic, "foo"}
 )
 
@@ -125,7 +125,8 @@ func TestTruthTable(t *testing.T) {
 		}
 		r := NewRules(Settings{AllowEveryone: c.allowEveryone}).WithACLs(buildACLs(t, acls...))
 		for _, host := range []string{"10.0.0.1", "::ffff:10.0.0.1"} {
-			if got := r.Allows(Client{alice.Principal, netip.MustParseAddr(host)}, c.operation, foo); got != c.allows {
+			from := Client{Principal: alice.Principal, Host: netip.MustParseAddr(host)}
+			if got := r.Allows(from, c.operation, foo); got != c.allows {
 				t.Errorf("%q (allowEveryone=%v): %v foo from %s = %v, want %v",
 					c.acls, c.allowEveryone, c.operation, host, got, c.allows)
 			}
@@ -231,7 +232,8 @@ func TestRandomRules(t *testing.T) {
 			acls := buildACLs(t, some.Draw(rt, "acls")...)
 			r = r.WithACLs(acls)
 			for range 20 {
-				c := Client{Principal{"User", users.Draw(rt, "who")}, netip.MustParseAddr(hosts.Draw(rt, "from"))}
+				c := Client{Principal: Principal{"User", users.Draw(rt, "who")}}
+				c.Host = netip.MustParseAddr(hosts.Draw(rt, "from"))
 				o, to := operations.Draw(rt, "asked"), Resource{
 					rapid.SampledFrom([]Kind{Topic, Group}).Draw(rt, "of"), names.Draw(rt, "to"),
 				}
@@ -298,7 +300,7 @@ func BenchmarkChange(b *testing.B) {
 
 func TestAllowsDoesNotAllocate(t *testing.T) {
 	g, acls := NewRulesCache(Settings{AllowEveryone: true}), generateACLs(t, 1000)
-	from := Client{alice.Principal, netip.MustParseAddr("::ffff:10.0.0.1")}
+	from := Client{Principal: alice.Principal, Host: netip.MustParseAddr("::ffff:10.0.0.1")}
 	if n := testing.AllocsPerRun(100, func() {
 		g.RulesFor(acls).Allows(from, Write, Resource{Topic, "team-77-orders"})
 		g.RulesFor(acls).Allows(from, Write, foo)
@@ -342,9 +344,9 @@ func TestRulesVersion(t *testing.T) {
 			{"remove ACLs for alice", map[string][]metadata.ACL{"User:*": all}, false},
 			{"remove wildcard ACLs", nil, false},
 		} {
-			before := r.Version(alice.Principal)
+			before := r.Version(alice)
 			r = r.WithACLs(&metadata.ACLs{ByPrincipal: step.of})
-			after := r.Version(alice.Principal)
+			after := r.Version(alice)
 			if same := before.All == after.All || before.Own == after.Own; same != (step.same && !allowEveryone) {
 				t.Errorf("%s, allowEveryone=%v: unexpected version %v after %v",
 					step.what, allowEveryone, after, before)

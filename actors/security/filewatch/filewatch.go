@@ -141,12 +141,13 @@ func Watch(ctx context.Context, r actors.Runtime, log *slog.Logger, all []Reload
 	}
 	for r.Wait(PollInterval, ctx.Done()) < 0 {
 		for _, v := range all {
-			reloadAndLog(log, v, onChange)
+			ReloadAndLog(log, v, onChange)
 		}
 	}
 }
 
-func reloadAndLog(log *slog.Logger, v Reloader, onChange func(Reloader)) {
+// ReloadAndLog performs one step of Watch for v.
+func ReloadAndLog(log *slog.Logger, v Reloader, onChange func(Reloader)) {
 	changed, err := v.Reload()
 	switch {
 	case err != nil:

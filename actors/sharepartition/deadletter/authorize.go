@@ -3,6 +3,7 @@ package deadletter
 import (
 	"fmt"
 	"net/netip"
+	"net/url"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,7 +18,7 @@ import (
 const copySetting = "errors.deadletterqueue.copy.record.enable"
 
 // ownerPrefix begins the name of the hidden group config entry that records which client last
-// changed a dead-letter setting. The entry's format is "VALUE HOST PRINCIPAL". It repeats the
+// changed a dead-letter setting. The entry's format is "VALUE HOST[,GROUPS] PRINCIPAL". It repeats the
 // setting's value so that the owner does not carry over to a value that was set by other means.
 const ownerPrefix = "troupe.owner."
 
@@ -33,6 +34,9 @@ func RecordOwner(set map[string]*string, owner *authz.Client) {
 			set[ownerPrefix+name] = nil
 		default:
 			host, _ := owner.Host.WithZone("").MarshalText() // never fails
+			if owner.Groups != "" {
+				host = append(host, ","+url.QueryEscape(string(owner.Groups))...)
+			}
 			set[ownerPrefix+name] = new(fmt.Sprintf("%s %s %s", *value, host, owner.Principal))
 		}
 	}
@@ -44,12 +48,14 @@ func ownerOf(configs map[string]string, name string) *authz.Client {
 	if len(fields) != 3 || fields[0] != configs[name] {
 		return nil
 	}
-	host, _ := netip.ParseAddr(fields[1]) // empty if the client had no IP address
+	address, escaped, _ := strings.Cut(fields[1], ",")
+	groups, groupsErr := url.QueryUnescape(escaped)
+	host, _ := netip.ParseAddr(address) // empty if the client had no IP address
 	principal, err := authz.ParsePrincipal(fields[2])
-	if err != nil {
+	if err != nil || groupsErr != nil {
 		return nil
 	}
-	return &authz.Client{Principal: principal, Host: host}
+	return &authz.Client{Principal: principal, Host: host, Groups: authz.Groups(groups)}
 }
 
 // DestinationOf returns a group's dead-letter configuration.
@@ -82,13 +88,20 @@ func (d Destination) authorize(a authz.Authorizer, source string) (permissions, 
 	}
 	owner := *d.topicOwner
 	from, to := authz.Resource{Kind: authz.Topic, Name: source}, authz.Resource{Kind: authz.Topic, Name: d.Topic}
-	if !a.Allows(owner, authz.Read, from) || !a.Allows(owner, authz.Write, to) {
+	if !AllowsOwner(a, owner, authz.Read, from) || !AllowsOwner(a, owner, authz.Write, to) {
 		return permissions{}, protocol.Errorf(kerr.TopicAuthorizationFailed,
-			"%s set %s and therefore requires Read on topic %q and Write on topic %q",
+			"%s set %s and therefore requires Read on topic %q and Write on topic %q (not through a Group principal)",
 			owner.Principal, configdef.DeadLetterTopic, source, d.Topic)
 	}
 	return permissions{
-		copyRecords: d.copyOwner != nil && a.Allows(*d.copyOwner, authz.Read, from),
-		createTopic: a.Allows(owner, authz.Create, to) || a.Allows(owner, authz.Create, authz.ClusterResource),
+		copyRecords: d.copyOwner != nil && AllowsOwner(a, *d.copyOwner, authz.Read, from),
+		createTopic: AllowsOwner(a, owner, authz.Create, to) ||
+			AllowsOwner(a, owner, authz.Create, authz.ClusterResource),
 	}, nil
+}
+
+// AllowsOwner applies the denials of the owner's recorded groups, but not their grants, because the
+// owner may have left the groups since.
+func AllowsOwner(a authz.Authorizer, owner authz.Client, o authz.Operation, r authz.Resource) bool {
+	return a.Allows(owner, o, r) && a.Allows(authz.Client{Principal: owner.Principal, Host: owner.Host}, o, r)
 }

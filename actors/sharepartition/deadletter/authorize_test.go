@@ -83,3 +83,14 @@ func TestOwnerNotInheritedByAnotherValue(t *testing.T) {
 		t.Errorf("got owner %v, want none", got)
 	}
 }
+
+func TestOwnerGroupsOnlyDeny(t *testing.T) {
+	member, configs := authz.Client{Principal: authz.Anonymous, Groups: "a b,c\n"}, map[string]string{}
+	setAs(configs, configdef.DeadLetterTopic, target, &member)
+	d := Destination{Topic: target, topicOwner: ownerOf(configs, configdef.DeadLetterTopic)}
+	for denied, want := range map[authz.Client]bool{member: false, {Principal: member.Principal}: false, {}: true} {
+		if _, err := d.authorize(denyOperation{client: denied, operation: authz.Read}, "t"); (err == nil) != want {
+			t.Errorf("denying %+v: got %v, want allowed = %t", denied, err, want)
+		}
+	}
+}

@@ -91,10 +91,10 @@ func (i *Issuer) SetLifetime(d time.Duration) {
 	i.lifetime = d
 }
 
-// Token returns a token for user.
-func (i *Issuer) Token(user string) string {
+// Token returns a token for user, with a groups claim if any groups are given.
+func (i *Issuer) Token(user string, groups ...string) string {
 	i.t.Helper()
-	token, err := i.sign(user)
+	token, err := i.sign(user, groups...)
 	if err != nil {
 		i.t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func (i *Issuer) Token(user string) string {
 
 func keyID(key int) string { return fmt.Sprint("key-", key) }
 
-func (i *Issuer) sign(user string) (string, error) {
+func (i *Issuer) sign(user string, groups ...string) (string, error) {
 	i.mu.Lock()
 	newest, lifetime := len(i.keys)-1, i.lifetime
 	key := jose.JSONWebKey{Key: i.keys[newest], KeyID: keyID(newest)}
@@ -112,14 +112,17 @@ func (i *Issuer) sign(user string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	now := time.Now()
+	now, claims := time.Now(), map[string]any{"scope": "kafka"}
+	if len(groups) > 0 {
+		claims["groups"] = groups
+	}
 	return jwt.Signed(signer).Claims(jwt.Claims{
 		Issuer:   Name,
 		Audience: jwt.Audience{Audience},
 		Subject:  user,
 		IssuedAt: jwt.NewNumericDate(now),
 		Expiry:   jwt.NewNumericDate(now.Add(lifetime)),
-	}).Claims(map[string]any{"scope": "kafka"}).Serialize()
+	}).Claims(claims).Serialize()
 }
 
 func (i *Issuer) handleKeys(w http.ResponseWriter, _ *http.Request) {

@@ -158,13 +158,10 @@ func (r *resolver) checkImportedSecurity(c *Config, needsPeers bool) {
 		if strings.HasSuffix(name, "sasl.enabled.mechanisms") {
 			r.checkImportedMechanisms(name)
 		}
-		value := strings.ToLower(r.values[name])
-		if strings.HasSuffix(name, "store.location") && strings.HasSuffix(value, ".jks") {
-			r.addErrorf("%s: JKS is not supported; convert it: keytool -importkeystore -srckeystore %s "+
-				"-destkeystore NEW.p12 -deststoretype PKCS12", name, r.values[name])
-		} else if strings.HasSuffix(name, "store.type") && value == "jks" {
-			r.addErrorf("%s: set it to PKCS12 after converting the file", name)
-		}
+	}
+	if strings.Contains(r.values["listeners"]+r.values["listener.security.protocol.map"], "SASL_") &&
+		r.values["sasl.jaas.file"] == "" {
+		r.warnf("if Kafka runs with -Djava.security.auth.login.config=FILE, set sasl.jaas.file to that file")
 	}
 	if r.values["peer.tls.certificate"] == "" && r.values["security.insecure"] != "true" &&
 		(needsPeers || r.values["peers"] != "" && len(c.InsecurePeerListeners()) > 0) {

@@ -1,0 +1,54 @@
+package authn
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+)
+
+var errGroupsClaim = errors.New("invalid groups claim")
+
+// groupsClaim specifies the token claim that lists a user's groups.
+type groupsClaim struct {
+	name     string // empty disables groups
+	required bool
+}
+
+// read returns the groups in verified claims. It fails unless it can determine all of them.
+func (g groupsClaim) read(claims map[string]any) (authz.Groups, error) {
+	switch value := findClaim(claims, g.name).(type) {
+	case nil:
+		// Microsoft Entra ID replaces a long list with one of these claims.
+		if findClaim(claims, "_claim_names."+g.name) != nil || g.name == "groups" && claims["hasgroups"] != nil {
+			return "", errors.New("the issuer omitted the groups because the user has too many")
+		}
+		if g.required {
+			return "", errors.New("the claim is missing and sasl.oauthbearer.groups.claim.required is true")
+		}
+		return "", nil
+	case string:
+		return authz.NewGroups([]string{value})
+	case []any:
+		var names []string
+		for _, item := range value {
+			if name, ok := item.(string); ok {
+				names = append(names, name)
+			}
+		}
+		if len(names) == len(value) {
+			return authz.NewGroups(names)
+		}
+	}
+	return "", errors.New("expected a string or an array of strings")
+}
+
+// findClaim returns the claim with the given name or dot-separated path, or nil.
+func findClaim(claims map[string]any, path string) any {
+	first, rest, nested := strings.Cut(path, ".")
+	if value, ok := claims[path]; ok || !nested {
+		return value
+	}
+	inner, _ := claims[first].(map[string]any)
+	return findClaim(inner, rest)
+}

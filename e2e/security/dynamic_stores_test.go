@@ -1,0 +1,102 @@
+package security
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+)
+
+const sslPrefix = "listener.name.ssl.ssl."
+
+// alterStore sets or, if value is empty, deletes a setting of the SSL listener.
+func alterStore(t *testing.T, c *troupetest.Cluster, name, value string, nodes ...int32) error {
+	change := kadm.AlterConfig{Name: sslPrefix + name, Value: &value}
+	if value == "" {
+		change.Op = kadm.DeleteConfig
+	}
+	r, err := c.Admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{change}, nodes...)
+	if err == nil && r[0].Err != nil {
+		err = errors.New(r[0].ErrMessage)
+	}
+	return err
+}
+
+// acceptsTLS reports whether the SSL listener completes a handshake, including client authentication.
+func acceptsTLS(c *troupetest.Cluster, config *tls.Config) bool {
+	config.MaxVersion = tls.VersionTLS12 // TLS 1.3 reports a rejection after the handshake.
+	conn, err := tls.Dial("tcp", c.ListenerAddresses("SSL")[0], config)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+func TestDynamicKeystore(t *testing.T) {
+	old, next := newTestCA(t), newTestCA(t)
+	c := troupetest.Start(t, append(old.brokerOptions(), troupetest.Listener("SSL"))...)
+	path, _ := next.issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1", "localhost", "new"}})
+	renamed, _ := next.issue(certs.Request{Name: "other"})
+	noHosts, _ := newTestCA(t).issue(certs.Request{Name: "broker"})
+	const generic = "contains the cause"
+	for file, want := range map[string]string{
+		path + ".missing": generic, "/dev/zero": generic, next.write("text", []byte("hunter2")): generic,
+		renamed: "ssl.allow.dn.changes", noHosts: "ssl.allow.san.changes",
+	} {
+		if err := alterStore(t, c, "keystore.location", file, 1); !strings.HasSuffix(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", file, err, want)
+		}
+	}
+	if alterStore(t, c, "keystore.location", path) == nil || !acceptsTLS(c, old.clientTLSConfig()) {
+		t.Fatal("an invalid or cluster-wide update took effect")
+	}
+	err := errors.Join(alterStore(t, c, "key.password", "hunter2", 1), alterStore(t, c, "keystore.location", path, 1))
+	if err != nil || !acceptsTLS(c, next.clientTLSConfig()) {
+		t.Fatalf("new certificate is not served: %v", err)
+	}
+	described, err := c.Admin().DescribeBrokerConfigs(t.Context(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := c.Log(1)
+	for _, config := range described[0].Configs {
+		text += config.Key + "=" + config.MaybeValue() + "\n"
+	}
+	if strings.Contains(text, "hunter2") || !strings.Contains(text, sslPrefix+"keystore.location="+path+"\n") {
+		t.Errorf("want the new path and no secret in:\n%s", text)
+	}
+	c.Stop(1)
+	if c.Restart(1); !acceptsTLS(c, next.clientTLSConfig()) {
+		t.Error("new certificate is not served after a restart")
+	}
+}
+
+func TestDynamicTruststoreFailsClosed(t *testing.T) {
+	old, next := newTestCA(t), newTestCA(t)
+	c := troupetest.Start(t, append(old.brokerOptions(), troupetest.Listener("SSL"),
+		troupetest.Setting("ssl.client.auth", "required"))...)
+	trusts := func(ca *testCA) bool {
+		_, pair := ca.issue(certs.Request{Name: "alice"})
+		return acceptsTLS(c, old.clientTLSConfig(pair))
+	}
+	if err := alterStore(t, c, "truststore.location", next.file, 1); err != nil || trusts(old) || !trusts(next) {
+		t.Fatalf("truststore is not replaced: %v", err)
+	}
+	c.Stop(1)
+	if err := os.Remove(next.file); err != nil {
+		t.Fatal(err)
+	}
+	if c.Restart(1); trusts(old) {
+		t.Error("the replaced CA is trusted after a restart without the new file")
+	}
+	if err := alterStore(t, c, "truststore.location", "", 1); err != nil || !trusts(old) {
+		t.Errorf("deleting the setting does not restore the static truststore: %v", err)
+	}
+}
