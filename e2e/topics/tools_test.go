@@ -208,6 +208,7 @@ var masks = []javatools.Mask{
 	{Pattern: regexp.MustCompile(`\b[A-Za-z0-9_-]{22}\b`), Replacement: "ID"},
 	{Pattern: regexp.MustCompile(`"(log_dirs":\["|logDir":")/[^"]*`), Replacement: `"${1}DIR`},
 	{Pattern: regexp.MustCompile(`127\.0\.0\.1 +\d+`), Replacement: "ADDRESS"},
+	{Pattern: regexp.MustCompile(`(?m)^\s*troupe\.\S+=.*$`), Replacement: ""}, // Troupe's own topic settings
 	// Error details that only one broker includes.
 	{
 		Pattern: regexp.MustCompile(
