@@ -15,10 +15,12 @@ func (n *Node) Broker() *kgo.Broker {
 		versions := kversion.Stable()
 		versions.SetMaxKeyVersion(0, 12)
 		versions.SetMaxKeyVersion(1, 12)
-		cl, err := kgo.NewClient(kgo.SeedBrokers(n.Addr()), kgo.MaxVersions(versions),
+		cl, err := kgo.NewClient(append([]kgo.Opt{
+			kgo.SeedBrokers(n.Addr()), kgo.MaxVersions(versions),
 			kgo.RequestRetries(0),
-			kgo.DialTimeout(time.Second), kgo.RetryTimeout(5*time.Second),
-			kgo.RequestTimeoutOverhead(5*time.Second))
+			kgo.DialTimeout(time.Second), kgo.RetryTimeout(5 * time.Second),
+			kgo.RequestTimeoutOverhead(5 * time.Second),
+		}, n.c.credentials...)...)
 		if err != nil {
 			n.t.Fatal(err)
 		}

@@ -32,6 +32,8 @@ type Cluster struct {
 	machine  func(id int32) Machine // nil runs all nodes on the local host
 	cleanups []func()               // called after all nodes have stopped
 
+	credentials []kgo.Opt // TLS and SASL options of every client
+
 	once  sync.Once
 	admin *kadm.Client
 }
@@ -53,6 +55,10 @@ func WithTLSListener(keyStore string) Option {
 		c.settings["ssl.keystore.type"], c.settings["ssl.keystore.location"] = "PEM", keyStore
 	}
 }
+
+// WithCredentials adds TLS and SASL options to all clients of the cluster. A client's own SASL
+// mechanism takes precedence.
+func WithCredentials(options ...kgo.Opt) Option { return func(c *Cluster) { c.credentials = options } }
 
 // NoVerify skips the final replica comparison, for tests that leave replicas lost or unreachable.
 func NoVerify() Option { return func(c *Cluster) { c.verify = false } }
@@ -287,7 +293,7 @@ func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 
 func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	cl, err := kgo.NewClient(slices.Concat(ClientOptions(seeds...), options)...)
+	cl, err := kgo.NewClient(slices.Concat(ClientOptions(seeds...), options, c.credentials)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -297,7 +303,7 @@ func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 
 // Session returns a transactional consume-transform-produce session. The caller must close it.
 func (c *Cluster) Session(options ...kgo.Opt) (*kgo.GroupTransactSession, error) {
-	return kgo.NewGroupTransactSession(slices.Concat(ClientOptions(c.Seeds()...), options)...)
+	return kgo.NewGroupTransactSession(slices.Concat(ClientOptions(c.Seeds()...), options, c.credentials)...)
 }
 
 // ClientOptions returns options for fast leader discovery.
@@ -316,7 +322,7 @@ func ClientOptions(seeds ...string) []kgo.Opt {
 func (c *Cluster) Admin() *kadm.Client {
 	c.t.Helper()
 	c.once.Do(func() {
-		cl, err := kgo.NewClient(ClientOptions(c.Seeds()...)...)
+		cl, err := kgo.NewClient(slices.Concat(ClientOptions(c.Seeds()...), c.credentials)...)
 		if err != nil {
 			c.t.Fatal(err)
 		}

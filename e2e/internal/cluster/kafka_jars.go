@@ -36,15 +36,21 @@ func KafkaJars(ctx context.Context, version string) (string, error) {
 
 // MirrorMakerJars is like KafkaJars for the version of MirrorMaker 2 that the client tests use.
 func MirrorMakerJars(ctx context.Context) (string, error) {
+	return ProjectJars(ctx, "mirror-maker", "e2e/clients/testdata/mirror/pom.xml")
+}
+
+// ProjectJars is like KafkaJars for the dependencies of a Maven project, which it caches under name.
+// pomPath is relative to the module's root.
+func ProjectJars(ctx context.Context, name, pomPath string) (string, error) {
 	root, err := Root()
 	if err != nil {
 		return "", err
 	}
-	pom, err := os.ReadFile(filepath.Join(root, "e2e", "clients", "testdata", "mirror", "pom.xml"))
+	pom, err := os.ReadFile(filepath.Join(root, pomPath))
 	if err != nil {
 		return "", err
 	}
-	return downloadJars(ctx, string(pom), filepath.Join(root, ".task", "kafka", "mirror-maker"))
+	return downloadJars(ctx, string(pom), filepath.Join(root, ".task", "kafka", name))
 }
 
 func downloadJars(ctx context.Context, pom, dir string) (string, error) {
