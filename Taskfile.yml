@@ -81,6 +81,19 @@ tasks:
     deps: [binary]
     cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/chaos {{.CLI_ARGS}}']
 
+  qualify:
+    desc: Run the release binary with all features and real applications under faults for an hour (-- -duration 10m)
+    silent: true
+    cmds:
+      - |
+        set -- dist/troupe_{{OS}}_{{ARCH}}*/troupe
+        bin=${E2E_BIN:-$1}
+        if [ ! -x "$bin" ]; then
+          echo "qualify: $bin is not an executable; run ./task release or set E2E_BIN" >&2
+          exit 1
+        fi
+        E2E_BIN=$(realpath "$bin") go test -tags qualify -count=1 -timeout 0 -v ./e2e/qualify {{.CLI_ARGS}}
+
   fuzz:
     desc: Run each fuzz target for one minute (DURATION=2s sets the duration)
     set: [pipefail]
