@@ -35,11 +35,14 @@ func AlterConfigs(
 	if err := checkSchemaValidation(c, t.Configs, after); err != nil && !t.Mirror.Active() {
 		return err
 	}
-	if validateOnly {
-		return nil
-	}
 	if change.Precondition == nil && !change.Replace {
 		change.Precondition = metadata.ConfigPrecondition{}
+	}
+	if err := checkRetentionPolicy(c, t, after, change.Precondition); err != nil {
+		return err
+	}
+	if validateOnly {
+		return nil
 	}
 	addCompactionLagPrecondition(change, t.Configs)
 	return metadata.CommandError(c.Submit(ctx, metadata.Command{AlterConfigs: &change}))

@@ -81,6 +81,9 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if err := c.Image().ValidatePlacement(n.Placement, n.Replicas); err != nil {
 		return err
 	}
+	if err := n.checkPolicy(c); err != nil {
+		return err
+	}
 	if n.internal && n.Partitions <= internalPartitions(c, n.Name) {
 		return nil // Internal topics of up to the configured size are exempt from the replica limit.
 	}

@@ -5,5 +5,5 @@
 // The caller authorizes the change and charges quotas. Errors are *protocol.Error values with
 // Kafka's codes and messages, unless the outcome of a command is unknown.
 //
-// Start with NewTopic in create.go.
+// Start with NewTopic in create.go. The operator's topic policy is in policy.go.
 package topicadmin

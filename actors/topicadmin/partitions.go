@@ -23,18 +23,8 @@ func AddPartitions(
 ) error {
 	current := len(t.Partitions)
 	added := count - current
-	switch {
-	case added == 0:
-		return protocol.Errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", current)
-	case added < 0:
-		return protocol.Errorf(kerr.InvalidPartitions,
-			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, current, count)
-	case IsInternal(t.Name):
-		return protocol.Errorf(kerr.InvalidPartitions,
-			"cannot add partitions to %s: its partition count determines coordinator assignment", t.Name)
-	}
-	if added > MaxPartitionsPerRequest {
-		return ErrTooManyPartitions
+	if err := checkPartitionCount(c, t, count); err != nil {
+		return err
 	}
 	first := t.Partitions[0]
 	if placement != nil && len(placement) != added {
@@ -70,6 +60,26 @@ func AddPartitions(
 	}
 	awaitLeaders(ctx, c, t.Name)
 	return addReadOnlyReplicas(ctx, c, t.Name, current, readers)
+}
+
+// checkPartitionCount returns an error if t cannot grow to count partitions.
+func checkPartitionCount(c Cluster, t *metadata.Topic, count int) *protocol.Error {
+	current := len(t.Partitions)
+	switch added := count - current; {
+	case added == 0:
+		return protocol.Errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", current)
+	case added < 0:
+		return protocol.Errorf(kerr.InvalidPartitions,
+			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, current, count)
+	case IsInternal(t.Name):
+		return protocol.Errorf(kerr.InvalidPartitions,
+			"cannot add partitions to %s: its partition count determines coordinator assignment", t.Name)
+	case added > MaxPartitionsPerRequest:
+		return ErrTooManyPartitions
+	case t.Mirror.Active():
+		return nil // A mirror must follow its source.
+	}
+	return partitionCount.check(c, t.Name, int64(current), int64(count))
 }
 
 // addReadOnlyReplicas adds read-only replicas to each partition with index from or higher.

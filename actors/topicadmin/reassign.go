@@ -56,6 +56,9 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 		if err := validateReassignment(p, nodes, r.AllowResize); err != nil {
 			return err
 		}
+		if err := replicationFactor.check(c, r.Topic, int64(len(originalVoters(p))), int64(len(nodes))); err != nil {
+			return err
+		}
 		if err := r.Budget.reserveReplicas(c, len(p.TargetsForVoters(nodes))-len(p.Replicas)); err != nil {
 			return err
 		}

@@ -98,7 +98,7 @@ func buildBrokerSettings() []Setting {
 	all = append(all, shareBrokerSettings()...)
 	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()),
 		readOnly(telemetryMaxBytesSetting()))
-	all = slices.Concat(all, tieringSettings(), moveSettings())
+	all = slices.Concat(all, tieringSettings(), moveSettings(), topicPolicySettings())
 	for _, t := range TopicSettings {
 		if t.Broker != "" {
 			t.Name = t.Broker

@@ -47,6 +47,7 @@ func rejected(s Setting, equivalent ...string) Setting {
 
 const (
 	noPlugins       = "Troupe cannot load Java plugins"
+	noPolicyPlugins = "the topic.policy settings replace Java policy plugins"
 	securityPackage = "org.apache.kafka.common.security."
 )
 
@@ -59,9 +60,9 @@ func pluginSetting(name, defaultValue string, equivalent ...string) Setting {
 // rejectedSettings returns the unimplemented broker settings that are unsafe to ignore.
 func rejectedSettings() []Setting {
 	return allReadOnly([]Setting{
-		pluginSetting("alter.config.policy.class.name", ""),
+		rejected(stringSetting("alter.config.policy.class.name", "", "", noPolicyPlugins)),
 		pluginSetting("client.quota.callback.class", ""),
-		pluginSetting("create.topic.policy.class.name", ""),
+		rejected(stringSetting("create.topic.policy.class.name", "", "", noPolicyPlugins)),
 		rejected(listSetting("group.share.assignors", "simple", noPlugins)),
 		pluginSetting("group.share.dlq.manager.class.name",
 			"org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"),
@@ -90,7 +91,7 @@ func rejectedSettings() []Setting {
 // these namespaces must be rejected, because ignoring it could leave the node unprotected.
 func IsSecurityName(name string) bool {
 	return hasAnyPrefix(name, "admin.", "allow.everyone.", "audit.", "authorizer.", "delegation.token.", "listener.",
-		"peer.tls.", "principal.", "sasl.", "security.", "ssl.", "super.")
+		"peer.tls.", "principal.", "sasl.", "security.", "ssl.", "super.", "topic.policy.")
 }
 
 func hasAnyPrefix(name string, prefixes ...string) bool {

@@ -39,6 +39,7 @@ func TestParseBrokerAcceptsOnlySupportedValues(t *testing.T) {
 		{"group." + RackTags, "", true},
 		{"group." + RackTags, "zone,,cluster", false},
 		{"group." + RackTags, "zone, zone", false},
+		{"topic.policy.name.pattern", "(", false},
 		{"compression.gzip.level", "10", false},
 		{"max.connections", "0", false},
 		{"max.connections.per.ip", "0", false},

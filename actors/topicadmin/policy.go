@@ -1,0 +1,109 @@
+package topicadmin
+
+import (
+	"cmp"
+	"math"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// A quantity is a property of a topic that the topic policy limits. Its value is the suffix of the
+// topic.policy.min and topic.policy.max settings.
+type quantity string
+
+const (
+	partitionCount    quantity = "partitions"
+	replicationFactor quantity = "replication.factor"
+	retentionBytes    quantity = "retention.bytes"
+	retentionMS       quantity = "retention.ms"
+)
+
+// Special values of a quantity or limit.
+const (
+	absent    = -1
+	unlimited = math.MaxInt64
+)
+
+func (q quantity) limits(c Cluster) (low, high int64) {
+	return c.Setting("topic.policy.min." + string(q)).Int(), c.Setting("topic.policy.max." + string(q)).Int()
+}
+
+// check rejects a change from before to after that violates the policy. A topic that is already
+// outside the limits may retain its value or move toward them.
+func (q quantity) check(c Cluster, topic string, before, after int64) *protocol.Error {
+	violation := func(bound, relation string, limit int64) *protocol.Error {
+		value := strconv.FormatInt(after, 10)
+		if after == unlimited {
+			value = "unlimited"
+		}
+		return protocol.Errorf(kerr.PolicyViolation, "topic %q violates topic.policy.%s.%s: %s would be %s; "+
+			"specify %s %d, or have an administrator change the policy", topic, bound, q, q, value, relation, limit)
+	}
+	switch low, high := q.limits(c); {
+	case after == absent || isExempt(c, topic):
+	case after < low && (before == absent || after < before):
+		return violation("min", "at least", low)
+	case high != absent && after > max(high, before):
+		return violation("max", "at most", high)
+	}
+	return nil
+}
+
+func isExempt(c Cluster, topic string) bool {
+	return IsInternal(topic) || topic == metadata.Schemas || c.Setting("topic.policy.exempt.pattern").Matches(topic)
+}
+
+// checkPolicy applies the topic policy to a topic whose counts are resolved. Mirrors and restores are
+// exempt, because they must reproduce their source.
+func (n *NewTopic) checkPolicy(c Cluster) *protocol.Error {
+	if n.Mirror != nil || n.RestoredFrom != "" || isExempt(c, n.Name) {
+		return nil
+	}
+	if pattern := c.Setting("topic.policy.name.pattern"); pattern.Text() != "" && !pattern.Matches(n.Name) {
+		return protocol.Errorf(kerr.PolicyViolation,
+			"topic %q violates topic.policy.name.pattern: choose a name that matches %s", n.Name, pattern.Text())
+	}
+	return cmp.Or(
+		partitionCount.check(c, n.Name, absent, int64(n.Partitions)),
+		replicationFactor.check(c, n.Name, absent, int64(max(n.Replicas, n.TargetReplicas))),
+		retentionMS.check(c, n.Name, absent, effectiveRetention(c, retentionMS, n.Configs)),
+		retentionBytes.check(c, n.Name, absent, effectiveRetention(c, retentionBytes, n.Configs)))
+}
+
+// checkRetentionPolicy applies the topic policy to t's new overrides. It records the settings that it
+// reads in a non-nil precondition, so that concurrent changes cannot combine to a violation.
+func checkRetentionPolicy(
+	c Cluster, t *metadata.Topic, configs map[string]string, precondition metadata.ConfigPrecondition,
+) *protocol.Error {
+	for _, q := range []quantity{retentionMS, retentionBytes} {
+		if low, high := q.limits(c); low == absent && high == absent || t.Mirror.Active() {
+			continue
+		}
+		if err := q.check(c, t.Name, effectiveRetention(c, q, t.Configs), effectiveRetention(c, q, configs)); err != nil {
+			return err
+		}
+		if precondition != nil {
+			precondition.Record(t.Configs, "cleanup.policy")
+			precondition.Record(t.Configs, string(q))
+		}
+	}
+	return nil
+}
+
+// effectiveRetention returns a retention limit for the given overrides, or absent if the topic is only
+// compacted.
+func effectiveRetention(c Cluster, q quantity, configs map[string]string) int64 {
+	t := &metadata.Topic{Configs: configs}
+	switch cleanup, limit := c.TopicSetting(t, "cleanup.policy").Text(), c.TopicSetting(t, string(q)).Int(); {
+	case cleanup == "compact":
+		return absent
+	case cleanup == "" || limit < 0:
+		return unlimited
+	default:
+		return limit
+	}
+}
