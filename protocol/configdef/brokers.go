@@ -15,6 +15,9 @@ const RackSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 // StandardAuthorizer is the class name of Kafka's ACL authorizer.
 const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
+// RebalanceProtocols is the name of the broker setting that lists the enabled group protocols.
+const RebalanceProtocols = "group.coordinator.rebalance.protocols"
+
 // BrokerSettings lists all broker settings, including the defaults for topic settings, sorted by
 // name.
 var BrokerSettings = buildBrokerSettings()
@@ -68,8 +71,14 @@ func buildBrokerSettings() []Setting {
 			"Number of partitions of topics created without an explicit value.")),
 		readOnly(intSetting("offset.metadata.max.bytes", "4096", "", 0,
 			"Maximum size of the metadata in an offset commit, in bytes.")),
-		readOnly(listSetting("process.roles", "broker,controller",
-			"Roles of this node. Every Troupe node is both a broker and a controller.")),
+		readOnly(requireItem("broker", "Troupe has no dedicated controllers, so run it only on the brokers",
+			enumListSetting("process.roles", "broker,controller", "",
+				"Roles of this node, which must include broker. Every Troupe node is also a controller.",
+				"broker", "controller"))),
+		readOnly(requireItem("classic", "the classic protocol cannot be disabled",
+			ignoreCase(enumListSetting(RebalanceProtocols, "classic,consumer,streams", "",
+				"Group protocols that members can use. Must include classic. Share groups are always enabled.",
+				"classic", "consumer", "share", "streams")))),
 		readOnly(stringSetting("listener.security.protocol.map",
 			"PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", "",
 			"Security protocol of each listener, as comma-separated NAME:PROTOCOL pairs.")),

@@ -11,7 +11,19 @@ var implicitDefaults = map[string]bool{
 }
 
 // HasImplicitDefault reports whether a setting has no default to report to Kafka tools.
-func HasImplicitDefault(name string) bool { return implicitDefaults[name] }
+func HasImplicitDefault(name string) bool { return implicitDefaults[name] || HasNullDefault(name) }
+
+// emptyDefaults lists the broker settings whose default in Kafka is empty instead of null.
+var emptyDefaults = map[string]bool{
+	"authorizer.class.name": true, "cordoned.log.dirs": true, "group." + RackTags: true, "kafka.metrics.reporters": true,
+	perAddressOverrides: true, "sasl.oauthbearer.expected.audience": true, "ssl.cipher.suites": true,
+}
+
+// HasNullDefault reports whether name is a broker setting that is reported as null while it is unset.
+func HasNullDefault(name string) bool {
+	s := brokersByName[name]
+	return s != nil && s.Default == "" && !emptyDefaults[name]
+}
 
 // unlisted contains the settings that Kafka defines as internal or only as dynamic settings.
 var unlisted = map[string]bool{

@@ -62,6 +62,18 @@ func oneOf(choices ...string) validator {
 	}
 }
 
+// requireItem extends the validator of the list setting s to require an item.
+func requireItem(item, reason string, s Setting) Setting {
+	validate := s.validate
+	s.validate = func(v Value) *protocol.Error {
+		if !slices.Contains(v.List(), item) {
+			return v.invalid("the list must include %s: %s", item, reason)
+		}
+		return validate(v)
+	}
+	return s
+}
+
 func validateRatio(v Value) *protocol.Error {
 	switch {
 	case v.Float() < 0:

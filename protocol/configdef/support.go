@@ -46,6 +46,7 @@ func rejected(s Setting, equivalent ...string) Setting {
 }
 
 const (
+	majorityWrites  = "a write requires a majority of the replicas, so the replication factor determines durability"
 	noPlugins       = "Troupe cannot load Java plugins"
 	noPolicyPlugins = "the topic.policy settings replace Java policy plugins"
 	securityPackage = "org.apache.kafka.common.security."
@@ -82,6 +83,9 @@ func rejectedSettings() []Setting {
 		pluginSetting("ssl.keymanager.algorithm", "SunX509", "PKIX"),
 		pluginSetting("ssl.provider", "", "SunJSSE"),
 		pluginSetting("ssl.trustmanager.algorithm", "PKIX", "SunX509"),
+		rejected(stringSetting("metadata.log.dir", "", "", "the metadata is stored in data.dir with the records")),
+		rejected(intSetting("share.coordinator.state.topic.min.isr", "2", "", 1, majorityWrites), "1"),
+		rejected(intSetting("transaction.state.log.min.isr", "2", "", 1, majorityWrites), "1"),
 		rejected(boolSetting("transaction.two.phase.commit.enable", "false", "",
 			"external two-phase commit (KIP-939) is not supported")),
 	})

@@ -131,8 +131,8 @@ var TopicSettings = []Setting{
 		"reject", "report"),
 	schemaSubjectsSetting("value"),
 	schemaValidationSetting("value"),
-	rejected(boolSetting("unclean.leader.election.enable", "false", "unclean.leader.election.enable",
-		"Raft does not allow unclean leader elections")),
+	notApplicable(boolSetting("unclean.leader.election.enable", "false", "unclean.leader.election.enable",
+		"a partition remains unavailable until a majority of its replicas can elect a leader")),
 }
 
 var throttledReplicas = regexp.MustCompile(`^(\*|\d+:\d+(,\d+:\d+)*)?$`)

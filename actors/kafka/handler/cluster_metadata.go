@@ -49,10 +49,12 @@ func clusterMetadata(c *Call) {
 		defer cancel()
 		rejected, budget := denied, &topicadmin.Budget{Caller: c.Tenant}
 		for _, name := range missing {
-			n := &topicadmin.NewTopic{Name: name, Partitions: -1, Replicas: -1, Budget: budget}
-			if err := c.autoCreateTopic(ctx, n); err != nil {
-				rejected[name] = err
+			if topicadmin.IsInternal(name) {
+				rejected[name] = autoCreateError(topicadmin.EnsureInternal(ctx, c.Cluster, name))
+				continue
 			}
+			n := &topicadmin.NewTopic{Name: name, Partitions: -1, Replicas: -1, Budget: budget}
+			rejected[name] = c.autoCreateTopic(ctx, n)
 		}
 		c.respondWithMetadata(request, rejected)
 	})
@@ -87,6 +89,11 @@ func (c *Call) autoCreateTopic(ctx context.Context, n *topicadmin.NewTopic) erro
 		_, err = n.Commit(ctx, c.Cluster)
 		c.warnIfTwoReplicas(n.Name, max(n.Replicas, n.TargetReplicas))
 	}
+	return autoCreateError(err)
+}
+
+// autoCreateError converts the result of an automatic topic creation to the error for the client.
+func autoCreateError(err error) error {
 	switch protocol.Code(err) {
 	case kerr.TopicAlreadyExists.Code:
 		return nil
@@ -108,7 +115,7 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 	anyTopic := c.isAllowedOnCluster(authz.Create)
 	for _, t := range request.Topics {
 		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil ||
-			topicadmin.IsInternal(*t.Topic) || c.Cluster.Image().RegistryOwns(*t.Topic) {
+			c.Cluster.Image().RegistryOwns(*t.Topic) {
 			continue
 		}
 		if _, err := c.Topic(*t.Topic, t.TopicID, false, authz.Describe); err == nil || err == errTopicDenied {

@@ -197,6 +197,9 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 			return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
 		}
 	}
+	if value := a.set[uncleanElections]; value != nil {
+		c.warnIfUncleanElections(name, *value)
+	}
 	command := metadata.AlterConfigs{Set: a.set, Replace: a.replace, Precondition: a.precondition}
 	if target.topic != nil {
 		return topicadmin.AlterConfigs(ctx, c.Cluster, target.topic, command, a.validateOnly)
@@ -227,6 +230,16 @@ func (c *Call) commitBrokerChange(ctx context.Context, command *metadata.AlterCo
 		defer c.Cluster.ListenerSecurity().ReloadStores() // An unchanged path also requests a reload.
 	}
 	return submitCommand(ctx, c.Cluster, metadata.Command{AlterConfigs: command})
+}
+
+const uncleanElections = "unclean.leader.election.enable"
+
+// warnIfUncleanElections logs a request to enable unclean elections for a topic or broker.
+func (c *Call) warnIfUncleanElections(resource, value string) {
+	if strings.EqualFold(configdef.Trim(value), "true") {
+		c.log.Warn("unclean.leader.election.enable has no effect: an election requires a majority of replicas",
+			"resource", resource, "client", c.Client, "client_id", c.ClientID)
+	}
 }
 
 // canonicalize validates *text and replaces it with the canonical form.

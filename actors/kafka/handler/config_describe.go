@@ -118,6 +118,9 @@ func describeConfig(
 	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType =
 		d.Name, new(configdef.RedactURL(d.Name, synonyms[0].value)), d.ReadOnly, synonyms[0].source, d.Type
 	out.IsDefault = synonyms[0].source == kmsg.ConfigSourceDefaultConfig
+	if out.IsDefault && configdef.HasNullDefault(d.Name) {
+		out.Value = nil
+	}
 	if request.IncludeDocumentation {
 		out.Documentation = &d.Doc
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/group/member"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -25,6 +26,12 @@ import (
 // and returns its assignment.
 func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.ConsumerGroupHeartbeatRequest)
+	if !c.isGroupProtocolEnabled("consumer") {
+		r := request.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
+		r.ErrorCode = kerr.UnsupportedVersion.Code
+		c.Respond(r)
+		return
+	}
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
@@ -233,4 +240,8 @@ func newGroupEnv(image *metadata.Image, c *Call, tracker *coordinator.TopicTrack
 		env.ACLVersion = member.ACLVersion(rules.Version(c.From))
 	}
 	return env
+}
+
+func (c *Call) isGroupProtocolEnabled(name string) bool {
+	return slices.Contains(c.Cluster.Setting(configdef.RebalanceProtocols).List(), name)
 }

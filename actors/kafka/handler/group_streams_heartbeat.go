@@ -30,6 +30,10 @@ import (
 func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.StreamsGroupHeartbeatRequest)
 	reject := func(err *protocol.Error) { c.Respond(streams.HeartbeatErrorResponse(request, err)) }
+	if !c.isGroupProtocolEnabled("streams") {
+		reject(&protocol.Error{Kafka: kerr.UnsupportedVersion})
+		return
+	}
 	if request.Topology != nil && c.isAllowed(authz.Read, authz.Group, request.Group) {
 		if err := c.checkTopologyTopics(topology.Topics(request.Topology)); err != nil {
 			reject(err)

@@ -86,6 +86,7 @@ func createTopic(
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		return out
 	}
+	c.warnIfUncleanElections(n.Name, n.Configs[uncleanElections])
 	if c.isAllowed(authz.DescribeConfigs, authz.Topic, n.Name) {
 		out.NumPartitions, out.ReplicationFactor = int32(n.Partitions), int16(n.Replicas)
 		out.Configs = createdConfigs(c.Cluster, n)

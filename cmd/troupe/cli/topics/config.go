@@ -42,7 +42,7 @@ func unknownResourceTypeError(word string) error {
 
 type configRow struct {
 	Name   string  `json:"name"`
-	Value  *string `json:"value"` // nil for sensitive values
+	Value  *string `json:"value"` // nil for sensitive or unset values
 	Source string  `json:"source"`
 }
 

@@ -25,8 +25,8 @@ var loaderSettings = map[string]string{
 	"controller.quorum.bootstrap.servers": "Only in server.properties: several servers require `peers` or `join`.",
 	"controller.quorum.voters":            "Only in server.properties: becomes `peers`.",
 	"log.dir":                             "Only in server.properties: becomes `data.dir`.",
-	"log.dirs":                            "Only in server.properties: the first directory becomes `data.dir`.",
-	"process.roles":                       "Only in server.properties: a broker-only role requires `peers` or `join`.",
+	"log.dirs":                            "Only in server.properties: becomes `data.dir`. A list is rejected.",
+	"process.roles":                       "Must include `broker`. A broker-only role requires `peers` or `join`.",
 }
 
 // classify returns the table entry of a Kafka setting. Its Doc is the note to publish.

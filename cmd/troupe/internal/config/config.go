@@ -140,6 +140,7 @@ func (r *resolver) resolve() *Config {
 	c := &Config{Kafka: map[string]string{}, effective: r.values, templates: r.templates, catalog: r.catalog}
 	r.resolveBrokerID()
 	r.validateAll(c)
+	r.checkLogDirs()
 	if len(r.unresolved) > 0 {
 		return c // The remaining checks combine settings and need all values.
 	}

@@ -97,7 +97,7 @@ func (r *resolver) warnUnused() {
 	for _, name := range sortedKeys(r.sources) {
 		if r.catalog.Unused != nil && r.catalog.Unused(name) {
 			r.warnf("%s: %s has no effect in Troupe", r.sources[name], name)
-		} else if name == "log.dirs" || name == "process.roles" {
+		} else if name == "process.roles" && r.properties[name] == "" {
 			r.warnf("%s: %s has no effect outside a server.properties file", r.sources[name], name)
 		}
 	}

@@ -55,12 +55,10 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 	if dirs == "" {
 		dirs = dir
 	}
-	if all := splitList(dirs); len(all) > 0 && values["data.dir"] == "" {
+	if all := splitList(dirs); len(all) > 1 {
+		values["log.dirs"] = dirs // for checkLogDirs
+	} else if len(all) == 1 && values["data.dir"] == "" {
 		values["data.dir"] = all[0]
-		if len(all) > 1 {
-			r.warnf("%s: log.dirs: only one data directory is supported; using %s and ignoring %s",
-				path, all[0], strings.Join(all[1:], ", "))
-		}
 	}
 	controllers := toUpperAll(splitList(take("controller.listener.names")))
 	for _, name := range []string{"listeners", "advertised.listeners"} {
@@ -71,11 +69,27 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 	voters, servers, roles :=
 		take("controller.quorum.voters"), take("controller.quorum.bootstrap.servers"), take("process.roles")
 	r.translateQuorumVoters(values, voters, path)
+	if roles != "" && !slices.Contains(splitList(roles), "broker") {
+		values["process.roles"] = roles // Validation rejects it.
+	}
 	// Every Troupe node is both broker and controller. A broker-only role or multiple controllers
 	// therefore imply a multi-node cluster.
 	if brokerOnly := roles != "" && !slices.Contains(splitList(roles), "controller"); brokerOnly ||
 		len(splitList(servers)) > 1 {
 		r.controllers = cmp.Or(servers, voters, "unspecified")
+	}
+}
+
+// checkLogDirs rejects a log.dirs value that was not translated, unless data.dir overrides it. The node
+// would otherwise use fewer or different disks than the operator intended.
+func (r *resolver) checkLogDirs() {
+	switch source := r.sources["log.dirs"]; {
+	case source == "":
+	case r.sources["data.dir"] != "":
+		r.warnf("%s: log.dirs has no effect: data.dir is the only data directory", source)
+	default:
+		r.addErrorf("%s: log.dirs: a node has one data directory: set data.dir instead, and combine several "+
+			"disks with RAID or LVM", source)
 	}
 }
 

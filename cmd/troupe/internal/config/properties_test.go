@@ -28,7 +28,7 @@ advertised.listeners=PLAINTEXT://h2:9092,CONTROLLER://h2:9093
 controller.listener.names=CONTROLLER
 listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
 num.recovery.threads.per.data.dir=2
-log.dirs=/var/lib/kafka/a, /var/lib/kafka/b
+log.dirs=/var/lib/kafka/a
 log.retention.ms=1
 `)
 	if err != nil {
@@ -44,7 +44,7 @@ log.retention.ms=1
 		t.Errorf("peers %+v, control %s", c.Peers, c.ControlListen)
 	}
 	all := strings.Join(c.Warnings, "\n")
-	for _, want := range []string{"/var/lib/kafka/b", "num.recovery.threads.per.data.dir", "controller.quorum.voters"} {
+	for _, want := range []string{"num.recovery.threads.per.data.dir", "controller.quorum.voters"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("warnings do not mention %s:\n%s", want, all)
 		}
