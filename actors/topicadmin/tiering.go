@@ -24,8 +24,9 @@ func checkTieringConfig(c Cluster, current *metadata.Topic, configs map[string]s
 			"restored: finish the restore with `troupe backup restore`, or delete the topic", current.Name)
 	case wasEnabled && !tier.Enabled && !tier.DeleteOnDisable:
 		return protocol.Errorf(kerr.InvalidConfig, "It is invalid to disable remote storage without deleting remote "+
-			"data. Set remote.log.copy.disable=true to make it read-only, or also set "+
-			"remote.log.delete.on.disable=true to delete it.")
+			"data. If you want to keep the remote data and turn to read only, please set "+
+			"`remote.storage.enable=true,remote.log.copy.disable=true`. If you want to disable remote storage and "+
+			"delete all remote data, please set `remote.storage.enable=false,remote.log.delete.on.disable=true`.")
 	case !tier.Enabled:
 		return nil
 	case checkTieringAvailable(c) != nil:
@@ -51,15 +52,20 @@ func checkTieringAvailable(c Cluster) *protocol.Error {
 // decrease in this order. -1 is unlimited.
 func checkTieringLimits(unit string, lag, local, total int64, copyDisabled bool) *protocol.Error {
 	switch {
-	case total >= 0 && (local < 0 || local > total):
+	case total >= 0 && local < 0:
 		return protocol.Errorf(kerr.InvalidConfig,
-			"local.retention.%s (%d) must not be unlimited or more than retention.%s (%d)", unit, local, unit, total)
+			"local.retention.%s must not be unlimited while retention.%s is %d", unit, unit, total)
+	case total >= 0 && local > total:
+		return protocol.Errorf(kerr.InvalidConfig,
+			"Invalid value %d for configuration local.retention.%s: Value must not be more than retention.%s "+
+				"property value: %d", local, unit, unit, total)
 	case local >= 0 && lag > local:
 		return protocol.Errorf(kerr.InvalidConfig,
 			"remote.copy.lag.%s (%d) must not exceed local.retention.%s (%d)", unit, lag, unit, local)
 	case copyDisabled && local != total:
 		return protocol.Errorf(kerr.InvalidConfig,
-			"local.retention.%s must be -2 or equal to retention.%s while remote.log.copy.disable is true", unit, unit)
+			"When `remote.log.copy.disable` is set to true, the `local.retention.%s` and `retention.%s` must be set "+
+				"to the identical value because there will be no more logs copied to the remote storage.", unit, unit)
 	}
 	return nil
 }
