@@ -43,6 +43,7 @@ func buildAdapter(t *testing.T) (classpath string, catalog []string) {
 			args = append(args, "-J"+flag)
 		}
 		runTool(t, "javac", append(args, sources...)...)
+		runTool(t, "java", slices.Concat(jvmFlags, []string{"-cp", jars + "/*:" + dir, "troupe.Patches", dir})...)
 	})
 	resources, err := filepath.Abs(sourceDir)
 	must(t, err)

@@ -68,3 +68,29 @@ func TestResultsResumeAfterIncompleteLine(t *testing.T) {
 		must(t, l.file.Close())
 	}
 }
+
+func TestExpectationsDetectEveryChange(t *testing.T) {
+	x, err := parseExclusions("internals: reason\n  needs JMX\n  ShareFetchTest", sampleCatalog)
+	must(t, err)
+	observed := observedStatuses(sampleCatalog, x, map[string]result{
+		sampleCatalog[0]: {Invocations: []invocation{{Status: statusPassed}, {Status: statusFailed, Needs: "JMX"}}},
+		sampleCatalog[1]: {Invocations: []invocation{{Status: statusFailed}}},
+	})
+	const recorded = "k.FetchTest.testA passed excluded:JMX\n"
+	if got := observed.String(); got != expectedHeader+recorded {
+		t.Errorf("got %q, want %q", got, recorded)
+	}
+	for text, want := range map[string]int{
+		recorded: 0,
+		recorded + "k.UnselectedTest.testA passed": 0,
+		recorded + "k.ShareFetchTest.testA passed": 1,
+		"":                                1,
+		"k.FetchTest.testA passed":        1,
+		"k.FetchTest.testA passed passed": 1,
+		"k.FetchTest.testA passed excluded:other": 1,
+	} {
+		if got := parseExpectations(text).differences(observed); len(got) != want {
+			t.Errorf("%q: got %q, want %d differences", text, got, want)
+		}
+	}
+}

@@ -24,6 +24,7 @@ var (
 	resume    = flag.Bool("resume", false, "retain earlier results and run only tests without a result")
 	retry     = flag.Bool("retry", false, "like -resume, but also rerun failed tests")
 	report    = flag.Bool("report", false, "summarize earlier results without running tests")
+	update    = flag.Bool("update", false, "record the statuses of the selected tests in "+expectedFile)
 	workers   = flag.Int("workers", 2, "number of concurrent tests")
 	timeout   = flag.Duration("test-timeout", 5*time.Minute, "timeout for each test invocation")
 	outputDir = flag.String("output", ".task/kafkasuite/run", "result and log directory, relative to the repository")
@@ -86,6 +87,7 @@ func TestKafkaSuite(t *testing.T) {
 		t.Errorf("%d tests failed and %d did not run; see %s, and continue with -resume or -retry",
 			total[statusFailed], total[statusNotRun], dir)
 	}
+	checkExpectations(t, catalog, observedStatuses(tests, excluded, results.byTest))
 }
 
 // runTests runs the tests, and records and prints each result. It returns early on SIGINT or SIGTERM.

@@ -46,8 +46,7 @@ final class NodeConfig {
         ".*ssl\\.(key|trust)manager\\.algorithm", ".*ssl\\.protocol",
         // Built into Troupe.
         "group\\.streams\\.topology\\.description\\.plugin\\.class", "group\\.share\\.persister\\.class\\.name",
-        // Troupe rejects it. Tests that depend on unclean elections are excluded by name.
-        "unclean\\.leader\\.election\\.enable"));
+        "remote\\.log\\.(storage|metadata)\\.manager\\..*", "(rsm|rlmm)\\..*"));
 
     /** The user of each listener that needs a LoginProxy. */
     final Map<String, String> proxyUsers = new TreeMap<>();
@@ -61,6 +60,8 @@ final class NodeConfig {
         settings.put("replication.factor.raise.enable", "false"); // Tests assert the requested factor.
         controller.originals().forEach(this::copy);
         broker.originals().forEach(this::copy);
+        configureTiering();
+        replaceKerberos();
         configureAuthorizer();
         configureListeners(broker);
         checkRequirements();
@@ -100,6 +101,23 @@ final class NodeConfig {
             return list.stream().map(NodeConfig::format).collect(Collectors.joining(","));
         }
         return value instanceof Class<?> type ? type.getName() : value.toString();
+    }
+
+    private void configureTiering() throws IOException {
+        if ("true".equals(settings.get("remote.log.storage.system.enable"))) {
+            var bucket = Path.of(System.getProperty("java.io.tmpdir"), "bucket");
+            settings.put("object.store.url", "file://" + Files.createDirectories(bucket));
+            settings.remove("log.cleaner.enable"); // Tiered topics are never compacted.
+        }
+    }
+
+    /** Enables PLAIN in place of GSSAPI, which is Kafka's default mechanism. */
+    private void replaceKerberos() {
+        if (!PlainKrb5LoginModule.PRINCIPALS.isEmpty()) {
+            settings.putIfAbsent("sasl.enabled.mechanisms", "GSSAPI");
+        }
+        settings.replaceAll((name, value) ->
+            name.endsWith("sasl.enabled.mechanisms") ? value.replace("GSSAPI", "PLAIN") : value);
     }
 
     private void configureAuthorizer() {
@@ -181,6 +199,7 @@ final class NodeConfig {
             .flatMap(module -> module.getOptions().entrySet().stream())
             .filter(option -> option.getKey().startsWith("user_"))
             .map(option -> option.getKey().substring("user_".length()) + ":" + option.getValue()).toList();
+        users = Stream.concat(users.stream(), PlainKrb5LoginModule.users()).toList();
         if (!users.isEmpty()) {
             setPlainUsers(listener, users);
         }
@@ -200,7 +219,7 @@ final class NodeConfig {
             if (namesClass && !builtIn.contains(value)) {
                 throw new UnmetRequirement("plugin:" + name);
             }
-            if (name.endsWith("sasl.enabled.mechanisms") && value.contains("GSSAPI")) {
+            if (name.contains(".gssapi.")) {
                 throw new UnmetRequirement("GSSAPI");
             }
         });

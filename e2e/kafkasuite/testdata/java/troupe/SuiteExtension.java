@@ -1,13 +1,10 @@
 package troupe;
 
-import com.yammer.metrics.core.Gauge;
-import com.yammer.metrics.core.MetricName;
 import java.lang.reflect.Method;
 import java.util.stream.Stream;
 import kafka.server.QuorumTestHarness;
 import org.apache.kafka.common.test.api.ClusterConfig;
 import org.apache.kafka.common.test.junit.ClusterTestExtensions;
-import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.junit.jupiter.api.extension.AfterTestExecutionCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.InvocationInterceptor;
@@ -28,15 +25,9 @@ public final class SuiteExtension extends ClusterTestExtensions
                 || ((ClusterConfig) field(invocation, "clusterConfig")).clusterTypes().size() == 1);
     }
 
+    /** Skips the setup of Kafka's thread leak check. */
     @Override
-    public void beforeEach(ExtensionContext context) {
-        // The end-to-end authorization tests read this metric after they have produced and consumed.
-        var name = new MetricName("kafka.network", "SocketServer", "ExpiredConnectionsKilledCount");
-        KafkaYammerMetrics.defaultRegistry().newGauge(name, new Gauge<Double>() {
-            @Override
-            public Double value() { throw new UnmetRequirement("JMX"); }
-        });
-    }
+    public void beforeEach(ExtensionContext context) {}
 
     /** Disables Kafka's thread leak check, which only sees client threads here. Worker handles leaks instead. */
     @Override
