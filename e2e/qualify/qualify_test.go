@@ -101,18 +101,17 @@ func newRun(t *testing.T) *run {
 		}
 		r.must("delete the directory", os.RemoveAll(r.dir))
 	})
-	content, err := os.ReadFile(r.binary())
-	r.must("read the binary", err)
+	content, err := os.ReadFile(os.Getenv("E2E_BIN"))
+	r.must("read the binary that E2E_BIN names", err)
+	// Restarted nodes must run the same binary, even if it is rebuilt during the test.
+	r.must("copy the binary", os.WriteFile(r.binary(), content, 0o700))
+	t.Setenv("E2E_BIN", r.binary())
 	r.report.version, r.report.hash = r.execute(r.binary(), "--version"), sha256.Sum256(content)
 	t.Logf("%s, seed %d, logs in %s", r.report.version, *seed, r.dir)
 	return r
 }
 
-func (r *run) binary() string {
-	path, err := cluster.Binary()
-	r.must("find the binary", err)
-	return path
-}
+func (r *run) binary() string { return r.path("troupe") }
 
 func (r *run) Error(args ...any) {
 	r.Helper()

@@ -22,7 +22,8 @@ type resource struct {
 }
 
 var (
-	memory      = resource{"Anonymous memory, MiB", nodeMemoryMiB, nodeMemoryMiB / 8}
+	// At this load, the record cache and the remote read cache take most of an hour to fill.
+	memory      = resource{"Anonymous memory, MiB", nodeMemoryMiB, nodeMemoryMiB / 4}
 	goroutines  = resource{"Goroutines", 1000, 50}
 	descriptors = resource{"File descriptors", 300, 25}
 )
