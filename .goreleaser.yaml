@@ -1,31 +1,40 @@
 # ./task release builds these artifacts without publishing them.
 version: 2
 project_name: troupe
+env:
+  - SOURCE_DATE_EPOCH={{ .CommitTimestamp }} # for the man pages
+  # Replace the caller's settings, which would otherwise affect the binaries.
+  - CGO_ENABLED=0
+  - GOFLAGS=-trimpath -gcflags=all=-dwarf=false
 before:
   hooks: [deploy/packages/generate-docs.sh]
 builds:
   - &build
     id: troupe
     main: ./cmd/troupe
-    env: [CGO_ENABLED=0]
-    flags: [-trimpath, -buildvcs=true] # overrides GOFLAGS; --version needs the tag, commit and date
+    flags: [-buildvcs=true] # --version needs the tag, commit and date
     tags: [cloud, disable_grpc_modules]
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
-    goos: [linux, darwin, windows] # Windows builds cannot run the server (ADR 7)
-    goarch: [amd64, arm64]
+    # Windows builds cannot run the server (ADR 7).
+    targets: [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, windows_amd64, windows_arm64]
   - <<: *build
     id: troupe-sim
     binary: troupe-sim
     main: ./e2e/cmd/troupe-sim
 archives:
-  - files: [README.md, LICENSE, deploy/troupe.yaml, deploy/packages/troupe.service]
+  - builds_info: {owner: root, group: root, mode: 0755, mtime: "{{ .CommitDate }}"}
+    files:
+      - {src: README.md, info: &info {owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}"}}
+      - {src: LICENSE, info: *info}
+      - {src: deploy/troupe.yaml, info: *info}
+      - {src: deploy/packages/troupe.service, info: *info}
     format_overrides: [{goos: windows, formats: [zip]}]
 checksum: {name_template: checksums.txt}
 sboms:
   - artifacts: binary # list only the linked modules
     cmd: cyclonedx-gomod
-    args: [bin, -json, -output, $document, $artifact]
+    args: [bin, -json, -noserial, -notimestamp, -output, $document, $artifact]
     documents: ["{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
 nfpms:
   - formats: [deb, rpm]
@@ -36,6 +45,8 @@ nfpms:
     description: A Kafka-compatible message broker with Raft replication.
     license: Apache-2.0
     section: net
+    mtime: "{{ .CommitDate }}"
+    rpm: {buildhost: localhost}
     bindir: /usr/bin
     contents:
       - {src: deploy/packages/troupe.service, dst: /lib/systemd/system/troupe.service}

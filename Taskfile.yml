@@ -125,13 +125,8 @@ tasks:
     cmds: ['deploy/observability/observe.sh {{.CLI_ARGS}}']
 
   release:
-    desc: Build release archives, packages, SBOMs and checksums in dist without publishing them
-    env: {GOTOOLCHAIN: go1.26.10} # includes security fixes for the standard library
-    cmds:
-      - >-
-        go build -C .ci/release -o ../../.task/bin/
-        github.com/goreleaser/goreleaser/v2 github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
-      - PATH="$PWD/.task/bin:$PATH" goreleaser release --snapshot --clean
+    desc: Build archives, packages, SBOMs, the Helm chart and the image in dist (-- linux_amd64 selects one target)
+    cmds: ['.ci/release/build {{.CLI_ARGS}}']
 
   more:
     desc: List the specialized tasks (individual suites, benchmarks, documentation site)

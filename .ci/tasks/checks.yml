@@ -112,6 +112,11 @@ tasks:
         .task/bin/govulncheck -tags cloud,disable_grpc_modules -db "file://$PWD/.task/vulndb" -format json
         {{.CLI_ARGS}} ./cmd/troupe | .task/bin/vulndb
 
+  release:check:
+    summary: Install the Debian package and run the image from dist, in isolation (requires root and jq)
+    deps: ['require:root']
+    cmds: [.ci/release/check]
+
   site:
     summary: Build the documentation site in .task/site and fail on broken links
     deps: ['site:tools']

@@ -28,7 +28,6 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
-          check-latest: true # Include the latest standard library security fixes.
           cache: false # Do not build releases from a cache that other workflows can write.
       - name: Extract the release notes
         run: |
@@ -51,7 +50,7 @@ jobs:
         working-directory: .ci/release
         run: go install github.com/goreleaser/goreleaser/v2 github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
       - name: Create a draft release
-        run: goreleaser release --clean --release-notes "$RUNNER_TEMP/notes.md"
+        run: GOTOOLCHAIN=$(cat .ci/release/toolchain) goreleaser release --clean --release-notes "$RUNNER_TEMP/notes.md"
         env:
           GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
 

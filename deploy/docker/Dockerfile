@@ -1,7 +1,7 @@
 # The image contains the binary, CA certificates and a /tmp directory for `troupe storage`. Build it
 # from the repository root:
 #   docker build -f deploy/docker/Dockerfile -t troupe .
-FROM --platform=$BUILDPLATFORM golang:1.26 AS base
+FROM --platform=$BUILDPLATFORM golang:1.27 AS base
 RUN mkdir -p /out/data /out/tmp
 
 FROM base AS build

@@ -4,7 +4,7 @@ set -e
 to=.task/package-docs
 rm -rf $to
 mkdir -p $to .task/bin
-go build -o .task/bin/troupe ./cmd/troupe
+go build -tags cloud,disable_grpc_modules -o .task/bin/troupe ./cmd/troupe
 .task/bin/troupe man $to/man1
 for shell in bash zsh fish; do
 	.task/bin/troupe completion $shell >$to/troupe.$shell

@@ -1,0 +1,123 @@
+// Command release adds the OCI image and the Helm chart to the artifacts that GoReleaser has built in
+// dist. Its output depends only on those binaries and the repository. Run it from the repository root.
+package main
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log"
+	"os"
+	"path"
+	"strings"
+)
+
+func main() {
+	var release struct{ Version, Commit string }
+	var artifacts []artifact
+	if err := cmp.Or(readJSON("dist/metadata.json", &release), readJSON("dist/artifacts.json", &artifacts)); err != nil {
+		log.Fatalf("read GoReleaser's output: %v", err)
+	}
+	if err := writeImage(release.Version, release.Commit, artifacts); err != nil {
+		log.Fatalf("build the image: %v", err)
+	}
+	if err := writeChart(release.Version); err != nil {
+		log.Fatalf("package the Helm chart: %v", err)
+	}
+}
+
+// artifact is an entry of GoReleaser's artifacts.json.
+type artifact struct{ Name, Path, Goos, Goarch, Type string }
+
+func readJSON(name string, v any) error {
+	b, err := os.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(b, v)
+}
+
+// writeChart does not use `helm package`, which records the current time.
+func writeChart(version string) error {
+	files, err := readTree("deploy/helm/troupe", "troupe")
+	if err != nil {
+		return err
+	}
+	for i, f := range files {
+		if f.name != "troupe/Chart.yaml" {
+			continue
+		}
+		files[i].data = nil
+		for line := range strings.Lines(string(f.data)) {
+			if key, _, _ := strings.Cut(line, ":"); key == "version" || key == "appVersion" {
+				line = key + ": " + version + "\n" // appVersion is the default image tag
+			}
+			files[i].data = append(files[i].data, line...)
+		}
+	}
+	archive, err := encodeTar(files)
+	if err != nil {
+		return err
+	}
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, err = w.Write(archive)
+	if err = errors.Join(err, w.Close()); err != nil {
+		return err
+	}
+	return writeArtifact("troupe-"+version+".tgz", b.Bytes())
+}
+
+// file is an archive entry. The name of a directory ends with a slash.
+type file struct {
+	name  string
+	mode  int64
+	owner int
+	data  []byte
+}
+
+// readTree returns the files in dir in lexical order. It follows symbolic links to files.
+func readTree(dir, prefix string) (files []file, err error) {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		data, err := os.ReadFile(path.Join(dir, name))
+		files = append(files, file{name: path.Join(prefix, name), mode: 0o644, data: data})
+		return err
+	})
+	return files, err
+}
+
+// encodeTar omits modification times and user names.
+func encodeTar(files []file) ([]byte, error) {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, f := range files {
+		err := w.WriteHeader(&tar.Header{Name: f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(f.data))})
+		if err == nil {
+			_, err = w.Write(f.data)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	err := w.Close()
+	return b.Bytes(), err
+}
+
+// writeArtifact writes a file to dist and adds its checksum.
+func writeArtifact(name string, data []byte) error {
+	sums, err := os.OpenFile("dist/checksums.txt", os.O_APPEND|os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(sums, "%x  %s\n", sha256.Sum256(data), name)
+	return errors.Join(err, sums.Close(), os.WriteFile("dist/"+name, data, 0o644))
+}
