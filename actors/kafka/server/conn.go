@@ -2,7 +2,6 @@ package server
 
 import (
 	"bufio"
-	"container/list"
 	"crypto/tls"
 	"net"
 	"net/netip"
@@ -46,8 +45,7 @@ type conn struct {
 
 	// The reader writes these fields with Server.mu held.
 	tenant        fairshare.Tenant
-	authenticated bool          // tenant is a principal, not a source address
-	tenantElement *list.Element // position in tenantConns
+	authenticated bool // tenant is a principal, not a source address
 
 	backlog connBacklog
 	head    atomic.Pointer[Pending] // the response that the writer is waiting for, or nil

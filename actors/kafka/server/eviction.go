@@ -133,7 +133,9 @@ func (s *Server) evictIfFull(c *conn, limits ConnectionLimits) (evicted bool, re
 	switch reason = s.checkAddressLimits(c, limits); {
 	case reason != "":
 	case len(s.poolOf(c).conns) >= limits.listener:
-		victim = s.poolOf(c).nextEvictionCandidate()
+		if victim = s.poolOf(c).nextEvictionCandidate(); victim.c == nil {
+			active = s.poolOf(c).victimForLogin(c)
+		}
 	case last || len(s.conns) >= limits.Total:
 		if victim = s.nextEvictionCandidate(); victim.c == nil {
 			active = s.victimForLogin(c)

@@ -49,6 +49,9 @@ type connPool struct {
 	connsByAddress map[string]int // connection count per client IP address
 	idle           evictionCandidates
 	minIdleTime    time.Duration
+
+	connsByPrincipal tenantConns // authenticated connections
+	connsBySource    tenantConns // unauthenticated connections
 }
 
 func newConnPool(minIdleTime time.Duration) *connPool {
@@ -57,11 +60,13 @@ func newConnPool(minIdleTime time.Duration) *connPool {
 
 func (p *connPool) add(c *conn) {
 	p.conns[c] = struct{}{}
+	p.tenantIndexOf(c).add(c)
 	p.connsByAddress[c.address]++
 }
 
 func (p *connPool) remove(c *conn) {
 	delete(p.conns, c)
+	p.tenantIndexOf(c).remove(c)
 	if p.connsByAddress[c.address]--; p.connsByAddress[c.address] == 0 {
 		delete(p.connsByAddress, c.address)
 	}

@@ -193,9 +193,6 @@ type Server struct {
 	*connPool  // all connections
 	byListener map[string]*connPool
 	closed     bool
-
-	connsByPrincipal tenantConns // authenticated connections; guarded by mu
-	connsBySource    tenantConns // unauthenticated connections; guarded by mu
 }
 
 // keepAlive detects unreachable clients within about two minutes.
@@ -302,7 +299,6 @@ func (s *Server) admitConn(listener string, nc net.Conn) (admitted bool) {
 	}
 	if reason == "" && !s.closed {
 		s.add(c)
-		s.tenantIndexOf(c).add(c)
 		s.poolOf(c).add(c)
 		s.metrics.accepted.Add(1)
 		s.startGoroutine(&s.running, c.readLoop)
@@ -365,7 +361,6 @@ func (s *Server) removeConn(c *conn) {
 		return
 	}
 	s.remove(c)
-	s.tenantIndexOf(c).remove(c)
 	s.poolOf(c).remove(c)
 }
 

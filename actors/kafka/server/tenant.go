@@ -15,33 +15,35 @@ const loginSlotsDivisor = 16
 type tenantConns struct {
 	usage    fairshare.Usage
 	byTenant map[fairshare.ID]*list.List // of *conn, oldest first
+	elements map[*conn]*list.Element
 }
 
 func (t *tenantConns) add(c *conn) {
 	if t.byTenant == nil {
-		t.byTenant = make(map[fairshare.ID]*list.List)
+		t.byTenant, t.elements = make(map[fairshare.ID]*list.List), make(map[*conn]*list.Element)
 	}
 	if t.byTenant[c.tenant.ID] == nil {
 		t.byTenant[c.tenant.ID] = list.New()
 	}
-	c.tenantElement = t.byTenant[c.tenant.ID].PushBack(c)
+	t.elements[c] = t.byTenant[c.tenant.ID].PushBack(c)
 	t.usage.Add(c.tenant, 1)
 }
 
 func (t *tenantConns) remove(c *conn) {
 	conns := t.byTenant[c.tenant.ID]
-	if conns.Remove(c.tenantElement); conns.Len() == 0 {
+	if conns.Remove(t.elements[c]); conns.Len() == 0 {
 		delete(t.byTenant, c.tenant.ID)
 	}
+	delete(t.elements, c)
 	t.usage.Add(c.tenant, -1)
 }
 
-// tenantIndexOf returns the index for c's authentication state. The caller must hold s.mu.
-func (s *Server) tenantIndexOf(c *conn) *tenantConns {
+// tenantIndexOf returns the index for c's authentication state.
+func (p *connPool) tenantIndexOf(c *conn) *tenantConns {
 	if c.authenticated {
-		return &s.connsByPrincipal
+		return &p.connsByPrincipal
 	}
-	return &s.connsBySource
+	return &p.connsBySource
 }
 
 // resolveTenant sets the connection's tenant to its principal, or to its source address before
@@ -67,22 +69,24 @@ func (s *Server) assignToPrincipal(c *conn) {
 		c.resolveTenant()
 		return
 	}
-	s.connsBySource.remove(c)
+	s.remove(c)
+	s.poolOf(c).remove(c)
 	c.resolveTenant()
-	s.connsByPrincipal.add(c)
+	s.add(c)
+	s.poolOf(c).add(c)
 }
 
-// victimForLogin returns an active connection to close so that c can authenticate on a full server, or
+// victimForLogin returns an active connection to close so that c can authenticate in a full pool, or
 // nil. The principal of c is not known yet, so rejecting it could lock out an administrator. The victim
 // is the newest connection of the largest principal or, if many logins are in progress, of the source
-// address with the most logins. The caller must hold s.mu.
-func (s *Server) victimForLogin(c *conn) *conn {
+// address with the most logins.
+func (p *connPool) victimForLogin(c *conn) *conn {
 	if c.authenticated {
 		return nil
 	}
-	index := &s.connsByPrincipal
-	if s.connsBySource.usage.Total()*loginSlotsDivisor >= int64(len(s.conns)) {
-		index = &s.connsBySource
+	index := &p.connsByPrincipal
+	if p.connsBySource.usage.Total()*loginSlotsDivisor >= int64(len(p.conns)) {
+		index = &p.connsBySource
 	}
 	victim := index.usage.Victim(c.tenant, 1)
 	if victim == c.tenant.ID {

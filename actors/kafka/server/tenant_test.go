@@ -136,7 +136,15 @@ func TestTenantIsolationQueuedResponses(t *testing.T) {
 
 func TestTenantIsolationConnections(t *testing.T) {
 	const limit = 8
-	s, connect := startTenantServer(t, Options{MaxConnections: limit, MinIdleTime: time.Hour})
+	checkConnectionIsolation(t, limit, Options{MaxConnections: limit})
+	checkConnectionIsolation(t, limit, Options{
+		ListenerLimits: func(string) ListenerLimits { return ListenerLimits{limit, unlimited, unlimited} },
+	})
+}
+
+func checkConnectionIsolation(t *testing.T, limit int, o Options) {
+	o.MinIdleTime = time.Hour
+	s, connect := startTenantServer(t, o)
 	for range limit {
 		connect("mallory")
 	}
