@@ -112,6 +112,10 @@ func (n *NewTopic) resolveCounts(c Cluster) error {
 	if n.Replicas == -1 {
 		n.useDefaultReplicationFactor(c, "default.replication.factor")
 	}
+	if n.TargetReplicas > 0 && (n.internal || n.Name == metadata.Schemas) {
+		// Clients cannot see why such a topic is missing, so it starts without the cordoned nodes.
+		n.Replicas = min(n.Replicas, max(2, c.Image().NumPlacementNodes()))
+	}
 	if n.Raised { // Commit is retrying, possibly with fewer nodes.
 		n.Replicas = min(n.Replicas, 2)
 	}

@@ -33,6 +33,7 @@ func TestRequestsRespectCordon(t *testing.T) {
 	check(create(-1), kerr.InvalidReplicationFactor.Code)
 	check(create(-1, nodes), invalid)
 	check(create(2), 0)
+	check(topicadmin.EnsureInternal(ctx, c, metadata.TransactionState), 0)
 	check(topicadmin.Reassign(ctx, c, topicadmin.Reassignment{Topic: "n", Nodes: nodes}), invalid)
 	check(topicadmin.AddPartitions(ctx, c, c.Image().Topics["n"], 2, [][]metadata.NodeID{nodes}, nil, false), invalid)
 	check(topicadmin.SetReadOnlyReplicas(ctx, c, "n", 1), kerr.InvalidReplicationFactor.Code)
