@@ -68,6 +68,8 @@ func (r *Restorer) reasonToOmitSetting(plan *restorePlan, node metadata.NodeID, 
 		return "this cluster has its own value"
 	case strings.Contains(name, "connection"):
 		return "connection limits depend on the network"
+	case strings.Contains(name, "replication.throttle") || name == configdef.AutoReplicaRebalance:
+		return "it may have been temporary"
 	case name == "backup.enable" && plan.FromSource && r.OwnBucket == nil:
 		return "this cluster has no object.store.url"
 	}

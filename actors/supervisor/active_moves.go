@@ -15,13 +15,18 @@ type activeMoves struct {
 	restored       map[metadata.NodeID]int // subset of incoming whose partitions lost a replica
 }
 
-func (s *Supervisor) countActiveMoves(in Input) *activeMoves {
+// countActiveMoves counts either the throttled or the unthrottled moves. They have separate limits,
+// so that one topic's throttle cannot delay the repair of other topics.
+func (s *Supervisor) countActiveMoves(in Input, throttled bool) *activeMoves {
 	active := &activeMoves{incoming: make(map[metadata.NodeID]int), restored: make(map[metadata.NodeID]int)}
 	for p := range allPartitions(in.Image) {
 		if !p.IsReconfiguring() || s.stallReason(in, p) != "" {
 			continue
 		}
 		active.pinned = active.pinned || p.Pinned
+		if in.Image.IsThrottled(p) != throttled {
+			continue
+		}
 		var to []metadata.NodeID
 		for _, r := range p.Replicas {
 			if r.Pending {

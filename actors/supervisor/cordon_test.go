@@ -48,3 +48,19 @@ func TestPauseDiscardsPlannedMovesButAllowsDrains(t *testing.T) {
 		t.Error("the pause stopped a drain")
 	}
 }
+
+func TestThrottledMovesDoNotDelayOtherTopics(t *testing.T) {
+	h := newTestCluster(t, testNodes(2, 0)...)
+	h.createTopic("a", slices.Repeat([][]metadata.NodeID{{1}}, 30)...)
+	h.mustApply(setNodeConfig(1, "leader.replication.throttled.rate", "1"))
+	h.createTopic("z", []metadata.NodeID{1})
+	h.image().Topics["a"].Configs = map[string]string{"leader.replication.throttled.replicas": "*"}
+	var moves []Move
+	for p := range allPartitions(h.image()) {
+		moves = append(moves, Move{RaftGroup: p.RaftGroup, Reason: ReasonRestore, Targets: []metadata.Target{{Node: 2}}})
+	}
+	started := New(DefaultLimits).selectMovesToStart(Input{Image: h.image(), Usable: h.usable}, moves)
+	if len(started) != DefaultLimits.PerNode+1 || !slices.Contains(started, 30) {
+		t.Errorf("started the moves %v, want %d of topic a and the last move", started, DefaultLimits.PerNode)
+	}
+}

@@ -178,7 +178,7 @@ func (m *Move) command() metadata.Command {
 
 // selectMovesToStart returns the indexes of the moves that the limits and backoffs allow.
 func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) {
-	current, reordered := s.countActiveMoves(in), 0
+	unthrottled, throttled, reordered := s.countActiveMoves(in, false), s.countActiveMoves(in, true), 0
 	for i, m := range moves {
 		if s.isInBackoff(m.command()) {
 			continue
@@ -189,7 +189,11 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 			}
 			continue
 		}
-		if to := m.destinationNodes(in.Image); current.canStart(s.limits, m.Reason, to) {
+		current, to := unthrottled, m.destinationNodes(in.Image)
+		if in.Image.IsThrottled(in.Image.RaftGroup(m.RaftGroup), to...) {
+			current = throttled
+		}
+		if current.canStart(s.limits, m.Reason, to) {
 			current.addMove(to, m.Reason == ReasonRestore, 0)
 			started = append(started, i)
 		}

@@ -84,8 +84,13 @@ func (i *Image) ThrottleRate(side ThrottleSide, p *Partition, n NodeID) int64 {
 }
 
 // IsThrottled reports whether a throttle can delay the new replicas of p under any of its leaders.
-func (i *Image) IsThrottled(p *Partition) bool {
-	return p.IsReconfiguring() && slices.ContainsFunc(p.Members(), func(r Replica) bool {
-		return i.ThrottleRate(LeaderThrottle, p, r.Node) > 0 || r.Pending && i.ThrottleRate(FollowerThrottle, p, r.Node) > 0
+// planned lists the nodes of replicas that have not been added yet.
+func (i *Image) IsThrottled(p *Partition, planned ...NodeID) bool {
+	receives := func(n NodeID) bool { return i.ThrottleRate(FollowerThrottle, p, n) > 0 }
+	if !p.IsReconfiguring() && len(planned) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(planned, receives) || slices.ContainsFunc(p.Members(), func(r Replica) bool {
+		return i.ThrottleRate(LeaderThrottle, p, r.Node) > 0 || r.Pending && receives(r.Node)
 	})
 }

@@ -165,6 +165,7 @@ var problemLabels = map[health.Kind]string{
 	health.TwoReplicas:       "two replicas",
 	health.Cordoned:          "cordoned",
 	health.RebalancingPaused: "rebalancing paused",
+	health.Throttled:         "moves throttled",
 	health.BackupPartial:     "backups omitting topics",
 	health.ConsumersBlocked:  "blocked by an open transaction", health.TooFewReplicas: "below the replication factor",
 	health.Moving: "reassigning", health.NodeImpaired: "impaired", health.NodeFenced: "fenced",

@@ -145,6 +145,7 @@ const (
 	RackQuorum        Kind = "rack-quorum"
 	TwoReplicas       Kind = "two-replicas"
 	Cordoned          Kind = "cordoned"
+	Throttled         Kind = "throttled"
 	RebalancingPaused Kind = "rebalancing-paused"
 	OwnershipPending  Kind = "ownership-pending"
 	UploadStalled     Kind = "upload-stalled"
@@ -155,7 +156,7 @@ var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
 	Restoring, UnderReplicated, Lagging, PoolNearlyFull, RemoteReadFailing, UploadStalled, OwnershipPending,
 	BackupFailing, BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas,
-	TwoReplicas, Cordoned, RebalancingPaused, Moving,
+	TwoReplicas, Cordoned, RebalancingPaused, Throttled, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
@@ -169,6 +170,7 @@ var kindsByPhase = map[Phase]Kind{
 var informationalKinds = []Kind{
 	RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
 	BackupPartial, RackQuorum, TooFewReplicas, Moving, PoolNearlyFull, TwoReplicas, Cordoned, RebalancingPaused,
+	Throttled,
 }
 
 // transientKinds may resolve quickly if no other problem exists.

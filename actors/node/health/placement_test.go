@@ -24,3 +24,14 @@ func TestPlacementWarnings(t *testing.T) {
 		t.Errorf("got blockers %q, want one with the remedy", got)
 	}
 }
+
+func TestThrottleIsReportedDuringMove(t *testing.T) {
+	c := newTestCluster(t)
+	c.Image.NodeConfigs[metadata.DefaultNode] = map[string]string{"leader.replication.throttled.rate": "1"}
+	c.Image.Topics["t"].Configs = map[string]string{"leader.replication.throttled.replicas": "*"}
+	checkLines(t, c.problems())
+	c.Image.Partition("t", 0).Replicas[2].Pending = true
+	if got := strings.Join(c.problems(), "\n"); !strings.Contains(got, "new replicas of t are throttled") {
+		t.Errorf("got problems %q, want the throttle", got)
+	}
+}

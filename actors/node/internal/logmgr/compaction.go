@@ -2,6 +2,7 @@ package logmgr
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -59,6 +60,8 @@ func (c *compactionWorker) compactAll(now int64) {
 	c.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
 		policy := t.Settings().Policy
 		paused := c.nodeCtx.Image().IsMirrorPaused(t) // The source may no longer compact the topic.
+		// Each pass replicates all retained records, so a throttled replica might never catch up.
+		paused = paused || policy.MaxLagMS == math.MaxInt64 && c.nodeCtx.Image().IsThrottled(p)
 		if policy.Compact && t.Internal == c.internal && !paused && !c.nodeCtx.Stopped() {
 			c.compactPartition(p, ref, policy, now+c.nodeCtx.Now().Sub(start).Milliseconds())
 		}
