@@ -7,7 +7,7 @@ var combinedMutants = []Mutant{
 		Description: "a copy of a cluster's disks deletes and supersedes the original's objects",
 		Scenario:    "combined",
 		MaxSeeds:    40,
-		KnownSeed:   2,
+		KnownSeed:   9,
 		Patches: []Patch{{
 			File: "actors/tiering/owner.go",
 			Old:  `c := comparison{claim: o.cluster.Image().Bucket.Claim, stored: stored}`,
@@ -35,7 +35,7 @@ var combinedMutants = []Mutant{
 		Description: "compaction starts after 64 KiB, regardless of segment.bytes",
 		Scenario:    "combined",
 		MaxSeeds:    60,
-		KnownSeed:   2,
+		KnownSeed:   6,
 		Patches: []Patch{{
 			File: "raft/partition/plan.go",
 			Old:  `maxAge := min(policy.SegmentMS, policy.MaxLagMS)`,
@@ -51,7 +51,7 @@ var combinedMutants = []Mutant{
 		Description: "a restore point contains changes that are later than its time",
 		Scenario:    "combined",
 		MaxSeeds:    120,
-		KnownSeed:   0,
+		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "actors/backup/writer.go",
 			Old:  `p.PointInfo = newPointInfo(p.ClusterID, p.Sequence, w.Runtime.Now().Add(time.Millisecond-1))`,
@@ -66,6 +66,7 @@ var combinedMutants = []Mutant{
 		Description: "OffsetFetch reports no offset while a topic is being restored",
 		Scenario:    "combined",
 		MaxSeeds:    10,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "actors/kafka/handler/security_authorize.go",
 			Old:  `t != nil && t.Restoring`,
@@ -108,7 +109,7 @@ var combinedMutants = []Mutant{
 		Description: "a mirror assumes that its source retains tombstones and markers for a minute",
 		Scenario:    "combined",
 		MaxSeeds:    200,
-		KnownSeed:   23,
+		KnownSeed:   73,
 		Patches: []Patch{{
 			File: "actors/mirror/gaps.go",
 			Old:  `lag := now - t.syncedAt`,
@@ -124,7 +125,7 @@ var combinedMutants = []Mutant{
 		Description: "a promotion does not copy the start offsets of share groups",
 		Scenario:    "combined",
 		MaxSeeds:    40,
-		KnownSeed:   10,
+		KnownSeed:   7,
 		Patches: []Patch{{
 			File: "actors/mirror/shares.go",
 			Old:  `g.Share && g.Err == nil`,
@@ -136,7 +137,7 @@ var combinedMutants = []Mutant{
 		Description: "a promotion succeeds although the mirror has records that the source deleted",
 		Scenario:    "combined",
 		MaxSeeds:    100,
-		KnownSeed:   15,
+		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "actors/mirror/diff/compare.go",
 			Old:  `b.Start < min(a.Start, b.End)`,

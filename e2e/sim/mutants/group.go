@@ -27,7 +27,7 @@ var groupMutants = []Mutant{
 		Description: "the coordinator acknowledges an offset commit before it is durable",
 		Scenario:    "many-groups",
 		MaxSeeds:    24,
-		KnownSeed:   1,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "protocol/group/offsets/commit.go",
 			Old: `
@@ -47,6 +47,7 @@ var groupMutants = []Mutant{
 		Description: "an offset commit that exceeds the memory budget is dropped but acknowledged",
 		Scenario:    "low-memory",
 		MaxSeeds:    8,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "protocol/group/offsets/commit.go",
 			Old: `
@@ -66,7 +67,7 @@ var groupMutants = []Mutant{
 		Description: "pending member requests receive no response after coordinator failover",
 		Scenario:    "many-groups",
 		MaxSeeds:    24,
-		KnownSeed:   8,
+		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "protocol/group/classic/group.go",
 			Old:  `m.rejectPendingRequests(cause)`,

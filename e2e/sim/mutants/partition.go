@@ -51,7 +51,7 @@ var partitionMutants = []Mutant{
 		Name:        "snapshot-loses-producers",
 		Description: "restoring a checkpoint discards producer state",
 		MaxSeeds:    100,
-		KnownSeed:   12,
+		KnownSeed:   9,
 		Patches: []Patch{{
 			File: "raft/partition/snapshot.go",
 			Old:  `p.segments = readSegmentIndex(r)`,
@@ -130,7 +130,7 @@ var partitionMutants = []Mutant{
 		Description: "compaction removes an empty final batch, so consumers never reach the log end",
 		Scenario:    "compaction",
 		MaxSeeds:    48,
-		KnownSeed:   10,
+		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "raft/partition/compactor.go",
 			Old:  `if c.emptyTail != nil {`,
@@ -211,7 +211,7 @@ var partitionMutants = []Mutant{
 		Name:        "trimmed-epoch-unknown",
 		Description: "a trimmed leader epoch is reported as unknown, which Java consumers treat as truncation",
 		MaxSeeds:    40,
-		KnownSeed:   26,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "raft/partition/epochs.go",
 			Old: `

@@ -116,7 +116,7 @@ var replicationMutants = []Mutant{
 		Name:        "uncommitted-records-visible",
 		Description: "consumers can read uncommitted records",
 		MaxSeeds:    12,
-		KnownSeed:   0,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `v.LastStable = p.machine.LastStable()`,
@@ -146,6 +146,7 @@ var replicationMutants = []Mutant{
 		Name:        "former-leader-acks",
 		Description: "a former leader acknowledges appends that the new leader overwrote",
 		MaxSeeds:    60,
+		KnownSeed:   9,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `func (p *partitionHandler) failStaged(cause *protocol.Error) {`,
@@ -172,7 +173,7 @@ var replicationMutants = []Mutant{
 		Name:        "corrupt-replica-votes",
 		Description: "a replica with gaps in its log passes verification and votes",
 		MaxSeeds:    40,
-		KnownSeed:   1,
+		KnownSeed:   6,
 		Patches: []Patch{{
 			File: "storage/memory/crash.go",
 			Old:  `func (r *replica) verify() error {`,
