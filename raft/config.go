@@ -90,8 +90,8 @@ type Config struct {
 	HasReaders func() bool
 	// PeerHealth returns the health of a member's node. If nil, all members are PeerSuspect.
 	PeerHealth func(storage.ReplicaID) PeerHealth
-	// IsThrottled reports whether the source may delay a member's chunks indefinitely. Its download and
-	// log pin then last as long as it repeats its request. If nil, no member is throttled.
+	// IsThrottled reports whether the source may delay a member's chunks indefinitely. Its download
+	// and log pin then last as long as it repeats its request. If nil, no member is throttled.
 	IsThrottled func(storage.ReplicaID) bool
 }
 

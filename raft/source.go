@@ -46,7 +46,8 @@ func (s *ChunkSource) HandleRequest(p *ChunkRequest) {
 	}
 }
 
-// HasPending reports whether a chunk is ready to send. Paused streams retain their place in the queue.
+// HasPending reports whether a chunk is ready to send. Paused streams retain their place in the
+// queue.
 func (s *ChunkSource) HasPending() bool {
 	for i := 0; i < len(s.queue); {
 		requester := s.queue[i]

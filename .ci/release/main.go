@@ -1,5 +1,6 @@
-// Command release adds the OCI image and the Helm chart to the artifacts that GoReleaser has built in
-// dist. Its output depends only on those binaries and the repository. Run it from the repository root.
+// Command release adds the OCI image and the Helm chart to the artifacts that GoReleaser has built
+// in dist. Its output depends only on those binaries and the repository. Run it from the repository
+// root.
 package main
 
 import (

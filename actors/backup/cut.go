@@ -160,7 +160,8 @@ func coordinatorGroups(image *metadata.Image) (groups []storage.RaftGroupID) {
 	return groups
 }
 
-// markPass orders the marks of a cut, so that a record is marked no later than the records it refers to.
+// markPass orders the marks of a cut, so that a record is marked no later than the records it
+// refers to.
 type markPass int
 
 const (

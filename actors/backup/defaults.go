@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// brokerConfigsOf returns the dynamic broker settings by node. It omits secrets, and unknown settings, which
-// have no effect and may contain the secrets of a Kafka plugin.
+// brokerConfigsOf returns the dynamic broker settings by node. It omits secrets, and unknown
+// settings, which have no effect and may contain the secrets of a Kafka plugin.
 func brokerConfigsOf(image *metadata.Image) map[metadata.NodeID]map[string]string {
 	all := make(map[metadata.NodeID]map[string]string)
 	for node, configs := range image.NodeConfigs {

@@ -29,7 +29,8 @@ type RestoreRequest struct {
 	MissingTopics     MissingPolicy
 	SkipAccessControl bool // omit the ACLs and users
 	// Confirmed allows adding ACLs and users to a cluster that is in use, from which an
-	// administrator may have deleted them. It also allows restoring records without their ACLs or schemas.
+	// administrator may have deleted them. It also allows restoring records without their ACLs or
+	// schemas.
 	Confirmed bool
 	// AcceptDataLoss allows restoring topics with missing tiered objects or expired records.
 	AcceptDataLoss bool

@@ -7,7 +7,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// schemasID returns the topic ID of the registry that assigned the schema IDs in the point's records.
+// schemasID returns the topic ID of the registry that assigned the schema IDs in the point's
+// records.
 func (p *Point) schemasID() (_ metadata.TopicID, known bool) {
 	if t := p.Topic(metadata.Schemas); t != nil {
 		return t.topicID(), true
@@ -20,8 +21,9 @@ func (p *Point) schemasID() (_ metadata.TopicID, known bool) {
 	return metadata.TopicID{}, false
 }
 
-// checkSchemaIDs requires a confirmation if the target's registry could resolve the IDs in the restored
-// records to other schemas. A copy of the original registry cannot, because it skips IDs (ADR 34).
+// checkSchemaIDs requires a confirmation if the target's registry could resolve the IDs in the
+// restored records to other schemas. A copy of the original registry cannot, because it skips IDs
+// (ADR 34).
 func (p *restorePlan) checkSchemaIDs() error {
 	restoresSchemas := slices.ContainsFunc(p.topics, func(t *topicRestore) bool {
 		return t.source.Name == metadata.Schemas

@@ -15,7 +15,8 @@ func (c *fakeCluster) enableRegistry() {
 	}})
 }
 
-// A producer registers a schema and uses it before each mark. The first registration creates the topic.
+// A producer registers a schema and uses it before each mark. The first registration creates the
+// topic.
 func TestPointContainsSchemaOfEveryRecord(t *testing.T) {
 	c, records := newSource(t, 0)
 	c.enableRegistry()

@@ -89,8 +89,8 @@ var errRegistryConflict = errors.New("this cluster has its own schema registry, 
 var errRegistryUnselected = errors.New("the source has a schema registry, and this cluster's registry can assign " +
 	"its IDs to other schemas: select the topic with `troupe mirror update --topics`, or confirm with --exclude-topics")
 
-// checkRegistry returns an error if the source's _schemas topic will not become the built-in registry's
-// log, unless the operator has excluded it.
+// checkRegistry returns an error if the source's _schemas topic will not become the built-in
+// registry's log, unless the operator has excluded it.
 func checkRegistry(image *metadata.Image, m *metadata.Mirror) error {
 	selector, _ := source.NewSelector(m.Options) // Create and Update validated the patterns.
 	switch t := image.Topics[metadata.Schemas]; {

@@ -124,7 +124,8 @@ func (n *Node) Fail(err error) { n.local.nodeCtx.ReportFatal(err) }
 // Drain first to transfer leaderships.
 func (n *Node) Stop() error { return n.lifecycle.close() }
 
-// TopicDefault returns the value of a topic setting for topics that do not override it. The setting must exist.
+// TopicDefault returns the value of a topic setting for topics that do not override it. The setting
+// must exist.
 func (n *Node) TopicDefault(name string) string {
 	return n.local.TopicSetting(&metadata.Topic{}, name).Text()
 }

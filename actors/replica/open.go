@@ -52,7 +52,8 @@ type Options struct {
 	StartDelayTicks int
 	// Health, if set, extends Raft timeouts for members on healthy nodes.
 	Health HealthSource
-	// Throttle is shared by all partitions on the node; nil means unlimited. The metadata replica is exempt.
+	// Throttle is shared by all partitions on the node; nil means unlimited. The metadata replica
+	// is exempt.
 	Throttle Throttle
 
 	Topic     string           // topic to which Producers charges this replica

@@ -18,8 +18,9 @@ type Throttle interface {
 	Charge(to storage.ReplicaID, bytes int)
 }
 
-// passThrottle reports whether m may be sent and, if so, charges it. Only learners are throttled, so
-// a commit never waits for t. As in Kafka, a learner that has caught up is charged but not delayed.
+// passThrottle reports whether m may be sent and, if so, charges it. Only learners are throttled,
+// so a commit never waits for t. As in Kafka, a learner that has caught up is charged but not
+// delayed.
 func passThrottle(t Throttle, members *raftpb.ConfState, m *raftpb.Message) bool {
 	if t == nil || !slices.Contains(members.GetLearners(), m.GetTo()) {
 		return true

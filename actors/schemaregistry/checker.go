@@ -155,7 +155,8 @@ func (c *recordChecker) lookUp(f *fieldChecker, id registry.Identifier) error {
 	return nil
 }
 
-// decode validates data with f.last. Errors reveal parts of the schema, so they require its permission.
+// decode validates data with f.last. Errors reveal parts of the schema, so they require its
+// permission.
 func (c *recordChecker) decode(f *fieldChecker, data []byte) error {
 	compiled, ok := c.compile(f.last, c.cache)
 	if !ok {
@@ -175,8 +176,8 @@ func (c *recordChecker) decode(f *fieldChecker, data []byte) error {
 	return fmt.Errorf("the %s does not match schema %v: %.500v", f.name, f.lastID, err)
 }
 
-// compile retains its result for the rest of the request, so that an eviction cannot prevent progress.
-// It returns false if formats has run out of time.
+// compile retains its result for the rest of the request, so that an eviction cannot prevent
+// progress. It returns false if formats has run out of time.
 func (c *recordChecker) compile(v *registry.Version, formats registry.Formats) (compileResult, bool) {
 	r, ok := c.compiled[v]
 	if ok {

@@ -59,8 +59,8 @@ func (c *compiler) add(d sourceDigest, p *schema.Parsed) {
 	c.cache.Add(d, p)
 }
 
-// Formats returns the parsers and checkers for one request. They fail with registry.Timeout once ctx
-// is done. A call that has begun is limited by the size and step limits of protocol/schema.
+// Formats returns the parsers and checkers for one request. They fail with registry.Timeout once
+// ctx is done. A call that has begun is limited by the size and step limits of protocol/schema.
 func (s *Service) Formats(ctx context.Context) registry.Formats { return formats{s.compiler, ctx} }
 
 type formats struct {

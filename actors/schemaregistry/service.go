@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// RequestTimeout is the deadline for a request, including its schema checks. It outlasts a failover.
+	// RequestTimeout is the deadline for a request, including its schema checks. It outlasts a
+	// failover.
 	RequestTimeout = 15 * time.Second
 	// pollInterval is the maximum age of Cached on a node that reaches the leader.
 	pollInterval = time.Second
@@ -90,8 +91,8 @@ func (s *Service) Run() {
 	}
 }
 
-// catchUp applies the rest of the log to working and publishes the result. It publishes nothing before
-// the end, because a prefix of a compacted log is not a state that ever existed.
+// catchUp applies the rest of the log to working and publishes the result. It publishes nothing
+// before the end, because a prefix of a compacted log is not a state that ever existed.
 func (s *Service) catchUp(working *snapshot, linearizable bool) error {
 	for {
 		read, err := s.node.Schemas.Read(working.position, linearizable)
@@ -112,7 +113,8 @@ func (s *Service) catchUp(working *snapshot, linearizable bool) error {
 	return nil
 }
 
-// applyBatches skips malformed records, as other registries do. Only an outside writer can produce them.
+// applyBatches skips malformed records, as other registries do. Only an outside writer can produce
+// them.
 func (s *Service) applyBatches(state *registry.State, batches []byte) {
 	var skipped int
 	var cause error

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// validationTimeout limits the validation of one request. It is below the clients' request timeouts.
+	// validationTimeout limits the validation of one request. It is below the clients' request
+	// timeouts.
 	validationTimeout = 10 * time.Second
 	// reportTimeout replaces validationTimeout for topics that only report violations.
 	reportTimeout = time.Second
@@ -32,8 +33,9 @@ const (
 	largeSlotBytes = 64 << 20
 )
 
-// newLanes returns the counting semaphores that bound the CPU and memory use of validation. The cost of
-// a record is proportional to its size, so expensive batches cannot occupy the small lane for long.
+// newLanes returns the counting semaphores that bound the CPU and memory use of validation. The
+// cost of a record is proportional to its size, so expensive batches cannot occupy the small lane
+// for long.
 func newLanes(maxBytes int64) (small, large actors.Semaphore) {
 	newLane := func(slots int) actors.Semaphore {
 		lane := make(actors.Semaphore, max(1, slots))
@@ -48,8 +50,9 @@ func newLanes(maxBytes int64) (small, large actors.Semaphore) {
 
 var errValidationTimeout = errors.New("validation timed out; send smaller batches or use the validation level id")
 
-// validator implements host.Validator. It scans a batch until a record needs a newer state, a compiled
-// schema or another time slice. It then releases its slot and buffers, waits, and resumes at that record.
+// validator implements host.Validator. It scans a batch until a record needs a newer state, a
+// compiled schema or another time slice. It then releases its slot and buffers, waits, and resumes
+// at that record.
 type validator struct {
 	service *Service
 	checker recordChecker
@@ -158,7 +161,8 @@ func (v *validator) scan(b batch.Batch, large bool) (interruption error) {
 	return interruption
 }
 
-// checkRecord adds the next record to the verdict, unless it returns errStaleState or errNotCompiled.
+// checkRecord adds the next record to the verdict, unless it returns errStaleState or
+// errNotCompiled.
 func (v *validator) checkRecord(record *[2]batch.Field) error {
 	switch err := v.checker.check(record); err {
 	case nil:
@@ -174,8 +178,9 @@ func (v *validator) checkRecord(record *[2]batch.Field) error {
 	return nil
 }
 
-// sync obtains the schemas that were registered before the request. It waits at most once per request.
-// During an outage, a report-only topic does not wait, so that its producers retain their throughput.
+// sync obtains the schemas that were registered before the request. It waits at most once per
+// request. During an outage, a report-only topic does not wait, so that its producers retain their
+// throughput.
 func (v *validator) sync() error {
 	s := v.service
 	if v.syncErr != nil {

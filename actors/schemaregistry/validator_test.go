@@ -222,7 +222,8 @@ func TestValidatorResumesAfterTimeSlice(t *testing.T) {
 	}
 }
 
-// BenchmarkValidate measures the verification of a request with one batch of 150 records of about 100 bytes.
+// BenchmarkValidate measures the verification of a request with one batch of 150 records of about
+// 100 bytes.
 func BenchmarkValidate(b *testing.B) {
 	const count = 150
 	s, text := newValidationService(b), strings.Repeat("0123456789", 9)

@@ -26,7 +26,8 @@ func (s *planState) redirectPendingReplicas(p *planPartition, longDown map[metad
 	}
 }
 
-// findDepartingVoterNode returns an available node whose intact voter is being removed from p, or nil.
+// findDepartingVoterNode returns an available node whose intact voter is being removed from p, or
+// nil.
 func (s *planState) findDepartingVoterNode(p *planPartition) *planNode {
 	for _, r := range p.current.Leaving {
 		if h := s.byID[r.Node]; h != nil && h.available && r.Role == metadata.Voter && !s.image.IsReplicaLost(r) &&

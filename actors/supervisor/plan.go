@@ -60,8 +60,9 @@ type Move struct {
 // target voter count in as many racks as possible. Replica and preferred leader counts on usable
 // nodes differ by at most one. Plan is deterministic and minimizes the number of moved replicas.
 //
-// Unusable and cordoned nodes receive no replicas, and lose replicas only if they are draining. Pinned
-// partitions count toward node load, but are only repaired, as are all while rebalancing is paused.
+// Unusable and cordoned nodes receive no replicas, and lose replicas only if they are draining.
+// Pinned partitions count toward node load, but are only repaired, as are all while rebalancing is
+// paused.
 func Plan(image *metadata.Image, usable func(metadata.NodeID) bool) []Move {
 	return computePlan(planInput{image: image, usable: usable})
 }

@@ -29,7 +29,8 @@ type movePosition struct {
 	upto                   uint64 // sum of the pending replicas' log indexes
 }
 
-// update advances the timers by one round. A throttled move can wait for any time without being stalled.
+// update advances the timers by one round. A throttled move can wait for any time without being
+// stalled.
 func (t *stallTracker) update(in Input, m *transferTracker) {
 	downSeconds := make(map[metadata.NodeID]float64)
 	for id := range in.Image.Nodes {

@@ -134,8 +134,8 @@ func (n *NewTopic) resolveCounts(c Cluster) error {
 	return supervisor.CheckReplicationFactor(n.Replicas, c.Image().NumPlacementNodes())
 }
 
-// raiseTwoReplicas replaces a replication factor of 2, which tolerates a failure in Kafka but not in
-// Raft, with 3. Without a third node, the replica is added when one joins.
+// raiseTwoReplicas replaces a replication factor of 2, which tolerates a failure in Kafka but not
+// in Raft, with 3. Without a third node, the replica is added when one joins.
 func (n *NewTopic) raiseTwoReplicas(c Cluster) {
 	if n.Raised || max(n.Replicas, n.TargetReplicas) == 2 && c.Setting(configdef.RaiseTwoReplicas).Bool() {
 		n.Raised, n.TargetReplicas = true, 3

@@ -57,8 +57,8 @@ func isExempt(c Cluster, topic string) bool {
 	return IsInternal(topic) || topic == metadata.Schemas || c.Setting("topic.policy.exempt.pattern").Matches(topic)
 }
 
-// checkPolicy applies the topic policy to a topic whose counts are resolved. Mirrors and restores are
-// exempt, because they must reproduce their source.
+// checkPolicy applies the topic policy to a topic whose counts are resolved. Mirrors and restores
+// are exempt, because they must reproduce their source.
 func (n *NewTopic) checkPolicy(c Cluster) *protocol.Error {
 	if n.Mirror != nil || n.RestoredFrom != "" || isExempt(c, n.Name) {
 		return nil
@@ -74,8 +74,8 @@ func (n *NewTopic) checkPolicy(c Cluster) *protocol.Error {
 		retentionBytes.check(c, n.Name, absent, effectiveRetention(c, retentionBytes, n.Configs)))
 }
 
-// checkRetentionPolicy applies the topic policy to t's new overrides. It records the settings that it
-// reads in a non-nil precondition, so that concurrent changes cannot combine to a violation.
+// checkRetentionPolicy applies the topic policy to t's new overrides. It records the settings that
+// it reads in a non-nil precondition, so that concurrent changes cannot combine to a violation.
 func checkRetentionPolicy(
 	c Cluster, t *metadata.Topic, configs map[string]string, precondition metadata.ConfigPrecondition,
 ) *protocol.Error {
@@ -94,8 +94,8 @@ func checkRetentionPolicy(
 	return nil
 }
 
-// effectiveRetention returns a retention limit for the given overrides, or absent if the topic is only
-// compacted.
+// effectiveRetention returns a retention limit for the given overrides, or absent if the topic is
+// only compacted.
 func effectiveRetention(c Cluster, q quantity, configs map[string]string) int64 {
 	t := &metadata.Topic{Configs: configs}
 	switch cleanup, limit := c.TopicSetting(t, "cleanup.policy").Text(), c.TopicSetting(t, string(q)).Int(); {

@@ -9,8 +9,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// EnsureSchemas creates the schema registry's topic if it does not exist. It has the replication factor
-// of the consumer offsets. Unlike an internal topic, it is mirrored and restored record by record.
+// EnsureSchemas creates the schema registry's topic if it does not exist. It has the replication
+// factor of the consumer offsets. Unlike an internal topic, it is mirrored and restored record by
+// record.
 func EnsureSchemas(ctx context.Context, c Cluster) error {
 	return ignoreExists(Create(ctx, c, NewTopic{
 		Name: metadata.Schemas, Partitions: 1, Replicas: -1,
@@ -49,8 +50,9 @@ func checkSchemasConfigs(c Cluster, t *metadata.Topic, configs map[string]string
 
 const deletableSetting = "troupe.registry.deletable"
 
-// CheckSchemasDeletion returns an error if t stores the schema registry and its deletion has not been
-// enabled. A read-only mirror or an unfinished restore can be deleted, because it is only a copy.
+// CheckSchemasDeletion returns an error if t stores the schema registry and its deletion has not
+// been enabled. A read-only mirror or an unfinished restore can be deleted, because it is only a
+// copy.
 func CheckSchemasDeletion(c Cluster, t *metadata.Topic) error {
 	if !c.Image().RegistryOwns(t.Name) || t.Mirror.Active() || t.Restoring || c.TopicSetting(t, deletableSetting).Bool() {
 		return nil

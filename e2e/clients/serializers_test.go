@@ -132,8 +132,8 @@ func (s *serdeSuite) compileDescriptors() []byte {
 	return b
 }
 
-// scriptSerde runs a script with the arguments serialize or deserialize, and the registry's URL. The
-// script reads a JSON array of serdeRecord and prints the converted array.
+// scriptSerde runs a script with the arguments serialize or deserialize, and the registry's URL.
+// The script reads a JSON array of serdeRecord and prints the converted array.
 func (s *serdeSuite) scriptSerde(interpreter, script string, env ...string) serde {
 	run := func(operation string) func([]serdeRecord) {
 		return func(records []serdeRecord) {
@@ -147,7 +147,8 @@ func (s *serdeSuite) scriptSerde(interpreter, script string, env ...string) serd
 	return serde{script, run("serialize"), run("deserialize")}
 }
 
-// codec returns Troupe's payload codec, because franz-go has only a registry client and the framing.
+// codec returns Troupe's payload codec, because franz-go has only a registry client and the
+// framing.
 func (s *serdeSuite) codec(registered sr.Schema) *schema.Parsed {
 	var sources []schema.Source
 	for _, r := range registered.References {
@@ -211,7 +212,8 @@ func (s *serdeSuite) createTopics() {
 	}
 }
 
-// produce writes one record to each topic for each element of useGUID. The key is the value as JSON.
+// produce writes one record to each topic for each element of useGUID. The key is the value as
+// JSON.
 func (s *serdeSuite) produce(writer serde, useGUID ...bool) {
 	var records []serdeRecord
 	for _, guid := range useGUID {

@@ -45,7 +45,8 @@ func (s jobState) clone() jobState {
 	return jobState{maps.Clone(s.schemas), maps.Clone(s.delivered), s.lastJob}
 }
 
-// jobs registers schemas, produces records with the latest schema and consumes them in a share group.
+// jobs registers schemas, produces records with the latest schema and consumes them in a share
+// group.
 type jobs struct {
 	*site
 	rec      *history.Recorder

@@ -177,7 +177,8 @@ func (s *site) createResources() {
 	s.configureShareGroup()
 }
 
-// configureShareGroup starts the group at the earliest offset, so that lost state causes redelivery.
+// configureShareGroup starts the group at the earliest offset, so that lost state causes
+// redelivery.
 func (s *site) configureShareGroup() {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{

@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/cputime"
 )
 
-// BenchmarkProduce alternates between the validation levels. It reports the CPU time of the client and
-// three nodes on disk for each record of about 200 bytes.
+// BenchmarkProduce alternates between the validation levels. It reports the CPU time of the client
+// and three nodes on disk for each record of about 200 bytes.
 func BenchmarkProduce(b *testing.B) {
 	const records = 10_000
 	c := troupetest.Start(b, troupetest.Nodes(3), troupetest.OnDisk(), registrytest.Enable())

@@ -45,7 +45,8 @@ func (s *site) awaitSubjects(want string) {
 	s.eventually("the subjects are "+want, func() error { return s.expect(1, "GET /subjects", "", want) })
 }
 
-// registerAfterGap registers a schema and checks that its ID is far above those of the original registry.
+// registerAfterGap registers a schema and checks that its ID is far above those of the original
+// registry.
 func (s *site) registerAfterGap(subject string) {
 	s.t.Helper()
 	s.register(subject, `"version":1,`)

@@ -56,7 +56,8 @@ func (s *site) eventually(description string, check func() error) {
 	polltest.Eventually(s.t, time.Minute, description, func(context.Context) error { return check() })
 }
 
-// expect sends a request to a node's registry. It returns an error unless the response contains want.
+// expect sends a request to a node's registry. It returns an error unless the response contains
+// want.
 func (s *site) expect(node int, request, body, want string) error {
 	if _, got := call(s.t, s.RegistryURLs()[node-1], request, body); !strings.Contains(got, want) {
 		return fmt.Errorf("%s on node %d: got %s, want %s", request, node, got, want)

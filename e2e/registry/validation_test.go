@@ -57,7 +57,8 @@ func (t validatedTopic) set(name, value string) {
 	polltest.Until(t, "the new setting", func() bool { return t.leaderView().Configs[name] == value })
 }
 
-// expect sends b and checks the result, which has the form "OFFSET [INVALID_INDEXES] ERROR: MESSAGE".
+// expect sends b and checks the result, which has the form "OFFSET [INVALID_INDEXES] ERROR:
+// MESSAGE".
 func (t validatedTopic) expect(b batch.Batch, wantPrefix string) {
 	t.Helper()
 	r := kmsg.NewPtrProduceRequest()

@@ -29,7 +29,8 @@ func alterStore(t *testing.T, c *troupetest.Cluster, name, value string, nodes .
 	return err
 }
 
-// acceptsTLS reports whether the SSL listener completes a handshake, including client authentication.
+// acceptsTLS reports whether the SSL listener completes a handshake, including client
+// authentication.
 func acceptsTLS(c *troupetest.Cluster, config *tls.Config) bool {
 	config.MaxVersion = tls.VersionTLS12 // TLS 1.3 reports a rejection after the handshake.
 	conn, err := tls.Dial("tcp", c.ListenerAddresses("SSL")[0], config)

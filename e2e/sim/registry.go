@@ -18,8 +18,8 @@ var registryScenario = Scenario{
 		repeatWorkload(2, "schema-reader", clients.RunSchemaReader), []workload{{"plain", clients.RunPlainProducer}}),
 }
 
-// enableRegistry runs the registry on all nodes or, for an odd seed, on every second node. Nodes append
-// concurrently while the partition's leader has no registry.
+// enableRegistry runs the registry on all nodes or, for an odd seed, on every second node. Nodes
+// append concurrently while the partition's leader has no registry.
 func enableRegistry(w *world.World) {
 	w.Registry = func(m *world.Machine) host.Config {
 		if w.Options.Seed%2 == 1 && m.ID%2 == 1 {

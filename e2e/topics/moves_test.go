@@ -18,8 +18,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// Kafka's procedure for removing a broker works under load: cordon it, reassign its partitions with a
-// throttle, stop it and unregister it.
+// Kafka's procedure for removing a broker works under load: cordon it, reassign its partitions with
+// a throttle, stop it and unregister it.
 func TestToolsRemoveBrokerUnderLoad(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(4), troupetest.OnDisk())
 	tools := javatools.Operator{Java: javatools.Start(t), Server: c.Address(1)}

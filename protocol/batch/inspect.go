@@ -52,8 +52,9 @@ func (s *recordScanner) inspectRecord(in *Inspector) (o RecordInfo, more bool) {
 	return o, s.err == nil && in.Visit(&in.fields)
 }
 
-// readBufferedFields is the fast path of inspectRecord. It reads a buffered, well-formed record with
-// short varints and without headers. For any other record, it consumes nothing and returns false.
+// readBufferedFields is the fast path of inspectRecord. It reads a buffered, well-formed record
+// with short varints and without headers. For any other record, it consumes nothing and returns
+// false.
 func (s *recordScanner) readBufferedFields(end int64, in *Inspector, o *RecordInfo) bool {
 	size := int(end - s.read)
 	if s.err != nil || size > len(s.buf)-s.pos || s.buf[s.pos+size-1] != 0 {
@@ -79,8 +80,8 @@ func (s *recordScanner) readBufferedFields(end int64, in *Inspector, o *RecordIn
 	return true
 }
 
-// shortVarint decodes a varint of one or two bytes that starts before the last byte of b. On failure,
-// next is len(b).
+// shortVarint decodes a varint of one or two bytes that starts before the last byte of b. On
+// failure, next is len(b).
 func shortVarint(b []byte, at int) (v, next int) {
 	if at+1 >= len(b) || b[at]&b[at+1] >= 0x80 {
 		return 0, len(b)

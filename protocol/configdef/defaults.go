@@ -19,7 +19,8 @@ var emptyDefaults = map[string]bool{
 	perAddressOverrides: true, "sasl.oauthbearer.expected.audience": true, "ssl.cipher.suites": true,
 }
 
-// HasNullDefault reports whether name is a broker setting that is reported as null while it is unset.
+// HasNullDefault reports whether name is a broker setting that is reported as null while it is
+// unset.
 func HasNullDefault(name string) bool {
 	s := brokersByName[name]
 	return s != nil && s.Default == "" && !emptyDefaults[name]

@@ -38,8 +38,8 @@ func schemaSubjectsSetting(field string) Setting {
 var vendorSchemaSetting = regexp.MustCompile(
 	`^(?:confluent|redpanda)\.(key|value)\.(schema\.validation|schema\.id\.validation|subject\.name\.strategy)$`)
 
-// schemaSettingHint names the replacement for a validation setting of Confluent or Redpanda. It returns
-// "" for other names.
+// schemaSettingHint names the replacement for a validation setting of Confluent or Redpanda. It
+// returns "" for other names.
 func schemaSettingHint(name string) string {
 	switch m := vendorSchemaSetting.FindStringSubmatch(name); {
 	case m == nil:

@@ -7,8 +7,8 @@ import (
 )
 
 // securitySettings are the TLS and SASL settings read by actors/security/authn. The names match
-// Kafka's, except for the SASL files and the groups claim. See lookupListenerSetting for per-listener
-// overrides.
+// Kafka's, except for the SASL files and the groups claim. See lookupListenerSetting for
+// per-listener overrides.
 var securitySettings = []Setting{
 	stringSetting("ssl.keystore.type", "", "",
 		"Keystore format: PEM, PKCS12 or JKS. If empty, the format is detected from the file."),

@@ -51,7 +51,8 @@ type Command struct {
 	Config    Config    `json:"config,omitzero"` // the fields to change
 	Mode      Mode      `json:"mode,omitzero"`
 	Force     bool      `json:"force,omitzero"` // enter Import mode although the scope has schemas
-	// SkipIDs, when DeleteMode ends the import of a context, skips the IDs that the source may not have listed.
+	// SkipIDs, when DeleteMode ends the import of a context, skips the IDs that the source may not
+	// have listed.
 	SkipIDs bool `json:"skipIds,omitzero"`
 }
 
@@ -83,8 +84,8 @@ type decision struct {
 	highestPurgedID int32
 }
 
-// Decide evaluates a command without changing the state. It returns no records if the command has no
-// effect. Errors are of type *Error.
+// Decide evaluates a command without changing the state. It returns no records if the command has
+// no effect. Errors are of type *Error.
 func (s *State) Decide(c Command, env Environment) (Result, []Record, error) {
 	decide := operations[c.Operation]
 	if decide == nil {

@@ -30,12 +30,12 @@ type Compiled interface {
 	ToJSON(data []byte) ([]byte, error)
 }
 
-// maxReferenceVisits bounds the traversal of a schema's references. Formats has a lower limit on the
-// distinct references.
+// maxReferenceVisits bounds the traversal of a schema's references. Formats has a lower limit on
+// the distinct references.
 const maxReferenceVisits = 10_000
 
-// Compile parses a schema together with its references, which are relative to the context of subject.
-// It fails with InvalidSchema or an error of f.
+// Compile parses a schema together with its references, which are relative to the context of
+// subject. It fails with InvalidSchema or an error of f.
 func (s *State) Compile(subject string, schema Schema, f Formats) (Compiled, error) {
 	r := referenceResolver{state: s, seen: map[Reference]bool{}}
 	if err := r.resolve(ContextOf(subject), schema.References); err != nil {
@@ -48,7 +48,8 @@ func (s *State) Compile(subject string, schema Schema, f Formats) (Compiled, err
 	return compiled, err
 }
 
-// ReferencedSubjects returns the sorted subjects that Compile reads, and those of missing direct references.
+// ReferencedSubjects returns the sorted subjects that Compile reads, and those of missing direct
+// references.
 func (s *State) ReferencedSubjects(subject string, references []Reference) (subjects []string) {
 	r := referenceResolver{state: s, seen: map[Reference]bool{}}
 	for _, ref := range references {
@@ -122,9 +123,9 @@ func (s *State) storedFingerprint(v *Version, f Formats) (*fingerprint, error) {
 	return v.fingerprint.Load(), nil
 }
 
-// CheckCompatibility returns the reasons why the subject's configuration rejects a schema. It compares
-// the schema with version number, which may be Latest. If number is 0, it compares the schema with the
-// same versions as a registration.
+// CheckCompatibility returns the reasons why the subject's configuration rejects a schema. It
+// compares the schema with version number, which may be Latest. If number is 0, it compares the
+// schema with the same versions as a registration.
 func (s *State) CheckCompatibility(subject string, number int32, schema Schema, f Formats) ([]string, error) {
 	previous := slices.Collect(s.NewestFirst(subject, Live))
 	if number > 0 {
@@ -144,8 +145,8 @@ func (s *State) CheckCompatibility(subject string, number int32, schema Schema, 
 	return c.incompatibilities(previous)
 }
 
-// incompatibilities checks the candidate against previous, which is in descending order. It stops at
-// the first incompatible version.
+// incompatibilities checks the candidate against previous, which is in descending order. It stops
+// at the first incompatible version.
 func (c *candidate) incompatibilities(previous []*Version) ([]string, error) {
 	direction, transitive := strings.CutSuffix(c.config.Level, "_TRANSITIVE")
 	group, properties := valueOf(c.config.Group), c.Properties()

@@ -12,7 +12,8 @@ type Config struct {
 	// Alias names the subject that serves this subject's requests. It is not inherited.
 	Alias     *string `json:"alias,omitempty"`
 	Normalize *bool   `json:"normalize,omitempty"`
-	// ValidateFields enables a check of reserved field names that Troupe lacks, so it cannot be set to true.
+	// ValidateFields enables a check of reserved field names that Troupe lacks, so it cannot be set
+	// to true.
 	ValidateFields *bool  `json:"validateFields,omitempty"`
 	Level          string `json:"compatibilityLevel,omitempty"`
 	Policy         string `json:"compatibilityPolicy,omitempty"` // STRICT or LENIENT
@@ -106,7 +107,8 @@ func (s *State) EffectiveConfig(scope string) Config {
 	return effective
 }
 
-// ResolveAlias returns the target of a subject's alias, or else the subject. It follows only one alias.
+// ResolveAlias returns the target of a subject's alias, or else the subject. It follows only one
+// alias.
 func (s *State) ResolveAlias(subject string) string {
 	if c, _ := s.Config(subject); valueOf(c.Alias) != "" {
 		return Qualify(ContextOf(subject), *c.Alias)

@@ -9,8 +9,8 @@ import (
 	"strconv"
 )
 
-// Metadata and rules form a schema's data contract. The registry stores them as received and does not
-// execute rules. The types in this file decode only the fields that GUIDs and searches need.
+// Metadata and rules form a schema's data contract. The registry stores them as received and does
+// not execute rules. The types in this file decode only the fields that GUIDs and searches need.
 
 // maxContractBytes limits the metadata and, separately, the rules of a schema.
 const maxContractBytes = 128 << 10

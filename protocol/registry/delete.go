@@ -45,13 +45,14 @@ func (d *decision) deleteSubject() error {
 	}
 	d.persistHighestID(0)
 	d.purgeCleared()
-	// This record replaces that of an earlier deletion, so it must also cover the soft-deleted versions.
+	// This record replaces that of an earlier deletion, so it must also cover the soft-deleted
+	// versions.
 	d.write(key{Type: keyDeleteSubject, Subject: d.Subject}, deleteSubjectValue{d.Subject, all[len(all)-1].Number})
 	return d.checkDeletion(live...)
 }
 
-// checkDeletion checks that the versions may be deleted, and lists them in the result. A soft-deleted
-// schema still decodes records, so its references prevent permanent deletion.
+// checkDeletion checks that the versions may be deleted, and lists them in the result. A
+// soft-deleted schema still decodes records, so its references prevent permanent deletion.
 func (d *decision) checkDeletion(versions ...*Version) error {
 	if err := d.checkWritable(); err != nil {
 		return err
@@ -72,7 +73,8 @@ func (d *decision) checkDeletion(versions ...*Version) error {
 	return nil
 }
 
-// purge permanently deletes versions, and the subject's other records together with its last version.
+// purge permanently deletes versions, and the subject's other records together with its last
+// version.
 func (d *decision) purge(versions ...*Version) {
 	d.highestPurgedID = slices.MaxFunc(versions, compareByID).ID
 	d.persistHighestID(0)
@@ -87,8 +89,8 @@ func (d *decision) purge(versions ...*Version) {
 	}
 }
 
-// purgeCleared writes the tombstones that CLEAR_SUBJECT omitted. Those versions would otherwise return
-// when compaction removes the DELETE_SUBJECT record that preceded it.
+// purgeCleared writes the tombstones that CLEAR_SUBJECT omitted. Those versions would otherwise
+// return when compaction removes the DELETE_SUBJECT record that preceded it.
 func (d *decision) purgeCleared() {
 	pivot := object{key: key{Type: keySchema, Subject: d.Subject}}
 	for o := range ascend(d.state.objects, pivot, func(o object) bool {

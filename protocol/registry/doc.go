@@ -2,8 +2,8 @@
 // the _schemas topic, in the record format of Confluent Schema Registry.
 //
 // [State.Apply] is the only function that changes a State. [State.Decide] evaluates a [Command] and
-// returns the records that implement it. The caller must append them atomically, and only if the log
-// still ends where the State does.
+// returns the records that implement it. The caller must append them atomically, and only if the
+// log still ends where the State does.
 //
 // # Invariants
 //

@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// Identifier is the encoded reference from a record to its schema: byte 0 and a 32-bit ID, or byte 1
-// and a GUID.
+// Identifier is the encoded reference from a record to its schema: byte 0 and a 32-bit ID, or byte
+// 1 and a GUID.
 type Identifier []byte
 
 // MaxIdentifierBytes is the length of an Identifier with a GUID.
@@ -38,8 +38,9 @@ func (id Identifier) String() string {
 	return "GUID " + uuid.UUID(id[1:]).String()
 }
 
-// Identified returns the version with an identifier under the first of the subjects that has one, or
-// nil. It may be soft-deleted. A subject can be an alias, or a prefix within one context followed by "*".
+// Identified returns the version with an identifier under the first of the subjects that has one,
+// or nil. It may be soft-deleted. A subject can be an alias, or a prefix within one context
+// followed by "*".
 func (s *State) Identified(id Identifier, subjects []string) *Version {
 	for _, subject := range subjects {
 		subject, isPrefix := strings.CutSuffix(subject, "*")

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// candidate is a client's schema after compilation. Its Text is in the form that a registration stores.
+// candidate is a client's schema after compilation. Its Text is in the form that a registration
+// stores.
 type candidate struct {
 	Schema
 	subject   string
@@ -52,8 +53,9 @@ func sortReferences(all []Reference) []Reference {
 	}))
 }
 
-// Lookup returns the subject's version that equals a schema, regardless of formatting. Omitted metadata
-// and rules match any. It fails with SubjectNotFound or SchemaNotFound if no version matches.
+// Lookup returns the subject's version that equals a schema, regardless of formatting. Omitted
+// metadata and rules match any. It fails with SubjectNotFound or SchemaNotFound if no version
+// matches.
 func (s *State) Lookup(subject string, schema Schema, normalize bool, filter Filter, f Formats) (*Version, error) {
 	if First(s.NewestFirst(subject, filter)) == nil {
 		return nil, subjectNotFound(subject)

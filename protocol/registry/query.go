@@ -77,8 +77,8 @@ func (s *State) Version(subject string, number int32, f Filter) (*Version, error
 	return nil, Errorf(VersionNotFound, "Version %d not found.", number)
 }
 
-// WithPrefix yields the versions whose subjects start with prefix, ordered by subject and number. It
-// searches only the context of prefix, unless prefix starts with AllContexts.
+// WithPrefix yields the versions whose subjects start with prefix, ordered by subject and number.
+// It searches only the context of prefix, unless prefix starts with AllContexts.
 func (s *State) WithPrefix(prefix string, f Filter) iter.Seq[*Version] {
 	if name, ok := strings.CutPrefix(prefix, AllContexts); ok {
 		return Where(s.bySubject.Scan, func(v *Version) bool {
@@ -104,8 +104,8 @@ func (s *State) inScope(scope string, f Filter) iter.Seq[*Version] {
 }
 
 // ByID yields the versions with an ID, including the soft-deleted versions. It searches the context
-// of subject, which may be empty. If the default context lacks the ID for an unqualified subject, it
-// prefers another context that has both, because deserializers do not know the context.
+// of subject, which may be empty. If the default context lacks the ID for an unqualified subject,
+// it prefers another context that has both, because deserializers do not know the context.
 func (s *State) ByID(id int32, subject string) iter.Seq[*Version] {
 	context, name := SplitSubject(subject)
 	if context == "" && name != "" && s.ByIDInSubject(id, name) == nil {
@@ -139,7 +139,8 @@ func (s *State) ByIDInSubject(id int32, subject string) (found *Version) {
 	return found
 }
 
-// ByGUID yields the versions with a GUID, including the soft-deleted versions, ordered by context and ID.
+// ByGUID yields the versions with a GUID, including the soft-deleted versions, ordered by context
+// and ID.
 func (s *State) ByGUID(guid uuid.UUID) iter.Seq[*Version] {
 	return ascend(s.byGUID, &Version{GUID: guid}, func(v *Version) bool { return v.GUID == guid })
 }

@@ -38,7 +38,8 @@ type key struct {
 	Version int32  `json:"version"`
 }
 
-// encode returns Confluent's spelling of the key. Compaction compares bytes, so the field order matters.
+// encode returns Confluent's spelling of the key. Compaction compares bytes, so the field order
+// matters.
 func (k key) encode() []byte {
 	if k.Type == keyContext {
 		return encodeJSON(struct {

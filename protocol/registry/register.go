@@ -16,14 +16,16 @@ const (
 	maxVersions = 5000
 	// MaxRecordBytes limits the record of a version, so that it fits in Kafka's default message size.
 	MaxRecordBytes = 1000 << 10
-	// inheritedIDGap is the minimum number of IDs that are skipped in a log that another registry or cluster
-	// wrote. That writer may have assigned IDs that this copy lacks, and that records still contain.
+	// inheritedIDGap is the minimum number of IDs that are skipped in a log that another registry
+	// or cluster wrote. That writer may have assigned IDs that this copy lacks, and that records
+	// still contain.
 	inheritedIDGap = 10_000
 	maxExtraIDGap  = 1_000_000
 )
 
-// FindRegistered returns the version that makes a Register command redundant, or nil. Such a command
-// succeeds even in a read-only registry, because serializers register their schema at every start.
+// FindRegistered returns the version that makes a Register command redundant, or nil. Such a
+// command succeeds even in a read-only registry, because serializers register their schema at every
+// start.
 func (s *State) FindRegistered(c Command, f Formats) (*Version, error) {
 	v, err := s.Lookup(c.Subject, c.Schema, c.Normalize, Live, f)
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == Timeout {

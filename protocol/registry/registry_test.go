@@ -106,8 +106,8 @@ func (s *State) dump() string {
 	return string(encodeJSON(all)) + fmt.Sprint(s.references.Items())
 }
 
-// TestScripts is also the golden test of the record and command formats. The input of "execute" is one
-// command per line, and that of "append" is one key and value per line.
+// TestScripts is also the golden test of the record and command formats. The input of "execute" is
+// one command per line, and that of "append" is one key and value per line.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		l := newTestLog(t)

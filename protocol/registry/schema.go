@@ -51,8 +51,8 @@ func (s *Schema) equal(other *Schema) bool {
 		equalJSON(s.Metadata, other.Metadata) && equalJSON(s.RuleSet, other.RuleSet)
 }
 
-// digest returns the GUID that Confluent computes: an MD5 digest without UUID version bits. Different
-// schemas can have the same digest, because it omits the type and the field boundaries.
+// digest returns the GUID that Confluent computes: an MD5 digest without UUID version bits.
+// Different schemas can have the same digest, because it omits the type and the field boundaries.
 func (s *Schema) digest() uuid.UUID {
 	b := []byte(s.Text)
 	for _, r := range s.References {
@@ -67,8 +67,8 @@ func (s *Schema) digest() uuid.UUID {
 	return md5.Sum(b)
 }
 
-// Version is a schema that is registered under a subject. It is immutable. Its JSON encoding is that
-// of the REST API.
+// Version is a schema that is registered under a subject. It is immutable. Its JSON encoding is
+// that of the REST API.
 type Version struct {
 	Subject string    `json:"subject"`
 	Number  int32     `json:"version"`

@@ -16,8 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
-// State is the result of applying a prefix of the log. One goroutine owns it and passes snapshots to
-// readers. All methods other than Apply and Snapshot are safe for concurrent use on a snapshot.
+// State is the result of applying a prefix of the log. One goroutine owns it and passes snapshots
+// to readers. All methods other than Apply and Snapshot are safe for concurrent use on a snapshot.
 type State struct {
 	// The three indexes contain the same versions, including the soft-deleted versions.
 	bySubject, byID, byGUID *btree.BTreeG[*Version]
@@ -26,7 +26,8 @@ type State struct {
 	objects    *btree.BTreeG[object]
 	highestIDs *btree.Map[string, highestID]   // by context; IDs never decrease
 	usage      *btree.Map[fairshare.ID, int64] // estimated bytes by owner
-	// spellings lists the other encodings of a key that have a value in the log. Each needs a tombstone.
+	// spellings lists the other encodings of a key that have a value in the log. Each needs a
+	// tombstone.
 	spellings *btree.Map[string, []string]
 }
 
@@ -186,7 +187,8 @@ func (v *Version) softDeleted() *Version {
 	return &deleted
 }
 
-// clearDeleted removes the soft-deleted versions in a scope. Only other registries write this record.
+// clearDeleted removes the soft-deleted versions in a scope. Only other registries write this
+// record.
 func (s *State) clearDeleted(scope string) {
 	for _, v := range slices.Collect(s.inScope(scope, SoftDeleted)) {
 		s.removeVersion(v.key())

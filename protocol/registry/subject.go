@@ -8,7 +8,8 @@ import (
 )
 
 // A context is a namespace for subjects and IDs. This package identifies it by its subject prefix,
-// such as ":.staging:". The default context has the empty prefix. A scope is a subject or a context.
+// such as ":.staging:". The default context has the empty prefix. A scope is a subject or a
+// context.
 const (
 	// globalScope holds the configuration and mode that all contexts inherit.
 	globalScope = ":.__GLOBAL:"

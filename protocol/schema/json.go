@@ -29,7 +29,8 @@ func (s jsonSchema) incompatibilities(writer typedSchema, lenient bool) []string
 	return s.schema.Incompatibilities(writer.(jsonSchema).schema, lenient)
 }
 
-// ToJSON implements Schema. It checks only the syntax, so that tools can show nonconforming records.
+// ToJSON implements Schema. It checks only the syntax, so that tools can show nonconforming
+// records.
 func (jsonSchema) ToJSON(data []byte) ([]byte, error) {
 	if !json.Valid(data) {
 		return nil, errors.New("invalid JSON")

@@ -71,7 +71,8 @@ func TestParseRejectsInvalidSchemas(t *testing.T) {
 
 var fuzzSchemas = []string{avroSample, avroEnum, proto3Sample, proto2Sample, mapSample, shadowSample}
 
-// parseFuzzInput interprets text as Avro, Protobuf source or a binary descriptor, or skips the test.
+// parseFuzzInput interprets text as Avro, Protobuf source or a binary descriptor, or skips the
+// test.
 func parseFuzzInput(t *testing.T, text string) *Parsed {
 	encoded := base64.StdEncoding.EncodeToString([]byte(text))
 	for _, c := range [][2]string{{"AVRO", text}, {"PROTOBUF", text}, {"PROTOBUF", encoded}} {

@@ -31,7 +31,8 @@ const (
 	ShareGroupState  = "__share_group_state"
 )
 
-// Schemas is the topic of the schema registry. It is not internal, because an external registry may own it.
+// Schemas is the topic of the schema registry. It is not internal, because an external registry may
+// own it.
 const Schemas = "_schemas"
 
 // Image is an immutable view of the cluster metadata at one applied index. Applying a command

@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// IsCordoned reports whether cordoned.log.dirs excludes node n from the placement of new replicas. A
-// node has one directory, so any entry cordons it. The dynamic value overrides the startup value.
+// IsCordoned reports whether cordoned.log.dirs excludes node n from the placement of new replicas.
+// A node has one directory, so any entry cordons it. The dynamic value overrides the startup value.
 func (i *Image) IsCordoned(n NodeID) bool {
 	if dirs, set := i.NodeConfigs[n][configdef.CordonedLogDirs]; set {
 		return dirs != ""
@@ -54,12 +54,14 @@ func (i *Image) IsRebalancingPaused() bool {
 	return !i.nodeSetting(DefaultNode, configdef.AutoReplicaRebalance).Bool()
 }
 
-// nodeSetting returns a broker setting of any node. It assumes the local node's startup configuration.
+// nodeSetting returns a broker setting of any node. It assumes the local node's startup
+// configuration.
 func (i *Image) nodeSetting(n NodeID, name string) configdef.Value {
 	return LocalConfig{Node: n, Static: i.local.Static}.Setting(i, name)
 }
 
-// ThrottleSide selects one of Kafka's two replication throttles. It is the prefix of their settings.
+// ThrottleSide selects one of Kafka's two replication throttles. It is the prefix of their
+// settings.
 type ThrottleSide string
 
 // The sides of a replica transfer.
@@ -69,7 +71,8 @@ const (
 )
 
 // ThrottleRate returns the limit in bytes per second that transfers of p share with the other
-// throttled transfers of node n, or 0 if they are unlimited. The metadata Raft group is never throttled.
+// throttled transfers of node n, or 0 if they are unlimited. The metadata Raft group is never
+// throttled.
 func (i *Image) ThrottleRate(side ThrottleSide, p *Partition, n NodeID) int64 {
 	t, rate := i.Topics[p.Topic], i.nodeSetting(n, string(side)+"rate").Int()
 	if t == nil || rate == math.MaxInt64 {

@@ -172,7 +172,8 @@ func (i *Image) CheckCapacityWithout(n NodeID) *protocol.Error {
 	return nil
 }
 
-// countHostsWithout returns the number of nodes other than n that can retain or receive a replica of p.
+// countHostsWithout returns the number of nodes other than n that can retain or receive a replica
+// of p.
 func (i *Image) countHostsWithout(p *Partition, n NodeID) (hosts int) {
 	for id, node := range i.Nodes {
 		if id != n && node.AcceptsReplicas() && (!i.IsCordoned(id) || slices.Contains(p.Nodes(), id)) {

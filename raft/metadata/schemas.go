@@ -31,8 +31,8 @@ func (i *Image) CheckNotRegistryOwned(topic string) *protocol.Error {
 		"API, or unset schema.registry.listen on all nodes to use an external registry", topic)
 }
 
-// RetentionPolicy returns the policy that retention must apply to t. It never deletes the registry's
-// records, whose topic can have been created with another cleanup.policy.
+// RetentionPolicy returns the policy that retention must apply to t. It never deletes the
+// registry's records, whose topic can have been created with another cleanup.policy.
 func (i *Image) RetentionPolicy(t *Topic) partition.Policy {
 	policy := t.Settings().Policy
 	policy.Delete = policy.Delete && !i.RegistryOwns(t.Name)

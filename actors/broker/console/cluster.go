@@ -134,7 +134,8 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 	return v, nil
 }
 
-// describeOutage returns a headline if this node cannot reach the metadata quorum, and "" otherwise.
+// describeOutage returns a headline if this node cannot reach the metadata quorum, and ""
+// otherwise.
 func describeOutage(findings []diagnosis.Finding) string {
 	switch {
 	case diagnosis.Has(findings, diagnosis.QuorumLost):

@@ -51,7 +51,8 @@ type Options struct {
 	// Access returns the current authorizer. If nil, all operations are allowed.
 	Access func() authz.Authorizer
 	// TopicDefault returns the value of a known topic setting for topics that do not override it.
-	// DescribeConfigs omits defaults that derive from another unit, such as log.retention.hours. It may be nil.
+	// DescribeConfigs omits defaults that derive from another unit, such as log.retention.hours. It
+	// may be nil.
 	TopicDefault func(name string) string
 	// PageTimeout limits the time to serve a page. Zero selects defaultPageTimeout.
 	PageTimeout time.Duration

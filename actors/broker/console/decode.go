@@ -19,7 +19,8 @@ type SchemaDecoder interface {
 	DecodeToJSON(ctx context.Context, subject string, data []byte) ([]byte, error)
 }
 
-// ErrNoSchema means that data only resembles the wire format. The console displays no warning for it.
+// ErrNoSchema means that data only resembles the wire format. The console displays no warning for
+// it.
 var ErrNoSchema = errors.New("data has no schema")
 
 // setSchemaHeader marks data for decoding with the schema that a record header identifies.

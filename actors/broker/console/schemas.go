@@ -101,7 +101,8 @@ type subjectView struct {
 	Reasons  []string // why the proposed schema is incompatible
 }
 
-// find returns the index of a version. An empty number selects the latest that is not deleted, if any.
+// find returns the index of a version. An empty number selects the latest that is not deleted, if
+// any.
 func (s Subject) find(number string) (int, error) {
 	if number == "" {
 		return max(0, slices.IndexFunc(s.Versions, func(v SchemaVersion) bool { return !v.Deleted })), nil

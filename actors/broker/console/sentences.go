@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// sharedSentences contains the patterns for events that several nodes log. "|" separates the clauses
-// of a pattern, and a clause is omitted if one of its placeholders has no value. See
+// sharedSentences contains the patterns for events that several nodes log. "|" separates the
+// clauses of a pattern, and a clause is omitted if one of its placeholders has no value. See
 // eventRow.placeholder for the placeholders.
 var sharedSentences = map[string]string{
 	"node.started":          "{nodes} started",
@@ -31,7 +31,8 @@ var sharedSentences = map[string]string{
 	leaderChanged:           "leadership of {partition_count:partition} moved| from {from_nodes}| to {to_nodes}",
 }
 
-// localSentences contains the patterns for events that one node logs. Their records are never combined.
+// localSentences contains the patterns for events that one node logs. Their records are never
+// combined.
 var localSentences = map[string]string{
 	"node.joined":            "{nodes} joined the cluster",
 	"node.removed":           "node {removed} was removed from the cluster",
@@ -103,8 +104,9 @@ func (e *eventRow) expand(pattern string) (text string) {
 	return text
 }
 
-// placeholder returns the text for an attribute name, for "nodes" (the logging nodes), for "message",
-// or for a count of the form "attribute:noun". It returns "" if the value is absent or hidden.
+// placeholder returns the text for an attribute name, for "nodes" (the logging nodes), for
+// "message", or for a count of the form "attribute:noun". It returns "" if the value is absent or
+// hidden.
 func (e *eventRow) placeholder(name string) string {
 	key, noun, isCount := strings.Cut(name, ":")
 	values := e.values(key)

@@ -49,7 +49,8 @@ const mergeWindow = 5 * time.Second
 
 const leaderChanged = "leader.changed"
 
-// isSameEvent reports whether two records of a kind in sharedSentences can describe the same change.
+// isSameEvent reports whether two records of a kind in sharedSentences can describe the same
+// change.
 func isSameEvent(a, b eventRecord) bool {
 	same := func(key string) bool { return a.attr(key) == b.attr(key) }
 	switch {
@@ -63,9 +64,9 @@ func isSameEvent(a, b eventRecord) bool {
 	return same("peer") && same("missing_nodes") && same("to_nodes")
 }
 
-// buildTimeline combines the records that describe the same event and returns the rows, newest first.
-// Records from one node are combined only if they are consecutive, so that a failure after a recovery
-// has its own row. It sorts records in place.
+// buildTimeline combines the records that describe the same event and returns the rows, newest
+// first. Records from one node are combined only if they are consecutive, so that a failure after a
+// recovery has its own row. It sorts records in place.
 func buildTimeline(records []eventRecord) (rows []*eventRow) {
 	slices.SortStableFunc(records, func(a, b eventRecord) int { return cmp.Compare(a.At, b.At) })
 	// A node logs leader changes between its availability changes, so they form separate sequences.

@@ -33,13 +33,13 @@ type Options struct {
 	Registry     *Registry // nil disables the schema registry
 }
 
-// Registry configures the schema registry. Obtain it from registryapi.Hook. The broker does not import
-// the implementation, so that applications without a registry do not compile it.
+// Registry configures the schema registry. Obtain it from registryapi.Hook. The broker does not
+// import the implementation, so that applications without a registry do not compile it.
 type Registry struct {
 	Listen string // host:port; port 0 selects a free port
 	HTTPS  bool   // use the certificate of broker.Config.HTTPS
-	// AdvertisedURL defaults to the bound port on the first Kafka listener's advertised host, or to the
-	// bound address if that is a loopback address.
+	// AdvertisedURL defaults to the bound port on the first Kafka listener's advertised host, or to
+	// the bound address if that is a loopback address.
 	AdvertisedURL string
 	NewService    func(host.Node) host.Service
 	NewHandler    func(host.Service, *httpauth.Gate) http.Handler

@@ -61,8 +61,8 @@ func (s *Server) Serve(h http.Handler, tlsConfig *tls.Config) {
 	s.ServeStreaming(bufferRequestBody(h, headerTimeout), tlsConfig)
 }
 
-// ServeStreaming is like Serve, but h must limit the size and duration of the request bodies that it
-// reads.
+// ServeStreaming is like Serve, but h must limit the size and duration of the request bodies that
+// it reads.
 func (s *Server) ServeStreaming(h http.Handler, tlsConfig *tls.Config) {
 	s.http.Handler = h
 	listener := net.Listener(s.listener)

@@ -19,8 +19,8 @@ func (r *request) authorize(o authz.Operation, resource authz.Resource) error {
 	return nil
 }
 
-// subject returns the subject in the path, or the target of its alias, and sets r.state. The operation
-// must be allowed on both.
+// subject returns the subject in the path, or the target of its alias, and sets r.state. The
+// operation must be allowed on both.
 func (r *request) subject(o authz.Operation) (string, error) {
 	named := registry.Qualify(r.context, r.args[0])
 	if err := r.authorize(o, resourceOf(named)); err != nil {
@@ -35,8 +35,8 @@ func (r *request) subject(o authz.Operation) (string, error) {
 	return named, nil
 }
 
-// scope returns the subject or context whose configuration or mode the request addresses. Every caller
-// may read the settings of a context, because its subjects inherit them.
+// scope returns the subject or context whose configuration or mode the request addresses. Every
+// caller may read the settings of a context, because its subjects inherit them.
 func (r *request) scope(o authz.Operation) (string, error) {
 	scope := r.context
 	if len(r.args) > 0 {
@@ -60,7 +60,8 @@ func (r *request) subjectFor(o authz.Operation, s registry.Schema) (string, erro
 	return subject, err
 }
 
-// authorizeReferences covers the transitive references, which error messages and the resolved format reveal.
+// authorizeReferences covers the transitive references, which error messages and the resolved
+// format reveal.
 func (r *request) authorizeReferences(subject string, references []registry.Reference) error {
 	for _, target := range r.state.ReferencedSubjects(subject, references) {
 		if err := r.authorize(authz.Describe, resourceOf(target)); err != nil {

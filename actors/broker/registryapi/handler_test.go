@@ -20,8 +20,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// FuzzAPI checks that every failure is a client error in Confluent's format that changes nothing. The
-// inputs share one registry, so later inputs find subjects in various states.
+// FuzzAPI checks that every failure is a client error in Confluent's format that changes nothing.
+// The inputs share one registry, so later inputs find subjects in various states.
 func FuzzAPI(f *testing.F) {
 	const address = "127.0.0.1:0"
 	hook := Hook(address)

@@ -75,7 +75,8 @@ func (r *request) sync() (err error) {
 	return err
 }
 
-// findCached calls find on the cached state, and again on the current state if it returns no version.
+// findCached calls find on the cached state, and again on the current state if it returns no
+// version.
 func (r *request) findCached(find func() (*registry.Version, error)) (*registry.Version, error) {
 	r.state = r.service.Cached()
 	if v, _ := find(); v != nil {
@@ -96,8 +97,8 @@ func (r *request) syncIfPossible() {
 	r.state, _ = r.service.Current(ctx)
 }
 
-// findWithFallback calls find on the state of syncIfPossible, or else uses findCached. Serializers with
-// registered schemas can therefore start while the partition is unavailable.
+// findWithFallback calls find on the state of syncIfPossible, or else uses findCached. Serializers
+// with registered schemas can therefore start while the partition is unavailable.
 func (r *request) findWithFallback(find func() (*registry.Version, error)) (*registry.Version, error) {
 	if r.state == nil {
 		return r.findCached(find)

@@ -68,8 +68,9 @@ func (r *request) withGUID() iter.Seq[*registry.Version] {
 	return r.state.ByGUID(guid)
 }
 
-// getByID uses the cached state if possible, because the schema of an ID never changes. If that state
-// lacks the ID under the given subject, the ID may be from a new registration in another context.
+// getByID uses the cached state if possible, because the schema of an ID never changes. If that
+// state lacks the ID under the given subject, the ID may be from a new registration in another
+// context.
 func getByID(r *request) (any, error) {
 	_, hint := registry.SplitSubject(r.subjectHint())
 	hasHint := func(v *registry.Version) bool {

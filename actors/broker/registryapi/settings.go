@@ -41,7 +41,8 @@ func getConfig(r *request) (any, error) {
 		"Subject '%s' does not have subject-level compatibility configured", scope)
 }
 
-// setConfig returns the stored configuration. The level has a different name than in a response to GET.
+// setConfig returns the stored configuration. The level has a different name than in a response to
+// GET.
 func setConfig(r *request) (any, error) {
 	var body struct {
 		registry.Config

@@ -91,8 +91,8 @@ func (r *request) version(f registry.Filter) (*registry.Version, error) {
 	return r.state.Version(subject, cmp.Or(number, registry.Latest), f)
 }
 
-// getVersion serves a numbered version from the cache during an outage, because deserializers need it
-// to resolve references.
+// getVersion serves a numbered version from the cache during an outage, because deserializers need
+// it to resolve references.
 func getVersion(r *request) (any, error) {
 	find := func() (*registry.Version, error) { return r.version(r.filter()) }
 	if number, _ := r.versionNumber(); number <= 0 {

@@ -58,7 +58,8 @@ func (cl Client) ListBounds(ctx context.Context, readCommitted bool, topics ...s
 		func() (kadm.ListedOffsets, error) { return listEnds(ctx, topics...) })
 }
 
-// ListPartitionBounds is like ListBounds, but does not depend on the other partitions of the topics.
+// ListPartitionBounds is like ListBounds, but does not depend on the other partitions of the
+// topics.
 func (cl Client) ListPartitionBounds(ctx context.Context, readCommitted bool, set kadm.TopicsSet) (Bounds, error) {
 	const earliest, latest = -2, -1
 	return awaitBounds(ctx,
@@ -108,7 +109,8 @@ func (cl Client) listOffsets(
 	return listed, nil
 }
 
-// awaitBounds lists both bounds, and retries for up to leaderWaitTimeout while a partition has no leader.
+// awaitBounds lists both bounds, and retries for up to leaderWaitTimeout while a partition has no
+// leader.
 func awaitBounds(ctx context.Context, starts, ends func() (kadm.ListedOffsets, error)) (b Bounds, err error) {
 	for end := time.Now().Add(leaderWaitTimeout); ; {
 		var endsErr error

@@ -218,7 +218,8 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 	return c.commitBrokerChange(ctx, &command, a)
 }
 
-// commitBrokerChange validates the affected TLS stores, and commits command unless a.validateOnly is set.
+// commitBrokerChange validates the affected TLS stores, and commits command unless a.validateOnly
+// is set.
 func (c *Call) commitBrokerChange(ctx context.Context, command *metadata.AlterConfigs, a configChange) error {
 	if err := checkStores(c.Cluster, *command.Node, a); err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// changedStores returns the listeners whose store settings a change writes or deletes. The value is true
-// if it writes any.
+// changedStores returns the listeners whose store settings a change writes or deletes. The value is
+// true if it writes any.
 func changedStores(before map[string]string, a configChange) map[string]bool {
 	listeners := make(map[string]bool)
 	for name := range before {
@@ -32,8 +32,9 @@ func changedStores(before map[string]string, a configChange) map[string]bool {
 	return listeners
 }
 
-// checkStores validates the keystores and truststores that result from a broker change. Only that broker
-// can read the files. Any broker accepts a deletion, so that an unreachable broker can be repaired.
+// checkStores validates the keystores and truststores that result from a broker change. Only that
+// broker can read the files. Any broker accepts a deletion, so that an unreachable broker can be
+// repaired.
 func checkStores(c Cluster, node metadata.NodeID, a configChange) *protocol.Error {
 	before := c.Image().NodeConfigs[node]
 	changed, after := changedStores(before, a), metadata.MergeConfigs(before, a.set, a.replace)

@@ -11,7 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// checkPlacementSettings validates the scope of the placement settings and the cordoned directories.
+// checkPlacementSettings validates the scope of the placement settings and the cordoned
+// directories.
 func checkPlacementSettings(
 	ctx context.Context, c Cluster, node metadata.NodeID, set map[string]*string,
 ) *protocol.Error {

@@ -72,7 +72,8 @@ func (p *produceState) finishSchemaValidation(t *metadata.Topic, b batch.Batch) 
 		records, nil
 }
 
-// reportVerdict updates the metrics and logs failures. The node's logger rate-limits repeated messages.
+// reportVerdict updates the metrics and logs failures. The node's logger rate-limits repeated
+// messages.
 func (c *Call) reportVerdict(t *metadata.Topic, v host.Verdict, records int32) {
 	_, meters := c.Cluster.SchemaRegistry()
 	if meters.CountBatch(v, records); v.Valid == records {

@@ -165,8 +165,9 @@ func (bv *batchValidator) recordErrorMessage(f batch.InvalidRecord) *string {
 }
 
 // Append writes a broker-generated batch to a partition that this node leads, with the same
-// validation as Produce. Schemas are not validated, because a dead-letter topic must accept the records
-// that consumers could not decode. done is called exactly once, on any goroutine, and must not block.
+// validation as Produce. Schemas are not validated, because a dead-letter topic must accept the
+// records that consumers could not decode. done is called exactly once, on any goroutine, and must
+// not block.
 func Append(
 	c LocalNode, s LocalStorage, t *metadata.Topic, partition int32, b batch.Batch, done func(*protocol.Error),
 ) {

@@ -97,8 +97,8 @@ func createTopic(
 	return out
 }
 
-// replicationNotice returns the message for a topic whose replication factor differs from the request or
-// is 2, and otherwise nil.
+// replicationNotice returns the message for a topic whose replication factor differs from the
+// request or is 2, and otherwise nil.
 func (c *Call) replicationNotice(n *topicadmin.NewTopic) *string {
 	requested := max(n.Replicas, n.TargetReplicas)
 	if n.Raised {

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// overridingCluster has four nodes and the given broker settings. Its topic t has one partition, three
-// replicas and the default retention of 7 days.
+// overridingCluster has four nodes and the given broker settings. Its topic t has one partition,
+// three replicas and the default retention of 7 days.
 type overridingCluster struct {
 	resolvingCluster
 	values configdef.Values

@@ -123,9 +123,9 @@ func (p *connPool) findIdle(now latency.Timestamp) (all []evictionCandidate) {
 	return all
 }
 
-// evictIfFull closes a connection if the server or listener has no capacity for c or the next connection,
-// and reports whether it did. A non-empty reason means that a per-address limit rejects c
-// regardless of capacity.
+// evictIfFull closes a connection if the server or listener has no capacity for c or the next
+// connection, and reports whether it did. A non-empty reason means that a per-address limit rejects
+// c regardless of capacity.
 func (s *Server) evictIfFull(c *conn, limits ConnectionLimits) (evicted bool, reason string) {
 	last, victim := s.isAtDescriptorLimit(), evictionCandidate{}
 	var active *conn

@@ -25,8 +25,8 @@ func (o *Options) listenerLimits(listener string) ListenerLimits {
 
 func newConnectionRate() *rate.Limiter { return rate.NewLimiter(unlimited, unlimited) }
 
-// chargeConnection counts a connection and returns the delay before the next. It allows a burst of one
-// second's connections.
+// chargeConnection counts a connection and returns the delay before the next. It allows a burst of
+// one second's connections.
 func chargeConnection(l *rate.Limiter, perSecond int, now time.Time) time.Duration {
 	l.SetLimitAt(now, rate.Limit(perSecond))
 	l.SetBurstAt(now, perSecond)

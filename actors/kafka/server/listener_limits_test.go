@@ -7,7 +7,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// startLimited returns the addresses of a listener with the given limits and of an unlimited listener.
+// startLimited returns the addresses of a listener with the given limits and of an unlimited
+// listener.
 func startLimited(t *testing.T, limits ListenerLimits, minIdleTime time.Duration) (limited, other string) {
 	s, limited, _ := startServer(t, Options{
 		Listeners: []Listener{{"OTHER", "127.0.0.1:0"}}, MinIdleTime: minIdleTime,

@@ -48,8 +48,8 @@ type Connection struct {
 
 // Handler processes requests. Handle runs on the connection's reader goroutine and must return
 // promptly. Work that waits for a commit, data or another node must continue asynchronously. The
-// handler must resolve p exactly once. As an exception, schema validation blocks for a bounded time,
-// because later requests must not overtake the batch (ADR 34).
+// handler must resolve p exactly once. As an exception, schema validation blocks for a bounded
+// time, because later requests must not overtake the batch (ADR 34).
 type Handler interface {
 	Handle(r *Request, p *Pending)
 	// Supports reports whether the handler implements the given API key and version.

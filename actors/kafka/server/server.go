@@ -329,8 +329,8 @@ func (s *Server) checkAddressLimits(c *conn, limits ConnectionLimits) string {
 	return ""
 }
 
-// checkCapacity returns the reason why a node or listener limit rejects c, or "". evicted indicates that a
-// connection was closed to admit c. The caller must hold s.mu.
+// checkCapacity returns the reason why a node or listener limit rejects c, or "". evicted indicates
+// that a connection was closed to admit c. The caller must hold s.mu.
 func (s *Server) checkCapacity(c *conn, limits ConnectionLimits, evicted bool) string {
 	o := &s.options
 	upperBound, last := maxClientDescriptor(o.Descriptors), maxClientDescriptor(o.Descriptors)

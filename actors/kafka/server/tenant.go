@@ -76,10 +76,10 @@ func (s *Server) assignToPrincipal(c *conn) {
 	s.poolOf(c).add(c)
 }
 
-// victimForLogin returns an active connection to close so that c can authenticate in a full pool, or
-// nil. The principal of c is not known yet, so rejecting it could lock out an administrator. The victim
-// is the newest connection of the largest principal or, if many logins are in progress, of the source
-// address with the most logins.
+// victimForLogin returns an active connection to close so that c can authenticate in a full pool,
+// or nil. The principal of c is not known yet, so rejecting it could lock out an administrator. The
+// victim is the newest connection of the largest principal or, if many logins are in progress, of
+// the source address with the most logins.
 func (p *connPool) victimForLogin(c *conn) *conn {
 	if c.authenticated {
 		return nil

@@ -93,7 +93,8 @@ type Node struct {
 	DiskFree         int64
 }
 
-// Partitions holds partition counts. The metadata Raft group is not a partition, so all counts exclude it.
+// Partitions holds partition counts. The metadata Raft group is not a partition, so all counts
+// exclude it.
 type Partitions struct {
 	Total           int
 	Leaderless      int

@@ -31,7 +31,7 @@ type Service interface {
 	Level() fairshare.Level
 	// NumVersions counts the versions of all subjects, including the soft-deleted versions.
 	NumVersions() int
-	// NewValidator returns the validator for one Produce request. canDescribe reports whether the client
-	// has the Describe permission on a topic resource.
+	// NewValidator returns the validator for one Produce request. canDescribe reports whether the
+	// client has the Describe permission on a topic resource.
 	NewValidator(canDescribe func(topic string) bool) Validator
 }

@@ -26,7 +26,8 @@ type Cluster interface {
 	Replica(storage.RaftGroupID) *replica.Ref
 }
 
-// Log reads and appends to the _schemas partition through its leader. It is safe for concurrent use.
+// Log reads and appends to the _schemas partition through its leader. It is safe for concurrent
+// use.
 type Log struct {
 	node         *nodectx.Node
 	cluster      Cluster
@@ -76,7 +77,8 @@ func (l *Log) localLeader() (*metadata.Topic, *replica.Ref, error) {
 	return nil, nil, errNotLeader
 }
 
-// CheckWritable returns an error if the topic is read-only, or if its configuration would lose schemas.
+// CheckWritable returns an error if the topic is read-only, or if its configuration would lose
+// schemas.
 func CheckWritable(t *metadata.Topic) *protocol.Error {
 	if err := t.CheckWritable(); err != nil {
 		return err
@@ -99,8 +101,8 @@ var appendRPC = rpc.Method[appendRequest, string]{Name: "schemas-append"}
 // RejectedError is the failure of an append that certainly had no effect.
 type RejectedError struct{ error }
 
-// Append appends a record batch if the log still ends at after, and waits until it is committed. After
-// an error other than RejectedError, the batch may still be committed.
+// Append appends a record batch if the log still ends at after, and waits until it is committed.
+// After an error other than RejectedError, the batch may still be committed.
 func (l *Log) Append(ctx context.Context, after Position, b []byte) error {
 	leader, err := l.Leader()
 	if err != nil {

@@ -89,7 +89,8 @@ func (m *Meters) CountViolations(v Violator, records int32, now time.Time) (shou
 	return shouldLog
 }
 
-// Stats returns the counters and the size of the registry. service is nil if the registry is disabled.
+// Stats returns the counters and the size of the registry. service is nil if the registry is
+// disabled.
 func (m *Meters) Stats(service Service) Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()

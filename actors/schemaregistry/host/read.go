@@ -31,8 +31,9 @@ type Position struct {
 
 // ReadResult is a range of the committed log.
 type ReadResult struct {
-	// Reset means that Batches starts at the beginning of the log, and that the reader must discard its
-	// state: the log was replaced or truncated, or compaction may have removed an unread tombstone.
+	// Reset means that Batches starts at the beginning of the log, and that the reader must discard
+	// its state: the log was replaced or truncated, or compaction may have removed an unread
+	// tombstone.
 	Reset   bool     `json:"Reset"`
 	Next    Position `json:"Next"`
 	End     int64    `json:"End"` // high watermark
@@ -58,8 +59,8 @@ var readRPC = rpc.Method[readRequest, ReadResult]{Name: "schemas-read", Response
 	},
 }}
 
-// Read returns the batches that follow a position. A missing topic is an empty log. If linearizable is
-// set, the result's End includes every append that was acknowledged before the call.
+// Read returns the batches that follow a position. A missing topic is an empty log. If linearizable
+// is set, the result's End includes every append that was acknowledged before the call.
 func (l *Log) Read(from Position, linearizable bool) (ReadResult, error) {
 	if l.Topic() == nil && linearizable {
 		if err := l.syncMetadata(); err != nil {
@@ -94,7 +95,8 @@ func (l *Log) serveRead(_ metadata.NodeID, r readRequest) (ReadResult, error) {
 		return ReadResult{}, errNotLeader // A reset must not revert the reader to a deposed leader's log.
 	}
 	for v := ref.View(); v.Role == replica.Leader; v = ref.View() {
-		// A concurrent compaction redirects the read to the new log, for which the position may be invalid.
+		// A concurrent compaction redirects the read to the new log, for which the position may be
+		// invalid.
 		if result, err := readView(v, r.From); compactionOf(ref.View()) == compactionOf(v) {
 			return result, err
 		}

@@ -104,7 +104,8 @@ func (k *keySet) fetchIfStale(ctx context.Context, maxAge time.Duration) error {
 	return err
 }
 
-// openJWKSTrustStore loads the trust store in the login module's options, or returns nil if it has none.
+// openJWKSTrustStore loads the trust store in the login module's options, or returns nil if it has
+// none.
 func (s *Security) openJWKSTrustStore(in listenerSettings) (*certs.Source, error) {
 	modules, err := jaas.Parse(in.jaasConfig())
 	for _, m := range modules {

@@ -77,7 +77,8 @@ func (s *Session) AbortExchange() bool {
 
 // CanManageTokens reports whether the client may create or modify delegation tokens. It must have
 // authenticated without a delegation token. A user deleted since login is denied, because a token
-// would restore access. So is a user who can have groups, because a token would escape their denials.
+// would restore access. So is a user who can have groups, because a token would escape their
+// denials.
 func (s *Session) CanManageTokens() bool {
 	if s == nil || !s.authenticated || s.token != "" || s.groups != nil ||
 		s.hadScramCredential && !s.listener.security.hasScramUser(s.principal.Name) {

@@ -17,8 +17,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// listenerStores holds the key store and trust store of a TLS listener. It follows changes of both the
-// files and the dynamic settings.
+// listenerStores holds the key store and trust store of a TLS listener. It follows changes of both
+// the files and the dynamic settings.
 type listenerStores struct {
 	listener string
 	security *Security
@@ -65,8 +65,8 @@ func (s *listenerStores) load(settings certs.Stores) (*loadedStores, error) {
 // maxStoreFiles limits the files in a listener's dynamic settings.
 const maxStoreFiles = 16
 
-// loadDynamic is like load for paths that a client chose. It excludes devices, pipes and most of /proc,
-// from which a read might never end.
+// loadDynamic is like load for paths that a client chose. It excludes devices, pipes and most of
+// /proc, from which a read might never end.
 func (s *listenerStores) loadDynamic(settings certs.Stores) (*loadedStores, error) {
 	paths := filewatch.Files(settings.Keys.Location + "," + settings.Trust.Location)
 	if len(paths) > maxStoreFiles {
@@ -125,8 +125,9 @@ func (s *Security) ReloadStores() {
 	}
 }
 
-// CheckStores returns an error unless a Kafka listener can use the stores that result from the given
-// dynamic settings. The error is safe to send to a client: the cause of a failed load is only logged.
+// CheckStores returns an error unless a Kafka listener can use the stores that result from the
+// given dynamic settings. The error is safe to send to a client: the cause of a failed load is only
+// logged.
 func (s *Security) CheckStores(listener string, dynamic map[string]string) error {
 	at := slices.IndexFunc(s.sources, func(l *listenerStores) bool {
 		return strings.EqualFold(l.listener, listener) && s.listeners[l.listener] != nil
@@ -149,7 +150,8 @@ func (s *Security) CheckStores(listener string, dynamic map[string]string) error
 // ErrNoTLSListener is returned by CheckStores for a listener that has no stores.
 var ErrNoTLSListener = errors.New("the broker has no such Kafka listener with TLS")
 
-// checkNames rejects a certificate that clients might not accept in place of the current one (KIP-978).
+// checkNames rejects a certificate that clients might not accept in place of the current one
+// (KIP-978).
 func checkNames(in listenerSettings, current, next *x509.Certificate) error {
 	if !in.value("ssl.allow.dn.changes").Bool() && !strings.EqualFold(current.Subject.String(), next.Subject.String()) {
 		return errors.New("the certificate has a different distinguished name, which requires ssl.allow.dn.changes")

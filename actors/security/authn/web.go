@@ -73,8 +73,9 @@ func (w *Web) AuthenticatePassword(
 	return authz.Principal{Type: authz.Anonymous.Type, Name: user}, nil
 }
 
-// AuthenticateBearer returns the principal and groups of an OAuth token that any Kafka listener accepts.
-// It consults every listener, so that a listener without a groups claim cannot hide a group's denials.
+// AuthenticateBearer returns the principal and groups of an OAuth token that any Kafka listener
+// accepts. It consults every listener, so that a listener without a groups claim cannot hide a
+// group's denials.
 func (w *Web) AuthenticateBearer(token string) (authz.Principal, authz.Groups, error) {
 	var user string
 	var groups authz.Groups
@@ -100,8 +101,8 @@ func (w *Web) AuthenticateBearer(token string) (authz.Principal, authz.Groups, e
 	return authz.Principal{Type: authz.Anonymous.Type, Name: user}, groups, nil
 }
 
-// DelegationOwner returns the owner of a delegation token, and whether the token and its base64 secret
-// are valid. The secret is too long to guess, so attempts are not limited.
+// DelegationOwner returns the owner of a delegation token, and whether the token and its base64
+// secret are valid. The secret is too long to guess, so attempts are not limited.
 func (w *Web) DelegationOwner(id, secret string) (authz.Principal, bool) {
 	tokens := w.listener.security.delegationTokens
 	want := base64.StdEncoding.EncodeToString(DelegationSecret(tokens.key, id))

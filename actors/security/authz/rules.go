@@ -69,7 +69,8 @@ func (r *Rules) WithACLs(acls *metadata.ACLs) *Rules {
 // All covers the entire ACL set, and Own covers the ACLs that apply to the principal.
 type Version struct{ All, Own uint64 }
 
-// Version returns the version of c's permissions. With AllowEveryone or groups, every ACL affects it.
+// Version returns the version of c's permissions. With AllowEveryone or groups, every ACL affects
+// it.
 func (r *Rules) Version(c Client) Version {
 	e, own := Version{All: uint64(r.version)}, r.byPrincipal[c.Principal]
 	switch {

@@ -43,8 +43,9 @@ func (s Store) parseJKS(files [][]byte, asTrustStore bool) (contents storeConten
 	return contents, nil
 }
 
-// withoutJKSPassword replaces the trailing digest with the digest for an empty password. Java skips the
-// integrity check of a trust store if no password is configured, but the library has no such option.
+// withoutJKSPassword replaces the trailing digest with the digest for an empty password. Java skips
+// the integrity check of a trust store if no password is configured, but the library has no such
+// option.
 func withoutJKSPassword(file []byte) []byte {
 	const salt = "Mighty Aphrodite" // defined by the format
 	body := file[:max(0, len(file)-sha1.Size)]

@@ -101,8 +101,8 @@ func IsBinaryStore(file []byte) bool {
 	return bytes.HasPrefix(file, jksMagic) || len(file) > 1 && file[0] == asn1Sequence && file[1] >= longLength
 }
 
-// ToPEM returns the certificates and any unencrypted key in file, which it reads with the passwords of
-// s. If asTrustStore is set, it returns the trust anchors.
+// ToPEM returns the certificates and any unencrypted key in file, which it reads with the passwords
+// of s. If asTrustStore is set, it returns the trust anchors.
 func (s Store) ToPEM(file []byte, asTrustStore bool) (certificates, key []byte, err error) {
 	contents, err := s.load([][]byte{file}, asTrustStore)
 	for _, c := range contents.chain {

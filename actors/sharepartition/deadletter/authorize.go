@@ -18,8 +18,8 @@ import (
 const copySetting = "errors.deadletterqueue.copy.record.enable"
 
 // ownerPrefix begins the name of the hidden group config entry that records which client last
-// changed a dead-letter setting. The entry's format is "VALUE HOST[,GROUPS] PRINCIPAL". It repeats the
-// setting's value so that the owner does not carry over to a value that was set by other means.
+// changed a dead-letter setting. The entry's format is "VALUE HOST[,GROUPS] PRINCIPAL". It repeats
+// the setting's value so that the owner does not carry over to a value that was set by other means.
 const ownerPrefix = "troupe.owner."
 
 // RecordOwner extends a validated group config change so that owner becomes the owner of the

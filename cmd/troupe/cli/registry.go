@@ -54,8 +54,8 @@ func (t *Tool) RegistryClient(ctx context.Context, address string, maxResponseBy
 	return schema.NewClient(*o, maxResponseBytes)
 }
 
-// SourceRegistryClient is like RegistryClient for the source of an import. It ignores the profile and
-// the connection settings, whose credentials belong to the destination.
+// SourceRegistryClient is like RegistryClient for the source of an import. It ignores the profile
+// and the connection settings, whose credentials belong to the destination.
 func (t *Tool) SourceRegistryClient(address, caFile string, maxResponseBytes int64) (*schema.Client, error) {
 	o, err := settings{
 		"ssl.ca.location":                      caFile,

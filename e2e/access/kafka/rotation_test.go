@@ -24,7 +24,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// newJKS creates a keystore with keytool. It returns the path and the self-signed certificate as PEM.
+// newJKS creates a keystore with keytool. It returns the path and the self-signed certificate as
+// PEM.
 func newJKS(t *testing.T, password string) (path, certificate string) {
 	path = filepath.Join(t.TempDir(), "broker.jks")
 	for _, command := range []string{
@@ -57,7 +58,8 @@ func handshake(address string, config *tls.Config) error {
 	return err
 }
 
-// load counts consumed records and reports connection errors, including those that the client retries.
+// load counts consumed records and reports connection errors, including those that the client
+// retries.
 type load struct {
 	t        *testing.T
 	ctx      context.Context

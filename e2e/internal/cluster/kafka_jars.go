@@ -39,8 +39,8 @@ func MirrorMakerJars(ctx context.Context) (string, error) {
 	return ProjectJars(ctx, "mirror-maker", "e2e/clients/testdata/mirror/pom.xml")
 }
 
-// ProjectJars is like KafkaJars for the dependencies of a Maven project, which it caches under name.
-// pomPath is relative to the module's root.
+// ProjectJars is like KafkaJars for the dependencies of a Maven project, which it caches under
+// name. pomPath is relative to the module's root.
 func ProjectJars(ctx context.Context, name, pomPath string) (string, error) {
 	root, err := Root()
 	if err != nil {

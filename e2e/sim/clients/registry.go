@@ -21,8 +21,8 @@ var SchemasPlan = TopicPlan{
 	},
 }
 
-// registryPhase is the duration of the writers' alternating active and idle phases. An idle phase lets
-// compaction remove the schema with the highest ID, and nodes restart without it.
+// registryPhase is the duration of the writers' alternating active and idle phases. An idle phase
+// lets compaction remove the schema with the highest ID, and nodes restart without it.
 const registryPhase = 12 * time.Second
 
 // registryModel records the clients' knowledge of the schema registry.
@@ -53,8 +53,8 @@ func registryOf(p *world.Process) *schemaregistry.Service {
 	return s
 }
 
-// callRegistry runs request on a random node, as the REST API does, and reports whether it succeeded in
-// time. A request that the client has abandoned keeps running.
+// callRegistry runs request on a random node, as the REST API does, and reports whether it
+// succeeded in time. A request that the client has abandoned keeps running.
 func (c *Client) callRegistry(request func(context.Context, *world.Process, *schemaregistry.Service) error) bool {
 	p := c.World.Machines[c.RandomNode()].Process
 	s := registryOf(p)
@@ -74,7 +74,8 @@ func (c *Client) callRegistry(request func(context.Context, *world.Process, *sch
 	return c.Wait(2*time.Second, done) == 0 && err == nil
 }
 
-// changeRegistry tries a command on several nodes. It calls acknowledge for each attempt that succeeds.
+// changeRegistry tries a command on several nodes. It calls acknowledge for each attempt that
+// succeeds.
 func (c *Client) changeRegistry(command registry.Command, acknowledge func(registry.Result)) bool {
 	for range 4 {
 		if c.callRegistry(func(ctx context.Context, p *world.Process, s *schemaregistry.Service) error {
@@ -176,8 +177,8 @@ func (ld *Load) checkSchemas(p *world.Process, state *registry.State, before wor
 	}
 }
 
-// CheckRegistry verifies that the healed cluster accepts a registration, and that all nodes then reach
-// the same state without a request.
+// CheckRegistry verifies that the healed cluster accepts a registration, and that all nodes then
+// reach the same state without a request.
 func (ld *Load) CheckRegistry() {
 	serving := slices.DeleteFunc(ld.RunningMachines(), func(m *world.Machine) bool {
 		return registryOf(m.Process) == nil

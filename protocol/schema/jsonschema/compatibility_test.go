@@ -52,7 +52,8 @@ var compatibilityCases = []struct{ old, next, backward, forward string }{
 	{`{"items":{"$ref":"#"}}`, `{"items":{"maxItems":1,"items":{"$ref":"#"}}}`, "MAX_ITEMS_ADDED", ""},
 	{exponential("allOf", `{"maximum":2}`), exponential("allOf", `{"maximum":1}`), "at #/$defs/60/maximum", ""},
 
-	// Property a compares Y while X is assumed to be compatible. Property b must not reuse that result.
+	// Property a compares Y while X is assumed to be compatible. Property b must not reuse that
+	// result.
 	{`{"properties":{"a":{"$ref":"#/X"},"b":{"$ref":"#/Y"}},` +
 		`"X":{"items":{"$ref":"#/Y"}},"Y":{"items":{"$ref":"#/X"}}}`,
 		`{"properties":{"a":{"anyOf":[{"$ref":"#/X"},{}]},"b":{"$ref":"#/Y"}},` +

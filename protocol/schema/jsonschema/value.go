@@ -71,8 +71,8 @@ func (v *value) stringMember(name string) string {
 	return ""
 }
 
-// parser builds values from syntactically valid JSON. Unlike encoding/json, it retains member order,
-// detects duplicate names and checks its limits before it allocates the values.
+// parser builds values from syntactically valid JSON. Unlike encoding/json, it retains member
+// order, detects duplicate names and checks its limits before it allocates the values.
 type parser struct {
 	rest            string
 	sizes           []int32 // child counts of the remaining arrays and objects, in source order

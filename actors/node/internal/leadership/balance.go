@@ -44,7 +44,8 @@ func (mgr *Manager) rebalanceIfDue() {
 	}
 }
 
-// transferToPreferredLeaders starts up to maxTransfersPerRound leadership transfers and returns their number.
+// transferToPreferredLeaders starts up to maxTransfersPerRound leadership transfers and returns
+// their number.
 func (mgr *Manager) transferToPreferredLeaders() int {
 	remaining := maxTransfersPerRound
 	mgr.replicas.Each(func(ref *replica.Ref) {

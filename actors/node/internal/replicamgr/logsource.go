@@ -33,10 +33,12 @@ type peerChunkRequest struct {
 // resumeSending notifies the logSource that its rate limit delay has elapsed.
 type resumeSending struct{}
 
-// pollThrottle makes the logSource recheck its paused transfers, whose rates can change at any time.
+// pollThrottle makes the logSource recheck its paused transfers, whose rates can change at any
+// time.
 type pollThrottle struct{}
 
-// throttlePollInterval is shorter than the burst of a ratelimit.Limiter, so polling costs no throughput.
+// throttlePollInterval is shorter than the burst of a ratelimit.Limiter, so polling costs no
+// throughput.
 const throttlePollInterval = 50 * time.Millisecond
 
 func (mgr *Manager) startLogSource(t *throttle) error {

@@ -11,15 +11,17 @@ import (
 )
 
 const (
-	// throttleRefreshInterval bounds the time until the shares of a follower rate reflect a leader change.
+	// throttleRefreshInterval bounds the time until the shares of a follower rate reflect a leader
+	// change.
 	throttleRefreshInterval = time.Second
 	// raftMessageAdvance is the time by which Raft messages may run ahead of the rate. It exceeds the
 	// heartbeat interval, at which Raft retries them. Otherwise chunks would starve them.
 	raftMessageAdvance = 500 * time.Millisecond
 )
 
-// throttle enforces Kafka's replication throttles and implements replica.Throttle. The sender enforces
-// both rates: the nodes that send to a destination each use an equal share of its follower rate (ADR 4).
+// throttle enforces Kafka's replication throttles and implements replica.Throttle. The sender
+// enforces both rates: the nodes that send to a destination each use an equal share of its follower
+// rate (ADR 4).
 type throttle struct {
 	self     metadata.NodeID
 	now      func() time.Time
@@ -81,8 +83,8 @@ func (t *throttle) lookup(to storage.ReplicaID) (_ []*ratelimit.Limiter, throttl
 	return limiters, throttled
 }
 
-// addPartition assigns limiters to the new replicas of p. senders accumulates the sending nodes of each
-// destination.
+// addPartition assigns limiters to the new replicas of p. senders accumulates the sending nodes of
+// each destination.
 func (t *throttle) addPartition(p *metadata.Partition, senders map[metadata.NodeID][]metadata.NodeID) {
 	for _, r := range p.Replicas {
 		if !r.Pending || r.Reinstated {

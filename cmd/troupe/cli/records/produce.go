@@ -273,7 +273,8 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 	return nil
 }
 
-// sendAll passes records and their 1-based positions to send until EOF, an input error or cancellation.
+// sendAll passes records and their 1-based positions to send until EOF, an input error or
+// cancellation.
 func sendAll(ctx context.Context, next func() (*kgo.Record, error), send func(int, *kgo.Record)) error {
 	for read := 1; ; read++ {
 		record, err := next()

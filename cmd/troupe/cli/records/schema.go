@@ -34,8 +34,9 @@ type decoder struct {
 	reported []string
 }
 
-// newDecoder returns a function that decodes keys and values to JSON, or nil without a schema source.
-// automatic permits the built-in registry. Each distinct decoding error is passed to note once.
+// newDecoder returns a function that decodes keys and values to JSON, or nil without a schema
+// source. automatic permits the built-in registry. Each distinct decoding error is passed to note
+// once.
 func (o decodeOptions) newDecoder(
 	ctx context.Context, t *cli.Tool, automatic bool, note func(string, ...any),
 ) (_ func(*kgo.Record) *kgo.Record, err error) {
@@ -95,8 +96,8 @@ func (d *decoder) decode(ctx context.Context, r *kgo.Record, part string, data [
 	return data
 }
 
-// withSchemaPrefix prepends the last schema header to data, and reports whether the result identifies
-// a schema.
+// withSchemaPrefix prepends the last schema header to data, and reports whether the result
+// identifies a schema.
 func withSchemaPrefix(headers []kgo.RecordHeader, part string, data []byte) ([]byte, bool) {
 	for _, h := range slices.Backward(headers) {
 		if h.Key == "__"+part+"_schema_id" {
@@ -107,8 +108,8 @@ func withSchemaPrefix(headers []kgo.RecordHeader, part string, data []byte) ([]b
 	return data, ok
 }
 
-// registryFor returns the registry for a subject, or nil. Automatic decoding requires the subject to
-// exist, because other data, such as a 64-bit integer, can resemble a schema ID.
+// registryFor returns the registry for a subject, or nil. Automatic decoding requires the subject
+// to exist, because other data, such as a 64-bit integer, can resemble a schema ID.
 func (d *decoder) registryFor(ctx context.Context, subject string) (*schema.Registry, error) {
 	if d.builtIn == nil {
 		return d.registry, nil

@@ -33,8 +33,8 @@ func describeTarget(ctx context.Context, s *cli.Session, name string) targetTopi
 	return t
 }
 
-// explainInvalidRecord lists the topic's requirements for records. franz-go discards the indexes and
-// reasons in the broker's response, so only first, the input position of the batch, is known.
+// explainInvalidRecord lists the topic's requirements for records. franz-go discards the indexes
+// and reasons in the broker's response, so only first, the input position of the batch, is known.
 func (t targetTopic) explainInvalidRecord(first int) string {
 	lines := []string{
 		fmt.Sprintf("INVALID_RECORD: the broker rejected the batch that starts at record %d of the input", first),

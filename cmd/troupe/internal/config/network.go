@@ -88,7 +88,8 @@ func (r *resolver) resolveEndpoints(c *Config) {
 // defaultRegistryPort applies if schema.registry.listen contains only a scheme.
 const defaultRegistryPort = 8081
 
-// resolveHTTPAddress is like resolveAddress for a setting with an optional http:// or https:// prefix.
+// resolveHTTPAddress is like resolveAddress for a setting with an optional http:// or https://
+// prefix.
 func (r *resolver) resolveHTTPAddress(name, def string) (address string, https bool) {
 	r.values[name], https = strings.CutPrefix(strings.TrimPrefix(r.values[name], "http://"), "https://")
 	address, _ = r.resolveAddress(name, def)

@@ -80,8 +80,8 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 	}
 }
 
-// checkLogDirs rejects a log.dirs value that was not translated, unless data.dir overrides it. The node
-// would otherwise use fewer or different disks than the operator intended.
+// checkLogDirs rejects a log.dirs value that was not translated, unless data.dir overrides it. The
+// node would otherwise use fewer or different disks than the operator intended.
 func (r *resolver) checkLogDirs() {
 	switch source := r.sources["log.dirs"]; {
 	case source == "":

@@ -17,8 +17,8 @@ import (
 
 const registrySetting = "schema.registry.listen"
 
-// registryURL returns the URL at which n serves the schema registry. It returns "" if the registry is
-// disabled or the user configures its listener.
+// registryURL returns the URL at which n serves the schema registry. It returns "" if the registry
+// is disabled or the user configures its listener.
 func (o *Options) registryURL(n Node) string {
 	isListener := func(setting string) bool { return strings.HasPrefix(setting, registrySetting+"=") }
 	if !o.Registry || inEnvironment(registrySetting) || slices.ContainsFunc(o.Set, isListener) {

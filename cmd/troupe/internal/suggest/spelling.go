@@ -15,7 +15,8 @@ var FlagEquivalents = map[string]string{
 	"replication-factor": "replicas",
 }
 
-// CommandFlagEquivalents is like FlagEquivalents for rpk flags and shorthands that apply to one command.
+// CommandFlagEquivalents is like FlagEquivalents for rpk flags and shorthands that apply to one
+// command.
 var CommandFlagEquivalents = map[string]map[string]string{
 	"troupe topic describe": {
 		"p": "section partitions", "print-partitions": "section partitions",
