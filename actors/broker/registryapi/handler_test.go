@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/schemaregistry"
 	"github.com/troupe-mq/troupe/protocol/registry"
 	"github.com/troupe-mq/troupe/storage/memory"
+	_ "github.com/troupe-mq/troupe/storage/storagetest/racetest" // protoactor races on the gRPC logger
 )
 
 // FuzzAPI checks that every failure is a client error in Confluent's format that changes nothing.
