@@ -40,6 +40,7 @@ func (b *builder) openServer() error {
 		Now:          b.nodeCtx.Now,
 		ClusterTime:  b.clock.Now,
 		Runtime:      b.nodeCtx,
+		DataDir:      b.config.Dir,
 
 		DynamicSettings: func() map[string]string { return b.Image().NodeConfigs[b.nodeCtx.ID] },
 	})

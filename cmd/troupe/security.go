@@ -28,7 +28,7 @@ func checkSecurity(c *config.Config, warnings io.Writer) error {
 	}
 	s, err := authn.New(authn.Options{
 		Listeners: names, Settings: c.Kafka, HTTPS: c.HTTPS || c.RegistryServer.HTTPS,
-		Logger: slog.New(warningHandler{warnings, nil}),
+		DataDir: c.DataDir, Logger: slog.New(warningHandler{warnings, nil}),
 	})
 	if err == nil {
 		err = checkInsecureListeners(c, s)

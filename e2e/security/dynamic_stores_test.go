@@ -101,3 +101,23 @@ func TestDynamicTruststoreFailsClosed(t *testing.T) {
 		t.Errorf("deleting the setting does not restore the static truststore: %v", err)
 	}
 }
+
+func TestRestartAfterDeletingReplacedKeystore(t *testing.T) {
+	old, next := newTestCA(t), newTestCA(t)
+	request := certs.Request{Name: "broker", Hosts: []string{"127.0.0.1"}}
+	oldPath, _ := old.issue(request)
+	nextPath, _ := next.issue(request)
+	c := troupetest.Start(t, troupetest.Listener("SSL"), troupetest.Setting("ssl.keystore.location", oldPath))
+	if err := errors.Join(alterStore(t, c, "keystore.location", nextPath, 1), os.Remove(oldPath)); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		c.Stop(1)
+		if c.Restart(1); !acceptsTLS(c, next.clientTLSConfig()) {
+			t.Fatal("new certificate is not served after a restart")
+		}
+	}
+	if alterStore(t, c, "keystore.location", "", 1) == nil {
+		t.Error("the setting was deleted although the startup keystore is missing")
+	}
+}

@@ -28,6 +28,8 @@ type Options struct {
 	ClusterTime  func() time.Time // the time by which delegation tokens expire; default: Now
 	// DynamicSettings, if set, returns this node's dynamic broker settings.
 	DynamicSettings func() map[string]string
+	// DataDir, if set, retains the dynamic keystore and truststore settings for the next start.
+	DataDir string
 	// Runtime delays rate-limited logins. The default is actors.Goroutines.
 	Runtime actors.Runtime
 }

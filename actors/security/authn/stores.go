@@ -28,7 +28,8 @@ type listenerStores struct {
 	// revoked CAs, so handshakes fail.
 	suspended atomic.Bool
 
-	mu sync.Mutex // serializes Reload
+	mu    sync.Mutex // serializes Reload
+	saved *savedStores
 }
 
 type loadedStores struct {
@@ -37,10 +38,19 @@ type loadedStores struct {
 	config   *tls.Config
 }
 
-// newListenerStores loads the stores in the startup configuration.
+// newListenerStores loads the stores in the startup configuration. If they are unusable, it loads
+// the stores that replaced them before the restart.
 func newListenerStores(l *Listener, o certs.ServerOptions) (*listenerStores, error) {
 	s := &listenerStores{listener: l.Name, security: l.security, options: o}
+	s.saved = openSavedStores(l.security.options.DataDir, l.Name)
 	loaded, err := s.load(s.resolve(nil))
+	if staticErr := err; err != nil && len(s.saved.settings) > 0 {
+		if loaded, err = s.loadDynamic(s.resolve(s.saved.settings)); err != nil {
+			return nil, errors.Join(staticErr, fmt.Errorf("dynamic settings: %w", err))
+		}
+		l.security.options.Logger.Warn("the configured keystore or truststore is unusable; using its dynamic replacement",
+			"listener", l.Name, "error", staticErr)
+	}
 	s.current.Store(loaded)
 	return s, err
 }
@@ -92,11 +102,11 @@ var errStoresSuspended = errors.New("the listener rejects connections until its 
 func (s *listenerStores) Reload() (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	current := s.current.Load()
-	want := current.settings
-	if dynamic := s.security.options.DynamicSettings; dynamic != nil {
-		want = s.resolve(dynamic())
+	var dynamic map[string]string
+	if get := s.security.options.DynamicSettings; get != nil {
+		dynamic = get()
 	}
+	current, want := s.current.Load(), s.resolve(dynamic)
 	if want != current.settings {
 		var next *loadedStores
 		if next, err = s.loadDynamic(want); err == nil {
@@ -106,6 +116,9 @@ func (s *listenerStores) Reload() (changed bool, err error) {
 	}
 	if s.suspended.Store(want.Trust != current.settings.Trust); s.suspended.Load() {
 		return false, fmt.Errorf("%w; %w", err, errStoresSuspended)
+	}
+	if err == nil {
+		err = s.saved.update(dynamic)
 	}
 	reloaded, reloadErr := current.source.Reload()
 	return changed || reloaded, errors.Join(err, reloadErr)
