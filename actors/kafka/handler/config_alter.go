@@ -211,6 +211,7 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 	}
 	if err := cmp.Or(checkUnknownSettingLimits(c.Cluster.Image(), target, a.set),
 		checkPlacementSettings(ctx, c.Cluster, target.node, a.set),
+		checkListenerLimits(c.Cluster.Image(), target.node, a.set),
 		checkAddressLimits(c.Cluster, target.node, a)); err != nil {
 		return err
 	}

@@ -52,6 +52,32 @@ func checkStores(c Cluster, node metadata.NodeID, a configChange) *protocol.Erro
 	return nil
 }
 
+// checkListenerLimits rejects a new connection limit for a listener that none of the affected nodes
+// has, because a misspelled name would leave the listener unprotected.
+func checkListenerLimits(image *metadata.Image, node metadata.NodeID, set map[string]*string) *protocol.Error {
+	prefixes := make(map[string]bool)
+	for id, n := range image.Nodes {
+		if node == id || node == metadata.DefaultNode {
+			for _, l := range n.Listeners {
+				prefixes[configdef.ListenerPrefix(l.Name)] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		if set[name] == nil || *set[name] == image.NodeConfigs[node][name] {
+			continue
+		}
+		for _, limit := range []string{configdef.MaxConnections, configdef.MaxConnectionRate} {
+			prefix, ok := strings.CutSuffix(name, limit)
+			if ok && strings.HasPrefix(prefix, "listener.name.") && !prefixes[prefix] {
+				return protocol.Errorf(kerr.InvalidRequest, "cannot set %.200s: no such listener; use one of the prefixes %q",
+					name, slices.Sorted(maps.Keys(prefixes)))
+			}
+		}
+	}
+	return nil
+}
+
 // describeListenerSettings lists the dynamic listener overrides that apply to a node.
 func describeListenerSettings(
 	c Cluster, request *kmsg.DescribeConfigsRequest, names []string, node metadata.NodeID,
