@@ -3,6 +3,7 @@ package logmgr
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"testing"
 	"time"
@@ -184,6 +185,32 @@ func TestCompactionPassRereadsPolicy(t *testing.T) {
 		}
 	}
 	c.compactAll(1)
+}
+
+func TestCompactionPausesDuringThrottledMove(t *testing.T) {
+	const replicas, maxLag = "leader.replication.throttled.replicas", "max.compaction.lag.ms"
+	for name, test := range map[string]struct {
+		configs        map[string]string
+		moving, paused bool
+	}{
+		"throttled move":         {map[string]string{replicas: "*"}, true, true},
+		"unthrottled move":       {nil, true, false},
+		"forgotten throttle":     {map[string]string{replicas: "*"}, false, false},
+		"maximum compaction lag": {map[string]string{replicas: "*", maxLag: "1000"}, true, false},
+	} {
+		s := testReplicas{newTestLeader(t, 256)}
+		image := s.image("compact")
+		image.NodeConfigs = map[metadata.NodeID]map[string]string{1: {"leader.replication.throttled.rate": "1"}}
+		topic := image.Topics["topic 0"]
+		maps.Copy(topic.Configs, test.configs)
+		topic.Partitions[0].Replicas = []metadata.Replica{{Node: 1}, {Node: 2, Pending: test.moving}}
+		c, paused := s.newWorker(1<<30), true
+		c.nodeCtx.SetImage(image)
+		s[0].onSend = func(any) { paused = false }
+		if c.compactAll(1); paused != test.paused {
+			t.Errorf("%s: got paused %v, want %v", name, paused, test.paused)
+		}
+	}
 }
 
 // Internal topics are compacted while a user topic's compaction is blocked.
