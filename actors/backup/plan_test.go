@@ -141,6 +141,8 @@ func TestClusterDefaultsAreRestoredOrListed(t *testing.T) {
 	set(c, metadata.DefaultNode, want)
 	set(c, metadata.DefaultNode, map[string]string{"backup.interval.ms": "5000", "plugin.password": "secret"})
 	set(c, 1, map[string]string{"log.retention.ms": "5"})
+	temporary := map[string]string{"leader.replication.throttled.rate": "1", "auto.replica.rebalance.enable": "false"}
+	set(c, metadata.DefaultNode, temporary)
 	req := RestoreRequest{Selector: Selector{Point: c.create().ID}}
 
 	empty := newFakeCluster(t, "empty", c.Bucket)
@@ -148,6 +150,7 @@ func TestClusterDefaultsAreRestoredOrListed(t *testing.T) {
 	report, err := empty.restore(req)
 	noError(t, err)
 	if !maps.Equal(report.Defaults, want) || hasWarning(report, "plugin") ||
+		!hasWarning(report, "leader.replication.throttled.rate=1") ||
 		!hasWarning(report, "troupe config alter broker all --set 'backup.interval.ms=5000' --yes") ||
 		!hasWarning(report, "troupe config alter broker 1 --set 'log.retention.ms=5' --yes") {
 		t.Errorf("got report %+v", report)
