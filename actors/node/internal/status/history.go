@@ -67,7 +67,8 @@ func (o *Observer) historyReading(ctx context.Context) history.Reading {
 }
 
 // sampleLag returns the total offset lag of the locally coordinated groups. It returns -1 if a
-// partition leader did not respond, because a partial sum would look like a recovery.
+// partition leader did not respond or any group may lack a coordinator, because a partial sum would
+// look like a recovery.
 func (o *Observer) sampleLag(ctx context.Context) (total int64) {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
@@ -80,7 +81,7 @@ func (o *Observer) sampleLag(ctx context.Context) (total int64) {
 			}
 		}
 	}
-	bounds, complete := o.logBounds(ctx, raftGroups), true
+	bounds, complete := o.logBounds(ctx, raftGroups), o.hasAllCoordinators(image)
 	for _, g := range groups {
 		stats := GroupStats{Group: g.Group, CommittedOffsets: len(g.Offsets)}
 		for _, c := range g.Offsets {
@@ -103,6 +104,14 @@ func (o *Observer) sampleLag(ctx context.Context) (total int64) {
 		return -1
 	}
 	return total
+}
+
+// hasAllCoordinators reports whether every partition of the offsets topic has a leader.
+func (o *Observer) hasAllCoordinators(image *metadata.Image) bool {
+	t := image.Topics[metadata.ConsumerOffsets]
+	return t == nil || !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {
+		return !o.Leaders.LeaderOf(p.RaftGroup).Known
+	})
 }
 
 // RecordHistory records a sample at every multiple of history.Interval, from the time the node is

@@ -105,8 +105,9 @@ func (noShares) DeadLetterStats() deadletter.Stats          { return deadletter.
 func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Observer {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: tr})
 	nodeCtx.SetHealth(nodehealth.HealthyView(1, 2, 3))
+	noReplica := func(storage.RaftGroupID) *replica.Ref { return nil }
 	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets},
-		coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image})
+		coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image, Replica: noReplica})
 	return New(nodeCtx, Options{
 		LeaderClient:  NewLeaderClient(nodeCtx, b, b),
 		Mirrors:       noMirrors{},
