@@ -142,7 +142,7 @@ func saveBundle(c *cobra.Command, output string, files []bundle.File) error {
 	}
 	f, err := os.OpenFile(output, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return runtimeError{err}
+		return runtimeError{fmt.Errorf("%w: select another file with --output, or use `--output - > FILE`", err)}
 	}
 	err = bundle.Write(f, "troupe-bundle", files, now)
 	if closeErr := f.Close(); err == nil {

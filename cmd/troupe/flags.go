@@ -85,6 +85,9 @@ func suggestFlag(c *cobra.Command, err error) error {
 	if strings.Contains(c.Use, " "+strings.ToUpper(name)) {
 		return fmt.Errorf("%w: pass it as an argument: %s", err, c.UseLine())
 	}
+	if (c.Name() == "server" || c.Name() == "dev") && catalog.Known(name) {
+		return fmt.Errorf("%w: use --set %s=VALUE", err, name)
+	}
 	var names []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {

@@ -123,6 +123,7 @@ func TestUnknownFlagSuggestions(t *testing.T) {
 		"topic list --bootstrap-servers a:1":    "(did you mean --bootstrap-server?)",
 		"consume t --from-beginning":            "use --offset start",
 		"topic create t --replication-factor 3": "use --replicas",
+		"server --object.store.url x":           "use --set object.store.url=VALUE",
 		"topic describe t -p":                   "use --section partitions",
 		"produce --topic t":                     "troupe produce TOPIC [VALUE…] [flags]",
 		"topic list --from-beginning":           "unknown flag: --from-beginning",
@@ -130,5 +131,11 @@ func TestUnknownFlagSuggestions(t *testing.T) {
 		if _, err := runLine(line); err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("troupe %s: got %v, want suffix %q", line, err, want)
 		}
+	}
+}
+
+func TestUnwritableBundleSuggestsStandardOutput(t *testing.T) {
+	if err := saveBundle(rootCommand(), t.TempDir(), nil); err == nil || !strings.Contains(err.Error(), "--output -") {
+		t.Errorf("got %v, want a suggestion to use standard output", err)
 	}
 }

@@ -295,3 +295,16 @@ func failACLDeletion(r kmsg.Request) (kmsg.Response, error, bool) {
 	}
 	return a, nil, true
 }
+
+// The broker would log a denied DescribeConfigs request as a warning.
+func TestProduceWithoutDescribeConfigsPermission(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("w", 1),
+		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		troupetest.Setting("allow.everyone.if.no.acl.found", "true"))}
+	s.checkCommands(expect{line: "acl create --allow ANONYMOUS --operation write --topic w"})
+	s.cluster.ControlKey(kmsg.DescribeConfigs.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		t.Error("produce sent DescribeConfigs without permission")
+		return nil, nil, false
+	})
+	s.checkCommands(expect{line: "produce w a b", err: "2 records"})
+}

@@ -1,8 +1,12 @@
 package cli
 
 import (
+	"testing"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
 func testGroups(s shell) {
@@ -185,5 +189,16 @@ func testShareGroups(s shell) {
 		expect{line: "group delete crew --dry-run", out: "crew would be deleted"},
 		expect{line: "group offset-delete crew -t bills --yes", out: "bills deleted"},
 		expect{line: "group delete crew --yes", out: "crew deleted"},
+	)
+}
+
+func TestLagAfterRecordsAreDeleted(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 1))}
+	s.checkCommands(
+		expect{line: "produce t a b c d e", err: "5 records"},
+		expect{line: "group reset g --to start --topic t --yes"},
+		expect{line: "topic trim t --to 3 --yes"},
+		expect{line: "group describe g", out: "t 0 0 5 2"},
+		expect{line: "kafka-consumer-groups --describe --group g", out: "g t 0 0 5 5"},
 	)
 }

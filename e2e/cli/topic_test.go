@@ -1,5 +1,11 @@
 package cli
 
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+)
+
 func testTopics(s shell) {
 	s.checkCommands(
 		expect{
@@ -77,4 +83,14 @@ func testTopics(s shell) {
 		expect{line: "topic rm orders prices -y", out: "orders deleted prices deleted"},
 		expect{line: "topic list", out: "LEADERLESS UNDER-REPLICATED"},
 	)
+}
+
+func TestIneffectiveSettingIsReported(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}
+	for _, verb := range []string{"create", "alter"} {
+		s.checkCommands(expect{
+			line: "topic " + verb + " t --set unclean.leader.election.enable=true",
+			err:  "unclean.leader.election.enable has no effect on a Troupe cluster: a partition remains",
+		})
+	}
 }

@@ -3,61 +3,170 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
-	listRetryTimeout  = 15 * time.Second // a failed broker remains in the broker list for 9 seconds
-	listRetryInterval = 250 * time.Millisecond
+	listFailoverTimeout  = 5 * time.Second // limits the wait for new coordinators
+	listRetryInterval    = 250 * time.Millisecond
+	failureCheckInterval = time.Second
 )
 
-// ListFromCoordinators calls list, which queries all brokers, and retries while a broker is unreachable. It retries
-// only when all partitions of stateTopic have leaders, because brokers silently omit the entries of a leaderless
-// partition. If no retry succeeds, it returns the first partial result and its error.
-func ListFromCoordinators[T any](
-	ctx context.Context, client kmsg.Requestor, stateTopic string, list func(context.Context) (T, error),
-) (T, error) {
-	first, err := list(ctx)
-	if !hasUnreachableBroker(err) {
-		return first, err
+var errBrokerFailed = errors.New("the cluster reports it as unavailable")
+
+// brokerRequestor sends requests to one broker and retries after connection failures.
+type brokerRequestor struct{ broker *kgo.Broker }
+
+// Request implements kmsg.Requestor.
+func (b brokerRequestor) Request(ctx context.Context, r kmsg.Request) (kmsg.Response, error) {
+	return b.broker.RetriableRequest(ctx, r)
+}
+
+// Seed returns a bootstrap server that responded. Client selects any broker, including a hung one.
+func (s *Session) Seed() kmsg.Requestor { return brokerRequestor{s.Client.SeedBrokers()[0]} }
+
+// Broker returns the broker with the given ID.
+func (s *Session) Broker(id int32) kmsg.Requestor { return brokerRequestor{s.Client.Broker(int(id))} }
+
+// ListFunc returns the entries of one broker. It must be safe for concurrent use.
+type ListFunc[T any] func(ctx context.Context, broker int32) ([]T, error)
+
+// ListFromBrokers combines the entries of all brokers. It waits for a slow broker, but not for one that
+// seed reports as failed. If brokers fail, it returns the other entries and a Failure that names them.
+func ListFromBrokers[T any](ctx context.Context, seed kmsg.Requestor, list ListFunc[T]) ([]T, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{} // nil would list all topics
+	response, err := request.RequestWith(ctx, seed)
+	if err != nil {
+		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, listRetryTimeout)
-	defer cancel()
-	for {
-		if hasAllLeaders(ctx, client, stateTopic) {
-			if all, err := list(ctx); err == nil {
+	var ids []int32
+	for _, b := range response.Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	return list.gather(ctx, seed, ids)
+}
+
+// ListFromCoordinators is like ListFromBrokers for entries that are stored in stateTopic. If a broker is
+// unreachable, it briefly waits until all partitions of that topic have other leaders, and queries those.
+func ListFromCoordinators[T any](
+	ctx context.Context, seed kmsg.Requestor, stateTopic string, list ListFunc[T],
+) ([]T, error) {
+	partial, err := ListFromBrokers(ctx, seed, list)
+	if failure, ok := errors.AsType[Failure](err); !ok || !errors.As(failure.Err, new(unreachableError)) {
+		return partial, err
+	}
+	for deadline := time.Now().Add(listFailoverTimeout); time.Now().Before(deadline) && awaitListRetry(ctx); {
+		if leaders, ok := allLeaders(ctx, seed, stateTopic); ok {
+			if all, err := list.gather(ctx, seed, leaders); err == nil {
 				return all, nil
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return first, err
-		case <-time.After(listRetryInterval):
+	}
+	return partial, err
+}
+
+// unreachableError marks a listing that lacks the entries of an unreachable broker.
+type unreachableError struct{ error }
+
+// brokerListing is the result of a ListFunc.
+type brokerListing[T any] struct {
+	entries []T
+	err     error
+}
+
+// gather queries the brokers concurrently.
+func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []int32) (all []T, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := map[int32]chan brokerListing[T]{}
+	for _, id := range ids {
+		result := make(chan brokerListing[T], 1)
+		results[id] = result
+		go func() {
+			entries, err := list(ctx, id)
+			for kerr.IsRetriable(err) && awaitListRetry(ctx) { // for example, a coordinator is loading
+				entries, err = list(ctx, id)
+			}
+			result <- brokerListing[T]{entries, err}
+		}()
+	}
+	var failures []string
+	unreachable := false
+	for _, id := range ids {
+		r := awaitListing(ctx, seed, id, results[id])
+		if all = append(all, r.entries...); r.err != nil {
+			failures = append(failures, fmt.Sprintf("broker %d: %s", id, DescribeError(r.err, "")))
+			unreachable = unreachable || !errors.As(r.err, new(*kerr.Error))
 		}
 	}
-}
-
-func hasUnreachableBroker(err error) bool {
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
-		return slices.ContainsFunc(shards.Errs, func(s kadm.ShardError) bool { return isUnreachable(s.Err) })
+	if failures == nil {
+		return all, nil
 	}
-	return isUnreachable(err)
+	if err = errors.New("the list may be incomplete: " + strings.Join(failures, "; ")); unreachable {
+		err = unreachableError{err}
+	}
+	return all, Failure{err}
 }
 
-// hasAllLeaders reports whether topic is known to have no leaderless partition. The topic need not exist.
-func hasAllLeaders(ctx context.Context, client kmsg.Requestor, topic string) bool {
+// awaitListing waits for a broker's result until the broker fails or ctx is done.
+func awaitListing[T any](
+	ctx context.Context, seed kmsg.Requestor, id int32, result <-chan brokerListing[T],
+) brokerListing[T] {
+	var err error
+	for err == nil || len(result) > 0 {
+		select {
+		case r := <-result:
+			return r
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-time.After(failureCheckInterval):
+			if hasFailed(ctx, seed, id) {
+				err = errBrokerFailed
+			}
+		}
+	}
+	return brokerListing[T]{err: err}
+}
+
+// hasFailed reports whether DescribeCluster omits a broker. Metadata lists a failed broker for longer.
+func hasFailed(ctx context.Context, seed kmsg.Requestor, id int32) bool {
+	response, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, seed)
+	hasID := func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }
+	return err == nil && response.ErrorCode == 0 && !slices.ContainsFunc(response.Brokers, hasID)
+}
+
+// awaitListRetry waits before a retry. It returns false if ctx is done.
+func awaitListRetry(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(listRetryInterval):
+		return true
+	}
+}
+
+// allLeaders returns the distinct leaders of topic, which need not exist, and whether all are known.
+// Brokers silently omit the entries of a leaderless partition.
+func allLeaders(ctx context.Context, seed kmsg.Requestor, topic string) (ids []int32, ok bool) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	response, err := request.RequestWith(ctx, client)
+	response, err := request.RequestWith(ctx, seed)
 	if err != nil || len(response.Topics) != 1 {
-		return false
+		return nil, false
 	}
 	t := response.Topics[0]
-	return (t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code) &&
-		!slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
+	for _, p := range t.Partitions {
+		ids = append(ids, p.Leader)
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	return ids, (t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code) && !slices.Contains(ids, -1)
 }

@@ -4,47 +4,86 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fixedLeader responds to Metadata with one partition that has this leader.
-type fixedLeader int32
+// twoBrokers is a cluster in which broker 1 is healthy. The fields describe broker 2.
+type twoBrokers struct {
+	failed   bool          // omitted from DescribeCluster
+	leader   int32         // current leader of its partition
+	delay    time.Duration // response time
+	err      error
+	failsFor time.Duration
+}
 
-func (l fixedLeader) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
-	partitions := []kmsg.MetadataResponseTopicPartition{{Leader: int32(l)}}
-	return &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{{Partitions: partitions}}}, nil
+func (c twoBrokers) Request(_ context.Context, r kmsg.Request) (kmsg.Response, error) {
+	if r.Key() == kmsg.DescribeCluster.Int16() {
+		brokers := []kmsg.DescribeClusterResponseBroker{{NodeID: 1}, {NodeID: 2}}
+		if c.failed {
+			brokers = brokers[:1]
+		}
+		return &kmsg.DescribeClusterResponse{Brokers: brokers}, nil
+	}
+	partitions := []kmsg.MetadataResponseTopicPartition{{Leader: 1}, {Leader: c.leader}}
+	return &kmsg.MetadataResponse{
+		Brokers: []kmsg.MetadataResponseBroker{{NodeID: 2}, {NodeID: 1}},
+		Topics:  []kmsg.MetadataResponseTopic{{Partitions: partitions}},
+	}, nil
+}
+
+func (c twoBrokers) listSince(start time.Time) ListFunc[int32] {
+	return func(ctx context.Context, id int32) ([]int32, error) {
+		if id == 1 {
+			return []int32{id}, nil
+		}
+		if time.Since(start) < c.failsFor {
+			return nil, c.err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(c.delay):
+			return []int32{id}, nil
+		}
+	}
 }
 
 func TestListFromCoordinators(t *testing.T) {
 	refused := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	one, both := []int32{1}, []int32{2, 1}
 	for name, test := range map[string]struct {
-		err      error
-		failsFor time.Duration
-		leader   fixedLeader
-		want     string
+		cluster    twoBrokers
+		want       []int32
+		complete   bool
+		maxSeconds float64 // simulated
 	}{
-		"failover":     {refused, 9 * time.Second, 1, "all"},
-		"shard error":  {&kadm.ShardErrors{Errs: []kadm.ShardError{{Err: refused}}}, 9 * time.Second, 1, "all"},
-		"leaderless":   {refused, 9 * time.Second, -1, "partial"},
-		"still listed": {refused, time.Hour, 1, "partial"},
-		"other error":  {kerr.ClusterAuthorizationFailed, time.Second, 1, "partial"},
+		"slow":         {twoBrokers{leader: 2, delay: 25 * time.Second}, both, true, 25},
+		"loading":      {twoBrokers{err: kerr.CoordinatorLoadInProgress, failsFor: 9 * time.Second}, both, true, 10},
+		"killed":       {twoBrokers{failed: true, leader: 1, err: refused, failsFor: time.Hour}, one, true, 1},
+		"hung":         {twoBrokers{failed: true, leader: 1, delay: time.Hour}, one, true, 2},
+		"leaderless":   {twoBrokers{failed: true, leader: -1, delay: time.Hour}, one, false, 7},
+		"still leader": {twoBrokers{leader: 2, err: refused, failsFor: time.Hour}, one, false, 6},
+		"timeout":      {twoBrokers{leader: 2, delay: time.Hour}, one, false, 30},
+		"denied":       {twoBrokers{leader: 1, err: kerr.ClusterAuthorizationFailed, failsFor: 1}, one, false, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), defaultTimeout)
+			defer cancel()
 			start := time.Now()
-			got, err := ListFromCoordinators(t.Context(), test.leader, "state", func(context.Context) (string, error) {
-				if time.Since(start) < test.failsFor {
-					return "partial", test.err
-				}
-				return "all", nil
-			})
-			if got != test.want || (err == nil) != (got == "all") {
-				t.Errorf("%s: got %q, %v; want %q", name, got, err, test.want)
+			got, err := ListFromCoordinators(ctx, test.cluster, "state", test.cluster.listSince(start))
+			if !slices.Equal(got, test.want) || (err == nil) != test.complete ||
+				time.Since(start).Seconds() > test.maxSeconds {
+				t.Errorf("%s: got %v, %v after %v; want %+v", name, got, err, time.Since(start), test)
+			}
+			if err != nil && !strings.HasPrefix(err.Error(), "the list may be incomplete: broker 2: ") {
+				t.Errorf("%s: error %q does not name the broker", name, err)
 			}
 		})
 	}

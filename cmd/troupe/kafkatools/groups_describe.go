@@ -111,6 +111,8 @@ func (d *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
 		}
 		if p.Committed == nil {
 			p.Lag = nil // match Kafka's output
+		} else if p.End != nil && p.Start != nil && *p.Committed < *p.Start {
+			p.Lag = new(*p.End - *p.Committed) // Kafka also counts deleted records
 		}
 		printRow(w, slices.Concat([]any{d.Name, p.Topic, p.Partition}, cellsIf(verbose, numberOrDash(p.Epoch)), []any{
 			numberOrDash(p.Committed), numberOrDash(p.End), numberOrDash(p.Lag), cmp.Or(p.Member, "-"), host, name,

@@ -105,9 +105,13 @@ func storageCommand(t *cli.Tool) *cobra.Command {
 				}
 				set = topics.TopicsSet()
 			}
-			all, err := s.Admin.DescribeAllLogDirs(ctx, set)
+			all, err := cli.ListFromBrokers(ctx, s.Seed(),
+				func(ctx context.Context, id int32) ([]kadm.DescribedLogDir, error) {
+					dirs, err := s.Admin.DescribeBrokerLogDirs(ctx, id, set)
+					return dirs.Sorted(), err
+				})
 			var rows []storageRow
-			for _, d := range all.Sorted() {
+			for _, d := range all {
 				err = errors.Join(err, d.Err)
 				for _, p := range d.Topics.Sorted() {
 					rows = append(rows, storageRow{p.Broker, p.Topic, p.Partition, p.Size, p.OffsetLag, p.Dir})
@@ -115,7 +119,7 @@ func storageCommand(t *cli.Tool) *cobra.Command {
 			}
 			slices.SortStableFunc(rows, func(a, b storageRow) int {
 				return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Topic, b.Topic),
-					cmp.Compare(a.Partition, b.Partition))
+					cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Broker, b.Broker))
 			})
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),

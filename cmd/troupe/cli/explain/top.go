@@ -75,11 +75,11 @@ func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 	return cli.CommandError(err)
 }
 
-// sample contains the log end offsets and committed offsets at one point in time.
+// sample contains the log bounds and committed offsets at one point in time.
 type sample struct {
-	at        time.Time
-	ends      kadm.ListedOffsets
-	committed kadm.FetchOffsetsResponses
+	at           time.Time
+	starts, ends kadm.ListedOffsets
+	committed    kadm.FetchOffsetsResponses
 }
 
 func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
@@ -94,6 +94,7 @@ func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 		return now, err
 	}
 	if len(listed) > 0 {
+		now.starts, _ = s.Admin.ListStartOffsets(ctx) // Without them, the lag includes deleted records.
 		now.committed = s.Admin.FetchManyOffsets(ctx, listed.Groups()...)
 		shared, _ := s.Admin.DescribeShareGroupOffsets(ctx) // Older clusters do not support share groups.
 		for name, g := range shared {
@@ -182,7 +183,8 @@ func computeGroupRate(
 		if o.Err != nil || o.At < 0 || !ok || end.Err != nil {
 			return
 		}
-		row.Lag += max(end.Offset-o.At, 0)
+		start, _ := now.starts.Lookup(o.Topic, o.Partition)
+		row.Lag += max(end.Offset-max(o.At, start.Offset), 0)
 		if prev, ok := before.committed[name].Fetched.Lookup(o.Topic, o.Partition); ok && prev.At >= 0 {
 			read += max(o.At-prev.At, 0)
 		}

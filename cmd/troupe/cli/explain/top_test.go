@@ -13,7 +13,7 @@ func TestComputeRates(t *testing.T) {
 	newSample := func(after time.Duration, end, read int64) sample {
 		committed := kadm.OffsetResponses{"a": {0: {Offset: kadm.Offset{Topic: "a", At: read}}}}
 		return sample{
-			at.Add(after), kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: end}}, "b": {0: {Topic: "b"}}},
+			at.Add(after), nil, kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: end}}, "b": {0: {Topic: "b"}}},
 			kadm.FetchOffsetsResponses{"g": {Group: "g", Fetched: committed}},
 		}
 	}
@@ -23,6 +23,11 @@ func TestComputeRates(t *testing.T) {
 	}
 	if len(m.Groups) != 1 || m.Groups[0] != (groupRate{"g", 50, 75, "2s"}) {
 		t.Errorf("%+v", m.Groups)
+	}
+	trimmed := newSample(time.Second, 100, 0)
+	trimmed.starts = kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: 90}}}
+	if got := computeRates(newSample(0, 100, 0), trimmed, 1).Groups[0].Lag; got != 10 {
+		t.Errorf("lag after deleting records = %d, want 10", got)
 	}
 }
 

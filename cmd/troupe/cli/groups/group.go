@@ -44,11 +44,20 @@ func listCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List groups", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			rows, err := cli.ListFromCoordinators(ctx, s.Client, "__consumer_offsets",
-				func(ctx context.Context) ([]Listing, error) { return List(ctx, s, states, types) })
+			rows, err := cli.ListFromCoordinators(ctx, s.Seed(), "__consumer_offsets",
+				func(ctx context.Context, id int32) ([]Listing, error) {
+					request := kmsg.NewPtrListGroupsRequest()
+					request.StatesFilter, request.TypesFilter = states, types
+					resp, err := request.RequestWith(ctx, s.Broker(id))
+					if err != nil {
+						return nil, err
+					}
+					return listingsOf(resp, id), kerr.ErrorForCode(resp.ErrorCode)
+				})
 			if err != nil && len(rows) == 0 {
 				return err
 			}
+			slices.SortFunc(rows, compareListings)
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
@@ -69,13 +78,20 @@ func List(ctx context.Context, s *cli.Session, states, types []string) (rows []L
 			continue
 		}
 		err = errors.Join(err, kerr.ErrorForCode(resp.ErrorCode))
-		for _, g := range resp.Groups {
-			rows = append(rows, Listing{g.Group, g.GroupState, g.GroupType, g.ProtocolType, result.Meta.NodeID})
-		}
+		rows = append(rows, listingsOf(resp, result.Meta.NodeID)...)
 	}
-	slices.SortFunc(rows, func(a, b Listing) int { return strings.Compare(a.Group, b.Group) })
+	slices.SortFunc(rows, compareListings)
 	return rows, err
 }
+
+func listingsOf(resp *kmsg.ListGroupsResponse, coordinator int32) (rows []Listing) {
+	for _, g := range resp.Groups {
+		rows = append(rows, Listing{g.Group, g.GroupState, g.GroupType, g.ProtocolType, coordinator})
+	}
+	return rows
+}
+
+func compareListings(a, b Listing) int { return strings.Compare(a.Group, b.Group) }
 
 // CompleteGroups provides shell completion for group IDs.
 func CompleteGroups(t *cli.Tool) cobra.CompletionFunc {
@@ -174,7 +190,8 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 		Aliases: []string{"get"},
 		Short:   "Show group members, committed offsets and consumer lag",
 		Long: `Show the state and members of each group, and its consumer lag per partition. LAG is in offsets and includes transaction
-markers and compacted records. LAG-SECONDS is the age of the first record at or after the committed offset.`,
+markers and compacted records. LAG-SECONDS is the age of the first record at or after the committed offset.
+Unlike kafka-consumer-groups, LAG excludes deleted records before the log start offset.`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: CompleteGroups(t),
 		Example:           "  troupe group describe billing\n  troupe group describe billing --section lag --format json",

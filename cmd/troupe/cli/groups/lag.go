@@ -19,7 +19,7 @@ type LagRow struct {
 	Partition  int32    `json:"partition"`
 	Committed  *int64   `json:"committed"` // nil if no offset is committed
 	End        *int64   `json:"end"`       // nil if the partition has no leader
-	Lag        *int64   `json:"lag"`       // in offsets
+	Lag        *int64   `json:"lag"`       // in offsets, excluding those before Start
 	LagSeconds *float64 `json:"lag_seconds"`
 	Member     string   `json:"member"`
 	Start      *int64   `json:"start" table:"-"`
@@ -54,7 +54,7 @@ func loadLag(ctx context.Context, s *cli.Session, g *adminclient.Group, withTime
 		r.Start = cli.LookupOffset(b.Starts, r.Topic, r.Partition)
 		r.End = cli.LookupOffset(b.Ends, r.Topic, r.Partition)
 		if from := cmp.Or(r.Committed, r.Start); from != nil && r.End != nil {
-			r.Lag = new(max(*r.End-*from, 0))
+			r.Lag = new(max(*r.End-max(*from, *cmp.Or(r.Start, from)), 0))
 			// The broker's value for a share group excludes completed records after the start offset.
 			if o, ok := g.ShareOffsets[r.Topic][r.Partition]; ok && o.Err == nil && o.Lag >= 0 {
 				r.Lag = &o.Lag

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
@@ -23,7 +24,18 @@ func describeTarget(ctx context.Context, s *cli.Session, name string) targetTopi
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
 	t := targetTopic{name: name, settings: map[string]string{}}
-	all, _ := s.Admin.DescribeTopicConfigs(ctx, name) // Producing does not require this permission.
+	// Producing does not require DescribeConfigs, and the broker logs a denied request as a warning.
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics, request.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true
+	if response, err := request.RequestWith(ctx, s.Seed()); err == nil && len(response.Topics) == 1 {
+		topic := response.Topics[0]
+		// The set is negative if the broker omits it.
+		if set := topic.AuthorizedOperations; set >= 0 && set&(1<<kmsg.ACLOperationDescribeConfigs) == 0 {
+			t.missing = topic.ErrorCode == kerr.UnknownTopicOrPartition.Code
+			return t
+		}
+	}
+	all, _ := s.Admin.DescribeTopicConfigs(ctx, name) // The settings are optional.
 	for _, resource := range all {
 		t.missing = errors.Is(resource.Err, kerr.UnknownTopicOrPartition)
 		for _, c := range resource.Configs {

@@ -41,6 +41,7 @@ func createCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			noteIneffectiveSettings(s, "topic", changes)
 			for _, c := range changes {
 				configs[c.Name] = c.Value
 			}

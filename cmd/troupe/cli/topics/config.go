@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // ConfigCommand returns `troupe config`.
@@ -239,6 +240,7 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 	if len(all) == 0 {
 		return cli.Usagef("nothing to alter: specify --set name=value or --unset name")
 	}
+	noteIneffectiveSettings(s, kind, all)
 	a := f.approval
 	if a.PlanOnly() {
 		destructive, err := warnAboutRetention(ctx, s, kind, names, all)
@@ -253,6 +255,23 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 		return err
 	}
 	return a.FinishPlan()
+}
+
+// noteIneffectiveSettings reports the settings that Troupe accepts only for compatibility. The note
+// names Troupe, because the command also works with Kafka.
+func noteIneffectiveSettings(s *cli.Session, kind string, changes []kadm.AlterConfig) {
+	lookup := configdef.Topic
+	if kind == "broker" {
+		lookup = configdef.Broker
+	} else if kind != "topic" {
+		return
+	}
+	for _, c := range changes {
+		if d := lookup(c.Name); c.Value != nil && d != nil && d.Support == configdef.NotApplicable {
+			s.Notef("%s has no effect on a Troupe cluster: %s", cli.Sanitize(c.Name),
+				strings.TrimPrefix(d.Doc, "Has no effect: "))
+		}
+	}
 }
 
 func alterResources(

@@ -1,9 +1,11 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,23 +55,33 @@ func listCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List transactional IDs and their states", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			all, err := cli.ListFromCoordinators(ctx, s.Client, "__transaction_state",
-				func(ctx context.Context) (kadm.ListedTransactions, error) {
-					return s.Admin.ListTransactions(ctx, nil, states)
-				})
-			if err != nil && len(all) == 0 {
+			rows, err := cli.ListFromCoordinators(ctx, s.Seed(), "__transaction_state",
+				func(ctx context.Context, id int32) ([]txnListRow, error) { return listBroker(ctx, s, id, states) })
+			if err != nil && len(rows) == 0 {
 				return err
 			}
-			var rows []txnListRow
-			for _, x := range all.Sorted() {
-				rows = append(rows, txnListRow{x.TxnID, x.State, x.ProducerID, x.Coordinator})
-			}
+			slices.SortFunc(rows, func(a, b txnListRow) int { return cmp.Compare(a.ID, b.ID) })
+			rows = slices.CompactFunc(rows, func(a, b txnListRow) bool { return a.ID == b.ID })
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
 	c.Flags().StringSliceVar(&states, "state", nil,
 		"filter by state: Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort or Empty")
 	return c
+}
+
+// listBroker returns the transactional IDs that one broker coordinates.
+func listBroker(ctx context.Context, s *cli.Session, id int32, states []string) (rows []txnListRow, err error) {
+	request := kmsg.NewPtrListTransactionsRequest()
+	request.StateFilters = states
+	resp, err := request.RequestWith(ctx, s.Broker(id))
+	if err != nil {
+		return nil, err
+	}
+	for _, x := range resp.TransactionStates {
+		rows = append(rows, txnListRow{x.TransactionalID, x.TransactionState, x.ProducerID, id})
+	}
+	return rows, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 func newTxnRow(d kadm.DescribedTransaction) txnRow {
