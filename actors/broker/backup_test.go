@@ -18,7 +18,8 @@ func TestBackupAppearsInConsoleAndMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkContains(t, getPage(t, b, "/console/backups"), report.Point.ID, "Its latest restore point is")
+	checkContains(t, getPage(t, b, "/console/backups"), report.Point.ID, "The latest restore point is")
+	checkContains(t, getPage(t, b, "/console/events"), "A manual backup created a restore point")
 	checkContains(t, getPage(t, b, "/metrics"), "troupe_backup_age_seconds", "troupe_backup_interval_seconds",
 		"troupe_backup_runs_total", "troupe_backup_pending_partitions", "troupe_backup_transferred_bytes_total")
 }

@@ -321,7 +321,7 @@ func TestConsoleShowsGroupLag(t *testing.T) {
 	checkContains(t, getPage(t, b, "/console/groups"),
 		`href="/console/group?name=a%2fb%3fc%3d%3cb%3e%26%22d%22"`, `<td class="n">1<td class="n">2`)
 	checkContains(t, getPage(t, b, "/console/group?name="+url.QueryEscape(name)), "t-0", "<td class=\"n\">3 h 1 min",
-		"up to date", "billing", "stable")
+		"up to date", "billing", "Stable")
 	checkContains(t, getPage(t, b, "/console/nodes/1"), "__consumer_offsets-0", "t-1", "local node")
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"strconv"
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
@@ -128,4 +130,21 @@ func (n *Node) Stop() error { return n.lifecycle.close() }
 // must exist.
 func (n *Node) TopicDefault(name string) string {
 	return n.local.TopicSetting(&metadata.Topic{}, name).Text()
+}
+
+// IsBrokerDown reports whether address is the advertised host:port of failed nodes only. A
+// replacement can reuse the address of a failed node.
+func (n *Node) IsBrokerDown(address string) (down bool) {
+	for id, peer := range n.local.Image().Nodes {
+		for _, l := range peer.Listeners {
+			if net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))) != address {
+				continue
+			}
+			if n.local.Alive(id) {
+				return false
+			}
+			down = true
+		}
+	}
+	return down
 }

@@ -57,7 +57,7 @@ async function attacks(open) {
     ['/console/topics/orders/0/2?as=text', 200, '␇␛[31m⟨202E⟩␇'],
     ['/console/topics/orders/messages?key=' + encodeURIComponent(hostile), 200, '2 messages', shown],
     ['/console/topics?find=' + encodeURIComponent(hostile), 200, shown],
-    [hostileGroup, 200, shown, 'stable'],
+    [hostileGroup, 200, shown, 'Stable'],
     [hostileGroup.replace('?', '/reset?'), 200, `Stop them first: ${shown}`],
     ['/console/topics/' + encodeURIComponent(hostile), 400],
   ]) {
@@ -253,7 +253,7 @@ async function backups(open, cluster) {
   await tab.expectText('Continuous backup is off', 'No restore points')
   cluster.troupe('', 'backup', 'create')
   await tab.go('/console/backups')
-  await tab.expectText('Backups 1 ', 'Its latest restore point is')
+  await tab.expectText('Backups 1 ', 'The latest restore point is')
   await tab.checkPage()
 }
 

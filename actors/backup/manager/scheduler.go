@@ -202,6 +202,9 @@ func (m *Manager) handleCreate(ctx context.Context, req backup.CreateRequest) (b
 	}
 	defer release()
 	c, err := m.runBackup(ctx, req.Full)
+	if err == nil { // Scheduled backups would flood the console's timeline.
+		m.node.Log.Info("manual backup finished", "event", "backup.created", "point", c.Point.ID)
+	}
 	if err != nil && (m.node.Stopped() || !m.node.IsMetaLeader()) {
 		err = fmt.Errorf("node %d is no longer the metadata leader: %w; repeat the command", m.node.ID, err)
 	}

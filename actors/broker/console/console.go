@@ -54,6 +54,8 @@ type Options struct {
 	// DescribeConfigs omits defaults that derive from another unit, such as log.retention.hours. It
 	// may be nil.
 	TopicDefault func(name string) string
+	// IsDown reports whether the node that advertises a host:port address has failed. It may be nil.
+	IsDown func(address string) bool
 	// PageTimeout limits the time to serve a page. Zero selects defaultPageTimeout.
 	PageTimeout time.Duration
 }

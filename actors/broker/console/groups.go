@@ -72,11 +72,12 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 	if err != nil {
 		return nil, err
 	}
+	p := &groupsView{Find: strings.TrimSpace(r.FormValue("find"))}
+	v := &pageData{Title: "Groups", Body: p, RefreshSeconds: 5}
 	listed, err := client.ListGroups(ctx)
-	if err = ignorePartialFailure(err, len(listed)); err != nil {
+	if err = v.warnIncompleteList(err); err != nil {
 		return nil, err
 	}
-	p := &groupsView{Find: strings.TrimSpace(r.FormValue("find"))}
 	var all []*group
 	for _, g := range listed.Sorted() {
 		if strings.Contains(strings.ToLower(g.Group), strings.ToLower(p.Find)) {
@@ -84,7 +85,6 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 		}
 	}
 	p.pager, p.Rows = paginate(r, all)
-	v := &pageData{Title: "Groups", Body: p, RefreshSeconds: 5}
 	v.addWarning("cannot load consumer lag for some groups", loadOffsetLag(ctx, client, p.Rows...))
 	c.loadLagHistory(ctx, p.Rows)
 	return v, nil

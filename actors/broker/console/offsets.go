@@ -19,6 +19,7 @@ type logOffsets struct {
 	stable       kadm.ListedOffsets       // last stable offsets
 	earlier      kadm.ListedOffsets       // end offsets at the start of rateWindow
 	sizes        map[topicPartition]int64 // bytes of the largest replica
+	incomplete   error                    // set if a leader did not respond
 }
 
 // topicPartition identifies a partition.
@@ -53,7 +54,13 @@ func fetchLogOffsets(ctx context.Context, client *userClient, partitions kadm.To
 	}
 	windowStart := time.Now().Add(-rateWindow).UnixMilli()
 	err = runConcurrently(
-		list(&l.starts, client.ListStartOffsets), list(&l.ends, client.ListEndOffsets),
+		list(&l.starts, client.ListStartOffsets),
+		func() (err error) {
+			if l.ends, err = client.ListEndOffsets(ctx, topics...); silentNodes(err) != nil {
+				l.incomplete = err
+			}
+			return ignorePartialFailure(err, len(l.ends))
+		},
 		list(&l.stable, client.ListCommittedOffsets),
 		list(&l.earlier, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 			return client.ListOffsetsAfterMilli(ctx, windowStart, topics...)

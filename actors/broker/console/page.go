@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -171,10 +172,18 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 
 // formatError returns the text to display for err.
 func formatError(err error) string {
+	if ids := silentNodes(err); ids != nil {
+		return formatNodes(ids) + " did not respond"
+	}
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+		err = shards.Errs[0].Err
+	}
 	var kafkaErr *kerr.Error
 	switch {
 	case errors.As(err, &kafkaErr):
 		return kafkaErr.Message + ": " + kafkaErr.Description
+	case errors.Is(err, errNodeDown):
+		return "a required node is down"
 	case errors.Is(err, context.DeadlineExceeded):
 		return "timed out waiting for the cluster"
 	}

@@ -28,6 +28,8 @@ var sharedSentences = map[string]string{
 	"isr.shrunk":            "{partition_count:partition} became under-replicated| without {missing_nodes}",
 	"isr.below_minimum":     "{partition_count:partition} fell below min.insync.replicas|, affecting {topics}",
 	"isr.restored":          "{partition_count:partition} became fully replicated| after {duration}",
+	"replica.stalled":       "operations stalled on {nodes}|: {phase}",
+	"replica.resumed":       "stalled operations resumed on {nodes}| after {duration}",
 	leaderChanged:           "leadership of {partition_count:partition} moved| from {from_nodes}| to {to_nodes}",
 }
 
@@ -43,8 +45,7 @@ var localSentences = map[string]string{
 	"node.unimpaired":        "{nodes} is no longer impaired",
 	"node.fenced":            "{nodes} rejects clients because its metadata is stale",
 	"node.unfenced":          "{nodes} accepts clients again",
-	"replica.stalled":        "operations stalled on {nodes}| in {partition_count:partition}|: {phase}",
-	"replica.resumed":        "stalled operations resumed on {nodes}| after {duration}",
+	"backup.created":         "a manual backup created a restore point|: {point}",
 	"group.rebalanced":       "group {group} rebalanced| and has {members:member}",
 	"group.members_expired":  "group {group} removed {expired:member} after a timeout",
 	"group.deleted":          "{principal} deleted group {group}",
@@ -60,8 +61,8 @@ var localSentences = map[string]string{
 	"topic.records_deleted":  "{principal} deleted records| from {topics}",
 	"partition.reassigned":   "{principal} requested a reassignment| of {topic}-{partition}",
 	"broker.config_changed":  "{principal} changed broker settings|: {settings}",
-	"acl.created":            "{principal} created ACLs",
-	"acl.deleted":            "{principal} deleted ACLs",
+	"acl.created":            "{principal} created ACLs|: {acls}",
+	"acl.deleted":            "{principal} deleted ACLs|: {acls}",
 	"user.password_set":      "{principal} set a password| for user {user}",
 	"user.password_deleted":  "{principal} deleted a password| of user {user}",
 	"quota.changed":          "{principal} changed a client quota|: {settings}",
@@ -121,6 +122,8 @@ func (e *eventRow) placeholder(name string) string {
 		return pluralize(e.count(key), noun)
 	case key == "topics":
 		return formatTopics(values)
+	case key == "phase":
+		return strings.Join(values, ", ")
 	case key == "principal" && values[0] == "User:ANONYMOUS":
 		return "an anonymous client"
 	case key == "duration", key == "downtime":

@@ -253,7 +253,8 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 			}
 		}
 		return c.getOrCreateSession(r.Context(), sessionKey{},
-			[][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...))})
+			[][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...),
+				kgo.Dialer(c.avoidFailedNodes(new(net.Dialer).DialContext)))})
 	}
 	if c.options.SASLListener == nil {
 		return nil, httpError{
@@ -265,8 +266,8 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 	for _, mechanismName := range c.options.SASLListener.Mechanisms(name) {
 		if candidate := newSASLMechanism(mechanismName, name, password); candidate != nil {
 			candidates = append(candidates, append(options[:len(options):len(options)],
-				kgo.SeedBrokers(c.options.SASLListener.Brokers...), kgo.Dialer(c.options.SASLListener.Dial),
-				kgo.SASL(candidate)))
+				kgo.SeedBrokers(c.options.SASLListener.Brokers...), kgo.SASL(candidate),
+				kgo.Dialer(c.avoidFailedNodes(c.options.SASLListener.Dial))))
 		}
 	}
 	return c.getOrCreateSession(r.Context(), sessionKey(c.computeHMAC("visitor", name, password)), candidates)

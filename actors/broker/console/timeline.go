@@ -69,17 +69,18 @@ func isSameEvent(a, b eventRecord) bool {
 // recovery has its own row. It sorts records in place.
 func buildTimeline(records []eventRecord) (rows []*eventRow) {
 	slices.SortStableFunc(records, func(a, b eventRecord) int { return cmp.Compare(a.At, b.At) })
-	// A node logs leader changes between its availability changes, so they form separate sequences.
+	// A node logs leader changes and stalls between its availability changes, so they form
+	// separate sequences.
 	type sequence struct {
-		node    int32
-		leaders bool
+		node            int32
+		leaders, stalls bool
 	}
 	latest, rowsAt := map[sequence]*eventRow{}, map[int64]int{}
 	var open []*eventRow // rows that can receive more records
 	for _, r := range records {
 		row := &eventRow{At: time.UnixMilli(r.At), Level: slog.Level(r.Level).String(), Kind: r.Kind}
 		if sharedSentences[r.Kind] != "" {
-			seq := sequence{r.Node, r.Kind == leaderChanged}
+			seq := sequence{r.Node, r.Kind == leaderChanged, strings.HasPrefix(r.Kind, "replica.")}
 			open = slices.DeleteFunc(open, func(e *eventRow) bool { return row.At.Sub(e.At) > mergeWindow })
 			if i := slices.IndexFunc(open, func(e *eventRow) bool {
 				return isSameEvent(e.Records[0], r) && (latest[seq] == e || !slices.Contains(e.nodes(), int(r.Node)))

@@ -32,6 +32,11 @@ func TestTimelineShowsOneSentencePerEvent(t *testing.T) {
 	add(40, 1, "group.rebalanced", "group", "{nodes}|", "members", "1")
 	add(41, 1, "topic.deleted", "topic", "t") // lacks a required attribute
 	add(42, 1, "unknown")
+	add(50, 1, "replica.stalled", "phase", "commit")
+	add(51, 1, "quorum.lost")
+	add(51, 1, "replica.stalled", "phase", "election")
+	add(52, 1, "replica.stalled", "phase", "commit")
+	add(60, 1, "acl.deleted", "principal", "User:a", "acls", "ALLOW User:b from * to READ TOPIC:LITERAL:t")
 	want := []string{
 		"Nodes 1 and 2 lost the connection to node 3.",
 		"Nodes 1 and 2 reconnected to node 3 after 1 s.",
@@ -45,6 +50,9 @@ func TestTimelineShowsOneSentencePerEvent(t *testing.T) {
 		"Group {nodes}| rebalanced and has 1 member.",
 		"Node 1 reported: some text (topic t).",
 		"Node 1 reported: some text.",
+		"Operations stalled on node 1: commit, election.",
+		"Node 1 lost the metadata quorum.",
+		"User:a deleted ACLs: ALLOW User:b from * to READ TOPIC:LITERAL:t.",
 	}
 	var got []string
 	for _, row := range slices.Backward(buildTimeline(records)) {

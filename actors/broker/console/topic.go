@@ -57,6 +57,9 @@ func partitionRowOf(p kadm.PartitionDetail, e logStats) partitionRow {
 func describePathTopic(ctx context.Context, client *userClient, r *http.Request) (kadm.TopicDetail, error) {
 	name := r.PathValue("topic")
 	all, err := client.ListTopicsWithInternal(ctx, name)
+	if errors.Is(err, errNodeDown) { // the client tries only a few brokers per request
+		all, err = client.ListTopicsWithInternal(ctx, name)
+	}
 	if err != nil {
 		return kadm.TopicDetail{}, err
 	}
@@ -87,7 +90,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 	}
 	v := &pageData{Title: d.Topic, Section: "topics", Body: p, RefreshSeconds: 5}
 	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
-	v.addWarning("cannot load some offsets and sizes", err)
+	v.addWarning("cannot load some offsets and sizes", cmp.Or(err, all.incomplete))
 	set, err := describeTopicSettings(ctx, client, d.Topic)
 	v.addWarning("cannot load topic settings", err)
 	for _, s := range set[d.Topic] {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // topicsView is the template data for one page of the topic list.
@@ -82,7 +83,9 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, e
 	})
 	p.pager, p.Rows = paginate(r, all)
 	v := &pageData{Title: "Topics", Body: p, RefreshSeconds: 5}
-	v.addWarning("cannot load some topic sizes and rates", loadTopicDetails(ctx, client, p.Rows))
+	statsErr, settingsErr := loadTopicDetails(ctx, client, p.Rows)
+	v.addWarning("cannot load some topic sizes and rates", statsErr)
+	v.addWarning("cannot load the settings of some topics", settingsErr)
 	return v, nil
 }
 
@@ -110,7 +113,7 @@ func listTopics(ctx context.Context, client *userClient) ([]topicRow, error) {
 }
 
 // loadTopicDetails fills in the rows' offsets, sizes, rates and overrides.
-func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) error {
+func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) (statsErr, settingsErr error) {
 	partitions := kadm.TopicsSet{}
 	for _, t := range rows {
 		for p := range t.Partitions {
@@ -120,15 +123,10 @@ func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) 
 	refreshErr := client.refreshMetadata(ctx, partitions.Topics()...)
 	var all logOffsets
 	set := map[string][]setting{}
-	err := runConcurrently(
-		func() (err error) {
-			all, err = fetchLogOffsets(ctx, client, partitions)
-			return err
-		},
-		func() (err error) {
-			set, err = describeTopicSettings(ctx, client, partitions.Topics()...)
-			return err
-		})
+	var wg panics.Group
+	wg.Go(func() { all, statsErr = fetchLogOffsets(ctx, client, partitions) })
+	wg.Go(func() { set, settingsErr = describeTopicSettings(ctx, client, partitions.Topics()...) })
+	wg.Wait()
 	for i := range rows {
 		t := &rows[i]
 		for p := range t.Partitions {
@@ -140,7 +138,7 @@ func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) 
 			}
 		}
 	}
-	return cmp.Or(err, refreshErr)
+	return cmp.Or(statsErr, all.incomplete, refreshErr), settingsErr
 }
 
 // setting is a topic or broker configuration entry.

@@ -50,11 +50,12 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 	if err != nil {
 		return nil, err
 	}
+	p := &transactionsView{Find: strings.TrimSpace(r.FormValue("find"))}
+	v := &pageData{Title: "Transactions", Body: p, RefreshSeconds: 5}
 	listed, err := client.ListTransactions(ctx, nil, nil)
-	if err = ignorePartialFailure(err, len(listed)); err != nil {
+	if err = v.warnIncompleteList(err); err != nil {
 		return nil, err
 	}
-	p := &transactionsView{Find: strings.TrimSpace(r.FormValue("find"))}
 	var all []transactionRow
 	for _, x := range listed.Sorted() {
 		if isTxnOpen(x.State) {
@@ -70,7 +71,6 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 		return cmp.Compare(boolToInt(isTxnOpen(b.State)), boolToInt(isTxnOpen(a.State)))
 	})
 	p.pager, p.Rows = paginate(r, all)
-	v := &pageData{Title: "Transactions", Body: p, RefreshSeconds: 5}
 	v.addWarning("cannot load some transaction details", p.loadDetails(ctx, client))
 	return v, nil
 }
