@@ -63,7 +63,7 @@ func nextReconfigStep(
 	case len(promote)+len(drop) > 0:
 		return m.changeVoters(promote, drop)
 	case missing > 0:
-		return reconfigStep{waitReason: fmt.Sprintf("%d replicas catch up", missing)}
+		return reconfigStep{waitReason: fmt.Sprintf("the new replicas catch up (%d remaining)", missing)}
 	case !slices.Contains(w.Voters, self):
 		return m.chooseTransferee()
 	case !w.Matches(conf):

@@ -115,7 +115,7 @@ func (c Cluster) diagnoseQuorum() Finding {
 			withEvidence("the available evidence cannot distinguish failed nodes from a network partition").
 			withRemedy("troupe explain node %d   # run it on a machine that can reach the other nodes", c.Observer)
 	}
-	f = f.withEvidence("node %d reaches %d of %d metadata voters, and %d are required",
+	f = f.withEvidence("node %d reaches %d of %d metadata voters, and a quorum requires %d",
 		c.Observer, len(filter(c.Voters, c.isConnected)), len(c.Voters), len(c.Voters)/2+1)
 	running := false
 	for _, n := range filter(c.Nodes, func(n Node) bool { return !n.Connected }) {
@@ -261,7 +261,7 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 func (c Cluster) diagnoseOffline(offline []Partition, down []int32) Finding {
 	p := offline[0]
 	f := fault(PartitionOffline, "partitions have lost quorum and are unavailable: %s", List(offline)).
-		withEvidence("%s has %d of %d replicas on connected nodes, and %d are required",
+		withEvidence("%s has %d of %d replicas on connected nodes, and a quorum requires %d",
 			p, len(filter(p.Voters, c.isConnected)), len(p.Voters), len(p.Voters)/2+1)
 	if down != nil {
 		f = f.withRemedy("restore %s", nodeList(down))

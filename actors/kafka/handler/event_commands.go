@@ -145,14 +145,18 @@ func partitionsAdded(image *metadata.Image, c *metadata.CreatePartitions, added 
 		"from", c.From, "to", c.From+added)
 }
 
-// brokerConfigChanged logs only numeric and boolean values, because text can contain secrets.
+// brokerConfigChanged logs only numbers, booleans and cordoned directories, because other text can
+// contain secrets.
 func brokerConfigChanged(c *metadata.AlterConfigs) adminChange {
 	safeTypes := []kmsg.ConfigType{
 		kmsg.ConfigTypeBoolean, kmsg.ConfigTypeShort, kmsg.ConfigTypeInt, kmsg.ConfigTypeLong, kmsg.ConfigTypeDouble,
 	}
 	set := maps.Clone(c.Set)
 	for name, value := range set {
-		if s := configdef.Broker(name); value != nil && (s == nil || !slices.Contains(safeTypes, s.Type)) {
+		if value == nil || name == configdef.CordonedLogDirs {
+			continue
+		}
+		if s := configdef.Broker(name); s == nil || !slices.Contains(safeTypes, s.Type) {
 			set[name] = new("[redacted]")
 		}
 	}

@@ -110,7 +110,8 @@ func (m *Manager) LoadIdentity() error {
 		return fmt.Errorf("read node record: %w", err)
 	case id.NodeID != m.nodeCtx.ID:
 		return fmt.Errorf(
-			"the data directory %s belongs to node %d, but this node is %d: check node.id and the directory",
+			"the data directory %s belongs to node %d, but this node is %d: check node.id and data.dir; "+
+				"to start a new node, use an empty directory",
 			m.Dir, id.NodeID, m.nodeCtx.ID)
 	}
 	m.assignNextRun(&id)
