@@ -45,7 +45,7 @@ func (s *Service) ClassicJoin(
 	updated, reported, err := g.parseClassicJoin(client, r, ctx().Topics)
 	switch {
 	case err != nil:
-		reject(r.MemberID, err)
+		reject("", err)
 	case r.MemberID == "" && r.InstanceID == nil && r.Version >= 4:
 		reject(id, kerr.MemberIDRequired)
 	default:
@@ -256,13 +256,20 @@ func (s *Service) ClassicSync(now int64, r *kmsg.SyncGroupRequest, reply coordin
 	return false
 }
 
-// encodeClassicAssignment encodes the member's assignment in the classic consumer format.
+const maxClassicAssignmentVersion = 3
+
+// encodeClassicAssignment encodes a classic member's assignment with the version of its
+// subscription.
 func (g *group) encodeClassicAssignment(m *groupMember) []byte {
 	names := make(map[[16]byte]string)
 	for name, id := range g.topicIDs {
 		names[id] = name
 	}
 	out := kmsg.NewConsumerMemberAssignment()
+	var subscription kmsg.ConsumerMemberMetadata
+	if subscription.ReadFrom(m.Classic.Protocols[0].Metadata) == nil {
+		out.Version = min(max(subscription.Version, 0), maxClassicAssignmentVersion)
+	}
 	for _, t := range m.Assigned {
 		if name := names[t.Topic]; name != "" {
 			out.Topics = append(out.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: t.Indexes})
