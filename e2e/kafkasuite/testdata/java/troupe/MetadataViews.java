@@ -61,7 +61,7 @@ public final class MetadataViews {
 
             Object topicConfig(String name) {
                 var overrides = new Properties();
-                describeTopicConfig(node, name).stream()
+                describeConfig(node, ConfigResource.Type.TOPIC, name).stream()
                     .filter(c -> c.configSource() == DescribeConfigsResponse.ConfigSource.TOPIC_CONFIG.id())
                     .forEach(c -> overrides.put(c.name(), c.value()));
                 return overrides;
@@ -118,10 +118,10 @@ public final class MetadataViews {
             .filter(p -> p.partition() == id.partition()).findAny();
     }
 
-    static List<DescribeConfigsResponseData.DescribeConfigsResourceResult> describeTopicConfig(
-            TroupeNode node, String topic) {
+    static List<DescribeConfigsResponseData.DescribeConfigsResourceResult> describeConfig(
+            TroupeNode node, ConfigResource.Type type, String name) {
         var resource = new DescribeConfigsRequestData.DescribeConfigsResource()
-            .setResourceType(ConfigResource.Type.TOPIC.id()).setResourceName(topic).setConfigurationKeys(null);
+            .setResourceType(type.id()).setResourceName(name).setConfigurationKeys(null);
         DescribeConfigsResponse response = node.call(new DescribeConfigsRequestData().setResources(List.of(resource)));
         return Wire.checked(response).data().results().get(0).configs();
     }

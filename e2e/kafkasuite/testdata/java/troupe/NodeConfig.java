@@ -47,6 +47,11 @@ final class NodeConfig {
         // Built into Troupe.
         "group\\.streams\\.topology\\.description\\.plugin\\.class", "group\\.share\\.persister\\.class\\.name",
         "remote\\.log\\.(storage|metadata)\\.manager\\..*", "(rsm|rlmm)\\..*"));
+    /** These tests request two replicas and stop a node. Other tests assert the requested replication factor. */
+    private static final List<String> NEED_THIRD_REPLICA = List.of(
+        "DescribeConsumerGroupTest.testDescribeConsumerGroupWithoutLeaders",
+        "LeaderElectionCommandTest.testElectionResultOutput",
+        "ResetConsumerGroupOffsetTest.testResetOffsetsWithPartitionNoneLeader");
 
     /** The user of each listener that needs a LoginProxy. */
     final Map<String, String> proxyUsers = new TreeMap<>();
@@ -57,7 +62,8 @@ final class NodeConfig {
         this.node = node;
         // Kafka's defaults, where those of Troupe differ.
         settings.putAll(Map.of("default.replication.factor", "1", "group.streams.task.offset.interval.ms", "60000"));
-        settings.put("replication.factor.raise.enable", "false"); // Tests assert the requested factor.
+        settings.put("replication.factor.raise.enable",
+            Boolean.toString(NEED_THIRD_REPLICA.stream().anyMatch(Worker.currentTest::endsWith)));
         controller.originals().forEach(this::copy);
         broker.originals().forEach(this::copy);
         configureTiering();
@@ -65,7 +71,6 @@ final class NodeConfig {
         configureAuthorizer();
         configureListeners(broker);
         checkRequirements();
-        KeyStores.convertToPem(settings);
 
         // The log directory itself is already formatted for Kafka.
         settings.put("data.dir", Path.of(broker.logDirs().get(0), "troupe").toString());
@@ -149,7 +154,7 @@ final class NodeConfig {
             if (principal.equals(KafkaPrincipal.ANONYMOUS)) {
                 addListener(name, name, protocol);
                 if (protocol.name.startsWith("SASL")) {
-                    importJaasUsers(name);
+                    configureUsers(name);
                 }
             } else {
                 proxyUsers.put(name, principal.getName());
@@ -191,18 +196,23 @@ final class NodeConfig {
         throw new UnmetRequirement("plugin:" + PRINCIPAL_BUILDER);
     }
 
-    /** Copies PLAIN users from the JVM's JAAS configuration, which a Troupe process cannot read. */
-    private void importJaasUsers(String listener) throws IOException {
+    /** Passes the test's JAAS file to the node. A file for Kerberos is replaced by the equivalent PLAIN users. */
+    private void configureUsers(String listener) throws IOException {
+        String jaasFile = System.getProperty("java.security.auth.login.config");
+        if (!PlainKrb5LoginModule.PRINCIPALS.isEmpty()) {
+            setPlainUsers(listener, Stream.concat(jaasUsers(listener), PlainKrb5LoginModule.users()).toList());
+        } else if (jaasFile != null) {
+            settings.put(prefix(listener) + "sasl.jaas.file", jaasFile);
+        }
+    }
+
+    private static Stream<String> jaasUsers(String listener) {
         var jaas = Configuration.getConfiguration();
-        var users = Stream.of(listener.toLowerCase(Locale.ROOT) + ".KafkaServer", "KafkaServer")
+        return Stream.of(listener.toLowerCase(Locale.ROOT) + ".KafkaServer", "KafkaServer")
             .map(jaas::getAppConfigurationEntry).filter(Objects::nonNull).limit(1).flatMap(Stream::of)
             .flatMap(module -> module.getOptions().entrySet().stream())
             .filter(option -> option.getKey().startsWith("user_"))
-            .map(option -> option.getKey().substring("user_".length()) + ":" + option.getValue()).toList();
-        users = Stream.concat(users.stream(), PlainKrb5LoginModule.users()).toList();
-        if (!users.isEmpty()) {
-            setPlainUsers(listener, users);
-        }
+            .map(option -> option.getKey().substring("user_".length()) + ":" + option.getValue());
     }
 
     private void setPlainUsers(String listener, List<String> lines) throws IOException {
@@ -218,9 +228,6 @@ final class NodeConfig {
                 || name.endsWith(".assignors") && value.matches(".*(Test|Custom|RackAware).*");
             if (namesClass && !builtIn.contains(value)) {
                 throw new UnmetRequirement("plugin:" + name);
-            }
-            if (name.contains(".gssapi.")) {
-                throw new UnmetRequirement("GSSAPI");
             }
         });
     }

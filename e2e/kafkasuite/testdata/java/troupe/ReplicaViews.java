@@ -6,6 +6,7 @@ import java.util.stream.Collectors;
 import kafka.cluster.Partition;
 import kafka.server.ReplicaManager;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.message.ListOffsetsRequestData;
 import org.apache.kafka.common.requests.ListOffsetsRequest;
 import org.apache.kafka.common.requests.ListOffsetsResponse;
@@ -51,11 +52,11 @@ public final class ReplicaViews {
 
     private static Optional<UnifiedLog> log(TroupeNode node, TopicPartition id) {
         return hosted(node, id).map(state -> Stub.of(UnifiedLog.class, new Object() {
-            long logStartOffset() { return offset(node, id, ListOffsetsRequest.EARLIEST_TIMESTAMP); }
+            long logStartOffset() { return appliedLogStart(node, id); }
             long logEndOffset() { return offset(node, id, ListOffsetsRequest.LATEST_TIMESTAMP); }
 
             Object config() {
-                var values = MetadataViews.describeTopicConfig(node, id.topic()).stream()
+                var values = MetadataViews.describeConfig(node, ConfigResource.Type.TOPIC, id.topic()).stream()
                     .filter(c -> c.value() != null).collect(Collectors.toMap(c -> c.name(), c -> c.value()));
                 return new LogConfig(values, MetadataViews.cache(node).topicConfig(id.topic()).stringPropertyNames());
             }
@@ -66,8 +67,17 @@ public final class ReplicaViews {
         return MetadataViews.partition(node, id).filter(p -> node.isRunning() && p.replicaIds.contains(node.id));
     }
 
+    /** DeleteRecords returns after the commit, so this waits until a follower has applied the leader's log start. */
+    private static long appliedLogStart(TroupeNode node, TopicPartition id) {
+        long earliest = ListOffsetsRequest.EARLIEST_TIMESTAMP;
+        hosted(node, id).flatMap(p -> p.leaderId).map(node.cluster::node).filter(TroupeNode::isRunning)
+            .ifPresent(leader -> Calls.await("the log start of " + id + " on node " + node.id,
+                () -> offset(leader, id, earliest) <= offset(node, id, earliest)));
+        return offset(node, id, earliest);
+    }
+
     /** Reads an offset from the node's own replica. The debugging replica ID allows this on followers. */
-    private static long offset(TroupeNode node, TopicPartition id, long timestamp) {
+    static long offset(TroupeNode node, TopicPartition id, long timestamp) {
         var partition = new ListOffsetsRequestData.ListOffsetsPartition()
             .setPartitionIndex(id.partition()).setTimestamp(timestamp);
         var topic = new ListOffsetsRequestData.ListOffsetsTopic().setName(id.topic()).setPartitions(List.of(partition));

@@ -28,6 +28,7 @@ public final class Worker implements TestExecutionListener {
     private static final ObjectMapper JSON = new ObjectMapper();
     /** The log directory of the current test method. */
     static volatile Path logDir;
+    static volatile String currentTest;
 
     public static void main(String[] args) throws Exception {
         ProcessHandle.current().parent().ifPresent(runner -> runner.onExit().thenRun(Worker::exit));
@@ -37,6 +38,7 @@ public final class Worker implements TestExecutionListener {
         var input = new Scanner(System.in);
         while (input.hasNextLine()) {
             String test = input.nextLine();
+            currentTest = test;
             logDir = Files.createDirectories(Path.of(args[0], test));
             System.setProperty("troupe.log.dir", logDir.toString());
             try (var log = new PrintStream(logDir.resolve("test.log").toFile())) {
