@@ -27,6 +27,7 @@ archives:
     files:
       - {src: README.md, info: &info {owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}"}}
       - {src: LICENSE, info: *info}
+      - {src: .task/package-docs/THIRD_PARTY_NOTICES, strip_parent: true, info: *info}
       - {src: deploy/troupe.yaml, info: *info}
       - {src: deploy/packages/troupe.service, info: *info}
     format_overrides: [{goos: windows, formats: [zip]}]
@@ -34,7 +35,7 @@ checksum: {name_template: checksums.txt}
 sboms:
   - artifacts: binary # list only the linked modules
     cmd: cyclonedx-gomod
-    args: [bin, -json, -noserial, -notimestamp, -output, $document, $artifact]
+    args: [bin, -json, -std, -noserial, -notimestamp, -output, $document, $artifact]
     documents: ["{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
 nfpms:
   - formats: [deb, rpm]
@@ -51,9 +52,12 @@ nfpms:
     contents:
       - {src: deploy/packages/troupe.service, dst: /lib/systemd/system/troupe.service}
       - {src: deploy/packages/troupe.yaml, dst: /etc/troupe/troupe.yaml, type: "config|noreplace", file_info: {mode: 0640}}
+      - {src: LICENSE, dst: /usr/share/licenses/troupe/LICENSE}
+      - {src: .task/package-docs/THIRD_PARTY_NOTICES, dst: /usr/share/licenses/troupe/THIRD_PARTY_NOTICES}
       - {src: .task/package-docs/man1/*, dst: /usr/share/man/man1/}
       - {src: .task/package-docs/troupe.bash, dst: /usr/share/bash-completion/completions/troupe}
-      - {src: .task/package-docs/troupe.zsh, dst: /usr/share/zsh/vendor-completions/_troupe}
+      - {src: .task/package-docs/troupe.zsh, dst: /usr/share/zsh/vendor-completions/_troupe, packager: deb}
+      - {src: .task/package-docs/troupe.zsh, dst: /usr/share/zsh/site-functions/_troupe, packager: rpm}
       - {src: .task/package-docs/troupe.fish, dst: /usr/share/fish/vendor_completions.d/troupe.fish}
     overrides:
       rpm: {dependencies: [shadow-utils]} # provides useradd

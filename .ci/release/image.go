@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -19,10 +20,11 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// The image has the same files and settings as that of deploy/docker/Dockerfile.
+// Except for the licenses, the image has the files and settings of deploy/docker/Dockerfile.
 const (
 	repository = "ghcr.io/troupe-mq/troupe"
 	userID     = 65532
+	licenseDir = "usr/share/licenses/troupe/"
 )
 
 // writeImage writes an OCI layout archive with one image for each Linux binary.
@@ -110,8 +112,17 @@ func newLayer(binaryPath string) (v1.Layer, error) {
 		}
 	}
 	var files []file
-	for _, dir := range []string{"etc/", "etc/ssl/", "etc/ssl/certs/", "var/", "var/lib/"} {
+	for _, dir := range []string{
+		"etc/", "etc/ssl/", "etc/ssl/certs/", "usr/", "usr/share/", "usr/share/licenses/", licenseDir, "var/", "var/lib/",
+	} {
 		files = append(files, file{name: dir, mode: 0o755})
+	}
+	for _, name := range []string{"LICENSE", ".task/package-docs/THIRD_PARTY_NOTICES"} {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, file{name: licenseDir + path.Base(name), mode: 0o644, data: text})
 	}
 	archive, err := encodeTar(append(files,
 		file{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: certificates},

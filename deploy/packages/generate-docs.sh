@@ -1,5 +1,5 @@
 #!/bin/sh
-# Generates man pages and shell completions for the packages in .task/package-docs.
+# Generates man pages, shell completions and license notices for the packages in .task/package-docs.
 set -e
 to=.task/package-docs
 rm -rf $to
@@ -9,3 +9,4 @@ go build -tags cloud,disable_grpc_modules -o .task/bin/troupe ./cmd/troupe
 for shell in bash zsh fish; do
 	.task/bin/troupe completion $shell >$to/troupe.$shell
 done
+deploy/packages/generate-notices.sh >$to/THIRD_PARTY_NOTICES
