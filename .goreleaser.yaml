@@ -31,6 +31,7 @@ archives:
       - {src: deploy/troupe.yaml, info: *info}
       - {src: deploy/packages/troupe.service, info: *info}
     format_overrides: [{goos: windows, formats: [zip]}]
+snapshot: {version_template: "{{ .Env.NEXT_VERSION }}-SNAPSHOT-{{ .ShortCommit }}"}
 checksum: {name_template: checksums.txt}
 sboms:
   - artifacts: binary # list only the linked modules
@@ -81,4 +82,4 @@ brews: # use a formula because macOS quarantines casks that are not notarized
       error_log_path var/"log/troupe.log"
     test: |
       assert_match version.to_s, shell_output("#{bin}/troupe --version")
-release: {draft: true, github: {owner: troupe-mq, name: troupe}}
+release: {github: {owner: troupe-mq, name: troupe}} # for the URLs in the formula

@@ -46,13 +46,15 @@ jobs:
               exit 1
             fi
           done
-      - name: Build the pinned release tools
-        working-directory: .ci/release
-        run: go install github.com/goreleaser/goreleaser/v2 github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
+      - name: Build and check the artifacts
+        run: ./task release && sudo .ci/release/check
       - name: Create a draft release
-        run: GOTOOLCHAIN=$(cat .ci/release/toolchain) goreleaser release --clean --release-notes "$RUNNER_TEMP/notes.md"
+        working-directory: dist
+        run: |
+          awk '{ print $2 }' checksums.txt |
+            xargs gh release create "$GITHUB_REF_NAME" --draft --notes-file "$RUNNER_TEMP/notes.md" checksums.txt
         env:
-          GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
+          GH_TOKEN: ${{ secrets.GITHUB_TOKEN }}
 
   # Registries have no drafts, so this job runs when a maintainer publishes the draft release.
   image:
@@ -65,26 +67,18 @@ jobs:
     env:
       GH_TOKEN: ${{ secrets.GITHUB_TOKEN }}
     steps:
-      - uses: actions/checkout@v6
-        with:
-          persist-credentials: false
-      - name: Download the released binaries
-        shell: bash
+      - name: Download the released image and Helm chart
         run: |
-          for arch in amd64 arm64; do
-            mkdir -p "dist/$arch"
-            gh release download "$GITHUB_REF_NAME" --pattern "troupe_*_linux_$arch.tar.gz" --output - |
-              tar -xz -C "dist/$arch" troupe
-          done
-      - name: Build and push the image
+          gh release download "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" \
+            --pattern '*_image.tar' --pattern '*.tgz' --pattern checksums.txt
+          sha256sum --check --ignore-missing checksums.txt
+      - name: Push the image
         run: |
-          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
-          docker buildx create --use
-          docker buildx build --push --file deploy/docker/Dockerfile --build-context build=dist \
-            --platform linux/amd64,linux/arm64 --tag "ghcr.io/troupe-mq/troupe:${GITHUB_REF_NAME#v}" \
-            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
-      - name: Package and push the Helm chart
+          version="${GITHUB_REF_NAME#v}"
+          skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          skopeo copy --all "oci-archive:troupe_${version}_image.tar" \
+            "docker://ghcr.io/troupe-mq/troupe:$version"
+      - name: Push the Helm chart
         run: |
           helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
-          helm package deploy/helm/troupe --destination dist
-          helm push "dist/troupe-${GITHUB_REF_NAME#v}.tgz" oci://ghcr.io/troupe-mq/charts
+          helm push "troupe-${GITHUB_REF_NAME#v}.tgz" oci://ghcr.io/troupe-mq/charts

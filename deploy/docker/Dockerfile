@@ -16,7 +16,6 @@ RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags cloud,disable_grpc
 FROM scratch
 ARG TARGETARCH
 COPY --from=base /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
-# The release workflow replaces the build stage with the released binaries (--build-context).
 COPY --from=build /$TARGETARCH/troupe /troupe
 COPY --from=base --chown=65532:65532 /out/tmp /tmp
 COPY --from=base --chown=65532:65532 /out/data /var/lib/troupe
