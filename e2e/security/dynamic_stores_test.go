@@ -97,6 +97,9 @@ func TestDynamicTruststoreFailsClosed(t *testing.T) {
 	if c.Restart(1); trusts(old) {
 		t.Error("the replaced CA is trusted after a restart without the new file")
 	}
+	if c.Broker(1).CheckReady() == nil {
+		t.Error("the node is ready although its listener rejects all clients")
+	}
 	if err := alterStore(t, c, "truststore.location", "", 1); err != nil || !trusts(old) {
 		t.Errorf("deleting the setting does not restore the static truststore: %v", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net/url"
 	"os"
@@ -29,19 +30,24 @@ type savedStoresFile struct {
 	Settings map[string]string `json:"settings"`
 }
 
-// openSavedStores reads the copy for a listener. It treats an unusable file as empty.
-func openSavedStores(dir, listener string) *savedStores {
+// openSavedStores reads the copy for a listener. If the file is unusable, it returns an empty copy
+// with the error.
+func openSavedStores(dir, listener string) (*savedStores, error) {
 	s := &savedStores{listener: strings.ToLower(listener)}
 	if dir == "" {
-		return s
+		return s, nil
 	}
 	s.path = filepath.Join(dir, "tls-"+url.PathEscape(s.listener)+".json")
 	var file savedStoresFile
-	data, err := os.ReadFile(s.path)
-	if err == nil && json.Unmarshal(data, &file) == nil && file.Version == savedStoresVersion {
-		s.settings = file.Settings
+	switch data, err := os.ReadFile(s.path); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return s, err
+	case json.Unmarshal(data, &file) != nil || file.Version != savedStoresVersion:
+		return s, fmt.Errorf("%s is corrupt or has an unknown version; configure the current stores instead", s.path)
 	}
-	return s
+	s.settings = file.Settings
+	return s, nil
 }
 
 // update saves the listener's part of the node's dynamic settings if it has changed.

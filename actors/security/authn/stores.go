@@ -42,17 +42,21 @@ type loadedStores struct {
 // the stores that replaced them before the restart.
 func newListenerStores(l *Listener, o certs.ServerOptions) (*listenerStores, error) {
 	s := &listenerStores{listener: l.Name, security: l.security, options: o}
-	s.saved = openSavedStores(l.security.options.DataDir, l.Name)
-	loaded, err := s.load(s.resolve(nil))
-	if staticErr := err; err != nil && len(s.saved.settings) > 0 {
-		if loaded, err = s.loadDynamic(s.resolve(s.saved.settings)); err != nil {
-			return nil, errors.Join(staticErr, fmt.Errorf("dynamic settings: %w", err))
+	var savedErr error
+	s.saved, savedErr = openSavedStores(l.security.options.DataDir, l.Name)
+	loaded, staticErr := s.load(s.resolve(nil))
+	if staticErr != nil {
+		if len(s.saved.settings) == 0 {
+			return nil, errors.Join(staticErr, savedErr)
+		}
+		if loaded, savedErr = s.loadDynamic(s.resolve(s.saved.settings)); savedErr != nil {
+			return nil, errors.Join(staticErr, fmt.Errorf("dynamic settings: %w", savedErr))
 		}
 		l.security.options.Logger.Warn("the configured keystore or truststore is unusable; using its dynamic replacement",
 			"listener", l.Name, "error", staticErr)
 	}
 	s.current.Store(loaded)
-	return s, err
+	return s, nil
 }
 
 // resolve returns the store settings after applying the dynamic settings.
@@ -129,6 +133,16 @@ func (s *listenerStores) configForClient(hello *tls.ClientHelloInfo) (*tls.Confi
 		return nil, errStoresSuspended
 	}
 	return s.current.Load().config.GetConfigForClient(hello)
+}
+
+// CheckListeners returns an error if a listener rejects all connections.
+func (s *Security) CheckListeners() error {
+	for _, stores := range s.sources {
+		if stores.suspended.Load() {
+			return fmt.Errorf("listener %s: %w", stores.listener, errStoresSuspended)
+		}
+	}
+	return nil
 }
 
 // ReloadStores applies changed store files and dynamic settings without waiting for Watch.
