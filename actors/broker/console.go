@@ -43,7 +43,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 		Version: b.nodeConfig.Version,
 	}
 	o.TopicDefault = b.node.TopicDefault
-	o.IsDown = b.node.IsBrokerDown
+	o.IsDown, o.LacksLeader = b.node.IsBrokerDown, b.node.LacksLeader
 	o.SASLListener = b.selectSASLListener()
 	var publicAddrs []string
 	for _, l := range b.node.Addresses().Listeners {

@@ -26,6 +26,19 @@ func TestConsoleListsWarnAboutFailedNode(t *testing.T) {
 	}
 }
 
+func TestConsoleListsWarnAboutOfflineCoordinator(t *testing.T) {
+	b, _ := startConsoleBroker(t)
+	for name, stateTopic := range map[string]string{"groups": "__consumer_offsets", "transactions": "__transaction_state"} {
+		c := console.New(console.Options{
+			Node: stubNode{}, Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTimeout: testTimeout,
+			LacksLeader: func(topic string) bool { return topic == stateTopic },
+		})
+		_, page := serveConsoleRequest(c, http.MethodGet, console.Path+name, nil)
+		c.Close()
+		checkContains(t, page, "this list may be incomplete: a coordinator is unavailable")
+	}
+}
+
 func TestConsoleReportsUnreadableSettings(t *testing.T) {
 	b, options := startSecuredBroker(t)
 	rule := kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("w").Operations(kadm.OpWrite)

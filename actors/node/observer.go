@@ -33,6 +33,7 @@ type Monitor interface {
 	Observe(context.Context) *Observation
 	Status() Status
 	CheckReady() error
+	LacksLeader(topic string) bool
 	Health(context.Context) health.Cluster
 	Throttled(context.Context) ([]Throttled, error)
 	Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series

@@ -56,6 +56,8 @@ type Options struct {
 	TopicDefault func(name string) string
 	// IsDown reports whether the node that advertises a host:port address has failed. It may be nil.
 	IsDown func(address string) bool
+	// LacksLeader reports whether any partition of a topic has no leader. It may be nil.
+	LacksLeader func(topic string) bool
 	// PageTimeout limits the time to serve a page. Zero selects defaultPageTimeout.
 	PageTimeout time.Duration
 }

@@ -92,11 +92,14 @@ func silentNodes(err error) (ids []int) {
 	return ids
 }
 
-// warnIncompleteList adds a warning if err describes failures of individual brokers. It returns other
-// errors.
-func (d *pageData) warnIncompleteList(err error) error {
-	if !errors.As(err, new(*kadm.ShardErrors)) {
+// warnIncompleteList adds a warning if err describes failures of individual brokers, or if part of
+// stateTopic is offline, whose entries the brokers omit silently. It returns other errors.
+func (c *Console) warnIncompleteList(d *pageData, stateTopic string, err error) error {
+	if err != nil && !errors.As(err, new(*kadm.ShardErrors)) {
 		return err
+	}
+	if err == nil && c.options.LacksLeader != nil && c.options.LacksLeader(stateTopic) {
+		err = errors.New("a coordinator is unavailable")
 	}
 	d.addWarning("this list may be incomplete", err)
 	return nil

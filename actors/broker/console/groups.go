@@ -75,7 +75,7 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 	p := &groupsView{Find: strings.TrimSpace(r.FormValue("find"))}
 	v := &pageData{Title: "Groups", Body: p, RefreshSeconds: 5}
 	listed, err := client.ListGroups(ctx)
-	if err = v.warnIncompleteList(err); err != nil {
+	if err = c.warnIncompleteList(v, "__consumer_offsets", err); err != nil {
 		return nil, err
 	}
 	var all []*group

@@ -53,7 +53,7 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 	p := &transactionsView{Find: strings.TrimSpace(r.FormValue("find"))}
 	v := &pageData{Title: "Transactions", Body: p, RefreshSeconds: 5}
 	listed, err := client.ListTransactions(ctx, nil, nil)
-	if err = v.warnIncompleteList(err); err != nil {
+	if err = c.warnIncompleteList(v, "__transaction_state", err); err != nil {
 		return nil, err
 	}
 	var all []transactionRow

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,12 +55,15 @@ func ListFromBrokers[T any](ctx context.Context, seed kmsg.Requestor, list ListF
 	return list.gather(ctx, seed, ids)
 }
 
-// ListFromCoordinators is like ListFromBrokers for entries that are stored in stateTopic. If a broker is
-// unreachable, it briefly waits until all partitions of that topic have other leaders, and queries those.
+// ListFromCoordinators is like ListFromBrokers for entries that are stored in stateTopic. If a
+// broker is unreachable or a partition of that topic has no leader, it briefly waits for new leaders
+// and queries those.
 func ListFromCoordinators[T any](
 	ctx context.Context, seed kmsg.Requestor, stateTopic string, list ListFunc[T],
 ) ([]T, error) {
+	leaderErr := checkLeaders(ctx, seed, stateTopic)
 	partial, err := ListFromBrokers(ctx, seed, list)
+	err = cmp.Or(err, leaderErr)
 	if failure, ok := errors.AsType[Failure](err); !ok || !errors.As(failure.Err, new(unreachableError)) {
 		return partial, err
 	}
@@ -73,7 +77,25 @@ func ListFromCoordinators[T any](
 	return partial, err
 }
 
-// unreachableError marks a listing that lacks the entries of an unreachable broker.
+// checkLeaders returns a Failure if a partition of topic has no leader. It lists all topics, because
+// a request for a topic that the user cannot describe would be logged as a denial.
+func checkLeaders(ctx context.Context, seed kmsg.Requestor, topic string) error {
+	response, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, seed)
+	if err != nil {
+		return err
+	}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 && t.Topic != nil && *t.Topic == topic {
+				err := fmt.Errorf("the list may be incomplete: %s-%d has no leader", topic, p.Partition)
+				return Failure{unreachableError{err}}
+			}
+		}
+	}
+	return nil
+}
+
+// unreachableError marks a listing that lacks the entries of an unreachable coordinator.
 type unreachableError struct{ error }
 
 // brokerListing is the result of a ListFunc.

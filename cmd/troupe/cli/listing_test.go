@@ -34,7 +34,7 @@ func (c twoBrokers) Request(_ context.Context, r kmsg.Request) (kmsg.Response, e
 	partitions := []kmsg.MetadataResponseTopicPartition{{Leader: 1}, {Leader: c.leader}}
 	return &kmsg.MetadataResponse{
 		Brokers: []kmsg.MetadataResponseBroker{{NodeID: 2}, {NodeID: 1}},
-		Topics:  []kmsg.MetadataResponseTopic{{Partitions: partitions}},
+		Topics:  []kmsg.MetadataResponseTopic{{Topic: new("state"), Partitions: partitions}},
 	}, nil
 }
 
@@ -87,4 +87,17 @@ func TestListFromCoordinators(t *testing.T) {
 			}
 		})
 	}
+}
+
+// All listed brokers respond successfully after the failed brokers have left the list.
+func TestListFromCoordinatorsReportsOfflinePartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := twoBrokers{leader: -1}
+		for topic, complete := range map[string]bool{"state": false, "hidden": true} {
+			got, err := ListFromCoordinators(t.Context(), cluster, topic, cluster.listSince(time.Now()))
+			if len(got) != 2 || (err == nil) != complete {
+				t.Errorf("%s: got %v, %v; want two entries and complete %v", topic, got, err, complete)
+			}
+		}
+	})
 }

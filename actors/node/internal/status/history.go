@@ -81,7 +81,7 @@ func (o *Observer) sampleLag(ctx context.Context) (total int64) {
 			}
 		}
 	}
-	bounds, complete := o.logBounds(ctx, raftGroups), o.hasAllCoordinators(image)
+	bounds, complete := o.logBounds(ctx, raftGroups), !o.LacksLeader(metadata.ConsumerOffsets)
 	for _, g := range groups {
 		stats := GroupStats{Group: g.Group, CommittedOffsets: len(g.Offsets)}
 		for _, c := range g.Offsets {
@@ -106,10 +106,10 @@ func (o *Observer) sampleLag(ctx context.Context) (total int64) {
 	return total
 }
 
-// hasAllCoordinators reports whether every partition of the offsets topic has a leader.
-func (o *Observer) hasAllCoordinators(image *metadata.Image) bool {
-	t := image.Topics[metadata.ConsumerOffsets]
-	return t == nil || !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {
+// LacksLeader reports whether any partition of a topic has no known leader.
+func (o *Observer) LacksLeader(topic string) bool {
+	t := o.nodeCtx.Image().Topics[topic]
+	return t != nil && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {
 		return !o.Leaders.LeaderOf(p.RaftGroup).Known
 	})
 }
