@@ -49,7 +49,6 @@ final class NodeConfig {
         "remote\\.log\\.(storage|metadata)\\.manager\\..*", "(rsm|rlmm)\\..*"));
     /** These tests request two replicas and stop a node. Other tests assert the requested replication factor. */
     private static final List<String> NEED_THIRD_REPLICA = List.of(
-        "DescribeConsumerGroupTest.testDescribeConsumerGroupWithoutLeaders",
         "LeaderElectionCommandTest.testElectionResultOutput",
         "ResetConsumerGroupOffsetTest.testResetOffsetsWithPartitionNoneLeader");
 
