@@ -37,6 +37,7 @@ tasks:
         CGO_ENABLED=1 go test -race -tags {{.TAGS}} -vet=off -timeout 20m $(go list ./... | grep -v /e2e)
       - CGO_ENABLED=1 go test -race -tags long -vet=off -run '^TestConcurrentClusters$' ./e2e/troupetest
 
+  # sim:mutants runs the skipped test, which checks the simulator instead of the broker.
   test:long:
     summary: Run the long tests and the disk and network fault tests (requires root)
     deps: ['require:root', binary]
@@ -46,7 +47,7 @@ tasks:
     cmds:
       - .ci/long-tests > .task/long-tests.txt
       - >-
-        go test -tags long,root -count=1 -vet=off -p 2 -timeout 40m
+        go test -tags long,root -count=1 -vet=off -p 2 -timeout 40m -skip TestMutantsAreDetected
         -run "^($(cut -d ' ' -f 2 .task/long-tests.txt | paste -sd '|' -))\$"
         ./e2e $(cut -d ' ' -f 1 .task/long-tests.txt | uniq)
 

@@ -128,6 +128,10 @@ tasks:
     deps: ['console:binary', 'console:tools']
     cmds: ['node e2e/console/check.mjs']
 
+  sim:mutants:
+    summary: Check that the simulator detects deliberately injected bugs
+    cmds: ['go test -tags long -count=1 -vet=off -timeout 60m -v -run TestMutantsAreDetected ./e2e/sim {{.CLI_ARGS}}']
+
   sim:tla:
     summary: Write traces for the etcd/raft TLA+ specification to .task/tla (TLC=classpath validates them)
     cmds:

@@ -25,6 +25,7 @@ jobs:
           - {task: sim, args: "-- --hours 20 --seed ${{ github.run_id }}"} # New seeds on every run.
           - {task: chaos, args: -- --duration 1h, setup: true}
           - {task: fuzz}
+          - {task: "sim:mutants"}
           - {task: sim, args: "-- --scenario tiered+shares --hours 50 --seed ${{ github.run_id }}"}
           - {task: "e2e:tiering", args: -- -total-mb 5000 -disk-mb 1500, setup: true} # Runners have small disks.
           - {task: "e2e:observe"}
