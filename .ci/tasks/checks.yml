@@ -109,7 +109,9 @@ tasks:
       - >-
         [ .task/vulndb/index/db.json -nt .ci/vulndb/go.mod ] || .task/bin/indexdb -out .task/vulndb
         -vulns "$(go list -C .ci/vulndb -m -f '{{`{{.Dir}}`}}' golang.org/x/vulndb)/data/osv"
+      # govulncheck takes the language version from the go command on PATH, and ignores GOTOOLCHAIN.
       - >-
+        PATH="$(go env GOROOT)/bin:$PATH"
         .task/bin/govulncheck -tags cloud,disable_grpc_modules -db "file://$PWD/.task/vulndb" -format json
         {{.CLI_ARGS}} ./cmd/troupe | .task/bin/vulndb
 
