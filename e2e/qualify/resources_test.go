@@ -22,7 +22,7 @@ type resource struct {
 }
 
 var (
-	// At this load, the record cache and the remote read cache take most of an hour to fill.
+	// At this load, the remote read cache is about half full after an hour.
 	memory      = resource{"Anonymous memory, MiB", nodeMemoryMiB, nodeMemoryMiB / 4}
 	goroutines  = resource{"Goroutines", 1000, 50}
 	descriptors = resource{"File descriptors", 300, 25}

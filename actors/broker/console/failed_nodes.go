@@ -22,8 +22,9 @@ var errNodeDown = errors.New("the node is down")
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// avoidFailedNodes returns a dialer whose connections fail while their node is down. A hung node would
-// otherwise consume a page's entire timeout, and a shorter timeout would also affect slow nodes.
+// avoidFailedNodes returns a dialer whose connections fail while their node is down. A hung node
+// would otherwise consume a page's entire timeout, and a shorter timeout would also affect slow
+// nodes.
 func (c *Console) avoidFailedNodes(dial dialFunc) dialFunc {
 	if c.options.IsDown == nil {
 		return dial

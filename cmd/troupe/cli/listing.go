@@ -39,8 +39,9 @@ func (s *Session) Broker(id int32) kmsg.Requestor { return brokerRequestor{s.Cli
 // ListFunc returns the entries of one broker. It must be safe for concurrent use.
 type ListFunc[T any] func(ctx context.Context, broker int32) ([]T, error)
 
-// ListFromBrokers combines the entries of all brokers. It waits for a slow broker, but not for one that
-// seed reports as failed. If brokers fail, it returns the other entries and a Failure that names them.
+// ListFromBrokers combines the entries of all brokers. It waits for a slow broker, but not for one
+// that seed reports as failed. If brokers fail, it returns the other entries and a Failure that
+// names them.
 func ListFromBrokers[T any](ctx context.Context, seed kmsg.Requestor, list ListFunc[T]) ([]T, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{} // nil would list all topics
@@ -56,8 +57,8 @@ func ListFromBrokers[T any](ctx context.Context, seed kmsg.Requestor, list ListF
 }
 
 // ListFromCoordinators is like ListFromBrokers for entries that are stored in stateTopic. If a
-// broker is unreachable or a partition of that topic has no leader, it briefly waits for new leaders
-// and queries those.
+// broker is unreachable or a partition of that topic has no leader, it briefly waits for new
+// leaders and queries those.
 func ListFromCoordinators[T any](
 	ctx context.Context, seed kmsg.Requestor, stateTopic string, list ListFunc[T],
 ) ([]T, error) {
@@ -77,8 +78,8 @@ func ListFromCoordinators[T any](
 	return partial, err
 }
 
-// checkLeaders returns a Failure if a partition of topic has no leader. It lists all topics, because
-// a request for a topic that the user cannot describe would be logged as a denial.
+// checkLeaders returns a Failure if a partition of topic has no leader. It lists all topics,
+// because a request for a topic that the user cannot describe would be logged as a denial.
 func checkLeaders(ctx context.Context, seed kmsg.Requestor, topic string) error {
 	response, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, seed)
 	if err != nil {
@@ -158,7 +159,8 @@ func awaitListing[T any](
 	return brokerListing[T]{err: err}
 }
 
-// hasFailed reports whether DescribeCluster omits a broker. Metadata lists a failed broker for longer.
+// hasFailed reports whether DescribeCluster omits a broker. Metadata lists a failed broker for
+// longer.
 func hasFailed(ctx context.Context, seed kmsg.Requestor, id int32) bool {
 	response, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, seed)
 	hasID := func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }
@@ -175,8 +177,8 @@ func awaitListRetry(ctx context.Context) bool {
 	}
 }
 
-// allLeaders returns the distinct leaders of topic, which need not exist, and whether all are known.
-// Brokers silently omit the entries of a leaderless partition.
+// allLeaders returns the distinct leaders of topic, which need not exist, and whether all are
+// known. Brokers silently omit the entries of a leaderless partition.
 func allLeaders(ctx context.Context, seed kmsg.Requestor, topic string) (ids []int32, ok bool) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
