@@ -35,7 +35,10 @@ func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 		r.nextReclaimTick = r.tracker.now + reclaimIntervalTicks +
 			uint64(len(w.checkpoint.Machine)/checkpointBytesPerTick)
 	}
-	r.bytesSinceCheckpoint, r.entriesSinceCheckpoint, r.membersChanged, r.reclaimPending = 0, 0, false, false
+	r.bytesSinceCheckpoint = 0
+	r.entriesSinceCheckpoint = 0
+	r.membersChanged = false
+	r.reclaimPending = false
 	start := r.clampToPins(r.reclaimableIndex())
 	// While a snapshot is being restored, its log is not yet readable.
 	if start <= r.state.Start.Index || r.Restoring() {

@@ -88,12 +88,16 @@ func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 	case same && start == d.start && at == d.target:
 		return // duplicate
 	}
-	d.snapshot, d.start, d.target = m, start, at
+	d.snapshot = m
+	d.start = start
+	d.target = at
 	if stored.Start.Index > start.Index || stored.Last.Index < start.Index || stored.Last.Index > at.Index ||
 		stored == (storage.LogRange{}) {
 		stored.Last, same = start, false // the stored range is unusable
 	}
-	d.requestDue, d.idleTicks, d.retries = true, 0, 0
+	d.requestDue = true
+	d.idleTicks = 0
+	d.retries = 0
 	if !same || d.lastReceived != stored.Last {
 		d.restartStream(stored.Last)
 	}
@@ -103,7 +107,10 @@ func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 func (d *logDownload) restartStream(after storage.Position) {
 	d.lastReceived, d.received = after, nil
 	d.stream++
-	d.seq, d.grantedCredit, d.requestDue, d.idleTicks = 0, 0, true, 0
+	d.seq = 0
+	d.grantedCredit = 0
+	d.requestDue = true
+	d.idleTicks = 0
 }
 
 // retry requests the missing entries again, or abandons the snapshot after maxChunkRetries.
@@ -147,7 +154,9 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 			storage.ErrCorrupt, last, p.target)
 	}
 	p.received = append(p.received, c)
-	p.lastReceived, p.idleTicks, p.retries = last, 0, 0
+	p.lastReceived = last
+	p.idleTicks = 0
+	p.retries = 0
 	p.seq++
 	return nil
 }

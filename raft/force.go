@@ -65,7 +65,9 @@ func Force(f ForceOptions) (storage.Append, error) {
 			Data:  data,
 		})
 	}
-	state.Term, state.Vote, state.Commit = f.Term, 0, state.Last.Index
+	state.Term = f.Term
+	state.Vote = 0
+	state.Commit = state.Last.Index
 	a.State = state
 	return a, nil
 }

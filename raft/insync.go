@@ -24,7 +24,11 @@ type followerTracker struct {
 
 func (t *followerTracker) tick() { t.now++ }
 
-func (t *followerTracker) reset() { t.lastContact, t.commit, t.since = nil, 0, t.now }
+func (t *followerTracker) reset() {
+	t.lastContact = nil
+	t.commit = 0
+	t.since = t.now
+}
 
 func (t *followerTracker) recordContact(from storage.ReplicaID) {
 	if t.lastContact == nil {

@@ -56,7 +56,10 @@ func (r *Replica) maybeStartTransfer() {
 	if h.to == 0 || h.started || !r.canTransferTo(h.to) {
 		return
 	}
-	h.started, h.justRequested, h.startedAt, h.ticksLeft = true, true, r.tracker.now, timeoutNowTicks+2*r.lastWriteTicks
+	h.started = true
+	h.justRequested = true
+	h.startedAt = r.tracker.now
+	h.ticksLeft = timeoutNowTicks + 2*r.lastWriteTicks
 	r.node.TransferLeader(uint64(h.to))
 }
 

@@ -40,7 +40,9 @@ func (r *Replica) Ready() (Effects, error) {
 	r.advanceDownload(&fx)
 	r.releaseCachedEntries()
 	fx.Messages = append(fx.Messages, r.outbox...)
-	r.outbox, r.commits.heartbeatAcked, r.transfer.justRequested = nil, false, false
+	r.outbox = nil
+	r.commits.heartbeatAcked = false
+	r.transfer.justRequested = false
 	return fx, r.log.readErr
 }
 
@@ -126,7 +128,9 @@ func (r *Replica) onSoftStateChange(s *raft.SoftState) {
 	r.role, r.leader = role, storage.ReplicaID(s.Lead)
 	r.trackElectionAttempts(s)
 	r.tracker.reset()
-	r.reconfig, r.transfer, r.commits = reconfiguration{}, leaderTransfer{}, deferredCommits{}
+	r.reconfig = reconfiguration{}
+	r.transfer = leaderTransfer{}
+	r.commits = deferredCommits{}
 }
 
 func (r *Replica) roleForState(s raft.StateType) Role {
@@ -300,8 +304,11 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 	r.state.Commit = snap.Index
 	r.applied, r.last = snap.Position, snap.Index
 	r.setConf(snap.Conf)
-	r.bytesSinceCheckpoint, r.entriesSinceCheckpoint, r.membersChanged, r.reclaimPending, r.log.confChangeIndex =
-		0, 0, false, false, snap.Index
+	r.bytesSinceCheckpoint = 0
+	r.entriesSinceCheckpoint = 0
+	r.membersChanged = false
+	r.reclaimPending = false
+	r.log.confChangeIndex = snap.Index
 	r.submitWrite(pendingWrite{snapshot: snap, entries: p.entries, start: p.start}, fx)
 	return nil
 }

@@ -29,7 +29,9 @@ func (m *MergedAppend) Merge(a *Append) bool {
 		}
 		entries = append(entries, a.Entries...)
 	}
-	m.State, m.Entries, m.Cold = a.State, entries, a.Cold
+	m.State = a.State
+	m.Entries = entries
+	m.Cold = a.Cold
 	if a.Checkpoint != nil {
 		m.Checkpoint = a.Checkpoint
 	}

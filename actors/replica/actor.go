@@ -415,7 +415,9 @@ func (a *Actor) quarantine(err error) {
 	a.announceStepDown()
 	a.updateStalled()
 	view := *a.ref.View()
-	view.Role, view.Leader, view.InSync = Candidate, 0, nil
+	view.Role = Candidate
+	view.Leader = 0
+	view.InSync = nil
 	view.DropTail() // the node separately blocks reads from the store
 	a.ref.publish(&view)
 	a.node.OnViewChanged(&view)

@@ -143,7 +143,10 @@ func (a *Actor) publishMembership(r raft.ReconfigStatus) {
 	}
 	g := &Membership{Membership: now, Version: a.change.version}
 	if a.status.Role == raft.Leader && a.change.inProgress {
-		g.IsLeader, g.Last, g.Start, g.Progress = true, a.status.Last, a.replica.LogStart(), a.replica.Progress()
+		g.IsLeader = true
+		g.Last = a.status.Last
+		g.Start = a.replica.LogStart()
+		g.Progress = a.replica.Progress()
 		g.WaitReason, g.RejectedChanges = r.WaitReason, a.change.rejected
 	}
 	if got, _, ok := a.replica.DownloadProgress(); ok {

@@ -58,7 +58,9 @@ type pendingTrim struct {
 }
 
 func (p *partitionHandler) onRestored(applied uint64) {
-	p.last, p.maxTimestamp, p.tail = applied, p.machine.MaxTimestamp(), logreader.Tail{Limit: p.tail.Limit}
+	p.last = applied
+	p.maxTimestamp = p.machine.MaxTimestamp()
+	p.tail = logreader.Tail{Limit: p.tail.Limit}
 }
 
 func (p *partitionHandler) onBecomeLeader(term uint64) {
@@ -208,7 +210,9 @@ func (p *partitionHandler) onApplied(e raft.Applied, mayBeRead bool) {
 }
 
 func (p *partitionHandler) sendResponses() {
-	next, start, n := p.machine.HighWatermark(), p.machine.Start(), 0
+	next := p.machine.HighWatermark()
+	start := p.machine.Start()
+	n := 0
 	for ; n < len(p.waiting) && p.waiting[n].until <= next; n++ {
 		w := p.waiting[n]
 		w.result.LogStart = start
@@ -256,7 +260,9 @@ func (p *partitionHandler) failStaged(cause *protocol.Error) {
 	for _, k := range p.compactionEntries {
 		k.done(cause)
 	}
-	p.waiting, p.trims, p.compactionEntries = nil, nil, nil
+	p.waiting = nil
+	p.trims = nil
+	p.compactionEntries = nil
 	for _, j := range p.verifier.pending {
 		p.machine.RecordRejection(j.waiting[0].Batches)
 	}

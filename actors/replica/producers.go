@@ -198,7 +198,9 @@ func (u *producerUsage) hasAdminReserve(limit int, now int64) bool {
 // advanceWindow replenishes the reserves after each reserve interval.
 func (u *producerUsage) advanceWindow(now int64) {
 	if elapsed := now - u.windowStart; elapsed <= -reserveIntervalMillis || elapsed >= reserveIntervalMillis {
-		u.reserveUsed, u.adminReserveUsed, u.windowStart = 0, 0, now
+		u.reserveUsed = 0
+		u.adminReserveUsed = 0
+		u.windowStart = now
 	}
 }
 

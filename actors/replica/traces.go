@@ -67,7 +67,10 @@ func (t *entryTracer) spanLocation(m *tracedEntry) tracing.Location {
 	if m.traced != nil {
 		p = m.traced.Location()
 	}
-	p.RaftGroup, p.Replica, p.Term, p.Index = uint64(t.raftGroup), uint64(t.replica), m.term, m.index
+	p.RaftGroup = uint64(t.raftGroup)
+	p.Replica = uint64(t.replica)
+	p.Term = m.term
+	p.Index = m.index
 	return p
 }
 

@@ -204,7 +204,9 @@ func (v *txnVerifier) failAll(cause *protocol.Error) {
 			m.reject(cause)
 		}
 	}
-	v.pending, v.rejected, v.owners = nil, nil, nil
+	v.pending = nil
+	v.rejected = nil
+	v.owners = nil
 }
 
 // toProduceError maps a coordinator error to a Produce error, as Kafka does. Producers do not

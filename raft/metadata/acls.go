@@ -76,7 +76,9 @@ func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 	}
 	next := &ACLs{ByPrincipal: map[string][]ACL{}}
 	if a != nil {
-		next.ByPrincipal, next.Count, next.bytes = maps.Clone(a.ByPrincipal), a.Count, a.bytes
+		next.ByPrincipal = maps.Clone(a.ByPrincipal)
+		next.Count = a.Count
+		next.bytes = a.bytes
 	}
 	changed := make(map[string][]ACL) // additions by principal
 	for _, acl := range added {

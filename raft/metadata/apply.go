@@ -157,7 +157,9 @@ func (d *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
 	if t == nil {
 		return protocol.Errorf(kerr.UnknownTopicID, "topic ID not found")
 	}
-	i.Topics, i.ByID, i.RaftGroups = maps.Clone(i.Topics), maps.Clone(i.ByID), maps.Clone(i.RaftGroups)
+	i.Topics = maps.Clone(i.Topics)
+	i.ByID = maps.Clone(i.ByID)
+	i.RaftGroups = maps.Clone(i.RaftGroups)
 	delete(i.Topics, t.Name)
 	delete(i.ByID, t.ID)
 	if t.UsesBucket && i.Bucket.Claim.Sequence > 0 {

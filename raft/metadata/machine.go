@@ -148,9 +148,14 @@ func (m *Machine) Restore(b []byte) error {
 func (s *snapshot) toImage(l LocalConfig) *Image {
 	i := emptyImage(l)
 	i.Index, i.ClusterID = s.Index, s.ClusterID
-	i.NextRaftGroup, i.NextReplica, i.NextProducerID =
-		storage.RaftGroupID(s.NextRaftGroup), storage.ReplicaID(s.NextReplica), s.NextProducerID
-	i.Meta, i.Levels, i.LevelsAt, i.Recoveries, i.Unknown = s.Meta, s.Levels, s.LevelsAt, s.Recoveries, s.Unknown
+	i.NextRaftGroup = storage.RaftGroupID(s.NextRaftGroup)
+	i.NextReplica = storage.ReplicaID(s.NextReplica)
+	i.NextProducerID = s.NextProducerID
+	i.Meta = s.Meta
+	i.Levels = s.Levels
+	i.LevelsAt = s.LevelsAt
+	i.Recoveries = s.Recoveries
+	i.Unknown = s.Unknown
 	i.ACLs, i.Quotas = i.ACLs.withChanges(s.ACLs, nil), newQuotas(s.Quotas)
 	for _, c := range s.Credentials {
 		if i.Credentials == nil {
@@ -158,7 +163,9 @@ func (s *snapshot) toImage(l LocalConfig) *Image {
 		}
 		i.Credentials[CredentialKey{c.User, c.Mechanism}] = c
 	}
-	i.GroupConfigs, i.ClientMetrics, i.UserSecret = s.GroupConfigs, s.ClientMetrics, s.UserSecret
+	i.GroupConfigs = s.GroupConfigs
+	i.ClientMetrics = s.ClientMetrics
+	i.UserSecret = s.UserSecret
 	i.GroupOwners, i.Tokens = s.GroupOwners, indexTokens(s.Tokens)
 	i.Mirrors, i.Bucket = s.Mirrors, s.Bucket
 	if s.RetiredIncarnations != nil {

@@ -47,7 +47,9 @@ func (a *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 		return err
 	}
 	p := *before
-	p.Version, p.Replicas, p.Leaving = i.Index, nil, nil
+	p.Version = i.Index
+	p.Replicas = nil
+	p.Leaving = nil
 	retained := make(map[storage.ReplicaID]bool)
 	for _, t := range a.Targets {
 		r, ok := before.findReusableReplica(i, t)
@@ -159,7 +161,9 @@ func (p *Partition) findReusableReplica(i *Image, t Target) (Replica, bool) {
 	}
 	for _, r := range p.Leaving {
 		if r.Node == t.Node && !i.IsReplicaLost(r) {
-			r.Role, r.Pending, r.Reinstated = t.Role, true, true
+			r.Role = t.Role
+			r.Pending = true
+			r.Reinstated = true
 			return r, true
 		}
 	}

@@ -98,7 +98,9 @@ func (i *Image) PoolLevels() []fairshare.Level {
 	acls := fairshare.Level{Pool: "acls", Capacity: MaxACLs}
 	if i.ACLs != nil {
 		principal, n := fairshare.Largest(i.ACLs.ByPrincipal, func(all []ACL) int64 { return int64(len(all)) })
-		acls.Used, acls.Tenant, acls.TenantUsed = int64(i.ACLs.Count), fairshare.IDOf(principal), n
+		acls.Used = int64(i.ACLs.Count)
+		acls.Tenant = fairshare.IDOf(principal)
+		acls.TenantUsed = n
 	}
 	return []fairshare.Level{
 		i.groupConfigUsage().Level("group_configs", maxGroupsWithConfigs),

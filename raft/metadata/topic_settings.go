@@ -200,7 +200,9 @@ func (l LocalConfig) topicSettings(i *Image, t *Topic) *TopicSettings {
 		s.Policy.SegmentBytes = min(s.Policy.SegmentBytes, maxInternalSegmentBytes)
 	}
 	if t.Restoring {
-		s.Policy.Compact, s.Policy.RetentionMS, s.Policy.RetentionBytes = false, -1, -1
+		s.Policy.Compact = false
+		s.Policy.RetentionMS = -1
+		s.Policy.RetentionBytes = -1
 	}
 	return s
 }

@@ -138,7 +138,9 @@ func (p *Partition) releaseEntries(index uint64) {
 // finish replaces the compacted range with the pending retained entries.
 func (c *compactionState) finish(end compactionEnd) {
 	c.CompactedRange = CompactedRange{int64(end.upto), end.index, c.pending.retained}
-	c.originalBytes, c.tombstones, c.tombstonesPurgedTo = end.originalBytes, end.tombstones, end.tombstonesPurgedTo
+	c.originalBytes = end.originalBytes
+	c.tombstones = end.tombstones
+	c.tombstonesPurgedTo = end.tombstonesPurgedTo
 	c.pending = pendingCompaction{}
 	if n := len(c.passes); n == 0 || c.passes[n-1].upto < int64(end.upto) {
 		c.passes = append(c.passes, compactionPass{int64(end.upto), end.time})

@@ -374,7 +374,10 @@ func (c *Compactor) finishEntry() []byte {
 		BaseOffset:   c.base,
 		MaxTimestamp: c.largest,
 	}.encodeTo(entry)
-	c.first, c.base, c.open, c.batches = false, c.next, nil, 0
+	c.first = false
+	c.base = c.next
+	c.open = nil
+	c.batches = 0
 	c.entries++
 	return entry
 }

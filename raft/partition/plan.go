@@ -101,8 +101,11 @@ func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bo
 	if !policy.exceedsDirtyRatio(clean, dirty) && !isOlderThan(first, now, policy.MaxLagMS) {
 		return c, due
 	}
-	c.Upto, c.Bytes, c.index, c.originalBytes, c.AbortedFrom =
-		end.next, clean+dirty, end.index, end.bytes, p.transactions.abortedFrom
+	c.Upto = end.next
+	c.Bytes = clean + dirty
+	c.index = end.index
+	c.originalBytes = end.bytes
+	c.AbortedFrom = p.transactions.abortedFrom
 	return c, true
 }
 

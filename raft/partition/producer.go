@@ -139,7 +139,9 @@ func (p *producer) validateBatch(b batch.Batch) *protocol.Error {
 	if p == nil {
 		return nil
 	}
-	id, epoch, first := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
+	id := b.ProducerID()
+	epoch := b.ProducerEpoch()
+	first := b.BaseSequence()
 	last := p.lastBatch().last
 	switch {
 	case epoch < p.epoch:

@@ -96,7 +96,9 @@ func (p *Partition) StageRemote(u RemoteUpdate) (position int, _ *protocol.Error
 		return 0, protocol.Errorf(kerr.InvalidRequest, "invalid remote log update: %v", err)
 	}
 	s.finishEntry()
-	s.next, s.maxTime, s.done = e.next, e.maxTime, append(s.done, e.data)
+	s.next = e.next
+	s.maxTime = e.maxTime
+	s.done = append(s.done, e.data)
 	return len(s.done) - 1, nil
 }
 
@@ -114,7 +116,9 @@ func (p *Partition) applyRemote(e tailEntry) {
 			p.remote.Manifest, p.remote.Cleared = nil, u.Offset
 		}
 	case RemoteAdopt:
-		p.next, p.maxTime, p.remote.Manifest = e.next, e.maxTime, u.Refs
+		p.next = e.next
+		p.maxTime = e.maxTime
+		p.remote.Manifest = u.Refs
 		p.epochs = []Epoch{{int32(e.term), u.Offset}}
 		p.trim(u.Offset)
 		p.trimLocal(p.next)

@@ -53,7 +53,9 @@ func (p *Partition) Snapshot() []byte {
 
 // Restore implements raft.Machine.
 func (p *Partition) Restore(b []byte) error {
-	p.appliedState, p.tail, p.staged = emptyState(), nil, nil
+	p.appliedState = emptyState()
+	p.tail = nil
+	p.staged = nil
 	clear(p.expired)
 	p.rejected = nil
 	if len(b) == 0 {
@@ -63,7 +65,11 @@ func (p *Partition) Restore(b []byte) error {
 		return errInvalidSnapshot
 	}
 	r := &varintReader{b: b[1:]}
-	p.index, p.next, p.start, p.maxTime, p.clockTime = uint64(r.next()), r.next(), r.next(), r.next(), r.next()
+	p.index = uint64(r.next())
+	p.next = r.next()
+	p.start = r.next()
+	p.maxTime = r.next()
+	p.clockTime = r.next()
 	for n := r.readCount(); n > 0; n-- {
 		p.epochs = append(p.epochs, Epoch{int32(r.next()), r.next()})
 	}
@@ -117,8 +123,10 @@ func readSegmentIndex(r *varintReader) (m segmentIndex) {
 	for n := r.readCount(); n > 0; n-- {
 		m.closed = append(m.closed, segment{uint64(r.next()), r.next(), r.next(), segmentTimes{r.next(), r.next()}})
 	}
-	m.targetBytes, m.bytes, m.activeBytes, m.activeTimes =
-		r.next(), r.next(), r.next(), segmentTimes{r.next(), r.next()}
+	m.targetBytes = r.next()
+	m.bytes = r.next()
+	m.activeBytes = r.next()
+	m.activeTimes = segmentTimes{r.next(), r.next()}
 	m.lastRecordsIndex, m.reclaimable = uint64(r.next()), uint64(r.next())
 	return m
 }
@@ -139,8 +147,11 @@ func (c *compactionState) write(w *varintWriter) {
 }
 
 func readCompactionState(r *varintReader) (c compactionState) {
-	c.Upto, c.Index, c.originalBytes, c.tombstones, c.tombstonesPurgedTo =
-		r.next(), uint64(r.next()), r.next(), r.next(), r.next()
+	c.Upto = r.next()
+	c.Index = uint64(r.next())
+	c.originalBytes = r.next()
+	c.tombstones = r.next()
+	c.tombstonesPurgedTo = r.next()
 	c.Retained = readRetained(r)
 	for n := r.readCount(); n > 0; n-- {
 		c.passes = append(c.passes, compactionPass{r.next(), r.next()})

@@ -33,7 +33,9 @@ func (p *Partition) writeTransactions(w *varintWriter, producers []int64) {
 func (p *Partition) readTransactions(r *varintReader) {
 	t := &p.transactions
 	for n := r.readCount(); n > 0; n-- {
-		id, coordinator, open := r.next(), int32(r.next()), r.next()
+		id := r.next()
+		coordinator := int32(r.next())
+		open := r.next()
 		known := p.producers[id]
 		if known == nil {
 			r.bad = true

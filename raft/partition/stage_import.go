@@ -216,7 +216,9 @@ func (p *Partition) stagePromotion(now int64) {
 	if state.ReadOnly() {
 		open := p.stagedOpenTransactions()
 		if state.Phase == Importing {
-			state.Phase, state.End, state.Aborted = Promoting, s.next, int64(len(open))
+			state.Phase = Promoting
+			state.End = s.next
+			state.Aborted = int64(len(open))
 			s.setImportState(state)
 		}
 		for _, id := range slices.Sorted(maps.Keys(open)) {

@@ -126,7 +126,10 @@ func decodeLayout(b []byte) (l layout, err error) {
 	}
 	l.epoch = uint32(next())
 	for n := next(); n > 0 && valid; n-- {
-		generation, epoch, from, count := uint32(next()), uint32(next()), next(), next()
+		generation := uint32(next())
+		epoch := uint32(next())
+		from := next()
+		count := next()
 		l.spans = append(l.spans, span{indexRange{generation, from, from + count}, epoch})
 	}
 	if !valid || len(b) > 0 {

@@ -200,7 +200,9 @@ func (s *Store) trackFragments(p packRef) {
 	if f.packs == 0 || f.generation != p.generation || f.epoch != p.epoch || f.to != p.from {
 		*f = fragments{span: p.span}
 	}
-	f.to, f.packs, f.bytes = p.to, f.packs+1, f.bytes+p.bytes
+	f.to = p.to
+	f.packs++
+	f.bytes += p.bytes
 	switch {
 	case f.bytes >= f.packs*MinPackBytes:
 		f.packs = 0

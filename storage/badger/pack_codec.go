@@ -91,7 +91,9 @@ func decodeLocation(value []byte) (extent.Location, error) {
 func decodePackRef(item *badger.Item) (p packRef, err error) {
 	key, order := item.Key(), binary.BigEndian
 	if len(key) == packKeyBytes {
-		p.replica, p.generation, p.epoch = parseReplica(key), order.Uint32(key[9:]), order.Uint32(key[13:])
+		p.replica = parseReplica(key)
+		p.generation = order.Uint32(key[9:])
+		p.epoch = order.Uint32(key[13:])
 		p.to = order.Uint64(key[17:]) + 1
 		p.from = p.to - uint64(order.Uint16(key[25:]))
 	}
@@ -165,7 +167,9 @@ func (t entryTable) decodeEntry(index uint64, data []byte) (*raftpb.Entry, error
 		term, index uint64
 	}{entryType: raftpb.EntryType(h[0]), term: binary.BigEndian.Uint64(h[1:]), index: index}
 	e := &decoded.entry
-	e.Type, e.Term, e.Index = &decoded.entryType, &decoded.term, &decoded.index
+	e.Type = &decoded.entryType
+	e.Term = &decoded.term
+	e.Index = &decoded.index
 	if len(data) > 0 {
 		e.Data = data
 	}

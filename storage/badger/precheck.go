@@ -210,7 +210,9 @@ func scanMemtableLog(data []byte) (l memtableLogInfo) {
 			if l.from == 0 {
 				l.from = openTxn
 			}
-			l.to, openTxn, l.end = max(l.to, openTxn), 0, len(data)-r.Len()
+			l.to = max(l.to, openTxn)
+			openTxn = 0
+			l.end = len(data) - r.Len()
 		case openTxn != 0:
 			return l
 		}

@@ -64,7 +64,9 @@ type reclaimState struct {
 // isGCDue reports whether enough of the value log is dead. A busy store waits for a quarter of its
 // size, clamped to between one and two files.
 func (s *Store) isGCDue(idle bool) bool {
-	dead, live, file := int64(s.reclaim.dead), s.sizes.inBadger, s.options.ValueLogBytes
+	dead := int64(s.reclaim.dead)
+	live := s.sizes.inBadger
+	file := s.options.ValueLogBytes
 	threshold := min(max(live/4, file), 2*file)
 	if idle {
 		threshold = file / 2

@@ -43,9 +43,13 @@ func (t *sizeTracker) forReplica(r storage.ReplicaID, generation uint32) *replic
 		w = &replicaSize{generation: generation}
 		t.replicas[r] = w
 	case generation == w.generation+1:
-		w.generation, w.log, w.next = generation, w.next, sizeIndex{}
+		w.generation = generation
+		w.log = w.next
+		w.next = sizeIndex{}
 	case generation != w.generation:
-		w.generation, w.log, w.next = generation, sizeIndex{}, sizeIndex{}
+		w.generation = generation
+		w.log = sizeIndex{}
+		w.next = sizeIndex{}
 	}
 	return w
 }

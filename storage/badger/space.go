@@ -83,7 +83,9 @@ func (s *Store) Usage() (u storage.Usage) {
 	u.Reclaimed = s.reclaim.reclaimedBytes.Load() + uint64(extents.Reclaimed)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	u.Live, u.InBadger, u.InExtents = s.sizes.total, s.sizes.inBadger, s.sizes.inExtents
+	u.Live = s.sizes.total
+	u.InBadger = s.sizes.inBadger
+	u.InExtents = s.sizes.inExtents
 	return u
 }
 

@@ -161,7 +161,9 @@ func (m *model) Snapshot(t *rapid.T) {
 		r.state.Generation++
 		r.state.Next, r.next = storage.LogRange{}, nil
 	}
-	r.state.Start, r.state.Last, r.state.Term = p, p, p.Term
+	r.state.Start = p
+	r.state.Last = p
+	r.state.Term = p.Term
 	r.prune()
 	m.queueAppend(r, nil, r.checkpoint)
 }

@@ -21,7 +21,10 @@ func stageAppend(s storage.State, start storage.Position, entries ...*raftpb.Ent
 // activateAppend returns an Append that makes the next generation current, with log range (start,
 // last].
 func activateAppend(s storage.State, start, last storage.Position) storage.Append {
-	s.Generation, s.Start, s.Last, s.Next = s.Generation+1, start, last, storage.LogRange{}
+	s.Generation++
+	s.Start = start
+	s.Last = last
+	s.Next = storage.LogRange{}
 	s.Commit = last.Index
 	return storage.Append{State: s, Checkpoint: checkpointAt(last.Index, last.Term, []byte("pulled"))}
 }

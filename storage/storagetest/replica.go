@@ -33,7 +33,9 @@ func testSnapshot(t *testing.T, open Opener) {
 	f.write(a, b)
 	c := storage.Append{State: b.State, Checkpoint: checkpointAt(100, 8, []byte("m"))}
 	c.State.Start = c.Checkpoint.Position
-	c.State.Last, c.State.Term, c.State.Commit = c.State.Start, 8, 100
+	c.State.Last = c.State.Start
+	c.State.Term = 8
+	c.State.Commit = 100
 	f.write(c)
 	f.checkDurable(1, c.State, nil)
 	d := appendAfter(c.State, makeEntries(101, 105, 8, 2000)...)

@@ -47,7 +47,9 @@ func testUsage(t *testing.T, open Opener) {
 	f.write(e)
 	checkLive("next generation staged", 10*5000+5*800+40_000+40*4000)
 	g := storage.Append{State: d.State, Checkpoint: checkpointAt(60, 7, nil)}
-	g.State.Generation, g.State.Term, g.State.Commit = 1, 7, 60
+	g.State.Generation = 1
+	g.State.Term = 7
+	g.State.Commit = 60
 	g.State.Start, g.State.Last = storage.Position{Index: 20, Term: 5}, storage.Position{Index: 60, Term: 7}
 	f.write(g)
 	checkLive("next generation activated", 40*4000)

@@ -11,7 +11,9 @@ import (
 // testVerify checks the progress updates and replica reports of storage.Verify.
 func testVerify(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a, empty, bad := bootstrapAppend(1), bootstrapAppend(2), bootstrapAppend(3)
+	a := bootstrapAppend(1)
+	empty := bootstrapAppend(2)
+	bad := bootstrapAppend(3)
 	b := appendAfter(a.State, makeEntries(11, 811, 5, 5000)...)
 	f.write(a, empty, bad)
 	f.write(b)

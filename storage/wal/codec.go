@@ -195,7 +195,10 @@ func (d *decoder) readEntries(n int, last uint64) []*raftpb.Entry {
 		v := &decoded[i]
 		v.kind, d.b = raftpb.EntryType(d.b[0]), d.b[1:]
 		v.index, v.term = last-uint64(n-1-i), d.readUvarint()
-		v.entry.Type, v.entry.Index, v.entry.Term, v.entry.Data = &v.kind, &v.index, &v.term, d.readBytes()
+		v.entry.Type = &v.kind
+		v.entry.Index = &v.index
+		v.entry.Term = &v.term
+		v.entry.Data = d.readBytes()
 		all[i] = &v.entry
 	}
 	return all

@@ -273,7 +273,9 @@ func (s *Store) writeThrough(appends []storage.Append, n *storage.Node) error {
 		s.resetActiveBuffer()
 		t = badger.Transaction{}
 	}
-	t.Version, t.Appends, t.Node = s.lastSeq.Load(), append(t.Appends, appends...), cmp.Or(n, t.Node)
+	t.Version = s.lastSeq.Load()
+	t.Appends = append(t.Appends, appends...)
+	t.Node = cmp.Or(n, t.Node)
 	if len(appends) > 0 || n != nil || s.active.isEmpty() {
 		t.Version++
 	}

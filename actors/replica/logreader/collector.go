@@ -57,7 +57,9 @@ func (c *batchCollector) releaseSparseBuffers() {
 		}
 		b.Rewind(c.mark)
 	}
-	c.mark, c.chunksAtMark, c.aliasedBytes = b.Mark(), len(c.out), 0
+	c.mark = b.Mark()
+	c.chunksAtMark = len(c.out)
+	c.aliasedBytes = 0
 }
 
 // addEntry collects the batches of an entry that fit. It returns false when the read is complete.
@@ -85,7 +87,9 @@ func (c *batchCollector) addBatches(all []byte) bool {
 				c.out = append(c.out, c.sliceChunk(all, begin, end))
 			}
 			end += len(b)
-			begin, c.next, c.skippedTo = end, b.NextOffset(), b.NextOffset()
+			begin = end
+			c.next = b.NextOffset()
+			c.skippedTo = b.NextOffset()
 		case !c.canAddBatch(len(b), end > begin):
 			more, c.full = false, true
 		default:

@@ -161,7 +161,9 @@ func (s *maxTimestampScan) visitBatch(b batch.Batch) (more bool, err error) {
 	}
 	at, found, err := maxTimestampRecord(b, s.from)
 	if found && at.Timestamp > s.time {
-		s.time, s.at, s.found = at.Timestamp, at, true
+		s.time = at.Timestamp
+		s.at = at
+		s.found = true
 	}
 	return s.time < s.upperBound, err
 }

@@ -50,7 +50,9 @@ func EraseDeadValues(ctx context.Context, path string, live []Range) error {
 	}
 	DisableReadahead(f)
 	slices.SortFunc(live, func(a, b Range) int { return cmp.Compare(a.From, b.From) })
-	size, from, e := uint32(info.Size()), uint32(logHeaderBytes), gapEraser{file: f}
+	size := uint32(info.Size())
+	from := uint32(logHeaderBytes)
+	e := gapEraser{file: f}
 	for _, next := range append(live, Range{size, size}) {
 		if err = cmp.Or(err, ctx.Err()); err == nil {
 			err = e.erase(int64(from), int64(min(next.From, size)))

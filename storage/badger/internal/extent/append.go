@@ -135,7 +135,9 @@ func (a *Appender) Close() {
 	f := a.dir.files[a.number]
 	a.dir.usage.Spare -= f.spare
 	a.dir.addDeadLocked(a.number, f.spare)
-	f.active, f.size, f.spare = false, f.size+f.spare, 0
+	f.active = false
+	f.size += f.spare
+	f.spare = 0
 	f.reusable = f.reusable && f.size >= a.fileBytes
 	a.dir.WakeReclaimer()
 }

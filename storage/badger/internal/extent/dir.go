@@ -216,7 +216,9 @@ func (d *Dir) renameExpiredFile(to uint32) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err != nil { // leave the file to the reclaimer
-		d.files[number], d.candidates[number], f.reusable = f, f, false
+		d.files[number] = f
+		d.candidates[number] = f
+		f.reusable = false
 		return 0
 	}
 	d.usage.Dead -= f.dead
