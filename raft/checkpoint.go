@@ -48,6 +48,8 @@ func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 	if err != nil {
 		return fmt.Errorf("raft: compact up to %d: %w", start, err)
 	}
+	// The start advances in the same write as the checkpoint. If it became durable first, a crash could leave
+	// the previous checkpoint without the entries that must be replayed after it.
 	r.state.Start = storage.Position{Index: start, Term: term}
 	w.start = r.state.Start
 	return nil

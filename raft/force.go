@@ -152,6 +152,7 @@ func (f *ForceOptions) removalChanges(conf *raftpb.ConfState) (changes []*raftpb
 		changes = append(changes, &raftpb.ConfChangeV2{})
 		learners = append(slices.Clone(learners), conf.GetLearnersNext()...)
 	}
+	// Promote this replica before the removals, because etcd/raft rejects the removal of the last voter.
 	if self := uint64(f.State.Replica); !slices.Contains(voters, self) &&
 		(slices.ContainsFunc(voters, f.isLost) || f.hasLostVoterAtCommit()) {
 		addChange(raftpb.ConfChangeAddNode, self) // only this replica has the recovered log

@@ -115,6 +115,8 @@ func (r *Replica) tickTransfer() {
 	case h.started:
 		to := h.to
 		h.justRequested = true
+		// etcd/raft ignores a repeated request for the same transferee. Cancel the transfer first, so that it
+		// sends MsgTimeoutNow again.
 		r.node.TransferLeader(uint64(r.id))
 		r.node.TransferLeader(uint64(to))
 	default:

@@ -24,6 +24,8 @@ func (r *Replica) Ready() (Effects, error) {
 		if len(r.pendingSnapshots)+len(r.suspectHeartbeats) == 0 && r.timeoutNow.Message == nil && r.transfer.to == 0 {
 			break // no deferred messages or transfers remain
 		}
+		// These steps compare messages with the submitted log, which is current only after drainReady. Any
+		// earlier, a heartbeat that follows an append in the same batch could be mistaken for data loss.
 		if err := r.processDeferredMessages(); err != nil {
 			return fx, err
 		}
@@ -99,6 +101,8 @@ func (r *Replica) drainReady(fx *Effects) error {
 				return err
 			}
 		}
+		// etcd/raft lists vote requests before the storage append that contains their term. Queue them only
+		// after that write is submitted, or they would not wait for it.
 		if err := r.queueVoteRequests(ready.Messages); err != nil {
 			return err
 		}
@@ -197,6 +201,8 @@ func (r *Replica) routeMessage(m *raftpb.Message, fx *Effects) error {
 // crash; its responses wait for earlier writes.
 func (r *Replica) handleStorageAppend(m *raftpb.Message, fx *Effects) error {
 	voted := m.Term != nil && (m.GetTerm() != r.state.Term || m.GetVote() != r.state.Vote)
+	// Each write stores a copy of r.state. Update the term before restoring a snapshot, whose write would
+	// otherwise contain a log with a higher term than the hard state.
 	if m.Term != nil {
 		r.state.Term, r.state.Vote = m.GetTerm(), m.GetVote()
 	}
@@ -205,6 +211,8 @@ func (r *Replica) handleStorageAppend(m *raftpb.Message, fx *Effects) error {
 			return err
 		}
 	}
+	// Update the commit index after restoring, which resets it to the snapshot index. The new value can refer
+	// to m.Entries, so it must not become durable before them.
 	mustSyncCommit := r.syncCommit && m.GetCommit() > r.state.Commit
 	if m.Term != nil {
 		r.state.Commit = m.GetCommit()
@@ -214,6 +222,8 @@ func (r *Replica) handleStorageAppend(m *raftpb.Message, fx *Effects) error {
 		return err
 	}
 	if !voted && !mustSyncCommit && len(m.Entries) == 0 {
+		// Even without a write of its own, a response can acknowledge entries or a vote that are still in
+		// flight, for example after a retransmission.
 		return r.deliverWhenDurable(m.Responses)
 	}
 	if r.checkpointDue() || r.reclaimDue() {
@@ -250,6 +260,8 @@ func (r *Replica) submitWrite(w pendingWrite, fx *Effects) {
 	})
 	w.commit, w.submittedAt = r.state.Commit, r.tracker.now
 	r.inflight = append(r.inflight, w)
+	// The store can delete entries before Written is called. Record the new start now, or a read in between
+	// would be mistaken for data loss and quarantine the replica.
 	r.log.compactingIndex = r.state.Start.Index
 }
 
@@ -392,6 +404,8 @@ func (r *Replica) Written() error {
 	r.inflight = r.inflight[1:]
 	r.durableCommit = w.commit
 	r.lastWriteTicks = min(int(r.tracker.now-w.submittedAt), 2*r.limits.ElectionTicks)
+	// Update the durable log before delivering the responses. They make etcd/raft drop its own copy of the
+	// entries and snapshot, and read them from r.log.
 	if w.snapshot != nil {
 		r.log.reset(w.start, w.snapshot)
 		r.restored = w.snapshot.Index

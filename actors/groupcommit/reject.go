@@ -73,6 +73,8 @@ func (wr *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) 
 			rejected[i] = true
 			w.OnRejected(err)
 		}
+		// The replica may have queued more writes. Block them before the next group, because it would take
+		// the completion of a later write as proof that the rejected write is durable.
 		wr.markRejected(r, err)
 	}
 }

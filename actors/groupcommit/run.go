@@ -15,6 +15,7 @@ func (wr *Writer) run() {
 	for needsReclaim := true; ; {
 		closed := wr.drainQueue(&pending)
 		switch {
+		// Pending writes take precedence over closed, or Close would drop writes that were already accepted.
 		case pending.Len() > 0:
 			if !wr.commit(pending.NextGroup(wr.options.MaxGroupBytes)) {
 				return
@@ -33,6 +34,8 @@ func (wr *Writer) run() {
 
 // drainQueue appends newly queued writes to pending and reports whether the Writer is closed.
 func (wr *Writer) drainQueue(pending *Queue) (closed bool) {
+	// Read both fields in one critical section. If closed were read later, a write and Close could both occur
+	// in between, and run would exit without that write.
 	wr.mu.Lock()
 	writes, closed := wr.queue, wr.closed
 	wr.queue = nil
@@ -97,6 +100,8 @@ func (wr *Writer) commit(g []Write) bool {
 	}
 	wr.unwritten.Add(-totalBytes)
 	wr.recordMetrics(g, begin)
+	// Done lets a replica send votes and append responses, so it must follow the sync. A replica matches each
+	// call to its oldest in-flight write, so the calls must also stay in order.
 	for _, w := range g {
 		if w.Times != nil {
 			w.Times.Set(Times{begin, latency.Now()})

@@ -132,6 +132,8 @@ func (wr *Writer) Write(w Write) {
 		wr.queue = append(wr.queue, w)
 	}
 	wr.mu.Unlock()
+	// Signal last. Otherwise the writer goroutine could consume the signal, find an empty queue and sleep
+	// while w is pending. The same applies to WriteAll and Close.
 	wr.signal()
 }
 

@@ -162,6 +162,8 @@ func (a *Actor) HandleBatch(messages []any) {
 		return
 	}
 	a.timings.beginBatch()
+	// Leave the idle state before a message can change the term or role. Until then, the node sends
+	// heartbeats and responses that were encoded from the old state.
 	a.exitIdle()
 	if a.fatalErr == nil {
 		messages = a.dispatchBatch(messages)
@@ -243,9 +245,13 @@ func (a *Actor) step(m *Step) error {
 
 // finishBatch executes pending Raft effects, publishes the view and proposes queued requests.
 func (a *Actor) finishBatch() {
+	// Ready must precede staging, because the batch's messages may have changed the role or the log. Offsets
+	// and entry indexes would otherwise be assigned from a stale log end.
 	if !a.processReady() {
 		return
 	}
+	// Publish before staging, too. A Barrier or duplicate batch that is already committed completes during
+	// staging, and its sender expects the view to contain the records.
 	a.publishAndRespond()
 	switch {
 	case a.status.Role != raft.Leader:
@@ -295,11 +301,15 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 			OnRejected: func(err error) { a.ref.send(&CorruptionDetected{Cause: err}) },
 		})
 	}
+	// Handle a loss of leadership before the applied entries. Pending requests are matched by index or offset
+	// alone, so they would otherwise be acknowledged by a new leader's entries that replaced theirs.
 	before := a.status
 	a.status = a.replica.Status()
 	if a.status.Term != before.Term || a.status.Role != before.Role {
 		a.onRoleOrTermChange(before)
 	}
+	// The applied entries follow the snapshot. In the other order, onRestored would move the handler's
+	// applied index back and hide them from readers.
 	if fx.Restored != 0 {
 		a.handler.onRestored(fx.Restored)
 		a.node.OnSnapshotRestored(a.ref.RaftGroup, a.ref.Replica, fx.Restored)
@@ -371,9 +381,11 @@ func (a *Actor) reportUnreachable(r storage.ReplicaID) {
 // proposePending proposes the queued requests and starts any required leadership check. It returns
 // false if no work was pending.
 func (a *Actor) proposePending() bool {
+	// Staging adds leadership checks, so it precedes the test for a new round.
 	data, confirmRequested := a.handler.buildEntries(), false
 	if d := a.handler.leadershipChecks(); d.needsRound() {
 		confirmRequested = true
+		// Assign the round before Ready, in which a single voter already confirms it.
 		d.assignRound(a.replica.ConfirmLeadership())
 		a.processReady()
 	}
@@ -387,6 +399,7 @@ func (a *Actor) proposePending() bool {
 		a.traces.staged = nil
 		return true
 	}
+	// Register the proposal before Ready. If Ready fails, quarantine must find the requests to fail them.
 	a.handler.onProposed(first, a.status.Term)
 	a.traces.onProposed(first, a.status.Term, data)
 	a.processReady()

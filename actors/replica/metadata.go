@@ -92,6 +92,7 @@ func (h *metadataHandler) onProposalDropped() {
 }
 
 func (h *metadataHandler) onApplied(e raft.Applied, _ bool) {
+	// Publish before responding, so that the sender of a command finds its effect in the current image.
 	h.publishImage()
 	if len(h.inLog) == 0 || h.inLog[0].index != e.Index {
 		return

@@ -118,6 +118,8 @@ func openActor(
 	a.stats = replicaStats{metrics: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
 	a.change.setTarget(o.Members, o.Version)
 	a.status = r.Status()
+	// Publish before spawning. Afterwards only the mailbox may access the actor, and users of the Ref rely on
+	// a non-nil view.
 	a.publishMembership(raft.ReconfigStatus{})
 	a.publishView()
 	if ref.send, err = spawn(a); err != nil {

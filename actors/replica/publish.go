@@ -27,6 +27,8 @@ func (a *Actor) publishView() {
 		publisher: &a.ref.viewPublisher,
 	}
 	a.handler.fillView(&a.nextView, a.replica.Start().Index+1)
+	// Store the log end before the view. Otherwise a fetch could combine a new leader's view with an older
+	// log end, and reject a valid offset as out of range.
 	a.ref.end.Store(a.nextView.logEnd)
 	last := a.ref.View()
 	if last != nil && viewsEqual(last, &a.nextView) {

@@ -140,6 +140,8 @@ func (v *verificationResult) stage(c *partitionHandler) {
 		c.requestVerification(v.producer, j)
 		return
 	}
+	// Remove the verification before resuming its requests. Otherwise deferUntilVerified could add them to it
+	// again, and they would never complete.
 	delete(c.verifier.pending, v.producer)
 	err := v.err
 	if err != nil {

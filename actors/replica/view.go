@@ -105,6 +105,7 @@ func (v *viewPublisher) Watch(wake func()) (cancel func()) {
 
 // publish stores view and notifies the watchers.
 func (v *viewPublisher) publish(view *View) {
+	// A watcher that was woken first could read the old view and wait again, missing this change.
 	v.setView(view)
 	v.notifyWatchers()
 }

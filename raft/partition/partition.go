@@ -131,6 +131,8 @@ func (p *Partition) Append(index, term uint64, data []byte) error {
 	if index <= p.index {
 		return fmt.Errorf("partition: cannot append entry %d at or below applied index %d", index, p.index)
 	}
+	// Truncate first, so that parseEntry validates the offsets against the preceding entry and not against
+	// the suffix that this entry replaces.
 	p.truncate(index)
 	if last := p.lastIndex(); last > 0 && index != last+1 {
 		return fmt.Errorf("partition: entry %d does not follow entry %d", index, last)
@@ -229,6 +231,8 @@ func (p *Partition) applyRecords(e tailEntry) {
 	if n := len(p.epochs); n == 0 || p.epochs[n-1].Epoch < int32(e.term) {
 		p.epochs = append(p.epochs, Epoch{int32(e.term), e.header.BaseOffset})
 	}
+	// Advance the high watermark before applying the batches. applyProducerBatch uses it to release staged
+	// producer state, which would otherwise continue to override the applied state.
 	p.next, p.maxTime = e.next, e.maxTime
 	largest := int64(-1)
 	untimed := false

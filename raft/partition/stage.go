@@ -187,6 +187,8 @@ func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Err
 	isNew := false
 	if id := first.ProducerID(); id >= 0 {
 		known := p.producer(id)
+		// Detect duplicates before validation and o.Rejection. A retry has an old sequence number, and an
+		// error would report a failure for records that are in the log.
 		if at, ok := known.findDuplicate(first); ok {
 			return at.duplicateResult(o), nil
 		}

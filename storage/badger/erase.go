@@ -78,6 +78,8 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 			}
 		}
 	}
+	// Only sealed files are erased, and the active file can contain deleted values. The next transaction
+	// completes the seal, so it must precede eraseValueLog.
 	s.writer.Lock()
 	compat.SealValueLog(s.db)
 	s.writer.Unlock()
@@ -88,6 +90,8 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 	if err := errors.Join(s.eraseValueLog(ctx), s.eraseExtents(ctx), rewriteErr); err != nil {
 		return err
 	}
+	// Record the pass only after the overwrites are durable. Later passes skip files whose live bytes match
+	// the record, so they would not repeat an overwrite that a crash had reverted.
 	body, err := json.Marshal(erasureRecord{started, s.reclaim.erased})
 	if err != nil {
 		return err
@@ -146,6 +150,8 @@ func (s *Store) eraseExtents(ctx context.Context) error {
 // eraseValueLog overwrites the dead values of all sealed files. The caller must hold
 // s.reclaim.rewriting.
 func (s *Store) eraseValueLog(ctx context.Context) error {
+	// List the files before scanning the index. A file that is sealed later can contain values that the scan
+	// did not see, which would be treated as dead.
 	lengths, err := s.sealedValueLogs()
 	if err != nil || len(lengths) == 0 {
 		return err

@@ -180,6 +180,7 @@ func (f *floorFile) maybeSyncAsync() error {
 }
 
 func (f *floorFile) sync() error {
+	// Clear dirty before syncing. Clearing it afterwards could leave a concurrent writeVersion unsynced.
 	f.mu.Lock()
 	dirty := f.dirty
 	f.dirty, f.synced = false, time.Now()

@@ -84,6 +84,8 @@ func replaceFile(path string, content []byte) error {
 		return err
 	}
 	_, err = f.Write(content)
+	// Sync before the rename, or a power loss could replace the old contents with an incomplete file. The
+	// rename itself is durable only after the directory sync.
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}

@@ -43,6 +43,8 @@ func (s *Store) load() error {
 			spans:    make(map[spanID]*loadedSpan),
 			versions: make(map[storage.ReplicaID]uint64),
 		}
+		// Each scan depends on the earlier scans. Tombstones suppress resurrected records, and a pack with
+		// neither a record nor a tombstone makes its replica suspect.
 		l.scanPrefix('X', l.loadTombstone)
 		l.scanPrefix('H', l.loadRecord)
 		l.scanPrefix('L', l.loadPack)

@@ -41,6 +41,8 @@ func (s *Store) checkFloor(reached uint64, recorded floorState) error {
 	s.options.Logger.Error("store lost recent writes; all replicas on this node must be replaced",
 		"dir", s.options.Dir, "recovered_version", reached, "acknowledged_version", recorded.number, "error", err)
 	s.lost = true
+	// The next transaction takes the store above the floor, which removes the evidence of the loss. It must
+	// therefore be the transaction that lists the suspect replicas.
 	s.markAllSuspect()
 	if s.floor == nil { // read-only inspection
 		return nil

@@ -99,6 +99,8 @@ func (s *Store) startMaintenance() {
 		if j.tasks.required = j.run(j.tasks.required); optional {
 			j.tasks.optional = j.run(j.tasks.optional)
 		}
+		// Set the flag before closing done, which hands the job to the writer and lets takeResult clear the
+		// flag.
 		s.cleanupBacklog.Store(len(j.tasks.required) > 0)
 		close(j.done)
 	})

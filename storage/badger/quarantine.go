@@ -37,6 +37,8 @@ func Quarantine(dir string, cause error, initial storage.Node) (quarantineDir st
 	if errors.Is(removeErr, fs.ErrNotExist) {
 		removeErr = nil
 	}
+	// The new store must be complete before the first rename. From then on, finishQuarantine installs it
+	// after a crash without checking its contents.
 	for _, step := range []func() error{
 		func() error { return removeErr },
 		func() error { return os.RemoveAll(next) },

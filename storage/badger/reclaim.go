@@ -168,6 +168,7 @@ func (r *reclaimState) startGC(s *Store, flushing string) {
 // values.
 func (s *Store) runValueLogGC(ctx context.Context, flushing string) {
 	r := &s.reclaim
+	// Clear the flag first, so that a request that arrives during this run is not lost.
 	r.retryNeeded.Store(false)
 	switch {
 	case !s.waitForCompaction(ctx, flushing) || !s.flattenTree(ctx):

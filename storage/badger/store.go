@@ -101,6 +101,8 @@ func (o *Options) open() (*Store, error) {
 	if err := CheckFormat(o.Dir); err != nil {
 		return nil, err
 	}
+	// An interrupted quarantine is recognized by the missing directory. Creating the directory first would
+	// start a store without the node record that Quarantine prepared.
 	if err := finishQuarantine(o.Dir); err != nil {
 		return nil, err
 	}
@@ -140,10 +142,14 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 			files.DiscardUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {
 			return nil, recorded, err
 		}
+		// Reopen the floor. The first read may have returned unsynced pages, and the file may have been
+		// replaced.
 		if f, recorded, err = openFloor(o.Dir); err != nil {
 			return nil, recorded, err
 		}
 	}
+	// Clear the marker before Badger writes any file. Otherwise a crash could look like a clean close, and
+	// the next Open would trust unsynced pages.
 	if err := f.markOpen(); err != nil {
 		return nil, recorded, errors.Join(err, f.file.Close())
 	}
@@ -194,6 +200,8 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 		o.Logger.Warn("repaired corrupt store metadata", "dir", o.Dir, "repair", m)
 	}
 	if f != nil {
+		// loadAll has retained every indexed extent. Before that, the reclaimer would have freed them as
+		// unreferenced.
 		s.startExtentReclaimer()
 	}
 	files.ReleaseSealedMappings(db) // Badger has scanned the newest file
@@ -208,6 +216,8 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 func (s *Store) loadAll(recorded floorState) error {
 	err := s.log.err()
 	if err == nil {
+		// Load the replicas before checking the version. After lost writes, only loaded replicas are marked
+		// suspect.
 		err = errors.Join(s.load(), s.checkRecoveredVersion(recorded), s.repairIdentityFile())
 	}
 	s.log.loaded.Store(true)
@@ -284,13 +294,19 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	if err := s.log.err(); err != nil {
 		return err // Badger acknowledged a failed write
 	}
+	// Advance the floor after the sync, or a crash in between would be reported as data loss. Advance it
+	// before the write is acknowledged, or the loss of this transaction would look like a torn write.
 	if err := s.floor.advance(next); err != nil {
 		return err
 	}
+	// The version and the records change together, so that a reader never looks for a record's entries at a
+	// version that lacks them.
 	s.mu.Lock()
 	s.version = next
 	publish()
 	s.mu.Unlock()
+	// Let compactions discard older versions only after publishing. readReplica reports missing data as
+	// corruption unless it finds a newer version to retry.
 	s.db.SetDiscardTs(cmp.Or(s.reclaim.pinnedVersion.Load(), next))
 	if s.advisor.Refresh() {
 		files.ReleaseSealedMappings(s.db)
@@ -429,6 +445,8 @@ func (s *Store) Floor() uint64 { return s.floorAtOpen }
 
 // Close implements storage.Store. It waits for active reads and background work.
 func (s *Store) Close() error {
+	// Stop background work before locking closeMu. It calls acquireDB, so waiting for it under the lock could
+	// deadlock.
 	s.reclaim.stop()
 	s.closeMu.Lock()
 	defer s.closeMu.Unlock()

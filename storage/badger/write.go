@@ -82,7 +82,10 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 		s.mappedBytes = 0
 		s.advisor.ReleaseActiveMapping(s.db)
 	}
+	// If extents were freed before the commit, a crash could leave index entries that refer to holes.
 	s.releaseSpace(job)
+	// Deletion tasks compare packs with the published records. A job that started before the commit would
+	// find this transaction's obsolete packs still live, and skip them.
 	s.startMaintenance()
 	s.reclaim.afterCommit(s)
 	return nil

@@ -91,12 +91,15 @@ func (b dirBucket) put(ctx context.Context, key string, data []byte) error {
 		return err
 	}
 	_, err = f.Write(data)
+	// Sync before the rename, or a power loss could leave an incomplete object under its final key.
 	if err = errors.Join(err, f.Sync(), f.Close(), ctx.Err()); err == nil {
 		err = renameInto(f.Name(), b.path(key))
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
+	// The caller may delete its own copy once Put returns, so the rename must be durable. renameInto may have
+	// created any directory on the path.
 	for dir := key; dir != "." && err == nil; {
 		dir = path.Dir(dir)
 		err = syncDir(b.path(dir))

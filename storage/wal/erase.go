@@ -53,6 +53,8 @@ func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 // and the extent files. It must not run concurrently with Close or another call, so it is only for
 // stores without an ErasureDeadline.
 func (s *Store) Erase(ctx context.Context) error {
+	// Read the clock before flushing. The pass is recorded as covering all deletions up to this time, but
+	// Badger can erase only those that were flushed to it.
 	started := time.Now()
 	err := s.flushAndRun(s.eraseSegments)
 	if err == nil {

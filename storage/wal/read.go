@@ -17,6 +17,8 @@ const maxReadAttempts = 8
 
 // Node implements storage.Store.
 func (s *Store) Node() (storage.Node, error) {
+	// Search from newest to oldest. If Badger were read first, a flush could complete before the buffers are
+	// read, and both reads would miss the latest record. The same applies to Checkpoint.
 	s.mu.RLock()
 	for _, l := range []*writeBuffer{s.active, s.flushing} {
 		if l != nil && l.node != nil {
@@ -30,6 +32,7 @@ func (s *Store) Node() (storage.Node, error) {
 
 // Replicas implements storage.Store.
 func (s *Store) Replicas() ([]storage.State, error) {
+	// Hold the lock while reading Badger, so that a flush cannot drop its buffer between the two reads.
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	all, err := s.base.Replicas()
@@ -69,11 +72,15 @@ func (s *Store) EntriesWithAlloc(
 ) ([]*raftpb.Entry, error) {
 	read := readRequest{s.base, r, lo, hi, maxBytes, alloc}
 	for range maxReadAttempts {
+		// Copy the buffers before reading Badger. A buffer is dropped only after its flush, so entries that
+		// are missing from the copy are already in Badger.
 		v := s.snapshotBuffers(r)
 		if v.isEmpty() {
 			return read.readFromBadger()
 		}
 		entries, err := v.readEntries(read)
+		// Check the sequence lock after the read. If it was odd or has changed, entries may have been removed
+		// or replaced since the copy, and the result could combine two different logs.
 		if v.removalSeq%2 == 0 && s.snapshotBuffers(r).removalSeq == v.removalSeq {
 			return entries, err
 		}

@@ -124,6 +124,8 @@ func openSegments(dir string, salt uint64) (s *segmentWriter, err error) {
 		}
 		created = created || fresh
 	}
+	// Appends sync only the file. Its name must be durable first, or a power loss could remove the segment
+	// together with acknowledged records.
 	if created {
 		if err := files.SyncDir(dir); err != nil {
 			return nil, errors.Join(err, s.close())
@@ -177,6 +179,8 @@ func createSegment(path string, header []byte) (err error) {
 			return err
 		}
 	}
+	// isSegment checks only the header and size. Sync first, so that a crash cannot leave a valid header on a
+	// partly allocated file.
 	if err := f.Sync(); err != nil {
 		return err
 	}

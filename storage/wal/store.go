@@ -70,6 +70,8 @@ func Open(o badger.Options) (*Store, error) {
 	s := &Store{base: base, active: newWriteBuffer(), fatal: o.Fatal, dir: o.Dir}
 	s.bufferBytes = min(cmp.Or(o.WriteBufferBytes, maxFlushBytes), maxFlushBytes)
 	s.lastSeq.Store(base.DurableVersion())
+	// Flush before opening the segments. They are rewritten from the start, which destroys the only durable
+	// copy of any unflushed record.
 	if err := s.replayAndFlush(recovered); err != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: replay: %w", err), base.Close())
 	}
@@ -78,6 +80,7 @@ func Open(o badger.Options) (*Store, error) {
 		logger.Warn("WAL disabled: cannot create segments; small writes are slower until the node "+
 			"restarts with enough disk space", "dir", o.Dir, "error", err)
 	}
+	// Mark the WAL as active before its first write, or recovery would treat an unreadable WAL as empty.
 	// A failure to record that the WAL is disabled is harmless, and expected on a full disk.
 	if err := base.SetWALActive(s.segments != nil); err != nil && s.segments != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: mark WAL as active: %w", err), s.segments.close(),
@@ -169,6 +172,8 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 	if err != nil {
 		return err
 	}
+	// Switch buffers before appending, so that the record is in the segment of its own buffer. The old
+	// segment can be overwritten as soon as the old buffer is flushed.
 	if !s.active.canAdd(&w) {
 		if err := s.startFlush(); err != nil {
 			return err
@@ -185,11 +190,14 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 	for i := range decoded.appends {
 		decoded.appends[i].Cold = w.appends[i].Cold // not encoded
 	}
+	// Raise the floor after the record is durable, or a crash in between would be reported as data loss.
+	// Raise it before the write is acknowledged, or the loss of the last record would look like a torn write.
 	if err := s.base.RaiseFloor(number); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	if slices.ContainsFunc(effects, func(s appendEffect) bool { return s.removesEntries }) {
+		// Readers see the removal and the new value together, so the sequence lock need not become odd.
 		s.removalSeq += 2
 	}
 	s.active.add(number, decoded, effects, alignToBlock(recordHeaderBytes+len(body)))
@@ -204,6 +212,8 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 // startFlush waits for the previous flush, switches to a new buffer and segment, and flushes the
 // old buffer in the background. The caller must hold s.writer.
 func (s *Store) startFlush() error {
+	// The rotation below reuses the previous buffer's segment, which is its only durable copy until its flush
+	// ends.
 	if err := s.waitForFlush(); err != nil {
 		return err
 	}
@@ -222,6 +232,7 @@ func (s *Store) startFlush() error {
 			s.fatal(job.err)
 			return
 		}
+		// Drop the buffer only after Badger serves its contents, or readers would find them in neither place.
 		s.mu.Lock()
 		s.flushing = nil
 		s.mu.Unlock()
@@ -262,6 +273,8 @@ func (s *Store) flushError() error {
 // writeThrough synchronously writes the buffered data, appends and the optional node record n to
 // Badger.
 func (s *Store) writeThrough(appends []storage.Append, n *storage.Node) error {
+	// Badger must receive the versions in order. Recovery replays only the records after Badger's version, so
+	// it would skip a buffer that this transaction had overtaken.
 	if err := s.waitForFlush(); err != nil {
 		return err
 	}
@@ -279,6 +292,8 @@ func (s *Store) writeThrough(appends []storage.Append, n *storage.Node) error {
 	if len(appends) > 0 || n != nil || s.active.isEmpty() {
 		t.Version++
 	}
+	// The sequence lock must be odd from before the commit until the buffer is reset. In between, readers can
+	// see the new log in Badger together with obsolete entries in the buffer.
 	removing := s.toggleRemoval(appends)
 	err := s.base.Commit(t)
 	if err == nil {
@@ -385,6 +400,7 @@ func (s *Store) tryStartFlush() *flushJob {
 
 // Close implements storage.Store.
 func (s *Store) Close() error {
+	// The eraser acquires s.writer, so waiting for it under that lock could deadlock.
 	if s.stopEraser != nil {
 		s.stopEraser()
 	}

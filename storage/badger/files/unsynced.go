@@ -56,6 +56,7 @@ func discardUnsyncedFile(path string) error {
 	if err != nil {
 		return err
 	}
+	// Sync before evicting, because the kernel does not evict dirty pages.
 	if err = f.Sync(); err != nil {
 		err = f.Sync() // the first sync reports errors from the previous process
 	}
@@ -82,6 +83,8 @@ func replaceWithCopy(path string) (err error) {
 	if err != nil {
 		return err
 	}
+	// Sync before the rename, or a power loss could replace acknowledged data with an incomplete copy.
+	// DiscardUnsynced syncs the directory.
 	if err := errors.Join(CopySparse(to, from), to.Sync(), to.Close()); err != nil {
 		return errors.Join(err, os.Remove(next))
 	}

@@ -54,6 +54,8 @@ func (a *Appender) Append(sources []Source) (locations []Location, err error) {
 	}
 	from := a.end
 	locations, err = a.writeAndSync(sources)
+	// Record the append before Close, which counts the remaining spare bytes as dead and allows a file
+	// without live blocks to be deleted.
 	a.dir.recordAppend(a.number, blockRange{from, a.end}, err == nil)
 	if err != nil || int64(a.end)*blockBytes >= a.fileBytes {
 		a.Close()

@@ -194,6 +194,9 @@ func (d *Dir) createFile() (*os.File, uint32, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+	// Appends sync only the data, so the name must be durable before the index refers to it. It must also be
+	// durable before newest advances and the previous file can be deleted, or a restart could reuse file
+	// numbers.
 	if err := errors.Join(files.SyncDir(d.path), files.SyncDir(filepath.Dir(d.path))); err != nil {
 		return nil, 0, errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}
@@ -208,6 +211,8 @@ func (d *Dir) createFile() (*os.File, uint32, error) {
 // renameExpiredFile gives a new number to a reusable file without live extents. It returns the size
 // of the file, or 0 if no file was renamed.
 func (d *Dir) renameExpiredFile(to uint32) int64 {
+	// Take the file before renaming it. A reclaim task that had already opened it would punch holes in the
+	// new extents.
 	number, f := d.takeExpiredFile()
 	if f == nil {
 		return 0

@@ -94,6 +94,8 @@ func (d *Dir) eraseFile(number uint32) error {
 	d.mu.Lock()
 	f := d.files[number]
 	if f != nil && !f.erased {
+		// Set erased before running the task, so that a concurrent Release can clear it. Setting it
+		// afterwards would cover blocks that the task did not free.
 		task, f.erased = d.taskForLocked(number), true
 	}
 	d.mu.Unlock()

@@ -87,6 +87,8 @@ func (w *Watcher) verifyAndSync(manifest *os.File) error {
 		w.fail(err)
 		return err
 	}
+	// Move the backup link only after verification. Until then, Recover needs the old manifest to check a
+	// change that Badger included in a rewrite.
 	if err := errors.Join(manifest.Sync(), linkBackup(w.dir)); err != nil {
 		// Badger would consider the change failed and delete the new tables, but the change may
 		// have reached the disk. Exit now, while both the old and new tables exist.
