@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
 // BenchmarkWrite compares group commits with the disk's limit: a file append with fdatasync. It
@@ -25,9 +24,8 @@ func BenchmarkWrite(b *testing.B) {
 		name := fmt.Sprintf("%dKiB", size>>10)
 		b.Run("file/"+name, func(b *testing.B) { benchFile(b, size, false) })
 		b.Run("preallocated/"+name, func(b *testing.B) { benchFile(b, size, true) })
-		b.Run("prefilled/"+name, func(b *testing.B) { benchStore(b, size, AdviseOn, true) })
-		b.Run("advised/"+name, func(b *testing.B) { benchStore(b, size, AdviseOn, false) })
-		b.Run("plain/"+name, func(b *testing.B) { benchStore(b, size, AdviseOff, false) })
+		b.Run("advised/"+name, func(b *testing.B) { benchStore(b, size, AdviseOn) })
+		b.Run("plain/"+name, func(b *testing.B) { benchStore(b, size, AdviseOff) })
 	}
 }
 
@@ -36,13 +34,13 @@ const (
 	benchEntry    = 16 << 10
 )
 
-func benchStore(b *testing.B, size int, advise Advise, prefill bool) {
+func benchStore(b *testing.B, size int, advise Advise) {
 	dir := b.TempDir()
-	measureWrites(b, dir, size, newStoreWriter(b, dir, size, advise, prefill))
+	measureWrites(b, dir, size, newStoreWriter(b, dir, size, advise))
 }
 
 // newStoreWriter returns a function that commits size bytes to a store.
-func newStoreWriter(b *testing.B, dir string, size int, advise Advise, prefill bool) func() {
+func newStoreWriter(b *testing.B, dir string, size int, advise Advise) func() {
 	s, err := Open(Options{
 		DisableExtents: true,
 		Dir:            dir,
@@ -54,9 +52,6 @@ func newStoreWriter(b *testing.B, dir string, size int, advise Advise, prefill b
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { s.Close() })
-	if !prefill {
-		s.prefill = files.NewPrefiller(&files.Advisor{})
-	}
 	logs := make([]*logGenerator, benchReplicas)
 	for i := range logs {
 		logs[i] = newLogGenerator(storage.ReplicaID(i+1), 1<<40, min(size, benchEntry))
@@ -107,7 +102,7 @@ func newFileWriter(b *testing.B, dir string, size int, preallocated bool) func()
 // fdatasync. The two alternate so that disk conditions are equal. The target is 60%.
 func BenchmarkShare(b *testing.B) {
 	const size, perRound = 1 << 20, 16
-	store, file := newStoreWriter(b, b.TempDir(), size, AdviseDefault, true), newFileWriter(b, b.TempDir(), size, false)
+	store, file := newStoreWriter(b, b.TempDir(), size, AdviseDefault), newFileWriter(b, b.TempDir(), size, false)
 	var took [2]time.Duration
 	b.SetBytes(2 * perRound * size)
 	for b.Loop() {

@@ -44,7 +44,6 @@ type Store struct {
 	writer      sync.Mutex
 	reclaim     reclaimState
 	advisor     *files.Advisor
-	prefill     *files.Prefiller
 	extents     extentState
 	maintenance maintenanceState
 	floor       *floorFile
@@ -191,7 +190,6 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	log.beforeRewrite = s.abortUnsafeRewrite
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
-	s.prefill = files.NewPrefiller(s.advisor)
 	s.extents = extentState{extents, extents.NewAppender(o.ExtentFileBytes), o.canWriteExtents()}
 	if err := s.loadAll(recorded); err != nil {
 		return nil, errors.Join(err, s.closeDB())
@@ -311,7 +309,6 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	if s.advisor.Refresh() {
 		files.ReleaseSealedMappings(s.db)
 	}
-	s.prefill.CloseIfRotated()
 	return nil
 }
 
@@ -454,7 +451,6 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.closed = true
-	s.prefill.Close()
 	s.extents.appender.Close()
 	s.extents.dir.Close()
 	if err := s.closeFiles(); err != nil {

@@ -69,9 +69,6 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 		s.updateFor(updates, p.replica) // a pack must not be newer than its replica record
 		packs = append(packs, p)
 	}
-	if !s.reclaim.isGCRunning() { // GC also writes to the value log, and cannot start until this write ends
-		s.prefill.Prepare(valueLogBytes(packs))
-	}
 	err := s.commitAtVersion(number, func(txn *badger.Txn) error {
 		return errors.Join(s.putLogs(txn, updates, packs, job.obsolete), f(txn))
 	}, func() { s.publish(updates, packs, job.obsolete) })

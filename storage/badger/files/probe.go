@@ -31,6 +31,8 @@ func ProbeValue(db *badger.DB, file, offset, length uint32) (err error) {
 	return nil
 }
 
+const pageBytes = 4 << 10
+
 // pageOf rounds offset down to a page boundary.
 func pageOf(offset int64) int64 { return offset / pageBytes * pageBytes }
 

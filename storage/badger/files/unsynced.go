@@ -97,7 +97,8 @@ func CopySparse(to, from *os.File) error {
 	if err != nil {
 		return err
 	}
-	buffer := make([]byte, len(zeros))
+	const chunkBytes = 1 << 20
+	buffer, zeros := make([]byte, chunkBytes), make([]byte, chunkBytes)
 	for at := int64(0); at < info.Size(); at += int64(len(buffer)) {
 		n, err := from.ReadAt(buffer, at)
 		if err != nil && !errors.Is(err, io.EOF) {
