@@ -22,6 +22,14 @@ func populatedDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
+	populate(t, s)
+	mustClose(t, s)
+	return dir
+}
+
+// populate writes the replicas of populatedDir.
+func populate(t *testing.T, s *Store) {
+	t.Helper()
 	for r := storage.ReplicaID(1); r <= 3; r++ {
 		p := storage.Position{Index: 10, Term: 5}
 		a := storage.Append{
@@ -47,8 +55,6 @@ func populatedDir(t *testing.T) string {
 			}
 		}
 	}
-	mustClose(t, s)
-	return dir
 }
 
 // packOf returns the pack of entries [from, to) in the first generation and epoch.
@@ -346,29 +352,6 @@ func TestFlippedByteInNewestFileAfterCleanClose(t *testing.T) {
 			}
 		}
 		mustClose(t, s)
-	}
-}
-
-// TestFlippedByteInNewestFile corrupts the active value log file. Badger truncates it after a
-// crash, so every replica that wrote at or after that offset must become suspect.
-func TestFlippedByteInNewestFile(t *testing.T) {
-	dir := populatedDir(t)
-	corruptEntries(t, valueLogFile(t, dir), crashEntry(2, 11))
-	floor, _, err := openFloor(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(floor.markOpen(), floor.close()); err != nil {
-		t.Fatal(err)
-	}
-	s := mustOpen(t, dir)
-	defer mustClose(t, s)
-	suspect := s.SuspectReplicas()
-	if !errors.Is(suspect[2], storage.ErrCorrupt) || !errors.Is(suspect[3], storage.ErrCorrupt) {
-		t.Fatalf("suspect: %v, want replica 2 and replica 3, which was written later", suspect)
-	}
-	if _, err := s.Entries(1, 11, 51, 1<<62); err != nil {
-		t.Fatalf("replica 1, which was written before: %v", err)
 	}
 }
 

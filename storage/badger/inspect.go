@@ -108,7 +108,7 @@ func buildShadowDir(dir, shadow string) error {
 
 func linkOrCopyFile(path, dst string) error {
 	switch filepath.Ext(path) {
-	case ".sst":
+	case ".sst", unverifiedSuffix:
 		return os.Symlink(path, dst)
 	case ".vlog":
 		return linkOrCopyValueLog(path, dst)

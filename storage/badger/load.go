@@ -22,6 +22,7 @@ type loader struct {
 	liveBytes int64 // referenced bytes in the value log
 	// lastWithGarbage is the last replica for which the scan found an obsolete pack.
 	lastWithGarbage storage.ReplicaID
+	unverified      unverifiedFiles
 }
 
 // load builds the in-memory state of a newly opened store. Errors affect the whole store;
@@ -35,13 +36,18 @@ func (s *Store) load() error {
 	if err != nil {
 		return err
 	}
+	unverified, err := listUnverifiedFiles(s.options.Dir)
+	if err != nil {
+		return err
+	}
 	return s.view(s.version, func(txn *badger.Txn) error {
 		l := &loader{
-			Store:    s,
-			txn:      txn,
-			files:    logs,
-			spans:    make(map[spanID]*loadedSpan),
-			versions: make(map[storage.ReplicaID]uint64),
+			Store:      s,
+			txn:        txn,
+			files:      logs,
+			spans:      make(map[spanID]*loadedSpan),
+			versions:   make(map[storage.ReplicaID]uint64),
+			unverified: unverified,
 		}
 		// Each scan depends on the earlier scans. Tombstones suppress resurrected records, and a pack with
 		// neither a record nor a tombstone makes its replica suspect.
@@ -51,6 +57,9 @@ func (s *Store) load() error {
 		l.scanPrefix('C', l.countCheckpointChunk)
 		l.finish()
 		if err := l.checkTails(); err != nil {
+			return err
+		}
+		if err := l.checkUnverifiedFiles(); err != nil {
 			return err
 		}
 		return l.readLost()

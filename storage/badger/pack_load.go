@@ -50,6 +50,7 @@ func (l *loader) loadPack(item *badger.Item) {
 	if err != nil {
 		l.markSuspect(r, fmt.Errorf("%w: entry %d: %w", storage.ErrCorrupt, p.from, err))
 	}
+	l.unverified.addPack(item, s.intersect(p.indexRange))
 	if p.isExtent() && !l.extents.enabled {
 		l.queueRewrite(r, p.span)
 	} else {

@@ -14,30 +14,7 @@ import (
 // Badger treats the first corrupt entry in a value log file as the end of the file. GC moves only
 // the live values before it and then deletes the file, so one flipped bit, even in a dead value,
 // would destroy all later values of any replica. Those values are still readable by offset, so the
-// file is retained until they are dead. On open, Badger truncates the newest file at the corrupt
-// entry, and replicas that lose data become suspect.
-
-// checkNewestValueLog verifies that the newest value log file is readable. Badger scans it through
-// a memory map, where an unreadable sector crashes the process (see files.ProbeValue). The file is
-// not truncated, because the I/O error may be temporary.
-//
-// After a clean close, an invalid entry is not a torn write. An empty successor then prevents
-// Badger from truncating the file, so that the corruption affects only one value.
-func checkNewestValueLog(dir string, closedCleanly bool) error {
-	logs, err := files.List(dir, "*.vlog")
-	if err != nil || len(logs) == 0 {
-		return err
-	}
-	newest := logs[len(logs)-1]
-	end, written, err := files.ReadableUpTo(newest)
-	if err != nil {
-		return fileReadError(newest, err)
-	}
-	if closedCleanly && written > end {
-		return replaceFile(files.ValueLogPath(dir, files.Number(newest)+1), make([]byte, logHeaderBytes))
-	}
-	return nil
-}
+// file is retained until they are dead.
 
 // unsafeRewriteError reports that GC of a corrupt file would lose live values. The logger hook
 // panics with it to abort the rewrite.

@@ -1,0 +1,138 @@
+package badger
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
+)
+
+// On open, Badger truncates the newest value log file at the first invalid entry. That entry may be
+// a torn write, but it may also be corruption that precedes intact values (invariant 24). The store
+// therefore retains the file, and lets the index decide: no key refers to a torn write or needs a
+// dead value, and a replica that cannot read a live entry becomes suspect (invariant 6).
+
+// unverifiedSuffix is the extension of an empty marker file. While it exists, Open reads all live
+// entries in the value log file with the same number.
+const unverifiedSuffix = ".unverified"
+
+func unverifiedMarkerPath(dir string, file uint32) string {
+	return filepath.Join(dir, fmt.Sprintf("%06d%s", file, unverifiedSuffix))
+}
+
+// protectNewestValueLog gives the newest value log file an empty successor if Badger would otherwise
+// truncate any nonzero byte. It fails if the file is unreadable, because Badger scans it through a
+// memory map, where an unreadable sector crashes the process (see files.ProbeValue).
+func protectNewestValueLog(dir string, closedCleanly bool) error {
+	logs, err := files.List(dir, "*.vlog")
+	if err != nil || len(logs) == 0 {
+		return err
+	}
+	newest := logs[len(logs)-1]
+	end, written, err := files.ReadableUpTo(newest)
+	if err != nil {
+		return fileReadError(newest, err)
+	}
+	if written == end {
+		return nil
+	}
+	number := files.Number(newest)
+	if !closedCleanly {
+		// The successor hides the file from the next call, so it is created last.
+		if err := replaceFile(unverifiedMarkerPath(dir, number), nil); err != nil {
+			return err
+		}
+		// GC compares the dead bytes with the file length, so it would never select a file with its
+		// preallocated zeros. The last entry's checksum can end in zeros too.
+		if err := shrinkFile(newest, written+crc32.Size); err != nil {
+			return err
+		}
+	}
+	return replaceFile(files.ValueLogPath(dir, number+1), make([]byte, logHeaderBytes))
+}
+
+// shrinkFile durably truncates a file that is longer than maxBytes.
+func shrinkFile(path string, maxBytes int64) error {
+	info, err := os.Stat(path)
+	if err != nil || info.Size() <= maxBytes {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(maxBytes), f.Sync(), f.Close())
+}
+
+// unverifiedFiles holds the live entries of each marked value log file, by file number and replica.
+type unverifiedFiles map[uint32]map[storage.ReplicaID][]indexRange
+
+func listUnverifiedFiles(dir string) (unverifiedFiles, error) {
+	markers, err := files.List(dir, "*"+unverifiedSuffix)
+	u := make(unverifiedFiles)
+	for _, path := range markers {
+		u[files.Number(path)] = make(map[storage.ReplicaID][]indexRange)
+	}
+	return u, err
+}
+
+// addPack records the live entries of a pack if its value is in a marked file.
+func (u unverifiedFiles) addPack(item *badger.Item, live indexRange) {
+	if len(u) == 0 {
+		return
+	}
+	if p, ok := compat.ValuePointerOf(item); ok && u[p.File] != nil {
+		r := parseReplica(item.Key())
+		u[p.File][r] = append(u[p.File][r], live)
+	}
+}
+
+// checkUnverifiedFiles reads the live entries in the marked files, and marks the replicas with corrupt
+// entries suspect. A marker remains while a suspect replica has entries in its file, so that a
+// restart reaches the same result. Replica records and checkpoints are verified on every open.
+func (l *loader) checkUnverifiedFiles() error {
+	for file, replicas := range l.unverified {
+		verified := true
+		for r, ranges := range replicas {
+			if err := l.checkRanges(l.records[r], ranges); errors.Is(err, storage.ErrCorrupt) {
+				l.markSuspect(r, err)
+			} else if err != nil {
+				return err
+			}
+			verified = verified && !l.records[r].Suspect
+		}
+		if !verified {
+			continue
+		}
+		if err := os.Remove(unverifiedMarkerPath(l.options.Dir, file)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkRanges reads the given entries, unless the replica is already suspect.
+func (l *loader) checkRanges(h replicaRecord, ranges []indexRange) error {
+	if h.Suspect {
+		return nil
+	}
+	reader := l.newLogReader(l.txn, h, nil)
+	defer reader.close()
+	for _, unread := range ranges {
+		for unread.count() > 0 {
+			entries, err := reader.read(unread, storage.MaxPackBytes)
+			if err != nil {
+				return err
+			}
+			unread.from += uint64(len(entries))
+		}
+	}
+	return nil
+}
