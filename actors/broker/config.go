@@ -28,7 +28,8 @@ type Config struct {
 	// Peers are the initial members of the cluster by node ID, including this node. If Peers and Join
 	// are empty, the broker forms a single-node cluster.
 	Peers map[int32]Peer
-	// Join lists control addresses (host:port) of an existing cluster to join, tried in order.
+	// Join lists control addresses (host:port) of an existing cluster to join, tried in order. A
+	// broker in Peers bootstraps a cluster only after all of them have reported an empty data directory.
 	Join []string
 	// Settings contains Kafka's broker settings by name. Start rejects invalid and unknown settings.
 	Settings map[string]string

@@ -179,7 +179,7 @@ func (b *builder) openStore() error {
 		replace := func(initial storage.Node) (string, error) {
 			return b.env.QuarantineStore(b.config, u.Cause, initial)
 		}
-		if err = membership.QuarantineStore(b.nodeCtx, b.config.Dir, b.config.Join, u, replace); err == nil {
+		if err = membership.QuarantineStore(b.nodeCtx, b.config.Dir, b.config.seeds(), u, replace); err == nil {
 			store, err = b.env.Store(b.config)
 		}
 	}
@@ -232,7 +232,7 @@ func (b *builder) initMembership() error {
 	})
 	b.register(component{name: "supervisor", rpcs: b.placer.RegisterRPCs, runAsMember: tasks{b.placer.Supervise}})
 	b.members = membership.New(b.nodeCtx, membership.Options{
-		Join:     b.config.Join,
+		Join:     b.config.seeds(),
 		Dir:      b.config.Dir,
 		Disk:     b.store,
 		Space:    b.space,

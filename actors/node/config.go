@@ -3,6 +3,7 @@ package node
 import (
 	"log/slog"
 	"runtime/pprof"
+	"slices"
 
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
@@ -49,8 +50,8 @@ type Config struct {
 	// Peers are the initial cluster members, including this node. If empty, the node bootstraps a
 	// single-node cluster.
 	Peers map[metadata.NodeID]transport.Address
-	// Join lists control addresses (host:port) of an existing cluster to join, tried in order. It
-	// is empty for initial members.
+	// Join lists control addresses (host:port) of an existing cluster to join, tried in order. A node
+	// in Peers bootstraps a cluster only after all of them have reported a new disk.
 	Join     []string
 	Settings map[string]string // Kafka's broker settings by name; invalid or unknown settings prevent startup
 	Version  string            // build version
@@ -76,4 +77,13 @@ type Config struct {
 	// once. It may exit the process. If it returns, the node stops acknowledging requests and cancels
 	// its tasks, and the caller must call Stop.
 	Fatal func(error)
+}
+
+// seeds returns the join addresses that do not belong to a node in Peers.
+func (c *Config) seeds() []string {
+	seeds := slices.Clone(c.Join)
+	for _, peer := range c.Peers {
+		seeds = slices.DeleteFunc(seeds, func(address string) bool { return address == peer.Control })
+	}
+	return seeds
 }

@@ -215,16 +215,16 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 // seedCallFunc sends an encoded join request to one configured node.
 type seedCallFunc func(ctx context.Context, body []byte) ([]byte, error)
 
-// seeds returns the join addresses followed by the configured peers.
+// seeds returns the configured peers followed by the join addresses.
 func (m *Manager) seeds() (all []seedCallFunc) {
-	for _, addr := range m.Join {
-		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
-			return m.nodeCtx.Transport.CallAddress(ctx, addr, joinRPC.Name, body)
-		})
-	}
 	for _, peer := range m.nodeCtx.ConfiguredPeers() {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
 			return m.nodeCtx.Transport.Call(ctx, peer, joinRPC.Name, body)
+		})
+	}
+	for _, addr := range m.Join {
+		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
+			return m.nodeCtx.Transport.CallAddress(ctx, addr, joinRPC.Name, body)
 		})
 	}
 	return all

@@ -21,6 +21,9 @@ type handshake struct {
 	// BootstrapMembers maps the initial members to their incarnations. It is nil until the node has
 	// bootstrapped or joined.
 	BootstrapMembers map[metadata.NodeID]uint64 `json:"BootstrapMembers"`
+	// Retired is true if the sender has retired a disk. A cluster may then exist even if
+	// BootstrapMembers is nil.
+	Retired bool `json:"Retired,omitempty"`
 	// Removed, in a response, notifies the caller that it is no longer a member.
 	Removed bool `json:"Removed,omitempty"`
 	// RemovedIncarnation, in a request, notifies the receiver that this disk incarnation is no
@@ -34,11 +37,12 @@ type handshake struct {
 type bootstrapDecision struct {
 	bootstrap      bool
 	initialMembers map[metadata.NodeID]uint64
-	missing        []metadata.NodeID // nodes that have not responded yet
+	missing        []metadata.NodeID // expected nodes that have not reported a new disk
+	missingSeeds   []string          // join addresses that have not reported a new disk
 }
 
 // decideBootstrap determines whether a new node may bootstrap its metadata replica. It may if all
-// expected nodes responded and none has bootstrapped, in which case they become the initial
+// expected nodes responded that they have a new disk, in which case they become the initial
 // members, or if a bootstrapped node lists its current incarnation as an initial member. This
 // prevents a node that lost its disk from voting again under its old replica ID.
 func decideBootstrap(
@@ -67,13 +71,41 @@ func decideBootstrap(
 	initialMembers = map[metadata.NodeID]uint64{self.Node: self.Incarnation}
 	var missing []metadata.NodeID
 	for _, n := range expected {
-		if resp, ok := responses[n]; ok {
+		if resp, ok := responses[n]; ok && !resp.Retired {
 			initialMembers[n] = resp.Incarnation
 		} else if n != self.Node {
 			missing = append(missing, n)
 		}
 	}
 	return bootstrapDecision{bootstrap: len(missing) == 0, initialMembers: initialMembers, missing: missing}, nil
+}
+
+// decideBootstrapWithSeeds extends decideBootstrap to the join addresses. A cluster that has grown
+// can outlive the disks of all its initial members, so a new cluster also requires every seed to
+// report a new disk. seeds has nil for an address that did not respond.
+func decideBootstrapWithSeeds(
+	self handshake, expected []metadata.NodeID, peers map[metadata.NodeID]handshake, seeds map[string]*handshake,
+) (bootstrapDecision, error) {
+	responses := make(map[metadata.NodeID]handshake)
+	maps.Copy(responses, peers)
+	var missing []string
+	for _, address := range slices.Sorted(maps.Keys(seeds)) {
+		switch seed := seeds[address]; {
+		case seed != nil && seed.BootstrapMembers != nil:
+			responses[seed.Node] = *seed
+		case seed == nil || seed.Retired:
+			missing = append(missing, address)
+		}
+	}
+	clusterExists := false
+	for _, resp := range responses {
+		clusterExists = clusterExists || resp.BootstrapMembers != nil
+	}
+	d, err := decideBootstrap(self, expected, responses)
+	if !clusterExists && len(missing) > 0 {
+		d.bootstrap, d.missingSeeds = false, missing
+	}
+	return d, err
 }
 
 // checkCompatible returns an error if the two nodes cannot belong to the same cluster.

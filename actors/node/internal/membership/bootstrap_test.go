@@ -223,3 +223,32 @@ func TestFormatPeerListSortsByID(t *testing.T) {
 		t.Errorf("canonical form %q", got)
 	}
 }
+
+func TestBootstrapRequiresNewDisksOnAllNodes(t *testing.T) {
+	current, former := map[metadata.NodeID]uint64{1: 10, 2: 20}, map[metadata.NodeID]uint64{1: 11, 2: 21}
+	self, peer := handshake{Node: 1, Incarnation: 10, Peers: "p"}, handshake{Node: 2, Incarnation: 20, Peers: "p"}
+	retiredPeer := peer
+	retiredPeer.Retired = true
+	empty := &handshake{Node: 3}
+	for _, c := range []struct {
+		name      string
+		peer      handshake
+		a, b      *handshake
+		bootstrap bool
+		err       error
+	}{
+		{"all disks are new", peer, empty, &handshake{Node: 4}, true, nil},
+		{"one seed is down", peer, empty, nil, false, nil},
+		{"seed has a retired disk", peer, empty, &handshake{Node: 4, Retired: true}, false, nil},
+		{"peer has a retired disk", retiredPeer, empty, &handshake{Node: 4}, false, nil},
+		{"seed has a cluster", peer, nil, &handshake{Node: 4, BootstrapMembers: former}, false, errForeignDisk{1, 4}},
+		{"seed has joined this bootstrap", peer, nil, &handshake{Node: 4, BootstrapMembers: current}, true, nil},
+		{"peer has completed this bootstrap", bootstrapped(peer, current), nil, nil, true, nil},
+	} {
+		d, err := decideBootstrapWithSeeds(self, []metadata.NodeID{1, 2},
+			map[metadata.NodeID]handshake{2: c.peer}, map[string]*handshake{"a": c.a, "b": c.b})
+		if err != c.err || d.bootstrap != c.bootstrap || d.bootstrap && !maps.Equal(d.initialMembers, current) {
+			t.Errorf("%s: got %+v and error %v, want bootstrap=%v and error %v", c.name, d, err, c.bootstrap, c.err)
+		}
+	}
+}

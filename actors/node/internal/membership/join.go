@@ -29,10 +29,10 @@ func (m *Manager) Start() error {
 	}
 	m.rollbackChecked.Store(true)
 	switch bootstrapped := m.nodeCtx.Identity().BootstrapMembers != nil; {
-	case bootstrapped && len(m.Join) > 0:
+	case bootstrapped && m.isJoinOnly():
 		m.nodeCtx.StartTask(m.confirmMembership)
 	case bootstrapped:
-	case len(m.Join) > 0:
+	case m.isJoinOnly():
 		if _, err := m.joinCluster(false); err != nil {
 			return err
 		}
@@ -42,6 +42,12 @@ func (m *Manager) Start() error {
 		}
 	}
 	return nil
+}
+
+// isJoinOnly reports whether the node is configured to join a cluster and never to bootstrap it.
+func (m *Manager) isJoinOnly() bool {
+	_, isInitialMember := m.nodeCtx.InitialMembers[m.nodeCtx.ID]
+	return len(m.Join) > 0 && !isInitialMember
 }
 
 // bootstrapOrJoin bootstraps an empty disk as an initial member, or joins if the cluster was
@@ -72,6 +78,7 @@ func (m *Manager) newHandshake() handshake {
 		Incarnation:      id.Incarnation,
 		Peers:            formatPeerList(m.nodeCtx.InitialMembers),
 		BootstrapMembers: id.BootstrapMembers,
+		Retired:          id.RetiredIncarnation != 0,
 		Features:         metadata.Features,
 	}
 }
@@ -83,8 +90,9 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 	reported := m.nodeCtx.Now()
 	for {
 		next := m.nodeCtx.PeerConnChanged.Changed()
+		seeds := m.handshakeSeeds()
 		responses := m.handshakeAll(expected)
-		d, err := decideBootstrap(m.newHandshake(), expected, responses)
+		d, err := decideBootstrapWithSeeds(m.newHandshake(), expected, responses, seeds)
 		if err != nil {
 			return nil, err
 		}
@@ -94,7 +102,7 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 		}
 		if m.nodeCtx.Now().Sub(reported) > waitLogInterval {
 			m.nodeCtx.Log.Info("waiting for nodes to form the cluster with",
-				"nodes", d.missing, "peers", formatPeerList(m.nodeCtx.InitialMembers))
+				"nodes", d.missing, "join", d.missingSeeds, "peers", formatPeerList(m.nodeCtx.InitialMembers))
 			reported = m.nodeCtx.Now()
 		}
 		if m.nodeCtx.Wait(handshakeRetryInterval, next, m.nodeCtx.Stopping) == 1 {
@@ -123,6 +131,35 @@ func (m *Manager) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]hand
 				mu.Lock()
 				defer mu.Unlock()
 				responses[peer] = resp
+			}
+		})
+	}
+	actors.RunConcurrently(m.nodeCtx, calls...)
+	return responses
+}
+
+// handshakeSeeds sends handshakes to all join addresses concurrently. The result has nil for each
+// address that did not respond before the timeout.
+func (m *Manager) handshakeSeeds() map[string]*handshake {
+	if len(m.Join) == 0 {
+		return nil
+	}
+	self := m.newHandshake()
+	responses := make(map[string]*handshake)
+	var mu sync.Mutex
+	var calls []func()
+	for _, address := range m.Join {
+		responses[address] = nil
+		calls = append(calls, func() {
+			ctx, end := m.seedTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, address, handshakeTimeout)
+			defer end()
+			resp, err := handshakeRPC.CallWith(self, func(body []byte) ([]byte, error) {
+				return m.nodeCtx.Transport.CallAddress(ctx, address, handshakeRPC.Name, body)
+			})
+			if err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				responses[address] = &resp
 			}
 		})
 	}

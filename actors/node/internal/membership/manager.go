@@ -22,7 +22,8 @@ import (
 
 // Options holds the dependencies of a Manager.
 type Options struct {
-	// Join lists control addresses of an existing cluster. It is empty for initial members.
+	// Join lists control addresses of other nodes. An initial member bootstraps a cluster only after
+	// all of them have reported a new disk.
 	Join     []string
 	Dir      string // data directory
 	Disk     storage.Store
@@ -48,7 +49,8 @@ type Manager struct {
 	rollbackChecked     atomic.Bool // the startup rollback check has finished
 
 	handshakeTimeouts adaptiveTimeouts[metadata.NodeID]
-	joinTimeouts      adaptiveTimeouts[int] // by index in seeds
+	seedTimeouts      adaptiveTimeouts[string] // for handshakes, by join address
+	joinTimeouts      adaptiveTimeouts[int]    // by index in seeds
 
 	recordMu      sync.Mutex // serializes updates of the node record
 	recordVersion uint64     // store version after the last record update; guarded by recordMu

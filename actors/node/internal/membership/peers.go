@@ -94,7 +94,7 @@ const removalCheckInterval = 2 * time.Second
 // handleHandshake serves handshakeRPC.
 func (m *Manager) handleHandshake(_ metadata.NodeID, other handshake) (handshake, error) {
 	self := m.newHandshake()
-	if self.BootstrapMembers == nil && self.Peers != other.Peers {
+	if self.BootstrapMembers == nil && !m.isJoinOnly() && checkCompatible(self, other) != nil {
 		m.nodeCtx.Log.Error("rejected node with a different peer list", "error", errPeerListMismatch(self, other))
 	}
 	if other.RemovedIncarnation != 0 && other.RemovedIncarnation == self.Incarnation &&

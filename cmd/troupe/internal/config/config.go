@@ -82,7 +82,7 @@ type Config struct {
 	Registry               Registry // schema registry used by the console
 	RegistryServer         RegistryServer
 	AuditLog, AuditAllowed string // file path; operations to log even when allowed
-	// initial members; empty for a single node or if Join is set
+	// initial members; empty for a single node or a node that only joins
 	Peers                           map[int32]Peer
 	PeerTLS                         PeerTLS
 	Join                            []string // control addresses of existing cluster members
@@ -285,11 +285,10 @@ func (r *resolver) resolveJoin(c *Config) {
 }
 
 // chooseBootstrapOrJoin lets all nodes share a configuration that sets both peers and join. Nodes
-// listed in peers bootstrap the cluster, and the remaining nodes join it.
+// listed in peers bootstrap the cluster unless a node in join already belongs to one. The remaining
+// nodes only join.
 func (r *resolver) chooseBootstrapOrJoin(c *Config) {
-	if _, isInitialMember := c.Peers[c.NodeID]; isInitialMember {
-		c.Join = nil
-	} else {
+	if _, isInitialMember := c.Peers[c.NodeID]; !isInitialMember {
 		c.Peers = map[int32]Peer{}
 	}
 }

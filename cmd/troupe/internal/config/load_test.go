@@ -255,14 +255,14 @@ func TestLoadRejectsInvalidPorts(t *testing.T) {
 }
 
 // With a shared configuration, nodes listed in peers bootstrap the cluster and the remaining nodes
-// join.
+// join. Initial members need join to detect an existing cluster.
 func TestLoadChoosesBootstrapOrJoin(t *testing.T) {
 	for id, wantPeers := range map[string]int{"1": 2, "2": 2, "3": 0} {
 		c, err := Load(Sources{Flags: map[string]string{"node.id": id, "peers": "1@a:9093,2@b:9093", "join": "a:9093"}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(c.Peers) != wantPeers || (len(c.Join) == 0) != (wantPeers > 0) {
+		if len(c.Peers) != wantPeers || !slices.Equal(c.Join, []string{"a:9093"}) {
 			t.Errorf("node %s: peers %v, join %v", id, c.Peers, c.Join)
 		}
 	}

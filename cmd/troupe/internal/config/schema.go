@@ -53,7 +53,8 @@ var Settings = []Setting{
 			"join are empty, the node forms a single-node cluster."},
 	{Name: "join", Group: "Cluster",
 		Doc: "Comma-separated control addresses (host:port) of an existing cluster to join, tried " +
-			"in order. One address is sufficient. Ignored on nodes listed in peers, so all nodes " +
+			"in order. One address is sufficient. A node listed in peers forms a new cluster only " +
+			"after every address has reported an empty data directory, so list all added nodes there. All nodes " +
 			"can share one configuration. An existing member needs it only if it has lost its " +
 			"cluster metadata."},
 	{Name: "peer.tls.stage", Group: "Cluster", Default: "required",

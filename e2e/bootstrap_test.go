@@ -1,0 +1,71 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
+)
+
+// The only initial member loses its disk while the added nodes are down.
+func TestBootstrapDetectsGrownCluster(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	c := cluster.New(t, 1)
+	skipUnlessTroupe(t, c)
+	first := c.Node(1)
+	added := []*cluster.Node{c.Add(), c.Add()}
+	var addresses []string
+	for _, n := range c.Nodes {
+		addresses = append(addresses, fmt.Sprint("127.0.0.1:", n.Ports.Control))
+	}
+	for _, n := range c.Nodes {
+		n.Args("--peers=1@"+addresses[0], "--join="+strings.Join(addresses, ","))
+		n.Start()
+	}
+	c.WaitReady()
+	c.CreateTopic("orders", 3, 3)
+	waitBalanced(t, first, 1, 2, 3)
+	polltest.Eventually(t, cluster.ReadyTimeout, "the added nodes are voters", func(context.Context) error {
+		if out, code := runAdminCommand(t, added[0], "cluster", "can-restart", "1"); code != 0 {
+			return errors.New(out)
+		}
+		return nil
+	})
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+
+	first.Wipe()
+	first.Start()
+	waiting := regexp.MustCompile("waiting for nodes to form the cluster.*" + addresses[1])
+	polltest.Eventually(t, cluster.ReadyTimeout, "node 1 waits for the added nodes", func(ctx context.Context) error {
+		if first.Ready(ctx) == nil {
+			t.Fatal("node 1 formed a second cluster")
+		}
+		if !first.LogMatches(waiting) {
+			return errors.New("the wait is not logged")
+		}
+		return nil
+	})
+
+	for _, n := range added {
+		n.Start()
+	}
+	if code, out := first.WaitExit(cluster.ReadyTimeout); code != 1 || !strings.Contains(out, "cluster replace 1") {
+		t.Fatalf("got exit code %d, want 1 and the remedy:\n%s", code, out)
+	}
+	added[0].WaitReady()
+	if out, code := runAdminCommand(t, added[0], "cluster", "replace", "1", "--yes"); code != 0 {
+		t.Fatalf("replace: %s", out)
+	}
+	first.Start()
+	c.WaitReady()
+	waitBalanced(t, first, 1, 2, 3)
+}
