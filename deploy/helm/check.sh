@@ -33,6 +33,12 @@ has 'maxUnavailable: 1' "$out"
 has 'security.insecure: "true"' "$out"
 has 'metrics.listen: ":9094"' "$out"
 has 'path: /healthz, port: http, scheme: HTTP}' "$out"
+# After scaling, the initial member must know the added brokers, and must not restart.
+out=$(render --set initialMembers=1,replicas=3)
+domain=orders-troupe-peers.shop.svc.cluster.local
+has "join: \"orders-troupe-1.$domain:9093,orders-troupe-2.$domain:9093\"" "$(grep -A1 'troupe-0.yaml' <<<"$out")"
+checksum=$(render --set initialMembers=1,replicas=1 | grep checksum/settings)
+has "$checksum" "$out"
 out=$(render --set httpTLS.secretName=web --set settings.'ssl\.client\.auth'=required)
 has 'metrics.listen: "https://:9094"' "$out"
 has 'path: /readyz, port: http, scheme: HTTPS}' "$out"

@@ -38,22 +38,32 @@
 {{- end }}
 {{- end }}
 
-{{- /* The configuration file of one broker. The argument is (list $ ID). It must not depend on replicas. */ -}}
+{{- /*
+The control addresses of all other brokers. The argument is (list $ ID). An initial member with an empty volume queries
+all of them before it forms a cluster. Running brokers do not need a new list, so the pod checksum excludes it.
+*/ -}}
+{{- define "troupe.join" -}}
+{{- $root := first . }}
+{{- $addresses := list }}
+{{- range without (until (int $root.Values.replicas)) (last .) }}
+{{- $addresses = append $addresses (printf "%s:9093" (include "troupe.podHost" (list $root .))) }}
+{{- end }}
+{{- join "," $addresses }}
+{{- end }}
+
+{{- /* The other settings of one broker. The argument is (list $ ID). It must not depend on replicas. */ -}}
 {{- define "troupe.brokerConfig" -}}
 {{- $root := first . }}
 {{- $id := last . }}
 {{- $v := $root.Values }}
 {{- $host := include "troupe.podHost" . }}
 {{- $peers := list }}
-{{- $join := list }}
 {{- range until (int $v.initialMembers) }}
 {{- $control := printf "%s:9093" (include "troupe.podHost" (list $root .)) }}
 {{- $peers = append $peers (printf "%d@%s/9095" . $control) }}
-{{- $join = append $join $control }}
 {{- end -}}
 node.id: {{ $id }}
 peers: {{ join "," $peers | quote }}
-join: {{ join "," $join | quote }}
 control.listen: ":9093"
 control.advertised: "{{ $host }}:9093"
 bulk.listen: ":9095"

@@ -6,5 +6,6 @@ metadata:
 data:
   {{- range until (int .Values.replicas) }}
   {{ include "troupe.name" $ }}-{{ . }}.yaml: |
+    join: {{ include "troupe.join" (list $ .) | quote }}
     {{- include "troupe.brokerConfig" (list $ .) | nindent 4 }}
   {{- end }}
