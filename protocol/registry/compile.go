@@ -25,6 +25,7 @@ type Compiled interface {
 	Canonical() string
 	Normalized() string
 	Identity() string
+	WithProducerIndexes(normalize bool) (string, error)
 	Format(name string) (string, error)
 	Validate(data []byte) error
 	ToJSON(data []byte) ([]byte, error)

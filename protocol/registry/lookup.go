@@ -16,6 +16,9 @@ type candidate struct {
 	compiled  Compiled
 	state     *State
 	formats   Formats
+	// reprinted has the message indexes of the client's text if that may be a reprint of a stored
+	// version, and compiled has other indexes. Otherwise it is nil.
+	reprinted Compiled
 }
 
 // newCandidate validates and compiles a schema. Its direct references must match the filter.
@@ -41,10 +44,31 @@ func (s *State) newCandidate(
 	if c.compiled, err = s.Compile(subject, c.Schema, f); err != nil {
 		return nil, err
 	}
+	if err := c.applyProducerIndexes(normalize); err != nil {
+		return nil, err
+	}
 	if c.Text = c.compiled.Canonical(); c.normalize {
 		c.Text, c.References = c.compiled.Normalized(), sortReferences(c.References)
 	}
 	return c, nil
+}
+
+// applyProducerIndexes recompiles the candidate if its producer uses other Protobuf message indexes
+// than its text. normalize is the request's parameter, because clients ignore the subject's setting.
+func (c *candidate) applyProducerIndexes(normalize bool) error {
+	text, err := c.compiled.WithProducerIndexes(normalize)
+	if err != nil {
+		return Errorf(InvalidSchema, "Invalid schema: cannot assign message indexes: %v", err)
+	}
+	if text == "" {
+		return nil
+	}
+	if !normalize {
+		c.reprinted = c.compiled
+	}
+	c.Text = text
+	c.compiled, err = c.state.Compile(c.subject, c.Schema, c.formats)
+	return err
 }
 
 func sortReferences(all []Reference) []Reference {
@@ -91,7 +115,15 @@ func (c *candidate) findEquivalent(filter Filter) (*Version, error) {
 	if v := c.state.findIdentical(c.subject, c.Schema, filter); v != nil {
 		return v, nil
 	}
-	want, references := fingerprintOf(c.compiled), sortReferences(c.References)
+	v, err := c.findByFingerprint(fingerprintOf(c.compiled), filter)
+	if v == nil && err == nil && c.reprinted != nil {
+		return c.findByFingerprint(fingerprintOf(c.reprinted), filter)
+	}
+	return v, err
+}
+
+func (c *candidate) findByFingerprint(want *fingerprint, filter Filter) (*Version, error) {
+	references := sortReferences(c.References)
 	for v := range c.state.NewestFirst(c.subject, filter) {
 		if v.Type != c.Type || !slices.Equal(sortReferences(v.References), references) ||
 			c.Metadata != nil && !equalJSON(c.Metadata, v.Metadata) || c.RuleSet != nil && !equalJSON(c.RuleSet, v.RuleSet) {

@@ -21,6 +21,8 @@ type wordSchema struct {
 	words []string
 }
 
+func (wordSchema) WithProducerIndexes(bool) (string, error) { return "", nil }
+
 func (s wordSchema) Canonical() string  { return strings.Join(s.words, " ") }
 func (s wordSchema) Identity() string   { return s.Canonical() }
 func (s wordSchema) Normalized() string { return strings.Join(sortedSet(s.words), " ") }

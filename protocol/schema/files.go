@@ -41,6 +41,8 @@ type fileCompiler struct {
 	registry      protoregistry.Files
 	bytes         int // estimated memory of the compiled files
 	rootBytes     int // share of bytes for the declarations of the root file
+	// implicit holds the root file's messages that have no message block. It is nil for a descriptor.
+	implicit messageSet
 }
 
 // compileImport compiles a referenced or built-in file unless it is already registered.
@@ -195,6 +197,10 @@ func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorPro
 	}
 	if err := f.checkSize(parsed.FileDescriptorProto()); err != nil {
 		return nil, err
+	}
+	if path == rootSchemaPath {
+		// The map_entry option of an explicit entry is still uninterpreted.
+		f.implicit = generatedMessages(parsed.FileDescriptorProto())
 	}
 	_, err = options.InterpretUnlinkedOptions(parsed)
 	forEachDeclaration(parsed.FileDescriptorProto(), clearMapEntryLabels)

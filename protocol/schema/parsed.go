@@ -96,8 +96,20 @@ func (p *Parsed) Canonical() string { return p.canonical }
 func (p *Parsed) Normalized() string { return p.normalized() }
 
 // Identity is equal for schemas that a lookup without normalization treats as equal, such as
-// Protobuf source and its descriptor. It does not cover the references.
+// Protobuf source and its descriptor. It covers the message indexes, but not the references.
 func (p *Parsed) Identity() string { return p.canonical }
+
+// WithProducerIndexes returns a schema to register instead of p, or "" if p already has the message
+// indexes of the producer that submitted it. Parse counts the message blocks of Protobuf source,
+// but generated code also counts map fields. If a client requests normalization of source, no map
+// counts, as in Confluent's Java serializer.
+func (p *Parsed) WithProducerIndexes(normalize bool) (_ string, err error) {
+	defer recoverError(&err)
+	if s, ok := p.typed.(*protobufSchema); ok {
+		return s.withProducerIndexes(normalize)
+	}
+	return "", nil
+}
 
 // Format returns another representation: "resolved" for Avro, and "serialized" or
 // "ignore_extensions" for Protobuf. It returns "" if name does not apply to the schema type.

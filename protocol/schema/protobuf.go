@@ -2,9 +2,7 @@ package schema
 
 import (
 	"encoding/base64"
-	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -20,7 +18,8 @@ type protobufSchema struct {
 	file  protoreflect.FileDescriptor
 	files *fileCompiler // read-only
 	types *dynamicpb.Types
-	// descriptor has qualified type names, encoded options and the declared imports.
+	// descriptor has qualified type names, encoded options and the declared imports. Its order of
+	// messages, unlike that of file, defines the message indexes.
 	descriptor *descriptorpb.FileDescriptorProto
 	text       string // canonical
 }
@@ -45,6 +44,7 @@ func parseProtobuf(text string, references []Source) (typedSchema, error) {
 	files.texts = nil
 	s := &protobufSchema{file: file, files: files, types: dynamicpb.NewTypes(&files.registry), text: text}
 	s.descriptor = s.describe(d, file)
+	moveGeneratedMessages(s.descriptor, files.implicit)
 	// The printer shortens names even if another declaration shadows them, and source cannot express
 	// every descriptor. The submitted text is the last resort.
 	for _, qualify := range []bool{false, true} {
@@ -70,38 +70,16 @@ func (s *protobufSchema) normalized() string {
 func (s *protobufSchema) format(name string) (string, error) {
 	switch name {
 	case "serialized":
-		b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s.descriptor)
-		return base64.StdEncoding.EncodeToString(b), err
+		return serializeDescriptor(s.descriptor)
 	case "ignore_extensions":
 		return s.print(withoutExtensions(s.descriptor), printStyle{qualify: true})
 	}
 	return "", nil
 }
 
-var errMessageIndexes = errors.New("data does not start with valid message indexes")
-
-// selectMessage returns the type that the message indexes select, and the data after them.
-func (s *protobufSchema) selectMessage(data []byte) (m protoreflect.MessageDescriptor, rest []byte, err error) {
-	count, n := binary.Varint(data)
-	if n <= 0 || count < 0 {
-		return nil, nil, errMessageIndexes
-	}
-	if count > 0 { // otherwise the zero is also the only index
-		data = data[n:]
-	}
-	messages := s.file.Messages()
-	for range max(count, 1) {
-		i, n := binary.Varint(data)
-		if n <= 0 {
-			return nil, nil, errMessageIndexes
-		}
-		if i < 0 || i >= int64(messages.Len()) {
-			return nil, nil, fmt.Errorf("schema has no message at index %d", i)
-		}
-		m = messages.Get(int(i))
-		messages, data = m.Messages(), data[n:]
-	}
-	return m, data, nil
+func serializeDescriptor(d *descriptorpb.FileDescriptorProto) (string, error) {
+	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(d)
+	return base64.StdEncoding.EncodeToString(b), err
 }
 
 // ToJSON implements Schema.

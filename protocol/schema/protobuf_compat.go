@@ -43,6 +43,7 @@ func (c *protobufChecker) matchMessages(readers, writers protoreflect.MessageDes
 	for w := range elements(writers) {
 		switch r := readers.ByName(w.Name()); {
 		case w.IsMapEntry(): // compared through its field
+		case isPlaceholder(string(w.Name())): // never the type of a record
 		case r == nil:
 			c.reportf("MESSAGE_REMOVED", w.FullName(), "the reader does not declare the message")
 		default:

@@ -65,7 +65,7 @@ func TestProtobufText(t *testing.T) {
 func TestProtobufPrintingPreservesMeaning(t *testing.T) {
 	for _, c := range []struct{ schema, data, want string }{
 		{mapSample, "\x04\x00\x00\x08\x01", `{"a":1}`},
-		{mapSample, "\x04\x00\x04\x08\x01", `{"b":1}`},
+		{mapSample, "\x04\x00\x02\x08\x01", `{"b":1}`},
 		{proto3 + "message M { M M = 1; }", "\x00\x0a\x00", `{"M":{}}`},
 		{shadowSample, "\x00\x0a\x02\x08\x01", `{"t":{"outer":1}}`},
 	} {
