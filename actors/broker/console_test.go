@@ -289,8 +289,10 @@ func TestConsoleEscapesRecordContent(t *testing.T) {
 			t.Errorf("page has %d bytes, want at most 1 MiB", len(p))
 		}
 	}
-	if got := getPage(t, b, "/console/topics/t/0/4/value"); got != string(large) {
-		t.Errorf("%d bytes were downloaded, want %d", len(got), len(large))
+	for range 2 { // the first download must release its slot
+		if got := getPage(t, b, "/console/topics/t/0/4/value"); got != string(large) {
+			t.Errorf("%d bytes were downloaded, want %d", len(got), len(large))
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/backup"
@@ -68,6 +69,8 @@ type Console struct {
 	mux             *http.ServeMux
 	readSlots       chan struct{} // semaphore for requests that read records
 	decompressSlots chan struct{} // semaphore for batch decompression
+	views           viewLimiter
+	largeDownload   atomic.Bool // a download above largeDownloadBytes is in progress
 
 	trends lagtrend.History // lag history of recently viewed groups
 
@@ -122,15 +125,16 @@ func (c *Console) registerRoutes() {
 	c.mux.HandleFunc("GET "+Path+"{$}", c.pageHandler("cluster", c.clusterPage))
 	c.mux.HandleFunc("GET "+Path+"topics", c.pageHandler("topics", c.topicsPage))
 	c.mux.HandleFunc("GET "+Path+"topics/{topic}", c.pageHandler("topic", c.topicPage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/messages", c.pageHandler("messages", c.messagesPage))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/messages", c.limitViews(c.pageHandler("messages", c.messagesPage)))
 	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}", c.pageHandler("partition", c.partitionPage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}", c.pageHandler("message", c.messagePage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}/{part}", c.handleDownload)
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}",
+		c.limitViews(c.pageHandler("message", c.messagePage)))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}/{part}", c.limitViews(c.handleDownload))
 	c.mux.HandleFunc("GET "+Path+"groups", c.pageHandler("groups", c.groupsPage))
 	// Group IDs can contain any character, so they are passed as a query parameter.
 	c.mux.HandleFunc("GET "+Path+"group", c.pageHandler("group", c.groupPage))
 	c.mux.HandleFunc("GET "+Path+"schemas", c.pageHandler("schemas", c.schemasPage))
-	c.mux.HandleFunc("GET "+Path+"subject", c.pageHandler("subject", c.subjectPage))
+	c.mux.HandleFunc("GET "+Path+"subject", c.limitViews(c.pageHandler("subject", c.subjectPage)))
 	c.mux.HandleFunc("GET "+Path+"transactions", c.pageHandler("transactions", c.transactionsPage))
 	c.mux.HandleFunc("GET "+Path+"access", c.pageHandler("access", c.accessPage))
 	c.mux.HandleFunc("GET "+Path+"quotas", c.pageHandler("quotas", c.quotasPage))
@@ -148,17 +152,22 @@ func (c *Console) registerRoutes() {
 		path, name string
 		page       func(context.Context, *http.Request) (*pageData, error)
 		submit     func(context.Context, *http.Request) (string, error)
+		limited    bool // see limitViews
 	}{
-		{"new-topic", "new-topic", c.newTopicPage, c.createTopic},
-		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord},
-		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redriveOne},
-		{"subject/check", "check-schema", c.checkSchemaPage, nil},
-		{"group/reset", "reset", c.resetPage, c.applyOffsetReset},
-		{"group/letters", "dead-letters", c.deadLettersPage, c.redriveSelected},
-		{"group/redrive", "redrive-job", c.redriveJobPage, c.startOrStopRedriveJob},
+		{"new-topic", "new-topic", c.newTopicPage, c.createTopic, false},
+		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord, false},
+		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redriveOne, true},
+		{"subject/check", "check-schema", c.checkSchemaPage, nil, true},
+		{"group/reset", "reset", c.resetPage, c.applyOffsetReset, false},
+		{"group/letters", "dead-letters", c.deadLettersPage, c.redriveSelected, true},
+		{"group/redrive", "redrive-job", c.redriveJobPage, c.startOrStopRedriveJob, false},
 	} {
-		c.mux.HandleFunc("GET "+Path+form.path, c.pageHandler(form.name, form.page))
-		c.mux.HandleFunc("POST "+Path+form.path, c.formHandler(form.name, form.page, form.submit))
+		get, post := c.pageHandler(form.name, form.page), c.formHandler(form.name, form.page, form.submit)
+		if form.limited {
+			get, post = c.limitViews(get), c.limitViews(post)
+		}
+		c.mux.HandleFunc("GET "+Path+form.path, get)
+		c.mux.HandleFunc("POST "+Path+form.path, post)
 	}
 	c.mux.HandleFunc("GET "+Path+"style.css", assetHandler("style.css", "text/css; charset=utf-8"))
 	c.mux.HandleFunc("GET "+Path+"script.js", assetHandler("script.js", "text/javascript; charset=utf-8"))

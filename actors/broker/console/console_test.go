@@ -202,7 +202,9 @@ func TestLargeOffsets(t *testing.T) {
 	c := New(Options{Node: fakeNode{}})
 	defer c.Close()
 	const offset = math.MaxInt64 - 1
-	m := displayOptions{100, 100, formatAuto}.newMessage(batch.Record{Offset: offset, Key: []byte("k")})
+	display := displayOptions{100, 100, formatAuto}
+	m := display.newMessage(batch.Record{Offset: offset, Key: []byte("k")})
+	display.formatMessage(m)
 	for name, body := range map[string]any{
 		"message":  &messageView{"t", m, offset - 1, offset + 1},
 		"messages": &messagesView{Topic: "t", Rows: []*message{m}, Next: "?on=0-9223372036854775806"},

@@ -28,6 +28,8 @@ type message struct {
 	TxnStatus     string        // TxnAborted, TxnOpen, TxnBlocked or empty
 	Unreadable    string        // batch decoding error, if any
 	Trace         *traceContext // nil without a valid traceparent header
+
+	excerpt *recordExcerpt // nil after the message is formatted or excluded from the page
 }
 
 // traceContext identifies the distributed trace that a record belongs to.
@@ -59,31 +61,6 @@ type displayOptions struct {
 	format                     string
 }
 
-func (o displayOptions) newMessage(r batch.Record) *message {
-	m := &message{
-		Offset: r.Offset,
-		Time:   time.UnixMilli(r.Timestamp),
-		Key:    formatContent(r.Key, o.maxKeyBytes, o.format),
-		Value:  formatContent(r.Value, o.maxValueBytes, o.format),
-	}
-	for _, h := range r.Headers {
-		if o.format == formatAuto && len(h.Value) <= o.maxKeyBytes {
-			switch h.Key {
-			case "__key_schema_id":
-				m.Key.setSchemaHeader(h.Value, r.Key)
-			case "__value_schema_id":
-				m.Value.setSchemaHeader(h.Value, r.Value)
-			}
-		}
-		m.Trace = cmp.Or(m.Trace, parseTraceHeader(h))
-		m.Headers = append(m.Headers, header{
-			escapeControlChars(h.Key[:min(len(h.Key), o.maxKeyBytes)], false),
-			formatContent(h.Value, o.maxKeyBytes, o.format),
-		})
-	}
-	return m
-}
-
 // content is a key or value formatted for display.
 type content struct {
 	Format    string // null, empty, JSON, text or hex
@@ -102,48 +79,75 @@ const (
 	formatHex  = "hex"
 )
 
-func formatContent(b []byte, maxSize int, format string) content {
-	c := content{Size: int64(len(b)), Truncated: len(b) > maxSize}
-	switch head := b[:min(len(b), maxSize)]; {
-	case b == nil:
+// formatContent formats e. It indents JSON if the result has at most maxIndentedBytes.
+func formatContent(e excerpt, maxIndentedBytes int, format string) content {
+	c := content{Size: int64(e.size), Truncated: e.isTruncated()}
+	switch head := e.head; {
+	case head == nil:
 		c.Format = "null"
-	case len(b) == 0:
+	case e.size == 0:
 		c.Format = "empty"
 	case format == formatAuto && !c.Truncated && (head[0] == '{' || head[0] == '[') && json.Valid(head):
-		c.Format, c.Text = "JSON", indentJSON(head, 8*maxSize)
+		c.Format, c.Text = "JSON", indentJSON(head, maxIndentedBytes)
 	case format == formatText || format == formatAuto && isText(head, c.Truncated):
 		c.Format, c.Text = "text", escapeControlChars(string(head), true)
 	default:
 		c.Format, c.Text = "hex", strings.TrimSuffix(hex.Dump(head), "\n")
 	}
-	if hasSchemaID(b) && format == formatAuto && !c.Truncated {
-		c.encoded = bytes.Clone(b)
+	if hasSchemaID(e.head) && format == formatAuto && !c.Truncated {
+		c.encoded = e.head
 	}
 	return c
 }
 
-// maxIndentDepth is the maximum nesting depth of indented JSON. Deeper nesting would produce mostly
-// whitespace.
-const maxIndentDepth = 50
+const (
+	// maxIndentDepth is the maximum nesting depth of indented JSON. Deeper nesting would produce mostly
+	// whitespace.
+	maxIndentDepth = 50
+	// maxIndentFactor is the factor by which indented JSON may exceed the limits in displayOptions.
+	maxIndentFactor = 8
+	jsonIndent      = "  "
+)
 
-// indentJSON pretty-prints JSON, unless it is too deeply nested or the result would exceed maxSize
+// indentJSON pretty-prints JSON, unless it is too deeply nested or the result could exceed maxSize
 // bytes.
 func indentJSON(text []byte, maxSize int) string {
-	depth, maxDepth := 0, 0
-	for _, c := range text {
-		switch c {
-		case '{', '[':
-			depth++
-		case '}', ']':
-			depth--
-		}
-		maxDepth = max(maxDepth, depth)
-	}
 	var pretty bytes.Buffer
-	if maxDepth > maxIndentDepth || json.Indent(&pretty, text, "", "  ") != nil || pretty.Len() > maxSize {
-		return escapeControlChars(string(text), true)
+	if canIndent(text, maxSize) && json.Indent(&pretty, text, "", jsonIndent) == nil {
+		text = pretty.Bytes()
 	}
-	return escapeControlChars(pretty.String(), true)
+	return escapeControlChars(string(text), true)
+}
+
+// canIndent checks the limits of indentJSON in advance, because json.Indent has no output limit.
+// It overestimates the size of empty containers and existing whitespace.
+func canIndent(text []byte, maxSize int) bool {
+	size, depth := len(text), 0
+	inString := false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			inString = !inString
+		case inString:
+			if c == '\\' {
+				i++
+			}
+		case c == ':':
+			size++
+		case c == '{', c == '[':
+			depth++
+			size += 1 + depth*len(jsonIndent)
+		case c == '}', c == ']':
+			depth--
+			size += 1 + depth*len(jsonIndent)
+		case c == ',':
+			size += 1 + depth*len(jsonIndent)
+		}
+		if depth > maxIndentDepth || size > maxSize {
+			return false
+		}
+	}
+	return true
 }
 
 // isText reports whether b is UTF-8 with few control characters. If truncated is true, the last

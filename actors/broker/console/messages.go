@@ -358,6 +358,7 @@ func (c *Console) readMessage(
 			return nil, cur.err
 		}
 		if cur.labelUnstableRecords(cur.buffered); len(cur.buffered) > 0 {
+			s.formatMessage(cur.buffered[0])
 			return &messageView{
 				Topic:   d.Topic,
 				message: cur.buffered[0],
@@ -384,6 +385,10 @@ func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, 
 	return v, nil
 }
 
+// largeDownloadBytes is the size above which a node serves one download at a time. A value can be
+// as large as a decompressed batch.
+const largeDownloadBytes = 8 << 20
+
 // handleDownload sends a raw key or value as an attachment, so that browsers never render it as
 // HTML.
 func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
@@ -395,12 +400,29 @@ func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var data []byte
+	var isLarge, hasSlot bool
+	defer func() {
+		if hasSlot {
+			c.largeDownload.Store(false)
+		}
+	}()
 	_, err := c.readMessage(ctx, r, displayOptions{}, func(x batch.Record) bool {
-		if data = bytes.Clone(x.Value); part == "key" {
-			data = bytes.Clone(x.Key)
+		selected := x.Value
+		if part == "key" {
+			selected = x.Key
+		}
+		isLarge = len(selected) > largeDownloadBytes
+		if isLarge {
+			hasSlot = c.largeDownload.CompareAndSwap(false, true)
+		}
+		if hasSlot || !isLarge {
+			data = bytes.Clone(selected)
 		}
 		return true
 	})
+	if isLarge && !hasSlot {
+		err = httpError{http.StatusServiceUnavailable, "another large download is in progress; try again"}
+	}
 	if err != nil {
 		c.renderError(w, r, err)
 		return
@@ -408,5 +430,6 @@ func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Disposition", `attachment; filename="`+part+"-"+r.PathValue("partition")+"-"+
 		r.PathValue("offset")+`"`)
-	_, _ = w.Write(data) // fails only if the client disconnected
+	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
+	_, _ = newResponseBody(w, http.StatusOK).Write(data) // the client detects a short response
 }

@@ -1,10 +1,11 @@
 package console
 
 import (
-	"bytes"
+	"bufio"
 	"context"
 	"errors"
 	"html/template"
+	"io"
 	"net/http"
 	"path"
 	"slices"
@@ -159,15 +160,25 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 	v.CanLogIn = c.options.SASLListener != nil
 	v.Node, v.Version, v.RenderedAt =
 		int32(c.options.Node.Self()), c.options.Version, time.Now().UTC().Format("2006-01-02 15:04:05 UTC")
-	var b bytes.Buffer
-	if err := templates()[name].Execute(&b, v); err != nil {
-		c.options.Logger.Error("failed to render console page", "page", name, "error", err)
-		http.Error(w, "failed to render the page; see the node's log for details", http.StatusInternalServerError)
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	// Escaping multiplies the size of stored text, so a large page is streamed.
+	body := newResponseBody(w, status)
+	buffered := bufio.NewWriterSize(body, responseChunkBytes)
+	err := templates()[name].Execute(buffered, v)
+	if err == nil {
+		err = buffered.Flush()
+	}
+	if err == nil {
 		return
 	}
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.WriteHeader(status)
-	_, _ = b.WriteTo(w) // fails only if the client disconnected
+	if !errors.Is(err, errResponseAborted) {
+		c.options.Logger.Error("failed to render console page", "page", name, "error", err)
+	}
+	if body.started {
+		_, _ = io.WriteString(w, "<p>This page is incomplete; reload it.</p>") // the client may have disconnected
+	} else {
+		http.Error(w, "failed to render the page; see the node's log for details", http.StatusInternalServerError)
+	}
 }
 
 // formatError returns the text to display for err.

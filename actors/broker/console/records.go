@@ -37,8 +37,12 @@ type recordReader struct {
 	backward        bool                    // newest first
 	matches         func(batch.Record) bool // nil matches all records
 	display         displayOptions          // format and truncation of each record
-	firstRecordOnly bool                    // fetch one batch per partition and decode one record
+	firstRecordOnly bool                    // fetch one batch per partition and decode no headers
 	decompressSlots chan struct{}           // semaphore for batch decompression
+
+	// remainingRows is the number of messages that the page still needs. A cursor buffers at most one
+	// more. That message is never merged, so the cursor stays at the start of the next page.
+	remainingRows int
 
 	deadline       time.Time
 	bytes, records atomic.Int64 // read so far
@@ -66,7 +70,7 @@ type cursor struct {
 	buffered       []*message  // matches not yet returned, in scan order
 	step           int64       // offsets in the next backward step
 	bytesPerOffset int64       // estimated from the previous step
-	markers        []txnMarker // transaction markers read so far, unordered
+	markers        []txnMarker // transaction markers read from the last stable offset on, unordered
 	reachedLogEnd  bool        // the scanned range extends to the log end
 	err            error
 }
@@ -104,19 +108,62 @@ func (r *recordReader) readMerged(ctx context.Context, cursors []*cursor, maxMes
 			return len(c.buffered) > 0 || c.isExhausted(r.backward)
 		})
 		if len(empty) > 0 && !r.isBudgetExhausted() && ctx.Err() == nil {
-			r.advanceCursors(ctx, empty)
+			r.remainingRows = maxMessages - len(merged)
+			for chunk := range slices.Chunk(empty, maxConcurrentFetches) {
+				r.advanceCursors(ctx, chunk)
+				r.discardExcess(cursors)
+			}
 			continue // an empty cursor may yield the next message
 		}
 		first := r.nextInTimeOrder(cursors)
 		if first == nil {
 			break
 		}
+		r.display.formatMessage(first.buffered[0])
 		merged, first.buffered = append(merged, first.buffered[0]), first.buffered[1:]
 	}
 	for _, c := range cursors {
 		c.labelUnstableRecords(merged)
 	}
 	return merged
+}
+
+// discardExcess drops the buffered messages that the page cannot display, so that memory does not
+// grow with the partition count. Further reads can only move a message later in the merge order.
+// Each cursor retains the position of its first excluded message.
+func (r *recordReader) discardExcess(cursors []*cursor) {
+	var candidates, unmerged []*cursor
+	for _, c := range cursors {
+		if len(c.buffered) > 0 && c.buffered[0].excerpt != nil {
+			candidates = append(candidates, c)
+			unmerged = append(unmerged, &cursor{buffered: c.buffered})
+		}
+	}
+	for range r.remainingRows {
+		if first := r.nextInTimeOrder(unmerged); first != nil {
+			first.buffered = first.buffered[1:]
+		}
+	}
+	for i, c := range candidates {
+		if excess := unmerged[i].buffered; len(excess) > 0 {
+			excess[0].excerpt = nil
+			c.buffered = slices.Clone(c.buffered[:len(c.buffered)-len(excess)+1])
+		}
+	}
+}
+
+// maxBuffered returns the maximum number of messages in a cursor.
+func (r *recordReader) maxBuffered() int { return r.remainingRows + 1 }
+
+// appendMatches concatenates messages in offset order, and retains the first maxBuffered in scan
+// order.
+func (r *recordReader) appendMatches(messages, more []*message) []*message {
+	messages = append(messages, more...)
+	excess := max(len(messages)-r.maxBuffered(), 0)
+	if r.backward {
+		return slices.Delete(messages, 0, excess)
+	}
+	return slices.Delete(messages, len(messages)-excess, len(messages))
 }
 
 // advanceCursors performs one scan step on each cursor.
@@ -170,7 +217,8 @@ func (r *recordReader) advanceCursor(ctx context.Context, c *cursor) error {
 		if r.isBudgetExhausted() && c.step > 1 && after < c.next {
 			return nil // discard the incomplete step; the next page retries with smaller steps
 		}
-		found, lowest, next = append(found, all...), min(lowest, first), after
+		found = r.appendMatches(found, all)
+		lowest, next = min(lowest, first), after
 	}
 	slices.Reverse(found)
 	c.buffered, c.bytesPerOffset = append(c.buffered, found...), (r.bytes.Load()-before)/max(c.next-lowest, 1)+1
@@ -178,8 +226,8 @@ func (r *recordReader) advanceCursor(ctx context.Context, c *cursor) error {
 	return nil
 }
 
-// fetchRange fetches batches starting at offset. It returns the matching records before offset to,
-// and the range [first, next) that the batches cover. A backward scan also includes the first
+// fetchRange fetches batches starting at offset. It returns up to maxBuffered matches before offset
+// to, and the range [first, next) that the batches cover. A backward scan also includes the first
 // batch's records before offset.
 func (r *recordReader) fetchRange(
 	ctx context.Context, c *cursor, offset, to int64,
@@ -210,14 +258,16 @@ func (r *recordReader) fetchRange(
 	aborted := newAbortedTxnTracker(got.AbortedTransactions)
 	for _, b := range got.Batches {
 		if m, isMarker := b.Marker(); isMarker {
-			c.markers = append(c.markers, txnMarker{b.BaseOffset(), m.ProducerID, m.Commit})
+			if b.BaseOffset() >= c.Stable {
+				c.markers = append(c.markers, txnMarker{b.BaseOffset(), m.ProducerID, m.Commit})
+			}
 			aborted.onMarker(m.ProducerID)
-		} else if !b.Control() {
+		} else if !b.Control() && (r.backward || len(messages) < r.maxBuffered()) {
 			decoded, err := r.decodeBatch(ctx, c, b, aborted.isAborted(b), from, to)
 			if err != nil {
 				return nil, offset, offset, err
 			}
-			messages = append(messages, decoded...)
+			messages = r.appendMatches(messages, decoded)
 		}
 		first, next = min(first, b.BaseOffset()), b.NextOffset()
 	}
@@ -227,7 +277,7 @@ func (r *recordReader) fetchRange(
 // fetchMaxWait is the maximum time that a leader may wait for fetch memory or the object store.
 const fetchMaxWait = 2 * time.Second
 
-// decodeBatch returns the batch's matching records in [from, to), with a placeholder message if
+// decodeBatch returns up to maxBuffered matching records in [from, to), and a placeholder message if
 // decoding fails. It returns an error only if ctx expires first.
 func (r *recordReader) decodeBatch(
 	ctx context.Context, c *cursor, b batch.Batch, aborted bool, from, to int64,
@@ -238,28 +288,40 @@ func (r *recordReader) decodeBatch(
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	err := b.EachWithMaxHeaders(maxHeadersShown, func(x batch.Record) bool {
+	maxHeaders := maxHeadersShown
+	if r.firstRecordOnly {
+		maxHeaders = 0
+	}
+	var matches []batch.Record
+	err := b.EachWithMaxHeaders(maxHeaders, func(x batch.Record) bool {
 		if x.Offset >= to {
 			return false
 		}
 		r.records.Add(1)
 		if x.Offset >= from && (r.matches == nil || r.matches(x)) {
-			m := r.display.newMessage(x)
-			m.Partition, m.Transactional, m.Producer, m.Epoch =
-				c.Partition, b.Transactional(), b.ProducerID(), b.ProducerEpoch()
-			if aborted {
-				m.TxnStatus = TxnAborted
-			}
-			messages = append(messages, m)
+			matches = append(matches, x)
 		}
-		return !r.firstRecordOnly || len(messages) == 0
+		if len(matches) > r.maxBuffered() {
+			matches = matches[1:]
+		}
+		return r.backward || len(matches) < r.maxBuffered()
 	})
+	for _, x := range matches {
+		m := r.display.newMessage(x)
+		m.Partition, m.Transactional = c.Partition, b.Transactional()
+		m.Producer, m.Epoch = b.ProducerID(), b.ProducerEpoch()
+		if aborted {
+			m.TxnStatus = TxnAborted
+		}
+		messages = append(messages, m)
+	}
 	if err != nil {
 		messages = append(messages, &message{
 			Partition:  c.Partition,
 			Offset:     b.BaseOffset(),
 			Time:       time.UnixMilli(b.MaxTimestamp()),
 			Unreadable: err.Error(),
+			excerpt:    new(recordExcerpt),
 		})
 	}
 	return messages, nil

@@ -42,7 +42,7 @@ func (c *Console) redrivePage(ctx context.Context, r *http.Request) (*pageData, 
 
 // readDeadLetter reads and parses the dead-letter record that the request path identifies.
 func (c *Console) readDeadLetter(ctx context.Context, r *http.Request) (*redriveView, error) {
-	record, err := c.readFullRecord(ctx, r)
+	record, err := c.readOriginHeaders(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -54,13 +54,17 @@ func (c *Console) readDeadLetter(ctx context.Context, r *http.Request) (*redrive
 	return &redriveView{l, record.Topic, fmt.Sprintf("%d/%d", record.Partition, record.Offset), span}, nil
 }
 
-// readFullRecord returns the untruncated record that the request path identifies.
-func (c *Console) readFullRecord(ctx context.Context, r *http.Request) (*kgo.Record, error) {
+// readOriginHeaders returns the record that the request path identifies, reduced to the parts that
+// deadletter.ParseOrigin needs.
+func (c *Console) readOriginHeaders(ctx context.Context, r *http.Request) (*kgo.Record, error) {
+	const maxBytes = 32 << 10 // exceeds any group ID or topic name
 	record := &kgo.Record{}
 	p, err := c.readMessage(ctx, r, displayOptions{}, func(x batch.Record) bool {
-		record.Key, record.Value = slices.Clone(x.Key), slices.Clone(x.Value)
+		record.Key, record.Value = newExcerpt(x.Key, 0).head, newExcerpt(x.Value, 0).head
 		for _, h := range x.Headers {
-			record.Headers = append(record.Headers, kgo.RecordHeader{Key: h.Key, Value: slices.Clone(h.Value)})
+			record.Headers = append(record.Headers, kgo.RecordHeader{
+				Key: copyPrefix(h.Key, maxBytes), Value: newExcerpt(h.Value, maxBytes).head,
+			})
 		}
 		return true
 	})

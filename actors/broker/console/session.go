@@ -42,10 +42,13 @@ func (l *SASLListener) AcceptsPasswords() bool {
 // userClient is a Kafka client that acts on behalf of a console user.
 type userClient struct {
 	adminclient.Client
-	owner string // identifies the user independently of the authentication method
+	owner string // see ownerOf
 
 	topicDefault func(name string) string // see Options.TopicDefault
 }
+
+// ownerOf identifies a user independently of the authentication method.
+func ownerOf(caller httpauth.Caller) string { return fmt.Sprint(caller.IsAdmin, caller.Principal) }
 
 // newUserClient returns a client without coordinator retries, which would delay the rest of a page.
 func newUserClient(k *kgo.Client) *userClient {
@@ -188,7 +191,7 @@ func (c *Console) clientForRequest(r *http.Request) (*userClient, error) {
 	}
 	client, err := c.clientForCaller(caller, r)
 	if err == nil {
-		client.owner = fmt.Sprint(caller.IsAdmin, caller.Principal)
+		client.owner = ownerOf(caller)
 		client.topicDefault = c.options.TopicDefault
 	}
 	return client, err

@@ -1,0 +1,88 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+// maxRecordHeaderBytes limits the total size of a record's displayed header names and values.
+const maxRecordHeaderBytes = 16 << 10
+
+// excerpt is a copy of the start of a key or value. It does not retain the decompressed batch.
+type excerpt struct {
+	head []byte // nil for null
+	size int    // original size in bytes
+}
+
+func newExcerpt(b []byte, maxSize int) excerpt {
+	return excerpt{bytes.Clone(b[:min(len(b), maxSize)]), len(b)}
+}
+
+func (e excerpt) isTruncated() bool { return len(e.head) < e.size }
+
+func copyPrefix(s string, maxSize int) string { return strings.Clone(s[:min(len(s), maxSize)]) }
+
+// recordExcerpt holds the unformatted parts of a record that a page can display.
+type recordExcerpt struct {
+	key, value excerpt
+	headers    []headerExcerpt
+}
+
+type headerExcerpt struct {
+	key   string
+	value excerpt
+}
+
+// newMessage returns a message that holds an excerpt of r. Call formatMessage before displaying it.
+func (o displayOptions) newMessage(r batch.Record) *message {
+	e := &recordExcerpt{
+		key:     newExcerpt(r.Key, o.maxKeyBytes),
+		value:   newExcerpt(r.Value, o.maxValueBytes),
+		headers: make([]headerExcerpt, len(r.Headers)),
+	}
+	m := &message{Offset: r.Offset, Time: time.UnixMilli(r.Timestamp), excerpt: e}
+	maxSize := o.maxKeyBytes
+	for truncatedHeaderBytes(r.Headers, maxSize) > maxRecordHeaderBytes {
+		maxSize /= 2
+	}
+	for i, h := range r.Headers {
+		m.Trace = cmp.Or(m.Trace, parseTraceHeader(h))
+		e.headers[i] = headerExcerpt{copyPrefix(h.Key, maxSize), newExcerpt(h.Value, maxSize)}
+	}
+	return m
+}
+
+// truncatedHeaderBytes returns the size of headers if each name and value is limited to maxSize.
+func truncatedHeaderBytes(headers []batch.Header, maxSize int) (total int) {
+	for _, h := range headers {
+		total += min(len(h.Key), maxSize) + min(len(h.Value), maxSize)
+	}
+	return total
+}
+
+// formatMessage replaces the excerpt of m with the formatted key, value and headers.
+func (o displayOptions) formatMessage(m *message) {
+	e := m.excerpt
+	m.excerpt = nil
+	if m.Unreadable != "" {
+		return
+	}
+	m.Key = formatContent(e.key, maxIndentFactor*o.maxKeyBytes, o.format)
+	m.Value = formatContent(e.value, maxIndentFactor*o.maxValueBytes, o.format)
+	for _, h := range e.headers {
+		if o.format == formatAuto && !h.value.isTruncated() {
+			switch h.key {
+			case "__key_schema_id":
+				m.Key.setSchemaHeader(h.value.head, e.key.head)
+			case "__value_schema_id":
+				m.Value.setSchemaHeader(h.value.head, e.value.head)
+			}
+		}
+		// Headers are displayed on one line, so they need no indentation.
+		m.Headers = append(m.Headers, header{escapeControlChars(h.key, false), formatContent(h.value, 0, o.format)})
+	}
+}

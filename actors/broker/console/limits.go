@@ -1,0 +1,126 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Limits on concurrent requests for records and schemas. Such a request holds memory until its
+// response is sent, so one user with slow connections must not occupy all slots.
+const (
+	maxConcurrentViews        = 6
+	maxConcurrentViewsPerUser = 3
+)
+
+var errTooManyViews = httpError{
+	http.StatusServiceUnavailable, "too many concurrent requests for records or schemas in the console; try again",
+}
+
+// viewLimiter is a semaphore with a limit per user. The zero value is ready for concurrent use.
+type viewLimiter struct {
+	mu       sync.Mutex
+	total    int
+	byUser   map[string]int
+	released chan struct{} // closed and replaced by each release
+}
+
+// acquire waits for a slot. It returns errTooManyViews if ctx ends first.
+func (l *viewLimiter) acquire(ctx context.Context, user string) error {
+	for {
+		released, ok := l.tryAcquire(user)
+		if ok {
+			return nil
+		}
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return errTooManyViews
+		}
+	}
+}
+
+func (l *viewLimiter) tryAcquire(user string) (released <-chan struct{}, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byUser == nil {
+		l.byUser, l.released = map[string]int{}, make(chan struct{})
+	}
+	if l.total >= maxConcurrentViews || l.byUser[user] >= maxConcurrentViewsPerUser {
+		return l.released, false
+	}
+	l.total++
+	l.byUser[user]++
+	return nil, true
+}
+
+func (l *viewLimiter) release(user string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.total--
+	l.byUser[user]--
+	if l.byUser[user] == 0 {
+		delete(l.byUser, user)
+	}
+	close(l.released)
+	l.released = make(chan struct{})
+}
+
+// limitViews wraps a handler that expands stored records or schemas. A request waits up to the page
+// timeout for a slot.
+func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
+		defer cancel()
+		caller, err := c.authenticate(r)
+		if err == nil {
+			err = c.views.acquire(ctx, ownerOf(caller))
+		}
+		if err != nil {
+			c.renderError(w, r, err)
+			return
+		}
+		defer c.views.release(ownerOf(caller))
+		next(w, r)
+	}
+}
+
+const (
+	responseChunkBytes = 64 << 10
+	// responseTimeout limits the time to send a whole response. The listener limits only each write.
+	responseTimeout = 2 * time.Minute
+)
+
+// responseBody writes a response within responseTimeout. It sends the status with the first bytes.
+type responseBody struct {
+	w        http.ResponseWriter
+	status   int
+	deadline time.Time
+	started  bool
+}
+
+func newResponseBody(w http.ResponseWriter, status int) *responseBody {
+	return &responseBody{w: w, status: status, deadline: time.Now().Add(responseTimeout)}
+}
+
+// Write implements io.Writer. It returns errResponseAborted if the client is too slow or has
+// disconnected.
+func (b *responseBody) Write(p []byte) (written int, _ error) {
+	if !b.started {
+		b.started = true
+		b.w.WriteHeader(b.status)
+	}
+	for chunk := range slices.Chunk(p, responseChunkBytes) {
+		n, err := b.w.Write(chunk)
+		written += n
+		if err != nil || time.Now().After(b.deadline) {
+			return written, errResponseAborted
+		}
+	}
+	return written, nil
+}
+
+var errResponseAborted = errors.New("client did not read the response")

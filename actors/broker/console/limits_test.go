@@ -1,0 +1,82 @@
+package console
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestViewLimiterReservesSlotsForOtherUsers(t *testing.T) {
+	var l viewLimiter
+	for _, c := range []struct {
+		user  string
+		slots int
+	}{{"a", maxConcurrentViewsPerUser}, {"b", maxConcurrentViews - maxConcurrentViewsPerUser}, {"c", 0}} {
+		for i := range c.slots + 1 {
+			_, ok := l.tryAcquire(c.user)
+			if ok != (i < c.slots) {
+				t.Errorf("request %d of user %s: admitted=%t, want %d slots", i, c.user, ok, c.slots)
+			}
+		}
+	}
+}
+
+// blockedWriter is the response to a client that does not read until resume is closed.
+type blockedWriter struct {
+	http.ResponseWriter
+	resume chan struct{}
+}
+
+func (w blockedWriter) Write(b []byte) (int, error) {
+	<-w.resume
+	return len(b), nil
+}
+
+func TestViewsHoldSlotsUntilResponseIsSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(Options{Node: fakeNode{}, PageTimeout: time.Second})
+		defer c.Close()
+		w := blockedWriter{resume: make(chan struct{})}
+		for range maxConcurrentViewsPerUser {
+			w.ResponseWriter = httptest.NewRecorder()
+			go c.ServeHTTP(w, httptest.NewRequest(http.MethodGet, Path+"subject", nil))
+		}
+		synctest.Wait()
+		for _, path := range []string{
+			"subject", "subject/check", "group/letters", "topics/t/messages", "topics/t/0/0", "topics/t/0/0/value",
+			"topics/t/0/0/redrive",
+		} {
+			if _, page := getPage(t, c, Path+path); !strings.Contains(page, errTooManyViews.text) {
+				t.Errorf("%s was served without a slot", path)
+			}
+		}
+		if code, _ := getPage(t, c, Path); code != http.StatusOK {
+			t.Errorf("overview: got status %d, want 200", code)
+		}
+		time.AfterFunc(time.Second/2, func() { close(w.resume) })
+		if code, _ := getPage(t, c, Path+"subject"); code != http.StatusNotFound {
+			t.Errorf("waiting request: got status %d, want 404", code)
+		}
+		synctest.Wait()
+		if c.views.total != 0 || len(c.views.byUser) != 0 {
+			t.Errorf("idle console holds slots: %v", c.views.byUser)
+		}
+	})
+}
+
+func TestResponseBodyTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for delay, want := range map[time.Duration]error{responseTimeout: nil, responseTimeout + 1: errResponseAborted} {
+			w := blockedWriter{httptest.NewRecorder(), make(chan struct{})}
+			time.AfterFunc(delay, func() { close(w.resume) })
+			_, err := newResponseBody(w, http.StatusOK).Write(make([]byte, 2*responseChunkBytes))
+			if !errors.Is(err, want) {
+				t.Errorf("after %v: got %v, want %v", delay, err, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,63 @@
+package console
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+// Discarding changes neither the page nor the start of the next, even with unordered timestamps.
+func TestDiscardExcessPreservesPage(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		partitions := rapid.SliceOf(rapid.SliceOf(rapid.Int64Range(0, 9))).Draw(t, "timestamps")
+		r := &recordReader{backward: rapid.Bool().Draw(t, "backward"), remainingRows: 5}
+		read := func(discard bool) (rows []*message, resume []int64, retained int) {
+			var cursors []*cursor
+			for p, timestamps := range partitions {
+				c := &cursor{}
+				for i, ms := range timestamps {
+					c.buffered = append(c.buffered, &message{
+						Partition: int32(p), Offset: int64(i), Time: time.UnixMilli(ms), excerpt: new(recordExcerpt),
+					})
+				}
+				cursors = append(cursors, c)
+				if discard {
+					r.discardExcess(cursors)
+				}
+			}
+			rows = r.readMerged(t.Context(), cursors, r.remainingRows)
+			for _, c := range cursors {
+				resume = append(resume, c.resumeOffset(r.backward))
+				for _, m := range c.buffered {
+					if m.excerpt != nil {
+						retained++
+					}
+				}
+			}
+			return rows, resume, retained
+		}
+		wantRows, wantResume, _ := read(false)
+		rows, resume, retained := read(true)
+		if !reflect.DeepEqual(rows, wantRows) || !reflect.DeepEqual(resume, wantResume) || retained > 0 {
+			t.Fatalf("got rows %v, offsets %v and %d other records, want %v, %v and 0",
+				rows, resume, retained, wantRows, wantResume)
+		}
+	})
+}
+
+func TestMessageLimitsHeaderBytes(t *testing.T) {
+	display := displayOptions{maxKeyBytes: 1024}
+	for count, want := range map[int]int{16: 1024, 17: 512, maxHeadersShown: 128} {
+		var r batch.Record
+		for range count {
+			r.Headers = append(r.Headers, batch.Header{Value: make([]byte, 2000)})
+		}
+		if got := len(display.newMessage(r).excerpt.headers[count-1].value.head); got != want {
+			t.Errorf("%d headers: retained %d bytes of each, want %d", count, got, want)
+		}
+	}
+}
