@@ -246,7 +246,8 @@ func (p *Partition) applyRecords(e tailEntry) {
 	if untimed {
 		largest = -1
 	}
-	p.segments.addEntry(e.index, e.next, len(e.data)-HeaderBytes, segmentTimes{largest, largest})
+	p.segments.addEntry(e.index, e.header.BaseOffset, e.next, len(e.data)-HeaderBytes, segmentTimes{largest, largest})
+	p.segments.limitDirtySegments(p.compaction.Upto)
 }
 
 // applyProducerBatch updates producer and transaction state for an applied batch.

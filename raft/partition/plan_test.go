@@ -259,7 +259,8 @@ func TestCompactionWriteAmplificationIsBounded(t *testing.T) {
 	for range 10 << 10 / 16 {
 		s.p.next += 16 * mib / record
 		s.p.segments.targetBytes = 1
-		s.p.segments.addEntry(1, s.p.next, 16*mib, segmentTimes{})
+		s.p.segments.addEntry(1, s.p.next-16*mib/record, s.p.next, 16*mib, segmentTimes{})
+		s.p.segments.limitDirtySegments(1)
 	}
 	policy := basePolicy
 	policy.Compact, policy.SegmentBytes = true, 16*mib
@@ -282,7 +283,7 @@ func TestCompactionWriteAmplificationIsBounded(t *testing.T) {
 func TestCompactedSegmentCountIsBounded(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.p.segments.targetBytes = minSegmentBytes
-	for i := range 300 {
+	for i := range 600 {
 		s.commitBatch(batch.Build([]batch.Record{
 			{Timestamp: int64(i), Key: fmt.Append(nil, i%7), Value: make([]byte, 32<<10)},
 		}))
@@ -294,7 +295,7 @@ func TestCompactedSegmentCountIsBounded(t *testing.T) {
 			s.stageEntries(s.compact(c, 1<<20))
 		}
 	}
-	if n := len(s.p.segments.closed); n > maxCompactedSegments+2 || s.p.segments.targetBytes != minSegmentBytes ||
+	if n := len(s.p.segments.closed); n > maxSegments || s.p.segments.targetBytes != minSegmentBytes ||
 		len(s.p.compaction.passes) > maxCompactionPasses {
 		t.Fatalf("state grew to %d segments of %d bytes and %d passes",
 			n, s.p.segments.targetBytes, len(s.p.compaction.passes))
@@ -337,19 +338,19 @@ func TestUntimedRecordsAgeFromClockEntry(t *testing.T) {
 	if !s.advanceClock(10_000, 1<<40) || s.advanceClock(10_100, 1<<40) {
 		t.Fatal("want exactly one clock entry")
 	}
-	write(-1) // shares a segment with a record before the clock entry
+	write(-1) // must not renew the record before the clock entry
 	write(50)
 	if got := s.p.RetentionStartOffset(policy, 11_000); got != 0 {
 		t.Fatalf("got start offset %d, want 0", got)
 	}
-	if got := s.p.RetentionStartOffset(policy, 11_001); got != 4 {
-		t.Fatalf("got start offset %d, want 4", got)
+	if got := s.p.RetentionStartOffset(policy, 11_001); got != 5 {
+		t.Fatalf("got start offset %d, want 5", got)
 	}
 	if !s.advanceClock(12_000, 1<<40) {
 		t.Fatal("no clock entry for new untimed records")
 	}
-	if got := s.p.RetentionStartOffset(policy, 13_000); got != 4 {
-		t.Fatalf("got start offset %d, want 4", got)
+	if got := s.p.RetentionStartOffset(policy, 13_000); got != 5 {
+		t.Fatalf("got start offset %d, want 5", got)
 	}
 	if got := s.p.RetentionStartOffset(policy, 13_001); got != 7 {
 		t.Fatalf("got start offset %d, want 7", got)

@@ -46,7 +46,7 @@ func (t TierPolicy) delaysUploads() bool {
 	return t.LagMS != 0 && t.LagBytes != 0 && max(t.LagMS, t.LagBytes) > 0
 }
 
-// TierPlan describes the tiered storage work of a partition. Sizes are accurate to about 1% of the
+// TierPlan describes the tiered storage work of a partition. Sizes are accurate to 2% of the
 // local log.
 type TierPlan struct {
 	Manifest             remotelog.Manifest

@@ -1,16 +1,20 @@
 package partition
 
 import (
+	"math"
 	"slices"
 	"sort"
 )
 
-// Segments start at minSegmentBytes. When their count exceeds maxSegments, adjacent pairs are
-// merged and the target size doubles. It halves again when the log shrinks. A partially trimmed
-// segment is thus always a small fraction of the log.
+// The index does not depend on the topic's settings, which can change at any time. It closes small
+// segments and merges them only as their count requires (ADR 11).
 const (
+	// minSegmentBytes is the initial size at which a segment is closed. The size grows with the log.
 	minSegmentBytes = 64 << 10
-	maxSegments     = 256
+	// maxActiveSpanMS is the maximum time by which an entry in the active segment follows its first.
+	maxActiveSpanMS = 1000
+	// maxSegments limits the closed segments of the compacted range, and separately those after it.
+	maxSegments = 256
 )
 
 // segment is a logical range of entries ending at index, whose records are all below offset next.
@@ -36,6 +40,12 @@ func (s segmentTimes) merge(next segmentTimes) segmentTimes {
 		return segmentTimes{s.first, -1}
 	}
 	return segmentTimes{s.first, max(s.largest, next.largest)}
+}
+
+// mustRollBefore reports whether adding an entry would postpone the expiration of the active segment
+// by more than maxActiveSpanMS. An entry without a timestamp would postpone it by an unknown time.
+func (s segmentTimes) mustRollBefore(entry segmentTimes) bool {
+	return s.largest >= 0 && (entry.largest < 0 || isOlderThan(s.first, entry.largest, maxActiveSpanMS))
 }
 
 // fillMissing replaces missing timestamps with the time of a later clock entry.
@@ -79,9 +89,12 @@ type segmentIndex struct {
 	reclaimable      uint64       // highest index known to be deletable
 }
 
-// addEntry adds an applied KindRecords entry to the active segment and closes the segment if it is
-// full.
-func (s *segmentIndex) addEntry(index uint64, next int64, bytes int, times segmentTimes) {
+// addEntry adds an applied KindRecords entry with the offsets [base, next) to the active segment. It
+// closes segments by time span and by size. The caller must then call limitDirtySegments.
+func (s *segmentIndex) addEntry(index uint64, base, next int64, bytes int, times segmentTimes) {
+	if s.activeBytes > 0 && s.activeTimes.mustRollBefore(times) {
+		s.roll(base)
+	}
 	s.lastRecordsIndex = index
 	s.bytes += int64(bytes)
 	if s.activeBytes == 0 {
@@ -89,14 +102,16 @@ func (s *segmentIndex) addEntry(index uint64, next int64, bytes int, times segme
 	} else {
 		s.activeTimes = s.activeTimes.merge(times)
 	}
-	if s.activeBytes += int64(bytes); s.activeBytes < s.targetBytes {
-		return
+	s.activeBytes += int64(bytes)
+	if s.activeBytes >= s.targetBytes {
+		s.roll(next)
 	}
+}
+
+// roll closes the active segment at offset next.
+func (s *segmentIndex) roll(next int64) {
 	s.closed = append(s.closed, s.activeSegment(next))
 	s.activeBytes = 0
-	if len(s.closed) > maxSegments {
-		s.mergeAdjacentSegments()
-	}
 }
 
 // activeSegment returns the active segment as if it were closed at offset next.
@@ -104,28 +119,66 @@ func (s *segmentIndex) activeSegment(next int64) segment {
 	return segment{s.lastRecordsIndex, next, s.bytes, s.activeTimes}
 }
 
-// mergeAdjacentSegments merges adjacent segments and doubles the target size.
-func (s *segmentIndex) mergeAdjacentSegments() {
-	s.mergePairs(len(s.closed))
-	s.targetBytes *= 2
+// countBelow returns the number of closed segments whose records are all below offset.
+func (s *segmentIndex) countBelow(offset int64) int {
+	return sort.Search(len(s.closed), func(i int) bool { return s.closed[i].next > offset })
 }
 
-// mergePairs merges adjacent pairs among the first n segments, preserving the end of segment n.
-func (s *segmentIndex) mergePairs(n int) {
-	retained := s.closed[:0]
-	for i, at := range s.closed {
-		if i < n && i%2 == n%2 {
-			s.closed[i+1].segmentTimes = at.segmentTimes.merge(s.closed[i+1].segmentTimes)
-			continue
-		}
-		retained = append(retained, at)
+// limitDirtySegments enforces maxSegments after the compacted range, which ends at offset compactedTo.
+// It raises the target size with the size of the log, so that bulk appends cause few merges.
+func (s *segmentIndex) limitDirtySegments(compactedTo int64) {
+	if len(s.closed) <= maxSegments {
+		return
 	}
-	s.closed = retained
+	from := s.countBelow(compactedTo)
+	s.mergeExcess(from, len(s.closed))
+	if from < len(s.closed) && (s.bytes-s.closed[from].bytes)/maxSegments >= 2*s.targetBytes {
+		s.targetBytes *= 2
+	}
+}
+
+// mergeExcess merges segments in closed[from:to] until at most maxSegments of them remain.
+func (s *segmentIndex) mergeExcess(from, to int) {
+	for ; to-from > maxSegments; to-- {
+		i := from + selectMerge(s.closed[from:to])
+		s.closed[i+1].segmentTimes = s.closed[i].merge(s.closed[i+1].segmentTimes)
+		s.closed = slices.Delete(s.closed, i, i+1)
+	}
+}
+
+// selectMerge returns the position of the segment to merge with its successor. Among the pairs of at
+// most twice the average size, it selects the pair that delays expiration least, and then the
+// smallest. At least half of the pairs qualify, so the result covers at most 4/(len(segments)-2) of
+// both the bytes and the time span. The first segment is excluded, because its size is unknown.
+func selectMerge(segments []segment) (position int) {
+	last := len(segments) - 1
+	maxBytes := 4 * (segments[last].bytes - segments[0].bytes) / int64(last-1)
+	minDelay, minBytes := int64(math.MaxInt64), int64(math.MaxInt64)
+	preceding := int64(0) // A segment cannot expire before the segments that precede it.
+	for i := 1; i < last; i++ {
+		previous, pair := &segments[i-1], segments[i].merge(segments[i+1].segmentTimes)
+		preceding = max(preceding, latestIfMissing(previous.largest))
+		delay := max(0, latestIfMissing(pair.largest)-max(preceding, latestIfMissing(pair.first)))
+		bytes := segments[i+1].bytes - previous.bytes
+		if bytes <= maxBytes && (delay < minDelay || delay == minDelay && bytes < minBytes) {
+			position = i
+			minDelay, minBytes = delay, bytes
+		}
+	}
+	return position
+}
+
+// latestIfMissing orders a missing timestamp after all others, because a future clock entry sets it.
+func latestIfMissing(timestamp int64) int64 {
+	if timestamp < 0 {
+		return math.MaxInt64
+	}
+	return timestamp
 }
 
 // shrinkTargetSize halves the target size until the current log would have maxSegments/2 segments.
 // A smaller size would cause repeated merging of the older segments. The first compactedBytes of
-// the log are excluded, because that prefix has few segments and grows without bound.
+// the log are excluded, because that prefix has a separate limit and grows without bound.
 func (s *segmentIndex) shrinkTargetSize(compactedBytes int64) {
 	begin := s.bytes - s.activeBytes
 	if len(s.closed) > 0 {
@@ -137,20 +190,14 @@ func (s *segmentIndex) shrinkTargetSize(compactedBytes int64) {
 	}
 }
 
-// maxCompactedSegments limits the segments in the compacted prefix, which grows without bound.
-const maxCompactedSegments = 32
-
 // onCompacted records that compaction replaced the records below offset upto, ending at entry
 // index. originalBytes is their cumulative size before compaction.
 func (s *segmentIndex) onCompacted(upto int64, index uint64, originalBytes int64) {
 	s.markReclaimable(index)
 	if s.activeBytes > 0 && s.lastRecordsIndex == index { // The compaction included the active segment.
-		s.closed, s.activeBytes = append(s.closed, s.activeSegment(upto)), 0
+		s.roll(upto)
 	}
-	n := sort.Search(len(s.closed), func(i int) bool { return s.closed[i].next > upto })
-	for ; n > maxCompactedSegments; n = (n + 1) / 2 {
-		s.mergePairs(n)
-	}
+	s.mergeExcess(0, s.countBelow(upto))
 	s.shrinkTargetSize(originalBytes)
 }
 
@@ -175,7 +222,7 @@ func (s *segmentIndex) markReclaimable(index uint64) { s.reclaimable = max(s.rec
 
 // Reclaimable returns the highest index up to which all entries are applied and either below Start
 // or replaced by compaction, or 0. It is exact for a fully trimmed log and otherwise low by at most
-// about 1% of the log, until StageRelease corrects it. It never decreases.
+// 2% of the log, until StageRelease corrects it. It never decreases.
 func (p *Partition) Reclaimable() uint64 { return p.segments.reclaimable }
 
 // LastRecords returns the index of the last applied KindRecords entry, or 0.

@@ -11,7 +11,8 @@ type segmentModel struct {
 func (m *segmentModel) write(entries, bytes int) {
 	for range entries {
 		m.end++
-		m.addEntry(uint64(m.end), m.end, bytes, segmentTimes{})
+		m.addEntry(uint64(m.end), m.end-1, m.end, bytes, segmentTimes{})
+		m.limitDirtySegments(0)
 	}
 }
 
