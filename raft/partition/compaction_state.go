@@ -40,8 +40,8 @@ type compactionState struct {
 // clock. The age of tombstones below that offset is measured from this time.
 type compactionPass struct{ upto, time int64 }
 
-// maxCompactionPasses limits the pass history. Discarding a pass only delays tombstone removal.
-const maxCompactionPasses = 64
+// maxCompactionPasses limits the pass history.
+const maxCompactionPasses = 128
 
 // pendingCompaction lists the retained entries of an unfinished compaction.
 type pendingCompaction struct {
@@ -142,12 +142,37 @@ func (c *compactionState) finish(end compactionEnd) {
 	c.tombstones = end.tombstones
 	c.tombstonesPurgedTo = end.tombstonesPurgedTo
 	c.pending = pendingCompaction{}
-	if n := len(c.passes); n == 0 || c.passes[n-1].upto < int64(end.upto) {
-		c.passes = append(c.passes, compactionPass{int64(end.upto), end.time})
+	c.recordPass(end.time)
+}
+
+// recordPass adds the compaction that has just finished to the pass history. It discards the passes
+// that precede the tombstone horizon, so the history spans about delete.retention.ms.
+func (c *compactionState) recordPass(time int64) {
+	c.passes = slices.DeleteFunc(c.passes, func(p compactionPass) bool { return p.upto < c.tombstonesPurgedTo })
+	switch n := len(c.passes); {
+	case n == 0 || c.passes[n-1].upto < c.Upto:
+		c.passes = append(c.passes, compactionPass{c.Upto, time})
+	case c.tombstones > 0 && c.tombstonesPurgedTo == c.Upto:
+		// The pass removed the last records of some transactions. Their markers age from now.
+		c.passes[n-1].time = time
 	}
 	if len(c.passes) > maxCompactionPasses {
-		c.passes = slices.Delete(c.passes, 1, 2)
+		i := selectPassToDiscard(c.passes)
+		c.passes = slices.Delete(c.passes, i, i+1)
 	}
+}
+
+// selectPassToDiscard returns the position of the pass whose neighbors are closest in time. Its
+// tombstones then age from the next pass, a delay of at most 2/(len(passes)-2) of the history's span.
+func selectPassToDiscard(passes []compactionPass) int {
+	gap := func(i int) int64 { return passes[i+1].time - passes[i-1].time }
+	position := 1
+	for i := 2; i < len(passes)-1; i++ {
+		if gap(i) < gap(position) {
+			position = i
+		}
+	}
+	return position
 }
 
 // trim discards retained entries below the log start offset.

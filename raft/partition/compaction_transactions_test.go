@@ -15,6 +15,7 @@ type txnLogModel struct {
 	written  map[int64]batch.Record // by offset
 	outcomes map[int64]*bool        // by offset: true if committed; nil if non-transactional
 	open     map[int64]*bool        // by producer: outcome of the open transaction
+	passes   []compactionPass       // the compacted offset after every attempted compaction
 }
 
 // writeKeyed writes a random batch, which is transactional if producer > 0.
@@ -64,7 +65,12 @@ func (l *txnLogModel) check(t *rapid.T, s *singleReplica, now int64) {
 			latest[string(r.Key)] = max(latest[string(r.Key)], offset)
 		}
 	}
-	due := s.p.compaction.tombstoneHorizon(now, eagerPolicy.TombstoneMS)
+	due := int64(0)
+	for _, pass := range l.passes {
+		if now-pass.time > eagerPolicy.TombstoneMS {
+			due = pass.upto
+		}
+	}
 	for offset, r := range l.written {
 		wanted := offset >= s.p.compaction.Upto || latest[string(r.Key)] == offset && (r.Value != nil || offset >= due)
 		if offset >= s.p.Start() && offset < stable && l.isCommitted(offset) && wanted && !seen[offset] {
@@ -104,7 +110,7 @@ func TestCompactionWithTransactions(t *testing.T) {
 			Keys:    1 + uniformByte.Draw(t, "keys")/16,
 		})
 		s.p.segments.targetBytes = 300
-		l := &txnLogModel{map[int64]batch.Record{}, map[int64]*bool{}, map[int64]*bool{}}
+		l := &txnLogModel{map[int64]batch.Record{}, map[int64]*bool{}, map[int64]*bool{}, nil}
 		now := int64(1000)
 		for range 10 + uniformByte.Draw(t, "steps")/6 {
 			now += int64(uniformByte.Draw(t, "pause")) * 4
@@ -139,6 +145,7 @@ func TestCompactionWithTransactions(t *testing.T) {
 					entries = entries[:len(entries)/2]
 				}
 				s.stageEntries(entries)
+				l.passes = append(l.passes, compactionPass{s.p.compaction.Upto, now})
 			}
 			l.check(t, s, now)
 		}

@@ -91,8 +91,7 @@ func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bo
 	if p.imports.ReadOnly() && p.imports.Cursor.VerifyTo > 0 {
 		return c, false
 	}
-	due := p.compaction.tombstones > 0 && c.Tombstones > p.compaction.tombstonesPurgedTo &&
-		c.Tombstones == p.compaction.Upto
+	due := p.compaction.tombstones > 0 && c.Tombstones == p.compaction.Upto
 	end, first, ok := p.findCompactionEnd(policy, now)
 	if !ok {
 		return c, due
