@@ -1,20 +1,23 @@
 package classic
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import "github.com/twmb/franz-go/pkg/kbin"
 
 // ConsumerType is the protocol type whose member metadata is a topic subscription.
 const ConsumerType = "consumer"
 
 // decodeSubscribedTopics returns the topics in a consumer subscription. ok is false if metadata is
-// malformed.
+// malformed. Like Kafka, it decodes only the fields of version 0, because some clients declare a
+// later version but omit its fields.
 func decodeSubscribedTopics(metadata []byte) (topics map[string]bool, ok bool) {
-	var s kmsg.ConsumerMemberMetadata
-	if err := s.ReadFrom(metadata); err != nil {
-		return nil, false
+	r := kbin.Reader{Src: metadata}
+	r.Int16() // version
+	topics = make(map[string]bool)
+	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
+		topics[r.String()] = true
 	}
-	topics = make(map[string]bool, len(s.Topics))
-	for _, t := range s.Topics {
-		topics[t] = true
+	r.NullableBytes() // user data
+	if !r.Ok() {
+		return nil, false
 	}
 	return topics, true
 }
