@@ -109,6 +109,7 @@ func (n *singleNode) open() {
 	}
 	var queue []any
 	n.ref, err = OpenPartition(Options{
+		Now:       func() int64 { return time.Now().UnixMilli() },
 		RaftGroup: 256,
 		Replica:   singleReplicaID,
 		Self:      1,

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -99,6 +100,7 @@ func newRaftGroup(t testing.TB, replicas int) *testGroup {
 			t.Fatal(err)
 		}
 		n.ref, err = OpenPartition(Options{
+			Now:       func() int64 { return time.Now().UnixMilli() },
 			RaftGroup: 256,
 			Replica:   id,
 			Self:      n.id,

@@ -24,8 +24,7 @@ type Options struct {
 	Store     storage.Store
 	Node      Node
 	Limits    raft.Limits
-	// Now returns the time for LogAppendTime, in Unix milliseconds. The default is the system
-	// clock.
+	// Now returns the time for LogAppendTime, in Unix milliseconds. OpenPartition requires it.
 	Now    func() int64
 	Stages *latency.Recorder // records proposal stage latencies; may be nil
 	// HasDiskSpace, if set, reports whether the disk can accept records. It must be safe for

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"sort"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -316,9 +315,6 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 	machine := partition.New(partition.Limits{})
 	k := &latencyTracker{stages: o.Stages, metrics: o.Metrics}
 	t := newEntryTracer(o)
-	if o.Now == nil {
-		o.Now = func() int64 { return time.Now().UnixMilli() }
-	}
 	var ref *Ref // assigned before use, because all requests arrive through ref
 	ref, err := openActor(o, machine, &partitionHandler{
 		machine:      machine,

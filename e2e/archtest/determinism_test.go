@@ -3,9 +3,17 @@ package archtest
 import (
 	"go/ast"
 	"go/types"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
+)
+
+// Reasons for an entry in runtimeExemptions.
+const (
+	implementsRuntime   = "it implements the production Runtime"
+	replacedInSimulator = "the simulator replaces its goroutines and I/O"
+	notSimulated        = "the simulator does not run it"
 )
 
 var (
@@ -17,16 +25,40 @@ var (
 	// exempt, and deterministic packages must not import them.
 	ioPackages = []string{"protocol/schema"}
 
-	// simulatedRoots contain concurrent code that runs in the simulator. It must use actors.Runtime
-	// for goroutines, blocking and time.
-	simulatedRoots = []string{
-		"actors/coordinator", "actors/kafka/handler", "actors/node", "actors/security/authn",
-		"actors/security/filewatch", "actors/supervisor", "actors/backup", "actors/topicadmin", "actors/internal",
-		"actors/mirror", "actors/schemaregistry",
-	}
+	// runtimeExemptions lists the packages and files in actors that may use goroutines, blocking and
+	// time without actors.Runtime, with the reason. Subpackages are not exempt.
+	runtimeExemptions = map[string]string{
+		"actors/dispatcher.go": implementsRuntime,
+		"actors/runner.go":     implementsRuntime,
+		"actors/runtime.go":    implementsRuntime,
 
-	// unsimulatedPackages are the packages in simulatedRoots that the simulator replaces.
-	unsimulatedPackages = []string{"actors/mirror/source", "actors/mirror/source/awsidentity"}
+		"actors/groupcommit/run.go":        replacedInSimulator,
+		"actors/groupcommit/stall.go":      replacedInSimulator,
+		"actors/kafka/server":              replacedInSimulator,
+		"actors/mirror/source":             replacedInSimulator,
+		"actors/mirror/source/awsidentity": replacedInSimulator,
+		"actors/transport":                 replacedInSimulator,
+
+		"actors/broker":                        notSimulated,
+		"actors/broker/console":                notSimulated,
+		"actors/broker/faultinject":            notSimulated,
+		"actors/broker/httpapi":                notSimulated,
+		"actors/broker/httpauth":               notSimulated,
+		"actors/broker/registryapi":            notSimulated,
+		"actors/broker/telemetry":              notSimulated,
+		"actors/broker/telemetry/forward":      notSimulated,
+		"actors/client/adminclient":            notSimulated,
+		"actors/client/evidence":               notSimulated,
+		"actors/client/migration":              notSimulated,
+		"actors/client/redrive":                notSimulated,
+		"actors/instrument/logqueue":           notSimulated,
+		"actors/security/audit":                notSimulated,
+		"actors/security/certs":                notSimulated,
+		"actors/security/preauth/semaphore.go": notSimulated,
+
+		"actors/instrument/latency/recorder.go": "it measures real time for metrics and traces",
+		"actors/replica/logreader/search.go":    "a search never yields to the simulator while it holds a slot",
+	}
 
 	clockFuncs = []string{
 		"time.After", "time.AfterFunc", "time.NewTicker", "time.NewTimer", "time.Now", "time.Since", "time.Sleep",
@@ -61,26 +93,69 @@ func TestStateMachinesAreDeterministic(t *testing.T) {
 	}
 }
 
-func TestSimulatedCodeUsesRuntime(t *testing.T) {
-	for _, f := range productionFiles(t, simulatedRoots...) {
-		if slices.Contains(unsimulatedPackages, f.dir) {
-			continue
-		}
-		for n := range ast.Preorder(f.syntax) {
-			switch n := n.(type) {
-			case *ast.GoStmt:
-				t.Errorf("%s: the simulator cannot schedule a go statement; use Runtime.Go", position(n))
-			case *ast.SelectStmt:
-				if !hasDefaultCase(n) {
-					t.Errorf("%s: the simulator cannot schedule a blocking select; use Runtime.Wait", position(n))
-				}
-			case *ast.SelectorExpr:
-				if name := qualifiedName(n); slices.Contains(clockFuncs, name) {
-					t.Errorf("%s: %s uses the system clock; use the Runtime's clock", position(n), name)
-				}
+func TestActorsUseRuntime(t *testing.T) {
+	unused := maps.Clone(runtimeExemptions)
+	for _, f := range productionFiles(t, "actors") {
+		for _, violation := range runtimeViolations(f.syntax) {
+			if key, exempt := runtimeExemption(f); exempt {
+				delete(unused, key)
+			} else {
+				t.Error(violation)
 			}
 		}
 	}
+	for key := range unused {
+		t.Errorf("%s needs no exemption; remove it from runtimeExemptions", key)
+	}
+}
+
+func TestRuntimeCheckDetectsViolations(t *testing.T) {
+	for source, want := range map[string]int{
+		`var now = time.Now`:                           1,
+		`import clock "time"; var now = clock.Now`:     1,
+		`func f() { go f() }`:                          1,
+		`func f() { select { case <-c: } }`:            1,
+		`func f() { select { case <-c: ; default: } }`: 0,
+		`func f() { r.Now().Add(time.Second) }`:        0,
+	} {
+		if got := runtimeViolations(parseSnippet(t, source)); len(got) != want {
+			t.Errorf("%s: got violations %q, want %d", source, got, want)
+		}
+	}
+}
+
+// runtimeExemption returns the key in runtimeExemptions that covers f, and whether one exists.
+func runtimeExemption(f sourceFile) (key string, exempt bool) {
+	if runtimeExemptions[f.path] != "" {
+		return f.path, true
+	}
+	return f.dir, runtimeExemptions[f.dir] != ""
+}
+
+// runtimeViolations describes each use of goroutines, blocking or time that the simulator cannot control.
+func runtimeViolations(file *ast.File) (violations []string) {
+	report := func(n ast.Node, message string) {
+		violations = append(violations, position(n).String()+": "+message)
+	}
+	for n := range ast.Preorder(file) {
+		switch n := n.(type) {
+		case *ast.ImportSpec:
+			if n.Name != nil && (n.Path.Value == `"time"` || n.Path.Value == `"context"`) {
+				report(n, "a renamed import hides uses of the system clock; use the package's name")
+			}
+		case *ast.GoStmt:
+			report(n, "the simulator cannot schedule a go statement; use Runtime.Go")
+		case *ast.SelectStmt:
+			if !hasDefaultCase(n) {
+				report(n, "the simulator cannot schedule a blocking select; use Runtime.Wait")
+			}
+		case *ast.SelectorExpr:
+			if name := qualifiedName(n); slices.Contains(clockFuncs, name) {
+				report(n, name+" uses the system clock; use the Runtime's clock")
+			}
+		}
+	}
+	return violations
 }
 
 // The linter rejects time.Sleep, but cannot recognize this equivalent statement.

@@ -2,7 +2,6 @@ package archtest
 
 import (
 	"go/ast"
-	"go/parser"
 	"go/types"
 	"slices"
 	"testing"
@@ -17,7 +16,7 @@ var blockingPrimitives = []string{"Wait", "RunConcurrently", "AwaitAll", "Every"
 func TestLockNotHeldWhileBlocking(t *testing.T) {
 	requireDeclared(t, "actors", blockingPrimitives...)
 	packages := make(map[string][]*ast.File)
-	for _, f := range productionFiles(t, simulatedRoots...) {
+	for _, f := range productionFiles(t, "actors") {
 		packages[f.dir] = append(packages[f.dir], f.syntax)
 	}
 	for _, files := range packages {
@@ -34,15 +33,12 @@ func TestLockNotHeldWhileBlocking(t *testing.T) {
 }
 
 func TestLockCheckDetectsIndirectBlocking(t *testing.T) {
-	file, err := parser.ParseFile(fileSet, "p.go", `package p
+	file := parseSnippet(t, `
 func (s *s) poll() { s.r.Wait(1) }
 func (s *s) bad() { s.mu.Lock(); defer s.mu.Unlock(); s.poll() }
 func (s *s) good() { s.mu.Lock(); s.n++; s.mu.Unlock(); s.poll() }
 func (s *s) async() { s.mu.Lock(); defer s.mu.Unlock(); s.do(func() { s.poll() }) }
-`, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+`)
 	blocking := blockingFuncs(file)
 	for _, decl := range file.Decls {
 		fn := decl.(*ast.FuncDecl)

@@ -153,6 +153,16 @@ func transitiveFiles(t *testing.T, include func(sourceFile) bool, dirs ...string
 	return files
 }
 
+// parseSnippet parses Go declarations without a package clause.
+func parseSnippet(t *testing.T, source string) *ast.File {
+	t.Helper()
+	file, err := parser.ParseFile(fileSet, "snippet.go", "package p; "+source, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
 func position(n ast.Node) token.Position { return fileSet.Position(n.Pos()) }
 
 // lastName returns "b" for the expressions a.b and b, and "" for any other expression.

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -106,6 +107,7 @@ func TestProduceNotifiesFollowerOfRejectedBatch(t *testing.T) {
 	}
 	var messages []any
 	ref, err := replica.OpenPartition(replica.Options{
+		Now:       func() int64 { return time.Now().UnixMilli() },
 		RaftGroup: 300,
 		Replica:   7,
 		Self:      1,

@@ -76,6 +76,7 @@ func newTestLeader(t *testing.T, raftGroup storage.RaftGroupID) *testLeader {
 		t.Fatal(err)
 	}
 	ref, err := replica.OpenPartition(replica.Options{
+		Now:       func() int64 { return time.Now().UnixMilli() },
 		RaftGroup: raftGroup,
 		Replica:   id,
 		Self:      1,

@@ -3,6 +3,7 @@ package replicamgr
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -66,6 +67,7 @@ func newManagerWithStubReplica(
 		t.Fatal(err)
 	}
 	ref, err := replica.OpenPartition(replica.Options{
+		Now:       func() int64 { return time.Now().UnixMilli() },
 		RaftGroup: state.RaftGroup, Replica: state.Replica, Self: 1, State: state, Store: store, Node: replicaHost{mgr},
 	}, func(*replica.Actor) (replica.Mailbox, error) { return box.Send, nil })
 	if err != nil {
