@@ -100,20 +100,37 @@ tasks:
         $(grep -rl '^func Benchmark' --include='*_test.go' ./actors | sed 's,/[^/]*$,,' | sort -u)
       - go run ./e2e/bench --window 500ms --windows 1 --rates 1000
 
+  # The pinned database makes the result depend only on the commit.
   vulncheck:
-    summary: Scan for known vulnerabilities using the pinned database (-- -db https://vuln.go.dev uses the latest)
-    set: [pipefail]
+    summary: Scan the dependencies for known vulnerabilities using the pinned database
     cmds:
-      - go build -C .ci/tools -o ../../.task/bin/ golang.org/x/vuln/cmd/govulncheck
-      - go build -C .ci/vulndb -o ../../.task/bin/ . golang.org/x/vulndb/cmd/indexdb
+      - go build -C .ci/vulndb -o ../../.task/bin/ golang.org/x/vulndb/cmd/indexdb
       - >-
         [ .task/vulndb/index/db.json -nt .ci/vulndb/go.mod ] || .task/bin/indexdb -out .task/vulndb
         -vulns "$(go list -C .ci/vulndb -m -f '{{`{{.Dir}}`}}' golang.org/x/vulndb)/data/osv"
+      - task: vulncheck:scan
+        vars: {DATABASE: 'file://{{.ROOT_DIR}}/.task/vulndb', TOOLCHAIN: {sh: go env GOTOOLCHAIN}}
+
+  vulncheck:current:
+    summary: Scan the dependencies and the release toolchain using the current database (-- -db URL selects a mirror)
+    cmds:
+      - task: vulncheck:scan
+        vars:
+          DATABASE: https://vuln.go.dev
+          TOOLCHAIN: {sh: 'cat "{{.ROOT_DIR}}/.ci/release/toolchain"'}
+          REPORT_FLAGS: -fail-on-stdlib
+
+  vulncheck:scan:
+    internal: true
+    cmds:
+      - go build -C .ci/vulndb -o ../../.task/bin/ .
+      - GOTOOLCHAIN={{.TOOLCHAIN}} go build -C .ci/tools -o ../../.task/bin/ golang.org/x/vuln/cmd/govulncheck
       # govulncheck takes the language version from the go command on PATH, and ignores GOTOOLCHAIN.
       - >-
-        PATH="$(go env GOROOT)/bin:$PATH"
-        .task/bin/govulncheck -tags cloud,disable_grpc_modules -db "file://$PWD/.task/vulndb" -format json
-        {{.CLI_ARGS}} ./cmd/troupe | .task/bin/vulndb
+        PATH="$(GOTOOLCHAIN={{.TOOLCHAIN}} go env GOROOT)/bin:$PATH" GOTOOLCHAIN={{.TOOLCHAIN}}
+        .task/bin/govulncheck -tags cloud,disable_grpc_modules -db "{{.DATABASE}}" -format json
+        {{.CLI_ARGS}} ./cmd/troupe > .task/vulncheck.json
+      - .task/bin/vulndb {{.REPORT_FLAGS}} < .task/vulncheck.json
 
   release:check:
     summary: Install the Debian package and run the image from dist, in isolation (requires root and jq)

@@ -1,11 +1,13 @@
 // Command vulndb reads `govulncheck -format json` output and fails if the binary calls vulnerable
-// code in a dependency. Standard library vulnerabilities are only reported, because the repository
-// does not control the installed Go version.
+// code in a dependency. By default, standard library vulnerabilities are only reported, because the
+// repository does not control the installed Go version. Scans of the release toolchain set
+// -fail-on-stdlib.
 package main
 
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -29,6 +31,8 @@ type message struct {
 const stdlibModule = "stdlib"
 
 func main() {
+	failOnStdlib := flag.Bool("fail-on-stdlib", false, "also fail on standard library vulnerabilities")
+	flag.Parse()
 	stdlibVulns, moduleVulns, err := readReachable(os.Stdin)
 	for _, one := range slices.Sorted(maps.Keys(stdlibVulns)) {
 		fmt.Println("standard library:", one)
@@ -38,7 +42,7 @@ func main() {
 	}
 	fmt.Printf("reachable vulnerabilities: %d in dependencies, %d in the standard library\n",
 		len(moduleVulns), len(stdlibVulns))
-	if err != nil || len(moduleVulns) > 0 {
+	if err != nil || len(moduleVulns) > 0 || *failOnStdlib && len(stdlibVulns) > 0 {
 		fmt.Fprintln(os.Stderr, "vulndb:", errors.Join(err, errors.New("see https://pkg.go.dev/vuln/")))
 		os.Exit(1)
 	}

@@ -46,6 +46,7 @@ jobs:
               exit 1
             fi
           done
+      - run: ./task vulncheck:current
       - name: Build and check the artifacts
         run: ./task release && sudo .ci/release/check
       - name: Create a draft release
