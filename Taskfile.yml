@@ -62,6 +62,11 @@ tasks:
       - task: test:full:suites
       - {cmd: 'echo "test:full: all suites passed"', silent: true}
 
+  test:nightly:
+    desc: Run all other suites (many hours; resumes after an interruption; requires root; -- --help)
+    silent: true
+    cmds: ['.ci/nightly {{.CLI_ARGS}}']
+
   lint:
     desc: Run golangci-lint
     cmds:

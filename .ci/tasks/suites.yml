@@ -28,6 +28,15 @@ tasks:
           E2E_EXTENTS={{.ITEM}} go test -tags long,root -count=1 -vet=off -timeout 20m ./e2e ./e2e/chaos ./e2e/disks
           -run '^Test(PowerLoss$|OneDiskFills|AllDisksFill|KillsUnderLoad|CorruptMajority|Scrub|NodeDurable|TopicDeletion)'
 
+  e2e:extended:
+    summary: Run the corruption, crash, memory and metrics tests with their full sizes and durations
+    deps: [binary]
+    env: {E2E_BIN: '{{.ROOT_DIR}}/bin/troupe', E2E_LONG: '1'}
+    cmds:
+      - >-
+        go test -tags long -count=1 -vet=off -p 1 -parallel 1 -timeout 90m -v ./e2e ./e2e/fetch ./e2e/transactions
+        -run '^Test(BitFlipsHeal|FetchReturnsProduced|KillsUnderLoad|Memory|MetricsOfThree|TransactionalIDMemory)'
+
   e2e:overload:
     summary: Check that pauses, CPU starvation and large failovers cause no needless elections (13 minutes)
     deps: [binary]
@@ -164,6 +173,10 @@ tasks:
       - >-
         PATH="$PWD/.task/kubernetes/bin:$PATH" E2E_BIN="${E2E_BIN:-$PWD/bin/troupe}"
         go test -tags helm -count=1 -vet=off -timeout 30m -v ./e2e/helm
+
+  test:release:
+    summary: Build the release artifacts and run release:check (requires root and jq)
+    cmds: [{task: release}, {task: 'release:check'}]
 
   release:chart:
     summary: Lint and render the Helm chart

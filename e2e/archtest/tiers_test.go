@@ -1,0 +1,187 @@
+package archtest
+
+import (
+	"go/ast"
+	"go/build"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// tasksWithoutTier lists the tasks that no tier runs, with the reason.
+var tasksWithoutTier = map[string]string{
+	"default":            notSuite,
+	"more":               notSuite,
+	"observe":            notSuite,
+	"observe:dashboards": notSuite,
+	"run-cluster":        notSuite,
+	"setup":              notSuite,
+	"setup:wine":         notSuite,
+	"test:kafka:tools":   notSuite,
+	"bench:builds":       needsIdleMachine,
+	"bench:core":         needsIdleMachine,
+	"bench:kafka":        needsIdleMachine,
+	"bench:scale":        needsIdleMachine,
+	"qualify":            "it is a release step that writes a published report",
+}
+
+const (
+	notSuite         = "it is not a test suite"
+	needsIdleMachine = "it is a measurement that needs an idle machine"
+)
+
+// task is the part of a Taskfile task that determines what it runs. Each element of Deps and Cmds
+// is a string or a map.
+type task struct {
+	Dir        string
+	Deps, Cmds []any
+}
+
+// steps returns the tasks that t calls and its shell commands.
+func (t task) steps() (calls, commands []string) {
+	for i, step := range slices.Concat(t.Deps, t.Cmds) {
+		switch step := step.(type) {
+		case string:
+			if i < len(t.Deps) {
+				calls = append(calls, step)
+			} else {
+				commands = append(commands, step)
+			}
+		case map[string]any:
+			if name, ok := step["task"].(string); ok {
+				calls = append(calls, name)
+			} else if command, ok := step["cmd"].(string); ok {
+				commands = append(commands, command)
+			}
+		}
+	}
+	return calls, commands
+}
+
+// loadTasks returns all tasks by name, and the names of the tasks that a tier runs.
+func loadTasks(t *testing.T) (tasks map[string]task, inTier []string) {
+	t.Helper()
+	includes, err := fs.Glob(repo, ".ci/tasks/*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var merged struct{ Tasks map[string]task }
+	for _, name := range append(includes, "Taskfile.yml") {
+		if err := yaml.Unmarshal([]byte(readFile(t, name)), &merged); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+	}
+	inTier = []string{"test", "test:full", "test:nightly"}
+	for line := range strings.Lines(readFile(t, ".ci/nightly-suites")) {
+		if fields := strings.Fields(line); len(fields) > 1 && line[0] != '#' {
+			inTier = append(inTier, fields[1])
+		}
+	}
+	for i := 0; i < len(inTier); i++ {
+		definition, ok := merged.Tasks[inTier[i]]
+		if !ok {
+			t.Errorf("a tier runs the task %s, which does not exist", inTier[i])
+		}
+		calls, _ := definition.steps()
+		for _, name := range calls {
+			if !slices.Contains(inTier, name) {
+				inTier = append(inTier, name)
+			}
+		}
+	}
+	return merged.Tasks, inTier
+}
+
+func TestTiersIncludeEveryTask(t *testing.T) {
+	tasks, inTier := loadTasks(t)
+	for name := range tasks {
+		if !slices.Contains(inTier, name) && tasksWithoutTier[name] == "" {
+			t.Errorf("no tier runs the task %s; add it to test:full or .ci/nightly-suites", name)
+		}
+	}
+	for name := range tasksWithoutTier {
+		if _, ok := tasks[name]; !ok || slices.Contains(inTier, name) {
+			t.Errorf("task %s needs no exemption; remove it from tasksWithoutTier", name)
+		}
+	}
+}
+
+// A build tag hides a test from "go test ./...", so a task must select it.
+func TestTiersIncludeEveryGoTest(t *testing.T) {
+	tasks, inTier := loadTasks(t)
+	// Scripts compute the arguments of test, test:long and test:race. These commands are equivalent.
+	selections := []testSelection{
+		parseGoTest("", "go test ./..."),
+		parseGoTest("", "go test -tags long,root ./..."),
+	}
+	for _, name := range append(inTier, "qualify") {
+		_, commands := tasks[name].steps()
+		for _, command := range commands {
+			if name != "test:long" && name != "test:race" &&
+				(strings.Contains(command, "go test") || strings.HasPrefix(command, ".ci/wine.sh")) {
+				selections = append(selections, parseGoTest(tasks[name].Dir, command))
+			}
+		}
+	}
+	for _, f := range allFiles(t) {
+		for _, decl := range f.syntax.Decls {
+			fn, ok := decl.(*ast.FuncDecl)
+			if !ok || !f.isTest || !strings.HasPrefix(fn.Name.Name, "Test") || fn.Name.Name == "TestMain" {
+				continue
+			}
+			if !slices.ContainsFunc(selections, func(s testSelection) bool { return s.includes(f, fn.Name.Name) }) {
+				t.Errorf("%s: no tier runs %s; select it in a task of test:full or test:nightly", f.path, fn.Name)
+			}
+		}
+	}
+}
+
+// testSelection is the set of top-level tests that a "go test" command runs.
+type testSelection struct {
+	context  build.Context
+	packages []string // patterns that start with "./"
+	run      string   // regular expression; empty selects all tests
+}
+
+// parseGoTest parses a task's "go test" or .ci/wine.sh command. dir is the task's directory.
+func parseGoTest(dir, command string) testSelection {
+	s := testSelection{context: build.Default}
+	s.context.GOOS = "linux"
+	s.context.GOARCH = "amd64"
+	if dir != "" {
+		s.packages = []string{strings.Replace(dir, "{{.ROOT_DIR}}", ".", 1)}
+	}
+	args := strings.Fields(command)
+	for i, arg := range args {
+		switch {
+		case arg == ".ci/wine.sh":
+			s.context.GOOS = "windows"
+		case arg == "-tags":
+			s.context.BuildTags = strings.Split(args[i+1], ",")
+		case arg == "-run":
+			s.run = strings.Trim(args[i+1], `'"`)
+		case strings.HasPrefix(arg, "./"):
+			s.packages = append(s.packages, arg)
+		}
+	}
+	return s
+}
+
+func (s testSelection) includes(f sourceFile, test string) bool {
+	if !slices.ContainsFunc(s.packages, func(pattern string) bool {
+		root, recursive := strings.CutSuffix(pattern, "/...")
+		return "./"+f.dir == root || recursive && within("./"+f.dir, root)
+	}) {
+		return false
+	}
+	if selected, err := regexp.MatchString(s.run, test); err != nil || !selected {
+		return false
+	}
+	compiled, err := s.context.MatchFile(path.Join(repoRoot, f.dir), path.Base(f.path))
+	return err == nil && compiled
+}
