@@ -28,13 +28,19 @@ html_static_path = html_css_files = ['site.css']
 html_copy_source = False
 html_show_copyright = False
 
+
+def guide_menus():
+    """Returns the guides by purpose, as grouped in the documentation index."""
+    index = (top / 'docs/README.md').read_text(encoding='utf-8')
+    return {heading: ['docs/' + page for page in re.findall(r'\((guides/[\w-]+)\.md\)', table)]
+            for heading, table in re.findall(r'^### (.+)\n\n((?:\|.*\n)+)', index, re.MULTILINE)}
+
+
 # Navigation entries by parent page and optional caption. Unlisted documents appear last.
 menus = {
     'README': {
         'Overview': ['docs/README', 'docs/getting-started'],
-        'Guides': ['docs/guides/' + page for page in (
-            'installation', 'deployment', 'kubernetes', 'sizing', 'security', 'monitoring', 'console', 'upgrades',
-            'scaling', 'backup', 'troubleshooting', 'migration', '*')],
+        **guide_menus(),
         'Concepts': ['docs/concepts/*'],
         'Reference': ['docs/reference/*', 'docs/bench/*'],
         'Internals': ['ARCHITECTURE', 'docs/internals/README', 'docs/adr/README'],

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -51,12 +52,16 @@ func TestGuides(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, name := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 			defer cancel()
 			script := readFile(t, "testdata/prelude.sh") + expandScenario(t, name, loadGuides(t))
-			c := exec.CommandContext(ctx, "bash", "-ec", script, name, binary, self)
+			c := exec.CommandContext(ctx, "bash", "-ec", script, name, binary, self, root)
 			c.Dir, c.Stdout = t.TempDir(), t.Output()
 			c.Stderr, c.Env = c.Stdout, []string{"HOME=" + c.Dir, "TMPDIR=" + c.Dir, "PATH=" + os.Getenv("PATH")}
 			c.SysProcAttr = &syscall.SysProcAttr{

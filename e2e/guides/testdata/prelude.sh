@@ -1,4 +1,4 @@
-# Precedes each scenario. The arguments are the troupe binary and the test binary.
+# Precedes each scenario. The arguments are the troupe binary, the test binary and the repository root.
 touch ~/output
 GUIDES_ENABLE_LOOPBACK=1 "$2"
 mkdir -p ~/.local/bin ~/troupe/bin
