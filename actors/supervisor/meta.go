@@ -24,7 +24,7 @@ func planMeta(
 			(longDown[r.Node] || image.CheckNodeEligible(r.Node) != nil || image.IsReplicaLost(r))
 	}
 	if meta == nil || meta.IsReconfiguring() && !slices.ContainsFunc(meta.Replicas, isStuckVoter) &&
-		hasAvailableQuorum(image, longDown, votersOf(meta)) {
+		hasAvailableQuorum(image, longDown, meta.VoterNodes()) {
 		return Move{}, false
 	}
 	voters := chooseVoters(image, metadata.MetaVoters(eligibleNodeCount(image)), usable, isStuckVoter)
@@ -67,15 +67,6 @@ func metaMove(image *metadata.Image, voters []metadata.NodeID, isStuckVoter func
 		changed = changed || slices.Contains(voters, r.Node) != (r.Role == metadata.Voter)
 	}
 	return m, changed
-}
-
-func votersOf(p *metadata.Partition) (nodes []metadata.NodeID) {
-	for _, r := range p.Replicas {
-		if r.Role == metadata.Voter {
-			nodes = append(nodes, r.Node)
-		}
-	}
-	return nodes
 }
 
 // hasAvailableQuorum reports whether a majority of the given metadata voters have intact disks and

@@ -63,7 +63,7 @@ func RemoveVoter(
 	}
 	target := metadata.MetaVoters(eligibleNodeCount(image))
 	isCandidate := func(n metadata.NodeID) bool { return n != id && usable(n) }
-	remaining := slices.DeleteFunc(votersOf(image.Meta), func(n metadata.NodeID) bool { return n == id })
+	remaining := slices.DeleteFunc(image.Meta.VoterNodes(), func(n metadata.NodeID) bool { return n == id })
 	voters := chooseVotersFrom(image, remaining, isCandidate)
 	staying := func(n metadata.NodeID) bool { return image.Nodes[n].AcceptsReplicas() }
 	if countNodes(voters, staying) < target { // Draining nodes vote only until they can be replaced.

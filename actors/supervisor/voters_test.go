@@ -138,7 +138,7 @@ func TestMetadataVotersSpreadOverRacks(t *testing.T) {
 			h.down[id] = slices.Contains(step.down, id)
 		}
 		h.convergeMetadataVoters()
-		if got := slices.Sorted(slices.Values(votersOf(h.image().Meta))); !slices.Equal(got, step.want) {
+		if got := slices.Sorted(slices.Values(h.image().Meta.VoterNodes())); !slices.Equal(got, step.want) {
 			t.Fatalf("%s: voters are %v, want %v", step.name, got, step.want)
 		}
 	}

@@ -45,23 +45,21 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q has no partition %d", r.Topic, r.Partition)
 	}
 	if nodes == nil {
-		before, moving := p.OriginalVoters()
-		if !moving {
-			return protocol.Errorf(kerr.NoReassignmentInProgress, "%s-%d is not being reassigned",
-				r.Topic, r.Partition)
-		}
-		nodes = before
-	} else {
-		nodes = selectVoterNodes(p, nodes)
-		if err := validateReassignment(p, nodes, r.AllowResize); err != nil {
+		if err := p.CheckCancelable(); err != nil {
 			return err
 		}
-		if err := replicationFactor.check(c, r.Topic, int64(len(originalVoters(p))), int64(len(nodes))); err != nil {
-			return err
-		}
-		if err := r.Budget.reserveReplicas(c, len(p.TargetsForVoters(nodes))-len(p.Replicas)); err != nil {
-			return err
-		}
+		cancel := metadata.Command{CancelMove: &metadata.CancelMove{RaftGroup: p.RaftGroup}}
+		return metadata.CommandError(c.Submit(ctx, cancel))
+	}
+	nodes = selectVoterNodes(p, nodes)
+	if err := validateReassignment(p, nodes, r.AllowResize); err != nil {
+		return err
+	}
+	if err := replicationFactor.check(c, r.Topic, int64(len(p.OriginalVoters())), int64(len(nodes))); err != nil {
+		return err
+	}
+	if err := r.Budget.reserveReplicas(c, len(p.TargetsForVoters(nodes))-len(p.Replicas)); err != nil {
+		return err
 	}
 	return metadata.CommandError(c.Submit(ctx, metadata.Command{
 		AlterReplicas: &metadata.AlterReplicas{
@@ -82,24 +80,16 @@ func selectVoterNodes(p *metadata.Partition, nodes []metadata.NodeID) []metadata
 	nonReaders := slices.DeleteFunc(slices.Clone(nodes), func(n metadata.NodeID) bool {
 		return slices.Contains(readers, n)
 	})
-	if len(nonReaders) >= max(len(originalVoters(p)), p.ReplicationFactor()) {
+	if len(nonReaders) >= max(len(p.OriginalVoters()), p.ReplicationFactor()) {
 		return nonReaders
 	}
 	return nodes
 }
 
-// originalVoters returns the nodes that host p's voters, ignoring any reassignment in progress.
-func originalVoters(p *metadata.Partition) []metadata.NodeID {
-	if before, moving := p.OriginalVoters(); moving {
-		return before
-	}
-	return p.Reassignment().Replicas
-}
-
 // validateReassignment checks the target nodes for errors that can be detected before submitting
 // the command.
 func validateReassignment(p *metadata.Partition, nodes []metadata.NodeID, allowResize bool) *protocol.Error {
-	current := originalVoters(p)
+	current := p.OriginalVoters()
 	switch {
 	case len(nodes) == 0:
 		return protocol.Errorf(kerr.InvalidReplicaAssignment,

@@ -50,6 +50,7 @@ func (c *Command) operation() operation {
 		{c.AlterMirror != nil, c.AlterMirror},
 		{c.AlterClientMetrics != nil, c.AlterClientMetrics},
 		{c.UnpinReplicas != nil, c.UnpinReplicas},
+		{c.CancelMove != nil, c.CancelMove},
 	}
 	for _, k := range all {
 		if k.set {

@@ -36,6 +36,7 @@ type Command struct {
 	AlterMirror         *AlterMirror         `json:"AlterMirror,omitempty"`
 	AlterClientMetrics  *AlterClientMetrics  `json:"AlterClientMetrics,omitempty"`
 	UnpinReplicas       *UnpinReplicas       `json:"UnpinReplicas,omitempty"`
+	CancelMove          *CancelMove          `json:"CancelMove,omitempty"`
 
 	// Caller is the tenant that requested the change. It is zero for anonymous clients and for nodes.
 	Caller fairshare.Tenant `json:"Caller,omitzero"`
@@ -153,7 +154,7 @@ func SkipIDsCommand() Command {
 
 // AlterReplicas sets the target placement of a Raft group. Retained replicas keep their IDs, new
 // targets receive new IDs, and unlisted replicas are marked as leaving. Listing the node of a
-// leaving replica reinstates it, which cancels a reassignment.
+// leaving replica reinstates it. A change of the voter nodes starts or retargets Partition.Move.
 type AlterReplicas struct {
 	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 	// ExpectedReplicas, if non-nil, must equal the current replica IDs or the command is rejected.
@@ -166,6 +167,12 @@ type AlterReplicas struct {
 	// UnlessPinned rejects the command if the partition is pinned. ExpectedReplicas does not detect a concurrent
 	// command that pinned the existing assignment.
 	UnlessPinned bool `json:"UnlessPinned,omitempty"`
+}
+
+// CancelMove returns a moving partition to the origin of its move and pins it. Repeating the command changes nothing.
+// It is rejected if the move has finished, or if an original node needs a new replica and cannot accept one.
+type CancelMove struct {
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
 }
 
 // UnpinReplicas clears Partition.Pinned, which resumes automatic balancing.

@@ -83,6 +83,7 @@ func sampleCommands() map[string]Command {
 				TargetVoters:     1,
 			},
 		},
+		"CancelMove": {CancelMove: &CancelMove{RaftGroup: 300}},
 		"ReportMembership": {
 			ReportMembership: &ReportMembership{
 				[]MembershipReport{

@@ -189,6 +189,8 @@ type Partition struct {
 	// Leaving lists the replicas being removed. They continue to run and vote until a
 	// MembershipReport omits them.
 	Leaving []Replica `json:"Leaving,omitempty"`
+	// Move is the unfinished move, or nil. The metadata Raft group never has one.
+	Move *Move `json:"Move,omitempty"`
 	// TargetVoters is the desired replication factor. It exceeds the voter count if too few nodes
 	// existed at creation. 0 means the current count.
 	TargetVoters int `json:"TargetVoters,omitempty"`

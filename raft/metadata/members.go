@@ -46,10 +46,19 @@ func (a *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	if err := a.validateTargets(i, before); err != nil {
 		return err
 	}
+	p := a.assign(i, before)
+	if p.Version != before.Version || p.TargetVoters != before.TargetVoters || p.Pinned != before.Pinned ||
+		p.Move != before.Move {
+		i.setPartition(p)
+	}
+	return nil
+}
+
+// assign returns a copy of the partition with the validated targets. It allocates replica IDs from i.
+func (a *AlterReplicas) assign(i *Image, before *Partition) *Partition {
 	p := *before
-	p.Version = i.Index
-	p.Replicas = nil
-	p.Leaving = nil
+	p.Replicas, p.Leaving = nil, nil
+	p.Move = a.nextMove(before)
 	retained := make(map[storage.ReplicaID]bool)
 	for _, t := range a.Targets {
 		r, ok := before.findReusableReplica(i, t)
@@ -68,14 +77,10 @@ func (a *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 		p.TargetVoters = a.TargetVoters
 	}
 	p.Pinned = before.Pinned || a.Pin
-	moved := !slices.Equal(p.Replicas, before.Replicas) || !slices.Equal(p.Leaving, before.Leaving)
-	if !moved {
-		p.Version = before.Version
+	if !slices.Equal(p.Replicas, before.Replicas) || !slices.Equal(p.Leaving, before.Leaving) {
+		p.Version = i.Index
 	}
-	if moved || p.TargetVoters != before.TargetVoters || p.Pinned != before.Pinned {
-		i.setPartition(&p)
-	}
-	return nil
+	return &p
 }
 
 func (r *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
@@ -206,9 +211,17 @@ func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Pa
 		}
 	}
 	for _, r := range before.Leaving {
-		if slices.Contains(s.Voters, r.ID) || slices.Contains(s.Learners, r.ID) {
+		voter := slices.Contains(s.Voters, r.ID)
+		if voter { // Raft can promote a replica after its move was canceled.
+			r.Role = Voter
+			r.Pending, r.Reinstated = false, false
+		}
+		if voter || slices.Contains(s.Learners, r.ID) {
 			p.Leaving = append(p.Leaving, r)
 		}
+	}
+	if p.isMoveFinished(s.Voters) {
+		p.Move = nil
 	}
 	return &p
 }

@@ -6,13 +6,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// NeedsMembershipReport reports whether a report of these members would change the partition. It
-// returns false for the transient extra voter that exists while a departing leader transfers
-// leadership, because canceling the reassignment would then restore too many voters.
+// NeedsMembershipReport reports whether a report of these members would change the partition.
 func (p *Partition) NeedsMembershipReport(voters, learners []storage.ReplicaID) bool {
-	if len(voters) > p.ReplicationFactor() && len(voters) > len(p.CurrentVoters()) {
-		return false
-	}
 	for _, r := range p.Replicas {
 		voter, learner := slices.Contains(voters, r.ID), slices.Contains(learners, r.ID)
 		hasRole := r.Role == Voter && voter || r.Role == Reader && learner
@@ -21,6 +16,9 @@ func (p *Partition) NeedsMembershipReport(voters, learners []storage.ReplicaID) 
 		}
 	}
 	return slices.ContainsFunc(p.Leaving, func(r Replica) bool {
-		return !slices.Contains(voters, r.ID) && !slices.Contains(learners, r.ID)
+		if slices.Contains(voters, r.ID) {
+			return r.Pending || r.Role != Voter
+		}
+		return !slices.Contains(learners, r.ID)
 	})
 }

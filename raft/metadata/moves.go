@@ -41,9 +41,10 @@ func (i *Image) NumPlacementNodes() (n int) {
 }
 
 // checkReplicaNode returns an error if a replica of p cannot be created on n. A cordoned node can
-// rebuild the replicas that it already hosts.
+// rebuild the replicas that it already hosts, or hosted before the current move.
 func (i *Image) checkReplicaNode(p *Partition, n NodeID) *protocol.Error {
-	if slices.ContainsFunc(p.Members(), func(r Replica) bool { return r.Node == n }) {
+	if slices.ContainsFunc(p.Members(), func(r Replica) bool { return r.Node == n }) ||
+		slices.Contains(p.OriginalVoters(), n) {
 		return i.CheckNodeEligible(n)
 	}
 	return i.CheckPlacementNode(n)

@@ -41,7 +41,7 @@ func (c *AlterConfigs) isNoop(i *Image) bool {
 func (a *AlterReplicas) isNoop(i *Image) bool {
 	p := i.RaftGroup(a.RaftGroup)
 	if p == nil || len(a.Targets) != len(p.Replicas) || a.TargetVoters > 0 && a.TargetVoters != p.TargetVoters ||
-		a.Pin && !p.Pinned {
+		a.Pin && !p.Pinned || a.nextMove(p) != p.Move {
 		return false
 	}
 	for at, t := range a.Targets {

@@ -19,7 +19,8 @@ func (p *Partition) Reassignment() Reassignment {
 			continue
 		}
 		r.Replicas = append(r.Replicas, m.Node)
-		if m.Pending && !m.Reinstated && !p.isReplacingVoterOn(m.Node) {
+		isDestination := p.Move != nil && !slices.Contains(p.Move.Origin, m.Node)
+		if m.Pending && (isDestination || !m.Reinstated && !p.isReplacingVoterOn(m.Node)) {
 			r.Adding = append(r.Adding, m.Node)
 		}
 	}
@@ -67,21 +68,4 @@ func (p *Partition) TargetsForVoters(nodes []NodeID) []Target {
 		}
 	}
 	return targets
-}
-
-// OriginalVoters returns the voter nodes that canceling the current reassignment restores, or false
-// if none is in progress. It excludes replicas being added or promoted. It includes nodes whose
-// replica was lost meanwhile, so that canceling preserves the replication factor.
-func (p *Partition) OriginalVoters() ([]NodeID, bool) {
-	r := p.Reassignment()
-	if len(r.Adding)+len(r.Removing) == 0 {
-		return nil, false
-	}
-	before := slices.DeleteFunc(r.Replicas, func(n NodeID) bool { return slices.Contains(r.Adding, n) })
-	for _, m := range p.Leaving {
-		if m.Role == Voter && m.Lost && m.hasJoined() && !slices.Contains(before, m.Node) {
-			before = append(before, m.Node)
-		}
-	}
-	return before, true
 }

@@ -38,21 +38,19 @@ func TestReassignmentKafkaView(t *testing.T) {
 	m := newReassignmentMachine(t)
 	want := func(p *Partition, want string) {
 		t.Helper()
-		before, moving := p.OriginalVoters()
-		if got := fmt.Sprint(p.Reassignment(), before, moving); got != want {
+		if got := fmt.Sprint(p.Reassignment(), p.OriginalVoters(), p.Move != nil); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 	p := m.Image().Partition("t", 0)
-	want(p, "{[1 2 3] [] []} [] false")
+	want(p, "{[1 2 3] [] []} [1 2 3] false")
 	p = alterReplicas(t, m, p.TargetsForVoters([]NodeID{4, 2, 1}))
-	want(p, "{[4 2 1 3] [4] [3]} [2 1 3] true")
+	want(p, "{[4 2 1 3] [4] [3]} [1 2 3] true")
 	if p.ReplicationFactor() != 3 {
 		t.Errorf("%d voters, want 3", p.ReplicationFactor())
 	}
 
-	before, _ := p.OriginalVoters()
-	p = alterReplicas(t, m, p.TargetsForVoters(before))
+	p = alterReplicas(t, m, p.TargetsForVoters(p.OriginalVoters()))
 	if p.Reassignment().Adding != nil || fmt.Sprint(p.Replicas[2].Node) != "3" {
 		t.Errorf("cancel did not restore the assignment: %+v", p)
 	}
@@ -61,9 +59,9 @@ func TestReassignmentKafkaView(t *testing.T) {
 	m = newReassignmentMachine(t)
 	p = m.Image().Partition("t", 0)
 	p = alterReplicas(t, m, append(p.TargetsForVoters([]NodeID{1, 2, 3}), Target{4, Reader}))
-	want(p, "{[1 2 3] [] []} [] false")
+	want(p, "{[1 2 3] [] []} [1 2 3] false")
 	p = alterReplicas(t, m, p.TargetsForVoters([]NodeID{2, 1}))
-	want(p, "{[2 1 3] [] [3]} [2 1 3] true")
+	want(p, "{[2 1 3] [] [3]} [1 2 3] true")
 	if last := p.Replicas[len(p.Replicas)-1]; last.Node != 4 || last.Role != Reader {
 		t.Errorf("got %+v, want a reader on node 4", last)
 	}
@@ -89,30 +87,12 @@ func TestReassignmentCancelPreservesReplicationFactor(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 		p = m.Image().Partition("t", 0)
-		before, moving := p.OriginalVoters()
+		before, moving := p.OriginalVoters(), p.Move != nil
 		if fmt.Sprint(before, moving) != "[1 2 3] true" {
 			t.Errorf("%s lost: got original voters %v, %v; want [1 2 3], true", name, before, moving)
 		}
 		if p = alterReplicas(t, m, p.TargetsForVoters(before)); fmt.Sprint(p.Reassignment()) != "{[1 2 3] [] []}" {
 			t.Errorf("%s lost: unexpected state after cancel: %+v", name, p.Reassignment())
 		}
-	}
-}
-
-// The extra voter during a departing leader's transfer must not be reported, or it would count as
-// an original voter.
-func TestMembershipReportSkipsTransientVoter(t *testing.T) {
-	m := newReassignmentMachine(t)
-	p := alterReplicas(t, m, m.Image().Partition("t", 0).TargetsForVoters([]NodeID{1, 2, 4}))
-	targets, leaving := replicaIDs(p.Replicas), p.Leaving[0].ID
-	if p.NeedsMembershipReport(append(targets, leaving), nil) {
-		t.Error("transient fourth voter is reported")
-	}
-	if !p.NeedsMembershipReport(targets, nil) {
-		t.Error("completed reassignment is not reported")
-	}
-	p = alterReplicas(t, m, p.TargetsForVoters([]NodeID{1, 2, 3, 4}))
-	if !p.NeedsMembershipReport(append(targets, leaving), nil) {
-		t.Error("target membership of four voters is not reported")
 	}
 }

@@ -60,6 +60,7 @@ var localSentences = map[string]string{
 	"topic.partitions_added": "{principal} extended topic {topic} to {to:partition}",
 	"topic.records_deleted":  "{principal} deleted records| from {topics}",
 	"partition.reassigned":   "{principal} requested a reassignment| of {topic}-{partition}",
+	"partition.reverted":     "{principal} canceled a reassignment| of {topic}-{partition}",
 	"broker.config_changed":  "{principal} changed broker settings|: {settings}",
 	"acl.created":            "{principal} created ACLs|: {acls}",
 	"acl.deleted":            "{principal} deleted ACLs|: {acls}",

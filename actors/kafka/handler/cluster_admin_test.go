@@ -232,7 +232,7 @@ func TestReassign(t *testing.T) {
 		t.Errorf("unexpected assignment during reassignment: %s", got)
 	}
 	assertKafkaError(t, "cancel", move(true), nil, "")
-	if got := replicas(); got != "{[2 3 1] [] []}" {
+	if got := replicas(); got != "{[1 2 3] [] []}" {
 		t.Errorf("unexpected assignment after cancellation: %s", got)
 	}
 	assertKafkaError(t, "second cancel", move(true), kerr.NoReassignmentInProgress, "")

@@ -99,7 +99,7 @@ func listPartitionReassignments(c *Call) {
 		topic.Topic = t.topic
 		for _, n := range t.partitions {
 			p, unknown := partitionByName(image, t.topic, n)
-			if unknown != nil || request.Topics == nil && !p.Pinned {
+			if unknown != nil || request.Topics == nil && !p.Pinned && !p.HasOperatorMove() {
 				continue
 			}
 			m := p.Reassignment()

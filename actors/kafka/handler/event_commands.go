@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // logMetadataChanges wraps c.Cluster so that every metadata change is logged with its principal,
@@ -92,6 +93,9 @@ func describeCommand(image *metadata.Image, c metadata.Command) []adminChange {
 			"subscription", logLabel(c.AlterClientMetrics.Name), "settings", formatChanges(c.AlterClientMetrics.Set))
 	case c.AlterReplicas != nil:
 		change = replicasChanged(image, c.AlterReplicas)
+	case c.CancelMove != nil:
+		change = newAdminChange("partition.reverted", "partition reassignment canceled",
+			partitionAttrs(image, c.CancelMove.RaftGroup)...)
 	case c.UpdateFeatures != nil:
 		change = newAdminChange("feature.changed", "feature levels changed", "features", logList(
 			c.UpdateFeatures.Updates, func(u metadata.FeatureUpdate) string { return fmt.Sprint(u.Name, "=", u.Level) }))
@@ -176,10 +180,16 @@ func replicasChanged(image *metadata.Image, c *metadata.AlterReplicas) adminChan
 		return newAdminChange("quorum.voters_changed", "metadata voters changed", "voters", nodes)
 	}
 	change := newAdminChange("partition.reassigned", "partition reassignment requested", "voters", nodes)
-	if p := partitionByRaftGroup(image, c.RaftGroup); p != nil {
-		change.attrs = append(change.attrs, "topic", p.Topic, "partition", p.Index)
-	}
+	change.attrs = append(change.attrs, partitionAttrs(image, c.RaftGroup)...)
 	return change
+}
+
+// partitionAttrs returns the log attributes of a Raft group's partition, or nil if it was deleted.
+func partitionAttrs(image *metadata.Image, id storage.RaftGroupID) []any {
+	if p := partitionByRaftGroup(image, id); p != nil {
+		return []any{"topic", p.Topic, "partition", p.Index}
+	}
+	return nil
 }
 
 // formatChanges formats settings as name=value. A nil value restores the default.
