@@ -236,6 +236,7 @@ func TestProblemsSortedByPartition(t *testing.T) {
 		}
 		// The partition has no leader.
 		part := &metadata.Partition{Topic: name, Index: int32(i % 2), RaftGroup: storage.RaftGroupID(1000 + i)}
+		part.Replicas = []metadata.Replica{{Node: 1}}
 		image.Topics[name].Partitions = append(image.Topics[name].Partitions, part)
 		want = append(want, PartitionName(part))
 	}

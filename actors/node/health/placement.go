@@ -11,13 +11,14 @@ import (
 // twoReplicasRemedy is the advice for a partition with two voters.
 const twoReplicasRemedy = "add a third with: troupe topic move TOPIC --replicas 3"
 
-// assessPlacement reports paused rebalancing, throttled moves and partitions with two voters. It
-// omits partitions that receive a third voter automatically.
+// assessPlacement reports paused rebalancing, throttled moves, and partitions with two voters or fewer
+// than their topic calls for. It omits partitions that receive the missing voters automatically.
 func assessPlacement(image *metadata.Image) (problems []Problem) {
 	if image.IsRebalancingPaused() {
 		problems = append(problems, Problem{Kind: RebalancingPaused, Node: -1,
 			Reason: "automatic replica moves are paused (auto.replica.rebalance.enable=false); repairs continue"})
 	}
+	problems = append(problems, assessReplicaCounts(image)...)
 	var topics, throttled []string
 	for name, t := range image.Topics {
 		if slices.ContainsFunc(t.Partitions, staysAtTwoVoters) {
@@ -38,6 +39,35 @@ func assessPlacement(image *metadata.Image) (problems []Problem) {
 			diagnosis.List(topics), twoReplicasRemedy)})
 	}
 	return problems
+}
+
+// assessReplicaCounts reports the partitions whose desired voter count is below min.insync.replicas, or was set below
+// that of another partition of the topic. It omits partitions that already have a voter on every node.
+func assessReplicaCounts(image *metadata.Image) []Problem {
+	var names []string
+	nodes := image.NumEligibleNodes()
+	for _, t := range image.Topics {
+		largest := 0
+		for _, p := range t.Partitions {
+			largest = max(largest, p.ReplicationFactor())
+		}
+		for _, p := range t.Partitions {
+			voters, intended := max(p.ReplicationFactor(), p.TargetVoters), t.Settings().MinInSync
+			if p.TargetVoters > 0 {
+				intended = max(intended, largest)
+			}
+			if voters < min(intended, nodes) {
+				names = append(names, fmt.Sprintf("%s (%d of %d)", PartitionName(p), voters, intended))
+			}
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	slices.Sort(names)
+	return []Problem{{Kind: TooFewReplicas, Node: -1, Reason: fmt.Sprintf(
+		"fewer replicas than min.insync.replicas or the rest of the topic: %s; "+
+			"add replicas with: troupe topic move TOPIC --replicas N", diagnosis.List(names))}}
 }
 
 func staysAtTwoVoters(p *metadata.Partition) bool {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -33,5 +34,23 @@ func TestThrottleIsReportedDuringMove(t *testing.T) {
 	c.Image.Partition("t", 0).Replicas[2].Pending = true
 	if got := strings.Join(c.problems(), "\n"); !strings.Contains(got, "new replicas of t are throttled") {
 		t.Errorf("got problems %q, want the throttle", got)
+	}
+}
+
+// Partition t-2 has one replica, and t-0 has three.
+func TestPermanentlyMissingReplicasAreReported(t *testing.T) {
+	const warning = "too-few-replicas -1 : fewer replicas than min.insync.replicas or the rest of the topic: " +
+		"t-2 (1 of %d); add replicas with: troupe topic move TOPIC --replicas N"
+	c := newTestCluster(t)
+	checkLines(t, c.problems())
+	c.Image.Partition("t", 2).TargetVoters = 1
+	checkLines(t, c.problems(), fmt.Sprintf(warning, 3))
+
+	c = newTestCluster(t)
+	c.Image.Topics["t"].Settings().MinInSync = 2
+	checkLines(t, c.problems(), fmt.Sprintf(warning, 2))
+	c.Image.Nodes[2].State, c.Image.Nodes[3].State = metadata.Draining, metadata.Draining
+	if got := assessReplicaCounts(c.Image); got != nil {
+		t.Errorf("got %v, although no node could host another replica", got)
 	}
 }
