@@ -8,12 +8,12 @@ import (
 
 // redirectPendingReplicas retargets pending voters on nodes in longDown. It prefers a node that the
 // partition is leaving, which already has the log. A replica being rebuilt in place waits for its
-// node, like any existing replica.
+// node, like any existing replica. So does a replica whose node an operator chose.
 func (s *planState) redirectPendingReplicas(p *planPartition, longDown map[metadata.NodeID]bool) {
 	for i, r := range p.current.Replicas {
 		rebuilt := slices.ContainsFunc(p.current.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
 		if !longDown[r.Node] || !r.Pending || r.Reinstated || r.Role != metadata.Voter || rebuilt ||
-			p.targets[i].Node != r.Node {
+			p.targets[i].Node != r.Node || isOperatorTarget(p.current, r.Node) {
 			continue
 		}
 		to := s.findDepartingVoterNode(p)
@@ -24,6 +24,11 @@ func (s *planState) redirectPendingReplicas(p *planPartition, longDown map[metad
 			s.moveTarget(p, i, to, ReasonRedirect)
 		}
 	}
+}
+
+// isOperatorTarget reports whether an operator is moving p to node n.
+func isOperatorTarget(p *metadata.Partition, n metadata.NodeID) bool {
+	return p.HasOperatorMove() && slices.Contains(p.Move.Target, n)
 }
 
 // findDepartingVoterNode returns an available node whose intact voter is being removed from p, or

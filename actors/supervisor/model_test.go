@@ -335,7 +335,7 @@ func (m *model) checkUnblockedMovesDone() {
 	}
 }
 
-// checkRedirected verifies that no move waits for a failed node while an alternative exists.
+// checkRedirected verifies that no automatic move waits for a failed node while an alternative exists.
 func (m *model) checkRedirected(out Output) {
 	image := m.image()
 	free := func(p *metadata.Partition) (n int) { // Count the possible destinations.
@@ -351,6 +351,7 @@ func (m *model) checkRedirected(out Output) {
 		for _, r := range p.Replicas {
 			rebuilt := slices.ContainsFunc(p.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
 			if r.Pending && !r.Reinstated && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt &&
+				!isOperatorTarget(p, r.Node) &&
 				m.hasQuorum(m.confs[p.RaftGroup].voters) && !m.rejecting[p.RaftGroup] && free(p) > 0 {
 				m.rt.Fatalf("%+v was not redirected from failed node %d; running moves: %+v",
 					p, r.Node, out.Status.Running)

@@ -186,3 +186,25 @@ func TestCooldownLimitsMovesToSmallNode(t *testing.T) {
 			"overflow and at most 200", highest, capacity, commands)
 	}
 }
+
+func TestOnlyAutomaticMovesAreRedirected(t *testing.T) {
+	for _, byOperator := range []bool{false, true} {
+		h := newTestCluster(t, testNodes(4, 0)...)
+		h.createTopic("t", []metadata.NodeID{1, 2, 3})
+		h.completeMoves()
+		h.down[4] = true
+		p := h.image().Partition("t", 0)
+		h.mustApply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{
+			RaftGroup: p.RaftGroup, Targets: p.TargetsForVoters([]metadata.NodeID{4, 2, 3}), Pin: byOperator,
+		}})
+		h.runDefaultRounds(200)
+		if got := h.image().Partition("t", 0).VoterNodes(); (got[0] == 4) != byOperator {
+			t.Errorf("byOperator = %v: got voters %v", byOperator, got)
+		}
+		h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
+		h.runDefaultRounds(200)
+		if h.image().Nodes[4] != nil {
+			t.Errorf("byOperator = %v: the move blocks the decommissioning of its destination", byOperator)
+		}
+	}
+}
