@@ -40,7 +40,7 @@ type Node interface {
 	Alive(metadata.NodeID) bool
 	// AcceptsNewPartitions reports whether a node is reachable, may lead partitions and has free disk space.
 	AcceptsNewPartitions(metadata.NodeID) bool
-	// AcceptsMoves reports whether a node has a stable connection and free disk space.
+	// AcceptsMoves reports whether a node is healthy and has a stable connection and free disk space.
 	AcceptsMoves(metadata.NodeID) bool
 	// InternalReplicationFactor returns the configured replication factor for internal topics.
 	InternalReplicationFactor() int

@@ -89,7 +89,7 @@ func (t *stallTracker) longDownNodes(timeoutSeconds float64) map[metadata.NodeID
 func (s *Supervisor) stallReason(in Input, p *metadata.Partition) string {
 	for _, r := range p.Replicas {
 		if r.Pending && r.Role == metadata.Voter && !in.Usable(r.Node) {
-			return fmt.Sprintf("destination node %d is down, recently restarted or low on disk space", r.Node)
+			return fmt.Sprintf("destination node %d is down, unhealthy, recently restarted or low on disk space", r.Node)
 		}
 	}
 	if voters := p.CurrentVoters(); !hasUsableQuorum(in, voters) {

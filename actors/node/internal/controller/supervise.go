@@ -72,8 +72,9 @@ func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
 }
 
 func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
-	stable := id == n.ID || n.Health().Of(id).UpFor >= minUptimeForMoves
-	return stable && !n.placer.Space.IsLow(id)
+	health := n.Health().Of(id)
+	stable := id == n.ID || health.UpFor >= minUptimeForMoves
+	return stable && health.CanLead() && !n.placer.Space.IsLow(id)
 }
 
 func (n supervisorNode) InternalReplicationFactor() int {
