@@ -154,7 +154,7 @@ func TestProtobufIndexesDetermineID(t *testing.T) {
 		{account(explicitMap + credited), false, 1},
 		{descriptorOf(t, account(mapField+credited)), false, 1},
 		{account(mapField + "message TroupeReservedIndex0 {}" + credited), false, 1}, // Java prints fields first
-		{account(explicitMap + credited), true, 2},                                   // compatible, although it removes the placeholder
+		{account(explicitMap + credited), true, 2},                                   // removes the placeholder
 		{account(credited + mapField), false, 2},
 	} {
 		if v := l.expect(0, protobufRegistration(c.text, c.normalize)); v.ID != c.id {
