@@ -163,7 +163,6 @@ var Scenarios = []Scenario{
 		Name: "transaction-burst", Description: "many simultaneous transactions that each write to all partitions",
 		minNodes: 3, maxNodes: 3,
 		transactional: true, topics: []clients.TopicPlan{clients.CopiesPlan},
-		settings: map[string]string{"transaction.marker.linger.ms": "20"},
 		workloads: append(repeatWorkload(12, "rush", clients.RunBurstTransactions),
 			workload{"committed", clients.RunReadCommittedConsumer}, workload{"admin", clients.RunAdmin}),
 	},

@@ -141,9 +141,6 @@ func retentionAndTxnSettings() []Setting {
 			"Number of partitions of the __consumer_offsets topic.")),
 		readOnly(intSetting("offsets.topic.replication.factor", "3", "", 1,
 			"Replication factor of the __consumer_offsets topic. Limited to the number of nodes.")),
-		readOnly(longSetting("transaction.marker.linger.ms", "0", "", 0, 500,
-			"Maximum time in milliseconds (0 to 500) that transaction markers are delayed for batching. "+
-				"Also delays read_committed consumers and the producer's next transaction. Troupe only.")),
 		readOnly(intSetting("transaction.max.timeout.ms", "900000", "", 1,
 			"Maximum transaction timeout that a producer can request, in milliseconds.")),
 		readOnly(intSetting("transaction.remove.expired.transaction.cleanup.interval.ms", "3600000", "", 1,

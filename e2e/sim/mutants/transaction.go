@@ -67,22 +67,6 @@ var transactionMutants = []Mutant{
 		}},
 	},
 	{
-		Name:        "buffered-markers-lost",
-		Description: "buffered markers are discarded when another transaction's markers arrive",
-		Scenario:    "transaction-burst",
-		MaxSeeds:    24,
-		KnownSeed:   3,
-		Patches: []Patch{{
-			File: "actors/node/internal/txnmgr/sender.go",
-			Old:  `s.lingering = append(s.lingering, all...)`,
-			New: `
-				if mutant.Enabled("buffered-markers-lost") {
-					s.lingering = nil
-				}
-				s.lingering = append(s.lingering, all...)`,
-		}},
-	},
-	{
 		Name:        "txn-join-hangs",
 		Description: "a batched partition registration waits indefinitely for a rejected batch in its request",
 		Scenario:    "transaction-burst",

@@ -6,7 +6,6 @@
 //   - Manager hosts the coordinators. Its Join method adds a locally led partition to a transaction
 //     at the coordinator, on any node.
 //   - markerSender sends the markers of decided transactions to partition leaders.
-//     transaction.marker.linger.ms optionally batches markers across transactions.
 //   - joinBatcher combines the joins of one Produce request into one RPC.
 //   - producerIDAllocator allocates producer IDs from blocks reserved for this node.
 //

@@ -61,7 +61,6 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 		onComplete:    t.completeTxn,
 		inFlight:      make(map[string]*pendingTxn),
 		queues:        make(map[queueKey]*markerQueue),
-		linger:        nodeCtx.Settings().Millis("transaction.marker.linger.ms"),
 	}
 	t.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
 		Name: "transactions", Topic: metadata.TransactionState, Partition: coordination.PartitionOf,

@@ -84,16 +84,11 @@ type markerSender struct {
 	// coordinator sends its markers.
 	isCoordinator func(*pendingTxn) bool
 	onComplete    func(*pendingTxn) // called after all markers are committed
-	// linger is the maximum time that new markers are delayed to batch them with the markers of other
-	// transactions (transaction.marker.linger.ms). Zero sends them immediately.
-	linger time.Duration
 
 	mu       sync.Mutex
 	inFlight map[string]*pendingTxn // by transactional ID
 	queues   map[queueKey]*markerQueue
 	unsent   int64 // markers that are not committed
-
-	lingering []marker // delayed by linger; if non-empty, one flushLingering call is scheduled
 }
 
 // sendMarkers starts writing a transaction's markers unless they are already in flight. In
@@ -112,14 +107,12 @@ func (s *markerSender) sendMarkers(e *pendingTxn) {
 		s.onComplete(e)
 		return
 	}
-	if lingers := s.trackTxn(e, all); !lingers {
-		s.routeMarkers(all)
-	}
+	s.trackTxn(e, all)
+	s.routeMarkers(all)
 }
 
-// trackTxn records a transaction as in flight and reports whether its markers were deferred by
-// linger.
-func (s *markerSender) trackTxn(e *pendingTxn, all []marker) (lingers bool) {
+// trackTxn records a transaction as in flight.
+func (s *markerSender) trackTxn(e *pendingTxn, all []marker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e.remaining, e.latest, s.inFlight[e.TransactionalID] = len(all), e.PendingMarkers, e
@@ -128,14 +121,6 @@ func (s *markerSender) trackTxn(e *pendingTxn, all []marker) (lingers bool) {
 		e.remainingByTopic[t.Name] += len(t.Partitions)
 	}
 	s.unsent += int64(len(all))
-	if s.linger == 0 {
-		return false
-	}
-	if len(s.lingering) == 0 {
-		s.nodeCtx.After(s.linger, s.flushLingering)
-	}
-	s.lingering = append(s.lingering, all...)
-	return true
 }
 
 // unmarkedTopics returns the topics in which a marker of e may be uncommitted.
@@ -149,15 +134,6 @@ func (s *markerSender) unmarkedTopics(e *txn.PendingMarkers) (names []string) {
 		}
 	}
 	return names
-}
-
-// flushLingering sends the markers deferred by linger.
-func (s *markerSender) flushLingering() {
-	s.mu.Lock()
-	all := s.lingering
-	s.lingering = nil
-	s.mu.Unlock()
-	s.routeMarkers(all)
 }
 
 // mergeIfInFlight reports whether the same decision is already in flight. If so, its completion is
