@@ -206,7 +206,6 @@ func TestCommands(t *testing.T) {
 		{"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs},
 		{"explain", testExplain}, {"transactions", testTransactions}, {"scripts", testKafkaScripts},
 		{"batches", testTopicBatches}, {"reset", testApplicationReset}, {"measure", testPerfScripts},
-		{"verifiable", testVerifiableScripts},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if !slices.Contains([]string{"readme", "topic", "records", "schemas", "config", "explain"}, tc.name) {

@@ -3,11 +3,9 @@
 package cli
 
 import (
-	"encoding/json"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/e2e/internal/javatools"
@@ -16,35 +14,18 @@ import (
 
 // scriptClasses maps each Kafka script to its Java main class.
 var scriptClasses = map[string]string{
-	"kafka-streams-application-reset": "StreamsResetter", "kafka-e2e-latency": "EndToEndLatency",
-	"kafka-producer-perf-test": "ProducerPerformance", "kafka-consumer-perf-test": "ConsumerPerformance",
-	"kafka-share-consumer-perf-test": "ShareConsumerPerformance",
-	"kafka-verifiable-producer":      "VerifiableProducer", "kafka-verifiable-consumer": "VerifiableConsumer",
+	"kafka-streams-application-reset": "StreamsResetter",
+	"kafka-producer-perf-test":        "ProducerPerformance", "kafka-consumer-perf-test": "ConsumerPerformance",
 }
 
 var (
 	digits   = regexp.MustCompile(`\d`)
 	integers = regexp.MustCompile(`(^|[^.\d])\d+`)
-	fraction = regexp.MustCompile(`\t[\d.E-]+`) // a latency with variable precision
 )
 
 // maskNumbers replaces measurements with placeholders that preserve the number of decimal places.
 func maskNumbers(out string) string {
-	return digits.ReplaceAllString(integers.ReplaceAllString(fraction.ReplaceAllString(out, "\tN"), "${1}N"), "0")
-}
-
-// normalizeEvents masks the timing values of JSON events and sorts their fields.
-func normalizeEvents(out string) (all string) {
-	for line := range strings.Lines(out) {
-		var event map[string]any
-		if json.Unmarshal([]byte(line), &event) == nil {
-			event["timestamp"], event["avg_throughput"] = event["timestamp"] != nil, event["avg_throughput"] != nil
-			text, _ := json.Marshal(event)
-			line = string(text) + "\n"
-		}
-		all += line
-	}
-	return all
+	return digits.ReplaceAllString(integers.ReplaceAllString(out, "${1}N"), "0")
 }
 
 func verbatim(out string) string { return out }
@@ -56,10 +37,9 @@ func TestScriptOutputMatchesKafka(t *testing.T) {
 	jars := filepath.Join(javatools.Jars(t), "*")
 	start := func() shell {
 		s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}
-		s.checkCommands(expect{line: "topic create load numbers sales shop-totals-changelog -p 1"},
+		s.checkCommands(expect{line: "topic create load sales shop-totals-changelog -p 1"},
 			expect{line: "produce sales a b c"},
-			expect{line: "group reset shop --topic sales --to end --yes"},
-			expect{line: "config alter group perf-share-consumer --set share.auto.offset.reset=earliest"})
+			expect{line: "group reset shop --topic sales --to end --yes"})
 		return s
 	}
 	theirs, ours := start(), start()
@@ -75,12 +55,6 @@ func TestScriptOutputMatchesKafka(t *testing.T) {
 		{"kafka-producer-perf-test --topic load --num-records 500 --record-size 100 --throughput -1 --warmup-records 100 --reporting-interval 60000 --command-property acks=all linger.ms=1",
 			maskNumbers},
 		{"kafka-consumer-perf-test --topic load --num-records 500 --timeout 120000", maskNumbers},
-		{"kafka-share-consumer-perf-test --topic load --num-records 500 --show-consumer-stats --timeout 120000",
-			maskNumbers},
-		{"kafka-e2e-latency --topic probe --num-records 10 --producer-acks all --record-size 10", maskNumbers},
-		{"kafka-verifiable-producer --topic numbers --max-messages 3 --repeating-keys 2 --value-prefix 7",
-			normalizeEvents},
-		{"kafka-verifiable-consumer --topic numbers --group-id checker --max-messages 3 --verbose", normalizeEvents},
 	} {
 		words := splitArgs(c.line)
 		java := exec.CommandContext(t.Context(),

@@ -32,7 +32,7 @@ func TestCommandsOnKafka(t *testing.T) {
 		{"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs},
 		{"explain", testExplain}, {"transactions", testTransactions},
 		{"scripts", testKafkaScripts}, {"batches", testTopicBatches}, {"reset", testApplicationReset},
-		{"measure", testPerfScripts}, {"verifiable", testVerifiableScripts}, {"rights", testACLsAndQuotas},
+		{"measure", testPerfScripts}, {"rights", testACLsAndQuotas},
 		{"users", testUsers},
 	} {
 		t.Run(tc.name, func(t *testing.T) { tc.test(shell{t: t, kafka: kafka}) })

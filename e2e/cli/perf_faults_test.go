@@ -54,7 +54,6 @@ func TestProducerScriptsExitWhenClusterIsDown(t *testing.T) {
 	const perf = "kafka-producer-perf-test --num-records 100000 --record-size 1 --throughput 100"
 	for name, line := range map[string]string{
 		"plain": perf, "transactions": perf + " --transaction-duration-ms 100",
-		"verifiable": "kafka-verifiable-producer --max-messages 30 --throughput 100",
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("load", 1))}
@@ -131,7 +130,6 @@ func TestProducerScriptsWaitForTopicCreation(t *testing.T) {
 		return resp, nil, requestCounts[*topics[0].Topic] <= 3
 	})
 	s.checkCommands(
-		expect{line: "kafka-verifiable-producer --topic numbers --max-messages 3", out: `"acked":3`},
 		expect{
 			line: "kafka-producer-perf-test --topic load --num-records 3 --record-size 1 --throughput -1 --command-property retries=0",
 			out:  "3 records sent",

@@ -1,15 +1,9 @@
 package cli
 
 import (
-	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // testPerfScripts compares the counts that the performance scripts report with the topic contents.
@@ -21,7 +15,6 @@ func testPerfScripts(s shell) {
 		s.t.Fatal(err)
 	}
 	s.checkCommands(
-		expect{line: "config alter group perf-share-consumer --set share.auto.offset.reset=earliest"},
 		expect{line: "topic create load packed counted chosen paced -p 1"},
 		expect{line: "topic create cramped -p 1 --set max.message.bytes=1000"},
 		expect{
@@ -97,24 +90,6 @@ func testPerfScripts(s shell) {
 			err:  "--date-format",
 			code: 2,
 		},
-		expect{
-			line: "kafka-share-consumer-perf-test --topic load --num-records 1024 --threads 2 --show-consumer-stats --date-format | --timeout 120000 --command-property fetch.max.bytes=9",
-			out:  " |, |, 1.0000, ",
-			err:  "fetch.max.bytes (--fetch-size sets it",
-		},
-		expect{line: "group describe perf-share-consumer --format json", out: `"total_lag": 0`},
-
-		expect{
-			line: "kafka-e2e-latency --topic probe --num-records 5 --producer-acks all --record-size 2 --record-key-size 1 --num-headers 1 --record-header-key-size 1 --record-header-size 3",
-			out:  `Topic "probe" does not exist. Will create topic with 1 partition(s) and replication factor = 1 0 `,
-		},
-		expect{line: `consume probe --exit --offset -1 --format '%o %k %v %h{%k=%v}'`, out: "4 E EE E=EEE"},
-		expect{line: "kafka-e2e-latency elsewhere:1 probe 3 0 10", err: "--producer-acks must be 1 or all", code: 2},
-		expect{
-			line: "kafka-e2e-latency --topic load --num-records 3 --producer-acks 1 --record-size 0 --command-property linger.ms=9",
-			out:  " ms Percentiles: 50th = ",
-			err:  "linger.ms (the script sets it to 0)",
-		},
 	)
 	start := time.Now()
 	s.checkCommands(expect{
@@ -127,78 +102,4 @@ func testPerfScripts(s shell) {
 	// The first transaction commits before the second record. Later transactions may hold several
 	// records while the producer catches up.
 	s.awaitOutput(expect{line: "topic batches paced --offset 1 --num 1", out: " commit "})
-}
-
-// testVerifiableScripts checks that the verifiable consumer reads exactly the records that the
-// verifiable producer reports as acknowledged.
-func testVerifiableScripts(s shell) {
-	s.checkCommands(expect{line: "topic create numbers unheard -p 2"},
-		expect{line: "topic create tiny -p 1 --set max.message.bytes=10"})
-	// Leaders change on a busy machine.
-	const write = "kafka-verifiable-producer --command-property retries=1000 "
-	written := collectEvents(s, write+"--topic numbers --max-messages 20 --repeating-keys 7 --value-prefix 4")
-	read := collectEvents(s, "kafka-verifiable-consumer --topic numbers --group-id checker --max-messages 20 --verbose")
-	acknowledged := written["producer_send_success"]
-	if len(acknowledged) != 20 || !slices.Equal(acknowledged, read["record_data"]) ||
-		!strings.HasPrefix(acknowledged[2], "4.10 3 ") {
-		s.t.Errorf("written: %q\nread: %q", written, read)
-	}
-	s.checkCommands(
-		expect{
-			line: "kafka-verifiable-consumer --topic numbers --group-id newer --max-messages 1 --group-protocol consumer",
-			out:  `"success":true`,
-		},
-		expect{
-			line: "kafka-verifiable-consumer --topic numbers --group-id later --max-messages 20 --enable-autocommit",
-			out:  `"partitions_revoked"`,
-		},
-		expect{
-			line: "kafka-verifiable-consumer --topic numbers --group-id none --reset-policy none",
-			out:  `"shutdown_complete"`,
-			code: 1,
-		},
-		expect{
-			line: "kafka-verifiable-consumer --topic numbers --group-id g --assignment-strategy Mine",
-			err:  "partition.assignment.strategy must be one of",
-			code: 2,
-		},
-		expect{
-			line: write + "--topic tiny --max-messages 1",
-			out:  `"name":"producer_send_error","exception":"MESSAGE_TOO_LARGE"`,
-			err:  "1 of 1 records were not",
-			code: 1,
-		},
-		expect{line: write + "--topic unheard --max-messages 1 --acks 0", out: `"offset":-1,`},
-		expect{
-			line: write + "--topic unheard --max-messages 1 --value-prefix \u009b\u202e",
-			out:  `"value":"\u009b\u202e.0"`,
-		},
-	)
-	for _, group := range []string{"checker", "later"} {
-		committed, err := kadm.NewClient(s.client()).FetchOffsets(s.t.Context(), group)
-		if offsets := committed["numbers"]; err != nil || max(offsets[0].At, 0)+max(offsets[1].At, 0) != 20 {
-			s.t.Errorf("%s has committed %v: %v", group, offsets, err)
-		}
-	}
-}
-
-// collectEvents runs a script and returns the sorted records from its JSON events, keyed by event
-// name.
-func collectEvents(s shell, line string) map[string][]string {
-	got, all := s.run("", splitArgs(line)...), map[string][]string{}
-	for line := range strings.Lines(got.out) {
-		var e struct {
-			Name, Key, Value  string
-			Partition, Offset int
-		}
-		if err := json.Unmarshal([]byte(line), &e); err != nil {
-			s.t.Fatalf("%v: %s", err, line)
-		}
-		all[e.Name] = append(all[e.Name], fmt.Sprintln(e.Value, e.Key, e.Partition, e.Offset))
-		slices.Sort(all[e.Name])
-	}
-	if got.code != 0 {
-		s.t.Errorf("%s: %+v", line, got)
-	}
-	return all
 }

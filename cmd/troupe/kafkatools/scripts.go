@@ -17,7 +17,6 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/perftest"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/streams"
-	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/verifiable"
 )
 
 // script holds the flags common to all scripts.
@@ -30,9 +29,7 @@ func Commands(version string) []*cobra.Command {
 		newTopicsCommand, newConsumerGroupsCommand, newConfigsCommand, newACLsCommand, newGetOffsetsCommand,
 		newConsoleProducerCommand, newConsoleConsumerCommand,
 		adaptCommand(streams.NewResetCommand), adaptCommand(perftest.NewProducerCommand),
-		adaptCommand(perftest.NewConsumerCommand), adaptCommand(perftest.NewShareConsumerCommand),
-		adaptCommand(perftest.NewLatencyCommand),
-		adaptCommand(verifiable.NewProducerCommand), adaptCommand(verifiable.NewConsumerCommand),
+		adaptCommand(perftest.NewConsumerCommand),
 	} {
 		s := &script{Client: javacompat.Client{Version: version}}
 		c := newCommand(s)

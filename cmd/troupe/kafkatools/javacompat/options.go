@@ -49,9 +49,6 @@ func (o *Options) Override(name, value, by string) {
 	o.Settings[name] = value
 }
 
-// SetDefault sets a property if it is empty.
-func (o *Options) SetDefault(name, value string) { o.Settings[name] = cmp.Or(o.Settings[name], value) }
-
 // Get returns a property's trimmed value, or "" if unset, and marks it as used.
 func (o *Options) Get(name string) string {
 	o.read[name] = true

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"regexp"
 	"strconv"
@@ -20,15 +21,20 @@ import (
 
 // consumer holds the state of kafka-consumer-perf-test.
 type consumer struct {
-	consumerBase
-	include    string
-	latest     bool
+	*javacompat.Client
+	topic, include, group, dateFormat   string
+	records, fetch, idleMS, reportingMS int64
+	latest, detailed, hideHeader        bool
+
+	out        io.Writer
+	date       func(time.Time) string
+	read       int64 // records consumed
 	rebalances rebalanceTimer
 }
 
 // NewConsumerCommand returns the kafka-consumer-perf-test command.
 func NewConsumerCommand(j *javacompat.Client) *cobra.Command {
-	o := &consumer{consumerBase: consumerBase{Client: j}}
+	o := &consumer{Client: j}
 	c := &cobra.Command{
 		Use:     "kafka-consumer-perf-test",
 		Short:   "Measure consumer throughput (compatible with kafka-consumer-perf-test.sh)",
@@ -43,6 +49,34 @@ func NewConsumerCommand(j *javacompat.Client) *cobra.Command {
 	c.MarkFlagsOneRequired("topic", "include")
 	c.MarkFlagsMutuallyExclusive("topic", "include")
 	return c
+}
+
+func (cons *consumer) addFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&cons.topic, "topic", "", "topic to consume")
+	f.Int64Var(&cons.records, "num-records", 0, "number of records to consume")
+	f.Int64Var(&cons.records, "messages", 0, "alias for --num-records")
+	f.Int64Var(&cons.fetch, "fetch-size", 1<<20, "maximum fetch size in bytes")
+	f.Int64Var(&cons.idleMS, "timeout", 10_000, "exit with code 1 if no record arrives for this many milliseconds")
+	f.BoolVar(&cons.detailed, "show-detailed-stats", false, "print statistics for each --reporting-interval")
+	f.Int64Var(&cons.reportingMS, "reporting-interval", 5000, "interval between progress reports, in milliseconds")
+	f.StringVar(&cons.dateFormat, "date-format", "yyyy-MM-dd HH:mm:ss:SSS",
+		"timestamp format, as a Java SimpleDateFormat pattern")
+	f.BoolVar(&cons.hideHeader, "hide-header", false, "omit the column header")
+	f.StringVar(&cons.File, "consumer.config", "", "alias for --command-config")
+}
+
+// options checks the flags, and returns the settings.
+func (cons *consumer) options(c *cobra.Command) (o *javacompat.Options, err error) {
+	cons.out = c.OutOrStdout()
+	if cons.date, err = javacompat.NewDateFormatter(cons.dateFormat); err != nil {
+		return nil, cli.Usagef("--date-format: %w", err)
+	}
+	o, err = cons.Options()
+	return o, cmp.Or(err, checkFlagRange("num-records", cons.records, 1, maxRecords),
+		checkFlagRange("fetch-size", cons.fetch, 1, javacompat.MaxBytes),
+		checkFlagRange("timeout", cons.idleMS, 1, maxMillis),
+		checkFlagRange("reporting-interval", cons.reportingMS, 1, maxMillis))
 }
 
 // groupOptions returns the client options. CRC validation is disabled, as in Kafka's script.
@@ -95,6 +129,63 @@ func (cons *consumer) run(c *cobra.Command) error {
 	ctx, cancel := shutdownContext(ctx)
 	defer cancel()
 	return errors.Join(short, cli.CommandError(k.CommitUncommittedOffsets(ctx)))
+}
+
+func (cons *consumer) printHeader(columns string) {
+	if !cons.hideHeader {
+		fmt.Fprintln(cons.out, columns)
+	}
+}
+
+// maxPollRecords is the maximum number of records per poll.
+const maxPollRecords = 10_000
+
+// consume polls until the record target is reached, the idle timeout expires or ctx is done.
+// With detailed statistics, it calls report with the cumulative and interval counts.
+func (cons *consumer) consume(
+	ctx context.Context, k *kgo.Client, start time.Time, report func(all, window throughputCounter, now time.Time),
+) (all throughputCounter, err error) {
+	all = throughputCounter{start: start}
+	window := all
+	for remaining := cons.records - cons.read; remaining > 0; remaining = cons.records - cons.read {
+		pollCtx, cancel := context.WithTimeout(ctx, millis(cons.idleMS))
+		fetched := k.PollRecords(pollCtx, int(min(remaining, maxPollRecords)))
+		expired := pollCtx.Err() != nil
+		if cancel(); expired && fetched.NumRecords() == 0 {
+			return all, nil
+		}
+		if err := fetched.Err(); err != nil && !expired {
+			return all, err
+		}
+		fetched.EachRecord(func(record *kgo.Record) {
+			all.add(len(record.Key) + len(record.Value))
+			window.add(len(record.Key) + len(record.Value))
+		})
+		cons.read += int64(fetched.NumRecords())
+		if now := time.Now(); cons.detailed && now.Sub(window.start) >= millis(cons.reportingMS) {
+			report(all, window, now)
+			window = throughputCounter{start: now}
+		}
+	}
+	return all, nil
+}
+
+// checkRecordCount returns an error if fewer records were consumed than requested.
+func (cons *consumer) checkRecordCount(ctx context.Context) error {
+	if cons.read >= cons.records {
+		return nil
+	}
+	if ctx.Err() == nil {
+		fmt.Fprintf(cons.out,
+			"WARNING: Exiting before consuming the expected number of records: timeout (%d ms) exceeded. You can use the --timeout option to increase the timeout.\n",
+			cons.idleMS)
+	}
+	return cli.Failf("%d of %d records were read", cons.read, cons.records)
+}
+
+// shutdownContext returns a time-limited context for final commits that survives Ctrl-C.
+func shutdownContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 }
 
 // printStats prints the cumulative totals and the rates for window.

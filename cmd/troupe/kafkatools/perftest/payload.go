@@ -1,7 +1,6 @@
 package perftest
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -116,12 +115,4 @@ func (p *payloadGenerator) key(index int64) []byte {
 		return strconv.AppendInt(nil, p.random.Int64N(p.keys), 10)
 	}
 	return nil
-}
-
-// repeatByte returns n copies of a byte, or nil if n is not positive.
-func repeatByte(letter byte, n int64) []byte {
-	if n <= 0 {
-		return nil
-	}
-	return bytes.Repeat([]byte{letter}, int(n))
 }
