@@ -6,6 +6,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 )
 
 // minMemory is the minimum memory budget in bytes. It covers a maximum-size request and the storage
@@ -50,7 +52,7 @@ func MemoryPerNode(configured string, nodes int) (int64, error) {
 		}
 		return n, err
 	}
-	machine := MachineMemory()
+	machine := startup.MachineMemory()
 	if machine == 0 {
 		return 0, nil
 	}
