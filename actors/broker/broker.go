@@ -52,7 +52,9 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	defer close(b.started)
 	b.nodeConfig.ProfileLabels = profileLabels(ctx)
 	b.captureEvents()
-	for _, step := range []func() error{b.startTelemetry, b.bindRegistry, b.startNode, b.serveRegistry, b.startHTTP} {
+	for _, step := range []func() error{
+		b.checkListeners, b.startTelemetry, b.bindRegistry, b.startNode, b.serveRegistry, b.startHTTP,
+	} {
 		if err := step(); err != nil {
 			b.stopping.Store(true)
 			b.flushTelemetry(ctx)

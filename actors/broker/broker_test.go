@@ -147,6 +147,7 @@ func TestAddressesReportAssignedPorts(t *testing.T) {
 		fourth := second
 		fourth.Name, fourth.Listen, fourth.AdvertisedHost = "FOURTH", ":0", ""
 		c.Listeners = append(c.Listeners, second, third, fourth)
+		c.Insecure = true
 	})
 	defer stopBrokers(t, b)
 	addr := b.Addresses()

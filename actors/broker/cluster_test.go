@@ -21,7 +21,7 @@ import (
 // testTimeout limits every wait. It allows for a machine that is busy with other tests.
 const testTimeout = 2 * time.Minute
 
-// newConfig returns a broker configuration that uses ephemeral ports.
+// newConfig returns a broker configuration that uses ephemeral ports and reserves no disk space.
 func newConfig(id metadata.NodeID, dir string) broker.Config {
 	log := slog.New(slog.DiscardHandler)
 	if os.Getenv("TROUPE_TEST_LOG") != "" {
@@ -32,6 +32,9 @@ func newConfig(id metadata.NodeID, dir string) broker.Config {
 		Control: broker.Endpoint{Listen: "127.0.0.1:0"}, Bulk: broker.Endpoint{Listen: "127.0.0.1:0"},
 		MemoryLimit: 256 << 20, Logger: log,
 		HTTP: "127.0.0.1:0", Internal: &hooks.Options{Version: "test"},
+		Disk: broker.Disk{
+			MinFreeBytes: broker.Disabled, MinFreePercent: broker.Disabled, BallastBytes: broker.Disabled,
+		},
 	}
 }
 

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
@@ -25,6 +25,10 @@ type Config struct {
 	Listeners []Listener
 	// Control and Bulk are the endpoints for other nodes: for Raft control messages and for log data.
 	Control, Bulk Endpoint
+	// Insecure allows externally reachable listeners without authentication, like security.insecure.
+	// Otherwise, Start rejects them if DataDir is new, and logs a warning if it is not. Control and Bulk
+	// are never authenticated: any host that connects to them can read and modify all data.
+	Insecure bool
 	// Peers are the initial members of the cluster by node ID, including this node. If Peers and Join
 	// are empty, the broker forms a single-node cluster.
 	Peers map[int32]Peer
@@ -34,7 +38,8 @@ type Config struct {
 	// Settings contains Kafka's broker settings by name. Start rejects invalid and unknown settings.
 	Settings map[string]string
 	// MemoryLimit is the memory in bytes from which the broker derives its budgets for requests and
-	// caches. If it is 0, the budgets have fixed defaults.
+	// caches. It must be at least 256 MiB. The default is one third of the machine or container memory.
+	// The broker does not change the garbage collector's limit, so set GOMEMLIMIT for the application.
 	MemoryLimit int64
 	Disk        Disk
 	// RebuildBytesPerSecond limits the rate at which the broker sends logs to replicas that are being
@@ -89,8 +94,11 @@ type Endpoint struct {
 // Peer holds the advertised addresses of a node's Control and Bulk endpoints, as host:port.
 type Peer struct{ Control, Bulk string }
 
-// Disk configures the protection of the data directory. The zero value disables all of it. Each
-// field corresponds to a disk.* setting of the troupe command.
+// Disabled turns off the mechanism or limit of a numeric field of [Disk].
+const Disabled = -1
+
+// Disk configures the protection of the data directory. Each field corresponds to a disk.* setting of
+// the troupe command. A zero field selects that setting's default, and a negative field means [Disabled].
 type Disk struct {
 	MinFreeBytes        int64         // disk.free.min.bytes
 	MinFreePercent      float64       // disk.free.min.percent
@@ -110,18 +118,30 @@ type SchemaDecoder interface {
 	DecodeToJSON(ctx context.Context, subject string, data []byte) ([]byte, error)
 }
 
-// defaultStopTimeout is Config.StopTimeout's default.
-const defaultStopTimeout = 10 * time.Second
+// applyDefaults fills in the unset fields. It must be called only once, because it also replaces
+// Disabled with 0, as package node expects.
+func (c *Config) applyDefaults() {
+	c.Console = cmp.Or(c.Console, ConsoleAuto)
+	c.StopTimeout = cmp.Or(c.StopTimeout, startup.DefaultStopTimeout)
+	if c.MemoryLimit == 0 {
+		c.MemoryLimit = startup.DefaultMemory(1)
+	}
+	d := &c.Disk
+	d.MinFreeBytes = max(cmp.Or(d.MinFreeBytes, startup.DefaultMinFreeBytes), 0)
+	d.MinFreePercent = max(cmp.Or(d.MinFreePercent, startup.DefaultMinFreePercent), 0)
+	d.BallastBytes = max(cmp.Or(d.BallastBytes, startup.DefaultBallastBytes), 0)
+	d.SlowSyncThreshold = max(cmp.Or(d.SlowSyncThreshold, startup.DefaultSlowSyncThreshold), 0)
+	d.ScrubInterval = max(cmp.Or(d.ScrubInterval, startup.DefaultScrubInterval), 0)
+	d.ScrubBytesPerSecond = max(cmp.Or(d.ScrubBytesPerSecond, startup.DefaultScrubBytesPerSecond), 0)
+	d.ErasureDeadline = max(cmp.Or(d.ErasureDeadline, startup.DefaultErasureDeadline), 0)
+}
 
 // newBroker validates c and returns a Broker with all defaults and derived options.
 func newBroker(c Config) (*Broker, error) {
-	if len(c.Listeners) == 0 {
-		return nil, errors.New("broker: Config.Listeners must contain at least one client listener")
-	}
-	if err := configdef.CheckResolved("admin.token", c.AdminToken); err != nil {
+	c.applyDefaults()
+	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	c.StopTimeout = cmp.Or(c.StopTimeout, defaultStopTimeout)
 	b := &Broker{started: make(chan struct{}), done: make(chan struct{})}
 	if h, ok := c.Internal.(*hooks.Options); ok {
 		b.hooks = *h

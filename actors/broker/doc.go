@@ -11,6 +11,10 @@
 //	… b.Addresses().Kafka[0].Advertised …
 //	err = b.Stop(ctx)
 //
+// A broker has the same defaults and startup checks as "troupe server". It rejects writes when free disk
+// space is low, scrubs stored data and erases deleted records; see [Disk]. A new broker fails to start
+// if an externally reachable listener has no authentication, unless Config.Insecure is set.
+//
 // A process can run several brokers. The package has no global state, and a stopped broker releases
 // all of its resources. Mutual TLS between nodes, the audit log and OTLP export are available only
 // in the troupe command.

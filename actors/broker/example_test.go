@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -13,7 +14,8 @@ import (
 
 // This example embeds a single broker on ephemeral ports and produces a record.
 func Example() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
 	dir, err := os.MkdirTemp("", "broker")
 	if err != nil {
 		panic(err)
@@ -23,6 +25,9 @@ func Example() {
 		NodeID: 1, DataDir: dir, Logger: slog.New(slog.DiscardHandler), MemoryLimit: 256 << 20,
 		Listeners: []broker.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
 		Control:   broker.Endpoint{Listen: "127.0.0.1:0"}, Bulk: broker.Endpoint{Listen: "127.0.0.1:0"},
+		// Unset fields keep the server's defaults: a watermark of 2 GiB, ballast, scrubbing and erasure.
+		// The second watermark, 5% of the disk, would reserve tens of gigabytes on a laptop.
+		Disk: broker.Disk{MinFreePercent: broker.Disabled},
 	})
 	if err != nil {
 		panic(err)

@@ -46,7 +46,8 @@ func TestFatalErrorLoggedBeforeOnFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		output, logged := &slowLog{}, ""
 		b, err := newBroker(Config{
-			Listeners: []Listener{{}}, Logger: slog.New(slog.NewTextHandler(output, nil)),
+			DataDir: t.TempDir(), Listeners: []Listener{{Name: "PLAINTEXT"}},
+			Logger:  slog.New(slog.NewTextHandler(output, nil)),
 			OnFatal: func(error) { logged = output.String() },
 		})
 		if err != nil {
@@ -63,7 +64,10 @@ func TestFatalErrorLoggedBeforeOnFatal(t *testing.T) {
 func TestStopFlushesLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		output := &slowLog{}
-		b, err := newBroker(Config{Listeners: []Listener{{}}, Logger: slog.New(slog.NewTextHandler(output, nil))})
+		b, err := newBroker(Config{
+			DataDir: t.TempDir(), Listeners: []Listener{{Name: "PLAINTEXT"}},
+			Logger: slog.New(slog.NewTextHandler(output, nil)),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

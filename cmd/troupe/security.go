@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
-	"os"
 	"slices"
-	"strings"
 
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/certs"
@@ -22,16 +20,15 @@ import (
 // checkSecurity validates the client authentication, peer TLS and audit settings, including the
 // files they refer to. It writes authentication warnings, such as ignored JAAS options, to warnings.
 func checkSecurity(c *config.Config, warnings io.Writer) error {
-	var names []string
-	for _, l := range c.Listeners {
-		names = append(names, l.Name)
-	}
-	s, err := authn.New(authn.Options{
-		Listeners: names, Settings: c.Kafka, HTTPS: c.HTTPS || c.RegistryServer.HTTPS,
+	insecure, err := c.AllListeners().Check(authn.Options{
+		Settings: c.Kafka, HTTPS: c.HTTPS || c.RegistryServer.HTTPS,
 		DataDir: c.DataDir, Logger: slog.New(warningHandler{warnings, nil}),
+	}, startup.Remedies{
+		Clients: fmt.Sprintf(insecureClientListenerHelp, c.NodeID),
+		Peers:   fmt.Sprintf(insecurePeerListenerHelp, c.NodeID),
 	})
-	if err == nil {
-		err = checkInsecureListeners(c, s)
+	for _, w := range insecure {
+		fmt.Fprintln(warnings, "warning:", w)
 	}
 	_, peerErr := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	_, auditErr := auditOptions(c)
@@ -89,56 +86,16 @@ func loadPeerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, er
 	return source, err
 }
 
-// checkInsecureListeners checks for externally reachable client and peer listeners without
-// authentication.
-func checkInsecureListeners(c *config.Config, s *authn.Security) error {
-	var insecure []string
-	for _, l := range c.Listeners {
-		if !l.IsLoopback() && !s.Listener(l.Name).RequiresAuthentication() {
-			insecure = append(insecure, l.Name+"://"+l.Listen)
-		}
-	}
-	return errors.Join(rejectInsecure(c, insecure, insecureClientListenerHelp),
-		rejectInsecure(c, c.InsecurePeerListeners(), insecurePeerListenerHelp))
-}
-
-// rejectInsecure returns an error if a new node has insecure listeners. An existing node only gets
-// a warning, so that an upgrade does not lock out its clients and peers (ADR 23). errFormat takes
-// the problem description and the node ID.
-func rejectInsecure(c *config.Config, insecure []string, errFormat string) error {
-	if len(insecure) == 0 || c.Insecure {
-		return nil
-	}
-	problem := fmt.Sprintf("no authentication on externally reachable %s", strings.Join(insecure, " and "))
-	if !isNewDataDir(c.DataDir) {
-		c.Warnings = append(c.Warnings,
-			problem+": create certificates with 'troupe tls init' and 'troupe tls node', or set "+
-				"security.insecure to true if this is intended")
-		return nil
-	}
-	return fmt.Errorf(errFormat, problem, c.NodeID)
-}
-
-const insecureClientListenerHelp = `listeners: %s. To start a new node, do one of the following:
-  - Require client certificates: run "troupe tls init", then "troupe tls node %d --host NAME", and apply the printed settings.
+const insecureClientListenerHelp = "" +
+	`  - Require client certificates: run "troupe tls init", then "troupe tls node %d --host NAME", and apply the printed settings.
     For passwords, see https://github.com/troupe-mq/troupe/blob/main/docs/guides/security.md
   - Accept only local clients: --listeners PLAINTEXT://localhost:9092
 ` + allowInsecureHelp
 
-const insecurePeerListenerHelp = `peer connections: %s. Any host that connects can read and modify all data. To start a new node, do one of the following:
-  - Enable mutual TLS: run "troupe tls init" once per cluster, then "troupe tls node %d". Set peer.tls.certificate
+const insecurePeerListenerHelp = "" +
+	`  - Enable mutual TLS: run "troupe tls init" once per cluster, then "troupe tls node %d". Set peer.tls.certificate
     and peer.tls.ca as printed, and leave peer.tls.stage at required.
   - If all nodes run on this machine, bind control.listen and bulk.listen to localhost.
 ` + allowInsecureHelp
 
 const allowInsecureHelp = `  - Allow unauthenticated access: security.insecure: true (--security.insecure=true, TROUPE_SECURITY_INSECURE=true)`
-
-// isNewDataDir reports whether dir contains neither a store nor a quarantined store. It returns
-// false for an unreadable directory, which is reported when the store is opened.
-func isNewDataDir(dir string) bool {
-	found, err := os.ReadDir(dir)
-	if err != nil {
-		return errors.Is(err, fs.ErrNotExist)
-	}
-	return !slices.ContainsFunc(found, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "store") })
-}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -183,14 +184,20 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 		Listeners: listeners,
 		Control:   broker.Endpoint{Listen: c.ControlListen, Advertised: c.ControlAdvertised},
 		Bulk:      broker.Endpoint{Listen: c.BulkListen, Advertised: c.BulkAdvertised},
+		Insecure:  c.Insecure,
 		Peers:     peers,
 		Join:      c.Join,
 		Settings:  c.Kafka,
 		Disk: broker.Disk{
-			MinFreeBytes: c.DiskFreeBytes, MinFreePercent: c.DiskFreePercent,
-			BallastBytes: c.DiskBallastBytes, SlowSyncThreshold: c.DiskSlowSync,
-			ScrubInterval: c.ScrubInterval, ScrubBytesPerSecond: c.ScrubBytes,
-			DisableExtents: !c.ExtentsEnabled, ErasureDeadline: c.ErasureDeadline,
+			// A setting of 0 must not select the default.
+			MinFreeBytes:        cmp.Or(c.DiskFreeBytes, broker.Disabled),
+			MinFreePercent:      cmp.Or(c.DiskFreePercent, broker.Disabled),
+			BallastBytes:        cmp.Or(c.DiskBallastBytes, broker.Disabled),
+			ScrubInterval:       cmp.Or(c.ScrubInterval, broker.Disabled),
+			ScrubBytesPerSecond: cmp.Or(c.ScrubBytes, broker.Disabled),
+			SlowSyncThreshold:   c.DiskSlowSync,
+			DisableExtents:      !c.ExtentsEnabled,
+			ErasureDeadline:     c.ErasureDeadline,
 		},
 		RebuildBytesPerSecond: c.RebuildBytes,
 		MemoryLimit:           c.Memory,

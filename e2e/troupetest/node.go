@@ -66,6 +66,14 @@ func (c *Cluster) newTestNode(id int) *testNode {
 // less.
 const brokerMemoryBytes = 256 << 20
 
+// brokerDisk reserves no space, so that tests run on small disks. It disables the tasks that would make
+// a test depend on the speed of the disk or on background scans.
+var brokerDisk = broker.Disk{
+	MinFreeBytes: faultinject.Watermarks.FreeBytes, MinFreePercent: broker.Disabled, BallastBytes: broker.Disabled,
+	SlowSyncThreshold: broker.Disabled, ErasureDeadline: broker.Disabled,
+	ScrubInterval: broker.Disabled, ScrubBytesPerSecond: broker.Disabled,
+}
+
 // brokerConfig returns the node's configuration, reusing its previous addresses.
 func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 	listen := m.address
@@ -87,7 +95,6 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 		registry = new(*registry)
 		registry.Listen = strings.TrimPrefix(m.registryURL, "http://")
 	}
-	marks := faultinject.Watermarks
 	log := slog.NewTextHandler(m.log, nil)
 	return broker.Config{
 		NodeID:      int32(m.id),
@@ -96,7 +103,8 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 		Settings:    c.options.settings,
 		MemoryLimit: brokerMemoryBytes,
 		Listeners:   listeners,
-		Disk:        broker.Disk{MinFreeBytes: marks.FreeBytes, MinFreePercent: marks.FreePercent},
+		Insecure:    true, // Control and Bulk are unset, because peers use an in-process network.
+		Disk:        brokerDisk,
 		Logger:      slog.New(log),
 		Internal: &hooks.Options{
 			Env: hooks.WithNetwork(&m.env, c.network, metadata.NodeID(m.id)), Version: "troupetest",

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -21,30 +22,22 @@ type Listener struct {
 	AdvertisedPort int32
 }
 
-// IsLoopback reports whether the listener is bound to a loopback address.
-func (l Listener) IsLoopback() bool {
-	host, _, _ := splitAddress(l.Listen)
-	return isLoopback(host)
-}
-
 // Peer contains the control and bulk addresses (host:port) of an initial cluster member.
 type Peer struct{ Control, Bulk string }
 
 // PeerTLS configures mutual TLS between nodes. The zero value disables it.
 type PeerTLS struct{ Certificate, CAFile, Stage, KeyPassword string }
 
-// InsecurePeerListeners returns the setting name and address of each non-loopback peer listener
-// that accepts unauthenticated connections.
-func (c *Config) InsecurePeerListeners() (open []string) {
-	if c.PeerTLS.Certificate != "" && c.PeerTLS.Stage == "required" {
-		return nil
+// AllListeners describes the client and peer listeners for the startup checks.
+func (c *Config) AllListeners() startup.Listeners {
+	all := startup.Listeners{
+		Control: c.ControlListen, Bulk: c.BulkListen, AllowInsecure: c.Insecure,
+		PeerTLSRequired: c.PeerTLS.Certificate != "" && c.PeerTLS.Stage == "required",
 	}
-	for _, addr := range [][2]string{{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}} {
-		if host, _, _ := splitAddress(addr[1]); !isLoopback(host) {
-			open = append(open, addr[0]+" "+addr[1])
-		}
+	for _, l := range c.Listeners {
+		all.Clients = append(all.Clients, startup.Listener{Name: l.Name, Listen: l.Listen})
 	}
-	return open
+	return all
 }
 
 // Telemetry configures metrics and tracing. OTLP settings are zero unless set explicitly, so that
@@ -349,7 +342,7 @@ func (c *Config) advertisedHost(host string) string {
 		peerAddrs = append(peerAddrs, p.Control)
 	}
 	for _, address := range peerAddrs {
-		if h, _, _ := splitAddress(address); !isLoopback(h) {
+		if !startup.IsLoopback(address) {
 			if name, err := os.Hostname(); err == nil {
 				return name
 			}

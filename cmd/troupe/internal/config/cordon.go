@@ -1,13 +1,13 @@
 package config
 
-import "path/filepath"
+import "github.com/troupe-mq/troupe/actors/broker/startup"
 
 // checkCordonedDirs rejects entries of cordoned.log.dirs other than * and the data directory.
 func (r *resolver) checkCordonedDirs() {
 	const name = "cordoned.log.dirs"
 	for _, dir := range splitList(r.values[name]) {
-		if !r.unresolved[name] && dir != "*" && filepath.Clean(dir) != filepath.Clean(r.values["data.dir"]) {
-			r.addErrorf("%s: %s is not the data directory; use * to cordon the node", name, dir)
+		if err := startup.CheckCordonedDir(dir, r.values["data.dir"]); err != nil && !r.unresolved[name] {
+			r.addErrorf("%w", err)
 		}
 	}
 }

@@ -164,7 +164,7 @@ func (r *resolver) checkImportedSecurity(c *Config, needsPeers bool) {
 		r.warnf("if Kafka runs with -Djava.security.auth.login.config=FILE, set sasl.jaas.file to that file")
 	}
 	if r.values["peer.tls.certificate"] == "" && r.values["security.insecure"] != "true" &&
-		(needsPeers || r.values["peers"] != "" && len(c.InsecurePeerListeners()) > 0) {
+		(needsPeers || r.values["peers"] != "" && len(c.AllListeners().InsecurePeers()) > 0) {
 		r.addErrorf("set peer.tls.certificate and peer.tls.ca (see troupe tls --help); Kafka's inter-broker " +
 			"security settings do not apply to connections between nodes")
 	}

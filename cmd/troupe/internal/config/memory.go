@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -10,20 +9,16 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/startup"
 )
 
-// minMemory is the minimum memory budget in bytes. It covers a maximum-size request and the storage
-// tables.
-const minMemory = 256 << 20
-
 // validateMemory validates the "memory" setting.
 func validateMemory(v string) error {
 	if v == "" {
 		return nil
 	}
 	n, err := parseMemory(v)
-	if err == nil && n < minMemory {
-		err = fmt.Errorf("a node needs at least %d MiB", minMemory>>20)
+	if err != nil {
+		return err
 	}
-	return err
+	return startup.CheckMemory(n)
 }
 
 // parseMemory parses a size in bytes with an optional binary unit suffix.
@@ -42,8 +37,7 @@ func parseMemory(v string) (int64, error) {
 }
 
 // MemoryPerNode returns the memory budget in bytes for each node on this machine. If configured is
-// empty, the nodes share one third of the machine's memory, with at least minMemory each; the
-// result is then 0 if the machine's memory is unknown.
+// empty, it returns startup.DefaultMemory.
 func MemoryPerNode(configured string, nodes int) (int64, error) {
 	if configured != "" {
 		n, err := parseMemory(configured)
@@ -52,9 +46,5 @@ func MemoryPerNode(configured string, nodes int) (int64, error) {
 		}
 		return n, err
 	}
-	machine := startup.MachineMemory()
-	if machine == 0 {
-		return 0, nil
-	}
-	return max(machine/3/int64(max(nodes, 1)), minMemory), nil
+	return startup.DefaultMemory(nodes), nil
 }

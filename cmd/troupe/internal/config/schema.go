@@ -3,7 +3,13 @@
 // flag, environment variable, file, default.
 package config
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/broker/startup"
+)
 
 // Setting describes a node configuration option.
 type Setting struct {
@@ -134,20 +140,20 @@ var Settings = []Setting{
 	{Name: "audit.allowed.operations", Group: "Network",
 		Doc: "Comma-separated ACL operations that the audit log also records when they are " +
 			"allowed, such as Create,Delete,Alter,AlterConfigs, or all."},
-	{Name: "disk.free.min.bytes", Group: "Disk", Default: "2147483648",
+	{Name: "disk.free.min.bytes", Group: "Disk", Default: strconv.FormatInt(startup.DefaultMinFreeBytes, 10),
 		Doc: "Minimum free space on the data.dir file system, in bytes. Below this threshold, the " +
 			"node rejects writes and transfers leadership to other nodes. Below half of it, the " +
 			"node also stops replicating.", validate: validateNonNegativeInt},
-	{Name: "disk.free.min.percent", Group: "Disk", Default: "5",
+	{Name: "disk.free.min.percent", Group: "Disk", Default: strconv.Itoa(startup.DefaultMinFreePercent),
 		Doc: "Minimum free space as a percentage of the data.dir file system. The larger of this " +
 			"threshold and disk.free.min.bytes applies.", validate: validatePercent},
-	{Name: "disk.ballast.bytes", Group: "Disk", Default: "67108864",
+	{Name: "disk.ballast.bytes", Group: "Disk", Default: strconv.Itoa(startup.DefaultBallastBytes),
 		Doc: "Size in bytes of a ballast file that reserves disk space. The file is deleted if the " +
 			"disk is too full for the node to start. 0 disables it.", validate: validateNonNegativeInt},
 	{
 		Name:     "disk.slow.sync.threshold",
 		Group:    "Disk",
-		Default:  "1s",
+		Default:  formatDuration(startup.DefaultSlowSyncThreshold),
 		Doc:      "Disk sync duration above which the node logs a slow sync warning.",
 		validate: validatePositiveDuration,
 	},
@@ -155,14 +161,14 @@ var Settings = []Setting{
 		Doc: "Whether bulk appends, of at least 64 KiB to one partition, are stored in extent files. If " +
 			"false, all records are stored in Badger, and existing extents are moved there in the background.",
 		validate: oneOf("true", "false"), ignoreCase: true},
-	{Name: "disk.erasure.deadline", Group: "Disk", Default: "24h",
+	{Name: "disk.erasure.deadline", Group: "Disk", Default: formatDuration(startup.DefaultErasureDeadline),
 		Doc: "Time within which deleted records are removed from the files in data.dir; at least 10s. " +
 			"The node scans its log index twice per deadline, so large nodes need several hours.",
 		validate: validateErasureDeadline},
-	{Name: "disk.scrub.interval", Group: "Disk", Default: "1h",
+	{Name: "disk.scrub.interval", Group: "Disk", Default: formatDuration(startup.DefaultScrubInterval),
 		Doc: "Interval between scrub passes, which read all stored data to detect corruption while " +
 			"other replicas can still repair it. 0s disables scrubbing.", validate: validateNonNegativeDuration},
-	{Name: "disk.scrub.bytes.per.second", Group: "Disk", Default: "4194304",
+	{Name: "disk.scrub.bytes.per.second", Group: "Disk", Default: strconv.Itoa(startup.DefaultScrubBytesPerSecond),
 		Doc: "Maximum disk read rate of the background corruption scan (scrub), in bytes per " +
 			"second. 0 means unlimited.", validate: validateNonNegativeInt},
 	{Name: "rebuild.bytes.per.second", Group: "Disk", Default: "67108864",
@@ -189,7 +195,7 @@ var Settings = []Setting{
 	{
 		Name:     "shutdown.timeout",
 		Group:    "Process",
-		Default:  "10s",
+		Default:  formatDuration(startup.DefaultStopTimeout),
 		Doc:      "Maximum duration of a graceful shutdown, from SIGTERM to process exit.",
 		validate: validatePositiveDuration,
 	},
@@ -271,6 +277,9 @@ var Settings = []Setting{
 		Doc:   "Allow all operations on a resource that has no matching ACL. Applies only with an authorizer.",
 	},
 }
+
+// formatDuration omits the minutes and seconds of a whole number of hours.
+func formatDuration(d time.Duration) string { return strings.Replace(d.String(), "h0m0s", "h", 1) }
 
 // Find looks up a setting by name.
 func Find(name string) (Setting, bool) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -40,23 +41,16 @@ func (r *resolver) checkAdminToken(file string) {
 	}
 }
 
-// checkListenerPrefixes rejects settings for a listener name that the configuration does not declare. A declared
-// listener can be absent from this node, because nodes often share a file.
+// checkListenerPrefixes rejects settings for a listener name that the configuration does not declare.
 func (r *resolver) checkListenerPrefixes() {
 	const protocolMap = "listener.security.protocol.map"
 	if r.unresolved["listeners"] || r.unresolved[protocolMap] {
 		return
 	}
-	declared := slices.Concat(splitList(r.values["listeners"]), splitList(r.values[protocolMap]),
-		[]string{"plaintext", "ssl", "sasl_plaintext", "sasl_ssl", "controller", "https"})
+	listeners := splitList(r.values["listeners"])
 	for _, name := range sortedKeys(r.sources) {
-		rest, prefixed := strings.CutPrefix(name, "listener.name.")
-		if prefixed && !slices.ContainsFunc(declared, func(item string) bool {
-			listener, _, _ := strings.Cut(strings.ToLower(item), ":")
-			return strings.HasPrefix(rest, strings.TrimSpace(listener)+".")
-		}) {
-			r.addErrorf("%s: %s names a listener that is in neither listeners nor %s: correct or remove it",
-				r.sources[name], name, protocolMap)
+		if err := startup.CheckListenerPrefix(name, listeners, r.values[protocolMap]); err != nil {
+			r.addErrorf("%s: %w", r.sources[name], err)
 		}
 	}
 }

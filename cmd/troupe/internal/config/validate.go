@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 	"net/url"
@@ -10,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 )
 
 func validateNodeID(v string) error {
@@ -43,8 +46,9 @@ func validatePositiveDuration(v string) error {
 }
 
 func validateErasureDeadline(v string) error {
-	if d, err := time.ParseDuration(v); err != nil || d < 10*time.Second {
-		return errors.New("must be a duration of at least 10s with the unit s, m or h, such as 168h")
+	d, _ := time.ParseDuration(v) // A malformed value yields 0, which is too short.
+	if err := startup.CheckErasureDeadline(d); err != nil {
+		return fmt.Errorf("%w with the unit s, m or h, such as 168h", err)
 	}
 	return nil
 }
@@ -89,10 +93,11 @@ func validatePositiveInt(v string) error {
 }
 
 func validatePercent(v string) error {
-	if f, err := strconv.ParseFloat(v, 64); err != nil || !(f >= 0 && f <= 90) {
-		return errors.New("must be a number from 0 to 90")
+	percent, err := strconv.ParseFloat(v, 64)
+	if err != nil {
+		percent = math.NaN()
 	}
-	return nil
+	return startup.CheckMinFreePercent(percent)
 }
 
 func validateRatio(v string) error {
@@ -124,9 +129,4 @@ func joinHostPort(host string, port int) string { return net.JoinHostPort(host, 
 func isWildcard(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()
-}
-
-func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }

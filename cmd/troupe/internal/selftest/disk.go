@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -69,7 +70,9 @@ func CheckDisk(ctx context.Context, dir string) []Result {
 }
 
 // defaultWatermarks are the default free space thresholds below which a node rejects writes.
-var defaultWatermarks = diskspace.Watermarks{FreeBytes: 2 << 30, FreePercent: 5}
+var defaultWatermarks = diskspace.Watermarks{
+	FreeBytes: startup.DefaultMinFreeBytes, FreePercent: startup.DefaultMinFreePercent,
+}
 
 // hasSpaceForTest reports whether free space would stay above the default watermark during the
 // throughput test.

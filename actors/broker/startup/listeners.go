@@ -1,0 +1,120 @@
+package startup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/actors/security/authn"
+)
+
+// Listener is the name and listen address (host:port) of a client listener.
+type Listener struct{ Name, Listen string }
+
+// Listeners describes the client and peer listeners of a node.
+type Listeners struct {
+	Clients         []Listener
+	Control, Bulk   string // listen addresses, as host:port
+	PeerTLSRequired bool   // peers must present a certificate
+	AllowInsecure   bool   // security.insecure
+}
+
+// Remedies list the ways to resolve an insecure client or peer listener, one per line, in the terms of
+// the caller's configuration.
+type Remedies struct{ Clients, Peers string }
+
+// Check loads the authentication settings in o for the client listeners, and returns an error if they
+// are invalid. It then checks for externally reachable listeners without authentication. These are an
+// error if o.DataDir is new. For an existing node they are warnings, so that an upgrade does not lock
+// out its clients and peers (ADR 23).
+func (l Listeners) Check(o authn.Options, remedies Remedies) (warnings []string, err error) {
+	o.Listeners = nil
+	for _, c := range l.Clients {
+		o.Listeners = append(o.Listeners, c.Name)
+	}
+	security, err := authn.New(o)
+	if err != nil || l.AllowInsecure {
+		return nil, err
+	}
+	const peerRisk = " Any host that connects can read and modify all data."
+	for _, kind := range []struct {
+		name, risk, remedy string
+		insecure           []string
+	}{
+		{"listeners", "", remedies.Clients, l.insecureClients(security)},
+		{"peer connections", peerRisk, remedies.Peers, l.InsecurePeers()},
+	} {
+		if len(kind.insecure) == 0 {
+			continue
+		}
+		problem := "no authentication on externally reachable " + strings.Join(kind.insecure, " and ")
+		if isNewDataDir(o.DataDir) {
+			err = errors.Join(err, fmt.Errorf("%s: %s.%s To start a new node, do one of the following:\n%s",
+				kind.name, problem, kind.risk, kind.remedy))
+		} else {
+			warnings = append(warnings, problem+": create certificates with 'troupe tls init' and 'troupe tls node', "+
+				"or set security.insecure (Config.Insecure in an embedded broker) to true if this is intended")
+		}
+	}
+	return warnings, err
+}
+
+func (l Listeners) insecureClients(s *authn.Security) (insecure []string) {
+	for _, c := range l.Clients {
+		if !IsLoopback(c.Listen) && !s.Listener(c.Name).RequiresAuthentication() {
+			insecure = append(insecure, c.Name+"://"+c.Listen)
+		}
+	}
+	return insecure
+}
+
+// InsecurePeers returns the setting name and address of each externally reachable peer listener that
+// accepts unauthenticated connections.
+func (l Listeners) InsecurePeers() (insecure []string) {
+	for _, p := range []Listener{{"control.listen", l.Control}, {"bulk.listen", l.Bulk}} {
+		if !IsLoopback(p.Listen) && !l.PeerTLSRequired {
+			insecure = append(insecure, p.Name+" "+p.Listen)
+		}
+	}
+	return insecure
+}
+
+// IsLoopback reports whether a host:port address is reachable only from this machine. It returns false
+// for a malformed address.
+func IsLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+// CheckListenerPrefix returns an error if setting has the prefix listener.name.NAME for an undeclared
+// listener, because a misspelled name could leave a listener unprotected. Each item of listeners is
+// NAME or NAME://host:port. A name in protocolMap also counts as declared, because nodes with different
+// listeners often share their settings.
+func CheckListenerPrefix(setting string, listeners []string, protocolMap string) error {
+	declared := slices.Concat(listeners, strings.Split(protocolMap, ","),
+		[]string{"plaintext", "ssl", "sasl_plaintext", "sasl_ssl", "controller", "https"})
+	rest, prefixed := strings.CutPrefix(setting, "listener.name.")
+	if !prefixed || slices.ContainsFunc(declared, func(item string) bool {
+		name, _, _ := strings.Cut(strings.ToLower(item), ":")
+		name = strings.TrimSpace(name)
+		return name != "" && strings.HasPrefix(rest, name+".")
+	}) {
+		return nil
+	}
+	return fmt.Errorf("%s names a listener that is in neither listeners nor listener.security.protocol.map: "+
+		"correct or remove it", setting)
+}
+
+// isNewDataDir reports whether dir contains neither a store nor a quarantined store. It returns
+// false for an unreadable directory, which is reported when the store is opened.
+func isNewDataDir(dir string) bool {
+	found, err := os.ReadDir(dir)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return !slices.ContainsFunc(found, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "store") })
+}

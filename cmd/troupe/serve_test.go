@@ -1,0 +1,28 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
+)
+
+// A setting of 0 disables a mechanism, whereas a zero field of broker.Disk selects the default.
+func TestDiskSettingsOfZeroAreDisabled(t *testing.T) {
+	c, err := config.Load(config.Sources{Catalog: catalog, Set: []string{
+		"disk.free.min.bytes=0", "disk.free.min.percent=0", "disk.ballast.bytes=0", "disk.scrub.interval=0s",
+		"disk.scrub.bytes.per.second=0",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := broker.Disk{
+		MinFreeBytes: broker.Disabled, MinFreePercent: broker.Disabled, BallastBytes: broker.Disabled,
+		ScrubInterval: broker.Disabled, ScrubBytesPerSecond: broker.Disabled,
+		SlowSyncThreshold: time.Second, ErasureDeadline: 24 * time.Hour,
+	}
+	if got := brokerConfig(c, nil).Disk; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
