@@ -19,6 +19,11 @@
 // all of its resources. Mutual TLS between nodes, the audit log and OTLP export are available only
 // in the troupe command.
 //
+// Troupe registers no handlers on [net/http.DefaultServeMux], but its dependencies import two packages
+// that do. Package expvar adds /debug/vars, which reveals the command line and memory statistics to any
+// client. Package golang.org/x/net/trace adds /debug/requests and /debug/events for local clients, unless
+// you build with the grpcnotrace tag. Serve untrusted clients from your own [net/http.ServeMux].
+//
 // A broker never exits the process. After a fatal error, such as a failed write or a panic in any
 // of its components, it shuts itself down: [Broker.Done] is closed and [Broker.Err] returns the
 // cause. To exit the process immediately instead, set Config.OnFatal. A panic on a goroutine of a

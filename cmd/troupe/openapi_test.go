@@ -108,6 +108,9 @@ func TestOpenAPICoversRoutesAndParameters(t *testing.T) {
 	excluded := regexp.MustCompile(` /(console|debug|dev)/`)
 	files, _ := filepath.Glob("../../actors/broker/httpapi/*.go") // The pattern is valid.
 	for _, file := range files {
+		if filepath.Base(file) == "profiles.go" { // Its parameters belong to /debug.
+			continue
+		}
 		for _, m := range routeOrParameter.FindAllStringSubmatch(readText(t, file), -1) {
 			if !strings.HasSuffix(file, "_test.go") && !excluded.MatchString(m[1]) {
 				implemented[m[1]+m[2]] = true

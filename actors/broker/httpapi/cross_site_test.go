@@ -41,7 +41,7 @@ func TestCrossSiteRequestsRejected(t *testing.T) {
 	} {
 		for path, method := range map[string]string{
 			"/admin/maintenance?node=3&on=true": http.MethodPost,
-			"/debug/pprof/symbol":               http.MethodGet,
+			"/debug/pprof/":                     http.MethodGet,
 		} {
 			s := &recordingNode{}
 			m := Handler(Options{Node: s, Metrics: http.NotFoundHandler()})

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/http/pprof"
 	"strconv"
 
 	"github.com/troupe-mq/troupe/actors/backup"
@@ -100,8 +99,7 @@ func Handler(o Options) http.Handler {
 	return m
 }
 
-// registerDebugRoutes adds the local-only diagnostic endpoints. It omits pprof.Cmdline, because
-// flags can contain secrets.
+// registerDebugRoutes adds the local-only diagnostic endpoints.
 func registerDebugRoutes(m *http.ServeMux, n Node, g *httpauth.Gate) {
 	m.HandleFunc("GET /debug/replica", g.RequireLocalDescribe(replicaDigestHandler(n)))
 	m.HandleFunc("GET /debug/storage", g.RequireLocalDescribe(func(w http.ResponseWriter, r *http.Request) {
@@ -110,10 +108,7 @@ func registerDebugRoutes(m *http.ServeMux, n Node, g *httpauth.Gate) {
 	m.HandleFunc("GET /debug/stages", g.RequireLocalDescribe(func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, n.Stages())
 	}))
-	m.HandleFunc("GET /debug/pprof/", g.RequireLocalDescribe(pprof.Index))
-	m.HandleFunc("GET /debug/pprof/profile", g.RequireLocalDescribe(pprof.Profile))
-	m.HandleFunc("GET /debug/pprof/trace", g.RequireLocalDescribe(pprof.Trace))
-	m.HandleFunc("GET /debug/pprof/symbol", g.RequireLocalDescribe(pprof.Symbol))
+	registerProfileRoutes(m, g)
 }
 
 // readinessHandler responds with 200 if the node is ready for clients, and otherwise with 503 and
