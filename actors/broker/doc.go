@@ -2,6 +2,8 @@
 // telemetry exporters and its HTTP endpoints. The troupe command uses the same API. For application
 // tests, see package troupetest.
 //
+// Experimental: this package can change or be removed in any release.
+//
 //	b, err := broker.Start(ctx, broker.Config{DataDir: …, Listeners: …, HTTP: "127.0.0.1:0"})
 //	select {
 //	case <-b.Ready():

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// supportedPackages are the only supported Go APIs.
+// supportedPackages are the Go APIs for applications. actors/broker is experimental.
 var supportedPackages = []string{"actors/broker", "e2e/troupetest"}
 
 // A type of any other package in this module could change without notice.

@@ -115,6 +115,8 @@ func (c *Cluster) nodeByID(id int) *testNode {
 
 // Broker returns the broker with the given ID, or nil if it is stopped. Each restart creates a new
 // Broker.
+//
+// Experimental: this method and package broker can change or be removed in any release.
 func (c *Cluster) Broker(id int) *broker.Broker { return c.nodeByID(id).broker }
 
 // Address returns a broker's client address as host:port. It does not change across restarts.
