@@ -420,6 +420,32 @@ func TestLostHistory(t *testing.T) {
 	}
 }
 
+// A failed load knows no replicas. If it recorded the loss, the next Open would trust all of them.
+func TestFailedLoadRetainsEvidenceOfLostWrites(t *testing.T) {
+	dir := populatedDir(t)
+	s := mustOpen(t, dir)
+	acknowledged := s.version + 1
+	if err := s.floor.advance(acknowledged); err != nil {
+		t.Fatal(err)
+	}
+	unreadable := filepath.Join(dir, "999999.vlog")
+	if err := os.Symlink(unreadable, unreadable); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.loadAll(floorState{known: true, number: acknowledged}); err == nil {
+		t.Fatal("loaded a store with an unreadable value log file")
+	}
+	if err := os.Remove(unreadable); err != nil {
+		t.Fatal(err)
+	}
+	mustClose(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
+	if suspect := s.SuspectReplicas(); len(suspect) != 3 {
+		t.Fatalf("suspect: %v, want all three", suspect)
+	}
+}
+
 func TestFloorMissing(t *testing.T) {
 	dir := populatedDir(t)
 	if err := os.Remove(filepath.Join(dir, floorName)); err != nil {

@@ -214,9 +214,12 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 func (s *Store) loadAll(recorded floorState) error {
 	err := s.log.err()
 	if err == nil {
-		// Load the replicas before checking the version. After lost writes, only loaded replicas are marked
-		// suspect.
-		err = errors.Join(s.load(), s.checkRecoveredVersion(recorded), s.repairIdentityFile())
+		err = s.load()
+	}
+	// Check the version only after a complete load. After lost writes, the check marks only loaded replicas
+	// suspect and then removes the evidence of the loss.
+	if err == nil {
+		err = errors.Join(s.checkRecoveredVersion(recorded), s.repairIdentityFile())
 	}
 	s.log.loaded.Store(true)
 	return cmp.Or(s.log.err(), err)
