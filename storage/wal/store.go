@@ -392,7 +392,11 @@ func (s *Store) tryStartFlush() *flushJob {
 		return nil
 	}
 	defer s.writer.Unlock()
-	if s.closed || s.segments == nil || s.active.isEmpty() || !s.isFlushIdle() || s.startFlush() != nil {
+	// A failed write may have left the buffer inconsistent, so recovery must use the WAL.
+	if s.closed || s.writeErr != nil || s.segments == nil || s.active.isEmpty() || !s.isFlushIdle() {
+		return nil
+	}
+	if s.startFlush() != nil {
 		return nil
 	}
 	return s.lastFlush
