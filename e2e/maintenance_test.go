@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
@@ -210,8 +210,9 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 	polltest.Eventually(t, 30*time.Second, "status reports the stalled partition", func(context.Context) error {
 		h := clusterHealth(t, c.Node(1))
 		reported := slices.ContainsFunc(h.Problems, func(p adminapi.Problem) bool {
-			return p.Kind == string(health.Waiting) && p.Partition == "nine-4" &&
-				p.Reason == "waiting for quorum: nodes [2 3], which are down" && p.DurationMS >= health.StallThresholdMS
+			return p.Kind == string(clusterhealth.Waiting) && p.Partition == "nine-4" &&
+				p.Reason == "waiting for quorum: nodes [2 3], which are down" &&
+				p.DurationMS >= clusterhealth.StallThresholdMS
 		})
 		if !reported || h.Healthy || h.Partitions.Leaderless != 9 {
 			return fmt.Errorf("%+v", h)

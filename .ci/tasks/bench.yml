@@ -24,7 +24,7 @@ tasks:
     vars:
       CORE: >-
         ./protocol/batch ./raft ./actors ./actors/kafka/handler ./actors/kafka/server ./actors/replica
-        ./actors/transport ./actors/instrument/latency ./storage/badger
+        ./actors/transport ./actors/monitoring/latency ./storage/badger
 
   bench:scale:
     summary: Measure topic creation, idle cost, latency, failover and restart with many partitions

@@ -11,14 +11,14 @@
 //   - actors/tiering provides the holds and the ownership check, and protocol/remotelog the segment
 //     format.
 //   - protocol/configdef/backup.go defines the settings.
-//   - protocol/txn/pause.go pauses transaction commits for a cut.
+//   - protocol/coordination/txn/pause.go pauses transaction commits for a cut.
 //   - raft/log_pin.go retains trimmed entries until they are uploaded.
-//   - protocol/group/offsets/backup.go decodes and restores group offsets.
+//   - protocol/coordination/group/offsets/backup.go decodes and restores group offsets.
 //   - raft/partition/stage_import.go appends restored batches at their original offsets.
 //   - raft/metadata/bucket.go records the points, and restore.go makes restored topics available.
 //   - actors/kafka/handler/group_restoring.go makes consumers wait for restored offsets.
 //   - actors/node/backup.go constructs the manager.
-//   - actors/broker/httpapi/backup.go and cmd/troupe/backup.go provide the API and the commands.
+//   - actors/web/httpapi/backup.go and cmd/troupe/backup.go provide the API and the commands.
 //
 // docs/internals/request-paths.md follows a backup and a restore.
 //

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/protocol/configdef"
-	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"

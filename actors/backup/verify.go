@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/troupe-mq/troupe/actors/broker/console"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
-	"github.com/troupe-mq/troupe/actors/broker/httpauth"
-	"github.com/troupe-mq/troupe/actors/broker/telemetry"
-	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
+	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
+	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/web/console"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 

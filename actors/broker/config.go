@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/broker/startup"
-	"github.com/troupe-mq/troupe/actors/broker/telemetry"
+	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"

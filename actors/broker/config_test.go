@@ -12,7 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/startup"
-	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
+	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"

@@ -9,12 +9,12 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/troupe-mq/troupe/actors/broker/console"
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
-	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/actors/web/console"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 )
 
 // Console access modes for Config.Console.

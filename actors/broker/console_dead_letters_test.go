@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/broker/console"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/web/console"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )

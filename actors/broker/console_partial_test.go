@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/troupe-mq/troupe/actors/broker/console"
+	"github.com/troupe-mq/troupe/actors/web/console"
 )
 
 func TestConsoleListsWarnAboutFailedNode(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/broker/registryapi"
+	"github.com/troupe-mq/troupe/actors/web/registryapi"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 

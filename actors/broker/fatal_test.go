@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
+	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
 	"github.com/troupe-mq/troupe/actors/node"
 )
 

@@ -3,7 +3,7 @@ package broker
 import (
 	"log/slog"
 
-	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
 )
 
 // captureEvents creates the history store if the console is enabled, and copies the cluster events

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 
-	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
+	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 

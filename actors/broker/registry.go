@@ -6,11 +6,11 @@ import (
 	"net"
 	"slices"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
-	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 

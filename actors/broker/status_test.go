@@ -9,8 +9,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/diagnosis"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -72,9 +72,10 @@ func TestMetadataSurvivesLossOfRackWithLowestIDs(t *testing.T) {
 	longtest.Require(t)
 	brokers := startClusterInRacks(t, "aaabbc", transport.NewNetwork())
 	polltest.Until(t, "no quorum depends on one rack", func() bool {
-		return !slices.ContainsFunc(hooks.Node(brokers[5]).Health(t.Context()).Problems, func(p health.Problem) bool {
-			return p.Kind == health.RackQuorum || p.Kind == health.Moving
-		})
+		return !slices.ContainsFunc(hooks.Node(brokers[5]).Health(t.Context()).Problems,
+			func(p clusterhealth.Problem) bool {
+				return p.Kind == clusterhealth.RackQuorum || p.Kind == clusterhealth.Moving
+			})
 	})
 	killBrokers(t, brokers[:3]...)
 	for _, b := range brokers[3:] {

@@ -11,11 +11,11 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
-	"github.com/troupe-mq/troupe/protocol/txn"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

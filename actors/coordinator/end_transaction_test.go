@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
 )
 
 // Pending transactional offsets survive a restart, and the partition's last stable offset tracks

@@ -6,8 +6,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
 )
 
 // fixedLog returns the same chunks for every read.

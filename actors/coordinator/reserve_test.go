@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/classic"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/classic"
-	"github.com/troupe-mq/troupe/protocol/group/member"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
 // groupClient sends requests of one principal to a group coordinator. Its methods report success.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/protocol/group/consumer"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/consumer"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )

@@ -35,7 +35,7 @@
 //   - raft/metadata/mirror_recopy.go: replacement of a partition
 //   - raft/partition/stage_import.go, raft/partition/import_state.go: imports, also used by restores
 //   - actors/replica/import.go: the replica message for an import
-//   - protocol/group/offsets/mirror.go: copied offsets in the group coordinator
+//   - protocol/coordination/group/offsets/mirror.go: copied offsets in the group coordinator
 //
 // Checking, verification and failback use the operator's credentials, so they run in the client:
 //
@@ -44,8 +44,8 @@
 // The remaining code connects or displays the Service:
 //
 //   - actors/node/mirror.go: construction
-//   - actors/broker/httpapi/mirrors.go, protocol/adminapi/mirror.go: admin API
-//   - actors/broker/console/mirrors.go, actors/broker/telemetry/mirrors.go: console and metrics
+//   - actors/web/httpapi/mirrors.go, protocol/adminapi/mirror.go: admin API
+//   - actors/web/console/mirrors.go, actors/monitoring/telemetry/mirrors.go: console and metrics
 //   - cmd/troupe/mirror.go, cmd/troupe/cli/mirrors: commands
 //
 // The end-to-end tests are in e2e/mirror and e2e/sim/mirror_test.go.

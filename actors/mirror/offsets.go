@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

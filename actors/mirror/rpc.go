@@ -11,9 +11,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
-	"github.com/troupe-mq/troupe/protocol/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/share"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

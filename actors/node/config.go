@@ -5,9 +5,9 @@ import (
 	"runtime/pprof"
 	"slices"
 
-	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
-	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"

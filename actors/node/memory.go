@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/raft"

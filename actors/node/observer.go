@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
-	"github.com/troupe-mq/troupe/actors/node/health"
-	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
-	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -34,7 +34,7 @@ type Monitor interface {
 	Status() Status
 	CheckReady() error
 	LacksLeader(topic string) bool
-	Health(context.Context) health.Cluster
+	Health(context.Context) clusterhealth.Cluster
 	Throttled(context.Context) ([]Throttled, error)
 	Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series
 	History(context.Context, history.Query) (reports []history.Report, missing []metadata.NodeID)

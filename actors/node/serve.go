@@ -18,12 +18,12 @@ import (
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/classic"
-	"github.com/troupe-mq/troupe/protocol/group/consumer"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
-	"github.com/troupe-mq/troupe/protocol/group/share"
-	"github.com/troupe-mq/troupe/protocol/group/streams"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/classic"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/consumer"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/streams"
 	"github.com/troupe-mq/troupe/storage"
 )
 

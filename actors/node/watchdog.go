@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/coordinator"
-	"github.com/troupe-mq/troupe/actors/diagnosis"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 )
 
 // watchCoordinators drives the coordinator watchdog until the node stops. When a coordinator becomes

@@ -1,6 +1,6 @@
 package replica
 
-import "github.com/troupe-mq/troupe/actors/instrument/latency"
+import "github.com/troupe-mq/troupe/actors/monitoring/latency"
 
 // latencyTracker measures the latency of each stage of a leader's proposals. It is owned by the
 // actor. Stage latencies are not recorded if stages is nil.

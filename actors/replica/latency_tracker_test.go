@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 )
 
 // newTestTracker returns a tracker, its recorder and a function that sets the batch start time.

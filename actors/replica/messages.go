@@ -3,8 +3,8 @@ package replica
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
-	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"

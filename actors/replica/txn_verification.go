@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 )
 
 // txnVerifier delays the first batch of a transaction until the coordinator confirms that the

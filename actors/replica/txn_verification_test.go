@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 

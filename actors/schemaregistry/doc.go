@@ -7,5 +7,5 @@
 //
 // Produced records are validated against the snapshots, on the goroutine of their connection.
 //
-// Package actors/broker/registryapi authorizes requests and implements the REST API.
+// Package actors/web/registryapi authorizes requests and implements the REST API.
 package schemaregistry

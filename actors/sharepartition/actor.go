@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
 )
 
 // actor serves one share partition.

@@ -1,6 +1,6 @@
 package sharepartition
 
-import "github.com/troupe-mq/troupe/protocol/sharestate"
+import "github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 
 // MarkUnused records that no member fetches from a share partition. Its actor stops once no records
 // are locked. Otherwise a long-lived group would retain an actor for every partition that it ever

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"

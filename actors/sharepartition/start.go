@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 )
 
 // seekResult is the result of a start offset lookup by timestamp.

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
-	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -3,8 +3,8 @@ package transport
 import (
 	"encoding/binary"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
-	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/storage"
 )
 

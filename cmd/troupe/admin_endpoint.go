@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 

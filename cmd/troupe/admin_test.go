@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
-	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -34,10 +34,11 @@ type fakeCluster struct {
 	statuses []supervisor.NodeStatus // successive results of Cluster, if set
 }
 
-func (f *fakeCluster) Health(context.Context) health.Cluster {
-	return health.Cluster{ClusterID: "theid", MetaLeader: -1, Nodes: []health.Node{{ID: 7, State: "active"}},
-		Problems: []health.Problem{
-			{Kind: health.NodeDown, Node: 7, Partition: "t-0", MS: 61_000, Reason: "test failure"},
+func (f *fakeCluster) Health(context.Context) clusterhealth.Cluster {
+	return clusterhealth.Cluster{ClusterID: "theid", MetaLeader: -1,
+		Nodes: []clusterhealth.Node{{ID: 7, State: "active"}},
+		Problems: []clusterhealth.Problem{
+			{Kind: clusterhealth.NodeDown, Node: 7, Partition: "t-0", MS: 61_000, Reason: "test failure"},
 		}}
 }
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
-	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 )
 
 // On the node's machine, the CLI authenticates over TLS with the node's token file if no

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

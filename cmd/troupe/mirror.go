@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
 	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/mirrors"
 	"github.com/troupe-mq/troupe/protocol/adminapi"

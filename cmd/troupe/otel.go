@@ -8,7 +8,7 @@ import (
 	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel"
 
-	"github.com/troupe-mq/troupe/actors/broker/telemetry"
+	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
 )
 
 // sdkVariableValue matches an SDK error that quotes an environment variable, which can contain credentials.

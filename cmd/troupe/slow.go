@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	timing "github.com/troupe-mq/troupe/actors/instrument/latency"
+	timing "github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	timing "github.com/troupe-mq/troupe/actors/instrument/latency"
+	timing "github.com/troupe-mq/troupe/actors/monitoring/latency"
 )
 
 // The slowest stage is reported as the cause, unless overall latency is low.

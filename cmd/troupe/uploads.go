@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/diagnosis"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
@@ -43,9 +43,10 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 	}
 	failing := 0
 	for _, p := range status.Problems {
-		switch health.Kind(p.Kind) {
-		case health.UploadStalled, health.BackupFailing, health.RemoteReadFailing, health.OwnershipPending,
-			health.BackupPartial:
+		switch clusterhealth.Kind(p.Kind) {
+		case clusterhealth.UploadStalled, clusterhealth.BackupFailing, clusterhealth.RemoteReadFailing,
+			clusterhealth.OwnershipPending,
+			clusterhealth.BackupPartial:
 			failing++
 			e.Summary = fmt.Sprintf("is stalled (failing operations: %d)", failing)
 		}
@@ -55,11 +56,12 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 		case diagnosis.OpenTransaction, diagnosis.HangingTransaction:
 			f.Evidence = append(f.Evidence, "in a tiered topic, uploads stop at the first open transaction")
 			e.Causes = append(e.Causes, f)
-		case diagnosis.Code(health.UploadStalled), diagnosis.Code(health.BackupFailing),
-			diagnosis.Code(health.BackupPartial),
-			diagnosis.Code(health.RemoteReadFailing), diagnosis.Code(health.NodeUnresponsive), diagnosis.NoLeader,
+		case diagnosis.Code(clusterhealth.UploadStalled), diagnosis.Code(clusterhealth.BackupFailing),
+			diagnosis.Code(clusterhealth.BackupPartial),
+			diagnosis.Code(clusterhealth.RemoteReadFailing), diagnosis.Code(clusterhealth.NodeUnresponsive),
+			diagnosis.NoLeader,
 			diagnosis.PartitionOffline, diagnosis.QuorumLost, diagnosis.QuorumUnreachable,
-			diagnosis.Code(health.OwnershipPending):
+			diagnosis.Code(clusterhealth.OwnershipPending):
 			e.Causes = append(e.Causes, f)
 		}
 	}

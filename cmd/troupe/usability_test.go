@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -49,17 +49,19 @@ func TestSelfTestUnreachableBrokers(t *testing.T) {
 // fixedHealth is a node that reports the given health.
 type fixedHealth struct {
 	httpapi.Node
-	cluster health.Cluster
+	cluster clusterhealth.Cluster
 }
 
-func (h fixedHealth) Health(context.Context) health.Cluster { return h.cluster }
+func (h fixedHealth) Health(context.Context) clusterhealth.Cluster { return h.cluster }
 
 // Problems caused by a failed node are counted instead of listed individually.
 func TestStatusGroupsProblemsByCause(t *testing.T) {
-	c := health.Cluster{Problems: []health.Problem{{Kind: health.NodeDown, Node: 3, Reason: "no heartbeat"}}}
+	c := clusterhealth.Cluster{
+		Problems: []clusterhealth.Problem{{Kind: clusterhealth.NodeDown, Node: 3, Reason: "no heartbeat"}},
+	}
 	for _, partition := range []string{"__meta", "a-0", "a-1"} {
-		c.Problems = append(c.Problems, health.Problem{
-			Kind:      health.UnderReplicated,
+		c.Problems = append(c.Problems, clusterhealth.Problem{
+			Kind:      clusterhealth.UnderReplicated,
 			Node:      -1,
 			Partition: partition,
 			CausedBy:  []metadata.NodeID{3},

@@ -54,7 +54,7 @@ func TestLayeringWithinActors(t *testing.T) {
 		requireExist(t, rule.to)
 		for _, f := range productionFiles(t, rule.from) {
 			for _, dir := range f.moduleImports() {
-				if within(dir, rule.to) && !within(f.dir, "actors/broker") {
+				if within(dir, rule.to) && !within(f.dir, "actors/broker", "actors/web") {
 					t.Errorf("%s must not import %s: %s", f.path, dir, rule.reason)
 				}
 			}
@@ -76,7 +76,7 @@ func TestBrokerBinaryExcludesTestPackages(t *testing.T) {
 // Applications that import the broker or troupetest must not compile optional features.
 func TestEmbeddedBrokerExcludesOptionalPackages(t *testing.T) {
 	optional := []string{
-		"storage/objstore/cloud", "actors/broker/telemetry/otlp", "protocol/schema", "protocol/registry", "cmd",
+		"storage/objstore/cloud", "actors/monitoring/telemetry/otlp", "protocol/schema", "protocol/registry", "cmd",
 	}
 	requireExist(t, optional...)
 	for _, f := range transitiveFiles(t, func(sourceFile) bool { return true }, "e2e/troupetest") {

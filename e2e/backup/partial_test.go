@@ -10,7 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -63,8 +63,8 @@ func TestOfflinePartitionWithPendingCommitAffectsOnlyItsTopic(t *testing.T) {
 	if err == nil || report.Omitted[0].Name != "scratch" || !report.Point.Partial {
 		t.Fatalf("got report %+v (%v), want an error about a point without the offline topic", report, err)
 	}
-	isReported := func(p health.Problem) bool {
-		return p.Kind == health.BackupPartial && strings.Contains(p.Reason, "scratch-0 has no leader")
+	isReported := func(p clusterhealth.Problem) bool {
+		return p.Kind == clusterhealth.BackupPartial && strings.Contains(p.Reason, "scratch-0 has no leader")
 	}
 	if got := hooks.Node(c.Broker(c.via)).Health(c.ctx).Problems; !slices.ContainsFunc(got, isReported) {
 		t.Errorf("got problems %+v, want one about the partial point", got)

@@ -18,7 +18,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -212,10 +212,10 @@ func TestContinuousBackupSurvivesOutageAndFailover(t *testing.T) {
 	dir := t.TempDir()
 	c := start(t, objstore.FileURL(dir), 3, troupetest.Topic("t", 1),
 		troupetest.Setting("backup.interval.ms", "1000"), troupetest.Setting("backup.retention.ms", "1"))
-	status := func() health.Cluster { return hooks.Node(c.Broker(c.via)).Health(c.ctx) }
+	status := func() clusterhealth.Cluster { return hooks.Node(c.Broker(c.via)).Health(c.ctx) }
 	isFailing := func() bool {
-		return slices.ContainsFunc(status().Problems, func(p health.Problem) bool {
-			return p.Kind == health.BackupFailing
+		return slices.ContainsFunc(status().Problems, func(p clusterhealth.Problem) bool {
+			return p.Kind == clusterhealth.BackupFailing
 		})
 	}
 	enable := func(value string) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
@@ -198,7 +198,7 @@ func (r *Run) waitUntilStable(after string) {
 	r.Cluster.WaitReady()
 	r.waitForHealth("wait for stable cluster after "+after, func(h adminapi.ClusterStatus) error {
 		moving := slices.ContainsFunc(h.Problems, func(p adminapi.Problem) bool {
-			return p.Kind == string(health.Moving)
+			return p.Kind == string(clusterhealth.Moving)
 		})
 		if !h.Healthy || moving || h.Partitions.UnderReplicated > 0 {
 			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v",

@@ -23,7 +23,7 @@ export function reportFailure(where, what) {
 
 // unvisited returns the templates that no checked page used.
 export function unvisited() {
-  const all = readdirSync('actors/broker/console/pages').filter(f => f.endsWith('.html')).map(f => f.slice(0, -'.html'.length))
+  const all = readdirSync('actors/web/console/pages').filter(f => f.endsWith('.html')).map(f => f.slice(0, -'.html'.length))
   return all.filter(name => !['layout', 'partials'].includes(name) && !seen.templates.has(name)) // shared by all pages
 }
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/diagnosis"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
 	explaincmd "github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -40,7 +40,7 @@ func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 	polltest.Eventually(t, 2*time.Minute, "the blocking member is reported", func(ctx context.Context) error {
 		var reasons []string
 		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {
-			if x.Kind == health.ConsumersBlocked &&
+			if x.Kind == clusterhealth.ConsumersBlocked &&
 				strings.Contains(x.Reason, `of group "workers", client "dozer" at 127.0.0.1, must still revoke work-`) {
 				return nil
 			}

@@ -10,13 +10,13 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/rebalance"
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/assignor"
-	"github.com/troupe-mq/troupe/protocol/group/classic"
-	"github.com/troupe-mq/troupe/protocol/group/consumer"
-	"github.com/troupe-mq/troupe/protocol/group/member"
-	"github.com/troupe-mq/troupe/protocol/group/share"
-	"github.com/troupe-mq/troupe/protocol/group/streams"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/assignor"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/classic"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/consumer"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/streams"
 )
 
 // Simulated latencies, in milliseconds.

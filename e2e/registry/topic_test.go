@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/troupe-mq/troupe/actors/broker/registryapi"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
+	"github.com/troupe-mq/troupe/actors/web/registryapi"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
 	"github.com/troupe-mq/troupe/protocol/batch"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -155,7 +155,7 @@ func (sim *simulation) describeIncompleteRecovery() string {
 	}
 	for _, p := range probePartitions(witness.Node) {
 		if witness.Node.Leadership(p.RaftGroup).Node != p.Replicas[0].Node {
-			return fmt.Sprintf("%s is not led by its preferred replica", health.PartitionName(p))
+			return fmt.Sprintf("%s is not led by its preferred replica", clusterhealth.PartitionName(p))
 		}
 	}
 	return sim.describeUnready(nil)
@@ -169,7 +169,7 @@ func (sim *simulation) describeHiddenFault(f persistentFault, witness *world.Mac
 	}
 	unready := 0
 	for _, id := range f.affected {
-		reported := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
+		reported := slices.ContainsFunc(h.Problems, func(p clusterhealth.Problem) bool {
 			return p.Node == id && slices.Contains(nodeProblems, p.Kind)
 		})
 		p := sim.Machines[id].Process
@@ -190,7 +190,7 @@ func (sim *simulation) describeHiddenFault(f persistentFault, witness *world.Mac
 	return ""
 }
 
-var nodeProblems = []health.Kind{health.NodeDown, health.NodeImpaired, health.NodeFenced}
+var nodeProblems = []clusterhealth.Kind{clusterhealth.NodeDown, clusterhealth.NodeImpaired, clusterhealth.NodeFenced}
 
 // describeStaleLeadership returns "" if the evicted node leads no probe partition, and is in an ISR
 // only if it can still replicate.
@@ -199,14 +199,14 @@ func (sim *simulation) describeStaleLeadership(witness *node.Node, evicted metad
 	for _, p := range probePartitions(witness) {
 		l := witness.Leadership(p.RaftGroup)
 		if !l.Known || l.Node == evicted || !replicates && slices.Contains(l.InSync, evicted) {
-			return fmt.Sprintf("%s has leadership %+v", health.PartitionName(p), l)
+			return fmt.Sprintf("%s has leadership %+v", clusterhealth.PartitionName(p), l)
 		}
 	}
 	return ""
 }
 
 // assessHealth runs the simulation until the node has assessed the cluster health.
-func (sim *simulation) assessHealth(p *world.Process) (h health.Cluster) {
+func (sim *simulation) assessHealth(p *world.Process) (h clusterhealth.Cluster) {
 	done := false
 	sim.RunInProcess(p, func() { world.Runtime{Process: p}.Go(func() { h, done = p.Node.Health(background), true }) })
 	for !done && !sim.Stopped {

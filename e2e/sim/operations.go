@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
@@ -119,7 +119,7 @@ func (o *operator) checkStable() error {
 			return fmt.Errorf("%s: %w", m.Name(), err)
 		}
 	}
-	return o.checkHealth(func(h health.Cluster) error {
+	return o.checkHealth(func(h clusterhealth.Cluster) error {
 		if !h.Healthy || h.IsReassigning() || h.Partitions.UnderReplicated > 0 {
 			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v",
 				h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
@@ -134,7 +134,7 @@ func (o *operator) checkBalanced() error {
 	if err := o.checkStable(); err != nil {
 		return err
 	}
-	return o.checkHealth(func(h health.Cluster) error {
+	return o.checkHealth(func(h clusterhealth.Cluster) error {
 		var replicas, leaders []int
 		for _, n := range h.Nodes {
 			replicas, leaders = append(replicas, n.Replicas), append(leaders, n.Leaders)

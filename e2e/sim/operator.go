@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
@@ -254,7 +254,7 @@ func (o *operator) toggleMaintenance(m *world.Machine) error {
 		return err
 	}
 	return o.awaitCompletion(func() error {
-		return o.checkHealth(func(h health.Cluster) error {
+		return o.checkHealth(func(h clusterhealth.Cluster) error {
 			for _, n := range h.Nodes {
 				if n.ID == m.ID && n.Leaders > 0 {
 					return fmt.Errorf("%s is in maintenance and leads %d partitions", m.Name(), n.Leaders)
@@ -300,7 +300,7 @@ func (o *operator) reassignTo(topic string, op opsplan.Operation) error {
 }
 
 // checkHealth passes a random node's cluster health report to ok.
-func (o *operator) checkHealth(ok func(health.Cluster) error) error {
+func (o *operator) checkHealth(ok func(clusterhealth.Cluster) error) error {
 	return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error { return ok(n.Health(ctx)) })
 }
 

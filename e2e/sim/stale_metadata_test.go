@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -131,7 +131,9 @@ func TestStaleMetadataFencesNodeWithoutDeletingRecords(t *testing.T) {
 			t.Error("the stale node serves clients or is ready")
 		}
 		problems := s.assessHealth(s.healthyMachine([]metadata.NodeID{s.metaLeader, s.follower}).Process).Problems
-		if !slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Kind == health.NodeFenced }) {
+		if !slices.ContainsFunc(problems, func(p clusterhealth.Problem) bool {
+			return p.Kind == clusterhealth.NodeFenced
+		}) {
 			t.Errorf("the cluster status does not show the fenced node: %+v", problems)
 		}
 		s.expectLogStart(0)

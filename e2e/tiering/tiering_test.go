@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/diagnosis"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
@@ -254,7 +254,8 @@ func TestUnusableBucketDoesNotAffectLocalLog(t *testing.T) {
 	f.eventually("health reports the stall", func(ctx context.Context) error {
 		f.AdvanceTime(time.Second)
 		h := hooks.Node(f.Broker(1)).Health(ctx)
-		if !h.Healthy || len(h.Problems) < 2 || !diagnosis.Has(h.Findings, diagnosis.Code(health.UploadStalled)) {
+		if !h.Healthy || len(h.Problems) < 2 ||
+			!diagnosis.Has(h.Findings, diagnosis.Code(clusterhealth.UploadStalled)) {
 			return fmt.Errorf("problems: %+v", h.Problems)
 		}
 		return nil

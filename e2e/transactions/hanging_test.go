@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -32,7 +32,7 @@ func TestStatusReportsHangingTransaction(t *testing.T) {
 	polltest.Eventually(t, 2*time.Minute, "the hanging transaction is reported", func(ctx context.Context) error {
 		var reasons []string
 		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {
-			if x.Kind == health.ConsumersBlocked && x.Partition == "t-0" &&
+			if x.Kind == clusterhealth.ConsumersBlocked && x.Partition == "t-0" &&
 				strings.Contains(x.Reason, "producer 4711") && strings.HasSuffix(x.Reason, "blocked groups: waits") {
 				return nil
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
+	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"

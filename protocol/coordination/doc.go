@@ -4,7 +4,7 @@
 //
 // # Concepts
 //
-//   - A StateMachine holds the state of one partition; see protocol/group for an implementation.
+//   - A StateMachine holds the state of one partition; see protocol/coordination/group for an implementation.
 //     Its host, actors/coordinator, reads the log, appends its writes and supplies the time.
 //   - A key, such as a group ID, identifies the subject of a request and determines its partition.
 //   - A Record is a record of the internal topic. A Change is its decoded form.

@@ -17,9 +17,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
 )

@@ -3,14 +3,14 @@ package hooks
 import (
 	"net/http"
 
-	"github.com/troupe-mq/troupe/actors/broker/console"
-	"github.com/troupe-mq/troupe/actors/broker/httpauth"
-	"github.com/troupe-mq/troupe/actors/broker/telemetry"
-	"github.com/troupe-mq/troupe/actors/instrument/logqueue"
+	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
+	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/actors/web/console"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/protocol/group/topology"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
 )
 
 // Group types.

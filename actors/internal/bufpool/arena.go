@@ -5,7 +5,7 @@ import (
 	"bytes"
 	"sync"
 
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/protocol"
 )
 

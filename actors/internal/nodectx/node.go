@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -231,5 +231,5 @@ func (n *Node) RaftGroupName(s storage.RaftGroupID) string {
 	case s == 0 || p == nil:
 		return ""
 	}
-	return health.PartitionName(p)
+	return clusterhealth.PartitionName(p)
 }

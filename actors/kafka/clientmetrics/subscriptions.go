@@ -22,8 +22,8 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/consumer"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
-	"github.com/troupe-mq/troupe/protocol/group/consumer"
 )
 
 // InstanceID identifies a client instance. The broker assigns it or the client chooses it.

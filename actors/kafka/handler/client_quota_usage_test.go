@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 )
 
 // manualClockCluster queues timers for the test to run. Each advances the clock by its duration

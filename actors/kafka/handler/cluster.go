@@ -6,10 +6,10 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
-	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/protocol/configdef"
-	"github.com/troupe-mq/troupe/protocol/group/streams"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/streams"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
-	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/internal/bufpool"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"

@@ -10,10 +10,10 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/assignor"
-	"github.com/troupe-mq/troupe/protocol/group/consumer"
-	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/assignor"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/consumer"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 )
 
 // notifyingGroups signals a channel after each command.

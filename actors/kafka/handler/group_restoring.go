@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 )
 
 // errOffsetsRestoring rejects access to the offsets of a topic that is being restored. All clients

@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/protocol/group/topology"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
 )
 
 // A description can contain topics that the topology does not list, such as sink topics.

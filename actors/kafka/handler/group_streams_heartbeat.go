@@ -13,10 +13,10 @@ import (
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/member"
-	"github.com/troupe-mq/troupe/protocol/group/streams"
-	"github.com/troupe-mq/troupe/protocol/group/topology"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/streams"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

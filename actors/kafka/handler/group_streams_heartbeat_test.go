@@ -10,11 +10,11 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/member"
-	sharegroup "github.com/troupe-mq/troupe/protocol/group/share"
-	"github.com/troupe-mq/troupe/protocol/group/streams"
-	"github.com/troupe-mq/troupe/protocol/group/topology"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
+	sharegroup "github.com/troupe-mq/troupe/protocol/coordination/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/streams"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
 )
 
 // multiUserCluster is a fake cluster with one group whose members have different principals.

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/classic"
-	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/classic"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 

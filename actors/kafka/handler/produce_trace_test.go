@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 

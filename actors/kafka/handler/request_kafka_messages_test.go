@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/topology"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/protocol/group/streams"
-	"github.com/troupe-mq/troupe/protocol/group/topology"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/streams"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

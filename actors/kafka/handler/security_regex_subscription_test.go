@@ -12,9 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/assignor"
-	"github.com/troupe-mq/troupe/protocol/group/consumer"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/assignor"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/consumer"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group"
-	sharegroup "github.com/troupe-mq/troupe/protocol/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	sharegroup "github.com/troupe-mq/troupe/protocol/coordination/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
-	"github.com/troupe-mq/troupe/protocol/group"
-	sharegroup "github.com/troupe-mq/troupe/protocol/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	sharegroup "github.com/troupe-mq/troupe/protocol/coordination/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/storage"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
-	"github.com/troupe-mq/troupe/protocol/group"
-	sharegroup "github.com/troupe-mq/troupe/protocol/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	sharegroup "github.com/troupe-mq/troupe/protocol/coordination/group/share"
 )
 
 // Deleting offsets that do not exist returns Kafka's messages, which kafka-share-groups prints.

@@ -4,8 +4,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

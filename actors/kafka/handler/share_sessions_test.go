@@ -6,11 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
 )
 
 // memberRecorder tracks the members that have a session.

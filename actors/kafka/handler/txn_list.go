@@ -11,8 +11,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group/consumer"
-	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/consumer"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 )
 
 // transactionStates are the state names that Kafka exposes to clients.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
-	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

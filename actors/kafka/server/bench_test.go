@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 )
 
 // BenchmarkRequest measures reading, queueing and responding to a 12 kB request over loopback, with

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 )
 
 // At the connection limit, a new connection evicts the longest-idle connection among the addresses

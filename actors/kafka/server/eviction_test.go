@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 

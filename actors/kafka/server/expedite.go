@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 )
 
 // The client chooses a request's timeout, up to 24 days for a fetch, and the responses queued after

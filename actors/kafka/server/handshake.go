@@ -3,7 +3,7 @@ package server
 import (
 	"net"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 )
 
 // freeHandshakeBytes is the amount of TLS handshake data that is exempt from memory accounting. It

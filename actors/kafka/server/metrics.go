@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )

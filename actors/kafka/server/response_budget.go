@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 

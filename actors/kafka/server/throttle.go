@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 )
 
 // maxThrottleTime limits response delays and connection muting, during which a disconnect goes

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
-	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 )
 
 // Tracer returns the request's tracer, or nil if tracing is disabled.

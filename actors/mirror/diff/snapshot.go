@@ -14,7 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

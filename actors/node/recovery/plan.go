@@ -12,7 +12,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -102,10 +102,10 @@ func NewPlan(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor
 			p.Intact++
 		}
 	}
-	health.ForEachPartition(image, func(part *metadata.Partition) {
+	clusterhealth.ForEachPartition(image, func(part *metadata.Partition) {
 		has := func(r metadata.Replica) bool { return !r.Pending && isExpected(r.ID) }
 		if len(byRaftGroup[part.RaftGroup]) == 0 && !slices.ContainsFunc(part.Members(), has) {
-			p.Unrecoverable = append(p.Unrecoverable, health.PartitionName(part))
+			p.Unrecoverable = append(p.Unrecoverable, clusterhealth.PartitionName(part))
 		}
 	})
 	b, _ := json.Marshal(p)
@@ -138,7 +138,7 @@ func NewMetaPlan(image *metadata.Image, lost, withoutMeta []metadata.NodeID, sur
 // consider lost.
 func intactInMetadata(image *metadata.Image) func(storage.ReplicaID) bool {
 	intact := make(map[storage.ReplicaID]bool)
-	health.ForEachPartition(image, func(part *metadata.Partition) {
+	clusterhealth.ForEachPartition(image, func(part *metadata.Partition) {
 		for _, r := range part.Members() {
 			intact[r.ID] = !image.IsReplicaLost(r)
 		}
@@ -196,7 +196,7 @@ func planRaftGroup(
 		Uncommitted:   best.Last - min(best.Commit, best.Last),
 	}
 	if part := image.RaftGroup(best.RaftGroup); part != nil {
-		step.Name = health.PartitionName(part)
+		step.Name = clusterhealth.PartitionName(part)
 	} else if best.RaftGroup == metadata.MetaRaftGroup {
 		step.Name = "__meta"
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

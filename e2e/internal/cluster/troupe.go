@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 )
 
 // Troupe is the Flavor that runs the troupe binary.

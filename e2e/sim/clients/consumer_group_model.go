@@ -18,7 +18,7 @@ const (
 	feedTopic           = "feed"
 	maxFeedPartitions   = 5
 	sessionTimeout      = 6 * time.Second
-	disconnectedTimeout = sessionTimeout / 3 // see protocol/group/member
+	disconnectedTimeout = sessionTimeout / 3 // see protocol/coordination/group/member
 	rebalanceTimeout    = 8 * time.Second
 )
 

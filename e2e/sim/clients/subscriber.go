@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/sim/world"
-	groupmember "github.com/troupe-mq/troupe/protocol/group/member"
+	groupmember "github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -8,7 +8,7 @@ var groupMutants = []Mutant{
 		Scenario:    "many-groups",
 		MaxSeeds:    8,
 		Patches: []Patch{{
-			File: "protocol/group/offsets/commit.go",
+			File: "protocol/coordination/group/offsets/commit.go",
 			Old: `
 				k := offsetKey{t.Topic, p.Partition}
 				memoryDelta += g.offsetMemoryDelta(producer, k, o)`,
@@ -29,7 +29,7 @@ var groupMutants = []Mutant{
 		MaxSeeds:    24,
 		KnownSeed:   0,
 		Patches: []Patch{{
-			File: "protocol/group/offsets/commit.go",
+			File: "protocol/coordination/group/offsets/commit.go",
 			Old: `
 				reply = mgr.BeginRequest(r.Group, reply, reject)
 				g := mgr.groups[r.Group]
@@ -49,7 +49,7 @@ var groupMutants = []Mutant{
 		MaxSeeds:    8,
 		KnownSeed:   1,
 		Patches: []Patch{{
-			File: "protocol/group/offsets/commit.go",
+			File: "protocol/coordination/group/offsets/commit.go",
 			Old: `
 				if !mgr.memory.AdmitWithReserve(r.Group, memoryDelta, commitPriority(g, retainedDelta)) {
 					reply(`,
@@ -69,7 +69,7 @@ var groupMutants = []Mutant{
 		MaxSeeds:    24,
 		KnownSeed:   3,
 		Patches: []Patch{{
-			File: "protocol/group/classic/group.go",
+			File: "protocol/coordination/group/classic/group.go",
 			Old:  `m.rejectPendingRequests(cause)`,
 			New: `
 				if !mutant.Enabled("pending-joins-abandoned") {
@@ -83,7 +83,7 @@ var groupMutants = []Mutant{
 		Scenario:    "streams",
 		MaxSeeds:    20,
 		Patches: []Patch{{
-			File: "protocol/group/streams/reconcile.go",
+			File: "protocol/coordination/group/streams/reconcile.go",
 			Old:  `if owner := g.activeOwners[t]; role == active && owner != "" && owner != m.id {`,
 			New: `
 				if owner := g.activeOwners[t]; role == active && owner != "" && owner != m.id &&
@@ -96,7 +96,7 @@ var groupMutants = []Mutant{
 		Scenario:    "basic+consumers",
 		MaxSeeds:    4,
 		Patches: []Patch{{
-			File: "protocol/group/consumer/reconcile.go",
+			File: "protocol/coordination/group/consumer/reconcile.go",
 			Old:  `if owner := g.owners[p]; owner == "" || owner == m.id {`,
 			New: `
 				if owner := g.owners[p]; owner == "" || owner == m.id ||
@@ -110,7 +110,7 @@ var groupMutants = []Mutant{
 		MaxSeeds:    8,
 		KnownSeed:   1,
 		Patches: []Patch{{
-			File: "protocol/group/consumer/group.go",
+			File: "protocol/coordination/group/consumer/group.go",
 			Old: `
 				m := g.members[r.MemberID]
 				switch {
@@ -133,7 +133,7 @@ var groupMutants = []Mutant{
 		Scenario:    "basic+consumers",
 		MaxSeeds:    8,
 		Patches: []Patch{{
-			File: "protocol/group/consumer/timeouts.go",
+			File: "protocol/coordination/group/consumer/timeouts.go",
 			Old:  `if m.isExpired(now) {`,
 			New:  `if m.isExpired(now) && !mutant.Enabled("members-never-expire") {`,
 		}},

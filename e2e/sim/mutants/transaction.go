@@ -24,7 +24,7 @@ var transactionMutants = []Mutant{
 		MaxSeeds:    12,
 		KnownSeed:   1,
 		Patches: []Patch{{
-			File: "protocol/txn/end.go",
+			File: "protocol/coordination/txn/end.go",
 			Old:  `case t.isEpochBumpRetry(r.ProducerID, r.ProducerEpoch):`,
 			New: `
 				case mutant.Enabled("stale-end-txn-accepted") && t.state == ongoing && t.producerID == r.ProducerID:
@@ -38,7 +38,7 @@ var transactionMutants = []Mutant{
 		Scenario:    "transactions",
 		MaxSeeds:    20,
 		Patches: []Patch{{
-			File: "protocol/txn/markers.go",
+			File: "protocol/coordination/txn/markers.go",
 			Old:  `func (c *Coordinator) prepareTxn(t *transaction, prepared *txnMetadata, cause EndCause) *kerr.Error {`,
 			New: `
 				func (c *Coordinator) prepareTxn(t *transaction, prepared *txnMetadata, cause EndCause) *kerr.Error {
@@ -55,7 +55,7 @@ var transactionMutants = []Mutant{
 		Scenario:    "transactions",
 		MaxSeeds:    4,
 		Patches: []Patch{{
-			File: "protocol/txn/coordinator.go",
+			File: "protocol/coordination/txn/coordinator.go",
 			Old: `
 				c.pendingMarkers = append(c.pendingMarkers, t.newPendingMarkers())
 				} else {`,
@@ -117,7 +117,7 @@ var transactionMutants = []Mutant{
 		Scenario:    "transactions",
 		MaxSeeds:    4,
 		Patches: []Patch{{
-			File: "protocol/group/offsets/transactions.go",
+			File: "protocol/coordination/group/offsets/transactions.go",
 			Old:  `o, ok := g.removePendingOffset(k, producerID)`,
 			New: `
 				if mutant.Enabled("aborted-offsets-retained") && !commit {

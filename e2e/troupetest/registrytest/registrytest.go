@@ -1,7 +1,7 @@
 package registrytest
 
 import (
-	"github.com/troupe-mq/troupe/actors/broker/registryapi"
+	"github.com/troupe-mq/troupe/actors/web/registryapi"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 

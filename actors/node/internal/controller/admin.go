@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
@@ -69,7 +69,7 @@ func (ctl *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) 
 				fmt.Sprintf("node %d has rejoined with a new disk since it was declared lost: the new disk would "+
 					"be declared lost too", id))
 		}
-		r.Consequences = append(r.Consequences, health.DiskLossImpact(image, id)...)
+		r.Consequences = append(r.Consequences, clusterhealth.DiskLossImpact(image, id)...)
 	}
 	return r, nil
 }

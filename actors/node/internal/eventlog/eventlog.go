@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
-	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -44,7 +44,7 @@ func joinNames(names []string, limit int) string {
 func partitionAttrs(partitions []*metadata.Partition) []any {
 	var topics, names []string
 	for _, p := range partitions {
-		names = append(names, health.PartitionName(p))
+		names = append(names, clusterhealth.PartitionName(p))
 		if p.RaftGroup != metadata.MetaRaftGroup {
 			topics = append(topics, p.Topic)
 		}
@@ -70,13 +70,14 @@ func (e event) log(log *slog.Logger, partitions []*metadata.Partition, attrs ...
 }
 
 // Stalls logs one record per phase for the stalls that have started and ended.
-func Stalls(log *slog.Logger, image *metadata.Image, started, ended []health.Stall) {
+func Stalls(log *slog.Logger, image *metadata.Image, started, ended []clusterhealth.Stall) {
 	logStalls(log, image, event{slog.LevelWarn, "replica.stalled", "replica operation stalled"}, started)
 	logStalls(log, image, event{slog.LevelInfo, "replica.resumed", "replica operation is no longer stalled"}, ended)
 }
 
-func logStalls(log *slog.Logger, image *metadata.Image, e event, stalls []health.Stall) {
-	longest, partitions := map[health.Phase]health.Stall{}, map[health.Phase][]*metadata.Partition{}
+func logStalls(log *slog.Logger, image *metadata.Image, e event, stalls []clusterhealth.Stall) {
+	longest := map[clusterhealth.Phase]clusterhealth.Stall{}
+	partitions := map[clusterhealth.Phase][]*metadata.Partition{}
 	for _, s := range stalls {
 		if s.MS >= longest[s.Phase].MS {
 			longest[s.Phase] = s

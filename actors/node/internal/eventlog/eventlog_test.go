@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -54,11 +54,11 @@ func TestPartitionsSummarizesChanges(t *testing.T) {
 	run := func(seconds int, up ...metadata.NodeID) {
 		for range seconds {
 			now = now.Add(time.Second)
-			tracker.Observe(slog.New(slog.NewTextHandler(out, nil)), now, health.Snapshot{
+			tracker.Observe(slog.New(slog.NewTextHandler(out, nil)), now, clusterhealth.Snapshot{
 				Image: image,
 				Alive: func(id metadata.NodeID) bool { return slices.Contains(up, id) },
-				Leader: func(storage.RaftGroupID) health.Leader {
-					return health.Leader{Known: len(up) > 1, Node: up[0], InSync: up}
+				Leader: func(storage.RaftGroupID) clusterhealth.Leader {
+					return clusterhealth.Leader{Known: len(up) > 1, Node: up[0], InSync: up}
 				},
 			})
 		}
@@ -88,14 +88,15 @@ func TestPeersDistinguishesShutdownFromFailure(t *testing.T) {
 	peers.Connected(log, now, 2)
 	checkLog(t, out, `node.connected`, `WARN.*node.lost peer=2 topics=orders`, `INFO.*node.stopped peer=3`,
 		`node.recovered peer=2 downtime=1m0s`)
-	if got := peers.Outages(now); len(got) != 1 || got[3] != (health.Outage{Duration: time.Minute, Graceful: true}) {
+	if got := peers.Outages(now); len(got) != 1 ||
+		got[3] != (clusterhealth.Outage{Duration: time.Minute, Graceful: true}) {
 		t.Errorf("got %v, want only the shutdown of node 3", got)
 	}
 }
 
 func TestResumedEventOmitsStallDetail(t *testing.T) {
 	var out strings.Builder
-	stalls := []health.Stall{{Phase: "commit", Detail: "down", MS: 6000}}
+	stalls := []clusterhealth.Stall{{Phase: "commit", Detail: "down", MS: 6000}}
 	Stalls(slog.New(slog.NewTextHandler(&out, nil)), newImage(t), stalls, stalls)
 	checkLog(t, &out, "replica.stalled phase=commit detail=down", "replica.resumed phase=commit duration=6s")
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -97,7 +97,7 @@ func (s *summary) addNodes(attr string, ids ...int32) *summary {
 }
 
 // Observe logs the changes since the previous call, and reports whether all partitions are healthy.
-func (parts *Partitions) Observe(log *slog.Logger, now time.Time, view health.Snapshot) (allHealthy bool) {
+func (parts *Partitions) Observe(log *slog.Logger, now time.Time, view clusterhealth.Snapshot) (allHealthy bool) {
 	if parts.states == nil {
 		parts.states = map[storage.RaftGroupID]*partitionState{}
 	}
@@ -105,7 +105,7 @@ func (parts *Partitions) Observe(log *slog.Logger, now time.Time, view health.Sn
 		return view.Image.RaftGroup(id) == nil
 	})
 	changes, allHealthy := summaries{}, true
-	health.ForEachPartition(view.Image, func(p *metadata.Partition) {
+	clusterhealth.ForEachPartition(view.Image, func(p *metadata.Partition) {
 		s := parts.states[p.RaftGroup]
 		if s == nil {
 			s = &partitionState{leader: -1}
@@ -132,7 +132,7 @@ func (parts *Partitions) Observe(log *slog.Logger, now time.Time, view health.Sn
 }
 
 // classify returns a partition's condition, its leader or -1, and the nodes that cause the condition.
-func classify(view health.Snapshot, p *metadata.Partition) (_ condition, leader int32, missing []int32) {
+func classify(view clusterhealth.Snapshot, p *metadata.Partition) (_ condition, leader int32, missing []int32) {
 	e := view.PartitionEvidence(p)
 	if e.Leader >= 0 && len(e.OutOfSync) == 0 {
 		return healthy, e.Leader, nil

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -55,11 +55,11 @@ func (p *Peers) Disconnected(
 }
 
 // Outages returns the current outages by peer.
-func (p *Peers) Outages(now time.Time) map[metadata.NodeID]health.Outage {
-	all := map[metadata.NodeID]health.Outage{}
+func (p *Peers) Outages(now time.Time) map[metadata.NodeID]clusterhealth.Outage {
+	all := map[metadata.NodeID]clusterhealth.Outage{}
 	for peer, value := range p.outages.Range {
 		o := value.(outage)
-		all[peer.(metadata.NodeID)] = health.Outage{Duration: now.Sub(o.since), Graceful: o.graceful}
+		all[peer.(metadata.NodeID)] = clusterhealth.Outage{Duration: now.Sub(o.since), Graceful: o.graceful}
 	}
 	return all
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -91,7 +91,7 @@ func (mgr *Manager) isCurrent(a announcement) bool {
 	if p == nil {
 		return false
 	}
-	voters, alive := health.VoterNodes(p), 0
+	voters, alive := clusterhealth.VoterNodes(p), 0
 	for _, id := range voters {
 		if view.Of(id).Alive() {
 			alive++

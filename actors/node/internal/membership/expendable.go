@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -25,12 +25,12 @@ import (
 func partitionsNeedingNode(
 	i *metadata.Image, id metadata.NodeID, expendableRaftGroups []storage.RaftGroupID,
 ) (needed []string) {
-	health.ForEachPartition(i, func(p *metadata.Partition) {
+	clusterhealth.ForEachPartition(i, func(p *metadata.Partition) {
 		votes := slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool {
 			return r.Node == id && r.Role == metadata.Voter && !r.Lost
 		})
 		if votes && !slices.Contains(expendableRaftGroups, p.RaftGroup) {
-			needed = append(needed, health.PartitionName(p))
+			needed = append(needed, clusterhealth.PartitionName(p))
 		}
 	})
 	return needed
@@ -44,7 +44,7 @@ func (m *Manager) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftG
 	m.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
 		p := i.RaftGroup(ref.RaftGroup)
-		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(
+		if v.Role == replica.Leader && p != nil && clusterhealth.HasQuorumWithout(
 			replicamgr.VoterSets(m.nodeCtx, ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
 			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}

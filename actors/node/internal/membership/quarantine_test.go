@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -75,7 +75,7 @@ func TestPartitionsNeedingNode(t *testing.T) {
 	expendableRaftGroups := func(without metadata.NodeID,
 		inSync map[*metadata.Partition][]metadata.NodeID) (all []storage.RaftGroupID) {
 		for _, p := range []*metadata.Partition{i.Meta, t0, t1, t2} {
-			if health.HasQuorumWithout([][]metadata.NodeID{health.VoterNodes(p)}, inSync[p], without) {
+			if clusterhealth.HasQuorumWithout([][]metadata.NodeID{clusterhealth.VoterNodes(p)}, inSync[p], without) {
 				all = append(all, p.RaftGroup)
 			}
 		}

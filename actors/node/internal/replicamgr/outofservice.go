@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -269,7 +269,7 @@ func (mgr *Manager) quarantinedRemovals(i *metadata.Image) []storage.Append {
 	if len(suspect) == 0 {
 		return nil
 	}
-	health.ForEachPartition(i, func(p *metadata.Partition) {
+	clusterhealth.ForEachPartition(i, func(p *metadata.Partition) {
 		for _, m := range p.Members() {
 			delete(suspect, m.ID)
 		}

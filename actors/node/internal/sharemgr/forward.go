@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group"
-	sharegroup "github.com/troupe-mq/troupe/protocol/group/share"
-	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	sharegroup "github.com/troupe-mq/troupe/protocol/coordination/group/share"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

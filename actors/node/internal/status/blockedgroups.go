@@ -8,8 +8,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/health"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -19,11 +19,13 @@ const maxBlockedGroups = 1000
 
 // blockedGroupsRPC returns the consumer groups coordinated by the receiver that are blocked by open
 // transactions in the given partitions.
-var blockedGroupsRPC = rpc.Method[[]storage.RaftGroupID, []health.BlockedGroup]{Name: "blocked-groups"}
+var blockedGroupsRPC = rpc.Method[[]storage.RaftGroupID, []clusterhealth.BlockedGroup]{Name: "blocked-groups"}
 
 // collectBlockedGroups queries the reporting nodes for groups blocked by the reported transactions.
 // It sends no RPC if no such transaction exists.
-func (o *Observer) collectBlockedGroups(ctx context.Context, p health.Snapshot) (all []health.BlockedGroup) {
+func (o *Observer) collectBlockedGroups(
+	ctx context.Context, p clusterhealth.Snapshot,
+) (all []clusterhealth.BlockedGroup) {
 	var raftGroups []storage.RaftGroupID
 	for _, r := range p.Reports {
 		for _, h := range r.Blockers {
@@ -54,7 +56,7 @@ func (o *Observer) collectBlockedGroups(ctx context.Context, p health.Snapshot) 
 
 func (o *Observer) fetchBlockedGroups(
 	ctx context.Context, id metadata.NodeID, raftGroups []storage.RaftGroupID,
-) []health.BlockedGroup {
+) []clusterhealth.BlockedGroup {
 	if id == o.nodeCtx.ID {
 		found, _ := o.handleBlockedGroups(id, raftGroups)
 		return found
@@ -65,7 +67,7 @@ func (o *Observer) fetchBlockedGroups(
 
 func (o *Observer) handleBlockedGroups(
 	_ metadata.NodeID, raftGroups []storage.RaftGroupID,
-) (all []health.BlockedGroup, _ error) {
+) (all []clusterhealth.BlockedGroup, _ error) {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
 	image := o.nodeCtx.Image()
@@ -88,7 +90,7 @@ func (o *Observer) handleBlockedGroups(
 			s := raftGroup(committed)
 			if e := ends[logPosition{s, committed.Offset}]; e.isBlockedByTxn(committed.Offset) &&
 				len(all) < maxBlockedGroups {
-				all = append(all, health.BlockedGroup{RaftGroup: s, Group: g.Group})
+				all = append(all, clusterhealth.BlockedGroup{RaftGroup: s, Group: g.Group})
 			}
 		}
 	}

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 )
 
 // maxBlockingMembers limits a report to the members that have blocked their groups the longest.
@@ -20,7 +20,7 @@ const maxBlockingMembers = 100
 
 // blockingMembers returns the members of locally coordinated groups that are stalling a rebalance,
 // longest first.
-func (o *Observer) blockingMembers(ctx context.Context) []health.Blocker {
+func (o *Observer) blockingMembers(ctx context.Context) []clusterhealth.Blocker {
 	image := o.nodeCtx.Image()
 	topicName := func(id [16]byte) string {
 		if t := image.ByID[id]; t != nil {
@@ -28,26 +28,26 @@ func (o *Observer) blockingMembers(ctx context.Context) []health.Blocker {
 		}
 		return ""
 	}
-	responses := nodectx.NewCollector[health.Blocker]()
+	responses := nodectx.NewCollector[clusterhealth.Blocker]()
 	responses.Expect(o.Groups.DoAll(
 		func(now int64, c *group.Coordinator) {
 			responses.Add(memberBlockers(c.BlockingMembers(topicName), now)...)
 		},
 		func(*protocol.Error) { responses.Add() }))
 	all := responses.Wait(ctx, o.nodeCtx)
-	slices.SortStableFunc(all, func(a, b health.Blocker) int { return cmp.Compare(b.MS, a.MS) })
+	slices.SortStableFunc(all, func(a, b clusterhealth.Blocker) int { return cmp.Compare(b.MS, a.MS) })
 	return all[:min(len(all), maxBlockingMembers)]
 }
 
 // memberBlockers returns a Blocker for each member that has been awaited for at least the stall
 // threshold.
-func memberBlockers(members []offsets.BlockingMember, now int64) (all []health.Blocker) {
+func memberBlockers(members []offsets.BlockingMember, now int64) (all []clusterhealth.Blocker) {
 	for _, m := range members {
-		if now-m.Since < health.StallThresholdMS {
+		if now-m.Since < clusterhealth.StallThresholdMS {
 			continue
 		}
 		remaining := time.Duration(max(m.Deadline-now, 0)) * time.Millisecond
-		all = append(all, health.Blocker{MS: now - m.Since, Reason: fmt.Sprintf(
+		all = append(all, clusterhealth.Blocker{MS: now - m.Since, Reason: fmt.Sprintf(
 			"member %q of group %q, client %q at %s, must still %s and is blocking other members: "+
 				"it will be removed in at most %s",
 			m.Member, m.Group, m.ClientID, strings.TrimPrefix(m.ClientHost, "/"), m.Action,

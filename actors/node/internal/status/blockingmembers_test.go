@@ -3,7 +3,7 @@ package status
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 )
 
 // A member that blocks its group beyond the threshold is reported with its client ID and host.

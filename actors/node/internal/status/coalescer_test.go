@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -24,7 +24,7 @@ func TestConcurrentHealthChecksAreCoalesced(t *testing.T) {
 					reports.Add(1)
 					<-release
 				}
-				return metadata.Marshal(health.Report{Node: to})
+				return metadata.Marshal(clusterhealth.Report{Node: to})
 			},
 		}, stubDeps{})
 		defer o.nodeCtx.Stop()

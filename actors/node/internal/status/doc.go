@@ -2,7 +2,7 @@
 // consumer lag, replication progress and cluster health.
 //
 // An Observation is a snapshot of the node's metrics. A health report is sent by each node, and the
-// reports form a health.Snapshot that package health assesses. A stall is a wait that has exceeded
+// reports form a Snapshot that package clusterhealth assesses. A stall is a wait that has exceeded
 // a threshold.
 //
 // The package retains only monitoring state, such as the start times of waits, cached record

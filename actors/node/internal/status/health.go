@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -26,7 +26,7 @@ const (
 
 // Health assesses cluster health from local state and the peers' reports. It takes about one second
 // if a transient problem persists.
-func (o *Observer) Health(ctx context.Context) health.Cluster {
+func (o *Observer) Health(ctx context.Context) clusterhealth.Cluster {
 	c := o.freshSnapshot().Assess()
 	for checks := 1; checks < maxHealthChecks && c.HasOnlyTransientProblems() &&
 		o.nodeCtx.Wait(healthRecheckInterval, ctx.Done()) != 0; checks++ {
@@ -37,8 +37,8 @@ func (o *Observer) Health(ctx context.Context) health.Cluster {
 
 // freshSnapshot returns a snapshot whose collection started after the call. Concurrent callers
 // share it, because it wakes every non-idle leader in the cluster.
-func (o *Observer) freshSnapshot() health.Snapshot {
-	return o.snapshots.get(o.nodeCtx, func() health.Snapshot { return o.buildSnapshot(o.nodeCtx.Context) })
+func (o *Observer) freshSnapshot() clusterhealth.Snapshot {
+	return o.snapshots.get(o.nodeCtx, func() clusterhealth.Snapshot { return o.buildSnapshot(o.nodeCtx.Context) })
 }
 
 // StopBlockers returns the reasons why stopping the node is currently unsafe. An empty result means
@@ -48,18 +48,18 @@ func (o *Observer) StopBlockers(_ context.Context, id metadata.NodeID) []string 
 }
 
 // localSnapshot returns this node's view of the cluster, without reports.
-func (o *Observer) localSnapshot() health.Snapshot {
-	return health.Snapshot{
+func (o *Observer) localSnapshot() clusterhealth.Snapshot {
+	return clusterhealth.Snapshot{
 		Self: o.nodeCtx.ID, Image: o.nodeCtx.Image(), MetaLeader: o.nodeCtx.MetaLeader(), Alive: o.nodeCtx.Alive,
-		Leader: func(s storage.RaftGroupID) health.Leader {
+		Leader: func(s storage.RaftGroupID) clusterhealth.Leader {
 			l := o.Leaders.LeaderOf(s)
-			return health.Leader{Known: l.Known, Node: l.Node, InSync: l.InSync}
+			return clusterhealth.Leader{Known: l.Known, Node: l.Node, InSync: l.InSync}
 		},
 	}
 }
 
 // buildSnapshot combines local state with the reports that arrive in time.
-func (o *Observer) buildSnapshot(ctx context.Context) health.Snapshot {
+func (o *Observer) buildSnapshot(ctx context.Context) clusterhealth.Snapshot {
 	p := o.localSnapshot()
 	reports, emptyDisks := o.collectReports(ctx, p.Image)
 	p.Reports, p.Outages = reports, o.peerEvents.Outages(o.nodeCtx.Now())
@@ -76,10 +76,10 @@ func (o *Observer) buildSnapshot(ctx context.Context) health.Snapshot {
 // that cannot report because they have lost their data.
 func (o *Observer) collectReports(
 	ctx context.Context, image *metadata.Image,
-) (all map[metadata.NodeID]health.Report, emptyDisks map[metadata.NodeID]bool) {
+) (all map[metadata.NodeID]clusterhealth.Report, emptyDisks map[metadata.NodeID]bool) {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
-	all, emptyDisks = make(map[metadata.NodeID]health.Report), make(map[metadata.NodeID]bool)
+	all, emptyDisks = make(map[metadata.NodeID]clusterhealth.Report), make(map[metadata.NodeID]bool)
 	var mu sync.Mutex
 	var calls []func()
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
@@ -99,7 +99,7 @@ func (o *Observer) collectReports(
 	return all, emptyDisks
 }
 
-func (o *Observer) fetchReport(ctx context.Context, id metadata.NodeID) (r health.Report, ok bool) {
+func (o *Observer) fetchReport(ctx context.Context, id metadata.NodeID) (r clusterhealth.Report, ok bool) {
 	if !o.nodeCtx.Alive(id) {
 		return r, false
 	}
@@ -113,9 +113,9 @@ func (o *Observer) fetchReport(ctx context.Context, id metadata.NodeID) (r healt
 }
 
 // reportRPC requests a node's health report.
-var reportRPC = rpc.Method[rpc.Empty, health.Report]{Name: "report"}
+var reportRPC = rpc.Method[rpc.Empty, clusterhealth.Report]{Name: "report"}
 
-func (o *Observer) handleReport(metadata.NodeID, rpc.Empty) (health.Report, error) {
+func (o *Observer) handleReport(metadata.NodeID, rpc.Empty) (clusterhealth.Report, error) {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
 	return o.buildReport(ctx), nil

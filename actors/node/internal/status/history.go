@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )

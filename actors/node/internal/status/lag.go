@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/group"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )

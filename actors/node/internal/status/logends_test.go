@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
-	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/backup/manager"
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/poolmon"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"

@@ -9,14 +9,14 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/backup/manager"
 	"github.com/troupe-mq/troupe/actors/coordinator"
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
@@ -26,7 +26,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/actors/transport"
-	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -165,12 +165,12 @@ func TestSnapshotIncludesBlockedGroupsDespiteUnresponsiveNode(t *testing.T) {
 			case to == 3:
 				<-ctx.Done()
 			case kind == reportRPC.Name:
-				return metadata.Marshal(health.Report{
+				return metadata.Marshal(clusterhealth.Report{
 					Node:     to,
-					Blockers: []health.Blocker{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}},
+					Blockers: []clusterhealth.Blocker{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}},
 				})
 			case kind == blockedGroupsRPC.Name && ctx.Err() == nil:
-				return metadata.Marshal([]health.BlockedGroup{{RaftGroup: 300, Group: "waits"}})
+				return metadata.Marshal([]clusterhealth.BlockedGroup{{RaftGroup: 300, Group: "waits"}})
 			}
 			return nil, context.DeadlineExceeded
 		},

@@ -8,8 +8,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup/manager"
 	"github.com/troupe-mq/troupe/actors/coordinator"
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
-	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
@@ -17,18 +15,20 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror"
-	"github.com/troupe-mq/troupe/actors/node/health"
-	"github.com/troupe-mq/troupe/actors/node/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
+	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/poolmon"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
-	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
-	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -145,7 +145,7 @@ type Observer struct {
 	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started
 	wasReady     atomic.Bool      // result of the last readiness check of the replicas
 	outOfService sync.Map         // node ID to its last reported out-of-service replica IDs
-	snapshots    coalescer[health.Snapshot]
+	snapshots    coalescer[clusterhealth.Snapshot]
 	observations coalescer[*Observation]
 	counters     counterHistory // accessed only by the observation in progress
 }
@@ -155,7 +155,7 @@ func New(nodeCtx *nodectx.Node, o Options) *Observer {
 	return &Observer{
 		Options:      o,
 		nodeCtx:      nodeCtx,
-		snapshots:    newCoalescer[health.Snapshot](),
+		snapshots:    newCoalescer[clusterhealth.Snapshot](),
 		observations: newCoalescer[*Observation](),
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -41,14 +41,14 @@ func (o *Observer) WatchOutOfService() {
 
 // quarantinedRPC returns a node's out-of-service replicas. A full health report wakes many
 // replicas, which would worsen stalls caused by CPU overload.
-var quarantinedRPC = rpc.Method[rpc.Empty, []health.Quarantined]{Name: "quarantined"}
+var quarantinedRPC = rpc.Method[rpc.Empty, []clusterhealth.Quarantined]{Name: "quarantined"}
 
-func (o *Observer) handleQuarantined(metadata.NodeID, rpc.Empty) ([]health.Quarantined, error) {
+func (o *Observer) handleQuarantined(metadata.NodeID, rpc.Empty) ([]clusterhealth.Quarantined, error) {
 	return o.quarantined(), nil
 }
 
 // fetchQuarantined returns a node's out-of-service replicas.
-func (o *Observer) fetchQuarantined(ctx context.Context, id metadata.NodeID) (_ []health.Quarantined, ok bool) {
+func (o *Observer) fetchQuarantined(ctx context.Context, id metadata.NodeID) (_ []clusterhealth.Quarantined, ok bool) {
 	if id == o.nodeCtx.ID {
 		return o.quarantined(), true
 	}

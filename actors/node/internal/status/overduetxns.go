@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -26,7 +26,7 @@ const (
 
 // overdueTxns returns the transactions in locally led partitions that are older than overdueTxnAge,
 // by the producer's timestamp on the first record.
-func (o *Observer) overdueTxns(ctx context.Context) (all []health.OverdueTxn) {
+func (o *Observer) overdueTxns(ctx context.Context) (all []clusterhealth.OverdueTxn) {
 	now := o.nodeCtx.Now()
 	o.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
@@ -38,19 +38,19 @@ func (o *Observer) overdueTxns(ctx context.Context) (all []health.OverdueTxn) {
 		if e.Time < 0 || now.Sub(time.UnixMilli(e.Time)) < overdueTxnAge {
 			return
 		}
-		all = append(all, health.OverdueTxn{
+		all = append(all, clusterhealth.OverdueTxn{
 			RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - e.Time,
 		})
 	})
 	for i := range all {
 		o.resolveProducer(ctx, &all[i])
 	}
-	return slices.DeleteFunc(all, func(l health.OverdueTxn) bool { return l.Producer < 0 })
+	return slices.DeleteFunc(all, func(l clusterhealth.OverdueTxn) bool { return l.Producer < 0 })
 }
 
 // resolveProducer sets the transaction's producer ID and epoch. The ID is -1 if the transaction has
 // ended.
-func (o *Observer) resolveProducer(ctx context.Context, l *health.OverdueTxn) {
+func (o *Observer) resolveProducer(ctx context.Context, l *clusterhealth.OverdueTxn) {
 	l.Producer = -1
 	ref := o.Replicas.Get(l.RaftGroup)
 	if ref == nil {
@@ -82,7 +82,7 @@ func (o *Observer) handleKnownProducers(_ metadata.NodeID, producers []int64) ([
 // coordinatedProducers returns the producers of overdue transactions that a coordinator knows. A
 // transaction counts as hanging only if every coordinator responded, so it returns nil if any is
 // unavailable.
-func (o *Observer) coordinatedProducers(ctx context.Context, p health.Snapshot) map[int64]bool {
+func (o *Observer) coordinatedProducers(ctx context.Context, p clusterhealth.Snapshot) map[int64]bool {
 	var producers []int64
 	for _, r := range p.Reports {
 		for _, l := range r.OverdueTxns {
@@ -117,7 +117,7 @@ func (o *Observer) coordinatedProducers(ctx context.Context, p health.Snapshot) 
 }
 
 // hasLeaderlessTxnPartition reports whether any __transaction_state partition lacks a known leader.
-func hasLeaderlessTxnPartition(p health.Snapshot) bool {
+func hasLeaderlessTxnPartition(p clusterhealth.Snapshot) bool {
 	topic := p.Image.Topics[metadata.TransactionState]
 	return topic != nil && slices.ContainsFunc(topic.Partitions, func(part *metadata.Partition) bool {
 		return !p.Leader(part.RaftGroup).Known

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/backup"
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
@@ -23,7 +23,7 @@ import (
 type activeWait struct {
 	raftGroup storage.RaftGroupID // 0 is the node itself
 	replica   storage.ReplicaID
-	phase     health.Phase
+	phase     clusterhealth.Phase
 	detail    string
 }
 
@@ -31,14 +31,14 @@ type activeWait struct {
 type stallTracker struct {
 	mu     sync.Mutex
 	since  map[activeWait]time.Time // the key omits detail
-	stalls []health.Stall
+	stalls []clusterhealth.Stall
 }
 
 func (w activeWait) key() activeWait { w.detail = ""; return w }
 
 // update records the current waits. It returns the waits that newly exceed the stall threshold and
 // the stalls that have ended.
-func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended []health.Stall) {
+func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended []clusterhealth.Stall) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before := t.stalls
@@ -50,14 +50,14 @@ func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended
 			start = now
 		}
 		since[f.key()] = start
-		if ms := now.Sub(start).Milliseconds(); ms >= health.StallThresholdMS {
-			t.stalls = append(t.stalls, health.Stall{
+		if ms := now.Sub(start).Milliseconds(); ms >= clusterhealth.StallThresholdMS {
+			t.stalls = append(t.stalls, clusterhealth.Stall{
 				RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail,
 			})
 		}
 	}
 	t.since = since
-	slices.SortFunc(t.stalls, func(a, b health.Stall) int {
+	slices.SortFunc(t.stalls, func(a, b clusterhealth.Stall) int {
 		return cmp.Or(cmp.Compare(a.RaftGroup, b.RaftGroup), cmp.Compare(a.Phase, b.Phase))
 	})
 	return subtractStalls(t.stalls, before), subtractStalls(before, t.stalls)
@@ -65,8 +65,8 @@ func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended
 
 // subtractStalls returns the elements of all that are not in others. It runs in linear time,
 // because every partition may stall after quorum loss.
-func subtractStalls(all, others []health.Stall) (remaining []health.Stall) {
-	key := func(x health.Stall) activeWait {
+func subtractStalls(all, others []clusterhealth.Stall) (remaining []clusterhealth.Stall) {
+	key := func(x clusterhealth.Stall) activeWait {
 		return activeWait{raftGroup: x.RaftGroup, replica: x.Replica, phase: x.Phase}
 	}
 	excluded := make(map[activeWait]bool, len(others))
@@ -82,7 +82,7 @@ func subtractStalls(all, others []health.Stall) (remaining []health.Stall) {
 }
 
 // list returns the current stalls.
-func (t *stallTracker) list() []health.Stall {
+func (t *stallTracker) list() []clusterhealth.Stall {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.stalls)
@@ -113,19 +113,20 @@ func (o *Observer) activeWaits() (found []activeWait) {
 		w := activeWait{raftGroup: r.RaftGroup, replica: r.Replica}
 		switch {
 		case v.Role == replica.Candidate && v.Leader == r.Replica:
-			w.phase, w.detail = health.BecomingLeader, o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
+			w.phase, w.detail = clusterhealth.BecomingLeader, o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
 		case v.Role == replica.Leader || v.Leader != 0:
 			return
 		default:
-			w.phase, w.detail = health.Electing, o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
+			w.phase, w.detail = clusterhealth.Electing, o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
 			if w.detail != "" {
-				w.phase = health.NoQuorum
+				w.phase = clusterhealth.NoQuorum
 			}
 		}
 		found = append(found, w)
 	})
 	if o.Writer.CommitElapsed() > stallCheckInterval {
-		found = append(found, activeWait{phase: health.Syncing, detail: "a group commit is waiting for the disk"})
+		found = append(found, activeWait{phase: clusterhealth.Syncing,
+			detail: "a group commit is waiting for the disk"})
 	}
 	return append(found, o.tieringWaits()...)
 }
@@ -147,9 +148,9 @@ func (o *Observer) describeMissingQuorum(p *metadata.Partition) string {
 
 // buildReport returns this node's health report. It queries only leaders that may have lagging
 // followers, because each query wakes an actor.
-func (o *Observer) buildReport(ctx context.Context) health.Report {
+func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 	image, usage := o.nodeCtx.Image(), o.Disk.Usage()
-	r := health.Report{
+	r := clusterhealth.Report{
 		Node:     o.nodeCtx.ID,
 		Version:  o.Version,
 		Draining: o.Leaders.Draining(),
@@ -158,7 +159,7 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 		Stalls:   append(o.stalls.list(), o.nodeConditions()...),
 	}
 	for _, e := range storage.QuarantinedStores(o.Disk) {
-		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{
+		r.QuarantinedStores = append(r.QuarantinedStores, clusterhealth.QuarantinedStore{
 			Dir:   e.Dir,
 			Bytes: e.Bytes,
 			Cause: e.Cause,
@@ -187,41 +188,43 @@ func (o *Observer) buildReport(ctx context.Context) health.Report {
 }
 
 // nodeConditions reports whether this node is impaired, out of disk space or fenced.
-func (o *Observer) nodeConditions() (all []health.Stall) {
+func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 	for _, p := range o.Pools.Statuses() {
 		if p.IsNearlyFull() {
-			all = append(all, health.Stall{Phase: health.PoolFilling, Detail: p.String()})
+			all = append(all, clusterhealth.Stall{Phase: clusterhealth.PoolFilling, Detail: p.String()})
 		}
 	}
 	if s := o.Backups.Stats(); s.Enabled && s.Error != "" {
-		all = append(all, health.Stall{Phase: health.BackupFailed, MS: s.AgeMS, Detail: s.Error})
+		all = append(all, clusterhealth.Stall{Phase: clusterhealth.BackupFailed, MS: s.AgeMS, Detail: s.Error})
 	} else if len(s.Omitted) > 0 {
-		all = append(all, health.Stall{Phase: health.BackupOmitting, Detail: backup.DescribeOmissions(s.Omitted)})
+		all = append(all, clusterhealth.Stall{
+			Phase: clusterhealth.BackupOmitting, Detail: backup.DescribeOmissions(s.Omitted),
+		})
 	}
 	local := o.nodeCtx.Health().Local()
 	if local.State == nodehealth.Impaired {
-		all = append(all, health.Stall{Phase: health.Impaired, Detail: local.Cause})
+		all = append(all, clusterhealth.Stall{Phase: clusterhealth.Impaired, Detail: local.Cause})
 	}
 	if o.Space.LocalLevel() != diskspace.OK {
-		all = append(all, health.Stall{
-			Phase:  health.OutOfSpace,
+		all = append(all, clusterhealth.Stall{
+			Phase:  clusterhealth.OutOfSpace,
 			Detail: fmt.Sprintf("%d MiB free is below the reserve, so the node rejects writes", o.Space.Free()>>20),
 		})
 	}
 	if local.State == nodehealth.Stale {
-		all = append(all, health.Stall{Phase: health.Fenced, Detail: local.Cause})
+		all = append(all, clusterhealth.Stall{Phase: clusterhealth.Fenced, Detail: local.Cause})
 	}
 	return all
 }
 
 // laggingFollowers returns the followers that are unreachable or have lagged for at least the stall
 // threshold.
-func laggingFollowers(read []ReplicaStats) (all []health.LaggingReplica) {
+func laggingFollowers(read []ReplicaStats) (all []clusterhealth.LaggingReplica) {
 	for i := range read {
 		s := &read[i].Status
 		for _, f := range s.Followers {
-			if ms := f.LagTime.Milliseconds(); s.Established && (ms >= health.StallThresholdMS || !f.Reachable) {
-				all = append(all, health.LaggingReplica{
+			if ms := f.LagTime.Milliseconds(); s.Established && (ms >= clusterhealth.StallThresholdMS || !f.Reachable) {
+				all = append(all, clusterhealth.LaggingReplica{
 					RaftGroup:    s.RaftGroup,
 					Replica:      f.Replica,
 					Node:         f.Node,
@@ -237,20 +240,20 @@ func laggingFollowers(read []ReplicaStats) (all []health.LaggingReplica) {
 }
 
 // quarantined returns the replicas of this node that are out of service.
-func (o *Observer) quarantined() (all []health.Quarantined) {
+func (o *Observer) quarantined() (all []clusterhealth.Quarantined) {
 	for _, l := range o.ReplicaMgr.Lost() {
 		cause := l.Cause
 		if l.NotReplacedReason != "" {
 			cause += "; " + l.NotReplacedReason
 		}
-		all = append(all, health.Quarantined{RaftGroup: l.RaftGroup, Replica: l.Replica, Cause: cause})
+		all = append(all, clusterhealth.Quarantined{RaftGroup: l.RaftGroup, Replica: l.Replica, Cause: cause})
 	}
 	return all
 }
 
 // reconfiguringVoterSets returns the voters of locally led Raft groups that are changing
 // membership.
-func (o *Observer) reconfiguringVoterSets(image *metadata.Image) (all []health.VoterSets) {
+func (o *Observer) reconfiguringVoterSets(image *metadata.Image) (all []clusterhealth.VoterSets) {
 	o.Replicas.Each(func(ref *replica.Ref) {
 		if ref.View().Role != replica.Leader {
 			return
@@ -259,7 +262,7 @@ func (o *Observer) reconfiguringVoterSets(image *metadata.Image) (all []health.V
 			return
 		}
 		if sets := replicamgr.VoterSets(o.nodeCtx, ref); sets != nil {
-			all = append(all, health.VoterSets{RaftGroup: ref.RaftGroup, Sets: sets})
+			all = append(all, clusterhealth.VoterSets{RaftGroup: ref.RaftGroup, Sets: sets})
 		}
 	})
 	return all

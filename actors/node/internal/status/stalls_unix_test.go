@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -18,7 +18,7 @@ func TestStallTrackerScalesLinearly(t *testing.T) {
 	const many = 200_000 // a quadratic algorithm would take minutes
 	found := make([]activeWait, many)
 	for i := range found {
-		found[i] = activeWait{raftGroup: storage.RaftGroupID(i + 1), phase: health.Electing}
+		found[i] = activeWait{raftGroup: storage.RaftGroupID(i + 1), phase: clusterhealth.Electing}
 	}
 	var w stallTracker
 	begin := time.Unix(1000, 0)

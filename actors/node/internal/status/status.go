@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"

@@ -3,7 +3,7 @@ package status
 import (
 	"slices"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/actors/tiering/archiver"
 	"github.com/troupe-mq/troupe/actors/tiering/remotecache"
@@ -29,20 +29,21 @@ func (o *Observer) tieringStats() TieringStats {
 func (o *Observer) tieringWaits() (found []activeWait) {
 	s := o.tieringStats()
 	if s.BucketErr != nil {
-		found = append(found, activeWait{phase: health.Archiving, detail: s.BucketErr.Error()})
+		found = append(found, activeWait{phase: clusterhealth.Archiving, detail: s.BucketErr.Error()})
 	}
 	if s.AwaitsOwnership {
 		found = append(found, activeWait{
-			phase: health.ClaimingBucket, detail: "the cluster is checking that no copy of it uses the object store",
+			phase:  clusterhealth.ClaimingBucket,
+			detail: "the cluster is checking that no copy of it uses the object store",
 		})
 	}
 	for id, p := range s.Partitions {
 		if p.Err != nil {
-			found = append(found, activeWait{raftGroup: id, phase: health.Archiving, detail: p.Err.Error()})
+			found = append(found, activeWait{raftGroup: id, phase: clusterhealth.Archiving, detail: p.Err.Error()})
 		}
 	}
 	for _, f := range s.Cache.Failing {
-		w := activeWait{raftGroup: o.uploaderOf(f.Key), phase: health.ReadingRemote, detail: f.Err.Error()}
+		w := activeWait{raftGroup: o.uploaderOf(f.Key), phase: clusterhealth.ReadingRemote, detail: f.Err.Error()}
 		if !slices.Contains(found, w) { // Several blocks of an object can fail.
 			found = append(found, w)
 		}

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
-	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -27,15 +27,15 @@ const longTxnThreshold = 30 * time.Second
 
 // blockingTxns returns the locally coordinated transactions that have blocked consumers for a long
 // time.
-func (o *Observer) blockingTxns(ctx context.Context) (all []health.Blocker) {
+func (o *Observer) blockingTxns(ctx context.Context) (all []clusterhealth.Blocker) {
 	now := o.nodeCtx.Now().UnixMilli()
 	for _, t := range o.Transactions.Read(ctx).Oldest {
 		ms := now - t.StartTime
-		if ms < health.StallThresholdMS || t.Deadline != 0 && ms < longTxnThreshold.Milliseconds() ||
+		if ms < clusterhealth.StallThresholdMS || t.Deadline != 0 && ms < longTxnThreshold.Milliseconds() ||
 			len(t.Topics) == 0 {
 			continue
 		}
-		h := health.Blocker{
+		h := clusterhealth.Blocker{
 			MS:         ms,
 			Reason:     blockingTxnReason(t, now),
 			RaftGroups: raftGroupsOf(o.nodeCtx.Image(), t.Topics),

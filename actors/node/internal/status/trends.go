@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/node/lagtrend"
+	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -1,4 +1,4 @@
-// Package txnmgr runs the transaction coordinators (protocol/txn) for the locally led partitions of
+// Package txnmgr runs the transaction coordinators (protocol/coordination/txn) for the locally led partitions of
 // __transaction_state, and handles their communication with other nodes.
 //
 // # Components

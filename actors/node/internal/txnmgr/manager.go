@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )

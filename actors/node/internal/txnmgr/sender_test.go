@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
-	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )

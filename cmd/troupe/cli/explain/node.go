@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/actors/client/evidence"
-	"github.com/troupe-mq/troupe/actors/diagnosis"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 

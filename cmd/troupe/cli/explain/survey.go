@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/evidence"
-	"github.com/troupe-mq/troupe/actors/diagnosis"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
-	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 )
 
 // faultAPIPortOffset is the offset of the local fault injection API from the first node's Kafka

@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
 	store "github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"

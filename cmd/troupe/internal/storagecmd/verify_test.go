@@ -13,7 +13,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/actors/web/httpapi"
 	store "github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/memory"

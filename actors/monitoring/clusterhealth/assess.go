@@ -1,0 +1,572 @@
+package clusterhealth
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Snapshot is one node's view of the cluster, and the input of a health assessment.
+type Snapshot struct {
+	Self          metadata.NodeID
+	Outages       map[metadata.NodeID]Outage // peers that disconnected since this node started
+	Image         *metadata.Image
+	MetaLeader    metadata.NodeID // -1 if unknown
+	Alive         func(metadata.NodeID) bool
+	Leader        func(storage.RaftGroupID) Leader
+	Reports       map[metadata.NodeID]Report // from the nodes that responded
+	BlockedGroups []BlockedGroup             // groups blocked by long-running or overdue transactions
+	// CoordinatedProducers contains the producers of overdue transactions that a coordinator
+	// reports as open. It is nil unless all nodes responded.
+	CoordinatedProducers map[int64]bool
+
+	emptyDisks map[metadata.NodeID]bool
+	unreported []metadata.NodeID // see ConfirmISRs
+}
+
+// SetEmptyDisks records the nodes that run without their data. Although connected, they count as
+// down, and their former leaderships are ignored.
+func (snap *Snapshot) SetEmptyDisks(nodes map[metadata.NodeID]bool) {
+	alive, leader := snap.Alive, snap.Leader
+	snap.emptyDisks = nodes
+	snap.Alive = func(id metadata.NodeID) bool { return alive(id) && !nodes[id] }
+	snap.Leader = func(g storage.RaftGroupID) Leader {
+		if l := leader(g); !nodes[l.Node] {
+			return l
+		}
+		return Leader{}
+	}
+}
+
+// Outage describes the loss of a peer connection.
+type Outage struct {
+	Duration time.Duration
+	Graceful bool // the peer announced its shutdown
+}
+
+// Leader is the last known leadership of a Raft group.
+type Leader struct {
+	Known  bool
+	Node   metadata.NodeID
+	InSync []metadata.NodeID // nodes with in-sync voters, including the leader
+}
+
+// Cluster is the result of a health assessment.
+type Cluster struct {
+	ClusterID  string
+	Healthy    bool
+	MetaLeader metadata.NodeID // -1 if unknown
+	Features   map[string]int16
+	Nodes      []Node
+	Partitions Partitions
+	Problems   []Problem
+	// Findings are the causes of the problems, with evidence and remedies.
+	Findings []diagnosis.Finding
+	// Recoveries lists past forced recoveries from quorum loss.
+	Recoveries []metadata.Recovery
+	// OwnerID and FormerOwnerIDs are described in metadata.BucketState.
+	OwnerID        string
+	FormerOwnerIDs []string
+}
+
+// Node is the health summary of one node.
+type Node struct {
+	ID               metadata.NodeID
+	Up               bool
+	State            string // administrative state
+	Version          string
+	Rack             string
+	Kafka            string // its first advertised listener
+	MetadataVoter    bool
+	Replicas         int // partition replicas assigned in the metadata
+	PreferredLeaders int
+	Leaders          int
+	DiskUsed         int64
+	DiskFree         int64
+}
+
+// Partitions holds partition counts. The metadata Raft group is not a partition, so all counts
+// exclude it.
+type Partitions struct {
+	Total           int
+	Leaderless      int
+	UnderReplicated int
+	Moving          int
+	Quarantined     int // counts replicas
+	Lagging         int // counts replicas
+	Readers         int
+}
+
+// Problem is one finding of a health assessment.
+type Problem struct {
+	Kind Kind
+	Node metadata.NodeID // -1 if not specific to a node
+	// "<topic>-<partition>", or "__meta" for the metadata Raft group
+	Partition string
+	Replica   storage.ReplicaID
+	MS        int64
+	Reason    string
+	// CausedBy lists the unreachable nodes that cause this problem.
+	CausedBy []metadata.NodeID
+}
+
+// Kind classifies a Problem.
+type Kind string
+
+// Problem kinds. See kindsBySeverity for their ranking.
+const (
+	NoCluster         Kind = "no-cluster"
+	Leaderless        Kind = "leaderless"
+	Restoring         Kind = "restoring"
+	OutOfService      Kind = "quarantined"
+	NodeDown          Kind = "node-down"
+	NodeUnresponsive  Kind = "node-unresponsive"
+	NodeImpaired      Kind = "node-impaired"
+	NodeFenced        Kind = "node-fenced"
+	DiskLow           Kind = "disk-low"
+	Waiting           Kind = "waiting"
+	UnderReplicated   Kind = "under-replicated"
+	Lagging           Kind = "lagging"
+	StoreQuarantined  Kind = "store-quarantined"
+	BackupFailing     Kind = "backup-failing"
+	PoolNearlyFull    Kind = "pool-nearly-full"
+	BackupPartial     Kind = "backup-partial"
+	NotActive         Kind = "not-active"
+	Moving            Kind = "moving"
+	ConsumersBlocked  Kind = "consumers-blocked"
+	TooFewReplicas    Kind = "too-few-replicas"
+	RackQuorum        Kind = "rack-quorum"
+	TwoReplicas       Kind = "two-replicas"
+	Cordoned          Kind = "cordoned"
+	Throttled         Kind = "throttled"
+	RebalancingPaused Kind = "rebalancing-paused"
+	OwnershipPending  Kind = "ownership-pending"
+	UploadStalled     Kind = "upload-stalled"
+	RemoteReadFailing Kind = "remote-read-failing"
+)
+
+var kindsBySeverity = []Kind{
+	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
+	Restoring, UnderReplicated, Lagging, PoolNearlyFull, RemoteReadFailing, UploadStalled, OwnershipPending,
+	BackupFailing, BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas,
+	TwoReplicas, Cordoned, RebalancingPaused, Throttled, Moving,
+}
+
+// kindsByPhase lists the stall phases that have their own problem kind.
+var kindsByPhase = map[Phase]Kind{
+	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
+	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
+	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull,
+}
+
+// informationalKinds are reported but do not mark the cluster unhealthy.
+var informationalKinds = []Kind{
+	RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
+	BackupPartial, RackQuorum, TooFewReplicas, Moving, PoolNearlyFull, TwoReplicas, Cordoned, RebalancingPaused,
+	Throttled,
+}
+
+// transientKinds may resolve quickly if no other problem exists.
+var transientKinds = []Kind{Leaderless, UnderReplicated}
+
+// Assess evaluates the snapshot and returns the cluster health, with problems sorted by severity.
+func (snap Snapshot) Assess() Cluster {
+	c := Cluster{
+		ClusterID:  snap.Image.ClusterID,
+		MetaLeader: snap.MetaLeader,
+		Features:   make(map[string]int16),
+		Problems:   []Problem{},
+		Recoveries: snap.Image.Recoveries,
+
+		OwnerID:        snap.Image.Bucket.Claim.OwnerID,
+		FormerOwnerIDs: snap.Image.Bucket.FormerOwnerIDs,
+	}
+	for _, name := range snap.Image.FeaturesInUse() {
+		c.Features[name] = snap.Image.Feature(name)
+	}
+	if c.ClusterID == "" || len(snap.Image.Nodes) == 0 {
+		c.Problems = append(c.Problems, Problem{
+			Kind: NoCluster,
+			Node: -1,
+			Reason: "this node is not a cluster member: it has not joined or bootstrapped a cluster yet, " +
+				"or its disk was declared lost",
+		})
+	}
+	for _, id := range slices.Sorted(maps.Keys(snap.Image.Nodes)) {
+		c.Nodes = append(c.Nodes, snap.assessNode(snap.Image.Nodes[id], &c))
+	}
+	snap.assessPartitions(&c)
+	c.Problems = append(c.Problems, assessRacks(snap.Image)...)
+	c.Problems = append(c.Problems, assessPlacement(snap.Image)...)
+	for _, id := range slices.Sorted(maps.Keys(snap.Reports)) {
+		snap.assessReport(snap.Reports[id], &c)
+	}
+	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
+		return cmp.Compare(slices.Index(kindsBySeverity, a.Kind), slices.Index(kindsBySeverity, b.Kind))
+	})
+	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool {
+		return !slices.Contains(informationalKinds, x.Kind)
+	})
+	c.Findings = snap.diagnose(&c)
+	return c
+}
+
+// HasOnlyTransientProblems reports whether the cluster is unhealthy only for reasons that may
+// resolve quickly, such as a voter lagging under load or a leadership transfer. The caller should
+// reassess to confirm.
+func (c *Cluster) HasOnlyTransientProblems() bool {
+	return !c.Healthy && !slices.ContainsFunc(c.Problems, func(x Problem) bool {
+		return !slices.Contains(informationalKinds, x.Kind) && !slices.Contains(transientKinds, x.Kind)
+	})
+}
+
+// assessPartitions assesses every partition and appends problems in ForEachPartition order. It
+// sorts only the topics with problems, which are typically a few out of thousands.
+func (snap Snapshot) assessPartitions(c *Cluster) {
+	if snap.Image.Meta != nil {
+		snap.assessPartition(snap.Image.Meta, c)
+		c.Partitions = Partitions{} // report its problems, but do not count it
+	}
+	all := c.Problems
+	problemsByTopic := make(map[string][]Problem)
+	for name, t := range snap.Image.Topics {
+		c.Problems = nil
+		if t.Restoring {
+			c.Problems = []Problem{{Kind: Restoring, Node: -1,
+				Reason: fmt.Sprintf("topic %q is unavailable until its restore finishes", name)}}
+		}
+		for _, part := range t.Partitions {
+			snap.assessPartition(part, c)
+		}
+		if c.Problems != nil {
+			problemsByTopic[name] = c.Problems
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(problemsByTopic)) {
+		all = append(all, problemsByTopic[name]...)
+	}
+	c.Problems = all
+}
+
+func (snap Snapshot) forEachPartition(visit func(*metadata.Partition)) {
+	ForEachPartition(snap.Image, visit)
+}
+
+// ForEachPartition visits the metadata Raft group, then all partitions sorted by topic.
+func ForEachPartition(i *metadata.Image, visit func(*metadata.Partition)) {
+	if i.Meta != nil {
+		visit(i.Meta)
+	}
+	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
+		for _, part := range i.Topics[name].Partitions {
+			visit(part)
+		}
+	}
+}
+
+// PartitionName returns the display name of a partition: "topic-index" or "__meta".
+func PartitionName(p *metadata.Partition) string {
+	if p.RaftGroup == metadata.MetaRaftGroup {
+		return "__meta"
+	}
+	return fmt.Sprintf("%s-%d", p.Topic, p.Index)
+}
+
+func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
+	r, responded := snap.Reports[n.ID]
+	out := Node{
+		ID:       n.ID,
+		Up:       snap.Alive(n.ID),
+		State:    n.State.String(),
+		Version:  n.Version,
+		Rack:     n.Rack,
+		DiskUsed: r.DiskUsed,
+		DiskFree: r.DiskFree,
+	}
+	if len(n.Listeners) > 0 {
+		out.Kafka = net.JoinHostPort(n.Listeners[0].Host, strconv.Itoa(int(n.Listeners[0].Port)))
+	}
+	problem := func(k Kind, format string, args ...any) {
+		c.Problems = append(c.Problems, Problem{Kind: k, Node: n.ID, Reason: fmt.Sprintf(format, args...)})
+	}
+	switch {
+	case snap.emptyDisks[n.ID]:
+		problem(NodeDown, "running with an empty data directory, so its replicas are unavailable")
+	case !out.Up:
+		c.Problems = append(c.Problems, Problem{
+			Kind: NodeDown, Node: n.ID, MS: snap.Outages[n.ID].Duration.Milliseconds(),
+			Reason: "unreachable from this node",
+		})
+	case !responded:
+		problem(NodeUnresponsive, "connected, but its health report timed out")
+	case r.Draining:
+		problem(NotActive, "transferring leaderships before shutdown")
+	}
+	if snap.Image.IsCordoned(n.ID) {
+		problem(Cordoned, "receives no new replicas (cordoned.log.dirs)")
+	}
+	if n.State != metadata.Active {
+		problem(NotActive, "node state is %s", n.State)
+	}
+	return out
+}
+
+// nodeOf returns the node's entry in c.Nodes, or a placeholder if the node is unknown.
+func (c *Cluster) nodeOf(id metadata.NodeID) *Node {
+	for i := range c.Nodes {
+		if c.Nodes[i].ID == id {
+			return &c.Nodes[i]
+		}
+	}
+	return &Node{} // the replica's node was removed
+}
+
+func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
+	c.Partitions.Total++
+	meta := part.RaftGroup == metadata.MetaRaftGroup
+	l := snap.Leader(part.RaftGroup)
+	for i, r := range part.Replicas {
+		n := c.nodeOf(r.Node)
+		switch {
+		case meta:
+			n.MetadataVoter = n.MetadataVoter || r.Role == metadata.Voter
+			continue
+		case r.Role == metadata.Reader:
+			c.Partitions.Readers++
+		case i == 0:
+			n.PreferredLeaders++
+		}
+		n.Replicas++
+	}
+	var causedBy []metadata.NodeID
+	problem := func(k Kind, format string, args ...any) {
+		c.Problems = append(c.Problems, Problem{
+			Kind:      k,
+			Node:      -1,
+			Partition: PartitionName(part),
+			Reason:    fmt.Sprintf(format, args...),
+			CausedBy:  causedBy,
+		})
+	}
+	switch lagging := notInSync(part, l); {
+	case !l.Known:
+		c.Partitions.Leaderless++
+		up := snap.votersUp(part)
+		causedBy = snap.downNodesBlockingQuorum(part, up)
+		problem(Leaderless, "%s", snap.leaderlessReason(part, up))
+	case len(lagging) > 0:
+		c.Partitions.UnderReplicated++
+		causedBy = snap.allDown(lagging)
+		problem(UnderReplicated, "not in sync: %s", snap.formatNodes(lagging))
+	}
+	causedBy = nil
+	if l.Known && !meta {
+		c.nodeOf(l.Node).Leaders++
+	}
+	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < snap.Image.NumEligibleNodes() {
+		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically",
+			part.ReplicationFactor(), part.TargetVoters)
+	}
+	if part.IsReconfiguring() {
+		c.Partitions.Moving++
+		problem(Moving, "%s", describeMove(part))
+	}
+}
+
+// describeMove lists a reconfiguring partition's target voters and its replica changes.
+func describeMove(part *metadata.Partition) string {
+	m := part.Reassignment()
+	var rebuilding, readers []metadata.NodeID
+	for _, r := range part.Replicas {
+		switch {
+		case !r.Pending || r.Reinstated:
+		case r.Role == metadata.Reader:
+			readers = append(readers, r.Node)
+		case !slices.Contains(m.Adding, r.Node):
+			rebuilding = append(rebuilding, r.Node)
+		}
+	}
+	clause := func(action string, nodes []metadata.NodeID) string {
+		if len(nodes) == 0 {
+			return ""
+		}
+		return fmt.Sprintf(", %s %v", action, nodes)
+	}
+	return fmt.Sprintf("to nodes %v", without(m.Replicas, m.Removing)) + clause("adding", m.Adding) +
+		clause("removing", m.Removing) + clause("rebuilding", rebuilding) + clause("adding learners", readers)
+}
+
+// votersUp returns the nodes of a partition's voters that are up.
+func (snap Snapshot) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
+	for _, r := range part.Members() {
+		if r.Role == metadata.Voter && !r.Lost && snap.Alive(r.Node) && !slices.Contains(up, r.Node) {
+			up = append(up, r.Node)
+		}
+	}
+	return up
+}
+
+// notInSync returns the nodes of a partition's voters that are not in sync. It omits pending
+// voters while leaving voters keep the ISR at the replication factor, as in a normal reassignment.
+func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
+	var pending []metadata.NodeID
+	for _, r := range part.Replicas {
+		switch {
+		case r.Role != metadata.Voter || slices.Contains(l.InSync, r.Node):
+		case r.Pending:
+			pending = append(pending, r.Node)
+		default:
+			lagging = append(lagging, r.Node)
+		}
+	}
+	if len(l.InSync)+len(lagging) < part.ReplicationFactor() {
+		lagging = append(lagging, pending...)
+	}
+	return lagging
+}
+
+func (snap Snapshot) leaderlessReason(part *metadata.Partition, up []metadata.NodeID) string {
+	for _, voters := range snap.voterSets(part) {
+		if up, need := intersect(voters, up), len(voters)/2+1; len(up) < need {
+			missing := without(voters, up)
+			reason := fmt.Sprintf("no quorum: %d voters, %d up, %d required: %s",
+				len(voters), len(up), need, snap.formatNodes(missing))
+			if !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != lostVoter }) {
+				reason += `; to continue without it, run: troupe cluster recover --lost ""`
+			}
+			return reason
+		}
+		reachable := intersect(voters, up)
+		if n := snap.countQuarantined(part, reachable); len(reachable)-n <= len(voters)/2 {
+			return fmt.Sprintf("no quorum: %d of %d voters are quarantined", n, len(voters))
+		}
+	}
+	return "quorum is available; election in progress"
+}
+
+// countQuarantined returns the number of nodes that report a quarantined replica of the partition.
+func (snap Snapshot) countQuarantined(part *metadata.Partition, nodes []metadata.NodeID) (n int) {
+	inPartition := func(q Quarantined) bool { return q.RaftGroup == part.RaftGroup }
+	for _, node := range nodes {
+		if slices.ContainsFunc(snap.Reports[node].Quarantined, inPartition) {
+			n++
+		}
+	}
+	return n
+}
+
+// formatNodes returns a comma-separated node list that marks unreachable nodes.
+func (snap Snapshot) formatNodes(nodes []metadata.NodeID) string {
+	out := ""
+	for i, n := range nodes {
+		if i > 0 {
+			out += ", "
+		}
+		switch {
+		case n == lostVoter:
+			out += "a lost replica"
+		case snap.Alive(n):
+			out += fmt.Sprintf("node %d", n)
+		default:
+			out += fmt.Sprintf("node %d (down)", n)
+		}
+	}
+	return out
+}
+
+func without(all, excluded []metadata.NodeID) []metadata.NodeID {
+	return slices.DeleteFunc(slices.Clone(all), func(n metadata.NodeID) bool { return slices.Contains(excluded, n) })
+}
+
+// assessReport appends the problems in one node's report to c.
+func (snap Snapshot) assessReport(r Report, c *Cluster) {
+	name := func(s storage.RaftGroupID) string {
+		if part := snap.Image.RaftGroup(s); part != nil {
+			return PartitionName(part)
+		}
+		return fmt.Sprintf("Raft group %d", s)
+	}
+	for _, q := range r.Quarantined {
+		if q.RaftGroup != metadata.MetaRaftGroup {
+			c.Partitions.Quarantined++
+		}
+		c.Problems = append(c.Problems, Problem{
+			Kind:      OutOfService,
+			Node:      r.Node,
+			Partition: name(q.RaftGroup),
+			Replica:   q.Replica,
+			Reason:    q.Cause,
+		})
+	}
+	for _, a := range r.QuarantinedStores {
+		c.Problems = append(c.Problems, Problem{Kind: StoreQuarantined, Node: r.Node, MS: a.MS,
+			Reason: fmt.Sprintf(
+				"a corrupt store was quarantined and its replicas were replaced; it is retained at %s (%d MiB): %s",
+				a.Dir, a.Bytes>>20, a.Cause)})
+	}
+	for _, b := range r.Lagging {
+		if b.RaftGroup != metadata.MetaRaftGroup {
+			c.Partitions.Lagging++
+		}
+		reason := fmt.Sprintf("%d entries behind", b.Entries)
+		if !b.RecentActive {
+			reason += ", unresponsive"
+		}
+		if b.Learner {
+			reason += ", non-voting"
+		}
+		c.Problems = append(c.Problems, Problem{
+			Kind:      Lagging,
+			Node:      b.Node,
+			Partition: name(b.RaftGroup),
+			Replica:   b.Replica,
+			MS:        b.MS,
+			Reason:    reason,
+			CausedBy:  snap.allDown([]metadata.NodeID{b.Node}),
+		})
+	}
+	for _, h := range r.Blockers {
+		x := Problem{
+			Kind:   ConsumersBlocked,
+			Node:   r.Node,
+			MS:     h.MS,
+			Reason: h.Reason + snap.formatBlockedGroups(h.RaftGroups...),
+		}
+		if h.RaftGroup != 0 {
+			x.Partition = name(h.RaftGroup)
+		}
+		c.Problems = append(c.Problems, x)
+	}
+	for _, l := range r.OverdueTxns {
+		if snap.CoordinatedProducers != nil && !snap.CoordinatedProducers[l.Producer] {
+			c.Problems = append(c.Problems, Problem{
+				Kind:      ConsumersBlocked,
+				Node:      r.Node,
+				Partition: name(l.RaftGroup),
+				MS:        l.MS,
+				Reason:    l.hangingReason() + snap.formatBlockedGroups(l.RaftGroup),
+			})
+		}
+	}
+	for _, w := range r.Stalls {
+		x := Problem{Kind: Waiting, Node: r.Node, Replica: w.Replica, MS: w.MS, Reason: string(w.Phase)}
+		if w.RaftGroup != 0 {
+			x.Partition = name(w.RaftGroup)
+		}
+		if w.Detail != "" {
+			x.Reason += ": " + w.Detail
+		}
+		if kind, ok := kindsByPhase[w.Phase]; ok {
+			x.Kind, x.Reason = kind, w.Detail
+		}
+		c.Problems = append(c.Problems, x)
+	}
+}

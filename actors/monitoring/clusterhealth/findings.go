@@ -1,0 +1,155 @@
+package clusterhealth
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// diagnose applies the shared diagnosis rules to an assessment, and appends a finding for each kind
+// of problem that only node reports reveal.
+func (snap Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
+	all := []diagnosis.Finding{}
+	if !c.Healthy {
+		all = append(all, snap.evidence(c).Diagnose()...)
+	}
+	index := map[diagnosis.Code]int{}
+	for _, cause := range c.Causes() {
+		f, ok := reportedFinding(cause.Problem)
+		if !ok || cause.Kind == Lagging && diagnosis.Has(all, diagnosis.ReplicaLagging) {
+			continue
+		}
+		i, seen := index[f.Code]
+		if !seen {
+			i, index[f.Code], all = len(all), len(all), append(all, f)
+		}
+		if len(all[i].Evidence) < maxEvidenceLines {
+			all[i].Evidence = append(all[i].Evidence, cause.describe())
+		}
+	}
+	return all
+}
+
+// maxEvidenceLines limits the problems quoted in one finding.
+const maxEvidenceLines = 5
+
+func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
+	e := diagnosis.Cluster{Observer: int32(snap.Self), NoMetadataLeader: snap.MetaLeader < 0}
+	for _, n := range c.Nodes {
+		outage := snap.Outages[n.ID]
+		node := diagnosis.Node{ID: int32(n.ID), Connected: n.Up, Downtime: outage.Duration, Stopped: outage.Graceful}
+		node.EmptyDisk = snap.emptyDisks[n.ID]
+		for _, s := range snap.Reports[n.ID].Stalls {
+			if s.Phase == OutOfSpace {
+				node.DiskLow = s.Detail
+			}
+		}
+		e.Nodes = append(e.Nodes, node)
+	}
+	// Leadership can change during the assessment, so consider only the partitions with problems.
+	affected := map[string]bool{}
+	for _, x := range c.Problems {
+		affected[x.Partition] = true
+	}
+	snap.forEachPartition(func(part *metadata.Partition) {
+		if part.RaftGroup == metadata.MetaRaftGroup {
+			e.Voters = nodeIDs(VoterNodes(part))
+		} else if affected[PartitionName(part)] {
+			e.Partitions = append(e.Partitions, snap.PartitionEvidence(part))
+		}
+	})
+	return e
+}
+
+// PartitionEvidence returns the replication state of a partition. It uses only snap.Image and snap.Leader.
+func (snap Snapshot) PartitionEvidence(part *metadata.Partition) diagnosis.Partition {
+	e := diagnosis.Partition{Leader: -1, Voters: nodeIDs(VoterNodes(part))}
+	e.Topic, e.Partition = part.Topic, part.Index
+	if l := snap.Leader(part.RaftGroup); l.Known {
+		e.Leader, e.InSync, e.OutOfSync = int32(l.Node), len(l.InSync), nodeIDs(notInSync(part, l))
+	}
+	if t := snap.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
+		e.MinISR = t.MinISR(part)
+	}
+	return e
+}
+
+func nodeIDs(nodes []metadata.NodeID) []int32 {
+	ids := make([]int32, len(nodes))
+	for i, n := range nodes {
+		ids[i] = int32(n)
+	}
+	return ids
+}
+
+// reportedKinds holds the cause and remedy of the problems that package diagnosis does not cover.
+var reportedKinds = map[Kind]struct{ cause, remedy string }{
+	NoCluster: {"this node is not a cluster member", "check its peers or join setting, and start the other nodes"},
+	OutOfService: {
+		"replicas are quarantined", "check the disk; a replica is rebuilt automatically if its partition has a quorum",
+	},
+	NodeUnresponsive: {"a node is connected but unresponsive", "check the node for CPU overload or a paused process"},
+	BackupFailing:    {"backups are failing", "resolve the reported error, then run troupe backup create"},
+	NodeImpaired:     {"a node is impaired and declines leadership", "check the reported disk, link or coordinator"},
+	NodeFenced:       {"a node is fenced and rejects clients", "check its disk and its link to the metadata leader"},
+	Waiting:          {"replica operations are stalled", "check the disks and peer connections of the listed nodes"},
+	Lagging:          {"followers are lagging", "after a restart, wait; otherwise check their disk and network load"},
+	ConsumersBlocked: {"an open transaction is blocking read_committed consumers", "troupe explain stuck PARTITION"},
+	Restoring: {
+		"topics are being restored, so their clients must wait",
+		"if troupe backup restore is no longer running, repeat it or delete the topics",
+	},
+	RemoteReadFailing: {
+		"reads from the object store are failing, so consumers of these records make no progress",
+		"restore access to the bucket, or restore a missing or corrupt object under the same key",
+	},
+	OwnershipPending: {
+		"uploads, backups and object deletions wait until the restarted cluster has confirmed that it owns its objects",
+		"wait for about a minute; if the problem remains, check the node's access to the object store",
+	},
+	PoolNearlyFull: {
+		"a resource pool is nearly full, so clients may be delayed or rejected",
+		"reduce the usage of its largest user, or raise the limit; most pools are a fraction of the memory setting",
+	},
+	BackupPartial: {
+		"the latest restore point lacks selected topics", "troupe backup status   # lists the topics and the causes",
+	},
+	UploadStalled: {
+		"object store operations are failing, so tiered topics may fill the local disks",
+		"troupe self-test --object-store URL   # on the listed node, with its credentials",
+	},
+}
+
+func reportedFinding(x Problem) (diagnosis.Finding, bool) {
+	text, ok := reportedKinds[x.Kind]
+	code := diagnosis.Code(x.Kind)
+	switch {
+	case x.Kind == ConsumersBlocked && x.Partition == "":
+		code, text.cause, text.remedy = diagnosis.Rebalancing, "a group member is blocking a rebalance",
+			"restart the consumer, or wait for its removal"
+	case x.Kind == ConsumersBlocked:
+		code, text.remedy = diagnosis.OpenTransaction, "troupe explain stuck "+x.Partition
+		if strings.HasPrefix(x.Reason, hangingReasonPrefix) {
+			code = diagnosis.HangingTransaction
+		}
+	}
+	return diagnosis.Finding{Code: code, Fault: true, Cause: text.cause, Remedies: []string{text.remedy}}, ok
+}
+
+// describe returns the problem's location, duration and reason.
+func (p Problem) describe() string {
+	if p.Node < 0 {
+		return p.Reason
+	}
+	text := fmt.Sprintf("node %d", p.Node)
+	if p.Partition != "" {
+		text += ", " + p.Partition
+	}
+	if p.MS > 0 {
+		text += fmt.Sprintf(", for %s", (time.Duration(p.MS) * time.Millisecond).Round(time.Second))
+	}
+	return text + ": " + p.Reason
+}

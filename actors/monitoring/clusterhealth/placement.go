@@ -1,0 +1,75 @@
+package clusterhealth
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// twoReplicasRemedy is the advice for a partition with two voters.
+const twoReplicasRemedy = "add a third with: troupe topic move TOPIC --replicas 3"
+
+// assessPlacement reports paused rebalancing, throttled moves, and partitions with two voters or fewer
+// than their topic calls for. It omits partitions that receive the missing voters automatically.
+func assessPlacement(image *metadata.Image) (problems []Problem) {
+	if image.IsRebalancingPaused() {
+		problems = append(problems, Problem{Kind: RebalancingPaused, Node: -1,
+			Reason: "automatic replica moves are paused (auto.replica.rebalance.enable=false); repairs continue"})
+	}
+	problems = append(problems, assessReplicaCounts(image)...)
+	var topics, throttled []string
+	for name, t := range image.Topics {
+		if slices.ContainsFunc(t.Partitions, staysAtTwoVoters) {
+			topics = append(topics, name)
+		}
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return image.IsThrottled(p) }) {
+			throttled = append(throttled, name)
+		}
+	}
+	if slices.Sort(throttled); len(throttled) > 0 {
+		problems = append(problems, Problem{Kind: Throttled, Node: -1, Reason: fmt.Sprintf(
+			"new replicas of %s are throttled; to finish sooner, raise or delete the broker settings "+
+				"leader.replication.throttled.rate and follower.replication.throttled.rate", diagnosis.List(throttled))})
+	}
+	if slices.Sort(topics); len(topics) > 0 {
+		problems = append(problems, Problem{Kind: TwoReplicas, Node: -1, Reason: fmt.Sprintf(
+			"partitions of %s have two replicas and are unavailable while either is down; %s",
+			diagnosis.List(topics), twoReplicasRemedy)})
+	}
+	return problems
+}
+
+// assessReplicaCounts reports the partitions whose desired voter count is below min.insync.replicas, or was set below
+// that of another partition of the topic. It omits partitions that already have a voter on every node.
+func assessReplicaCounts(image *metadata.Image) []Problem {
+	var names []string
+	nodes := image.NumEligibleNodes()
+	for _, t := range image.Topics {
+		largest := 0
+		for _, p := range t.Partitions {
+			largest = max(largest, p.ReplicationFactor())
+		}
+		for _, p := range t.Partitions {
+			voters, intended := max(p.ReplicationFactor(), p.TargetVoters), t.Settings().MinInSync
+			if p.TargetVoters > 0 {
+				intended = max(intended, largest)
+			}
+			if voters < min(intended, nodes) {
+				names = append(names, fmt.Sprintf("%s (%d of %d)", PartitionName(p), voters, intended))
+			}
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	slices.Sort(names)
+	return []Problem{{Kind: TooFewReplicas, Node: -1, Reason: fmt.Sprintf(
+		"fewer replicas than min.insync.replicas or the rest of the topic: %s; "+
+			"add replicas with: troupe topic move TOPIC --replicas N", diagnosis.List(names))}}
+}
+
+func staysAtTwoVoters(p *metadata.Partition) bool {
+	return p.RaftGroup != metadata.MetaRaftGroup && p.ReplicationFactor() == 2 && p.TargetVoters <= 2
+}

@@ -1,0 +1,126 @@
+package telemetry
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	sdklog "go.opentelemetry.io/otel/sdk/log"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/otlp"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+func TestEnvironmentEnablesAllSignals(t *testing.T) {
+	var mu sync.Mutex
+	received := map[string]string{} // by path; protobuf encodes strings verbatim
+	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		mu.Lock()
+		defer mu.Unlock()
+		received[r.URL.Path] += r.Header.Get("key") + string(body)
+	}))
+	defer collector.Close()
+	setOTelEnv(t, "SERVICE_NAME=my-service RESOURCE_ATTRIBUTES=zone=my-zone EXPORTER_OTLP_HEADERS=key=my-header "+
+		"EXPORTER_OTLP_ENDPOINT="+collector.URL)
+	o := Options{NodeID: 1, UseEnvironment: true}
+	_, err := New(o)
+	if !errors.Is(err, errNoExporters) {
+		t.Fatalf("got %v without exporters, want %v", err, errNoExporters)
+	}
+	o.Exporters = otlp.Exporters{}
+	if o.Logs, err = NewLogExporter(o); err != nil {
+		t.Fatal(err)
+	}
+	//nolint:sloglint // DiscardHandler would disable all levels
+	o.Logger = slog.New(o.Logs.Wrap(slog.NewTextHandler(io.Discard, nil))).With("client_id", "\xff")
+	tel, err := New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	observation := newObservation(1)
+	observation.ClusterID = "my-cluster"
+	tel.SetSource(staticSource{observation})
+	span := tracing.Context{Trace: tracing.TraceID([]byte("0123456789abcdef")), Span: tracing.SpanID{1}}
+	tel.Tracer().Record(tracing.Span{Name: "produce", Context: span})
+	o.Logger.InfoContext(tracing.ContextWith(t.Context(), span), "slow request", "took", 1500*time.Millisecond)
+	o.Logger.Debug("not exported")
+	o.Logger.WarnContext(WithoutLogExport(t.Context()), "not exported")
+	if err := errors.Join(tel.Shutdown(t.Context()), o.Logs.queue.Shutdown(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+
+	mu.Lock()
+	defer mu.Unlock()
+	for path, contents := range map[string][]string{
+		"/v1/metrics": {"troupe.request.duration"},
+		"/v1/traces":  {"produce"},
+		"/v1/logs":    {"exporting telemetry over OTLP", "slow request", "1.5s", "0123456789abcdef"},
+	} {
+		for _, want := range append(contents, "my-service", "my-zone", "my-header", "troupe.cluster.id", "my-cluster") {
+			if !strings.Contains(received[path], want) {
+				t.Errorf("%s did not receive %q", path, want)
+			}
+		}
+	}
+	if strings.Contains(received["/v1/logs"], "not exported") {
+		t.Error("exported a debug record or a local record")
+	}
+}
+
+// stalledLogExporter blocks every export until release is closed.
+type stalledLogExporter struct{ release <-chan struct{} }
+
+func (e stalledLogExporter) Export(context.Context, []sdklog.Record) error {
+	<-e.release
+	return nil
+}
+func (stalledLogExporter) ForceFlush(context.Context) error { return nil }
+func (stalledLogExporter) Shutdown(context.Context) error   { return nil }
+
+func TestLogExportDoesNotWaitForCollector(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queue := sdklog.NewBatchProcessor(stalledLogExporter{t.Context().Done()}, sdklog.WithMaxQueueSize(4))
+		logs := &LogExporter{newNodeResource(Options{}), queue}
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			//nolint:sloglint // DiscardHandler would disable all levels
+			log := slog.New(logs.Wrap(slog.NewTextHandler(io.Discard, nil)))
+			for range 100 {
+				log.Info("event")
+			}
+			logs.Flush()
+			logs.Close()
+		}()
+		select {
+		case <-done:
+		case <-time.After(time.Minute):
+			t.Fatal("a stalled collector blocked logging or shutdown")
+		}
+	})
+}
+
+func TestExportableAttr(t *testing.T) {
+	long := strings.Repeat("x", maxLogValueBytes)
+	for _, c := range []struct{ in, want any }{
+		{metadata.NodeID(3), 3},
+		{errors.New("bad \xff"), "bad \uFFFD"},
+		{[]string{"a", "\xff"}, "[a \uFFFD]"},
+		{long + "y", long + "..."},
+		{slog.GroupValue(slog.Duration("d", time.Second)), slog.GroupValue(slog.String("d", "1s"))},
+	} {
+		if got := exportableAttr(slog.Any("key", c.in)); !got.Equal(slog.Any("key", c.want)) {
+			t.Errorf("got %v, want %v", got.Value, c.want)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package telemetry
+
+import (
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/forward"
+	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/sharepartition"
+)
+
+// metricKind is a Prometheus metric type.
+type metricKind string
+
+const (
+	gauge     metricKind = "gauge"     // can increase and decrease
+	counter   metricKind = "counter"   // monotonic until the process restarts
+	histogram metricKind = "histogram" // counts observations in buckets
+)
+
+// metricFamily defines a metric and how to collect its points.
+type metricFamily struct {
+	name   string // OpenTelemetry name; the exporter derives the Prometheus name
+	kind   metricKind
+	unit   string // s, By or an annotation in braces
+	labels []string
+	help   string
+	read   func(*scrapeData, *pointSet)
+}
+
+// allFamilies returns all metrics in documentation order. The arguments may be nil.
+func allFamilies(d *spanPipeline, f *forward.Forwarder, dropped func() DroppedOutput) []metricFamily {
+	var all []metricFamily
+	for _, table := range [][]metricFamily{
+		raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, transactionFamilies,
+		mirrorFamilies, tieringFamilies, backupFamilies, registryFamilies, poolFamilies,
+		groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f),
+		outputFamilies(dropped),
+	} {
+		all = append(all, table...)
+	}
+	return all
+}
+
+// scrapeData is a node observation together with the granularity at which to export it.
+type scrapeData struct {
+	*node.Observation
+	scope          Scope             // for per-partition metrics
+	reportedGroups []node.GroupStats // merged by label; see limitGroups
+	// reportedShareGroups holds the share groups that consume local partitions, merged by label.
+	reportedShareGroups []sharepartition.GroupStats
+	// lagScope applies to consumer lag, which can have more series than the node has replicas.
+	lagScope Scope
+}
+
+// newScrapeData resolves the scope for an observation. It counts all replicas and offsets, not only
+// those that responded before the timeout, so that the set of series does not vary with load.
+func newScrapeData(o *node.Observation, s Scope) *scrapeData {
+	replicas, groupPartitions := max(o.Status.Replicas, len(o.Replicas)), 0
+	for _, g := range o.Groups {
+		groupPartitions += max(g.CommittedOffsets, len(g.Lags))
+	}
+	return &scrapeData{
+		o, s.resolveAuto(replicas), limitGroups(o.Groups), limitShareGroups(o.Shares.Groups),
+		s.resolveAuto(max(groupPartitions, replicas)),
+	}
+}
+
+// pointSet collects the data points of one metric.
+type pointSet struct {
+	labels     []string
+	values     []scalarPoint
+	histograms []histogramPoint
+}
+
+// scalarPoint is a gauge or counter value. Empty labels are omitted.
+type scalarPoint struct {
+	value  float64
+	labels []string
+}
+
+// histogramPoint is one series of a histogram.
+type histogramPoint struct {
+	counts latency.Counts
+	layout bucketLayout
+	labels []string
+}
+
+func (p *pointSet) addValue(v float64, labels ...string) {
+	p.values = append(p.values, scalarPoint{v, labels})
+}
+
+func (p *pointSet) addHistogram(c latency.Counts, m bucketLayout, labels ...string) {
+	p.histograms = append(p.histograms, histogramPoint{c, m, labels})
+}
+
+// bucketLayout defines a histogram's exported buckets. Raw values are divided by divisor before
+// comparison with the upper bounds.
+type bucketLayout struct {
+	divisor float64
+	bounds  []float64
+}
+
+var (
+	// Raw latencies are in nanoseconds.
+	secondBuckets = bucketLayout{
+		1e9, []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10},
+	}
+	byteBuckets = bucketLayout{
+		1, []float64{256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20},
+	}
+	countBuckets = bucketLayout{1, []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}}
+)
+
+// readScalar returns a collector for a single unlabeled value.
+func readScalar[N int | int32 | int64 | uint64 | float64](get func(*node.Observation) N) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) { p.addValue(float64(get(r.Observation))) }
+}
+
+// readHistogram returns a collector for a single unlabeled histogram.
+func readHistogram(m bucketLayout, get func(*node.Observation) *latency.Histogram) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) { p.addHistogram(get(r.Observation).Read(), m) }
+}
+
+// boolToFloat returns 1 for true and 0 for false.
+func boolToFloat(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,164 @@
+package telemetry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/prometheus/otlptranslator"
+	exporter "go.opentelemetry.io/otel/exporters/prometheus"
+	sdklog "go.opentelemetry.io/otel/sdk/log"
+	"go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/trace"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/forward"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
+)
+
+// Options configures a node's metrics, traces and log export.
+type Options struct {
+	NodeID     int32
+	Version    string
+	Partitions Scope // granularity of per-partition metrics
+	// Endpoint is the base URL of an OTLP collector, such as http://localhost:4317.
+	Endpoint     string
+	Protocol     string        // grpc or http
+	PushInterval time.Duration // between OTLP metric exports
+	SampleRatio  float64       // fraction (0 to 1) of batches without a trace context to trace
+	// UseEnvironment lets the standard OTEL_* variables enable export and supply the four fields
+	// above if they are zero. Otherwise, only Endpoint enables export. Variables that the SDK reads,
+	// such as those for headers, certificates and the resource, always apply.
+	UseEnvironment bool
+	Exporters      Exporters    // required if export is enabled
+	Logs           *LogExporter // optional; SetSource gives it the cluster ID
+	Logger         *slog.Logger
+	Fatal          func(error) // receives any panic during collection or export
+	// Dropped, if not nil, returns the counters of the log and the audit log.
+	Dropped func() DroppedOutput
+}
+
+// Exporters creates OTLP exporters. protocol is grpc or http. Package otlp has the implementation.
+type Exporters interface {
+	Metrics(url, protocol string) (metric.Exporter, error)
+	Traces(url, protocol string) (trace.SpanExporter, error)
+	Logs(url, protocol string) (sdklog.Exporter, error)
+}
+
+var errNoExporters = errors.New("OTLP export is configured without exporters: set Exporters to otlp.Exporters{}")
+
+// Telemetry exports one node's metrics and traces.
+type Telemetry struct {
+	options  Options
+	export   exportConfig
+	resource *nodeResource
+	producer *metricProducer
+	metrics  *metric.MeterProvider
+	handler  http.Handler
+	spans    *spanPipeline      // nil without an endpoint
+	tracer   *tracing.Tracer    // nil without an endpoint
+	clients  *forward.Forwarder // nil without an endpoint
+}
+
+// maxConcurrentScrapes bounds memory use, because each scrape buffers all metrics until the client
+// reads them.
+const maxConcurrentScrapes = 16
+
+// New creates the exporters. Call SetSource to attach a node and Shutdown to release them.
+func New(o Options) (*Telemetry, error) {
+	t := &Telemetry{options: o, export: resolveExport(o), resource: newNodeResource(o)}
+	if t.export.enabled() && o.Exporters == nil {
+		return nil, errNoExporters
+	}
+	t.export.logSummary(o.Logger)
+	if err := errors.Join(t.startTracing(), t.startClientForwarder()); err != nil {
+		return nil, err
+	}
+	t.producer = &metricProducer{
+		families: allFamilies(t.spans, t.clients, o.Dropped),
+		scope:    o.Partitions, started: time.Now(), fatal: o.Fatal,
+	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	scrape, err := exporter.New(exporter.WithRegisterer(registry), exporter.WithProducer(t.producer),
+		exporter.WithoutScopeInfo(), exporter.WithoutTargetInfo(),
+		exporter.WithTranslationStrategy(otlptranslator.UnderscoreEscapingWithSuffixes))
+	if err != nil {
+		return nil, fmt.Errorf("create Prometheus exporter: %w", err)
+	}
+	promHandler := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
+		ErrorHandling:       promhttp.ContinueOnError,
+		ErrorLog:            scrapeErrorLogger{o.Logger},
+		MaxRequestsInFlight: maxConcurrentScrapes,
+	})
+	t.handler = ignoreScraperDisconnect(promHandler, o.Logger)
+	options := []metric.Option{metric.WithReader(scrape)}
+	if to := t.export.metrics; to.enabled() {
+		e, err := o.Exporters.Metrics(to.url, to.protocol)
+		if err != nil {
+			return nil, fmt.Errorf("create OTLP metric exporter for %s: %w", to, err)
+		}
+		push := resourceMetricExporter{e, t.resource}
+		options = append(options,
+			metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(t.export.pushInterval),
+				metric.WithProducer(t.producer))))
+	}
+	t.metrics = metric.NewMeterProvider(options...)
+	return t, nil
+}
+
+// startTracing starts span export if an OTLP endpoint is configured.
+func (t *Telemetry) startTracing() error {
+	to := t.export.traces
+	if !to.enabled() {
+		return nil
+	}
+	e, err := t.options.Exporters.Traces(to.url, to.protocol)
+	if err != nil {
+		return fmt.Errorf("create OTLP trace exporter for %s: %w", to, err)
+	}
+	t.spans = newSpanPipeline(e, t.resource, t.options.Fatal)
+	t.tracer = tracing.NewTracer(t.export.sampleRatio, t.spans.enqueueSpan)
+	return nil
+}
+
+// Tracer returns the node's tracer, or nil if tracing is disabled.
+func (t *Telemetry) Tracer() *tracing.Tracer { return t.tracer }
+
+// scrapeErrorLogger logs collection errors. The scrape still returns the remaining metrics.
+type scrapeErrorLogger struct{ log *slog.Logger }
+
+// Println implements promhttp.Logger.
+func (l scrapeErrorLogger) Println(v ...any) {
+	l.log.Error("metrics scrape incomplete", "error", fmt.Sprint(v...))
+}
+
+// SetSource sets the node whose metrics are exported.
+func (t *Telemetry) SetSource(s Source) {
+	t.producer.source.Store(&s)
+	t.resource.source.Store(&s)
+	if logs := t.options.Logs; logs != nil {
+		logs.resource.source.Store(&s)
+	}
+}
+
+// MetricsHandler returns the Prometheus scrape handler.
+func (t *Telemetry) MetricsHandler() http.Handler { return t.handler }
+
+// Shutdown flushes buffered telemetry and stops the exporters.
+func (t *Telemetry) Shutdown(ctx context.Context) error {
+	var errs []error
+	if t.spans != nil {
+		errs = append(errs, t.spans.shutdown(ctx))
+	}
+	if t.clients != nil {
+		errs = append(errs, t.clients.Shutdown(ctx))
+	}
+	return errors.Join(append(errs, t.metrics.Shutdown(ctx))...)
+}

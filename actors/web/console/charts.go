@@ -1,0 +1,200 @@
+package console
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
+)
+
+// Dimensions of a chart's SVG view box.
+const chartWidth, chartHeight = 720, 100
+
+// minChartSpan is the initial length of the time axis, which grows to history.Window.
+const minChartSpan = 2 * time.Minute
+
+// chart is the template data for a line chart whose vertical axis starts at zero.
+type chart struct {
+	Title, Scope string
+	Peak         string   // highest value; empty if the chart has no data
+	Ticks        []string // labels of the vertical axis, from top to bottom
+	From, To     string
+	Lines        []chartLine
+}
+
+type chartLine struct {
+	Label, Latest string
+	Path          string // SVG path data
+	Dots          string // SVG path data for the points that no line connects
+}
+
+// chartSeries holds one value per timestamp of its chart. A negative value is unknown.
+type chartSeries struct {
+	label  string
+	values []int64
+}
+
+// valueAxis describes the unit of a chart's values.
+type valueAxis struct {
+	format func(int64) string
+	base   int64 // ratio between consecutive unit prefixes
+	minTop int64 // avoids labels that format cannot display exactly
+}
+
+var (
+	throughputAxis = valueAxis{func(n int64) string { return formatBytes(n) + "/s" }, 1024, 2}
+	latencyAxis    = valueAxis{formatLatency, 1000, int64(time.Millisecond)}
+	lagAxis        = valueAxis{formatOffsets, 1000, 2}
+)
+
+// top rounds peak up so that the top and the middle of the axis have short labels.
+func (a valueAxis) top(peak int64) int64 {
+	peak = max(peak, a.minTop)
+	prefix := int64(1)
+	for peak/prefix >= a.base {
+		prefix *= a.base
+	}
+	for _, n := range []int64{1, 2, 4, 6, 8, 10, 20, 40, 60, 80, 100, 200, 400, 600, 800, a.base} {
+		if n <= math.MaxInt64/prefix && n*prefix >= peak {
+			return n * prefix
+		}
+	}
+	return peak
+}
+
+// timeAxis holds the ascending timestamps of a chart. All fields are in milliseconds.
+type timeAxis struct {
+	times  []int64
+	now    int64
+	maxGap int64 // points that are further apart are not connected
+}
+
+// connectsToPrevious reports whether a line joins points i-1 and i.
+func (a timeAxis) connectsToPrevious(s chartSeries, i int) bool {
+	return i > 0 && i < len(s.values) && min(s.values[i-1], s.values[i]) >= 0 && a.times[i]-a.times[i-1] <= a.maxGap
+}
+
+func (a timeAxis) plot(title, scope string, vertical valueAxis, series ...chartSeries) chart {
+	from := a.now - minChartSpan.Milliseconds()
+	if len(a.times) > 0 {
+		from = min(from, a.times[0])
+	}
+	clock := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("15:04") }
+	c := chart{Title: title, Scope: scope, From: clock(from), To: clock(a.now) + " UTC"}
+	peak := int64(-1)
+	for _, s := range series {
+		for _, v := range s.values {
+			peak = max(peak, v)
+		}
+	}
+	top, format := vertical.top(peak), vertical.format
+	c.Ticks = []string{format(top), format(top / 2), "0"}
+	if peak >= 0 {
+		c.Peak = format(peak)
+	}
+	for _, s := range series {
+		var path, dots strings.Builder
+		for i, v := range s.values {
+			if v < 0 {
+				continue
+			}
+			x := chartWidth * float64(a.times[i]-from) / float64(a.now-from)
+			y := chartHeight * (1 - float64(v)/float64(top))
+			switch {
+			case a.connectsToPrevious(s, i):
+				fmt.Fprintf(&path, "L%.0f %.1f", x, y)
+			case a.connectsToPrevious(s, i+1):
+				fmt.Fprintf(&path, "M%.0f %.1f", x, y)
+			default:
+				fmt.Fprintf(&dots, "M%.0f %.1fh0", x, y)
+			}
+		}
+		line := chartLine{Label: s.label, Latest: "–", Path: path.String(), Dots: dots.String()}
+		if n := len(s.values); n > 0 && s.values[n-1] >= 0 {
+			line.Latest = format(s.values[n-1])
+		}
+		c.Lines = append(c.Lines, line)
+	}
+	return c
+}
+
+// sampleDelay hides the newest interval until every node has had time to record it.
+const sampleDelay = 3 * time.Second
+
+// mergeSamples combines the nodes' samples by time. Percentiles cannot be added, so it uses the
+// highest value.
+func mergeSamples(reports []history.Report, now time.Time) map[int64]history.Sample {
+	merged := map[int64]history.Sample{}
+	for _, r := range reports {
+		for _, s := range r.Samples {
+			if age := now.Sub(time.UnixMilli(s.At)); age < sampleDelay || age > history.Window {
+				continue
+			}
+			if other, ok := merged[s.At]; ok {
+				s.BytesIn, s.BytesOut = s.BytesIn+other.BytesIn, s.BytesOut+other.BytesOut
+				s.P50, s.P99 = max(s.P50, other.P50), max(s.P99, other.P99)
+				if s.Lag < 0 || other.Lag < 0 {
+					s.Lag = -1
+				} else {
+					s.Lag += other.Lag
+				}
+			}
+			merged[s.At] = s
+		}
+	}
+	return merged
+}
+
+// clusterCharts returns the throughput, latency and lag charts.
+func clusterCharts(reports []history.Report, now time.Time) []chart {
+	samples := mergeSamples(reports, now)
+	axis := timeAxis{slices.Sorted(maps.Keys(samples)), now.UnixMilli(), history.Interval.Milliseconds()}
+	var in, out, p50, p99, lag []int64
+	for _, at := range axis.times {
+		s := samples[at]
+		in, out, lag = append(in, s.BytesIn), append(out, s.BytesOut), append(lag, s.Lag)
+		p50, p99 = append(p50, s.P50), append(p99, s.P99)
+	}
+	return []chart{
+		axis.plot("Throughput", "Kafka clients", throughputAxis, chartSeries{"in", in}, chartSeries{"out", out}),
+		axis.plot("Produce latency", "slowest node", latencyAxis, chartSeries{"p99", p99}, chartSeries{"p50", p50}),
+		axis.plot("Consumer lag", "all groups", lagAxis, chartSeries{"lag", lag}),
+	}
+}
+
+// partialHistories describes the nodes that started later than the charts, which therefore
+// understate the earlier totals.
+func partialHistories(reports []history.Report, now time.Time) (notes []string) {
+	starts := make([]int64, len(reports))
+	for i, r := range reports {
+		if starts[i] = now.UnixMilli(); len(r.Samples) > 0 {
+			starts[i] = r.Samples[0].At
+		}
+	}
+	for i, start := range starts {
+		if start-slices.Min(starts) > 2*history.Interval.Milliseconds() {
+			notes = append(notes, fmt.Sprintf("Node %d is not included before %s UTC.",
+				reports[i].Node, time.UnixMilli(start).UTC().Format(time.TimeOnly)))
+		}
+	}
+	return notes
+}
+
+// lagChart returns the chart of one group's lag history.
+func lagChart(s lagtrend.Series) chart {
+	axis := timeAxis{now: time.Now().UnixMilli(), maxGap: (2 * time.Minute).Milliseconds()}
+	var lag []int64
+	for _, p := range s {
+		axis.times, lag = append(axis.times, p.At), append(lag, p.Records)
+	}
+	return axis.plot("Consumer lag", "up to one hour", lagAxis, chartSeries{"lag", lag})
+}
+
+func formatLatency(ns int64) string { return formatRate(float64(ns)/1e6) + " ms" }
+
+func formatOffsets(n int64) string { return pluralize(n, "offset") }

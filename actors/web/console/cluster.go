@@ -1,0 +1,219 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/supervisor"
+)
+
+// clusterView is the template data for the cluster overview.
+type clusterView struct {
+	clusterhealth.Cluster
+	Outage    string // replaces the problem count in the headline
+	Up        int
+	Issues    rootCauseList // problems that make the cluster unhealthy
+	Notices   rootCauseList // intentional or harmless conditions
+	Moving    []supervisor.MoveStatus
+	Omitted   int // reassignments beyond maxMovesShown
+	Planned   int
+	BytesLeft int64 // remaining in running reassignments
+	Rate      int64 // bytes per second
+	Nodes     []nodeRow
+	History   historyView
+}
+
+type nodeRow struct {
+	clusterhealth.Node
+	IsLocal bool
+	// Drain is the progress of moving replicas off the node, or nil if it is not draining.
+	Drain *supervisor.DrainStatus
+}
+
+// rootCause is a health problem with its effects grouped by kind.
+type rootCause struct {
+	clusterhealth.Cause
+	Label, Location string
+	Groups          []effectGroup
+}
+
+// rootCauseList holds the displayed root causes and their total count.
+type rootCauseList struct {
+	Name      string // identifies the list across page refreshes
+	Shown     []rootCause
+	Collapsed []rootCause // hidden until the user expands them
+	Count     int
+	Omitted   int // causes beyond maxCausesShown
+}
+
+// maxCausesShown limits the root causes on a page. In a major outage every partition can be a
+// separate cause.
+const maxCausesShown = 100
+
+// maxCausesExpanded limits the initially visible root causes, which precede the charts and nodes.
+const maxCausesExpanded = 5
+
+func (c *rootCauseList) add(cause clusterhealth.Cause) {
+	switch c.Count++; {
+	case c.Count <= maxCausesExpanded:
+		c.Shown = append(c.Shown, newRootCause(cause))
+	case c.Count <= maxCausesShown:
+		c.Collapsed = append(c.Collapsed, newRootCause(cause))
+	default:
+		c.Omitted++
+	}
+}
+
+// effectGroup holds a root cause's effects of one kind.
+type effectGroup struct {
+	Label    string
+	Count    int  // affected partitions
+	Metadata bool // the metadata Raft group, which is not a partition, is also affected
+	Shown    []clusterhealth.Problem
+	Omitted  int
+}
+
+// metadataGroup is the name of the metadata Raft group in a clusterhealth.Problem.
+const metadataGroup = "__meta"
+
+// maxEffectsShown is the maximum number of listed effects per kind.
+const maxEffectsShown = 40
+
+// maxMovesShown is the maximum number of listed reassignments.
+const maxMovesShown = 50
+
+func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	if err := c.authorizeClusterPage(r); err != nil {
+		return nil, err
+	}
+	h := c.options.Node.Health(ctx)
+	p := &clusterView{Cluster: h, Issues: rootCauseList{Name: "problems"}, Notices: rootCauseList{Name: "notices"}}
+	v := &pageData{Title: "Cluster", Body: p, RefreshSeconds: 5}
+	p.Outage = describeOutage(h.Findings)
+	var status node.ClusterStatus
+	var err error
+	if h.MetaLeader >= 0 && p.Outage == "" { // waiting for a leader would delay the diagnosis
+		status, err = c.options.Node.Cluster(ctx)
+		v.addWarning("cannot load reassignments", err)
+	}
+	p.History, err = c.loadHistory(ctx, r, history.Query{Samples: true, Events: overviewEventsFetched})
+	v.addWarning("cannot load history", err)
+	p.History.Events = p.History.Events[:min(len(p.History.Events), overviewEventsShown)]
+	for _, n := range h.Nodes {
+		row := nodeRow{Node: n, IsLocal: n.ID == c.options.Node.Self()}
+		if n.Up {
+			p.Up++
+		}
+		if i := slices.IndexFunc(status.Nodes, func(s supervisor.NodeStatus) bool { return s.ID == n.ID }); i >= 0 {
+			row.Drain = status.Nodes[i].Drain
+		}
+		p.Nodes = append(p.Nodes, row)
+	}
+	for _, cause := range causesByImpact(h) {
+		if cause.Kind == clusterhealth.Moving {
+			continue // listed separately, with progress
+		}
+		if cause.Harmless() {
+			p.Notices.add(cause)
+		} else {
+			p.Issues.add(cause)
+		}
+	}
+	p.Moving, p.Planned, p.BytesLeft, p.Rate =
+		status.Running, len(status.Planned), status.BytesLeft, int64(status.BytesPerSec)
+	if len(p.Moving) > maxMovesShown {
+		p.Moving, p.Omitted = p.Moving[:maxMovesShown], len(p.Moving)-maxMovesShown
+	}
+	return v, nil
+}
+
+// describeOutage returns a headline if this node cannot reach the metadata quorum, and ""
+// otherwise.
+func describeOutage(findings []diagnosis.Finding) string {
+	switch {
+	case diagnosis.Has(findings, diagnosis.QuorumLost):
+		return "Quorum lost"
+	case diagnosis.Has(findings, diagnosis.QuorumUnreachable):
+		return "Quorum lost or node isolated"
+	}
+	return ""
+}
+
+// causesByImpact returns the causes with the most effects first, so that the elections after a node
+// failure cannot displace the failure itself.
+func causesByImpact(h clusterhealth.Cluster) []clusterhealth.Cause {
+	causes := h.Causes()
+	slices.SortStableFunc(causes, func(a, b clusterhealth.Cause) int {
+		return cmp.Compare(len(b.Effects), len(a.Effects))
+	})
+	return causes
+}
+
+// problemLabels maps problem kinds to display text.
+var problemLabels = map[clusterhealth.Kind]string{
+	clusterhealth.NoCluster: "no cluster", clusterhealth.Leaderless: "leaderless",
+	clusterhealth.OutOfService: "with a replica out of service", clusterhealth.NodeDown: "down",
+	clusterhealth.NodeUnresponsive: "unresponsive", clusterhealth.Waiting: "stalled",
+	clusterhealth.UnderReplicated:  "under-replicated",
+	clusterhealth.Lagging:          "with a lagging replica",
+	clusterhealth.StoreQuarantined: "store quarantined", clusterhealth.NotActive: "not active",
+	clusterhealth.BackupFailing:     "backups failing",
+	clusterhealth.RackQuorum:        "quorum depends on one rack",
+	clusterhealth.TwoReplicas:       "two replicas",
+	clusterhealth.Cordoned:          "cordoned",
+	clusterhealth.RebalancingPaused: "rebalancing paused",
+	clusterhealth.Throttled:         "moves throttled",
+	clusterhealth.BackupPartial:     "backups omitting topics",
+	clusterhealth.ConsumersBlocked:  "blocked by an open transaction",
+	clusterhealth.TooFewReplicas:    "below the replication factor",
+	clusterhealth.Moving:            "reassigning", clusterhealth.NodeImpaired: "impaired", clusterhealth.NodeFenced: "fenced",
+	clusterhealth.OwnershipPending:  "confirming bucket ownership",
+	clusterhealth.UploadStalled:     "upload stalled",
+	clusterhealth.RemoteReadFailing: "remote reads failing",
+	clusterhealth.Restoring:         "being restored",
+	clusterhealth.DiskLow:           "low on disk space",
+}
+
+func problemLabel(k clusterhealth.Kind) string { return cmp.Or(problemLabels[k], string(k)) }
+
+func newRootCause(cause clusterhealth.Cause) rootCause {
+	c := rootCause{Cause: cause, Label: problemLabel(cause.Kind), Location: cause.Partition}
+	if cause.Node >= 0 && c.Location != "" {
+		c.Location += fmt.Sprintf(" on node %d", cause.Node)
+	} else if cause.Node >= 0 {
+		c.Location = fmt.Sprintf("node %d", cause.Node)
+	}
+	hasOtherProblem, counted := map[string]bool{}, map[[2]string]bool{}
+	for _, e := range cause.Effects {
+		hasOtherProblem[e.Partition] = hasOtherProblem[e.Partition] || e.Kind != clusterhealth.Lagging
+	}
+	for _, e := range cause.Effects {
+		if e.Kind == clusterhealth.Lagging && hasOtherProblem[e.Partition] {
+			continue // implied by the partition's other problem
+		}
+		i := slices.IndexFunc(c.Groups, func(g effectGroup) bool { return g.Label == problemLabel(e.Kind) })
+		if i < 0 {
+			i, c.Groups = len(c.Groups), append(c.Groups, effectGroup{Label: problemLabel(e.Kind)})
+		}
+		g := &c.Groups[i]
+		if key := [2]string{g.Label, e.Partition}; e.Partition == metadataGroup {
+			g.Metadata = true
+		} else if !counted[key] { // several replicas of a partition can have the same problem
+			counted[key] = true
+			g.Count++
+		}
+		if len(g.Shown) < maxEffectsShown {
+			g.Shown = append(g.Shown, e)
+		} else {
+			g.Omitted++
+		}
+	}
+	return c
+}

@@ -1,0 +1,221 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"embed"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/client/redrive"
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
+	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Node provides the node and cluster state that the Kafka API does not expose.
+type Node interface {
+	Self() metadata.NodeID
+	Health(context.Context) clusterhealth.Cluster
+	Cluster(context.Context) (node.ClusterStatus, error)
+	Topic(ctx context.Context, topic string) ([]node.ReplicaStatus, error)
+	History(context.Context, history.Query) (reports []history.Report, missing []metadata.NodeID)
+	Throttled(context.Context) ([]node.Throttled, error)
+	Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series
+}
+
+// Options configures a Console.
+type Options struct {
+	Node    Node
+	Mirrors mirror.Admin   // may be nil
+	Backups backup.Service // may be nil
+	// Brokers lists the host:port addresses of unauthenticated Kafka listeners. If it is empty,
+	// anonymous users can see only the state that Node provides.
+	Brokers []string
+	// SASLListener is the Kafka listener for password logins, or nil.
+	SASLListener *SASLListener
+	Gate         *httpauth.Gate // authenticates requests and authorizes access to cluster state
+	Schemas      SchemaDecoder  // external registry; if nil, Registry decodes records
+	Registry     OpenRegistry   // nil if the built-in registry is disabled
+	Logger       *slog.Logger   // nil disables logging
+	Version      string         // build version
+	// Access returns the current authorizer. If nil, all operations are allowed.
+	Access func() authz.Authorizer
+	// TopicDefault returns the value of a known topic setting for topics that do not override it.
+	// DescribeConfigs omits defaults that derive from another unit, such as log.retention.hours. It
+	// may be nil.
+	TopicDefault func(name string) string
+	// IsDown reports whether the node that advertises a host:port address has failed. It may be nil.
+	IsDown func(address string) bool
+	// LacksLeader reports whether any partition of a topic has no leader. It may be nil.
+	LacksLeader func(topic string) bool
+	// PageTimeout limits the time to serve a page. Zero selects defaultPageTimeout.
+	PageTimeout time.Duration
+}
+
+// Console is the HTTP handler for Path. Its methods are safe for concurrent use.
+type Console struct {
+	options         Options
+	mux             *http.ServeMux
+	readSlots       chan struct{} // semaphore for requests that read records
+	decompressSlots chan struct{} // semaphore for batch decompression
+	views           viewLimiter
+	largeDownload   atomic.Bool // a download above largeDownloadBytes is in progress
+
+	trends lagtrend.History // lag history of recently viewed groups
+
+	groupSamples groupSampleCache
+	redrives     redrive.Jobs
+
+	secret [32]byte // random HMAC key for CSRF tokens and session keys
+
+	mu       sync.Mutex
+	sessions map[sessionKey]*session
+	closed   bool
+}
+
+// Path is the console's URL prefix.
+const Path = "/console/"
+
+// defaultPageTimeout allows for the time spent on requests to a failed node.
+const defaultPageTimeout = 15 * time.Second
+
+// maxConcurrentReads limits the requests that read records at the same time. Each buffers several
+// megabytes.
+const maxConcurrentReads = 4
+
+//go:embed pages
+var files embed.FS
+
+// New returns a console. It connects to the cluster on first use.
+func New(o Options) *Console {
+	if o.Gate == nil {
+		o.Gate = httpauth.New(httpauth.Options{})
+	}
+	if o.Access == nil {
+		o.Access = func() authz.Authorizer { return authz.AllowAll{} }
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	o.PageTimeout = cmp.Or(o.PageTimeout, defaultPageTimeout)
+	c := &Console{
+		options:         o,
+		mux:             http.NewServeMux(),
+		readSlots:       make(chan struct{}, maxConcurrentReads),
+		decompressSlots: make(chan struct{}, 1),
+		sessions:        map[sessionKey]*session{},
+	}
+	rand.Read(c.secret[:]) // never fails
+	c.registerRoutes()
+	return c
+}
+
+func (c *Console) registerRoutes() {
+	c.mux.HandleFunc("GET "+Path+"{$}", c.pageHandler("cluster", c.clusterPage))
+	c.mux.HandleFunc("GET "+Path+"topics", c.pageHandler("topics", c.topicsPage))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}", c.pageHandler("topic", c.topicPage))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/messages", c.limitViews(c.pageHandler("messages", c.messagesPage)))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}", c.pageHandler("partition", c.partitionPage))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}",
+		c.limitViews(c.pageHandler("message", c.messagePage)))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}/{part}", c.limitViews(c.handleDownload))
+	c.mux.HandleFunc("GET "+Path+"groups", c.pageHandler("groups", c.groupsPage))
+	// Group IDs can contain any character, so they are passed as a query parameter.
+	c.mux.HandleFunc("GET "+Path+"group", c.pageHandler("group", c.groupPage))
+	c.mux.HandleFunc("GET "+Path+"schemas", c.pageHandler("schemas", c.schemasPage))
+	c.mux.HandleFunc("GET "+Path+"subject", c.limitViews(c.pageHandler("subject", c.subjectPage)))
+	c.mux.HandleFunc("GET "+Path+"transactions", c.pageHandler("transactions", c.transactionsPage))
+	c.mux.HandleFunc("GET "+Path+"access", c.pageHandler("access", c.accessPage))
+	c.mux.HandleFunc("GET "+Path+"quotas", c.pageHandler("quotas", c.quotasPage))
+	c.mux.HandleFunc("GET "+Path+"mirrors", c.pageHandler("mirrors", c.mirrorsPage))
+	c.mux.HandleFunc("GET "+Path+"nodes/{node}", c.pageHandler("node", c.nodePage))
+	c.mux.HandleFunc("GET "+Path+"login", c.handleLogin)
+	c.mux.HandleFunc("GET "+Path+"logout", c.pageHandler("form", c.logoutPage))
+	c.mux.HandleFunc("POST "+Path+"logout", c.handleLogout)
+	c.mux.HandleFunc("GET "+Path+"events", c.pageHandler("events", c.eventsPage))
+	c.mux.HandleFunc("GET "+Path+"backups", c.pageHandler("backups", c.backupsPage))
+	for _, a := range adminActions {
+		c.registerAdminAction(a)
+	}
+	for _, form := range []struct {
+		path, name string
+		page       func(context.Context, *http.Request) (*pageData, error)
+		submit     func(context.Context, *http.Request) (string, error)
+		limited    bool // see limitViews
+	}{
+		{"new-topic", "new-topic", c.newTopicPage, c.createTopic, false},
+		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord, false},
+		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redriveOne, true},
+		{"subject/check", "check-schema", c.checkSchemaPage, nil, true},
+		{"group/reset", "reset", c.resetPage, c.applyOffsetReset, false},
+		{"group/letters", "dead-letters", c.deadLettersPage, c.redriveSelected, true},
+		{"group/redrive", "redrive-job", c.redriveJobPage, c.startOrStopRedriveJob, false},
+	} {
+		get, post := c.pageHandler(form.name, form.page), c.formHandler(form.name, form.page, form.submit)
+		if form.limited {
+			get, post = c.limitViews(get), c.limitViews(post)
+		}
+		c.mux.HandleFunc("GET "+Path+form.path, get)
+		c.mux.HandleFunc("POST "+Path+form.path, post)
+	}
+	c.mux.HandleFunc("GET "+Path+"style.css", assetHandler("style.css", "text/css; charset=utf-8"))
+	c.mux.HandleFunc("GET "+Path+"script.js", assetHandler("script.js", "text/javascript; charset=utf-8"))
+	c.mux.HandleFunc("GET "+Path+"icon.svg", assetHandler("icon.svg", "image/svg+xml"))
+	c.mux.HandleFunc("GET "+Path, c.pageHandler("cluster", func(context.Context, *http.Request) (*pageData, error) {
+		return nil, notFound("page not found")
+	}))
+}
+
+// contentSecurityPolicy allows only same-origin resources and forbids framing.
+const contentSecurityPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+// ServeHTTP implements http.Handler.
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	// With no-referrer, browsers would hide the origin of the console's own forms.
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store") // pages may contain confidential records
+	c.mux.ServeHTTP(w, r)
+}
+
+// StopJobs stops running redrive jobs and rejects new ones. Call it while the cluster is still
+// available, so that jobs can commit their progress.
+func (c *Console) StopJobs() { c.redrives.Close() }
+
+// Close stops all jobs and closes the console's connections.
+func (c *Console) Close() {
+	c.StopJobs()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	for key, v := range c.sessions {
+		v.close()
+		delete(c.sessions, key)
+	}
+}
+
+func assetHandler(name, contentType string) http.HandlerFunc {
+	content, err := files.ReadFile("pages/" + name)
+	if err != nil {
+		panic(err) // embedded files are always readable
+	}
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", contentType)
+		w.Header().Set("Cache-Control", "max-age=300")
+		_, _ = w.Write(content) // fails only if the client disconnected
+	}
+}

@@ -1,0 +1,219 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+// message is a record prepared for display, with its key, value and headers truncated.
+type message struct {
+	Partition     int32
+	Offset        int64
+	Time          time.Time
+	Key, Value    content
+	Headers       []header
+	Transactional bool
+	Producer      int64 // producer ID, or -1
+	Epoch         int16
+	TxnStatus     string        // TxnAborted, TxnOpen, TxnBlocked or empty
+	Unreadable    string        // batch decoding error, if any
+	Trace         *traceContext // nil without a valid traceparent header
+
+	excerpt *recordExcerpt // nil after the message is formatted or excluded from the page
+}
+
+// traceContext identifies the distributed trace that a record belongs to.
+type traceContext struct {
+	ID      string
+	Sampled bool // the producer's sampling decision, which nodes follow
+}
+
+func parseTraceHeader(h batch.Header) *traceContext {
+	if h.Key != tracing.Header {
+		return nil
+	}
+	c, sampled, ok := tracing.ParseTraceparent(h.Value)
+	if !ok {
+		return nil
+	}
+	return &traceContext{hex.EncodeToString(c.Trace[:]), sampled}
+}
+
+type header struct {
+	Key   string
+	Value content
+}
+
+// displayOptions specifies the format and truncation of records. maxKeyBytes also applies to
+// headers.
+type displayOptions struct {
+	maxKeyBytes, maxValueBytes int
+	format                     string
+}
+
+// content is a key or value formatted for display.
+type content struct {
+	Format    string // null, empty, JSON, text or hex
+	Text      string // formatted, possibly truncated data
+	Size      int64  // original size in bytes
+	Truncated bool   // Text covers only a prefix
+
+	Decoded string // JSON decoded with the schema, if any
+	encoded []byte // complete data with a schema ID, awaiting decodeWithSchema
+}
+
+// Display formats for keys and values.
+const (
+	formatAuto = "" // JSON or text if valid, otherwise hex
+	formatText = "text"
+	formatHex  = "hex"
+)
+
+// formatContent formats e. It indents JSON if the result has at most maxIndentedBytes.
+func formatContent(e excerpt, maxIndentedBytes int, format string) content {
+	c := content{Size: int64(e.size), Truncated: e.isTruncated()}
+	switch head := e.head; {
+	case head == nil:
+		c.Format = "null"
+	case e.size == 0:
+		c.Format = "empty"
+	case format == formatAuto && !c.Truncated && (head[0] == '{' || head[0] == '[') && json.Valid(head):
+		c.Format, c.Text = "JSON", indentJSON(head, maxIndentedBytes)
+	case format == formatText || format == formatAuto && isText(head, c.Truncated):
+		c.Format, c.Text = "text", escapeControlChars(string(head), true)
+	default:
+		c.Format, c.Text = "hex", strings.TrimSuffix(hex.Dump(head), "\n")
+	}
+	if hasSchemaID(e.head) && format == formatAuto && !c.Truncated {
+		c.encoded = e.head
+	}
+	return c
+}
+
+const (
+	// maxIndentDepth is the maximum nesting depth of indented JSON. Deeper nesting would produce mostly
+	// whitespace.
+	maxIndentDepth = 50
+	// maxIndentFactor is the factor by which indented JSON may exceed the limits in displayOptions.
+	maxIndentFactor = 8
+	jsonIndent      = "  "
+)
+
+// indentJSON pretty-prints JSON, unless it is too deeply nested or the result could exceed maxSize
+// bytes.
+func indentJSON(text []byte, maxSize int) string {
+	var pretty bytes.Buffer
+	if canIndent(text, maxSize) && json.Indent(&pretty, text, "", jsonIndent) == nil {
+		text = pretty.Bytes()
+	}
+	return escapeControlChars(string(text), true)
+}
+
+// canIndent checks the limits of indentJSON in advance, because json.Indent has no output limit.
+// It overestimates the size of empty containers and existing whitespace.
+func canIndent(text []byte, maxSize int) bool {
+	size, depth := len(text), 0
+	inString := false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			inString = !inString
+		case inString:
+			if c == '\\' {
+				i++
+			}
+		case c == ':':
+			size++
+		case c == '{', c == '[':
+			depth++
+			size += 1 + depth*len(jsonIndent)
+		case c == '}', c == ']':
+			depth--
+			size += 1 + depth*len(jsonIndent)
+		case c == ',':
+			size += 1 + depth*len(jsonIndent)
+		}
+		if depth > maxIndentDepth || size > maxSize {
+			return false
+		}
+	}
+	return true
+}
+
+// isText reports whether b is UTF-8 with few control characters. If truncated is true, the last
+// rune may be incomplete.
+func isText(b []byte, truncated bool) bool {
+	for i := 0; truncated && i < utf8.UTFMax && len(b) > 0 && !utf8.Valid(b[max(len(b)-utf8.UTFMax, 0):]); i++ {
+		b = b[:len(b)-1]
+	}
+	if !utf8.Valid(b) {
+		return false
+	}
+	controlChars := 0
+	for _, c := range b {
+		if c < ' ' && c != '\n' && c != '\r' && c != '\t' {
+			controlChars++
+		}
+	}
+	return controlChars*8 <= len(b)
+}
+
+// escapeControlChars replaces ASCII control characters with Unicode control pictures, and
+// bidirectional or zero-width characters with their code points, so that s cannot hide or reorder
+// text. If keepNewlines is true, it preserves newlines and tabs.
+func escapeControlChars(s string, keepNewlines bool) string {
+	var b strings.Builder
+	for _, r := range s {
+		switch {
+		case keepNewlines && (r == '\n' || r == '\t'):
+			b.WriteRune(r)
+		case r < ' ':
+			b.WriteRune(0x2400 + r)
+		case r == 0x7f:
+			b.WriteRune(0x2421)
+		case r == 0x200d: // zero-width joiner, needed for emoji
+			b.WriteRune(r)
+		case unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp):
+			fmt.Fprintf(&b, "⟨%04X⟩", r)
+		default:
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+// maxPreviewRunes is the maximum length of a one-line preview.
+const maxPreviewRunes = 160
+
+// oneLinePreview returns the content shortened to a single line.
+func (c content) oneLinePreview() string {
+	text := cmp.Or(c.Decoded, c.Text)
+	if c.Format == "hex" && c.Decoded == "" { // omit the dump's offset and ASCII columns
+		var b strings.Builder
+		for row := range strings.Lines(text) {
+			if b.Len() < maxPreviewRunes && len(row) > 58 {
+				b.WriteString(strings.TrimSpace(row[10:58]) + " ")
+			}
+		}
+		text = b.String()
+	}
+	text = strings.ToValidUTF8(text[:min(len(text), 8*maxPreviewRunes)], "")
+	text = strings.Join(strings.Fields(text), " ")
+	if runes := []rune(text); len(runes) > maxPreviewRunes {
+		return string(runes[:maxPreviewRunes]) + "…"
+	}
+	if c.Truncated {
+		text += "…"
+	}
+	return text
+}

@@ -1,0 +1,73 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/client/evidence"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+)
+
+// diagnoseGroup returns the causes of a group's lag. Each page refresh contributes one sample.
+func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *group) []diagnosis.Finding {
+	if err := cmp.Or(g.Err, g.CommittedErr, g.Committed.Error()); err != nil {
+		return diagnosis.GroupUnavailable(g.Name, formatError(err))
+	}
+	e := diagnosis.Group{Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now()}
+	for _, row := range g.Partitions {
+		p := diagnosis.PartitionOffsets{Member: row.Owner, HasRecord: row.Lag > 0 && row.TimeLag >= 0}
+		p.Topic, p.Partition, p.Committed = row.Topic, row.Partition, row.Committed
+		e.Partitions = append(e.Partitions, p)
+	}
+	if err := evidence.LoadOffsets(ctx, client.Raw, e.Partitions); err != nil {
+		return diagnosis.GroupUnavailable(g.Name, formatError(err))
+	}
+	e.History = c.groupSamples.add(groupViewer{client.owner, g.Name}, e.Sample())
+	findings, _ := e.Diagnose()
+	return findings
+}
+
+// Limits of a groupSampleCache, which uses at most about 2 MiB.
+const (
+	groupSampleRetention   = 2 * diagnosis.Window
+	minGroupSampleInterval = 2 * time.Second
+	maxSampledGroups       = 32
+	maxSampledOffsets      = 20_000
+)
+
+// groupViewer separates the samples of different users, who may see different partitions.
+type groupViewer struct{ user, group string }
+
+// groupSampleCache retains recent samples of the viewed groups. The zero value is empty.
+type groupSampleCache struct {
+	mu      sync.Mutex
+	samples map[groupViewer][]diagnosis.Sample
+}
+
+// add returns the samples that precede s, and retains s if the limits allow it.
+func (c *groupSampleCache) add(key groupViewer, s diagnosis.Sample) []diagnosis.Sample {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	retained, offsets := map[groupViewer][]diagnosis.Sample{}, len(s.Offsets)
+	for k, samples := range c.samples {
+		for _, old := range samples {
+			if s.Time.Sub(old.Time) <= groupSampleRetention {
+				retained[k] = append(retained[k], old)
+				offsets += len(old.Offsets)
+			}
+		}
+	}
+	c.samples = retained
+	history := slices.Clone(retained[key])
+	due := len(retained) < maxSampledGroups
+	if len(history) > 0 {
+		due = s.Time.Sub(history[len(history)-1].Time) >= minGroupSampleInterval
+	}
+	if due && offsets <= maxSampledOffsets {
+		retained[key] = append(retained[key], s)
+	}
+	return slices.DeleteFunc(history, func(old diagnosis.Sample) bool { return !old.Time.Before(s.Time) })
+}

@@ -1,0 +1,164 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
+)
+
+// OpenRegistry returns the built-in schema registry for one request, with the caller's permissions.
+type OpenRegistry func(*http.Request, httpauth.Caller) Registry
+
+// Registry is read-only access to the built-in schema registry. It is not safe for concurrent use.
+type Registry interface {
+	SchemaDecoder
+	// Subjects returns the latest version of each readable subject, ordered by name.
+	Subjects(context.Context) ([]SchemaVersion, error)
+	Subject(ctx context.Context, name string) (Subject, error)
+	// Check returns the reasons why a proposed version is incompatible with its subject.
+	Check(context.Context, SchemaVersion) ([]string, error)
+}
+
+// Subject is a sequence of schema versions with its effective compatibility level and mode.
+type Subject struct {
+	Name, Level, Mode string
+	Versions          []SchemaVersion // newest first; never empty
+}
+
+// SchemaVersion is one version of a subject.
+type SchemaVersion struct {
+	Subject, Type, Text string
+	Number, ID          int32
+	Deleted             bool // soft-deleted
+	References          []SchemaReference
+}
+
+// SchemaReference binds a name in a schema to a version of a subject.
+type SchemaReference struct {
+	Name, Subject string
+	Version       int32
+}
+
+// maxIndentedSchemaBytes is the size above which a schema is displayed without indentation.
+const maxIndentedSchemaBytes = 1 << 20
+
+func (v SchemaVersion) displayText() string {
+	return indentJSON([]byte(v.Text), maxIndentedSchemaBytes)
+}
+
+var errRegistryDisabled = notFound("this node does not serve the schema registry; set schema.registry.listen")
+
+func (c *Console) openRegistry(r *http.Request) (Registry, error) {
+	caller, err := c.authenticate(r)
+	if err != nil {
+		return nil, err
+	}
+	if c.options.Registry == nil {
+		return nil, errRegistryDisabled
+	}
+	return c.options.Registry(r, caller), nil
+}
+
+// schemasView is the template data for the list of subjects.
+type schemasView struct {
+	Disabled bool
+	Find     string
+	Rows     []SchemaVersion
+	pager
+}
+
+func (c *Console) schemasPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	p := &schemasView{Find: strings.TrimSpace(r.FormValue("find"))}
+	page := &pageData{Title: "Schemas", Body: p}
+	registry, err := c.openRegistry(r)
+	if p.Disabled = errors.Is(err, errRegistryDisabled); p.Disabled {
+		return page, nil
+	} else if err != nil {
+		return nil, err
+	}
+	all, err := registry.Subjects(ctx)
+	find := strings.ToLower(p.Find)
+	p.pager, p.Rows = paginate(r, slices.DeleteFunc(all, func(v SchemaVersion) bool {
+		return !strings.Contains(strings.ToLower(v.Subject), find)
+	}))
+	return page, err
+}
+
+// subjectView is the template data for a version and its differences from another version or from
+// a proposed schema.
+type subjectView struct {
+	Subject
+	Selected SchemaVersion
+	Base     int32 // number of the version that Diff starts from, or 0
+	Text     string
+	Diff     []diffLine
+	Checked  bool
+	Reasons  []string // why the proposed schema is incompatible
+}
+
+// find returns the index of a version. An empty number selects the latest that is not deleted, if
+// any.
+func (s Subject) find(number string) (int, error) {
+	if number == "" {
+		return max(0, slices.IndexFunc(s.Versions, func(v SchemaVersion) bool { return !v.Deleted })), nil
+	}
+	if i := slices.IndexFunc(s.Versions, func(v SchemaVersion) bool { return fmt.Sprint(v.Number) == number }); i >= 0 {
+		return i, nil
+	}
+	return 0, notFound(fmt.Sprintf("version %.20q not found", number))
+}
+
+// loadSubject returns the version that the request selects.
+func (c *Console) loadSubject(ctx context.Context, r *http.Request) (*subjectView, Registry, error) {
+	registry, err := c.openRegistry(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	s, err := registry.Subject(ctx, r.FormValue("name"))
+	if err != nil {
+		return nil, nil, err
+	}
+	i, err := s.find(r.FormValue("version"))
+	return &subjectView{Subject: s, Selected: s.Versions[i], Text: s.Versions[i].displayText()}, registry, err
+}
+
+func (c *Console) subjectPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	p, _, err := c.loadSubject(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	base := slices.IndexFunc(p.Versions, func(v SchemaVersion) bool { return v.Number < p.Selected.Number })
+	if number := r.FormValue("base"); number != "" {
+		if base, err = p.find(number); err != nil {
+			return nil, err
+		}
+	}
+	if base >= 0 {
+		p.Base, p.Diff = p.Versions[base].Number, diffLines(p.Versions[base].displayText(), p.Text)
+	}
+	return &pageData{Title: p.Name, Section: "schemas", Body: p}, nil
+}
+
+func (c *Console) checkSchemaPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	p, registry, err := c.loadSubject(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	page := &pageData{Title: "Check a schema for " + p.Name, Section: "schemas", Body: p}
+	if r.Method == http.MethodPost {
+		proposed := p.Selected
+		proposed.Text = strings.ReplaceAll(r.PostFormValue("schema"), "\r\n", "\n")
+		p.Reasons, err = registry.Check(ctx, proposed)
+		page.addWarning("cannot check the schema", err)
+		if p.Checked = err == nil; p.Checked {
+			p.Base, p.Diff = p.Selected.Number, diffLines(p.Text, proposed.displayText())
+		}
+		p.Text = proposed.Text
+	}
+	return page, nil
+}

@@ -1,0 +1,362 @@
+package console
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/storage/panics"
+)
+
+// SASLListener describes a Kafka listener that accepts password authentication.
+type SASLListener struct {
+	Brokers    []string // host:port
+	Dial       func(ctx context.Context, network, address string) (net.Conn, error)
+	Mechanisms func(user string) []string // enabled SASL mechanisms, in order of preference
+}
+
+// AcceptsPasswords reports whether l enables a mechanism that the console can use.
+func (l *SASLListener) AcceptsPasswords() bool {
+	return slices.ContainsFunc(l.Mechanisms(""),
+		func(name string) bool { return newSASLMechanism(name, "", "") != nil })
+}
+
+// userClient is a Kafka client that acts on behalf of a console user.
+type userClient struct {
+	adminclient.Client
+	owner string // see ownerOf
+
+	topicDefault func(name string) string // see Options.TopicDefault
+}
+
+// ownerOf identifies a user independently of the authentication method.
+func ownerOf(caller httpauth.Caller) string { return fmt.Sprint(caller.IsAdmin, caller.Principal) }
+
+// newUserClient returns a client without coordinator retries, which would delay the rest of a page.
+func newUserClient(k *kgo.Client) *userClient {
+	return &userClient{Client: adminclient.Client{Client: kadm.NewClient(k), Raw: k}}
+}
+
+// fetchAllTopicMetadata returns all topics that the user may describe, sorted by name. It queries
+// the local broker directly to bypass the client's metadata cache, which is slower to update than
+// the request itself for thousands of topics.
+func (c *userClient) fetchAllTopicMetadata(ctx context.Context) ([]*kmsg.MetadataResponseTopic, error) {
+	resp, err := c.Raw.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+	if err != nil {
+		return nil, err
+	}
+	topics := resp.(*kmsg.MetadataResponse).Topics
+	all := make([]*kmsg.MetadataResponseTopic, 0, len(topics))
+	for i := range topics {
+		if topics[i].Topic != nil {
+			all = append(all, &topics[i])
+		}
+	}
+	slices.SortFunc(all, func(a, b *kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
+	return all, nil
+}
+
+// refreshMetadata updates the client's cached broker addresses and the topics' leaders.
+func (c *userClient) refreshMetadata(ctx context.Context, topics ...string) error {
+	r := kmsg.NewPtrMetadataRequest()
+	r.Topics = make([]kmsg.MetadataRequestTopic, len(topics)) // nil would request all topics
+	for i := range topics {
+		r.Topics[i].Topic = &topics[i]
+	}
+	_, err := r.RequestWith(ctx, c.Raw)
+	return err
+}
+
+// session caches a user's Kafka client.
+type session struct {
+	client    *kgo.Client
+	idleTimer *time.Timer // closes the session after sessionIdleTimeout
+}
+
+func (s *session) close() {
+	s.idleTimer.Stop()
+	s.client.Close()
+}
+
+// sessionKey is an HMAC of a user's credentials. It is zero for the anonymous session.
+type sessionKey [sha256.Size]byte
+
+// Limits on cached sessions.
+const (
+	maxSessions        = 100
+	sessionIdleTimeout = 10 * time.Minute
+)
+
+// authenticate returns the request's caller, or an error that is safe to display.
+func (c *Console) authenticate(r *http.Request) (httpauth.Caller, error) {
+	v, denied := c.options.Gate.Authenticate(r)
+	if denied != nil {
+		return v, httpError{denied.Code, denied.Reason}
+	}
+	httpauth.SetAuditCaller(r, v)
+	return v, nil
+}
+
+// authorizeClusterPage returns an error unless the caller has the Describe permission on the
+// cluster. It audits the decision.
+func (c *Console) authorizeClusterPage(r *http.Request) error {
+	v, err := c.authenticate(r)
+	if err != nil {
+		return err
+	}
+	if denial, denied := c.checkClusterDescribe(v); denied {
+		c.options.Gate.AuditDecision(r, v, authz.Describe, &httpauth.Denial{Code: denial.status})
+		return denial
+	}
+	c.options.Gate.AuditDecision(r, v, authz.Describe, nil)
+	return nil
+}
+
+// authorizeClusterSection is like authorizeClusterPage for an optional page section. It does not
+// audit a denial, because the user did not explicitly request that section.
+func (c *Console) authorizeClusterSection(r *http.Request) error {
+	v, err := c.authenticate(r)
+	if err != nil {
+		return err
+	}
+	if denial, denied := c.checkClusterDescribe(v); denied {
+		return denial
+	}
+	c.options.Gate.AuditDecision(r, v, authz.Describe, nil)
+	return nil
+}
+
+// checkClusterDescribe reports whether cluster state is hidden from v and, if so, the error to
+// display.
+func (c *Console) checkClusterDescribe(v httpauth.Caller) (denial httpError, hidden bool) {
+	switch {
+	case c.options.Gate.Allows(v, authz.Describe, authz.ClusterResource):
+		return httpError{}, false
+	case v.Principal == authz.Anonymous:
+		return httpError{
+			http.StatusUnauthorized,
+			"authentication required: viewing cluster status requires the Describe permission on the cluster",
+		}, true
+	}
+	return httpError{
+		http.StatusForbidden, v.Principal.String() +
+			" is not authorized to view cluster status: requires the Describe permission on the cluster",
+	}, true
+}
+
+// handleLogin triggers the browser's Basic authentication prompt and redirects after a successful
+// login.
+func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
+	v, err := c.authenticate(r)
+	if err == nil && v.Principal == authz.Anonymous && !v.IsAdmin {
+		err = httpError{http.StatusUnauthorized, "authentication required"}
+	}
+	if err != nil {
+		c.renderError(w, r, err)
+		return
+	}
+	to := Path
+	if !c.options.Gate.Allows(v, authz.Describe, authz.ClusterResource) {
+		to += "topics" // the user cannot view the cluster overview
+	}
+	http.Redirect(w, r, to, http.StatusFound)
+}
+
+// clientForRequest authenticates the request and returns a Kafka client for its caller.
+func (c *Console) clientForRequest(r *http.Request) (*userClient, error) {
+	caller, err := c.authenticate(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkHostACLs(caller, r); err != nil {
+		return nil, err
+	}
+	client, err := c.clientForCaller(caller, r)
+	if err == nil {
+		client.owner = ownerOf(caller)
+		client.topicDefault = c.options.TopicDefault
+	}
+	return client, err
+}
+
+// checkHostACLs denies a caller who could gain permissions from host-specific ACLs. Brokers see the
+// console's connections as coming from this machine, and the Kafka protocol cannot forward the
+// original address.
+func (c *Console) checkHostACLs(caller httpauth.Caller, r *http.Request) error {
+	identity := caller.Client
+	if _, _, hasPassword := r.BasicAuth(); !hasPassword {
+		identity.Principal = authz.Anonymous // client certificates are not forwarded
+	}
+	rules, hasACLs := c.options.Access().(*authz.Rules)
+	if caller.IsAdmin || !hasACLs || !rules.HasHostACLs(identity.Principal) {
+		return nil
+	}
+	local, err := localAddresses()
+	if err != nil {
+		return err
+	}
+	origin := identity.Host.String()
+	if httpauth.IsForwarded(r) { // forwarding headers can be forged, so the host is unknown
+		identity.Host, origin = netip.Addr{}, "behind a proxy"
+	}
+	// A local user can already connect from any local address.
+	if slices.Contains(local, identity.Host) || !rules.GainsAccessVia(identity, local) {
+		return nil
+	}
+	return httpError{http.StatusForbidden,
+		fmt.Sprintf("console access denied: host-specific ACLs may grant %s more permissions from this "+
+			"node's address than from %s; use a Kafka client (troupe consume), or give this user "+
+			"and User:* the same ACLs for both hosts (troupe acl list)", identity.Principal, origin)}
+}
+
+// localAddresses returns the possible source addresses of this machine's connections.
+func localAddresses() ([]netip.Addr, error) {
+	networks, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, fmt.Errorf("cannot check host-specific ACLs: list local addresses: %w", err)
+	}
+	all := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
+	for _, n := range networks {
+		if p, err := netip.ParsePrefix(n.String()); err == nil {
+			all = append(all, p.Addr().Unmap())
+		}
+	}
+	return all, nil
+}
+
+func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*userClient, error) {
+	options := []kgo.Opt{
+		kgo.ClientID("troupe-console/" + c.options.Version), kgo.MetadataMinAge(time.Second),
+		kgo.RetryTimeout(clientRetryTimeout), kgo.RequestRetries(3),
+		kgo.RecordPartitioner(newPartitioner()), kgo.RecordDeliveryTimeout(clientRetryTimeout),
+	}
+	name, password, hasPassword := r.BasicAuth()
+	if !hasPassword || caller.IsAdmin {
+		if len(c.options.Brokers) == 0 {
+			return nil, httpError{
+				http.StatusUnauthorized, "authentication required: log in with a Kafka user name and password",
+			}
+		}
+		return c.getOrCreateSession(r.Context(), sessionKey{},
+			[][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...),
+				kgo.Dialer(c.avoidFailedNodes(new(net.Dialer).DialContext)))})
+	}
+	if c.options.SASLListener == nil {
+		return nil, httpError{
+			http.StatusForbidden,
+			"cannot log in: this node has no SASL listener for password authentication (SASL_SSL)",
+		}
+	}
+	var candidates [][]kgo.Opt
+	for _, mechanismName := range c.options.SASLListener.Mechanisms(name) {
+		if candidate := newSASLMechanism(mechanismName, name, password); candidate != nil {
+			candidates = append(candidates, append(options[:len(options):len(options)],
+				kgo.SeedBrokers(c.options.SASLListener.Brokers...), kgo.SASL(candidate),
+				kgo.Dialer(c.avoidFailedNodes(c.options.SASLListener.Dial))))
+		}
+	}
+	return c.getOrCreateSession(r.Context(), sessionKey(c.computeHMAC("visitor", name, password)), candidates)
+}
+
+func newSASLMechanism(mechanismName, user, password string) sasl.Mechanism {
+	switch mechanismName {
+	case "SCRAM-SHA-512":
+		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
+	case "SCRAM-SHA-256":
+		return scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
+	case "PLAIN":
+		return plain.Auth{User: user, Pass: password}.AsMechanism()
+	}
+	return nil
+}
+
+// getOrCreateSession returns the cached client for key, or creates it with the first candidate
+// options that authenticate.
+func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candidates [][]kgo.Opt) (*userClient, error) {
+	if v, err := c.loadOrStoreSession(key, nil); v != nil || err != nil {
+		return v, err
+	}
+	err := error(httpError{http.StatusForbidden, "cannot log in: the SASL listener enables neither SCRAM nor PLAIN"})
+	for _, candidate := range candidates {
+		var client *kgo.Client
+		if client, err = kgo.NewClient(candidate...); err != nil {
+			return nil, err
+		}
+		if key != (sessionKey{}) {
+			err = client.Ping(ctx)
+		}
+		if err == nil {
+			return c.loadOrStoreSession(key, client)
+		}
+		if client.Close(); !errors.Is(err, kerr.SaslAuthenticationFailed) &&
+			!errors.Is(err, kerr.UnsupportedSaslMechanism) {
+			break
+		}
+	}
+	return nil, err
+}
+
+// loadOrStoreSession returns the cached client for key. If the key has no session, it stores
+// client, or returns nil if client is nil. It closes a client that it does not store.
+func (c *Console) loadOrStoreSession(key sessionKey, client *kgo.Client) (*userClient, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v := c.sessions[key]
+	var err error
+	switch {
+	case c.closed:
+		err = errors.New("this node is stopping")
+	case v == nil && client == nil:
+		return nil, nil
+	case v == nil && len(c.sessions) >= maxSessions:
+		err = httpError{http.StatusServiceUnavailable, "too many console sessions on this node; try another node"}
+	case v == nil:
+		v = &session{client: client}
+		v.idleTimer = time.AfterFunc(sessionIdleTimeout,
+			panics.Guard("console", c.logPanic, func() { c.expireSession(key, v) }))
+		c.sessions[key] = v
+		return newUserClient(client), nil
+	}
+	if client != nil {
+		client.Close() // rejected, or a concurrent request stored a client first
+	}
+	if err != nil {
+		return nil, err
+	}
+	v.idleTimer.Reset(sessionIdleTimeout)
+	return newUserClient(v.client), nil
+}
+
+func (c *Console) expireSession(key sessionKey, v *session) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sessions[key] == v {
+		delete(c.sessions, key)
+		v.close()
+	}
+}
+
+// clientRetryTimeout limits Kafka client retries, so that users see errors promptly.
+const clientRetryTimeout = 5 * time.Second
+
+// logPanic reports a panic outside a request. The console holds no broker state, so the broker
+// continues.
+func (c *Console) logPanic(err error) { c.options.Logger.Error("console task failed", "error", err) }

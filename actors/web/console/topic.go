@@ -1,0 +1,221 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/node"
+)
+
+// topicView is the template data for a single topic.
+type topicView struct {
+	topicRow
+	ID       string
+	Rows     []partitionRow
+	Settings []setting // topic-level overrides
+	Defaults []setting // settings without an override
+	pager
+
+	Groups            []*group
+	GroupsNotSearched int // groups beyond maxGroupsSearched
+}
+
+type partitionRow struct {
+	Topic         string
+	Partition     int32
+	Leader, Epoch int32 // -1 without a leader
+	Replicas      []replicaCell
+	logStats
+}
+
+// replicaCell is one replica in a partition row.
+type replicaCell struct {
+	Node             int32
+	IsLeader, InSync bool
+}
+
+func partitionRowOf(p kadm.PartitionDetail, e logStats) partitionRow {
+	row := partitionRow{Topic: p.Topic, Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, logStats: e}
+	for _, n := range p.Replicas {
+		row.Replicas = append(row.Replicas, replicaCell{n, n == p.Leader, slices.Contains(p.ISR, n)})
+	}
+	return row
+}
+
+// describePathTopic returns the metadata of the topic in the request path.
+func describePathTopic(ctx context.Context, client *userClient, r *http.Request) (kadm.TopicDetail, error) {
+	name := r.PathValue("topic")
+	all, err := client.ListTopicsWithInternal(ctx, name)
+	if errors.Is(err, errNodeDown) { // the client tries only a few brokers per request
+		all, err = client.ListTopicsWithInternal(ctx, name)
+	}
+	if err != nil {
+		return kadm.TopicDetail{}, err
+	}
+	d := all[name]
+	if errors.Is(d.Err, kerr.UnknownTopicOrPartition) || d.Topic == "" {
+		return d, notFound("topic " + strconv.Quote(name) + " does not exist or you are not authorized to describe it")
+	}
+	return d, d.Err
+}
+
+func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.clientForRequest(r)
+	if err != nil {
+		return nil, err
+	}
+	d, err := describePathTopic(ctx, client, r)
+	if err != nil {
+		return nil, err
+	}
+	p := &topicView{
+		ID: base64.RawURLEncoding.EncodeToString(d.ID[:]),
+		topicRow: topicRow{
+			Name:       d.Topic,
+			Partitions: len(d.Partitions),
+			Replicas:   d.Partitions.NumReplicas(),
+			Internal:   d.IsInternal,
+		},
+	}
+	v := &pageData{Title: d.Topic, Section: "topics", Body: p, RefreshSeconds: 5}
+	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
+	v.addWarning("cannot load some offsets and sizes", cmp.Or(err, all.incomplete))
+	set, err := describeTopicSettings(ctx, client, d.Topic)
+	v.addWarning("cannot load topic settings", err)
+	for _, s := range set[d.Topic] {
+		if s.Set {
+			p.Settings = append(p.Settings, s)
+		} else {
+			p.Defaults = append(p.Defaults, s)
+		}
+	}
+	rows := make([]partitionRow, 0, len(d.Partitions))
+	for _, part := range d.Partitions.Sorted() {
+		e := all.statsFor(topicPartition{d.Topic, part.Partition})
+		p.add(e)
+		rows = append(rows, partitionRowOf(part, e))
+	}
+	p.pager, p.Rows = paginate(r, rows)
+	v.addWarning("cannot list all consumer groups", p.loadGroups(ctx, client, &all))
+	return v, nil
+}
+
+// partitionView is the template data for a single partition.
+type partitionView struct {
+	partitionRow
+	Members   []node.ReplicaStatus
+	Issues    []clusterhealth.Problem
+	Producers []producerRow  // open transactions first, then by most recent write
+	Omitted   int            // producers beyond maxProducersShown
+	Tiered    *tieredOffsets // nil unless the partition has uploaded records
+}
+
+// tieredOffsets locates a partition's records. The local and the uploaded range can overlap.
+type tieredOffsets struct{ LocalStart, LastUploaded int64 }
+
+func (p *partitionView) addTieredOffsets(ctx context.Context, client *userClient) error {
+	remote, err := client.ListLatestRemoteOffsets(ctx, p.Topic)
+	last, ok := remote.Lookup(p.Topic, p.Partition)
+	if !ok || last.Err != nil || last.Offset < 0 {
+		return cmp.Or(last.Err, err)
+	}
+	local, err := client.ListLocalLogStartOffsets(ctx, p.Topic)
+	start, ok := local.Lookup(p.Topic, p.Partition)
+	if !ok || start.Err != nil {
+		return cmp.Or(start.Err, err)
+	}
+	p.Tiered = &tieredOffsets{start.Offset, last.Offset}
+	return nil
+}
+
+type producerRow struct {
+	ID    int64
+	Epoch int16
+	Last  time.Time
+	Open  int64 // first offset of the open transaction, or -1
+}
+
+// maxProducersShown is the maximum number of listed producers.
+const maxProducersShown = 100
+
+func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.clientForRequest(r)
+	if err != nil {
+		return nil, err
+	}
+	d, err := describePathTopic(ctx, client, r)
+	if err != nil {
+		return nil, err
+	}
+	number, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
+	part, ok := d.Partitions[int32(number)]
+	if err != nil || !ok {
+		return nil, notFound("topic " + d.Topic + " has no partition " + strconv.Quote(r.PathValue("partition")))
+	}
+	name := d.Topic + "-" + strconv.FormatInt(number, 10)
+	v := &pageData{Title: name, Section: "topics", RefreshSeconds: 5}
+	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
+	v.addWarning("cannot load some offsets and sizes", err)
+	p := &partitionView{partitionRow: partitionRowOf(part, all.statsFor(topicPartition{d.Topic, part.Partition}))}
+	v.Body = p
+	if err := c.authorizeClusterSection(r); err != nil {
+		v.addWarning("replica status is hidden", err)
+	} else {
+		members, err := c.options.Node.Topic(ctx, d.Topic)
+		v.addWarning("cannot load replica status", err)
+		p.Members = slices.DeleteFunc(members, func(m node.ReplicaStatus) bool { return m.Partition != part.Partition })
+		p.Issues = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x clusterhealth.Problem) bool {
+			return x.Partition != name
+		})
+	}
+	set, _ := describeTopicSettings(ctx, client, d.Topic) // Without DescribeConfigs, the section is hidden.
+	isTiered := func(s setting) bool { return s.Name == "remote.storage.enable" && s.Value == "true" }
+	if slices.ContainsFunc(set[d.Topic], isTiered) {
+		v.addWarning("cannot load tiered storage offsets", p.addTieredOffsets(ctx, client))
+	}
+	v.addWarning("cannot list producers", p.addProducers(ctx, client))
+	return v, nil
+}
+
+func (p *partitionView) addProducers(ctx context.Context, client *userClient) error {
+	set := kadm.TopicsSet{}
+	set.Add(p.Topic, p.Partition)
+	found, err := client.DescribeProducers(ctx, set)
+	if err != nil {
+		return err
+	}
+	if err := found[p.Topic].Partitions[p.Partition].Err; err != nil {
+		return err
+	}
+	for _, x := range found.SortedProducers() {
+		p.Producers = append(p.Producers, producerRow{
+			x.ProducerID, x.ProducerEpoch, time.UnixMilli(x.LastTimestamp), x.CurrentTxnStartOffset,
+		})
+	}
+	slices.SortStableFunc(p.Producers, func(a, b producerRow) int {
+		return cmp.Or(cmp.Compare(boolToInt(b.Open >= 0), boolToInt(a.Open >= 0)), b.Last.Compare(a.Last))
+	})
+	if len(p.Producers) > maxProducersShown {
+		p.Producers, p.Omitted = p.Producers[:maxProducersShown], len(p.Producers)-maxProducersShown
+	}
+	return nil
+}
+
+// formatRole returns the display text for a replica's Raft role.
+func formatRole(m node.ReplicaStatus) string {
+	if m.Pending {
+		return strings.TrimSpace(m.Role + ", pending")
+	}
+	return m.Role
+}

@@ -1,0 +1,170 @@
+package httpapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strconv"
+
+	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Node provides the state and operations that the endpoints expose.
+type Node interface {
+	CheckReady() error
+	Status() node.Status
+	Stages() latency.Snapshot
+	Digest(topic string, partition int32) (node.Digest, error)
+	Store() storage.Store
+	Clients(find string, limit int) []server.Client
+	ClusterAdmin
+}
+
+// Options configures Handler.
+type Options struct {
+	Node    Node
+	Mirrors mirror.Admin
+	Backups backup.Service
+	Metrics http.Handler // serves Prometheus scrapes
+	// PublicMetrics disables authorization for /metrics, which exposes topic, group and user names.
+	PublicMetrics bool
+	Logger        *slog.Logger   // nil disables logging
+	Level         *slog.LevelVar // Logger's level; nil disables /log/level
+	// Gate authorizes requests. If nil, reads are public and changes must be local.
+	Gate *httpauth.Gate
+	// Console serves /console/ and must be wrapped with GuardConsole. If nil, / redirects to
+	// /admin/status.
+	Console http.Handler
+	// Faults serves local-only fault injection endpoints under /dev/. It is nil in production.
+	Faults http.Handler
+}
+
+// Handler returns a node's HTTP endpoints:
+//   - /metrics: Prometheus metrics
+//   - /healthz and /readyz: liveness and readiness
+//   - /admin: cluster administration
+//   - /log/level: the current log level
+//   - /debug/replica: the digest of one replica
+//   - /debug/storage: verification of all stored data
+//   - /debug/stages: produce latency by stage since startup
+//   - /debug/pprof: CPU and memory profiles
+//
+// /debug and GET /log/level accept only local requests that may describe the cluster.
+func Handler(o Options) http.Handler {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Gate == nil {
+		o.Gate = httpauth.New(httpauth.Options{})
+	}
+	m, n, g := http.NewServeMux(), o.Node, o.Gate
+	metrics := o.Metrics.ServeHTTP
+	if !o.PublicMetrics {
+		metrics = g.RequireDescribe(metrics)
+	}
+	m.HandleFunc("GET /metrics", metrics)
+	m.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	m.HandleFunc("GET /readyz", readinessHandler(n))
+	m.HandleFunc("GET /admin/node", g.RequireDescribe(func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, toNodeStatus(n.Status()))
+	}))
+	if o.Level != nil {
+		level := logLevelHandler(o.Level, o.Logger)
+		m.HandleFunc("GET /log/level", g.RequireLocalDescribe(level))
+		m.HandleFunc("PUT /log/level", g.RequireAlter(level))
+	}
+	home := "/admin/status"
+	if o.Console != nil {
+		home = "/console/"
+		m.Handle(home, o.Console)
+	}
+	m.Handle("GET /{$}", http.RedirectHandler(home, http.StatusFound))
+	m.HandleFunc("GET /admin/connections", g.RequireDescribe(connectionsHandler(n)))
+	if o.Faults != nil {
+		m.HandleFunc("POST /dev/", httpauth.RequireLocal(http.StripPrefix("/dev", o.Faults).ServeHTTP))
+	}
+	registerAdminRoutes(m, n, g)
+	registerMirrorRoutes(m, o.Mirrors, g)
+	registerDebugRoutes(m, n, g)
+	registerBackupRoutes(m, n, o.Backups, g)
+	return m
+}
+
+// registerDebugRoutes adds the local-only diagnostic endpoints.
+func registerDebugRoutes(m *http.ServeMux, n Node, g *httpauth.Gate) {
+	m.HandleFunc("GET /debug/replica", g.RequireLocalDescribe(replicaDigestHandler(n)))
+	m.HandleFunc("GET /debug/storage", g.RequireLocalDescribe(func(w http.ResponseWriter, r *http.Request) {
+		ServeVerification(r.Context(), w, n.Store())
+	}))
+	m.HandleFunc("GET /debug/stages", g.RequireLocalDescribe(func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, n.Stages())
+	}))
+	registerProfileRoutes(m, g)
+}
+
+// readinessHandler responds with 200 if the node is ready for clients, and otherwise with 503 and
+// the reason.
+func readinessHandler(n Node) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		if err := n.CheckReady(); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "ready")
+	}
+}
+
+func replicaDigestHandler(n Node) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		partition, err := strconv.ParseInt(r.FormValue("partition"), 10, 32)
+		if err != nil {
+			http.Error(w, "partition is not a number; use /debug/replica?topic=NAME&partition=0", http.StatusBadRequest)
+			return
+		}
+		d, err := n.Digest(r.FormValue("topic"), int32(partition))
+		switch {
+		case errors.Is(err, node.ErrNoReplica):
+			http.Error(w, err.Error(), http.StatusNotFound)
+		case err != nil:
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		default:
+			writeJSON(w, d)
+		}
+	}
+}
+
+// Default and maximum number of listed client connections. A node may have 100,000, each with
+// client-supplied names.
+const (
+	defaultConnectionsListed = 1000
+	maxConnectionsListed     = 10_000
+)
+
+// connectionsHandler lists up to ?count Kafka client connections that match ?filter.
+func connectionsHandler(n Node) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		count, err := strconv.Atoi(cmp.Or(r.FormValue("count"), strconv.Itoa(defaultConnectionsListed)))
+		if err != nil || count < 1 {
+			http.Error(w, "parameter \"count\" must be a positive integer", http.StatusBadRequest)
+			return
+		}
+		clients := n.Clients(r.FormValue("filter"), min(count, maxConnectionsListed))
+		writeJSON(w, convertAll(clients, toConnection))
+	}
+}
+
+func writeJSON(w http.ResponseWriter, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	_ = e.Encode(v) // fails only if the client disconnected
+}

@@ -1,0 +1,146 @@
+package registryapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"strconv"
+
+	"github.com/troupe-mq/troupe/actors/schemaregistry"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/web/console"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/protocol/registry"
+	"github.com/troupe-mq/troupe/protocol/schema"
+)
+
+func newConsole(s host.Service, g *httpauth.Gate) console.OpenRegistry {
+	h := &handler{service: s.(*schemaregistry.Service), gate: g, admission: newAdmission()}
+	return func(r *http.Request, caller httpauth.Caller) console.Registry {
+		return &consoleView{handler: h, http: r, caller: caller}
+	}
+}
+
+// consoleView implements console.Registry with the authorization rules of the REST API.
+type consoleView struct {
+	handler *handler
+	http    *http.Request
+	caller  httpauth.Caller
+	state   *registry.State // set by the first call that needs the current state
+}
+
+// serve runs f as an admitted request whose path contains arg.
+func (c *consoleView) serve(ctx context.Context, arg string, f func(*request) error) error {
+	r := &request{handler: c.handler, ctx: ctx, http: c.http, caller: c.caller, args: []string{arg}, state: c.state}
+	defer r.releaseSlot()
+	err := cmp.Or(r.service.CheckServing(), r.admit())
+	if err == nil {
+		err = f(r)
+	}
+	c.state = r.state
+	if e, ok := errors.AsType[*registry.Error](err); ok {
+		return console.StatusError(e.Code.Status(), e.Message)
+	}
+	return err
+}
+
+func consoleVersion(v *registry.Version) console.SchemaVersion {
+	out := console.SchemaVersion{
+		Subject: v.Subject, Number: v.Number, ID: v.ID, Type: v.Type, Text: v.Text, Deleted: v.Deleted,
+	}
+	for _, ref := range v.References {
+		ref.Subject = registry.Qualify(registry.ContextOf(v.Subject), ref.Subject)
+		out.References = append(out.References, console.SchemaReference(ref))
+	}
+	return out
+}
+
+// Subjects implements console.Registry.
+func (c *consoleView) Subjects(ctx context.Context) (latest []console.SchemaVersion, err error) {
+	err = c.serve(ctx, "", func(r *request) error {
+		if err := r.sync(); err != nil {
+			return err
+		}
+		for v := range r.withPrefix(registry.AllContexts) {
+			if v == registry.First(r.state.NewestFirst(v.Subject, registry.Live)) {
+				latest = append(latest, consoleVersion(v))
+			}
+		}
+		return nil
+	})
+	return latest, err
+}
+
+// Subject implements console.Registry.
+func (c *consoleView) Subject(ctx context.Context, name string) (s console.Subject, err error) {
+	err = c.serve(ctx, name, func(r *request) error {
+		latest, err := r.version(registry.All)
+		if err != nil {
+			return err
+		}
+		s.Name = latest.Subject
+		s.Level, s.Mode = r.state.EffectiveConfig(s.Name).Level, string(r.state.EffectiveMode(s.Name))
+		for v := range r.state.NewestFirst(s.Name, registry.All) {
+			s.Versions = append(s.Versions, consoleVersion(v))
+		}
+		return nil
+	})
+	return s, err
+}
+
+// Check implements console.Registry.
+func (c *consoleView) Check(ctx context.Context, v console.SchemaVersion) (reasons []string, err error) {
+	proposed := registry.Schema{Type: v.Type, Text: v.Text}
+	for _, ref := range v.References {
+		if registry.ContextOf(ref.Subject) == "" {
+			ref.Subject = ":.:" + ref.Subject // not relative to the context of v
+		}
+		proposed.References = append(proposed.References, registry.Reference(ref))
+	}
+	err = c.serve(ctx, v.Subject, func(r *request) error {
+		subject, err := r.subjectFor(authz.Describe, proposed)
+		if err == nil {
+			reasons, err = r.state.CheckCompatibility(subject, 0, proposed, r.formats())
+		}
+		return err
+	})
+	return reasons, err
+}
+
+// DecodeToJSON implements console.Registry.
+func (c *consoleView) DecodeToJSON(ctx context.Context, subject string, data []byte) (text []byte, err error) {
+	guid, payload, hasGUID := schema.ParseGUID(data)
+	name, find := guid.String(), func(s *registry.State) iter.Seq[*registry.Version] { return s.ByGUID(guid) }
+	if id, ok := schema.ParseID(data); ok {
+		name, payload = strconv.Itoa(id), data[len(schema.Header(id)):]
+		find = func(s *registry.State) iter.Seq[*registry.Version] { return s.ByID(int32(id), subject) }
+	} else if !hasGUID {
+		return nil, errors.New("the schema header contains no ID or GUID")
+	}
+	err = c.serve(ctx, name, func(r *request) error {
+		if r.state == nil {
+			r.syncIfPossible()
+			r.state = cmp.Or(r.state, r.service.Cached())
+		}
+		if registry.First(find(r.state)) == nil && registry.First(r.state.NewestFirst(subject, registry.All)) == nil {
+			return console.ErrNoSchema
+		}
+		v, err := r.firstVisible(find(r.state))
+		if err != nil {
+			return err
+		}
+		compiled, err := r.state.Compile(v.Subject, v.Schema, r.formats())
+		if err != nil {
+			return err
+		}
+		if text, err = compiled.ToJSON(payload); err != nil {
+			return fmt.Errorf("data does not match schema %s: %.300v", name, err)
+		}
+		return nil
+	})
+	return text, err
+}

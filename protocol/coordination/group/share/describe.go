@@ -1,0 +1,53 @@
+package share
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
+)
+
+// Describe returns the ShareGroupDescribe result for id. Assignments omit deleted topics.
+func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ShareGroupDescribeResponseGroup {
+	out := kmsg.NewShareGroupDescribeResponseGroup()
+	out.GroupID, out.AuthorizedOperations, out.Assignor = id, math.MinInt32, "simple"
+	out.Members = []kmsg.ShareGroupDescribeResponseGroupMember{}
+	g := s.lookupGroup(id)
+	if g == nil {
+		err := s.CheckGroupExists(id)
+		out.Assignor, out.ErrorCode, out.ErrorMessage = "", err.Kafka.Code, protocol.Detail(err)
+		return out
+	}
+	out.GroupState, out.GroupEpoch, out.AssignmentEpoch = g.state(), g.Epoch, g.targetEpoch.Epoch
+	if g.IsEmpty() { // no assignment is pending
+		out.AssignmentEpoch = g.Epoch
+	}
+	for _, id := range slices.Sorted(maps.Keys(g.members)) {
+		m, d := g.members[id], kmsg.NewShareGroupDescribeResponseGroupMember()
+		d.MemberID, d.RackID, d.MemberEpoch, d.ClientID, d.ClientHost, d.SubscribedTopicNames =
+			m.id, m.Rack, m.Epoch, m.ClientID, m.ClientHost, m.Topics
+		for _, t := range member.DescribeAssignment(m.Assigned, topicName).TopicPartitions {
+			assigned := kmsg.NewShareGroupDescribeResponseGroupMemberAssignmentTopicPartition()
+			assigned.TopicID, assigned.Topic, assigned.Partitions = t.TopicID, t.Topic, t.Partitions
+			d.Assignment.TopicPartitions = append(d.Assignment.TopicPartitions, assigned)
+		}
+		out.Members = append(out.Members, d)
+	}
+	return out
+}
+
+// CheckGroupExists returns GROUP_ID_NOT_FOUND unless id is a share group.
+func (s *Service) CheckGroupExists(id string) *protocol.Error {
+	switch {
+	case s.lookupGroup(id) != nil:
+		return nil
+	case s.manager.Membership(id) != nil:
+		return protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a share group.", id)
+	}
+	return protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)
+}

@@ -1,4 +1,0 @@
-// Package share manages share group membership, assignments and initialized partitions (KIP-932).
-// Several members can consume one partition. protocol/sharestate stores record delivery state, and
-// protocol/sharedelivery distributes the records.
-package share
