@@ -3,6 +3,7 @@ package archtest
 import (
 	"go/build"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -40,21 +41,82 @@ func TestLayeringOfTopLevelDirectories(t *testing.T) {
 	}
 }
 
+// actorLayers lists the layers of actors from the lowest to the highest, as drawn in ARCHITECTURE.md.
+// A package belongs to the layer of its closest listed directory. Package actors is in the lowest layer.
+var actorLayers = []struct {
+	name string
+	dirs []string
+}{
+	{"Foundation", []string{
+		"monitoring", "nodehealth", "security", "internal/bufpool", "internal/drr", "internal/ratelimit",
+	}},
+	{"Replication", []string{"replica", "supervisor", "groupcommit", "transport", "tiering/remotecache"}},
+	{"Services", []string{
+		"coordinator", "sharepartition", "topicadmin", "tiering", "backup", "mirror", "schemaregistry", "client",
+		"internal", "kafka/clusterinfo",
+	}},
+	{"Node", []string{"node", "kafka"}},
+	{"Broker", []string{"broker", "web", "monitoring/telemetry"}},
+}
+
+// actorLayer returns the index in actorLayers of the package in dir, and whether it has a layer.
+func actorLayer(dir string) (index int, ok bool) {
+	for name, inActors := strings.CutPrefix(dir, "actors/"); inActors && name != "."; name = path.Dir(name) {
+		for i, layer := range actorLayers {
+			if slices.Contains(layer.dirs, name) {
+				return i, true
+			}
+		}
+	}
+	return 0, dir == "actors"
+}
+
 func TestLayeringWithinActors(t *testing.T) {
+	for _, f := range productionFiles(t, "actors") {
+		from, ok := actorLayer(f.dir)
+		if !ok {
+			t.Errorf("%s has no layer; add its directory to actorLayers and ARCHITECTURE.md", f.path)
+			continue
+		}
+		for _, dir := range f.moduleImports() {
+			if to, ok := actorLayer(dir); ok && to > from {
+				t.Errorf("%s in layer %s must not import %s in the higher layer %s",
+					f.path, actorLayers[from].name, dir, actorLayers[to].name)
+			}
+		}
+	}
+}
+
+func TestLayeringMatchesPackageMap(t *testing.T) {
+	text := readFile(t, "ARCHITECTURE.md")
+	for _, layer := range actorLayers {
+		_, section, _ := strings.Cut(text, "#### "+layer.name+" layer\n")
+		section, _, _ = strings.Cut(section, "\n#")
+		for _, dir := range layer.dirs {
+			requireExist(t, "actors/"+dir)
+			if !strings.Contains(section, "`actors/"+dir+"`") {
+				t.Errorf("ARCHITECTURE.md does not list actors/%s in the %s layer", dir, layer.name)
+			}
+		}
+	}
+}
+
+// These rules restrict imports that the layers alone would allow.
+func TestLayeringWithinLayers(t *testing.T) {
 	for _, rule := range []struct {
 		from, to string
 		reason   string
 	}{
-		{"actors", "actors/broker", "the broker assembles the other packages, and the simulator runs without it"},
+		{"actors/monitoring", "actors/broker", "the broker assembles the other packages"},
+		{"actors/monitoring", "actors/web", "telemetry must work without the HTTP endpoints"},
 		{"actors/node/internal", "actors/kafka/handler", "put shared types in actors/kafka/clusterinfo"},
 		{"actors/kafka", "actors/node", "handlers access the node through handler.Cluster"},
-		{"actors/topicadmin", "actors/kafka/handler", "topic policy is independent of the wire protocol"},
 		{"actors/kafka/clusterinfo", "actors", "clusterinfo is a leaf package"},
 	} {
 		requireExist(t, rule.to)
 		for _, f := range productionFiles(t, rule.from) {
 			for _, dir := range f.moduleImports() {
-				if within(dir, rule.to) && !within(f.dir, "actors/broker", "actors/web") {
+				if within(dir, rule.to) {
 					t.Errorf("%s must not import %s: %s", f.path, dir, rule.reason)
 				}
 			}

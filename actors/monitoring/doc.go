@@ -1,0 +1,8 @@
+// Package monitoring groups the code that measures a cluster and reports its condition. Package
+// nodehealth, in contrast, decides whether a node may lead partitions and serve clients.
+//
+//   - inflight, latency, logqueue and tracing: instruments that any component can use.
+//   - history and lagtrend: recent samples and events.
+//   - clusterhealth and diagnosis: the rules that turn node reports into problems and their causes.
+//   - telemetry: export through OpenTelemetry. Unlike the other packages, it depends on the node.
+package monitoring
