@@ -51,7 +51,8 @@ func (d *dispatcher) schedule(a activation, isUrgent bool) {
 		d.start(a)
 		return
 	}
-	if a.since = time.Now(); isUrgent {
+	a.since = time.Now()
+	if isUrgent {
 		d.urgent = append(d.urgent, a)
 	} else {
 		d.waiting = append(d.waiting, a)
@@ -85,7 +86,8 @@ func (d *dispatcher) run(a activation) (next activation, ok bool) {
 	if (a.turn+1)%batchesPerYield == 0 {
 		runtime.Gosched() // Goroutines that wake each other share one time slice.
 	}
-	if a.run(); a.runner.hasPriority {
+	a.run()
+	if a.runner.hasPriority {
 		return next, false
 	}
 	d.mu.Lock()

@@ -61,7 +61,8 @@ func (r *runner) handOff(a activation) bool {
 		if now.Sub(r.last) > maxPause {
 			r.activations = 1
 		}
-		if r.last = now; r.stopped || r.activations < activeAfter {
+		r.last = now
+		if r.stopped || r.activations < activeAfter {
 			return false
 		}
 		r.wake, r.timer = make(chan activation, 1), time.AfterFunc(releaseInterval, r.releaseIfInactive)

@@ -125,7 +125,8 @@ func (w *bodyWalker) array() func(yield func() bool) {
 	if n < 0 {
 		w.fail("non-nullable array is null")
 	}
-	if w.elements += max(n, 0); w.elements > MaxElements {
+	w.elements += max(n, 0)
+	if w.elements > MaxElements {
 		w.fail("%d array elements exceed the limit of %d", w.elements, MaxElements)
 	}
 	return func(yield func() bool) {

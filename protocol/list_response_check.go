@@ -47,7 +47,8 @@ func (w *listWalker) length() int64 {
 // each walks an array of structures, including their tagged fields.
 func (w *listWalker) each(skipElement func()) {
 	n := w.length()
-	if w.elements += n; w.elements > maxListElements {
+	w.elements += n
+	if w.elements > maxListElements {
 		w.fail("%d array elements exceed the limit of %d", w.elements, maxListElements)
 	}
 	for ; n > 0 && w.err == nil; n-- {

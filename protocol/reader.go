@@ -78,7 +78,8 @@ func (r *reader) skip(n int64) {
 // skipTags discards a tagged field section and enforces MaxTags.
 func (r *reader) skipTags() {
 	n := r.uvarint()
-	if r.tags += uint64(n); r.tags > MaxTags {
+	r.tags += uint64(n)
+	if r.tags > MaxTags {
 		r.fail("%d tagged fields exceed the limit of %d", r.tags, MaxTags)
 	}
 	for ; n > 0 && r.err == nil; n-- {

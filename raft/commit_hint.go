@@ -55,7 +55,8 @@ func (r *Replica) tickCommitHint() {
 		r.hint = commitHint{}
 		return
 	}
-	if r.hint.ticksLeft--; r.hint.ticksLeft == 0 {
+	r.hint.ticksLeft--
+	if r.hint.ticksLeft == 0 {
 		r.applyCommitHint(r.hint)
 		r.hint = commitHint{}
 	}

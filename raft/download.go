@@ -115,7 +115,8 @@ func (d *logDownload) restartStream(after storage.Position) {
 
 // retry requests the missing entries again, or abandons the snapshot after maxChunkRetries.
 func (d *logDownload) retry(stored storage.LogRange) {
-	if d.retries++; d.retries > maxChunkRetries {
+	d.retries++
+	if d.retries > maxChunkRetries {
 		d.snapshot, d.received = nil, nil
 		return
 	}
@@ -174,7 +175,8 @@ func (r *Replica) tickDownload() {
 	if p.pendingWrites > 0 {
 		return // waiting for the local disk
 	}
-	if p.idleTicks++; p.idleTicks >= chunkTimeoutTicks {
+	p.idleTicks++
+	if p.idleTicks >= chunkTimeoutTicks {
 		if r.isThrottled(r.id) {
 			p.retries = 0
 		}

@@ -176,7 +176,8 @@ func (r *Replica) tickTimeoutNow() {
 	if r.timeoutNow.fresh {
 		return
 	}
-	if r.timeoutNow.ticksLeft--; r.timeoutNow.ticksLeft <= 0 {
+	r.timeoutNow.ticksLeft--
+	if r.timeoutNow.ticksLeft <= 0 {
 		r.timeoutNow = pendingTimeoutNow{}
 	}
 }

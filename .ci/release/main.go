@@ -69,7 +69,8 @@ func writeChart(version string) error {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	_, err = w.Write(archive)
-	if err = errors.Join(err, w.Close()); err != nil {
+	err = errors.Join(err, w.Close())
+	if err != nil {
 		return err
 	}
 	return writeArtifact("troupe-"+version+".tgz", b.Bytes())

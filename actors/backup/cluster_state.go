@@ -80,7 +80,8 @@ func (s ClusterState) check() error {
 		}
 		applied, err := m.Apply(m.Image().Index+1, 1, data)
 		result, _ := applied.(metadata.Result)
-		if err = metadata.CommandError(result, err); err != nil {
+		err = metadata.CommandError(result, err)
+		if err != nil {
 			return fmt.Errorf("invalid ACLs, quotas, users or group settings: %w", err)
 		}
 	}

@@ -132,7 +132,8 @@ func (w *Writer) remove(ctx context.Context, image *metadata.Image, deleted, ret
 		}
 		sameDay := slices.DeleteFunc(slices.Clone(retained), func(p PointInfo) bool { return dayHoldName(p.Time) != day })
 		var err error
-		if narrowed[day] = ""; len(sameDay) > 0 {
+		narrowed[day] = ""
+		if len(sameDay) > 0 {
 			if narrowed[day], err = w.narrowHold(ctx, sameDay); err != nil {
 				return err
 			}

@@ -98,7 +98,8 @@ func (w *Writer) retainLastCopies(ctx context.Context, all []generation, expired
 		switch {
 		case !expired[i] && i > 0 && expired[i-1]:
 			var unknown bool
-			if unknown, err = w.addOmitted(ctx, g, all[len(all)-1], needed); unknown {
+			unknown, err = w.addOmitted(ctx, g, all[len(all)-1], needed)
+			if unknown {
 				clear(expired[:i]) // Wait until the unreadable point has expired too.
 				return nil
 			}
@@ -299,13 +300,15 @@ func (w *Writer) sweep(ctx context.Context, image *metadata.Image, g gap, roots 
 			}
 		}
 		if live != nil && !live[o.Key] {
-			if garbage = append(garbage, o.Key); len(garbage) == deleteBatchSize {
+			garbage = append(garbage, o.Key)
+			if len(garbage) == deleteBatchSize {
 				err = flush()
 			}
 		}
 		return err == nil
 	})
-	if err = cmp.Or(err, listErr, flush(), lost); err == nil {
+	err = cmp.Or(err, listErr, flush(), lost)
+	if err == nil {
 		w.swept = result
 	}
 	return err

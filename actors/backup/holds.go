@@ -104,7 +104,8 @@ func (w *Writer) extendDailyHold(ctx context.Context, p *Point, c *cut, uploads 
 	if err := next.put(ctx, w.Bucket, p.ClusterID); err != nil {
 		return err
 	}
-	if w.holds = next; previous.name != "" {
+	w.holds = next
+	if previous.name != "" {
 		_ = tiering.DeleteHold(ctx, w.Bucket, p.ClusterID, previous.name) // Otherwise it expires with its day.
 	}
 	return w.checkTieredTopicsExist(p, c)
@@ -140,7 +141,8 @@ func (w *Writer) releaseHolds(
 		day := name[:min(len(name), len(dayHoldName(0)))]
 		replaced := narrowed[day] != "" && narrowed[day] != name
 		if strings.HasPrefix(name, cutHoldPrefix) || strings.HasPrefix(name, dayHoldPrefix) && (!days[day] || replaced) {
-			if unneeded = append(unneeded, o.Key); name == w.holds.name {
+			unneeded = append(unneeded, o.Key)
+			if name == w.holds.name {
 				w.holds = dailyHold{}
 			}
 		}

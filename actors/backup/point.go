@@ -191,7 +191,8 @@ func (p *Point) validate() error {
 
 func (p *Point) encode() ([]byte, error) {
 	text, err := json.Marshal(p)
-	if err = errors.Join(err, p.validate()); err != nil {
+	err = errors.Join(err, p.validate())
+	if err != nil {
 		return nil, fmt.Errorf("encode restore point: %w", err)
 	}
 	if len(text) > maxPointBytes {

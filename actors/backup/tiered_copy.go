@@ -71,7 +71,8 @@ func (t *tieredCopy) copyPage(ctx context.Context, page remotelog.Ref) (remotelo
 
 func (t *tieredCopy) copySegment(ctx context.Context, s remotelog.Ref) (remotelog.Ref, error) {
 	ref := s
-	if ref.Key = t.keyOf(s); t.copied[ref.Key] {
+	ref.Key = t.keyOf(s)
+	if t.copied[ref.Key] {
 		return ref, nil
 	}
 	return ref, t.budget.run(ctx, s, func() error {

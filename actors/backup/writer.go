@@ -190,7 +190,8 @@ func omitFailedTopics(p *Point, c *cut) error {
 			log.Start, log.End, log.Tiered = log.copyStart(), log.copyEnd(), nil
 			omitted.Uploaded = append(omitted.Uploaded, log)
 		}
-		if p.Omitted = append(p.Omitted, omitted); !t.Internal {
+		p.Omitted = append(p.Omitted, omitted)
+		if !t.Internal {
 			first = cmp.Or(first, err)
 		}
 	}

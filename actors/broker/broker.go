@@ -46,7 +46,8 @@ type Broker struct {
 // inherit its pprof labels. On failure, Start releases all resources that it acquired.
 func Start(ctx context.Context, c Config) (*Broker, error) {
 	b, err := newBroker(c)
-	if err = errors.Join(ctx.Err(), err); err != nil {
+	err = errors.Join(ctx.Err(), err)
+	if err != nil {
 		return nil, err
 	}
 	defer close(b.started)

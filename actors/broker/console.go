@@ -52,7 +52,8 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 			continue
 		}
 		address, loopbackOnly := localDialAddress(l)
-		if o.Brokers = append(o.Brokers, address); !loopbackOnly {
+		o.Brokers = append(o.Brokers, address)
+		if !loopbackOnly {
 			publicAddrs = append(publicAddrs, address)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 
 // newLogger sets b.logs and returns a logger that passes records to l without blocking. l may be nil.
 func (b *Broker) newLogger(l *slog.Logger) *slog.Logger {
-	if b.logs = b.hooks.LogQueue; b.logs != nil {
+	b.logs = b.hooks.LogQueue
+	if b.logs != nil {
 		return l
 	}
 	b.logs = logqueue.New(cmp.Or(l, slog.New(slog.DiscardHandler)).Handler(), b.onLogHandlerPanic)

@@ -110,7 +110,8 @@ func (t *TopicTracker) acquireClient(key any) *searchClient {
 func (t *TopicTracker) releaseClient(key any, client *searchClient) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if client.searches--; client.searches == 0 {
+	client.searches--
+	if client.searches == 0 {
 		delete(t.clients, key)
 	}
 }

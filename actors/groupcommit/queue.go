@@ -87,7 +87,8 @@ func (q *Queue) pop() Write {
 		q.pushFair(q.held[n])
 	}
 	clear(q.held[:n]) // allow written entries to be garbage collected
-	if q.held = q.held[n:]; len(q.held) == 0 {
+	q.held = q.held[n:]
+	if len(q.held) == 0 {
 		q.held = nil
 	}
 	return fence

@@ -257,7 +257,8 @@ func (s *Service) Recopy(ctx context.Context, name, topic string, partition int3
 		return err
 	}
 	_, err = layout.Locate(key)
-	if err = cmp.Or(checkTopic(image.Topics[topic], layout), err); err != nil {
+	err = cmp.Or(checkTopic(image.Topics[topic], layout), err)
+	if err != nil {
 		return invalidf("cannot recopy %s: %s", key, describe(err))
 	}
 	return s.alter(ctx, m, metadata.AlterMirror{Recopy: &metadata.RecopyPartition{

@@ -138,7 +138,8 @@ func (s *syncer) takeSnapshots(ctx context.Context, partitions []PartitionStatus
 	}
 	reader, version := s.reader(), s.node.Image().Index
 	reader.Stable = true
-	if from = reader.Source(ctx); s.hasACLs {
+	from = reader.Source(ctx)
+	if s.hasACLs {
 		s.copyOffsets(ctx, from.Groups, logEnds(partitions, Copying), version)
 	}
 	if to.Groups, err = s.localGroups(ctx); err != nil {

@@ -55,7 +55,8 @@ type fetcher struct {
 // tasks.
 func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	f.lastBytes = 0
-	if tasks = f.locate(ctx, f.validate(ctx, tasks)); len(tasks) == 0 {
+	tasks = f.locate(ctx, f.validate(ctx, tasks))
+	if len(tasks) == 0 {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -67,7 +68,8 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	options := f.fetchOptions()
 	for i, t := range tasks {
 		positions[i] = source.Position{Partition: t.leader, Offset: t.fetchOffset()}
-		if t.caughtUp = false; t.verifier != nil {
+		t.caughtUp = false
+		if t.verifier != nil {
 			options.MaxWait = 0 // The comparison advances once per round.
 		}
 	}
@@ -99,7 +101,8 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	}
 	actors.RunConcurrently(f.node, commits...)
 	f.releaseMemory()
-	if f.verifyOnce(ctx, tasks); f.lastBytes == 0 {
+	f.verifyOnce(ctx, tasks)
+	if f.lastBytes == 0 {
 		f.sleep(ctx, minIdleRound-f.node.Now().Sub(started))
 	}
 }
@@ -151,7 +154,8 @@ func (f *fetcher) approve(ctx context.Context, tasks []*task, results []source.F
 	}
 	err := f.acls.await(ctx)
 	for i, t := range tasks {
-		if t.approvedEnd = 0; err == nil && results[i].Err == nil {
+		t.approvedEnd = 0
+		if err == nil && results[i].Err == nil {
 			t.approvedEnd, t.approvedAt = results[i].HighWatermark, now
 		}
 	}
@@ -181,7 +185,8 @@ func (f *fetcher) reserveMemory(bytes int) error {
 	if err := f.memory.Acquire(round, reserved); err != nil {
 		return err
 	}
-	if f.reserved.Add(reserved); round.Err() != nil { // The round may have released its memory already.
+	f.reserved.Add(reserved)
+	if round.Err() != nil { // The round may have released its memory already.
 		f.releaseMemory()
 	}
 	return nil
@@ -257,8 +262,11 @@ func (f *fetcher) locate(ctx context.Context, tasks []*task) []*task {
 	for _, t := range unlocated {
 		if err := errors.Join(ends[t.key].Err, found[t.key].Err); err != nil {
 			t.fail(fmt.Errorf("look up the start time on %s: %w", t.leader.Address, err))
-		} else if t.startAt, t.located = found[t.key].Offset, true; t.startAt < 0 {
-			t.startAt = ends[t.key].Offset
+		} else {
+			t.startAt, t.located = found[t.key].Offset, true
+			if t.startAt < 0 {
+				t.startAt = ends[t.key].Offset
+			}
 		}
 	}
 	return slices.DeleteFunc(tasks, func(t *task) bool { return t.failed })
@@ -284,7 +292,8 @@ func (f *fetcher) resolveOutOfRange(ctx context.Context, tasks []*task) {
 			t.fail(fmt.Errorf("list offsets on %s: %w", t.leader.Address, err))
 			continue
 		}
-		switch t.sourceEnd = end.Offset; {
+		t.sourceEnd = end.Offset
+		switch {
 		case start.Offset > t.fetchOffset() && t.mayRestart(f.mirror.Options):
 			t.startAt = start.Offset
 		case start.Offset > t.fetchOffset():

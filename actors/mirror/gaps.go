@@ -45,7 +45,8 @@ func (f *fetcher) readTombstoneRetention(ctx context.Context, tasks []*task, res
 	settings := f.client.Settings(ctx, slices.Sorted(maps.Keys(names)))
 	for _, i := range outdated {
 		t, s := tasks[i], settings[tasks[i].key.Topic]
-		if results[i].Err = s.Err; s.Err == nil {
+		results[i].Err = s.Err
+		if s.Err == nil {
 			t.tombstoneMS, _ = strconv.ParseInt(s.Values["delete.retention.ms"], 10, 64) // 0 is the safe default.
 			t.tombstoneAt = now
 		}
@@ -109,7 +110,8 @@ func (o openTransactions) retainExposed(batches []byte, next int64) {
 		if b.BaseOffset() > next || b.Count() == 0 {
 			return
 		}
-		if next = b.NextOffset(); b.Control() {
+		next = b.NextOffset()
+		if b.Control() {
 			delete(o, b.ProducerID())
 		}
 	}
@@ -123,7 +125,8 @@ func (f *fetcher) removeIntact(ctx context.Context, t *task, open openTransactio
 	defer f.probing.Store(false)
 	options := source.FetchOptions{MaxBytes: probeBytes, MaxBatchBytes: f.node.Image().MaxBatchBytes()}
 	for next, end := sourceStart, t.view.HighWatermark; len(open) > 0; {
-		if next = max(next, open.first()); next >= end {
+		next = max(next, open.first())
+		if next >= end {
 			break
 		}
 		got := f.client.Fetch(ctx, []source.Position{{Partition: t.leader, Offset: next}}, options)[0]

@@ -106,7 +106,8 @@ func (s *Service) runCommands(ctx context.Context, n int, command func(i int) er
 	results := make([]error, n)
 	actors.RunInBatches(s.node, n, concurrentCommands, func(i int) {
 		for range commitAttempts {
-			if results[i] = command(i); !kerr.IsRetriable(results[i]) || !s.sleep(ctx, minBackoff) {
+			results[i] = command(i)
+			if !kerr.IsRetriable(results[i]) || !s.sleep(ctx, minBackoff) {
 				return
 			}
 		}

@@ -45,7 +45,8 @@ func (o *observations) progressOf(m *metadata.Mirror, l localPartition) progress
 // advance records that all batches of a fetch are committed.
 func (t *task) advance(f source.Fetched, now time.Time) {
 	t.err, t.backoff, t.sourceEnd = nil, 0, max(f.HighWatermark, f.Next)
-	if t.caughtUp = f.Next >= f.HighWatermark; len(f.Batches) > 0 {
+	t.caughtUp = f.Next >= f.HighWatermark
+	if len(f.Batches) > 0 {
 		t.receivedAt = now
 	}
 	if f.Next >= t.target {
@@ -143,7 +144,8 @@ func (t *task) syncedAtToPersist(active bool, now int64) int64 {
 func summarize(batches []byte, next int64) (epoch int32, hasGaps bool) {
 	for b, rest, ok := batch.Next(batches); ok; b, rest, ok = batch.Next(rest) {
 		hasGaps = hasGaps || b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta()
-		if epoch, next = b.LeaderEpoch(), b.NextOffset(); b.Count() == 0 {
+		epoch, next = b.LeaderEpoch(), b.NextOffset()
+		if b.Count() == 0 {
 			epoch = -1
 		}
 	}

@@ -106,7 +106,8 @@ func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Stat
 	}
 	for i := range status.Partitions {
 		part := &status.Partitions[i]
-		if part.LagSeconds = before[part.Key()].LagSeconds; part.Lag == 0 && before[part.Key()].Lag < 0 {
+		part.LagSeconds = before[part.Key()].LagSeconds
+		if part.Lag == 0 && before[part.Key()].Lag < 0 {
 			part.Lag = -1
 		}
 	}

@@ -136,7 +136,8 @@ func (s *Service) readGroupsPage(c *group.Coordinator, r groupsRequest) (page gr
 		}
 		if len(g.Offsets) > 0 {
 			page.Groups = append(page.Groups, g)
-			if n += len(g.Offsets); n >= offsetsPerPage {
+			n += len(g.Offsets)
+			if n >= offsetsPerPage {
 				break
 			}
 		}
@@ -150,7 +151,8 @@ func (s *Service) listGroups(
 ) (all []listedGroup, _ error) {
 	for r := (groupsRequest{Mirror: m.Name, Since: m.Created, Partition: p.Index}); ; {
 		page, err := callLeader(ctx, s, groupsRPC, p, r)
-		if err = cmp.Or(err, kerr.ErrorForCode(page.Code)); err != nil || len(page.Groups) == 0 {
+		err = cmp.Or(err, kerr.ErrorForCode(page.Code))
+		if err != nil || len(page.Groups) == 0 {
 			return all, err
 		}
 		all = append(all, page.Groups...)

@@ -114,7 +114,8 @@ func (s *Service) reconcile(image *metadata.Image) (hasWorkers bool) {
 		if r == nil || r.mirror != m {
 			r = s.start(m, image.Index, s.observationsOf(m))
 		}
-		if runs[name] = r; r.address != nil {
+		runs[name] = r
+		if r.address != nil {
 			hasWorkers = true
 			r.address.Send(leadershipMsg{})
 		}

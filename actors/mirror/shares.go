@@ -126,7 +126,8 @@ func (s *syncer) limitShareOffsets(ctx context.Context, local diff.Groups, ends 
 func (s *syncer) finalizeShareOffsets(ctx context.Context, all []sharePartition, logs map[source.Key]diff.Log) {
 	var changed []sharePartition
 	for _, p := range all {
-		if p.start = min(p.start, logs[p.key].End); p.start >= 0 && !p.hasLocalStart() {
+		p.start = min(p.start, logs[p.key].End)
+		if p.start >= 0 && !p.hasLocalStart() {
 			changed = append(changed, p)
 		}
 	}

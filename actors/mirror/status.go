@@ -181,7 +181,8 @@ func (l localPartition) status(m *metadata.Mirror, p progress, now int64) Partit
 	case p.sourceEnd >= 0:
 		s.State = Copying
 	}
-	if s.Lag = max(0, s.SourceEnd-s.End); s.SourceEnd < 0 || s.Lag == 0 && s.LagSeconds > maxZeroLagSeconds {
+	s.Lag = max(0, s.SourceEnd-s.End)
+	if s.SourceEnd < 0 || s.Lag == 0 && s.LagSeconds > maxZeroLagSeconds {
 		s.Lag = -1
 	}
 	return s
@@ -314,7 +315,8 @@ func (s *Service) Stats() (all []Stats) {
 			if p.State == Promoted {
 				continue
 			}
-			if stats.add(p); p.State == Stopped {
+			stats.add(p)
+			if p.State == Stopped {
 				stats.Stopped++
 			}
 		}

@@ -57,7 +57,8 @@ func (s *Service) newSyncer(m *metadata.Mirror) (*syncer, error) {
 func (s *syncer) syncOnce(ctx context.Context) SyncStatus {
 	s.status = SyncStatus{}
 	err := s.syncTopics(ctx)
-	if s.report("source", err); err == nil {
+	s.report("source", err)
+	if err == nil {
 		s.syncOffsets(ctx)
 	}
 	s.status.At = s.node.Now().UnixMilli()
@@ -133,7 +134,8 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 	}
 	err = s.syncACLs(ctx, names)
 	s.report("ACLs", err)
-	if s.hasACLs = err == nil; !s.hasACLs {
+	s.hasACLs = err == nil
+	if !s.hasACLs {
 		names = nil
 	}
 	s.topics = make(map[string]*metadata.Topic)

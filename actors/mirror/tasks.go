@@ -146,7 +146,8 @@ func (w *worker) startCommit(t *task, request partition.ImportRequest) {
 // finishTask makes a task idle, records err unless it is nil, and publishes the task's progress for
 // status requests. It logs a new reason for stopping.
 func (w *worker) finishTask(t *task, err error) {
-	if t.busy = false; err != nil {
+	t.busy = false
+	if err != nil {
 		t.fail(err)
 	}
 	if t.failed {

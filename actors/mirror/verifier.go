@@ -99,7 +99,8 @@ func (f *fetcher) compareNext(ctx context.Context, t *task) (err error) {
 		return nil // The records belong to a transaction that is still open.
 	}
 	got := f.client.Fetch(ctx, []source.Position{{Partition: t.leader, Offset: v.compared}}, f.fetchOptions())[0]
-	if f.lastBytes += len(got.Batches); got.Err != nil {
+	f.lastBytes += len(got.Batches)
+	if got.Err != nil {
 		return got.Err
 	}
 	remote := got.Batches

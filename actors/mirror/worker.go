@@ -154,7 +154,8 @@ func (w *worker) dispatch(now time.Time) {
 		w.dispatchCopies(now)
 	}
 	w.closeIdleFetchers(now)
-	if w.stopTimer(); !w.wakeAt.IsZero() {
+	w.stopTimer()
+	if !w.wakeAt.IsZero() {
 		w.timer = w.node.After(w.wakeAt.Sub(now), func() { w.address.Send(tickMsg{}) })
 	}
 }

@@ -96,7 +96,8 @@ func (b *builder) serve() {
 	if !b.members.Register() {
 		return
 	}
-	if b.liveness.AwaitCurrentMetadata(); b.nodeCtx.Stopped() {
+	b.liveness.AwaitCurrentMetadata()
+	if b.nodeCtx.Stopped() {
 		return
 	}
 	b.warnMalformedSettings()

@@ -65,7 +65,8 @@ func (c *condition) observe(faulty bool) {
 	if c.active {
 		limit = c.checksToClear
 	}
-	if c.streak++; faulty == c.active || c.streak >= limit {
+	c.streak++
+	if faulty == c.active || c.streak >= limit {
 		c.active, c.streak = faulty, 0
 	}
 }

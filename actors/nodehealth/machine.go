@@ -171,7 +171,8 @@ func (m *Machine) Round(in Input) (a Actions) {
 			a.Reconnect = append(a.Reconnect, p.id)
 		}
 	}
-	if m.cutOffFor++; !m.isCutOff() {
+	m.cutOffFor++
+	if !m.isCutOff() {
 		m.cutOffFor = 0
 	}
 	if m.now%checkInterval == 0 {

@@ -124,7 +124,8 @@ func (b *backoff) onRecovery() {
 }
 
 func (b *backoff) onHealthyRound() {
-	if b.healthyFor++; b.healthyFor > b.hold && (b.healthyFor-b.hold)%forgiveInterval == 0 {
+	b.healthyFor++
+	if b.healthyFor > b.hold && (b.healthyFor-b.hold)%forgiveInterval == 0 {
 		b.failures = max(b.failures-1, 0)
 	}
 }

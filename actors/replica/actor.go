@@ -158,7 +158,8 @@ func (a *Actor) Name() string { return fmt.Sprintf("replica-%d", a.ref.Replica) 
 
 // HandleBatch implements actors.Actor. It processes one mailbox batch.
 func (a *Actor) HandleBatch(messages []any) {
-	if messages = a.handleTailExpiry(messages); a.serveStatusWhileIdle(messages) {
+	messages = a.handleTailExpiry(messages)
+	if a.serveStatusWhileIdle(messages) {
 		return
 	}
 	a.timings.beginBatch()
@@ -173,7 +174,8 @@ func (a *Actor) HandleBatch(messages []any) {
 		a.serveStatusRequests()
 		return
 	}
-	if a.finishBatch(); a.fatalErr == nil {
+	a.finishBatch()
+	if a.fatalErr == nil {
 		a.updatePermit()
 	}
 	a.ref.transferring.Store(a.replica.IsTransferring())

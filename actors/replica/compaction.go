@@ -105,7 +105,8 @@ func (r *compactionRun) scan() error {
 // checkSpace verifies that the output fits on disk. It computes the output size only if the entire
 // input would not fit.
 func (r *compactionRun) checkSpace() (err error) {
-	if r.maxOutputBytes = r.compaction.Bytes; r.HasSpace == nil || r.HasSpace(r.maxOutputBytes, false) {
+	r.maxOutputBytes = r.compaction.Bytes
+	if r.HasSpace == nil || r.HasSpace(r.maxOutputBytes, false) {
 		return nil
 	}
 	if r.maxOutputBytes, err = r.compaction.MeasureOutputBytes(r.forEachBatch); err == nil &&

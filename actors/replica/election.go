@@ -77,13 +77,15 @@ func (a *Actor) maybeCampaign() {
 	case !a.replica.Durable():
 		return // the local vote, for this replica or a peer, is not yet durable
 	case a.replica.IsCandidate():
-		if e.votingTicks++; e.votingTicks <= a.voteTimeoutTicks()+e.rankDelay() {
+		e.votingTicks++
+		if e.votingTicks <= a.voteTimeoutTicks()+e.rankDelay() {
 			return
 		}
 		e.waitTicks = 0
 	}
 	e.votingTicks, e.rejections = 0, 0
-	if e.waitTicks--; e.waitTicks <= 0 {
+	e.waitTicks--
+	if e.waitTicks <= 0 {
 		e.waitTicks, e.backoffTicks = e.backoffTicks, min(2*e.backoffTicks, maxBackoffTicks)
 		a.replica.Campaign()
 	}
@@ -155,7 +157,8 @@ func (a *Actor) startFastElection(skip metadata.NodeID) {
 		return
 	}
 	a.election.backoffTicks = preferredBackoffTicks
-	if a.requestPermit(false); a.ref.holdsPermit() {
+	a.requestPermit(false)
+	if a.ref.holdsPermit() {
 		a.election.waitTicks = preferredBackoffTicks
 		a.replica.Campaign()
 	}

@@ -230,7 +230,8 @@ func (a *Actor) isPublishedISRCurrent(heartbeats []raft.IdleHeartbeat) bool {
 		if !slices.Contains(caughtUp, b.Peer) || isVoter && !slices.Contains(a.inSync, b.Peer) {
 			return false
 		}
-		if peers++; isVoter {
+		peers++
+		if isVoter {
 			inSync++
 		}
 	}

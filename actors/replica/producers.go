@@ -122,13 +122,15 @@ func (p *ProducerLimiter) stageRecords(
 	if err == partition.ErrTooManyProducers {
 		owned := int(s.byOwner.Used(ownerOf(m.From)))
 		o.MaxProducers = max(s.limitWithReserve(to.Producers(), p.partitionLimit(s), now())-owned, 1)
-		if at, err = to.Stage(m.Batches, o); at.NewProducer {
+		at, err = to.Stage(m.Batches, o)
+		if at.NewProducer {
 			s.reserveUsed++
 		}
 	}
 	if err == partition.ErrTooManyProducers && m.Admin && s.hasAdminReserve(p.partitionLimit(s), now()) {
 		o.MaxProducers = partition.MaxProducers
-		if at, err = to.Stage(m.Batches, o); at.NewProducer {
+		at, err = to.Stage(m.Batches, o)
+		if at.NewProducer {
 			s.adminReserveUsed++
 		}
 	}
@@ -213,7 +215,8 @@ func (p *ProducerLimiter) updateCount(s *producerUsage, count int) {
 	defer p.mu.Unlock()
 	p.byTopic.Add(s.topicID, int64(count-s.counted))
 	p.count.Store(p.byTopic.Total())
-	if s.counted = count; count == 0 {
+	s.counted = count
+	if count == 0 {
 		delete(p.replicas, s)
 	} else {
 		p.replicas[s] = struct{}{}

@@ -18,7 +18,8 @@ func (s *scratchFile) Write(b []byte) (int, error) {
 	if err := s.run.checkAborted(); err != nil {
 		return 0, err
 	}
-	if s.size += int64(len(b)); s.run.HasScratchSpace != nil && !s.run.HasScratchSpace(s.size) {
+	s.size += int64(len(b))
+	if s.run.HasScratchSpace != nil && !s.run.HasScratchSpace(s.size) {
 		return 0, &InsufficientSpaceError{s.size}
 	}
 	if s.file == nil {

@@ -166,7 +166,8 @@ func (s *replicaStats) onWriteDurable(k writeKind, submittedAt, now latency.Time
 // onApplied counts n committed entries and any resulting membership change.
 func (s *replicaStats) onApplied(n int, conf *raftpb.ConfState) {
 	if conf != s.conf {
-		if s.conf = conf; n > 0 {
+		s.conf = conf
+		if n > 0 {
 			s.counts.ConfigChanges++
 		}
 	}

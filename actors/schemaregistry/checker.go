@@ -63,7 +63,8 @@ func (c *recordChecker) setTopic(topic string, policy *metadata.SchemaPolicy) {
 	}
 	c.topic, c.policy, c.lookups = topic, policy, 0
 	for i, rule := range [2]metadata.SchemaRule{policy.Key, policy.Value} {
-		if c.fields[i] = (fieldChecker{SchemaRule: rule, name: fieldNames[i], header: headerNames[i]}); rule.RequireID {
+		c.fields[i] = (fieldChecker{SchemaRule: rule, name: fieldNames[i], header: headerNames[i]})
+		if rule.RequireID {
 			c.fields[i].subjects = configdef.List(cmp.Or(rule.Subjects, topic+"-"+fieldNames[i]))
 		}
 	}
@@ -98,7 +99,8 @@ func (c *recordChecker) check(record *[2]batch.Field) error {
 func (c *recordChecker) checkField(f *fieldChecker, field *batch.Field) error {
 	id, data := registry.CutIdentifier(field.Data)
 	if field.Header != nil {
-		if id, data = registry.CutIdentifier(field.Header); id == nil {
+		id, data = registry.CutIdentifier(field.Header)
+		if id == nil {
 			return fmt.Errorf("header %s contains no schema ID or GUID", f.header)
 		}
 	} else if id == nil {

@@ -82,7 +82,8 @@ func (f formats) Compile(schemaType, text string, references []registry.Source) 
 	hash := sha256.New()
 	fmt.Fprintf(hash, "%q%d:%s", schemaType, len(text), text)
 	for _, r := range references {
-		if size += len(r.Text); size > schema.MaxSchemaBytes {
+		size += len(r.Text)
+		if size > schema.MaxSchemaBytes {
 			return nil, fmt.Errorf("its references exceed %d KiB", schema.MaxSchemaBytes>>10)
 		}
 		sources = append(sources, schema.Source(r))

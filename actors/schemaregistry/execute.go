@@ -44,7 +44,8 @@ func (s *Service) RegisterRPCs(r *rpc.Registry) {
 func (s *Service) Execute(ctx context.Context, c registry.Command) (registry.Result, error) {
 	for ambiguous := false; ; {
 		o := s.attempt(ctx, c)
-		switch ambiguous = ambiguous || o.Ambiguous; {
+		ambiguous = ambiguous || o.Ambiguous
+		switch {
 		case o.Err == nil:
 			ctx, cancel := s.node.Timeout(ctx, pollInterval)
 			defer cancel()

@@ -82,7 +82,8 @@ func (s *Service) Run() {
 		s.pending = nil
 		s.mu.Unlock()
 		if err := s.catchUp(&working, round != nil); round != nil {
-			if round.err = err; err == nil {
+			round.err = err
+			if err == nil {
 				s.unreachable.Store(false)
 			}
 			close(round.done)
@@ -103,7 +104,8 @@ func (s *Service) catchUp(working *snapshot, linearizable bool) error {
 			working.state = registry.NewState()
 		}
 		s.applyBatches(working.state, read.Batches)
-		if working.position = read.Next; read.Next.Offset >= read.End {
+		working.position = read.Next
+		if read.Next.Offset >= read.End {
 			break
 		}
 	}
@@ -155,7 +157,8 @@ func (s *Service) Current(ctx context.Context) (*registry.State, error) {
 		if round.err == nil {
 			return s.Cached(), nil
 		}
-		if cause = round.err.Error(); !s.pause(ctx) {
+		cause = round.err.Error()
+		if !s.pause(ctx) {
 			break
 		}
 	}

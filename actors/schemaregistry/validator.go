@@ -193,7 +193,8 @@ func (v *validator) sync() error {
 	ctx, cancel := s.node.Timeout(s.node.Context, syncTimeout)
 	defer cancel()
 	state, err := s.Current(ctx)
-	if v.syncErr = err; err != nil {
+	v.syncErr = err
+	if err != nil {
 		s.unreachable.Store(true)
 		return err
 	}

@@ -189,7 +189,8 @@ func (a *actor) handleRequest(now int64, r request) {
 		a.delivery.Configure(a.group.Config)
 		r.run(now, a)
 	default:
-		if r.onNotReady(a); a.phase == phaseUnloaded {
+		r.onNotReady(a)
+		if a.phase == phaseUnloaded {
 			a.phase = phaseLoading
 			a.sendStateCommand(sharestate.Read, sharestate.State{LeaderEpoch: a.epoch})
 		}
@@ -218,7 +219,8 @@ func (a *actor) onStateResponse(k *stateResponse) {
 	}
 	if k.err != nil {
 		reading := a.phase == phaseLoading
-		if a.unloadState(translateStateError(k.err)); reading {
+		a.unloadState(translateStateError(k.err))
+		if reading {
 			a.loadErr = translateStateError(k.err)
 		}
 		return
@@ -344,7 +346,8 @@ func (a *actor) scheduleTimer(now int64) {
 		a.timer.Stop()
 		a.timer = nil
 	}
-	if a.timerDeadline = due; due > 0 {
+	a.timerDeadline = due
+	if due > 0 {
 		host, send := a.host, a.send
 		a.timer = host.options.Runtime.After(time.Duration(min(max(due-now, 1), maxTimerMS))*time.Millisecond, func() {
 			host.sendTimerFired(send)

@@ -28,7 +28,8 @@ func (a *actor) writeDeadLetters() {
 		a.delivery.CompleteDeadLetters(m.completedPrefix(pending))
 		pending = a.delivery.BeginDeadLetters()
 	}
-	if a.priorDeadLetters = nil; len(pending) == 0 {
+	a.priorDeadLetters = nil
+	if len(pending) == 0 {
 		return
 	}
 	a.deadLettersInFlight = true
@@ -72,12 +73,14 @@ func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Parti
 // onDeadLetterResult applies a write result. If the state was reloaded meanwhile and still lists
 // the records as pending, the result is saved for the next writeDeadLetters call.
 func (a *actor) onDeadLetterResult(m *deadLetterResult) {
-	if a.deadLettersInFlight = false; m.delivery == a.delivery {
+	a.deadLettersInFlight = false
+	if m.delivery == a.delivery {
 		a.delivery.CompleteDeadLetters(m.upto)
 		a.traces.onDeadLetterResult(m)
 		return
 	}
-	if a.priorDeadLetters = m; a.isLoaded() {
+	a.priorDeadLetters = m
+	if a.isLoaded() {
 		a.delivery.CompleteDeadLetters(0) // this state's ranges were not written; requeue them
 	}
 }

@@ -123,7 +123,8 @@ func (h *Host) RemoveMember(group, member string) {
 		delete(h.groups, group)
 	}
 	for _, p := range a.sortedActors() {
-		if p.send(memberLeft{member}); last {
+		p.send(memberLeft{member})
+		if last {
 			p.send(closeRequested{})
 		}
 	}
@@ -157,7 +158,8 @@ func (h *Host) send(target Target, member string, isFetch bool, message request)
 	s, err := h.getOrSpawnLocked(target, member)
 	if err == nil {
 		s.unused, message.arrivalTime().at = s.unused && !isFetch, h.now()
-		if s.Send(message); s.unused {
+		s.Send(message)
+		if s.unused {
 			s.Send(partitionUnused{})
 		}
 	}

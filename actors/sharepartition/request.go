@@ -82,7 +82,8 @@ func (r *FetchRequest) OnUndelivered() { r.fail(errNotLeader) }
 // expire while it waited. Watch signals when records are available.
 func (r *FetchRequest) onNotReady(p *actor) {
 	err := p.loadErr
-	if p.loadErr = nil; err != nil {
+	p.loadErr = nil
+	if err != nil {
 		r.fail(err)
 		return
 	}

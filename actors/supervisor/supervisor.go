@@ -184,7 +184,8 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 			continue
 		}
 		if m.Reason == ReasonLead {
-			if reordered++; reordered <= s.limits.LeaderChanges {
+			reordered++
+			if reordered <= s.limits.LeaderChanges {
 				started = append(started, i)
 			}
 			continue

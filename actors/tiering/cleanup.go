@@ -192,7 +192,8 @@ func (c Cleanup) scan(
 			}
 			return err == nil
 		})
-		if visited = append(visited, dir); err != nil || listErr != nil {
+		visited = append(visited, dir)
+		if err != nil || listErr != nil {
 			return cmp.Or(err, listErr)
 		}
 		return remove(objstore.Object{})
@@ -236,7 +237,8 @@ func (c Cleanup) execute(ctx context.Context, narrowed map[string]Holds, total i
 	deleted := 0
 	result, err := c.scan(ctx, nil, func(object objstore.Object) error {
 		if object.Key != "" {
-			if keys = append(keys, object.Key); len(keys) < deleteBatchSize {
+			keys = append(keys, object.Key)
+			if len(keys) < deleteBatchSize {
 				return nil
 			}
 		}

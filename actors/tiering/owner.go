@@ -295,7 +295,8 @@ func (o *Owner) compare(ctx context.Context) (c comparison, err error) {
 	} else if err != nil {
 		return c, err
 	}
-	if c = o.evaluate(c.stored); c.divergence != "" {
+	c = o.evaluate(c.stored)
+	if c.divergence != "" {
 		if err := o.cluster.Sync(); err != nil { // The image may only be stale.
 			return c, err
 		}

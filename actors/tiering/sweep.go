@@ -104,7 +104,8 @@ func SweepDeletedTopics(
 			continue
 		}
 		isHeld, sweepErr := Sweep{Dir: dir, LogStart: math.MaxInt64, Epoch: math.MaxInt32}.Run(ctx, b, holds)
-		if err = errors.Join(err, sweepErr); isHeld {
+		err = errors.Join(err, sweepErr)
+		if isHeld {
 			held = append(held, id)
 		}
 	}

@@ -29,7 +29,8 @@ func internalPartitions(c Cluster, name string) int {
 // ApplyInternalDefaults prepares a request for an internal topic: it marks the topic as internal and
 // fills in the omitted values. It does nothing for other topics.
 func (n *NewTopic) ApplyInternalDefaults(c Cluster) {
-	if n.internal = IsInternal(n.Name); !n.internal {
+	n.internal = IsInternal(n.Name)
+	if !n.internal {
 		return
 	}
 	if _, set := n.Configs["cleanup.policy"]; !set {

@@ -77,7 +77,8 @@ func countReplicas(image *metadata.Image) (byOwner fairshare.Usage) {
 	for _, t := range image.Topics {
 		n := 0
 		for i, p := range t.Partitions { // Consecutive partitions usually have the same owner.
-			if n += len(p.Replicas); i+1 == len(t.Partitions) || t.PartitionOwner(i+1) != t.PartitionOwner(i) {
+			n += len(p.Replicas)
+			if i+1 == len(t.Partitions) || t.PartitionOwner(i+1) != t.PartitionOwner(i) {
 				byOwner.Add(fairshare.Tenant{ID: t.PartitionOwner(i)}, int64(n))
 				n = 0
 			}

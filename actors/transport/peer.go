@@ -130,7 +130,8 @@ func (b *frameBuilder) add(m RaftMessage, remaining []any) {
 		b.o.transport.options.Fatal(err) // Raft produced an unencodable message
 		return
 	}
-	if b.b = next; n >= largeMessage || len(b.b) >= frameTarget {
+	b.b = next
+	if n >= largeMessage || len(b.b) >= frameTarget {
 		b.flush()
 	}
 }
@@ -158,7 +159,8 @@ func estimateFrameBytes(messages []any) (capacity int) {
 		if n >= largeMessage && capacity > 0 {
 			break
 		}
-		if capacity += n; capacity >= frameTarget {
+		capacity += n
+		if capacity >= frameTarget {
 			break
 		}
 	}

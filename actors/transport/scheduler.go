@@ -33,7 +33,8 @@ func (s *bulkScheduler) HandleBatch(messages []any) {
 	}
 	s.Actor.HandleBatch(s.batch)
 	clear(s.batch)
-	if s.batch = s.batch[:0]; s.queue.Len() > 0 {
+	s.batch = s.batch[:0]
+	if s.queue.Len() > 0 {
 		s.sendToSelf(resumeSending{})
 	}
 }

@@ -234,7 +234,8 @@ func (pc *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 		if err != nil {
 			return nil, nil, err
 		}
-		if raw = peeked; plain {
+		raw = peeked
+		if plain {
 			return insecure.NewCredentials().ServerHandshake(raw)
 		}
 	}

@@ -87,7 +87,8 @@ func printStopBlockers(out io.Writer, lines []string) {
 	counts := map[string]int{}
 	for _, line := range lines {
 		_, reason, _ := strings.Cut(line, ": ")
-		if counts[reason]++; counts[reason] <= maxPartitionsPerReason {
+		counts[reason]++
+		if counts[reason] <= maxPartitionsPerReason {
 			fmt.Fprintln(out, line)
 		}
 	}

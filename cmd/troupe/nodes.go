@@ -179,14 +179,16 @@ func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id
 		i := slices.IndexFunc(s.Nodes, func(n adminapi.NodeLoad) bool { return n.ID == id })
 		switch {
 		case err != nil:
-			if failed++; failed > maxPollFailures {
+			failed++
+			if failed > maxPollFailures {
 				return err
 			}
 		case i < 0:
 			fmt.Fprintf(out, "node %d was removed\n", id)
 			return nil
 		case s.Nodes[i].Drain == nil:
-			if stalePollsLeft--; stalePollsLeft < 0 {
+			stalePollsLeft--
+			if stalePollsLeft < 0 {
 				return runtimeError{fmt.Errorf("node %d is no longer being decommissioned", id)}
 			}
 		default:

@@ -197,7 +197,8 @@ func (r *fuzzRun) watchMemory(ctx context.Context) error {
 	for ctx.Err() == nil {
 		r.checkFuzzerMemory()
 		if n, err := r.target.Memory(); err == nil {
-			if r.memory.Store(max(r.memory.Load(), n)); n > r.limits.Memory {
+			r.memory.Store(max(r.memory.Load(), n))
+			if n > r.limits.Memory {
 				return fmt.Errorf("node uses %d MiB of memory, limit is %d MiB; cases in flight: %s",
 					n>>20, r.limits.Memory>>20, r.inFlightCases())
 			}

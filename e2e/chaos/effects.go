@@ -34,7 +34,8 @@ func (r *Run) applyKill(f *Fault, w faultPhase) {
 			continue
 		}
 		r.thaw(n) // a process that waits for its disk cannot be killed
-		if r.downCount[n]++; r.downCount[n] == 1 {
+		r.downCount[n]++
+		if r.downCount[n] == 1 {
 			r.node(n).Kill()
 		}
 	}
@@ -43,7 +44,8 @@ func (r *Run) applyKill(f *Fault, w faultPhase) {
 // releaseNode decrements a node's down count and starts it at zero.
 func (r *Run) releaseNode(n int) {
 	r.t.Helper()
-	if r.downCount[n]--; r.downCount[n] == 0 {
+	r.downCount[n]--
+	if r.downCount[n] == 0 {
 		r.node(n).Start()
 	}
 }

@@ -133,7 +133,8 @@ func (r *Run) stopAndVerify(l *workload) {
 		stop()
 	}
 	counts := l.copiers.Check(checkTimeout)
-	if r.Transactions.Add(counts); !counts.HasCommitsInBothVersions() {
+	r.Transactions.Add(counts)
+	if !counts.HasCommitsInBothVersions() {
 		r.t.Errorf("got %s, want commits with both transaction versions", counts)
 	}
 	final := load.Check(r.t, r.Cluster, r.rec, l.topics...)

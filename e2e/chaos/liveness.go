@@ -65,7 +65,8 @@ func (r *Run) awaitWrites(witness *cluster.Node, topic string, limit time.Durati
 	for i := range errs {
 		wg.Go(func() {
 			for {
-				if errs[i] = probeWrites(ctx, witness, topic, int32(i)); errs[i] == nil {
+				errs[i] = probeWrites(ctx, witness, topic, int32(i))
+				if errs[i] == nil {
 					return
 				}
 				select {

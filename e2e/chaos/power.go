@@ -49,12 +49,14 @@ func (r *Run) applyPowerLoss(f *Fault, w faultPhase) {
 	}
 	r.applyNetworkFault(f, phaseBegin)
 	for _, n := range f.Nodes {
-		if r.powerOffCount[n]++; r.powerOffCount[n] == 1 {
+		r.powerOffCount[n]++
+		if r.powerOffCount[n] == 1 {
 			r.must(fmt.Sprintf("cut the power of node %d", n), r.lab.Host(n).Disk.CutPower())
 		}
 	}
 	for _, n := range f.Nodes {
-		if r.downCount[n]++; r.downCount[n] == 1 {
+		r.downCount[n]++
+		if r.downCount[n] == 1 {
 			r.node(n).Crash()
 		}
 	}
@@ -63,7 +65,8 @@ func (r *Run) applyPowerLoss(f *Fault, w faultPhase) {
 func (r *Run) restorePower(f *Fault) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
-		if r.powerOffCount[n]--; r.powerOffCount[n] > 0 {
+		r.powerOffCount[n]--
+		if r.powerOffCount[n] > 0 {
 			continue
 		}
 		disk := r.lab.Host(n).Disk

@@ -73,11 +73,13 @@ func (g *Group) CountUnassigned(since time.Time) (n int, err error) {
 func (g *Group) setAssignment(m *Member, now time.Time, partitions []int32) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if m.lastResponse = now; slices.Equal(m.assignment, partitions) {
+	m.lastResponse = now
+	if slices.Equal(m.assignment, partitions) {
 		return false
 	}
 	for _, p := range m.assignment {
-		if g.readers[p]--; g.owners[p] == m {
+		g.readers[p]--
+		if g.owners[p] == m {
 			g.owners[p] = nil
 		}
 	}

@@ -114,7 +114,8 @@ func (p heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Respo
 		return retryBackoff
 	}
 	m.epoch, m.sendFull = b.epoch, false
-	if slices.Sort(b.assignment); !b.hasAssignment {
+	slices.Sort(b.assignment)
+	if !b.hasAssignment {
 		b.assignment = m.assignment
 	}
 	if m.setAssignment(now, b.assignment) && !p.sharesPartitions() {

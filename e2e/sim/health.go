@@ -40,7 +40,8 @@ func (sim *simulation) runHealthFaults() (plan []Fault) {
 			f = types[index%len(types)]
 		}
 		f.Number, f.At, f.Duration = i+1, time.Duration(sim.Now), healthFaultDuration
-		if plan = append(plan, f.Fault); !sim.IsExcluded(f.Number) {
+		plan = append(plan, f.Fault)
+		if !sim.IsExcluded(f.Number) {
 			sim.runPersistentFault(f, probes)
 			sim.Run(sim.Now.Plus(healthRecoveryTime + sim.RandDuration(time.Second)))
 			sim.awaitRecovery()

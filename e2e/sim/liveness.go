@@ -55,7 +55,8 @@ func (sim *simulation) runPersistentFault(f persistentFault, probes []*clients.P
 }
 
 func (sim *simulation) finishPersistentFaults() {
-	if sim.awaitRecovery(); !sim.Stopped {
+	sim.awaitRecovery()
+	if !sim.Stopped {
 		sim.heal()
 		sim.converge()
 	}
@@ -105,7 +106,8 @@ func (sim *simulation) checkUniformFault(f persistentFault) {
 func (sim *simulation) checkPartialFault(f persistentFault, probes []*clients.Probe) {
 	start, witness := sim.Now, sim.healthyMachine(f.affected)
 	before := sim.probeEpochs(witness)
-	if sim.Run(start.Plus(failoverLimit)); !f.harmless {
+	sim.Run(start.Plus(failoverLimit))
+	if !f.harmless {
 		before = sim.probeEpochs(witness)
 	}
 	for ; sim.Now < start.Plus(f.Duration) && !sim.Stopped; sim.Run(sim.Now.Plus(time.Second)) {

@@ -156,7 +156,8 @@ func (sim *simulation) describeBucketBacklog() string {
 			if !sim.scenario.noClockJumps { // Future timestamps delay local retention, but not uploads.
 				done = max(done, v.Remote().End())
 			}
-			if sim.ReadRemoteLog(v, referenced); done < v.HighWatermark {
+			sim.ReadRemoteLog(v, referenced)
+			if done < v.HighWatermark {
 				return fmt.Sprintf("Raft group %d retains offsets %d-%d locally", id, done, v.HighWatermark)
 			}
 		}

@@ -125,7 +125,8 @@ func (cr *controlRegistry) leaveCall() {
 
 func (cr *controlRegistry) sleep(wakeup func()) {
 	var s *controlCall
-	if cr.withCurrentCall(func(current *controlCall) { s = current }); s == nil {
+	cr.withCurrentCall(func(current *controlCall) { s = current })
+	if s == nil {
 		return
 	}
 	cr.leaveCall()

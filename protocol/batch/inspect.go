@@ -65,10 +65,12 @@ func (s *recordScanner) readBufferedFields(end int64, in *Inspector, o *RecordIn
 	offset, at := shortVarint(b, at)
 	for i := range in.fields {
 		var n int
-		if n, at = shortVarint(b, at); n < -1 || n > size-at {
+		n, at = shortVarint(b, at)
+		if n < -1 || n > size-at {
 			return false
 		}
-		if in.fields[i] = (Field{}); n >= 0 {
+		in.fields[i] = (Field{})
+		if n >= 0 {
 			in.fields[i].Data = b[at : at+min(n, in.MaxBytes[i])]
 			at += n
 		}
@@ -119,7 +121,8 @@ func (s *recordScanner) readPrefix(n int64, limit int, buffer *[]byte) []byte {
 	}
 	size := min(n, int64(limit))
 	*buffer = s.appendBytes((*buffer)[:0], size)
-	if s.skip(n - size); size == 0 {
+	s.skip(n - size)
+	if size == 0 {
 		return skippedKey
 	}
 	return *buffer

@@ -57,7 +57,8 @@ func (s *recordScanner) readRecordInfo() (o RecordInfo) {
 		o.Key = s.readKey(n)
 	}
 	n := s.readLength(end)
-	if o.Tombstone = n < 0; n > 0 {
+	o.Tombstone = n < 0
+	if n > 0 {
 		s.skip(n)
 	}
 	s.readHeaders(end, nil)
@@ -99,7 +100,8 @@ func (s *recordScanner) readKey(n int64) []byte {
 		s.skip(n)
 		return s.buf[at:s.pos:s.pos]
 	}
-	if s.key = s.appendBytes(s.key[:0], n); s.key == nil {
+	s.key = s.appendBytes(s.key[:0], n)
+	if s.key == nil {
 		return skippedKey
 	}
 	return s.key

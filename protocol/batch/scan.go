@@ -48,7 +48,8 @@ func (b Batch) newScanner(limit int) *recordScanner {
 		return s
 	}
 	s.buf = s.scratch[:0]
-	if s.source, s.err = acquireDecompressor(s.codec, b.Payload(), limit); s.err != nil {
+	s.source, s.err = acquireDecompressor(s.codec, b.Payload(), limit)
+	if s.err != nil {
 		s.err = fmt.Errorf("%w: %w", ErrRecords, s.err)
 	}
 	return s
@@ -161,10 +162,12 @@ func (s *recordScanner) skip(n int64) {
 		here := min(n, int64(len(s.buf)-s.pos))
 		s.pos += int(here)
 		s.read += here
-		if n -= here; n == 0 {
+		n -= here
+		if n == 0 {
 			return
 		}
-		if s.fillBuffer(1); s.pos == len(s.buf) {
+		s.fillBuffer(1)
+		if s.pos == len(s.buf) {
 			s.fail("record data is truncated")
 			return
 		}
@@ -179,10 +182,12 @@ func (s *recordScanner) appendBytes(to []byte, n int64) []byte {
 		to = append(to, s.buf[s.pos:s.pos+int(here)]...)
 		s.pos += int(here)
 		s.read += here
-		if n -= here; n == 0 {
+		n -= here
+		if n == 0 {
 			return to
 		}
-		if s.fillBuffer(1); s.pos == len(s.buf) {
+		s.fillBuffer(1)
+		if s.pos == len(s.buf) {
 			s.fail("record data is truncated")
 			return to
 		}

@@ -68,7 +68,8 @@ func (b Batch) Verify(d VerifyOptions) (v VerifyResult, _ *protocol.Error) {
 		}
 		v.addRecord(i, o, b.BaseTimestamp(), &d)
 	}
-	if s.expectEOF(); s.err != nil {
+	s.expectEOF()
+	if s.err != nil {
 		return v, b.toProtocolError(s.err, b.Count())
 	}
 	return v, nil

@@ -59,7 +59,8 @@ func rackTagsSetting(name, broker, doc string) Setting {
 	s.validate = func(v Value) *protocol.Error {
 		seen := make(map[string]bool)
 		for tag := range strings.SplitSeq(v.text, ",") {
-			switch tag = Trim(tag); {
+			tag = Trim(tag)
+			switch {
 			case tag == "" && v.text != "":
 				return v.invalid("Configuration '%s' values must not be empty.", name)
 			case seen[tag]:

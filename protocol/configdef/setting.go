@@ -169,7 +169,8 @@ func listSetting(name, defaultValue, doc string) Setting {
 func principalListSetting(name, doc string) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypeString, Doc: doc, validate: func(v Value) *protocol.Error {
 		for principal := range strings.SplitSeq(v.text, ";") {
-			if principal = strings.TrimSpace(principal); principal != "" && !strings.Contains(principal, ":") {
+			principal = strings.TrimSpace(principal)
+			if principal != "" && !strings.Contains(principal, ":") {
 				return v.invalid("invalid principal %s: expected Type:name, such as User:alice", principal)
 			}
 		}

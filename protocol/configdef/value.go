@@ -85,7 +85,8 @@ func Trim(text string) string {
 // List splits comma-separated text into trimmed items and drops empty items.
 func List(text string) (items []string) {
 	for item := range strings.SplitSeq(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

@@ -82,7 +82,8 @@ func (a *Account) Charge(key string, bytes int64) {
 	}
 	e := a.allocationOf(key)
 	a.chargeOwner(e.owner, bytes)
-	if e.bytes += bytes; e.bytes == 0 {
+	e.bytes += bytes
+	if e.bytes == 0 {
 		delete(a.byKey, key)
 		a.endLoan(key)
 	} else {

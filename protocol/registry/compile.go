@@ -78,14 +78,16 @@ type referenceResolver struct {
 
 func (r *referenceResolver) resolve(context string, references []Reference) error {
 	for _, ref := range references {
-		if r.visits++; r.visits > maxReferenceVisits {
+		r.visits++
+		if r.visits > maxReferenceVisits {
 			return Errorf(InvalidSchema, "Invalid schema: it has more than %d transitive references", maxReferenceVisits)
 		}
 		v := r.state.versionAt(ref.target(context))
 		if v == nil {
 			return missingReference(ref)
 		}
-		if ref.Subject = v.Subject; r.seen[ref] {
+		ref.Subject = v.Subject
+		if r.seen[ref] {
 			continue
 		}
 		r.seen[ref] = true

@@ -108,7 +108,8 @@ func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slic
 // version, which may be nil. The configured defaults and overrides then apply.
 func (s *Schema) inheritContract(previous *Version, c Config, number int32) {
 	if previous != nil && s.Metadata == nil {
-		if s.Metadata = previous.Metadata; previous.Properties()[versionProperty] != "" {
+		s.Metadata = previous.Metadata
+		if previous.Properties()[versionProperty] != "" {
 			update := metadata{Properties: map[string]string{versionProperty: strconv.Itoa(int(number))}}
 			s.Metadata = mergeJSON(s.Metadata, encodeJSON(update))
 		}

@@ -44,7 +44,8 @@ func (id Identifier) String() string {
 func (s *State) Identified(id Identifier, subjects []string) *Version {
 	for _, subject := range subjects {
 		subject, isPrefix := strings.CutSuffix(subject, "*")
-		if subject = Qualify("", subject); !isPrefix {
+		subject = Qualify("", subject)
+		if !isPrefix {
 			subject = s.ResolveAlias(subject)
 		}
 		if v := s.identifiedIn(id, subject, isPrefix); v != nil {

@@ -47,7 +47,8 @@ func (s *State) newCandidate(
 	if err := c.applyProducerIndexes(normalize); err != nil {
 		return nil, err
 	}
-	if c.Text = c.compiled.Canonical(); c.normalize {
+	c.Text = c.compiled.Canonical()
+	if c.normalize {
 		c.Text, c.References = c.compiled.Normalized(), sortReferences(c.References)
 	}
 	return c, nil

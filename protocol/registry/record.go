@@ -71,7 +71,8 @@ func decodeKey(b []byte) (_ key, seq *int64, err error) {
 		Seq     *int64 `json:"seq"`
 	}
 	err = json.Unmarshal(b, &fields)
-	if fields.Subject = Qualify("", fields.Subject); fields.Type == keyContext {
+	fields.Subject = Qualify("", fields.Subject)
+	if fields.Type == keyContext {
 		fields.Subject = ContextPrefix(fields.Context)
 	}
 	return fields.key, fields.Seq, err

@@ -178,7 +178,8 @@ func (d *decision) highestID() highestID {
 			return other.Inherited || other.Log != d.Log
 		})
 	}
-	if highest.Log = d.Log; inherited {
+	highest.Log = d.Log
+	if inherited {
 		highest.skip()
 	}
 	return highest
@@ -194,7 +195,8 @@ func (h *highestID) skip() {
 func (d *decision) persistHighestID(atLeast int32) {
 	highest := d.highestID()
 	highest.Deleted = max(highest.Deleted, d.highestPurgedID)
-	if highest.ID = max(highest.ID, atLeast); d.SkipIDs {
+	highest.ID = max(highest.ID, atLeast)
+	if d.SkipIDs {
 		highest.skip()
 	}
 	d.write(key{Type: keyNoop, Subject: ContextOf(d.Subject) + highestIDSubject}, highest)

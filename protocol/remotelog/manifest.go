@@ -55,7 +55,8 @@ func (m Manifest) Bytes() (n int64) {
 // EstimateBytesFrom returns the size of the batches from offset onward, assuming equally sized
 // records.
 func (m Manifest) EstimateBytesFrom(offset int64) int64 {
-	if m = m.From(offset); len(m) == 0 || offset <= m[0].Start {
+	m = m.From(offset)
+	if len(m) == 0 || offset <= m[0].Start {
 		return m.Bytes()
 	}
 	return m.Bytes() - int64(float64(m[0].Bytes)*float64(offset-m[0].Start)/float64(m[0].End-m[0].Start))
@@ -120,7 +121,8 @@ func (m Manifest) walk(from int64, load PageLoader, visit func(Ref) bool) (more 
 // Find returns the object that covers offset and has at most the given level.
 func (m Manifest) Find(offset int64, level int, load PageLoader) (_ Ref, found bool, err error) {
 	for err == nil {
-		if m = m.From(offset); len(m) == 0 || m[0].Start > offset {
+		m = m.From(offset)
+		if len(m) == 0 || m[0].Start > offset {
 			break
 		}
 		if m[0].Level <= level {

@@ -85,7 +85,8 @@ func (b *sizeBudget) chargeAvroValue(v any, _ *avro.SchemaNode) (any, error) {
 // chargeAvroDefault deducts the expanded size of a default. The library fills omitted fields with
 // their own defaults, which can take exponential time.
 func (b *sizeBudget) chargeAvroDefault(t *avroType, v any, depth int) {
-	if b.remaining -= 16; b.remaining < 0 || depth > maxJSONDepth {
+	b.remaining -= 16
+	if b.remaining < 0 || depth > maxJSONDepth {
 		b.remaining = -1
 		return
 	}
@@ -103,7 +104,8 @@ func (b *sizeBudget) chargeAvroDefault(t *avroType, v any, depth int) {
 		members := map[string]any{}
 		for _, m := range v {
 			b.remaining -= 16 + len(m.key)
-			if members[m.key] = m.value; t.element != nil {
+			members[m.key] = m.value
+			if t.element != nil {
 				b.chargeAvroDefault(t.element, m.value, depth+1)
 			}
 		}

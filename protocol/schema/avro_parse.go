@@ -261,7 +261,8 @@ func (p *avroParser) parseField(o jsonObject, namespace string) (*avroField, err
 		return nil, fmt.Errorf("field %s: %w", f.name, err)
 	}
 	order, _ := takeAs[string](&o, "order")
-	switch order = strings.ToLower(order); order {
+	order = strings.ToLower(order)
+	switch order {
 	case "", "ascending":
 	case "descending", "ignore":
 		f.order = order

@@ -105,7 +105,8 @@ func (p avroPrinter) addAliases(o *jsonObject, aliases []avroName, namespace str
 	}
 	names := make([]string, len(aliases))
 	for i, alias := range aliases {
-		if names[i] = alias.short; alias.namespace != namespace {
+		names[i] = alias.short
+		if alias.namespace != namespace {
 			names[i] = alias.namespace + "." + alias.short
 		}
 	}

@@ -54,7 +54,8 @@ func (s *avroSchema) validate(data []byte) error {
 }
 
 func (v *avroValidator) checkValue(t *avroType, depth int) error {
-	switch v.steps--; {
+	v.steps--
+	switch {
 	case v.steps < 0:
 		return fmt.Errorf("data has more than %d values per byte", avroStepsPerByte)
 	case depth > maxAvroValueDepth:

@@ -52,7 +52,8 @@ func (f *schemaFetcher) fetchOne(
 	if err != nil && !errors.As(err, &respErr) && !errors.As(err, new(*http.MaxBytesError)) {
 		return s, &transportError{err}
 	}
-	if f.size += len(s.Schema.Schema); f.size > MaxSchemaBytes {
+	f.size += len(s.Schema.Schema)
+	if f.size > MaxSchemaBytes {
 		return s, errSchemaTooLarge
 	}
 	return s, err
@@ -81,7 +82,8 @@ func (f *schemaFetcher) fetchReferences(ctx context.Context, parent sr.SubjectSc
 		if f.seen[one] {
 			continue
 		}
-		if f.seen[one] = true; len(f.seen) > MaxReferences {
+		f.seen[one] = true
+		if len(f.seen) > MaxReferences {
 			return errTooManyReferences
 		}
 		s, err := f.fetchOne(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {

@@ -272,7 +272,8 @@ func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
 
 // charge adds to the memory estimate and enforces its limit.
 func (f *fileCompiler) charge(bytes int) error {
-	if f.bytes += bytes; f.bytes > maxCompiledBytes {
+	f.bytes += bytes
+	if f.bytes > maxCompiledBytes {
 		return fmt.Errorf("compiled schema and its references exceed %d MiB", maxCompiledBytes>>20)
 	}
 	return nil

@@ -42,7 +42,8 @@ type limitedResolver struct {
 
 // FindMessageByURL implements protoregistry.MessageTypeResolver.
 func (r *limitedResolver) FindMessageByURL(url string) (protoreflect.MessageType, error) {
-	if r.remaining--; r.remaining < 0 {
+	r.remaining--
+	if r.remaining < 0 {
 		return nil, errLargeValue
 	}
 	return r.typeResolver.FindMessageByURL(url)
@@ -56,7 +57,8 @@ func (m messageSchema) ToJSON(data []byte) ([]byte, error) {
 		return nil, err
 	}
 	budget := sizeBudget{maxDecodedBytes}
-	if budget.chargeMessage(v, &limitedResolver{m.types, 100}); budget.remaining < 0 {
+	budget.chargeMessage(v, &limitedResolver{m.types, 100})
+	if budget.remaining < 0 {
 		return nil, errLargeValue
 	}
 	text, err := protojson.MarshalOptions{UseProtoNames: true, Resolver: resolver}.Marshal(v)

@@ -29,7 +29,8 @@ func checkMessage(m protoreflect.MessageDescriptor, data []byte, group protowire
 		if n < 0 || number > protowire.MaxValidNumber {
 			return nil, fmt.Errorf("message %s has an invalid or missing field tag", m.FullName())
 		}
-		if data = data[n:]; wire == protowire.EndGroupType && number == group {
+		data = data[n:]
+		if wire == protowire.EndGroupType && number == group {
 			break
 		}
 		f := fields.ByNumber(number)

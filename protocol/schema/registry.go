@@ -209,7 +209,8 @@ func (r *Registry) storeResult(key schemaKey, a cacheEntry, size int, err error)
 		r.outage = a
 		return
 	}
-	if r.bytes += size; r.bytes > maxCacheBytes || len(r.cache) >= maxCachedSchemas {
+	r.bytes += size
+	if r.bytes > maxCacheBytes || len(r.cache) >= maxCachedSchemas {
 		clear(r.cache)
 		r.bytes = size
 	}

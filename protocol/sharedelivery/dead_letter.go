@@ -25,7 +25,8 @@ type DeadLetter struct {
 
 // archive permanently stops delivery of r and schedules dead-letter records if they are enabled.
 func (p *Partition) archive(r *run, rejected bool) {
-	if r.State = Archived; p.config.DeadLetters {
+	r.State = Archived
+	if p.config.DeadLetters {
 		r.State, r.deadLetter = Archiving, deadLetterState{rejected: rejected}
 	}
 }

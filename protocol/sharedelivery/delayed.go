@@ -67,7 +67,8 @@ func (p *Partition) Configure(c Config) {
 	if c.DelayedDelivery != p.config.DelayedDelivery {
 		for i := range p.runs {
 			if r := &p.runs[i]; r.State == Available && r.Count == 0 {
-				if r.deadline = 0; !r.isDeferred() {
+				r.deadline = 0
+				if !r.isDeferred() {
 					r.schedule = schedule{}
 				}
 			}
@@ -93,7 +94,8 @@ func (r *run) isDeferred() bool { return r.due > 0 && !r.scanned }
 // endWait ends r's delivery delay or retry backoff.
 func (p *Partition) endWait(r *run) {
 	p.dueWatermark = max(p.dueWatermark, r.due)
-	if r.deadline = 0; r.scanned {
+	r.deadline = 0
+	if r.scanned {
 		r.due = 0
 	}
 }
@@ -166,7 +168,8 @@ func (l *logScan) splitRun(r run, first, last int64, all []DeliveryTime) []Deliv
 			upto, at, all = first, all[0].At, all[1:]
 		}
 		piece := l.classify(&r, at)
-		if piece.First, piece.Last = first, upto; piece.State.isComplete() {
+		piece.First, piece.Last = first, upto
+		if piece.State.isComplete() {
 			r.completed -= upto - first + 1
 		}
 		l.runs, first = append(l.runs, piece), upto+1
@@ -303,10 +306,12 @@ func (p *Partition) saveDelayState(all []run) *DelayState {
 // loadDelayState restores l. If l is nil, existing records may have been delivered early, so
 // enforcement starts at the end offset.
 func (p *Partition) loadDelayState(l *DelayState) {
-	if p.enforcedFrom = p.end; l == nil {
+	p.enforcedFrom = p.end
+	if l == nil {
 		return
 	}
-	if p.dueWatermark = l.DueWatermark; p.config.DelayedDelivery {
+	p.dueWatermark = l.DueWatermark
+	if p.config.DelayedDelivery {
 		p.enforcedFrom = l.EnforcedFrom
 	}
 	all := l.Deferred
@@ -318,7 +323,8 @@ func (p *Partition) loadDelayState(l *DelayState) {
 		if len(all) == 0 || all[0].First != r.First || all[0].Last != r.Last || r.State != Available || r.Count > 0 {
 			continue
 		}
-		if r.schedule = (schedule{due: all[0].Due, completed: all[0].Done}); p.config.DelayedDelivery {
+		r.schedule = (schedule{due: all[0].Due, completed: all[0].Done})
+		if p.config.DelayedDelivery {
 			r.deadline = p.toMonotonic(r.due)
 		}
 	}

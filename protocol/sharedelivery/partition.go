@@ -112,7 +112,8 @@ type Partition struct {
 func New(c Config, s Snapshot) *Partition {
 	p := &Partition{config: c, start: s.Start, end: s.Start}
 	for _, b := range s.Batches {
-		if b.First = max(b.First, p.end); b.Last < b.First {
+		b.First = max(b.First, p.end)
+		if b.Last < b.First {
 			continue
 		}
 		p.extendTo(b.First - 1)
@@ -251,7 +252,8 @@ func (p *Partition) Release(now int64, member string) {
 // Expire releases expired locks and ends elapsed waits. It reports whether any run changed.
 func (p *Partition) Expire(now int64) (changed bool) {
 	p.updateRuns(p.start, p.end, func(r *run) bool { return r.deadline > 0 && r.deadline <= now }, func(r *run) {
-		if changed = true; r.State == Acquired {
+		changed = true
+		if r.State == Acquired {
 			p.releaseRun(now, r)
 		} else {
 			p.endWait(r)
@@ -358,7 +360,8 @@ func (p *Partition) updateRuns(first, last int64, matches func(*run) bool, chang
 			continue
 		}
 		p.runs = slices.Replace(p.runs, at, at+1, pieces...)
-		if at += len(pieces) - 1; original.Last > part.Last {
+		at += len(pieces) - 1
+		if original.Last > part.Last {
 			at-- // visit the remainder next
 		}
 	}

@@ -30,7 +30,8 @@ func (c *RecopyPartition) apply(i *Image, m Mirror) *protocol.Error {
 	}
 	updated, link := *t, *t.Mirror
 	updated.Partitions, updated.Mirror = slices.Clone(t.Partitions), &link
-	if updated.Partitions[p.Index] = p; int(p.Index) < len(link.Shared) {
+	updated.Partitions[p.Index] = p
+	if int(p.Index) < len(link.Shared) {
 		link.Shared = slices.Clone(link.Shared)
 		link.Shared[p.Index] = 0
 	}

@@ -306,7 +306,8 @@ func (i *Image) promoteTopics(m Mirror, ids []TopicID) *protocol.Error {
 		names = append(names, t.Name)
 	}
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > len(m.CutOverTopics) && !m.State.CutOver() {
+	names = slices.Compact(names)
+	if len(names) > len(m.CutOverTopics) && !m.State.CutOver() {
 		m.CutOverTopics = names
 		i.setMirror(m)
 	}
@@ -333,7 +334,8 @@ func (i *Image) deleteMirror(name string) *protocol.Error {
 	}
 	i.updateMirrorTopics(name, func(TopicMirror) *TopicMirror { return nil })
 	i.Mirrors = maps.Clone(i.Mirrors)
-	if delete(i.Mirrors, name); len(i.Mirrors) == 0 {
+	delete(i.Mirrors, name)
+	if len(i.Mirrors) == 0 {
 		i.Mirrors = nil
 	}
 	return nil

@@ -76,7 +76,8 @@ func withAlteredConfigs(
 ) map[string]map[string]string {
 	after := MergeConfigs(before[name], c.Set, c.Replace)
 	all := maps.Clone(before)
-	if delete(all, name); len(after) > 0 {
+	delete(all, name)
+	if len(after) > 0 {
 		if all == nil {
 			all = make(map[string]map[string]string)
 		}

@@ -42,7 +42,8 @@ func isLegalTopicChar(c byte) bool {
 func checkEncodedSize(subject string, maxBytes int, names ...string) *protocol.Error {
 	n := 0
 	for _, name := range names {
-		if n += len(name); n <= maxBytes {
+		n += len(name)
+		if n <= maxBytes {
 			encoded, _ := json.Marshal(name) // cannot fail for a string
 			n += len(encoded) - len(name) - len(`""`)
 		}

@@ -118,10 +118,12 @@ func (i *Image) setGroupOwner(group string, owner fairshare.ID) {
 	}
 	owners := make(map[string]fairshare.ID, len(i.GroupOwners)+1)
 	maps.Copy(owners, i.GroupOwners)
-	if owners[group] = owner; owner == 0 {
+	owners[group] = owner
+	if owner == 0 {
 		delete(owners, group)
 	}
-	if i.GroupOwners = owners; len(owners) == 0 {
+	i.GroupOwners = owners
+	if len(owners) == 0 {
 		i.GroupOwners = nil
 	}
 }

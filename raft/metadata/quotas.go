@@ -101,7 +101,8 @@ func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {
 			"The cluster would have %d quota entities; the maximum is %d. Use default user or "+
 				"client ID quotas instead", len(next.ByEntity), MaxQuotas)
 	}
-	if i.Quotas = next; len(next.ByEntity) == 0 {
+	i.Quotas = next
+	if len(next.ByEntity) == 0 {
 		i.Quotas = nil
 	}
 	return nil
@@ -120,7 +121,8 @@ func (q *Quotas) applyChange(c QuotaChange) {
 			changed.Limits[key] = *value
 		}
 	}
-	if q.ByEntity[c.Entity] = changed; len(changed.Limits) == 0 {
+	q.ByEntity[c.Entity] = changed
+	if len(changed.Limits) == 0 {
 		delete(q.ByEntity, c.Entity)
 	}
 }

@@ -26,7 +26,8 @@ func parseConfigs[K comparable](lookup definitions, all map[K]map[string]string)
 func (p parsedConfigs[K]) put(key K, values configdef.Values) parsedConfigs[K] {
 	switch {
 	case values == nil:
-		if delete(p, key); len(p) == 0 {
+		delete(p, key)
+		if len(p) == 0 {
 			return nil
 		}
 	case p == nil:

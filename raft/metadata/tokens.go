@@ -96,7 +96,8 @@ func (a *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
 			return err
 		}
 	}
-	if i.Tokens = next; len(next) == 0 {
+	i.Tokens = next
+	if len(next) == 0 {
 		i.Tokens = nil
 	}
 	return nil

@@ -243,7 +243,8 @@ func (i *Image) resolveAllSettings() {
 // setNodeConfigs replaces the dynamic configs of a node or of DefaultNode.
 func (i *Image) setNodeConfigs(node NodeID, configs map[string]string) {
 	i.NodeConfigs = maps.Clone(i.NodeConfigs)
-	if i.NodeConfigs[node] = configs; configs == nil {
+	i.NodeConfigs[node] = configs
+	if configs == nil {
 		delete(i.NodeConfigs, node)
 	}
 	i.nodeValues = i.nodeValues.with(node, configdef.Broker, configs)

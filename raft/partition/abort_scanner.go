@@ -35,7 +35,8 @@ func (s *AbortScanner) AddTrailingBatch(b batch.Batch) {
 		return
 	}
 	first, open := s.open[m.ProducerID]
-	if delete(s.open, m.ProducerID); open && !m.Commit {
+	delete(s.open, m.ProducerID)
+	if open && !m.Commit {
 		s.aborted = append(s.aborted, Aborted{m.ProducerID, first, b.BaseOffset(), 0})
 	}
 }
@@ -51,7 +52,8 @@ func (s *AbortScanner) Aborted(tracked []Aborted) []Aborted {
 			break
 		}
 		if first, open := s.open[a.ProducerID]; open && a.Last > first {
-			if delete(s.open, a.ProducerID); a.First <= first {
+			delete(s.open, a.ProducerID)
+			if a.First <= first {
 				s.aborted = append(s.aborted, a)
 			}
 		}

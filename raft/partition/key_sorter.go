@@ -65,14 +65,16 @@ func (s *keySorter) add(ref keyRef) {
 	if s.buffer == nil {
 		s.buffer = make([]keyRef, 0, s.limit)
 	}
-	if s.buffer = append(s.buffer, ref); len(s.buffer) == s.limit {
+	s.buffer = append(s.buffer, ref)
+	if len(s.buffer) == s.limit {
 		s.writeRun()
 	}
 }
 
 func (s *keySorter) writeRun() {
 	refs := s.buffer
-	if s.buffer = refs[:0]; len(refs) == 0 || s.err != nil {
+	s.buffer = refs[:0]
+	if len(refs) == 0 || s.err != nil {
 		return
 	}
 	slices.SortFunc(refs, compareKeyRefs)
@@ -98,7 +100,8 @@ func (s *keySorter) writeRun() {
 // merge calls f for all added keyRefs in the order of compareKeyRefs. Checksums are verified at the
 // end of each run, so the caller must discard its results if merge fails.
 func (s *keySorter) merge(f func(keyRef) error) error {
-	if s.writeRun(); s.err != nil {
+	s.writeRun()
+	if s.err != nil {
 		return s.err
 	}
 	s.buffer = nil // the read buffers replace it
@@ -152,7 +155,8 @@ func (r *sortedRun) advance() error {
 	}
 	r.head = keyRef{parseDigest(b), int64(binary.LittleEndian.Uint64(b[16:]))}
 	_, _ = r.reader.Discard(keyRefBytes) // cannot fail after Peek
-	if r.remaining--; r.remaining == 0 && r.checksum.Sum32() != r.wantChecksum {
+	r.remaining--
+	if r.remaining == 0 && r.checksum.Sum32() != r.wantChecksum {
 		return errScratchCorrupt
 	}
 	return nil

@@ -270,7 +270,8 @@ func (p *Partition) applyProducerBatch(id int64, b batch.Batch) {
 
 // trim advances the log start offset, capped at the high watermark.
 func (p *Partition) trim(to int64) {
-	if to = min(to, p.next); to <= p.start {
+	to = min(to, p.next)
+	if to <= p.start {
 		return
 	}
 	p.start = to

@@ -143,7 +143,8 @@ func (p *Partition) addRemoteObject(r remotelog.Ref) {
 
 // trimLocal advances the local start offset, capped at the end of the committed uploads.
 func (p *Partition) trimLocal(to int64) {
-	if to = min(to, p.remote.Manifest.End()); to > p.LocalStart() {
+	to = min(to, p.remote.Manifest.End())
+	if to > p.LocalStart() {
 		p.remote.LocalStart = to
 		p.releaseRecords(to)
 	}

@@ -144,7 +144,8 @@ func (p *Partition) validateImport(r ImportRequest, from int64) (end int64, _ *p
 	open := p.stagedOpenTransactions()
 	for rest := r.Batches; len(rest) > 0; {
 		b, after, ok := batch.Next(rest)
-		switch rest = after; {
+		rest = after
+		switch {
 		case !ok || b.LastOffsetDelta() < 0 || b.BaseOffset() > batch.MaxOffset || len(b) > MaxBatchBytes:
 			return 0, protocol.Errorf(kerr.CorruptMessage, "malformed batch after offset %d", end)
 		case b.NextOffset() <= from:
@@ -157,12 +158,14 @@ func (p *Partition) validateImport(r ImportRequest, from int64) (end int64, _ *p
 		case endsTransaction(b):
 			delete(open, b.ProducerID())
 		}
-		if end = max(end, b.NextOffset()); len(open) > MaxProducers {
+		end = max(end, b.NextOffset())
+		if len(open) > MaxProducers {
 			return 0, protocol.Errorf(kerr.CorruptMessage, "more than %d transactions are open at offset %d",
 				MaxProducers, end)
 		}
 	}
-	if end = max(end, r.End); r.firstOffset() < 0 || end > batch.MaxOffset || end-from > maxImportOffsets {
+	end = max(end, r.End)
+	if r.firstOffset() < 0 || end > batch.MaxOffset || end-from > maxImportOffsets {
 		return 0, protocol.Errorf(kerr.CorruptMessage, "cannot import offsets %d to %d: out of range", from, end)
 	}
 	return end, nil

@@ -242,7 +242,8 @@ func (s *Store) scanValuePointers(ctx context.Context, f func(compat.ValuePointe
 			return ctx.Err() == nil
 		})
 	})
-	if unlock(); err != nil || ctx.Err() != nil {
+	unlock()
+	if err != nil || ctx.Err() != nil {
 		return cmp.Or(err, ctx.Err())
 	}
 	if !complete || found.inBadger < want {

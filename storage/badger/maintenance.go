@@ -96,7 +96,8 @@ func (s *Store) startMaintenance() {
 	}
 	j := &maintenanceJob{done: make(chan struct{}), tasks: m.queued, obsolete: make(map[string]packRef)}
 	started := s.reclaim.goUnlessClosing(s.options.Fatal, func() {
-		if j.tasks.required = j.run(j.tasks.required); optional {
+		j.tasks.required = j.run(j.tasks.required)
+		if optional {
 			j.tasks.optional = j.run(j.tasks.optional)
 		}
 		// Set the flag before closing done, which hands the job to the writer and lets takeResult clear the

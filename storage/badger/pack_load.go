@@ -32,7 +32,8 @@ func (l *loader) loadPack(item *badger.Item) {
 		l.markSuspect(r, err)
 		return
 	}
-	if l.sizes.addPack(p, 1); p.isExtent() {
+	l.sizes.addPack(p, 1)
+	if p.isExtent() {
 		err = l.extents.dir.Retain(p.extent)
 	}
 	if h.Known && item.Version() > l.versions[r] {

@@ -88,7 +88,8 @@ func (r *logReader) readSpan(want span) error {
 	for i := 0; i < len(refs) && r.budget >= 0; i++ {
 		p := refs[i]
 		err := r.readPack(p, p.intersect(want.indexRange))
-		if want.from = first + uint64(len(r.entries)); err != nil {
+		want.from = first + uint64(len(r.entries))
+		if err != nil {
 			return fmt.Errorf("entry %d of replica %d in %s: %w", want.from, p.replica, p.fileName(), err)
 		}
 	}
@@ -132,7 +133,8 @@ func (r *logReader) readPack(p packRef, want indexRange) error {
 		return err
 	}
 	want, offset, length := r.applyBudget(table, want)
-	if b = b[p.headerBytes():]; len(b) < length {
+	b = b[p.headerBytes():]
+	if len(b) < length {
 		b, shared = r.buffer(length, want)
 		if err := r.readAt(p, b, p.headerBytes()+offset); err != nil {
 			return err
@@ -158,7 +160,8 @@ func (r *logReader) applyBudget(table entryTable, want indexRange) (_ indexRange
 		offset += table.dataBytes(i)
 	}
 	for i := want.from; i < want.to; i++ {
-		if r.budget -= int64(table.dataBytes(i)); r.budget < 0 && (i > want.from || len(r.entries) > 0) {
+		r.budget -= int64(table.dataBytes(i))
+		if r.budget < 0 && (i > want.from || len(r.entries) > 0) {
 			want.to = i
 			break
 		}
@@ -202,7 +205,8 @@ func packReadError(err error) error {
 	if err == nil {
 		return nil
 	}
-	if err = classifyReadError(err); errors.Is(err, errTransient) {
+	err = classifyReadError(err)
+	if errors.Is(err, errTransient) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", storage.ErrCorrupt, err)

@@ -82,7 +82,8 @@ func appendPacks(packs []newPack, r storage.ReplicaID, s span, entries []*raftpb
 			n, bytes = n+1, bytes+len(entries[n].Data)
 		}
 		p := packRef{replica: r, span: span{rangeOf(s.generation, entries[:n]), s.epoch}}
-		if p.bytes = p.headerBytes() + bytes; !to.bulk {
+		p.bytes = p.headerBytes() + bytes
+		if !to.bulk {
 			p.bytes = max(p.bytes, valueThreshold) // Erase requires that the LSM tree holds no entries.
 		}
 		packs, entries = append(packs, newPack{p, to, entries[:n]}), entries[n:]

@@ -73,7 +73,8 @@ func corruptFileErrorf(file, format string, args ...any) error {
 
 // fileReadError classifies a file read failure as transient or as corruption.
 func fileReadError(path string, err error) error {
-	if err = classifyReadError(err); errors.Is(err, errTransient) {
+	err = classifyReadError(err)
+	if errors.Is(err, errTransient) {
 		return err
 	}
 	return corruptFileErrorf(filepath.Base(path), "%v", err)
@@ -128,7 +129,8 @@ func containsCompleteRecord(tail []byte) bool {
 		return true // an empty record, such as the first in a new manifest
 	}
 	for i := range tail[8:] {
-		if sum = crc32.Update(sum, castagnoli, tail[8+i:9+i]); sum == want {
+		sum = crc32.Update(sum, castagnoli, tail[8+i:9+i])
+		if sum == want {
 			return true
 		}
 	}

@@ -36,7 +36,8 @@ func (s *Store) readReplica(r storage.ReplicaID, f func(*badger.Txn, replicaReco
 			return readErr
 		}
 		before := version
-		if h, version, err = s.activeRecord(r); version == before {
+		h, version, err = s.activeRecord(r)
+		if version == before {
 			return readErr
 		}
 	}

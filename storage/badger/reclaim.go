@@ -89,7 +89,8 @@ func (s *Store) Reclaim() (more bool, err error) {
 	defer s.releaseDB()
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	if s.startMaintenance(); s.idleReclaimDue() {
+	s.startMaintenance()
+	if s.idleReclaimDue() {
 		s.sealMemtable()
 	}
 	if !s.hasPendingCleanup() {
@@ -131,8 +132,10 @@ func (s *Store) sealMemtable() {
 	if r.sealing != "" || r.isGCRunning() || s.checkWritable() != nil {
 		return
 	}
-	if r.sealing = files.Newest(s.options.Dir, "*.mem"); r.sealing != "" {
-		if r.dead = 0; r.pinnedVersion.CompareAndSwap(0, s.version) {
+	r.sealing = files.Newest(s.options.Dir, "*.mem")
+	if r.sealing != "" {
+		r.dead = 0
+		if r.pinnedVersion.CompareAndSwap(0, s.version) {
 			s.db.SetDiscardTs(s.version)
 		}
 		compat.SealMemtable(s.db)
@@ -178,7 +181,8 @@ func (s *Store) runValueLogGC(ctx context.Context, flushing string) {
 	default:
 		s.freeDeadValues(ctx)
 		// Usually, one memtable holds both the later deletions and the reinserted keys.
-		if r.flushMoves = files.Number(files.Newest(s.options.Dir, "*.mem")) != files.Number(flushing)+1; !r.flushMoves {
+		r.flushMoves = files.Number(files.Newest(s.options.Dir, "*.mem")) != files.Number(flushing)+1
+		if !r.flushMoves {
 			r.pinnedVersion.Store(0)
 			return
 		}
@@ -189,7 +193,8 @@ func (s *Store) runValueLogGC(ctx context.Context, flushing string) {
 // freeDeadValues rewrites all eligible value log files. On a nearly full disk, it also punches
 // holes for the remaining dead values, which needs no free space.
 func (s *Store) freeDeadValues(ctx context.Context) {
-	if s.rewriteEligibleFiles(ctx); s.spareBytes() > 0 && s.hasSpaceFor(s.options.ValueLogBytes) {
+	s.rewriteEligibleFiles(ctx)
+	if s.spareBytes() > 0 && s.hasSpaceFor(s.options.ValueLogBytes) {
 		return
 	}
 	s.reclaim.rewriting.Lock()
@@ -311,7 +316,8 @@ func (r *reclaimState) goUnlessClosing(fatal func(error), f func()) bool {
 // stop disables GC and maintenance jobs, and waits for those that are running.
 func (r *reclaimState) stop() {
 	r.mu.Lock()
-	if r.closing = true; r.cancel != nil {
+	r.closing = true
+	if r.cancel != nil {
 		r.cancel()
 	}
 	r.mu.Unlock()

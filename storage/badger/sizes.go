@@ -115,7 +115,8 @@ func (s *sizeIndex) addRange(index, last uint64, bytes int64) {
 		s.samples[n-1] = end
 		return
 	}
-	if s.samples = append(s.samples, end); len(s.samples) > maxSizeSamples {
+	s.samples = append(s.samples, end)
+	if len(s.samples) > maxSizeSamples {
 		s.downsample()
 	}
 }

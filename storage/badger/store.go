@@ -162,7 +162,8 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if log.tableWatcher, err = manifest.New(o.Dir, func(err error) { log.fail(err.Error()) }); err != nil {
+	log.tableWatcher, err = manifest.New(o.Dir, func(err error) { log.fail(err.Error()) })
+	if err != nil {
 		return nil, err
 	}
 	var db *badger.DB

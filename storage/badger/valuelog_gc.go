@@ -39,7 +39,8 @@ func (s *Store) rewriteValueLog(ratio float64) (err error) {
 		if r == nil {
 			return
 		}
-		if err = s.log.err(); err != nil {
+		err = s.log.err()
+		if err != nil {
 			return // after a write failure, reads fail and no file may be deleted
 		}
 		var ok bool

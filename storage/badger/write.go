@@ -75,7 +75,8 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 	if err != nil {
 		return err
 	}
-	if s.mappedBytes += valueLogBytes(packs); s.mappedBytes >= maxMappedBytes {
+	s.mappedBytes += valueLogBytes(packs)
+	if s.mappedBytes >= maxMappedBytes {
 		s.mappedBytes = 0
 		s.advisor.ReleaseActiveMapping(s.db)
 	}

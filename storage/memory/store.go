@@ -216,7 +216,8 @@ func (s *Store) Entries(id storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftp
 	var bytes uint64
 	for i := lo; i < hi; i++ {
 		it := r.entryAt(i)
-		if bytes += uint64(len(it.entry.Data)); len(entries) > 0 && bytes > maxBytes {
+		bytes += uint64(len(it.entry.Data))
+		if len(entries) > 0 && bytes > maxBytes {
 			break
 		}
 		if !it.isIntact() {

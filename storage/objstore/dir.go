@@ -92,7 +92,8 @@ func (b dirBucket) put(ctx context.Context, key string, data []byte) error {
 	}
 	_, err = f.Write(data)
 	// Sync before the rename, or a power loss could leave an incomplete object under its final key.
-	if err = errors.Join(err, f.Sync(), f.Close(), ctx.Err()); err == nil {
+	err = errors.Join(err, f.Sync(), f.Close(), ctx.Err())
+	if err == nil {
 		err = renameInto(f.Name(), b.path(key))
 	}
 	if err != nil {

@@ -105,7 +105,8 @@ func appendEntryCopies(entries, src []*raftpb.Entry, lo, hi uint64, budget *int6
 	}
 	first := src[0].GetIndex()
 	for _, e := range src[lo-first : hi-first] {
-		if *budget -= int64(len(e.Data)); *budget < 0 && len(entries) > 0 {
+		*budget -= int64(len(e.Data))
+		if *budget < 0 && len(entries) > 0 {
 			return entries
 		}
 		kind := e.GetType()

@@ -42,8 +42,11 @@ func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 				next = started.Add(interval)
 				s.erasureDue.Store(new(started.Add(deadline)))
 				log.Debug("erased deleted records", "elapsed", time.Since(started))
-			} else if next = time.Now().Add(deadline / retriesPerDeadline); ctx.Err() == nil {
-				log.Warn("cannot erase deleted records; retrying", "error", err, "delay", deadline/retriesPerDeadline)
+			} else {
+				next = time.Now().Add(deadline / retriesPerDeadline)
+				if ctx.Err() == nil {
+					log.Warn("cannot erase deleted records; retrying", "error", err, "delay", deadline/retriesPerDeadline)
+				}
 			}
 		}
 	})

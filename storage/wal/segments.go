@@ -230,7 +230,8 @@ func (s *segmentWriter) erase() error {
 		for at := blockBytes; at < segmentBytes && err == nil; at += len(zeros) {
 			_, err = f.WriteAt(zeros[:min(len(zeros), segmentBytes-at)], int64(at))
 		}
-		if err = errors.Join(err, f.Sync()); err != nil {
+		err = errors.Join(err, f.Sync())
+		if err != nil {
 			return err
 		}
 	}

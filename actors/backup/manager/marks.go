@@ -53,7 +53,8 @@ func (t *markTable) begin(token string, now time.Time, replicas map[storage.Raft
 		t.token, t.marks, t.unretained = token, make(map[storage.RaftGroupID]mark), false
 		t.retainers = make(map[storage.RaftGroupID]retainer)
 	}
-	if t.lastUsed = now; t.unretained {
+	t.lastUsed = now
+	if t.unretained {
 		return isNew
 	}
 	for _, g := range slices.Sorted(maps.Keys(replicas)) {

@@ -177,7 +177,8 @@ func (s *schedulerState) setLatest(p backup.PointInfo, now time.Time) {
 func (m *Manager) recordResult(c backup.Created, err error) {
 	s, now := &m.scheduler, m.node.Now()
 	s.update(func(state *schedulerState) {
-		if state.createErr = err; err == nil {
+		state.createErr = err
+		if err == nil {
 			state.setLatest(c.Point, now)
 			state.omitted, state.term = c.Omitted, m.metaTerm()
 		}
@@ -256,7 +257,8 @@ func (m *Manager) runBackup(ctx context.Context, full bool) (backup.Created, err
 		s.writer = nil
 		return c, err // The next leader continues.
 	}
-	if m.recordResult(c, err); err != nil {
+	m.recordResult(c, err)
+	if err != nil {
 		m.node.Log.Warn("failed to create a restore point", "event", "backup.failed", "error", err)
 		return c, err
 	}

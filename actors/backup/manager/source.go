@@ -150,7 +150,8 @@ func (m *Manager) awaitEach(
 		start(g, func(err *protocol.Error) { results.Add(result{g, err}) })
 	}
 	for _, r := range results.Wait(ctx, m.node) {
-		if delete(failures, r.group); r.err != nil {
+		delete(failures, r.group)
+		if r.err != nil {
 			failures[r.group] = r.err.Error()
 		}
 	}
@@ -253,7 +254,8 @@ func (m *Manager) handleDescribe(ctx context.Context, r backup.DescribeRequest) 
 		return k.Position, err
 	}
 	err = await(ctx, m, func(done func(*protocol.Error)) { ref.Send(&replica.Barrier{Epoch: k.epoch, Done: done}) })
-	if k.InTransaction = k.LastStable < k.End; err == nil && !k.InTransaction {
+	k.InTransaction = k.LastStable < k.End
+	if err == nil && !k.InTransaction {
 		k.InTransaction, err = hasTransactionalBatch(ctx, &ref.View().Log, k.End)
 	}
 	return k.Position, err
@@ -265,7 +267,8 @@ func hasTransactionalBatch(ctx context.Context, log *logreader.Log, from int64) 
 	for offset := from; offset < log.HighWatermark && !found; {
 		limits := logreader.Limits{MaxBytes: remotelog.BlockBytes, MinOne: true, Upto: log.HighWatermark}
 		chunks, err := log.ReadBlocking(offset, limits)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		err = cmp.Or(err, ctx.Err())
+		if err != nil {
 			return false, fmt.Errorf("read offset %d: %w", offset, err)
 		}
 		// Compaction can remove the batches of a transaction, and an empty read proves nothing.

@@ -125,7 +125,8 @@ func (cl Client) describeClassic(ctx context.Context, all []*Group) {
 	for _, g := range all {
 		d, ok := described[g.Name]
 		if !ok || d.Err != nil || d.State == "Dead" {
-			if g.Err = cmp.Or(d.Err, err); g.Err == nil || errors.Is(g.Err, kerr.GroupIDNotFound) {
+			g.Err = cmp.Or(d.Err, err)
+			if g.Err == nil || errors.Is(g.Err, kerr.GroupIDNotFound) {
 				g.Err = ErrGroupNotFound
 			}
 			continue

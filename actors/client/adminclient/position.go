@@ -117,7 +117,8 @@ func awaitBounds(ctx context.Context, starts, ends func() (kadm.ListedOffsets, e
 		if b.Starts, err = starts(); err == nil || len(b.Starts) > 0 {
 			b.Ends, endsErr = ends()
 		}
-		if err = cmp.Or(err, endsErr); !b.hasLeaderlessPartition(err) || time.Now().After(end) {
+		err = cmp.Or(err, endsErr)
+		if !b.hasLeaderlessPartition(err) || time.Now().After(end) {
 			return b, err
 		}
 		select {

@@ -71,7 +71,8 @@ func (cl Client) PlanReset(ctx context.Context, g *Group, r ResetRequest) (plan 
 		if o, ok := g.Committed.Lookup(t.Topic, t.Partition); ok && o.Err != nil {
 			c.Err = cmp.Or(c.Err, o.Err)
 		} else if ok && o.At >= 0 {
-			if c.Committed = &o.At; r.Shift != nil {
+			c.Committed = &o.At
+			if r.Shift != nil {
 				c.MoveTo(shiftOffset(o.At, *r.Shift))
 			}
 		}

@@ -63,7 +63,8 @@ func LoadOffsets(ctx context.Context, client *kgo.Client, partitions []diagnosis
 			if p == nil {
 				continue
 			}
-			if p.Leaderless = m.Leader < 0; p.Leaderless {
+			p.Leaderless = m.Leader < 0
+			if p.Leaderless {
 				continue
 			}
 			if byLeader[m.Leader] == nil {

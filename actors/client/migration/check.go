@@ -75,7 +75,8 @@ type CheckOptions struct {
 // Check inspects the data that o selects without changing the source.
 func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, error) {
 	selector, err := source.NewSelector(o.MirrorOptions)
-	if err = errors.Join(err, diff.CheckAccepted(o.Accept)); err != nil {
+	err = errors.Join(err, diff.CheckAccepted(o.Accept))
+	if err != nil {
 		return nil, err
 	}
 	layout, err := c.Layout(ctx, nil)
@@ -233,7 +234,8 @@ func largestBatch(ctx context.Context, r *source.Reader, scan bool) (size int, e
 	if first.Err != nil && !errors.Is(first.Err, source.ErrThrottled) {
 		return 0, fmt.Errorf("read %s: %w", r.Key, first.Err)
 	}
-	if size = len(first.Batches); scan {
+	size = len(first.Batches)
+	if scan {
 		err = eachBatch(ctx, r, func(b batch.Batch) error { size = max(size, len(b)); return nil })
 	}
 	return size, err
@@ -259,7 +261,8 @@ func predictDifferences(from diff.Snapshot, selector source.Selector, topics []s
 	}
 	to := diff.Snapshot{Logs: from.Logs, Groups: maps.Clone(from.Groups)}
 	maps.DeleteFunc(to.Groups, func(_ string, g diff.Group) bool { return g.Share })
-	if to.ACLs = from.ACLs[:0:0]; o.ACLs { // The destination has an authorizer if the source has one.
+	to.ACLs = from.ACLs[:0:0]
+	if o.ACLs { // The destination has an authorizer if the source has one.
 		to.ACLs = mirror.CopiedACLs(from.ACLs, topics, o.Principal)
 	}
 	all := slices.DeleteFunc(diff.Compare(scope, from, to), func(d diff.Difference) bool {

@@ -168,7 +168,8 @@ func (s *survey) selectTopics(cutover mirror.Status) error {
 		if found, ok := s.local.layout.Topics[t.Name]; !ok || found.ID != metadata.TopicID(t.SourceID) {
 			continue
 		}
-		if known[t.Name] = true; s.primary.layout.Topics[t.Name].ID == metadata.TopicID(t.ID) {
+		known[t.Name] = true
+		if s.primary.layout.Topics[t.Name].ID == metadata.TopicID(t.ID) {
 			s.topics[t.Name] = formerTopic{TopicStatus: t}
 		} else {
 			s.skipped = append(s.skipped,
@@ -214,7 +215,8 @@ func (s *survey) comparePrefixes(ctx context.Context) error {
 					same, err = sharesPrefix(ctx, s.local, s.primary, *p, compacted)
 					return err
 				})
-				if err = errors.Join(settings[name].Err, err); err != nil {
+				err = errors.Join(settings[name].Err, err)
+				if err != nil {
 					fail(fmt.Errorf("compare %s with the promoted cluster: %w", p.Key(), err))
 					return
 				}
@@ -286,7 +288,8 @@ func (s *survey) report(ctx context.Context, diverged []Divergence) (Report, err
 			continue
 		}
 		fetched, err := admin.FetchOffsets(ctx, g.Group)
-		if err = errors.Join(err, fetched.Error()); err != nil {
+		err = errors.Join(err, fetched.Error())
+		if err != nil {
 			return r, fmt.Errorf("read the offsets of group %q: %w", g.Group, err)
 		}
 		for _, o := range fetched.Sorted() {

@@ -194,7 +194,8 @@ func saveBatch(k source.Key, b batch.Batch, out *json.Encoder) error {
 		line.Transaction = new(b.ProducerID())
 	}
 	if m, ok := b.Marker(); ok {
-		if line.Marker = "abort"; m.Commit {
+		line.Marker = "abort"
+		if m.Commit {
 			line.Marker = "commit"
 		}
 		return out.Encode(line)

@@ -113,7 +113,8 @@ func (v *verifier) newScope() diff.Scope {
 		}
 	}
 	for _, t := range v.status.Topics {
-		if scope.Topics[t.Name] = diff.Promoted; t.State == mirror.TopicMirroring {
+		scope.Topics[t.Name] = diff.Promoted
+		if t.State == mirror.TopicMirroring {
 			scope.Topics[t.Name] = diff.Copying
 		}
 	}
@@ -192,7 +193,8 @@ func (v *verifier) advance(partitions int, offsets int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	p := &v.progress
-	if p.Partitions, p.Offsets = p.Partitions+partitions, min(p.Offsets+offsets, p.TotalOffsets); v.OnProgress != nil {
+	p.Partitions, p.Offsets = p.Partitions+partitions, min(p.Offsets+offsets, p.TotalOffsets)
+	if v.OnProgress != nil {
 		v.OnProgress(*p)
 	}
 }
@@ -205,7 +207,8 @@ func (v *verifier) comparePartitions(ctx context.Context) ([]Comparison, error) 
 	slots := make(chan struct{}, max(1, cmp.Or(v.Parallel, DefaultParallelism)))
 	var running panics.Group
 	for i, p := range v.status.Partitions {
-		if slots <- struct{}{}; ctx.Err() != nil {
+		slots <- struct{}{}
+		if ctx.Err() != nil {
 			break
 		}
 		running.Go(func() {

@@ -116,7 +116,8 @@ func (v *verifier) compareRecords(ctx context.Context, p mirror.PartitionStatus,
 	c.From = min(max(a.Offset, b.Offset), c.To)
 	c.Deleted = max(0, c.From-a.Offset)
 	a.OnFetch = func(offsets int64) { v.advance(0, offsets) }
-	switch a.Offset, b.Offset = c.From, c.From; {
+	a.Offset, b.Offset = c.From, c.From
+	switch {
 	case c.From == c.To:
 	case compacted:
 		c.Records, c.Difference, err = compareKeys(ctx, a, b, c.To)

@@ -134,7 +134,8 @@ func (e *execution) logStartOffset(ctx context.Context, partition int32) (int64,
 func (e *execution) decodeBatch(
 	ctx context.Context, b batch.Batch, from Position, upto int64,
 ) (all []*kgo.Record, next int64, err error) {
-	if next = min(b.NextOffset(), upto); b.Control() {
+	next = min(b.NextOffset(), upto)
+	if b.Control() {
 		return nil, next, nil
 	}
 	if e.DecompressSlots != nil {

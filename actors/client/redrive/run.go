@@ -98,7 +98,8 @@ func (e *execution) processSpan(ctx context.Context, s Span, last bool) error {
 	for lastReport := time.Now(); at.Offset < s.Upto && !e.shouldStop() && !e.hasFailed(s.Partition) &&
 		ctx.Err() == nil; {
 		next, more := e.processBatch(ctx, at, s.Upto)
-		if at.Offset = next; !more {
+		at.Offset = next
+		if !more {
 			break
 		}
 		if e.onProgress != nil && time.Since(lastReport) >= progressInterval {
@@ -218,7 +219,8 @@ func (e *execution) loadProgress(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	known, err := adminclient.New(e.Kafka).FetchOffsets(ctx, deadletter.RedriveGroupID(e.Group))
-	if err = cmp.Or(err, known.Error()); err != nil {
+	err = cmp.Or(err, known.Error())
+	if err != nil {
 		e.CommitProgress = false // a commit could otherwise move the offsets backward
 		return fmt.Errorf("fetch committed redrive progress: %w", err)
 	}

@@ -38,7 +38,8 @@ func (e *execution) checkSourceTrusted(ctx context.Context, l deadletter.Origin)
 	}
 	if e.groupOffsets == nil {
 		all, err := adminclient.New(e.Kafka).DescribeShareGroupOffsets(ctx, e.Group)
-		if err = cmp.Or(err, all[e.Group].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		err = cmp.Or(err, all[e.Group].Err)
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			return fmt.Errorf("describe share group offsets: %w", err)
 		}
 		e.groupOffsets = new(all[e.Group].Offsets)

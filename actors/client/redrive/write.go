@@ -21,7 +21,8 @@ const maxBufferedRecords, recordsPerCommit = 100, 400
 func (e *execution) bufferRecord(ctx context.Context, deadLetter Position, record *kgo.Record) bool {
 	lookupCtx, cancel := context.WithTimeout(ctx, e.Timeout)
 	to, err := e.lookupTopic(lookupCtx, record.Topic)
-	if cancel(); err == nil && len(to.leaders) == 0 {
+	cancel()
+	if err == nil && len(to.leaders) == 0 {
 		err = ErrNoTopic
 	}
 	if err != nil {
@@ -75,7 +76,8 @@ func (e *execution) waitForRateLimit(ctx context.Context) error {
 // It returns false if the partition has failed.
 func (e *execution) flush(ctx context.Context, before Position) bool {
 	buffered := e.buffered
-	if e.buffered = nil; e.hasFailed(before.Partition) {
+	e.buffered = nil
+	if e.hasFailed(before.Partition) {
 		return false
 	}
 	if failure := e.produceWithRetry(ctx, buffered); failure != nil {
@@ -92,7 +94,8 @@ func (e *execution) flush(ctx context.Context, before Position) bool {
 		return true
 	}
 	err := e.commitOffsets(ctx)
-	if e.commitFailed = err != nil; e.commitFailed {
+	e.commitFailed = err != nil
+	if e.commitFailed {
 		e.out.Failures = append(e.out.Failures, Failure{Position: before, Err: err})
 	}
 	return err == nil

@@ -125,7 +125,8 @@ func (c *resultCollector) recordResult(key markerKey, err *protocol.Error) {
 		c.mu.Unlock()
 		return
 	}
-	if delete(c.pending, key); err != nil {
+	delete(c.pending, key)
+	if err != nil {
 		c.addFailureLocked(key, err)
 	}
 	c.unlockAndMaybeFinish()

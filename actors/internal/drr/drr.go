@@ -67,7 +67,8 @@ func (q *Queue[T]) Pop() T {
 	f.items = f.items[1:]
 	f.deficit -= first.bytes
 	q.bytes -= first.bytes
-	if q.length--; q.length == 0 {
+	q.length--
+	if q.length == 0 {
 		for len(q.flows) > 0 {
 			q.removeFlow(q.currentList().pop())
 		}
@@ -118,7 +119,8 @@ func (q *Queue[T]) addFlow(id storage.RaftGroupID) (f *flow[T]) {
 
 func (q *Queue[T]) removeFlow(f *flow[T]) {
 	delete(q.flows, f.id)
-	if *f = (flow[T]{}); len(q.free) < maxFreeFlows {
+	*f = (flow[T]{})
+	if len(q.free) < maxFreeFlows {
 		q.free = append(q.free, f)
 	}
 }

@@ -86,9 +86,12 @@ func forEachChange[K comparable, V any](before, after map[K]V, same func(a, b V)
 	for key, value := range after {
 		if old, had := before[key]; !had {
 			visit(key, value, 1)
-		} else if common++; !same(old, value) {
-			visit(key, old, -1)
-			visit(key, value, 1)
+		} else {
+			common++
+			if !same(old, value) {
+				visit(key, old, -1)
+				visit(key, value, 1)
+			}
 		}
 	}
 	if common == len(before) {

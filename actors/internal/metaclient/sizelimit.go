@@ -90,7 +90,8 @@ func (s *sizeLimiter) trackConfigChange(resource any, n int) int {
 	if s.pendingConfigChanges == nil {
 		s.pendingConfigChanges = make(map[any]int)
 	}
-	if s.pendingConfigChanges[resource] += n; s.pendingConfigChanges[resource] == 0 {
+	s.pendingConfigChanges[resource] += n
+	if s.pendingConfigChanges[resource] == 0 {
 		delete(s.pendingConfigChanges, resource)
 	}
 	return s.pendingConfigChanges[resource]
@@ -191,7 +192,8 @@ func settingsGrowth(resource string, before map[string]string, set map[string]*s
 		maps.Copy(after, before)
 	}
 	for name, value := range set {
-		if delete(after, name); value != nil {
+		delete(after, name)
+		if value != nil {
 			after[name] = *value
 		}
 	}

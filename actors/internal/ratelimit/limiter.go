@@ -35,7 +35,8 @@ func New(bytesPerSecond float64) *Limiter {
 func (l *Limiter) SetRate(bytesPerSecond float64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.rate = bytesPerSecond; l.rate < 0 || l.rate >= unlimited {
+	l.rate = bytesPerSecond
+	if l.rate < 0 || l.rate >= unlimited {
 		l.rate = 0
 	}
 }

@@ -173,7 +173,8 @@ func (i *Instances) detachFromConnection(inst *instance) {
 		return
 	}
 	all := i.byConnection[inst.Owner]
-	if all.Remove(inst.connElement); all.Len() == 0 {
+	all.Remove(inst.connElement)
+	if all.Len() == 0 {
 		delete(i.byConnection, inst.Owner)
 	}
 }

@@ -189,7 +189,8 @@ func (s *Subscriptions) Merge(o Selection, instanceID InstanceID) ClientSubscrip
 		if o.matched[i/64]&(1<<(i%64)) == 0 {
 			continue
 		}
-		if w.Metrics = append(w.Metrics, s.all[i].metrics...); w.Interval == 0 || s.all[i].interval < w.Interval {
+		w.Metrics = append(w.Metrics, s.all[i].metrics...)
+		if w.Interval == 0 || s.all[i].interval < w.Interval {
 			w.Interval = s.all[i].interval
 		}
 	}

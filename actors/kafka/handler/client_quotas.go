@@ -161,7 +161,8 @@ func parseQuotaChange(e kmsg.AlterClientQuotasRequestEntry) (metadata.QuotaChang
 		if _, duplicate := change.Set[o.Key]; duplicate && err == nil {
 			err = protocol.Errorf(kerr.InvalidRequest, "Duplicate quota key %s", o.Key)
 		}
-		if change.Set[o.Key] = &o.Value; o.Remove {
+		change.Set[o.Key] = &o.Value
+		if o.Remove {
 			change.Set[o.Key] = nil
 		} else if err == nil {
 			err = quota.CheckLimit(entity, o.Key, o.Value)

@@ -297,7 +297,8 @@ func checkUnknownSettingLimits(image *metadata.Image, target configResource, set
 		if configdef.Broker(name) != nil || value == nil {
 			continue
 		}
-		if unknown[name] = true; len(name) > maxUnknownNameBytes || len(*value) > maxUnknownValueBytes {
+		unknown[name] = true
+		if len(name) > maxUnknownNameBytes || len(*value) > maxUnknownValueBytes {
 			return protocol.Errorf(kerr.InvalidConfig,
 				"unknown setting is too large: the maximum is %d bytes for the name and %d bytes for the value",
 				maxUnknownNameBytes, maxUnknownValueBytes)

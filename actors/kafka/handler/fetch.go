@@ -81,7 +81,8 @@ func (f *fetchState) releaseRequestMemory() {
 // with ID 0.
 func (f *fetchState) openSession() *protocol.Error {
 	r := f.request
-	if f.incremental = r.Version >= 7 && r.SessionEpoch != 0 && r.SessionEpoch != -1; f.incremental {
+	f.incremental = r.Version >= 7 && r.SessionEpoch != 0 && r.SessionEpoch != -1
+	if f.incremental {
 		return f.resumeSession()
 	}
 	if r.SessionID != 0 && f.sessions.isCreatedBy(r.SessionID, f.call.Principal()) {
@@ -204,10 +205,13 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 	var maxBytes int
 	if f.call.isOverFetchQuota() {
 		expired = true // Return the throttle time immediately, without records.
-	} else if maxBytes, f.memoryAvailable = f.call.pending.ReserveResponse(
-		f.call.maxFetchBytes(f.request.MaxBytes)); maxBytes == 0 &&
-		(!expired || !f.evicted.Load() && !f.call.pending.IsNextResponse()) {
-		return nil
+	} else {
+		maxBytes, f.memoryAvailable = f.call.pending.ReserveResponse(
+			f.call.maxFetchBytes(f.request.MaxBytes))
+		if maxBytes == 0 &&
+			(!expired || !f.evicted.Load() && !f.call.pending.IsNextResponse()) {
+			return nil
+		}
 	}
 	g := &fetchResult{
 		response: f.newResponse(),

@@ -383,7 +383,8 @@ func (s *fetchSession) remove(f *cachedPartition) {
 	delete(s.partitions, f.key)
 	s.bytes -= partitionBytes
 	topic := s.topics[f.key.topic]
-	if topic.partitions--; topic.partitions == 0 {
+	topic.partitions--
+	if topic.partitions == 0 {
 		delete(s.topics, f.key.topic)
 		s.bytes -= topicBytes + int64(len(f.key.topic))
 	}
@@ -395,7 +396,8 @@ func (s *fetchSession) advanceEpoch(epoch int32) *protocol.Error {
 	if epoch != s.epoch {
 		return errSessionEpoch(s.epoch, epoch)
 	}
-	if s.epoch++; s.epoch < 0 {
+	s.epoch++
+	if s.epoch < 0 {
 		s.epoch = 1
 	}
 	s.cancel.fire()

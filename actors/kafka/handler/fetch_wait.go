@@ -179,7 +179,8 @@ func (w *fetchWaiters) removeLocked(f *fetchState) {
 		return
 	}
 	conn.fetches = slices.Delete(conn.fetches, i, i+1)
-	if w.addBytesLocked(conn, -f.bytes); len(conn.fetches) == 0 {
+	w.addBytesLocked(conn, -f.bytes)
+	if len(conn.fetches) == 0 {
 		delete(w.byConnection, connClosed)
 	}
 }

@@ -157,7 +157,8 @@ func (q *heartbeatQueue) hasPending() bool {
 func (q *heartbeatQueue) add(b *pendingHeartbeat) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.pending = append(q.pending, b); len(q.pending) > 1 {
+	q.pending = append(q.pending, b)
+	if len(q.pending) > 1 {
 		return
 	}
 	b.Go(func() {
@@ -171,7 +172,8 @@ func (q *heartbeatQueue) add(b *pendingHeartbeat) {
 func (q *heartbeatQueue) next() *pendingHeartbeat {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.pending = slices.Delete(q.pending, 0, 1); len(q.pending) == 0 {
+	q.pending = slices.Delete(q.pending, 0, 1)
+	if len(q.pending) == 0 {
 		return nil
 	}
 	return q.pending[0]

@@ -70,7 +70,8 @@ func (c *resultCollector) collect(set func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	set()
-	if c.remaining--; c.remaining == 0 {
+	c.remaining--
+	if c.remaining == 0 {
 		c.done()
 	}
 }

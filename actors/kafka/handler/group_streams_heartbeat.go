@@ -140,7 +140,8 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 	if len(denied) > 0 {
 		return "Unauthorized to CREATE on topics " + strings.Join(denied, ", ") + "."
 	}
-	if failed = slices.DeleteFunc(failed, func(s string) bool { return s == "" }); len(failed) > 0 {
+	failed = slices.DeleteFunc(failed, func(s string) bool { return s == "" })
+	if len(failed) > 0 {
 		return "Creation failed: " + strings.Join(failed, "; ") + "."
 	}
 	return ""

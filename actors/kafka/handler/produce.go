@@ -123,7 +123,8 @@ const pendingErrorCode = -2
 func (p *produceState) recordResult(set func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.remaining--; p.remaining == 0 {
+	p.remaining--
+	if p.remaining == 0 {
 		defer p.release()
 	}
 	if p.responded {
@@ -226,7 +227,8 @@ func (p *produceState) appendPartition(
 	b, err = validator.validate(b)
 	p.recordErrorCount += len(validator.recordErrors)
 	if err != nil {
-		if part.ErrorRecords = validator.recordErrors; validator.malformed {
+		part.ErrorRecords = validator.recordErrors
+		if validator.malformed {
 			p.call.logMalformedBatch(t.Name, request.Partition, err)
 		}
 		return err
@@ -259,7 +261,8 @@ func (p *produceState) appendPartition(
 		Done: func(a replica.AppendResult) {
 			p.counters.Release(inflight.Records, 1)
 			p.recordResult(func() {
-				if p.setAppendResult(l.partition, part, a); a.Err == rejection {
+				p.setAppendResult(l.partition, part, a)
+				if a.Err == rejection {
 					part.ErrorRecords = recordErrors
 				}
 			})

@@ -76,7 +76,8 @@ func (p *produceState) finishSchemaValidation(t *metadata.Topic, b batch.Batch) 
 // messages.
 func (c *Call) reportVerdict(t *metadata.Topic, v host.Verdict, records int32) {
 	_, meters := c.Cluster.SchemaRegistry()
-	if meters.CountBatch(v, records); v.Valid == records {
+	meters.CountBatch(v, records)
+	if v.Valid == records {
 		return
 	}
 	client := host.Violator{

@@ -188,7 +188,8 @@ func (c *Call) deleteMatchingACLs(request *kmsg.DeleteACLsRequest, r *kmsg.Delet
 			continue
 		}
 		candidates := index.Candidates(filter)
-		if compared += len(candidates); compared > maxACLComparisons {
+		compared += len(candidates)
+		if compared > maxACLComparisons {
 			return errFiltersTooBroad
 		}
 		for _, a := range filter.Select(candidates) {

@@ -88,7 +88,8 @@ func createDelegationToken(c *Call) {
 		r.PrincipalType, r.PrincipalName = owner.Type, owner.Name
 		r.TokenRequesterPrincipalType, r.TokenRequesterPrincipalName = c.Principal().Type, c.Principal().Name
 		r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp, r.HMAC = -1, -1, -1, []byte{}
-		if r.ErrorCode = protocol.Code(err); err == nil {
+		r.ErrorCode = protocol.Code(err)
+		if err == nil {
 			r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp = t.Issued, t.Expires, t.MaxExpiry
 			r.TokenID, r.HMAC = t.ID, c.tokenHMAC(t.ID)
 		}
@@ -197,7 +198,8 @@ func renewDelegationToken(c *Call) {
 				AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: expiry}},
 			})
 		}
-		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry; err != nil {
+		r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry
+		if err != nil {
 			r.ExpiryTimestamp = -1
 		}
 		c.Respond(r)
@@ -222,7 +224,8 @@ func expireDelegationToken(c *Call) {
 			if err == nil {
 				err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &command})
 			}
-			if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry; err != nil {
+			r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry
+			if err != nil {
 				r.ExpiryTimestamp = -1
 			}
 			c.Respond(r)

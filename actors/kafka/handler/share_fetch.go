@@ -221,7 +221,8 @@ func acquireFromPartitions(
 	}
 	var results []shareFetchResult
 	for i, got := range all {
-		if runtime.Wait(actors.Forever, completions[i]); got.Err != nil || len(got.Acquired) > 0 {
+		runtime.Wait(actors.Forever, completions[i])
+		if got.Err != nil || len(got.Acquired) > 0 {
 			results = append(results, *got)
 		}
 	}

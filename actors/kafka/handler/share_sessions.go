@@ -110,7 +110,8 @@ func (s *shareSessions) resume(
 		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "invalid share session epoch: expected %d, got %d",
 			session.epoch, epoch)
 	}
-	if session.epoch++; session.epoch < 0 {
+	session.epoch++
+	if session.epoch < 0 {
 		session.epoch = 1
 	}
 	close(session.superseded)
@@ -193,7 +194,8 @@ func (s *shareSessions) watchIfCurrent(
 func (s *shareSessions) addRefsLocked(group string, all []topicIDPartition, delta int) {
 	for _, p := range all {
 		target := sharestate.Key{Group: group, Topic: p.topic, Partition: p.partition}
-		if s.refCounts[target] += delta; s.refCounts[target] == 0 {
+		s.refCounts[target] += delta
+		if s.refCounts[target] == 0 {
 			delete(s.refCounts, target)
 			s.shares.MarkUnused(target)
 		}

@@ -151,7 +151,8 @@ func (d *deleteRecordsState) trimPartition(
 func (d *deleteRecordsState) recordResult(set func()) (responded bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.remaining--; d.remaining == 0 {
+	d.remaining--
+	if d.remaining == 0 {
 		defer d.release()
 	}
 	if d.responded {

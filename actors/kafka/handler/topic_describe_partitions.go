@@ -50,7 +50,8 @@ func describeTopicPartitions(c *Call) {
 		if remaining > 0 {
 			r.Topics = append(r.Topics, c.topicPage(t, all[:min(remaining, len(all))]))
 		}
-		if remaining -= min(remaining, len(all)); r.NextCursor != nil {
+		remaining -= min(remaining, len(all))
+		if r.NextCursor != nil {
 			break
 		}
 	}

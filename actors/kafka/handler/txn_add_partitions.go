@@ -82,7 +82,8 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 					topic.Topic = t.Name
 					for _, p := range t.Partitions {
 						part := kmsg.NewAddPartitionsToTxnResponseTransactionTopicPartition()
-						if part.Partition = p; errorFor(t.Name, p) != nil {
+						part.Partition = p
+						if errorFor(t.Name, p) != nil {
 							part.ErrorCode = errorFor(t.Name, p).Code
 						}
 						topic.Partitions = append(topic.Partitions, part)

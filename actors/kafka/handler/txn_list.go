@@ -127,7 +127,8 @@ func (l *listTxnState) filterByPattern(entries txnEntries) (matched txnEntries) 
 // results instead.
 func (l *listTxnState) addResult(entries txnEntries) {
 	l.collector.collect(func() {
-		if l.results = append(l.results, entries); l.outOfMemory.Load() {
+		l.results = append(l.results, entries)
+		if l.outOfMemory.Load() {
 			l.releaseAll()
 		}
 	})

@@ -134,7 +134,8 @@ func (mgr *Manager) charge(
 	}
 	m.level += amount
 	m.used += amount
-	if wait = m.throttleTime(maxThrottleTime[kind]); amount > 0 {
+	wait = m.throttleTime(maxThrottleTime[kind])
+	if amount > 0 {
 		m.throttled += wait
 	}
 	m.recordThrottle(now, wait)

@@ -134,7 +134,8 @@ func (c *conn) reserveBacklog(grant *requestGrant) error {
 
 // trackRequest transfers the backlog reservation to p and counts it, before the handler runs.
 func (b *connBacklog) trackRequest(p *Pending, key int16) {
-	if p.mayBeLarge = mayHaveLargeResponse[key]; p.mayBeLarge {
+	p.mayBeLarge = mayHaveLargeResponse[key]
+	if p.mayBeLarge {
 		b.largeResponses.Add(1)
 	}
 	if n := p.requestGrant.reserved; n != 0 {

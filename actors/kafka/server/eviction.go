@@ -77,7 +77,8 @@ func (p *connPool) nextEvictionCandidate() evictionCandidate {
 				return first
 			}
 		}
-		if p.idle = (evictionCandidates{all: p.findIdle(now)}); len(p.idle.all) == 0 {
+		p.idle = (evictionCandidates{all: p.findIdle(now)})
+		if len(p.idle.all) == 0 {
 			p.idle.lastEmptyScan = now
 			return evictionCandidate{}
 		}

@@ -67,7 +67,8 @@ func (p *connPool) add(c *conn) {
 func (p *connPool) remove(c *conn) {
 	delete(p.conns, c)
 	p.tenantIndexOf(c).remove(c)
-	if p.connsByAddress[c.address]--; p.connsByAddress[c.address] == 0 {
+	p.connsByAddress[c.address]--
+	if p.connsByAddress[c.address] == 0 {
 		delete(p.connsByAddress, c.address)
 	}
 }

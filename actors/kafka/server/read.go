@@ -176,7 +176,8 @@ func (c *conn) beginRequest() (*requestGrant, error) {
 		return nil, wrapIncomplete(err)
 	}
 	size := int32(binary.BigEndian.Uint32(head))
-	switch grant.size = int(size); {
+	grant.size = int(size)
+	switch {
 	case int64(size) > int64(c.server.options.MaxRequestBytes):
 		if s := detectWrongProtocol(head); s != "" {
 			return nil, &wrongProtocolError{s}
@@ -255,7 +256,8 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 	c.server.options.Counters.Acquire(inflight.Requests, 1)
 	c.inFlightBytes.Add(int64(size))
 	c.waiting.Add(1)
-	if p.longPoll = c.server.options.Handler.IsLongPoll(h.Key.Int16()); p.longPoll {
+	p.longPoll = c.server.options.Handler.IsLongPoll(h.Key.Int16())
+	if p.longPoll {
 		c.longPolls.Add(1)
 		p.due.ch = make(chan struct{})
 	}

@@ -112,7 +112,8 @@ func (g *requestGrant) tryAcquire(n int64) <-chan struct{} {
 		limit += b.reserve
 	}
 	load := g.tenantLoad()
-	if g.waiting = g.blockedOnDisk || load+n > limit && load > 0 && !g.mayOvertake(n) && !g.mayExceed(); g.waiting {
+	g.waiting = g.blockedOnDisk || load+n > limit && load > 0 && !g.mayOvertake(n) && !g.mayExceed()
+	if g.waiting {
 		g.waited = true
 		if b.changed == nil {
 			b.changed = make(chan struct{})
@@ -153,7 +154,8 @@ func (g *requestGrant) resize(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	less := n < g.bytes
-	if g.addLocked(n - g.bytes); less {
+	g.addLocked(n - g.bytes)
+	if less {
 		b.notifyReleased(g)
 	}
 }
@@ -240,7 +242,8 @@ func (b *requestBudget) closeSlow(now time.Time) {
 	for c := range b.arriving {
 		arrived := c.received.Load()
 		if c.sampled && !c.waited && c.bytes > 0 && (c.isOverLimit() || !b.usage.IsBelowAverage(c.tenant)) {
-			if c.blockingTime += since; arrived-c.lastReceived < minBytes || c.blockingTime > maxReceiveTime {
+			c.blockingTime += since
+			if arrived-c.lastReceived < minBytes || c.blockingTime > maxReceiveTime {
 				c.onTooSlow()
 				delete(b.arriving, c)
 			}

@@ -64,7 +64,8 @@ func (r *responseGrant) reserve(want int) (granted int, retry <-chan struct{}) {
 	a := r.budget
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if r.sequence.hasWaiter.Store(true); r.index != r.sequence.written.Load() { // store before load; see advanceSequence
+	r.sequence.hasWaiter.Store(true)
+	if r.index != r.sequence.written.Load() { // store before load; see advanceSequence
 		return 0, ensureChannel(&r.sequence.advanced)
 	}
 	used := a.usage.Load(r.tenant, a.limit)
@@ -134,7 +135,8 @@ func (r *responseGrant) mustWriteBeforeNext() bool {
 
 // advanceSequence marks the response as being written, which allows the next to be built.
 func (r *responseGrant) advanceSequence() {
-	if r.sequence.written.Add(1); !r.sequence.hasWaiter.Load() {
+	r.sequence.written.Add(1)
+	if !r.sequence.hasWaiter.Load() {
 		return
 	}
 	r.budget.mu.Lock()

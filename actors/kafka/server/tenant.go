@@ -31,7 +31,8 @@ func (t *tenantConns) add(c *conn) {
 
 func (t *tenantConns) remove(c *conn) {
 	conns := t.byTenant[c.tenant.ID]
-	if conns.Remove(t.elements[c]); conns.Len() == 0 {
+	conns.Remove(t.elements[c])
+	if conns.Len() == 0 {
 		delete(t.byTenant, c.tenant.ID)
 	}
 	delete(t.elements, c)
@@ -50,7 +51,8 @@ func (p *connPool) tenantIndexOf(c *conn) *tenantConns {
 // authentication.
 func (c *conn) resolveTenant() {
 	from, isAdmin := c.state.From, c.server.options.IsAdmin
-	if c.authenticated = c.state.Session.IsAuthenticated(); !c.authenticated {
+	c.authenticated = c.state.Session.IsAuthenticated()
+	if !c.authenticated {
 		c.tenant = fairshare.Tenant{ID: fairshare.IDOf(preauth.SourcePrefix(from.Host).String())}
 		return
 	}

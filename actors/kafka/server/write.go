@@ -262,7 +262,8 @@ func splitBuffers(chunk, rest net.Buffers, n int) (front, back net.Buffers) {
 // resetBuffer empties the output buffer and returns it to the pool if it is large.
 func (w *writer) resetBuffer() {
 	w.setBufferInUse(false)
-	if w.out.Reset(); cap(w.out.Buf) > maxRetainedBufferBytes {
+	w.out.Reset()
+	if cap(w.out.Buf) > maxRetainedBufferBytes {
 		w.releaseBuffer()
 	}
 }
@@ -283,7 +284,8 @@ func (w *writer) setBufferInUse(inUse bool) {
 	if inUse == w.bufferInUse {
 		return
 	}
-	if w.bufferInUse = inUse; inUse {
+	w.bufferInUse = inUse
+	if inUse {
 		w.c.server.options.Counters.Acquire(inflight.Buffers, 1)
 	} else {
 		w.c.server.options.Counters.Release(inflight.Buffers, 1)

@@ -108,7 +108,8 @@ func (c *comparison) compareACLs() {
 		return
 	}
 	c.checkTopicsAreAccessible()
-	if c.compareAuthorizers(); c.from.ACLs == nil {
+	c.compareAuthorizers()
+	if c.from.ACLs == nil {
 		return
 	}
 	scope := aclScope{

@@ -126,7 +126,8 @@ func (c *comparison) compareOffsets(id string, from, to Group) {
 		found = slices.DeleteFunc(found, func(o Difference) bool {
 			return o.Kind == d.Kind && o.Blocking == d.Blocking
 		})
-		if d.Subject = GroupSubject(id); before-len(found) > 1 {
+		d.Subject = GroupSubject(id)
+		if before-len(found) > 1 {
 			d.Detail += fmt.Sprintf(" (and %d more partitions)", before-len(found)-1)
 		}
 		c.List = append(c.List, d)

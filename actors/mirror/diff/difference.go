@@ -85,7 +85,8 @@ func (l List) Resolve(accepted []string) List {
 			d.Blocking, d.Accepted = false, true
 		}
 		class := Difference{Kind: d.Kind, Blocking: d.Blocking, Accepted: d.Accepted}
-		if counts[class]++; counts[class] <= maxPerKind {
+		counts[class]++
+		if counts[class] <= maxPerKind {
 			report = append(report, d)
 		} else if counts[class] == maxPerKind+1 {
 			classes = append(classes, class)

@@ -282,7 +282,8 @@ func (r Reader) read(ctx context.Context, role string) (s Snapshot) {
 		}
 	}
 	s.ACLs, err = r.Remote.ACLs(ctx)
-	if s.ACLsUnknown = err != nil; errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	s.ACLsUnknown = err != nil
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		s.Findings.Addf(Visibility, true, role,
 			"the ACLs are hidden, and groups and topics may be hidden too: grant Describe on the cluster")
 	} else if err != nil {

@@ -81,7 +81,8 @@ func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes in
 func tlsConfig(s metadata.MirrorSource) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s.SkipVerify}
 	if s.CA != "" {
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM([]byte(s.CA)) {
+		c.RootCAs = x509.NewCertPool()
+		if !c.RootCAs.AppendCertsFromPEM([]byte(s.CA)) {
 			return nil, errors.New("the source CA contains no PEM certificate")
 		}
 	}

@@ -96,7 +96,8 @@ func parseFetched(p kmsg.FetchResponseTopicPartition, offset int64, maxBatchByte
 		}
 		size, f.Next = size+len(b), b.NextOffset()
 	}
-	switch f.Batches = data[:size]; {
+	f.Batches = data[:size]
+	switch {
 	case size > 0:
 	case aboveWatermark && offset >= f.HighWatermark: // Kafka reads the watermark before the batches.
 	case aboveWatermark:

@@ -84,7 +84,8 @@ func newTokenCache(s metadata.MirrorSource, p Permissions) (*tokenCache, error) 
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if s.CA != "" { // Trust both the broker CAs and the system CAs.
-		if config.RootCAs, _ = x509.SystemCertPool(); config.RootCAs == nil {
+		config.RootCAs, _ = x509.SystemCertPool()
+		if config.RootCAs == nil {
 			config.RootCAs = x509.NewCertPool()
 		}
 		config.RootCAs.AppendCertsFromPEM([]byte(s.CA))

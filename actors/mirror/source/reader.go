@@ -81,7 +81,8 @@ func (r *Reader) fetch(ctx context.Context) (Fetched, error) {
 }
 
 func (r *Reader) buffer(f Fetched) {
-	if r.Offset = f.Next; r.Committed {
+	r.Offset = f.Next
+	if r.Committed {
 		r.End = max(r.End, f.LastStable)
 	}
 	slices.SortFunc(f.Aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {

@@ -28,12 +28,14 @@ func assessPlacement(image *metadata.Image) (problems []Problem) {
 			throttled = append(throttled, name)
 		}
 	}
-	if slices.Sort(throttled); len(throttled) > 0 {
+	slices.Sort(throttled)
+	if len(throttled) > 0 {
 		problems = append(problems, Problem{Kind: Throttled, Node: -1, Reason: fmt.Sprintf(
 			"new replicas of %s are throttled; to finish sooner, raise or delete the broker settings "+
 				"leader.replication.throttled.rate and follower.replication.throttled.rate", diagnosis.List(throttled))})
 	}
-	if slices.Sort(topics); len(topics) > 0 {
+	slices.Sort(topics)
+	if len(topics) > 0 {
 		problems = append(problems, Problem{Kind: TwoReplicas, Node: -1, Reason: fmt.Sprintf(
 			"partitions of %s have two replicas and are unavailable while either is down; %s",
 			diagnosis.List(topics), twoReplicasRemedy)})

@@ -102,7 +102,8 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	}
 	size := 0
 	for _, a := range append(scalars, elements...) { // a long list must not displace other attributes
-		if size += len(a.Key) + len(a.Value); size > maxEventBytes || len(e.Attrs) == maxAttrs-1 {
+		size += len(a.Key) + len(a.Value)
+		if size > maxEventBytes || len(e.Attrs) == maxAttrs-1 {
 			e.Attrs = append(e.Attrs, Attr{Key: a.Key, Truncated: true})
 			break
 		}

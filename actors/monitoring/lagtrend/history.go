@@ -80,7 +80,8 @@ func (h *History) ensureCapacity(now int64) bool {
 		return false // avoids a full scan for every rejected group
 	}
 	oldest, since := h.leastRecentlyUpdated()
-	if h.fullUntil = since + minRetentionMS; now < h.fullUntil {
+	h.fullUntil = since + minRetentionMS
+	if now < h.fullUntil {
 		return false
 	}
 	delete(h.series, oldest)

@@ -42,7 +42,8 @@ func (s Series) add(p Point, spacing int64) (Series, int64) {
 	if n := len(s); n > 1 && s[n-1].At-s[n-2].At < spacing {
 		s = s[:n-1]
 	}
-	if s = append(s, p); len(s) <= maxPoints {
+	s = append(s, p)
+	if len(s) <= maxPoints {
 		return s, spacing
 	}
 	half := s[:0]

@@ -169,7 +169,8 @@ func exportableAttrs(attrs []slog.Attr) []slog.Attr {
 // exportableAttr converts all values except numbers and booleans to text. The bridge would export
 // durations without a unit and does not support named integer types, such as node IDs.
 func exportableAttr(a slog.Attr) slog.Attr {
-	switch a.Value = a.Value.Resolve(); a.Value.Kind() {
+	a.Value = a.Value.Resolve()
+	switch a.Value.Kind() {
 	case slog.KindBool, slog.KindInt64, slog.KindUint64, slog.KindFloat64:
 		return a
 	case slog.KindGroup:

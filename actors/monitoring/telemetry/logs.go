@@ -117,7 +117,8 @@ func (l *logRateLimiter) allowLine(e eventKey) (allowed bool, suppressed int) {
 	if now := l.now().Unix(); now != state.second {
 		state.second, state.lines = now, 0
 	}
-	if state.lines++; state.lines > maxLinesPerSecond {
+	state.lines++
+	if state.lines > maxLinesPerSecond {
 		state.suppressed++
 		return false, 0
 	}

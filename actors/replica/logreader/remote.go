@@ -87,7 +87,8 @@ func (l *Log) readRemote(r *batchCollector) error {
 		var data []byte
 		block := index.Blocks[next]
 		data, err = l.src.Cache.Block(segment, block, access)
-		if more = err == nil && r.addBatches(data) && r.nextReadSize() > 0; r.next >= block.End {
+		more = err == nil && r.addBatches(data) && r.nextReadSize() > 0
+		if r.next >= block.End {
 			l.src.Cache.Release(segment, block)
 		}
 	}

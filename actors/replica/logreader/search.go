@@ -115,7 +115,8 @@ func (l *Log) findMaxTimestamp(s *timestampSearch) (at TimestampOffset, found bo
 	if err != nil {
 		return at, false, err
 	}
-	if at, found, err = l.scanForMaxTimestamp(s); inRemote && (!found || remote.Timestamp >= at.Timestamp) {
+	at, found, err = l.scanForMaxTimestamp(s)
+	if inRemote && (!found || remote.Timestamp >= at.Timestamp) {
 		return remote, true, err
 	}
 	return at, found, err

@@ -32,7 +32,8 @@ func (l *Log) readStore(offset int64, r *batchCollector) error {
 	err = l.walkEntries(from, readOptions{alloc: alloc, nextReadSize: r.prepareNextRead},
 		func(index uint64, data []byte) (bool, error) {
 			more := r.addEntry(data)
-			if mark = nil; index > 0 && len(r.out) > 0 {
+			mark = nil
+			if index > 0 && len(r.out) > 0 {
 				mark = &bookmark{r.next, index}
 				if more {
 					mark.index++

@@ -60,7 +60,8 @@ func (m *Meters) CountRequest(r Request) {
 
 // CountBatch counts the verdict for a batch with the given number of records.
 func (m *Meters) CountBatch(v Verdict, records int32) {
-	if m.valid.Add(int64(v.Valid)); v.Valid < records {
+	m.valid.Add(int64(v.Valid))
+	if v.Valid < records {
 		m.invalid.Add(int64(v.Invalid))
 		m.unchecked.Add(int64(records - v.Valid - v.Invalid))
 	}

@@ -165,7 +165,8 @@ func (l *Log) Close() error {
 // ParseOperations parses a comma-separated list of Kafka ACL operation names, including "all".
 func ParseOperations(list string) (all []authz.Operation, err error) {
 	for name := range strings.SplitSeq(list, ",") {
-		if name = strings.TrimSpace(name); name == "" {
+		name = strings.TrimSpace(name)
+		if name == "" {
 			continue
 		}
 		o, known := authz.ParseOperation(name)

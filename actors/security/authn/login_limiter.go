@@ -127,7 +127,8 @@ func (l *loginLimiter) enqueue(a loginAttempt) (previous <-chan struct{}, dequeu
 	return previous, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if close(done); b.lastDelayed == done {
+		close(done)
+		if b.lastDelayed == done {
 			b.lastDelayed = nil
 		}
 	}

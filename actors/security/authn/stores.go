@@ -118,7 +118,8 @@ func (s *listenerStores) Reload() (changed bool, err error) {
 			current, changed = next, true
 		}
 	}
-	if s.suspended.Store(want.Trust != current.settings.Trust); s.suspended.Load() {
+	s.suspended.Store(want.Trust != current.settings.Trust)
+	if s.suspended.Load() {
 		return false, fmt.Errorf("%w; %w", err, errStoresSuspended)
 	}
 	if err == nil {

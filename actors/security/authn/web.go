@@ -89,7 +89,8 @@ func (w *Web) AuthenticateBearer(token string) (authz.Principal, authz.Groups, e
 			user = ""
 			break
 		}
-		if user = cmp.Or(user, identity.User); identity.Groups != nil {
+		user = cmp.Or(user, identity.User)
+		if identity.Groups != nil {
 			groups += authz.Groups(*identity.Groups)
 		}
 	}

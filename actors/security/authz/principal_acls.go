@@ -119,11 +119,13 @@ func (q *accessQuery) applyGrants(g *grants) {
 
 // evaluate applies the grants that match name, cheapest lookup first, until q is decided.
 func (i *resourceIndex) evaluate(q *accessQuery, name string) {
-	if q.applyGrants(&i.wildcard); q.isDecided() {
+	q.applyGrants(&i.wildcard)
+	if q.isDecided() {
 		return
 	}
 	if g := i.literal[name]; g != nil {
-		if q.applyGrants(g); q.isDecided() {
+		q.applyGrants(g)
+		if q.isDecided() {
 			return
 		}
 	}

@@ -101,7 +101,8 @@ func (r *Rules) Allows(c Client, o Operation, resource Resource) bool {
 	ownIndex, all := own.indexFor(resource.Kind), r.wildcard.indexFor(resource.Kind)
 	q := accessQuery{from: c.Host, requested: setOf(o)}
 	q.deniable = (ownIndex.denied|all.denied)&q.requested != 0
-	if ownIndex.evaluate(&q, resource.Name); !q.isDecided() {
+	ownIndex.evaluate(&q, resource.Name)
+	if !q.isDecided() {
 		all.evaluate(&q, resource.Name)
 	}
 	return !q.denied && (q.allowed || r.isOpen(resource))

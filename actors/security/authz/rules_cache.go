@@ -38,7 +38,8 @@ func ParsePrincipal(s string) (Principal, *protocol.Error) {
 // names contain commas.
 func ParseSuperUsers(s string) (all []Principal, err *protocol.Error) {
 	for part := range strings.SplitSeq(s, ";") {
-		if part = strings.TrimSpace(part); part == "" {
+		part = strings.TrimSpace(part)
+		if part == "" {
 			continue
 		}
 		p, err := ParsePrincipal(part)

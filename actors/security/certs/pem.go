@@ -16,7 +16,8 @@ import (
 func parsePEM(text []byte, password string) (h storeContents, err error) {
 	for n := 1; ; n++ {
 		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
+		block, text = pem.Decode(text)
+		if block == nil {
 			break
 		}
 		switch block.Type {

@@ -68,14 +68,16 @@ func (v *Value[T]) Reload() (changed bool, err error) {
 	var sum [sha256.Size]byte
 	for range 2 { // retry in case the files were read partway through an update
 		var contents [][]byte
-		if contents, sum, err = v.read(); sum == v.lastDigest && v.current.Load() != nil {
+		contents, sum, err = v.read()
+		if sum == v.lastDigest && v.current.Load() != nil {
 			return v.rejected != nil && v.install(v.rejected) == nil, nil
 		}
 		var parsed *T
 		if err == nil {
 			parsed, err = v.parse(contents)
 		}
-		if v.rejected = nil; err == nil {
+		v.rejected = nil
+		if err == nil {
 			err = v.install(parsed)
 		}
 		if err == nil {
@@ -163,7 +165,8 @@ func ReloadAndLog(log *slog.Logger, v Reloader, onChange func(Reloader)) {
 // Files splits a comma-separated list of paths.
 func Files(setting string) (all []string) {
 	for name := range strings.SplitSeq(setting, ",") {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			all = append(all, name)
 		}
 	}

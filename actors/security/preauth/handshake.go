@@ -76,7 +76,8 @@ func (h *Handshake) acquireSlot() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.releaseSlotLocked() // another goroutine may have acquired a slot meanwhile
-	if h.holdsSlot = true; h.finished.Load() {
+	h.holdsSlot = true
+	if h.finished.Load() {
 		h.releaseSlotLocked()
 	}
 	return h.holdsSlot
@@ -94,7 +95,8 @@ func (h *Handshake) releaseSlot() bool {
 
 // releaseSlotLocked is releaseSlot for callers that hold h.mu.
 func (h *Handshake) releaseSlotLocked() (held bool) {
-	if held, h.holdsSlot = h.holdsSlot, false; held {
+	held, h.holdsSlot = h.holdsSlot, false
+	if held {
 		h.slots.Release()
 	}
 	return held

@@ -63,7 +63,8 @@ func (l *Limiter[G]) Remove(conn G) {
 func (l *Limiter[G]) removeLocked(e *list.Element) G {
 	g := l.order.Remove(e).(entry[G])
 	delete(l.elements, g.conn)
-	if l.countBySource[g.from]--; l.countBySource[g.from] == 0 {
+	l.countBySource[g.from]--
+	if l.countBySource[g.from] == 0 {
 		delete(l.countBySource, g.from)
 	}
 	return g.conn
@@ -73,7 +74,8 @@ func (l *Limiter[G]) removeLocked(e *list.Element) G {
 // host can use an entire subnet.
 func SourcePrefix(a netip.Addr) netip.Prefix {
 	bits := 32
-	if a = a.Unmap(); a.Is6() {
+	a = a.Unmap()
+	if a.Is6() {
 		bits = 64
 	}
 	p, _ := a.Prefix(bits) // the zero Prefix for the zero Addr

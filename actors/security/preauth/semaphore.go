@@ -95,7 +95,8 @@ func (s *FairSemaphore) releaseLocked() {
 
 // removeWaiter deletes waiter from q and drops q if it is empty. The caller must hold s.mu.
 func (s *FairSemaphore) removeWaiter(q *waitQueue, waiter *list.Element) {
-	if q.waiting.Remove(waiter); q.waiting.Len() == 0 {
+	q.waiting.Remove(waiter)
+	if q.waiting.Len() == 0 {
 		s.rotation.Remove(q.element)
 		delete(s.queues, q.from)
 	}

@@ -30,7 +30,8 @@ func readOriginals(
 		_ = b.EachWithMaxHeaders(maxBytes/maxHeaderOverhead+1, func(r batch.Record) bool {
 			if n := maxEncodedSize(r); r.Offset >= next && n <= maxBytes &&
 				nextOffsetInRanges(ranges, r.Offset) == r.Offset {
-				if remaining -= n; remaining < 0 && len(found) > 0 {
+				remaining -= n
+				if remaining < 0 && len(found) > 0 {
 					full = r.Offset
 					return false
 				}

@@ -134,7 +134,8 @@ func (w *Writer) attemptTask(t *task) {
 		return
 	}
 	upto, err := w.writeBatch(t)
-	switch t.attempts++; {
+	t.attempts++
+	switch {
 	case w.options.Context.Err() != nil:
 	case err == nil:
 		w.written.Add(countBelow(t.Ranges, upto))

@@ -181,7 +181,8 @@ func (a *Archiver) checkBucket() {
 		if err == nil {
 			err = objstore.Check(a.node.Context, a.Bucket, key)
 		}
-		if a.address.Send(checkedMsg{err}); err == nil {
+		a.address.Send(checkedMsg{err})
+		if err == nil {
 			return
 		}
 	}
@@ -361,14 +362,17 @@ func (a *Archiver) startJobs() {
 
 // nextPartition returns a partition without a running job, or nil, and the bytes that it may upload.
 func (a *Archiver) nextPartition(now time.Time) (p *ledPartition, reserved int) {
-	if a.uploadsTurn = !a.uploadsTurn; a.uploadsTurn {
-		if p, reserved = a.pacer.admit(now); p != nil {
+	a.uploadsTurn = !a.uploadsTurn
+	if a.uploadsTurn {
+		p, reserved = a.pacer.admit(now)
+		if p != nil {
 			return p, reserved
 		}
 	}
 	for len(a.queue) > 0 {
 		p, a.queue[0], a.queue = a.queue[0], nil, a.queue[1:]
-		if p.queued = false; !p.running {
+		p.queued = false
+		if !p.running {
 			return p, 0
 		}
 	}

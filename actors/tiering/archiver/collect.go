@@ -147,7 +147,8 @@ func (c *collector) planTopics(work *collection, deleted []metadata.TopicID) {
 
 // finish applies the results of a collection.
 func (c *collector) finish(work *collection) {
-	if c.ready = true; work.holdsLoaded {
+	c.ready = true
+	if work.holdsLoaded {
 		c.holds, c.holdsDue = work.holds, c.pass+holdPollIntervals
 	}
 	for _, s := range work.partitions {
@@ -166,7 +167,8 @@ func (c *collector) finish(work *collection) {
 	if t.aging == nil && !slices.Equal(covered, work.deleted) {
 		t.aging, t.due = work.deleted, work.agingDue
 	}
-	if t.swept, t.heldBy = work.deleted, nil; work.topicsHeld {
+	t.swept, t.heldBy = work.deleted, nil
+	if work.topicsHeld {
 		t.heldBy = work.holds
 	}
 }
@@ -179,8 +181,11 @@ func (c *collector) finishSweep(s *partitionSweep) {
 	state.sweptTo = s.LogStart
 	if !s.held && !state.orphansHeld {
 		state.heldBy = nil
-	} else if state.heldBy = c.holds.Under(s.Dir); state.heldBy == nil {
-		state.orphansSwept = 0 // Repeats the orphan sweep, because the last hold was released.
+	} else {
+		state.heldBy = c.holds.Under(s.Dir)
+		if state.heldBy == nil {
+			state.orphansSwept = 0 // Repeats the orphan sweep, because the last hold was released.
+		}
 	}
 }
 
@@ -210,7 +215,8 @@ func (s *services) sweepTopics(work *collection) error {
 	if err != nil {
 		return err
 	}
-	if work.topicsSwept = true; held != nil {
+	work.topicsSwept = true
+	if held != nil {
 		work.holds, work.holdsLoaded, work.topicsHeld = holds, true, true
 	}
 	finished := finishedTopics(work.aged, held)

@@ -84,7 +84,8 @@ func (s *services) probePeers(peers []metadata.NodeID, probe probeRequest) []err
 	errs, calls := make([]error, len(peers)), make([]func(), len(peers))
 	for i, peer := range peers {
 		calls[i] = func() {
-			if _, errs[i] = probeRPC.Call(ctx, s.node.Transport, peer, probe); errs[i] == nil {
+			_, errs[i] = probeRPC.Call(ctx, s.node.Transport, peer, probe)
+			if errs[i] == nil {
 				s.sharesBucket.Set(peer, true)
 			}
 		}

@@ -118,7 +118,8 @@ func (j *job) plan(policy partition.TierPolicy) (partition.TierPlan, error) {
 	if err != nil {
 		return partition.TierPlan{}, err
 	}
-	if j.pendingBytes = 0; policy.Uploads() {
+	j.pendingBytes = 0
+	if policy.Uploads() {
 		j.pendingBytes = plan.PendingBytes
 	}
 	return plan, nil

@@ -269,7 +269,8 @@ func (c *Cache) lookup(p *pool, r byteRange, a Access, decode func([]byte) (any,
 	if e.pending != nil {
 		return nil, e.pending.addWaiter(a.Waiter)
 	}
-	if e.touched = now; !a.Prefetch && (!a.Partial || e.err != nil) {
+	e.touched = now
+	if !a.Prefetch && (!a.Partial || e.err != nil) {
 		e.markRead()
 	}
 	return e.value, e.err
@@ -306,7 +307,8 @@ func (p *pool) expireUnread(now time.Time) {
 	remaining := p.unread
 	for at := p.order.Back(); remaining > 0; at = at.Prev() {
 		if e := at.Value.(*entry); e.unread {
-			if remaining -= e.bytes; e.pending == nil &&
+			remaining -= e.bytes
+			if e.pending == nil &&
 				(now.Sub(e.touched).Abs() >= unreadGrace || now.Sub(e.loaded).Abs() >= maxProtection) {
 				e.markRead()
 			}
@@ -321,7 +323,8 @@ func (c *Cache) evictLocked(p *pool, bytes int64) bool {
 	}
 	for at := p.order.Front(); at != nil && p.used+bytes > p.limit; {
 		e := at.Value.(*entry)
-		if at = at.Next(); !e.unread {
+		at = at.Next()
+		if !e.unread {
 			c.removeLocked(e)
 		}
 	}

@@ -48,7 +48,8 @@ func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, e
 	v.addWarning("cannot list users", err)
 	p.UsersLoaded = err == nil
 	acls, err := p.listACLs(ctx, client)
-	if p.NoAuthorizer = errors.Is(err, kerr.SecurityDisabled); !p.NoAuthorizer {
+	p.NoAuthorizer = errors.Is(err, kerr.SecurityDisabled)
+	if !p.NoAuthorizer {
 		v.addWarning("cannot list ACLs", err)
 	}
 	p.ACLsLoaded = err == nil

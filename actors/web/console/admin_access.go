@@ -72,7 +72,8 @@ func createACL(ctx context.Context, client *userClient, r *http.Request) (string
 		return "", err
 	}
 	a.Principal, a.ResourceName = strings.TrimSpace(a.Principal), strings.TrimSpace(a.ResourceName)
-	if a.Host = strings.TrimSpace(a.Host); !strings.Contains(a.Principal, ":") {
+	a.Host = strings.TrimSpace(a.Host)
+	if !strings.Contains(a.Principal, ":") {
 		a.Principal = "User:" + a.Principal
 	}
 	req := kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{a}}
@@ -102,7 +103,8 @@ func deleteACLForm(_ context.Context, _ *userClient, r *http.Request) (*adminFor
 
 func deleteACL(ctx context.Context, client *userClient, r *http.Request) (string, error) {
 	a, err := parseACL(r)
-	if err = cmp.Or(err, requireCheckbox(r, "clients can lose or gain access")); err != nil {
+	err = cmp.Or(err, requireCheckbox(r, "clients can lose or gain access"))
+	if err != nil {
 		return "", err
 	}
 	req := kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
@@ -164,7 +166,8 @@ func setPassword(
 		results, err := client.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{
 			User: name, Mechanism: c.Mechanism, Iterations: max(c.Iterations, scramIterations), Password: password,
 		}})
-		if err = cmp.Or(err, withBrokerMessage(results[name].Err, results[name].ErrMessage)); err != nil {
+		err = cmp.Or(err, withBrokerMessage(results[name].Err, results[name].ErrMessage))
+		if err != nil {
 			return "", err
 		}
 	}
@@ -184,7 +187,8 @@ func changePasswordForm(_ context.Context, _ *userClient, r *http.Request) (*adm
 func changePassword(ctx context.Context, client *userClient, r *http.Request) (string, error) {
 	name := r.FormValue("name")
 	credentials, err := describeCredentials(ctx, client, name)
-	if err = cmp.Or(err, requireCheckbox(r, "the old password becomes invalid")); err != nil {
+	err = cmp.Or(err, requireCheckbox(r, "the old password becomes invalid"))
+	if err != nil {
 		return "", err
 	}
 	return setPassword(ctx, client, r, name, credentials)
@@ -202,12 +206,14 @@ func deleteUserForm(_ context.Context, _ *userClient, r *http.Request) (*adminFo
 func deleteUser(ctx context.Context, client *userClient, r *http.Request) (string, error) {
 	name := r.FormValue("name")
 	credentials, err := describeCredentials(ctx, client, name)
-	if err = cmp.Or(err, requireTypedName(r, name)); err != nil {
+	err = cmp.Or(err, requireTypedName(r, name))
+	if err != nil {
 		return "", err
 	}
 	for _, c := range credentials {
 		results, err := client.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil)
-		if err = cmp.Or(err, withBrokerMessage(results[name].Err, results[name].ErrMessage)); err != nil {
+		err = cmp.Or(err, withBrokerMessage(results[name].Err, results[name].ErrMessage))
+		if err != nil {
 			return "", err
 		}
 	}

@@ -37,7 +37,8 @@ func (c *Console) backupsPage(ctx context.Context, r *http.Request) (*pageData, 
 	}
 	status, statusErr := c.options.Backups.Status(ctx) // first, because a stalled bucket exhausts the timeout
 	points, err := c.options.Backups.List(ctx)
-	if p.NoBucket = errors.Is(err, backup.ErrNoBucket); p.NoBucket {
+	p.NoBucket = errors.Is(err, backup.ErrNoBucket)
+	if p.NoBucket {
 		return page, nil
 	}
 	if statusErr == nil {

@@ -172,7 +172,8 @@ func clusterCharts(reports []history.Report, now time.Time) []chart {
 func partialHistories(reports []history.Report, now time.Time) (notes []string) {
 	starts := make([]int64, len(reports))
 	for i, r := range reports {
-		if starts[i] = now.UnixMilli(); len(r.Samples) > 0 {
+		starts[i] = now.UnixMilli()
+		if len(r.Samples) > 0 {
 			starts[i] = r.Samples[0].At
 		}
 	}

@@ -61,7 +61,8 @@ const maxCausesShown = 100
 const maxCausesExpanded = 5
 
 func (c *rootCauseList) add(cause clusterhealth.Cause) {
-	switch c.Count++; {
+	c.Count++
+	switch {
 	case c.Count <= maxCausesExpanded:
 		c.Shown = append(c.Shown, newRootCause(cause))
 	case c.Count <= maxCausesShown:

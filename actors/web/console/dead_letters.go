@@ -209,8 +209,9 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 	}
 	pageEnds, selected := decodeCursor(r.PostFormValue("upto")), parseSelectedRows(rows)
 	request := redrive.Request{Group: p.Name, DeadLetterTopic: p.DeadLetterTopic, Spans: selected}
-	if request.CommitProgress = p.canCommitProgress() &&
-		r.PostFormValue("listed") == strconv.Itoa(len(rows)); request.CommitProgress {
+	request.CommitProgress = p.canCommitProgress() &&
+		r.PostFormValue("listed") == strconv.Itoa(len(rows))
+	if request.CommitProgress {
 		request.Spans = addPageEnds(selected, pageEnds)
 	}
 	out, redriveErr := c.runRedriveSync(ctx, client, request)

@@ -60,7 +60,8 @@ func (c *Console) decodeMessages(ctx context.Context, r *http.Request, v *pageDa
 // decodeWithSchema sets c.Decoded, truncating large output, if the data has a schema ID.
 func (c *content) decodeWithSchema(ctx context.Context, registry SchemaDecoder, subject string) error {
 	data := c.encoded
-	if c.encoded = nil; data == nil {
+	c.encoded = nil
+	if data == nil {
 		return nil
 	}
 	text, err := registry.DecodeToJSON(ctx, subject, data)

@@ -38,7 +38,8 @@ func shortestEdit(a, b []string) (lines []diffLine) {
 	common := make([][maxDiffLines + 1]uint16, len(a)+1)
 	for i := range slices.Backward(a) {
 		for j := range slices.Backward(b) {
-			if common[i][j] = max(common[i+1][j], common[i][j+1]); a[i] == b[j] {
+			common[i][j] = max(common[i+1][j], common[i][j+1])
+			if a[i] == b[j] {
 				common[i][j] = common[i+1][j+1] + 1
 			}
 		}

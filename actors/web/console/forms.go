@@ -79,11 +79,13 @@ const maxFormPairs = 200
 // parsePairs parses one name-value pair per line. field names the input in errors.
 func parsePairs(field, text, separator string) (pairs [][2]string, err error) {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
 		name, value, ok := strings.Cut(line, separator)
-		if name = strings.TrimSpace(name); !ok || name == "" {
+		name = strings.TrimSpace(name)
+		if !ok || name == "" {
 			return nil, badInput(field + " must be lines of the form name" + separator + "value: " +
 				strconv.Quote(line) + " is invalid")
 		}

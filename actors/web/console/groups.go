@@ -75,7 +75,8 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 	p := &groupsView{Find: strings.TrimSpace(r.FormValue("find"))}
 	v := &pageData{Title: "Groups", Body: p, RefreshSeconds: 5}
 	listed, err := client.ListGroups(ctx)
-	if err = c.warnIncompleteList(v, "__consumer_offsets", err); err != nil {
+	err = c.warnIncompleteList(v, "__consumer_offsets", err)
+	if err != nil {
 		return nil, err
 	}
 	var all []*group
@@ -239,7 +240,8 @@ func (c *Console) loadTimeLag(ctx context.Context, client *userClient, all []gro
 		}
 		r.advanceCursors(ctx, cursors)
 		for i, part := range cursors {
-			if err = errors.Join(err, part.err); len(part.buffered) > 0 {
+			err = errors.Join(err, part.err)
+			if len(part.buffered) > 0 {
 				targets[i].TimeLag = max(time.Since(part.buffered[0].Time), 0)
 			}
 		}

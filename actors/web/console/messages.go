@@ -86,7 +86,8 @@ func parseMessageQuery(r *http.Request) messageQuery {
 		Live:      r.FormValue("live") != "",
 		query:     r.URL.Query(),
 	}
-	if a.Count, _ = strconv.Atoi(r.FormValue("count")); !slices.Contains(messageCounts, a.Count) {
+	a.Count, _ = strconv.Atoi(r.FormValue("count"))
+	if !slices.Contains(messageCounts, a.Count) {
 		a.Count = messageCounts[1]
 	}
 	return a
@@ -215,7 +216,8 @@ func (m *messagesView) openCursors(
 			logStats:        offsets.statsFor(topicPartition{d.Topic, partition.Partition}),
 			step:            1,
 		}
-		if cursors = append(cursors, c); partition.Leader < 0 || c.Start < 0 || c.End < 0 {
+		cursors = append(cursors, c)
+		if partition.Leader < 0 || c.Start < 0 || c.End < 0 {
 			c.err = errLeaderUnavailable
 			continue
 		}
@@ -354,10 +356,12 @@ func (c *Console) readMessage(
 		return x.Offset == offset && (matches == nil || matches(x))
 	}
 	if cur.next == offset && offset < cur.End {
-		if reader.advanceCursors(ctx, []*cursor{cur}); cur.err != nil {
+		reader.advanceCursors(ctx, []*cursor{cur})
+		if cur.err != nil {
 			return nil, cur.err
 		}
-		if cur.labelUnstableRecords(cur.buffered); len(cur.buffered) > 0 {
+		cur.labelUnstableRecords(cur.buffered)
+		if len(cur.buffered) > 0 {
 			s.formatMessage(cur.buffered[0])
 			return &messageView{
 				Topic:   d.Topic,

@@ -54,7 +54,8 @@ func (d *pageData) warnUnreadablePartitions(cursors []*cursor) (n int) {
 		if cur.err == nil {
 			continue
 		}
-		if n++; n <= maxReadErrorsShown {
+		n++
+		if n <= maxReadErrorsShown {
 			d.addWarning("partition "+strconv.Itoa(int(cur.Partition))+" cannot be read", cur.err)
 		}
 	}

@@ -192,18 +192,21 @@ func (c *Console) redriveJobPage(ctx context.Context, r *http.Request) (*pageDat
 	}
 	p, err := parseRedriveJobForm(ctx, client, r)
 	v := &pageData{Title: "Bulk redrive", Section: "groups", Body: p}
-	if p.Job = c.redrives.Get(client.owner, p.Name); p.Job == nil {
+	p.Job = c.redrives.Get(client.owner, p.Name)
+	if p.Job == nil {
 		return v, err
 	}
 	v.addWarning("cannot start another job", err) // the current job must remain visible and stoppable
-	if p.Running = p.Job.Ended.IsZero(); p.Running {
+	p.Running = p.Job.Ended.IsZero()
+	if p.Running {
 		v.RefreshSeconds = 1
 	}
 	p.Found, p.MissingSources = p.Job.Total()
 	for _, s := range p.Job.Failures {
 		p.Errors = append(p.Errors, describeBlockedRedrive(s))
 	}
-	if p.Canceled = p.Job.Err == context.Canceled; p.Job.Err != nil && !p.Canceled {
+	p.Canceled = p.Job.Err == context.Canceled
+	if p.Job.Err != nil && !p.Canceled {
 		p.Errors = append(p.Errors, formatError(p.Job.Err))
 	}
 	return v, nil
@@ -257,7 +260,8 @@ func (v *redriveJobView) buildRequest(
 		CommitProgress:  v.canCommitProgress(),
 		DryRun:          r.PostFormValue("do") != "write",
 	}
-	if o.Rate, _ = strconv.Atoi(v.Rate); o.Rate < 1 || o.Rate > maxRedriveRate || len(v.Find) > maxSearchBytes {
+	o.Rate, _ = strconv.Atoi(v.Rate)
+	if o.Rate < 1 || o.Rate > maxRedriveRate || len(v.Find) > maxSearchBytes {
 		return o, badInput(
 			fmt.Sprintf("rate must be between 1 and %d records per second, and the search text at most %d bytes",
 				maxRedriveRate, maxSearchBytes))

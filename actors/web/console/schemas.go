@@ -76,7 +76,8 @@ func (c *Console) schemasPage(ctx context.Context, r *http.Request) (*pageData, 
 	p := &schemasView{Find: strings.TrimSpace(r.FormValue("find"))}
 	page := &pageData{Title: "Schemas", Body: p}
 	registry, err := c.openRegistry(r)
-	if p.Disabled = errors.Is(err, errRegistryDisabled); p.Disabled {
+	p.Disabled = errors.Is(err, errRegistryDisabled)
+	if p.Disabled {
 		return page, nil
 	} else if err != nil {
 		return nil, err
@@ -155,7 +156,8 @@ func (c *Console) checkSchemaPage(ctx context.Context, r *http.Request) (*pageDa
 		proposed.Text = strings.ReplaceAll(r.PostFormValue("schema"), "\r\n", "\n")
 		p.Reasons, err = registry.Check(ctx, proposed)
 		page.addWarning("cannot check the schema", err)
-		if p.Checked = err == nil; p.Checked {
+		p.Checked = err == nil
+		if p.Checked {
 			p.Base, p.Diff = p.Selected.Number, diffLines(p.Text, proposed.displayText())
 		}
 		p.Text = proposed.Text

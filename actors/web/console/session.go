@@ -306,7 +306,8 @@ func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candid
 		if err == nil {
 			return c.loadOrStoreSession(key, client)
 		}
-		if client.Close(); !errors.Is(err, kerr.SaslAuthenticationFailed) &&
+		client.Close()
+		if !errors.Is(err, kerr.SaslAuthenticationFailed) &&
 			!errors.Is(err, kerr.UnsupportedSaslMechanism) {
 			break
 		}

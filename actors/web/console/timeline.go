@@ -91,7 +91,8 @@ func buildTimeline(records []eventRecord) (rows []*eventRow) {
 			}
 			latest[seq] = row
 		}
-		if row.Records = append(row.Records, r); len(row.Records) == 1 {
+		row.Records = append(row.Records, r)
+		if len(row.Records) == 1 {
 			rowsAt[r.At]++
 			row.ID, rows = fmt.Sprintf("event-%d-%d", r.At, rowsAt[r.At]), append(rows, row)
 		}

@@ -53,7 +53,8 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 	p := &transactionsView{Find: strings.TrimSpace(r.FormValue("find"))}
 	v := &pageData{Title: "Transactions", Body: p, RefreshSeconds: 5}
 	listed, err := client.ListTransactions(ctx, nil, nil)
-	if err = c.warnIncompleteList(v, "__transaction_state", err); err != nil {
+	err = c.warnIncompleteList(v, "__transaction_state", err)
+	if err != nil {
 		return nil, err
 	}
 	var all []transactionRow
@@ -85,7 +86,8 @@ func (v *transactionsView) loadDetails(ctx context.Context, client *userClient) 
 		return nil // an empty request would describe all transactions
 	}
 	described, err := client.DescribeTransactions(ctx, names...)
-	if err = ignorePartialFailure(err, len(described)); err != nil {
+	err = ignorePartialFailure(err, len(described))
+	if err != nil {
 		return err
 	}
 	written := kadm.TopicsSet{}

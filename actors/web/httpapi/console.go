@@ -32,7 +32,8 @@ func GuardConsole(pages http.Handler, public bool, names []string) http.Handler 
 		// With TLS, the certificate authenticates the host name.
 		if reason != "" && r.TLS != nil && httpauth.NonLocalReason(asLocalRequest(checked, []string{hostOf(r)})) == "" {
 			// otherwise the console verifies the credentials
-			if reason = ""; r.Header.Get("Authorization") == "" {
+			reason = ""
+			if r.Header.Get("Authorization") == "" {
 				w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 				http.Error(w, "Authentication required. Log in with your Kafka user name and password.",
 					http.StatusUnauthorized)
@@ -77,7 +78,8 @@ func withAliasAsLocalhost(r *http.Request, names []string) *http.Request {
 	clone := r.Clone(r.Context())
 	host, port := hostOf(r), strings.TrimPrefix(r.Host[len(hostOf(r)):], ":")
 	if slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, host) }) {
-		if clone.Host = "localhost"; port != "" {
+		clone.Host = "localhost"
+		if port != "" {
 			clone.Host += ":" + port
 		}
 		if origin := r.Header.Get("Origin"); origin != "" && httpauth.SameHost(origin, r.Host) {

@@ -57,7 +57,8 @@ func (a *admission) count(client string, delta int) *clientSlots {
 		own = &clientSlots{Weighted: semaphore.NewWeighted(maxRequestsPerClient)}
 		a.clients[client] = own
 	}
-	if own.requests += delta; own.requests == 0 {
+	own.requests += delta
+	if own.requests == 0 {
 		delete(a.clients, client)
 	}
 	return own

@@ -147,7 +147,8 @@ func (r *request) dispatch() (any, error) {
 func match(pattern string, path []string) (args []string, ok bool) {
 	for _, segment := range path {
 		var want string
-		if want, pattern, _ = strings.Cut(pattern, "/"); want == "*" {
+		want, pattern, _ = strings.Cut(pattern, "/")
+		if want == "*" {
 			args = append(args, segment)
 		} else if want != segment {
 			return nil, false
@@ -174,7 +175,8 @@ func (r *request) respond(body any, err error) {
 		_ = control.SetReadDeadline(deadline)
 	}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if w.Header().Set("Content-Type", contentType); r.http.Header.Get("Accept") == "application/json" {
+	w.Header().Set("Content-Type", contentType)
+	if r.http.Header.Get("Accept") == "application/json" {
 		w.Header().Set("Content-Type", "application/json")
 	}
 	if err != nil {

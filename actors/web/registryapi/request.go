@@ -196,7 +196,8 @@ func page[T any](r *request, all iter.Seq[T], project func(T) any) (any, error) 
 			if value == previous {
 				continue
 			}
-			if previous, count = value, count+1; count > 0 && (!yield(value) || count == limit) {
+			previous, count = value, count+1
+			if count > 0 && (!yield(value) || count == limit) {
 				return
 			}
 		}

@@ -31,7 +31,8 @@ func getConfig(r *request) (any, error) {
 	}
 	effective := r.state.EffectiveConfig(scope)
 	own, isSet := r.state.Config(scope)
-	switch own.Level = effective.Level; { // Clients require a level.
+	own.Level = effective.Level
+	switch { // Clients require a level.
 	case inherit:
 		return effective, nil
 	case isSet:

@@ -63,7 +63,8 @@ func lookUp(r *request) (any, error) {
 func checkCompatibility(r *request) (any, error) {
 	var schema registry.Schema
 	number, err := r.versionNumber()
-	if err = cmp.Or(err, r.readBody(&schema)); err != nil {
+	err = cmp.Or(err, r.readBody(&schema))
+	if err != nil {
 		return nil, err
 	}
 	subject, err := r.subjectFor(authz.Describe, schema)
@@ -117,7 +118,8 @@ func listVersions(r *request) (any, error) {
 
 func listReferrers(r *request) (any, error) {
 	v, err := r.version(registry.All)
-	if err = cmp.Or(err, r.admit()); err != nil {
+	err = cmp.Or(err, r.admit())
+	if err != nil {
 		return nil, err
 	}
 	var ids []int32
@@ -135,7 +137,8 @@ func getByMetadata(r *request) (any, error) {
 		return nil, registry.Errorf(registry.BadRequest, "Each key parameter needs a value parameter")
 	}
 	latest, err := r.version(r.filter())
-	if err = cmp.Or(err, r.admit()); err != nil {
+	err = cmp.Or(err, r.admit())
+	if err != nil {
 		return nil, err
 	}
 	for v := range r.state.NewestFirst(latest.Subject, r.filter()) {

@@ -97,7 +97,8 @@ func ResponseError(code int16, message *string) error {
 // CommandError converts err to the final error of a command. It drops broken pipe errors, preserves
 // any errors joined with them, and wraps unclassified errors in a Failure.
 func CommandError(err error) error {
-	switch err = withoutBrokenPipe(err); {
+	err = withoutBrokenPipe(err)
+	switch {
 	case err == nil:
 		return nil
 	case errors.As(err, new(Failure)), errors.As(err, new(usageError)):

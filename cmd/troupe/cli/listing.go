@@ -125,7 +125,8 @@ func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []i
 	unreachable := false
 	for _, id := range ids {
 		r := awaitListing(ctx, seed, id, results[id])
-		if all = append(all, r.entries...); r.err != nil {
+		all = append(all, r.entries...)
+		if r.err != nil {
 			failures = append(failures, fmt.Sprintf("broker %d: %s", id, DescribeError(r.err, "")))
 			unreachable = unreachable || !errors.As(r.err, new(*kerr.Error))
 		}
@@ -133,7 +134,8 @@ func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []i
 	if failures == nil {
 		return all, nil
 	}
-	if err = errors.New("the list may be incomplete: " + strings.Join(failures, "; ")); unreachable {
+	err = errors.New("the list may be incomplete: " + strings.Join(failures, "; "))
+	if unreachable {
 		err = unreachableError{err}
 	}
 	return all, Failure{err}

@@ -74,7 +74,8 @@ func (t *Tool) registryOptions(address string) (*schema.Options, error) {
 	if err != nil {
 		return nil, err
 	}
-	if address = cmp.Or(address, s["schema.registry.url"]); address == "" {
+	address = cmp.Or(address, s["schema.registry.url"])
+	if address == "" {
 		return nil, nil
 	}
 	return s.registryOptions(address, t.Version)

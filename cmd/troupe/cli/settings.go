@@ -261,7 +261,8 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("ssl.ca.location: %w", err)
 		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
+		c.RootCAs = x509.NewCertPool()
+		if !c.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("ssl.ca.location: %s contains no PEM certificate", file)
 		}
 	}
@@ -311,7 +312,8 @@ func (s settings) clientKeyPair() (certificate, key []byte, err error) {
 
 // credentials returns the SASL settings, and the TLS settings on which mechanisms depend.
 func (s settings) credentials() (m metadata.MirrorSource, err error) {
-	if m.TLS = s.usesTLS(); s["ssl.ca.location"] != "" {
+	m.TLS = s.usesTLS()
+	if s["ssl.ca.location"] != "" {
 		ca, err := s.authorities()
 		if err != nil {
 			return m, fmt.Errorf("ssl.ca.location: %w", err)
@@ -321,7 +323,8 @@ func (s settings) credentials() (m metadata.MirrorSource, err error) {
 	if !s.usesSASL() {
 		return m, nil
 	}
-	switch m.Mechanism = s.mechanism(); {
+	m.Mechanism = s.mechanism()
+	switch {
 	case s["sasl.oauthbearer.token"] != "":
 		m.Password, m.Extensions = s["sasl.oauthbearer.token"], s["sasl.oauthbearer.extensions"]
 	case m.Mechanism == "OAUTHBEARER":

@@ -42,7 +42,8 @@ func (f *SourceFlags) Resolve() (none metadata.MirrorSource, _ error) {
 		return none, fmt.Errorf("--source-opt: %w", err)
 	}
 	s.override(flags)
-	if s["bootstrap.servers"] = cmp.Or(f.brokers, s["bootstrap.servers"]); s["bootstrap.servers"] == "" {
+	s["bootstrap.servers"] = cmp.Or(f.brokers, s["bootstrap.servers"])
+	if s["bootstrap.servers"] == "" {
 		return none, errors.New("specify the source cluster with --source or --source-profile")
 	}
 	if err := configprovider.ResolveAll(s, os.Environ()); err != nil {
@@ -59,7 +60,8 @@ func (f *SourceFlags) Resolve() (none metadata.MirrorSource, _ error) {
 
 func (s settings) mirrorSource() (metadata.MirrorSource, error) {
 	m, err := s.credentials()
-	if m.Brokers = splitAddresses(s["bootstrap.servers"]); err != nil || !m.TLS {
+	m.Brokers = splitAddresses(s["bootstrap.servers"])
+	if err != nil || !m.TLS {
 		return m, err
 	}
 	m.SkipVerify = s["enable.ssl.certificate.verification"] == "false"

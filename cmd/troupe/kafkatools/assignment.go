@@ -25,7 +25,8 @@ func parseReplicaAssignment(text string) (all [][]int32, err error) {
 			}
 			replicas = append(replicas, int32(id))
 		}
-		if all = append(all, replicas); len(replicas) != len(all[0]) {
+		all = append(all, replicas)
+		if len(replicas) != len(all[0]) {
 			return nil, errors.New("--replica-assignment: all partitions must have the same number of replicas")
 		}
 	}

@@ -235,7 +235,8 @@ func (o *configsOptions) parseChanges() (all []kadm.AlterConfig, err error) {
 func parseAddConfig(text string) (all []kadm.AlterConfig, err error) {
 	for text != "" {
 		name, rest, ok := strings.Cut(text, "=")
-		if name = strings.TrimSpace(name); !ok || name == "" {
+		name = strings.TrimSpace(name)
+		if !ok || name == "" {
 			return nil, fmt.Errorf("--add-config: %q is not name=value", text)
 		}
 		var v string

@@ -59,7 +59,8 @@ func listEntityNames(ctx context.Context, r *session, entity *entityType) (names
 		return append(names, ""), err
 	case "groups":
 		all, err := r.admin.ListGroups(ctx)
-		if names = all.Groups(); err != nil {
+		names = all.Groups()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -135,7 +136,8 @@ func (o *configsOptions) alterResource(
 	one.ResourceType, one.ResourceName = entity.resource, o.names[0]
 	for _, c := range changes {
 		next := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		if next.Name, next.Value = c.Name, c.Value; c.Op == kadm.DeleteConfig {
+		next.Name, next.Value = c.Name, c.Value
+		if c.Op == kadm.DeleteConfig {
 			next.Op = kmsg.IncrementalAlterConfigOpDelete
 		}
 		one.Configs = append(one.Configs, next)

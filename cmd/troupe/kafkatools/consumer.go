@@ -177,7 +177,8 @@ func (o *consumerOptions) printRecords(ctx context.Context, r *session, form *re
 		}
 		fetched := r.client.PollRecords(pollCtx, 1000)
 		expired := pollCtx.Err() != nil
-		if cancel(); expired && fetched.NumRecords() == 0 {
+		cancel()
+		if expired && fetched.NumRecords() == 0 {
 			return read, nil
 		}
 		if err := fetched.Err(); err != nil && !expired {
@@ -188,7 +189,8 @@ func (o *consumerOptions) printRecords(ctx context.Context, r *session, form *re
 				return read, err
 			}
 			r.client.MarkCommitRecords(record)
-			if read++; read == o.maxMessages {
+			read++
+			if read == o.maxMessages {
 				return read, nil
 			}
 		}

@@ -91,7 +91,8 @@ func (p *lineParser) parseRecord(line string) (*kgo.Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		if line = rest; key != nil {
+		line = rest
+		if key != nil {
 			r.Key = p.bytesOrNull(*key)
 		}
 	}

@@ -35,8 +35,9 @@ func newConsoleProducerCommand(s *script) *cobra.Command {
 				next = form.newSource(c.InOrStdin())
 			}
 			settings, err := s.Settings()
-			if err = errors.Join(err, settings.SetFlagDefault(c.Flags(), "compression-codec", "compression.type"),
-				settings.SetFlagDefault(c.Flags(), "request-required-acks", "acks")); err != nil {
+			err = errors.Join(err, settings.SetFlagDefault(c.Flags(), "compression-codec", "compression.type"),
+				settings.SetFlagDefault(c.Flags(), "request-required-acks", "acks"))
+			if err != nil {
 				return err
 			}
 			t, err := s.Tool()

@@ -70,7 +70,8 @@ func (g *groupsOptions) resetOffsets(c *cobra.Command) error {
 	}
 	show, end := g.newResetPrinter(c.OutOrStdout())
 	for _, name := range g.groups {
-		if request.Offsets = fromFile[name]; fromFile != nil && request.Offsets == nil {
+		request.Offsets = fromFile[name]
+		if fromFile != nil && request.Offsets == nil {
 			err = errors.Join(err, cli.Failf("No reset plan for group %s found", cli.Sanitize(name)))
 			continue
 		}
@@ -176,7 +177,8 @@ func (g *groupsOptions) resetRequest() (r adminclient.ResetRequest, err error) {
 	if g.file != "" {
 		return r, nil
 	}
-	if r.AllTopics = g.allTopics; (len(g.topics) > 0) == g.allTopics {
+	r.AllTopics = g.allTopics
+	if (len(g.topics) > 0) == g.allTopics {
 		return r, errors.New("specify exactly one of --topic or --all-topics")
 	}
 	for _, t := range g.topics {

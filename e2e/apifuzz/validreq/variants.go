@@ -50,7 +50,8 @@ func Variants(key kmsg.Key, version int16) (all []Variant) {
 	known := false
 	for _, table := range variantTables {
 		for _, w := range table[key] {
-			if known = true; w.minVersion <= version && version <= w.maxVersion {
+			known = true
+			if w.minVersion <= version && version <= w.maxVersion {
 				all = append(all, w)
 			}
 		}

@@ -138,7 +138,8 @@ func (c *buildComparison) runOnce(ctx context.Context, o *options, workload stri
 		if c.profile {
 			t.check(<-saved, "save the CPU profile")
 		}
-		if t.killNodes(); c.profile {
+		t.killNodes()
+		if c.profile {
 			values[metricStack] = t.stackGrowthPercent(name)
 		}
 		for metric, v := range values {

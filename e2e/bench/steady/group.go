@@ -68,7 +68,8 @@ func (t *target) awaitAssignment(group *rebalance.Group, start time.Time, member
 			t.check(context.Cause(l.ctx), "send a heartbeat")
 		}
 		unassigned, err := group.CountUnassigned(time.Time{})
-		if t.check(err, "rebalance"); unassigned == 0 {
+		t.check(err, "rebalance")
+		if unassigned == 0 {
 			return time.Since(start).Seconds()
 		}
 	}

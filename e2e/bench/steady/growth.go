@@ -242,7 +242,8 @@ func (t *target) measureCompaction(keys int) []float64 {
 		t.check(err, "read node log")
 		for _, pass := range compactionFinished.FindAllStringSubmatch(string(log), -1) {
 			n, _ := strconv.ParseFloat(pass[2], 64) // the pattern matches only digits
-			if bytesRead += n; pass[1] == strconv.Itoa(2*keys) {
+			bytesRead += n
+			if pass[1] == strconv.Itoa(2*keys) {
 				return nil
 			}
 		}

@@ -54,7 +54,8 @@ func (l *load) record(start time.Time, err error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.operations++; !start.IsZero() {
+	l.operations++
+	if !start.IsZero() {
 		l.latencies = append(l.latencies, time.Since(start))
 	}
 }

@@ -76,7 +76,8 @@ func (m *memoryRun) measure(t *target, duration time.Duration) {
 func (m *memoryRun) stallSeconds() (longest float64) {
 	current := 0.0
 	for _, w := range m.Windows {
-		if current += w.Seconds; w.Operations > 0 {
+		current += w.Seconds
+		if w.Operations > 0 {
 			current = 0
 		}
 		longest = max(longest, current)

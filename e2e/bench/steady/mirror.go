@@ -127,7 +127,8 @@ func (r *mirrorRun) warmUp() string {
 			return fmt.Sprintf("**The warm-up reached its time limit after %d rounds.**\n\n", rounds)
 		}
 		maker, _ := r.runRound(rounds)
-		if warm++; maker.jitPercent() > maxJITPercent {
+		warm++
+		if maker.jitPercent() > maxJITPercent {
 			warm = 0
 		}
 	}
@@ -215,7 +216,8 @@ func (r *mirrorRun) awaitCopy(topic string) {
 	r.to.eventually(requestTimeout, "copy to "+topic, func(ctx context.Context) error {
 		ends, err := r.to.admin.ListEndOffsets(ctx, topic)
 		missing := r.records
-		if ends.Each(func(o kadm.ListedOffset) { missing -= o.Offset }); missing > 0 {
+		ends.Each(func(o kadm.ListedOffset) { missing -= o.Offset })
+		if missing > 0 {
 			return errors.Join(errPending, err)
 		}
 		return nil
@@ -278,7 +280,8 @@ func (r *mirrorRun) measureLag() *Latency {
 	var all []time.Duration
 	r.to.eventually(requestTimeout, "consume the copies", func(context.Context) error {
 		_, more := consumer.drain()
-		if all = append(all, more...); len(all) < produced {
+		all = append(all, more...)
+		if len(all) < produced {
 			return errPending
 		}
 		return nil

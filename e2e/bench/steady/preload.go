@@ -48,7 +48,8 @@ func (t *target) preload(n int64, valueBytes int) {
 			if n <= step {
 				a.Checkpoint = &storage.Checkpoint{Position: l.state.Last, Conf: l.conf, Machine: l.machine.Snapshot()}
 			}
-			if cost = cost.Plus(a.Cost()); !cost.Fits() {
+			cost = cost.Plus(a.Cost())
+			if !cost.Fits() {
 				t.check(store.Write(group), "write entries")
 				group, cost = nil, a.Cost()
 			}

@@ -79,7 +79,8 @@ func formatVerdict(met bool) string {
 // formatTable returns a Markdown table. The first row is the header.
 func formatTable(rows [][]string) (text string) {
 	for i, cells := range rows {
-		if text += "| " + strings.Join(cells, " | ") + " |\n"; i == 0 {
+		text += "| " + strings.Join(cells, " | ") + " |\n"
+		if i == 0 {
 			text += strings.Repeat("|---", len(cells)) + "|\n"
 		}
 	}

@@ -240,7 +240,8 @@ func (t *target) listOffsets(
 ) (offsets []int64) {
 	t.eventually(requestTimeout, "list offsets of "+topic, func(ctx context.Context) error {
 		listed, err := list(ctx, topic)
-		if err = errors.Join(err, listed.Error()); err == nil {
+		err = errors.Join(err, listed.Error())
+		if err == nil {
 			listed.Each(func(o kadm.ListedOffset) { offsets = append(offsets, o.Offset) })
 		}
 		return err

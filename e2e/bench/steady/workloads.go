@@ -84,7 +84,8 @@ func (r *runner) measureLoad(l *load, maxJITWindows, windows int, others ...*loa
 }
 
 func (r *runner) recordLoad(l *load, w window) {
-	if r.Values[l.name+".rate"] = w.rate(); w.Operations == 0 {
+	r.Values[l.name+".rate"] = w.rate()
+	if w.Operations == 0 {
 		r.warn("%s completed no operations", l.name)
 	}
 	if len(w.latencies) > 0 {
@@ -103,7 +104,8 @@ func (r *runner) recordUsage(name string, w window) {
 }
 
 func (r *runner) recordThroughput(name string, w window) {
-	if r.Values[name+".steady"] = w.mibPerSecond(); r.cluster != nil {
+	r.Values[name+".steady"] = w.mibPerSecond()
+	if r.cluster != nil {
 		r.recordRatio(name+".cpu", w.Usage.CPU, w.sizeMiB()/1024)
 		r.recordRatio(name+".writes", mib(w.Usage.Written)/float64(len(r.nodes())), w.sizeMiB())
 	}

@@ -169,7 +169,8 @@ func writtenSize(n *Node, file string) int64 {
 		if trimmed := strings.TrimRight(string(b[:read]), "\x00"); trimmed != "" {
 			end = at + int64(len(trimmed))
 		}
-		if at += int64(read); err != nil {
+		at += int64(read)
+		if err != nil {
 			return end
 		}
 	}

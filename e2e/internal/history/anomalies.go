@@ -189,7 +189,8 @@ func cycleCandidates(next map[int][]dependency) map[int]bool {
 		free = free[1:]
 		delete(remaining, i)
 		for _, d := range next[i] {
-			if inDegree[d.to]--; inDegree[d.to] == 0 {
+			inDegree[d.to]--
+			if inDegree[d.to] == 0 {
 				free = append(free, d.to)
 			}
 		}

@@ -84,7 +84,8 @@ func NormalizeOutput(out string, code int, masks ...Mask) string {
 	}
 	var lines []string
 	for l := range strings.Lines(out) {
-		if l = strings.Join(strings.Fields(l), " "); l != "" && !strings.HasPrefix(l, "at ") {
+		l = strings.Join(strings.Fields(l), " ")
+		if l != "" && !strings.HasPrefix(l, "at ") {
 			lines = append(lines, l)
 		}
 	}

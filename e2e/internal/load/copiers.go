@@ -188,7 +188,8 @@ func (c *Copiers) recordOutcome(number int, outcome history.TxnOutcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := &c.mu.all[number]
-	switch t.Outcome = outcome; outcome {
+	t.Outcome = outcome
+	switch outcome {
 	case history.TxnUnknown:
 		t.CommitInvoked = time.Now()
 	case history.TxnCommitted:

@@ -54,7 +54,8 @@ func (c *Copiers) checkNoOpenTransactions(ctx context.Context) error {
 		return err
 	}
 	stable, err := c.c.Admin().ListCommittedOffsets(ctx, c.cfg.To)
-	if err = errors.Join(err, ends.Error(), stable.Error()); err != nil {
+	err = errors.Join(err, ends.Error(), stable.Error())
+	if err != nil {
 		return err
 	}
 	for n, end := range ends[c.cfg.To] {

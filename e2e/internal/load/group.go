@@ -138,7 +138,8 @@ func (g *Group) commit(cl *kgo.Client, records []*kgo.Record) {
 	err := cl.CommitRecords(ctx, records...)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.mu.last = err; err != nil {
+	g.mu.last = err
+	if err != nil {
 		return
 	}
 	g.mu.commits++

@@ -87,7 +87,8 @@ func (p *Proxy) nextRequest(r *http.Request) (Fault, time.Duration) {
 	if strings.Contains(r.URL.Path, "/marker") {
 		p.markerRequests++
 	}
-	if p.requests++; len(p.faults) == 0 || p.requests%p.every != 0 {
+	p.requests++
+	if len(p.faults) == 0 || p.requests%p.every != 0 {
 		return none, p.latency
 	}
 	p.injected++

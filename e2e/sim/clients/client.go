@@ -192,7 +192,8 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 					q.err = errConnectionLost
 					k.close()
 				}
-				if close(q.done); completed.ClosesConnection() {
+				close(q.done)
+				if completed.ClosesConnection() {
 					k.close()
 				}
 			}})

@@ -142,7 +142,8 @@ func RunFeedProducer(c *Client) {
 				Value:     []byte(c.name + "-" + strconv.Itoa(w.values)),
 			})
 		}
-		if p.batch = w.maybeCompress(batch.Build(records)); !c.SendBatch(p) {
+		p.batch = w.maybeCompress(batch.Build(records))
+		if !c.SendBatch(p) {
 			c.createPartitions(feedTopic, partitions) // the previous request may have failed
 			continue
 		}

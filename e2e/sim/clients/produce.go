@@ -189,11 +189,13 @@ func (c *Client) sendUntilAcked(window []*pendingBatch) bool {
 			return false
 		}
 		for _, p := range window {
-			if p.call = nil; !c.SendBatch(p) {
+			p.call = nil
+			if !c.SendBatch(p) {
 				break
 			}
 		}
-		if window = c.awaitAcks(window); len(window) == 0 {
+		window = c.awaitAcks(window)
+		if len(window) == 0 {
 			return true
 		}
 		for _, p := range window[1:] {

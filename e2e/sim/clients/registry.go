@@ -121,7 +121,8 @@ func (c *Client) registerSchema() (m *modelSchema) {
 	schema := registry.Schema{Text: fmt.Sprintf(`{"type":"record","name":%q,"fields":[]}`, name)}
 	c.changeRegistry(registry.Command{Operation: registry.Register, Subject: name, Schema: schema},
 		func(r registry.Result) {
-			if ld.observeSchema(r.Version.ID, schema.Text); m == nil {
+			ld.observeSchema(r.Version.ID, schema.Text)
+			if m == nil {
 				m = &modelSchema{Version: r.Version, registeredAt: ld.Now}
 				ld.registry.acknowledged = append(ld.registry.acknowledged, m)
 			}
@@ -194,7 +195,8 @@ func (ld *Load) CheckRegistry() {
 		}
 	}
 	ld.After(0, func() { ld.Spawn("last schema", register) })
-	if ld.Run(deadline.Plus(5 * time.Second)); last == nil {
+	ld.Run(deadline.Plus(5 * time.Second))
+	if last == nil {
 		ld.ReportViolation(world.Converges, "the healed cluster does not accept a schema")
 	}
 	var first []string

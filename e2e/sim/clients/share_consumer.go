@@ -76,7 +76,8 @@ func (s *shareConsumer) heartbeat() bool {
 		s.coordinator, s.epoch, s.assignment = 0, 0, nil
 		return false
 	}
-	if s.epoch = a.MemberEpoch; a.Assignment != nil {
+	s.epoch = a.MemberEpoch
+	if a.Assignment != nil {
 		s.assignment = make(map[metadata.TopicID][]int32)
 		for _, t := range a.Assignment.TopicPartitions {
 			s.assignment[t.TopicID] = t.Partitions
@@ -129,13 +130,15 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 	unresolved := &s.World.jobs.unresolved
 	attempt := unresolved.begin(s.World.Now)
 	resp, err := s.Request(leader, r)
-	if attempt.completedAt = s.World.Now; err != nil {
+	attempt.completedAt = s.World.Now
+	if err != nil {
 		delete(s.Leaders, p)
 		s.session[leader] = 0
 		return nil
 	}
 	a := resp.(*kmsg.ShareFetchResponse)
-	if s.session[leader]++; a.ErrorCode != 0 {
+	s.session[leader]++
+	if a.ErrorCode != 0 {
 		s.session[leader] = 0
 		return nil
 	}

@@ -153,7 +153,8 @@ func RunJobProducer(c *Client) {
 			}
 			records = append(records, r)
 		}
-		if p.batch = w.maybeCompress(batch.Build(records)); c.SendBatch(p) {
+		p.batch = w.maybeCompress(batch.Build(records))
+		if c.SendBatch(p) {
 			c.AwaitProduce(p)
 		}
 	}

@@ -101,7 +101,8 @@ func (s *streamsMember) heartbeat() {
 	}
 	a := resp.(*kmsg.StreamsGroupHeartbeatResponse)
 	if a.ErrorCode != 0 {
-		if s.coordinator = 0; !isRetriable(a.ErrorCode) {
+		s.coordinator = 0
+		if !isRetriable(a.ErrorCode) {
 			s.epoch = 0
 			clear(s.activeTasks)
 		}

@@ -98,7 +98,8 @@ func (s *subscriber) leave() {
 		s.commit(n)
 	}
 	s.clearAssignment()
-	if s.epoch = groupmember.LeaveEpoch; s.instance != nil && !s.World.OneIn(4) {
+	s.epoch = groupmember.LeaveEpoch
+	if s.instance != nil && !s.World.OneIn(4) {
 		s.epoch = groupmember.StaticLeaveEpoch
 	}
 	s.requestCoordinator(s.newHeartbeatRequest())
@@ -136,7 +137,8 @@ func (s *subscriber) requestCoordinator(r kmsg.Request) (kmsg.Response, bool) {
 // onDisconnect records a lost coordinator connection, which shortens the session of a non-static
 // member.
 func (s *subscriber) onDisconnect() {
-	if s.coordinator = -1; s.instance == nil {
+	s.coordinator = -1
+	if s.instance == nil {
 		s.World.limitOwnership(s.id, s.World.Now.Plus(disconnectedTimeout))
 	}
 }
@@ -176,7 +178,8 @@ func (s *subscriber) newHeartbeatRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 		assigned := kmsg.ConsumerGroupHeartbeatRequestTopic{
 			TopicID: s.TopicIDs[feedTopic], Partitions: s.assignedPartitions(),
 		}
-		if r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}; len(assigned.Partitions) > 0 {
+		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		if len(assigned.Partitions) > 0 {
 			r.Topics = append(r.Topics, assigned)
 		}
 	}
@@ -225,7 +228,8 @@ func (s *subscriber) applyAssignment(a *kmsg.ConsumerGroupHeartbeatResponse, sen
 		assigned = make(map[int32]int64)
 		for _, t := range a.Assignment.Topics {
 			for _, n := range t.Partitions {
-				if assigned[n] = -1; s.isAssigned(n) {
+				assigned[n] = -1
+				if s.isAssigned(n) {
 					assigned[n] = s.positions[n]
 				}
 			}

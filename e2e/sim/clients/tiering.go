@@ -14,7 +14,8 @@ var ToggledPlan = TopicPlan{
 // RunTieringToggler produces to a topic while it disables and enables the topic's tiering.
 func RunTieringToggler(c *Client) {
 	for w := c.World; !w.Stopping; c.SleepUpTo(6 * w.ThinkTime()) {
-		if c.produceToSideTopic(ToggledPlan.Name); !w.OneIn(4) {
+		c.produceToSideTopic(ToggledPlan.Name)
+		if !w.OneIn(4) {
 			continue
 		}
 		c.Request(c.RandomNode(), &kmsg.IncrementalAlterConfigsRequest{

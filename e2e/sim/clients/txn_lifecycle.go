@@ -68,7 +68,8 @@ func (t *txnClient) group() string {
 func (t *txnClient) fetchGroupOffset() bool {
 	for range 40 {
 		if at, ok := t.stableOffset(t.group()); ok {
-			if t.groupOffset = at; t.count > 0 && t.World.mayOffsetHaveExpired(t.group(), at) {
+			t.groupOffset = at
+			if t.count > 0 && t.World.mayOffsetHaveExpired(t.group(), at) {
 				t.expiredGroups++
 			}
 			return true

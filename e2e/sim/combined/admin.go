@@ -81,7 +81,8 @@ func (s *scenario) createTopic() {
 	s.eventually("create a topic", func() error {
 		return s.primary.createTopic(t.name, len(t.logs), t.replicas, configs)
 	})
-	if t.secret = s.OneIn(2); t.secret {
+	t.secret = s.OneIn(2)
+	if t.secret {
 		s.sleepUpTo(5 * time.Second)
 		denial := topicACL(t.name, intruder, kmsg.ACLOperationRead, kmsg.ACLPermissionTypeDeny)
 		s.eventually("create an ACL", func() error { return s.primary.createACL(denial) })
@@ -91,22 +92,26 @@ func (s *scenario) createTopic() {
 }
 
 func (s *scenario) chooseSettings(t *topic) map[string]string {
-	if t.keyed = s.OneIn(3); t.keyed {
+	t.keyed = s.OneIn(3)
+	if t.keyed {
 		t.minRetention = forever
 		configs := map[string]string{
 			"cleanup.policy": "compact", "delete.retention.ms": pick(s, []string{"3000", "90000"}),
 		}
-		if t.compacts = !s.OneIn(3); t.compacts {
+		t.compacts = !s.OneIn(3)
+		if t.compacts {
 			maps.Copy(configs, compactionSettings)
 		}
 		return configs
 	}
 	configs := map[string]string{"segment.ms": pick(s, []string{"2000", "30000"})}
-	if t.inheritsDefaults = s.OneIn(2); !t.inheritsDefaults {
+	t.inheritsDefaults = s.OneIn(2)
+	if !t.inheritsDefaults {
 		t.retention = pick(s, retentions)
 		configs["retention.ms"] = milliseconds(t.retention)
 	}
-	if t.minRetention = s.retentionOf(t); s.OneIn(2) {
+	t.minRetention = s.retentionOf(t)
+	if s.OneIn(2) {
 		maps.Copy(configs, s.tieringSettings(t))
 	}
 	return configs

@@ -107,7 +107,8 @@ func (s *scenario) selectListedPoint() {
 	want := pick(s, points)
 	selector := backup.Selector{ClusterID: want.ClusterID, Before: time.UnixMilli(want.Time)}
 	report, err := s.primary.verifyBackup(backup.VerifyRequest{Selector: selector, DryRun: true})
-	if points, _ = s.primary.listBackups(); err == nil && report.Point.Sequence < want.Sequence &&
+	points, _ = s.primary.listBackups()
+	if err == nil && report.Point.Sequence < want.Sequence &&
 		slices.Contains(points, want) {
 		s.ReportViolation(world.VerifiedResults, "the time of point %s selects point %s", want.ID, report.Point.ID)
 	}
@@ -126,7 +127,8 @@ func (s *scenario) verify(selector backup.Selector) (backup.Report, error) {
 func (s *scenario) verifyLastCopy(t *topic, selector backup.Selector) (report backup.Report, ok bool) {
 	s.eventually("verify the last backup of "+t.name, func() (err error) {
 		report, err = s.verify(selector)
-		if ok = err == nil; t.deleted || !selector.Before.IsZero() || s.damaged && len(report.Problems) > 0 {
+		ok = err == nil
+		if t.deleted || !selector.Before.IsZero() || s.damaged && len(report.Problems) > 0 {
 			return nil
 		}
 		return err
@@ -160,7 +162,8 @@ func (s *scenario) restoreTopic(t *topic, selector backup.Selector) {
 	request.Confirmed = true // The original's ACLs do not apply to the new name.
 	stopConsumer := s.consumeDuringRestore(into, name, t)
 	report, ok := s.restoreVerified(into, request)
-	if stopConsumer(ok); !ok {
+	stopConsumer(ok)
+	if !ok {
 		s.eventually("delete a topic", func() error { return into.deleteTopic(name) })
 		return
 	}
@@ -213,7 +216,8 @@ func (s *scenario) restoreCluster(ownerID string) {
 		if slices.ContainsFunc(verified.Topics, func(r backup.TopicReport) bool { return r.Name == t.name }) &&
 			isOriginal(t) {
 			s.checkRestored(into, t.name, t, e, read, report)
-			if logs = append(logs, t.logs...); t.secret {
+			logs = append(logs, t.logs...)
+			if t.secret {
 				s.intrude(into, t)
 			}
 		}
@@ -285,7 +289,8 @@ func (s *scenario) consumeDuringRestore(on *cluster, name string, t *topic) (sto
 		}
 	})
 	return func(restored bool) {
-		if stopped = true; !restored || !started || g.share {
+		stopped = true
+		if !restored || !started || g.share {
 			return
 		}
 		if final := s.readOffset(on, g, k); first != final && !g.deleted {

@@ -104,7 +104,8 @@ func (s *scenario) runDiskCopy() {
 		if sameIdentity {
 			m.Disk.ID = s.primary.Machines[m.ID].Disk.ID
 		}
-		if m.MayExit = true; marked {
+		m.MayExit = true
+		if marked {
 			if _, err := storage.MarkRestored(m.Disk.Store, s.Random.Uint64()); err != nil {
 				return // The node had never started.
 			}

@@ -177,7 +177,8 @@ func isMirrored(t *topic) bool { return isOriginal(t) && !t.promoted }
 // promote attempts a promotion or failover, and moves the applications to the promoted topics. For
 // a planned promotion, it stops the applications and compares the clusters.
 func (s *scenario) promote(o mirror.PromoteOptions) error {
-	if s.adoptPromoted(o); s.mirrorPromoted { // An earlier attempt took effect late.
+	s.adoptPromoted(o)
+	if s.mirrorPromoted { // An earlier attempt took effect late.
 		return nil
 	}
 	if !o.Force {
@@ -242,7 +243,8 @@ func (s *scenario) adopt(t *topic, status mirror.Status, o mirror.PromoteOptions
 		c, e := read[l], expectationOfMirror(p)
 		err := s.checkOffsets(s.standby, t.name, l, c, e)
 		c.end = min(c.end, p.End) // The promotion has appended abort markers.
-		if err = errors.Join(err, l.check(c, e, s.latestClock())); err == nil && s.comparing {
+		err = errors.Join(err, l.check(c, e, s.latestClock()))
+		if err == nil && s.comparing {
 			err = s.compare(l, c, o)
 		}
 		if err != nil {

@@ -115,7 +115,8 @@ func (c contents) has(r *record) bool {
 // withoutTrailingMarkers returns c up to its last record. A restore appends abort markers at
 // offsets that have other records in the original.
 func (c contents) withoutTrailingMarkers() contents {
-	if c.end = c.start; len(c.records) > 0 {
+	c.end = c.start
+	if len(c.records) > 0 {
 		c.end = c.records[len(c.records)-1].offset + 1
 	}
 	return c

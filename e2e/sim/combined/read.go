@@ -32,7 +32,8 @@ func (s *scenario) read(from *cluster, topic string, l *log) (c contents, err er
 	for offset, empty := c.start, 0; offset < c.end; {
 		p, err := leader.fetch(k, offset, maxBytes)
 		if len(p.RecordBatches) == 0 {
-			if empty++; err == nil && empty == maxEmptyFetches {
+			empty++
+			if err == nil && empty == maxEmptyFetches {
 				err = errors.New("the responses are empty")
 			}
 		} else if offset, err = c.add(l, offset, p); err != nil {
@@ -63,7 +64,8 @@ func (c *contents) add(l *log, offset int64, p kmsg.FetchResponseTopicPartition)
 		if b.Count() == 0 && (next > 0 || len(rest) > 0 || b.NextOffset() < p.LastStableOffset) {
 			return offset, fmt.Errorf("the empty batch at offset %d stops some clients", b.BaseOffset())
 		}
-		if next = b.NextOffset(); b.Control() || b.Transactional() && aborted[b.ProducerID()] {
+		next = b.NextOffset()
+		if b.Control() || b.Transactional() && aborted[b.ProducerID()] {
 			continue
 		}
 		if err := c.addBatch(l, offset, b); err != nil {

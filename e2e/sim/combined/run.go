@@ -101,7 +101,8 @@ func Run(w *world.World) map[string]int {
 	finished := false
 	s.After(0, func() { s.spawn(func() { s.direct(); finished = true }) })
 	for deadline := s.Now.Plus(w.Options.Duration + maxFinalPhase); !finished && !s.Stopped; {
-		if w.Run(s.Now.Plus(time.Second)); s.Now > deadline {
+		w.Run(s.Now.Plus(time.Second))
+		if s.Now > deadline {
 			s.ReportViolation(world.Converges, "%d actors or the final checks did not finish", s.running)
 		}
 	}

@@ -17,7 +17,7 @@ var tieringMutants = []Mutant{
 				plan.TrimLocalTo = p.agedOffset(t.LocalMS, t.LocalBytes, now, from, false)`,
 		}, {
 			File: "raft/partition/remote.go",
-			Old:  `if to = min(to, p.remote.Manifest.End()); to > p.LocalStart() {`,
+			Old:  `to = min(to, p.remote.Manifest.End()); if to > p.LocalStart() {`,
 			New: `
 				if !mutant.Enabled("local-trim-before-upload") {
 					to = min(to, p.remote.Manifest.End())

@@ -156,7 +156,8 @@ func (w *World) ReadRemoteLog(v *replica.View, referenced map[string]bool) (all 
 		all = append(all, data...)
 		return readErr == nil
 	})
-	if err = errors.Join(err, readErr); err != nil {
+	err = errors.Join(err, readErr)
+	if err != nil {
 		w.ReportViolation(NoDataLoss, "the remote log of Raft group %d is unreadable: %v", v.RaftGroup, err)
 	}
 	return all

@@ -65,7 +65,8 @@ func (q *eventQueue) pop() Event {
 	first, n := q.events[0], len(q.events)-1
 	last := q.events[n]
 	q.events[n] = Event{}
-	if q.events = q.events[:n]; n > 0 {
+	q.events = q.events[:n]
+	if n > 0 {
 		q.siftDown(last)
 	}
 	return first

@@ -42,7 +42,8 @@ func (n *network) isOpen(from, to metadata.NodeID) bool { return n.Blocked[route
 
 // AdjustBlockCount adds (delta 1) or removes (delta -1) a fault that blocks a route.
 func (w *World) AdjustBlockCount(from, to metadata.NodeID, delta int) {
-	if w.Network.Blocked[route{from, to}] += delta; w.Network.Blocked[route{from, to}] == 0 {
+	w.Network.Blocked[route{from, to}] += delta
+	if w.Network.Blocked[route{from, to}] == 0 {
 		delete(w.Network.Blocked, route{from, to}) // lookups in an empty map are faster
 	}
 }

@@ -105,7 +105,8 @@ func (t *simTransport) setPeerState(n metadata.NodeID, up bool) {
 	if k == nil || k.up == up || t.receiver == nil {
 		return
 	}
-	if k.up = up; up {
+	k.up = up
+	if up {
 		k.lost = make(chan struct{})
 	} else {
 		close(k.lost)

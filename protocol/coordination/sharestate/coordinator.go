@@ -154,7 +154,8 @@ func (c *Coordinator) execute(now int64, command Command, done Callback) {
 			err = kerr.GroupIDNotFound
 		}
 	case Read:
-		if err = kerr.GroupIDNotFound; state != nil || !command.MustExist {
+		err = kerr.GroupIDNotFound
+		if state != nil || !command.MustExist {
 			err = c.readAndFence(now, k, state, command.State.LeaderEpoch)
 		}
 	case Write:

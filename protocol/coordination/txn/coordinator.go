@@ -131,7 +131,8 @@ func (c *Coordinator) setMetadata(id string, metadata *txnMetadata) {
 	growth := t.partitionBytes() - before
 	c.memory.Charge(id, growth)
 	c.partitionBytes += growth
-	if delete(c.open, id); !metadata.isIdle() {
+	delete(c.open, id)
+	if !metadata.isIdle() {
 		c.open[id] = t
 	}
 	c.evictable.update(t, c.memory.Owner(id))

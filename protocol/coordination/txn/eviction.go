@@ -27,7 +27,8 @@ type evictionIndex map[fairshare.ID]*evictionLists
 
 // update moves t to the appropriate list after a metadata change.
 func (i evictionIndex) update(t *transaction, owner fairshare.ID) {
-	if i.remove(t); !t.isIdle() {
+	i.remove(t)
+	if !t.isIdle() {
 		return
 	}
 	if i[owner] == nil {
@@ -120,7 +121,8 @@ func (c *Coordinator) ensureMemoryForID(now int64, id string) bool {
 			return true
 		}
 		n := c.evictOne(now, id)
-		if freed += n; n == 0 {
+		freed += n
+		if n == 0 {
 			break
 		}
 	}
@@ -139,7 +141,8 @@ func (c *Coordinator) ensureMemoryForPartitions(now int64, t *transaction, bytes
 	}
 	for freed := int64(0); freed < bytes && !c.memory.AdmitGrowth(t.id, bytes); {
 		n := c.evictOne(now, t.id)
-		if freed += n; n == 0 {
+		freed += n
+		if n == 0 {
 			return c.memory.AdmitWithReserve(t.id, bytes, coordination.Transient)
 		}
 	}

@@ -88,7 +88,8 @@ func (m *txnMetadata) prepareEndV1(now int64, commit bool) *txnMetadata {
 func (m *txnMetadata) prepareEndV2(now int64, commit bool, nextID int64, lastProducerEpoch int16) *txnMetadata {
 	n := m.prepareEndV1(now, commit)
 	n.version = 2
-	if n.lastProducerEpoch, n.epoch = lastProducerEpoch, m.epoch+1; m.epoch >= maxProducerEpoch {
+	n.lastProducerEpoch, n.epoch = lastProducerEpoch, m.epoch+1
+	if m.epoch >= maxProducerEpoch {
 		n.nextProducerID, n.epoch = nextID, math.MaxInt16
 	}
 	return n

@@ -74,7 +74,8 @@ func (w *waitQueue) expire(now int64) {
 		if pending.done {
 			continue
 		}
-		if w.byID[pending.id] = w.byID[pending.id][1:]; len(w.byID[pending.id]) == 0 {
+		w.byID[pending.id] = w.byID[pending.id][1:]
+		if len(w.byID[pending.id]) == 0 {
 			delete(w.byID, pending.id)
 		}
 		pending.fail(kerr.ConcurrentTransactions)

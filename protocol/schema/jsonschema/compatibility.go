@@ -199,7 +199,8 @@ func (c *checker) compareUnions(w, r term) problems {
 	}
 	m.assigned, m.tried = make([]*term, len(m.readers)), make([]bool, len(m.readers))
 	for i := range m.writers {
-		if clear(m.tried); !m.assign(&m.writers[i]) {
+		clear(m.tried)
+		if !m.assign(&m.writers[i]) {
 			found := c.report("COMBINED_TYPE_SUBSCHEMAS_CHANGED", r.node, "", "",
 				fmt.Sprintf("the reader has no counterpart for alternative %d of the writer", i))
 			found.add(c.compare(m.writers[i], m.readers[slices.Index(m.assigned, nil)]))
@@ -230,7 +231,8 @@ func (m *matching) assign(w *term) bool {
 	}
 	for i, r := range m.readers {
 		if m.assigned[i] != nil && !m.tried[i] && m.compare(*w, r) == nil {
-			if m.tried[i] = true; m.assign(m.assigned[i]) {
+			m.tried[i] = true
+			if m.assign(m.assigned[i]) {
 				m.assigned[i] = w
 				return true
 			}

@@ -130,7 +130,8 @@ func (b *builder) locate(location string) (*value, *resource) {
 	owner := source
 	pointer, _ = url.PathUnescape(pointer) // the compiler escaped it
 	for _, token := range strings.Split(pointer, "/")[1:] {
-		if source = source.child(token); source.stringMember("$id") != "" {
+		source = source.child(token)
+		if source.stringMember("$id") != "" {
 			owner = source
 		}
 	}
@@ -176,11 +177,13 @@ func (b *builder) buildDynamic(n *node, s *compiler.Schema) {
 		n.resource.dynamicAnchors[recursiveAnchor] = n
 	}
 	if ref := s.DynamicRef; ref != nil {
-		if n.dynamicRef = b.build(ref.Ref); ref.Anchor == ref.Ref.DynamicAnchor {
+		n.dynamicRef = b.build(ref.Ref)
+		if ref.Anchor == ref.Ref.DynamicAnchor {
 			n.dynamicAnchor = ref.Anchor
 		}
 	} else if ref := s.RecursiveRef; ref != nil {
-		if n.dynamicRef = b.build(ref); ref.RecursiveAnchor {
+		n.dynamicRef = b.build(ref)
+		if ref.RecursiveAnchor {
 			n.dynamicAnchor = recursiveAnchor
 		}
 	}
@@ -212,7 +215,8 @@ func (b *builder) buildScalar(n *node, s *compiler.Schema) {
 func (b *builder) buildEnum(values []any, within map[string]bool) map[string]bool {
 	encoded, encodeErr := json.Marshal(values)
 	list, parseErr := parseJSON(encoded, true)
-	if b.err = cmp.Or(b.err, encodeErr, parseErr); b.err != nil {
+	b.err = cmp.Or(b.err, encodeErr, parseErr)
+	if b.err != nil {
 		return nil
 	}
 	b.bytes += len(encoded) + entryBytes*(len(values)+4)

@@ -311,7 +311,8 @@ func (e *evaluator) validateUnique(n *node, v *value) bool {
 	}
 	keys := map[string]bool{}
 	for i := 0; i < len(v.children) && e.spend(16); i++ {
-		if keys[string(e.equalityKey(&v.children[i]))] = true; len(keys) == i {
+		keys[string(e.equalityKey(&v.children[i]))] = true
+		if len(keys) == i {
 			return e.fail(n, &v.children[i], "violates ", "uniqueItems")
 		}
 	}

@@ -109,7 +109,8 @@ func (p *parser) allocate() error {
 		case ']', '}':
 			open = open[:len(open)-1]
 		case '[', '{':
-			if open = append(open, len(p.sizes)); len(open) > maxNesting {
+			open = append(open, len(p.sizes))
+			if len(open) > maxNesting {
 				return fmt.Errorf("JSON nesting exceeds the limit of %d levels", maxNesting)
 			}
 			p.sizes = append(p.sizes, 0)
@@ -119,7 +120,8 @@ func (p *parser) allocate() error {
 			fallthrough
 		case ',':
 			p.sizes[open[len(open)-1]]++
-			if total++; total > maxValues {
+			total++
+			if total > maxValues {
 				return fmt.Errorf("JSON document exceeds the limit of %d values", maxValues)
 			}
 		}
@@ -244,7 +246,8 @@ func (v *value) appendJSON(out []byte, s style) []byte {
 		if d.sign < 0 {
 			out = append(out, '-')
 		}
-		if out = append(out, cmp.Or(d.digits, "0")...); d.exponent == 0 {
+		out = append(out, cmp.Or(d.digits, "0")...)
+		if d.exponent == 0 {
 			return out
 		}
 		return strconv.AppendInt(append(out, 'e'), d.exponent, 10)

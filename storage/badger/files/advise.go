@@ -32,7 +32,8 @@ func NewAdvisor(dir string, enabled bool) *Advisor {
 		return a
 	}
 	for k, pattern := range [2]string{memTable: "*.mem", valueLog: "*.vlog"} {
-		if a.current[k] = Newest(dir, pattern); a.current[k] != "" {
+		a.current[k] = Newest(dir, pattern)
+		if a.current[k] != "" {
 			a.newest[k] = int(Number(a.current[k]))
 			setRandomAccess(a.current[k], true)
 		}

@@ -54,12 +54,14 @@ func EraseDeadValues(ctx context.Context, path string, live []Range) error {
 	from := uint32(logHeaderBytes)
 	e := gapEraser{file: f}
 	for _, next := range append(live, Range{size, size}) {
-		if err = cmp.Or(err, ctx.Err()); err == nil {
+		err = cmp.Or(err, ctx.Err())
+		if err == nil {
 			err = e.erase(int64(from), int64(min(next.From, size)))
 		}
 		from = max(from, next.To)
 	}
-	if err = errors.Join(err, f.Sync()); err != nil {
+	err = errors.Join(err, f.Sync())
+	if err != nil {
 		EvictRange(f, 0, info.Size()) // the next call must not find fillers that are only in the page cache
 	}
 	return err

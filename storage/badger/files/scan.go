@@ -99,7 +99,8 @@ func endOfNonzeroData(f *os.File, from int64) (end int64, err error) {
 		if rest := bytes.TrimRight(b[:n], "\x00"); len(rest) > 0 {
 			end = from + int64(len(rest))
 		}
-		if from += int64(n); errors.Is(err, io.EOF) {
+		from += int64(n)
+		if errors.Is(err, io.EOF) {
 			return end, nil
 		}
 		if err != nil {

@@ -38,7 +38,8 @@ func headersFromEnv() map[string]string {
 	for pair := range strings.SplitSeq(otlpEnv("HEADERS"), ",") {
 		name, value, ok := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(value)
-		if name = strings.TrimSpace(name); ok && name != "" && err == nil {
+		name = strings.TrimSpace(name)
+		if ok && name != "" && err == nil {
 			all[name] = strings.TrimSpace(value)
 		}
 	}
@@ -53,7 +54,8 @@ func tlsConfigFromEnv() (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(text) {
+		c.RootCAs = x509.NewCertPool()
+		if !c.RootCAs.AppendCertsFromPEM(text) {
 			return nil, fmt.Errorf("%s contains no PEM certificates", file)
 		}
 	}

@@ -125,7 +125,8 @@ func addClientAttributes(data []byte, attrs []clientmetrics.Attribute) ([]byte, 
 		}
 		return len(s.out) <= maxSize
 	})
-	if s.flush(); !fits || len(s.out) > maxSize {
+	s.flush()
+	if !fits || len(s.out) > maxSize {
 		return nil, errors.New("client metrics contain too many resources")
 	}
 	return s.out, nil

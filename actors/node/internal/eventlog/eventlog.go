@@ -34,7 +34,8 @@ func joinNames(names []string, limit int) string {
 		return 0
 	}
 	slices.SortFunc(names, func(a, b string) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a, b)) })
-	if names = slices.Compact(names); len(names) > limit {
+	names = slices.Compact(names)
+	if len(names) > limit {
 		names = append(names[:limit], fmt.Sprintf("(%d more)", len(names)-limit))
 	}
 	return strings.Join(names, ",")

@@ -94,7 +94,8 @@ func (m *Monitor) locked(f func()) {
 // observe applies a frequent input to the machine, and publishes a view only if it reports a change.
 func (m *Monitor) observe(input func() (changed bool)) {
 	changed := false
-	if m.locked(func() { changed = input() }); changed {
+	m.locked(func() { changed = input() })
+	if changed {
 		m.publish(func() {})
 	}
 }

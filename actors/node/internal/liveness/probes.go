@@ -48,7 +48,8 @@ func (m *Monitor) ProbeMetadata() {
 	m.node.Every(metadataInterval, func(time.Time) {
 		suspected := false
 		m.locked(func() { suspected = m.machine.SuspectsMetadata() })
-		if ticks++; suspected || ticks%idleIntervals == 0 {
+		ticks++
+		if suspected || ticks%idleIntervals == 0 {
 			committed, _ := m.options.Metadata.ReadIndex() // 0 if the quorum is unreachable
 			m.publish(func() { m.machine.ObserveMetadata(m.node.Image().Index, committed) })
 		}

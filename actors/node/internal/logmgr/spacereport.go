@@ -28,7 +28,8 @@ var spaceRPC = rpc.Method[spaceReport, rpc.Empty]{
 	Request: rpc.Codec[spaceReport]{
 		Encode: func(w spaceReport) ([]byte, error) {
 			b := binary.BigEndian.AppendUint64([]byte{byte(w.level)}, uint64(w.headroom))
-			if b = binary.BigEndian.AppendUint64(b, uint64(w.reserved)); w.noImports {
+			b = binary.BigEndian.AppendUint64(b, uint64(w.reserved))
+			if w.noImports {
 				return append(b, 1), nil
 			}
 			return append(b, 0), nil

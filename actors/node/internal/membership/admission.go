@@ -197,7 +197,8 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 		ctx, end := m.joinTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, i, joinTimeout)
 		resp, err = joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
 		end()
-		if responded = responded || err == nil; err != nil {
+		responded = responded || err == nil
+		if err != nil {
 			failed = append(failed, i)
 		}
 		if err == nil && resp.RetryReason == "" || errors.As(err, new(*transport.RemoteError)) {

@@ -72,7 +72,8 @@ func (m *Manager) WatchForRemoval() {
 	leaderlessChecks, unreachable := 0, make(unreachableCounts)
 	m.nodeCtx.Every(removalCheckInterval, func(time.Time) {
 		m.alternatePeerAddresses(unreachable)
-		if leaderlessChecks++; m.nodeCtx.MetaLeader() >= 0 {
+		leaderlessChecks++
+		if m.nodeCtx.MetaLeader() >= 0 {
 			leaderlessChecks = 0
 			m.sawMetaLeader.Store(true)
 		}

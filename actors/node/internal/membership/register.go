@@ -54,7 +54,8 @@ func (m *Manager) MaintainRegistration() {
 			backoff = minReregisterBackoff
 			continue
 		}
-		if backoff = min(2*backoff, maxReregisterBackoff); backoff > 2*minReregisterBackoff {
+		backoff = min(2*backoff, maxReregisterBackoff)
+		if backoff > 2*minReregisterBackoff {
 			m.nodeCtx.Log.Warn("node registration is incomplete; retrying", "backoff", backoff)
 		}
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)

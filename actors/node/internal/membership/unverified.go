@@ -85,7 +85,8 @@ func (u *unverifiedQueue) removeOlderThan(before time.Time) (all []queuedRPC) {
 			u.bytes -= len(q.body)
 		}
 		all = append(all, waiting[:fresh]...)
-		if u.byPeer[from] = waiting[fresh:]; len(u.byPeer[from]) == 0 {
+		u.byPeer[from] = waiting[fresh:]
+		if len(u.byPeer[from]) == 0 {
 			delete(u.byPeer, from)
 		}
 	}

@@ -90,7 +90,8 @@ func (m *Monitor) advance(w warning, p Pool, now time.Time) warning {
 	case !active && p.Ratio() < warnRatio:
 		return warning{}
 	}
-	if w.highSamples++; w.highSamples >= minHighSamples && now.Sub(w.logged).Abs() >= refreshInterval {
+	w.highSamples++
+	if w.highSamples >= minHighSamples && now.Sub(w.logged).Abs() >= refreshInterval {
 		w.largestUser, w.logged = m.describeLargestUser(p), now
 		m.Log.Warn("resource pool is nearly full", "event", "pool.nearly_full", "pool", p.Pool,
 			"used", p.Used, "capacity", p.Capacity, "largest_user", w.largestUser)

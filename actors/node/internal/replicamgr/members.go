@@ -31,10 +31,12 @@ func (mgr *Manager) ReportMembershipChanges() {
 func (mgr *Manager) reportMembershipOnce(last *metadata.Image) *metadata.Image {
 	i := mgr.nodeCtx.Image()
 	reports, rewound := mgr.collectMembershipChanges(i, i == last)
-	if last = i; len(reports)+len(rewound) > 0 {
+	last = i
+	if len(reports)+len(rewound) > 0 {
 		last = nil
 	}
-	if reports = mgr.filterDurable(append(reports, mgr.filterStillLeader(rewound)...)); len(reports) > 0 {
+	reports = mgr.filterDurable(append(reports, mgr.filterStillLeader(rewound)...))
+	if len(reports) > 0 {
 		mgr.submitMembershipReports(reports)
 	}
 	return last

@@ -47,7 +47,8 @@ func (mgr *Manager) filterStillLeader(all []rewoundReport) (reports []metadata.M
 			mu.Lock()
 			defer mu.Unlock()
 			leads[i] = err == nil
-			if responses++; responses == len(all) {
+			responses++
+			if responses == len(all) {
 				close(done)
 			}
 		}})

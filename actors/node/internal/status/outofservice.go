@@ -92,7 +92,8 @@ func votersBlockingQuorum(p *metadata.Partition, canVote func(metadata.Replica) 
 		if r.Role != metadata.Voter {
 			continue
 		}
-		if voters++; !canVote(r) {
+		voters++
+		if !canVote(r) {
 			nodes = append(nodes, r.Node)
 		}
 	}

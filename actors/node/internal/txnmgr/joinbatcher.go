@@ -77,7 +77,8 @@ func (b *joinBatcher) join(j pendingJoin) {
 
 // recordArrival counts an expected join and stops the timer after the last one.
 func (b *joinBatch) recordArrival() {
-	if b.expected.joins--; b.expected.joins == 0 {
+	b.expected.joins--
+	if b.expected.joins == 0 {
 		b.expected.timer.Stop()
 		b.expected = nil
 	}
@@ -120,7 +121,8 @@ func (b *joinBatcher) updateAndTake(key txnKey, change func(*joinBatch)) (all []
 		t = &joinBatch{}
 		b.byTxn[key] = t
 	}
-	if change(t); len(t.waiting) > 0 && t.expected == nil && t.inFlight < maxInFlightJoins {
+	change(t)
+	if len(t.waiting) > 0 && t.expected == nil && t.inFlight < maxInFlightJoins {
 		all, t.waiting = t.waiting, nil
 		t.inFlight++
 	}

@@ -40,7 +40,8 @@ func (p *producerIDAllocator) next() (int64, bool) {
 	}
 	p.available--
 	id := p.blocks[0].next
-	if p.blocks[0].next++; p.blocks[0].next == p.blocks[0].end {
+	p.blocks[0].next++
+	if p.blocks[0].next == p.blocks[0].end {
 		p.blocks = p.blocks[1:]
 	}
 	return id, true

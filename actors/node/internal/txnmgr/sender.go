@@ -274,7 +274,8 @@ func (s *markerSender) drainQueue(w queueKey, l *markerQueue) {
 		s.mu.Lock()
 		n := min(len(l.waiting), maxMarkersPerRPC)
 		all := l.waiting[:n:n]
-		if l.waiting = l.waiting[n:]; n == 0 {
+		l.waiting = l.waiting[n:]
+		if n == 0 {
 			l.workers--
 			s.mu.Unlock()
 			return

@@ -82,7 +82,8 @@ func (m *Manager) Read(ctx context.Context) Stats {
 	slices.SortFunc(r.Oldest, func(a, b txn.OpenTransaction) int {
 		return cmp.Or(cmp.Compare(a.StartTime, b.StartTime), cmp.Compare(a.TransactionalID, b.TransactionalID))
 	})
-	if r.Oldest = r.Oldest[:min(len(r.Oldest), maxOldestTxns)]; len(r.Oldest) > 0 {
+	r.Oldest = r.Oldest[:min(len(r.Oldest), maxOldestTxns)]
+	if len(r.Oldest) > 0 {
 		r.Age = time.Duration(max(m.nodeCtx.Now().UnixMilli()-r.Oldest[0].StartTime, 0)) * time.Millisecond
 	}
 	return r

@@ -110,7 +110,8 @@ func (s scope) rangeElementType(p *parse.PipeNode, sliceType reflect.Type) refle
 		return nil
 	}
 	for i, v := range p.Decl {
-		if s.variables[v.Ident[0]] = sliceType.Elem(); i < len(p.Decl)-1 {
+		s.variables[v.Ident[0]] = sliceType.Elem()
+		if i < len(p.Decl)-1 {
 			s.variables[v.Ident[0]] = reflect.TypeFor[int]()
 		}
 	}

@@ -95,7 +95,8 @@ func responseErrors(resp kmsg.Response) []cli.Result {
 }
 
 func collectErrorCodes(v reflect.Value, path string) (all []cli.Result) {
-	switch v = reflect.Indirect(v); {
+	v = reflect.Indirect(v)
+	switch {
 	case v.Kind() == reflect.Struct:
 		for _, name := range exportedFields(v) {
 			all = append(all, collectErrorCodes(v.FieldByName(name), path+"."+name)...)

@@ -126,7 +126,8 @@ func readNextRecords(ctx context.Context, s *cli.Session, partitions []diagnosis
 	}
 	oldest := time.Duration(-1)
 	for i, r := range rows {
-		if partitions[i].HasRecord = *r.Lag > 0 && r.LagSeconds != nil; partitions[i].HasRecord {
+		partitions[i].HasRecord = *r.Lag > 0 && r.LagSeconds != nil
+		if partitions[i].HasRecord {
 			oldest = max(oldest, time.Duration(*r.LagSeconds*float64(time.Second)))
 		}
 	}

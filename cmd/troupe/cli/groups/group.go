@@ -175,7 +175,8 @@ func Describe(
 		if err == nil {
 			lag, err = loadLag(ctx, s, g, withTimeLag)
 		}
-		if results = append(results, cli.NewResult(name, "", err, "")); err == nil {
+		results = append(results, cli.NewResult(name, "", err, ""))
+		if err == nil {
 			found(g, lag)
 		}
 	}

@@ -74,7 +74,8 @@ func parseOffsetLines(in io.Reader) (to kadm.Offsets, err error) {
 		}
 		partition, partitionErr := strconv.ParseInt(line[1], 10, 32)
 		offset, err := strconv.ParseInt(line[2], 10, 64)
-		if err = errors.Join(partitionErr, err); err != nil {
+		err = errors.Join(partitionErr, err)
+		if err != nil {
 			return nil, err
 		}
 		to.AddOffset(line[0], int32(partition), offset, -1)

@@ -202,7 +202,8 @@ func progressPrinter(p *cli.Printer) func(migration.Progress) {
 
 func printVerification(p *cli.Printer, r migration.Result) error {
 	err := p.PrintSections(r, "", cli.Section{Name: "partitions", Rows: r.Partitions}, differenceSection(r.Differences))
-	if err = errors.Join(err, blockingError("the verification failed", r.Differences)); err != nil {
+	err = errors.Join(err, blockingError("the verification failed", r.Differences))
+	if err != nil {
 		return err
 	}
 	if r.Records > 0 {

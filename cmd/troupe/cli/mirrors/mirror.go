@@ -160,7 +160,8 @@ func (d *definitionFlags) applyOverrides(o *metadata.MirrorOptions) error {
 		if !ok {
 			return fmt.Errorf("invalid --topic-config %q: use NAME=VALUE", config)
 		}
-		if o.TopicConfigs[name] = value; value == "" {
+		o.TopicConfigs[name] = value
+		if value == "" {
 			delete(o.TopicConfigs, name)
 		}
 	}

@@ -30,7 +30,8 @@ func newAckWatchdog(ctx context.Context, timeout time.Duration) (*ackWatchdog, c
 func (w *ackWatchdog) onSend() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.inFlight++; w.inFlight == 1 {
+	w.inFlight++
+	if w.inFlight == 1 {
 		w.timer.Reset(w.timeout)
 	}
 }
@@ -39,7 +40,8 @@ func (w *ackWatchdog) onSend() {
 func (w *ackWatchdog) onResponse() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.inFlight--; w.inFlight == 0 {
+	w.inFlight--
+	if w.inFlight == 0 {
 		w.timer.Stop()
 	} else {
 		w.timer.Reset(w.timeout)

@@ -125,7 +125,8 @@ func listBatches(ctx context.Context, s *cli.Session, o *consumeOptions, topic s
 	for _, p := range slices.Sorted(maps.Keys(r.next[topic])) {
 		// Read one extra batch to detect truncation.
 		more, err := r.readBatchHeaders(ctx, topic, p, int(o.limit)+1-len(rows))
-		if rows = append(rows, more...); err != nil {
+		rows = append(rows, more...)
+		if err != nil {
 			failed = append(failed, cli.NewResult(cli.PartitionName(topic, p), "", err, ""))
 		}
 	}

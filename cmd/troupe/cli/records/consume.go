@@ -134,7 +134,8 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 	if _, err = s.Out.Write(out); err != nil {
 		return err
 	}
-	if s.remaining--; s.remaining == 0 {
+	s.remaining--
+	if s.remaining == 0 {
 		return errLimitReached
 	}
 	return nil
@@ -245,7 +246,8 @@ func consumeInGroup(
 			if err = out.printRecord(r); err != nil && !errors.Is(err, errLimitReached) {
 				break
 			}
-			if s.Client.MarkCommitRecords(r); err != nil {
+			s.Client.MarkCommitRecords(r)
+			if err != nil {
 				break
 			}
 		}

@@ -238,7 +238,8 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 		watchdog.onSend()
 		s.Client.Produce(ctx, record, func(record *kgo.Record, err error) {
 			watchdog.onResponse()
-			if r.onDelivery(position, record, err); err != nil {
+			r.onDelivery(position, record, err)
+			if err != nil {
 				cancel()
 			}
 		})
@@ -267,7 +268,8 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 	if errors.Is(failed, kerr.InvalidRecord) {
 		failed = errors.New(r.topic.explainInvalidRecord(r.errAt))
 	}
-	if failed = cmp.Or(failed, sourceErr); failed != nil {
+	failed = cmp.Or(failed, sourceErr)
+	if failed != nil {
 		return cli.Failf("%s: after %d records: %s", cli.Sanitize(r.topic.name), r.n, cli.DescribeError(failed, ""))
 	}
 	return nil

@@ -130,7 +130,8 @@ func (r *registry) contextDeleteCommand() *cobra.Command {
 			}
 			var all []cli.Result
 			for _, name := range args {
-				switch name = canonicalContext(name); {
+				name = canonicalContext(name)
+				switch {
 				case name == defaultContext:
 					err = errors.New("the default context cannot be deleted")
 				case !slices.Contains(existing, name):

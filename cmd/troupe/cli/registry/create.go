@@ -40,7 +40,8 @@ func (r *registry) schemaCreateCommand() *cobra.Command {
 			return o.loadSchema(c, args)
 		},
 		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
-			if ctx = o.withNormalize(ctx); o.dryRun {
+			ctx = o.withNormalize(ctx)
+			if o.dryRun {
 				return o.printPlan(ctx, s, args[0])
 			}
 			return o.registerSchema(ctx, s, args[0])

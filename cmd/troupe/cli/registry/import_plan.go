@@ -99,7 +99,8 @@ func (p *importPlan) planVersion(v *storedVersion) {
 	p.visited[v.versionKey] = true
 	for _, r := range v.References {
 		if target := p.source.versions[v.resolve(r)]; target != nil {
-			if p.planVersion(target); target.deleted && !v.deleted {
+			p.planVersion(target)
+			if target.deleted && !v.deleted {
 				p.conflictf("%s references the deleted %s", v, target)
 			}
 		}
@@ -147,7 +148,8 @@ func (p *importPlan) appendReferences(
 ) (_ []schema.Source, err error) {
 	for _, r := range v.References {
 		key := v.resolve(r)
-		if r.Subject = key.Subject; seen[r] {
+		r.Subject = key.Subject
+		if seen[r] {
 			continue
 		}
 		seen[r] = true

@@ -206,7 +206,8 @@ func (r *registry) settingSetCommand(k setting) *cobra.Command {
 			k.flag, k.command),
 		Example: fmt.Sprintf("  troupe registry %s set orders-value --%s %s", k.command, k.flag, k.example),
 		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
-			if value = strings.ToUpper(value); !slices.Contains(k.values, value) {
+			value = strings.ToUpper(value)
+			if !slices.Contains(k.values, value) {
 				return cli.Usagef("--%s must be one of %s", k.flag, strings.Join(k.values, ", "))
 			}
 			if force {

@@ -141,7 +141,8 @@ func (e endpoint) getOptional(ctx context.Context, path string, into any, params
 func (e endpoint) newProgress(action string, total int) func() {
 	done, printed := 0, time.Now()
 	return func() {
-		if done++; done == total || time.Since(printed) >= progressInterval {
+		done++
+		if done == total || time.Since(printed) >= progressInterval {
 			e.printer.Notef("%s: %d of %d %s", e.name, done, total, action)
 			printed = time.Now()
 		}

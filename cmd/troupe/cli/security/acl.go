@@ -216,7 +216,8 @@ func printACLResults(s *cli.Session, results []acls.Result) error {
 	var rows []aclRow
 	var failed []cli.Result
 	for _, d := range results {
-		if rows = append(rows, newACLRow(d.ACL, d.Err)); d.Err != nil {
+		rows = append(rows, newACLRow(d.ACL, d.Err))
+		if d.Err != nil {
 			failed = append(failed, cli.Result{Name: d.Principal, Error: d.Err.Error()})
 		}
 	}

@@ -22,7 +22,8 @@ type passwordChange struct {
 // run sets the password and warns about mechanisms for which the old password remains valid.
 func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval) error {
 	users, err := s.Admin.DescribeUserSCRAMs(ctx, p.upsert.User)
-	if err = cmp.Or(err, users[p.upsert.User].Err); err != nil && !errors.Is(err, kerr.ResourceNotFound) {
+	err = cmp.Or(err, users[p.upsert.User].Err)
+	if err != nil && !errors.Is(err, kerr.ResourceNotFound) {
 		return err
 	}
 	old := users[p.upsert.User].CredInfos
@@ -55,7 +56,8 @@ func (p passwordChange) planUpserts(existing []kadm.CredInfo) []kadm.UpsertSCRAM
 	all := []kadm.UpsertSCRAM{p.upsert}
 	for _, c := range existing {
 		upsert := p.upsert
-		if upsert.Mechanism = c.Mechanism; !p.exactIterations {
+		upsert.Mechanism = c.Mechanism
+		if !p.exactIterations {
 			upsert.Iterations = max(upsert.Iterations, c.Iterations)
 		}
 		if c.Mechanism == p.upsert.Mechanism {

@@ -131,7 +131,8 @@ func readPassword(in io.Reader, prompt io.Writer, user string) (string, error) {
 	} else {
 		line, _ = bufio.NewReader(in).ReadString('\n') // EOF also terminates the line.
 	}
-	if line = strings.TrimRight(line, "\r\n"); line == "" {
+	line = strings.TrimRight(line, "\r\n")
+	if line == "" {
 		return "", errors.New("a password is required: enter it at the prompt or provide it on standard input")
 	}
 	return line, nil
@@ -162,7 +163,8 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 			}
 			// Do this last, because users can create tokens until they are deleted.
 			tokens, err := expireDeletedUserTokens(ctx, s, &a, all)
-			if all = append(all, tokens...); a.PlanOnly() {
+			all = append(all, tokens...)
+			if a.PlanOnly() {
 				return errors.Join(s.PrintResults(all), err, a.FinishPlan())
 			}
 			return errors.Join(s.PrintResults(all), err)
@@ -206,7 +208,8 @@ func expireDeletedUserTokens(
 func deleteUser(ctx context.Context, s *cli.Session, u kadm.DescribedUserSCRAM) cli.Result {
 	for _, c := range u.CredInfos {
 		deleted, err := s.Admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: u.User, Mechanism: c.Mechanism}}, nil)
-		if err = cmp.Or(err, deleted[u.User].Err); err != nil {
+		err = cmp.Or(err, deleted[u.User].Err)
+		if err != nil {
 			return cli.NewResult(u.User, "", err, deleted[u.User].ErrMessage)
 		}
 	}

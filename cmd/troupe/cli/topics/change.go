@@ -30,7 +30,8 @@ func createCommand(t *cli.Tool) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if configs = model.configs; partitions < 0 {
+				configs = model.configs
+				if partitions < 0 {
 					partitions = model.partitions
 				}
 				if replicas < 0 {
@@ -101,7 +102,8 @@ func loadTopicTemplate(ctx context.Context, s *cli.Session, name string) (m topi
 		return m, err
 	}
 	set, err := all.On(name, nil)
-	if err = errors.Join(err, set.Err); err != nil {
+	err = errors.Join(err, set.Err)
+	if err != nil {
 		return m, cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, set.ErrMessage)})
 	}
 	d := details[name].Partitions

@@ -29,7 +29,8 @@ func GroupConfigs(ctx context.Context, s *cli.Session, groups ...string) (kadm.R
 func describeSubscriptions(ctx context.Context, s *cli.Session) (kadm.ResourceConfigs, error) {
 	// Before Kafka 4.1, the request has no type filter and lists only subscriptions.
 	listed, err := s.Admin.ListConfigResources(ctx, kmsg.ConfigResourceTypeClientMetrics)
-	if err = cmp.Or(err, listed.Err); err != nil {
+	err = cmp.Or(err, listed.Err)
+	if err != nil {
 		return nil, err
 	}
 	if len(listed.Resources) == 0 {

@@ -156,7 +156,8 @@ func (r *resolver) resolve() *Config {
 	c.ScrubBytes, _ = strconv.ParseInt(v["disk.scrub.bytes.per.second"], 10, 64)
 	c.RebuildBytes, _ = strconv.ParseInt(v["rebuild.bytes.per.second"], 10, 64)
 	c.ShutdownTimeout, _ = time.ParseDuration(v["shutdown.timeout"])
-	if c.Memory, _ = parseMemory(v["memory"]); v["memory"] == "" {
+	c.Memory, _ = parseMemory(v["memory"])
+	if v["memory"] == "" {
 		c.Memory, _ = MemoryPerNode("", 1)
 	}
 	c.Telemetry = Telemetry{
@@ -324,7 +325,8 @@ func bracketIPv6(h string) string {
 
 func splitList(v string) (items []string) {
 	for _, item := range strings.Split(v, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

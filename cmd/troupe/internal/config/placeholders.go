@@ -12,7 +12,8 @@ import (
 func (r *resolver) openProviders() bool {
 	if r.providers == nil {
 		set, err := configprovider.New(r.values, r.providerEnviron)
-		if r.providers, r.providersValid = &set, err == nil; err != nil {
+		r.providers, r.providersValid = &set, err == nil
+		if err != nil {
 			r.addErrorf("%w", err)
 		}
 	}

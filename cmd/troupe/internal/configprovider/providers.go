@@ -47,7 +47,8 @@ func parseAllowedPaths(list string) (allowed allowedPaths, err error) {
 		return nil, nil
 	}
 	for path := range strings.SplitSeq(list, ",") {
-		if path = strings.TrimSpace(path); !filepath.IsAbs(path) {
+		path = strings.TrimSpace(path)
+		if !filepath.IsAbs(path) {
 			return nil, fmt.Errorf("allowed.paths: %q is not an absolute path", path)
 		}
 		if path, err = filepath.EvalSymlinks(path); err != nil {

@@ -117,7 +117,8 @@ func (c *Credentials) connectionHelp(d SecureEndpoint) string {
 	with, users := "TLS", ""
 	if c.options.SASL {
 		users = fmt.Sprintf(" (users and passwords in %s)", c.path(usersFile))
-		if with = "a password"; c.options.TLS {
+		with = "a password"
+		if c.options.TLS {
 			with = "TLS and a password"
 		}
 	}

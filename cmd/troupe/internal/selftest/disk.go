@@ -90,7 +90,8 @@ func measureWriteThroughput(ctx context.Context, f *os.File, dir string) Result 
 	large, written, begin := make([]byte, bulkWrite), 0, time.Now()
 	for written < bulkBytes && time.Since(begin) < maxDiskTestDuration && ctx.Err() == nil {
 		n, err := f.Write(large)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return failedResult("disk-write", dir, err)
 		}
 	}

@@ -96,7 +96,8 @@ func (o *Options) Check(notes io.Writer) error {
 		return o.read[name] || slices.Contains(connectionProperties, name) || strings.HasPrefix(name, "ssl.") ||
 			strings.HasPrefix(name, "sasl.")
 	})
-	if unread = append(unread, o.overridden...); len(unread) > 0 {
+	unread = append(unread, o.overridden...)
+	if len(unread) > 0 {
 		fmt.Fprintf(notes, "ignored properties: %s\n", cli.Sanitize(strings.Join(unread, ", ")))
 	}
 	return nil

@@ -151,7 +151,8 @@ func (cons *consumer) consume(
 		pollCtx, cancel := context.WithTimeout(ctx, millis(cons.idleMS))
 		fetched := k.PollRecords(pollCtx, int(min(remaining, maxPollRecords)))
 		expired := pollCtx.Err() != nil
-		if cancel(); expired && fetched.NumRecords() == 0 {
+		cancel()
+		if expired && fetched.NumRecords() == 0 {
 			return all, nil
 		}
 		if err := fetched.Err(); err != nil && !expired {

@@ -78,7 +78,8 @@ func (p *payloadGenerator) loadPayloadFile(out io.Writer) error {
 	delimiter, patternErr := regexp.Compile(p.delimiter)
 	text, err := os.ReadFile(p.file)
 	name, _ := filepath.Abs(p.file) // for display only
-	if err = errors.Join(patternErr, err); err != nil {
+	err = errors.Join(patternErr, err)
+	if err != nil {
 		return cli.Usagef("--payload-file: %w", err)
 	}
 	for _, line := range delimiter.Split(string(text), -1) {

@@ -53,7 +53,8 @@ func (l *latencyHistogram) mean() float64 { return l.sum / float64(max(l.records
 func (l *latencyHistogram) percentile(perMille int64) int64 {
 	before := l.records * perMille / 1000
 	for _, ms := range slices.Sorted(maps.Keys(l.ms)) {
-		if before -= l.ms[ms]; before < 0 {
+		before -= l.ms[ms]
+		if before < 0 {
 			return ms
 		}
 	}

@@ -69,7 +69,8 @@ func (r *resetter) planOffsets(
 	plan, err := r.Admin.PlanReset(ctx, g, r.request)
 	toEnd, endErr := r.Admin.PlanReset(ctx, g,
 		adminclient.ResetRequest{Topics: intermediate, To: adminclient.Position{From: adminclient.FromEnd}})
-	if err = cmp.Or(err, endErr, plan.Err(), toEnd.Err()); err != nil {
+	err = cmp.Or(err, endErr, plan.Err(), toEnd.Err())
+	if err != nil {
 		return nil, err
 	}
 	if len(inputs) > 0 {

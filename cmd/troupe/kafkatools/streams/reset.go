@@ -150,7 +150,8 @@ func (r *resetter) buildPlan(ctx context.Context) (*resetPlan, error) {
 		return nil, r.activeGroupError(p.group)
 	}
 	committed, err := r.Admin.FetchOffsets(ctx, r.id)
-	if err = errors.Join(err, committed.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+	err = errors.Join(err, committed.Error())
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, err
 	}
 	topics, err := r.Admin.ListTopics(ctx)
@@ -211,7 +212,8 @@ func (r *resetter) commitOffsets(ctx context.Context, p *resetPlan) error {
 		return nil
 	}
 	err := r.Admin.ApplyReset(ctx, p.group, p.offsets)
-	if err = cmp.Or(err, p.offsets.Err()); err != nil {
+	err = cmp.Or(err, p.offsets.Err())
+	if err != nil {
 		return cli.Failf("not all offsets were set, and no topic was deleted: %s", cli.DescribeError(err, ""))
 	}
 	return nil

@@ -91,7 +91,8 @@ func (b *balancer) assignPartition(m int, p Partition) {
 func (b *balancer) revokePartition(m, topic int) Partition {
 	owned := b.owned[topic][m]
 	last := len(owned) - 1
-	if b.owned[topic][m] = owned[:last]; last == 0 {
+	b.owned[topic][m] = owned[:last]
+	if last == 0 {
 		delete(b.owned[topic], m)
 	}
 	b.adjustLoad(m, -1)
@@ -188,7 +189,8 @@ func (b *balancer) rebalanceTopic(topic int) (moved bool) {
 		}
 		p := b.revokePartition(from, topic)
 		leastLoaded.fix(b.classOf[from])
-		if heap.Fix(mostLoaded, 0); len(b.owned[topic][from]) == 0 {
+		heap.Fix(mostLoaded, 0)
+		if len(b.owned[topic][from]) == 0 {
 			heap.Remove(mostLoaded, b.ownerPositions[from])
 		}
 		b.assignPartition(to, p)

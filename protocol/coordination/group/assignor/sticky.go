@@ -124,7 +124,8 @@ func (ta *taskAssigner) listTasks(stateful bool) (all []Partition) {
 }
 
 func (ta *taskAssigner) assignTask(w int, t Partition, active bool) {
-	if ta.loads[w]++; active {
+	ta.loads[w]++
+	if active {
 		ta.assignments[w].Active = append(ta.assignments[w].Active, t)
 	} else {
 		ta.assignments[w].Standby = append(ta.assignments[w].Standby, t)
@@ -273,7 +274,8 @@ func (ta *taskAssigner) quotaWith(tasks int) *taskQuota {
 }
 
 func (q *taskQuota) recompute() {
-	if q.perWorker = 0; q.workers > 0 {
+	q.perWorker = 0
+	if q.workers > 0 {
 		q.perWorker = (q.tasks + q.workers - 1) / q.workers
 	}
 }

@@ -46,7 +46,8 @@ func firstMembers(classes []subscriptionClass, indexes []int, n int) (first []in
 	for _, c := range indexes {
 		members := classes[c].members
 		count += len(members)
-		if members = members[:min(n, len(members))]; len(indexes) == 1 {
+		members = members[:min(n, len(members))]
+		if len(indexes) == 1 {
 			return members, count
 		}
 		first = append(first, members...)

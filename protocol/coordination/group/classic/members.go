@@ -176,7 +176,8 @@ func (g *Group) removeMember(m *groupMember) {
 // adjustProtocolCounts adds delta to the count of each protocol that m supports.
 func (g *Group) adjustProtocolCounts(m *groupMember, delta int) {
 	for _, p := range m.Protocols {
-		if g.protocolCounts[p.Name] += delta; g.protocolCounts[p.Name] == 0 {
+		g.protocolCounts[p.Name] += delta
+		if g.protocolCounts[p.Name] == 0 {
 			delete(g.protocolCounts, p.Name)
 		}
 	}

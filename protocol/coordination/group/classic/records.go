@@ -106,7 +106,8 @@ func (m *metadataChange) Apply() {
 			m.service.ResetMembership(group, 0)
 			g = m.service.lookupGroup(group.ID)
 		}
-		if g.Tombstoned = m.metadata == nil; g.Tombstoned {
+		g.Tombstoned = m.metadata == nil
+		if g.Tombstoned {
 			g.replaceMembers(nil)
 			g.transitionTo(empty, g.stateTime)
 			g.generation, g.protocolType, g.protocol, g.leader = 0, "", "", ""

@@ -80,7 +80,8 @@ func (g *group) parseClassicJoin(
 		ClientHost: client.Host,
 		Topics:     member.SortedUnique(subscription.Topics),
 	}
-	if updated.RebalanceMS = r.RebalanceTimeoutMillis; r.Version == 0 || updated.RebalanceMS < 0 {
+	updated.RebalanceMS = r.RebalanceTimeoutMillis
+	if r.Version == 0 || updated.RebalanceMS < 0 {
 		updated.RebalanceMS = r.SessionTimeoutMillis
 	}
 	updated.Classic = &member.ClassicMetadata{SessionMS: r.SessionTimeoutMillis}

@@ -58,7 +58,8 @@ func (s *Service) OnDisconnect(now int64, group, id string, connection uint64, i
 	if m == nil || connection != m.connection {
 		return
 	}
-	if m.nextHeartbeatAt = 0; m.Instance == nil {
+	m.nextHeartbeatAt = 0
+	if m.Instance == nil {
 		m.OnDisconnect(now, intervalMS)
 		g.InvalidateDeadline()
 	}

@@ -83,7 +83,8 @@ func (s *Session) RenewThroughCommit(now int64, g *offsets.Group, otherDeadline 
 	s.renew(now)
 	if g.OnCommit(func(now int64) int64 {
 		s.PendingResponses--
-		if s.renew(now); otherDeadline != nil {
+		s.renew(now)
+		if otherDeadline != nil {
 			return coordination.EarlierDeadline(s.ExpiresAt, *otherDeadline)
 		}
 		return s.ExpiresAt

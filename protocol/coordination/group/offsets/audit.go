@@ -33,7 +33,8 @@ func (mgr *Manager) Audit() (map[string]StateDump, error) {
 			return nil, fmt.Errorf("group %s: %w", id, err)
 		}
 		offsets, bytes := g.dumpOffsets()
-		if sum += bytes + g.membership.MemoryBytes(); g.persisted {
+		sum += bytes + g.membership.MemoryBytes()
+		if g.persisted {
 			all[id] = StateDump{offsets, members.String()}
 		}
 	}

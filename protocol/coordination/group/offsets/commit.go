@@ -264,7 +264,8 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 		}
 		id, n := topics(k.topic)
 		o, ok := g.offsets.get(k)
-		if ok = ok && o.matchesTopicID(id); ok {
+		ok = ok && o.matchesTopicID(id)
+		if ok {
 			f.Offset, f.Epoch, f.Metadata, f.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
 		}
 		if n > 0 && (ok || f.Unstable) {

@@ -123,7 +123,8 @@ func (g *Group) removePendingOffset(k offsetKey, producerID int64) (o committedO
 		return o, false
 	}
 	g.Charge(-pendingOffsetBytes(k, o))
-	if delete(g.pendingOffsets[k], producerID); len(g.pendingOffsets[k]) == 0 {
+	delete(g.pendingOffsets[k], producerID)
+	if len(g.pendingOffsets[k]) == 0 {
 		delete(g.pendingOffsets, k)
 	}
 	return o, true

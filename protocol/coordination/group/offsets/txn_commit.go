@@ -59,7 +59,8 @@ func (mgr *Manager) ReleaseGuard(guard *VerificationGuard) bool {
 	if at < 0 {
 		return false
 	}
-	if all = slices.Delete(all, at, at+1); len(all) == 0 {
+	all = slices.Delete(all, at, at+1)
+	if len(all) == 0 {
 		delete(mgr.guards, guard.producer)
 	} else {
 		mgr.guards[guard.producer] = all

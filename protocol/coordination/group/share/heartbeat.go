@@ -194,7 +194,8 @@ func (g *group) reconcileMember(now int64, m *groupMember, ctx member.RequestCon
 	next := currentAssignment{m.CurrentAssignment}
 	if m.Epoch != g.targetEpoch.Epoch {
 		next = currentAssignment{m.WithEpoch(g.targetEpoch.Epoch)}
-		if next.Assigned = nil; g.targets[m.id] != nil {
+		next.Assigned = nil
+		if g.targets[m.id] != nil {
 			next.Assigned = g.targets[m.id].Partitions
 		}
 	}

@@ -78,7 +78,8 @@ func (g *group) removeTaskHolder(t task, id string) {
 	if at := slices.Index(all, id); at >= 0 {
 		all = slices.Delete(all, at, at+1)
 	}
-	if g.taskHolders[t] = all; len(all) == 0 {
+	g.taskHolders[t] = all
+	if len(all) == 0 {
 		delete(g.taskHolders, t)
 	}
 }

@@ -70,7 +70,8 @@ func (g *group) planTopology(
 		}
 		next.hash = computeMetadataHash(topo, ctx.Topics)
 	}
-	if next.validatedTopologyEpoch = -1; plan.Ready() {
+	next.validatedTopologyEpoch = -1
+	if plan.Ready() {
 		next.validatedTopologyEpoch = topo.Epoch
 	}
 	return plan, next, nil

@@ -193,7 +193,8 @@ func (g *group) heartbeatResponse(
 			m.assigned[active].toTaskIDs(), m.assigned[standby].toTaskIDs(), m.assigned[warmup].toTaskIDs()
 	}
 	g.refreshEndpoints(ctx.Topics)
-	if out.EndpointInformationEpoch = g.endpoints.epoch; r.EndpointInformationEpoch != g.endpoints.epoch {
+	out.EndpointInformationEpoch = g.endpoints.epoch
+	if r.EndpointInformationEpoch != g.endpoints.epoch {
 		out.PartitionsByUserEndpoint = g.endpoints.entries
 	}
 	return out

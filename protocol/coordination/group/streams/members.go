@@ -108,7 +108,8 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 	if err := g.WriteMemberRemovals(records, g.Key(epochType, "").Record(&after)); err != nil {
 		return err
 	}
-	if g.EmptySince = now; len(g.members) == 0 {
+	g.EmptySince = now
+	if len(g.members) == 0 {
 		g.shutdownRequester, g.initialDelayEnd, g.descriptionRequest = "", 0, descriptionRequest{refresh: true}
 	}
 	return nil

@@ -131,7 +131,8 @@ func (g *group) allocateWarmups(all []taskMigration, maxWarmups int) {
 		if all[i].interimRole != warmup {
 			continue
 		}
-		if kept++; kept > maxWarmups {
+		kept++
+		if kept > maxWarmups {
 			all[i].interimRole = numRoles
 		}
 	}

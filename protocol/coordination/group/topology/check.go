@@ -52,7 +52,8 @@ func Check(t *Topology) *protocol.Error {
 		if ids[s.SubtopologyID] {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "Duplicate subtopology ID %s.", s.SubtopologyID)
 		}
-		if ids[s.SubtopologyID] = true; len(s.SubtopologyID) > maxIDBytes {
+		ids[s.SubtopologyID] = true
+		if len(s.SubtopologyID) > maxIDBytes {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "A subtopology ID must not exceed %d bytes.",
 				maxIDBytes)
 		}

@@ -85,7 +85,8 @@ func eachNode(d *Description, visit func(*Node)) {
 // includes output topics and global store topics.
 func DescriptionTopics(d *Description) (all []string) {
 	eachNode(d, func(n *Node) {
-		if all = append(all, n.SourceTopics...); n.SinkTopic != nil {
+		all = append(all, n.SourceTopics...)
+		if n.SinkTopic != nil {
 			all = append(all, *n.SinkTopic)
 		}
 	})

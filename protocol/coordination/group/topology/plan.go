@@ -235,7 +235,8 @@ func (p *planner) buildResult() (PlanResult, *protocol.Error) {
 			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology,
 				"No source topics found for subtopology %s", s.SubtopologyID)
 		}
-		if total += n; total > MaxTasks {
+		total += n
+		if total > MaxTasks {
 			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology,
 				"The topology requires more than the maximum of %d tasks.", MaxTasks)
 		}

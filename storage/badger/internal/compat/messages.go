@@ -76,7 +76,8 @@ func newEvent(kind EventKind, format string, args []any) Event {
 			return Event{} // Badger retries other compaction failures.
 		}
 	case TableStarted:
-		if e.Keys = args[1].(uint64); e.Keys == 0 {
+		e.Keys = args[1].(uint64)
+		if e.Keys == 0 {
 			return Event{} // Badger does not write empty tables.
 		}
 	case GCRewriteStarted, GCDeleteStarted:

@@ -105,7 +105,8 @@ func (d *Dir) recordAppend(number uint32, written blockRange, durable bool) {
 	overwritten := min(f.spare, written.bytes())
 	f.spare -= overwritten
 	d.usage.Spare -= overwritten
-	if f.reusable = f.reusable && durable; durable {
+	f.reusable = f.reusable && durable
+	if durable {
 		d.usage.Live += f.live.add(written)
 	} else {
 		d.addDeadLocked(number, written.bytes())

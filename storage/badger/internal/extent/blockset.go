@@ -54,7 +54,8 @@ func (s *blockSet) remove(r blockRange) int64 {
 // replace substitutes ranges for s[lo:hi] and returns the change in bytes.
 func (s *blockSet) replace(lo, hi int, ranges blockSet) int64 {
 	change := ranges.bytes() - (*s)[lo:hi].bytes()
-	if *s = slices.Replace(*s, lo, hi, ranges...); cap(*s) > 4*len(*s)+8 {
+	*s = slices.Replace(*s, lo, hi, ranges...)
+	if cap(*s) > 4*len(*s)+8 {
 		*s = append(blockSet(nil), *s...)
 	}
 	return change

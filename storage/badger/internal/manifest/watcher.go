@@ -68,7 +68,8 @@ func (w *Watcher) markWritten(outputs *tableReader) bool {
 	known := len(outputs.counts) > 0
 	for _, keys := range outputs.counts {
 		known = known && w.pending[keys] > 0
-		if w.pending[keys]--; w.pending[keys] <= 0 {
+		w.pending[keys]--
+		if w.pending[keys] <= 0 {
 			delete(w.pending, keys)
 		}
 	}
