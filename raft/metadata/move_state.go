@@ -79,7 +79,9 @@ func (a *AlterReplicas) requester() Requester {
 
 // nextMove returns the move of p after a is applied. It returns p.Move itself if a does not affect it.
 func (a *AlterReplicas) nextMove(p *Partition) *Move {
-	current, target, requester := p.VoterNodes(), voterNodes(a.Targets), a.requester()
+	current := p.VoterNodes()
+	target := voterNodes(a.Targets)
+	requester := a.requester()
 	switch {
 	case p.RaftGroup == MetaRaftGroup:
 		return nil
