@@ -31,7 +31,7 @@
 //
 // Replicated state belongs to the deterministic state machines:
 //
-//   - raft/metadata/mirrors.go, raft/metadata/writable.go: definitions and read-only topics
+//   - raft/metadata/mirrors.go, raft/metadata/topic_operations.go: definitions and read-only topics
 //   - raft/metadata/mirror_recopy.go: replacement of a partition
 //   - raft/partition/stage_import.go, raft/partition/import_state.go: imports, also used by restores
 //   - actors/replica/import.go: the replica message for an import

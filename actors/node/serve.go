@@ -178,16 +178,13 @@ func (b *builder) openCoordinators() error {
 type internalClient struct{ *services }
 
 func (c internalClient) Append(topic string, partition int32, b batch.Batch, done func(*protocol.Error)) {
-	if err := c.Image().CheckNotRegistryOwned(topic); err != nil {
-		done(err)
-		return
-	}
-	t := c.Image().Topics[topic]
+	image := c.Image()
+	t := image.Topics[topic]
 	if t == nil {
 		done(protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", topic))
 		return
 	}
-	handler.Append(c, c, t, partition, b, done)
+	handler.Append(c, c, image, t, partition, b, done)
 }
 
 func (c internalClient) CreateTopic(ctx context.Context, topic string, settings map[string]string) error {

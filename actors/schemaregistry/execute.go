@@ -100,7 +100,7 @@ func (s *Service) executeLocally(ctx context.Context, c registry.Command) outcom
 	case topic.Partitions[0].RaftGroup != current.position.RaftGroup:
 		return failure(errors.New("the _schemas topic was replaced"))
 	}
-	if err := host.CheckWritable(topic); err != nil {
+	if err := s.node.Schemas.CheckWritable(topic); err != nil {
 		return failure(registry.Errorf(registry.NotPermitted, "The schema registry is read-only: %s", err.Detail))
 	}
 	if err := s.node.Schemas.Append(ctx, current.position, s.buildBatch(records)); err != nil {

@@ -71,15 +71,13 @@ func checkPartitionCount(c Cluster, t *metadata.Topic, count int) *protocol.Erro
 	case added < 0:
 		return protocol.Errorf(kerr.InvalidPartitions,
 			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, current, count)
-	case IsInternal(t.Name):
-		return protocol.Errorf(kerr.InvalidPartitions,
-			"cannot add partitions to %s: its partition count determines coordinator assignment", t.Name)
 	case added > MaxPartitionsPerRequest:
 		return ErrTooManyPartitions
 	case t.Mirror.Active():
 		return nil // A mirror must follow its source.
 	}
-	return partitionCount.check(c, t.Name, int64(current), int64(count))
+	return cmp.Or(c.Image().CheckOperation(t, metadata.OpCreatePartitions),
+		partitionCount.check(c, t.Name, int64(current), int64(count)))
 }
 
 // addReadOnlyReplicas adds read-only replicas to each partition with index from or higher.

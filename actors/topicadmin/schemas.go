@@ -49,14 +49,3 @@ func checkSchemasConfigs(c Cluster, t *metadata.Topic, configs map[string]string
 }
 
 const deletableSetting = "troupe.registry.deletable"
-
-// CheckSchemasDeletion returns an error if t stores the schema registry and its deletion has not
-// been enabled. A read-only mirror or an unfinished restore can be deleted, because it is only a
-// copy.
-func CheckSchemasDeletion(c Cluster, t *metadata.Topic) error {
-	if !c.Image().RegistryOwns(t.Name) || t.Mirror.Active() || t.Restoring || c.TopicSetting(t, deletableSetting).Bool() {
-		return nil
-	}
-	return protocol.Errorf(kerr.PolicyViolation, "deleting topic %s would delete all schemas and let the registry "+
-		"reuse their IDs: to allow this, run `troupe topic alter %[1]s --set %s=true`", t.Name, deletableSetting)
-}

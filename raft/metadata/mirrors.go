@@ -58,6 +58,22 @@ func (m *Mirror) IsCutOver(topic string) bool {
 	return found || m.State.CutOver()
 }
 
+// TopicMirror marks a topic as the read-only destination of a mirror.
+type TopicMirror struct {
+	Name     string  `json:"Name"`
+	SourceID TopicID `json:"SourceID"` // zero if the source has no topic IDs
+	// Shared contains, for each partition that existed before the mirror, the offset up to which it
+	// equals the source.
+	Shared []int64 `json:"Shared,omitempty"`
+	// Promoted is set once the topic is writable. The link remains until the mirror is deleted.
+	Promoted bool `json:"Promoted,omitempty"`
+
+	Unknown Unknown `json:"-"`
+}
+
+// Active reports whether the topic is a read-only mirror. m may be nil.
+func (m *TopicMirror) Active() bool { return m != nil && !m.Promoted }
+
 // MirrorSource contains the connection settings of a source cluster. Only Brokers may be displayed.
 type MirrorSource struct {
 	Brokers []string `json:"brokers"`
@@ -265,7 +281,7 @@ func (a *AlterMirror) attach(i *Image) *protocol.Error {
 		// The partitions would reject the older import session.
 		return protocol.Errorf(kerr.InvalidRequest, "a newer mirror promoted topic %q: create a new mirror", t.Name)
 	}
-	if err := t.CheckWritable(); err != nil {
+	if err := i.CheckOperation(t, OpBrokerWrite); err != nil {
 		return err
 	}
 	if err := a.Attach.CheckCutover(t); err != nil {

@@ -56,7 +56,7 @@ func TestMirrorLifeCycle(t *testing.T) {
 	h.mustApply(grow)
 	promoted := h.mustApply(alter(AlterMirror{State: MirrorPromoting}))
 	for _, name := range []string{"t", "u"} {
-		if running.Topics[name].CheckWritable() == nil || promoted.Topics[name].CheckWritable() != nil {
+		if acceptsProduce(running, name) || !acceptsProduce(promoted, name) {
 			t.Errorf("topic %s must be writable only after promotion", name)
 		}
 	}
@@ -96,8 +96,8 @@ func TestMirrorPromotionByTopic(t *testing.T) {
 	h.mustReject(alter(AlterMirror{Recopy: &RecopyPartition{RaftGroup: promoting.Partition("first", 0).RaftGroup}}))
 	h.mustApply(grow(second))
 	released := h.mustApply(alter(AlterMirror{Release: []TopicID{first, second}}))
-	if promoting.Topics["first"].CheckWritable() == nil || released.Topics["first"].CheckWritable() != nil ||
-		released.Topics["second"].CheckWritable() == nil || released.Mirrors["m"].State != MirrorRunning {
+	if acceptsProduce(promoting, "first") || !acceptsProduce(released, "first") ||
+		acceptsProduce(released, "second") || released.Mirrors["m"].State != MirrorRunning {
 		t.Errorf("only the promoted topic must be writable, after its release: %s", h.m.Snapshot())
 	}
 	h.mustReject(alter(AlterMirror{Delete: true}))

@@ -16,7 +16,7 @@ func TestRestoringTopicIsSuspendedUntilFinish(t *testing.T) {
 	h.mustApply(finish)
 	for image, want := range map[*Image]bool{before: true, reloaded.Image(): true, h.mustApply(finish): false} {
 		u := image.Topics["u"]
-		if u.Restoring != want || (u.CheckWritable() != nil) != want || (u.Settings().Policy.RetentionMS < 0) != want {
+		if u.Restoring != want || acceptsProduce(image, "u") == want || (u.Settings().Policy.RetentionMS < 0) != want {
 			t.Errorf("got %+v with policy %+v, want suspended = %v", u, u.Settings().Policy, want)
 		}
 	}

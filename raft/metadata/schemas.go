@@ -1,11 +1,6 @@
 package metadata
 
-import (
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/raft/partition"
-)
+import "github.com/troupe-mq/troupe/raft/partition"
 
 // RegistryOwns reports whether topic is Schemas and a registered node, even a stopped one, has the
 // schema registry enabled. The topic need not exist.
@@ -19,16 +14,6 @@ func (i *Image) RegistryOwns(topic string) bool {
 		}
 	}
 	return false
-}
-
-// CheckNotRegistryOwned returns an error if only the schema registry may change the topic's records
-// and partition count.
-func (i *Image) CheckNotRegistryOwned(topic string) *protocol.Error {
-	if !i.RegistryOwns(topic) {
-		return nil
-	}
-	return protocol.Errorf(kerr.PolicyViolation, "topic %q belongs to the built-in schema registry: use its REST "+
-		"API, or unset schema.registry.listen on all nodes to use an external registry", topic)
 }
 
 // RetentionPolicy returns the policy that retention must apply to t. It never deletes the

@@ -90,7 +90,8 @@ func (wr Writer) writeMarker(e Request, topic string, n int32, done func(*protoc
 	}
 	// A topic created for an import must remain empty until its session begins. An attached topic
 	// must first complete its local transactions. Afterwards, the partition decides.
-	if t := image.Topics[topic]; t.CheckWritable() != nil && t.Cutover == nil && v.Import.Session == 0 {
+	t := image.Topics[topic]
+	if image.CheckOperation(t, metadata.OpBrokerWrite) != nil && t.Cutover == nil && v.Import.Session == 0 {
 		done(partition.ErrReadOnlyMarker)
 		return
 	}

@@ -213,12 +213,12 @@ func (p *produceState) appendPartition(
 		p.addLeaderHint(l.partition, part)
 		return err
 	}
-	if err := p.call.Cluster.Image().CheckNotRegistryOwned(t.Name); err != nil {
-		return err
-	}
 	b, err := parseProduceBatch(request.Records, p.response.Version)
 	if err != nil {
 		p.call.logMalformedBatch(t.Name, request.Partition, err)
+		return err
+	}
+	if err := p.call.Cluster.Image().CheckOperation(t, metadata.OpProduce); err != nil {
 		return err
 	}
 	validator := newBatchValidator(p.call.Cluster, t)

@@ -47,14 +47,8 @@ func newBatchValidator(c LocalNode, t *metadata.Topic) *batchValidator {
 // validate verifies the records of a batch whose header is already checked. It returns the batch to
 // store, with a corrected maximum timestamp and in the topic's codec.
 func (bv *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) {
-	switch {
-	case bv.topic.Internal:
-		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic %q is internal", bv.topic.Name)
-	case b.AppendTime():
+	if b.AppendTime() {
 		return nil, protocol.Errorf(kerr.InvalidTimestamp, "producers may not set the timestamp type to LogAppendTime")
-	}
-	if err := bv.topic.CheckWritable(); err != nil {
-		return nil, err
 	}
 	if err := bv.checkSize(b); err != nil {
 		return nil, err
@@ -169,10 +163,15 @@ func (bv *batchValidator) recordErrorMessage(f batch.InvalidRecord) *string {
 // records that consumers could not decode. done is called exactly once, on any goroutine, and must
 // not block.
 func Append(
-	c LocalNode, s LocalStorage, t *metadata.Topic, partition int32, b batch.Batch, done func(*protocol.Error),
+	c LocalNode, s LocalStorage, image *metadata.Image, t *metadata.Topic, partition int32, b batch.Batch,
+	done func(*protocol.Error),
 ) {
 	l, err := lookupLeaderReplica(s, t, partition, -1)
 	if err != nil {
+		done(err)
+		return
+	}
+	if err := image.CheckOperation(t, metadata.OpProduce); err != nil {
 		done(err)
 		return
 	}

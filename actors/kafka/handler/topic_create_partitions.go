@@ -51,10 +51,7 @@ func (c *Call) authorizeAndAddPartitions(
 		}
 		return unknown
 	}
-	if err := c.Cluster.Image().CheckNotRegistryOwned(t.Name); err != nil {
-		return err
-	}
-	if err := t.CheckWritable(); err != nil {
+	if err := c.Cluster.Image().CheckOperation(t, metadata.OpCreatePartitions); err != nil {
 		return err
 	}
 	added := int(want.Count) - len(t.Partitions)

@@ -117,8 +117,8 @@ func TestCreatePartitionsRejectsInternalTopics(t *testing.T) {
 	for _, name := range []string{metadata.ConsumerOffsets, metadata.TransactionState, metadata.ShareGroupState} {
 		more := kmsg.NewCreatePartitionsRequestTopic()
 		more.Topic, more.Count = name, 2
-		topic := &metadata.Topic{Name: name, Partitions: make([]*metadata.Partition, 1)}
-		assertKafkaError(t, "another partition of "+name, addPartitions(context.Background(), nil, topic, more,
+		topic := &metadata.Topic{Name: name, Internal: true, Partitions: make([]*metadata.Partition, 1)}
+		assertKafkaError(t, "another partition of "+name, addPartitions(t.Context(), newFakeCluster(t, 3), topic, more,
 			new(topicadmin.Budget), false), kerr.InvalidPartitions, "determines coordinator assignment")
 	}
 }

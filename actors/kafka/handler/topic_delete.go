@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -98,10 +97,8 @@ func (c *Call) findDeletableTopic(want kmsg.DeleteTopicsRequestTopic) (*metadata
 	if err != nil {
 		return nil, err
 	}
-	if t.Internal {
-		return t, protocol.Errorf(kerr.InvalidTopicException,
-			"the internal topic %s cannot be deleted: internal topics store group offsets and transaction state",
-			t.Name)
+	if err := c.Cluster.Image().CheckOperation(t, metadata.OpDeleteTopic); err != nil {
+		return t, err
 	}
-	return t, topicadmin.CheckSchemasDeletion(c.Cluster, t)
+	return t, nil
 }

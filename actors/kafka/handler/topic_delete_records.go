@@ -92,26 +92,14 @@ func newDeleteRecordsResults(request *kmsg.DeleteRecordsRequest) (topics []kmsg.
 	return topics
 }
 
-// findTrimmableTopic returns a topic whose records the client may delete. Like Kafka, it rejects
-// internal and compact-only topics, whose oldest records may still hold current state.
+// findTrimmableTopic returns a topic whose records the client may delete.
 func (c *Call) findTrimmableTopic(name string) (*metadata.Topic, *protocol.Error) {
 	t, err := c.Topic(name, [16]byte{}, false, authz.Delete)
 	if err != nil {
 		return nil, err
 	}
-	if t.Internal {
-		return nil, protocol.Errorf(kerr.InvalidTopicException, "records of the internal topic %s cannot be deleted",
-			name)
-	}
-	if err := c.Cluster.Image().CheckNotRegistryOwned(t.Name); err != nil {
+	if err := c.Cluster.Image().CheckOperation(t, metadata.OpDeleteRecords); err != nil {
 		return nil, err
-	}
-	if err := t.CheckWritable(); err != nil {
-		return nil, err
-	}
-	if policy := t.Settings().Policy; policy.Compact && !policy.Delete {
-		return nil, protocol.Errorf(kerr.PolicyViolation,
-			"records of topic %s cannot be deleted: its cleanup.policy is compact", name)
 	}
 	return t, nil
 }

@@ -134,10 +134,8 @@ func (c *Call) addTxnPartitionsForClient(a txn.AddPartitionsRequest, verifyOnly 
 	rejected := make(map[string]map[int32]*kerr.Error)
 	for _, t := range a.Topics {
 		topic, err := c.Topic(t.Name, metadata.TopicID{}, false, authz.Write)
-		if err == nil && topic.Internal {
-			err = errTopicDenied // As in Kafka, clients may not cause marker writes to internal topics.
-		} else if err == nil {
-			err = c.Cluster.Image().CheckNotRegistryOwned(t.Name)
+		if err == nil {
+			err = c.Cluster.Image().CheckOperation(topic, metadata.OpAddToTransaction)
 		}
 		for _, p := range t.Partitions {
 			missing := err

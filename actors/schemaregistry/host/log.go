@@ -79,8 +79,8 @@ func (l *Log) localLeader() (*metadata.Topic, *replica.Ref, error) {
 
 // CheckWritable returns an error if the topic is read-only, or if its configuration would lose
 // schemas.
-func CheckWritable(t *metadata.Topic) *protocol.Error {
-	if err := t.CheckWritable(); err != nil {
+func (l *Log) CheckWritable(t *metadata.Topic) *protocol.Error {
+	if err := l.node.Image().CheckOperation(t, metadata.OpBrokerWrite); err != nil {
 		return err
 	}
 	if policy := t.Settings().Policy; !policy.Compact || policy.Delete {
@@ -123,7 +123,7 @@ func (l *Log) serveAppend(_ metadata.NodeID, r appendRequest, reply func(string,
 		reply(errNotLeader.Error(), nil)
 		return
 	}
-	if err := CheckWritable(t); err != nil {
+	if err := l.CheckWritable(t); err != nil {
 		reply(err.Detail, nil)
 		return
 	}
