@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -115,7 +116,7 @@ func (s ClusterState) commands(image *metadata.Image) (all []metadata.Command) {
 		all, rest = append(all, metadata.Command{AlterCredentials: c}), rest[n:]
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.GroupConfigs)) {
-		c := &metadata.AlterGroup{Group: id, Set: pointersTo(s.GroupConfigs[id])}
+		c := &metadata.AlterGroup{Group: id, Set: pointersTo(restoredOverrides(s.GroupConfigs[id], configdef.Group))}
 		all = append(all, metadata.Command{AlterGroup: c})
 	}
 	return all

@@ -28,6 +28,17 @@ func brokerConfigsOf(image *metadata.Image) map[metadata.NodeID]map[string]strin
 	return all
 }
 
+// restoredOverrides returns the topic or group settings that their copy policy does not exclude. It
+// retains unknown settings, so that a restore cannot silently lose those of a newer version.
+func restoredOverrides(configs map[string]string, lookup func(string) *configdef.Setting) map[string]string {
+	restored := maps.Clone(configs)
+	maps.DeleteFunc(restored, func(name, _ string) bool {
+		s := lookup(name)
+		return s != nil && !s.Copy.Restored()
+	})
+	return restored
+}
+
 // planDefaults selects the dynamic broker settings to restore, and reports a command for each of
 // the remaining settings that has a different value in the target.
 func (r *Restorer) planDefaults(plan *restorePlan) {
@@ -59,17 +70,17 @@ func (r *Restorer) reasonToOmitSetting(plan *restorePlan, node metadata.NodeID, 
 		return "this version does not accept it"
 	}
 	_, explicit := r.Local.ExplicitSetting(plan.image, name)
-	switch {
+	switch policy := configdef.Broker(name).Copy; {
 	case node != metadata.DefaultNode:
 		return "it applies to one node of the original cluster"
 	case plan.inUse:
 		return "it would affect the existing topics and clients"
 	case explicit:
 		return "this cluster has its own value"
-	case strings.Contains(name, "connection"):
-		return "connection limits depend on the network"
-	case strings.Contains(name, "replication.throttle") || name == configdef.AutoReplicaRebalance:
+	case policy.Restore == configdef.OmitTemporary:
 		return "it may have been temporary"
+	case !policy.Restored():
+		return "it depends on the machines or the network"
 	case name == "backup.enable" && plan.FromSource && r.OwnBucket == nil:
 		return "this cluster has no object.store.url"
 	}

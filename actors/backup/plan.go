@@ -390,12 +390,14 @@ func (r *Restorer) chooseAction(t *topicRestore, existing *metadata.Topic, plan 
 
 func (p *restorePlan) topicConfigs(source *Topic) map[string]string {
 	configs := make(map[string]string)
-	for _, name := range inheritedSettings {
-		if v, ok := source.Inherited[name]; ok && v != p.local.TopicSetting(p.image, &metadata.Topic{}, name).Text() {
+	for name, v := range source.Inherited {
+		s := configdef.Topic(name)
+		if s != nil && s.Copy.Restore == configdef.RestoreEffective &&
+			v != p.local.TopicSetting(p.image, &metadata.Topic{}, name).Text() {
 			configs[name] = v
 		}
 	}
-	maps.Copy(configs, source.Configs)
+	maps.Copy(configs, restoredOverrides(source.Configs, configdef.Topic))
 	maps.Copy(configs, p.Configs)
 	return configs
 }

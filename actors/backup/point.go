@@ -86,7 +86,7 @@ type Topic struct {
 	Internal          bool              `json:"internal,omitempty"`
 	ReplicationFactor int               `json:"replication_factor"`
 	Configs           map[string]string `json:"configs,omitempty"`
-	// Inherited contains the values of inheritedSettings that Configs does not override.
+	// Inherited contains the values of the configdef.RestoreEffective settings that Configs does not override.
 	Inherited  map[string]string `json:"inherited,omitempty"`
 	Partitions []Partition       `json:"partitions"`
 }

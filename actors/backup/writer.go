@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -35,13 +36,6 @@ type UploadResult struct {
 
 // errCutObsolete means that the log no longer has the content that it had at the cut.
 var errCutObsolete = errors.New("records were deleted or compacted before they were uploaded")
-
-// inheritedSettings are preserved even if a topic does not override them, because a different
-// default in the restored cluster could delete or reject records, or fill the local disks.
-var inheritedSettings = []string{
-	"cleanup.policy", "delete.retention.ms", "local.retention.bytes", "local.retention.ms", "max.message.bytes",
-	"message.timestamp.type", "min.compaction.lag.ms", "retention.bytes", "retention.ms",
-}
 
 // Writer creates and expires the restore points of one cluster. It is not safe for concurrent use.
 type Writer struct {
@@ -273,9 +267,9 @@ func (w *Writer) planUploads(p *Point, c *cut) (uploads []*upload) {
 			Inherited:         make(map[string]string),
 			Partitions:        make([]Partition, len(t.Partitions)),
 		}
-		for _, name := range inheritedSettings {
-			if _, overridden := t.Configs[name]; !overridden {
-				topic.Inherited[name] = w.Local.TopicSetting(c.image, t, name).Text()
+		for _, s := range configdef.TopicSettings {
+			if _, overridden := t.Configs[s.Name]; !overridden && s.Copy.Restore == configdef.RestoreEffective {
+				topic.Inherited[s.Name] = w.Local.TopicSetting(c.image, t, s.Name).Text()
 			}
 		}
 		for i, source := range t.Partitions {

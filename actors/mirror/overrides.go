@@ -85,7 +85,7 @@ func withOverrides(settings, overrides map[string]string) map[string]string {
 	compacted := strings.Contains(settings["cleanup.policy"], "compact")
 	for name, text := range overrides {
 		v, err := configdef.ParseTopic(name, text)
-		if err == nil && (!compacted || !slices.Contains(source.TieringSettings, name)) {
+		if err == nil && (!compacted || configdef.Topic(name).Copy.Mirror != configdef.MirrorIfTiered) {
 			merged[name] = v.Text()
 		}
 	}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -186,7 +186,7 @@ func (s *syncer) changedSettings(t *metadata.Topic, settings source.Settings) ma
 		if !overridden {
 			current = s.node.TopicSetting(t, name).Text()
 		}
-		if current != value || !overridden && slices.Contains(source.RetentionSettings, name) {
+		if current != value || !overridden && configdef.Topic(name).Copy.Mirror == configdef.MirrorAlways {
 			changed[name] = value
 		}
 	}

@@ -56,9 +56,6 @@ func (n *NewTopic) Plan(c Cluster) error {
 		return protocol.Errorf(kerr.InvalidTopicException, "%s is the name of an internal topic", n.Name)
 	}
 	n.Configs = maps.Clone(n.Configs) // The caller may share the map.
-	if n.RestoredFrom != "" {
-		delete(n.Configs, deletableSetting) // The confirmation applied to the original topic.
-	}
 	for name, text := range n.Configs {
 		v, err := configdef.ParseTopic(name, text)
 		if err != nil {

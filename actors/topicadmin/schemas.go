@@ -47,5 +47,3 @@ func checkSchemasConfigs(c Cluster, t *metadata.Topic, configs map[string]string
 	}
 	return nil
 }
-
-const deletableSetting = "troupe.registry.deletable"

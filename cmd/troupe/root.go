@@ -161,10 +161,6 @@ var catalog = config.Catalog{
 		_, native := config.Find(name)
 		return c != nil && c.Support == configdef.NotApplicable && !native
 	},
-	Secret: func(name string) bool {
-		c := configdef.Broker(name)
-		return c != nil && c.Secret()
-	},
 	Validate: func(name, value string) error {
 		if err := configdef.CheckBroker(name, value); err != nil {
 			return err

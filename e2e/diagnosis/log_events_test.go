@@ -44,7 +44,7 @@ func TestLogRecordsStartupAndAdministrativeChanges(t *testing.T) {
 	check(admin.DeleteRecords(ctx, offsets))
 	check(admin.CreatePartitions(ctx, 1, "orders"))
 	check(admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("7000")}}, "orders"))
-	check(admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "compression.type", Value: new("lz4")}}))
+	check(admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "backup.topics", Value: new("orders")}}))
 	check(admin.CreateACLs(ctx, kadm.NewACLs().Deny("User:*").Topics("private").
 		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)))
 	_, _ = admin.DescribeTopicConfigs(ctx, "private") // denied
@@ -67,7 +67,7 @@ func TestLogRecordsStartupAndAdministrativeChanges(t *testing.T) {
 	for _, change := range []string{
 		"topic.created.*orders", "transaction.aborted.*till.*orders", "group.offsets_set.*billing.*orders-0",
 		"group.deleted.*billing", "topic.records_deleted.*orders-0", `topic.partitions_added.*"to":2`,
-		"topic.config_changed.*orders.*retention.ms=7000", `broker.config_changed.*compression.type=\[redacted`,
+		"topic.config_changed.*orders.*retention.ms=7000", `broker.config_changed.*backup.topics=\[redacted`,
 		"acl.created.*DENY.*private", "access.denied.*private", "topic.deleted.*orders",
 	} {
 		want = append(want, change+`.*"principal":"User:ANONYMOUS"`)

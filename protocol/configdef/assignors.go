@@ -14,11 +14,11 @@ const inlineAssignment = "the group coordinator always computes assignments inli
 
 // assignorSettings are the group settings that configure assignors.
 var assignorSettings = []Setting{
-	rackTagsSetting(RackTags, "group."+RackTags,
+	restorable(rackTagsSetting(RackTags, "group."+RackTags,
 		"Comma-separated client tags for rack-aware assignment in a streams group. Where "+
 			"possible, the active and standby replicas of a task are assigned to members with "+
-			"different tag values."),
-	taskAssignorSetting(),
+			"different tag values.")),
+	restorable(taskAssignorSetting()),
 	notApplicable(boolSetting("consumer.assignor.offload.enable", "true", "", inlineAssignment)),
 	notApplicable(boolSetting("share.assignor.offload.enable", "true", "", inlineAssignment)),
 	notApplicable(boolSetting("streams.assignor.offload.enable", "true", "", inlineAssignment)),

@@ -28,9 +28,9 @@ func buildBrokerSettings() []Setting {
 			"Listener addresses advertised to clients in metadata responses.")),
 		readOnly(boolSetting("allow.everyone.if.no.acl.found", "false", "",
 			"Whether the authorizer allows all principals to access resources that have no ACLs.")),
-		readOnly(enumSetting("authorizer.class.name", "", "",
+		readOnly(public(enumSetting("authorizer.class.name", "", "",
 			"Authorizer for client requests. Set it to Kafka's StandardAuthorizer class name to "+
-				"enforce ACLs. If empty, all requests are allowed.", "", StandardAuthorizer)),
+				"enforce ACLs. If empty, all requests are allowed.", "", StandardAuthorizer))),
 		readOnly(boolSetting("auto.create.topics.enable", "true", "",
 			"Whether to create a topic automatically when a client requests metadata for a topic "+
 				"that does not exist.")),
@@ -52,9 +52,9 @@ func buildBrokerSettings() []Setting {
 		readOnly(intSetting("group.max.size", "2147483647", "", 1, "Maximum number of members in a classic group.")),
 		readOnly(intSetting("group.min.session.timeout.ms", "6000", "", 0,
 			"Minimum session timeout that a classic group member can request, in milliseconds.")),
-		longSetting("log.cleaner.backoff.ms", "15000", "", 0, maxLong,
+		restorable(longSetting("log.cleaner.backoff.ms", "15000", "", 0, maxLong,
 			"Interval in milliseconds between checks for partitions that need log compaction. The "+
-				"effective minimum is 100."),
+				"effective minimum is 100.")),
 		readOnly(doubleSetting("log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308",
 			"Maximum read rate of log compaction, in bytes per second. Retained records are "+
 				"replicated like produced records.")),
@@ -85,14 +85,14 @@ func buildBrokerSettings() []Setting {
 		readOnly(intSetting("producer.id.expiration.check.interval.ms", "600000", "", 1,
 			"Maximum interval in milliseconds between checks for idle idempotent producers. "+
 				"Retention checks also expire producers.")),
-		intSetting("producer.id.expiration.ms", "86400000", "", 1,
-			"Time in milliseconds after which a partition discards the state of an idle idempotent producer."),
+		restorable(intSetting("producer.id.expiration.ms", "86400000", "", 1,
+			"Time in milliseconds after which a partition discards the state of an idle idempotent producer.")),
 		readOnly(longSetting("queued.max.request.bytes", "-1", "", -1, maxLong,
 			"Maximum total size of in-flight requests per node, in bytes. -1 uses 1/8 of the node's memory.")),
-		enumSetting("replica.selector.class", RackSelector,
+		restorable(enumSetting("replica.selector.class", RackSelector,
 			"", "Replica selector for follower fetching (KIP-392). By default, consumers that set "+
 				"client.rack fetch from a replica in their rack. If empty, consumers fetch from the leader.",
-			RackSelector, ""),
+			RackSelector, "")),
 		notApplicable(longSetting("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "", 0,
 			maxLong, oneDirectory)),
 		readOnly(boolSetting("replication.factor.clamp.enable", "false", "",
@@ -112,6 +112,7 @@ func buildBrokerSettings() []Setting {
 		if t.Broker != "" {
 			t.Name = t.Broker
 			t.Broker = ""
+			t.Copy.Mirror = MirrorNever
 			all = append(all, t)
 		}
 	}
@@ -158,10 +159,10 @@ func retentionAndTxnSettings() []Setting {
 	}
 }
 
-// readOnly marks a setting as configurable only at startup.
+// readOnly marks a setting as configurable only at startup, which excludes it from copies.
 func readOnly(c Setting) Setting {
 	c.ReadOnly = true
-	return c
+	return siteSpecific(c)
 }
 
 var brokersByName = indexByName(BrokerSettings)

@@ -28,16 +28,17 @@ const (
 // ClientMetricsSettings lists the subscription settings, sorted by name. Match selectors are
 // validated by the package that evaluates them.
 var ClientMetricsSettings = []Setting{
-	{
+	siteSpecific(Setting{
 		Name: SubscribedInterval, Type: kmsg.ConfigTypeInt, Default: strconv.Itoa(DefaultInterval),
 		validate: checkInterval,
 		Doc:      "Interval in milliseconds at which clients push metrics.",
-	},
-	listSetting(SubscribedMatch,
+	}),
+	siteSpecific(listSetting(SubscribedMatch,
 		"", "Comma-separated name=pattern selectors, all of which a client must match. If empty, "+
-			"the subscription applies to all clients."),
-	listSetting(SubscribedMetrics, "", "Comma-separated name prefixes of the metrics that clients push. Use * for all "+
-		"metrics or an empty value for none."),
+			"the subscription applies to all clients.")),
+	siteSpecific(listSetting(SubscribedMetrics, "",
+		"Comma-separated name prefixes of the metrics that clients push. Use * for all "+
+			"metrics or an empty value for none.")),
 }
 
 // telemetryMaxBytesSetting defines telemetry.max.bytes.

@@ -30,15 +30,15 @@ func connectionLimitSettings() []Setting {
 	overrides.refine = refineAddressOverrides
 	return []Setting{
 		// Kafka allows 0, but exempts its inter-broker listener. Here, no client could revert the change.
-		intSetting(MaxConnections, "2147483647", "", 1,
+		siteSpecific(intSetting(MaxConnections, "2147483647", "", 1,
 			"Maximum number of client connections per node. At the limit, the longest-idle "+
-				"connection is closed to admit a new connection. A listener prefix sets an additional limit."),
-		intSetting(MaxConnectionRate, "2147483647", "", 1,
+				"connection is closed to admit a new connection. A listener prefix sets an additional limit.")),
+		siteSpecific(intSetting(MaxConnectionRate, "2147483647", "", 1,
 			"Maximum number of new client connections per second and node. Further connections are "+
-				"delayed. A listener prefix sets an additional limit."),
-		intSetting(perAddressLimit, "2147483647", "", 0,
-			"Maximum number of client connections from one IP address. 0 requires "+perAddressOverrides+"."),
-		overrides,
+				"delayed. A listener prefix sets an additional limit.")),
+		siteSpecific(intSetting(perAddressLimit, "2147483647", "", 0,
+			"Maximum number of client connections from one IP address. 0 requires "+perAddressOverrides+".")),
+		siteSpecific(overrides),
 	}
 }
 

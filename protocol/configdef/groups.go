@@ -11,14 +11,14 @@ import (
 var GroupSettings = slices.Concat(consumerSettings, shareSettings, streamsSettings, assignorSettings)
 
 var consumerSettings = []Setting{
-	intSetting("consumer.heartbeat.interval.ms", "5000", "group.consumer.heartbeat.interval.ms", 1,
-		"Heartbeat interval for consumer group members, in milliseconds."),
-	intSetting("consumer.session.timeout.ms", "45000", "group.consumer.session.timeout.ms", 1,
-		"Time in milliseconds without a heartbeat after which a consumer group member is removed."),
-	intSetting("consumer.assignment.interval.ms", "1000", "group.consumer.assignment.interval.ms", 0,
+	restorable(intSetting("consumer.heartbeat.interval.ms", "5000", "group.consumer.heartbeat.interval.ms", 1,
+		"Heartbeat interval for consumer group members, in milliseconds.")),
+	restorable(intSetting("consumer.session.timeout.ms", "45000", "group.consumer.session.timeout.ms", 1,
+		"Time in milliseconds without a heartbeat after which a consumer group member is removed.")),
+	restorable(intSetting("consumer.assignment.interval.ms", "1000", "group.consumer.assignment.interval.ms", 0,
 		"Minimum time in milliseconds between assignments of a consumer group, which batches "+
 			"membership changes. A departed member's partitions are reassigned immediately, "+
-			"unless another departure just caused a reassignment."),
+			"unless another departure just caused a reassignment.")),
 }
 
 // consumerBounds contains the default minimum and maximum of each consumer group override.

@@ -17,6 +17,7 @@ const (
 func moveSettings() []Setting {
 	cordoned := listSetting(CordonedLogDirs, "",
 		"Set to * or the data directory to place no new replicas on this node. Existing replicas remain.")
+	cordoned.visibility = Logged
 	cordoned.validate = func(v Value) *protocol.Error {
 		if dirs := v.List(); len(dirs) > 1 && slices.Contains(dirs, "*") {
 			return v.invalid("When cordoned.log.dirs is set to *, it must not contain other values")
@@ -24,25 +25,25 @@ func moveSettings() []Setting {
 		return nil
 	}
 	return []Setting{
-		cordoned,
+		temporary(cordoned),
 		readOnly(boolSetting("auto.leader.rebalance.enable", "true", "",
 			"Whether this node returns leaderships to their preferred leaders automatically.")),
 		readOnly(longSetting("leader.imbalance.check.interval.seconds", "1", "", 1, maxLong,
 			"Interval in seconds between automatic transfers to preferred leaders. Kafka's default is 300.")),
-		boolSetting(AutoReplicaRebalance, "true", "",
+		temporary(boolSetting(AutoReplicaRebalance, "true", "",
 			"Whether the cluster moves replicas to balance nodes and racks. Repairs, decommissioning and "+
-				"reassignments are not affected. Cluster-wide. Troupe only."),
-		longSetting("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
+				"reassignments are not affected. Cluster-wide. Troupe only.")),
+		temporary(longSetting("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
 			"Maximum rate in bytes per second at which a node receives the new replicas in "+
-				"follower.replication.throttled.replicas. Set it dynamically, or identically on all nodes."),
-		longSetting("leader.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
+				"follower.replication.throttled.replicas. Set it dynamically, or identically on all nodes.")),
+		temporary(longSetting("leader.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
 			"Maximum rate in bytes per second at which the leaders in leader.replication.throttled.replicas "+
-				"on a node send to new replicas. Set it dynamically, or identically on all nodes."),
-		boolSetting(ThrottleAllReplicas, "false", "",
+				"on a node send to new replicas. Set it dynamically, or identically on all nodes.")),
+		temporary(boolSetting(ThrottleAllReplicas, "false", "",
 			"Whether the replication throttle rates apply to all new replicas, including those of automatic "+
-				"moves, regardless of the topics' throttled replica lists. Troupe only."),
-		boolSetting(RaiseTwoReplicas, "true", "",
+				"moves, regardless of the topics' throttled replica lists. Troupe only.")),
+		restorable(boolSetting(RaiseTwoReplicas, "true", "",
 			"Whether a new topic with replication factor 2 gets three replicas when three nodes exist, so that it "+
-				"tolerates a node failure. Explicit assignments are not changed. Troupe only."),
+				"tolerates a node failure. Explicit assignments are not changed. Troupe only.")),
 	}
 }

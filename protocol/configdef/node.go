@@ -1,18 +1,47 @@
 package configdef
 
-import "slices"
-
-// nodeSettings lists the startup settings that Troupe adds to Kafka's. The server command defines them, and a test
-// there checks that this list is complete.
-var nodeSettings = []string{
-	"admin.token", "audit.allowed.operations", "audit.log", "bulk.advertised", "bulk.listen", "console.enabled",
-	"control.advertised", "control.listen", "data.dir", "disk.ballast.bytes",
-	"disk.erasure.deadline", "disk.extents.enabled", "disk.free.min.bytes",
-	"disk.free.min.percent", "disk.scrub.bytes.per.second", "disk.scrub.interval", "disk.slow.sync.threshold", "join",
-	"log.format", "log.level", "memory", "metrics.allow.anonymous", "metrics.listen", "metrics.partitions",
-	"otlp.endpoint", "otlp.metrics.interval", "otlp.protocol", "peer.tls.ca", "peer.tls.certificate", "peer.tls.stage",
-	"peers", "rebuild.bytes.per.second", "schema.registry.advertised.url", "schema.registry.basic.auth.user.info",
-	"schema.registry.listen", "schema.registry.url", "security.insecure", "shutdown.timeout", "trace.ratio",
+// nodeSettings contains the visibility of each startup setting that Troupe adds to Kafka's. These settings are never
+// copied. The server command defines their syntax, and a test there checks that this table is complete.
+var nodeSettings = map[string]Visibility{
+	"admin.token":                          Secret,
+	"audit.allowed.operations":             Public,
+	"audit.log":                            Private,
+	"bulk.advertised":                      Private,
+	"bulk.listen":                          Private,
+	"console.enabled":                      Public,
+	"control.advertised":                   Private,
+	"control.listen":                       Private,
+	"data.dir":                             Private,
+	"disk.ballast.bytes":                   Public,
+	"disk.erasure.deadline":                Public,
+	"disk.extents.enabled":                 Public,
+	"disk.free.min.bytes":                  Public,
+	"disk.free.min.percent":                Public,
+	"disk.scrub.bytes.per.second":          Public,
+	"disk.scrub.interval":                  Public,
+	"disk.slow.sync.threshold":             Public,
+	"join":                                 Private,
+	"log.format":                           Public,
+	"log.level":                            Public,
+	"memory":                               Public,
+	"metrics.allow.anonymous":              Public,
+	"metrics.listen":                       Private,
+	"metrics.partitions":                   Public,
+	"otlp.endpoint":                        PrivateURL,
+	"otlp.metrics.interval":                Public,
+	"otlp.protocol":                        Public,
+	"peer.tls.ca":                          Private,
+	"peer.tls.certificate":                 Private,
+	"peer.tls.stage":                       Public,
+	"peers":                                Private,
+	"rebuild.bytes.per.second":             Public,
+	"schema.registry.advertised.url":       PrivateURL,
+	"schema.registry.basic.auth.user.info": Secret,
+	"schema.registry.listen":               Private,
+	"schema.registry.url":                  PrivateURL,
+	"security.insecure":                    Public,
+	"shutdown.timeout":                     Public,
+	"trace.ratio":                          Public,
 }
 
 // IsStartupOnly reports whether name is a broker setting that only the startup configuration can set.
@@ -20,5 +49,6 @@ func IsStartupOnly(name string) bool {
 	if s := Broker(name); s != nil {
 		return s.ReadOnly
 	}
-	return slices.Contains(nodeSettings, name)
+	_, ok := nodeSettings[name]
+	return ok
 }

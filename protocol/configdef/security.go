@@ -34,10 +34,10 @@ var securitySettings = []Setting{
 		"Whether a dynamic keystore update may change the certificate's distinguished name."),
 	boolSetting("ssl.allow.san.changes", "false", "",
 		"Whether a dynamic keystore update may remove subject alternative names from the certificate."),
-	ignoreCase(enumSetting("ssl.client.auth", "none", "",
+	ignoreCase(public(enumSetting("ssl.client.auth", "none", "",
 		"Client certificate authentication (mTLS): required, requested (optional) or none. Applies to a "+
 			"SASL_SSL listener only if set with the listener prefix.",
-		"required", "requested", "none")),
+		"required", "requested", "none"))),
 	listSetting("ssl.enabled.protocols", "TLSv1.2,TLSv1.3",
 		"Enabled TLS versions. Versions before TLS 1.2 are not supported."),
 	listSetting("ssl.cipher.suites", "",
@@ -46,9 +46,9 @@ var securitySettings = []Setting{
 	stringSetting("ssl.principal.mapping.rules", "DEFAULT", "",
 		"Comma-separated rules that map a client certificate's distinguished name to a "+
 			"username: RULE:pattern/replacement/[L|U] or DEFAULT. The first matching rule applies."),
-	listSetting("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512",
+	public(listSetting("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512",
 		"Authentication mechanisms enabled on SASL listeners: SCRAM-SHA-256, SCRAM-SHA-512, "+
-			"PLAIN or OAUTHBEARER."),
+			"PLAIN or OAUTHBEARER.")),
 	passwordSetting("sasl.jaas.config", "JAAS configuration that defines SASL/PLAIN users as user_NAME=\"PASSWORD\"."),
 	stringSetting("sasl.jaas.file", "", "",
 		"Path of a JAAS file, as in Java's java.security.auth.login.config. Its LISTENER.KafkaServer or "+
@@ -67,7 +67,7 @@ var securitySettings = []Setting{
 			"its token expires."),
 	intSetting("connection.failed.authentication.delay.ms", "100", "", 0,
 		"Delay before responding to a failed authentication attempt, in milliseconds."),
-	stringSetting("sasl.oauthbearer.jwks.endpoint.url", "", "",
+	urlSetting("sasl.oauthbearer.jwks.endpoint.url",
 		"URL (https, http or file) of the JWKS used to verify OAuth token signatures."),
 	longSetting("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", "", 1, maxLong,
 		"JWKS refresh interval in milliseconds. An unknown key ID triggers an immediate refresh."),
@@ -88,6 +88,7 @@ var securitySettings = []Setting{
 		"Allowed clock skew between the OAuth token issuer and the broker, in seconds."),
 	stringSetting("sasl.oauthbearer.sub.claim.name", "sub", "",
 		"Name of the OAuth token claim that contains the username."),
+	notApplicable(urlSetting("sasl.oauthbearer.token.endpoint.url", peerTLS)),
 }
 
 // tokenSettings are Kafka's delegation token settings.
@@ -110,9 +111,6 @@ const TokenSecret = "delegation.token.secret.key"
 func passwordSetting(name, doc string) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypePassword, Doc: doc}
 }
-
-// Secret reports whether the setting's value must be omitted from logs and responses.
-func (s *Setting) Secret() bool { return s.Type == kmsg.ConfigTypePassword }
 
 func allReadOnly(configs []Setting) (all []Setting) {
 	for _, c := range configs {
@@ -139,6 +137,9 @@ func lookupListenerSetting(name string) *Setting {
 		(isStoreSetting(rest) || rest == MaxConnections || rest == MaxConnectionRate) {
 		dynamic := *base
 		dynamic.Name, dynamic.ReadOnly = name, false
+		if isStoreSetting(rest) {
+			dynamic = restorable(dynamic)
+		}
 		return &dynamic
 	}
 	if rest != "sasl.scram.bootstrap.users.file" && hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",

@@ -22,7 +22,11 @@ type Setting struct {
 	ReadOnly bool
 	// Support classifies the setting. Unless it is Implemented, Doc states the reason.
 	Support Support
+	// Copy determines whether restores and mirrors apply the setting.
+	Copy CopyPolicy
 
+	// visibility optionally replaces the default for the type. See Setting.Visibility.
+	visibility Visibility
 	// refine optionally completes the conversion of a string setting that has its own syntax.
 	refine func(Value) (Value, *protocol.Error)
 	// validate optionally restricts new values.
@@ -154,6 +158,11 @@ func enumListSetting(name, defaultValue, broker, doc string, all ...string) Sett
 
 func stringSetting(name, defaultValue, broker, doc string) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: defaultValue, Broker: broker, Doc: doc}
+}
+
+// urlSetting defines a URL, which may contain credentials.
+func urlSetting(name, doc string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeString, Doc: doc, visibility: PrivateURL}
 }
 
 // maxValueBytes is the maximum length of a value, matching the string limit of older Kafka protocol

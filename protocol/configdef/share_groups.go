@@ -24,47 +24,47 @@ func validateNotInternalTopic(v Value) *protocol.Error {
 // shareSettings are the per-group settings of share groups (KIP-932), with Kafka 4.4's names and
 // defaults.
 var shareSettings = []Setting{
-	boolSetting("errors.deadletterqueue.copy.record.enable", "false", "",
+	restorable(boolSetting("errors.deadletterqueue.copy.record.enable", "false", "",
 		"Whether dead-letter records include the original key, value and headers. If false, "+
-			"they only identify the original record."),
-	{
+			"they only identify the original record.")),
+	restorable(Setting{
 		Name: DeadLetterTopic, Type: kmsg.ConfigTypeString, validate: validateNotInternalTopic,
 		Doc: "Dead-letter topic for records that the share group rejects or that reach the " +
 			"delivery limit. If empty, the dead-letter queue is disabled.",
-	},
-	{
+	}),
+	restorable(Setting{
 		Name: shareStart, Type: kmsg.ConfigTypeString, Default: "latest", refine: refineShareStart,
 		Doc: "Initial position of a share group in a partition: latest (log end), earliest (log " +
 			"start) or by_duration:PnDTnHnMnS (the given duration before now).",
-	},
-	intSetting("share.assignment.interval.ms", "1000", "group.share.assignment.interval.ms", 0,
-		"Minimum time in milliseconds between assignments of a share group, which batches membership changes."),
-	intSetting("share.delivery.count.limit", "5", "group.share.delivery.count.limit", 1,
-		"Maximum number of delivery attempts for a record in a share group."),
-	intSetting("share.heartbeat.interval.ms", "5000", "group.share.heartbeat.interval.ms", 1,
-		"Heartbeat interval for share group members, in milliseconds."),
-	enumSetting("share.isolation.level", "read_uncommitted", "",
+	}),
+	restorable(intSetting("share.assignment.interval.ms", "1000", "group.share.assignment.interval.ms", 0,
+		"Minimum time in milliseconds between assignments of a share group, which batches membership changes.")),
+	restorable(intSetting("share.delivery.count.limit", "5", "group.share.delivery.count.limit", 1,
+		"Maximum number of delivery attempts for a record in a share group.")),
+	restorable(intSetting("share.heartbeat.interval.ms", "5000", "group.share.heartbeat.interval.ms", 1,
+		"Heartbeat interval for share group members, in milliseconds.")),
+	restorable(enumSetting("share.isolation.level", "read_uncommitted", "",
 		"Transaction isolation level of the share group: read_committed delivers "+
 			"transactional records only after they are committed; read_uncommitted delivers all records.",
-		"read_uncommitted", "read_committed"),
-	intSetting("share.partition.max.record.locks", "2000", "group.share.partition.max.record.locks", 1,
+		"read_uncommitted", "read_committed")),
+	restorable(intSetting("share.partition.max.record.locks", "2000", "group.share.partition.max.record.locks", 1,
 		"Maximum number of in-flight records per partition in a share group, including "+
-			"records awaiting redelivery."),
-	intSetting("share.record.lock.duration.ms", "30000", "group.share.record.lock.duration.ms", 1,
+			"records awaiting redelivery.")),
+	restorable(intSetting("share.record.lock.duration.ms", "30000", "group.share.record.lock.duration.ms", 1,
 		"Time in milliseconds for which a share group member holds an acquired record before "+
-			"it can be redelivered."),
-	boolSetting("share.renew.acknowledge.enable", "true", "",
-		"Whether share group members can renew their record locks."),
-	intSetting("share.session.timeout.ms", "45000", "group.share.session.timeout.ms", 1,
-		"Time in milliseconds without a heartbeat after which a share group member is removed."),
-	boolSetting("troupe.share.delivery.time.enable", "false", "",
+			"it can be redelivered.")),
+	restorable(boolSetting("share.renew.acknowledge.enable", "true", "",
+		"Whether share group members can renew their record locks.")),
+	restorable(intSetting("share.session.timeout.ms", "45000", "group.share.session.timeout.ms", 1,
+		"Time in milliseconds without a heartbeat after which a share group member is removed.")),
+	restorable(boolSetting("troupe.share.delivery.time.enable", "false", "",
 		"Whether the share group delays delivery of a record until the time in its "+
-			"troupe.delivery.time.ms header. Troupe only."),
-	backoffSetting("troupe.share.retry.backoff.ms", "0",
+			"troupe.delivery.time.ms header. Troupe only.")),
+	restorable(backoffSetting("troupe.share.retry.backoff.ms", "0",
 		"Initial delay in milliseconds before the share group redelivers a record. The delay "+
-			"doubles with each attempt. Troupe only."),
-	backoffSetting("troupe.share.retry.backoff.max.ms", "60000",
-		"Maximum delay in milliseconds before the share group redelivers a record. Troupe only."),
+			"doubles with each attempt. Troupe only.")),
+	restorable(backoffSetting("troupe.share.retry.backoff.max.ms", "60000",
+		"Maximum delay in milliseconds before the share group redelivers a record. Troupe only.")),
 }
 
 // backoffSetting defines a delay in milliseconds of at most one day.
@@ -94,10 +94,10 @@ func shareBrokerSettings() (all []Setting) {
 	size := intSetting("group.share.max.size", "200", "", 1, "Maximum number of members in a share group.")
 	size.validate = inRange(1, math.MaxInt16)
 	return append(all, readOnly(size),
-		boolSetting("errors.deadletterqueue.auto.create.topics.enable", "false", "",
-			"Whether to create a share group's dead-letter topic automatically if it does not exist."),
-		stringSetting("errors.deadletterqueue.topic.name.prefix", "dlq.", "",
-			"Required name prefix of dead-letter topics. If empty, any name is allowed."),
+		restorable(boolSetting("errors.deadletterqueue.auto.create.topics.enable", "false", "",
+			"Whether to create a share group's dead-letter topic automatically if it does not exist.")),
+		restorable(stringSetting("errors.deadletterqueue.topic.name.prefix", "dlq.", "",
+			"Required name prefix of dead-letter topics. If empty, any name is allowed.")),
 		readOnly(intSetting("group.share.max.share.sessions", "2000", "", 1,
 			"Maximum number of share sessions per node. Each share consumer that fetches from the "+
 				"node uses one session.")),

@@ -8,27 +8,27 @@ import (
 
 // streamsSettings are the per-group settings of streams groups (KIP-1071).
 var streamsSettings = []Setting{
-	intSetting("streams.assignment.interval.ms", "1000", "group.streams.assignment.interval.ms", 0,
+	restorable(intSetting("streams.assignment.interval.ms", "1000", "group.streams.assignment.interval.ms", 0,
 		"Minimum time in milliseconds between assignments of a streams group, which batches "+
-			"membership changes."),
-	intSetting("streams.heartbeat.interval.ms", "5000", "group.streams.heartbeat.interval.ms", 1,
-		"Heartbeat interval for streams group members, in milliseconds."),
-	intSetting(initialDelay, "3000", "group."+initialDelay,
+			"membership changes.")),
+	restorable(intSetting("streams.heartbeat.interval.ms", "5000", "group.streams.heartbeat.interval.ms", 1,
+		"Heartbeat interval for streams group members, in milliseconds.")),
+	restorable(intSetting(initialDelay, "3000", "group."+initialDelay,
 		0, "Time in milliseconds that a previously empty streams group waits for more members "+
-			"before assigning tasks."),
-	intSetting("streams.session.timeout.ms", "45000", "group.streams.session.timeout.ms", 1,
-		"Time in milliseconds without a heartbeat after which a streams group member is removed."),
-	intSetting(numStandbys, "0", "group."+numStandbys, 0,
-		"Number of standby replicas of each stateful task in a streams group."),
-	intSetting(numWarmups, "2", "group."+numWarmups, 0,
+			"before assigning tasks.")),
+	restorable(intSetting("streams.session.timeout.ms", "45000", "group.streams.session.timeout.ms", 1,
+		"Time in milliseconds without a heartbeat after which a streams group member is removed.")),
+	restorable(intSetting(numStandbys, "0", "group."+numStandbys, 0,
+		"Number of standby replicas of each stateful task in a streams group.")),
+	restorable(intSetting(numWarmups, "2", "group."+numWarmups, 0,
 		"Maximum number of concurrent warm-up tasks in a streams group. They restore state on "+
 			"the new owner while the current owner continues processing. If 0, tasks move "+
-			"immediately and pause until their state is restored."),
-	intSetting(taskOffsets, "15000", "group."+taskOffsets, 1,
+			"immediately and pause until their state is restored.")),
+	restorable(intSetting(taskOffsets, "15000", "group."+taskOffsets, 1,
 		"Interval in milliseconds at which streams group members report changed task offsets. "+
-			"Kafka's default is 60000."),
-	longSetting(recoveryLag, "10000", "group."+recoveryLag, 0, maxLong,
-		"Maximum state restoration lag, in offsets, at which a streams group member can take over a task."),
+			"Kafka's default is 60000.")),
+	restorable(longSetting(recoveryLag, "10000", "group."+recoveryLag, 0, maxLong,
+		"Maximum state restoration lag, in offsets, at which a streams group member can take over a task.")),
 }
 
 // Streams group settings with irregular limits. See BoundsOf.

@@ -24,7 +24,7 @@ func (s Support) String() string { return [...]string{"implemented", "not applic
 // notApplicable marks s as having no effect. Its Doc must be a clause that states the reason.
 func notApplicable(s Setting) Setting {
 	s.Support, s.Doc = NotApplicable, "Has no effect: "+s.Doc+"."
-	return s
+	return restorable(s)
 }
 
 // rejected restricts s to its default and the equivalent values. Its Doc must be a clause that
@@ -42,7 +42,7 @@ func rejected(s Setting, equivalent ...string) Setting {
 		choices = "empty" + choices
 	}
 	s.Support, s.Doc = Rejected, "Must be "+choices+": "+reason+"."
-	return s
+	return restorable(s)
 }
 
 const (

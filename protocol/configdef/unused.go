@@ -181,7 +181,6 @@ var unusedSettings = []unusedSetting{
 		"org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever", true, peerTLS},
 	{"sasl.oauthbearer.scope", kmsg.ConfigTypeString, "", true, peerTLS},
 	{"sasl.oauthbearer.scope.claim.name", kmsg.ConfigTypeString, "scope", true, noScopes},
-	{"sasl.oauthbearer.token.endpoint.url", kmsg.ConfigTypeString, "", true, peerTLS},
 	{"security.inter.broker.protocol", kmsg.ConfigTypeString, "PLAINTEXT", true, peerTLS},
 	{"server.max.startup.time.ms", kmsg.ConfigTypeLong, "9223372036854775807", true, internalTuning},
 	{"share.coordinator.append.linger.ms", kmsg.ConfigTypeInt, "-1", true, internalTuning},

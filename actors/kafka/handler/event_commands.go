@@ -149,18 +149,11 @@ func partitionsAdded(image *metadata.Image, c *metadata.CreatePartitions, added 
 		"from", c.From, "to", c.From+added)
 }
 
-// brokerConfigChanged logs only numbers, booleans and cordoned directories, because other text can
-// contain secrets.
+// brokerConfigChanged redacts the values that can contain secrets.
 func brokerConfigChanged(c *metadata.AlterConfigs) adminChange {
-	safeTypes := []kmsg.ConfigType{
-		kmsg.ConfigTypeBoolean, kmsg.ConfigTypeShort, kmsg.ConfigTypeInt, kmsg.ConfigTypeLong, kmsg.ConfigTypeDouble,
-	}
 	set := maps.Clone(c.Set)
 	for name, value := range set {
-		if value == nil || name == configdef.CordonedLogDirs {
-			continue
-		}
-		if s := configdef.Broker(name); s == nil || !slices.Contains(safeTypes, s.Type) {
+		if value != nil && configdef.VisibilityOf(name) < configdef.Logged {
 			set[name] = new("[redacted]")
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,21 +15,14 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// RetentionSettings determine which records are deleted. A mirror topic always overrides them, so
-// that a local default cannot delete records that the source retains.
-var RetentionSettings = []string{"cleanup.policy", "retention.bytes", "retention.ms"}
-
 // Settings contains the effective settings of a topic.
 type Settings struct {
 	Err     error
 	Values  map[string]string // settings to copy, in canonical form
 	Skipped []string          // non-default settings that are not copied, as name=value
-	// Tiering contains the TieringSettings of a topic that uses tiered storage.
+	// Tiering contains the configdef.MirrorIfTiered settings of a topic that uses tiered storage.
 	Tiering map[string]string
 }
-
-// TieringSettings are copied when a mirror topic is created, if the destination has tiered storage.
-var TieringSettings = []string{"remote.storage.enable", "local.retention.ms", "local.retention.bytes"}
 
 const topicsPerRequest = 200
 
@@ -70,11 +62,13 @@ func parseSettings(r kmsg.DescribeConfigsResponseResource) Settings {
 		if c.Value == nil {
 			continue
 		}
-		if slices.Contains(TieringSettings, c.Name) {
+		d := configdef.Topic(c.Name)
+		if d != nil && d.Copy.Mirror == configdef.MirrorIfTiered {
 			tiering[c.Name] = *c.Value
 			continue
 		}
-		if v, err := configdef.ParseTopic(c.Name, normalizeSetting(c.Name, *c.Value)); err == nil && isCopied(c.Name) {
+		v, err := configdef.ParseTopic(c.Name, normalizeSetting(c.Name, *c.Value))
+		if err == nil && d.Copy.Synchronized() {
 			s.Values[c.Name] = v.Text()
 		} else if c.Source != kmsg.ConfigSourceDefaultConfig {
 			s.Skipped = append(s.Skipped, c.Name+"="+*c.Value)
@@ -83,9 +77,9 @@ func parseSettings(r kmsg.DescribeConfigsResponseResource) Settings {
 	if tiering["remote.storage.enable"] == "true" {
 		s.Tiering = tiering
 	}
-	for _, name := range RetentionSettings {
-		if _, ok := s.Values[name]; !ok && s.Err == nil {
-			s.Err = fmt.Errorf("%s is missing or invalid", name)
+	for _, d := range configdef.TopicSettings {
+		if _, ok := s.Values[d.Name]; !ok && d.Copy.Mirror == configdef.MirrorAlways && s.Err == nil {
+			s.Err = fmt.Errorf("%s is missing or invalid", d.Name)
 		}
 	}
 	return s
@@ -98,14 +92,6 @@ func normalizeSetting(name, value string) string {
 		return strconv.FormatInt(min(n, batch.MaxBytes), 10)
 	}
 	return value
-}
-
-// isCopied excludes the settings that have no effect or depend on the cluster's replication and
-// storage.
-func isCopied(name string) bool {
-	return configdef.Topic(name).Support == configdef.Implemented && name != "min.insync.replicas" &&
-		!strings.HasSuffix(name, ".throttled.replicas") &&
-		!strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.retention.")
 }
 
 // ACLs returns all ACLs. The result is nil only if the cluster has no authorizer.

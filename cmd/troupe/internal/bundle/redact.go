@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -30,16 +28,6 @@ var (
 		"le", "mechanism", "node_id", "outcome", "partition", "peer", "quantile", "quota", "result",
 		"redelivery", "resource", "rpc_type", "source", "stage", "state", "target_node", "traffic_class", "type",
 		"version",
-	}
-	// allowedSettings extends the numeric and boolean Kafka settings, which are always allowed.
-	allowedSettings = []string{
-		"audit.allowed.operations", "authorizer.class.name", "compression.type", "console.enabled",
-		"disk.ballast.bytes", "disk.erasure.deadline", "disk.extents.enabled",
-		"disk.free.min.bytes", "disk.free.min.percent", "disk.scrub.bytes.per.second",
-		"disk.scrub.interval", "disk.slow.sync.threshold", "log.cleanup.policy", "log.format", "log.level", "memory",
-		"metrics.allow.anonymous", "metrics.partitions", "node.id", "otlp.metrics.interval", "otlp.protocol",
-		"peer.tls.stage", "rebuild.bytes.per.second", "sasl.enabled.mechanisms", "security.insecure",
-		"shutdown.timeout", "ssl.client.auth", "trace.ratio",
 	}
 	internalTopics = []string{"__meta", metadata.ConsumerOffsets, metadata.TransactionState, metadata.ShareGroupState}
 )
@@ -194,7 +182,7 @@ func (r *Redactor) Config(text []byte) []byte {
 			return "# " + redacted
 		}
 		name, value := m[1]+m[3], m[2]
-		if value != `""` && (!isAllowedSetting(name) || !plainValue.MatchString(value)) {
+		if value != `""` && (configdef.VisibilityOf(name) != configdef.Public || !plainValue.MatchString(value)) {
 			value = strconv.Quote(redacted)
 		}
 		if at := namedPrefix.FindStringSubmatchIndex(name); at != nil {
@@ -202,15 +190,4 @@ func (r *Redactor) Config(text []byte) []byte {
 		}
 		return name + ": " + value
 	})
-}
-
-func isAllowedSetting(name string) bool {
-	if s := configdef.Broker(name); s != nil {
-		switch s.Type {
-		case kmsg.ConfigTypeBoolean, kmsg.ConfigTypeShort, kmsg.ConfigTypeInt, kmsg.ConfigTypeLong,
-			kmsg.ConfigTypeDouble:
-			return true
-		}
-	}
-	return slices.Contains(allowedSettings, name)
 }

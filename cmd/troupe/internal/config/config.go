@@ -95,14 +95,13 @@ type Config struct {
 	Warnings  []string
 	effective map[string]string
 	templates map[string]string // printed instead of the values that providers resolved
-	catalog   Catalog
 }
 
 // String returns the effective configuration in troupe.yaml format, omitting secret values.
 func (c *Config) String() string {
 	var b strings.Builder
 	for _, name := range sortedKeys(c.effective) {
-		if c.catalog.isSecret(name) && c.effective[name] != "" {
+		if isSecret(name) && c.effective[name] != "" {
 			fmt.Fprintf(&b, "# %s is set\n", name)
 			continue
 		}
@@ -119,7 +118,7 @@ func (c *Config) NonDefaultSettings() string {
 		value := c.effective[name]
 		switch s, native := Find(name); {
 		case native && !s.Kafka && value == s.Default:
-		case c.catalog.isSecret(name):
+		case isSecret(name):
 			pairs = append(pairs, name+"=[redacted]")
 		default:
 			pairs = append(pairs, name+"="+configdef.RedactURL(name, cmp.Or(c.templates[name], value)))
@@ -130,7 +129,7 @@ func (c *Config) NonDefaultSettings() string {
 
 // resolve builds a Config from the merged values and records validation errors in r.errs.
 func (r *resolver) resolve() *Config {
-	c := &Config{Kafka: map[string]string{}, effective: r.values, templates: r.templates, catalog: r.catalog}
+	c := &Config{Kafka: map[string]string{}, effective: r.values, templates: r.templates}
 	r.resolveBrokerID()
 	r.validateAll(c)
 	r.checkLogDirs()
@@ -217,7 +216,7 @@ func (r *resolver) validateAll(c *Config) {
 		if check == nil {
 			continue
 		}
-		if err := check(r.values[name]); err != nil && r.catalog.isSecret(name) {
+		if err := check(r.values[name]); err != nil && isSecret(name) {
 			r.addErrorf("%s: %s has an invalid value", r.sourceOf(name), name)
 		} else if err != nil && r.templates[name] != "" {
 			// The validation error may quote the resolved value.

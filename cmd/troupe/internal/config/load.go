@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // Catalog describes Kafka's broker settings, which are defined in protocol/configdef. With the zero
@@ -19,17 +20,12 @@ type Catalog struct {
 	Known    func(name string) bool
 	Validate func(name, value string) error // validates the value of a known setting
 	Unused   func(name string) bool         // reports whether a setting is accepted but ignored
-	// Secret reports whether a setting's value must be redacted.
-	Secret func(name string) bool
 	// HasClusterState reports whether dir is the data directory of an existing cluster member.
 	HasClusterState func(dir string) bool
 }
 
 // isSecret reports whether a setting's value must be redacted.
-func (c Catalog) isSecret(name string) bool {
-	s, _ := Find(name)
-	return s.Secret || c.Secret != nil && c.Secret(name)
-}
+func isSecret(name string) bool { return configdef.VisibilityOf(name) == configdef.Secret }
 
 func (c Catalog) isKnown(name string) bool { return c.Known != nil && c.Known(name) }
 

@@ -143,8 +143,7 @@ func TestBrokerIDAliasesNodeID(t *testing.T) {
 // Secrets appear in neither the printed configuration nor validation errors.
 func TestSecretsAreNotShown(t *testing.T) {
 	catalog := Catalog{
-		Known:  func(name string) bool { return true },
-		Secret: func(name string) bool { return name == "ssl.key.password" },
+		Known: func(name string) bool { return true },
 		Validate: func(_, value string) error {
 			if value == "wrong-hunter2" {
 				return errors.New("wrong: " + value)

@@ -17,7 +17,6 @@ type Setting struct {
 	Group    string // heading in --help and in the documentation
 	Default  string // in input syntax; if empty, Doc describes the default
 	Doc      string // help text
-	Secret   bool   // the value is redacted in all output
 	Kafka    bool   // a Kafka broker setting, passed to the broker unchanged
 	validate func(value string) error
 
@@ -125,11 +124,10 @@ var Settings = []Setting{
 	{
 		Name:     "schema.registry.basic.auth.user.info",
 		Group:    "Network",
-		Secret:   true,
 		Doc:      "HTTP basic authentication credentials for the schema registry, as name:password.",
 		validate: validateUserInfo,
 	},
-	{Name: "admin.token", Group: "Network", Secret: true,
+	{Name: "admin.token", Group: "Network",
 		Doc: "Bearer token that grants full access to the HTTP admin API. Pass it to the CLI with " +
 			"--token or TROUPE_ADMIN_TOKEN. If set, all HTTP endpoints except the health checks " +
 			"require authentication, including the console. On the node's machine, the CLI uses a separate " +
