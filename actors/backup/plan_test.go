@@ -170,3 +170,26 @@ func TestClusterDefaultsAreRestoredOrListed(t *testing.T) {
 			image.NodeConfigs, image.Topics["t"].Configs, report, err)
 	}
 }
+
+func TestRestoreOmitsTemporaryAndSiteSpecificSettings(t *testing.T) {
+	c, _ := newSource(t, 1)
+	c.addTopic(NewTopic{Name: "u", Partitions: 1, Configs: map[string]string{
+		"segment.ms": "5", "leader.replication.throttled.replicas": "0:1", "troupe.registry.deletable": "true",
+	}})
+	site := map[string]string{"max.connections": "5", "listener.name.a.ssl.keystore.location": "/keystore"}
+	c.apply(metadata.Command{
+		AlterConfigs: &metadata.AlterConfigs{Node: new(metadata.DefaultNode), Set: pointersTo(site)},
+	})
+	target := newFakeCluster(t, "target", c.Bucket)
+	report, err := target.restore(RestoreRequest{Selector: Selector{Point: c.create().ID}})
+	noError(t, err)
+	image := target.meta.Image()
+	if got := image.Topics["u"].Configs; !maps.Equal(got, map[string]string{"segment.ms": "5"}) {
+		t.Errorf("got overrides %v, want only segment.ms", got)
+	}
+	for name, value := range site {
+		if _, set := image.NodeConfigs[metadata.DefaultNode][name]; set || !hasWarning(report, name+"="+value) {
+			t.Errorf("%s must be reported instead of restored: %+v", name, report)
+		}
+	}
+}

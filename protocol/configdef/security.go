@@ -137,9 +137,6 @@ func lookupListenerSetting(name string) *Setting {
 		(isStoreSetting(rest) || rest == MaxConnections || rest == MaxConnectionRate) {
 		dynamic := *base
 		dynamic.Name, dynamic.ReadOnly = name, false
-		if isStoreSetting(rest) {
-			dynamic = restorable(dynamic)
-		}
 		return &dynamic
 	}
 	if rest != "sasl.scram.bootstrap.users.file" && hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",

@@ -158,10 +158,11 @@ func TestSettingsAreFiltered(t *testing.T) {
 	for name, value := range map[string]string{
 		"cleanup.policy": "compact", "retention.ms": "-1", "max.message.bytes": "2000000000",
 		"remote.storage.enable": "true", "min.insync.replicas": "4", "vendor.setting": "x", "flush.ms": "1",
+		"troupe.registry.deletable": "true", "leader.replication.throttled.replicas": "*",
 	} {
 		r.Configs = append(r.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value})
 	}
-	if s := parseSettings(r); s.Err != nil || len(s.Skipped) != 3 || len(s.Tiering) != 1 ||
+	if s := parseSettings(r); s.Err != nil || len(s.Skipped) != 5 || len(s.Tiering) != 1 ||
 		!maps.Equal(s.Values, map[string]string{
 			"cleanup.policy": "compact", "retention.ms": "-1", "retention.bytes": "-1",
 			"max.message.bytes": strconv.Itoa(batch.MaxBytes),
