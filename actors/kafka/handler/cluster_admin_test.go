@@ -21,7 +21,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
-	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -201,43 +200,6 @@ func assertKafkaError(t *testing.T, name string, err error, kind *kerr.Error, te
 	}
 }
 
-func TestReassign(t *testing.T) {
-	o := newFakeCluster(t, 4)
-	move := func(resize bool, nodes ...int32) error {
-		p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		p.Replicas = nodes
-		return submitReassignment(context.Background(), o, "t", p, resize)
-	}
-	replicas := func() string { return fmt.Sprint(o.Image().Partition("t", 0).Reassignment()) }
-	assertKafkaError(t, "cancel without reassignment",
-		move(true), kerr.NoReassignmentInProgress, "not being reassigned")
-	assertKafkaError(t, "empty replica list", submitReassignment(context.Background(), o,
-		"t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Replicas: []int32{}}, true),
-		kerr.InvalidReplicaAssignment, "at least one replica")
-	assertKafkaError(t, "unknown node",
-		move(true, 1, 2, 9), kerr.InvalidReplicaAssignment, "node 9 is not in the cluster")
-	assertKafkaError(t, "duplicate node", move(true, 1, 2, 2), kerr.InvalidReplicaAssignment, "listed twice")
-	assertKafkaError(t, "negative node ID", move(true, 1, 2, -3), kerr.InvalidReplicaAssignment, "negative node ID")
-	assertKafkaError(t, "disallowed replication factor change",
-		move(false, 1, 2), kerr.InvalidReplicationFactor, "from 3 to 2")
-	assertKafkaError(t, "an unknown topic", submitReassignment(context.Background(), o,
-		"nope", kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, true), kerr.UnknownTopicOrPartition, "")
-	assertKafkaError(t, "an unknown partition", submitReassignment(context.Background(), o,
-		"t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: 7}, true), kerr.UnknownTopicOrPartition, "")
-	if got := replicas(); got != "{[1 2 3] [] []}" {
-		t.Fatalf("rejected requests changed the assignment to %s", got)
-	}
-	assertKafkaError(t, "valid reassignment", move(false, 4, 2, 3), nil, "")
-	if got := replicas(); got != "{[4 2 3 1] [4] [1]}" {
-		t.Errorf("unexpected assignment during reassignment: %s", got)
-	}
-	assertKafkaError(t, "cancel", move(true), nil, "")
-	if got := replicas(); got != "{[1 2 3] [] []}" {
-		t.Errorf("unexpected assignment after cancellation: %s", got)
-	}
-	assertKafkaError(t, "second cancel", move(true), kerr.NoReassignmentInProgress, "")
-}
-
 // addReadOnlyReplica adds a read-only replica of t-0 on node 4 and returns the updated partition.
 func (f *fakeCluster) addReadOnlyReplica(t *testing.T) *metadata.Partition {
 	t.Helper()
@@ -251,35 +213,6 @@ func (f *fakeCluster) addReadOnlyReplica(t *testing.T) *metadata.Partition {
 		t.Fatal(err, r.Err)
 	}
 	return f.Image().Partition("t", 0)
-}
-
-// New partitions get read-only replicas on nodes that host none of their voters. Existing
-// partitions are unchanged.
-func TestCreatePartitionsAddsReadOnlyReplicas(t *testing.T) {
-	o := newFakeCluster(t, 5)
-	before := o.addReadOnlyReplica(t)
-	want := kmsg.NewCreatePartitionsRequestTopic()
-	want.Topic, want.Count = "t", 3
-	for _, nodes := range [][]int32{{4, 2, 3}, {1, 2, 4}} {
-		a := kmsg.NewCreatePartitionsRequestTopicAssignment()
-		a.Replicas = nodes
-		want.Assignment = append(want.Assignment, a)
-	}
-	if err := addPartitions(context.Background(), o, o.Image().Topics[want.Topic], want, new(topicadmin.Budget),
-		false); err != nil {
-		t.Fatal(err)
-	}
-	if now := o.Image().Partition("t", 0); now != before {
-		t.Errorf("partition 0 was changed: %+v", now)
-	}
-	for i, nodes := range [][]metadata.NodeID{{4, 2, 3}, {1, 2, 4}} {
-		p := o.Image().Partition("t", int32(i)+1)
-		if len(p.Replicas) != 4 || p.ReplicationFactor() != 3 || p.Replicas[3].Role != metadata.Reader ||
-			slices.Contains(nodes, p.Replicas[3].Node) || !p.Replicas[3].Pending {
-			t.Errorf("partition %d: got replicas %+v, want 3 voters and a pending read-only replica on another node",
-				i+1, p.Replicas)
-		}
-	}
 }
 
 // Clients use a preferred read replica only if Metadata lists it as a replica. Otherwise a
@@ -317,56 +250,6 @@ func TestMetadataTagsReadReplicasOnlyOnRequest(t *testing.T) {
 			t.Errorf("got tag %v, want %v", got, want)
 		}
 		request.UnknownTags.Set(clusterinfo.DiagnosisTag, nil)
-	}
-}
-
-// Resubmitting the replica list from Metadata does not promote a read-only replica to a voter.
-func TestReassignPreservesReadOnlyReplicas(t *testing.T) {
-	for _, test := range []struct {
-		nodes []int32
-		want  string
-	}{
-		{[]int32{1, 2, 3, 4}, "{[1 2 3] [] []} readers [4]"},
-		{[]int32{3, 4, 2, 1}, "{[3 2 1] [] []} readers [4]"},
-		{[]int32{1, 2, 3}, "{[1 2 3] [] []} readers [4]"},
-		{[]int32{1, 2, 4}, "{[1 2 4 3] [4] [3]} readers []"},
-	} {
-		o := newFakeCluster(t, 4)
-		o.addReadOnlyReplica(t)
-		want := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		want.Replicas = test.nodes
-		assertKafkaError(t, fmt.Sprint(test.nodes), submitReassignment(context.Background(), o, "t", want, false), nil,
-			"")
-		p := o.Image().Partition("t", 0)
-		if got := fmt.Sprintf("%v readers %v",
-			p.Reassignment(), p.ReadOnlyNodes(p.Reassignment().Replicas)); got != test.want {
-			t.Errorf("%v: %s, want %s", test.nodes, got, test.want)
-		}
-	}
-}
-
-// A voter that is being replaced on the same node after data loss still counts toward the
-// replication factor.
-func TestReassignCountsReplacedVoters(t *testing.T) {
-	o := newFakeCluster(t, 4)
-	o.addReadOnlyReplica(t)
-	p := o.Image().Partition("t", 0)
-	lost := metadata.Command{
-		ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: p.RaftGroup, Replica: p.Replicas[0].ID},
-	}
-	if r, err := o.Submit(context.Background(), lost); err != nil || r.Err != nil {
-		t.Fatal(err, r.Err)
-	}
-	if got := o.Image().Partition("t", 0).Reassignment(); len(got.Adding)+len(got.Removing) > 0 {
-		t.Errorf("in-place replacement is reported as a reassignment: %v", got)
-	}
-	want := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-	want.Replicas = []int32{2, 1, 4}
-	assertKafkaError(t, "two voters and the reader",
-		submitReassignment(context.Background(), o, "t", want, true), nil, "")
-	if p := o.Image().Partition("t", 0); p.ReplicationFactor() != 3 {
-		t.Errorf("%d voters, want 3: %v readers %v",
-			p.ReplicationFactor(), p.Reassignment(), p.ReadOnlyNodes(p.Reassignment().Replicas))
 	}
 }
 

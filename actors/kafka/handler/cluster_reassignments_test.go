@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/topicadmin"
@@ -71,6 +72,22 @@ func TestExplicitAssignmentsArePinned(t *testing.T) {
 	for n, want := range []bool{true, false, true} {
 		if got := c.Image().Partition("n", int32(n)).Pinned; got != want {
 			t.Errorf("partition %d: Pinned = %v, want %v", n, got, want)
+		}
+	}
+}
+
+func TestReassignmentDistinguishesNullFromEmptyReplicas(t *testing.T) {
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
+	for want, replicas := range map[*kerr.Error][]int32{
+		kerr.NoReassignmentInProgress: nil, kerr.InvalidReplicaAssignment: {},
+	} {
+		r := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 20_000}
+		r.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+			Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}},
+		}}
+		resp := callHandler[*kmsg.AlterPartitionAssignmentsResponse](t, c, alterPartitionAssignments, r)
+		if got := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); got != want {
+			t.Errorf("replicas %#v: got %v, want %v", replicas, got, want)
 		}
 	}
 }

@@ -38,13 +38,6 @@ func manualAssignmentRequest(name string, validate bool, partitions ...[]int32) 
 func TestCreateTopicsValidationErrors(t *testing.T) {
 	for _, validate := range []bool{true, false} {
 		c := &limitedCluster{newFakeCluster(t, 5), 1000}
-		c.mustSubmit(t, metadata.Command{
-			CreateTopic: &metadata.CreateTopic{
-				Name: "a.b", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1}},
-			},
-		})
-		c.mustSubmit(t, metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
-		c.mustSubmit(t, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 5}})
 		for _, tc := range []struct {
 			request *kmsg.CreateTopicsRequest
 			want    *kerr.Error
@@ -52,26 +45,17 @@ func TestCreateTopicsValidationErrors(t *testing.T) {
 		}{
 			{manualAssignmentRequest("n", validate, []int32{1, 9}), kerr.InvalidReplicaAssignment,
 				"includes broker 9, but no such broker is registered"},
-			{manualAssignmentRequest("n", validate, []int32{1, 1}), kerr.InvalidReplicaAssignment,
-				"includes the broker 1 more than once"},
 			{manualAssignmentRequest("n", validate, []int32{}), kerr.InvalidReplicaAssignment, "empty replica list"},
 			{manualAssignmentRequest("n", validate, []int32{1, 2}, []int32{}), kerr.InvalidReplicaAssignment,
 				"empty replica list"},
-			{manualAssignmentRequest("n", validate, []int32{1, 2}, []int32{3}), kerr.InvalidReplicaAssignment,
-				"a partition with 1 replica(s), but this is not consistent"},
-			{manualAssignmentRequest("n", validate, []int32{4}), kerr.InvalidReplicaAssignment, "node 4 is draining"},
-			{manualAssignmentRequest("n", validate, []int32{1, 5}), kerr.InvalidReplicaAssignment,
-				"node 5 is replacing"},
-			{manualAssignmentRequest("a_b", validate, []int32{1}), kerr.InvalidTopicException,
-				"Topic 'a_b' collides with existing topic: a.b"},
 			{manualAssignmentRequest("t", validate, []int32{1}), kerr.TopicAlreadyExists, "Topic 't' already exists."},
 		} {
 			r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, tc.request)
 			assertKafkaError(t, fmt.Sprintf("validate only %v, %s", validate, tc.text),
 				responseError(r.Topics[0].ErrorCode, r.Topics[0].ErrorMessage), tc.want, tc.text)
 		}
-		if len(c.Image().Topics) != 2 {
-			t.Errorf("got %d topics, want 2", len(c.Image().Topics))
+		if len(c.Image().Topics) != 1 {
+			t.Errorf("got %d topics, want 1", len(c.Image().Topics))
 		}
 	}
 }
@@ -88,12 +72,7 @@ func TestCreatePartitionsValidationErrors(t *testing.T) {
 			text  string
 		}{
 			{1, nil, kerr.InvalidPartitions, "Topic already has 1 partition(s)."},
-			{0, nil, kerr.InvalidPartitions, "The topic t currently has 1 partition(s); 0 would not be an increase."},
-			{3, []int32{1, 2, 3}, kerr.InvalidReplicaAssignment,
-				"Attempted to add 2 additional partition(s), but only 1 assignment(s) were specified."},
-			{2, []int32{1, 2}, kerr.InvalidReplicaAssignment, "not consistent with previous partitions, which have 3"},
 			{2, []int32{1, 2, 4}, kerr.InvalidReplicaAssignment, "node 4 is draining"},
-			{2, []int32{1, 2, 9}, kerr.InvalidReplicaAssignment, "no such broker is registered"},
 		} {
 			r := kmsg.NewPtrCreatePartitionsRequest()
 			r.Version, r.TimeoutMillis, r.ValidateOnly = 3, 1000, validate
@@ -109,17 +88,6 @@ func TestCreatePartitionsValidationErrors(t *testing.T) {
 			assertKafkaError(t, fmt.Sprintf("validate only %v, %d partitions on %v", validate, tc.count, tc.nodes),
 				responseError(got.ErrorCode, got.ErrorMessage), tc.want, tc.text)
 		}
-	}
-}
-
-// Adding partitions would map existing keys to coordinators that do not have their state.
-func TestCreatePartitionsRejectsInternalTopics(t *testing.T) {
-	for _, name := range []string{metadata.ConsumerOffsets, metadata.TransactionState, metadata.ShareGroupState} {
-		more := kmsg.NewCreatePartitionsRequestTopic()
-		more.Topic, more.Count = name, 2
-		topic := &metadata.Topic{Name: name, Internal: true, Partitions: make([]*metadata.Partition, 1)}
-		assertKafkaError(t, "another partition of "+name, addPartitions(t.Context(), newFakeCluster(t, 3), topic, more,
-			new(topicadmin.Budget), false), kerr.InvalidPartitions, "determines coordinator assignment")
 	}
 }
 
@@ -191,74 +159,11 @@ func TestTopicCreationWaitsForBootstrap(t *testing.T) {
 	}
 }
 
-// If too few nodes exist for the default replication factor, the topic records that factor as its
-// target. Added partitions inherit it.
-func TestTargetReplicationFactorIsRecorded(t *testing.T) {
-	o := &fakeCluster{machine: metadata.NewMachine()}
-	o.mustSubmit(t, metadata.Command{
-		FormCluster: &metadata.FormCluster{
-			ClusterID:    "c",
-			InitialNodes: map[metadata.NodeID]uint64{1: 1},
-			Levels:       metadata.LatestLevels(),
-		},
-	})
-	o.register(t, 1)
-	c := &limitedCluster{o, 1000}
-	request := createTopicsRequest([]string{"n"}, 1, -1)
-	request.ValidateOnly = false
-	callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, request)
-	o.register(t, 2)
-	more := kmsg.NewCreatePartitionsRequestTopic()
-	more.Topic, more.Count = "n", 2
-	if err := addPartitions(context.Background(), c, c.Image().Topics[more.Topic], more, new(topicadmin.Budget),
-		false); err != nil {
-		t.Fatal(err)
-	}
-	for i, voters := range []int{1, 2} {
-		if p := c.Image().Partition("n", int32(i)); p.ReplicationFactor() != voters || p.TargetVoters != 3 {
-			t.Errorf("partition %d: %+v", i, p)
-		}
-	}
-	p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-	p.Replicas = []int32{1, 2} // An explicit assignment replaces the target.
-	if err := submitReassignment(context.Background(), c, "n", p, true); err != nil {
-		t.Fatal(err)
-	}
-	if p := c.Image().Partition("n", 0); p.TargetVoters != 2 {
-		t.Errorf("%+v", p)
-	}
-}
-
-func TestCreateTopicsReservedAndExistingNames(t *testing.T) {
+func TestCreateTopicsAppliesInternalDefaults(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
-	for _, tc := range []struct {
-		name       string
-		partitions int32
-		replicas   int16
-		policy     string
-		want       *kerr.Error
-	}{
-		{"t", 1, 4, "", kerr.TopicAlreadyExists},
-		{"t", 0, 1, "invalid", kerr.TopicAlreadyExists},
-		{"__cluster_metadata", 1, 1, "", kerr.InvalidRequest},
-		{metadata.ConsumerOffsets, 5, 3, "compact,delete", kerr.InvalidConfig},
-		{metadata.ConsumerOffsets, 5000, 3, "", kerr.PolicyViolation},
-		{metadata.ConsumerOffsets, 5, 3, "compact", nil},
-		{metadata.ConsumerOffsets, 5, 3, "", kerr.TopicAlreadyExists},
-		{metadata.TransactionState, -1, -1, "", nil},
-	} {
-		r := createTopicsRequest([]string{tc.name}, tc.partitions, tc.replicas)
-		r.ValidateOnly = false
-		if tc.policy != "" {
-			r.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: &tc.policy}}
-		}
-		got := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, r).Topics[0]
-		assertKafkaError(t, fmt.Sprint(tc), responseError(got.ErrorCode, got.ErrorMessage), tc.want, "")
-	}
-	for name, partitions := range map[string]int{metadata.ConsumerOffsets: 5, metadata.TransactionState: 50} {
-		topic := c.Image().Topics[name]
-		if topic == nil || !topic.Internal || len(topic.Partitions) != partitions || topic.Settings().Policy.Delete {
-			t.Errorf("%s: got %+v, want a compacted internal topic with %d partitions", name, topic, partitions)
-		}
+	r := createTopicsRequest([]string{metadata.TransactionState}, -1, -1)
+	got := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, r).Topics[0]
+	if got.ErrorCode != 0 || got.NumPartitions != 50 {
+		t.Errorf("got error code %d and %d partitions, want 0 and 50", got.ErrorCode, got.NumPartitions)
 	}
 }

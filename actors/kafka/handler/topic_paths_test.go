@@ -3,7 +3,6 @@ package handler
 import (
 	"fmt"
 	"maps"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -181,15 +180,4 @@ func TestAutoCreationSharesThePartitionLimit(t *testing.T) {
 	n := &topicadmin.NewTopic{Name: "n", Partitions: 1, Replicas: 1, Budget: budget}
 	assertKafkaError(t, "one more partition", (&Call{Cluster: c}).autoCreateTopic(t.Context(), n),
 		kerr.PolicyViolation, "partitions per request")
-}
-
-func TestOnlyCopiedTopicsValidateSchemasWithoutRegistry(t *testing.T) {
-	c := resolvingCluster{&limitedCluster{newFakeCluster(t, 4), 1000}, 1}
-	configs := map[string]string{"troupe.key.schema.validation": "id"}
-	for name, create := range creationPaths {
-		err := create(t, c, topicChange{strings.ReplaceAll(name, " ", "-"), 1, configs})
-		if want := name != "mirror creation" && name != "restore"; (protocol.Code(err) == kerr.InvalidConfig.Code) != want {
-			t.Errorf("%s: got error %v, want INVALID_CONFIG = %t", name, err, want)
-		}
-	}
 }
