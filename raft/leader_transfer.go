@@ -64,12 +64,12 @@ func (r *Replica) maybeStartTransfer() {
 }
 
 // canTransferTo reports whether to is an in-sync voter and this leader has no membership change in
-// progress.
+// progress, other than a joint configuration that its successor can end.
 func (r *Replica) canTransferTo(to storage.ReplicaID) bool {
 	switch {
 	case r.role != Leader, r.applied.Term != r.term(), r.applied.Index < r.reconfig.proposedIndex:
 		return false
-	case len(r.conf.GetVotersOutgoing()) > 0, !slices.Contains(r.conf.GetVoters(), uint64(to)):
+	case r.conf.GetAutoLeave(), !slices.Contains(r.conf.GetVoters(), uint64(to)):
 		return false
 	}
 	eligible := false

@@ -17,6 +17,8 @@ type TargetMembers struct {
 	// re-added after removal: once the removal is reported, the metadata retires the ID and the
 	// node deletes the replica, even if it has become a member again.
 	Joined []storage.ReplicaID
+	// Lost lists the departing replicas that will never vote again.
+	Lost []storage.ReplicaID
 }
 
 // MemberHealth is the leader's assessment of a member for planning membership changes.
@@ -37,42 +39,44 @@ type reconfigStep struct {
 	waitReason string
 }
 
-// nextReconfigStep plans the next step towards w. New members join as learners. Once caught up,
-// they are promoted in the same change that removes departing voters, so the voter count never
-// drops below both the old and the new count. A quorum of the new voters must be reachable, because
-// a change that cannot commit blocks all later entries.
+// nextReconfigStep plans the next step towards w. New members join as learners. Once all have caught
+// up, one change promotes them and removes the departing voters. A mixture of old and new voters
+// could have a majority in one rack although neither set does (invariant 23). A quorum of the new
+// voters must be reachable, because a change that cannot commit blocks all later entries.
 func nextReconfigStep(
 	conf *raftpb.ConfState, w TargetMembers, self storage.ReplicaID, health map[storage.ReplicaID]MemberHealth,
 ) reconfigStep {
-	if len(conf.GetVotersOutgoing()) > 0 {
-		if !conf.GetAutoLeave() {
-			return reconfigStep{change: &raftpb.ConfChangeV2{}}
-		}
-		return reconfigStep{waitReason: "the joint configuration ends"}
-	}
 	m := reconfigPlanner{toReplicaIDs(conf.GetVoters()), toReplicaIDs(conf.GetLearners()), w, self, health}
-	if !slices.Contains(m.voters, self) {
+	switch {
+	case conf.GetAutoLeave():
+		return reconfigStep{waitReason: "the joint configuration ends"}
+	case !slices.Contains(m.voters, self):
 		return m.chooseTransferee()
+	case len(conf.GetVotersOutgoing()) > 0:
+		return reconfigStep{change: &raftpb.ConfChangeV2{}}
 	}
 	if changes := m.learnerChanges(); len(changes) > 0 {
 		return reconfigStep{change: &raftpb.ConfChangeV2{Changes: changes}}
 	}
 	promote, missing := m.promotableLearners()
-	drop := m.removableVoters(len(promote), missing)
+	drop := slices.DeleteFunc(slices.Clone(m.voters), func(r storage.ReplicaID) bool {
+		return slices.Contains(w.Voters, r)
+	})
+	if missing > 0 {
+		promote, drop = m.earlyChanges(promote)
+	}
 	switch {
 	case len(promote)+len(drop) > 0:
 		return m.changeVoters(promote, drop)
 	case missing > 0:
 		return reconfigStep{waitReason: fmt.Sprintf("the new replicas catch up (%d remaining)", missing)}
-	case !slices.Contains(w.Voters, self):
-		return m.chooseTransferee()
 	case !w.Matches(conf):
 		return reconfigStep{waitReason: "the metadata assigns a replacement for a removed replica"}
 	}
 	return reconfigStep{}
 }
 
-// reconfigPlanner holds a group's current non-joint membership and its target.
+// reconfigPlanner holds a group's current membership, without outgoing voters, and its target.
 type reconfigPlanner struct {
 	voters, learners []storage.ReplicaID
 	target           TargetMembers
@@ -127,32 +131,29 @@ func (p *reconfigPlanner) promotableLearners() (promote []storage.ReplicaID, mis
 	return promote, missing
 }
 
-// removableVoters returns the voters to remove along with n promotions, unreachable voters first.
-// While target voters are missing, it preserves the target voter count.
-func (p *reconfigPlanner) removableVoters(n, missing int) (drop []storage.ReplicaID) {
+// minFaultTolerantVoters is the smallest number of voters that tolerates a failure.
+const minFaultTolerantVoters = 3
+
+// earlyChanges returns the changes that need not wait for the remaining learners, because they
+// cannot reduce fault tolerance. Ready learners replace lost voters, and enlarge a group that
+// tolerates no failure.
+func (p *reconfigPlanner) earlyChanges(ready []storage.ReplicaID) (promote, drop []storage.ReplicaID) {
 	for _, r := range p.voters {
-		if !slices.Contains(p.target.Voters, r) && r != p.self {
+		if slices.Contains(p.target.Lost, r) && len(drop) < len(ready) {
 			drop = append(drop, r)
 		}
 	}
-	slices.SortStableFunc(drop, func(a, b storage.ReplicaID) int {
-		return boolToInt(p.health[a].Reachable) - boolToInt(p.health[b].Reachable)
-	})
-	if missing > 0 {
-		drop = drop[:min(len(drop), max(0, len(p.voters)+n-len(p.target.Voters)))]
+	if len(p.voters) < min(minFaultTolerantVoters, len(p.target.Voters)) {
+		return ready, drop
 	}
-	return drop
-}
-
-func boolToInt(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
+	return ready[:len(drop)], drop
 }
 
 // changeVoters returns a single change that promotes the learners in promote and demotes or removes
 // the voters in drop. It waits if the new voters lack a reachable quorum.
+//
+// A departing leader transfers leadership first if no learner is promoted. Otherwise it enters
+// a joint configuration, transfers leadership to a new voter, and that voter completes the change.
 func (p *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconfigStep {
 	voters, reachable := 0, 0
 	for _, r := range append(slices.Clone(p.voters), promote...) {
@@ -170,6 +171,12 @@ func (p *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconf
 		}
 	}
 	c := &raftpb.ConfChangeV2{}
+	if slices.Contains(drop, p.self) {
+		if len(promote) == 0 {
+			return p.chooseTransferee()
+		}
+		c.Transition = raftpb.ConfChangeTransitionJointExplicit.Enum()
+	}
 	for _, r := range promote {
 		c.Changes = append(c.Changes, newConfChange(raftpb.ConfChangeAddNode, r))
 	}

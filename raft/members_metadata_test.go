@@ -73,7 +73,7 @@ func (rm *reassignmentModel) stepLeader() {
 
 func (rm *reassignmentModel) queueReport() {
 	voters, learners := toReplicaIDs(rm.conf.Voters), toReplicaIDs(rm.conf.Learners)
-	if rm.leaderView.NeedsMembershipReport(voters, learners) {
+	if len(rm.conf.VotersOutgoing) == 0 && rm.leaderView.NeedsMembershipReport(voters, learners) {
 		rm.reports = append(rm.reports, metadata.MembershipReport{
 			RaftGroup: rm.raftGroup,
 			Version:   rm.leaderView.Version,
@@ -119,6 +119,13 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 					AlterReplicas: &metadata.AlterReplicas{RaftGroup: s.raftGroup, Targets: targets},
 				})
 			},
+			"cancel": func(t *rapid.T) {
+				origin := s.partition().OriginalVoters()
+				s.applyCommand(metadata.Command{CancelMove: &metadata.CancelMove{RaftGroup: s.raftGroup}})
+				if got := s.partition().VoterNodes(); !slices.Equal(got, origin) {
+					t.Fatalf("got voters %v after a cancellation, want %v", got, origin)
+				}
+			},
 			"hear":   func(*rapid.T) { s.leaderView = s.partition() },
 			"lead":   func(*rapid.T) { s.stepLeader() },
 			"report": func(*rapid.T) { s.queueReport() },
@@ -143,7 +150,7 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 			}
 			s.checkMembersInMetadata(t)
 		}
-		if p := s.partition(); p.IsReconfiguring() || !s.targetMembers().Matches(s.conf) {
+		if p := s.partition(); p.IsReconfiguring() || p.Move != nil || !s.targetMembers().Matches(s.conf) {
 			t.Fatalf("final members %v do not match metadata %+v", s.conf, p)
 		}
 	})

@@ -63,7 +63,7 @@ func (rs *reconfigSim) step(faults bool) {
 
 // mutateTarget randomly adds, replaces, removes or promotes a target member.
 func (rs *reconfigSim) mutateTarget() {
-	w := TargetMembers{slices.Clone(rs.want.Voters), slices.Clone(rs.want.Learners), nil}
+	w := TargetMembers{Voters: slices.Clone(rs.want.Voters), Learners: slices.Clone(rs.want.Learners)}
 	switch at := rs.rng.Intn(len(w.Voters)); rs.rng.Intn(6) {
 	case 0, 1, 2:
 		w.Voters[at] = rs.addEmptyReplica()

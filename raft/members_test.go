@@ -60,48 +60,56 @@ func TestNextReconfigStep(t *testing.T) {
 		health map[storage.ReplicaID]MemberHealth
 		next   string
 	}{
-		"target reached": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{3, 1, 2}, nil, nil},
+		"target reached": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{3, 1, 2}},
 			nil, "done"},
-		"new member joins as learner": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2, 4}, nil, nil},
+		"new member joins as learner": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{1, 2, 4}},
 			all(ready, 2, 3), "+l4"},
 		"learner is catching up": {newConf([]uint64{1, 2, 3}, []uint64{4}),
-			TargetMembers{ids{1, 2, 4}, nil, nil}, all(near, 2, 3, 4), "wait: the new replicas catch up (1 remaining)"},
+			TargetMembers{Voters: ids{1, 2, 4}}, all(near, 2, 3, 4), "wait: the new replicas catch up (1 remaining)"},
 		"learner replaces voter": {newConf([]uint64{1, 2, 3}, []uint64{4}),
-			TargetMembers{ids{1, 2, 4}, nil, nil}, all(ready, 2, 3, 4), "+v4 -3"},
-		"unreachable voter replaced first": {newConf([]uint64{1, 2, 3}, []uint64{4, 5}),
-			TargetMembers{ids{1, 4, 5}, nil, nil}, all(ready, 2, 4), "+v4 -3"},
-		"fewer replicas": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2}, nil, nil},
+			TargetMembers{Voters: ids{1, 2, 4}}, all(ready, 2, 3, 4), "+v4 -3"},
+		"one of two learners is ready": {newConf([]uint64{1, 2, 3}, []uint64{4, 5}),
+			TargetMembers{Voters: ids{1, 4, 5}}, all(ready, 2, 4), "wait: the new replicas catch up (1 remaining)"},
+		"lost voter replaced early": {newConf([]uint64{1, 2, 3}, []uint64{4, 5}),
+			TargetMembers{Voters: ids{1, 4, 5}, Lost: ids{3}}, all(ready, 2, 4), "+v4 -3"},
+		"single voter joined early": {newConf([]uint64{1}, []uint64{2, 3}),
+			TargetMembers{Voters: ids{1, 2, 3}}, all(ready, 2), "+v2"},
+		"outgoing leader transfers": {&raftpb.ConfState{Voters: []uint64{2}, VotersOutgoing: []uint64{1}},
+			TargetMembers{Voters: ids{2}}, all(ready, 2), ">2"},
+		"fewer replicas": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{1, 2}},
 			all(ready, 2, 3), "-3"},
-		"voter demoted": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2}, ids{3}, nil},
+		"voter demoted": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{1, 2}, Learners: ids{3}},
 			all(ready, 2, 3), "+l3"},
 		"learner promoted": {newConf([]uint64{1, 2}, []uint64{3}),
-			TargetMembers{ids{1, 2, 3}, nil, nil}, all(ready, 2, 3), "+v3"},
-		"removed voter not re-added": {newConf([]uint64{1, 2, 4}, nil), TargetMembers{ids{1, 2, 3}, nil, ids{3}},
+			TargetMembers{Voters: ids{1, 2, 3}}, all(ready, 2, 3), "+v3"},
+		"removed voter not re-added": {newConf([]uint64{1, 2, 4}, nil),
+			TargetMembers{Voters: ids{1, 2, 3}, Joined: ids{3}},
 			all(ready, 2, 4), "wait: the new replicas catch up (1 remaining)"},
-		"removed learner not re-added": {newConf([]uint64{1, 2}, nil), TargetMembers{ids{1, 2}, ids{3}, ids{3}},
+		"removed learner not re-added": {newConf([]uint64{1, 2}, nil),
+			TargetMembers{Voters: ids{1, 2}, Learners: ids{3}, Joined: ids{3}},
 			all(ready, 2), "wait: the metadata assigns a replacement for a removed replica"},
 		"removal canceled in time": {newConf([]uint64{1, 2, 3}, []uint64{4}),
-			TargetMembers{ids{1, 2, 3}, nil, ids{3}}, all(ready, 2, 3, 4), "-4"},
-		"unwanted learner": {newConf([]uint64{1, 2}, []uint64{9}), TargetMembers{ids{1, 2}, nil, nil},
+			TargetMembers{Voters: ids{1, 2, 3}, Joined: ids{3}}, all(ready, 2, 3, 4), "-4"},
+		"unwanted learner": {newConf([]uint64{1, 2}, []uint64{9}), TargetMembers{Voters: ids{1, 2}},
 			all(ready, 2), "-9"},
-		"departing leader transfers": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{3, 2}, nil, nil},
+		"departing leader transfers": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{3, 2}},
 			all(near, 2, 3), ">3"},
-		"followers removed before leader": {newConf([]uint64{1, 2, 3, 4}, nil), TargetMembers{ids{4}, nil, nil},
-			all(ready, 2, 3, 4), "-2 -3"},
-		"removed leader": {newConf([]uint64{2, 3}, nil), TargetMembers{ids{4, 5}, nil, nil},
+		"transfer precedes removals": {newConf([]uint64{1, 2, 3, 4}, nil), TargetMembers{Voters: ids{4}},
+			all(ready, 2, 3, 4), ">4"},
+		"removed leader": {newConf([]uint64{2, 3}, nil), TargetMembers{Voters: ids{4, 5}},
 			all(ready, 2, 3), ">2"},
-		"no reachable transferee": {newConf([]uint64{1, 2}, nil), TargetMembers{ids{2}, nil, nil}, nil,
+		"no reachable transferee": {newConf([]uint64{2}, nil), TargetMembers{Voters: ids{2}}, nil,
 			"wait: another voter is reachable for leadership transfer"},
-		"single voter promotes successor": {newConf([]uint64{1}, []uint64{2}), TargetMembers{ids{2}, nil, nil},
-			all(ready, 2), "+v2"},
+		"single voter promotes successor": {newConf([]uint64{1}, []uint64{2}), TargetMembers{Voters: ids{2}},
+			all(ready, 2), "+v2 -1"},
 		"no majority of the new voters": {newConf([]uint64{1, 2, 3}, []uint64{4}),
-			TargetMembers{ids{2, 3, 4}, nil, nil}, all(ready, 4),
-			"wait: a quorum of the new voters is reachable (currently 2 of 4)"},
+			TargetMembers{Voters: ids{2, 3, 4}}, all(ready, 4),
+			"wait: a quorum of the new voters is reachable (currently 1 of 3)"},
 		"joint with auto-leave": {&raftpb.ConfState{
 			Voters: []uint64{1}, VotersOutgoing: []uint64{2}, AutoLeave: new(true),
-		}, TargetMembers{ids{1}, nil, nil}, nil, "wait: the joint configuration ends"},
+		}, TargetMembers{Voters: ids{1}}, nil, "wait: the joint configuration ends"},
 		"joint without auto-leave": {&raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}},
-			TargetMembers{ids{1}, nil, nil}, nil, "leave"},
+			TargetMembers{Voters: ids{1}}, nil, "leave"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := formatStep(nextReconfigStep(c.conf, c.want, 1, c.health)); got != c.next {
@@ -113,7 +121,7 @@ func TestNextReconfigStep(t *testing.T) {
 
 // Reconfiguration converges between any two memberships. Every step is valid for etcd/raft, and no
 // step removes the leader, promotes a lagging learner or leaves fewer voters than both the old and
-// new memberships.
+// new memberships. A fault-tolerant group never mixes old and new voters, which could share a rack.
 func TestReconfigurationConverges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		drawIDs := func(label string, minCount int) ids {
@@ -160,7 +168,9 @@ func TestReconfigurationConverges(t *testing.T) {
 				return
 			}
 			if minCount := min(len(before.Voters), len(want.Voters)); len(now.Voters) < minCount ||
-				!slices.Contains(now.Voters, uint64(leader)) {
+				len(before.Voters) >= 3 && !sameReplicas(before.Voters, now.Voters) &&
+					!sameReplicas(want.Voters, now.Voters) ||
+				!slices.Contains(slices.Concat(now.Voters, now.VotersOutgoing), uint64(leader)) {
 				t.Fatalf("change from %v to %v: unsafe intermediate configuration %v with leader %d",
 					before, want, now, leader)
 			}
@@ -179,7 +189,7 @@ func toConfState(t *rapid.T, w TargetMembers) *raftpb.ConfState {
 	return c
 }
 
-// applyChange applies c with etcd/raft's Changer and leaves any resulting joint configuration.
+// applyChange applies c with etcd/raft's Changer and leaves a joint configuration that ends automatically.
 func applyChange(
 	t *rapid.T, now *raftpb.ConfState, c *raftpb.ConfChangeV2, health map[storage.ReplicaID]MemberHealth,
 ) *raftpb.ConfState {
@@ -194,8 +204,10 @@ func applyChange(
 		t.Fatal(err)
 	}
 	changer.Tracker.Config, changer.Tracker.Progress = config, progress
-	if auto, joint := c.EnterJoint(); joint {
-		if config, progress, err = changer.EnterJoint(auto, c.Changes...); err == nil {
+	if c.LeaveJoint() {
+		config, _, err = changer.LeaveJoint()
+	} else if auto, joint := c.EnterJoint(); joint {
+		if config, progress, err = changer.EnterJoint(auto, c.Changes...); err == nil && auto {
 			changer.Tracker.Config, changer.Tracker.Progress = config, progress
 			config, _, err = changer.LeaveJoint()
 		}

@@ -38,7 +38,7 @@ type ReconfigStatus struct {
 // flight. Call it periodically. It detects a dropped change by the unchanged membership and
 // retries. Ready must have been called since the last Step.
 //
-// A leader never proposes its own removal but may inherit such a proposal. It then remains leader
+// A leader never completes its own removal but may inherit such a proposal. It then remains leader
 // as a non-member until another voter has its entire log and takes over. If it stepped down
 // immediately, the remaining members might not know that the change is committed, and would need a
 // vote that it denies because its log is longer.
@@ -79,7 +79,7 @@ func (r *Replica) Reconfigure(w TargetMembers) ReconfigStatus {
 // leave it. etcd/raft drops its automatic proposal during a leadership transfer and retries only
 // when another entry is applied, which may never happen.
 func (r *Replica) isAutoLeaveDropped() bool {
-	return len(r.conf.GetVotersOutgoing()) > 0 && r.applied.Index == r.last &&
+	return r.conf.GetAutoLeave() && r.applied.Index == r.last &&
 		r.node.BasicStatus().LeadTransferee == raft.None
 }
 

@@ -50,16 +50,17 @@ type Member struct {
 	Pending    bool // not yet observed in Role in the Raft configuration
 	Leaving    bool
 	Reinstated bool // an earlier removal was canceled; set only while Pending
+	Lost       bool // never votes again; set only while Leaving
 }
 
 // MembersOf returns the members of a partition, including replicas being removed.
 func MembersOf(p *metadata.Partition) Members {
 	members := make(Members, 0, len(p.Replicas)+len(p.Leaving))
 	for _, r := range p.Replicas {
-		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, false, r.Reinstated})
+		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, false, r.Reinstated, false})
 	}
 	for _, r := range p.Leaving {
-		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, true, false})
+		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, true, false, r.Lost})
 	}
 	return members
 }

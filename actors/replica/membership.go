@@ -78,6 +78,8 @@ func (c *membershipChange) setTarget(members Members, version uint64) {
 	*c = membershipChange{version: version}
 	for _, m := range members {
 		switch {
+		case m.Lost:
+			c.target.Lost = append(c.target.Lost, m.Replica)
 		case m.Leaving:
 		case m.Role == metadata.Voter:
 			c.target.Voters = append(c.target.Voters, m.Replica)

@@ -113,3 +113,11 @@ func TestMetadataLeaderDetectsStaleMembership(t *testing.T) {
 		t.Errorf("wrong staleness result at membership version %d", c.machine.Image().Meta.Version)
 	}
 }
+
+func TestTargetMembershipListsLostReplicas(t *testing.T) {
+	var c membershipChange
+	c.setTarget(MembersOf(&metadata.Partition{Leaving: []metadata.Replica{{ID: 1}, {ID: 2, Lost: true}}}), 1)
+	if lost := c.target.Lost; len(lost) != 1 || lost[0] != 2 {
+		t.Errorf("got lost replicas %v, want [2]", lost)
+	}
+}
