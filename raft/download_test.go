@@ -199,6 +199,9 @@ func TestDownloadRestartsAfterSourceTrim(t *testing.T) {
 // A throttled download outlasts its retry limit and the timeout of its pin.
 func TestThrottledDownloadDoesNotTimeOut(t *testing.T) {
 	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	w.crash(lagging)
+	w.advanceTicks(2 * pinTimeoutTicks) // the download must not begin with obsolete entries
+	w.start(lagging)
 	always := func(storage.ReplicaID) bool { return true }
 	leader.source.IsPaused, leader.replica.throttled, lagging.replica.throttled = always, always, always
 	for lagging.replica.download.snapshot == nil {
@@ -208,6 +211,29 @@ func TestThrottledDownloadDoesNotTimeOut(t *testing.T) {
 		if w.advanceTicks(1); lagging.replica.download.snapshot == nil || len(leader.replica.pins) == 0 {
 			t.Fatalf("the download or its pin ended after %d ticks", tick)
 		}
+	}
+	leader.source.IsPaused = nil
+	w.waitForCatchUp(leader, lagging)
+}
+
+// A throttled download delays reclamation for a bounded time, and then restarts at the new log start.
+func TestThrottledDownloadDoesNotBlockReclamation(t *testing.T) {
+	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	always := func(storage.ReplicaID) bool { return true }
+	leader.source.IsPaused = always
+	leader.replica.throttled, lagging.replica.throttled = always, always
+	for lagging.replica.download.snapshot == nil {
+		w.advanceTicks(1)
+	}
+	start := w.storedState(leader).Start.Index
+	w.commitValues(leader, 200)
+	w.advanceTicks(pinFloorTicks - reclaimIntervalTicks)
+	if got := w.storedState(leader).Start.Index; got != start {
+		t.Fatalf("log start moved from %d to %d despite a recent pin", start, got)
+	}
+	w.advanceTicks(pinFloorTicks + 2*reclaimIntervalTicks)
+	if got, want := w.storedState(leader).Start.Index, leader.replica.reclaimableIndex(); got != want {
+		t.Fatalf("got log start %d, want %d", got, want)
 	}
 	leader.source.IsPaused = nil
 	w.waitForCatchUp(leader, lagging)

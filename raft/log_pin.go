@@ -21,6 +21,20 @@ type logPin struct {
 // chunks. etcd/raft pauses replication meanwhile and has no timeout of its own.
 const pinTimeoutTicks = 50
 
+// pinFloorTicks is the interval at which pinFloor advances. Pins delay the reclamation of an entry by
+// at least one interval and at most two, which lets a new download get ahead of retention.
+const pinFloorTicks = 50
+
+// pinFloor limits the entries that pins retain, so that a slow download cannot fill the disk. A
+// download below the floor has received only obsolete entries. Its pin is ignored and expires, and it
+// restarts at the new log start. All pins share the floor, because separate limits would allow
+// overlapping downloads to retain the same entries indefinitely.
+type pinFloor struct {
+	index      uint64 // highest index that no pin retains
+	next       uint64 // reclaimable index at the last advance
+	advancesAt uint64 // in ticks
+}
+
 // pinForSnapshot pins the log for the recipient of the outgoing snapshot m.
 func (r *Replica) pinForSnapshot(m *raftpb.Message) {
 	p, err := parsePayload(m.GetSnapshot().GetData())
@@ -69,11 +83,17 @@ func (r *Replica) onSnapshotAcked(m *raftpb.Message) {
 	}
 }
 
-// tickPins expires pins and reports their snapshots as failed, so that etcd/raft probes the
-// replicas.
+// tickPins advances the pin floor. It also expires pins and reports their snapshots as failed, so
+// that etcd/raft probes the replicas.
 func (r *Replica) tickPins() {
 	if len(r.pins) == 0 {
 		return // fast path
+	}
+	if f := r.pinFloor; f.advancesAt <= r.tracker.now {
+		r.pinFloor = pinFloor{
+			index: f.next, next: max(f.next, r.reclaimableIndex()), advancesAt: r.tracker.now + pinFloorTicks,
+		}
+		r.updateReclaimPending()
 	}
 	for _, to := range slices.Sorted(maps.Keys(r.pins)) {
 		if r.pins[to].expiresAt <= r.tracker.now {
@@ -90,13 +110,15 @@ func (r *Replica) RetainLog(on bool) {
 	r.updateReclaimPending()
 }
 
-// clampToPins lowers the proposed log start so that all pinned entries are retained.
+// clampToPins lowers the proposed log start to retain the entries of all pins above the floor.
 func (r *Replica) clampToPins(start uint64) uint64 {
 	if r.retainsLog {
 		return min(start, r.state.Start.Index)
 	}
 	for _, l := range r.pins {
-		start = min(start, l.from-1)
+		if l.from > r.pinFloor.index {
+			start = min(start, l.from-1)
+		}
 	}
 	return start
 }

@@ -67,6 +67,7 @@ type Replica struct {
 
 	download   logDownload
 	pins       map[storage.ReplicaID]logPin
+	pinFloor   pinFloor
 	retainsLog bool                         // see RetainLog
 	throttled  func(storage.ReplicaID) bool // see Config.IsThrottled
 
