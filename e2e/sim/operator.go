@@ -266,17 +266,37 @@ func (o *operator) toggleMaintenance(m *world.Machine) error {
 }
 
 // reassign reassigns a partition of the main topic, or of a random topic in the reassignment
-// scenario.
+// scenario. It then cancels or repeats half of the reassignments.
 func (o *operator) reassign(op opsplan.Operation) error {
 	topic := clients.MainTopic
 	if o.world.scenario.frequentReassignment {
 		topic = o.world.RandomPartition(func(clients.TopicPlan) bool { return true }).Topic
 	}
-	return o.reassignTo(topic, op)
+	err := o.reassignTo(topic, op)
+	if err == nil && o.world.OneIn(2) {
+		o.reviseReassignment(topic, op)
+	}
+	return err
 }
 
-// reassignTo sends AlterPartitionReassignments for op's partition and replicas.
+// reviseReassignment cancels or repeats a reassignment several times, at intervals near the duration of a move.
+func (o *operator) reviseReassignment(topic string, op opsplan.Operation) {
+	for range 2 + o.world.RandIntN(3) {
+		o.SleepUpTo(1500 * time.Millisecond)
+		next := op
+		if !o.world.OneIn(4) {
+			next.Replicas = nil
+		}
+		err := o.reassignTo(topic, next) // fails if the move has finished
+		o.world.Tracef(o.world.Clients, "operator: reassign %s-%d to %v: %v", topic, op.Partition, next.Replicas, err)
+	}
+}
+
+// reassignTo sends AlterPartitionReassignments for op's partition and replicas. Nil replicas cancel a move.
 func (o *operator) reassignTo(topic string, op opsplan.Operation) error {
+	if op.Replicas != nil {
+		o.world.RecordReassignment(len(op.Replicas))
+	}
 	r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	r.TimeoutMillis = 5000
 	t := kmsg.NewAlterPartitionAssignmentsRequestTopic()

@@ -124,6 +124,9 @@ func (sim *simulation) runPlan() []Fault {
 	if sim.scenario.healthFaults {
 		return sim.runHealthFaults()
 	}
+	if sim.scenario.moveActions {
+		return sim.runMoveActions()
+	}
 	if sim.scenario.persistentFaults {
 		return sim.runPersistentFaults()
 	}

@@ -39,6 +39,7 @@ type Scenario struct {
 	transactional        bool // the workload includes transactions
 	persistentFaults     bool // inject one fault at a time and check liveness while it lasts
 	healthFaults         bool // like persistentFaults, with the faults of health.go
+	moveActions          bool // run the operator actions of moves.go instead of faults
 	combined             bool // package combined provides the workloads, faults and checks
 	registry             bool // nodes run the schema registry
 	workloads            []workload
@@ -173,6 +174,7 @@ var Scenarios = []Scenario{
 		workloads: defaultWorkloads,
 	},
 	healthScenario,
+	movesScenario,
 	tieredScenario,
 	tieredChangesScenario(),
 	{
@@ -197,7 +199,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 7
+	explicitOnlyScenarios = 8
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

@@ -24,4 +24,4 @@ type Mutant struct {
 
 // All lists every mutant.
 var All = slices.Concat(replicationMutants, partitionMutants, groupMutants, shareMutants, transactionMutants,
-	livenessMutants, tieringMutants, combinedMutants, registryMutants)
+	livenessMutants, tieringMutants, combinedMutants, registryMutants, moveMutants)

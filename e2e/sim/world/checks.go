@@ -1,6 +1,7 @@
 package world
 
 import (
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -25,6 +26,8 @@ type invariantState struct {
 	votes       map[voteKey]uint64
 	// imageIndexes holds the highest image index that each metadata replica has published.
 	imageIndexes map[storage.ReplicaID]uint64
+	// minRequestedVoters is the smallest voter count of any reassignment request.
+	minRequestedVoters int
 }
 
 // voteKey identifies a replica's vote in a term.
@@ -58,6 +61,7 @@ type groupHistory struct {
 	// confsByEpoch holds the current and previous configuration of each epoch's leader.
 	confsByEpoch map[int32][2]*raftpb.ConfState
 	Epochs       []epochWatermarks // sorted by epoch
+	moves        moveHistory
 }
 
 // termLeader identifies the leader of a term.
@@ -83,7 +87,8 @@ func newInvariantState() *invariantState {
 		corrupted:   make(map[entryKey]bool),
 		votes:       make(map[voteKey]uint64),
 
-		imageIndexes: make(map[storage.ReplicaID]uint64),
+		imageIndexes:       make(map[storage.ReplicaID]uint64),
+		minRequestedVoters: math.MaxInt,
 	}
 }
 
@@ -251,6 +256,7 @@ func (w *World) checkView(p *Process, v, before *replica.View) {
 	}
 	if v.Role == replica.Leader || k.leaders[uint64(v.Epoch)] == v.Replica {
 		k.recordLeaderConf(v, before)
+		w.checkVoterChange(v, before)
 	}
 	if v.Role != replica.Leader {
 		return
@@ -365,6 +371,7 @@ func (w *World) checkImage(p *Process) {
 	for _, t := range i.Topics {
 		for _, part := range t.Partitions {
 			w.checkUniqueIDs(t.ID, part)
+			w.checkAssignment(part, newest)
 			if newest {
 				w.checkMembersNotDeleted(i, part)
 			}
@@ -372,6 +379,7 @@ func (w *World) checkImage(p *Process) {
 	}
 	if i.Meta != nil {
 		w.checkUniqueIDs(metadata.TopicID{}, i.Meta)
+		w.checkAssignment(i.Meta, newest)
 	}
 }
 

@@ -44,6 +44,9 @@ var (
 	MonotonicMetadata = Invariant{
 		18, "MonotonicMetadata", "metadata that a node has applied never reverts, including across a restart",
 	}
+	SafeMoves = Invariant{
+		23, "SafeMoves", "no step of a move leaves fewer voters or less rack tolerance than both its origin and target",
+	}
 	AuthorizedAccess = Invariant{14, "AuthorizedAccess", "every access to data is authorized"}
 	VerifiedResults  = Invariant{20, "VerifiedResults", "a command that reports success has verified its result"}
 	Available        = Invariant{15, "Available", "a healthy majority accepts writes while one fault persists"}
@@ -58,7 +61,7 @@ var Invariants = []Invariant{
 	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, OneLeader, NoVoteAfterStateLoss, UniqueIDs,
 	OneCluster, Retriable, RequestsComplete, NoResourceLeak, AtomicTransactions, ExclusiveOwnership,
 	NoUnexpectedExit, Converges, Available, AccurateStatus, StableLeaders, MonotonicMetadata, AuthorizedAccess,
-	VerifiedResults,
+	VerifiedResults, SafeMoves,
 }
 
 // historyInvariants depend on earlier state. They are disabled after every disk is restored from
@@ -66,7 +69,7 @@ var Invariants = []Invariant{
 // invariants restart from empty state (see ResetHistory).
 var historyInvariants = []Invariant{
 	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, AtomicTransactions, ExclusiveOwnership,
-	MonotonicMetadata,
+	MonotonicMetadata, SafeMoves,
 }
 
 // Violation is an invariant that did not hold.

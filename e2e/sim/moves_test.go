@@ -1,0 +1,17 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+)
+
+// Each seed runs one action of the scenario.
+func TestMovesScenario(t *testing.T) {
+	for seed, action := range moveActions {
+		for _, v := range Run(world.Options{Seed: uint64(seed), Scenario: "moves", Duration: time.Second}).Violations {
+			t.Errorf("%s: %v", action.description, v)
+		}
+	}
+}
