@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/remotelog"
 )
 
 // The tests in this file check both bounds of each time limit (invariant 22) in virtual time.
@@ -179,6 +180,47 @@ func TestAgingProducerState(t *testing.T) {
 			}
 		}, func() {
 			l.checkBoundary(l.written, l.p.HighWatermark()-int64(len(l.p.producers)), dayMS, dayMS+dayMS/8)
+		})
+	}
+}
+
+// archive uploads the segments that plans require and applies local and remote retention.
+func (l *agingLog) archive(tier TierPolicy) {
+	plan := l.p.PlanTiering(tier, l.now)
+	for ; plan.Overdue || plan.SegmentEnd < plan.UploadTo; plan = l.p.PlanTiering(tier, l.now) {
+		l.commitRemote(RemoteAdd, 0, remotelog.Ref{
+			Key: "k", Start: plan.UploadFrom, End: plan.SegmentEnd, Bytes: 100, IndexBytes: 20,
+			MaxTimestamp: l.written[plan.SegmentEnd-1], Created: l.now,
+		})
+	}
+	if plan.TrimLocalTo > plan.LocalStart {
+		l.p.trimLocal(plan.TrimLocalTo)
+	}
+	start, err := plan.RetentionStartOffset(l.policy, l.now, nil)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.trim(start)
+}
+
+// Tiering starts with a backlog of 25 days, which must not become one remote segment.
+func TestAgingTieredRetention(t *testing.T) {
+	settings := map[string]string{
+		"remote.storage.enable": "true",
+		"retention.ms":          fmt.Sprint(30 * dayMS),
+		"local.retention.ms":    fmt.Sprint(10 * dayMS),
+	}
+	for name, batches := range workloads {
+		t.Run(name, func(t *testing.T) {
+			l, tier := newAgingLog(t, settings), TierPolicyOf(defaultsWith(settings))
+			l.run(90, func(elapsed int64) { l.put(batches(elapsed), 0, l.now) }, func() {
+				if l.now < agingStart+25*dayMS {
+					return
+				}
+				l.archive(tier)
+				l.checkBoundary(l.written, l.p.LocalStart(), tier.LocalMS, withIndexDelay(tier.LocalMS))
+				l.checkBoundary(l.written, l.p.Start(), 30*dayMS, withIndexDelay(30*dayMS)+tier.SegmentMS)
+			})
 		})
 	}
 }

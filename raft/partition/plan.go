@@ -1,7 +1,5 @@
 package partition
 
-import "slices"
-
 // RetentionStartOffset returns the log start offset required by the retention policy, between Start
 // and the high watermark. Like Kafka, it deletes the oldest segments while they are older than
 // retention.ms or at least retention.bytes would remain.
@@ -135,11 +133,7 @@ func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, fi
 // Kafka's roll conditions: segment.bytes, segment.ms and max.compaction.lag.ms. As in Kafka,
 // segment.ms compares record timestamps with each other, because they can be far in the past.
 func (p *Partition) rolledSegments(policy Policy, now int64) []segment {
-	all := slices.Clone(p.segments.closed)
-	if p.segments.activeBytes > 0 {
-		all = append(all, p.segments.activeSegment(p.next))
-	}
-	dirty := slices.DeleteFunc(all, func(m segment) bool { return m.next <= p.compaction.Upto })
+	dirty := p.segmentsFrom(p.compaction.Upto)
 	maxAge := min(policy.SegmentMS, policy.MaxLagMS)
 	// Kafka's active segment begins with dirty[active], at cumulative size begin.
 	active, begin := 0, max(p.compaction.originalBytes, p.segments.bytes-p.Bytes())

@@ -14,6 +14,7 @@ type TierPolicy struct {
 
 	LocalMS, LocalBytes int64 // local retention
 	LagMS, LagBytes     int64 // records are uploaded only after they exceed one of these limits
+	SegmentMS           int64 // maximum time span of an uploaded segment
 }
 
 // TierPolicyOf builds a policy from a topic's effective settings.
@@ -30,6 +31,7 @@ func TierPolicyOf(setting func(name string) configdef.Value) TierPolicy {
 		DeleteOnDisable: setting("remote.log.delete.on.disable").Bool(),
 		LocalMS:         inherit("local.retention.ms", -2, setting("retention.ms").Int()),
 		LocalBytes:      inherit("local.retention.bytes", -2, setting("retention.bytes").Int()),
+		SegmentMS:       setting("segment.ms").Int(),
 	}
 	t.LagMS = inherit("remote.copy.lag.ms", -1, t.LocalMS)
 	t.LagBytes = inherit("remote.copy.lag.bytes", -1, t.LocalBytes)
@@ -54,6 +56,8 @@ type TierPlan struct {
 	Cleared              int64 // see RemoteState
 	// The offsets [UploadFrom, UploadTo) are eligible for upload. They contain UploadBytes.
 	UploadFrom, UploadTo, UploadBytes int64
+	// SegmentEnd is the offset at which segment.ms ends the next upload, or UploadTo if that is lower.
+	SegmentEnd int64
 	// Overdue is set if local retention is waiting for an upload.
 	Overdue bool
 	// PendingBytes is a lower bound on the size of the records from UploadFrom onward.
@@ -70,7 +74,7 @@ func (p *Partition) PlanTiering(t TierPolicy, now int64) TierPlan {
 	plan := TierPlan{
 		Manifest: p.remote.Manifest, LogStart: p.start, LocalStart: p.LocalStart(), Cleared: p.remote.Cleared,
 		UploadFrom: from, UploadTo: from, PendingBytes: p.minBytesFrom(from), TrimLocalTo: p.LocalStart(),
-		imports: p.imports,
+		SegmentEnd: from, imports: p.imports,
 	}
 	if !t.Uploads() {
 		return plan
@@ -79,6 +83,7 @@ func (p *Partition) PlanTiering(t TierPolicy, now int64) TierPlan {
 	if t.delaysUploads() {
 		plan.UploadTo = max(from, p.agedOffset(t.LagMS, t.LagBytes, now, plan.UploadTo, true))
 	}
+	plan.SegmentEnd = min(plan.UploadTo, p.spanEnd(from, t.SegmentMS))
 	plan.UploadBytes = plan.PendingBytes - p.minBytesFrom(plan.UploadTo)
 	plan.Overdue = p.agedOffset(t.LocalMS, t.LocalBytes, now, p.next, false) > from
 	plan.TrimLocalTo = p.agedOffset(t.LocalMS, t.LocalBytes, now, from, false)
@@ -89,6 +94,18 @@ func (p *Partition) PlanTiering(t TierPolicy, now int64) TierPlan {
 		}
 	}
 	return plan
+}
+
+// spanEnd returns the end of the consecutive segments that are at most ms newer than the segment
+// containing offset from. A remote segment expires as a whole, so its span delays retention.
+func (p *Partition) spanEnd(from, ms int64) int64 {
+	segments := p.segmentsFrom(from)
+	for i := 1; i < len(segments); i++ {
+		if isOlderThan(segments[0].largest, segments[i].largest, ms) {
+			return segments[i-1].next
+		}
+	}
+	return p.next
 }
 
 // agedOffset is like expiredOffset for the limits that move records without deleting them. A segment

@@ -220,6 +220,16 @@ func (s *segmentIndex) trim(start int64, end uint64, toEnd bool, originalBytes i
 // markReclaimable records that entries up to index may be deleted.
 func (s *segmentIndex) markReclaimable(index uint64) { s.reclaimable = max(s.reclaimable, index) }
 
+// segmentsFrom returns the segments that end after offset, including the active segment. The caller
+// must not modify or retain the result.
+func (p *Partition) segmentsFrom(offset int64) []segment {
+	closed := p.segments.closed[p.segments.countBelow(offset):]
+	if p.segments.activeBytes == 0 || p.next <= offset {
+		return closed
+	}
+	return append(slices.Clip(closed), p.segments.activeSegment(p.next))
+}
+
 // Reclaimable returns the highest index up to which all entries are applied and either below Start
 // or replaced by compaction, or 0. It is exact for a fully trimmed log and otherwise low by at most
 // 2% of the log, until StageRelease corrects it. It never decreases.

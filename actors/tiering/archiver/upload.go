@@ -147,8 +147,8 @@ func (j *job) targetBytes(s *metadata.TopicSettings) int64 {
 	return min(s.Policy.SegmentBytes, j.segmentBytes())
 }
 
-// isUploadDue reports whether the eligible records fill a segment, have waited for segment.ms or
-// block local retention.
+// isUploadDue reports whether the eligible records fill a segment by size or time span, have waited
+// for segment.ms or block local retention.
 func (j *job) isUploadDue(s *metadata.TopicSettings, plan partition.TierPlan) bool {
 	now := j.node.Now()
 	if plan.UploadTo <= plan.UploadFrom {
@@ -158,7 +158,7 @@ func (j *job) isUploadDue(s *metadata.TopicSettings, plan partition.TierPlan) bo
 	if j.pendingSince.IsZero() {
 		j.pendingSince = now
 	}
-	return plan.Overdue || plan.UploadBytes >= j.targetBytes(s) ||
+	return plan.Overdue || plan.UploadBytes >= j.targetBytes(s) || plan.SegmentEnd < plan.UploadTo ||
 		now.Sub(j.pendingSince).Abs().Milliseconds() >= s.Policy.SegmentMS
 }
 
@@ -190,7 +190,7 @@ func (j *job) uploadSegment(
 	if need := min(size, int(plan.UploadBytes)); buf == nil || cap(*buf) < need {
 		buf = new(make([]byte, 0, need+need/4))
 	}
-	object, segment, err := tiering.BuildSegment(&j.ref.View().Log, plan.UploadFrom, plan.UploadTo, size, *buf)
+	object, segment, err := tiering.BuildSegment(&j.ref.View().Log, plan.UploadFrom, plan.SegmentEnd, size, *buf)
 	if protocol.Code(err) == kerr.OffsetOutOfRange.Code {
 		return false, nil // The records were deleted concurrently.
 	}
@@ -202,10 +202,10 @@ func (j *job) uploadSegment(
 		return false, err // The storage client may still read the buffer.
 	}
 	j.buffers.Put(&object)
-	if more = segment.End < plan.UploadTo; !more {
+	if segment.End >= plan.SegmentEnd {
 		j.pendingSince = time.Time{}
 	}
-	return more, nil
+	return segment.End < plan.UploadTo, nil
 }
 
 // uploadAndRecord stores an object under a new key and then adds it to the manifest.
