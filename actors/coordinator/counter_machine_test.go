@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // counters is a minimal state machine with one counter per key.
@@ -123,10 +124,13 @@ func (c *counters) Expire(now int64) {
 	}
 }
 
-func (c *counters) ApplyRetention(int64) {
+// ApplyRetention deletes one counter.
+func (c *counters) ApplyRetention(int64) (more bool) {
 	for key := range c.counts {
 		_ = c.writer.Write(key, []coordination.Record{{Key: []byte(key)}})
+		break
 	}
+	return len(c.counts) > 0
 }
 
 func (c *counters) Abandon(cause *kerr.Error) {
@@ -241,6 +245,15 @@ func TestHostRunsCustomStateMachine(t *testing.T) {
 	if at := committedOffset(t, groups); at != 5 {
 		t.Errorf("group offset = %d, want 5", at)
 	}
+}
+
+func TestRetentionResumesBeforeNextPeriod(t *testing.T) {
+	l := newTestNode(t)
+	h := hostCounters(l, l.openLeader(toyTopic, toyRaftGroup, toyReplica), time.Hour)
+	incrementCounter(t, h, "a", 1)
+	incrementCounter(t, h, "b", 1)
+	h.runRetention()
+	polltest.Until(t, "both counters are deleted", func() bool { return h.Bytes() == 0 })
 }
 
 // Writes are split according to Kind.BatchBytes.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -65,21 +66,29 @@ func New[C coordination.StateMachine](k Kind[C], o Options) *Host[C] {
 		actors:  make(map[storage.RaftGroupID]*runningActor),
 	}
 	if k.Retention > 0 {
-		h.scheduleRetention()
+		h.scheduleRetention(k.Retention)
 	}
 	return h
 }
 
-// scheduleRetention runs retention periodically, independently of client traffic.
-func (h *Host[C]) scheduleRetention() {
+// retentionResumeDelay is the pause before retention continues with a backlog of expired state.
+const retentionResumeDelay = time.Second
+
+// scheduleRetention runs retention after delay and then periodically, independently of client
+// traffic. It replaces the previous schedule.
+func (h *Host[C]) scheduleRetention(delay time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.closed {
-		h.retentionTimer = h.options.Runtime.After(h.kind.Retention, func() {
-			h.options.Runtime.Go(h.runRetention)
-			h.scheduleRetention()
-		})
+	if h.closed {
+		return
 	}
+	if h.retentionTimer != nil {
+		h.retentionTimer.Stop()
+	}
+	h.retentionTimer = h.options.Runtime.After(delay, func() {
+		h.scheduleRetention(h.kind.Retention)
+		h.options.Runtime.Go(h.runRetention)
+	})
 }
 
 // runRetention applies retention after confirming that the metadata is current. A stale image would,
@@ -101,10 +110,16 @@ func (h *Host[C]) runRetention() {
 // applyRetention expires state using the earlier of local time and cluster time. Timestamps may
 // come from other nodes, so one fast clock must not expire them all.
 func (h *Host[C]) applyRetention(now int64, machine C) {
-	if h.options.ClusterTime == nil {
-		machine.ApplyRetention(now)
-	} else if clusterTime, ok := h.options.ClusterTime(now); ok {
-		machine.ApplyRetention(min(now, clusterTime))
+	if h.options.ClusterTime != nil {
+		clusterTime, ok := h.options.ClusterTime(now)
+		if !ok {
+			return
+		}
+		now = min(now, clusterTime)
+	}
+	more := machine.ApplyRetention(now)
+	if more {
+		h.scheduleRetention(min(retentionResumeDelay, h.kind.Retention))
 	}
 }
 

@@ -26,8 +26,9 @@ type StateMachine interface {
 	// durations.
 	ShiftDeadlines(deltaMS int64)
 	// ApplyRetention deletes expired state. It is called periodically with cluster time, which does
-	// not depend on a single node's clock (ADR 12).
-	ApplyRetention(now int64)
+	// not depend on a single node's clock (ADR 12). It returns true if it stopped at its limit of
+	// deletions per call. The host then calls it again without waiting for the next period.
+	ApplyRetention(now int64) (more bool)
 	// Abandon fails all pending requests with cause, a result of TranslateAppendError, and releases
 	// all memory.
 	Abandon(cause *kerr.Error)

@@ -41,9 +41,10 @@ func New(config Config, newID func() string) *Coordinator {
 }
 
 // ApplyRetention implements coordination.StateMachine. It requires current topic metadata.
-func (c *Coordinator) ApplyRetention(now int64) {
-	c.Manager.ApplyRetention(now)
+func (c *Coordinator) ApplyRetention(now int64) (more bool) {
+	more = c.Manager.ApplyRetention(now)
 	c.Share.PruneDeletedTopics()
+	return more
 }
 
 // groupTypes implements offsets.GroupTypes.

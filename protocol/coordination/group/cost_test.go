@@ -254,9 +254,12 @@ func TestRetentionDeletesIncrementally(t *testing.T) {
 	s.advanceTime(2 * s.config.Offsets.RetentionMS)
 	remaining := groups
 	for range groups {
-		s.coordinator.ApplyRetention(s.now)
+		more := s.coordinator.ApplyRetention(s.now)
 		s.flushWrites()
 		now := len(s.coordinator.List(nil, nil))
+		if more != (now > 0) {
+			t.Errorf("ApplyRetention returned %t with %d expired groups left", more, now)
+		}
 		if remaining-now > groups/2 {
 			t.Errorf("one call deleted %d groups of %d offsets, want at most half of the groups",
 				remaining-now, offsetsPerGroup)

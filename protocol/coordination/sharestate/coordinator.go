@@ -312,7 +312,7 @@ const minIdleBeforeDeleteMS = 60 * 60 * 1000
 
 // ApplyRetention deletes the idle states of deleted topics and checks other idle states for deleted
 // groups.
-func (c *Coordinator) ApplyRetention(now int64) {
+func (c *Coordinator) ApplyRetention(now int64) (more bool) {
 	var idle []Key
 	for _, k := range slices.SortedFunc(maps.Keys(c.states), Key.compare) {
 		switch {
@@ -320,10 +320,11 @@ func (c *Coordinator) ApplyRetention(now int64) {
 		case !c.config.IsTopicDeleted(k.Topic):
 			idle = append(idle, k)
 		case c.deleteState(k) != nil:
-			return // retry in the next pass
+			return false // retry in the next pass
 		}
 	}
 	c.checkOrphans(idle)
+	return false
 }
 
 // maxOrphanChecks limits the checks per retention pass. Each requires an RPC to a group

@@ -208,10 +208,10 @@ const maxExpirationsPerScan = 10_000
 
 // ApplyRetention implements coordination.StateMachine. It deletes IDs that have no open transaction
 // and have not been updated for Config.ExpirationMS.
-func (c *Coordinator) ApplyRetention(now int64) {
+func (c *Coordinator) ApplyRetention(now int64) (more bool) {
 	elapsed := now - c.lastExpirationScan
 	if c.lastExpirationScan != 0 && elapsed >= 0 && elapsed < c.config.ExpirationIntervalMS || !c.Writable() {
-		return
+		return false
 	}
 	var expired []string
 	for id, t := range c.transactions {
@@ -220,12 +220,14 @@ func (c *Coordinator) ApplyRetention(now int64) {
 		}
 	}
 	slices.SortFunc(expired, cmp.Compare)
-	if len(expired) <= maxExpirationsPerScan {
+	more = len(expired) > maxExpirationsPerScan
+	if !more {
 		c.lastExpirationScan = now
 	}
 	for _, id := range expired[:min(len(expired), maxExpirationsPerScan)] {
 		if c.writeMetadata(id, nil) != nil {
-			return // retry in a later scan
+			return false // retry in a later scan
 		}
 	}
+	return more
 }

@@ -14,14 +14,14 @@ import (
 // update are retained, as are their groups.
 //
 // The scan pauses after maxTombstonesPerScan records and resumes at the next call.
-func (mgr *Manager) ApplyRetention(now int64) {
+func (mgr *Manager) ApplyRetention(now int64) (more bool) {
 	mgr.expireProducers(now)
 	ids, written := matchingGroupIDs(mgr.groups, anyGroup), 0
 	from, _ := slices.BinarySearch(ids, mgr.retentionCursor)
 	for _, id := range slices.Concat(ids[from:], ids[:from]) {
 		if written >= maxTombstonesPerScan {
 			mgr.retentionCursor = id
-			return
+			return true
 		}
 		g := mgr.groups[id]
 		retentionStart, ok := g.membership.OffsetRetentionStart()
@@ -36,11 +36,12 @@ func (mgr *Manager) ApplyRetention(now int64) {
 			records = append(records, g.membership.Tombstones()...)
 		}
 		if mgr.writer.WriteAll(id, records) != nil {
-			return // retry in a later scan
+			return false // retry in a later scan
 		}
 		written += len(records)
 	}
 	mgr.retentionCursor = ""
+	return false
 }
 
 // maxTombstonesPerScan is a soft limit on the records written per ApplyRetention call, which blocks
