@@ -1,0 +1,64 @@
+// Package lag defines consumer lag for the CLI, the console and the metrics. It performs no I/O:
+// brokers supply offsets and batches from their replicas, and clients through the Kafka protocol.
+//
+// A group's position is its committed offset, or the log start offset if that is greater or no
+// offset is committed. A pending record is a record at or after the position that is neither a
+// transaction marker nor aborted. Records of open transactions are pending.
+//
+// Offset lag is the number of offsets from the position to the high watermark, except those that a
+// share group has completed. It is zero if that range is at most MaxTailOffsets long and contains no
+// pending record. Time lag is the age of the first pending record, or zero if none exists.
+package lag
+
+import "time"
+
+// Unknown is an offset lag or time lag that could not be measured.
+const Unknown = -1
+
+// MaxTailOffsets is the length of the longest range whose offset lag depends on its contents. Many
+// clients never commit past trailing markers and aborted records. The limit allows callers to
+// measure the offset lag of a backlog without reading it.
+const MaxTailOffsets = 100
+
+// Partition is the input for a group's lag in one partition.
+type Partition struct {
+	Committed int64 // committed offset, or a share group's start offset; negative if none exists
+	Completed int64 // number of offsets after Committed that a share group has completed
+	Start     int64 // log start offset; negative if unknown
+	End       int64 // high watermark; negative if unknown
+	Next      Next  // result of a Search from Position to End; zero if no search has finished
+}
+
+// Position returns the first offset that the group may still have to process.
+func (p Partition) Position() int64 { return max(p.Committed, p.Start) }
+
+// OffsetLag returns the offset lag, or Unknown. It is an upper bound while NeedsSearch(false) is true.
+func (p Partition) OffsetLag() int64 {
+	switch {
+	case p.Start < 0 || p.End < 0:
+		return Unknown
+	case p.Committed >= p.End, p.Next.Outcome == NoRecord && p.isNearEnd():
+		return 0
+	}
+	return max(p.End-max(p.Committed+p.Completed, p.Start), 0)
+}
+
+// TimeLag returns the time lag at now. It returns Unknown if the first pending record was not read
+// or has no timestamp.
+func (p Partition) TimeLag(now time.Time) time.Duration {
+	switch {
+	case p.OffsetLag() == 0 || p.Next.Outcome == NoRecord:
+		return 0
+	case p.Next.Outcome == NotSearched || p.Next.Timestamp < 0:
+		return Unknown
+	}
+	return max(now.Sub(time.UnixMilli(p.Next.Timestamp)), 0)
+}
+
+// NeedsSearch reports whether Next is missing and is required for the offset lag or, if withTimeLag
+// is set, for the time lag.
+func (p Partition) NeedsSearch(withTimeLag bool) bool {
+	return p.Next.Outcome == NotSearched && p.OffsetLag() > 0 && (withTimeLag || p.isNearEnd())
+}
+
+func (p Partition) isNearEnd() bool { return p.End-p.Position() <= MaxTailOffsets }
