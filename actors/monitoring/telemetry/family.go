@@ -56,7 +56,7 @@ type scrapeData struct {
 func newScrapeData(o *node.Observation, s Scope) *scrapeData {
 	replicas, groupPartitions := max(o.Status.Replicas, len(o.Replicas)), 0
 	for _, g := range o.Groups {
-		groupPartitions += max(g.CommittedOffsets, len(g.Lags))
+		groupPartitions += max(g.Partitions, len(g.Lags))
 	}
 	return &scrapeData{
 		o, s.resolveAuto(replicas), limitGroups(o.Groups), limitShareGroups(o.Shares.Groups),

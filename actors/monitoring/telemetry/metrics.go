@@ -218,11 +218,11 @@ var groupFamilies = []metricFamily{
 			}
 		}},
 	{"troupe.group.lag_records", gauge, "{record}", []string{"group", "topic", "partition"},
-		"Consumer lag in records: the high watermark minus the group's committed offset, " +
+		"Consumer lag in records: the offsets that a consumer or share group has yet to process, " +
 			"reported by the coordinator. Aggregation: sum.",
 		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) { return float64(l.Records), true })},
 	{"troupe.group.lag", gauge, "s", []string{"group", "topic", "partition"},
-		"Consumer lag in seconds: the age of the record at the group's committed offset, or 0 " +
+		"Consumer lag in seconds: the age of the group's first unprocessed record, or 0 " +
 			"if the group has caught up. Aggregation: maximum.",
 		readConsumerLag(aggregateMax, func(l *node.PartitionLag) (float64, bool) {
 			return l.TimeLag.Seconds(), l.TimeLag >= 0
@@ -251,7 +251,7 @@ func readPerShareGroup(get func(*sharepartition.GroupStats) float64) func(*scrap
 	}
 }
 
-// readConsumerLag returns a collector for each group's partitions with committed offsets. It skips
+// readConsumerLag returns a collector for each group's measured partitions. It skips
 // partitions for which get returns false.
 func readConsumerLag(f aggregateFunc, get func(*node.PartitionLag) (v float64, ok bool)) func(*scrapeData, *pointSet) {
 	return func(r *scrapeData, p *pointSet) {

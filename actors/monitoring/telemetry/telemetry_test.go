@@ -337,7 +337,7 @@ func TestAutoScopeCountsUnresponsiveReplicas(t *testing.T) {
 	if n := len(f["troupe_raft_current_term"].GetMetric()); n != 1 {
 		t.Errorf("got %d series for %d replicas of which 900 responded, want 1", n, o.Status.Replicas)
 	}
-	o.Status.Replicas, o.Groups[0].CommittedOffsets = 900, 3*AutoLimit
+	o.Status.Replicas, o.Groups[0].Partitions = 900, 3*AutoLimit
 	f, _, _ = scrapeMetrics(t, Auto, o)
 	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "g"); got != 1 {
 		t.Errorf("got group lag %g, want 1", got)

@@ -81,10 +81,10 @@ func (o *Observer) handleBlockedGroups(
 	surveyed := o.listGroups(ctx)
 	for i := range surveyed {
 		surveyed[i].Offsets = slices.DeleteFunc(surveyed[i].Offsets, func(committed offsets.PartitionOffset) bool {
-			return raftGroup(committed) == 0
+			return committed.Offset < 0 || raftGroup(committed) == 0
 		})
 	}
-	ends := o.collectLogEnds(ctx, surveyed)
+	ends := o.collectLogEnds(ctx, surveyed, false)
 	for _, g := range surveyed {
 		for _, committed := range g.Offsets {
 			s := raftGroup(committed)

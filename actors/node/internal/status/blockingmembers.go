@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // maxBlockingMembers limits a report to the members that have blocked their groups the longest.
@@ -22,12 +23,7 @@ const maxBlockingMembers = 100
 // longest first.
 func (o *Observer) blockingMembers(ctx context.Context) []clusterhealth.Blocker {
 	image := o.nodeCtx.Image()
-	topicName := func(id [16]byte) string {
-		if t := image.ByID[id]; t != nil {
-			return t.Name
-		}
-		return ""
-	}
+	topicName := topicNameLookup(image)
 	responses := nodectx.NewCollector[clusterhealth.Blocker]()
 	responses.Expect(o.Groups.DoAll(
 		func(now int64, c *group.Coordinator) {
@@ -54,4 +50,14 @@ func memberBlockers(members []offsets.BlockingMember, now int64) (all []clusterh
 			remaining.Round(time.Second))})
 	}
 	return all
+}
+
+// topicNameLookup resolves topic IDs in image. The name of an unknown topic is empty.
+func topicNameLookup(image *metadata.Image) func(id [16]byte) string {
+	return func(id [16]byte) string {
+		if t := image.ByID[id]; t != nil {
+			return t.Name
+		}
+		return ""
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/monitoring/history"
 	"github.com/troupe-mq/troupe/raft/metadata"
-	"github.com/troupe-mq/troupe/storage"
 )
 
 // historyRPC returns the receiver's recent samples and events.
@@ -57,7 +56,7 @@ func (o *Observer) fetchHistory(ctx context.Context, id metadata.NodeID, q histo
 }
 
 // historyReading returns the inputs of a history sample and extends each group's lag history.
-// Unlike Observe, it sends no messages to replicas and does not read the disk.
+// Unlike Observe, it sends no messages to replicas and reads records only near the log end.
 func (o *Observer) historyReading(ctx context.Context) history.Reading {
 	stats := o.Server.Stats()
 	return history.Reading{
@@ -72,33 +71,13 @@ func (o *Observer) historyReading(ctx context.Context) history.Reading {
 func (o *Observer) sampleLag(ctx context.Context) (total int64) {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
-	groups, image := o.listGroups(ctx), o.nodeCtx.Image()
-	var raftGroups []storage.RaftGroupID
+	groups := o.readGroups(ctx, false)
+	complete := !o.LacksLeader(metadata.ConsumerOffsets)
 	for _, g := range groups {
-		for _, c := range g.Offsets {
-			if p := image.Partition(c.Topic, c.Partition); p != nil {
-				raftGroups = append(raftGroups, p.RaftGroup)
-			}
+		complete = complete && len(g.Lags) == g.Partitions
+		for _, l := range g.Lags {
+			total += l.Records
 		}
-	}
-	bounds, complete := o.logBounds(ctx, raftGroups), !o.LacksLeader(metadata.ConsumerOffsets)
-	for _, g := range groups {
-		stats := GroupStats{Group: g.Group, CommittedOffsets: len(g.Offsets)}
-		for _, c := range g.Offsets {
-			p := image.Partition(c.Topic, c.Partition)
-			if p == nil {
-				continue
-			}
-			e := bounds[logPosition{p.RaftGroup, boundsOnlyOffset}]
-			if !e.Known {
-				complete = false
-				continue
-			}
-			lag := e.lag(c.Offset)
-			total += lag
-			stats.Lags = append(stats.Lags, PartitionLag{Topic: c.Topic, Partition: c.Partition, Records: lag})
-		}
-		o.recordLag([]GroupStats{stats})
 	}
 	if !complete {
 		return -1

@@ -2,9 +2,11 @@ package status
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
@@ -12,31 +14,29 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
 // GroupStats describes a consumer group coordinated by this node.
 type GroupStats struct {
-	Group            string         `json:"Group"`
-	Kind             string         `json:"Kind"` // Kafka's group type; State also uses Kafka's names
-	State            string         `json:"State"`
-	Members          int            `json:"Members"`
-	Epoch            int32          `json:"Epoch"`            // increases with every assignment change
-	Age              time.Duration  `json:"Age"`              // age of the assignment; 0 if unknown
-	CommittedOffsets int            `json:"CommittedOffsets"` // number of committed offsets
-	Lags             []PartitionLag `json:"Lags"`             // omits partitions whose leader did not respond in time
+	Group      string         `json:"Group"`
+	Kind       string         `json:"Kind"` // Kafka's group type; State also uses Kafka's names
+	State      string         `json:"State"`
+	Members    int            `json:"Members"`
+	Epoch      int32          `json:"Epoch"`      // increases with every assignment change
+	Age        time.Duration  `json:"Age"`        // age of the assignment; 0 if unknown
+	Partitions int            `json:"Partitions"` // number of committed or assigned partitions
+	Lags       []PartitionLag `json:"Lags"`       // omits partitions that were not measured in time
 }
 
-// PartitionLag is a group's consumer lag in one partition.
+// PartitionLag is a group's consumer lag in one partition, as defined by package lag.
 type PartitionLag struct {
-	Topic     string `json:"Topic"`
-	Partition int32  `json:"Partition"`
-	// from the committed offset, or the log's start if that is later, to the high watermark
-	Records int64 `json:"Records"`
-	// TimeLag is the age of the first unconsumed record: 0 without lag, and -1 if its timestamp
-	// could not be read in time.
-	TimeLag time.Duration `json:"TimeLag"`
+	Topic     string        `json:"Topic"`
+	Partition int32         `json:"Partition"`
+	Records   int64         `json:"Records"` // offset lag
+	TimeLag   time.Duration `json:"TimeLag"` // lag.Unknown if the record could not be read in time
 }
 
 // logPosition is an offset in a partition, and logEnd is the leader's response for it. Both are
@@ -47,40 +47,61 @@ type (
 		Offset    int64               `json:"Offset"`
 	}
 	logEnd struct {
-		Known bool  `json:"Known"` // false if the responder is not the leader
-		Start int64 `json:"Start"`
-		End   int64 `json:"End"`
-		Time  int64 `json:"Time"` // Unix milliseconds of the record at the position; -1 if unavailable
+		Known bool     `json:"Known"` // false if the responder is not the leader
+		Start int64    `json:"Start"`
+		End   int64    `json:"End"`
+		Next  lag.Next `json:"Next"` // first pending record at the position
 		// Stable is the last stable offset. It equals End if no transaction is open.
 		Stable int64 `json:"Stable"`
 	}
 )
 
-// timestampCache caches the record timestamps at committed offsets, so that an idle group causes no
-// disk reads.
-type timestampCache struct {
-	mu         sync.Mutex
-	timestamps map[logPosition]int64
+// lagAt returns the input for the lag of a group with the given committed offset.
+func (e logEnd) lagAt(committed int64) lag.Partition {
+	if !e.Known {
+		return lag.Partition{Start: lag.Unknown, End: lag.Unknown}
+	}
+	return lag.Partition{Committed: committed, Start: e.Start, End: e.End, Next: e.Next}
 }
 
-// lag returns the number of offsets from committed to the high watermark, excluding trimmed
-// records.
-func (e logEnd) lag(committed int64) int64 { return max(e.End-max(committed, e.Start), 0) }
+// timestampCache caches the first pending record at committed offsets, so that an idle group causes
+// no disk reads.
+type timestampCache struct {
+	mu         sync.Mutex
+	timestamps map[logPosition]cachedSearch
+}
+
+// cachedSearch is a search result with the state of the log at the time of the search.
+type cachedSearch struct {
+	logEnd
+	compactedUpto int64
+}
+
+// isValid reports whether a search of the current log would have the same result.
+func (s cachedSearch) isValid(current cachedSearch) bool {
+	switch {
+	case s.Next.Outcome == lag.NoRecord:
+		return s.End == current.End
+	case s.Next.Offset >= s.Stable: // The record's transaction may since have been aborted.
+		return s.Stable == current.Stable
+	}
+	return s.compactedUpto == current.compactedUpto
+}
 
 const maxCachedTimestamps = 10_000
 
-func (c *timestampCache) get(p logPosition) (int64, bool) {
+func (c *timestampCache) get(p logPosition) (cachedSearch, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t, ok := c.timestamps[p]
 	return t, ok
 }
 
-func (c *timestampCache) put(p logPosition, t int64) {
+func (c *timestampCache) put(p logPosition, t cachedSearch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.timestamps == nil {
-		c.timestamps = make(map[logPosition]int64)
+		c.timestamps = make(map[logPosition]cachedSearch)
 	}
 	for other := range c.timestamps { // evict an arbitrary entry
 		if len(c.timestamps) >= maxCachedTimestamps {
@@ -103,29 +124,29 @@ func (c *LeaderClient) leaderView(s storage.RaftGroupID) *replica.View {
 	return nil
 }
 
-// logEndFor returns the log bounds and the record timestamp at p. It starts no disk read after ctx
+// logEndFor returns the log bounds and the first pending record at p. It starts no disk read after ctx
 // is done.
 func (c *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPosition) logEnd {
 	if v == nil {
 		return logEnd{}
 	}
-	e := logEnd{Known: true, Start: v.LogStart, End: v.HighWatermark, Time: -1, Stable: v.LastStable}
-	if p.Offset >= v.HighWatermark {
+	e := logEnd{Known: true, Start: v.LogStart, End: v.HighWatermark, Stable: v.LastStable}
+	l := e.lagAt(p.Offset)
+	if !l.NeedsSearch(true) {
 		return e
 	}
-	p.Offset = max(p.Offset, v.LogStart)
-	if t, ok := c.get(p); ok {
-		e.Time = t
-	} else if ctx.Err() != nil {
-		return e
-	} else if t, ok, err := v.TimeAt(p.Offset); err == nil && ok {
-		e.Time = t
-		c.put(p, t)
+	p.Offset = l.Position()
+	current := cachedSearch{e, v.Source().Cleaned.Upto}
+	if cached, ok := c.get(p); ok && cached.isValid(current) {
+		current.Next = cached.Next
+	} else if next, err := v.NextPending(ctx, p.Offset); err == nil && next.Outcome != lag.NotSearched {
+		current.Next = next
+		c.put(p, current)
 	}
-	return e
+	return current.logEnd
 }
 
-// logEndsRPC returns the log bounds and record timestamps for positions in partitions led by the
+// logEndsRPC returns the log bounds and first pending records for positions in partitions led by the
 // receiver.
 var logEndsRPC = rpc.Method[[]logPosition, []logEnd]{Name: "log-ends"}
 
@@ -158,56 +179,67 @@ func (c *timestampCache) logEndsContext(
 func (o *Observer) listGroups(ctx context.Context) []offsets.GroupStats {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, componentTimeout/2)
 	defer cancel()
-	topics := coordinator.TopicLookup(o.nodeCtx.Image())
+	image := o.nodeCtx.Image()
+	topics, topicName := coordinator.TopicLookup(image), topicNameLookup(image)
 	responses := nodectx.NewCollector[offsets.GroupStats]()
 	responses.Expect(o.Groups.DoAll(
-		func(_ int64, c *group.Coordinator) { responses.Add(c.Stats(topics)...) },
+		func(_ int64, c *group.Coordinator) { responses.Add(c.Positions(topics, topicName)...) },
 		func(*protocol.Error) { responses.Add() }))
 	return responses.Wait(ctx, o.nodeCtx)
 }
 
-// readGroups returns the state and lag of locally coordinated groups. It omits partitions whose
-// leader does not respond in time.
-func (o *Observer) readGroups(ctx context.Context) []GroupStats {
-	surveyed := o.listGroups(ctx)
-	ends := o.collectLogEnds(ctx, surveyed)
-	image, now := o.nodeCtx.Image(), o.nodeCtx.Now().UnixMilli()
+// readGroups returns the state and lag of locally coordinated groups, and extends their lag history.
+// It omits partitions whose leader or share coordinator does not respond in time.
+func (o *Observer) readGroups(ctx context.Context, withTimeLag bool) []GroupStats {
+	var consumers, shares []offsets.GroupStats
+	for _, g := range o.listGroups(ctx) {
+		if g.Kind == offsets.Share {
+			shares = append(shares, g)
+		} else {
+			consumers = append(consumers, g)
+		}
+	}
+	// An unavailable share coordinator must not delay the other groups.
+	var consumerStats, shareStats []GroupStats
+	actors.RunConcurrently(o.nodeCtx,
+		func() { consumerStats = o.measureGroups(ctx, consumers, nil, withTimeLag) },
+		func() {
+			completed := o.loadShareOffsets(ctx, shares)
+			shareStats = o.measureGroups(ctx, shares, completed, withTimeLag)
+		})
+	groups := slices.Concat(consumerStats, shareStats)
+	o.recordLag(groups)
+	return groups
+}
+
+// measureGroups queries the partition leaders and returns the lag of the groups. For share groups,
+// completed is the result of loadShareOffsets.
+func (o *Observer) measureGroups(
+	ctx context.Context, surveyed []offsets.GroupStats, completed map[offsetIndex]int64, withTimeLag bool,
+) []GroupStats {
+	ends := o.collectLogEnds(ctx, surveyed, withTimeLag)
+	image, now := o.nodeCtx.Image(), o.nodeCtx.Now()
 	groups := make([]GroupStats, 0, len(surveyed))
-	for _, s := range surveyed {
-		g := GroupStats{
-			Group:            s.Group,
-			Kind:             s.Kind,
-			State:            s.State,
-			Members:          s.Members,
-			Epoch:            s.Epoch,
-			CommittedOffsets: len(s.Offsets),
-		}
+	for i, s := range surveyed {
+		g := GroupStats{Group: s.Group, Kind: s.Kind, State: s.State, Members: s.Members, Epoch: s.Epoch}
 		if s.AssignmentTime > 0 {
-			g.Age = time.Duration(max(now-s.AssignmentTime, 0)) * time.Millisecond
+			g.Age = time.Duration(max(now.UnixMilli()-s.AssignmentTime, 0)) * time.Millisecond
 		}
-		for _, committed := range s.Offsets {
+		for j, committed := range s.Offsets {
 			p := image.Partition(committed.Topic, committed.Partition)
 			if p == nil {
 				continue
 			}
-			e, ok := ends[logPosition{p.RaftGroup, committed.Offset}]
-			if !ok || !e.Known {
+			g.Partitions++
+			l := ends[logPosition{p.RaftGroup, committed.Offset}].lagAt(committed.Offset)
+			done, loaded := completed[offsetIndex{i, j}]
+			if l.OffsetLag() == lag.Unknown || s.Kind == offsets.Share && !loaded {
 				continue
 			}
-			lag := PartitionLag{
-				Topic:     committed.Topic,
-				Partition: committed.Partition,
-				Records:   e.lag(committed.Offset),
-			}
-			if e.Time >= 0 {
-				lag.TimeLag = time.Duration(max(now-e.Time, 0)) * time.Millisecond
-			} else if lag.Records > 0 {
-				lag.TimeLag = -1
-			}
-			g.Lags = append(g.Lags, lag)
+			l.Completed = done
+			g.Lags = append(g.Lags, PartitionLag{committed.Topic, committed.Partition, l.OffsetLag(), l.TimeLag(now)})
 		}
 		groups = append(groups, g)
 	}
-	o.recordLag(groups)
 	return groups
 }

@@ -12,16 +12,28 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
+	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Trimmed records cannot be read, so they do not count as lag.
-func TestLagExcludesTrimmedRecords(t *testing.T) {
-	for _, test := range []struct{ start, end, committed, want int64 }{
-		{0, 10, 4, 6}, {7, 10, 4, 3}, {10, 10, 4, 0}, {0, 10, 12, 0}, {0, 10, 10, 0},
+func TestCachedSearchValidity(t *testing.T) {
+	none := lag.Next{Outcome: lag.NoRecord}
+	stable, open := lag.Next{Outcome: lag.Found, Offset: 4}, lag.Next{Outcome: lag.Found, Offset: 5}
+	for name, tc := range map[string]struct {
+		next                   lag.Next
+		stable, end, compacted int64
+		want                   bool
+	}{
+		"no record, idle log":       {none, 5, 9, 0, true},
+		"no record, append":         {none, 5, 10, 0, false},
+		"stable record, append":     {stable, 10, 10, 0, true},
+		"stable record, compaction": {stable, 5, 9, 5, false},
+		"open transaction, append":  {open, 5, 10, 0, true},
+		"transaction ended":         {open, 10, 10, 0, false},
 	} {
-		if got := (logEnd{Known: true, Start: test.start, End: test.end}).lag(test.committed); got != test.want {
-			t.Errorf("%+v: %d", test, got)
+		cached := cachedSearch{logEnd: logEnd{Stable: 5, End: 9, Next: tc.next}}
+		if got := cached.isValid(cachedSearch{logEnd{Stable: tc.stable, End: tc.end}, tc.compacted}); got != tc.want {
+			t.Errorf("%s: valid = %t, want %t", name, got, tc.want)
 		}
 	}
 }
@@ -63,7 +75,7 @@ func TestTimestampReadsStopAtTimeout(t *testing.T) {
 	if disk.remaining < -10*time.Millisecond || disk.remaining > 0 {
 		t.Errorf("reads ended %v after the deadline", -disk.remaining)
 	}
-	if last := all[len(all)-1]; !last.Known || last.lag(3) != 7 {
+	if last := all[len(all)-1]; !last.Known || last.lagAt(3).OffsetLag() != 7 {
 		t.Errorf("got %+v, want lag 7 without a disk read", last)
 	}
 	nodeCtx.Stop()
@@ -76,7 +88,7 @@ func TestTimestampReadsStopAtTimeout(t *testing.T) {
 func TestTimestampCacheEvictsOneEntry(t *testing.T) {
 	var l timestampCache
 	for i := range int64(maxCachedTimestamps + 5) {
-		l.put(logPosition{1, i}, i)
+		l.put(logPosition{1, i}, cachedSearch{})
 		if _, ok := l.get(logPosition{1, i}); !ok || int64(len(l.timestamps)) != min(i+1, maxCachedTimestamps) {
 			t.Fatalf("unexpected cache size %d after %d insertions", len(l.timestamps), i+1)
 		}

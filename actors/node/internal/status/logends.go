@@ -34,12 +34,14 @@ func (r *logEndResults) put(p logPosition, e logEnd) {
 	r.ends[p] = e
 }
 
-// collectLogEnds queries the leaders of all partitions in which the groups have committed offsets.
+// collectLogEnds queries the leaders of all partitions that the groups consume.
 // Leaders that do not respond before ctx is done are omitted.
-func (c *LeaderClient) collectLogEnds(ctx context.Context, groups []offsets.GroupStats) map[logPosition]logEnd {
+func (c *LeaderClient) collectLogEnds(
+	ctx context.Context, groups []offsets.GroupStats, withTimeLag bool,
+) map[logPosition]logEnd {
 	all := logEndResults{ends: make(map[logPosition]logEnd)}
 	c.queryNodes(c.positionsByLeader(groups), func(node metadata.NodeID, positions []logPosition) {
-		c.queryLogEnds(ctx, node, positions, &all)
+		c.queryLogEnds(ctx, node, positions, withTimeLag, &all)
 	})
 	return all.ends
 }
@@ -107,10 +109,10 @@ func (c *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metada
 	return requests
 }
 
-// queryLogEnds first requests a node's log bounds, which determine the lag of every position, and
-// then the record timestamps of the lagging positions.
+// queryLogEnds first requests a node's log bounds, and then the first pending record of each
+// position whose lag depends on it.
 func (c *LeaderClient) queryLogEnds(
-	ctx context.Context, node metadata.NodeID, positions []logPosition, all *logEndResults,
+	ctx context.Context, node metadata.NodeID, positions []logPosition, withTimeLag bool, all *logEndResults,
 ) {
 	logs := make(map[storage.RaftGroupID]logEnd)
 	var raftGroups []logPosition
@@ -125,7 +127,7 @@ func (c *LeaderClient) queryLogEnds(
 	for _, p := range positions {
 		e := logs[p.RaftGroup]
 		all.put(p, e)
-		if e.lag(p.Offset) > 0 {
+		if e.lagAt(p.Offset).NeedsSearch(withTimeLag) {
 			lagging = append(lagging, p)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -53,9 +54,9 @@ func leaderTransport(maxCalls int) funcTransport {
 		}
 		ends := make([]logEnd, len(positions))
 		for i, p := range positions {
-			ends[i] = logEnd{Known: true, End: 2 * farOffset, Time: -1, Stable: 2 * farOffset}
+			ends[i] = logEnd{Known: true, End: 2 * farOffset, Stable: 2 * farOffset}
 			if p.Offset < ends[i].End {
-				ends[i].Time = p.Offset
+				ends[i].Next = lag.Next{Outcome: lag.Found, Offset: p.Offset, Timestamp: p.Offset}
 			}
 		}
 		resp, err := metadata.Marshal(ends)
@@ -75,13 +76,13 @@ func TestCollectLogEndsWithManyPositions(t *testing.T) {
 		o := newTestObserver(actors.Goroutines{}, leaderTransport(c.maxCalls),
 			stubDeps{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
 		o.nodeCtx.SetImage(image)
-		ends := o.collectLogEnds(t.Context(), groups)
+		ends := o.collectLogEnds(t.Context(), groups, true)
 		lags, times, timed := 0, 0, make(map[int64]bool)
 		for p, e := range ends {
-			if e.lag(p.Offset) == 2*farOffset-p.Offset {
+			if e.lagAt(p.Offset).OffsetLag() == 2*farOffset-p.Offset {
 				lags++
 			}
-			if e.Time == p.Offset {
+			if e.Next.Timestamp == p.Offset {
 				times++
 				timed[p.Offset] = true
 			}

@@ -140,7 +140,7 @@ func (o *Observer) observe() *Observation {
 	shares := nodectx.NewCollectorExpecting[sharepartition.Stats](1)
 	o.collectAsync(ctx, timestampReadTimeout, func(ctx context.Context) { shares.Add(o.Shares.Stats(ctx)) })
 	groups := nodectx.NewCollectorExpecting[GroupStats](1)
-	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { groups.Add(o.readGroups(ctx)...) })
+	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { groups.Add(o.readGroups(ctx, true)...) })
 	obs.Replicas = o.readReplicas(ctx, obs.Image, o.Replicas.All())
 	obs.UnlistedCounters = o.counters.unlistedCounters(obs.Replicas, obs.Image)
 	obs.Groups = groups.Wait(ctx, o.nodeCtx)

@@ -97,7 +97,7 @@ type noMirrors struct{}
 
 func (noMirrors) Stats() []mirror.Stats { return nil }
 
-type noShares struct{}
+type noShares struct{ Shares }
 
 func (noShares) Stats(context.Context) sharepartition.Stats { return sharepartition.Stats{} }
 func (noShares) DeadLetterStats() deadletter.Stats          { return deadletter.Stats{} }

@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -82,10 +83,11 @@ type Server interface{ Stats() server.Stats }
 // Backups provides the state of scheduled backups.
 type Backups interface{ Stats() manager.Stats }
 
-// Shares provides the statistics of share-partitions and dead-letter writes.
+// Shares provides share state and the statistics of share-partitions and dead-letter writes.
 type Shares interface {
 	Stats(context.Context) sharepartition.Stats
 	DeadLetterStats() deadletter.Stats
+	ExecuteStateCommand(sharestate.Command, sharestate.Callback)
 }
 
 // Mirrors provides the statistics of locally led mirror partitions.

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
 )
@@ -34,12 +35,12 @@ func (o *Observer) overdueTxns(ctx context.Context) (all []clusterhealth.Overdue
 			len(all) == maxOverdueTxns {
 			return
 		}
-		e := o.timestamps.logEndFor(ctx, v, logPosition{ref.RaftGroup, v.LastStable})
-		if e.Time < 0 || now.Sub(time.UnixMilli(e.Time)) < overdueTxnAge {
+		next := o.timestamps.logEndFor(ctx, v, logPosition{ref.RaftGroup, v.LastStable}).Next
+		if next.Outcome != lag.Found || next.Timestamp < 0 || now.Sub(time.UnixMilli(next.Timestamp)) < overdueTxnAge {
 			return
 		}
 		all = append(all, clusterhealth.OverdueTxn{
-			RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - e.Time,
+			RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - next.Timestamp,
 		})
 	})
 	for i := range all {

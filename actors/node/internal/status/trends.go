@@ -18,7 +18,7 @@ func (o *Observer) recordLag(groups []GroupStats) {
 	now := o.nodeCtx.Now()
 	for i := range groups {
 		g := &groups[i]
-		if len(g.Lags) == 0 || len(g.Lags) < g.CommittedOffsets {
+		if len(g.Lags) == 0 || len(g.Lags) < g.Partitions {
 			continue
 		}
 		var lag int64

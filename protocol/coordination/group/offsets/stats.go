@@ -21,6 +21,11 @@ type PartitionOffset struct {
 	Offset    int64  `json:"Offset"`
 }
 
+// ComparePartitions orders offsets by topic and partition.
+func ComparePartitions(a, b PartitionOffset) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
 // Stats returns the status of every group, sorted by ID. It omits corrupt offsets and offsets of
 // deleted topics.
 func (mgr *Manager) Stats(topics TopicLookup) []GroupStats {
@@ -34,9 +39,7 @@ func (mgr *Manager) Stats(topics TopicLookup) []GroupStats {
 				s.Offsets = append(s.Offsets, PartitionOffset{k.topic, k.partition, o.offset})
 			}
 		}
-		slices.SortFunc(s.Offsets, func(a, b PartitionOffset) int {
-			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-		})
+		slices.SortFunc(s.Offsets, ComparePartitions)
 		all = append(all, s)
 	}
 	return all
