@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 )
 
 // pollInterval is the delay between checks of an awaited condition.
@@ -76,22 +78,29 @@ func (c *Cluster) AwaitGroup(group, state string, members int) {
 		})
 }
 
-// AwaitLag waits until a consumer group's lag, measured from its committed offsets and summed over
-// all partitions, is at most maxLag.
+// AwaitLag waits until a group's total offset lag, as reported by `troupe group describe`, is at most
+// maxLag.
 func (c *Cluster) AwaitLag(group string, maxLag int64) {
 	c.t.Helper()
+	admin := adminclient.New(c.newInternalClient(c.Addresses()...))
+	defer admin.Close()
 	c.pollUntil(fmt.Sprintf("group %s to have a lag of at most %d", group, maxLag),
-		func(ctx context.Context, admin *kadm.Client) error {
-			results, err := admin.Lag(ctx, group)
+		func(ctx context.Context, _ *kadm.Client) error {
+			g, err := admin.DescribeAnyGroup(ctx, group)
 			if err != nil {
 				return err
 			}
-			l := results[group]
-			if err := l.Error(); err != nil {
+			if err := admin.LoadCommitted(ctx, g); err != nil {
 				return err
 			}
-			if lag := l.Lag.Total(); lag > maxLag || len(l.Lag) == 0 {
-				return fmt.Errorf("lag is %d across %d topics", lag, len(l.Lag))
+			bounds, err := admin.ListAvailableBounds(ctx, adminclient.Topics(g)...)
+			if err != nil {
+				return err
+			}
+			lags := g.Lags(bounds.Lookup)
+			err = admin.ResolveLag(ctx, adminclient.LagOptions{}, lags)
+			if lag, known := adminclient.TotalLag(lags); lag > maxLag || known == 0 || known < len(lags) {
+				return errors.Join(fmt.Errorf("lag is %d in %d of %d partitions", lag, known, len(lags)), err)
 			}
 			return nil
 		})

@@ -242,7 +242,7 @@ func (cl Client) LoadCommitted(ctx context.Context, all ...*Group) error {
 		}
 		for _, g := range all {
 			if d, ok := shares[g.Name]; ok {
-				g.Committed, g.ShareOffsets, g.CommittedErr = ShareStartOffsets(d), d.Offsets, d.Err
+				g.Committed, g.ShareOffsets, g.CommittedErr = shareStartOffsets(d), d.Offsets, d.Err
 			} else if isShare(g) {
 				g.CommittedErr = sharesErr
 			} else {
@@ -255,9 +255,9 @@ func (cl Client) LoadCommitted(ctx context.Context, all ...*Group) error {
 	return err
 }
 
-// ShareStartOffsets converts a share group's start offsets, before which all records are complete,
+// shareStartOffsets converts a share group's start offsets, before which all records are complete,
 // to committed offsets.
-func ShareStartOffsets(d kadm.DescribedShareGroupOffsets) kadm.OffsetResponses {
+func shareStartOffsets(d kadm.DescribedShareGroupOffsets) kadm.OffsetResponses {
 	committed := kadm.OffsetResponses{}
 	for _, o := range d.Offsets.Sorted() {
 		committed.Add(kadm.OffsetResponse{

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Origin is the reference point of a Position.
@@ -56,6 +58,19 @@ func (cl Client) ListBounds(ctx context.Context, readCommitted bool, topics ...s
 	return awaitBounds(ctx,
 		func() (kadm.ListedOffsets, error) { return cl.ListStartOffsets(ctx, topics...) },
 		func() (kadm.ListedOffsets, error) { return listEnds(ctx, topics...) })
+}
+
+// ListAvailableBounds is like ListBounds without readCommitted, but does not wait for leaders.
+func (cl Client) ListAvailableBounds(ctx context.Context, topics ...string) (b Bounds, _ error) {
+	if len(topics) == 0 {
+		return b, nil // kadm would list all topics.
+	}
+	var startsErr, endsErr error
+	var wg panics.Group
+	wg.Go(func() { b.Starts, startsErr = cl.ListStartOffsets(ctx, topics...) })
+	wg.Go(func() { b.Ends, endsErr = cl.ListEndOffsets(ctx, topics...) })
+	wg.Wait()
+	return b, cmp.Or(startsErr, endsErr)
 }
 
 // ListPartitionBounds is like ListBounds, but does not depend on the other partitions of the

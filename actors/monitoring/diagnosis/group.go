@@ -26,13 +26,13 @@ type Group struct {
 }
 
 // Offsets holds the offsets of a partition. A missing or unknown offset is -1.
-type Offsets struct{ Committed, Start, Stable, End int64 }
+type Offsets struct {
+	Committed, Start, Stable, End int64
+	Lag                           int64 // offset lag, as defined by package lag
+}
 
 // position returns the first offset that the group has not committed.
 func (o Offsets) position() int64 { return max(o.Committed, o.Start) }
-
-// Lag returns the number of uncommitted offsets, or 0 if the end offset is unknown.
-func (o Offsets) Lag() int64 { return max(o.End-o.position(), 0) }
 
 // HasOpenTransaction reports whether records are hidden from read_committed consumers.
 func (o Offsets) HasOpenTransaction() bool { return o.Stable >= 0 && o.Stable < o.End }
@@ -43,7 +43,8 @@ type PartitionOffsets struct {
 	Offsets
 	Member      string // the assigned member, or ""
 	Leaderless  bool
-	HasRecord   bool         // a data record was read at or after the committed offset
+	HasRecord   bool         // a pending record was read
+	Drained     bool         // the remaining offsets were read and contain no pending record
 	Transaction *Transaction // nil if no open transaction was identified
 }
 
@@ -58,7 +59,7 @@ type Sample struct {
 func (g Group) Sample() Sample {
 	s := Sample{g.Time, g.isRebalancing(), make(map[TopicPartition]Offsets, len(g.Partitions))}
 	for _, p := range g.Partitions {
-		if p.End >= 0 {
+		if p.End >= 0 && p.Lag >= 0 {
 			s.Offsets[p.TopicPartition] = p.Offsets
 		}
 	}
@@ -114,11 +115,11 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 		switch {
 		case p.Leaderless:
 			leaderless = append(leaderless, p)
-		case p.End < 0:
+		case p.End < 0 || p.Lag < 0:
 			unknown = append(unknown, p)
 		case g.isBlocked(p):
 			blocked = append(blocked, p)
-		case p.Lag() > 0:
+		case p.Lag > 0 && !p.Drained:
 			lagging = append(lagging, p)
 		}
 	}
@@ -142,7 +143,7 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 
 func (g Group) diagnoseDeletedRecords() []Finding {
 	deleted := filter(g.Partitions, func(p PartitionOffsets) bool {
-		return p.Committed >= 0 && p.Committed < p.Start && (p.Lag() > 0 || p.Start-p.Committed > maxMarkers)
+		return p.Committed >= 0 && p.Committed < p.Start && (p.Lag > 0 || p.Start-p.Committed > maxMarkers)
 	})
 	if deleted == nil {
 		return nil
@@ -275,7 +276,7 @@ func (g Group) diagnoseIdle(idle []PartitionOffsets) Finding {
 func (g Group) hasOverdueRecords(p PartitionOffsets) bool {
 	before, _ := g.baseline(p)
 	if p.Committed >= 0 {
-		return before.Lag() > maxMarkers || before.Lag() > 0 && p.HasRecord
+		return before.Lag > maxMarkers || before.Lag > 0 && p.HasRecord
 	}
 	// The consumer may have started at the log end, so only records that arrived during the
 	// observation count, after two commit intervals.

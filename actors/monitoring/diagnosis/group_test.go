@@ -5,16 +5,24 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // workload returns a partition's state, given the current time and the last commit time in milliseconds.
 type workload func(now, commit int64) PartitionOffsets
 
+// offsets returns the offsets of a partition whose records were not read.
+func offsets(committed, start, stable, end int64) Offsets {
+	p := lag.Partition{Committed: committed, Start: start, End: end}
+	return Offsets{committed, start, stable, end, p.OffsetLag()}
+}
+
 // consuming produces one record per millisecond and consumes the given percentage of that rate.
 func consuming(backlog, percent int64) workload {
 	return func(now, commit int64) PartitionOffsets {
 		end := backlog + now
-		return PartitionOffsets{Offsets: Offsets{commit * percent / 100, 0, end, end}, HasRecord: true}
+		return PartitionOffsets{Offsets: offsets(commit*percent/100, 0, end, end), HasRecord: true}
 	}
 }
 
@@ -44,7 +52,7 @@ func TestDiagnoseGroup(t *testing.T) {
 		workloads []workload
 		want      []Code
 	}{
-		"no lag":            {"", []workload{idle(Offsets{5, 0, 5, 5})}, nil},
+		"no lag":            {"", []workload{idle(offsets(5, 0, 5, 5))}, nil},
 		"healthy":           {"", []workload{healthy}, []Code{KeepingUp}},
 		"manual assignment": {"Empty", []workload{healthy}, []Code{KeepingUp}},
 		"slow":              {"", []workload{slow}, []Code{SlowConsumers}},
@@ -55,27 +63,30 @@ func TestDiagnoseGroup(t *testing.T) {
 		"no consumers":      {"Empty", []workload{hung}, []Code{NoConsumers}},
 		"rebalancing":       {"PreparingRebalance", []workload{hung}, []Code{Rebalancing}},
 		"records deleted": {
-			"Empty", []workload{idle(Offsets{1, 50, 90, 90})}, []Code{RecordsDeleted, NoConsumers},
+			"Empty", []workload{idle(offsets(1, 50, 90, 90))}, []Code{RecordsDeleted, NoConsumers},
 		},
-		"blocked":                  {"", []workload{idle(Offsets{5, 0, 5, 90})}, []Code{OpenTransaction}},
-		"blocked without a commit": {"", []workload{idle(Offsets{-1, 0, 0, 90}), healthy}, []Code{OpenTransaction}},
+		"blocked":                  {"", []workload{idle(offsets(5, 0, 5, 90))}, []Code{OpenTransaction}},
+		"blocked without a commit": {"", []workload{idle(offsets(-1, 0, 0, 90)), healthy}, []Code{OpenTransaction}},
 		"blocked and slow": {
-			"", []workload{idle(Offsets{5, 0, 6, 90}), slow}, []Code{OpenTransaction, SlowConsumers},
+			"", []workload{idle(offsets(5, 0, 6, 90)), slow}, []Code{OpenTransaction, SlowConsumers},
 		},
-		"hung before a transaction": {"", []workload{idle(Offsets{5, 0, 80, 90})}, []Code{NotCommitting}},
-		"read_uncommitted":          {"", []workload{idle(Offsets{90, 0, 5, 90})}, nil},
-		"trailing marker":           {"", []workload{idle(Offsets{5, 0, 6, 6})}, []Code{Inconclusive}},
-		"started at the end":        {"", []workload{idle(Offsets{-1, 0, 90, 90})}, []Code{Inconclusive}},
-		"unknown offsets":           {"", []workload{idle(Offsets{5, -1, -1, -1})}, []Code{Inconclusive}},
+		"hung before a transaction": {"", []workload{idle(offsets(5, 0, 80, 90))}, []Code{NotCommitting}},
+		"read_uncommitted":          {"", []workload{idle(offsets(90, 0, 5, 90))}, nil},
+		"trailing marker":           {"", []workload{idle(offsets(5, 0, 6, 6))}, []Code{Inconclusive}},
+		"started at the end":        {"", []workload{idle(offsets(-1, 0, 90, 90))}, []Code{Inconclusive}},
+		"unknown offsets":           {"", []workload{idle(offsets(5, -1, -1, -1))}, []Code{Inconclusive}},
 		"leaderless":                {"", []workload{constant(PartitionOffsets{Leaderless: true})}, []Code{NoLeader}},
 		"never committed": {"", []workload{func(now, _ int64) PartitionOffsets {
-			return PartitionOffsets{Offsets: Offsets{-1, 0, now, now}}
+			return PartitionOffsets{Offsets: offsets(-1, 0, now, now)}
 		}}, []Code{NotCommitting}},
 		"short transactions": {"", []workload{func(now, commit int64) PartitionOffsets {
-			return PartitionOffsets{Offsets: Offsets{commit, 0, commit, now}, Transaction: &Transaction{}}
+			return PartitionOffsets{Offsets: offsets(commit, 0, commit, now), Transaction: &Transaction{}}
 		}}, []Code{KeepingUp}},
+		"long aborted transaction": {"", []workload{constant(PartitionOffsets{
+			Offsets: offsets(5, 0, 900, 900), Drained: true,
+		})}, nil},
 		"unassigned": {"", []workload{constant(PartitionOffsets{
-			TopicPartition: TopicPartition{Topic: "unsubscribed"}, Offsets: Offsets{1, 0, 90, 90},
+			TopicPartition: TopicPartition{Topic: "unsubscribed"}, Offsets: offsets(1, 0, 90, 90),
 		})}, []Code{Unassigned}},
 	} {
 		t.Run(name, func(t *testing.T) {

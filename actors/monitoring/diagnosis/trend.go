@@ -86,7 +86,7 @@ func (g Group) describeTrend(code Code, t trend) (f Finding) {
 	case code == CatchingUp:
 		var lag int64
 		for _, p := range t.partitions {
-			lag += p.Lag()
+			lag += p.Lag
 		}
 		const maxSeconds = 1e9 // fits in a Duration
 		seconds := min(float64(lag)/(t.consumed-t.produced), maxSeconds)

@@ -17,11 +17,8 @@ func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *grou
 		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
 	e := diagnosis.Group{Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now()}
-	for _, row := range g.Partitions {
-		p := diagnosis.PartitionOffsets{Member: row.Owner, HasRecord: row.Lag > 0 && row.TimeLag >= 0}
-		p.Topic, p.Partition, p.Committed = row.Topic, row.Partition, row.Committed
-		e.Partitions = append(e.Partitions, p)
-	}
+	e.Partitions = evidence.GroupPartitions(&g.Group)
+	evidence.SetLag(e.Partitions, g.Partitions)
 	if err := evidence.LoadOffsets(ctx, client.Raw, e.Partitions); err != nil {
 		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}

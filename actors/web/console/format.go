@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
+	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // templateFuncs are the functions available to the console templates.
@@ -20,7 +21,7 @@ var templateFuncs = template.FuncMap{
 	"offsets": hasLogStats.offsetCount, "unstableOffsets": hasLogStats.unstableOffsets,
 	"preview": content.oneLinePreview, "isDeadLetter": (*messageView).isDeadLetter,
 	"countOrDash": formatCountOrDash, "rate": formatRate, "role": formatRole, "kind": problemLabel,
-	"lagChart": lagChart, "topicsOf": topicsOf, "editQuotaURL": editQuotaURL,
+	"lagChart": lagChart, "timeLagAt": lag.Partition.TimeLag, "topicsOf": topicsOf, "editQuotaURL": editQuotaURL,
 	"setting": formatSetting, "attrs": formatAttrs, "unixMilli": time.UnixMilli,
 	"sections": func() []section { return sections },
 	"bytes":    formatBytes, "count": formatCount, "since": formatAge, "ms": func(ms int64) string {

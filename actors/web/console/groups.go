@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"errors"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -29,7 +28,7 @@ type groupsView struct {
 type group struct {
 	adminclient.Group
 	Lag        int64 // total offset lag, or -1 if unknown
-	Partitions []groupPartition
+	Partitions []adminclient.PartitionLag
 	Trend      lagtrend.Series // history of Lag
 }
 
@@ -43,13 +42,18 @@ func newGroup(listed kadm.ListedGroup) *group {
 
 var errNoGroup = notFound("group does not exist or you are not authorized to describe it")
 
-// loadGroups fills in the state, members and committed offsets of the groups, and returns the first
-// failure to fetch offsets.
-func loadGroups(ctx context.Context, client *userClient, all ...*group) error {
+func descriptions(all []*group) []*adminclient.Group {
 	described := make([]*adminclient.Group, len(all))
 	for i, g := range all {
 		described[i] = &g.Group
 	}
+	return described
+}
+
+// loadGroups fills in the state, members and committed offsets of the groups, and returns the first
+// failure to fetch offsets.
+func loadGroups(ctx context.Context, client *userClient, all ...*group) error {
+	described := descriptions(all)
 	client.DescribeAnyGroups(ctx, described...)
 	for _, g := range all {
 		if errors.Is(g.Err, adminclient.ErrGroupNotFound) {
@@ -57,14 +61,6 @@ func loadGroups(ctx context.Context, client *userClient, all ...*group) error {
 		}
 	}
 	return client.LoadCommitted(ctx, described...)
-}
-
-// groupPartition is a group's progress in one partition. Unknown values are -1.
-type groupPartition struct {
-	topicPartition
-	Committed, Start, End, Lag int64
-	Owner                      string
-	TimeLag                    time.Duration // age of the record at the committed offset
 }
 
 func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -86,48 +82,60 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 		}
 	}
 	p.pager, p.Rows = paginate(r, all)
-	v.addWarning("cannot load consumer lag for some groups", loadOffsetLag(ctx, client, p.Rows...))
+	v.addWarning("cannot load consumer lag for some groups", c.loadOffsetLag(ctx, client, p.Rows...))
 	c.loadLagHistory(ctx, p.Rows)
 	return v, nil
 }
 
-// loadOffsetLag calls loadGroups and fills in the offset lag of the groups.
-func loadOffsetLag(ctx context.Context, client *userClient, all ...*group) error {
-	errs, topics := []error{loadGroups(ctx, client, all...)}, map[string]bool{}
+// loadPartitions calls loadGroups and fills in the partitions of the groups.
+func loadPartitions(ctx context.Context, client *userClient, all ...*group) error {
+	groupsErr := loadGroups(ctx, client, all...)
+	bounds, err := client.ListAvailableBounds(ctx, adminclient.Topics(descriptions(all)...)...)
 	for _, g := range all {
-		for _, p := range g.Progress() {
-			topics[p.Topic] = true
-			g.Partitions = append(g.Partitions, groupPartition{
-				topicPartition: topicPartition{p.Topic, p.Partition}, Committed: p.Committed, Owner: p.Members,
-				Lag: -1, TimeLag: -1,
-			})
+		g.Partitions = g.Lags(bounds.Lookup)
+	}
+	return errors.Join(groupsErr, ignorePartialFailure(err, min(len(bounds.Starts), len(bounds.Ends))))
+}
+
+// loadOffsetLag calls loadPartitions and sumOffsetLag.
+func (c *Console) loadOffsetLag(ctx context.Context, client *userClient, all ...*group) error {
+	err := loadPartitions(ctx, client, all...)
+	c.sumOffsetLag(ctx, client, all)
+	return err
+}
+
+// sumOffsetLag sets each group's Lag from its Partitions.
+func (c *Console) sumOffsetLag(ctx context.Context, client *userClient, all []*group) {
+	ctx, cancel := context.WithTimeout(ctx, clientRetryTimeout)
+	defer cancel()
+	lags := make([][]adminclient.PartitionLag, len(all))
+	for i, g := range all {
+		lags[i] = g.Partitions
+	}
+	// A user who may not read the topics sees an upper bound. The group page reports the error.
+	_ = c.resolveLag(ctx, client, false, lags...)
+	for _, g := range all {
+		if total, known := adminclient.TotalLag(g.Partitions); known > 0 {
+			g.Lag = total
 		}
 	}
-	if len(topics) == 0 {
-		return errors.Join(errs...)
+}
+
+// resolveLag calls adminclient.Client.ResolveLag within the console's limits on record reads.
+func (c *Console) resolveLag(
+	ctx context.Context, client *userClient, withTimeLag bool, lags ...[]adminclient.PartitionLag,
+) error {
+	needsSearch := func(p adminclient.PartitionLag) bool { return p.Lag.NeedsSearch(withTimeLag) }
+	if !slices.ContainsFunc(slices.Concat(lags...), needsSearch) {
+		return nil
 	}
-	names := sortedKeys(topics)
-	var starts, ends kadm.ListedOffsets
-	errs = append(errs, runConcurrently(
-		func() (err error) {
-			starts, err = client.ListStartOffsets(ctx, names...)
-			return ignorePartialFailure(err, len(starts))
-		},
-		func() (err error) {
-			ends, err = client.ListEndOffsets(ctx, names...)
-			return ignorePartialFailure(err, len(ends))
-		}))
-	for _, g := range all {
-		for i := range g.Partitions {
-			p := &g.Partitions[i]
-			p.Start, p.End = offsetAt(starts, p.topicPartition), offsetAt(ends, p.topicPartition)
-			if from := max(p.Committed, p.Start); from >= 0 && p.End >= 0 && g.CommittedErr == nil {
-				p.Lag = max(p.End-from, 0)
-				g.Lag = max(g.Lag, 0) + p.Lag
-			}
-		}
+	release, err := c.acquireReadSlot(ctx)
+	if err != nil {
+		return err
 	}
-	return errors.Join(errs...)
+	defer release()
+	options := adminclient.LagOptions{TimeLag: withTimeLag, DecompressSlots: c.decompressSlots}
+	return client.ResolveLag(ctx, options, lags...)
 }
 
 // loadLagHistory records the groups' current lag and fills in their history. For a group that was
@@ -157,12 +165,10 @@ func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 // partition's lag is unknown.
 func (g *group) lagPartitions() (all []string) {
 	for _, p := range g.Partitions {
-		if p.Lag < 0 {
+		if p.Lag.OffsetLag() < 0 {
 			return nil
 		}
-		if p.Committed >= 0 || p.Lag > 0 {
-			all = append(all, p.Topic+"-"+strconv.Itoa(int(p.Partition)))
-		}
+		all = append(all, p.Topic+"-"+strconv.Itoa(int(p.Partition)))
 	}
 	return all
 }
@@ -170,7 +176,8 @@ func (g *group) lagPartitions() (all []string) {
 // groupView is the template data for a single group.
 type groupView struct {
 	*group
-	Rows    []groupPartition
+	Rows    []adminclient.PartitionLag
+	Now     time.Time     // reference time of the time lags
 	TimeLag time.Duration // maximum over this page's partitions, or -1 if unknown
 	pager
 	Findings []diagnosis.Finding
@@ -182,71 +189,18 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 		return nil, err
 	}
 	g := newGroup(kadm.ListedGroup{Group: r.FormValue("name")})
-	p := &groupView{group: g, TimeLag: -1}
+	p := &groupView{group: g}
 	v := &pageData{Title: g.Name, Section: "groups", Body: p, RefreshSeconds: 5}
-	err = loadOffsetLag(ctx, client, g)
+	err = c.loadOffsetLag(ctx, client, g)
 	if g.Err != nil && len(g.Partitions) == 0 {
 		return nil, g.Err
 	}
 	v.addWarning("cannot load offset lag for some partitions", err)
 	c.loadLagHistory(ctx, []*group{g})
 	p.pager, p.Rows = paginate(r, g.Partitions)
-	v.addWarning("cannot load time lag for some partitions", c.loadTimeLag(ctx, client, p.Rows))
-	for _, part := range p.Rows {
-		p.TimeLag = max(p.TimeLag, part.TimeLag)
-	}
+	v.addWarning("cannot load time lag for some partitions", c.resolveLag(ctx, client, true, p.Rows))
+	p.Now = time.Now()
+	p.TimeLag = adminclient.MaxTimeLag(p.Rows, p.Now)
 	p.Findings = c.diagnoseGroup(ctx, client, g)
 	return v, nil
 }
-
-// loadTimeLag sets each partition's TimeLag by reading its first unconsumed record.
-func (c *Console) loadTimeLag(ctx context.Context, client *userClient, all []groupPartition) error {
-	laggingTopics := map[string]bool{}
-	for i := range all {
-		if all[i].Lag == 0 {
-			all[i].TimeLag = 0
-		} else if all[i].Lag > 0 {
-			laggingTopics[all[i].Topic] = true
-		}
-	}
-	if len(laggingTopics) == 0 {
-		return nil
-	}
-	topics, err := client.ListTopicsWithInternal(ctx, sortedKeys(laggingTopics)...)
-	if err != nil {
-		return err
-	}
-	release, err := c.acquireReadSlot(ctx)
-	if err != nil {
-		return err
-	}
-	defer release()
-	for topic := range laggingTopics {
-		r := c.newRecordReader(client, topics[topic])
-		r.firstRecordOnly = true
-		var cursors []*cursor
-		var targets []*groupPartition
-		for i := range all {
-			p := &all[i]
-			if part, ok := topics[topic].Partitions[p.Partition]; ok && p.Topic == topic && p.Lag > 0 &&
-				part.Leader >= 0 {
-				cur := &cursor{
-					PartitionDetail: part,
-					logStats:        logStats{Start: p.Start, Stable: -1, End: p.End},
-					next:            max(p.Committed, p.Start),
-				}
-				cursors, targets = append(cursors, cur), append(targets, p)
-			}
-		}
-		r.advanceCursors(ctx, cursors)
-		for i, part := range cursors {
-			err = errors.Join(err, part.err)
-			if len(part.buffered) > 0 {
-				targets[i].TimeLag = max(time.Since(part.buffered[0].Time), 0)
-			}
-		}
-	}
-	return err
-}
-
-func sortedKeys(set map[string]bool) []string { return slices.Sorted(maps.Keys(set)) }

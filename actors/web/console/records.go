@@ -37,7 +37,6 @@ type recordReader struct {
 	backward        bool                    // newest first
 	matches         func(batch.Record) bool // nil matches all records
 	display         displayOptions          // format and truncation of each record
-	firstRecordOnly bool                    // fetch one batch per partition and decode no headers
 	decompressSlots chan struct{}           // semaphore for batch decompression
 
 	// remainingRows is the number of messages that the page still needs. A cursor buffers at most one
@@ -240,9 +239,6 @@ func (r *recordReader) fetchRange(
 	if r.backward {
 		from, maxSize = 0, min(2*c.bytesPerOffset*(to-offset)+1, 2*targetStepBytes)
 	}
-	if r.firstRecordOnly {
-		maxSize = 1
-	}
 	got, err := r.client.ReadRange(ctx, adminclient.Range{
 		Partition: c.PartitionDetail, TopicID: r.id, Offset: offset, MaxBytes: int32(maxSize),
 		MaxWait: fetchMaxWait, Committed: committed,
@@ -288,12 +284,8 @@ func (r *recordReader) decodeBatch(
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	maxHeaders := maxHeadersShown
-	if r.firstRecordOnly {
-		maxHeaders = 0
-	}
 	var matches []batch.Record
-	err := b.EachWithMaxHeaders(maxHeaders, func(x batch.Record) bool {
+	err := b.EachWithMaxHeaders(maxHeadersShown, func(x batch.Record) bool {
 		if x.Offset >= to {
 			return false
 		}

@@ -48,7 +48,7 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 		},
 	}
 	v := &pageData{Title: "Reset offsets of " + g.Name, Section: "groups", Body: p}
-	if err := loadOffsetLag(ctx, client, g); err != nil {
+	if err := loadPartitions(ctx, client, g); err != nil {
 		return nil, err
 	}
 	if g.Err != nil && len(g.Partitions) == 0 {
@@ -67,7 +67,7 @@ func (v *resetView) buildPreview(ctx context.Context, client *userClient) error 
 	if err != nil {
 		return err
 	}
-	selected := slices.DeleteFunc(slices.Clone(v.Partitions), func(g groupPartition) bool {
+	selected := slices.DeleteFunc(slices.Clone(v.Partitions), func(g adminclient.PartitionLag) bool {
 		return v.Topic != "" && v.Topic != g.Topic
 	})
 	if n := len(selected); n > maxResetPartitions {

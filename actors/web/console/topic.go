@@ -107,7 +107,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 		rows = append(rows, partitionRowOf(part, e))
 	}
 	p.pager, p.Rows = paginate(r, rows)
-	v.addWarning("cannot list all consumer groups", p.loadGroups(ctx, client, &all))
+	v.addWarning("cannot list all consumer groups", c.loadTopicGroups(ctx, client, p, &all))
 	return v, nil
 }
 

@@ -26,7 +26,7 @@ type groupDescription struct {
 func (g *groupsOptions) describeGroups(c *cobra.Command) error {
 	var all []groupDescription
 	err := g.request(c, func(ctx context.Context, s *cli.Session) error {
-		return groups.Describe(ctx, s, g.groups, false, func(d *adminclient.Group, lag []groups.LagRow) {
+		return groups.Describe(ctx, s, g.groups, groups.OffsetsOnly, func(d *adminclient.Group, lag []groups.LagRow) {
 			all = append(all, groupDescription{d, lag})
 		})
 	})
@@ -109,10 +109,8 @@ func (d *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
 				host, name = m.Host, cmp.Or(m.Client, "-")
 			}
 		}
-		if p.Committed == nil {
-			p.Lag = nil // match Kafka's output
-		} else if p.End != nil && p.Start != nil && *p.Committed < *p.Start {
-			p.Lag = new(*p.End - *p.Committed) // Kafka also counts deleted records
+		if p.Committed != nil && p.End != nil {
+			p.Lag = new(*p.End - *p.Committed) // Kafka's formula, which differs from package lag
 		}
 		printRow(w, slices.Concat([]any{d.Name, p.Topic, p.Partition}, cellsIf(verbose, numberOrDash(p.Epoch)), []any{
 			numberOrDash(p.Committed), numberOrDash(p.End), numberOrDash(p.Lag), cmp.Or(p.Member, "-"), host, name,

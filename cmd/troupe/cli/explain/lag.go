@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,18 +48,19 @@ func explainLag(
 ) (*Explanation, error) {
 	var history []diagnosis.Sample
 	for deadline := time.Now().Add(watch); ; {
-		g, err := sampleGroup(ctx, s, name)
+		g, lags, err := sampleGroup(ctx, s, name)
 		if err != nil {
 			return explainUnavailableGroup(ctx, survey, name, err)
 		}
 		g.History = history
-		// Reading records is expensive, and affects the diagnosis only after a full window.
+		// Reading a backlog is expensive, and affects the diagnosis only after a full window.
 		_, final := g.Diagnose()
 		expired := !g.Time.Before(deadline)
 		if final || expired || len(history) > 0 && g.Time.Sub(history[0].Time) >= diagnosis.Window {
-			timeLag := readNextRecords(ctx, s, g.Partitions)
+			groups.ResolveLag(ctx, s, lags, true)
+			evidence.SetLag(g.Partitions, lags)
 			if findings, final := g.Diagnose(); final || expired {
-				return &Explanation{Subject: name, Summary: summarizeLag(g, timeLag), Causes: findings}, nil
+				return &Explanation{Subject: name, Summary: summarizeLag(lags), Causes: findings}, nil
 			}
 		}
 		if history == nil {
@@ -73,7 +73,9 @@ func explainLag(
 	}
 }
 
-func sampleGroup(ctx context.Context, s *cli.Session, name string) (diagnosis.Group, error) {
+func sampleGroup(
+	ctx context.Context, s *cli.Session, name string,
+) (diagnosis.Group, []adminclient.PartitionLag, error) {
 	coordinatorCtx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
 	defer cancel()
 	d, err := s.Admin.DescribeAnyGroup(coordinatorCtx, name)
@@ -81,7 +83,7 @@ func sampleGroup(ctx context.Context, s *cli.Session, name string) (diagnosis.Gr
 		err = s.Admin.LoadCommitted(coordinatorCtx, d)
 	}
 	if err != nil {
-		return diagnosis.Group{}, err
+		return diagnosis.Group{}, nil, err
 	}
 	g := diagnosis.Group{Name: name, State: d.State, Members: len(d.Members), Time: time.Now()}
 	for _, m := range d.Members {
@@ -89,12 +91,14 @@ func sampleGroup(ctx context.Context, s *cli.Session, name string) (diagnosis.Gr
 			g.Waiting = append(g.Waiting, groups.MemberLabels(m)...)
 		}
 	}
-	for _, r := range d.Progress() {
-		p := diagnosis.PartitionOffsets{Member: r.Members}
-		p.Topic, p.Partition, p.Committed = r.Topic, r.Partition, r.Committed
-		g.Partitions = append(g.Partitions, p)
+	g.Partitions = evidence.GroupPartitions(d)
+	if err := evidence.LoadOffsets(ctx, s.Client, g.Partitions); err != nil {
+		return g, nil, err
 	}
-	return g, evidence.LoadOffsets(ctx, s.Client, g.Partitions)
+	lags := evidence.Lags(d, g.Partitions)
+	_ = s.Admin.ResolveLag(ctx, adminclient.LagOptions{}, lags) // explainLag retries and reports the error.
+	evidence.SetLag(g.Partitions, lags)
+	return g, lags, nil
 }
 
 // explainUnavailableGroup returns the outage that prevents sampling a group, or else cause as an error.
@@ -111,41 +115,20 @@ func explainUnavailableGroup(
 	return nil, cli.ItemError(name, cause)
 }
 
-// readNextRecords sets HasRecord and returns the age of the oldest uncommitted record, or -1 if no
-// record could be read.
-func readNextRecords(ctx context.Context, s *cli.Session, partitions []diagnosis.PartitionOffsets) time.Duration {
-	rows := make([]groups.LagRow, len(partitions))
-	for i, p := range partitions {
-		rows[i] = groups.LagRow{
-			Topic: p.Topic, Partition: p.Partition, Committed: &p.Committed, Start: &p.Start, End: &p.End,
-			Lag: new(p.Lag()),
+func summarizeLag(lags []adminclient.PartitionLag) string {
+	lag, known := adminclient.TotalLag(lags)
+	timeLag, lagging := adminclient.MaxTimeLag(lags, time.Now()), 0
+	for _, p := range lags {
+		if p.Lag.OffsetLag() > 0 {
+			lagging++
 		}
 	}
-	if err := groups.AddTimeLag(ctx, s, rows); err != nil {
-		s.Notef("skipping the time lag: %s", cli.DescribeError(err, ""))
-	}
-	oldest := time.Duration(-1)
-	for i, r := range rows {
-		partitions[i].HasRecord = *r.Lag > 0 && r.LagSeconds != nil
-		if partitions[i].HasRecord {
-			oldest = max(oldest, time.Duration(*r.LagSeconds*float64(time.Second)))
-		}
-	}
-	return oldest
-}
-
-func summarizeLag(g diagnosis.Group, timeLag time.Duration) string {
-	var lag, lagging int64
-	for _, p := range g.Partitions {
-		lag += p.Lag()
-		lagging += min(p.Lag(), 1)
-	}
-	summary := fmt.Sprintf("has a lag of %d offsets in %d of %d partitions", lag, lagging, len(g.Partitions))
+	summary := fmt.Sprintf("has a lag of %d offsets in %d of %d partitions", lag, lagging, len(lags))
 	switch {
-	case slices.ContainsFunc(g.Partitions, func(p diagnosis.PartitionOffsets) bool { return p.End < 0 }):
+	case known < len(lags):
 		return summary + ", excluding unavailable partitions"
 	case lag == 0:
-		return fmt.Sprintf("has no lag in any of its %d partitions", len(g.Partitions))
+		return fmt.Sprintf("has no lag in any of its %d partitions", len(lags))
 	case timeLag < 0:
 		return summary
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // topOptions holds the flags of `troupe top`.
@@ -28,10 +30,9 @@ func TopCommand(t *cli.Tool) *cobra.Command {
 	w := &topOptions{}
 	c := &cobra.Command{
 		Use: "top", Short: "Monitor topic throughput and consumer group lag", Args: cobra.NoArgs,
-		Long: "Show produce and consume rates in offsets per second until interrupted. Group " +
-			"figures exclude partitions without a committed\n" +
-			"offset (see troupe group describe). If the output is not a terminal or is JSON, each " +
-			"report is appended instead of redrawn.",
+		Long: "Show produce and consume rates in offsets per second until interrupted. " +
+			"LAG is the same as in troupe group describe.\n" +
+			"If the output is not a terminal or is JSON, each report is appended instead of redrawn.",
 		Example: "  troupe top\n  troupe top --iterations 1 --interval 10s      # print one ten-second sample",
 		RunE:    func(c *cobra.Command, _ []string) error { return runTop(t, c, w) },
 	}
@@ -75,11 +76,11 @@ func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 	return cli.CommandError(err)
 }
 
-// sample contains the log bounds and committed offsets at one point in time.
+// sample contains the log end offsets and the lag of each group at one point in time.
 type sample struct {
-	at           time.Time
-	starts, ends kadm.ListedOffsets
-	committed    kadm.FetchOffsetsResponses
+	at     time.Time
+	ends   kadm.ListedOffsets
+	groups map[string][]adminclient.PartitionLag
 }
 
 func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
@@ -94,29 +95,28 @@ func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 		return now, err
 	}
 	if len(listed) > 0 {
-		now.starts, _ = s.Admin.ListStartOffsets(ctx) // Without them, the lag includes deleted records.
-		now.committed = s.Admin.FetchManyOffsets(ctx, listed.Groups()...)
-		shared, _ := s.Admin.DescribeShareGroupOffsets(ctx) // Older clusters do not support share groups.
-		for name, g := range shared {
-			now.committed[name] = kadm.FetchOffsetsResponse{
-				Group: name, Fetched: equivalentCommittedOffsets(g, now.ends), Err: g.Err,
-			}
-		}
+		now.groups = sampleLags(ctx, s.Admin, listed.Groups())
 	}
 	return now, nil
 }
 
-// equivalentCommittedOffsets returns the offsets at which a consumer group would have the same lag
-// as share group g, which may have completed records after its start offset.
-func equivalentCommittedOffsets(g kadm.DescribedShareGroupOffsets, ends kadm.ListedOffsets) kadm.OffsetResponses {
-	all := adminclient.ShareStartOffsets(g)
-	for _, o := range all.Sorted() {
-		if end, ok := ends.Lookup(o.Topic, o.Partition); ok && o.At >= 0 && g.Offsets[o.Topic][o.Partition].Lag >= 0 {
-			o.At = max(o.At, end.Offset-g.Offsets[o.Topic][o.Partition].Lag)
-			all.Add(o)
-		}
+// sampleLags returns the lag of each group. It ignores errors, which affect only some partitions, so
+// that the command continues during an outage.
+func sampleLags(ctx context.Context, admin adminclient.Client, names []string) map[string][]adminclient.PartitionLag {
+	admin.CoordinatorTimeout = 0
+	all := make([]*adminclient.Group, len(names))
+	for i, name := range names {
+		all[i] = &adminclient.Group{Name: name}
 	}
-	return all
+	admin.DescribeAnyGroups(ctx, all...)
+	_ = admin.LoadCommitted(ctx, all...)
+	bounds, _ := admin.ListAvailableBounds(ctx, adminclient.Topics(all...)...)
+	lags := make(map[string][]adminclient.PartitionLag, len(all))
+	for _, g := range all {
+		lags[g.Name] = g.Lags(bounds.Lookup)
+	}
+	_ = admin.ResolveLag(ctx, adminclient.LagOptions{}, slices.Collect(maps.Values(lags))...)
+	return lags
 }
 
 type topicRate struct {
@@ -160,8 +160,8 @@ func computeRates(before, now sample, rows int) topReport {
 		row.ProducedPerSecond = perSecond(written)
 		m.Topics = append(m.Topics, row)
 	}
-	for name, group := range now.committed {
-		m.Groups = append(m.Groups, computeGroupRate(name, group, before, now, perSecond))
+	for name, group := range now.groups {
+		m.Groups = append(m.Groups, computeGroupRate(name, before.groups[name], group, perSecond))
 	}
 	slices.SortFunc(m.Topics, func(a, b topicRate) int {
 		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.ProducedPerSecond, a.ProducedPerSecond),
@@ -174,24 +174,24 @@ func computeRates(before, now sample, rows int) topReport {
 	return m
 }
 
-func computeGroupRate(
-	name string, group kadm.FetchOffsetsResponse, before, now sample, perSecond func(int64) float64,
-) groupRate {
-	row, read, written := groupRate{Group: name}, int64(0), int64(0)
-	group.Fetched.Each(func(o kadm.OffsetResponse) {
-		end, ok := now.ends.Lookup(o.Topic, o.Partition)
-		if o.Err != nil || o.At < 0 || !ok || end.Err != nil {
-			return
+func computeGroupRate(name string, before, now []adminclient.PartitionLag, perSecond func(int64) float64) groupRate {
+	row := groupRate{Group: name}
+	row.Lag, _ = adminclient.TotalLag(now)
+	previous := make(map[string]lag.Partition, len(before))
+	for _, p := range before {
+		previous[cli.PartitionName(p.Topic, p.Partition)] = p.Lag
+	}
+	var read, written int64
+	for _, p := range now {
+		prev, ok := previous[cli.PartitionName(p.Topic, p.Partition)]
+		if !ok || prev.OffsetLag() == lag.Unknown || p.Lag.OffsetLag() == lag.Unknown {
+			continue
 		}
-		start, _ := now.starts.Lookup(o.Topic, o.Partition)
-		row.Lag += max(end.Offset-max(o.At, start.Offset), 0)
-		if prev, ok := before.committed[name].Fetched.Lookup(o.Topic, o.Partition); ok && prev.At >= 0 {
-			read += max(o.At-prev.At, 0)
+		written += max(p.Lag.End-prev.End, 0)
+		if prev.Committed >= 0 {
+			read += max(p.Lag.Committed+p.Lag.Completed-prev.Committed-prev.Completed, 0)
 		}
-		if prev, ok := before.ends.Lookup(o.Topic, o.Partition); ok && prev.Err == nil {
-			written += max(end.Offset-prev.Offset, 0)
-		}
-	})
+	}
 	row.ConsumedPerSecond = perSecond(read)
 	if netRate := perSecond(read - written); row.Lag > 0 && netRate > 0 {
 		row.CatchUpTime = (time.Duration(float64(row.Lag)/netRate) * time.Second).String()

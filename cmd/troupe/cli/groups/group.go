@@ -166,14 +166,14 @@ func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
 // Describe calls found with the state and lag of each group, and returns a Failure that lists the
 // groups that could not be described.
 func Describe(
-	ctx context.Context, s *cli.Session, names []string, withTimeLag bool, found func(*adminclient.Group, []LagRow),
+	ctx context.Context, s *cli.Session, names []string, detail LagDetail, found func(*adminclient.Group, []LagRow),
 ) error {
 	var results []cli.Result
 	for _, name := range names {
 		var lag []LagRow
 		g, err := s.Admin.DescribeAnyGroup(ctx, name)
 		if err == nil {
-			lag, err = loadLag(ctx, s, g, withTimeLag)
+			lag, err = loadLag(ctx, s, g, detail)
 		}
 		results = append(results, cli.NewResult(name, "", err, ""))
 		if err == nil {
@@ -190,15 +190,20 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 		Use:     "describe GROUP…",
 		Aliases: []string{"get"},
 		Short:   "Show group members, committed offsets and consumer lag",
-		Long: `Show the state and members of each group, and its consumer lag per partition. LAG is in offsets and includes transaction
-markers and compacted records. LAG-SECONDS is the age of the first record at or after the committed offset.
-Unlike kafka-consumer-groups, LAG excludes deleted records before the log start offset.`,
+		Long: `Show the state and members of each group, and its consumer lag per partition. LAG is the number of
+offsets that the group has yet to process. LAG-SECONDS is the age of the first unprocessed record. Unlike in
+kafka-consumer-groups, deleted records are not lag, a group that has only transaction markers left has no lag, and an
+assigned partition without a committed offset is measured from the log start offset.`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: CompleteGroups(t),
 		Example:           "  troupe group describe billing\n  troupe group describe billing --section lag --format json",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			var all []*groupReport
-			failed := Describe(ctx, s, args, !skipTimeLag, func(g *adminclient.Group, lag []LagRow) {
+			detail := WithTimeLag
+			if skipTimeLag {
+				detail = WithOffsetLag
+			}
+			failed := Describe(ctx, s, args, detail, func(g *adminclient.Group, lag []LagRow) {
 				all = append(all, newGroupReport(g, lag))
 			})
 			if s.JSON {

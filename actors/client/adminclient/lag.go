@@ -1,0 +1,207 @@
+package adminclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol/lag"
+	"github.com/troupe-mq/troupe/storage/panics"
+)
+
+// PartitionLag is a group's position and lag in one partition.
+type PartitionLag struct {
+	Progress
+	Lag lag.Partition
+}
+
+// Topics returns the sorted topics in which the groups have committed offsets or assignments.
+func Topics(groups ...*Group) []string {
+	topics := map[string]bool{}
+	for _, g := range groups {
+		for _, p := range g.Progress() {
+			topics[p.Topic] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(topics))
+}
+
+// Lookup returns the log start and end offsets of a partition. An unavailable offset is -1.
+func (b Bounds) Lookup(topic string, partition int32) (start, end int64) {
+	offset := func(listed kadm.ListedOffsets) int64 {
+		if o, ok := listed.Lookup(topic, partition); ok && o.Err == nil {
+			return o.Offset
+		}
+		return -1
+	}
+	return offset(b.Starts), offset(b.Ends)
+}
+
+// Lags returns one element for each partition of Progress. bounds returns -1 for an unknown offset.
+// The caller must complete the result with ResolveLag.
+func (g *Group) Lags(bounds func(topic string, partition int32) (start, end int64)) (all []PartitionLag) {
+	for _, p := range g.Progress() {
+		l := lag.Partition{Committed: p.Committed}
+		l.Start, l.End = bounds(p.Topic, p.Partition)
+		share, isShare := g.ShareOffsets[p.Topic][p.Partition]
+		switch {
+		case g.CommittedErr != nil || g.Committed[p.Topic][p.Partition].Err != nil:
+			l.Start = lag.Unknown // An offset that could not be fetched must not default to the log start.
+		case isShare && p.Committed >= 0 && share.Lag >= 0:
+			l.Completed = max(l.End-p.Committed-share.Lag, 0) // The protocol reports only the difference.
+		}
+		all = append(all, PartitionLag{p, l})
+	}
+	return all
+}
+
+// TotalLag returns the sum of the known offset lags and the number of partitions that it covers.
+func TotalLag(partitions []PartitionLag) (total int64, known int) {
+	for _, p := range partitions {
+		if n := p.Lag.OffsetLag(); n != lag.Unknown {
+			total += n
+			known++
+		}
+	}
+	return total, known
+}
+
+// MaxTimeLag returns the maximum known time lag. It returns lag.Unknown instead of zero if the time
+// lag of any partition is unknown, or if the list is empty.
+func MaxTimeLag(partitions []PartitionLag, now time.Time) (longest time.Duration) {
+	complete := len(partitions) > 0
+	for _, p := range partitions {
+		d := p.Lag.TimeLag(now)
+		longest = max(longest, d)
+		complete = complete && d != lag.Unknown
+	}
+	if longest == 0 && !complete {
+		return lag.Unknown
+	}
+	return longest
+}
+
+// LagOptions configures ResolveLag.
+type LagOptions struct {
+	TimeLag         bool          // also read the records that only the time lag requires
+	DecompressSlots chan struct{} // optional semaphore for batch decompression
+}
+
+// Limits of one ResolveLag call.
+const (
+	maxTimeLagPartitions = 256 // partitions that are read only for their time lag
+	resolveLagTimeout    = 10 * time.Second
+	lagFetchMaxWait      = 5 * time.Second
+)
+
+// ResolveLag finds the first pending record of each partition whose lag depends on it, which
+// requires the Read permission on the topic. If a partition is not read, its offset lag remains an
+// upper bound and its time lag unknown. ResolveLag continues after a failure and returns one of the
+// errors.
+func (cl Client) ResolveLag(ctx context.Context, o LagOptions, groups ...[]PartitionLag) error {
+	selected, topics := selectSearches(groups, o.TimeLag), kadm.TopicsSet{}
+	if len(selected) == 0 {
+		return nil
+	}
+	for _, p := range selected {
+		topics.Add(p.Topic, p.Partition)
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveLagTimeout)
+	defer cancel()
+	details, err := cl.ListTopicsWithInternal(ctx, topics.Topics()...)
+	if err != nil {
+		return fmt.Errorf("find partition leaders: %w", err)
+	}
+	byLeader := map[int32][]*PartitionLag{}
+	for _, p := range selected {
+		if d, ok := details[p.Topic].Partitions[p.Partition]; ok {
+			byLeader[d.Leader] = append(byLeader[d.Leader], p)
+		}
+	}
+	errs := make([]error, len(byLeader))
+	var wg panics.Group
+	for i, leader := range slices.Sorted(maps.Keys(byLeader)) {
+		wg.Go(func() { errs[i] = cl.searchPartitions(ctx, o, details, byLeader[leader]) })
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// selectSearches returns the partitions to read. Those that affect the offset lag come first.
+func selectSearches(groups [][]PartitionLag, withTimeLag bool) []*PartitionLag {
+	var forOffsetLag, forTimeLag []*PartitionLag
+	for _, partitions := range groups {
+		for i, p := range partitions {
+			if p.Lag.NeedsSearch(false) {
+				forOffsetLag = append(forOffsetLag, &partitions[i])
+			} else if p.Lag.NeedsSearch(withTimeLag) && len(forTimeLag) < maxTimeLagPartitions {
+				forTimeLag = append(forTimeLag, &partitions[i])
+			}
+		}
+	}
+	return append(forOffsetLag, forTimeLag...)
+}
+
+// searchPartitions searches the partitions of one leader in sequence and returns the first error.
+func (cl Client) searchPartitions(
+	ctx context.Context, o LagOptions, details kadm.TopicDetails, partitions []*PartitionLag,
+) (first error) {
+	denied := map[string]bool{}
+	for _, p := range partitions {
+		if ctx.Err() != nil {
+			return cmp.Or(first, ctx.Err())
+		}
+		if denied[p.Topic] {
+			continue
+		}
+		if err := cl.searchPartition(ctx, o, details[p.Topic], p); err != nil {
+			denied[p.Topic] = errors.Is(err, kerr.TopicAuthorizationFailed)
+			first = cmp.Or(first, fmt.Errorf("read %s-%d: %w", p.Topic, p.Partition, err))
+		}
+	}
+	return first
+}
+
+func (cl Client) searchPartition(ctx context.Context, o LagOptions, topic kadm.TopicDetail, p *PartitionLag) error {
+	search := lag.NewSearch(p.Lag.Position(), p.Lag.End)
+	for !search.Done() {
+		r := search.NextRead()
+		got, err := cl.ReadRange(ctx, Range{
+			Partition: topic.Partitions[p.Partition], TopicID: topic.ID,
+			Offset: r.Offset, MaxBytes: r.MaxBytes, MaxWait: lagFetchMaxWait, Committed: r.Committed,
+		})
+		if err != nil {
+			return err
+		}
+		if err := o.addPage(ctx, search, got); err != nil {
+			return err
+		}
+	}
+	p.Lag.Next = search.Result()
+	return nil
+}
+
+// addPage passes a fetch result to search. It fails if ctx is done before a decompression slot is free.
+func (o LagOptions) addPage(ctx context.Context, search *lag.Search, got Read) error {
+	if o.DecompressSlots != nil {
+		select {
+		case o.DecompressSlots <- struct{}{}:
+			defer func() { <-o.DecompressSlots }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	page := lag.Page{Batches: got.Batches, Stable: got.LastStableOffset}
+	for _, a := range got.AbortedTransactions {
+		page.Aborted = append(page.Aborted, lag.Aborted{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
+	}
+	search.Add(page)
+	return nil
+}
