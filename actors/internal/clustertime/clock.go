@@ -1,6 +1,7 @@
 package clustertime
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,28 +10,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
-
-// majorityTime returns the lower median of the reported clocks, including the local clock, in Unix
-// milliseconds. ok is false unless a majority of the nodes reported. A three-node cluster tolerates
-// one wrong clock.
-func majorityTime(clocks []int64, nodes int) (ms int64, ok bool) {
-	if len(clocks) <= nodes/2 {
-		return 0, false
-	}
-	slices.Sort(clocks)
-	return clocks[(len(clocks)-1)/2], true
-}
-
-// isMajorityNear reports whether a majority of the nodes' clocks is within toleranceMS of ms.
-func isMajorityNear(clocks []int64, nodes int, ms, toleranceMS int64) bool {
-	near := 0
-	for _, c := range clocks {
-		if c-ms <= toleranceMS && ms-c <= toleranceMS {
-			near++
-		}
-	}
-	return near > nodes/2
-}
 
 const (
 	// clockSkewWarnThreshold is the offset from cluster time above which a warning is logged.
@@ -41,18 +20,36 @@ const (
 	maxMajoritySkew = time.Hour
 )
 
-// Time is the time derived from a majority of the node clocks.
+// Time is the time derived from a majority of the responding nodes' clocks.
 type Time struct {
 	MS        int64 // Unix milliseconds; the reference for expiration; 0 unless OK
-	OK        bool  // a majority responded; if false, no data expires
-	Confirmed bool  // a majority is within maxMajoritySkew, so MS may be written to logs
+	OK        bool  // a cluster quorum responded; if false, no data expires
+	Confirmed bool  // a cluster quorum is within maxMajoritySkew, so MS may be written to logs
 }
 
-// combine returns the cluster time, given the reported clocks and the number of nodes.
-func combine(clocks []int64, nodes int) (t Time) {
-	t.MS, t.OK = majorityTime(clocks, nodes)
-	t.Confirmed = t.OK && isMajorityNear(clocks, nodes, t.MS, maxMajoritySkew.Milliseconds())
-	return t
+// reading is the time of one node's clock, in Unix milliseconds.
+type reading struct {
+	node metadata.NodeID
+	ms   int64
+}
+
+// combine returns the lower median of the readings, provided that they come from a cluster quorum.
+// One wrong clock therefore cannot advance the time of a cluster with several nodes.
+func combine(readings []reading, clusterSize int, meta *metadata.Partition) Time {
+	slices.SortFunc(readings, func(a, b reading) int { return cmp.Compare(a.ms, b.ms) })
+	median := readings[(len(readings)-1)/2].ms
+	var responding, agreeing []metadata.NodeID
+	for _, r := range readings {
+		responding = append(responding, r.node)
+		if max(r.ms-median, median-r.ms) <= maxMajoritySkew.Milliseconds() {
+			agreeing = append(agreeing, r.node)
+		}
+	}
+	if !metadata.IsClusterQuorum(responding, clusterSize, meta) {
+		return Time{}
+	}
+	confirmed := 2*len(agreeing) > len(responding) && metadata.IsClusterQuorum(agreeing, clusterSize, meta)
+	return Time{MS: median, OK: true, Confirmed: confirmed}
 }
 
 // clockRPC returns the receiver's time in Unix milliseconds.
@@ -93,11 +90,11 @@ func (c *Clock) Measure() Time {
 	peers, local := c.node.Peers(), start.UnixMilli()
 	ctx, cancel := c.node.Timeout(c.node.Context, clockTimeout)
 	defer cancel()
-	clocks := nodectx.NewCollectorExpecting[int64](len(peers))
+	clocks := nodectx.NewCollectorExpecting[reading](len(peers))
 	for _, peer := range peers {
 		query := func() {
 			if ms, err := clockRPC.Call(ctx, c.node.Transport, peer, rpc.Empty{}); err == nil {
-				clocks.Add(ms)
+				clocks.Add(reading{peer, ms})
 			} else {
 				clocks.Add()
 			}
@@ -106,7 +103,7 @@ func (c *Clock) Measure() Time {
 			clocks.Add()
 		}
 	}
-	t := combine(append(clocks.Wait(ctx, c.node), local), len(peers)+1)
+	t := combine(append(clocks.Wait(ctx, c.node), reading{c.node.ID, local}), len(peers)+1, c.node.Image().Meta)
 	aheadMS := local - t.MS
 	if t.OK {
 		c.offsetMS.Store(&aheadMS)

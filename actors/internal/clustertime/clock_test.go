@@ -1,6 +1,18 @@
 package clustertime
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// readingsOf assigns the clocks to nodes 0, 1 and so on.
+func readingsOf(clocks []int64) (all []reading) {
+	for i, ms := range clocks {
+		all = append(all, reading{metadata.NodeID(i), ms})
+	}
+	return all
+}
 
 func TestMajorityTime(t *testing.T) {
 	const wrong = 1 << 50
@@ -23,8 +35,8 @@ func TestMajorityTime(t *testing.T) {
 		{"two of five unresponsive, one is ahead", []int64{wrong, 7, 8}, 5, 8, true},
 		{"only two of four clocks known", []int64{7, 8}, 4, 0, false},
 	} {
-		if got, ok := majorityTime(c.clocks, c.nodes); got != c.want || ok != c.ok {
-			t.Errorf("%s: %d %v, want %d %v", c.name, got, ok, c.want, c.ok)
+		if got := combine(readingsOf(c.clocks), c.nodes, nil); got.MS != c.want || got.OK != c.ok {
+			t.Errorf("%s: %d %v, want %d %v", c.name, got.MS, got.OK, c.want, c.ok)
 		}
 	}
 }
@@ -48,8 +60,33 @@ func TestCombine(t *testing.T) {
 		{"one a little in the past, one unresponsive", []int64{now - short}, 2, Time{now - short, true, true}},
 		{"no responses", nil, 2, Time{}},
 	} {
-		if got := combine(append(c.peerClocks, now), c.nodes+1); got != c.want {
+		if got := combine(readingsOf(append(c.peerClocks, now)), c.nodes+1, nil); got != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestCombineWithStoppedNodes(t *testing.T) {
+	const now, wrong, clusterSize = 1 << 40, 1 << 50, 8
+	type nodes = []metadata.NodeID
+	for name, c := range map[string]struct {
+		clocks []int64
+		voters nodes
+		want   Time
+	}{
+		"metadata quorum":    {[]int64{now, now, now}, nodes{0, 1, 2, 3, 4}, Time{now, true, true}},
+		"no metadata quorum": {[]int64{now, now, now}, nodes{1, 2, 3, 4, 5}, Time{}},
+		"one of three ahead": {[]int64{wrong, now, now}, nodes{0, 1, 2, 3, 4}, Time{now, true, false}},
+		"one of two ahead":   {[]int64{wrong, now}, nodes{0, 1, 2}, Time{now, true, false}},
+		"sole voter ahead":   {[]int64{wrong}, nodes{0}, Time{}},
+		"voters in the past": {[]int64{1, 1, now, now}, nodes{0, 1, 2}, Time{1, true, false}},
+	} {
+		meta := &metadata.Partition{}
+		for _, id := range c.voters {
+			meta.Replicas = append(meta.Replicas, metadata.Replica{Node: id, Role: metadata.Voter})
+		}
+		if got := combine(readingsOf(c.clocks), clusterSize, meta); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}
 }
