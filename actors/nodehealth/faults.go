@@ -41,7 +41,7 @@ var causes = map[fault]string{
 
 const (
 	// A disk is slow if a write takes slowDiskLatency, and slowDiskRatio times as long as on a
-	// majority of the nodes.
+	// majority of the live nodes.
 	slowDiskLatency = time.Second
 	slowDiskRatio   = 8
 	// suspectDiskLatency starts the disk probes. It also replaces slowDiskLatency while the disk is
@@ -78,12 +78,12 @@ func (m *Machine) checkDisk() {
 		threshold = suspectDiskLatency
 	}
 	faster := m.countReports(func(p *peer) bool { return slowDiskRatio*p.report.diskLatency <= latency })
-	slow := m.probingDisk && latency >= threshold && m.isMajority(faster)
+	slow := m.probingDisk && latency >= threshold && m.isLiveMajority(faster)
 	m.disk.observe(slow)
 	m.probingDisk = m.canCompare() && (m.disk.suspected() || m.input.DiskWait >= suspectDiskLatency)
 }
 
-// checkBulk decides whether a majority responds but has received no bulk frame from the local node
+// checkBulk decides whether a majority of the live nodes has received no bulk frame from the local node
 // since the previous check. A saturated connection has high latency, but still delivers frames.
 func (m *Machine) checkBulk() {
 	blocked := 0
@@ -98,9 +98,22 @@ func (m *Machine) checkBulk() {
 			p.bulkDelivered = l.bulkReceived
 		}
 	}
-	m.bulk.observe(m.probingBulk && m.isMajority(blocked))
+	m.bulk.observe(m.probingBulk && m.isLiveMajority(blocked))
 	m.probingBulk = m.canCompare() && (m.bulk.suspected() || m.input.HasStalledLeader())
 }
 
-// canCompare reports whether the peers alone can form a majority.
-func (m *Machine) canCompare() bool { return m.isMajority(len(m.input.Members)) }
+// canCompare reports whether the peers alone can form a majority of the live nodes.
+func (m *Machine) canCompare() bool { return m.isLiveMajority(m.livePeers()) }
+
+// isLiveMajority reports whether n nodes are a majority of the members that are not down. A stopped
+// node provides no measurement, so it must not prevent a comparison.
+func (m *Machine) isLiveMajority(n int) bool { return 2*n > m.livePeers()+1 }
+
+func (m *Machine) livePeers() (n int) {
+	for _, p := range m.peers {
+		if p.member && p.alive() {
+			n++
+		}
+	}
+	return n
+}

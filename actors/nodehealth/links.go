@@ -1,5 +1,7 @@
 package nodehealth
 
+import "github.com/troupe-mq/troupe/raft/metadata"
+
 // tieChecks delays the decision between the equally connected ends of a broken link. Plain writes
 // continue in that case, so failover is less urgent.
 const tieChecks = 5
@@ -92,16 +94,16 @@ func (m *Machine) outranksMetaLeader() bool {
 }
 
 // isCutOff reports whether the local node reaches neither a metadata leader nor, directly or through
-// a peer, a majority of the nodes.
+// a peer, a cluster quorum.
 func (m *Machine) isCutOff() bool {
 	if m.input.MetaLeader >= 0 {
 		return false
 	}
-	reached := 1
+	reached := []metadata.NodeID{m.self}
 	for _, p := range m.peers {
 		if _, indirect := m.brokenLink(p); indirect || p.member && m.reaches(p) {
-			reached++
+			reached = append(reached, p.id)
 		}
 	}
-	return !m.isMajority(reached)
+	return !metadata.IsClusterQuorum(reached, len(m.input.Members)+1, m.input.Meta)
 }

@@ -33,8 +33,9 @@ const (
 
 // Input is the local state at the start of a round.
 type Input struct {
-	Members    []metadata.NodeID // all other nodes of the cluster
-	MetaLeader metadata.NodeID   // -1 if unknown or down
+	Members    []metadata.NodeID   // all other nodes of the cluster
+	Meta       *metadata.Partition // the metadata Raft group; nil if unknown
+	MetaLeader metadata.NodeID     // -1 if unknown or down
 	// Late is true if the node is short of CPU time: it has missed a round, or its actors are waiting.
 	Late bool
 	// Fault describes a local component that has stopped working, or is "".
@@ -197,9 +198,6 @@ func (m *Machine) setMembers(members []metadata.NodeID) {
 }
 
 func (m *Machine) isOverloaded() bool { return m.load > latePenalty }
-
-// isMajority reports whether n nodes are a majority of the cluster.
-func (m *Machine) isMajority(n int) bool { return 2*n > len(m.input.Members)+1 }
 
 // countReports counts the members that have a current report and satisfy f.
 func (m *Machine) countReports(f func(*peer) bool) (n int) {

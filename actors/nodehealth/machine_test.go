@@ -275,3 +275,45 @@ func TestDiskRequiresSustainedRecovery(t *testing.T) {
 	c.run(checkInterval)
 	c.expectUnhealthy()
 }
+
+// newPartlyStoppedCluster returns a cluster in which only nodes 0 to 2 are running.
+func newPartlyStoppedCluster(t *testing.T, size nodeID) *cluster {
+	c := newCluster(t, size, 0)
+	for _, n := range c.nodes[3:] {
+		n.paused = true
+	}
+	c.run(3 * second)
+	return c
+}
+
+func TestStoppedNodesDoNotHideFaults(t *testing.T) {
+	for _, size := range []nodeID{4, 6, 9} {
+		c := newPartlyStoppedCluster(t, size)
+		c.setDiskMillis(2000, 2000, 5)
+		c.run(20 * second)
+		c.expectUnhealthy()
+		c.setDiskMillis(5, 2000, 5)
+		c.run(7 * second)
+		c.expectUnhealthy(1)
+
+		c = newPartlyStoppedCluster(t, size)
+		c.nodes[1].bulkBlocked = true
+		c.run(7 * second)
+		c.expectUnhealthy(1)
+	}
+}
+
+func TestMetadataQuorumIsNotIsolatedDuringElection(t *testing.T) {
+	c, meta := newPartlyStoppedCluster(t, 7), &metadata.Partition{}
+	for id := range nodeID(5) {
+		meta.Replicas = append(meta.Replicas, metadata.Replica{Node: id, Role: metadata.Voter})
+	}
+	for _, n := range c.nodes {
+		n.in.Meta, n.in.MetaLeader = meta, -1
+	}
+	c.run(5 * second)
+	c.expectUnhealthy()
+	c.nodes[2].paused = true
+	c.run(5 * second)
+	c.expectUnhealthy(0, 1)
+}

@@ -13,7 +13,7 @@ type State uint8
 const (
 	Down     State = iota // a peer that is disconnected or silent
 	Stale                 // persistently lacks committed metadata, and is therefore fenced
-	Isolated              // reaches neither a metadata leader nor a majority of the nodes
+	Isolated              // reaches neither a metadata leader nor a cluster quorum
 	Impaired              // has a faulty disk, blocked replication traffic or the worst connectivity
 	Healthy
 )

@@ -73,8 +73,8 @@ var livenessMutants = []Mutant{
 		KnownSeed:   4,
 		Patches: []Patch{{
 			File: "actors/nodehealth/faults.go",
-			Old:  `m.isMajority(faster)`,
-			New:  `(mutant.Enabled("absolute-disk-threshold") || m.isMajority(faster))`,
+			Old:  `m.isLiveMajority(faster)`,
+			New:  `(mutant.Enabled("absolute-disk-threshold") || m.isLiveMajority(faster))`,
 		}},
 	},
 	{

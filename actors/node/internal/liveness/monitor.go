@@ -55,7 +55,7 @@ func (m *Monitor) Run() {
 	m.node.Every(nodehealth.RoundInterval, func(now time.Time) {
 		wait, latency := m.disk.read(now)
 		m.runRound(nodehealth.Input{
-			Members: m.node.Peers(), MetaLeader: m.node.MetaLeader(),
+			Members: m.node.Peers(), Meta: m.node.Image().Meta, MetaLeader: m.node.MetaLeader(),
 			Late:     now.Sub(previous) >= 2*nodehealth.RoundInterval,
 			DiskWait: max(wait, m.options.Writer.CommitElapsed()), DiskLatency: latency,
 			HasStalledLeader: m.options.Leaders.HasStalledLeader,
