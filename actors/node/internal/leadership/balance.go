@@ -1,6 +1,7 @@
 package leadership
 
 import (
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -27,7 +28,8 @@ func (mgr *Manager) balanceOnce(wasIneligible bool) (ineligible bool) {
 	if mgr.draining.Load() {
 		return wasIneligible
 	}
-	if ineligible = mgr.transferIfIneligible(wasIneligible); !ineligible && !mgr.nodeCtx.Health().Local().Overloaded {
+	ineligible = mgr.transferIfIneligible(wasIneligible)
+	if !ineligible { // also under overload, which the extra leaderships may be causing
 		mgr.rebalanceIfDue()
 	}
 	return ineligible
@@ -63,18 +65,19 @@ func (mgr *Manager) transferToPreferredLeaders() int {
 // preferredTarget returns the preferred replica if ref should transfer leadership to it now, and 0
 // otherwise.
 func (mgr *Manager) preferredTarget(ref *replica.Ref) storage.ReplicaID {
-	v := ref.View()
-	if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || len(ref.Members()) == 0 {
+	first, ok := displacedLeader(ref)
+	if !ok || !mgr.isStable(first.Node) {
 		return 0
 	}
-	first := ref.Members()[0]
-	if first.Replica == ref.Replica || !mgr.isStable(first.Node) {
-		return 0
+	return first.Replica
+}
+
+// displacedLeader returns the preferred replica of a partition if it is in sync, but ref is the leader.
+func displacedLeader(ref *replica.Ref) (preferred replica.Member, ok bool) {
+	v, members := ref.View(), ref.Members()
+	if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || len(members) == 0 {
+		return replica.Member{}, false
 	}
-	for _, r := range v.InSync {
-		if r == first.Replica {
-			return r
-		}
-	}
-	return 0
+	preferred = members[0]
+	return preferred, preferred.Replica != ref.Replica && slices.Contains(v.InSync, preferred.Replica)
 }
