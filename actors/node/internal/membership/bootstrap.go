@@ -31,6 +31,9 @@ type handshake struct {
 	RemovedIncarnation uint64 `json:"RemovedIncarnation,omitempty"`
 	// Features lists the feature levels that the sender supports.
 	Features map[string]metadata.LevelRange `json:"Features,omitempty"`
+	// Control and Bulk are the sender's advertised peer addresses.
+	Control string `json:"Control,omitempty"`
+	Bulk    string `json:"Bulk,omitempty"`
 }
 
 // bootstrapDecision is the result of decideBootstrap.

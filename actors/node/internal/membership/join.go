@@ -72,7 +72,7 @@ func (m *Manager) bootstrapOrJoin() error {
 
 // newHandshake returns this node's handshake message.
 func (m *Manager) newHandshake() handshake {
-	id := m.nodeCtx.Identity()
+	id, self := m.nodeCtx.Identity(), m.nodeCtx.Registration()
 	return handshake{
 		Node:             m.nodeCtx.ID,
 		Incarnation:      id.Incarnation,
@@ -80,6 +80,8 @@ func (m *Manager) newHandshake() handshake {
 		BootstrapMembers: id.BootstrapMembers,
 		Retired:          id.RetiredIncarnation != 0,
 		Features:         metadata.Features,
+		Control:          self.Control,
+		Bulk:             self.Bulk,
 	}
 }
 

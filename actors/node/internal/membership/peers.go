@@ -77,9 +77,11 @@ func (m *Manager) WatchForRemoval() {
 			leaderlessChecks = 0
 			m.sawMetaLeader.Store(true)
 		}
+		m.verifyConnectedPeers()
 		if leaderlessChecks < 2 {
 			return
 		}
+		m.connectToUnknownPeers(unreachable)
 		for _, other := range m.handshakeAll(m.nodeCtx.Peers()) {
 			if other.Removed {
 				m.handleRemoval(m.nodeCtx.Image())
@@ -93,7 +95,7 @@ func (m *Manager) WatchForRemoval() {
 const removalCheckInterval = 2 * time.Second
 
 // handleHandshake serves handshakeRPC.
-func (m *Manager) handleHandshake(_ metadata.NodeID, other handshake) (handshake, error) {
+func (m *Manager) handleHandshake(from metadata.NodeID, other handshake) (handshake, error) {
 	self := m.newHandshake()
 	if self.BootstrapMembers == nil && !m.isJoinOnly() && checkCompatible(self, other) != nil {
 		m.nodeCtx.Log.Error("rejected node with a different peer list", "error", errPeerListMismatch(self, other))
@@ -101,6 +103,9 @@ func (m *Manager) handleHandshake(_ metadata.NodeID, other handshake) (handshake
 	if other.RemovedIncarnation != 0 && other.RemovedIncarnation == self.Incarnation &&
 		maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
 		m.handleRemoval(m.nodeCtx.Image())
+	}
+	if from == other.Node && self.BootstrapMembers != nil && maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
+		m.unknownPeers.add(m.nodeCtx.Image(), other)
 	}
 	self.Removed = m.nodeCtx.Image().IsRetired(other.Node, other.Incarnation)
 	return self, nil
