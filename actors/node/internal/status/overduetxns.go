@@ -90,7 +90,7 @@ func (o *Observer) coordinatedProducers(ctx context.Context, p clusterhealth.Sna
 			producers = append(producers, l.Producer)
 		}
 	}
-	if len(producers) == 0 || len(p.Reports) < len(p.Image.Nodes) || hasLeaderlessTxnPartition(p) {
+	if len(producers) == 0 || hasUnavailableTxnCoordinator(p) {
 		return nil
 	}
 	slices.Sort(producers)
@@ -117,11 +117,16 @@ func (o *Observer) coordinatedProducers(ctx context.Context, p clusterhealth.Sna
 	return known
 }
 
-// hasLeaderlessTxnPartition reports whether any __transaction_state partition lacks a known leader.
-func hasLeaderlessTxnPartition(p clusterhealth.Snapshot) bool {
+// hasUnavailableTxnCoordinator reports whether any __transaction_state partition lacks a known
+// leader, or may be led by a node that sent no report.
+func hasUnavailableTxnCoordinator(p clusterhealth.Snapshot) bool {
 	topic := p.Image.Topics[metadata.TransactionState]
 	return topic != nil && slices.ContainsFunc(topic.Partitions, func(part *metadata.Partition) bool {
-		return !p.Leader(part.RaftGroup).Known
+		leader := p.Leader(part.RaftGroup)
+		return !leader.Known || slices.ContainsFunc(part.Nodes(), func(id metadata.NodeID) bool {
+			_, responded := p.Reports[id]
+			return !responded && (id == leader.Node || p.Alive(id))
+		})
 	})
 }
 
