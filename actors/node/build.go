@@ -367,6 +367,7 @@ func (b *builder) initManagers() (err error) {
 func (b *builder) initObserver() {
 	b.observer = status.New(b.nodeCtx, status.Options{
 		LeaderClient:  b.LeaderClient,
+		Workers:       []status.BackgroundWorker{b.logMgr, b.leaders, b.placer},
 		Server:        b.server,
 		Mirrors:       b.mirrors,
 		Registry:      b.services,

@@ -38,6 +38,8 @@ type NodeStatus struct {
 	Bytes    int64           `json:"Bytes"`    // approximate size of its replicas
 	Meta     string          `json:"Meta"`     // metadata role: voter, learner or none
 	Drain    *DrainStatus    `json:"Drain,omitempty"`
+	// CooldownSeconds is the remaining time for which the node receives only mandatory moves.
+	CooldownSeconds int `json:"CooldownSeconds,omitempty"`
 }
 
 // DrainStatus is the progress of a node drain.
@@ -88,6 +90,7 @@ func (s *Supervisor) buildStatus(in Input) Status {
 	nodes := make(map[metadata.NodeID]*NodeStatus)
 	for _, id := range slices.Sorted(maps.Keys(in.Image.Nodes)) {
 		nodes[id] = newNodeStatus(in, in.Image.Nodes[id])
+		nodes[id].CooldownSeconds = int(max(s.cooldowns[id].until-s.clock, 0))
 	}
 	for p := range allPartitions(in.Image) {
 		bytes := s.transfers.logBytes(p.RaftGroup)

@@ -25,7 +25,7 @@ type Snapshot struct {
 	Reports       map[metadata.NodeID]Report // from the nodes that responded
 	BlockedGroups []BlockedGroup             // groups blocked by long-running or overdue transactions
 	// CoordinatedProducers contains the producers of overdue transactions that a coordinator
-	// reports as open. It is nil unless all nodes responded.
+	// reports as open. It is nil unless all coordinators responded.
 	CoordinatedProducers map[int64]bool
 
 	emptyDisks map[metadata.NodeID]bool
@@ -151,13 +151,14 @@ const (
 	OwnershipPending  Kind = "ownership-pending"
 	UploadStalled     Kind = "upload-stalled"
 	RemoteReadFailing Kind = "remote-read-failing"
+	WorkSuspended     Kind = "work-suspended"
 )
 
 var kindsBySeverity = []Kind{
 	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
 	Restoring, UnderReplicated, Lagging, PoolNearlyFull, RemoteReadFailing, UploadStalled, OwnershipPending,
 	BackupFailing, BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas,
-	TwoReplicas, Cordoned, RebalancingPaused, Throttled, Moving,
+	WorkSuspended, TwoReplicas, Cordoned, RebalancingPaused, Throttled, Moving,
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
@@ -167,11 +168,14 @@ var kindsByPhase = map[Phase]Kind{
 	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull,
 }
 
+// backgroundPhases lists the stall phases that are reported as WorkSuspended.
+var backgroundPhases = []Phase{EnforcingRetention, ExpiringProducers, Compacting, BalancingLeaders, MovingReplicas}
+
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{
 	RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
 	BackupPartial, RackQuorum, TooFewReplicas, Moving, PoolNearlyFull, TwoReplicas, Cordoned, RebalancingPaused,
-	Throttled,
+	Throttled, WorkSuspended,
 }
 
 // transientKinds may resolve quickly if no other problem exists.
@@ -566,6 +570,8 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 		}
 		if kind, ok := kindsByPhase[w.Phase]; ok {
 			x.Kind, x.Reason = kind, w.Detail
+		} else if slices.Contains(backgroundPhases, w.Phase) {
+			x.Kind = WorkSuspended
 		}
 		c.Problems = append(c.Problems, x)
 	}

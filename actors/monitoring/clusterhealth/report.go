@@ -120,6 +120,12 @@ const (
 	Impaired       Phase = "impaired"
 	Fenced         Phase = "fenced"
 	OutOfSpace     Phase = "out of disk space"
+	// This background work is suspended or overdue.
+	EnforcingRetention Phase = "retention"
+	ExpiringProducers  Phase = "producer expiration"
+	Compacting         Phase = "compaction"
+	BalancingLeaders   Phase = "leader balancing"
+	MovingReplicas     Phase = "replica moves"
 )
 
 // StallThresholdMS is the time in milliseconds after which a wait is reported as a stall.

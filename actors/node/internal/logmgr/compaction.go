@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -48,23 +49,51 @@ func (mgr *Manager) newCompactionWorker(internal bool, limiter *ratelimit.Limite
 
 func (c *compactionWorker) run() {
 	for c.waitForNextPass() {
-		if now := c.Clock.Measure(); now.OK && c.metadataCurrent("compaction") {
+		switch now := c.Clock.Measure(); {
+		case !now.OK:
+			c.skipAll(reasonNoClusterTime)
+		case !c.metadataCurrent("compaction"):
+			c.skipAll(reasonStaleMetadata)
+		default:
 			c.compactAll(now.MS)
 		}
 	}
 }
 
+// runPass calls compact for each of the worker's partitions, and records the result for status.
+// compact returns the reason why the partition's compaction is suspended, or "".
+func (c *compactionWorker) runPass(compact func(*metadata.Partition, *replica.Ref, *metadata.Topic) string) {
+	var skipped []clusterhealth.Stall
+	c.suspended.beginPass(c.internal, c.nodeCtx.Now())
+	c.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
+		if !t.Settings().Policy.Compact || t.Internal != c.internal || c.nodeCtx.Stopped() {
+			return
+		}
+		if reason := compact(p, ref, t); reason != "" {
+			skipped = append(skipped,
+				clusterhealth.Stall{RaftGroup: p.RaftGroup, Phase: clusterhealth.Compacting, Detail: reason})
+		}
+	})
+	c.suspended.endPass(c.internal, skipped)
+}
+
+func (c *compactionWorker) skipAll(reason string) {
+	c.runPass(func(*metadata.Partition, *replica.Ref, *metadata.Topic) string { return reason })
+}
+
 // compactAll runs one pass over the worker's partitions. now is the cluster time in milliseconds.
 func (c *compactionWorker) compactAll(now int64) {
 	start := c.nodeCtx.Now()
-	c.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
+	c.runPass(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) string {
 		policy := t.Settings().Policy
-		paused := c.nodeCtx.Image().IsMirrorPaused(t) // The source may no longer compact the topic.
-		// Each pass replicates all retained records, so a throttled replica might never catch up.
-		paused = paused || policy.MaxLagMS == math.MaxInt64 && c.nodeCtx.Image().IsThrottled(p)
-		if policy.Compact && t.Internal == c.internal && !paused && !c.nodeCtx.Stopped() {
-			c.compactPartition(p, ref, policy, now+c.nodeCtx.Now().Sub(start).Milliseconds())
+		if c.nodeCtx.Image().IsMirrorPaused(t) { // The source may no longer compact the topic.
+			return reasonMirrorPaused
 		}
+		// Each pass replicates all retained records, so a throttled replica might never catch up.
+		if policy.MaxLagMS == math.MaxInt64 && c.nodeCtx.Image().IsThrottled(p) {
+			return reasonThrottledMove
+		}
+		return c.compactPartition(p, ref, policy, now+c.nodeCtx.Now().Sub(start).Milliseconds())
 	})
 }
 
@@ -90,9 +119,10 @@ func (mgr *Manager) waitForNextPass() bool {
 	}
 }
 
+// compactPartition compacts a log if that is due. It returns the reason why it could not, or "".
 func (c *compactionWorker) compactPartition(
 	p *metadata.Partition, ref *replica.Ref, policy partition.Policy, now int64,
-) {
+) (reason string) {
 	var t replica.MaintenanceResult
 	done := make(chan struct{})
 	ref.Send(&replica.Maintain{
@@ -100,9 +130,14 @@ func (c *compactionWorker) compactPartition(
 		Now:    now,
 		Done:   func(got replica.MaintenanceResult) { t = got; close(done) },
 	})
-	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 || t.Err != nil || !t.CompactionDue ||
-		c.stillLacksSpace(ref, t.Compaction) || c.Backups != nil && c.Backups.PostponesCompaction(ref.RaftGroup) {
-		return
+	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 || t.Err != nil || !t.CompactionDue {
+		return ""
+	}
+	if c.stillLacksSpace(ref, t.Compaction) {
+		return reasonNoSpace
+	}
+	if c.Backups != nil && c.Backups.PostponesCompaction(ref.RaftGroup) {
+		return reasonBackup
 	}
 	if c.MaxCompactionKeys > 0 {
 		t.Compaction.Keys = min(t.Compaction.Keys, c.MaxCompactionKeys)
@@ -131,13 +166,16 @@ func (c *compactionWorker) compactPartition(
 		c.deferred[ref.RaftGroup] = deferredCompaction{t.Compaction, spaceErr.Bytes}
 		c.nodeCtx.Log.Warn("skipping log compaction: insufficient disk space",
 			"topic", p.Topic, "partition", p.Index, "bytes", spaceErr.Bytes)
+		return reasonNoSpace
 	case err != nil:
 		c.nodeCtx.Log.Info("log compaction interrupted; it will be retried",
 			"topic", p.Topic, "partition", p.Index, "error", err)
+		return "the last attempt was interrupted and will be retried: " + err.Error()
 	default:
 		c.nodeCtx.Log.Info("log compaction finished", "topic", p.Topic, "partition", p.Index, "end", t.Compaction.Upto,
 			"bytes_read", read, "bytes_retained", kept, "elapsed", elapsed)
 	}
+	return ""
 }
 
 // stillLacksSpace reports whether a similar compaction was deferred and still does not fit. This

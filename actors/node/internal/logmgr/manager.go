@@ -51,8 +51,9 @@ type Options struct {
 // Manager runs retention, log compaction and scrubbing. It is safe for concurrent use.
 type Manager struct {
 	Options
-	nodeCtx  *nodectx.Node
-	scrubbed scrubCounters
+	nodeCtx   *nodectx.Node
+	scrubbed  scrubCounters
+	suspended suspensions
 }
 
 // New returns a Manager for the node.

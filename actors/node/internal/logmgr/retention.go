@@ -21,7 +21,9 @@ func (mgr *Manager) RunRetention() {
 // expireState instructs local leaders to expire idle producers and, if deleteRecords is set, to apply retention.
 func (mgr *Manager) expireState(deleteRecords bool) {
 	now := mgr.Clock.Measure()
-	if !mgr.metadataCurrent("retention") {
+	current := mgr.metadataCurrent("retention")
+	mgr.suspended.recordRetention(now, current)
+	if !current {
 		return
 	}
 	expiration := mgr.nodeCtx.Settings().Number("producer.id.expiration.ms")

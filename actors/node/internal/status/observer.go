@@ -133,6 +133,7 @@ type Options struct {
 	Stages        *latency.Recorder
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
 	Membership    Membership
+	Workers       []BackgroundWorker
 	HistoryStore  *history.Store // nil if the console is disabled
 }
 
@@ -142,6 +143,7 @@ type Observer struct {
 	Options
 	nodeCtx      *nodectx.Node
 	stalls       stallTracker
+	suspended    stallTracker // background work, which does not count as stalled operations
 	peerEvents   eventlog.Peers
 	trends       lagtrend.History // lag history of locally coordinated groups
 	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started

@@ -98,6 +98,7 @@ func (o *Observer) WatchStalls() {
 		started, ended := o.stalls.update(now, o.activeWaits())
 		eventlog.Stalls(o.nodeCtx.Log, o.nodeCtx.Image(), started, ended)
 		logPartitionEvents(now)
+		o.trackSuspendedWork(now)
 	})
 }
 
@@ -156,7 +157,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		Draining: o.Leaders.Draining(),
 		DiskUsed: usage.Disk,
 		DiskFree: usage.Free,
-		Stalls:   append(o.stalls.list(), o.nodeConditions()...),
+		Stalls:   slices.Concat(o.stalls.list(), o.nodeConditions(), o.suspendedWork()),
 	}
 	for _, e := range storage.QuarantinedStores(o.Disk) {
 		r.QuarantinedStores = append(r.QuarantinedStores, clusterhealth.QuarantinedStore{
