@@ -13,8 +13,8 @@ import (
 // It retains the latest record of each key below Upto, except expired tombstones. Like Kafka, it
 // drops records without a key, which compacted topics reject. Aborted records are dropped and
 // supersede nothing; all transactions with records below Upto have ended. A marker is retained
-// while its transaction has records, and then as long as a tombstone, because a consumer may have
-// read the records but not yet the marker.
+// until one compaction after its transaction's last record, and at least as long as a tombstone at its
+// offset, because a consumer may have read aborted records but not yet the marker.
 //
 // As in Kafka's cleaner, the last batch below Upto is retained even if it is empty, so that
 // consumers can reach the log end.
