@@ -1,122 +1,200 @@
 package supervisor
 
-import (
-	"cmp"
-	"slices"
+import "slices"
 
-	"github.com/troupe-mq/troupe/raft/metadata"
+// moveCost ranks hops by the disruption that they cause.
+type moveCost int
+
+const (
+	costNoCopy       moveCost = iota // retargets a planned replica or changes the preferred leader
+	costCopyFollower                 // copies a log
+	costCopyLeader                   // copies a log and changes the leader
+	moveCosts                        // number of costs
 )
 
-// balanceReplicas moves replicas from the most to the least loaded nodes, until any two nodes that
-// can exchange a replica differ by at most one.
-func (s *planState) balanceReplicas() {
-	var nodes []*planNode
-	for _, h := range s.nodes {
-		if h.usable {
-			nodes = append(nodes, h)
-		}
-	}
-	s.resetSearches()
-	for s.moveOneReplica(nodes) {
-	}
+// resource is a quantity that a balancer distributes: replicas or preferred leaderships.
+type resource interface {
+	// total returns the load of a node across all topics.
+	total(*planNode) int
+	// counts returns the load of one topic, by planNode.index.
+	counts(*planTopic) []int32
+	// cost returns the cost of moving the resource off target i of p, and false if the target does not hold it.
+	cost(p *planPartition, i int) (moveCost, bool)
+	// allows reports whether the destination can receive the resource, which the source must hold.
+	allows(hop) bool
+	apply(hop)
 }
 
-// moveOneReplica plans one move that improves the balance, and reports whether it found one. It
-// prefers to retarget a planned replica, which copies no extra data.
-func (s *planState) moveOneReplica(nodes []*planNode) bool {
-	byLoad := slices.Clone(nodes)
-	slices.SortStableFunc(byLoad, func(a, b *planNode) int { return cmp.Compare(b.replicas, a.replicas) })
-	if slices.ContainsFunc(byLoad, s.retargetNewReplica) {
-		return true
-	}
-	for _, from := range byLoad {
-		for _, to := range slices.Backward(byLoad) {
-			if from.replicas < to.replicas+2 {
-				break
-			}
-			if to.inCooldown {
-				continue
-			}
-			if p, i := s.findMovableReplica(from, to); p != nil {
-				s.moveTarget(p, i, to, ReasonBalance)
-				return true
-			}
-		}
-	}
-	return false
+// balancer distributes a resource over the usable nodes, first within each topic and then in total. Every chain of
+// hops reduces the sum of the squared loads of a topic, or preserves these sums and reduces that of the totals.
+// Completed plans therefore cannot oscillate.
+type balancer struct {
+	resource
+	plan   *planState
+	nodes  []*planNode // usable nodes
+	passes []moveCost  // maximum cost of a hop in successive searches
 }
 
-// replicaHop moves target i of partition p away from a node.
-type replicaHop struct {
-	p    *planPartition
-	i    int
-	from *planNode
+// topicBalancer holds the search state of one topic. Its maps are filled on demand.
+type topicBalancer struct {
+	*balancer
+	topic     *planTopic
+	movable   map[source]*candidates[planPartition]
+	reachable map[source][]bool // destinations of chains, by planNode.index; cleared after each hop
 }
 
-// retargetNewReplica searches breadth-first for a chain of planned replicas that leads from a node
-// to a node with at least two fewer replicas. It shifts each replica along the chain and reports
-// whether it found one.
-func (s *planState) retargetNewReplica(from *planNode) bool {
-	reachedBy := map[*planNode]replicaHop{from: {}}
-	queue := []*planNode{from}
-	for len(queue) > 0 {
-		at := queue[0]
-		queue = queue[1:]
-		if at.replicas+2 <= from.replicas {
-			for at != from {
-				h := reachedBy[at]
-				s.moveTarget(h.p, h.i, at, ReasonBalance)
-				at = h.from
-			}
-			return true
-		}
-		if s.findPartition(searchKey{kind: hasNewTarget, from: at}) == nil {
+// source identifies the hops that leave a node at a given cost.
+type source struct {
+	node *planNode
+	cost moveCost
+}
+
+func (s *planState) newBalancer(r resource, passes ...moveCost) *balancer {
+	usable := slices.DeleteFunc(slices.Clone(s.nodes), func(n *planNode) bool { return !n.usable })
+	return &balancer{resource: r, plan: s, nodes: usable, passes: passes}
+}
+
+// balanceTopics equalizes the load of each topic and returns the search states for balanceTotals.
+func (b *balancer) balanceTopics(topics []*planTopic) []*topicBalancer {
+	all := make([]*topicBalancer, len(topics))
+	for i, topic := range topics {
+		t := &topicBalancer{balancer: b, topic: topic}
+		b.equalize(t.load, t.edges, t.move)
+		all[i] = t
+	}
+	return all
+}
+
+// isUneven reports whether the loads of two usable nodes differ by more than one.
+func (b *balancer) isUneven(load func(*planNode) int) bool {
+	if len(b.nodes) == 0 {
+		return false
+	}
+	lowest, highest := load(b.nodes[0]), 0
+	for _, n := range b.nodes {
+		lowest, highest = min(lowest, load(n)), max(highest, load(n))
+	}
+	return highest-lowest > 1
+}
+
+func (b *balancer) newSearch(load func(*planNode) int, edge edgeFunc) *pathSearch {
+	return &pathSearch{nodes: b.nodes, load: load, edge: edge, visited: make([]bool, len(b.plan.nodes))}
+}
+
+// equalize applies chains of hops, cheapest first, until no chain improves the distribution of load.
+func (b *balancer) equalize(load func(*planNode) int, edges func(maxCost moveCost) edgeFunc, move func(hop)) {
+	for pass := 0; pass < len(b.passes) && b.isUneven(load); {
+		path := b.newSearch(load, edges(b.passes[pass])).findImprovement(b.total)
+		if path == nil {
+			pass++
 			continue
 		}
-		for _, next := range s.edgesFrom(retargetNew, at, func(h *planNode) bool {
-			_, seen := reachedBy[h]
-			return seen || h.inCooldown
-		}) {
-			reachedBy[next.to] = replicaHop{next.p, next.p.targetIndex(at.id), at}
-			queue = append(queue, next.to)
+		for _, h := range path {
+			move(h)
+		}
+		pass = 0
+	}
+}
+
+// balanceTotals equalizes the totals without unbalancing a topic: it only changes which nodes hold the remainder of
+// each topic. It prefers earlier topics.
+func (b *balancer) balanceTotals(topics []*topicBalancer) {
+	if !b.isUneven(b.total) {
+		return
+	}
+	hosted := make([][moveCosts]candidates[topicBalancer], len(b.plan.nodes))
+	enqueue := func(t *topicBalancer) {
+		for _, n := range b.nodes {
+			if t.load(n) == 0 {
+				continue
+			}
+			for _, cost := range b.passes {
+				c := &hosted[n.index][cost]
+				c.items = append(c.items, t)
+			}
 		}
 	}
-	return false
-}
-
-// targetIndex returns the index of the target on node n, or -1.
-func (p *planPartition) targetIndex(n metadata.NodeID) int {
-	return slices.IndexFunc(p.targets, func(t metadata.Target) bool { return t.Node == n })
-}
-
-// canPlaceTarget reports whether target i can move to a node without duplicating a replica or
-// reducing rack diversity.
-func (s *planState) canPlaceTarget(p *planPartition, i int, from, to *planNode) bool {
-	return !p.hasTargetOn(to.id) && s.countInRack(p, i, to.rack) <= s.countInRack(p, i, from.rack)
-}
-
-// findMovableReplica returns a partition and target index that can move between the nodes, or nil.
-func (s *planState) findMovableReplica(from, to *planNode) (*planPartition, int) {
-	for _, kind := range movePriority(from, to) {
-		if p := s.findPartition(searchKey{kind, from, to}); p != nil {
-			return p, p.targetIndex(from.id)
+	byTopic := make(map[*planTopic]*topicBalancer, len(topics))
+	for _, t := range topics {
+		byTopic[t.topic] = t
+		enqueue(t)
+	}
+	edges := func(maxCost moveCost) edgeFunc {
+		return func(from, to *planNode) []hop {
+			t := hosted[from.index][maxCost].find(to, func(t *topicBalancer) bool {
+				return t.load(from) > t.load(to) && t.canReach(source{from, maxCost}, to)
+			})
+			if t == nil {
+				return nil
+			}
+			return b.newSearch(t.load, t.edges(maxCost)).findPath(from, func(n *planNode) bool { return n == to })
 		}
 	}
-	return nil, 0
+	b.equalize(b.total, edges, func(h hop) {
+		t := byTopic[h.p.topic]
+		t.move(h)
+		enqueue(t)
+	})
 }
 
-// userReplicaSlack is the amount by which the user replica imbalance must exceed the internal
-// replica imbalance before user replicas move first. It avoids copying a large topic because a
-// small topic was deleted.
-const userReplicaSlack = 4
+func (t *topicBalancer) load(n *planNode) int { return int(t.counts(t.topic)[n.index]) }
 
-// movePriority returns the order in which replica kinds are moved. Internal replicas are numerous
-// and small, so moving only those would give a new node no load. The kind with the larger imbalance
-// goes first, followers precede leaders, and coordinators go last.
-func movePriority(from, to *planNode) [4]int {
-	internal := from.internal - to.internal
-	if user := from.replicas - to.replicas - internal; user > internal+userReplicaSlack {
-		return [...]int{moveUserFollower, moveUserLeader, moveInternalFollower, moveInternalLeader}
+// canReach reports whether a chain of the topic's hops, each of at most from.cost, connects two nodes.
+func (t *topicBalancer) canReach(from source, to *planNode) bool {
+	if t.reachable == nil {
+		t.reachable = make(map[source][]bool)
 	}
-	return [...]int{moveInternalFollower, moveUserFollower, moveUserLeader, moveInternalLeader}
+	if t.reachable[from] == nil {
+		search := t.newSearch(t.load, t.edges(from.cost))
+		search.findPath(from.node, func(*planNode) bool { return false })
+		t.reachable[from] = search.visited
+	}
+	return t.reachable[from][to.index]
+}
+
+// edges returns a function that selects the topic's cheapest hop between two nodes.
+func (t *topicBalancer) edges(maxCost moveCost) edgeFunc {
+	if t.movable == nil {
+		t.movable = make(map[source]*candidates[planPartition])
+		for _, p := range t.topic.partitions {
+			t.enqueue(p)
+		}
+	}
+	return func(from, to *planNode) []hop {
+		for cost := range maxCost + 1 {
+			c := t.movable[source{from, cost}]
+			if c == nil {
+				continue
+			}
+			p := c.find(to, func(p *planPartition) bool {
+				current, holds := t.cost(p, p.targetIndex(from.id))
+				return holds && current == cost && t.allows(hop{p, from, to})
+			})
+			if p != nil {
+				return []hop{{p, from, to}}
+			}
+		}
+		return nil
+	}
+}
+
+// enqueue makes later searches consider p with its current targets.
+func (t *topicBalancer) enqueue(p *planPartition) {
+	for i, target := range p.targets {
+		cost, holds := t.cost(p, i)
+		if !holds {
+			continue
+		}
+		from := source{t.plan.byID[target.Node], cost}
+		if t.movable[from] == nil {
+			t.movable[from] = new(candidates[planPartition])
+		}
+		t.movable[from].items = append(t.movable[from].items, p)
+	}
+}
+
+func (t *topicBalancer) move(h hop) {
+	t.apply(h)
+	t.enqueue(h.p)
+	clear(t.reachable)
 }

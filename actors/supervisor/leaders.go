@@ -1,25 +1,26 @@
 package supervisor
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// balanceLeaders reorders replicas until preferred leader counts differ by at most one, where
-// possible. It repeatedly shifts leaderships along the shortest path from an overloaded to an
-// underloaded node, where each step uses an existing replica. When no path remains, the
-// distribution is optimal.
+// balanceLeaders reorders replicas until the preferred leader counts of each topic and the totals differ by at most
+// one between nodes, where possible.
 //
-// Leaders of internal partitions are coordinators, and moving one interrupts its group rebalances.
-// They move only to a node with substantially fewer coordinators, or as a last resort. The last
-// resort waits until incoming replicas, which may offer alternatives, have arrived.
+// Leaders of internal partitions are coordinators, and moving one interrupts its group rebalances. They move only
+// if their own topic is unbalanced, or as a last resort. Both wait until incoming replicas, which may offer
+// alternatives, have arrived.
 func (s *planState) balanceLeaders() {
-	s.resetSearches()
-	stable := !slices.ContainsFunc(s.partitions, s.hasIncomingReplica)
-	for s.offloadBusiestNode(s.moveCoordinator) || s.offloadBusiestNode(s.leaderMover(transferUserLeader)) ||
-		stable && s.offloadBusiestNode(s.leaderMover(transferAnyLeader)) {
+	b := s.newBalancer(leaderResource{}, costNoCopy)
+	internal := b.balanceTopics(slices.DeleteFunc(slices.Clone(s.internalTopics), func(t *planTopic) bool {
+		return slices.ContainsFunc(t.partitions, s.hasIncomingReplica)
+	}))
+	user := b.balanceTopics(s.userTopics)
+	b.balanceTotals(user)
+	if !slices.ContainsFunc(s.partitions, s.hasIncomingReplica) {
+		b.balanceTotals(slices.Concat(user, internal))
 	}
 }
 
@@ -35,84 +36,27 @@ func (s *planState) hasIncomingReplica(p *planPartition) bool {
 	return false
 }
 
-// offloadBusiestNode calls offload on usable nodes in descending leader count until it succeeds,
-// and reports whether it did.
-func (s *planState) offloadBusiestNode(offload func(from *planNode) bool) bool {
-	byLoad := slices.Clone(s.nodes)
-	slices.SortStableFunc(byLoad, func(a, b *planNode) int { return cmp.Compare(b.leaders, a.leaders) })
-	return slices.ContainsFunc(byLoad, func(h *planNode) bool { return h.usable && offload(h) })
+// leaderResource implements resource for preferred leaderships.
+type leaderResource struct{}
+
+func (leaderResource) total(n *planNode) int { return n.leaders }
+
+func (leaderResource) counts(t *planTopic) []int32 { return t.leaders }
+
+func (leaderResource) cost(_ *planPartition, i int) (moveCost, bool) { return costNoCopy, i == 0 }
+
+// allows requires a voting follower that can lead without copying data.
+func (leaderResource) allows(h hop) bool {
+	p, i := h.p, h.p.targetIndex(h.to.id)
+	isNewPartition := len(p.current.Replicas) == 0
+	return i > 0 && p.allowsOptionalMoves() && p.targets[i].Role == metadata.Voter &&
+		(isNewPartition || !p.isNewTarget(i))
 }
 
-// moveCoordinator moves one internal leadership to a node that needs a coordinator, and reports
-// whether it did.
-func (s *planState) moveCoordinator(from *planNode) bool {
-	for _, to := range s.nodes {
-		if !to.needsCoordinatorFrom(from) {
-			continue
-		}
-		if p := s.findPartition(searchKey{transferInternalLeader, from, to}); p != nil {
-			s.applyLeaderPath(from, to, map[*planNode]leaderHop{to: {p, p.targetIndex(to.id)}})
-			return true
-		}
-	}
-	return false
-}
-
-// needsCoordinatorFrom reports whether pn has at least two fewer leaders than from and substantially
-// fewer coordinators. The margin tolerates the small imbalance left by initial placement.
-func (pn *planNode) needsCoordinatorFrom(from *planNode) bool {
-	return pn.usable && pn.leaders+2 <= from.leaders && pn.coordinators+pn.coordinators/4+2 <= from.coordinators
-}
-
-// leaderMover returns a function that calls moveOneLeader with the given move kind.
-func (s *planState) leaderMover(kind int) func(*planNode) bool {
-	return func(from *planNode) bool { return s.moveOneLeader(from, kind) }
-}
-
-// leaderHop is a change of one partition's preferred leader.
-type leaderHop struct {
-	p  *planPartition
-	to int // target index of the new leader
-}
-
-// moveOneLeader shifts one leadership away from a node. It returns false if no path leads to a node
-// with at least two fewer leaders.
-func (s *planState) moveOneLeader(from *planNode, kind int) bool {
-	reachedBy := map[*planNode]leaderHop{} // breadth-first search tree
-	queue := []*planNode{from}
-	for len(queue) > 0 {
-		at := queue[0]
-		queue = queue[1:]
-		if at != from && at.leaders+2 <= from.leaders {
-			s.applyLeaderPath(from, at, reachedBy)
-			return true
-		}
-		for _, next := range s.edgesFrom(kind, at, func(h *planNode) bool {
-			_, seen := reachedBy[h]
-			return seen || h == from
-		}) {
-			reachedBy[next.to] = leaderHop{next.p, next.p.targetIndex(next.to.id)}
-			queue = append(queue, next.to)
-		}
-	}
-	return false
-}
-
-// hasMovableLeaderOn reports whether n is the preferred leader of p and the plan may change it.
-func (p *planPartition) hasMovableLeaderOn(n metadata.NodeID) bool {
-	return p.allowsOptionalMoves() && len(p.targets) > 0 && p.targets[0].Node == n
-}
-
-// applyLeaderPath applies the leader changes on a search path, from end back to from.
-func (s *planState) applyLeaderPath(from, end *planNode, reachedBy map[*planNode]leaderHop) {
-	for at := end; at != from; {
-		hop := reachedBy[at]
-		before := s.byID[hop.p.targets[0].Node]
-		hop.p.targets[0], hop.p.targets[hop.to] = hop.p.targets[hop.to], hop.p.targets[0]
-		hop.p.markChanged(ReasonLead)
-		s.requeueMoveCandidate(hop.p)
-		before.addLeaders(hop.p, -1)
-		at.addLeaders(hop.p, 1)
-		at = before
-	}
+func (leaderResource) apply(h hop) {
+	p, i := h.p, h.p.targetIndex(h.to.id)
+	p.targets[0], p.targets[i] = p.targets[i], p.targets[0]
+	p.markChanged(ReasonLead)
+	h.from.addLeaders(p, -1)
+	h.to.addLeaders(p, 1)
 }

@@ -107,7 +107,7 @@ func TestNewNodesReceiveCoordinators(t *testing.T) {
 		}
 		h.runUntilStable()
 		_, has := h.topicLoad(metadata.ConsumerOffsets)
-		if _, leaders := h.loadByNode(); imbalance(leaders) > 1 || imbalance(has) > 4 {
+		if _, leaders := h.loadByNode(); imbalance(leaders) > 1 || imbalance(has) > 1 {
 			t.Errorf("unbalanced after %d replans: leaders %v, coordinators %v", interruptions, leaders, has)
 		}
 	}
@@ -118,7 +118,7 @@ func TestNewNodesReceiveCoordinators(t *testing.T) {
 func TestNewNodesReceiveUserPartitions(t *testing.T) {
 	h := newExpandedCluster(t, 30)
 	h.runUntilStable()
-	if replicas, leaders := h.topicLoad("t"); imbalance(replicas) > userReplicaSlack || imbalance(leaders) > 4 {
+	if replicas, leaders := h.topicLoad("t"); imbalance(replicas) > 1 || imbalance(leaders) > 1 {
 		t.Errorf("unbalanced: replicas %v, leaders %v", replicas, leaders)
 	}
 }

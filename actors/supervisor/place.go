@@ -24,9 +24,12 @@ func CheckReplicationFactor(replicationFactor, nodes int) error {
 }
 
 // placePartitions selects the nodes for n new partitions, preferred leader first, and adds them to l. It balances
-// replicas, preferred leaders and failover leaders (the second node of each partition) across all topics, and spreads
-// each partition over as many racks as possible. It selects unusable nodes only if too few other nodes exist.
-func (l *clusterLoad) placePartitions(n, replicationFactor int) ([][]metadata.NodeID, error) {
+// replicas and preferred leaders within the topic, including its existing partitions, and then across all topics. It
+// also balances failover leaders (the second node of each partition) and spreads each partition over as many racks as
+// possible. It selects unusable nodes only if too few other nodes exist.
+func (l *clusterLoad) placePartitions(
+	n, replicationFactor int, existing ...*metadata.Partition,
+) ([][]metadata.NodeID, error) {
 	if err := CheckReplicationFactor(replicationFactor, len(l.nodes)); err != nil {
 		return nil, err
 	}
@@ -34,31 +37,65 @@ func (l *clusterLoad) placePartitions(n, replicationFactor int) ([][]metadata.No
 		return nil, protocol.Errorf(kerr.InvalidPartitions,
 			"cannot place %d partitions: the count must be between 1 and %d", n, MaxPartitionsPerRequest)
 	}
+	l.selectTopic(existing)
 	placement := make([][]metadata.NodeID, n)
 	for i := range placement {
 		placement[i] = l.placePartition(replicationFactor)
 	}
-	for _, nodes := range slices.Backward(placement) {
-		l.balanceFollowers(nodes)
-	}
+	l.rebalance(placement)
 	return placement, nil
 }
 
-// balanceFollowers replaces each follower of a new partition if a usable node in the same rack has at least two fewer
-// replicas. Placement can leave such a difference, because it selects leaders by their leader counts.
-func (l *clusterLoad) balanceFollowers(nodes []metadata.NodeID) {
-	for i := 1; i < len(nodes); i++ {
-		for _, to := range l.nodes {
-			from := l.byNode[nodes[i]]
-			if to.replicas+2 > from.replicas || to.rack != from.rack || !to.usable || slices.Contains(nodes, to.node) {
-				continue
+// selectTopic sets the per-topic counts of the nodes to those of the given partitions.
+func (l *clusterLoad) selectTopic(partitions []*metadata.Partition) {
+	for _, b := range l.nodes {
+		b.topicReplicas, b.topicLeaders = 0, 0
+	}
+	for _, p := range partitions {
+		for i, r := range p.Replicas {
+			if b := l.byNode[r.Node]; b != nil {
+				b.topicReplicas++
+				if i == 0 {
+					b.topicLeaders++
+				}
 			}
-			l.countFollowers(nodes, -1)
-			nodes[i] = to.node
-			l.countFollowers(nodes, 1)
-			from.replicas--
-			to.replicas++
 		}
+	}
+}
+
+// rebalance applies the planner's rules to new partitions, which l must already include. Placing one partition at a
+// time can leave an imbalance that the planner would otherwise correct by copying data.
+func (l *clusterLoad) rebalance(placement [][]metadata.NodeID) {
+	s := &planState{byID: make(map[metadata.NodeID]*planNode)}
+	for _, b := range l.nodes {
+		s.addNode(&planNode{id: b.node, rack: b.rack, usable: b.usable, replicas: b.replicas, leaders: b.leaders})
+	}
+	topic, empty := s.addTopic(false), new(metadata.Partition)
+	for i, b := range l.nodes {
+		topic.replicas[i], topic.leaders[i] = b.topicReplicas, b.topicLeaders
+	}
+	for _, nodes := range placement {
+		p := &planPartition{current: empty, topic: topic, stable: true}
+		for _, id := range nodes {
+			p.targets = append(p.targets, metadata.Target{Node: id, Role: metadata.Voter})
+		}
+		topic.partitions = append(topic.partitions, p)
+	}
+	s.balanceReplicas()
+	s.balanceLeaders()
+	for i, b := range l.nodes {
+		b.replicas, b.leaders = s.nodes[i].replicas, s.nodes[i].leaders
+	}
+	for i, p := range topic.partitions {
+		if !p.changed {
+			continue
+		}
+		nodes := make([]*nodeLoad, len(p.targets))
+		for j, t := range p.targets {
+			nodes[j] = l.byNode[t.Node]
+		}
+		l.countFollowers(placement[i], -1)
+		placement[i] = l.orderFollowers(nodes)
 	}
 }
 
@@ -81,6 +118,8 @@ type nodeLoad struct {
 	usable   bool
 	replicas int
 	leaders  int // partitions that prefer the node as leader
+
+	topicReplicas, topicLeaders int32 // counts for the topic being placed
 }
 
 func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *clusterLoad {
@@ -111,7 +150,8 @@ func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *c
 }
 
 // placePartition selects the nodes for one partition. The leader goes to the node with the fewest
-// leaders. Followers prefer unused racks, then nodes with the fewest replicas.
+// leaders. Followers prefer unused racks, then nodes with the fewest replicas. The counts of the topic
+// take precedence over the totals.
 func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 	taken := make(map[metadata.NodeID]bool, replicas)
 	racks := make(map[string]int)
@@ -120,10 +160,12 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 		best := l.selectNode(func(a, b *nodeLoad) int {
 			order := preferUsable(a, b)
 			if i == 0 {
-				return cmp.Or(order, cmp.Compare(a.leaders, b.leaders), cmp.Compare(a.replicas, b.replicas),
+				return cmp.Or(order, cmp.Compare(a.topicLeaders, b.topicLeaders), cmp.Compare(a.leaders, b.leaders),
+					cmp.Compare(a.topicReplicas, b.topicReplicas), cmp.Compare(a.replicas, b.replicas),
 					cmp.Compare(a.node, b.node))
 			}
-			return cmp.Or(order, cmp.Compare(racks[a.rack], racks[b.rack]), cmp.Compare(a.replicas, b.replicas),
+			return cmp.Or(order, cmp.Compare(racks[a.rack], racks[b.rack]),
+				cmp.Compare(a.topicReplicas, b.topicReplicas), cmp.Compare(a.replicas, b.replicas),
 				cmp.Compare(l.followerCounts[nodePair{nodes[0].node, a.node}],
 					l.followerCounts[nodePair{nodes[0].node, b.node}]), cmp.Compare(a.leaders, b.leaders),
 				cmp.Compare(a.node, b.node))
@@ -131,8 +173,10 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 		taken[best.node] = true
 		racks[best.rack]++
 		best.replicas++
+		best.topicReplicas++
 		if i == 0 {
 			best.leaders++
+			best.topicLeaders++
 		}
 		nodes = append(nodes, best)
 	}

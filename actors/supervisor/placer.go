@@ -150,7 +150,11 @@ func (l *clusterLoad) buildCommand(image *metadata.Image, r Request) (_ *metadat
 		return &metadata.Command{CreateTopic: &c}, err
 	case r.CreatePartitions != nil:
 		c := *r.CreatePartitions
-		c.Placement, err = l.placePartitions(r.Partitions, r.ReplicationFactor)
+		var existing []*metadata.Partition
+		if t := image.ByID[c.ID]; t != nil {
+			existing = t.Partitions
+		}
+		c.Placement, err = l.placePartitions(r.Partitions, r.ReplicationFactor, existing...)
 		return &metadata.Command{CreatePartitions: &c}, err
 	case r.ReadReplicas != nil:
 		p := image.RaftGroup(r.ReadReplicas.RaftGroup)

@@ -41,11 +41,11 @@ func TestPlacerTracksNodeChanges(t *testing.T) {
 	h.down[3] = true
 	h.expectPlacement(p, 3, 1, 2)
 	h.down[3] = false
-	h.expectPlacement(p, 4, 3, 3, 1)
+	h.expectPlacement(p, 4, 3, 1, 2)
 	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: testNodes(4, 0)[3]}})
-	h.expectPlacement(p, 5, 4, 4, 2, 3)
+	h.expectPlacement(p, 5, 4, 3, 1, 2)
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
-	h.expectPlacement(p, 6, 4, 2, 3, 4)
+	h.expectPlacement(p, 6, 4, 3, 2, 4)
 }
 
 // A reserved replica is counted exactly once at every stage of its command, and not at all after a failure.

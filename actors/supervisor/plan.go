@@ -58,7 +58,8 @@ type Move struct {
 // Plan returns the reassignments that repair and balance the cluster, most urgent first.
 // Afterwards, draining nodes are empty, lost replicas are replaced, and each partition has its
 // target voter count in as many racks as possible. Replica and preferred leader counts on usable
-// nodes differ by at most one. Plan is deterministic and minimizes the number of moved replicas.
+// nodes differ by at most one, for each topic and in total, where racks and pinned partitions allow it.
+// Plan is deterministic and prefers changes that copy no additional data.
 //
 // Unusable and cordoned nodes receive no replicas, and lose replicas only if they are draining.
 // Pinned partitions count toward node load, but are only repaired, as are all while rebalancing is
@@ -104,7 +105,7 @@ func (s *planState) planRepairs(longDown map[metadata.NodeID]bool) {
 // sortedMoves returns the planned moves, most urgent first.
 func (s *planState) sortedMoves() (moves []Move) {
 	for _, p := range s.partitions {
-		if p.changed {
+		if p.changed && !p.isReverted() {
 			moves = append(moves, p.toMove())
 		}
 	}
@@ -120,49 +121,64 @@ type planState struct {
 	partitions []*planPartition // by Raft group ID
 	racks      int              // racks with a usable node
 
-	searches map[searchKey]*searchCursor
+	userTopics, internalTopics []*planTopic // by name
+}
+
+// planTopic is a topic and its planned load.
+type planTopic struct {
+	partitions        []*planPartition
+	replicas, leaders []int32 // by planNode.index
+}
+
+func (s *planState) addNode(n *planNode) {
+	n.index = len(s.nodes)
+	s.nodes = append(s.nodes, n)
+	s.byID[n.id] = n
+}
+
+// addTopic adds an empty topic. The caller must have added all nodes.
+func (s *planState) addTopic(internal bool) *planTopic {
+	t := &planTopic{replicas: make([]int32, len(s.nodes)), leaders: make([]int32, len(s.nodes))}
+	if internal {
+		s.internalTopics = append(s.internalTopics, t)
+	} else {
+		s.userTopics = append(s.userTopics, t)
+	}
+	return t
 }
 
 // planNode is an eligible node and its planned load.
 type planNode struct {
-	id           metadata.NodeID
-	rack         string
-	available    bool // can rebuild or reinstate its own replicas
-	usable       bool // available and not cordoned
-	inCooldown   bool // receives only mandatory moves
-	replicas     int
-	internal     int // replicas of internal topics
-	leaders      int // preferred leaderships
-	coordinators int // preferred leaderships of internal topics
-
-	partitions []*planPartition // hosted as of resetSearches, by Raft group ID
-	changed    []*planPartition // hosted partitions modified since resetSearches
+	id         metadata.NodeID
+	index      int // in planState.nodes
+	rack       string
+	available  bool // can rebuild or reinstate its own replicas
+	usable     bool // available and not cordoned
+	inCooldown bool // receives only mandatory moves
+	replicas   int
+	leaders    int // preferred leaderships
 }
 
 // addReplicas adjusts the node's replica counts for p by n (1 or -1).
 func (pn *planNode) addReplicas(p *planPartition, n int) {
 	pn.replicas += n
-	if p.internal {
-		pn.internal += n
-	}
+	p.topic.replicas[pn.index] += int32(n)
 }
 
 // addLeaders adjusts the node's preferred leader counts for p by n (1 or -1).
 func (pn *planNode) addLeaders(p *planPartition, n int) {
 	pn.leaders += n
-	if p.internal {
-		pn.coordinators += n
-	}
+	p.topic.leaders[pn.index] += int32(n)
 }
 
 // planPartition is a partition and its planned replicas.
 type planPartition struct {
 	current      *metadata.Partition
+	topic        *planTopic
 	targets      []metadata.Target
 	stable       bool // not reconfiguring
 	changed      bool
-	internal     bool // belongs to an internal topic
-	targetVoters int  // 0 retains the current count
+	targetVoters int // 0 retains the current count
 	reason       Reason
 }
 
@@ -177,18 +193,20 @@ func newPlanState(in planInput) *planState {
 		}
 		h := &planNode{id: id, rack: n.Rack, available: usable(id), inCooldown: in.cooldown[id]}
 		h.usable = h.available && !image.IsCordoned(id)
-		s.nodes, s.byID[id] = append(s.nodes, h), h
+		s.addNode(h)
 		if h.usable {
 			racks[h.rack] = true
 		}
 	}
 	s.racks = len(racks)
-	for _, t := range image.Topics {
+	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
+		t := image.Topics[name]
+		topic := s.addTopic(t.Internal)
 		for _, current := range t.Partitions {
 			p := &planPartition{
 				current:      current,
 				stable:       !current.IsReconfiguring(),
-				internal:     t.Internal,
+				topic:        topic,
 				targetVoters: targetVoterCount(image, current, in.internal),
 			}
 			for i, r := range current.Replicas {
@@ -201,6 +219,7 @@ func newPlanState(in planInput) *planState {
 				}
 			}
 			s.partitions = append(s.partitions, p)
+			topic.partitions = append(topic.partitions, p)
 		}
 	}
 	slices.SortFunc(s.partitions, func(a, b *planPartition) int {
@@ -230,6 +249,12 @@ func (p *planPartition) hasTargetOn(n metadata.NodeID) bool {
 // allowsOptionalMoves reports whether the plan may change p to improve the distribution.
 func (p *planPartition) allowsOptionalMoves() bool {
 	return (p.stable || p.changed) && !p.current.Pinned
+}
+
+// isReverted reports whether optional changes to p have canceled each other.
+func (p *planPartition) isReverted() bool {
+	return p.reason.isOptional() && slices.EqualFunc(p.targets, p.current.Replicas,
+		func(t metadata.Target, r metadata.Replica) bool { return t.Node == r.Node && t.Role == r.Role })
 }
 
 // markChanged marks p as modified. Only the first reason is recorded.
@@ -270,11 +295,10 @@ func (s *planState) moveTarget(p *planPartition, i int, to *planNode, reason Rea
 	}
 	p.targets[i].Node = to.id
 	p.markChanged(reason)
-	s.requeueMoveCandidate(p)
 }
 
 // selectDestination returns the best usable node for target i, or nil. It prefers nodes not in
-// cooldown, then unused racks, then fewer replicas.
+// cooldown, then unused racks, then fewer replicas of the topic, then fewer replicas in total.
 func (s *planState) selectDestination(p *planPartition, i int) *planNode {
 	var best *planNode
 	for _, h := range s.nodes {
@@ -289,6 +313,7 @@ func (s *planState) selectDestination(p *planPartition, i int) *planNode {
 
 func (s *planState) compareDestinations(p *planPartition, i int, a, b *planNode) int {
 	return cmp.Or(cmp.Compare(s.countInRack(p, i, a.rack), s.countInRack(p, i, b.rack)),
+		cmp.Compare(p.topic.replicas[a.index], p.topic.replicas[b.index]),
 		cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.leaders, b.leaders))
 }
 

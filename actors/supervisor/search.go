@@ -3,181 +3,96 @@ package supervisor
 import (
 	"cmp"
 	"slices"
-
-	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// The planner repeatedly searches for the first partition that can move between two nodes, and
-// changes one partition between searches. To avoid quadratic time, each search resumes at its
-// previous position and revisits only changed partitions.
+// candidates is an append-only list of the partitions or topics that may be able to move load off one node. To avoid
+// quadratic time, the search for each destination resumes at its previous position. The caller must therefore append
+// an item again after changing it.
+type candidates[T any] struct {
+	items []*T
+	next  []int32 // by planNode.index of the destination; earlier items did not match
+}
 
-// searchKey identifies an incremental search by move kind, source and destination.
-type searchKey struct {
-	kind     int // index into movePredicates
+// find returns the first item that matches for a destination, or nil.
+func (c *candidates[T]) find(to *planNode, matches func(*T) bool) *T {
+	if len(c.items) == 0 {
+		return nil
+	}
+	if missing := to.index + 1 - len(c.next); missing > 0 {
+		c.next = append(c.next, make([]int32, missing)...)
+	}
+	for next := &c.next[to.index]; int(*next) < len(c.items); *next++ {
+		if item := c.items[*next]; matches(item) {
+			return item
+		}
+	}
+	return nil
+}
+
+// hop moves a replica or the preferred leadership of p between two nodes.
+type hop struct {
+	p        *planPartition
 	from, to *planNode
 }
 
-// Move kinds. Each selects partitions by their currently planned targets.
-const (
-	moveUserFollower       = iota // a user topic follower can move
-	moveInternalFollower          // an internal topic follower can move
-	moveUserLeader                // a user topic leader replica can move
-	moveInternalLeader            // an internal topic leader replica can move
-	retargetNew                   // a planned replica can use the destination instead
-	hasNewTarget                  // the source has a planned replica
-	transferAnyLeader             // leadership can move to an existing replica
-	transferUserLeader            // as transferAnyLeader, for user topics
-	transferInternalLeader        // as transferAnyLeader, for internal topics
-)
+// edgeFunc returns hops whose net effect is to move one replica or leadership between two nodes, or nil.
+type edgeFunc func(from, to *planNode) []hop
 
-var movePredicates = [...]func(*planState, *planPartition, *planNode, *planNode) bool{
-	moveUserFollower: func(s *planState, p *planPartition, from, to *planNode) bool {
-		return !p.internal && s.canMoveFollower(p, from, to)
-	},
-	moveInternalFollower: func(s *planState, p *planPartition, from, to *planNode) bool {
-		return p.internal && s.canMoveFollower(p, from, to)
-	},
-	moveUserLeader: func(s *planState, p *planPartition, from, to *planNode) bool {
-		return !p.internal && s.canMoveLeader(p, from, to)
-	},
-	moveInternalLeader: func(s *planState, p *planPartition, from, to *planNode) bool {
-		return p.internal && s.canMoveLeader(p, from, to)
-	},
-	retargetNew: func(s *planState, p *planPartition, from, to *planNode) bool {
-		return p.hasNewTargetOn(from) && s.canPlaceTarget(p, p.targetIndex(from.id), from, to)
-	},
-	hasNewTarget: func(_ *planState, p *planPartition, from, _ *planNode) bool { return p.hasNewTargetOn(from) },
-	transferAnyLeader: func(_ *planState, p *planPartition, from, to *planNode) bool {
-		return p.canTransferLeader(from, to)
-	},
-	transferUserLeader: func(_ *planState, p *planPartition, from, to *planNode) bool {
-		return !p.internal && p.canTransferLeader(from, to)
-	},
-	transferInternalLeader: func(_ *planState, p *planPartition, from, to *planNode) bool {
-		return p.internal && p.canTransferLeader(from, to)
-	},
+// pathSearch finds chains of hops. A chain changes the load of only its first and last nodes.
+type pathSearch struct {
+	nodes   []*planNode // in order of preference as a destination
+	load    func(*planNode) int
+	edge    edgeFunc
+	visited []bool // by planNode.index
 }
 
-func (p *planPartition) canTransferLeader(from, to *planNode) bool {
-	return p.hasMovableLeaderOn(from.id) && p.canLeadOn(to)
-}
-
-func (s *planState) canMoveFollower(p *planPartition, from, to *planNode) bool {
-	return p.targetIndex(from.id) > 0 && s.canMoveReplica(p, from, to)
-}
-
-func (s *planState) canMoveLeader(p *planPartition, from, to *planNode) bool {
-	return p.targetIndex(from.id) == 0 && s.canMoveReplica(p, from, to)
-}
-
-func (s *planState) canMoveReplica(p *planPartition, from, to *planNode) bool {
-	return p.allowsOptionalMoves() && s.canPlaceTarget(p, p.targetIndex(from.id), from, to)
-}
-
-// hasNewTargetOn reports whether the plan adds a replica of p to the node.
-func (p *planPartition) hasNewTargetOn(to *planNode) bool {
-	i := p.targetIndex(to.id)
-	return i >= 0 && p.isNewTarget(i)
-}
-
-// canLeadOn reports whether h has a voting follower of p that can lead without copying data.
-func (p *planPartition) canLeadOn(h *planNode) bool {
-	i := p.targetIndex(h.id)
-	return i > 0 && p.targets[i].Role == metadata.Voter && !p.isNewTarget(i)
-}
-
-// searchCursor is the position of an incremental search.
-type searchCursor struct {
-	next       int              // index into from.partitions; earlier elements did not match
-	changed    int              // index into from.changed
-	candidates []*planPartition // changed partitions that matched when visited, sorted
-}
-
-// resetSearches discards all cursors and rebuilds the per-node partition lists.
-func (s *planState) resetSearches() {
-	s.searches = make(map[searchKey]*searchCursor)
-	for _, h := range s.nodes {
-		h.partitions, h.changed = nil, nil
+// findPath returns a shortest chain from a node to an unvisited goal, or nil. The search must be breadth-first: two
+// hops that conflict, for example by moving replicas of one partition into the same rack, imply a shorter chain.
+func (s *pathSearch) findPath(from *planNode, isGoal func(*planNode) bool) []hop {
+	type step struct {
+		node *planNode
+		path []hop
 	}
-	for _, p := range s.partitions {
-		for _, t := range p.targets {
-			if h := s.byID[t.Node]; h != nil {
-				h.partitions = append(h.partitions, p)
+	s.visited[from.index] = true
+	for queue := []step{{node: from}}; len(queue) > 0; queue = queue[1:] {
+		at := queue[0]
+		for _, to := range s.nodes {
+			if s.visited[to.index] {
+				continue
+			}
+			hops := s.edge(at.node, to)
+			if hops == nil {
+				continue
+			}
+			if isGoal(to) {
+				return slices.Concat(at.path, hops)
+			}
+			s.visited[to.index] = true
+			if s.load(to) > 0 {
+				queue = append(queue, step{to, slices.Concat(at.path, hops)})
 			}
 		}
 	}
+	return nil
 }
 
-// requeueMoveCandidate makes the balancer reconsider p for replica and leader moves after its
-// planned placement changes.
-func (s *planState) requeueMoveCandidate(p *planPartition) {
-	for _, t := range p.targets {
-		if h := s.byID[t.Node]; h != nil {
-			h.changed = append(h.changed, p)
-		}
-	}
-}
-
-// findPartition returns the matching partition with the lowest Raft group ID, or nil.
-func (s *planState) findPartition(w searchKey) *planPartition {
-	cursor, fits := s.searches[w], func(p *planPartition) bool { return movePredicates[w.kind](s, p, w.from, w.to) }
-	if cursor == nil {
-		cursor = new(searchCursor)
-		s.searches[w] = cursor
-	}
-	for ; cursor.changed < len(w.from.changed); cursor.changed++ {
-		if p := w.from.changed[cursor.changed]; fits(p) {
-			cursor.addCandidate(p)
-		}
-	}
-	for len(cursor.candidates) > 0 && !fits(cursor.candidates[0]) {
-		cursor.candidates = cursor.candidates[1:]
-	}
-	for cursor.next < len(w.from.partitions) && !fits(w.from.partitions[cursor.next]) {
-		cursor.next++
-	}
-	return cursor.firstCandidate(w.from)
-}
-
-func (c *searchCursor) addCandidate(p *planPartition) {
-	if at, exists := slices.BinarySearchFunc(c.candidates, p, byRaftGroup); !exists {
-		c.candidates = slices.Insert(c.candidates, at, p)
-	}
-}
-
-func (c *searchCursor) firstCandidate(from *planNode) (best *planPartition) {
-	if len(c.candidates) > 0 {
-		best = c.candidates[0]
-	}
-	if c.next < len(from.partitions) && (best == nil || byRaftGroup(from.partitions[c.next], best) < 0) {
-		best = from.partitions[c.next]
-	}
-	return best
-}
-
-func byRaftGroup(a, b *planPartition) int {
-	return cmp.Compare(a.current.RaftGroup, b.current.RaftGroup)
-}
-
-// moveEdge is a possible move of a replica or leadership to a node.
-type moveEdge struct {
-	p  *planPartition
-	to *planNode
-}
-
-// edgesFrom returns one possible move to each usable destination not excluded by skip, in the order
-// of a linear partition scan.
-func (s *planState) edgesFrom(kind int, from *planNode, skip func(*planNode) bool) (all []moveEdge) {
-	for _, to := range s.nodes {
-		if !to.usable || to == from || skip(to) {
+// findImprovement returns a chain from a node to a node whose load is lower by at least two, or nil. It prefers the
+// most loaded source and the least loaded destination, and orders nodes with equal load by tieBreak.
+func (s *pathSearch) findImprovement(tieBreak func(*planNode) int) []hop {
+	s.nodes = slices.Clone(s.nodes)
+	slices.SortStableFunc(s.nodes, func(a, b *planNode) int {
+		return cmp.Or(cmp.Compare(s.load(a), s.load(b)), cmp.Compare(tieBreak(a), tieBreak(b)))
+	})
+	for _, from := range slices.Backward(s.nodes) {
+		isGoal := func(to *planNode) bool { return s.load(to)+2 <= s.load(from) }
+		// A node that was visited from a more loaded source leads to no goal.
+		if s.visited[from.index] || !isGoal(s.nodes[0]) {
 			continue
 		}
-		if p := s.findPartition(searchKey{kind, from, to}); p != nil {
-			all = append(all, moveEdge{p, to})
+		path := s.findPath(from, isGoal)
+		if path != nil {
+			return path
 		}
 	}
-	slices.SortStableFunc(all, func(a, b moveEdge) int {
-		return cmp.Or(byRaftGroup(a.p, b.p), cmp.Compare(a.p.targetIndex(a.to.id), b.p.targetIndex(b.to.id)))
-	})
-	return all
+	return nil
 }

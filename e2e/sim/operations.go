@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -169,22 +170,32 @@ func describeImbalance(i *metadata.Image) string {
 			}
 		}
 	}
-	for _, t := range i.Topics {
+	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
+		t := i.Topics[name]
+		inTopic := make(map[metadata.NodeID]int)
 		for _, p := range t.Partitions {
-			if !p.Pinned && canImproveBalance(p, replicas) {
-				return fmt.Sprintf("replicas by node: %v", replicas)
+			for _, r := range p.Replicas {
+				inTopic[r.Node]++
+			}
+		}
+		for _, p := range t.Partitions {
+			if !p.Pinned && canImproveBalance(p, inTopic, replicas) {
+				return fmt.Sprintf("replicas by node: %v in total, %v of topic %s", replicas, inTopic, t.Name)
 			}
 		}
 	}
 	return ""
 }
 
-// canImproveBalance reports whether a replica of p could move to a node with at least two fewer replicas. Some
-// partition satisfies this whenever the counts differ by more than one.
-func canImproveBalance(p *metadata.Partition, replicas map[metadata.NodeID]int) bool {
-	for to, count := range replicas {
-		if !slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return r.Node == to }) &&
-			slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return replicas[r.Node] >= count+2 }) {
+// canImproveBalance reports whether moving a replica of p would improve the replica counts of its topic, or would
+// improve the totals without unbalancing the topic.
+func canImproveBalance(p *metadata.Partition, inTopic, totals map[metadata.NodeID]int) bool {
+	for to := range totals {
+		improves := func(r metadata.Replica) bool {
+			excess := inTopic[r.Node] - inTopic[to]
+			return excess >= 2 || excess == 1 && totals[r.Node] >= totals[to]+2
+		}
+		if !slices.Contains(p.Nodes(), to) && slices.ContainsFunc(p.Replicas, improves) {
 			return true
 		}
 	}

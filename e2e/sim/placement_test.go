@@ -19,9 +19,10 @@ const concurrentTopics = 30
 // Topics and partitions that clients create concurrently through different nodes are balanced by their initial
 // placement, without any reassignment.
 func TestPlacementBalancesConcurrentCreation(t *testing.T) {
-	for seed := range uint64(3) {
-		runPlacement(t, seed, func(w *simulation) {
-			for partitions := 1; partitions <= 2; partitions++ {
+	// Once a topic has a partition on every node, only the totals determine the node of its next partition.
+	for seed, sizes := range [][]int{{1}, {1}, {1}, {5, 6}} {
+		runPlacement(t, uint64(seed), func(w *simulation) {
+			for _, partitions := range sizes {
 				w.After(0, func() { w.growTopics(w.NodeIDs, partitions) })
 				w.Run(w.Now.Plus(10 * time.Second))
 				w.checkInitialPlacement(t, w.NodeIDs, partitions)
@@ -70,16 +71,16 @@ func runPlacement(t *testing.T, seed uint64, test func(*simulation)) {
 	}
 }
 
-// growTopics starts one client per topic, distributed over nodes. Each client creates its single-replica topic (if
-// partitions is 1) or adds partitions to it, and retries until it succeeds.
+// growTopics starts one client per topic, distributed over nodes. Each client creates its single-replica topic or
+// adds partitions to it, and retries until it succeeds.
 func (sim *simulation) growTopics(nodes []metadata.NodeID, partitions int) {
 	for i := range concurrentTopics {
 		name, node := fmt.Sprint("placed-", i), nodes[i%len(nodes)]
 		var request kmsg.Request = &kmsg.CreateTopicsRequest{
 			Version: 7, TimeoutMillis: 5000,
-			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}},
+			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: 1}},
 		}
-		if partitions > 1 {
+		if sim.Machines[node].Process.Node.Image().Topics[name] != nil {
 			request = &kmsg.CreatePartitionsRequest{
 				Version: 3, TimeoutMillis: 5000,
 				Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: int32(partitions)}},

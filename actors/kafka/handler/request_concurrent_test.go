@@ -77,11 +77,17 @@ func TestConcurrentCreationBalancesLeaders(t *testing.T) {
 			}
 		}
 		if a, b, c := leaders[1], leaders[2], leaders[3]; max(a, b, c)-min(a, b, c) > 1 ||
-			a+b+c <= 2*maxRequestConcurrency {
+			a+b+c <= 4*maxRequestConcurrency {
 			t.Errorf("after adding %s: unbalanced leader counts %v", step, leaders)
 		}
 	}
-	callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, setupCreatePartitions(t, c.limitedCluster, 1))
+	// Once a topic has a partition on every node, only the totals determine the node of its next partition.
+	grow := setupCreatePartitions(t, c.limitedCluster, 2)
+	callHandler[*kmsg.CreatePartitionsResponse](t, c.limitedCluster, createPartitions, grow)
+	for i := range grow.Topics {
+		grow.Topics[i].Count++
+	}
+	callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, grow)
 	assertBalanced("partitions for each topic")
 	r := createTopicsRequest(concurrentTopicNames("new"), 1, 1)
 	r.ValidateOnly, r.TimeoutMillis = false, 20_000

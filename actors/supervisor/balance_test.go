@@ -1,0 +1,162 @@
+package supervisor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+func (tc *testCluster) addNodes(nodes []metadata.Node) {
+	for _, n := range nodes {
+		tc.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
+	}
+	tc.completeMoves()
+}
+
+// checkTopicBalanced verifies that a topic's replica and leader counts differ by at most one between nodes.
+func (tc *testCluster) checkTopicBalanced(name string) {
+	tc.t.Helper()
+	if replicas, leaders := tc.topicLoad(name); imbalance(replicas) > 1 || imbalance(leaders) > 1 {
+		tc.t.Fatalf("topic %s is unbalanced: replicas %v, leaders %v", name, replicas, leaders)
+	}
+}
+
+// checkBalanced verifies the balance of every topic and of the totals.
+func (tc *testCluster) checkBalanced() {
+	tc.t.Helper()
+	for _, name := range slices.Sorted(maps.Keys(tc.image().Topics)) {
+		tc.checkTopicBalanced(name)
+	}
+	if replicas, leaders := tc.loadByNode(); imbalance(replicas) > 1 || imbalance(leaders) > 1 {
+		tc.t.Fatalf("totals are unbalanced: replicas %v, leaders %v", replicas, leaders)
+	}
+}
+
+// minCopiesToBalance returns a lower bound on the replicas that must move to balance the topics and the totals.
+func (tc *testCluster) minCopiesToBalance() (n int) {
+	for name := range tc.image().Topics {
+		replicas, _ := tc.topicLoad(name)
+		n += minMovesToBalance(replicas)
+	}
+	totals, _ := tc.loadByNode()
+	return max(n, minMovesToBalance(totals))
+}
+
+// Every topic is balanced after the cluster grows and after it shrinks. Growth copies at most one replica per node
+// more than the lower bound.
+func TestBalanceTopicsAfterResize(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		racks := rapid.SampledFrom([]int{1, 1, 3}).Draw(t, "racks")
+		initial := racks * rapid.IntRange(3/racks, 6/racks).Draw(t, "nodes per rack")
+		nodes := testNodes(initial+racks*rapid.IntRange(1, 2).Draw(t, "added per rack"), racks)
+		h := &testCluster{t: t}
+		h.bootstrap(nodes[:initial])
+		factor := rapid.IntRange(1, 3).Draw(t, "replication factor")
+		for i, partitions := range rapid.SliceOfN(rapid.IntRange(1, 14), 1, 8).Draw(t, "partitions") {
+			h.placeTopic(fmt.Sprint("t", i), partitions, factor)
+		}
+		if copied := h.runUntilStable(); racks == 1 && copied > 0 {
+			t.Fatalf("copied %d replicas after topic creation, want 0", copied)
+		}
+		h.checkBalanced()
+
+		h.addNodes(nodes[initial:])
+		limit := h.minCopiesToBalance() + len(nodes)
+		if copied := h.runUntilStable(); copied > limit {
+			t.Fatalf("copied %d replicas, want at most %d", copied, limit)
+		}
+		h.checkBalanced()
+
+		for _, n := range nodes[:racks] {
+			h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: n.ID}})
+		}
+		h.runUntilStable()
+		h.checkBalanced()
+	})
+}
+
+// Balancing converges from any assignment, even if some plans are discarded after one move. It preserves pinned
+// partitions and rack diversity, and leaves no move within a rack that would improve a topic.
+func TestBalanceConvergesWithRacksAndPins(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		nodes := testNodes(rapid.IntRange(2, 8).Draw(t, "nodes"), 0)
+		for i := range nodes {
+			nodes[i].Rack = rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "rack")
+		}
+		h := &testCluster{t: t}
+		h.bootstrap(nodes)
+		h.createRandomTopics(t)
+		for p := range allPartitions(h.image()) {
+			p.Pinned = rapid.IntRange(0, 3).Draw(t, "pinned") == 3
+		}
+		countRacks := func(p *metadata.Partition) int {
+			racks := map[string]bool{}
+			for _, r := range p.Replicas {
+				racks[h.image().Nodes[r.Node].Rack] = true
+			}
+			return len(racks)
+		}
+		discarded := rapid.IntRange(0, 10).Draw(t, "discarded plans")
+		for round := 0; ; round++ {
+			moves := Plan(h.image(), h.usable)
+			if len(moves) == 0 {
+				break
+			}
+			if round >= discarded+4 {
+				t.Fatalf("not converged after four complete plans: %+v", moves)
+			}
+			if round < discarded {
+				moves = moves[:1]
+			}
+			for _, m := range moves {
+				before := h.image().RaftGroup(m.RaftGroup)
+				h.mustApply(m.command())
+				if before.Pinned || countRacks(h.image().RaftGroup(m.RaftGroup)) < countRacks(before) {
+					t.Fatalf("move %+v ignores the pin or the racks of %+v", m, before)
+				}
+			}
+			h.completeMoves()
+		}
+		for p := range allPartitions(h.image()) {
+			if p.Pinned {
+				continue
+			}
+			replicas, leaders := h.topicLoad(p.Topic)
+			for _, r := range p.Replicas {
+				if leaders[r.Node]+2 <= leaders[p.Replicas[0].Node] {
+					t.Fatalf("node %d should lead %+v: leaders %v", r.Node, p, leaders)
+				}
+				for _, to := range nodes {
+					if to.Rack == h.image().Nodes[r.Node].Rack && !slices.Contains(p.Nodes(), to.ID) &&
+						replicas[to.ID]+2 <= replicas[r.Node] {
+						t.Fatalf("node %d should host %+v: replicas %v", to.ID, p, replicas)
+					}
+				}
+			}
+		}
+	})
+}
+
+// An empty node receives only its share of a new topic and of added partitions.
+func TestBalanceNewPartitionsOnUnevenCluster(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h, nodes := &testCluster{t: t}, testNodes(rapid.IntRange(4, 8).Draw(t, "nodes"), 0)
+		h.bootstrap(nodes[:3])
+		h.placeTopic("old", 30, 3)
+		h.addNodes(nodes[3:])
+		partitions, factor := rapid.IntRange(1, 20).Draw(t, "partitions"), rapid.IntRange(1, 3).Draw(t, "factor")
+		h.placeTopic("new", partitions, factor)
+		h.checkTopicBalanced("new")
+		h.mustApply(*h.reserve(new(Placer), Request{
+			CreatePartitions:  &metadata.CreatePartitions{ID: h.image().Topics["new"].ID, From: partitions},
+			Partitions:        rapid.IntRange(len(nodes), 20).Draw(t, "added"),
+			ReplicationFactor: factor,
+		}))
+		h.checkTopicBalanced("new")
+	})
+}
