@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
@@ -100,6 +102,76 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	gap, _ := rec.History().LongestAckGap()
 	t.Logf("longest time without an acknowledgement %s", gap)
 	load.Check(t, c, rec, "moved")
+}
+
+// Under client load, a cluster grows from three to four to six nodes and shrinks to three. Every topic is balanced at
+// each size, and no acknowledged record is lost.
+func TestResizeBalancesEveryTopic(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	skipUnlessTroupe(t, c)
+	c.CreateTopic("busy", 6, 3)
+	c.CreateTopic("idle", 7, 3)
+	c.CreateTopic("small", 2, 3)
+	rec := history.NewRecorder()
+	producers := load.Start(t, c, rec, load.Config{
+		Topic: "busy", Partitions: 6, Producers: 2, Interval: 5 * time.Millisecond, Linger: backgroundLinger,
+	})
+	producers.Wait(200, 30*time.Second)
+	waitTopicsBalanced(t, c, 1, 2, 3)
+
+	for _, nodes := range [][]int32{{1, 2, 3, 4}, {1, 2, 3, 4, 5, 6}} {
+		for len(c.Nodes) < len(nodes) {
+			n := c.Add()
+			n.Join(c.Node(1))
+			n.Start()
+		}
+		c.WaitReady()
+		waitTopicsBalanced(t, c, nodes...)
+	}
+	for _, id := range []int32{2, 3, 4} {
+		out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", fmt.Sprint(id), "--yes")
+		if code != 0 {
+			t.Fatalf("decommission node %d: %s", id, out)
+		}
+		watchDecommission(t, c.Node(1), id)
+		c.Node(id).WaitExit(30 * time.Second)
+	}
+	waitTopicsBalanced(t, c, 1, 5, 6)
+	producers.StopClean(60 * time.Second)
+	load.Check(t, c, rec, "busy")
+}
+
+// waitTopicsBalanced extends waitBalanced to the replica and preferred leader counts of each topic.
+func waitTopicsBalanced(t *testing.T, c *cluster.Cluster, nodes ...int32) {
+	t.Helper()
+	observer := c.Node(nodes[0])
+	waitBalanced(t, observer, nodes...)
+	polltest.Eventually(t, 30*time.Second, "every topic is balanced", func(ctx context.Context) error {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, observer.Broker())
+		if err != nil {
+			return err
+		}
+		for _, topic := range resp.Topics {
+			replicas, leaders := make([]int, len(nodes)), make([]int, len(nodes))
+			for _, p := range topic.Partitions {
+				for i, id := range nodes {
+					position := slices.Index(p.Replicas, id)
+					if position >= 0 {
+						replicas[i]++
+					}
+					if position == 0 {
+						leaders[i]++
+					}
+				}
+			}
+			if slices.Max(replicas)-slices.Min(replicas) > 1 || slices.Max(leaders)-slices.Min(leaders) > 1 {
+				return fmt.Errorf("nodes %v have %v replicas of %s and lead %v", nodes, replicas, *topic.Topic, leaders)
+			}
+		}
+		return nil
+	})
 }
 
 // watchDecommission waits until node id is removed and returns the observed sequence of its
