@@ -33,11 +33,14 @@ type joinRequest struct {
 
 // joinResponse contains the information that a node needs to start replicating the metadata.
 type joinResponse struct {
-	// If RetryReason is set, the other fields are empty and the node should retry.
+	// If RetryReason is set, the node was not admitted, and the next three fields are empty.
 	RetryReason      string                     `json:"RetryReason,omitempty"`
 	BootstrapMembers map[metadata.NodeID]uint64 `json:"BootstrapMembers,omitempty"`
 	Nodes            []*metadata.Node           `json:"Nodes,omitempty"`
 	Meta             *metadata.Partition        `json:"Meta,omitempty"`
+	// OtherCluster means that the responder and the node's disk belong to different clusters. Either can
+	// be at fault: a responder that lost its disk may have formed a second cluster.
+	OtherCluster bool `json:"OtherCluster,omitempty"`
 }
 
 const (
@@ -62,10 +65,10 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 	switch {
 	case req.BootstrapMembers != nil && self.BootstrapMembers != nil &&
 		!maps.Equal(req.BootstrapMembers, self.BootstrapMembers):
-		return joinResponse{},
-			fmt.Errorf("the data directory of node %d belongs to another cluster, not %s: join that cluster, "+
-				"or use an empty directory",
-				req.Node.ID, m.nodeCtx.Image().ClusterID)
+		return joinResponse{OtherCluster: true, RetryReason: fmt.Sprintf(
+			"the data directory of node %d belongs to another cluster than node %d (cluster %s): check join and "+
+				"peers; if node %[2]d lost its disk and formed a new cluster, stop it and keep this directory",
+			req.Node.ID, m.nodeCtx.ID, m.nodeCtx.Image().ClusterID)}, nil
 	case m.nodeCtx.Image().ClusterID == "" || self.BootstrapMembers == nil:
 		return joinResponse{RetryReason: "the cluster has not formed yet"}, nil
 	}
@@ -172,6 +175,8 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 		switch {
 		case errors.As(err, &rejected):
 			return joinResponse{}, fmt.Errorf("the cluster rejected the join request: %s", rejected.Text)
+		case resp.OtherCluster:
+			return joinResponse{}, errors.New(resp.RetryReason)
 		case err == nil && resp.RetryReason == "":
 			m.lastJoinError.Store(nil)
 			return resp, nil
@@ -189,14 +194,21 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 	}
 }
 
-// requestJoin tries each seed once, until one accepts or permanently rejects the request.
+// requestJoin tries each seed once, until one accepts or permanently rejects the request. It returns
+// the response of another cluster only if no other seed responded.
 func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 	responded := false
 	var failed []int
+	var foreign joinResponse
 	for i, send := range m.seeds() {
 		ctx, end := m.joinTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, i, joinTimeout)
-		resp, err = joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
+		got, callErr := joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
 		end()
+		if got.OtherCluster {
+			foreign = got
+			continue
+		}
+		resp, err = got, callErr
 		responded = responded || err == nil
 		if err != nil {
 			failed = append(failed, i)
@@ -205,10 +217,14 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 			break
 		}
 	}
-	if responded { // connection setup works, so a seed that is down must not delay later rounds further
+	// If connection setup works, a seed that is down must not delay later rounds further.
+	if responded || foreign.OtherCluster {
 		for _, i := range failed {
 			m.joinTimeouts.reset(i)
 		}
+	}
+	if foreign.OtherCluster && !responded && !errors.As(err, new(*transport.RemoteError)) {
+		return foreign, nil
 	}
 	return resp, err
 }
@@ -277,13 +293,18 @@ func (m *Manager) confirmMembership() {
 }
 
 // discoverPeers sends one join request to learn the peers' addresses when no leader is known. A
-// removed node is rejected and fails.
+// removed node is rejected and fails. A seed in another cluster indicates a wrong data directory only
+// if the node has not seen a leader since it started.
 func (m *Manager) discoverPeers() {
 	resp, err := m.requestJoin(m.newJoinRequest(0))
 	var rejected *transport.RemoteError
 	switch {
 	case errors.As(err, &rejected):
 		m.nodeCtx.FatalUnlessStopping(fmt.Errorf("this node is no longer a cluster member: %s", rejected.Text))
+	case resp.OtherCluster && m.sawMetaLeader.Load():
+		m.nodeCtx.Log.Error("ignoring a node of another cluster", "error", resp.RetryReason)
+	case resp.OtherCluster:
+		m.nodeCtx.FatalUnlessStopping(errors.New(resp.RetryReason))
 	case err == nil:
 		m.connectToNewPeers(resp.Nodes)
 	}

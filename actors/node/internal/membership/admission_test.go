@@ -242,3 +242,47 @@ func TestJoinClearsLastError(t *testing.T) {
 		t.Errorf("got %v and last error %q, want neither", err, m.LastJoinError())
 	}
 }
+
+// An initial member that lost its disk can form a second cluster at the survivors' join address.
+func TestSeedInOtherCluster(t *testing.T) {
+	seed := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	seed.SetIdentity(&storage.Node{NodeID: 1, Incarnation: 11, BootstrapMembers: incarnations{1: 11}})
+	identity := &storage.Node{NodeID: 4, Incarnation: 7, BootstrapMembers: incarnations{1: 10}}
+	resp, err := New(seed, Options{}).admitNode(4, joinRequest{BootstrapMembers: identity.BootstrapMembers})
+	responses := map[string]any{
+		"foreign": resp, "own": joinResponse{}, "leaderless": joinResponse{RetryReason: "no leader"},
+		"down": errors.New("connection failed"), "rejecting": &transport.RemoteError{Text: "removed"},
+	}
+	if err != nil {
+		responses["foreign"] = &transport.RemoteError{Text: err.Error()}
+	}
+	confirm, discover := (*Manager).confirmMembership, (*Manager).discoverPeers
+	for name, c := range map[string]struct {
+		run       func(*Manager)
+		join      string
+		sawLeader bool
+		wantFatal string // substring; empty if the node must keep running
+	}{
+		"running":                     {discover, "foreign", true, ""},
+		"running and removed":         {discover, "foreign rejecting", true, "removed"},
+		"no leader yet":               {discover, "foreign down", false, "keep this directory"},
+		"no leader yet, with a peer":  {discover, "leaderless foreign", false, ""},
+		"starting":                    {confirm, "foreign", false, "keep this directory"},
+		"starting, with another seed": {confirm, "foreign own", false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var fatal string
+			nodeCtx := nodectx.New(nodectx.Options{
+				ID: 4, Runtime: actors.Goroutines{}, Transport: &seedTransport{responses: responses},
+				Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { fatal = err.Error() },
+			})
+			nodeCtx.SetIdentity(identity)
+			m := New(nodeCtx, Options{Join: strings.Fields(c.join)})
+			m.sawMetaLeader.Store(c.sawLeader)
+			c.run(m)
+			if (fatal == "") != (c.wantFatal == "") || !strings.Contains(fatal, c.wantFatal) {
+				t.Errorf("got fatal error %q, want %q", fatal, c.wantFatal)
+			}
+		})
+	}
+}
