@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
+	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 const (
@@ -116,19 +117,23 @@ func explainUnavailableGroup(
 }
 
 func summarizeLag(lags []adminclient.PartitionLag) string {
-	lag, known := adminclient.TotalLag(lags)
+	total, known := adminclient.TotalLag(lags)
 	timeLag, lagging := adminclient.MaxTimeLag(lags, time.Now()), 0
+	drained := true
 	for _, p := range lags {
 		if p.Lag.OffsetLag() > 0 {
 			lagging++
+			drained = drained && p.Lag.Next.Outcome == lag.NoRecord
 		}
 	}
-	summary := fmt.Sprintf("has a lag of %d offsets in %d of %d partitions", lag, lagging, len(lags))
+	summary := fmt.Sprintf("has a lag of %d offsets in %d of %d partitions", total, lagging, len(lags))
 	switch {
 	case known < len(lags):
 		return summary + ", excluding unavailable partitions"
-	case lag == 0:
+	case total == 0:
 		return fmt.Sprintf("has no lag in any of its %d partitions", len(lags))
+	case drained:
+		return summary + ", but only transaction markers, aborted records or compacted offsets remain"
 	case timeLag < 0:
 		return summary
 	}
