@@ -45,6 +45,8 @@ printf %s "$1" >> .task/ran
 		{name: "changed source", source: "package p", wantRan: "abc"},
 	} {
 		write("source.go", step.source)
+		write("nightly.log", step.name) // redirected output is not source
+		write("nohup.out", step.name)
 		write(".task/ran", "")
 		c := exec.CommandContext(t.Context(), "env", strings.Fields(step.env+" bash .ci/nightly "+step.args)...)
 		c.Dir = dir
