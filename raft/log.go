@@ -246,6 +246,10 @@ func (l *durableLog) onCompacted(p storage.Position) {
 	}
 	l.start = p
 	l.evictThrough(p.Index)
+	l.firstRunIndex = max(l.firstRunIndex, p.Index)
+	for len(l.runs) > 1 && l.runs[1].first <= p.Index {
+		l.runs = l.runs[1:]
+	}
 }
 
 // reset replaces the log with the range (start, snap.Position].
