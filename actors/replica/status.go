@@ -246,11 +246,10 @@ func (a *Actor) serveStatusRequests() {
 	a.stats.statusRequests = nil
 }
 
-// entryTimes samples the times at which a leader appended entries. The resolution starts at 10 ms
-// and halves whenever the sample buffer fills.
+// entryTimes samples the times at which a leader appended entries. The age of an entry is
+// overestimated by at most a quarter or minSampleInterval, regardless of the duration of the leadership.
 type entryTimes struct {
-	samples     []entryTime // ascending; the first marks the start of leadership
-	minInterval int64       // nanoseconds between samples
+	samples []entryTime // ascending; the first marks the start of leadership
 }
 
 type entryTime struct {
@@ -259,29 +258,38 @@ type entryTime struct {
 }
 
 const (
-	maxEntryTimes         = 256
-	initialSampleInterval = int64(10 * time.Millisecond)
+	maxEntryTimes     = 256
+	minSampleInterval = int64(10 * time.Millisecond)
 )
 
 // reset starts a new leadership term. Existing entries are treated as appended at now.
 func (t *entryTimes) reset(now latency.Timestamp) {
-	*t = entryTimes{samples: append(t.samples[:0], entryTime{0, now}), minInterval: initialSampleInterval}
+	t.samples = append(t.samples[:0], entryTime{0, now})
 }
 
 // recordAppend records that the entries from index first were appended at now.
 func (t *entryTimes) recordAppend(first uint64, now latency.Timestamp) {
 	n := len(t.samples)
-	if n == 0 || t.samples[n-1].at.NanosUntil(now) < t.minInterval {
+	if n == 0 || t.samples[n-1].at.NanosUntil(now) < minSampleInterval {
 		return
 	}
 	if n == maxEntryTimes {
-		retained := t.samples[:1]
-		for i := 2; i < n; i += 2 {
-			retained = append(retained, t.samples[i])
-		}
-		t.samples, t.minInterval = retained, 2*t.minInterval
+		t.thin(now)
 	}
 	t.samples = append(t.samples, entryTime{first, now})
+}
+
+// thin discards each sample whose neighbors differ in age by at most a quarter. The ages of the
+// remaining samples grow exponentially, so fewer than maxEntryTimes cover a century.
+func (t *entryTimes) thin(now latency.Timestamp) {
+	retained, last := t.samples[:1], len(t.samples)-1
+	for i := 1; i < last; i++ {
+		previous, next := retained[len(retained)-1].at, t.samples[i+1].at
+		if previous.NanosUntil(next) > next.NanosUntil(now)/4 {
+			retained = append(retained, t.samples[i])
+		}
+	}
+	t.samples = append(retained, t.samples[last])
 }
 
 // appendTime returns a lower bound on the time at which the entry at index was appended.
