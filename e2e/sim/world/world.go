@@ -178,7 +178,7 @@ func (w *World) Run(deadline Instant) {
 		w.step(w.Events.pop())
 	}
 	if !w.Stopped {
-		w.Now = deadline
+		w.Now = max(w.Now, deadline) // Skip can pass the deadline.
 	}
 }
 
