@@ -32,9 +32,9 @@ func TestMutantsAreDetected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runs := make([]failingRun, len(mutants.All))
+	runs := make([]failingRun, len(mutants.Trials))
 	t.Run("with", func(t *testing.T) {
-		for i, mutant := range mutants.All {
+		for i, mutant := range mutants.Trials {
 			t.Run(mutant.Name, func(t *testing.T) {
 				t.Parallel()
 				runs[i] = findFailingRun(t, binary, mutant)

@@ -34,7 +34,7 @@ type Report struct {
 	Acked       int                        // acknowledged records
 	Commits     int                        // acknowledged offset commits
 	TxnOutcomes map[history.TxnOutcome]int // transaction counts by outcome
-	Outcomes    map[string]int             // completed operations of the combined scenario, by type
+	Outcomes    map[string]int             // completed operations of package combined, by type
 	Nodes       int
 	Replicas    int // replication factor
 	Duration    time.Duration
@@ -130,8 +130,8 @@ func (sim *simulation) runPlan() []Fault {
 	if sim.scenario.persistentFaults {
 		return sim.runPersistentFaults()
 	}
-	if sim.scenario.combined {
-		sim.outcomes = combined.Run(sim.World)
+	if sim.scenario.run != nil {
+		sim.outcomes = sim.scenario.run(sim.World)
 		sim.Acked = sim.outcomes[combined.Acknowledged]
 		return nil
 	}
@@ -190,8 +190,8 @@ func (sim *simulation) hasClient(client string) bool {
 }
 
 func (sim *simulation) clientNames() (all []string) {
-	if sim.scenario.combined {
-		return combined.ActorNames()
+	if sim.scenario.run != nil {
+		return sim.scenario.actors
 	}
 	for _, c := range sim.scenario.workloads {
 		all = append(all, c.name)

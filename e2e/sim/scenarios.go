@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
+	"github.com/troupe-mq/troupe/e2e/sim/combined"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	raftpartition "github.com/troupe-mq/troupe/raft/partition"
 )
@@ -40,9 +41,12 @@ type Scenario struct {
 	persistentFaults     bool // inject one fault at a time and check liveness while it lasts
 	healthFaults         bool // like persistentFaults, with the faults of health.go
 	moveActions          bool // run the operator actions of moves.go instead of faults
-	combined             bool // package combined provides the workloads, faults and checks
 	registry             bool // nodes run the schema registry
 	workloads            []workload
+
+	// run, if set, replaces the workloads, faults and checks. It returns Report.Outcomes.
+	run    func(*world.World) map[string]int
+	actors []string // the parts of run that Options.Exclude can omit
 }
 
 // workload is a named client function.
@@ -179,7 +183,11 @@ var Scenarios = []Scenario{
 	tieredChangesScenario(),
 	{
 		Name: "combined", Description: "two clusters and a bucket with tiering, backups, disk copies and mirroring",
-		minNodes: 1, maxNodes: 3, combined: true,
+		minNodes: 1, maxNodes: 3, run: combined.Run, actors: combined.ActorNames(),
+	},
+	{
+		Name: "aging", Description: "half a year of applications and operators with default settings",
+		sizes: []int{5, 3}, duration: 180 * 24 * time.Hour, run: combined.RunAging, actors: combined.AgingActorNames(),
 	},
 	registryScenario,
 }
@@ -199,7 +207,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 8
+	explicitOnlyScenarios = 9
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

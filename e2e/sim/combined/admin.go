@@ -128,7 +128,7 @@ func (s *scenario) tieringSettings(t *topic) map[string]string {
 // retentionOf returns a lower bound of the current retention of a topic on the primary.
 func (s *scenario) retentionOf(t *topic) time.Duration {
 	if t.keyed {
-		return forever
+		return t.minRetention
 	}
 	return cmp.Or(t.retention, s.defaultRetention)
 }

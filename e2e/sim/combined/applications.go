@@ -1,6 +1,7 @@
 package combined
 
 import (
+	"encoding/binary"
 	"fmt"
 	"strconv"
 	"time"
@@ -14,12 +15,25 @@ const (
 	largeRecordBytes = 24 << 10
 )
 
-// write sends one batch without retries, and reports whether it was acknowledged.
+// update is the key of a record to write, and whether the record deletes that key.
+type update struct {
+	key       int
+	tombstone bool
+}
+
+// write sends one batch of random records without retries, and reports whether it was acknowledged.
 func (s *scenario) write(p *producer, l *log, commit *attempt) bool {
-	records := make([]*record, 1+s.RandIntN(2))
-	encoded := make([]batch.Record, len(records))
+	return s.writeBatch(p, l, commit, 1+s.RandIntN(2), func() update {
+		return update{s.RandIntN(keyCount), l.topic.keyed && s.OneIn(3)}
+	})
+}
+
+// writeBatch is like write, but calls next for each of the count records.
+func (s *scenario) writeBatch(p *producer, l *log, commit *attempt, count int, next func() update) bool {
+	records := make([]*record, count)
+	encoded := make([]batch.Record, count)
 	for i := range records {
-		records[i], encoded[i] = s.newRecord(l, commit)
+		records[i], encoded[i] = s.newRecord(l, commit, next())
 	}
 	b := batch.Build(encoded)
 	b.SetProducer(p.id, p.epoch, p.sequences[l])
@@ -41,14 +55,14 @@ func (s *scenario) write(p *producer, l *log, commit *attempt) bool {
 	return true
 }
 
-func (s *scenario) newRecord(l *log, commit *attempt) (*record, batch.Record) {
+func (s *scenario) newRecord(l *log, commit *attempt, u update) (*record, batch.Record) {
 	r := &record{
-		attempt: attempt{s.Now, never}, id: s.nextID(), key: byte(s.RandIntN(keyCount)), offset: noOffset,
-		tombstone: l.topic.keyed && s.OneIn(3), commit: commit,
+		attempt: attempt{s.Now, never}, id: s.nextID(), key: u.key, offset: noOffset,
+		tombstone: u.tombstone, commit: commit,
 	}
 	l.records = append(l.records, r)
 	encoded := batch.Record{
-		Timestamp: s.Now.Time().UnixMilli(), Key: []byte{r.key},
+		Timestamp: s.Now.Time().UnixMilli(), Key: binary.AppendUvarint(nil, uint64(r.key)),
 		Headers: []batch.Header{{Key: "id", Value: []byte(strconv.Itoa(r.id))}},
 	}
 	switch {
@@ -90,13 +104,19 @@ func (s *scenario) transact() {
 		}
 		s.sleepUpTo(time.Second)
 	}
+	s.endTransaction(on, p, commit)
+}
+
+// endTransaction commits, aborts or abandons the transaction of p.
+func (s *scenario) endTransaction(on *cluster, p *producer, commit *attempt) {
 	switch s.RandIntN(8) {
 	case 0: // The next producer or the timeout aborts the transaction.
 	case 1, 2:
 		s.tracef("abort: %v", on.endTransaction(p, false))
 	default:
 		commit.sentAt = s.Now
-		if err = on.endTransaction(p, true); err == nil {
+		err := on.endTransaction(p, true)
+		if err == nil {
 			commit.ackedAt = s.Now
 		}
 		s.tracef("commit: %v", err)
@@ -115,6 +135,11 @@ func (s *scenario) consume() {
 		s.tracef("delete group %s: %v", g.name, s.primary.deleteGroup(g.name))
 		return
 	}
+	s.advance(g, l)
+}
+
+// advance commits a random offset between the position of a group and the end of l.
+func (s *scenario) advance(g *group, l *log) {
 	_, position := l.offsetRange(g, expectation{cutoff: never})
 	position = max(position, 0)
 	c := &offsetCommit{attempt{s.Now, never}, g, position + s.Random.Int64N(l.end-position+1)}

@@ -154,6 +154,7 @@ type client struct {
 	to      *cluster
 	process *world.Process
 	user    string
+	closed  <-chan struct{} // ends the sessions of its connections; nil if they remain open
 }
 
 func (c client) as(user string) client {
@@ -205,7 +206,7 @@ func (c client) dispatch(p *world.Process, r kmsg.Request, respond func(*server.
 	from := authz.Client{Principal: authz.Principal{Type: "User", Name: c.user}, Host: clientAddress.Addr()}
 	p.Handler.Handle(&server.Request{
 		Body: r, ClientID: "sim", Client: net.TCPAddrFromAddrPort(clientAddress), From: from, Listener: "PLAINTEXT",
-		Connection: &server.Connection{ID: c.to.Steps, From: from, Values: map[string]any{}},
+		Connection: &server.Connection{ID: c.to.Steps, From: from, Closed: c.closed, Values: map[string]any{}},
 	}, pending)
 }
 

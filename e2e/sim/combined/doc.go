@@ -6,5 +6,8 @@
 // removals were requested. It decides which contents an application may observe in a topic, in its
 // mirror and in its restored copies. All observations use the Kafka protocol.
 //
+// RunAging (aging*.go) uses the same clusters and model for months of operation with default
+// settings. It also verifies that data is removed in time.
+//
 // See docs/internals/simulator.md for the checked properties.
 package combined

@@ -23,7 +23,7 @@ type attempt struct{ sentAt, ackedAt world.Instant }
 type record struct {
 	attempt
 	id        int
-	key       byte
+	key       int
 	tombstone bool
 	offset    int64    // noOffset until it is acknowledged or read
 	commit    *attempt // of its transaction; nil if there is none
@@ -151,9 +151,14 @@ func (l *log) locate(r *record, offset int64) error {
 	return nil
 }
 
+// find returns the position of a record in l.records.
+func (l *log) find(id int) (position int, found bool) {
+	return slices.BinarySearchFunc(l.records, id, func(r *record, id int) int { return r.id - id })
+}
+
 // observe returns the record that a consumer received.
 func (l *log) observe(id int, offset int64) (*record, error) {
-	i, found := slices.BinarySearchFunc(l.records, id, func(r *record, id int) int { return r.id - id })
+	i, found := l.find(id)
 	if !found {
 		return nil, fmt.Errorf("record %d at offset %d is not in the history of this partition", id, offset)
 	}
@@ -218,7 +223,10 @@ func (l *log) mayCompact(c contents, r *record, cutoff world.Instant) bool {
 			(other.offset > r.offset || other.offset == noOffset)
 	}
 	revived := func(other *record) bool { return other.key == r.key && other.offset < r.offset && !other.tombstone }
-	return slices.ContainsFunc(l.records, supersedes) || r.tombstone && !slices.ContainsFunc(c.records, revived)
+	// The records that were sent after r are the most likely to supersede it.
+	i, _ := l.find(r.id)
+	return slices.ContainsFunc(l.records[i:], supersedes) || r.tombstone && !slices.ContainsFunc(c.records, revived) ||
+		slices.ContainsFunc(l.records[:i], supersedes)
 }
 
 // checkAtomic returns an error if the partitions contain only a part of a transaction.

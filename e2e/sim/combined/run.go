@@ -88,6 +88,11 @@ type scenario struct {
 // operations by type. It reports violations to w.
 func Run(w *world.World) map[string]int {
 	s := newScenario(w)
+	return s.run(s.direct, maxFinalPhase)
+}
+
+// run starts both clusters and calls direct in a task, which may exceed the duration of the simulation by overtime.
+func (s *scenario) run(direct func(), overtime time.Duration) map[string]int {
 	defer func() {
 		for _, c := range s.clusters {
 			for _, m := range c.RunningMachines() {
@@ -99,9 +104,9 @@ func Run(w *world.World) map[string]int {
 	s.primary.startAll()
 	s.standby.startAll()
 	finished := false
-	s.After(0, func() { s.spawn(func() { s.direct(); finished = true }) })
-	for deadline := s.Now.Plus(w.Options.Duration + maxFinalPhase); !finished && !s.Stopped; {
-		w.Run(s.Now.Plus(time.Second))
+	s.After(0, func() { s.spawn(func() { direct(); finished = true }) })
+	for deadline := s.Now.Plus(s.Options.Duration + overtime); !finished && !s.Stopped; {
+		s.Run(s.Now.Plus(time.Second))
 		if s.Now > deadline {
 			s.ReportViolation(world.Converges, "%d actors or the final checks did not finish", s.running)
 		}

@@ -50,8 +50,12 @@ import (
 
 func main() {
 	first, err := strconv.ParseUint(os.Args[2], 10, 64)
+	o := world.Options{Scenario: os.Args[1], Seed: first}
+	if o.Scenario != "aging" {
+		o.Duration = 2 * time.Minute
+	}
 	if err == nil {
-		err = sim.RunWorker(world.Options{Scenario: os.Args[1], Seed: first, Duration: 2 * time.Minute}, 1, os.Stdout)
+		err = sim.RunWorker(o, 1, os.Stdout)
 	}
 	fmt.Fprintln(os.Stderr, err)
 	os.Exit(1)

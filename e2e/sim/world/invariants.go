@@ -44,7 +44,9 @@ var (
 	MonotonicMetadata = Invariant{
 		18, "MonotonicMetadata", "metadata that a node has applied never reverts, including across a restart",
 	}
-	SafeMoves = Invariant{
+	TimeLimits   = Invariant{22, "TimeLimits", "every time limit on data takes effect within its documented delay"}
+	BoundedState = Invariant{0, "BoundedState", "state grows with live data, not with history"}
+	SafeMoves    = Invariant{
 		23, "SafeMoves", "no step of a move leaves fewer voters or less rack tolerance than both its origin and target",
 	}
 	AuthorizedAccess = Invariant{14, "AuthorizedAccess", "every access to data is authorized"}
@@ -61,7 +63,7 @@ var Invariants = []Invariant{
 	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, OneLeader, NoVoteAfterStateLoss, UniqueIDs,
 	OneCluster, Retriable, RequestsComplete, NoResourceLeak, AtomicTransactions, ExclusiveOwnership,
 	NoUnexpectedExit, Converges, Available, AccurateStatus, StableLeaders, MonotonicMetadata, AuthorizedAccess,
-	VerifiedResults, SafeMoves,
+	VerifiedResults, TimeLimits, BoundedState, SafeMoves,
 }
 
 // historyInvariants depend on earlier state. They are disabled after every disk is restored from

@@ -235,10 +235,10 @@ func (w *World) handleProcessExit(p *Process, cause any, stack []byte) {
 	w.After(time.Second+w.RandDuration(4*time.Second), func() { w.Start(m) })
 }
 
-// Rack returns the rack name of a node. A rack holds consecutive IDs.
+// Rack returns the rack name of a node. A rack holds consecutive IDs, and added nodes repeat the pattern.
 func (w *World) Rack(n metadata.NodeID) string {
 	if w.Racks > 0 {
-		return fmt.Sprintf("rack-%d", int(n)*w.Racks/w.Options.Nodes)
+		return fmt.Sprintf("rack-%d", int(n)*w.Racks/w.Options.Nodes%w.Racks)
 	}
 	return fmt.Sprintf("rack-%d", n)
 }
