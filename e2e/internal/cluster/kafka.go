@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Kafka runs Apache Kafka in KRaft mode with combined broker and controller roles. It is the
-// reference for tests and benchmarks.
+// Kafka runs Apache Kafka in KRaft mode as the reference for tests and benchmarks. The initial members
+// are both brokers and controllers. Nodes that are added later are only brokers.
 type Kafka struct {
 	Jars string // directory with kafka_2.13, its dependencies and a log4j2 binding
 	// Stock selects Kafka's default JVM and broker settings, except those required for a three-node
@@ -87,8 +87,12 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 		voters = append(voters, fmt.Sprintf("%d@%s", p.ID, p.addrForPort(p.Ports.Control)))
 	}
 	rf := min(3, len(n.peers))
-	listeners, security := "PLAINTEXT://"+n.Addr()+",CONTROLLER://"+n.addrForPort(n.Ports.Control),
-		"PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
+	listeners, security := "PLAINTEXT://"+n.Addr(), "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
+	roles := "broker"
+	if slices.Contains(n.peers, n) {
+		roles += ",controller"
+		listeners += ",CONTROLLER://" + n.addrForPort(n.Ports.Control)
+	}
 	if len(k.Users) > 0 {
 		listeners, security = listeners+",SASL_PLAINTEXT://"+k.SASLAddr(n), security+",SASL_PLAINTEXT:SASL_PLAINTEXT"
 	}
@@ -99,7 +103,7 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 		listeners, security = listeners+",SSL://"+n.TLSAddr(), security+",SSL:SSL"
 	}
 	lines := []string{
-		"process.roles=broker,controller",
+		"process.roles=" + roles,
 		fmt.Sprintf("node.id=%d", n.ID),
 		"listeners=" + listeners,
 		"advertised.listeners=" + listeners,
