@@ -37,10 +37,18 @@ func (p *Partition) expiredOffset(ms, bytes, now, upto int64) int64 {
 // exceedsRetentionBytes reports whether at least bytes remain after segment m. A negative limit
 // means unlimited.
 func (p *Partition) exceedsRetentionBytes(m segment, bytes int64) bool {
-	return bytes >= 0 && p.bytesAfter(m) >= bytes
+	if bytes < 0 {
+		return false
+	}
+	remaining := p.bytesAfter(m)
+	if i := p.compaction.FindEntry(m.next); i >= 0 && p.compaction.Retained[i].Base < m.next {
+		remaining -= p.compaction.Retained[i].Bytes // All records of this entry may precede m.next.
+	}
+	return remaining >= bytes
 }
 
-// bytesAfter returns the size of the batches stored after segment m.
+// bytesAfter returns the size of the batches stored after segment m. If m ends within a retained
+// entry, the result includes that whole entry.
 func (p *Partition) bytesAfter(m segment) int64 {
 	return p.compaction.retainedBytesFrom(m.next) + p.segments.bytes - max(m.bytes, p.compaction.originalBytes)
 }

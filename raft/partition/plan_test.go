@@ -191,6 +191,27 @@ func TestCompactionThresholdExcludesTrimmedRecords(t *testing.T) {
 	}
 }
 
+// Compaction packs several segments into one entry, whose size must not count as remaining after each.
+func TestSizeRetentionOfCompactedLog(t *testing.T) {
+	for _, batchesPerEntry := range []int64{1, 3, 11} {
+		s := newSegmentedReplica(t)
+		batchBytes := s.p.segments.closed[0].bytes
+		plan, due := s.p.PlanCompaction(eagerPolicy, 10_000)
+		if !due {
+			t.Fatal("no compaction is due")
+		}
+		s.stageEntries(s.compact(plan, HeaderBytes+int(batchesPerEntry*batchBytes)))
+		for want := int64(1); want <= 11; want++ {
+			policy := basePolicy
+			policy.Delete, policy.RetentionBytes = true, want*batchBytes
+			if got := 11 - s.p.RetentionStartOffset(policy, 10_000); got < want || got > want+batchesPerEntry {
+				t.Errorf("%d batches per entry: %d batches remain, want %d and at most one more entry",
+					batchesPerEntry, got, want)
+			}
+		}
+	}
+}
+
 // Expired tombstones trigger exactly one compaction.
 func TestTombstonesAreDueOnce(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
