@@ -57,6 +57,19 @@ func TestCancelMoveIsIdempotent(t *testing.T) {
 	h.expectMove("none")
 }
 
+// Kafka's tools compute the original assignment by subtracting the added replicas.
+func TestReassignmentListsPromotedReplicaUntilMoveFinishes(t *testing.T) {
+	h := newMoveFixture(t)
+	h.mustApply(h.operatorMove(1, 2, 3, 4, 5))
+	ids := h.partition().ReplicaIDs()
+	if got := fmt.Sprint(h.reportMembers(10, ids[:4], ids[4:]).Reassignment().Adding); got != "[4 5]" {
+		t.Errorf("got added replicas %s during the move, want [4 5]", got)
+	}
+	if got := h.reportMembers(20, ids, nil).Reassignment().Adding; got != nil {
+		t.Errorf("got added replicas %v after the move, want none", got)
+	}
+}
+
 func TestCancelMoveRestoresOrigin(t *testing.T) {
 	for name, targets := range map[string][][]NodeID{
 		"new leader":      {{5, 3, 2}},

@@ -7,7 +7,7 @@ import "slices"
 type Reassignment struct {
 	// Replicas lists the target voters, preferred leader first, followed by the leaving voters.
 	Replicas []NodeID
-	Adding   []NodeID // not yet voters
+	Adding   []NodeID // not yet voters, or added by the unfinished move
 	Removing []NodeID // removed once the added replicas have joined
 }
 
@@ -20,7 +20,7 @@ func (p *Partition) Reassignment() Reassignment {
 		}
 		r.Replicas = append(r.Replicas, m.Node)
 		isDestination := p.Move != nil && !slices.Contains(p.Move.Origin, m.Node)
-		if m.Pending && (isDestination || !m.Reinstated && !p.isReplacingVoterOn(m.Node)) {
+		if isDestination || !m.hasJoined() && !p.isReplacingVoterOn(m.Node) {
 			r.Adding = append(r.Adding, m.Node)
 		}
 	}
