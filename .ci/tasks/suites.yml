@@ -104,6 +104,10 @@ tasks:
     summary: Compare Kafka's admin tools with Apache Kafka, and remove a broker with them (requires Java and Maven)
     cmds: ['go test -tags kafka -count=1 -timeout 15m -v ./e2e/topics {{.CLI_ARGS}}']
 
+  e2e:differential:
+    summary: Compare generated operations and topic settings with Apache Kafka (requires Java and Maven)
+    cmds: ['go test -tags kafka -count=1 -timeout 1h -v ./e2e/differential {{.CLI_ARGS}}']
+
   e2e:guides:
     summary: Run the commands of the getting started, deployment, security, scaling and upgrade guides (Linux)
     cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/guides {{.CLI_ARGS}}']

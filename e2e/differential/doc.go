@@ -1,0 +1,4 @@
+// Package differential runs generated sequences of operations against Troupe and Apache Kafka, and
+// compares the error codes and the readable records. It also checks that every implemented topic
+// setting has an effect. It requires Java and Maven; run it with `task e2e:differential`.
+package differential
