@@ -117,6 +117,7 @@ func TestTopicSettingsParsing(t *testing.T) {
 		CodecLevel:      3,
 	}
 	want.Tier.LocalMS, want.Tier.LocalBytes, want.Tier.LagBytes = got.Policy.RetentionMS, -1, -1
+	want.Tier.SegmentMS = got.Policy.SegmentMS
 	if want.Policy = got.Policy; got != want || !got.Policy.Compact || !got.Policy.Delete {
 		t.Errorf("%+v, want %+v", got, want)
 	}
