@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Wipe deletes a stopped node's data directory to simulate a disk replacement.
@@ -101,20 +105,25 @@ func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 }
 
 // FlipAt flips one bit in the first occurrence of text in the extent files, or else in the value
-// log.
+// log. It waits for the text, because an in-sync follower may not have written it yet.
 func (n *Node) FlipAt(text string) BitFlip {
 	n.t.Helper()
-	for _, f := range append(n.extentFiles(), n.storeFiles("*.vlog")...) {
-		content, err := os.ReadFile(f)
-		if err != nil {
-			n.t.Fatal(err)
+	var file string
+	var at int
+	polltest.Eventually(n.t, 30*time.Second, "the record is stored", func(context.Context) error {
+		for _, file = range append(n.extentFiles(), n.storeFiles("*.vlog")...) {
+			content, err := os.ReadFile(file)
+			if err != nil {
+				return err
+			}
+			at = bytes.Index(content, []byte(text))
+			if at >= 0 {
+				return nil
+			}
 		}
-		if at := bytes.Index(content, []byte(text)); at >= 0 {
-			return n.flipBit(f, int64(at+len(text)/2), 3)
-		}
-	}
-	n.t.Fatalf("store of node %d does not contain %q", n.ID, text)
-	return BitFlip{}
+		return fmt.Errorf("store of node %d does not contain %q", n.ID, text)
+	})
+	return n.flipBit(file, int64(at+len(text)/2), 3)
 }
 
 // Repair restores a stopped node's quarantined store and reverts the bit flip.
