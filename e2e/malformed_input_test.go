@@ -51,9 +51,7 @@ func TestMalformedFramesDoNotAffectOtherClients(t *testing.T) {
 	if grown > 512<<20 {
 		t.Errorf("malformed input increased the memory usage of node 1 by %d MiB", grown>>20)
 	}
-	if named := regexp.MustCompile(`client=127\.0\.0\.1:\d+`); !c.Nodes[0].LogMatches(named) {
-		t.Errorf("log of node 1 lacks the client address:\n%s", c.Nodes[0].Tail(20))
-	}
+	c.Nodes[0].WaitForLog(t, `client=127\.0\.0\.1:\d+`)
 	producers.Wait(50, 30*time.Second)
 	producers.StopClean(30 * time.Second)
 	load.Check(t, c, rec, "good")

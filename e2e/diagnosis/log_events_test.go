@@ -1,17 +1,14 @@
 package diagnosis
 
 import (
-	"context"
 	"fmt"
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
-	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestLogRecordsStartupAndAdministrativeChanges(t *testing.T) {
@@ -58,11 +55,6 @@ func TestLogRecordsStartupAndAdministrativeChanges(t *testing.T) {
 		want = append(want, fmt.Sprintf(`user.password_set","user":"%d"`, i))
 	}
 	check(admin.AlterUserSCRAMs(ctx, nil, users))
-	if n.LogMatches(regexp.MustCompile(`^\{.*(unclean|` + secret + ")")) { // skips the harness command line
-		t.Error("the log contains a secret or reports an unclean shutdown on the first start")
-	}
-	n.Kill()
-	n.Restart()
 
 	for _, change := range []string{
 		"topic.created.*orders", "transaction.aborted.*till.*orders", "group.offsets_set.*billing.*orders-0",
@@ -73,13 +65,14 @@ func TestLogRecordsStartupAndAdministrativeChanges(t *testing.T) {
 		want = append(want, change+`.*"principal":"User:ANONYMOUS"`)
 	}
 	for _, pattern := range append(want, `node.starting.*"version".*secret.key=\[redacted`, "node.ready",
-		`node.started.*"cluster_id":"[^"].*"elapsed":"[\d.]+m?s"`, "WARN.*node.unclean_shutdown",
+		`node.started.*"cluster_id":"[^"].*"elapsed":"[\d.]+m?s"`,
 		`group.rebalanced.*billing.*"members":1`, `"principal".*node=1.*admin.maintenance`) {
-		polltest.Eventually(t, 20*time.Second, "event is logged", func(context.Context) error {
-			if !n.LogMatches(regexp.MustCompile(pattern)) {
-				return fmt.Errorf("no line matches %s", pattern)
-			}
-			return nil
-		})
+		n.WaitForLog(t, pattern)
 	}
+	if n.LogMatches(regexp.MustCompile(`^\{.*(unclean|` + secret + ")")) { // skips the harness command line
+		t.Error("the log contains a secret or reports an unclean shutdown on the first start")
+	}
+	n.Kill()
+	n.Restart()
+	n.WaitForLog(t, "WARN.*node.unclean_shutdown")
 }

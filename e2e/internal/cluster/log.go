@@ -7,6 +7,9 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Tail returns the last lines of the node's log.
@@ -26,6 +29,14 @@ func (n *Node) LogMatches(pattern *regexp.Regexp) (matched bool) {
 		return !matched
 	})
 	return matched
+}
+
+// WaitForLog waits until a log line matches the regular expression, and fails t after a timeout. Nodes log
+// asynchronously, so a message can follow the response to its request, and Kill can discard it.
+func (n *Node) WaitForLog(t testing.TB, pattern string) {
+	t.Helper()
+	want := regexp.MustCompile(pattern)
+	polltest.Until(t, fmt.Sprintf("node %d logs %s", n.ID, pattern), func() bool { return n.LogMatches(want) })
 }
 
 // LastLogMatch returns the submatches of the last matching log line, or nil.
