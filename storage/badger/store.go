@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // Store implements storage.Store on Badger.
@@ -26,6 +27,7 @@ type Store struct {
 	options Options
 	log     *failStopLogger
 	db      *badger.DB
+	io      *iosched.Scheduler
 
 	closeMu sync.RWMutex // read-locked while db is in use; write-locked by Close
 	closed  bool         // guarded by closeMu
@@ -178,6 +180,7 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 		options:           *o,
 		log:               log,
 		db:                db,
+		io:                new(iosched.Scheduler),
 		version:           db.MaxVersion(),
 		repairs:           repairs,
 		floor:             f,
@@ -228,6 +231,9 @@ func (s *Store) loadAll(recorded floorState) error {
 
 // Repairs describes the corruption that Open repaired without data loss.
 func (s *Store) Repairs() []string { return s.repairs }
+
+// Scheduler returns the scheduler of the store's background I/O.
+func (s *Store) Scheduler() *iosched.Scheduler { return s.io }
 
 // acquireDB blocks Close until releaseDB is called. It returns storage.ErrClosed if the store is
 // closed.

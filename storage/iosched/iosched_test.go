@@ -1,0 +1,96 @@
+package iosched
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"testing/synctest"
+)
+
+// saturate acquires all requests of an idle scheduler.
+func saturate(s *Scheduler) (grants []Grant) {
+	for range Depth {
+		grants = append(grants, s.Acquire(Fetch, 1))
+	}
+	return grants
+}
+
+func TestDepthLimitsOperationsBySize(t *testing.T) {
+	for bytes, want := range map[int]int{0: 8, RequestBytes: 8, RequestBytes + 1: 4, MaxBytes: 2, 64 * MaxBytes: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			const callers = 20
+			s, complete := new(Scheduler), make(chan error)
+			for range callers {
+				go s.Do(Copy, bytes, func() error { return <-complete })
+			}
+			for remaining := callers; remaining > 0; remaining-- {
+				synctest.Wait()
+				if got := remaining - s.Stats().Waiting; got != min(want, remaining) {
+					t.Errorf("%d of %d operations of %d bytes run, want up to %d", got, remaining, bytes, want)
+				}
+				complete <- io.EOF
+			}
+			synctest.Wait()
+			if got := s.Stats().Outstanding; got != 0 {
+				t.Errorf("%d requests are outstanding on an idle scheduler", got)
+			}
+		})
+	}
+}
+
+func TestClassesAreServedRoundRobin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := new(Scheduler)
+		grants := saturate(s)
+		var order []int
+		for i, class := range []Class{Fetch, Fetch, Fetch, Maintenance, Maintenance, Copy} {
+			go s.Do(class, 1, func() error {
+				order = append(order, i)
+				return nil
+			})
+			synctest.Wait()
+		}
+		grants[0].Release()
+		synctest.Wait()
+		if want := []int{0, 5, 3, 1, 4, 2}; !slices.Equal(order, want) {
+			t.Errorf("order = %v, want %v", order, want)
+		}
+	})
+}
+
+func TestLargeOperationIsNotOvertaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := new(Scheduler)
+		grants := saturate(s)
+		go s.Acquire(Maintenance, MaxBytes)
+		synctest.Wait()
+		grants[0].Release()
+		go s.Acquire(Fetch, 1)
+		synctest.Wait()
+		if _, ok := s.TryAcquire(Fetch, 1); ok {
+			t.Error("TryAcquire overtook a waiting caller")
+		}
+		for i, want := range []int{2, 2, 1, 0} {
+			grants[i+1].Release()
+			if got := s.Stats().Waiting; got != want {
+				t.Errorf("%d callers wait after %d releases, want %d", got, i+2, want)
+			}
+		}
+	})
+}
+
+func TestForegroundAndNilSchedulerNeverWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		full := new(Scheduler)
+		saturate(full)
+		for class, s := range map[Class]*Scheduler{Foreground: full, Fetch: nil} {
+			if err := s.Do(class, MaxBytes, func() error { return io.EOF }); !errors.Is(err, io.EOF) {
+				t.Errorf("Do returned %v, want the operation's error", err)
+			}
+		}
+		if _, ok := full.TryAcquire(Foreground, 1); ok {
+			t.Error("optional foreground I/O exceeded the depth")
+		}
+	})
+}
