@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -33,15 +34,24 @@ import (
 //
 // With a WAL, both the WAL writer and the flush goroutine advance the floor.
 type floorFile struct {
+	file   syncedFile
+	syncMu sync.Mutex // held during a sync; acquired before mu
+
 	mu      sync.Mutex // guards the fields below
-	file    *os.File
 	number  uint64
 	dirty   bool
 	synced  time.Time
 	syncing bool  // a background sync is in flight
-	syncErr error // result of the last background sync
+	syncErr error // first sync failure; a later sync could succeed without writing the pages
 	syncs   sync.WaitGroup
 	slots   [secondSlot + slotSize]byte // write buffer for both version slots
+}
+
+// syncedFile is the part of os.File that floorFile uses.
+type syncedFile interface {
+	io.WriterAt
+	io.Closer
+	Sync() error
 }
 
 const (
@@ -113,7 +123,7 @@ func (f *floorFile) markOpen() error {
 	if _, err := f.file.WriteAt(make([]byte, slotSize), closedSlot); err != nil {
 		return fmt.Errorf("storage/badger: mark store as open: %w", err)
 	}
-	f.dirty = true
+	f.markDirty()
 	return f.sync()
 }
 
@@ -124,10 +134,14 @@ func (f *floorFile) setMaxCreatedReplica(r storage.ReplicaID) error {
 	if _, err := f.file.WriteAt(b, maxReplicaSlot); err != nil {
 		return fmt.Errorf("storage/badger: record creation of replica %d: %w", r, err)
 	}
-	if err := f.file.Sync(); err != nil {
-		return fmt.Errorf("storage/badger: sync %s: %w", floorName, err)
-	}
-	return nil
+	f.markDirty()
+	return f.sync()
+}
+
+func (f *floorFile) markDirty() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.dirty = true
 }
 
 // advance records a durable version and syncs the file if floorSyncInterval has elapsed.
@@ -173,23 +187,30 @@ func (f *floorFile) maybeSyncAsync() error {
 	finish := func(err error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.syncing, f.syncErr = false, err
+		f.syncing, f.syncErr = false, cmp.Or(f.syncErr, err)
 	}
 	f.syncs.Go(panics.Guard("store", finish, func() { finish(f.sync()) }))
 	return nil
 }
 
+// sync returns when all earlier writes are durable. After a failure, all later calls fail.
 func (f *floorFile) sync() error {
+	// A sync in flight has already cleared dirty, so its result determines whether the file is durable.
+	f.syncMu.Lock()
+	defer f.syncMu.Unlock()
 	// Clear dirty before syncing. Clearing it afterwards could leave a concurrent writeVersion unsynced.
 	f.mu.Lock()
-	dirty := f.dirty
+	dirty, failed := f.dirty, f.syncErr
 	f.dirty, f.synced = false, time.Now()
 	f.mu.Unlock()
-	if !dirty {
-		return nil
+	if !dirty || failed != nil {
+		return failed
 	}
 	if err := f.file.Sync(); err != nil {
-		return fmt.Errorf("storage/badger: sync %s: %w", floorName, err)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.syncErr = fmt.Errorf("storage/badger: sync %s: %w", floorName, err)
+		return f.syncErr
 	}
 	return nil
 }
@@ -211,5 +232,5 @@ func (f *floorFile) markClosed(version uint64) error {
 
 func (f *floorFile) close() error {
 	f.syncs.Wait()
-	return errors.Join(f.syncErr, f.sync(), f.file.Close())
+	return errors.Join(f.sync(), f.file.Close())
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -112,6 +113,40 @@ func TestRaiseFloorSyncsPeriodically(t *testing.T) {
 		s.floor.syncs.Wait()
 		if s.floor.dirty == late {
 			t.Errorf("sync due = %v, but floor dirty = %v", late, s.floor.dirty)
+		}
+	}
+}
+
+// gatedFile blocks each Sync until it receives the result.
+type gatedFile struct {
+	syncedFile
+	started chan struct{}
+	result  chan error
+}
+
+func (f gatedFile) Sync() error {
+	f.started <- struct{}{}
+	return <-f.result
+}
+
+// Erasure destroys the WAL after a sync, so a sync must not rely on an unfinished or failed sync.
+func TestFloorSyncReportsResultOfConcurrentSync(t *testing.T) {
+	for _, want := range []error{nil, unix.EIO} {
+		file := gatedFile{started: make(chan struct{}), result: make(chan error)}
+		f, results := &floorFile{file: file, dirty: true}, make(chan error, 2)
+		go func() { results <- f.sync() }()
+		<-file.started
+		go func() { results <- f.sync() }()
+		select {
+		case err := <-results:
+			t.Fatalf("sync returned %v while the file was not durable", err)
+		case <-time.After(20 * time.Millisecond):
+		}
+		file.result <- want
+		for _, err := range []error{<-results, <-results, f.sync()} {
+			if !errors.Is(err, want) {
+				t.Errorf("sync = %v, want %v", err, want)
+			}
 		}
 	}
 }
