@@ -21,6 +21,8 @@ type writeBuffer struct {
 	bytes   int64        // total size of the WAL records and their decoded entries
 	writes  int          // number of WAL records
 	trims   bool         // contains a trim, which must be flushed to free space
+
+	entryBytes int64 // entry data in the WAL records
 }
 
 // replicaChange holds one replica's merged appends in a write buffer.
@@ -67,6 +69,7 @@ func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, b
 	for i := range w.appends {
 		a := &w.appends[i]
 		b.cost = b.cost.Plus(b.addedCost(a))
+		b.entryBytes += a.DataBytes()
 		c := b.changed[a.State.Replica]
 		switch {
 		case c == nil:

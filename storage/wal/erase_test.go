@@ -94,7 +94,7 @@ func (f *erasureFixture) deleteSecrets() {
 		f.add(&kept, size, secret)
 		f.add(&removed, size, secret)
 		f.add(&kept, size, secret, "kept")
-		f.Usage() // flushes
+		f.flush()
 		f.add(&kept, size, "kept", secret)
 		f.add(&removed, size, secret)
 		f.apply(storage.Append{State: removed, Remove: true})

@@ -153,7 +153,7 @@ func killChildMain(dir string) {
 		case 0:
 			reopen()
 		case 1:
-			_ = s.Usage()
+			s.flush()
 		case 2, 3, 4:
 			_, err := s.Reclaim()
 			exitOnError(err)

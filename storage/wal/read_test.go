@@ -75,7 +75,7 @@ func TestConcurrentReadsAreConsistent(t *testing.T) {
 	var failed error
 	for write := range uint64(writes) {
 		if failed = errors.Join(failed, overwrite(write+1)); write%5 == 4 {
-			_ = s.Usage() // forces a flush
+			s.flush()
 		}
 	}
 	close(done)

@@ -362,44 +362,22 @@ func (s *Store) Reclaim() (more bool, err error) {
 // DurableVersion implements storage.Store.
 func (s *Store) DurableVersion() uint64 { return s.lastSeq.Load() }
 
-// usageFlushTimeout is the maximum time that Usage waits for a flush. On a stalled disk only the
-// first call waits, because later calls find a flush in flight.
-const usageFlushTimeout = time.Second
-
-// Usage implements storage.Store. It first flushes the buffer, because only the Badger store tracks
-// sizes. The wait is bounded so that a stalled disk can be diagnosed; the result then omits at most
-// the contents of the WAL.
+// Usage implements storage.Store. It includes buffered entries, but checkpoints and deletions
+// count only after the next flush.
 func (s *Store) Usage() storage.Usage {
-	if job := s.tryStartFlush(); job != nil {
-		t := time.NewTimer(usageFlushTimeout)
-		defer t.Stop()
-		select {
-		case <-job.done:
-		case <-t.C:
-		}
-	}
 	u := s.base.Usage()
 	if due := s.erasureDue.Load(); due != nil {
 		u.ErasureOverdue = max(time.Since(*due), 0)
 	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, b := range []*writeBuffer{s.active, s.flushing} {
+		if b != nil && b.number > s.base.DurableVersion() {
+			u.Live += b.entryBytes
+			u.InBadger += b.entryBytes
+		}
+	}
 	return u
-}
-
-// tryStartFlush starts a flush of a non-empty buffer unless a write or flush is in flight. It
-// returns the new job, or nil.
-func (s *Store) tryStartFlush() *flushJob {
-	if !s.writer.TryLock() {
-		return nil
-	}
-	defer s.writer.Unlock()
-	// A failed write may have left the buffer inconsistent, so recovery must use the WAL.
-	if s.closed || s.writeErr != nil || s.segments == nil || s.active.isEmpty() || !s.isFlushIdle() {
-		return nil
-	}
-	if s.startFlush() != nil {
-		return nil
-	}
-	return s.lastFlush
 }
 
 // Close implements storage.Store.

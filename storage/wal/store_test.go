@@ -114,9 +114,6 @@ func TestWritesRejectedAfterPanic(t *testing.T) {
 	if s.active = active; !errors.As(err, new(*panics.Error)) {
 		t.Fatalf("got error %v, want the panic", err)
 	}
-	if s.tryStartFlush() != nil {
-		t.Error("a flush started after a panic")
-	}
 	if s.Write([]storage.Append{{State: states[0]}}) == nil || s.Close() == nil {
 		t.Error("a write or Close succeeded after a panic")
 	}

@@ -26,3 +26,17 @@ func TestUsageReturnsWhileDiskIsStalled(t *testing.T) {
 	checkReturns("a flush")
 	s.lastFlush = before
 }
+
+// A flush on every metrics scrape would make the packs smaller.
+func TestUsageCountsBufferedEntriesWithoutFlushing(t *testing.T) {
+	s, states := newTestStore(t)
+	want := s.Usage().Live + replicas*1000
+	appendToAll(t, s, states, 1000)
+	if got := s.Usage().Live; got != want || s.active.isEmpty() {
+		t.Errorf("%d bytes are live, want %d; flushed: %v", got, want, s.active.isEmpty())
+	}
+	s.flush()
+	if got := s.Usage().Live; got != want {
+		t.Errorf("%d bytes are live after the flush, want %d", got, want)
+	}
+}
