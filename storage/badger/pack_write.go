@@ -2,7 +2,6 @@ package badger
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 	"go.etcd.io/raft/v3/raftpb"
@@ -23,13 +22,19 @@ const (
 	minColdEntryBytes = 8 << 10
 )
 
-// isBulk reports whether a is a bulk append. A buffered append is the sum of many appends, so only
-// the size of its entries is significant.
+// isBulk reports whether a is a bulk append. A buffered append is the sum of many appends, so it
+// qualifies only if most of its data is in entries of BulkBytes.
 func isBulk(a *storage.Append, buffered bool) bool {
-	if buffered {
-		return slices.ContainsFunc(a.Entries, func(e *raftpb.Entry) bool { return len(e.Data) >= BulkBytes })
+	if !buffered {
+		return a.DataBytes() >= BulkBytes
 	}
-	return a.DataBytes() >= BulkBytes
+	var large int64
+	for _, e := range a.Entries {
+		if len(e.Data) >= BulkBytes {
+			large += int64(len(e.Data))
+		}
+	}
+	return 2*large > a.DataBytes()
 }
 
 // extentState is the writer's view of the extent files.

@@ -224,8 +224,10 @@ func TestLayoutBoundsColdReadAmplification(t *testing.T) {
 
 func TestLayoutBoundsWritesToManyBusyPartitions(t *testing.T) {
 	const total = 48 * mib
-	for size, limit := range map[int]float64{16_000: 1.2, 2000: 2.5} {
+	const limit = 2.5 // the WAL and the value log
+	for _, size := range []int{16_000, 2000} {
 		f := newLayoutFixture(t, true)
+		f.segments.grown = [2]int64{total, total} // exclude the zeros, which are written only once
 		io := countIO(t, func() {
 			f.run(workload{partitions: 1000, perWrite: 128, entryBytes: size, permanent: 1000}, total)
 			f.check(f.writeThrough(nil, nil))

@@ -30,6 +30,7 @@ var segmentNames = []string{"wal-0.log", "wal-1.log"}
 // used after a write error.
 type segmentWriter struct {
 	files   [2]*os.File
+	grown   [2]int64 // bytes that this process has written after the first segmentBytes
 	salt    uint64
 	current int    // index of the active file
 	offset  int64  // of the next record
@@ -190,10 +191,17 @@ func createSegment(path string, header []byte) (err error) {
 	return f.Sync()
 }
 
-// append writes a record and returns when it is durable. It extends the segment if necessary.
+// append writes a record and returns when it is durable. If the record extends the segment, the same
+// write adds zeros for later records.
 func (s *segmentWriter) append(number uint64, body []byte) error {
 	n := recordHeaderBytes + len(body)
-	b := s.alignedBuffer(alignToBlock(n))
+	next := s.offset + int64(alignToBlock(n))
+	end := next
+	if end > segmentBytes+s.grown[s.current] {
+		end += -end & (segmentGrowthBytes - 1)
+		s.grown[s.current] = end - segmentBytes
+	}
+	b := s.alignedBuffer(int(end - s.offset))
 	binary.LittleEndian.PutUint64(b, s.salt)
 	binary.LittleEndian.PutUint64(b[8:], number)
 	binary.LittleEndian.PutUint32(b[16:], uint32(len(body)))
@@ -203,7 +211,7 @@ func (s *segmentWriter) append(number uint64, body []byte) error {
 	if _, err := s.files[s.current].WriteAt(b, s.offset); err != nil {
 		return fmt.Errorf("storage/wal: write: %w", err)
 	}
-	s.offset += int64(len(b))
+	s.offset = next
 	return nil
 }
 
@@ -225,6 +233,7 @@ func (s *segmentWriter) rotate() { s.current, s.offset = 1-s.current, blockBytes
 func (s *segmentWriter) erase() error {
 	zeros := s.alignedBuffer(1 << 20)
 	clear(zeros)
+	s.grown = [2]int64{}
 	for _, f := range s.files {
 		err := f.Truncate(segmentBytes)
 		for at := blockBytes; at < segmentBytes && err == nil; at += len(zeros) {

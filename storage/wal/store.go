@@ -20,7 +20,7 @@ type Store struct {
 	base        *badger.Store  // not embedded, because its reads miss buffered writes
 	segments    *segmentWriter // nil if the WAL is disabled
 	fatal       func(error)
-	bufferBytes int64 // see badger.Options.WriteBufferBytes
+	bufferBytes int64 // see bufferLimit
 
 	dir        string
 	stopEraser func()                    // nil without an erasure deadline
@@ -68,7 +68,7 @@ func Open(o badger.Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{base: base, active: newWriteBuffer(), fatal: o.Fatal, dir: o.Dir}
-	s.bufferBytes = min(cmp.Or(o.WriteBufferBytes, maxFlushBytes), maxFlushBytes)
+	s.bufferBytes = bufferLimit(o.WriteBufferBytes, base.DiskSpace().Total)
 	s.lastSeq.Store(base.DurableVersion())
 	// Flush before opening the segments. They are rewritten from the start, which destroys the only durable
 	// copy of any unflushed record.

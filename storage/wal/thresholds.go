@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -24,7 +25,7 @@ const (
 	// A write of denseWriteBytes also bypasses the WAL if its appends average denseAppendBytes,
 	// because buffering is then unnecessary to form packs.
 	denseWriteBytes  = 768 << 10
-	denseAppendBytes = badger.MinPackBytes * 3 / 2
+	denseAppendBytes = badger.BulkBytes
 	// maxRecordBytes limits the data in a WAL record.
 	maxRecordBytes = 4 << 20
 )
@@ -32,13 +33,17 @@ const (
 // Flushing. The write buffer is flushed to Badger as one transaction when it is full. At
 // most two buffers exist, one per segment, so these limits also bound memory use and replay time.
 const (
-	// segmentBytes is the initial size of each of the two WAL files. A file grows if its buffer
-	// does.
-	segmentBytes = 4 << 20
-	// A buffer is full at replicaFlushBytes per changed replica, clamped to the other two limits.
-	replicaFlushBytes = 2 * badger.MinPackBytes
+	// segmentBytes is the initial size of each of the two WAL files. If its buffer is larger, a file
+	// grows in steps of segmentGrowthBytes, so that few writes wait for the allocation of blocks.
+	segmentBytes       = 4 << 20
+	segmentGrowthBytes = 1 << 20
+	// A buffer is full at replicaFlushBytes per changed replica, which is one I/O of a network volume.
+	// The result is between minFlushBytes and bufferLimit.
+	replicaFlushBytes = 256 << 10
 	minFlushBytes     = 3 << 20
-	maxFlushBytes     = 32 << 20
+	maxFlushBytes     = 32 << 20 // the default ballast has space for the replay of both buffers
+	// bufferDiskDivisor limits a buffer on a small file system, whose reserve must absorb a flush.
+	bufferDiskDivisor = 256
 	// entryMemoryBytes is the size of a buffered entry in addition to its WAL record.
 	entryMemoryBytes = 128
 
@@ -63,6 +68,12 @@ func (w *writeBatch) isLarge() bool {
 	return total-w.smallEntryBytes() >= bypassBytes ||
 		total >= denseWriteBytes && total >= denseAppendBytes*int64(len(w.appends)) ||
 		total > maxRecordBytes || w.entryCount()*entryMemoryBytes > maxRecordBytes || !new(writeBuffer).canAdd(w)
+}
+
+// bufferLimit returns the maximum size of a write buffer. Either argument may be 0 if it is unknown.
+func bufferLimit(configuredBytes, diskBytes int64) int64 {
+	limit := min(cmp.Or(configuredBytes, maxFlushBytes), cmp.Or(diskBytes/bufferDiskDivisor, maxFlushBytes))
+	return min(max(limit, minFlushBytes), maxFlushBytes)
 }
 
 // isFull reports whether the active buffer must be flushed before it accepts another write.

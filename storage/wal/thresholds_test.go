@@ -42,3 +42,38 @@ func TestBufferFlushesOnlyWhenFull(t *testing.T) {
 		}
 	}
 }
+
+func TestBufferLimit(t *testing.T) {
+	for _, c := range []struct{ configured, disk, want int64 }{
+		{0, 0, 32 << 20}, {1 << 30, 4 << 40, 32 << 20}, {16 << 20, 4 << 40, 16 << 20},
+		{16 << 20, 1 << 30, 4 << 20}, {1 << 20, 0, 3 << 20},
+	} {
+		if got := bufferLimit(c.configured, c.disk); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
+
+func TestBufferFormsLargePacksWithinItsLimit(t *testing.T) {
+	const logs, size = 64, 16 << 10
+	for limit, want := range map[int64]uint64{maxFlushBytes: 16, 8 << 20: 8} {
+		s, _ := newTestStore(t)
+		s.bufferBytes = limit
+		states := make([]storage.State, logs)
+		for i := range states {
+			states[i] = storage.State{RaftGroup: 9, Replica: storage.ReplicaID(replicas + 1 + i)}
+		}
+		appendToAll(t, s, states, 1) // creation bypasses the WAL
+		segment := s.segments.files[s.segments.current]
+		appendToAll(t, s, states, size)
+		for !s.active.isEmpty() {
+			appendToAll(t, s, states, size)
+		}
+		if got := states[0].Last.Index - 1; got != want {
+			t.Errorf("limit %d: flushed %d entries per log, want %d", limit, got, want)
+		}
+		if info, err := segment.Stat(); err != nil || info.Size() != int64(want*logs*size)+segmentGrowthBytes {
+			t.Errorf("limit %d: the segment did not grow to the next step: %+v, %v", limit, info, err)
+		}
+	}
+}
