@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
+	"github.com/troupe-mq/troupe/storage/dirsync"
 	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
@@ -110,6 +111,9 @@ func (o *Options) open() (*Store, error) {
 	if err := errors.Join(os.MkdirAll(o.Dir, 0o750), o.dropBallast(), writeFormatMarker(o.Dir)); err != nil {
 		return nil, err
 	}
+	if err := syncPathOfNewStore(o.Dir); err != nil {
+		return nil, err
+	}
 	files.WarnIfDescriptorLimitLow(o.Dir, o.Logger)
 	f, recorded, err := o.prepareDir()
 	if err != nil {
@@ -120,6 +124,15 @@ func (o *Options) open() (*Store, error) {
 		return nil, errors.Join(err, f.close())
 	}
 	return s, nil
+}
+
+// syncPathOfNewStore makes the path to dir durable, unless an earlier Open has done so and then
+// created the FLOOR file.
+func syncPathOfNewStore(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, floorName)); err == nil {
+		return nil
+	}
+	return dirsync.Ancestors(dir)
 }
 
 // prepareDir drops cached pages that may not be on disk after an unclean shutdown, then marks the

@@ -12,7 +12,10 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/dirsync"
 )
 
 const (
@@ -27,8 +30,9 @@ const (
 
 // dirBucket stores each object as a file. Several processes may share the directory.
 type dirBucket struct {
-	root     string
-	watchdog *watchdog
+	root       string
+	watchdog   *watchdog
+	rootSynced *atomic.Bool // the path to root is durable
 }
 
 // FileURL returns the URL of the bucket in the directory with the given absolute path.
@@ -44,7 +48,7 @@ func openDirURL(ctx context.Context, u *url.URL) (Bucket, error) {
 	if u.Host != "" || u.RawQuery != "" || !filepath.IsAbs(root) {
 		return nil, errors.New("expected an absolute path without parameters, such as file:///mnt/bucket")
 	}
-	b := dirBucket{filepath.Clean(root), &watchdog{}}
+	b := dirBucket{filepath.Clean(root), &watchdog{}, new(atomic.Bool)}
 	if ctx.Value(readOnlyKey{}) != nil {
 		return b, nil
 	}
@@ -83,7 +87,7 @@ func (b dirBucket) put(ctx context.Context, key string, data []byte) error {
 	if err := checkRequest(ctx, key); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(b.path(uploadDir), 0o700); err != nil {
+	if err := b.createRoot(); err != nil {
 		return err
 	}
 	f, err := os.CreateTemp(b.path(uploadDir), "")
@@ -103,7 +107,7 @@ func (b dirBucket) put(ctx context.Context, key string, data []byte) error {
 	// created any directory on the path.
 	for dir := key; dir != "." && err == nil; {
 		dir = path.Dir(dir)
-		err = syncDir(b.path(dir))
+		err = dirsync.Entries(b.path(dir))
 	}
 	return err
 }
@@ -121,15 +125,21 @@ func renameInto(from, to string) (err error) {
 	return err
 }
 
-func syncDir(dir string) error {
-	if runtime.GOOS == "windows" {
-		return nil // Windows cannot sync directories.
+// createRoot durably creates the bucket's directory, and the upload directory in it.
+func (b dirBucket) createRoot() error {
+	if _, err := os.Stat(b.path(uploadDir)); err == nil && b.rootSynced.Load() {
+		return nil
 	}
-	d, err := os.Open(dir)
-	if err != nil {
+	// Clear the flag first, or a concurrent Put could rely on a recreated root that is not yet durable.
+	b.rootSynced.Store(false)
+	if err := os.MkdirAll(b.path(uploadDir), 0o700); err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	if err := dirsync.Ancestors(b.root); err != nil {
+		return err
+	}
+	b.rootSynced.Store(true)
+	return nil
 }
 
 func (b dirBucket) Get(ctx context.Context, key string, offset, length int64) ([]byte, error) {

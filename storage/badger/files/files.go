@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/troupe-mq/troupe/storage/dirsync"
 )
 
 // List returns the files in dir that match pattern, sorted by file number (oldest first). Unlike
@@ -100,10 +102,4 @@ func Number(path string) (n uint32) {
 }
 
 // SyncDir makes the directory entries of dir durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func SyncDir(dir string) error { return dirsync.Entries(dir) }

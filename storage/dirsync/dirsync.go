@@ -1,0 +1,44 @@
+// Package dirsync makes directory entries durable. Syncing a file or a directory does not sync its
+// name, so a power loss can otherwise remove a new directory with all its synced contents.
+package dirsync
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+)
+
+// Entries makes the entries of dir durable. It has no effect on Windows, which cannot sync
+// directories.
+func Entries(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
+
+// Ancestors makes the path to dir durable. It syncs every ancestor, because another process may
+// have created it without a sync. It skips the ancestors that this process may not read, and those
+// on file systems without syncs, such as a read-only root.
+func Ancestors(dir string) error {
+	dir, err := filepath.Abs(dir)
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	for err == nil && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+		err = Entries(dir)
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
+			errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EROFS) {
+			err = nil
+		}
+	}
+	return err
+}
