@@ -61,3 +61,11 @@ type BallastRestorer interface {
 	// low watermark. Creation may be slow. It must not be called concurrently.
 	RestoreBallast() error
 }
+
+// IndexChecker is a Store that can verify the index of old entries in the background after it opens.
+type IndexChecker interface {
+	// IndexCorruptions reports whether the verification has ended, and then returns the corrupt
+	// replicas that it found. The store does not make them suspect. Each cause wraps ErrCorrupt. The
+	// caller owns the map.
+	IndexCorruptions() (causes map[ReplicaID]error, done bool)
+}

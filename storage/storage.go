@@ -200,7 +200,7 @@ type Store interface {
 	// so a decrease indicates that the disk was rolled back.
 	DurableVersion() uint64
 	// Usage returns disk usage statistics. It may be slow but does not wait for a stalled write, so
-	// it may omit recent writes.
+	// it may omit recent writes. It omits old entries until an IndexChecker is done.
 	Usage() Usage
 	// DiskSpace returns the free and total file system space. It costs one system call.
 	DiskSpace() DiskSpace

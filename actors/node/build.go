@@ -339,6 +339,9 @@ func (b *builder) initManagers() (err error) {
 			b.replicaMgr.ServeMemberRefreshes,
 		},
 	})
+	if checker, ok := b.store.(storage.IndexChecker); ok {
+		b.register(component{name: "index check", run: tasks{func() { b.replicaMgr.ReportIndexCorruptions(checker) }}})
+	}
 	b.backups = b.newBackupManager()
 	b.register(component{name: "backups", rpcs: b.backups.RegisterRPCs, runAsMember: tasks{b.backups.Run}})
 	b.mirrors = b.newMirrorService()

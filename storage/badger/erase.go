@@ -62,6 +62,9 @@ func (s *Store) LastErasure() time.Time { return readErasureRecord(s.options.Dir
 // Reads and writes may run concurrently, but Close and other calls of Erase must not. Value log GC
 // waits. After an error, the store remains usable.
 func (s *Store) Erase(ctx context.Context, started time.Time, commit func() error) error {
+	if err := s.awaitIndex(ctx); err != nil {
+		return err
+	}
 	// GC could otherwise move a deleted value to a file that this pass does not cover.
 	s.reclaim.rewriting.Lock()
 	defer s.reclaim.rewriting.Unlock()

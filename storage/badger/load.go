@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -11,18 +12,15 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
-// loader reads all replica records and verifies each log's keys, value pointers and last entries.
-// It makes four ordered key scans, regardless of the number of replicas.
+// loader reads and verifies the state on which votes and acknowledgements depend: the record, the
+// checkpoint and the last entries of each replica. Its cost does not depend on the length of the logs.
 type loader struct {
 	*Store
-	txn       *badger.Txn
-	files     map[uint32]int64             // lengths of the value-log files
-	versions  map[storage.ReplicaID]uint64 // version of each replica record
-	spans     map[spanID]*loadedSpan
-	liveBytes int64 // referenced bytes in the value log
-	// lastWithGarbage is the last replica for which the scan found an obsolete pack.
-	lastWithGarbage storage.ReplicaID
-	unverified      unverifiedFiles
+	txn        *badger.Txn
+	files      map[uint32]int64             // lengths of the value-log files
+	versions   map[storage.ReplicaID]uint64 // version of each replica record
+	deadBytes  int64                        // value log bytes that no loaded key refers to
+	unverified unverifiedFiles
 }
 
 // load builds the in-memory state of a newly opened store. Errors affect the whole store;
@@ -45,7 +43,7 @@ func (s *Store) load() error {
 			Store:      s,
 			txn:        txn,
 			files:      logs,
-			spans:      make(map[spanID]*loadedSpan),
+			deadBytes:  files.SizeOf(s.options.Dir, "*.vlog"),
 			versions:   make(map[storage.ReplicaID]uint64),
 			unverified: unverified,
 		}
@@ -53,17 +51,47 @@ func (s *Store) load() error {
 		// neither a record nor a tombstone makes its replica suspect.
 		l.scanPrefix('X', l.loadTombstone)
 		l.scanPrefix('H', l.loadRecord)
-		l.scanPrefix('L', l.loadPack)
 		l.scanPrefix('C', l.countCheckpointChunk)
-		l.finish()
-		if err := l.checkTails(); err != nil {
-			return err
-		}
-		if err := l.checkUnverifiedFiles(); err != nil {
+		l.checkLastPacks()
+		l.checkCheckpoints()
+		if err := l.checkLogs(); err != nil {
 			return err
 		}
 		return l.readLost()
 	})
+}
+
+// checkLogs verifies the end of each log. It also scans the index if that is cheap, or if the store
+// shows any corruption, which may extend to other replicas. Otherwise it defers the scan.
+func (l *loader) checkLogs() error {
+	scan := l.newIndexScan()
+	if l.floor != nil && len(l.unverified) == 0 && l.tableKeys() > l.options.inlineIndexKeys {
+		if err := l.checkTails(); err != nil || len(l.suspect) == 0 {
+			l.index.deferred = scan
+			return err
+		}
+		return l.loadIndex(scan)
+	}
+	// The scan comes first, because it reports a more precise cause than a failed read.
+	if err := l.loadIndex(scan); err != nil {
+		return err
+	}
+	if err := l.checkTails(); err != nil {
+		return err
+	}
+	return l.checkUnverifiedFiles()
+}
+
+// loadIndex runs the scan, and marks the corrupt replicas suspect.
+func (l *loader) loadIndex(scan *indexScan) error {
+	if err := scan.run(context.Background()); err != nil {
+		return err
+	}
+	scan.install()
+	for r, cause := range scan.corrupt {
+		l.markSuspect(r, cause)
+	}
+	return nil
 }
 
 // scanPrefix calls f, in key order, for each item whose key starts with kind.
@@ -86,7 +114,7 @@ func (l *loader) checkValuePointer(item *badger.Item) {
 	if !ok {
 		return
 	}
-	l.liveBytes += int64(p.Length)
+	l.deadBytes -= int64(p.Length)
 	if err := checkPointer(p, l.files); err != nil {
 		l.markSuspect(parseReplica(item.Key()), fmt.Errorf("value with key prefix %q: %w", item.Key()[:1], err))
 	}
@@ -134,17 +162,6 @@ func (l *loader) loadRecord(item *badger.Item) {
 	l.versions[r] = item.Version()
 }
 
-// recordOfEntries returns the record of a replica that has stored entries. It marks the replica
-// suspect if it has neither a record nor a tombstone.
-func (l *loader) recordOfEntries(r storage.ReplicaID) replicaRecord {
-	h, ok := l.records[r]
-	if !ok && !l.lookupRecord(r).Removed {
-		l.markSuspect(r, fmt.Errorf("%w: entries exist but the replica record is missing", storage.ErrCorrupt))
-		h = l.records[r]
-	}
-	return h
-}
-
 // countCheckpointChunk adds a chunk to its replica's checkpoint size.
 func (l *loader) countCheckpointChunk(item *badger.Item) {
 	r := parseReplica(item.Key())
@@ -153,19 +170,14 @@ func (l *loader) countCheckpointChunk(item *badger.Item) {
 	}
 }
 
-// finish checks the logs for gaps, and verifies the checkpoints.
-func (l *loader) finish() {
+// checkCheckpoints reads the checkpoint of each replica.
+func (l *loader) checkCheckpoints() {
 	for r, h := range l.records {
 		if !h.Known {
 			continue
 		}
-		size := l.sizes.forReplica(r, h.State.Generation)
-		l.checkLog(&h, h.State.Generation, &size.log)
-		l.checkLog(&h, h.State.Generation+1, &size.next)
-		l.sizes.updateTotal(r, h)
 		if _, err := readCheckpoint(l.txn, h); err != nil && !errors.Is(err, storage.ErrNotFound) {
 			l.markSuspect(r, fmt.Errorf("checkpoint: %w", err))
 		}
 	}
-	l.reclaim.dead = uint64(max(0, files.SizeOf(l.options.Dir, "*.vlog")-l.liveBytes))
 }

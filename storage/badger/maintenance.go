@@ -87,7 +87,7 @@ func (j *maintenanceJob) run(tasks []task) []task {
 // startMaintenance starts a job if work is queued and the previous result is committed.
 func (s *Store) startMaintenance() {
 	m := &s.maintenance
-	if m.job != nil || s.floor == nil {
+	if m.job != nil || s.floor == nil || !s.isIndexLoaded() {
 		return
 	}
 	optional := len(m.queued.optional) > 0 && s.spareBytes() > maxJobBytes
@@ -200,6 +200,13 @@ func (s *Store) trackFragments(p packRef) {
 		f = &fragments{}
 		s.maintenance.fragments[p.replica] = f
 	}
+	if f.add(p) {
+		s.queueRewrite(p.replica, f.span)
+	}
+}
+
+// add records the next pack of a log, and reports whether f.span should now be merged.
+func (f *fragments) add(p packRef) (due bool) {
 	if f.packs == 0 || f.generation != p.generation || f.epoch != p.epoch || f.to != p.from {
 		*f = fragments{span: p.span}
 	}
@@ -210,9 +217,10 @@ func (s *Store) trackFragments(p packRef) {
 	case f.bytes >= f.packs*MinPackBytes:
 		f.packs = 0
 	case f.bytes >= mergeBytes || f.packs == mergePacks:
-		s.queueRewrite(p.replica, f.span)
 		f.packs = 0
+		return true
 	}
+	return false
 }
 
 // queueRewrite schedules an optional rewrite. After a failure, the packs remain until the next

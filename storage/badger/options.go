@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -57,6 +58,10 @@ type Options struct {
 
 	readOnly       bool  // Dir is a shadow directory created by Inspect
 	baseLevelBytes int64 // size at which the LSM tree gets a second level; set by tests
+
+	// Tests set these to control the index scan.
+	inlineIndexKeys int64
+	beforeIndexScan func(context.Context) // delays a background scan
 }
 
 // Advise selects whether madvise is applied to active log files.
@@ -105,6 +110,7 @@ func (o *Options) setDefaults() {
 	setIfZero(&o.MemTableBytes, minMemTableBytes)
 	setIfZero(&o.ValueLogBytes, valueLogBytesFor(capacityOf(o.Dir)))
 	setIfZero(&o.baseLevelBytes, 256<<20)
+	setIfZero(&o.inlineIndexKeys, defaultInlineIndexKeys)
 	setIfZero(&o.ExtentFileBytes, 128<<20)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -1,19 +1,41 @@
 package badger
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
-// spanID identifies a span during loading.
-type spanID struct {
-	replica storage.ReplicaID
-	span
+// indexScan verifies and accounts for the packs that existed on open, without reading them. It can
+// run concurrently with writes, so it has its own state until install.
+type indexScan struct {
+	store      *Store
+	version    uint64
+	files      map[uint32]int64 // lengths of the value log files
+	unverified unverifiedFiles
+	logs       map[storage.ReplicaID]*scannedLog
+
+	totals    sizeTracker
+	deadBytes int64 // unreferenced bytes in the value log
+	corrupt   map[storage.ReplicaID]error
+}
+
+// scannedLog holds a replica's record as of Open, and the findings about its packs.
+type scannedLog struct {
+	record     replicaRecord
+	version    uint64 // of the record
+	spans      map[span]*loadedSpan
+	hasGarbage bool
+	fragments  fragments
+	rewrites   []span
 }
 
 // loadedSpan is the verified prefix of a span.
@@ -22,72 +44,180 @@ type loadedSpan struct {
 	sizes sizeIndex
 }
 
-// loadPack accounts for an indexed pack, and either verifies its position or queues it for
-// deletion. It does not read the pack.
-func (l *loader) loadPack(item *badger.Item) {
-	r := parseReplica(item.Key())
-	h := l.recordOfEntries(r)
+func (l *loader) newIndexScan() *indexScan {
+	x := &indexScan{
+		store: l.Store, version: l.version, files: l.files, unverified: l.unverified, deadBytes: l.deadBytes,
+		logs:    make(map[storage.ReplicaID]*scannedLog, len(l.records)),
+		corrupt: make(map[storage.ReplicaID]error),
+	}
+	for r, h := range l.records {
+		log := &scannedLog{record: h, version: l.versions[r], spans: make(map[span]*loadedSpan, len(h.spans))}
+		for _, s := range h.spans {
+			log.spans[s] = &loadedSpan{next: s.from}
+		}
+		x.logs[r] = log
+	}
+	return x
+}
+
+// scanBatchKeys is the number of keys between two checks for cancellation.
+const scanBatchKeys = 4096
+
+// run scans all packs. It fails only if ctx is canceled or the store has failed.
+func (x *indexScan) run(ctx context.Context) error {
+	var keys int64
+	err := x.store.view(x.version, func(txn *badger.Txn) error {
+		return scanKeys(txn, []byte{'L'}, nil, func(item *badger.Item) bool {
+			r := parseReplica(item.Key())
+			x.recordCorruption(r, x.loadPack(r, item))
+			keys++
+			if keys%scanBatchKeys != 0 {
+				return true
+			}
+			return ctx.Err() == nil
+		})
+	})
+	for r, log := range x.logs {
+		g := log.record.State.Generation
+		x.recordCorruption(r, cmp.Or(log.checkCoverage(g), log.checkCoverage(g+1)))
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+// recordCorruption retains the first error of each replica.
+func (x *indexScan) recordCorruption(r storage.ReplicaID, err error) {
+	if err != nil && x.corrupt[r] == nil {
+		x.corrupt[r] = err
+	}
+}
+
+// loadPack accounts for an indexed pack. It returns an error if the pack shows that its replica is
+// corrupt.
+func (x *indexScan) loadPack(r storage.ReplicaID, item *badger.Item) error {
+	log := x.logs[r]
+	if log == nil { // the replica was removed
+		log = &scannedLog{}
+		x.logs[r] = log
+	}
 	p, err := decodePackRef(item)
 	if err != nil {
-		l.markSuspect(r, err)
-		return
+		return err
 	}
-	l.sizes.addPack(p, 1)
-	if p.isExtent() {
-		err = l.extents.dir.Retain(p.extent)
-	}
-	if h.Known && item.Version() > l.versions[r] {
-		l.markSuspect(r, fmt.Errorf("%w: entry %d is newer than the replica record: recent writes were lost",
-			storage.ErrCorrupt, p.from))
-	}
-	s, live := h.spanOf(p.span)
+	x.totals.addPack(p, 1)
+	locationErr := x.retainLocation(p, item)
+	versionErr := checkPackVersion(item, log.version)
+	s, live := log.record.spanOf(p.span)
 	if !live {
-		if l.lastWithGarbage != r {
-			l.queueDeletionOfAll(r)
-		}
-		l.lastWithGarbage = r
-		return
+		log.hasGarbage = true
+		return versionErr
 	}
-	if err != nil {
-		l.markSuspect(r, fmt.Errorf("%w: entry %d: %w", storage.ErrCorrupt, p.from, err))
+	x.unverified.addPack(item, s.intersect(p.indexRange))
+	if p.isExtent() && !x.store.extents.enabled {
+		log.rewrites = append(log.rewrites, p.span)
+	} else if log.fragments.add(p) {
+		log.rewrites = append(log.rewrites, log.fragments.span)
 	}
-	l.unverified.addPack(item, s.intersect(p.indexRange))
-	if p.isExtent() && !l.extents.enabled {
-		l.queueRewrite(r, p.span)
-	} else {
-		l.trackFragments(p)
-	}
-	if loaded := l.loadedPrefix(r, s); p.from <= loaded.next && loaded.next < min(p.to, s.to) { // checkLog reports gaps
+	if loaded := log.spans[s]; p.from <= loaded.next && loaded.next < min(p.to, s.to) { // checkCoverage reports gaps
 		used := indexRange{s.generation, loaded.next, min(p.to, s.to)}
 		loaded.next = used.to
 		loaded.sizes.addRange(used.from, used.to-1, int64(p.dataBytes(used)))
 	}
-}
-
-func (l *loader) loadedPrefix(r storage.ReplicaID, s span) *loadedSpan {
-	loaded := l.spans[spanID{r, s}]
-	if loaded == nil {
-		loaded = &loadedSpan{next: s.from}
-		l.spans[spanID{r, s}] = loaded
+	if locationErr != nil {
+		return fmt.Errorf("entry %d: %w", p.from, locationErr)
 	}
-	return loaded
+	return versionErr
 }
 
-// checkLog verifies that packs cover a generation of a replica's log, and adds their sizes to
-// sizes.
-func (l *loader) checkLog(h *replicaRecord, generation uint32, sizes *sizeIndex) {
-	r := h.State.Replica
-	for log := h.logRange(generation); log.count() > 0; {
-		s, ok := h.spanAt(generation, log.from)
+// retainLocation marks the space of a pack as used, and verifies that it is within its file.
+func (x *indexScan) retainLocation(p packRef, item *badger.Item) error {
+	if at, ok := compat.ValuePointerOf(item); ok {
+		x.deadBytes -= int64(at.Length)
+		return checkPointer(at, x.files)
+	}
+	if err := x.store.extents.dir.Retain(p.extent); err != nil {
+		return fmt.Errorf("%w: %w", storage.ErrCorrupt, err)
+	}
+	return nil
+}
+
+// checkPackVersion detects a lost update of a replica record, given its version or 0 if it has none.
+func checkPackVersion(pack *badger.Item, recordVersion uint64) error {
+	if recordVersion != 0 && pack.Version() > recordVersion {
+		return fmt.Errorf("%w: entries are newer than the replica record: recent writes were lost", storage.ErrCorrupt)
+	}
+	return nil
+}
+
+// checkCoverage verifies that packs cover a generation of the log.
+func (l *scannedLog) checkCoverage(generation uint32) error {
+	for log := l.record.logRange(generation); log.count() > 0; {
+		s, ok := l.record.spanAt(generation, log.from)
 		if ok {
-			loaded := l.loadedPrefix(r, s)
-			sizes.addIndex(&loaded.sizes)
-			log.from = loaded.next
+			log.from = l.spans[s].next
 		}
 		if !ok || log.from != s.to {
-			l.markSuspect(r, fmt.Errorf("%w: entry %d is missing", storage.ErrCorrupt, log.from))
-			return
+			return fmt.Errorf("%w: entry %d is missing", storage.ErrCorrupt, log.from)
 		}
+	}
+	return nil
+}
+
+// sizesWith returns the sizes of a generation's scanned entries, followed by or replaced with the
+// entries that were written since Open.
+func (l *scannedLog) sizesWith(generation uint32, written *sizeIndex) (sizes sizeIndex) {
+	for _, s := range l.record.spans {
+		if s.generation == generation {
+			sizes.addIndex(&l.spans[s].sizes)
+		}
+	}
+	sizes.addIndex(written)
+	return sizes
+}
+
+// install adds the results to the store, and queues the maintenance that the scan found. After Open,
+// the caller must hold the store's writer lock.
+func (x *indexScan) install() {
+	s := x.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sizes.inBadger += x.totals.inBadger
+	s.sizes.inExtents += x.totals.inExtents
+	s.reclaim.dead += uint64(max(0, x.deadBytes))
+	maps.DeleteFunc(x.corrupt, func(r storage.ReplicaID, _ error) bool { return s.lookupRecord(r).Removed })
+	for r, log := range x.logs {
+		if log.hasGarbage && x.corrupt[r] == nil {
+			s.queueDeletionOfAll(r)
+		}
+		h := s.records[r]
+		if !h.Known {
+			continue
+		}
+		size := s.sizes.forReplica(r, h.State.Generation)
+		size.log = log.sizesWith(size.generation, &size.log)
+		size.next = log.sizesWith(size.generation+1, &size.next)
+		s.sizes.updateTotal(r, h)
+		for _, entries := range log.rewrites {
+			s.queueRewrite(r, entries)
+		}
+		if s.maintenance.fragments[r] == nil {
+			s.maintenance.fragments[r] = new(log.fragments)
+		}
+	}
+}
+
+// checkLastPacks compares the last pack of each replica with its record, at one seek per replica. A
+// missing or older record can lack a vote, so this check cannot wait for the index scan.
+func (l *loader) checkLastPacks() {
+	it := l.txn.NewIterator(badger.IteratorOptions{Prefix: []byte{'L'}, Reverse: true})
+	defer it.Close()
+	for it.Seek([]byte{'L' + 1}); it.Valid(); {
+		r := parseReplica(it.Item().Key())
+		if _, ok := l.records[r]; !ok {
+			l.markSuspect(r, fmt.Errorf("%w: entries exist but the replica record is missing", storage.ErrCorrupt))
+		} else if err := checkPackVersion(it.Item(), l.versions[r]); err != nil {
+			l.markSuspect(r, err)
+		}
+		it.Seek(replicaKey('L', r))
 	}
 }
 

@@ -56,9 +56,13 @@ func (o *Options) canWriteExtents() bool {
 	return supported
 }
 
+// acceptsExtents reports whether new extents may be written. Before the index is loaded, a new file
+// could receive the number of a lost file, and deleting a lost pack would then free live blocks.
+func (s *Store) acceptsExtents() bool { return s.extents.enabled && s.isIndexLoaded() }
+
 // startExtentReclaimer starts freeing extents after the index has been loaded.
 func (s *Store) startExtentReclaimer() {
-	if len(s.suspect) == 0 && !s.lost { // otherwise the index may be incomplete
+	if len(s.suspect) == 0 && len(s.index.corrupt) == 0 && !s.lost { // otherwise the index may be incomplete
 		s.extents.dir.ReleaseUnreferenced()
 	}
 	s.extents.dir.StartReclaimer(s.options.Logger, s.options.Fatal, func() bool {

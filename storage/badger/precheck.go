@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
 )
 
@@ -182,6 +183,8 @@ type memtableLogInfo struct {
 	prevVersion uint64 // version that precedes from
 	end         int    // byte offset after the last transaction
 	lost        bool   // the first transaction records lost writes
+
+	lastValue compat.ValuePointer // zero if no entry refers to the value log
 }
 
 func scanMemtableLog(data []byte) (l memtableLogInfo) {
@@ -192,6 +195,9 @@ func scanMemtableLog(data []byte) (l memtableLogInfo) {
 	openTxn := uint64(0)
 	for {
 		meta, key, value, ok := readLogEntry(r, data)
+		if p, isPointer := compat.DecodeValuePointer(meta, value); isPointer {
+			l.lastValue = p
+		}
 		switch {
 		case !ok:
 			return l

@@ -64,6 +64,9 @@ type reclaimState struct {
 // isGCDue reports whether enough of the value log is dead. A busy store waits for a quarter of its
 // size, clamped to between one and two files.
 func (s *Store) isGCDue(idle bool) bool {
+	if !s.isIndexLoaded() {
+		return false
+	}
 	dead := int64(s.reclaim.dead)
 	live := s.sizes.inBadger
 	file := s.options.ValueLogBytes

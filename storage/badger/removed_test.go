@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
 // Removed replicas use minimal memory and cannot be recreated, before or after a restart.
@@ -49,9 +50,11 @@ func TestLoadingRemovedEntriesDoesNotAllocate(t *testing.T) {
 	s.removed[1] = struct{}{}
 	err := s.view(s.version, func(txn *badger.Txn) error {
 		l, entries := &loader{Store: s, txn: txn}, 0
+		scan := l.newIndexScan()
+		scan.files = files.ValueLogs(s.options.Dir)
 		l.scanPrefix('L', func(item *badger.Item) {
 			if entries++; entries == count/2 {
-				if n := testing.AllocsPerRun(10, func() { l.loadPack(item) }); n > 0 {
+				if n := testing.AllocsPerRun(10, func() { _ = scan.loadPack(1, item) }); n > 0 {
 					t.Errorf("loadPack allocates %v times, want 0", n)
 				}
 			}

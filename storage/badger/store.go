@@ -28,6 +28,7 @@ type Store struct {
 	options Options
 	log     *failStopLogger
 	db      *badger.DB
+	index   indexState
 	io      *iosched.Scheduler
 
 	closeMu sync.RWMutex // read-locked while db is in use; write-locked by Close
@@ -76,8 +77,10 @@ var (
 	_ storage.QuarantineManager = (*Store)(nil)
 )
 
-// Open opens or creates the store in o.Dir and verifies every replica log. The caller must close
-// the store. If it is too corrupt to read, the error wraps a *storage.UnreadableError. With an
+// Open opens or creates the store in o.Dir and verifies every replica. It may leave the index of
+// old entries to a background scan (see IndexCorruptions). The caller must close the store.
+//
+// If the store is too corrupt to read, the error wraps a *storage.UnreadableError. With an
 // unsupported Badger version or store format (see CheckFormat), Open does not modify the directory.
 func Open(o Options) (*Store, error) {
 	o.setDefaults()
@@ -214,14 +217,9 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	for _, m := range s.repairs {
 		o.Logger.Warn("repaired corrupt store metadata", "dir", o.Dir, "repair", m)
 	}
-	if f != nil {
-		// loadAll has retained every indexed extent. Before that, the reclaimer would have freed them as
-		// unreferenced.
-		s.startExtentReclaimer()
-	}
 	files.ReleaseSealedMappings(db) // Badger has scanned the newest file
 	db.SetDiscardTs(s.version)
-	s.cleanupPending.Store(len(s.maintenance.queued.required) > 0)
+	s.finishLoading()
 	return s, nil
 }
 
@@ -467,6 +465,7 @@ func (s *Store) Floor() uint64 { return s.floorAtOpen }
 func (s *Store) Close() error {
 	// Stop background work before locking closeMu. It calls acquireDB, so waiting for it under the lock could
 	// deadlock.
+	s.index.stop()
 	s.reclaim.stop()
 	s.closeMu.Lock()
 	defer s.closeMu.Unlock()

@@ -40,15 +40,17 @@ func protectNewestValueLog(dir string, closedCleanly bool) error {
 	if err != nil {
 		return fileReadError(newest, err)
 	}
-	if written == end {
-		return nil
-	}
 	number := files.Number(newest)
-	if !closedCleanly {
-		// The successor hides the file from the next call, so it is created last.
+	// The successor hides the file from the next call, so it is created last.
+	if !closedCleanly && mayLackIndexedValues(dir, number, end, written) {
 		if err := replaceFile(unverifiedMarkerPath(dir, number), nil); err != nil {
 			return err
 		}
+	}
+	if written == end {
+		return nil
+	}
+	if !closedCleanly {
 		// GC compares the dead bytes with the file length, so it would never select a file with its
 		// preallocated zeros. The last entry's checksum can end in zeros too.
 		if err := shrinkFile(newest, written+crc32.Size); err != nil {
@@ -56,6 +58,20 @@ func protectNewestValueLog(dir string, closedCleanly bool) error {
 		}
 	}
 	return replaceFile(files.ValueLogPath(dir, number+1), make([]byte, logHeaderBytes))
+}
+
+// mayLackIndexedValues reports whether a key may refer to a value after the valid entries of the
+// newest value log file, given the results of files.ReadableUpTo. Badger indexes values in the order
+// in which it writes them, so the newest memtable log usually proves that the rest is a torn write.
+func mayLackIndexedValues(dir string, file uint32, end, written int64) bool {
+	var last compat.ValuePointer
+	if data, err := os.ReadFile(files.Newest(dir, "*.mem")); err == nil { // checkMemTables reports errors
+		last = scanMemtableLog(data).lastValue
+	}
+	if last.File == 0 {
+		return written > end
+	}
+	return last.File > file || last.File == file && int64(last.Offset)+int64(last.Length) > end
 }
 
 // shrinkFile durably truncates a file that is longer than maxBytes.

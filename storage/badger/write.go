@@ -107,7 +107,7 @@ func (s *Store) planAppends(t Transaction) ([]plannedAppend, replicaUpdates, err
 		}
 		steps[i] = p
 		u.merge(&p)
-		u.bulk = u.bulk || s.extents.enabled && isBulk(a, i < t.Buffered)
+		u.bulk = u.bulk || s.acceptsExtents() && isBulk(a, i < t.Buffered)
 		cost = cost.Plus(a.Cost())
 	}
 	if !cost.Fits() {

@@ -27,6 +27,13 @@ func (s *Store) Floor() uint64 { return s.base.Floor() }
 // CheckTables implements storage.TableChecker.
 func (s *Store) CheckTables() (bytes int64, err error) { return s.base.CheckTables() }
 
+var _ storage.IndexChecker = (*Store)(nil)
+
+// IndexCorruptions implements storage.IndexChecker.
+func (s *Store) IndexCorruptions() (map[storage.ReplicaID]error, bool) {
+	return s.base.IndexCorruptions()
+}
+
 // RestoreBallast implements storage.BallastRestorer.
 func (s *Store) RestoreBallast() error { return s.base.RestoreBallast() }
 

@@ -19,10 +19,14 @@ type ValuePointer struct{ File, Length, Offset uint32 }
 // tree. A malformed pointer is returned with file number 0, which never exists.
 func ValuePointerOf(item *badger.Item) (ValuePointer, bool) {
 	v := reflect.ValueOf(item)
-	if *fields.meta.addr(v)&bitValuePointer == 0 {
+	return DecodeValuePointer(*fields.meta.addr(v), *fields.vptr.addr(v))
+}
+
+// DecodeValuePointer is like ValuePointerOf for the flags and the value of an entry in the LSM tree.
+func DecodeValuePointer(meta byte, b []byte) (ValuePointer, bool) {
+	if meta&bitValuePointer == 0 {
 		return ValuePointer{}, false
 	}
-	b := *fields.vptr.addr(v)
 	if len(b) != valuePointerBytes {
 		return ValuePointer{}, true
 	}
