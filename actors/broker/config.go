@@ -159,6 +159,7 @@ func newBroker(c Config) (*Broker, error) {
 	}
 	t.Partitions = cmp.Or(t.Partitions, telemetry.Auto)
 	b.nodeConfig = b.newNodeConfig()
+	b.nodeConfig.OnStartupProgress = b.hooks.OnStartupProgress
 	return b, nil
 }
 

@@ -73,6 +73,8 @@ type Config struct {
 	Registry host.Config
 	// ProfileLabels are added to the pprof labels of the node's goroutines.
 	ProfileLabels pprof.LabelSet
+	// OnStartupProgress, if not nil, receives descriptions of the progress while the store opens.
+	OnStartupProgress func(status string)
 	// Fatal is called on an unrecoverable error or a panic, from any goroutine and possibly more than
 	// once. It may exit the process. If it returns, the node stops acknowledging requests and cancels
 	// its tasks, and the caller must call Stop.

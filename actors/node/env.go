@@ -134,6 +134,7 @@ func openBadger(c Config) (storage.Store, error) {
 		Dir:          storeDir(c),
 		Logger:       c.Logger,
 		Fatal:        c.Fatal,
+		OnProgress:   c.OnStartupProgress,
 		BallastBytes: c.Disk.BallastBytes,
 		Watermarks:   c.Disk.Watermarks,
 

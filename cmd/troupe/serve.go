@@ -60,6 +60,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
+	internal.OnStartupProgress = func(status string) { reportStartupProgress(log, status) }
 	if s := c.RegistryServer; s.Listen != "" {
 		internal.Registry = registryapi.Hook(s.Listen)
 		internal.Registry.HTTPS, internal.Registry.AdvertisedURL = s.HTTPS, s.AdvertisedURL
@@ -99,7 +100,7 @@ func runBroker(
 	if err != nil {
 		return false, runtimeError{err}
 	}
-	notifySystemd(log, daemon.SdNotifyReady)
+	notifySystemd(log, daemon.SdNotifyReady+"\nSTATUS=joining the cluster and starting replicas")
 	announceCtx, cancelAnnounce := context.WithCancel(ctx)
 	defer cancelAnnounce()
 	go func() {
@@ -107,6 +108,7 @@ func runBroker(
 		case <-b.Ready():
 			debug.FreeOSMemory() // An idle node would not collect its startup garbage promptly.
 			if awaitReadiness(announceCtx, b.CheckReady) {
+				notifySystemd(log, "STATUS=started")
 				announceReady(c, b.Addresses(), log)
 			}
 		case <-announceCtx.Done():
@@ -122,7 +124,7 @@ func runBroker(
 	case <-b.Removed():
 		log.Info("stopping: node was removed from the cluster", "event", "node.stopping")
 	}
-	notifySystemd(log, daemon.SdNotifyStopping)
+	notifySystemd(log, daemon.SdNotifyStopping+"\nSTATUS=stopping")
 	go func() {
 		<-signals
 		log.Warn("received second signal; exiting immediately")
@@ -135,6 +137,15 @@ func runBroker(
 		return false, runtimeError{err}
 	}
 	return false, nil
+}
+
+// startupStepTimeout is the time that systemd allows between two reports of startup progress.
+const startupStepTimeout = 5 * time.Minute
+
+// reportStartupProgress sets the status of the systemd service and extends its start timeout. No
+// timer calls it, so systemd still restarts a node that is stuck.
+func reportStartupProgress(log *slog.Logger, status string) {
+	notifySystemd(log, fmt.Sprintf("STATUS=%s\nEXTEND_TIMEOUT_USEC=%d", status, startupStepTimeout.Microseconds()))
 }
 
 // notifySystemd reports a state change if the process is a Type=notify systemd service.

@@ -100,7 +100,7 @@ func (s *Store) loadIndexInBackground(ctx context.Context, scan *indexScan) erro
 	}
 	log, started := s.options.Logger, time.Now()
 	log.Info("verifying the store index in the background; space reclamation waits for it", "keys", s.tableKeys())
-	if err := cmp.Or(scan.run(ctx), s.log.err()); err != nil {
+	if err := cmp.Or(scan.run(ctx, nil), s.log.err()); err != nil {
 		return err
 	}
 	s.writer.Lock()

@@ -84,7 +84,8 @@ func (l *loader) checkLogs() error {
 
 // loadIndex runs the scan, and marks the corrupt replicas suspect.
 func (l *loader) loadIndex(scan *indexScan) error {
-	if err := scan.run(context.Background()); err != nil {
+	l.options.progress.startStep("verifying the index", l.tableKeys())
+	if err := scan.run(context.Background(), l.options.progress); err != nil {
 		return err
 	}
 	scan.install()
@@ -172,7 +173,9 @@ func (l *loader) countCheckpointChunk(item *badger.Item) {
 
 // checkCheckpoints reads the checkpoint of each replica.
 func (l *loader) checkCheckpoints() {
+	l.options.progress.startStep("verifying the checkpoints", int64(len(l.records)))
 	for r, h := range l.records {
+		l.options.progress.advance(1)
 		if !h.Known {
 			continue
 		}

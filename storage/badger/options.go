@@ -24,6 +24,9 @@ type Options struct {
 	// Fatal is called when Badger logs a failed sync or write. It should terminate the process
 	// before the write is acknowledged. If it returns, the current Write and all later writes fail.
 	Fatal func(error)
+	// OnProgress, if not nil, is called with a description of each step of Open, and once per second
+	// while a step advances. Calls are serialized, and end before Open returns.
+	OnProgress func(status string)
 	// MemTableBytes is Badger's memtable size. The default and minimum is 8 MiB. Smaller memtables
 	// reclaim space sooner, because deletions take effect in the value log only after flush and
 	// compaction.
@@ -58,6 +61,8 @@ type Options struct {
 
 	readOnly       bool  // Dir is a shadow directory created by Inspect
 	baseLevelBytes int64 // size at which the LSM tree gets a second level; set by tests
+
+	progress *openProgress // set by Open
 
 	// Tests set these to control the index scan.
 	inlineIndexKeys int64

@@ -64,7 +64,7 @@ func (l *loader) newIndexScan() *indexScan {
 const scanBatchKeys = 4096
 
 // run scans all packs. It fails only if ctx is canceled or the store has failed.
-func (x *indexScan) run(ctx context.Context) error {
+func (x *indexScan) run(ctx context.Context, progress *openProgress) error {
 	var keys int64
 	err := x.store.view(x.version, func(txn *badger.Txn) error {
 		return scanKeys(txn, []byte{'L'}, nil, func(item *badger.Item) bool {
@@ -74,6 +74,7 @@ func (x *indexScan) run(ctx context.Context) error {
 			if keys%scanBatchKeys != 0 {
 				return true
 			}
+			progress.advance(scanBatchKeys)
 			return ctx.Err() == nil
 		})
 	})
@@ -233,12 +234,14 @@ func (l *loader) checkTails() error {
 			logs = append(logs, h)
 		}
 	}
+	l.options.progress.startStep("verifying the end of each log", int64(len(logs)))
 	errs := make([]error, len(logs))
 	var readers panics.Group
 	for first := range tailReaders {
 		readers.Go(func() {
 			for i := first; i < len(logs); i += tailReaders {
 				errs[i] = l.view(l.version, func(txn *badger.Txn) error { return l.checkTail(txn, logs[i]) })
+				l.options.progress.advance(1)
 			}
 		})
 	}

@@ -44,7 +44,7 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 	if err != nil {
 		return nil, err
 	}
-	flushed, err := checkTables(o.Dir, tables)
+	flushed, err := checkTables(o.Dir, tables, o.progress)
 	if err != nil {
 		return nil, err
 	}

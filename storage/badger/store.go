@@ -90,6 +90,8 @@ func Open(o Options) (*Store, error) {
 	if err := compat.Check(); err != nil {
 		return nil, fmt.Errorf("storage/badger: open %s: %w", o.Dir, err)
 	}
+	o.progress = newOpenProgress(o.Logger, o.OnProgress)
+	o.progress.startStep("checking the store files", 0)
 	s, err := o.open()
 	if errors.Is(err, storage.ErrCorrupt) {
 		node, identityErr := readIdentity(o.Dir)
@@ -184,6 +186,7 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.progress.startStep("opening Badger", 0)
 	var db *badger.DB
 	if err = o.flushRecoveredMemtables(log); err == nil {
 		db, err = badger.OpenManaged(o.badgerOptions(log))
@@ -234,6 +237,7 @@ func (s *Store) loadAll(recorded floorState) error {
 	// Check the version only after a complete load. After lost writes, the check marks only loaded replicas
 	// suspect and then removes the evidence of the loss.
 	if err == nil {
+		s.options.progress.startStep("replaying the WAL", 0)
 		err = errors.Join(s.checkRecoveredVersion(recorded), s.repairIdentityFile())
 	}
 	s.log.loaded.Store(true)

@@ -16,7 +16,8 @@ import (
 // checkTables verifies the tables listed in the manifest and returns their highest version. Badger
 // would skip a corrupt table, or panic on open or in a background goroutine. Tables hold only keys
 // and small values, so the check is cheap. Unlisted tables are incomplete and ignored.
-func checkTables(dir string, listed []uint64) (newest uint64, err error) {
+func checkTables(dir string, listed []uint64, progress *openProgress) (newest uint64, err error) {
+	progress.startStep("verifying the table checksums", int64(len(listed)))
 	for _, id := range listed {
 		f := tableFile(dir, id)
 		version, err := checkTable(f)
@@ -27,6 +28,7 @@ func checkTables(dir string, listed []uint64) (newest uint64, err error) {
 			return 0, corruptFileErrorf("table "+filepath.Base(f), "%v", err)
 		}
 		newest = max(newest, version)
+		progress.advance(1)
 	}
 	return newest, nil
 }

@@ -42,7 +42,7 @@ func TestDescriptorExhaustionIsNotCorruption(t *testing.T) {
 		t.Fatal(err)
 	}
 	withoutDescriptors(t, func() {
-		if _, err := checkTables(dir, []uint64{uint64(files.Number(table))}); err == nil ||
+		if _, err := checkTables(dir, []uint64{uint64(files.Number(table))}, nil); err == nil ||
 			errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("checkTables = %v, want a transient error", err)
 		}

@@ -115,8 +115,10 @@ func (u unverifiedFiles) addPack(item *badger.Item, live indexRange) {
 // restart reaches the same result. Replica records and checkpoints are verified on every open.
 func (l *loader) checkUnverifiedFiles() error {
 	for file, replicas := range l.unverified {
+		l.options.progress.startStep(fmt.Sprintf("verifying value log file %06d", file), int64(len(replicas)))
 		verified := true
 		for r, ranges := range replicas {
+			l.options.progress.advance(1)
 			if err := l.checkRanges(l.records[r], ranges); errors.Is(err, storage.ErrCorrupt) {
 				l.markSuspect(r, err)
 			} else if err != nil {

@@ -28,6 +28,8 @@ type Options struct {
 	// LogQueue, if not nil, is the queue that the broker flushes and monitors. The broker then calls
 	// Config.Logger directly, so that logger must not block.
 	LogQueue *logqueue.Queue
+	// OnStartupProgress sets the field of node.Config.
+	OnStartupProgress func(status string)
 	// FaultHandler, if not nil, serves fault injection endpoints under /dev/.
 	FaultHandler http.Handler
 	Registry     *Registry // nil disables the schema registry
