@@ -1,6 +1,10 @@
 package storage
 
-import "go.etcd.io/raft/v3/raftpb"
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage/iosched"
+)
 
 // This file defines optional Store interfaces. The in-memory store implements none of them. A Store
 // wrapper must forward them to the underlying store.
@@ -29,20 +33,26 @@ func FloorOf(s Store) uint64 {
 	return 0
 }
 
-// AllocReader is a Store that can read large entries into reusable, caller-provided buffers.
-type AllocReader interface {
-	// EntriesWithAlloc is like Entries but may read large entries into buffers from alloc. alloc
-	// must return exactly the requested length, and need not zero the buffer.
-	EntriesWithAlloc(r ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte) ([]*raftpb.Entry, error)
+// ReadOptions controls the memory and the priority of a read. With the zero value, the read is
+// equivalent to Store.Entries.
+type ReadOptions struct {
+	// Alloc, if non-nil, provides reusable buffers for large entries. It must not block. It must return
+	// exactly the requested length, and need not zero the buffer.
+	Alloc func(bytes int) []byte
+	// Class schedules the read if it misses the page cache.
+	Class iosched.Class
 }
 
-// EntriesWithAlloc reads entries into buffers from alloc. It falls back to s.Entries if alloc is
-// nil or s is not an AllocReader.
-func EntriesWithAlloc(
-	s Store, r ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte,
-) ([]*raftpb.Entry, error) {
-	if p, ok := s.(AllocReader); ok && alloc != nil {
-		return p.EntriesWithAlloc(r, lo, hi, maxBytes, alloc)
+// OptionReader is a Store that supports ReadOptions.
+type OptionReader interface {
+	// ReadEntries is like Entries, with options.
+	ReadEntries(r ReplicaID, lo, hi, maxBytes uint64, o ReadOptions) ([]*raftpb.Entry, error)
+}
+
+// ReadEntries is like s.Entries. It applies o if s is an OptionReader.
+func ReadEntries(s Store, r ReplicaID, lo, hi, maxBytes uint64, o ReadOptions) ([]*raftpb.Entry, error) {
+	if p, ok := s.(OptionReader); ok {
+		return p.ReadEntries(r, lo, hi, maxBytes, o)
 	}
 	return s.Entries(r, lo, hi, maxBytes)
 }
@@ -54,11 +64,11 @@ type TableChecker interface {
 	CheckTables() (bytes int64, err error)
 }
 
-// BallastRestorer is a Store that reserves disk space in a ballast file, which it deletes if the
-// disk is too full to open the store.
+// BallastRestorer is a Store that reserves disk space in a ballast file, which it shrinks if the
+// disk is completely full.
 type BallastRestorer interface {
-	// RestoreBallast creates the ballast file if it is missing and twice its size is free above the
-	// low watermark. Creation may be slow. It must not be called concurrently.
+	// RestoreBallast restores the full size of the ballast file if twice that size is free above the
+	// low watermark. It may be slow. It must not be called concurrently.
 	RestoreBallast() error
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // ReplicaReport is the result of verifying one replica.
@@ -161,7 +163,8 @@ func (v *verifier) finishRemoved(p *ReplicaReport) *ReplicaReport {
 // is no longer in the log.
 func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
 	v.buf = v.buf[:0]
-	entries, err := EntriesWithAlloc(v.store, p.Replica, next, p.Last+1, verifyBatchBytes, v.alloc)
+	entries, err := ReadEntries(v.store, p.Replica, next, p.Last+1, verifyBatchBytes,
+		ReadOptions{Alloc: v.alloc, Class: iosched.Scrub})
 	if err == nil {
 		v.pendingErr = nil // the retry succeeded
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // compactionEntryBytes is the target size of the entries written by log compaction.
@@ -124,7 +125,7 @@ func (r *compactionRun) remainingBytes() int64 {
 // forEachBatch calls f, subject to the rate limit, for each batch that overlaps the offsets [from,
 // to).
 func (r *compactionRun) forEachBatch(from, to int64, f func(batch.Batch) error) error {
-	return r.view.ScanRange(from, to, func(b batch.Batch) error {
+	return r.view.WithClass(iosched.Maintenance).ScanRange(from, to, func(b batch.Batch) error {
 		if err := r.checkAborted(); err != nil {
 			return err
 		}

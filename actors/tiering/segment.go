@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/storage/iosched"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
@@ -41,6 +42,7 @@ func BuildSegment(log *logreader.Log, from, upto int64, maxBytes int, buf []byte
 func copyBatches(
 	log *logreader.Log, limits logreader.Limits, w *remotelog.Builder, aborted map[int64]remotelog.Aborted,
 ) error {
+	limits.Class = iosched.Upload
 	limits.Blocks = &bufpool.Arena{}
 	defer limits.Blocks.Release()
 	chunks, overlapping, err := log.ReadCommitted(w.End(), limits)

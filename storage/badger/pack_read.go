@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // minAllocBytes is the minimum size of a read into a caller's buffer.
@@ -28,6 +29,10 @@ type logReader struct {
 	extents *extent.Reader
 	pooled  *readBuffer // nil until needed
 
+	io     *iosched.Scheduler
+	class  iosched.Class // of cache misses
+	window readWindow
+
 	entries []*raftpb.Entry
 	budget  int64 // remaining data bytes; negative once the result is complete
 }
@@ -37,15 +42,16 @@ type readBuffer [sealBytes + packKeyBytes + storage.MaxPackEntries*entryHeaderBy
 
 var readBuffers = sync.Pool{New: func() any { return new(readBuffer) }}
 
-// newLogReader returns a reader, which the caller must close.
+// newLogReader returns a reader of the Maintenance class, which the caller must close.
 func (s *Store) newLogReader(txn *badger.Txn, h replicaRecord, alloc func(bytes int) []byte) *logReader {
 	return &logReader{
-		txn: txn, record: h, alloc: alloc,
+		txn: txn, record: h, alloc: alloc, io: s.io, class: iosched.Maintenance,
 		values: files.NewValueLogReader(s.options.Dir), extents: s.extents.dir.NewReader(),
 	}
 }
 
 func (r *logReader) close() {
+	r.window.close()
 	r.values.Close()
 	r.extents.Close()
 	if r.pooled != nil {
@@ -70,24 +76,19 @@ func missingEntryError(r storage.ReplicaID, index uint64) error {
 	return fmt.Errorf("entry %d of replica %d: %w: index record is missing or invalid", index, r, storage.ErrCorrupt)
 }
 
-// readSpan reads a prefix of want. It prefetches about twice the budget, which covers the next call
-// of a sequential reader.
+// readSpan reads a prefix of want.
 func (r *logReader) readSpan(want span) error {
-	refs, err := r.locatePacks(want, 2*uint64(r.budget))
+	refs, err := r.locatePacks(want, uint64(r.budget))
 	if err != nil {
 		return err
 	}
-	for _, p := range refs[1:] {
-		if p.isExtent() {
-			r.extents.Prefetch(p.extent)
-		} else {
-			r.values.Prefetch(p.value)
-		}
-	}
+	r.window.packs = refs
+	defer r.window.close()
 	first := want.from - uint64(len(r.entries))
 	for i := 0; i < len(refs) && r.budget >= 0; i++ {
 		p := refs[i]
 		err := r.readPack(p, p.intersect(want.indexRange))
+		r.window.advance()
 		want.from = first + uint64(len(r.entries))
 		if err != nil {
 			return fmt.Errorf("entry %d of replica %d in %s: %w", want.from, p.replica, p.fileName(), err)
@@ -186,6 +187,7 @@ func (r *logReader) buffer(n int, entries indexRange) (_ []byte, shared bool) {
 
 // readAt fills b from an offset within a pack. The caller must verify the data.
 func (r *logReader) readAt(p packRef, b []byte, offset int) error {
+	r.admit(p, offset, len(b))
 	if p.isExtent() {
 		return packReadError(r.extents.ReadAt(p.extent, b, offset))
 	}

@@ -77,12 +77,12 @@ func (s *Store) IsRemoved(r storage.ReplicaID) bool {
 
 // Entries implements storage.Store.
 func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	return s.EntriesWithAlloc(r, lo, hi, maxBytes, nil)
+	return s.ReadEntries(r, lo, hi, maxBytes, storage.ReadOptions{})
 }
 
-// EntriesWithAlloc implements storage.AllocReader.
-func (s *Store) EntriesWithAlloc(
-	r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte,
+// ReadEntries implements storage.OptionReader.
+func (s *Store) ReadEntries(
+	r storage.ReplicaID, lo, hi, maxBytes uint64, o storage.ReadOptions,
 ) (entries []*raftpb.Entry, err error) {
 	err = s.readReplica(r, func(txn *badger.Txn, h replicaRecord) error {
 		start, last := h.State.Start.Index, h.State.Last.Index
@@ -90,7 +90,8 @@ func (s *Store) EntriesWithAlloc(
 			return fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w",
 				lo, hi, r, start, last, storage.ErrOutOfRange)
 		}
-		reader := s.newLogReader(txn, h, alloc)
+		reader := s.newLogReader(txn, h, o.Alloc)
+		reader.class = o.Class
 		defer reader.close()
 		var err error
 		entries, err = reader.read(indexRange{h.State.Generation, lo, hi}, maxBytes)

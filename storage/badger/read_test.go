@@ -37,7 +37,7 @@ func TestLargeEntriesReadIntoCallerBuffers(t *testing.T) {
 		return bytes.Repeat([]byte{0xee}, n)
 	}
 	end := l.state.Last.Index + 1
-	entries, err := s.EntriesWithAlloc(1, 11, end, 1<<62, alloc)
+	entries, err := s.ReadEntries(1, 11, end, 1<<62, storage.ReadOptions{Alloc: alloc})
 	if err != nil || len(entries) != len(sizes) {
 		t.Fatalf("got %d entries, want %d (error %v)", len(entries), len(sizes), err)
 	}

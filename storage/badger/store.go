@@ -69,7 +69,7 @@ type Store struct {
 
 var (
 	_ storage.Store             = (*Store)(nil)
-	_ storage.AllocReader       = (*Store)(nil)
+	_ storage.OptionReader      = (*Store)(nil)
 	_ storage.Reclaimer         = (*Store)(nil)
 	_ storage.FloorReporter     = (*Store)(nil)
 	_ storage.TableChecker      = (*Store)(nil)

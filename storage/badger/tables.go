@@ -11,6 +11,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // checkTables verifies the tables listed in the manifest and returns their highest version. Badger
@@ -85,7 +87,10 @@ func (s *Store) CheckTables() (bytes int64, err error) {
 	defer s.releaseDB()
 	for _, t := range s.db.Tables() {
 		path := tableFile(s.options.Dir, t.ID)
-		_, checkErr := checkTable(path)
+		checkErr := s.io.Do(iosched.Scrub, int(t.OnDiskSize), func() error {
+			_, err := checkTable(path)
+			return err
+		})
 		if errors.Is(checkErr, errTransient) {
 			continue
 		}

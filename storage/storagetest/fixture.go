@@ -86,12 +86,12 @@ func (f *fixture) checkReplica(r storage.ReplicaID, state storage.State, want []
 		f.Fatalf("read entries of replica %d: %v", r, err)
 	}
 	alloc := func(n int) []byte { return make([]byte, n) }
-	if got, err = storage.EntriesWithAlloc(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62,
-		alloc); err == nil {
+	if got, err = storage.ReadEntries(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62,
+		storage.ReadOptions{Alloc: alloc}); err == nil {
 		err = compareEntries(got, want)
 	}
 	if err != nil {
-		f.Fatalf("EntriesWithAlloc of replica %d: %v", r, err)
+		f.Fatalf("ReadEntries of replica %d: %v", r, err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // maxReadAttempts limits the optimistic attempts of a read that races with writes.
@@ -63,14 +64,14 @@ func (s *Store) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
 // Entries implements storage.Store. It combines buffered entries with entries from Badger. If a
 // concurrent write removes entries, it retries, and finally blocks the writer to read.
 func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	return s.EntriesWithAlloc(r, lo, hi, maxBytes, nil)
+	return s.ReadEntries(r, lo, hi, maxBytes, storage.ReadOptions{})
 }
 
-// EntriesWithAlloc implements storage.AllocReader.
-func (s *Store) EntriesWithAlloc(
-	r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(int) []byte,
+// ReadEntries implements storage.OptionReader.
+func (s *Store) ReadEntries(
+	r storage.ReplicaID, lo, hi, maxBytes uint64, o storage.ReadOptions,
 ) ([]*raftpb.Entry, error) {
-	read := readRequest{s.base, r, lo, hi, maxBytes, alloc}
+	read := readRequest{s.base, r, lo, hi, maxBytes, o}
 	for range maxReadAttempts {
 		// Copy the buffers before reading Badger. A buffer is dropped only after its flush, so entries that
 		// are missing from the copy are already in Badger.
@@ -85,6 +86,7 @@ func (s *Store) EntriesWithAlloc(
 			return entries, err
 		}
 	}
+	read.options.Class = iosched.Foreground // writes wait for this read
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	if v := s.snapshotBuffers(r); !v.isEmpty() {
@@ -93,17 +95,17 @@ func (s *Store) EntriesWithAlloc(
 	return read.readFromBadger()
 }
 
-// readRequest holds the arguments of EntriesWithAlloc.
+// readRequest holds the arguments of ReadEntries.
 type readRequest struct {
 	base             *badger.Store
 	replica          storage.ReplicaID
 	lo, hi, maxBytes uint64
-	alloc            func(int) []byte // for large entries; may be nil
+	options          storage.ReadOptions
 }
 
 // readFromBadger reads the range from Badger, ignoring the write buffers.
 func (r readRequest) readFromBadger() ([]*raftpb.Entry, error) {
-	return storage.EntriesWithAlloc(r.base, r.replica, r.lo, r.hi, r.maxBytes, r.alloc)
+	return r.base.ReadEntries(r.replica, r.lo, r.hi, r.maxBytes, r.options)
 }
 
 // bufferSnapshot is a point-in-time copy of a replica's buffered changes.

@@ -55,7 +55,7 @@ var (
 	_ storage.TableChecker      = (*Store)(nil)
 	_ storage.BallastRestorer   = (*Store)(nil)
 	_ storage.QuarantineManager = (*Store)(nil)
-	_ storage.AllocReader       = (*Store)(nil)
+	_ storage.OptionReader      = (*Store)(nil)
 )
 
 // Open opens the store as badger.Open does, and replays the WAL into Badger. If the segments cannot

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // source implements backup.Source on the metadata leader, for the duration of one term.
@@ -265,7 +266,9 @@ func (m *Manager) handleDescribe(ctx context.Context, r backup.DescribeRequest) 
 // transaction.
 func hasTransactionalBatch(ctx context.Context, log *logreader.Log, from int64) (found bool, _ error) {
 	for offset := from; offset < log.HighWatermark && !found; {
-		limits := logreader.Limits{MaxBytes: remotelog.BlockBytes, MinOne: true, Upto: log.HighWatermark}
+		limits := logreader.Limits{
+			MaxBytes: remotelog.BlockBytes, MinOne: true, Upto: log.HighWatermark, Class: iosched.Upload,
+		}
 		chunks, err := log.ReadBlocking(offset, limits)
 		err = cmp.Or(err, ctx.Err())
 		if err != nil {
@@ -333,7 +336,7 @@ func buildSegment(log *logreader.Log, from, to int64) ([]byte, remotelog.Ref, er
 	w := remotelog.NewBuilder(from, nil)
 	for w.End() < to && w.Size() < segmentBytes {
 		offset := w.End()
-		limits := logreader.Limits{MaxBytes: remotelog.BlockBytes, MinOne: true, Upto: to}
+		limits := logreader.Limits{MaxBytes: remotelog.BlockBytes, MinOne: true, Upto: to, Class: iosched.Upload}
 		chunks, err := log.ReadBlocking(offset, limits)
 		logreader.ForEachBatch(chunks, func(b batch.Batch) {
 			if invalid := b.CheckStored(); invalid != nil {

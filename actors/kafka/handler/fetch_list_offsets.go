@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // Version notes
@@ -143,10 +144,10 @@ func lookupOffset(
 		return nil
 	}
 	search := func(closed <-chan struct{}) (logreader.TimestampOffset, bool, error) {
-		return v.OffsetForTime(timestamp, closed)
+		return v.WithClass(iosched.Fetch).OffsetForTime(timestamp, closed)
 	}
 	if timestamp == maxTimestampOffset {
-		search = v.MaxTimestamp
+		search = v.WithClass(iosched.Fetch).MaxTimestamp
 	}
 	found, ok, err := search(c.Connection.Closed)
 	if readCommitted && found.Offset >= v.LastStable {

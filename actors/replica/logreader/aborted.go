@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // ReadCommitted is like Read, but also returns the overlapping aborted transactions, which
@@ -20,7 +21,7 @@ func (l *Log) ReadCommitted(offset int64, limits Limits) ([]Chunk, []partition.A
 		return chunks, nil, err
 	}
 	if offset < readLog.src.AbortedFrom {
-		aborted, err := readLog.scanForAborted(chunks)
+		aborted, err := readLog.scanForAborted(chunks, limits.Class)
 		return chunks, aborted, err
 	}
 	return chunks, partition.Overlapping(readLog.src.Aborted, offset,
@@ -32,12 +33,12 @@ const markerScanBytes = 1 << 20
 
 // scanForAborted finds the aborted transactions in chunks that precede the in-memory aborted index.
 // It reads forward until it finds their markers or reaches the indexed range.
-func (l *Log) scanForAborted(chunks []Chunk) ([]partition.Aborted, error) {
+func (l *Log) scanForAborted(chunks []Chunk, class iosched.Class) ([]partition.Aborted, error) {
 	var t partition.AbortScanner
 	next := ForEachBatch(chunks, t.AddBatch)
 	for t.HasOpen() && next < l.src.AbortedFrom {
-		more, readLog, err := l.read(next, Limits{MaxBytes: markerScanBytes, MinOne: true, Upto: l.src.AbortedFrom},
-			l.src.Counter)
+		limits := Limits{MaxBytes: markerScanBytes, MinOne: true, Upto: l.src.AbortedFrom, Class: class}
+		more, readLog, err := l.read(next, limits, l.src.Counter)
 		if err != nil {
 			return nil, err
 		}

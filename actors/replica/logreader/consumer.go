@@ -3,6 +3,7 @@ package logreader
 import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // maxGapOffsets limits the range of an empty batch, so that clients can count it in an int32.
@@ -10,7 +11,7 @@ const maxGapOffsets = 1 << 30
 
 // ReadForConsumer is like Read or, if committed is set, like ReadCommitted, but it omits batches
 // without records. Imports and compaction store such batches, and some clients fail if a response
-// has two of them in a row or no other batch.
+// has two of them in a row or no other batch. It uses the Fetch I/O class.
 //
 // If no record follows offset below limits.Upto, the result is one empty batch that advances the
 // consumer toward that limit. IsGap identifies this result.
@@ -18,6 +19,7 @@ func (l *Log) ReadForConsumer(
 	offset int64, limits Limits, committed bool,
 ) (chunks []Chunk, aborted []partition.Aborted, err error) {
 	limits.skipEmpty = true
+	limits.Class = iosched.Fetch
 	for next := offset; ; {
 		if committed {
 			chunks, aborted, err = l.ReadCommitted(next, limits)

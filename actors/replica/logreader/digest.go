@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // Digest returns the applied index and a SHA-256 hash of the index, term and data of all live
@@ -17,7 +19,8 @@ func (l *Log) Digest() (applied uint64, hash string, err error) {
 		return 0, "", err
 	}
 	for index <= l.src.Applied {
-		entries, err := l.src.Store.Entries(l.src.Replica, index, l.src.Applied+1, 1<<20)
+		entries, err := storage.ReadEntries(l.src.Store, l.src.Replica, index, l.src.Applied+1, 1<<20,
+			storage.ReadOptions{Class: iosched.Scrub})
 		if err != nil {
 			return 0, "", err
 		}

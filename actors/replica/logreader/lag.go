@@ -6,6 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // NextPending returns the first pending record, as defined by package lag, at or after an offset
@@ -30,7 +31,7 @@ func (l *Log) NextPending(ctx context.Context, offset int64) (lag.Next, error) {
 func (l *Log) readPage(r lag.Read) (page lag.Page, err error) {
 	var chunks []Chunk
 	var aborted []partition.Aborted
-	limits := Limits{MaxBytes: int(r.MaxBytes), MinOne: true, Upto: l.HighWatermark}
+	limits := Limits{MaxBytes: int(r.MaxBytes), MinOne: true, Upto: l.HighWatermark, Class: iosched.Fetch}
 	if r.Committed {
 		limits.Upto = l.LastStable
 		chunks, aborted, err = l.ReadCommitted(r.Offset, limits)

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // Log is an immutable snapshot of a partition's committed log. Once published, it is safe for
@@ -27,6 +28,14 @@ type Log struct {
 	src    Source
 	tail   tailSnapshot
 	shared *Shared
+	class  iosched.Class // of store reads; Foreground in a published Log
+}
+
+// WithClass returns a copy of l whose scans and searches use the given I/O class. Reads use Limits.Class.
+func (l *Log) WithClass(class iosched.Class) *Log {
+	c := *l
+	c.class = class
+	return &c
 }
 
 // Source describes the storage location and indexes of a Log.
@@ -102,6 +111,8 @@ type Limits struct {
 	// Blocks, if set, provides reusable buffers for store reads. Returned chunks are valid until
 	// the arena is released.
 	Blocks *bufpool.Arena
+	// Class schedules reads that miss the page cache. Actors use the default, which never waits.
+	Class iosched.Class
 
 	skipEmpty bool // see ReadForConsumer
 }
@@ -147,7 +158,7 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 		}
 		return r.result(), l, nil
 	}
-	if err := l.readStore(offset, r); err != nil {
+	if err := l.WithClass(limits.Class).readStore(offset, r); err != nil {
 		if newest := l.newerLogForRetry(err); newest != nil {
 			return newest.read(offset, limits, m)
 		}

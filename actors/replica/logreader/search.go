@@ -72,7 +72,7 @@ func (l *Log) runSearch(
 	at, found, err := f(l, s)
 	s.releaseSlot()
 	if newest := l.newerLogForRetry(err); newest != nil {
-		return newest.runSearch(canceled, f)
+		return newest.WithClass(l.class).runSearch(canceled, f)
 	}
 	if err != nil {
 		return TimestampOffset{}, false, l.toKafkaError(err)

@@ -108,8 +108,8 @@ func (l *Log) walkEntries(
 		if err := r.waitForRead(); err != nil {
 			return err
 		}
-		entries, err := storage.EntriesWithAlloc(l.src.Store, l.src.Replica, index,
-			l.src.LastRecordsIndex+1, n, r.alloc)
+		entries, err := storage.ReadEntries(l.src.Store, l.src.Replica, index, l.src.LastRecordsIndex+1, n,
+			storage.ReadOptions{Alloc: r.alloc, Class: l.class})
 		if err != nil {
 			return err
 		}
@@ -151,7 +151,8 @@ func (l *Log) ScanRange(from, to int64, f func(batch.Batch) error) error {
 
 // readEntry returns the payload at index, which is empty for internal Raft entries.
 func (l *Log) readEntry(index uint64) ([]byte, error) {
-	entries, err := l.src.Store.Entries(l.src.Replica, index, index+1, 0)
+	entries, err := storage.ReadEntries(l.src.Store, l.src.Replica, index, index+1, 0,
+		storage.ReadOptions{Class: l.class})
 	if err != nil {
 		return nil, err
 	}

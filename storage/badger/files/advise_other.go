@@ -27,3 +27,6 @@ func DisableReadahead(*os.File) {}
 
 // PunchHole is unsupported on this platform.
 func PunchHole(*os.File, int64, int64) error { return errors.ErrUnsupported }
+
+// IsCached returns false, because the state of the page cache is unknown on this platform.
+func IsCached(*os.File, int64, int64) bool { return false }

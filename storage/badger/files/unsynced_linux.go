@@ -2,8 +2,6 @@ package files
 
 import (
 	"os"
-	"slices"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -26,14 +24,6 @@ func evictFile(f *os.File) bool {
 	if unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) != nil {
 		return false
 	}
-	m, err := unix.Mmap(int(f.Fd()), 0, int(info.Size()), unix.PROT_READ, unix.MAP_SHARED)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = unix.Munmap(m) }()
-	// This also suffices on systems with larger pages.
-	resident := make([]byte, (len(m)+pageBytes-1)/pageBytes)
-	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)),
-		uintptr(unsafe.Pointer(&resident[0])))
-	return errno == 0 && !slices.ContainsFunc(resident, func(page byte) bool { return page&1 != 0 })
+	resident, ok := residentPages(f, 0, info.Size())
+	return ok && resident == 0
 }

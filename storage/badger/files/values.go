@@ -58,6 +58,11 @@ func (l *ValueLogReader) ReadAt(v ValueLocation, b []byte, offset int) error {
 	return err
 }
 
+// IsCached reports whether n bytes at an offset within a value are in the page cache.
+func (l *ValueLogReader) IsCached(v ValueLocation, offset, n int) bool {
+	return l.open(v.File) == nil && IsCached(l.file, v.Offset+int64(offset), int64(n))
+}
+
 // Prefetch starts reading v into the page cache.
 func (l *ValueLogReader) Prefetch(v ValueLocation) {
 	if canAdvise && l.open(v.File) == nil {

@@ -24,11 +24,11 @@ func (s checkedStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*
 	return entries, s.checkReadError(r, err, func() error { return s.probeEntries(r, lo, hi, maxBytes) })
 }
 
-// EntriesWithAlloc implements storage.AllocReader.
-func (s checkedStore) EntriesWithAlloc(
-	r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte,
+// ReadEntries implements storage.OptionReader.
+func (s checkedStore) ReadEntries(
+	r storage.ReplicaID, lo, hi, maxBytes uint64, o storage.ReadOptions,
 ) ([]*raftpb.Entry, error) {
-	entries, err := storage.EntriesWithAlloc(s.Store, r, lo, hi, maxBytes, alloc)
+	entries, err := storage.ReadEntries(s.Store, r, lo, hi, maxBytes, o)
 	return entries, s.checkReadError(r, err, func() error { return s.probeEntries(r, lo, hi, maxBytes) })
 }
 

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // logSource is the actor that sends rate-limited log chunks to rebuilding replicas on other nodes.
@@ -110,10 +113,19 @@ func (l *logSource) HandleBatch(messages []any) {
 	}
 }
 
+// copyReader reads logs in the Copy I/O class. Waiting delays only other copies, because the logSource
+// has no other work.
+type copyReader struct{ store storage.Store }
+
+// Entries implements raft.Reader.
+func (c copyReader) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	return storage.ReadEntries(c.store, r, lo, hi, maxBytes, storage.ReadOptions{Class: iosched.Copy})
+}
+
 // sendNextChunk reads and sends one chunk. If it is lost or exceeds the send window, the receiver
 // requests it again.
 func (l *logSource) sendNextChunk() {
-	c, bytes, err := l.source.Next(l.mgr.Store())
+	c, bytes, err := l.source.Next(copyReader{l.mgr.Store()})
 	l.rate.Reserve(l.mgr.nodeCtx.Now(), bytes)
 	l.throttle.Charge(c.To, bytes)
 	if err != nil {

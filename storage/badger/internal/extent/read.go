@@ -25,6 +25,11 @@ func (r *Reader) ReadAt(l Location, b []byte, offset int) error {
 	return err
 }
 
+// IsCached reports whether n bytes at an offset within an extent are in the page cache.
+func (r *Reader) IsCached(l Location, offset, n int) bool {
+	return r.open(l.File) == nil && files.IsCached(r.file, l.offset()+int64(offset), int64(n))
+}
+
 // Prefetch starts reading an extent into the page cache.
 func (r *Reader) Prefetch(l Location) {
 	if r.open(l.File) == nil {

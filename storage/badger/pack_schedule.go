@@ -1,0 +1,72 @@
+package badger
+
+import "github.com/troupe-mq/troupe/storage/iosched"
+
+// readWindow tracks the disk I/O of a sequence of packs. A pack holds one grant from its prefetch or
+// first cache miss until it has been read.
+type readWindow struct {
+	packs  []packRef       // the current pack and its successors
+	grants []iosched.Grant // for a prefix of packs; zero for a cached pack
+}
+
+// advance ends the read of the current pack.
+func (w *readWindow) advance() {
+	w.packs = w.packs[1:]
+	if len(w.grants) > 0 {
+		w.grants[0].Release()
+		w.grants = w.grants[1:]
+	}
+}
+
+// close releases the grants of the unread packs.
+func (w *readWindow) close() {
+	for _, grant := range w.grants {
+		grant.Release()
+	}
+	*w = readWindow{}
+}
+
+// admit blocks until n bytes at an offset within p, the current pack, may be read. Cached data
+// never waits. After a cache miss, admit also prefetches as many later packs as the scheduler allows.
+func (r *logReader) admit(p packRef, offset, n int) {
+	w := &r.window
+	// A reader waits only while it holds no grant. Otherwise, readers could wait for each other.
+	if len(w.grants) == 0 {
+		if r.isCached(p, offset, n) {
+			return
+		}
+		// The grant for a header also covers the subsequent read of the entries.
+		bytes := max(n, int(min(int64(p.bytes), r.budget)))
+		w.grants = append(w.grants, r.io.Acquire(r.class, bytes))
+	}
+	for len(w.grants) < len(w.packs) {
+		grant, ok := r.prefetch(w.packs[len(w.grants)])
+		if !ok {
+			return
+		}
+		w.grants = append(w.grants, grant)
+	}
+}
+
+// prefetch starts reading p into the page cache. It returns false if that would have to wait.
+func (r *logReader) prefetch(p packRef) (_ iosched.Grant, ok bool) {
+	if r.isCached(p, 0, p.bytes) {
+		return iosched.Grant{}, true
+	}
+	grant, ok := r.io.TryAcquire(r.class, p.bytes)
+	switch {
+	case !ok:
+	case p.isExtent():
+		r.extents.Prefetch(p.extent)
+	default:
+		r.values.Prefetch(p.value)
+	}
+	return grant, ok
+}
+
+func (r *logReader) isCached(p packRef, offset, n int) bool {
+	if p.isExtent() {
+		return r.extents.IsCached(p.extent, offset, n)
+	}
+	return r.values.IsCached(p.value, offset, n)
+}

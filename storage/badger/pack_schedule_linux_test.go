@@ -1,0 +1,133 @@
+package badger
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/iosched"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
+)
+
+// coldPacks is the number of packs in a cold log.
+const coldPacks = 3 * iosched.Depth
+
+// coldLog is replica 1 of a store. Its entries are in one file, which is not cached.
+type coldLog struct {
+	store *Store
+	path  string
+	data  []byte // of each entry
+}
+
+// forEachColdLog runs f in both storage modes.
+func forEachColdLog(t *testing.T, f func(*testing.T, coldLog)) {
+	for _, extents := range []bool{false, true} {
+		t.Run(fmt.Sprint("extents=", extents), func(t *testing.T) {
+			o := testOptions(t, t.TempDir())
+			o.DisableExtents = !extents
+			s, l := mustOpenWith(t, o), newLogGenerator(1, 1<<40, 200<<10)
+			fillRandom(l.data, 1)
+			for range coldPacks {
+				mustWrite(t, s, l.nextAppend(1))
+			}
+			path := files.Newest(o.Dir, "*.vlog")
+			if extents {
+				path = extentPath(o.Dir, indexedExtents(t, s, 1)[0])
+			}
+			mustClose(t, s)
+			s = mustOpenWith(t, o)
+			defer mustClose(t, s)
+			if err := evictFile(path); err != nil {
+				t.Skip(err)
+			}
+			polltest.Eventually(t, time.Minute, "the file is evicted", func(context.Context) error {
+				if n := cachedPages(t, path); n > 0 {
+					return fmt.Errorf("%d pages are cached (eviction error: %v)", n, evictFile(path))
+				}
+				return nil
+			})
+			f(t, coldLog{s, path, l.data})
+			awaitScheduler(t, s, 0, 0)
+		})
+	}
+}
+
+func (l coldLog) read(class iosched.Class, alloc func(int) []byte) error {
+	got, err := l.store.ReadEntries(1, 11, 11+coldPacks, 1<<30, storage.ReadOptions{Class: class, Alloc: alloc})
+	if err == nil && (len(got) != coldPacks || !allHaveData(got, l.data)) {
+		return fmt.Errorf("read %d entries, want %d with the written data", len(got), coldPacks)
+	}
+	return err
+}
+
+func awaitScheduler(t *testing.T, s *Store, outstanding, waiting int) {
+	t.Helper()
+	polltest.Eventually(t, time.Minute, "the expected scheduler state", func(context.Context) error {
+		if got := s.io.Stats(); got.Outstanding != outstanding || got.Waiting != waiting {
+			return fmt.Errorf("got %+v, want %d outstanding and %d waiting", got, outstanding, waiting)
+		}
+		return nil
+	})
+}
+
+// whileSaturated calls f while no background I/O can start.
+func whileSaturated(s *Store, f func()) {
+	for range iosched.Depth {
+		defer s.io.Acquire(iosched.Copy, 1).Release()
+	}
+	f()
+}
+
+func TestOnlyColdBackgroundReadsWait(t *testing.T) {
+	forEachColdLog(t, func(t *testing.T, l coldLog) {
+		results := make(chan error, 3)
+		whileSaturated(l.store, func() {
+			go func() { results <- l.read(iosched.Fetch, nil) }()
+			go func() { results <- storage.Verify(t.Context(), l.store, func(storage.VerifyProgress) {}) }()
+			go func() {
+				_, err := l.store.CheckTables()
+				results <- err
+			}()
+			awaitScheduler(t, l.store, iosched.Depth, cap(results))
+			if n := cachedPages(t, l.path); n > 0 {
+				t.Errorf("waiting readers loaded %d pages", n)
+			}
+			mustWrite(t, l.store, newLogGenerator(3, 1<<40, 100).nextAppend(1))
+			// The first read caches the data for the second.
+			for _, class := range []iosched.Class{iosched.Foreground, iosched.Fetch} {
+				if err := l.read(class, nil); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+		for range cap(results) {
+			if err := <-results; err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func TestColdReadPrefetchesUpToDepth(t *testing.T) {
+	forEachColdLog(t, func(t *testing.T, l coldLog) {
+		completed, maxOutstanding := 0, 0
+		err := l.read(iosched.Upload, func(n int) []byte {
+			if loaded := cachedPages(t, l.path) << 12 / len(l.data); loaded > completed+iosched.Depth {
+				t.Errorf("%d packs are loaded after %d reads", loaded, completed)
+			}
+			maxOutstanding = max(maxOutstanding, l.store.io.Stats().Outstanding)
+			completed++
+			return make([]byte, n)
+		})
+		// Between two packs, the grant of the first is already released.
+		if err != nil || maxOutstanding < iosched.Depth-1 {
+			t.Errorf("at most %d requests were outstanding, want %d (error %v)", maxOutstanding, iosched.Depth-1, err)
+		}
+		if got := l.store.io.Stats().Admitted[iosched.Upload]; got != coldPacks {
+			t.Errorf("%d requests were admitted for %d packs", got, coldPacks)
+		}
+	})
+}
