@@ -134,7 +134,8 @@ func TestIndexScanReportsLossOfOldEntries(t *testing.T) {
 				t.Errorf("read a lost entry: got %v, want ErrCorrupt", err)
 			}
 			found := finishScan()
-			if len(found) != 1 || !errors.Is(found[2], storage.ErrCorrupt) || !strings.Contains(found[2].Error(), reason) {
+			if len(found) != 1 || !errors.Is(found[2], storage.ErrCorrupt) ||
+				!strings.Contains(found[2].Error(), reason) {
 				t.Errorf("corrupt: %v, want replica 2", found)
 			}
 			if u := s.extents.dir.Usage(); u.Dead+u.Reclaimed > 0 {

@@ -16,11 +16,12 @@ func TestProgressIsRateLimited(t *testing.T) {
 		p := newOpenProgress(slog.New(slog.NewTextHandler(&log, nil)), func(status string) { got = append(got, status) })
 		p.startStep("a", 10)
 		for range 10 {
-			<-time.After(time.Second / 2)
+			time.Sleep(time.Second / 2) //nolint:forbidigo // advances the synctest clock
 			p.advance(1)
 		}
 		p.startStep("b", 0)
-		<-time.After(time.Hour) // A stalled step reports nothing.
+		// A stalled step reports nothing.
+		time.Sleep(time.Hour) //nolint:forbidigo // advances the synctest clock
 		want := []string{"a (0%)", "a (20%)", "a (40%)", "a (60%)", "a (80%)", "a (100%)", "b"}
 		if !slices.Equal(got, want) {
 			t.Errorf("got reports %q, want %q", got, want)

@@ -33,5 +33,7 @@ func (mgr *Manager) reportToRunningReplicas(pending map[storage.ReplicaID]error)
 		}
 	})
 	suspect := mgr.Disk.SuspectReplicas()
-	maps.DeleteFunc(pending, func(r storage.ReplicaID, _ error) bool { return suspect[r] != nil || mgr.Disk.IsRemoved(r) })
+	maps.DeleteFunc(pending, func(r storage.ReplicaID, _ error) bool {
+		return suspect[r] != nil || mgr.Disk.IsRemoved(r)
+	})
 }
