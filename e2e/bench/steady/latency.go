@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/nanosleep"
 )
 
 // MiB is the number of bytes in a mebibyte.
@@ -31,7 +33,7 @@ func pace(ctx context.Context, rate int, duration time.Duration, f func(due time
 	n := int(duration.Seconds() * float64(rate))
 	for i := 0; i < n && ctx.Err() == nil; i++ {
 		due := begin.Add(time.Duration(float64(i) / float64(rate) * float64(time.Second)))
-		sleepUntil(due)
+		nanosleep.Until(due)
 		f(due)
 	}
 }

@@ -1,4 +1,4 @@
-package steady
+package nanosleep
 
 import (
 	"time"
@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sleepUntil sleeps using nanosleep. Go timers in an idle process have a resolution of about 1 ms,
+// Until sleeps using nanosleep. Go timers in an idle process have a resolution of about 1 ms,
 // which is comparable to the measured latencies.
-func sleepUntil(at time.Time) {
+func Until(at time.Time) {
 	for left := time.Until(at); left > 0; left = time.Until(at) {
 		t := unix.NsecToTimespec(int64(left))
 		_ = unix.Nanosleep(&t, nil) // the loop retries after an interruption
