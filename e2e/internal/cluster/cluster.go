@@ -27,6 +27,7 @@ type Cluster struct {
 	flavor   Flavor
 	settings map[string]string
 	peers    []*Node // initial members
+	dataDirs []string
 	verify   bool
 	tls      bool                   // nodes also have a TLS listener
 	machine  func(id int32) Machine // nil runs all nodes on the local host
@@ -59,6 +60,9 @@ func WithTLSListener(keyStore string) Option {
 // WithCredentials adds TLS and SASL options to all clients of the cluster. A client's own SASL
 // mechanism takes precedence.
 func WithCredentials(options ...kgo.Opt) Option { return func(c *Cluster) { c.credentials = options } }
+
+// WithDataDirs sets the data directories of the first nodes, in order of ID.
+func WithDataDirs(dirs ...string) Option { return func(c *Cluster) { c.dataDirs = dirs } }
 
 // NoVerify skips the final replica comparison, for tests that leave replicas lost or unreachable.
 func NoVerify() Option { return func(c *Cluster) { c.verify = false } }

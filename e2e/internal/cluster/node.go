@@ -78,6 +78,9 @@ func (n *Node) MetricsAddr() string { return address(n.Ports.Metrics) }
 
 // Data returns the node's data directory.
 func (n *Node) Data() string {
+	if int(n.ID) <= len(n.c.dataDirs) {
+		return n.c.dataDirs[n.ID-1]
+	}
 	dir := filepath.Join(n.Dir, "data")
 	if n.machine == nil {
 		return dir
