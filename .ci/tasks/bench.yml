@@ -8,7 +8,7 @@ tasks:
     cmds: ['go run ./e2e/bench kafka {{.CLI_ARGS}}']
 
   bench:builds:
-    summary: Compare two or more Troupe binaries in alternating runs (-- BASELINE bin/troupe)
+    summary: Compare the cost of fixed work between Troupe binaries (-- BASELINE bin/troupe)
     deps: [binary]
     cmds: ['go run ./e2e/bench builds {{.CLI_ARGS}}']
 

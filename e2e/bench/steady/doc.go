@@ -2,6 +2,7 @@
 // Kafka, MirrorMaker and other builds, the soak and memory tests, and the costs of partitions,
 // stored data and compaction. docs/bench/README.md describes the method.
 //
-// A load runs continuously against a target, which samples it in fixed windows. Methods of target
-// abort the run on failure, like a test, and must be called on the goroutine that created it.
+// A load runs continuously against a target, which samples it in fixed windows. Builds are compared
+// with a fixedWorkload instead. Methods of target abort the run on failure, like a test, and must be
+// called on the goroutine that created it.
 package steady

@@ -1,8 +1,11 @@
 package steady
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"unsafe"
 
@@ -37,4 +40,20 @@ func evictMappedFiles(pid int, dir string) error {
 		}
 	}
 	return nil
+}
+
+// evictCachedFiles evicts the unmapped pages of the files in dir, without affecting other processes.
+func evictCachedFiles(dir string) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		f, err := os.Open(path)
+		if errors.Is(err, fs.ErrNotExist) { // deleted meanwhile
+			return nil
+		} else if err != nil {
+			return err
+		}
+		return errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
+	})
 }

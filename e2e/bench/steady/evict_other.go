@@ -5,3 +5,5 @@ package steady
 import "errors"
 
 func evictMappedFiles(int, string) error { return errors.ErrUnsupported }
+
+func evictCachedFiles(string) error { return errors.ErrUnsupported }

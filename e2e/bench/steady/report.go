@@ -19,6 +19,7 @@ type report interface {
 
 // save writes name.json, name.md and, if there are charts, name.svg to the output directory.
 func (o *options) save(name string, r report) error {
+	name = o.reportName(name)
 	path := filepath.Join(o.out, name)
 	page, err := strings.TrimSpace(r.markdown())+"\n", saveJSON(path+".json", r)
 	if charts := r.charts(); len(charts) > 0 {
@@ -48,10 +49,18 @@ func (e environment) heading(title string) string {
 	if len(e.Options.Brokers) > 0 {
 		subject = "Load generator"
 	}
+	if e.Options.Volume != nil {
+		title += " on modeled network volumes"
+	}
 	text := fmt.Sprintf("# %s\n\n%s on %s, %d cores, %s, Linux %s, %s.\n",
 		title, subject, m.CPU, m.Cores, m.Memory, m.Kernel, m.FileSystem)
 	if e.Options.RetentionMiB > 0 {
 		text += fmt.Sprintf("Window: %s. Retention: %d MiB per partition.\n", e.Options.Window, e.Options.RetentionMiB)
+	}
+	if v := e.Options.Volume; v != nil {
+		text += fmt.Sprintf("\n**Modeled results.** Each node has an emulated volume with %s latency, %d IOPS and "+
+			"%d MiB/s.\nThe model shares the CPUs with the brokers and has not been compared with a real volume.\n",
+			v.Latency, v.IOPS, v.MiBPerSecond)
 	}
 	return text + "\n"
 }

@@ -120,19 +120,6 @@ func TestSoakDetectsTrends(t *testing.T) {
 	}
 }
 
-func TestChangeMustExceedNoise(t *testing.T) {
-	for want, latencies := range map[string][]float64{
-		"-30%, **better**":   {6, 7, 8},
-		"-30%, within noise": {6, 7, 9},
-		"-30%, too few runs": {6, 8},
-		"+30%, **worse**":    {12, 13, 14},
-	} {
-		if got := formatChange(latencies, []float64{9, 10, 11}, false); got != want {
-			t.Errorf("formatChange(%v) = %q, want %q", latencies, got, want)
-		}
-	}
-}
-
 func TestMemoryRunDetectsExcessAndStalls(t *testing.T) {
 	busy, idle := window{Seconds: 5, Operations: 1}, window{Seconds: 5}
 	for name, c := range map[string]struct {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/volume"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -31,6 +32,7 @@ type options struct {
 	JSONRate     int           `json:"json_rate,omitempty"`
 	JITFactor    int           `json:"jit_factor,omitempty"`
 	Brokers      []string      `json:"brokers,omitempty"`
+	Volume       *volume.Model `json:"volume,omitempty"` // nil selects the local disk
 }
 
 // newCommand returns a command with the common flags. SIGINT and SIGTERM cancel run's context.
@@ -94,7 +96,8 @@ func (o *options) withTarget(ctx context.Context, nodes int, settings []cluster.
 		return o.withCluster(ctx, nil, f)
 	}
 	return withHost(func(h *Host) error {
-		return o.withCluster(ctx, startCluster(h, nodes, settings...), f)
+		_, onVolumes := o.mountVolumes(h, nodes)
+		return o.withCluster(ctx, startCluster(h, nodes, append(slices.Clip(settings), onVolumes)...), f)
 	})
 }
 
@@ -126,16 +129,23 @@ func startCluster(h *Host, nodes int, settings ...cluster.Option) (c *cluster.Cl
 // withCluster calls f with the local cluster c, or with the cluster at o.Brokers if c is nil.
 func (o *options) withCluster(ctx context.Context, c *cluster.Cluster, f func(*target)) error {
 	return withHost(func(h *Host) error {
-		t := &target{Host: h, options: o, ctx: ctx, cluster: c, seeds: o.Brokers, started: time.Now()}
 		if c != nil {
 			syncDisks()
-			t.seeds = c.Seeds()
 		}
-		t.admin = kadm.NewClient(t.newClient())
-		h.Cleanup(t.admin.Close)
-		f(t)
+		f(o.newTarget(ctx, h, c))
 		return nil
 	})
+}
+
+// newTarget connects to c, or to o.Brokers if c is nil, until h finishes.
+func (o *options) newTarget(ctx context.Context, h *Host, c *cluster.Cluster) *target {
+	t := &target{Host: h, options: o, ctx: ctx, cluster: c, seeds: o.Brokers, started: time.Now()}
+	if c != nil {
+		t.seeds = c.Seeds()
+	}
+	t.admin = kadm.NewClient(t.newClient())
+	h.Cleanup(t.admin.Close)
+	return t
 }
 
 // check aborts the run if an operation failed.

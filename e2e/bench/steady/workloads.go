@@ -115,6 +115,15 @@ func (r *runner) measureRate() {
 	r.measureLoad(r.startOpenLoop("rate", r.createTopic("rate", partitions), 2000, 0, newDefaultRecord), 30, 2)
 }
 
+// createBacklog returns a new topic that contains batches of at most four records.
+func (t *target) createBacklog(sizeMiB int) string {
+	topic := t.createTopic("backlog", partitions)
+	cl := t.newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(5*recordBytes))
+	defer cl.Close()
+	t.produceAll(cl, sizeMiB*MiB/recordBytes, func(int) *kgo.Record { return newRecord(recordBytes) })
+	return topic
+}
+
 func (r *runner) measureBacklog() {
 	topic := r.createBacklog(2 * int(r.RetentionMiB))
 	r.readRepeatedly(topic, r.Window, func() {}) // fills the page cache and warms up the fetch path

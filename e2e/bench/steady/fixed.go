@@ -1,0 +1,129 @@
+package steady
+
+import (
+	"context"
+	"crypto/tls"
+	"slices"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/volume"
+)
+
+// fixedWorkload repeats an operation that waits for its responses. Unlike a load, it sends the same
+// requests at any broker speed, so its costs can be compared between builds.
+type fixedWorkload struct {
+	name        string
+	nodes       int
+	perTurn     int // operations that take about 20 ms
+	warmUpTurns int
+	prepare     func(*fixedTarget) operation
+}
+
+// operation performs one unit of work and returns its latency.
+type operation func() time.Duration
+
+// The warm-up of workloads with retention fills all partitions.
+var fixedWorkloads = []fixedWorkload{
+	{"one", 3, 20, 10, traffic{partitions: 1, records: 1}.prepareProduce},
+	{"idempotent", 3, 20, 10, traffic{partitions: 1, records: 1, idempotent: true}.prepareProduce},
+	{"fan", 3, 3, 20, traffic{partitions: 32, records: 1}.prepareProduce},
+	{"zstd", 3, 8, 10, traffic{partitions: 1, records: 64, idempotent: true, zstd: true}.prepareProduce},
+	{"bulk", 3, 2, 40, traffic{partitions: 8, records: 128, retention: true}.prepareProduce},
+	{"store", 1, 2, 70, traffic{partitions: 16, records: 128, retention: true}.prepareProduce},
+	{"tls", 1, 8, 10, traffic{partitions: 1, records: 64, idempotent: true, tls: true}.prepareTail},
+	{"tail", 1, 10, 10, traffic{partitions: 1, records: 1}.prepareTail},
+	{"tail300", 1, 10, 10, traffic{partitions: 300, records: 1}.prepareTail},
+	{"backlog", 1, 1, 5, traffic{partitions: 64, records: 4}.prepareBacklog},
+	{"cold", 1, 1, 1, traffic{partitions: 64, records: 4}.prepareColdBacklog},
+}
+
+// fixedTarget is a cluster that is ready to run a fixedWorkload.
+type fixedTarget struct {
+	*target
+	tls     *tls.Config      // trusts the brokers
+	volumes []*volume.Volume // empty on the local disk
+	operate operation
+}
+
+// startFixed starts a cluster that runs until h finishes, and prepares w on it.
+func (o *options) startFixed(ctx context.Context, h *Host, w fixedWorkload, settings ...cluster.Option) *fixedTarget {
+	listener, clientTLS, err := setUpTLS(h)
+	if err != nil {
+		h.Fatalf("create a TLS certificate: %v", err)
+	}
+	volumes, onVolumes := o.mountVolumes(h, w.nodes)
+	defaults := []cluster.Option{listener, onVolumes, cluster.Set("log.retention.check.interval.ms", "1000")}
+	c := startCluster(h, w.nodes, slices.Concat(defaults, settings)...)
+	t := &fixedTarget{target: o.newTarget(ctx, h, c), tls: clientTLS, volumes: volumes}
+	t.operate = w.prepare(t)
+	return t
+}
+
+// traffic describes the topic and requests of a fixedWorkload.
+type traffic struct {
+	partitions int32
+	records    int // per batch, of about recordBytes each
+
+	retention  bool // 8 MiB per partition
+	idempotent bool
+	zstd       bool // compressed JSON instead of random bytes
+	tls        bool
+}
+
+// prepareProduce returns an operation that writes one batch to each partition.
+func (tr traffic) prepareProduce(t *fixedTarget) operation {
+	c := t.newFixedClient(tr)
+	return func() time.Duration {
+		start := time.Now()
+		c.produce(tr.partitions)
+		return time.Since(start)
+	}
+}
+
+// prepareTail returns an operation that delivers one batch to a fetch that waits on all partitions.
+func (tr traffic) prepareTail(t *fixedTarget) operation {
+	c := t.newFixedClient(tr)
+	c.rewind()
+	t.check(c.fetch(0), "create a fetch session")
+	return func() time.Duration {
+		fetched := make(chan error, 1)
+		go func() { fetched <- c.fetch(1) }()
+		t.pause(time.Millisecond) // lets the fetch arrive first
+		start := time.Now()
+		c.produce(1)
+		t.check(<-fetched, "fetch")
+		return time.Since(start)
+	}
+}
+
+// backlogBatches is the number of batches in each partition of a backlog.
+const backlogBatches = 128
+
+// prepareBacklog fills a topic and returns an operation that reads all of it.
+func (tr traffic) prepareBacklog(t *fixedTarget) operation {
+	c := t.newFixedClient(tr)
+	for range backlogBatches {
+		c.produce(tr.partitions)
+	}
+	// The restart empties the write buffer and the record cache.
+	t.nodes()[0].Stop()
+	t.nodes()[0].Restart()
+	c.connect()
+	return func() time.Duration {
+		start := time.Now()
+		c.rewind()
+		t.check(c.fetch(backlogBatches*int(tr.partitions)), "fetch")
+		return time.Since(start)
+	}
+}
+
+// prepareColdBacklog is like prepareBacklog, but each operation reads from disk.
+func (tr traffic) prepareColdBacklog(t *fixedTarget) operation {
+	read, n := tr.prepareBacklog(t), t.nodes()[0]
+	return func() time.Duration {
+		t.check(evictMappedFiles(n.Pid(), n.Data()), "evict mapped files")
+		t.check(evictCachedFiles(n.Data()), "evict cached files")
+		return read()
+	}
+}
