@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/volume"
 )
 
 const kafkaVersion = "4.4.0"
@@ -31,6 +32,8 @@ const (
 	troupeBadger = "troupe-badger"
 	existing     = "existing"
 )
+
+var localSystems = []string{kafka, kafkaFsync, troupe, troupeBadger}
 
 // comparison is the content of comparison.json.
 type comparison struct {
@@ -57,25 +60,27 @@ type compareOptions struct {
 	rounds        int
 	systems, only []string
 
-	tlsListener cluster.Option
-	tlsClient   *tls.Config
-	sharedKafka func() *cluster.Cluster // starts the cluster on the first call
+	tlsListener  cluster.Option
+	tlsClient    *tls.Config
+	sharedKafka  func() *cluster.Cluster // starts the cluster on the first call
+	kafkaVolumes []*volume.Volume
 }
 
 // compareCommand returns the command that compares Troupe with Apache Kafka.
 func compareCommand() *cobra.Command {
-	o := &compareOptions{}
+	o := &compareOptions{options: options{Window: 2500 * time.Millisecond}}
 	c := o.newCommand("kafka", "Compare Troupe with Apache Kafka in steady state, resuming from --out", o.compare)
 	o.addLoadFlags(c)
+	o.addVolumeFlag(c)
 	f := c.Flags()
 	f.IntVar(&o.rounds, "rounds", 1, "total runs per system; 0 only regenerates the table and plots")
-	f.StringSliceVar(&o.systems, "systems", []string{kafka, troupe, troupeBadger},
-		"systems to measure; "+kafkaFsync+" is also available")
+	f.StringSliceVar(&o.systems, "systems", localSystems, "systems to measure")
 	f.IntVar(&o.JSONRate, "json-rate", 1000, "records per second in the json workload")
 	f.IntVar(&o.JITFactor, "jit-factor", 1, "multiplier of the JIT warm-up limits; 0 warms up for two windows")
 	f.StringSliceVar(&o.only, "only", workloadNames(), "workloads to run")
 	f.StringSliceVar(&o.Brokers, "brokers", nil, "saturate and measure this existing cluster instead (host:port)")
 	c.MarkFlagsMutuallyExclusive("brokers", "systems")
+	c.MarkFlagsMutuallyExclusive("brokers", "volume")
 	return c
 }
 
@@ -97,7 +102,7 @@ func checkNames(flag string, names []string, valid ...string) error {
 
 func (o *compareOptions) compare(ctx context.Context) error {
 	if err := errors.Join(checkNames("--only", o.only, workloadNames()...),
-		checkNames("--systems", o.systems, kafka, troupe, troupeBadger, kafkaFsync)); err != nil {
+		checkNames("--systems", o.systems, localSystems...)); err != nil {
 		return err
 	}
 	if o.rounds < 0 || o.JITFactor < 0 || o.JSONRate < 1 {
@@ -131,6 +136,12 @@ func (c *comparison) findRun(system string, round int) (r *run, added bool) {
 	return r, true
 }
 
+// systemOrder returns the systems of a round, which is counted from 1. Their order rotates.
+func (o *compareOptions) systemOrder(round int) []string {
+	first := (round - 1) % max(1, len(o.systems))
+	return slices.Concat(o.systems[first:], o.systems[:first])
+}
+
 // runRounds executes the missing and failed runs and saves the results after each. It continues
 // after a failed run.
 func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Context, *run) error) error {
@@ -140,8 +151,7 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 	}
 	var failures error
 	for round := range o.rounds {
-		for i := range o.systems {
-			system := o.systems[(i+round)%len(o.systems)] // each system runs once in each position
+		for _, system := range o.systemOrder(round + 1) {
 			if ctx.Err() != nil {
 				break
 			}
@@ -165,7 +175,7 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 
 // loadComparison returns the saved comparison, or a new comparison if it has no results.
 func (o *compareOptions) loadComparison() (*comparison, error) {
-	c, path := &comparison{}, filepath.Join(o.out, "comparison.json")
+	c, path := &comparison{}, filepath.Join(o.out, o.reportName("comparison")+".json")
 	text, err := os.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(text, c)
@@ -184,7 +194,7 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 	}
 	fingerprint := fmt.Sprintf("%x", sha256.Sum256(
 		fmt.Appendln(binary, kafkaVersion, o.Window, o.RetentionMiB, o.Producers, o.JSONRate, o.JITFactor,
-			o.Brokers, o.only)))
+			o.Brokers, o.only, o.Volume)))
 	c.Runs = slices.DeleteFunc(c.Runs, func(r *run) bool { return r.Failure != "" && len(r.Values) == 0 })
 	if len(c.Runs) == 0 {
 		return &comparison{environment: o.describe(), Fingerprint: fingerprint}, nil
@@ -206,7 +216,9 @@ func (o *compareOptions) startKafka(ctx context.Context, h *Host) *cluster.Clust
 	if err != nil {
 		h.Fatal(err)
 	}
-	return startCluster(h, 3, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}), o.tlsListener,
+	volumes, onVolumes := o.mountVolumes(h, 3)
+	o.kafkaVolumes = volumes
+	return startCluster(h, 3, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}), o.tlsListener, onVolumes,
 		cluster.Set("offsets.topic.num.partitions", "3"), cluster.Set("transaction.state.log.num.partitions", "3"))
 }
 
@@ -257,7 +269,7 @@ func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
 	}
 	if isKafka(r.System) && ctx.Err() == nil {
 		err = errors.Join(err, withHost(func(*Host) error {
-			return o.withCluster(ctx, o.sharedKafka(), func(t *target) { o.quiesceKafka(t, r.Round) })
+			return o.withCluster(ctx, o.sharedKafka(), func(t *target) { o.quiesceKafka(t, r) })
 		}))
 	}
 	return err
@@ -268,7 +280,7 @@ func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
 func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(workload) error) (failures error) {
 	for _, w := range workloads {
 		pending := slices.Contains(o.only, w.name) && !slices.Contains(r.Completed, w.name)
-		if !pending || w.localOnly && r.System == existing || ctx.Err() != nil {
+		if !pending || w.skippedOn == r.System || ctx.Err() != nil {
 			continue
 		}
 		Logf("round %d, %s, %.0f s: %s", r.Round, r.System, time.Since(r.Started).Seconds(), w.name)
@@ -284,8 +296,9 @@ func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(
 
 // quiesceKafka keeps Kafka from disturbing the next run. It waits for delayed file deletion if
 // another run may need the cluster, and removes the cluster otherwise.
-func (o *compareOptions) quiesceKafka(t *target, round int) {
-	if round < o.rounds || slices.Contains(o.systems, kafka) && slices.Contains(o.systems, kafkaFsync) {
+func (o *compareOptions) quiesceKafka(t *target, r *run) {
+	order := o.systemOrder(r.Round)
+	if r.Round < o.rounds || slices.ContainsFunc(order[slices.Index(order, r.System)+1:], isKafka) {
 		for start := time.Now(); t.diskBytes() > 512<<20 && time.Since(start) < requestTimeout; {
 			t.pause(time.Second)
 		}
@@ -294,5 +307,8 @@ func (o *compareOptions) quiesceKafka(t *target, round int) {
 	for _, n := range t.nodes() {
 		n.Crash()
 		t.check(os.RemoveAll(n.Data()), "delete Kafka's data")
+	}
+	for _, v := range o.kafkaVolumes {
+		t.check(v.Close(), "remove Kafka's volume")
 	}
 }

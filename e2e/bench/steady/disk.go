@@ -11,10 +11,11 @@ import (
 )
 
 // measureDiskLimits measures one writer that syncs each MiB. It appends to new files while it
-// deletes old files, and then overwrites the remaining files.
+// deletes old files, and then overwrites the remaining files. It also measures the latency of small
+// synchronous overwrites.
 func (r *runner) measureDiskLimits() {
 	const fileMiB, retainedFiles = 128, 8
-	dir, err := os.MkdirTemp(r.dir, "troupe-bench-disk-")
+	dir, err := os.MkdirTemp(filepath.Dir(r.nodes()[0].Data()), "troupe-bench-disk-")
 	r.check(err, "create a directory")
 	defer os.RemoveAll(dir)
 	measure := func(open func(path string) (*os.File, error), ring int) (files int, rate float64) {
@@ -38,4 +39,16 @@ func (r *runner) measureDiskLimits() {
 	var files int
 	files, r.Values["disk.append"] = measure(replace, retainedFiles)
 	_, r.Values["disk.overwrite"] = measure(open, min(files, retainedFiles))
+
+	f, err := open(filepath.Join(dir, "small"))
+	r.check(err, "create a file")
+	defer f.Close()
+	latencies := make([]time.Duration, 200)
+	for i := range latencies {
+		start := time.Now()
+		_, err := f.WriteAt(newRecord(4<<10).Value, 0)
+		r.check(err, "measure the disk")
+		latencies[i] = time.Since(start)
+	}
+	r.Values["disk.latency"] = summarizeLatencies(latencies).P50
 }

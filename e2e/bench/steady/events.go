@@ -59,7 +59,7 @@ func (r *runner) measureJSON() {
 	defer producer.stop()
 	w := r.measureLoad(r.startConsumers("json",
 		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-1")),
-		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-2"))), 12, 4)
+		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-2"))), 24, 4)
 	r.check(context.Cause(producer.ctx), "produce")
 	if want := float64(2 * r.JSONRate); math.Abs(w.rate()-want) > tolerance*want {
 		r.warn("json delivered %.0f records/s instead of %.0f", w.rate(), want)
@@ -67,9 +67,7 @@ func (r *runner) measureJSON() {
 	if r.cluster == nil {
 		return
 	}
-	percent := 100 / w.Seconds / float64(runtime.NumCPU())
-	busy := percent * (w.Usage.CPU + w.ClientCPU)
-	r.Values["json.brokers"], r.Values["json.busy"] = percent*w.Usage.CPU, busy
+	busy := 100 * (w.Usage.CPU + w.ClientCPU) / w.Seconds / float64(runtime.NumCPU())
 	if busy > maxBusyPercent {
 		r.warn("json used %.0f%% of all cores (reduce --json-rate)", busy)
 	}

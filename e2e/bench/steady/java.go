@@ -22,7 +22,7 @@ var (
 
 // measureJavaTools runs kafka-producer-perf-test and then kafka-consumer-perf-test.
 func (r *runner) measureJavaTools() {
-	topic, records := r.createTopic("java", partitions), max(1, int(100_000*r.Window.Seconds()))
+	topic, records := r.createTopic("java", partitions), max(1, int(200_000*r.Window.Seconds()))
 	before := r.usage()
 	produced := r.runJavaTool("ProducerPerformance", topic, records, producerSummary,
 		"--record-size", fmt.Sprint(recordBytes), "--throughput", "-1",

@@ -116,13 +116,15 @@ func (q *quickRun) measureLoad(t *target, l *load) {
 		defer func() { t.check(<-saved, "save the CPU profile") }()
 	}
 	w := t.sample(q.Series, q.windows, l)
-	produced, p50, p99 := w.sizeMiB(), "", ""
+	produced := w.sizeMiB()
+	var p50, p99, cpu string
 	if len(w.latencies) > 0 {
 		p50, p99 = formatNumber(w.P50), formatNumber(w.P99)
+	} else { // At a fixed rate, batches shrink until the brokers use the available CPU.
+		cpu = formatNumber(1024 * w.Usage.CPU / produced)
 	}
 	q.loads, q.rows = append(q.loads, l.name), append(q.rows, []string{
-		l.name, formatNumber(w.rate()), formatNumber(w.mibPerSecond()), p50, p99,
-		formatNumber(1024 * w.Usage.CPU / produced),
+		l.name, formatNumber(w.rate()), formatNumber(w.mibPerSecond()), p50, p99, cpu,
 		formatNumber(mib(w.Usage.Written) / float64(len(t.nodes())) / produced), formatNumber(w.residentMiB()),
 	})
 }

@@ -3,6 +3,8 @@ package steady
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -165,5 +167,31 @@ func TestComparisonRepeatsOnlyFailedWorkloads(t *testing.T) {
 	}
 	if c, err := o.loadComparison(); err != nil || len(c.Runs) != 1 || len(c.Runs[0].Values) != 3 {
 		t.Errorf("loaded %+v, %v, want one run with three values", c, err)
+	}
+}
+
+func TestComparisonSeparatesAndLabelsModeledResults(t *testing.T) {
+	o := &compareOptions{options: options{out: t.TempDir(), binary: "doc.go"}, rounds: 1, systems: localSystems}
+	execute := func(_ context.Context, r *run) error {
+		r.Values["rate.p50"] = map[string]float64{kafka: 1, kafkaFsync: 8, troupe: 2}[r.System]
+		return nil
+	}
+	err := errors.Join(
+		o.runRounds(t.Context(), execute), o.parseVolume(defaultVolume), o.runRounds(t.Context(), execute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, modeled := range map[string]bool{"comparison.md": false, "comparison-modeled.md": true} {
+		page, err := os.ReadFile(filepath.Join(o.out, name))
+		if err != nil || strings.Contains(string(page), "1ms latency, 3000 IOPS and 125 MiB/s") != modeled {
+			t.Errorf("%s: error %v, want a label: %t, got:\n%s", name, err, modeled, page)
+		}
+		if !strings.Contains(string(page), "| 0.25× |\n") {
+			t.Errorf("%s lacks the ratio to Kafka with fsync:\n%s", name, page)
+		}
+	}
+	o.Volume.IOPS++
+	if o.runRounds(t.Context(), execute) == nil {
+		t.Error("results of different models were combined")
 	}
 }

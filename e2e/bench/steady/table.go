@@ -18,7 +18,7 @@ type goal struct {
 	absolute bool // otherwise the bound is relative to Kafka without fsync
 }
 
-// Bulk throughput also meets its goal if the replicas together reach minDiskShare percent of the
+// Bulk throughput also meets its goal if the replicas on one disk reach minDiskShare percent of its
 // overwrite limit.
 const (
 	diskShareKey = "bulk.disk-share"
@@ -32,9 +32,10 @@ func memoryRow(load, title string) row {
 var rows = []row{
 	{"disk.append", "Disk limit, append, MiB/s", goal{absolute: true}},
 	{"disk.overwrite", "Disk limit, overwrite, MiB/s", goal{absolute: true}},
+	{"disk.latency", "Disk latency, synchronous 4 KiB overwrite, p50, ms", goal{absolute: true}},
 	{"bulk.initial", "Saturating produce, first 2 windows (not warmed up), MiB/s", goal{}},
 	{"bulk.steady", "Saturating produce, retention active, MiB/s", goal{min: 1.3}},
-	{diskShareKey, "Throughput of three replicas, % of the overwrite limit", goal{}},
+	{diskShareKey, "Throughput of the replicas on one disk, % of the overwrite limit", goal{}},
 	{"bulk.sustained", "Throughput with retention ÷ initial throughput", goal{absolute: true}},
 	{"bulk.cpu", "Broker CPU time with retention, s/GiB", goal{max: 0.6}},
 	{"partitions.steady", "1,000 saturated partitions, MiB/s", goal{min: 3}},
@@ -43,8 +44,6 @@ var rows = []row{
 	{"json.rate", "Compressed JSON, records/s delivered to two consumers", goal{}},
 	{"json.p50", "Compressed JSON, end-to-end p50, ms", goal{}},
 	{"json.p99", "Compressed JSON, end-to-end p99, ms", goal{max: 0.5}},
-	{"json.brokers", "Compressed JSON, CPU use of brokers, % of all cores", goal{}},
-	{"json.busy", "Compressed JSON, CPU use of brokers and clients, % of all cores", goal{}},
 	{"tls.steady", "TLS, saturating produce, MiB/s", goal{}},
 	{"tls.consumed", "TLS, concurrent consumer, MiB/s", goal{}},
 	{"tls.cpu", "TLS, broker CPU time, s/GiB produced", goal{}},
@@ -136,7 +135,7 @@ func (c *comparison) markdown() string {
 	for _, r := range c.Runs {
 		counts[r.System]++
 	}
-	systems := slices.DeleteFunc([]string{kafka, kafkaFsync, troupe, troupeBadger, existing},
+	systems := slices.DeleteFunc(append(slices.Clone(localSystems), existing),
 		func(s string) bool { return counts[s] == 0 })
 	header := []string{"Median (range)"}
 	for _, s := range systems {
@@ -145,6 +144,10 @@ func (c *comparison) markdown() string {
 	modes := slices.DeleteFunc([]string{troupe, troupeBadger}, func(s string) bool { return counts[s] == 0 })
 	for _, s := range modes {
 		header = append(header, systemTitles[s]+" ÷ Kafka", "Goal")
+	}
+	hasFsyncRatio := counts[troupe] > 0 && counts[kafkaFsync] > 0
+	if hasFsyncRatio {
+		header = append(header, systemTitles[troupe]+" ÷ "+systemTitles[kafkaFsync])
 	}
 	table := [][]string{header}
 	for _, r := range rows {
@@ -156,6 +159,10 @@ func (c *comparison) markdown() string {
 			for _, s := range modes {
 				ratio, verdict := c.evaluate(s, r)
 				cells = append(cells, ratio, verdict)
+			}
+			if hasFsyncRatio {
+				ratio, _ := r.goal.evaluate(c.values(troupe, r.key), c.values(kafkaFsync, r.key))
+				cells = append(cells, ratio)
 			}
 			table = append(table, append([]string{r.title}, cells...))
 		}
@@ -188,6 +195,9 @@ func formatRange(values []float64) string {
 func (c *comparison) charts() []chart {
 	plot := func(title, load string, value func(window) float64) chart {
 		ch := chart{title: title, xLabel: "seconds, including warm-up"}
+		if c.Options.Volume != nil {
+			ch.xLabel += ", on modeled volumes"
+		}
 		for _, r := range c.Runs {
 			ch.lines = append(ch.lines, line{r.System, overTime(r.Series[load], value)})
 		}

@@ -1,6 +1,7 @@
 package steady
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,8 +57,9 @@ func (o *options) newCommand(name, summary string, run func(context.Context) err
 	return c
 }
 
+// addWindowFlag registers --window. Its default is o.Window, if that is set.
 func (o *options) addWindowFlag(c *cobra.Command) {
-	c.Flags().DurationVar(&o.Window, "window", 5*time.Second, "duration of a sampling window")
+	c.Flags().DurationVar(&o.Window, "window", cmp.Or(o.Window, 5*time.Second), "duration of a sampling window")
 }
 
 // addLoadFlags registers the flags of commands that sample a saturating load.

@@ -47,7 +47,7 @@ func (r *runner) measureTLS() {
 	consumer := r.startConsumers("tls-consumer", r.newClient(kgo.ConsumeTopics(topic)))
 	defer consumer.stop()
 	r.awaitStart(consumer)
-	const windows = 2
-	r.recordThroughput("tls", r.measureLoad(producer, 6, windows, consumer))
+	const windows = 4
+	r.recordThroughput("tls", r.measureLoad(producer, 12, windows, consumer))
 	r.Values["tls.consumed"] = r.Series.last(windows, consumer).mibPerSecond()
 }

@@ -21,23 +21,23 @@ type runner struct {
 type workload struct {
 	name      string
 	run       func(*runner)
-	localOnly bool // skipped on an existing cluster
+	skippedOn string // a system that cannot run the workload, or whose results would equal Troupe's
 }
 
 // workloads share Kafka's cluster, so that its JVMs warm up only once. The saturating workloads are
 // last, because their background work would affect the latencies of the others.
 var workloads = []workload{
-	{"rate", (*runner).measureRate, false},
-	{"sequential", (*runner).measureSequential, false},
-	{"json", (*runner).measureJSON, false},
-	{"transactions", (*runner).measureTransactions, false},
-	{"groups", (*runner).measureGroups, false},
-	{"backlog", (*runner).measureBacklog, false},
-	{"disk", (*runner).measureDiskLimits, true},
-	{"saturation", (*runner).measureSaturation, false},
-	{"tls", (*runner).measureTLS, true},
-	{"java", (*runner).measureJavaTools, false},
-	{"partitions", (*runner).measurePartitions, false},
+	{"rate", (*runner).measureRate, troupeBadger},
+	{"sequential", (*runner).measureSequential, troupeBadger},
+	{"json", (*runner).measureJSON, troupeBadger},
+	{"transactions", (*runner).measureTransactions, troupeBadger},
+	{"groups", (*runner).measureGroups, troupeBadger},
+	{"backlog", (*runner).measureBacklog, ""},
+	{"disk", (*runner).measureDiskLimits, existing},
+	{"saturation", (*runner).measureSaturation, ""},
+	{"tls", (*runner).measureTLS, existing},
+	{"java", (*runner).measureJavaTools, ""},
+	{"partitions", (*runner).measurePartitions, ""},
 }
 
 // readWindows is the minimum total duration of measured reads.
@@ -112,7 +112,7 @@ func (r *runner) recordThroughput(name string, w window) {
 }
 
 func (r *runner) measureRate() {
-	r.measureLoad(r.startOpenLoop("rate", r.createTopic("rate", partitions), 2000, 0, newDefaultRecord), 30, 2)
+	r.measureLoad(r.startOpenLoop("rate", r.createTopic("rate", partitions), 2000, 0, newDefaultRecord), 60, 2)
 }
 
 // createBacklog returns a new topic that contains batches of at most four records.
@@ -126,7 +126,7 @@ func (t *target) createBacklog(sizeMiB int) string {
 
 func (r *runner) measureBacklog() {
 	topic := r.createBacklog(2 * int(r.RetentionMiB))
-	r.readRepeatedly(topic, r.Window, func() {}) // fills the page cache and warms up the fetch path
+	r.readRepeatedly(topic, readWindows*r.Window, func() {}) // fills the page cache and warms up the fetch path
 	w := r.readRepeatedly(topic, readWindows*r.Window, func() {})
 	r.Values["backlog.cached"] = w.mibPerSecond()
 	r.recordUsage("backlog", w)
@@ -135,15 +135,15 @@ func (r *runner) measureBacklog() {
 
 func (r *runner) measurePartitions() {
 	l := r.startSaturating("partitions", r.createTopic("partitions", busyPartitions), r.Producers)
-	r.recordThroughput(l.name, r.measureLoad(l, 8, 4))
+	r.recordThroughput(l.name, r.measureLoad(l, 16, 6))
 }
 
 func (r *runner) measureTransactions() {
-	r.measureLoad(r.startTransactions(20), 4, 2)
-	r.measureLoad(r.startTransactions(1), 2, 2)
+	r.measureLoad(r.startTransactions(20), 8, 2)
+	r.measureLoad(r.startTransactions(1), 4, 2)
 }
 
-func (r *runner) measureSequential() { r.measureLoad(r.startSequential(), 6, 2) }
+func (r *runner) measureSequential() { r.measureLoad(r.startSequential(), 12, 2) }
 
 // measureGroups measures offset commits and KIP-848 rebalances. Heartbeat intervals dominate the
 // rebalance times, so those need no warm-up.
@@ -154,7 +154,7 @@ func (r *runner) measureGroups() {
 		start, offsets := time.Now(), kadm.Offsets{}
 		offsets.AddOffset(name, 0, start.UnixMicro(), -1)
 		l.record(start, kadm.NewClient(cl).CommitAllOffsets(l.ctx, name, offsets))
-	}, r.newClient()), 2, 2)
+	}, r.newClient()), 4, 2)
 	r.Values["group.join"], r.Values["group.leave"] = r.measureRebalances(name, size)
 }
 
@@ -176,13 +176,14 @@ func (t *target) awaitRetention(topic string, wait func()) {
 }
 
 func (r *runner) measureSaturation() {
-	const uniformWindows, mixedWindows = 2, 6
+	// The measurement spans several retention checks and the kernel's writeback delay of 30 s.
+	const uniformWindows, mixedWindows = 2, 12
 	lowTopic := r.createTopic("low-rate", 1)
 	topic, bulk := r.startBulk()
 	defer bulk.stop()
 	r.Values["bulk.initial"] = r.sample(r.Series, 2, bulk).mibPerSecond()
 	r.awaitRetention(topic, func() { r.sample(r.Series, 1, bulk) })
-	r.awaitJIT(bulk, 8)
+	r.awaitJIT(bulk, 16)
 	uniform := r.Series.last(uniformWindows, bulk)
 
 	low := r.startLowRate(lowTopic)
@@ -200,7 +201,11 @@ func (r *runner) measureSaturation() {
 	if r.cluster == nil {
 		return
 	}
-	r.recordRatio(diskShareKey, 100*float64(len(r.nodes()))*mixed.mibPerSecond(), r.Values["disk.overwrite"])
+	replicasPerDisk := len(r.nodes())
+	if r.Volume != nil {
+		replicasPerDisk = 1
+	}
+	r.recordRatio(diskShareKey, 100*float64(replicasPerDisk)*mixed.mibPerSecond(), r.Values["disk.overwrite"])
 	r.recordRatio("uniform.reads", 100*mib(uniform.Usage.Read), mib(uniform.Usage.Written))
 	r.recordRatio("mixed.reads", 100*mib(mixed.Usage.Read), mib(mixed.Usage.Written))
 	r.Values["disk"] = mixed.diskMiB()
@@ -231,7 +236,7 @@ func (r *runner) measureColdReads(name, topic string) {
 		}
 		r.cluster.WaitReady()
 	}
-	r.pause(r.Window) // lets retention finish
+	r.pause(2 * r.Window) // lets retention finish
 	r.cluster.WaitInSync(topic)
 	w := r.readRepeatedly(topic, readWindows*r.Window, func() {
 		syncDisks()            // dirty pages cannot be evicted
