@@ -47,7 +47,9 @@ type fetchState struct {
 	// reservation should be retried.
 	memoryAvailable <-chan struct{}
 	evicted         atomic.Bool // set by fetchWaiters to end the wait and free memory
-	shortfall       fetchShortfall
+	// missingBytes is the amount by which the last read fell short of MinBytes, or 0 before the first read.
+	// A retry rereads all records, so it is skipped until that amount may have been written.
+	missingBytes int64
 }
 
 // fetch handles a Fetch request. It responds immediately if MinBytes are available, an error occurs
@@ -55,6 +57,9 @@ type fetchState struct {
 func (s *fetchSessions) fetch(c *Call) {
 	f := &fetchState{call: c, request: c.Body.(*kmsg.FetchRequest), sessions: s}
 	if err := f.openSession(); err != nil {
+		if f.session != nil {
+			f.session.release()
+		}
 		f.reject(err)
 		return
 	}
@@ -108,7 +113,7 @@ func (f *fetchState) openSession() *protocol.Error {
 // captureSessionState copies the session's epoch, cancel signal and size into f. If the session is
 // shared, the caller must hold f.session.mu.
 func (f *fetchState) captureSessionState() {
-	f.epoch, f.cancel, f.partitions = f.session.epoch, f.session.cancel, f.session.order.Len()
+	f.epoch, f.cancel, f.partitions = f.session.epoch, f.session.cancel, len(f.session.partitions)
 	f.bytes = int64(f.partitions)*watchBytes + f.session.bytes + int64(len(f.request.Rack)+len(f.call.ClientID))
 }
 
@@ -159,6 +164,7 @@ func (f *fetchState) reject(err *protocol.Error) {
 // finish releases the fetch's resources and sends the response.
 func (f *fetchState) finish(r *protocol.FetchResponse) {
 	f.sessions.waiters.unregister(f)
+	f.session.release()
 	f.sessions.counters.Release(inflight.Fetches, 1)
 	f.call.Respond(r)
 }
@@ -174,8 +180,7 @@ type fetchResult struct {
 	// respondNow is set if a partition has an error, a diverging epoch or a preferred read replica,
 	// which must be returned without waiting.
 	respondNow bool
-	loading    bool // a partition is waiting for the object store
-	progress   logProgress
+	loading    bool               // a partition is waiting for the object store
 	spans      []tracing.Span     // spans for the traced batches in the response
 	served     []*cachedPartition // partitions that returned records; read last by the next fetch
 }
@@ -188,17 +193,20 @@ func (f *fetchState) tryComplete(expired bool) *protocol.FetchResponse {
 	defer f.session.mu.Unlock()
 	expired = expired || f.partitions == 0
 	image := f.call.Cluster.Image()
-	switch {
-	case f.session.epoch != f.epoch:
+	if f.session.epoch != f.epoch {
 		return f.supersededResponseLocked()
-	case !expired && f.canSkipRead(image):
+	}
+	if f.incremental {
+		f.session.activateChanged(f.idleConditions(image), f.sessions.now())
+	}
+	if !expired && f.canSkipRead(image) {
 		f.memoryAvailable = nil // A closed channel from an earlier attempt would cause a busy loop.
 		return nil
 	}
 	return f.readPartitions(image, expired)
 }
 
-// readPartitions reserves response memory and reads all partitions. It returns nil if the fetch
+// readPartitions reserves response memory and reads the active partitions. It returns nil if the fetch
 // must wait for memory or more records. The caller must hold f.session.mu.
 func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protocol.FetchResponse {
 	begin := f.call.traceTimestamp()
@@ -220,15 +228,12 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 		blocks:   bufpool.Arena{InFlight: f.call.Cluster.InFlight()},
 	}
 	g.response.SessionID = f.session.id
-	var parts []partitionFetchResult
-	for e := f.session.order.Front(); e != nil; e = e.Next() {
-		parts = append(parts, f.readPartition(image, e.Value.(*cachedPartition), g, expired))
-	}
+	parts := f.readActive(image, g, expired)
 	f.call.pending.SetResponseSize(g.bytes)
 	if !expired && !g.respondNow && !g.hasMinBytes(int(f.request.MinBytes)) {
 		f.call.pending.SetResponseSize(0)
 		g.blocks.Release()
-		f.shortfall = fetchShortfall{int64(g.missingBytes(int(f.request.MinBytes))), g.progress}
+		f.missingBytes = int64(g.missingBytes(int(f.request.MinBytes)))
 		return nil
 	}
 	for _, p := range parts {
@@ -242,10 +247,33 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 		f.call.pending.TraceDelivery(h)
 	}
 	for _, cached := range g.served {
-		f.session.order.MoveToBack(cached.element)
+		f.session.active.MoveToBack(cached.element)
 	}
 	g.blocks.AttachToResponse(g.response, g.bytes)
 	return g.response
+}
+
+// readActive reads the active partitions and returns the results that belong in the response. An incremental
+// fetch omits unchanged partitions, and marks those at the end of their log as idle.
+func (f *fetchState) readActive(image *metadata.Image, g *fetchResult, expired bool) (parts []partitionFetchResult) {
+	if !f.incremental {
+		parts = make([]partitionFetchResult, 0, f.partitions)
+	}
+	for next := f.session.active.Front(); next != nil; {
+		cached := next.Value.(*cachedPartition)
+		next = next.Next()
+		p := f.readPartition(image, cached, g, expired)
+		switch {
+		case !f.incremental || p.isChanged():
+			parts = append(parts, p)
+		case p.atEnd && cached.watched == p.ref:
+			f.session.setIdle(cached)
+		case p.atEnd:
+			// The replica may have changed since the read, so the partition remains active until the next read.
+			f.session.watch(cached, p.ref)
+		}
+	}
+	return parts
 }
 
 // hasMinBytes reports whether the result satisfies the request's MinBytes. Only whole batches are
@@ -290,6 +318,15 @@ type partitionFetchResult struct {
 	response kmsg.FetchResponseTopicPartition
 	records  protocol.RecordChunks
 	ref      *replica.Ref // replica that served the read
+	atEnd    bool         // the response had capacity, and the fetch offset is the end of the readable records
+}
+
+// isChanged reports whether the result tells the session's client anything new.
+func (p *partitionFetchResult) isChanged() bool {
+	return !p.cached.offsetsSent || p.response.ErrorCode != 0 || p.response.PreferredReadReplica >= 0 ||
+		len(p.records) > 0 || p.response.DivergingEpoch.Epoch >= 0 ||
+		p.cached.hw != p.response.HighWatermark || p.cached.logStart != p.response.LogStartOffset ||
+		p.cached.lso != p.response.LastStableOffset
 }
 
 // readPartition authorizes and reads one partition, up to the response's remaining capacity.
@@ -301,6 +338,10 @@ func (f *fetchState) readPartition(
 	out.Partition, out.PreferredReadReplica = cached.key.partition, -1
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = -1, -1, -1
 	l, err := f.lookupReplica(image, cached)
+	cached.progress = logProgress{}
+	if l.ref == nil {
+		f.session.watch(cached, nil) // Do not retain a removed replica.
+	}
 	if err != nil {
 		// A replica delays its redirect like an empty result. Otherwise a client would loop without
 		// backoff between two nodes that name each other.
@@ -310,7 +351,7 @@ func (f *fetchState) readPartition(
 		f.addLeaderHint(l.partition, out, g)
 		return p
 	}
-	g.progress.add(l.view)
+	cached.progress = progressOf(l.view)
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset =
 		l.view.HighWatermark, l.view.LastStable, l.view.LogStart
 	if near, ok := f.preferredReadReplica(image, l); ok {
@@ -324,9 +365,18 @@ func (f *fetchState) readPartition(
 	if cached.request.FetchOffset > l.view.HighWatermark && cached.request.FetchOffset <= l.view.LogEnd() {
 		return p // Another replica learned of the commit first (see LogEnd).
 	}
+	p.atEnd = g.bytes < g.maxBytes && cached.request.FetchOffset == f.readableEnd(l.view)
 	p.records = f.readRecords(l.view, cached, out, g)
 	g.addFetchSpans(l.view, l.partition, cached.request.FetchOffset, p.records)
 	return p
+}
+
+// readableEnd returns the offset below which the request's isolation level permits reads.
+func (f *fetchState) readableEnd(v *replica.View) int64 {
+	if f.request.IsolationLevel == isolationReadCommitted {
+		return v.LastStable
+	}
+	return v.HighWatermark
 }
 
 // readRecords returns a partition's batches, and sets any error or aborted transactions in out. The
@@ -334,9 +384,8 @@ func (f *fetchState) readPartition(
 func (f *fetchState) readRecords(
 	v *replica.View, cached *cachedPartition, out *kmsg.FetchResponseTopicPartition, g *fetchResult,
 ) protocol.RecordChunks {
-	upto := v.HighWatermark
+	upto := f.readableEnd(v)
 	if f.request.IsolationLevel == isolationReadCommitted {
-		upto = v.LastStable
 		out.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 	}
 	maxBytes := min(int(cached.request.PartitionMaxBytes), g.maxBytes-g.bytes)
@@ -407,16 +456,8 @@ func (f *fetchState) readChunks(
 	return chunks, aborted, err
 }
 
-// addToResponse appends a partition result to the response. Incremental responses omit unchanged
-// partitions.
+// addToResponse appends a partition result to the response.
 func (f *fetchState) addToResponse(g *fetchResult, p partitionFetchResult) {
-	changed := !p.cached.offsetsSent || p.response.ErrorCode != 0 || p.response.PreferredReadReplica >= 0 ||
-		len(p.records) > 0 || p.response.DivergingEpoch.Epoch >= 0 ||
-		p.cached.hw != p.response.HighWatermark || p.cached.logStart != p.response.LogStartOffset ||
-		p.cached.lso != p.response.LastStableOffset
-	if f.incremental && !changed {
-		return
-	}
 	p.cached.offsetsSent = p.response.ErrorCode == 0
 	p.cached.hw, p.cached.logStart, p.cached.lso =
 		p.response.HighWatermark, p.response.LogStartOffset, p.response.LastStableOffset

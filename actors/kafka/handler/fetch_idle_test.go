@@ -23,15 +23,15 @@ func startIdleFetch(
 		pending: server.NewPending(),
 	}
 	f := &fetchState{
-		call:       call,
-		request:    request,
-		sessions:   s,
-		session:    session,
-		epoch:      session.epoch,
-		cancel:     session.cancel,
-		partitions: partitions,
-		bytes:      int64(partitions) * readBytes,
-		shortfall:  fetchShortfall{missing: 1},
+		call:         call,
+		request:      request,
+		sessions:     s,
+		session:      session,
+		epoch:        session.epoch,
+		cancel:       session.cancel,
+		partitions:   partitions,
+		bytes:        int64(partitions) * readBytes,
+		missingBytes: 1,
 	}
 	start, elapsed := time.Now(), make(chan time.Duration, 1)
 	s.counters.Acquire(inflight.Fetches, 1)

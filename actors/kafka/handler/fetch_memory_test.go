@@ -13,7 +13,7 @@ func TestFetchClearsStaleMemorySignal(t *testing.T) {
 	close(signal)
 	f := &fetchState{
 		call: &Call{Cluster: newFakeCluster(t, 3)}, request: kmsg.NewPtrFetchRequest(), session: newFetchSession(),
-		partitions: 1, shortfall: fetchShortfall{missing: 1}, memoryAvailable: signal,
+		partitions: 1, missingBytes: 1, memoryAvailable: signal,
 	}
 	f.epoch = f.session.epoch
 	if response := f.tryComplete(false); response != nil || f.memoryAvailable != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
+	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
@@ -65,7 +67,8 @@ func newFetchSessions(
 	}
 }
 
-// find returns the session with the given ID and makes the requesting connection its owner.
+// find returns the session with the given ID and makes the requesting connection its owner. The caller
+// must release the session.
 func (s *fetchSessions) find(id int32, connClosed <-chan struct{}) (*fetchSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,6 +78,7 @@ func (s *fetchSessions) find(id int32, connClosed <-chan struct{}) (*fetchSessio
 	}
 	s.lru.MoveToFront(e)
 	session := e.Value.(*fetchSession)
+	session.refs.Add(1)
 	session.lastUsed, session.owner = s.now(), connClosed
 	if isClosed(connClosed) {
 		s.removeLocked(e)
@@ -120,6 +124,7 @@ func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struc
 		id = randomID()
 	}
 	session.id = id
+	session.refs.Add(1)
 	s.byID[id] = s.lru.PushFront(session)
 	s.counters.Acquire(inflight.Sessions, 1)
 	s.slots.Add(session.tenant, 1)
@@ -215,6 +220,7 @@ func (s *fetchSessions) removeLocked(e *list.Element) {
 	s.counters.Release(inflight.Sessions, 1)
 	s.slots.Add(session.tenant, -1)
 	s.addBytesLocked(session.tenant, -session.reservedBytes)
+	session.release()
 }
 
 // close deletes the session with the given ID, if it exists.
@@ -284,7 +290,13 @@ type cachedPartition struct {
 	lso         int64
 	logStart    int64
 	offsetsSent bool
-	element     *list.Element
+	progress    logProgress // as of the last read
+
+	element *list.Element // in fetchSession.idle if idle is set, and otherwise in fetchSession.active
+	idle    bool
+	watched *replica.Ref // non-nil if the partition is idle
+	unwatch func()       // non-nil if watched is
+	queued  bool         // in changeQueue.partitions; guarded by the queue's mutex
 }
 
 // fetchSession is one consumer's incremental fetch state. The partition order rotates so that the
@@ -292,13 +304,18 @@ type cachedPartition struct {
 type fetchSession struct {
 	id      int32           // 0 if the session is not cached
 	creator authz.Principal // the only principal that may use or close the session
+	refs    atomic.Int32    // one for the cache, and one for each in-flight fetch
+	changes changeQueue
 
 	// mu is held while reading the partitions, but never while waiting for records.
 	mu         sync.Mutex
 	epoch      int32         // expected epoch of the next request
 	cancel     *cancelSignal // cancels the in-flight fetch when the next request arrives
 	partitions map[fetchKey]*cachedPartition
-	order      *list.List // of *cachedPartition, in read order
+	active     list.List      // of *cachedPartition, in read order
+	idle       list.List      // of *cachedPartition that a fetch need not read
+	conditions idleConditions // under which the partitions became idle
+	rechecked  time.Time      // when all partitions were last activated
 	topics     map[string]*sessionTopic
 	bytes      int64 // estimated memory usage
 
@@ -315,13 +332,25 @@ type sessionTopic struct {
 	partitions int
 }
 
+// newFetchSession returns an empty session, which the caller must release.
 func newFetchSession() *fetchSession {
-	return &fetchSession{
+	s := &fetchSession{
 		epoch:      1,
 		cancel:     newCancelSignal(),
 		partitions: make(map[fetchKey]*cachedPartition),
-		order:      list.New(),
 		topics:     make(map[string]*sessionTopic),
+	}
+	s.refs.Store(1)
+	return s
+}
+
+// release drops one reference. The last reference has exclusive access, and cancels the watches.
+func (s *fetchSession) release() {
+	if s.refs.Add(-1) > 0 {
+		return
+	}
+	for _, p := range s.partitions {
+		s.watch(p, nil)
 	}
 }
 
@@ -349,6 +378,7 @@ func (s *fetchSession) update(r *kmsg.FetchRequest) {
 			key := fetchKey{t.Topic, t.TopicID, p.Partition}
 			if cached := s.partitions[key]; cached != nil {
 				cached.request = p
+				s.activate(cached)
 				continue
 			}
 			s.add(key, p)
@@ -373,13 +403,15 @@ func (s *fetchSession) add(key fetchKey, want kmsg.FetchRequestTopicPartition) {
 	topic.partitions++
 	key.topic = topic.name
 	f := &cachedPartition{key: key, request: want}
-	f.element = s.order.PushBack(f)
+	f.element = s.active.PushBack(f)
 	s.partitions[key] = f
 	s.bytes += partitionBytes
 }
 
 func (s *fetchSession) remove(f *cachedPartition) {
-	s.order.Remove(f.element)
+	s.watch(f, nil)
+	s.activate(f) // A change that is still queued then has no effect.
+	s.active.Remove(f.element)
 	delete(s.partitions, f.key)
 	s.bytes -= partitionBytes
 	topic := s.topics[f.key.topic]

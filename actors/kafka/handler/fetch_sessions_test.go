@@ -130,7 +130,7 @@ func TestFetchSessionDoesNotRetainRequest(t *testing.T) {
 		}
 		session.update(body.(*kmsg.FetchRequest))
 	}
-	first := session.order.Front().Value.(*cachedPartition).key.topic
+	first := session.active.Front().Value.(*cachedPartition).key.topic
 	for key, partition := range session.partitions {
 		if n := partition.request.UnknownTags.Len(); n != 0 {
 			t.Errorf("partition %d retains %d request tags, want 0", key.partition, n)

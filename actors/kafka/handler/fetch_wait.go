@@ -13,16 +13,7 @@ import (
 // wait retries the fetch whenever a partition changes, until it completes, times out or is
 // canceled.
 func (f *fetchState) wait() {
-	changed := make(chan struct{}, 1)
-	wake := func() {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
-	}
-	for _, ref := range f.localReplicas() {
-		defer ref.Watch(wake)()
-	}
+	changed := f.watchActive()
 	r := f.call.Cluster.Runtime()
 	start := r.Now()
 	end := start.Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
@@ -43,30 +34,24 @@ func (f *fetchState) wait() {
 	}
 }
 
-// localReplicas returns the local replicas of the session's authorized partitions.
-func (f *fetchState) localReplicas() []*replica.Ref {
+// watchActive watches the local replicas of the session's authorized active partitions. The returned channel
+// receives a signal when any partition changes. It is nil if the fetch is superseded.
+func (f *fetchState) watchActive() <-chan struct{} {
 	f.session.mu.Lock()
 	defer f.session.mu.Unlock()
+	if f.session.epoch != f.epoch {
+		return nil
+	}
 	image := f.call.Cluster.Image()
-	var refs []*replica.Ref
-	for e := f.session.order.Front(); e != nil; e = e.Next() {
-		key := e.Value.(*cachedPartition).key
-		if t, err := f.authorizedTopic(image, key); err == nil {
-			if p, err := partitionOf(t, key.partition); err == nil {
-				if ref := f.call.Cluster.Replica(p.RaftGroup); ref != nil {
-					refs = append(refs, ref)
-				}
+	for e := f.session.active.Front(); e != nil; e = e.Next() {
+		cached := e.Value.(*cachedPartition)
+		if t, err := f.authorizedTopic(image, cached.key); err == nil {
+			if p, err := partitionOf(t, cached.key.partition); err == nil {
+				f.session.watch(cached, f.call.Cluster.Replica(p.RaftGroup))
 			}
 		}
 	}
-	return refs
-}
-
-// fetchShortfall records the last read that did not reach MinBytes. A retry rereads all records, so
-// it is skipped until the missing bytes may have been written.
-type fetchShortfall struct {
-	missing  int64 // bytes; 0 before the first read
-	progress logProgress
+	return f.session.changes.subscribe()
 }
 
 // logProgress sums the bytes written, leader epochs and last stable offsets of a set of partitions.
@@ -79,22 +64,27 @@ type logProgress struct {
 	stable     int64
 }
 
-// add includes one partition's view in the sums.
-func (p *logProgress) add(v *replica.View) {
-	p.written += v.Written()
-	p.epochs += int64(v.Epoch)
-	p.stable += v.LastStable
-	p.hasOpenTxn = p.hasOpenTxn || v.LastStable < v.HighWatermark
+func progressOf(v *replica.View) logProgress {
+	return logProgress{
+		written: v.Written(), epochs: int64(v.Epoch), hasOpenTxn: v.LastStable < v.HighWatermark, stable: v.LastStable,
+	}
+}
+
+func (p *logProgress) add(other logProgress) {
+	p.written += other.written
+	p.epochs += other.epochs
+	p.stable += other.stable
+	p.hasOpenTxn = p.hasOpenTxn || other.hasOpenTxn
 }
 
 // canSkipRead reports whether another read is certain to return less than MinBytes. It returns
 // false if any partition has an error or a redirect to report. The caller must hold f.session.mu.
 func (f *fetchState) canSkipRead(image *metadata.Image) bool {
-	if f.shortfall.missing == 0 {
+	if f.missingBytes == 0 {
 		return false
 	}
-	var now logProgress
-	for e := f.session.order.Front(); e != nil; e = e.Next() {
+	var seen, now logProgress
+	for e := f.session.active.Front(); e != nil; e = e.Next() {
 		cached := e.Value.(*cachedPartition)
 		l, err := f.lookupReplica(image, cached)
 		if err != nil || cached.request.FetchOffset < l.view.LocalStart() { // out of range, or loading
@@ -103,11 +93,11 @@ func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 		if _, redirect := f.preferredReadReplica(image, l); redirect {
 			return false
 		}
-		now.add(l.view)
+		seen.add(cached.progress)
+		now.add(progressOf(l.view))
 	}
-	seen := f.shortfall.progress
 	stableAdvanced := f.request.IsolationLevel == isolationReadCommitted && seen.hasOpenTxn && now.stable != seen.stable
-	return now.epochs == seen.epochs && !stableAdvanced && now.written-seen.written < f.shortfall.missing
+	return now.epochs == seen.epochs && !stableAdvanced && now.written-seen.written < f.missingBytes
 }
 
 // fetchWaiters limits the memory of fetches that wait for records or for earlier responses on their
