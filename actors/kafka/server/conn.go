@@ -47,6 +47,8 @@ type conn struct {
 	tenant        fairshare.Tenant
 	authenticated bool // tenant is a principal, not a source address
 
+	lastRequestBytes int // size of the last complete request; owned by the reader
+
 	backlog connBacklog
 	head    atomic.Pointer[Pending] // the response that the writer is waiting for, or nil
 	// latency.Timestamp by which more request data must arrive; see growGrant

@@ -144,9 +144,8 @@ func (c *conn) readRequest() error {
 
 // readAndDispatch reads a complete request frame and dispatches it.
 func (c *conn) readAndDispatch(grant *requestGrant) (h protocol.Header, err error) {
-	frame, err := protocol.ReadFrame(progressReader{c, grant}, c.maxRequestBytes(), func(n int) error {
-		return c.growGrant(grant, n)
-	})
+	frame, err := c.readFrame(grant)
+	c.lastRequestBytes = len(frame)
 	c.receiveDeadline.Store(0)
 	if err != nil {
 		if isConnectionError(err) {
@@ -163,6 +162,35 @@ func (c *conn) readAndDispatch(grant *requestGrant) (h protocol.Header, err erro
 		err = c.dispatch(h, rest, grant, len(frame))
 	}
 	return h, err
+}
+
+// Requests within these sizes may be allocated before they arrive. Smaller requests fit in the first buffer of
+// protocol.ReadFrame.
+const (
+	minPreallocatedBytes = 4 << 10
+	maxPreallocatedBytes = 2 << 20
+)
+
+// readFrame reads a request frame and charges it to grant. Growing a buffer as the bytes arrive can double the
+// allocated and copied bytes, so it allocates the whole frame if the previous request had at least half of its size.
+// In both cases, a client holds memory only in proportion to the bytes that it has sent.
+func (c *conn) readFrame(grant *requestGrant) ([]byte, error) {
+	r, limit := progressReader{c, grant}, c.maxRequestBytes()
+	if grant.size <= minPreallocatedBytes || grant.size > min(2*c.lastRequestBytes, maxPreallocatedBytes, limit) {
+		return protocol.ReadFrame(r, limit, func(n int) error { return c.growGrant(grant, n) })
+	}
+	// Only a grant that holds memory may exceed the limit. In one step, smaller requests could starve this one.
+	for _, n := range []int{minPreallocatedBytes, grant.size - minPreallocatedBytes} {
+		if err := c.growGrant(grant, n); err != nil {
+			return nil, err
+		}
+	}
+	const sizePrefixBytes = 4
+	frame := make([]byte, sizePrefixBytes+grant.size)
+	if _, err := io.ReadFull(r, frame); err != nil {
+		return nil, err
+	}
+	return frame[sizePrefixBytes:], nil
 }
 
 // beginRequest peeks at the next request's size and API key, and returns an empty grant for it.

@@ -301,3 +301,26 @@ func TestWrongProtocolDiagnosed(t *testing.T) {
 		t.Errorf("53 connections produced %d log lines, want rate limiting", n)
 	}
 }
+
+func TestRequestIsPreallocatedOnlyAfterSimilarRequest(t *testing.T) {
+	const kib = 1 << 10
+	for _, test := range []struct{ previous, declared, want int }{
+		{previous: 100, declared: 512 * kib, want: minPreallocatedBytes},
+		{previous: 200 * kib, declared: 512 * kib, want: minPreallocatedBytes},
+		{previous: 300 * kib, declared: 512 * kib, want: 512 * kib},
+		{previous: 3000 * kib, declared: 3000 * kib, want: minPreallocatedBytes},
+	} {
+		s, address, _ := startServer(t, Options{InFlightBytes: 16 << 20}, echo)
+		c := dial(t, address)
+		c.send(encodeProduce(test.previous))
+		c.receive()
+		polltest.Until(t, "memory released", func() bool { return s.budget.inUse() == 0 })
+		sendPartialRequest(c, test.declared, 10)
+		polltest.Until(t, "partial request received", func() bool { return s.budget.inUse() >= int64(test.want) })
+		if got := s.budget.inUse(); got != int64(test.want) {
+			t.Errorf("%+v: the request holds %d bytes", test, got)
+		}
+		c.Close()
+		polltest.Until(t, "memory released", func() bool { return s.budget.inUse() == 0 })
+	}
+}
