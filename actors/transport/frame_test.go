@@ -220,3 +220,14 @@ func TestEmptyAppendIsDeliveredAsBulk(t *testing.T) {
 		t.Errorf("got %v, %v; want one bulk message", got, err)
 	}
 }
+
+func TestParseAppendAllocations(t *testing.T) {
+	b, err := proto.Marshal(appendMessage(7, 1000).Message)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = 5 // the message, the entry, the values of each, and the slice of entries
+	if got := testing.AllocsPerRun(1000, func() { _, _ = parseMessage(b, len(b)) }); got > want {
+		t.Errorf("got %v allocations, want at most %d", got, want)
+	}
+}
