@@ -62,18 +62,18 @@ func sizeOfChunks(chunks [][]byte) (n int64) {
 }
 
 // putChunks replaces a replica's checkpoint, which previously had oldCount chunks.
-func putChunks(txn *badger.Txn, r storage.ReplicaID, chunks [][]byte, oldCount uint32) error {
+func (s *Store) putChunks(txn *badger.Txn, r storage.ReplicaID, chunks [][]byte, oldCount uint32) error {
 	for i, chunk := range chunks {
-		if err := txn.Set(chunkKey(r, uint32(i)), chunk); err != nil {
+		if err := s.replaceValue(txn, chunkKey(r, uint32(i)), chunk); err != nil {
 			return err
 		}
 	}
-	return deleteChunks(txn, r, uint32(len(chunks)), oldCount)
+	return s.deleteChunks(txn, r, uint32(len(chunks)), oldCount)
 }
 
-func deleteChunks(txn *badger.Txn, r storage.ReplicaID, from, to uint32) error {
+func (s *Store) deleteChunks(txn *badger.Txn, r storage.ReplicaID, from, to uint32) error {
 	for i := from; i < to; i++ {
-		if err := txn.Delete(chunkKey(r, i)); err != nil {
+		if err := s.replaceValue(txn, chunkKey(r, i), nil); err != nil {
 			return err
 		}
 	}

@@ -89,6 +89,11 @@ func encodeRecord(h replicaRecord) []byte {
 	return sealValue(appendLayout(b, h.layout))
 }
 
+// encodedBytes returns the length of the result of encodeRecord.
+func (r *replicaRecord) encodedBytes() int {
+	return sealBytes + 8*recordWords + len(appendLayout(make([]byte, 0, valueThreshold), r.layout))
+}
+
 func decodeRecord(value []byte) (h replicaRecord, err error) {
 	body, err := unsealValue(value)
 	if err != nil {

@@ -8,7 +8,6 @@
 //
 // Keys (integers big-endian):
 //
-//	'A'                                      → only ever deleted, to widen a compaction
 //	'N'                                      → the node record, JSON
 //	'H' replica:8                            → record of a replica
 //	'C' replica:8 chunk:4                    → checkpoint, in chunks of 4 MiB

@@ -3,44 +3,52 @@ package badger
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
-	"sync"
 	"time"
 
-	"github.com/dgraph-io/badger/v4"
-
-	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
+	"github.com/troupe-mq/troupe/storage/badger/internal/vlog"
 )
 
-// Space reclamation tolerates dead data indefinitely. Erasure removes it regardless of its amount
-// (invariant 21, ADR 8). It overwrites dead values in place: forcing GC would mix the surviving
-// values with new data, and so move them again in every pass.
+// Space reclamation tolerates some dead data indefinitely. Erasure removes it regardless of its amount
+// (invariant 21, ADR 8).
 const (
 	erasureName = "ERASURE"
 	// erasurePollInterval is the time between the transactions that commit an erasure's
 	// maintenance.
 	erasurePollInterval = 50 * time.Millisecond
-	// maxErasureRanges limits the live values whose locations are held in memory, at 8 bytes each.
-	maxErasureRanges = 2 << 20
-	// maxShortFiles is the number of value log files below half of the full size at which GC
-	// combines them.
-	maxShortFiles = 8
 )
 
-// erasureRecord is the content of the ERASURE file. Without it, the next pass checks all files.
+// erasureRecord is the content of the ERASURE file. Without it, the next pass erases all dead ranges
+// again.
 type erasureRecord struct {
 	Started time.Time `json:"started"` // of the last complete pass
-	// LiveBytes has the referenced bytes of each sealed value log file at that time. They can only
-	// decrease.
-	LiveBytes map[uint32]int64 `json:"live_bytes"`
+	// Erased has the erased ranges of each value log file, as pairs of 4-byte big-endian offsets.
+	Erased map[uint32][]byte `json:"erased"`
+}
+
+func newErasureRecord(started time.Time, erased map[uint32][]vlog.Range) erasureRecord {
+	record, order := erasureRecord{started, make(map[uint32][]byte)}, binary.BigEndian
+	for file, ranges := range erased {
+		for _, r := range ranges {
+			record.Erased[file] = order.AppendUint32(order.AppendUint32(record.Erased[file], r.From), r.To)
+		}
+	}
+	return record
+}
+
+func (r erasureRecord) ranges() map[uint32][]vlog.Range {
+	erased, order := make(map[uint32][]vlog.Range), binary.BigEndian
+	for file, b := range r.Erased {
+		for ; len(b) >= 8; b = b[8:] {
+			erased[file] = append(erased[file], vlog.Range{From: order.Uint32(b), To: order.Uint32(b[4:])})
+		}
+	}
+	return erased
 }
 
 func readErasureRecord(dir string) (r erasureRecord) {
@@ -59,15 +67,12 @@ func (s *Store) LastErasure() time.Time { return readErasureRecord(s.options.Dir
 // except those of suspect replicas. It then records started, which is the time before which all
 // deletions were committed. commit must make the writer commit a transaction, which may be empty.
 //
-// Reads and writes may run concurrently, but Close and other calls of Erase must not. Value log GC
-// waits. After an error, the store remains usable.
+// Reads, writes and reclamation may run concurrently, but Close and other calls of Erase must not.
+// After an error, the store remains usable.
 func (s *Store) Erase(ctx context.Context, started time.Time, commit func() error) error {
 	if err := s.awaitIndex(ctx); err != nil {
 		return err
 	}
-	// GC could otherwise move a deleted value to a file that this pass does not cover.
-	s.reclaim.rewriting.Lock()
-	defer s.reclaim.rewriting.Unlock()
 	var rewriteErr error // owned by the maintenance job until done is closed
 	for done := s.queueErasure(&rewriteErr); done != nil; {
 		select {
@@ -89,13 +94,13 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 	if err := commit(); err != nil {
 		return err
 	}
-	defer s.combineShortFiles()
-	if err := errors.Join(s.eraseValueLog(ctx), s.eraseExtents(ctx), rewriteErr); err != nil {
+	erased, err := s.eraseValueLog(ctx)
+	if err := errors.Join(err, s.eraseExtents(ctx), rewriteErr); err != nil {
 		return err
 	}
-	// Record the pass only after the overwrites are durable. Later passes skip files whose live bytes match
-	// the record, so they would not repeat an overwrite that a crash had reverted.
-	body, err := json.Marshal(erasureRecord{started, s.reclaim.erased})
+	// Record the pass only after the overwrites are durable. Later passes skip the recorded ranges, so they
+	// would not repeat an overwrite that a crash had reverted.
+	body, err := json.Marshal(newErasureRecord(started, erased))
 	if err != nil {
 		return err
 	}
@@ -150,122 +155,9 @@ func (s *Store) eraseExtents(ctx context.Context) error {
 	return s.extents.dir.Erase(ctx)
 }
 
-// eraseValueLog overwrites the dead values of all sealed files. The caller must hold
-// s.reclaim.rewriting.
-func (s *Store) eraseValueLog(ctx context.Context) error {
-	// List the files before scanning the index. A file that is sealed later can contain values that the scan
-	// did not see, which would be treated as dead.
-	lengths, err := s.sealedValueLogs()
-	if err != nil || len(lengths) == 0 {
-		return err
-	}
-	liveBytes, counts := make(map[uint32]int64, len(lengths)), make(map[uint32]int)
-	for file := range lengths {
-		liveBytes[file] = 0
-	}
-	err = s.scanValuePointers(ctx, func(p compat.ValuePointer) {
-		if _, sealed := lengths[p.File]; sealed {
-			liveBytes[p.File] += int64(p.Length)
-			counts[p.File]++
-		}
-	})
-	if s.reclaim.erased == nil {
-		s.reclaim.erased = readErasureRecord(s.options.Dir).LiveBytes
-	}
-	pending := slices.DeleteFunc(slices.Sorted(maps.Keys(lengths)), func(file uint32) bool {
-		before, known := s.reclaim.erased[file]
-		return known && before == liveBytes[file] || logHeaderBytes+liveBytes[file] == lengths[file]
-	})
-	for err == nil && len(pending) > 0 {
-		batch := make(map[uint32][]files.Range)
-		for total := 0; total < maxErasureRanges && len(pending) > 0; pending = pending[1:] {
-			batch[pending[0]], total = make([]files.Range, 0, counts[pending[0]]+1), total+counts[pending[0]]
-		}
-		err = s.eraseFiles(ctx, batch)
-	}
-	if err == nil {
-		s.reclaim.erased = liveBytes
-	}
-	return err
-}
-
-// sealedValueLogs returns the lengths of the files that have a durable successor. All their live
-// values are indexed.
-func (s *Store) sealedValueLogs() (map[uint32]int64, error) {
-	s.writer.Lock()
-	defer s.writer.Unlock()
-	lengths, err := files.ListValueLogs(s.options.Dir)
-	if err != nil || len(lengths) == 0 {
-		return nil, err
-	}
-	delete(lengths, slices.Max(slices.Collect(maps.Keys(lengths))))
-	return lengths, errors.Join(s.checkWritable(), files.SyncDir(s.options.Dir)) // Badger has synced the new file
-}
-
-// eraseFiles collects the live values of the given files, and overwrites all others.
-func (s *Store) eraseFiles(ctx context.Context, live map[uint32][]files.Range) error {
-	err := s.scanValuePointers(ctx, func(p compat.ValuePointer) {
-		if ranges, ok := live[p.File]; ok {
-			live[p.File] = append(ranges, files.Range{From: p.Offset, To: p.Offset + p.Length})
-		}
-	})
-	if err != nil {
-		return err
-	}
-	for file, ranges := range live {
-		// An open iterator can delay the deletion of a file until after GC.
-		fileErr := files.EraseDeadValues(ctx, files.ValueLogPath(s.options.Dir, file), ranges)
-		if !errors.Is(fileErr, fs.ErrNotExist) {
-			err = cmp.Or(err, fileErr)
-		}
-	}
-	return err
-}
-
-// scanValuePointers calls f for each referenced value. Badger's iterators silently stop at a
-// corrupt table block, so it fails unless the scan finds every indexed byte and the last key.
-func (s *Store) scanValuePointers(ctx context.Context, f func(compat.ValuePointer)) error {
-	var found sizeTracker
-	// The writer must not let compactions discard this version until the iterator is open.
-	s.writer.Lock()
-	unlock := sync.OnceFunc(s.writer.Unlock)
-	defer unlock()
-	want, complete := s.sizes.inBadger, false
-	err := s.view(s.version, func(txn *badger.Txn) error {
-		return scanKeys(txn, nil, nil, func(item *badger.Item) bool {
-			unlock()
-			if p, ok := compat.ValuePointerOf(item); ok {
-				f(p)
-			}
-			if item.Key()[0] == 'L' {
-				p, _ := decodePackRef(item) // an invalid pack has no size
-				found.addPack(p, 1)
-			}
-			complete = complete || item.Key()[0] == versionKey[0]
-			return ctx.Err() == nil
-		})
-	})
-	unlock()
-	if err != nil || ctx.Err() != nil {
-		return cmp.Or(err, ctx.Err())
-	}
-	if !complete || found.inBadger < want {
-		return fmt.Errorf("the index has %d of %d stored bytes; run troupe storage verify", found.inBadger, want)
-	}
-	_, err = s.CheckTables()
-	return errors.Join(err, s.checkWritable())
-}
-
-// combineShortFiles makes GC collect the files that were sealed early, which bounds the number of
-// files.
-func (s *Store) combineShortFiles() {
-	lengths, _ := s.sealedValueLogs() // after an error, the next pass combines the files
-	maps.DeleteFunc(lengths, func(_ uint32, length int64) bool { return length >= s.options.ValueLogBytes/2 })
-	if len(lengths) < maxShortFiles || s.spareBytes() < s.options.ValueLogBytes {
-		return
-	}
-	for file := range lengths {
-		compat.SetDiscardBytes(s.db, file, s.options.ValueLogBytes) // GC selects the highest count
-	}
-	s.reclaim.retryNeeded.Store(true)
+// eraseValueLog erases the dead values of all sealed files, and returns their ranges.
+func (s *Store) eraseValueLog(ctx context.Context) (map[uint32][]vlog.Range, error) {
+	retainedErr := s.releaseUnreferencedValues()
+	erased, err := s.reclaim.space.Erase(ctx, time.Now())
+	return erased, errors.Join(retainedErr, err)
 }

@@ -26,9 +26,6 @@ type failStopLogger struct {
 	db           atomic.Pointer[badger.DB] // nil until the database is open
 	loaded       atomic.Bool               // the store has finished loading
 	tableWatcher *manifest.Watcher         // notified of tables created by compactions
-	// beforeRewrite, if non-nil, is called before a value log file is rewritten. It panics to abort
-	// the rewrite.
-	beforeRewrite func(file uint32)
 }
 
 // Errorf implements badger.Logger. Write failures are fatal.
@@ -89,20 +86,9 @@ func (l *failStopLogger) Warningf(format string, v ...any) {
 	}
 }
 
-// Infof implements badger.Logger and logs at debug level. After a write failure it panics to abort
-// value log GC, because the file may hold the only durable copy of live values.
+// Infof implements badger.Logger and logs at debug level.
 func (l *failStopLogger) Infof(format string, v ...any) {
 	l.log.Debug("badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
-	e := compat.ParseMessage(slog.LevelInfo, format, v)
-	if e.Kind != compat.GCRewriteStarted && e.Kind != compat.GCDeleteStarted {
-		return
-	}
-	if err := l.err(); err != nil {
-		panic(err)
-	}
-	if e.Kind == compat.GCRewriteStarted && l.beforeRewrite != nil {
-		l.beforeRewrite(e.File)
-	}
 }
 
 // traceLevel is the log level for Badger's per-write debug messages.

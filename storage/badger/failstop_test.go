@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"bytes"
 	"errors"
 	"log/slog"
 	"os"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
-	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -183,7 +183,11 @@ func TestFlushFailureUnblocksWriter(t *testing.T) {
 	go func() { // write to Badger directly, because the store rejects new writes
 		for n := uint64(1); ; n++ {
 			txn := s.db.NewTransactionAt(n, true)
-			compat.SealMemtable(s.db)
+			for i := range 16 { // long keys fill the memtable quickly
+				if err := txn.Delete(bytes.Repeat([]byte{'a' + byte(i)}, 60_000)); err != nil {
+					t.Error(err)
+				}
+			}
 			if err := errors.Join(txn.Set(versionKey, []byte{1}), txn.CommitAt(s.version+n, nil),
 				failure()); err != nil {
 				ended <- err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
@@ -115,6 +116,7 @@ func (s *Store) loadIndexInBackground(ctx context.Context, scan *indexScan) erro
 // enableMaintenance must follow the scan, which retains every indexed extent. Before that, the
 // reclaimer would free them as unreferenced.
 func (s *Store) enableMaintenance() {
+	s.reclaim.corruptAtOpen = slices.AppendSeq(slices.Collect(maps.Keys(s.suspect)), maps.Keys(s.index.corrupt))
 	if s.floor != nil {
 		s.startExtentReclaimer()
 	}

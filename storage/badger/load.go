@@ -19,7 +19,6 @@ type loader struct {
 	txn        *badger.Txn
 	files      map[uint32]int64             // lengths of the value-log files
 	versions   map[storage.ReplicaID]uint64 // version of each replica record
-	deadBytes  int64                        // value log bytes that no loaded key refers to
 	unverified unverifiedFiles
 }
 
@@ -43,7 +42,6 @@ func (s *Store) load() error {
 			Store:      s,
 			txn:        txn,
 			files:      logs,
-			deadBytes:  files.SizeOf(s.options.Dir, "*.vlog"),
 			versions:   make(map[storage.ReplicaID]uint64),
 			unverified: unverified,
 		}
@@ -65,6 +63,10 @@ func (s *Store) load() error {
 // shows any corruption, which may extend to other replicas. Otherwise it defers the scan.
 func (l *loader) checkLogs() error {
 	scan := l.newIndexScan()
+	// Writes can replace these values before a deferred scan starts.
+	if err := scan.referenced.addMetadata(l.txn); err != nil {
+		return err
+	}
 	if l.floor != nil && len(l.unverified) == 0 && l.tableKeys() > l.options.inlineIndexKeys {
 		if err := l.checkTails(); err != nil || len(l.suspect) == 0 {
 			l.index.deferred = scan
@@ -108,14 +110,12 @@ func (l *loader) scanPrefix(kind byte, f func(*badger.Item)) {
 	}
 }
 
-// checkValuePointer counts the item's value log bytes and marks its replica suspect if the pointer
-// is invalid.
+// checkValuePointer marks the item's replica suspect if its value pointer is invalid.
 func (l *loader) checkValuePointer(item *badger.Item) {
 	p, ok := compat.ValuePointerOf(item)
 	if !ok {
 		return
 	}
-	l.deadBytes -= int64(p.Length)
 	if err := checkPointer(p, l.files); err != nil {
 		l.markSuspect(parseReplica(item.Key()), fmt.Errorf("value with key prefix %q: %w", item.Key()[:1], err))
 	}

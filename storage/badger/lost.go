@@ -67,7 +67,7 @@ func (s *Store) writeLost() error {
 		body = binary.BigEndian.AppendUint64(body, uint64(r))
 	}
 	return s.commit(func(txn *badger.Txn) error {
-		return txn.Set(lostKey, sealValue(append(newValueBuffer(len(body)), body...)))
+		return s.replaceValue(txn, lostKey, sealValue(append(newValueBuffer(len(body)), body...)))
 	}, func() {})
 }
 

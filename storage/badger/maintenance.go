@@ -56,6 +56,8 @@ type maintenanceJob struct {
 
 	obsolete  map[string]packRef // packs to delete, by key
 	rewritten []newPack
+	relocated []relocatedValue
+	bytes     int64 // of rewritten and relocated
 	onCommit  []func()
 }
 
@@ -72,8 +74,8 @@ func (j *maintenanceJob) isDone() bool {
 }
 
 func (j *maintenanceJob) isFull() bool {
-	return len(j.obsolete) >= maxJobDeletions || len(j.rewritten) >= maxJobPacks ||
-		valueLogBytes(j.rewritten) >= maxJobBytes
+	return len(j.obsolete) >= maxJobDeletions || len(j.rewritten)+len(j.relocated) >= maxJobPacks ||
+		j.bytes >= maxJobBytes
 }
 
 // run executes tasks until the job is full, and returns the unfinished tasks.
@@ -89,6 +91,9 @@ func (s *Store) startMaintenance() {
 	m := &s.maintenance
 	if m.job != nil || s.floor == nil || !s.isIndexLoaded() {
 		return
+	}
+	for len(s.reclaim.relocations) > 0 {
+		m.queued.required = append(m.queued.required, <-s.reclaim.relocations)
 	}
 	optional := len(m.queued.optional) > 0 && s.spareBytes() > maxJobBytes
 	if !optional && len(m.queued.required) == 0 {
@@ -125,14 +130,12 @@ func (s *Store) takeResult() *maintenanceJob {
 	return j
 }
 
-// releaseSpace allows the space of the obsolete packs to be freed after their deletion is durable.
+// releaseSpace allows the space of the obsolete extents to be freed after their deletion is durable.
 func (s *Store) releaseSpace(j *maintenanceJob) {
 	var extents []extent.Location
 	for _, p := range j.obsolete {
 		if p.isExtent() {
 			extents = append(extents, p.extent)
-		} else {
-			s.reclaim.dead += uint64(p.bytes)
 		}
 	}
 	s.extents.dir.Release(extents)
@@ -266,7 +269,9 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 		if err != nil {
 			return err
 		}
-		j.rewritten = appendPacks(j.rewritten, r, live, retained, placement{})
+		packs := appendPacks(nil, r, live, retained, placement{})
+		j.rewritten = append(j.rewritten, packs...)
+		j.bytes += valueLogBytes(packs)
 		for _, p := range old {
 			j.obsolete[string(p.key())] = p
 		}

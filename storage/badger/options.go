@@ -27,13 +27,10 @@ type Options struct {
 	// OnProgress, if not nil, is called with a description of each step of Open, and once per second
 	// while a step advances. Calls are serialized, and end before Open returns.
 	OnProgress func(status string)
-	// MemTableBytes is Badger's memtable size. The default and minimum is 8 MiB. Smaller memtables
-	// reclaim space sooner, because deletions take effect in the value log only after flush and
-	// compaction.
+	// MemTableBytes is Badger's memtable size. The default and minimum is 8 MiB.
 	MemTableBytes int64
 	// ValueLogBytes is the size of value log files, from 64 MiB to 1 GiB. The default is the
-	// smallest size at which maxValueLogFiles fill the file system, because Badger frees only whole
-	// files.
+	// smallest size at which maxValueLogFiles fill the file system.
 	ValueLogBytes int64
 	// ExtentFileBytes is the size of extent files, from 64 MiB to 1 GiB. It defaults to 128 MiB.
 	ExtentFileBytes int64
@@ -59,8 +56,7 @@ type Options struct {
 	// WAL is the optional write-ahead log in front of the store.
 	WAL WAL
 
-	readOnly       bool  // Dir is a shadow directory created by Inspect
-	baseLevelBytes int64 // size at which the LSM tree gets a second level; set by tests
+	readOnly bool // Dir is a shadow directory created by Inspect
 
 	progress *openProgress // set by Open
 
@@ -114,7 +110,6 @@ func setIfZero(field *int64, value int64) {
 func (o *Options) setDefaults() {
 	setIfZero(&o.MemTableBytes, minMemTableBytes)
 	setIfZero(&o.ValueLogBytes, valueLogBytesFor(capacityOf(o.Dir)))
-	setIfZero(&o.baseLevelBytes, 256<<20)
 	setIfZero(&o.inlineIndexKeys, defaultInlineIndexKeys)
 	setIfZero(&o.ExtentFileBytes, 128<<20)
 	if o.Logger == nil {
@@ -183,7 +178,7 @@ func (o *Options) badgerOptions(log *failStopLogger) badger.Options {
 		WithNumLevelZeroTables(1).
 		WithNumLevelZeroTablesStall(10).
 		WithBaseTableSize(max(4<<20, o.MemTableBytes/2)).
-		WithBaseLevelSize(o.baseLevelBytes).
+		WithBaseLevelSize(256 << 20).
 		WithValueLogFileSize(o.ValueLogBytes).
 		WithNumCompactors(2).
 		WithLogger(log)

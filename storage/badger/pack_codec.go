@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
+	"github.com/troupe-mq/troupe/storage/badger/internal/vlog"
 )
 
 const (
@@ -32,6 +33,8 @@ type packRef struct {
 	// A stored pack has exactly one of these locations.
 	value  files.ValueLocation
 	extent extent.Location
+
+	entry vlog.Value // value with Badger's framing
 }
 
 func (p packRef) isExtent() bool { return p.extent.File != 0 }
@@ -99,7 +102,7 @@ func decodePackRef(item *badger.Item) (p packRef, err error) {
 	}
 	if at, ok := compat.ValuePointerOf(item); ok {
 		p.value, _ = files.ValueAt(at.File, at.Offset, at.Length, len(key)+versionBytes) // zero if invalid
-		p.bytes = p.value.Bytes
+		p.bytes, p.entry = p.value.Bytes, valueAt(at, item.Version())
 	} else {
 		err = item.Value(func(value []byte) (err error) {
 			p.extent, err = decodeLocation(value)

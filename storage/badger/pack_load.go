@@ -23,9 +23,9 @@ type indexScan struct {
 	unverified unverifiedFiles
 	logs       map[storage.ReplicaID]*scannedLog
 
-	totals    sizeTracker
-	deadBytes int64 // unreferenced bytes in the value log
-	corrupt   map[storage.ReplicaID]error
+	totals     sizeTracker
+	referenced referencedRanges
+	corrupt    map[storage.ReplicaID]error
 }
 
 // scannedLog holds a replica's record as of Open, and the findings about its packs.
@@ -46,9 +46,10 @@ type loadedSpan struct {
 
 func (l *loader) newIndexScan() *indexScan {
 	x := &indexScan{
-		store: l.Store, version: l.version, files: l.files, unverified: l.unverified, deadBytes: l.deadBytes,
-		logs:    make(map[storage.ReplicaID]*scannedLog, len(l.records)),
-		corrupt: make(map[storage.ReplicaID]error),
+		store: l.Store, version: l.version, files: l.files, unverified: l.unverified,
+		referenced: make(referencedRanges),
+		logs:       make(map[storage.ReplicaID]*scannedLog, len(l.records)),
+		corrupt:    make(map[storage.ReplicaID]error),
 	}
 	for r, h := range l.records {
 		log := &scannedLog{record: h, version: l.versions[r], spans: make(map[span]*loadedSpan, len(h.spans))}
@@ -82,7 +83,11 @@ func (x *indexScan) run(ctx context.Context, progress *openProgress) error {
 		g := log.record.State.Generation
 		x.recordCorruption(r, cmp.Or(log.checkCoverage(g), log.checkCoverage(g+1)))
 	}
-	return cmp.Or(err, ctx.Err())
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	x.store.reclaim.space.Load(x.referenced, readErasureRecord(x.store.options.Dir).ranges())
+	return nil
 }
 
 // recordCorruption retains the first error of each replica.
@@ -132,7 +137,7 @@ func (x *indexScan) loadPack(r storage.ReplicaID, item *badger.Item) error {
 // retainLocation marks the space of a pack as used, and verifies that it is within its file.
 func (x *indexScan) retainLocation(p packRef, item *badger.Item) error {
 	if at, ok := compat.ValuePointerOf(item); ok {
-		x.deadBytes -= int64(at.Length)
+		x.referenced.add(p.entry)
 		return checkPointer(at, x.files)
 	}
 	if err := x.store.extents.dir.Retain(p.extent); err != nil {
@@ -183,7 +188,6 @@ func (x *indexScan) install() {
 	defer s.mu.Unlock()
 	s.sizes.inBadger += x.totals.inBadger
 	s.sizes.inExtents += x.totals.inExtents
-	s.reclaim.dead += uint64(max(0, x.deadBytes))
 	maps.DeleteFunc(x.corrupt, func(r storage.ReplicaID, _ error) bool { return s.lookupRecord(r).Removed })
 	for r, log := range x.logs {
 		if log.hasGarbage && x.corrupt[r] == nil {

@@ -194,7 +194,7 @@ func (r *logReader) readAt(p packRef, b []byte, offset int) error {
 	if err := r.values.ReadAt(p.value, b, offset); err == nil || errors.Is(err, syscall.EIO) {
 		return packReadError(err)
 	}
-	// GC may have moved the value, or no file descriptor is available.
+	// Badger needs no additional file descriptor.
 	value, err := getValue(r.txn, p.key())
 	if err == nil && copy(b, value[min(offset, len(value)):]) < len(b) {
 		return packReadError(errPackLength)
@@ -215,7 +215,7 @@ func packReadError(err error) error {
 }
 
 // scanKeys calls f for the keys with the given prefix, starting at seek, until f returns false. f
-// must not block, because an open iterator delays the deletion of value log files.
+// must not block, because an open iterator retains memtables and tables.
 func scanKeys(txn *badger.Txn, prefix, seek []byte, f func(*badger.Item) bool) (err error) {
 	defer func() {
 		// NewIterator panics after a write failure. See compat.UnblockWriters.

@@ -36,7 +36,7 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 		return nil, err
 	}
 	if !o.readOnly {
-		if err := errors.Join(o.checkDiscardFile(log), protectNewestValueLog(o.Dir, closedCleanly)); err != nil {
+		if err := errors.Join(o.resetDiscardFile(log), protectNewestValueLog(o.Dir, closedCleanly)); err != nil {
 			return nil, err
 		}
 	}

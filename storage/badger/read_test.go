@@ -71,7 +71,7 @@ func checkMaxBytes(t *testing.T, s *Store, sizes []int) {
 	}
 }
 
-// If a value log file is missing or truncated, as after GC, the read is retried through Badger.
+// If a value log file cannot be opened or read, the read is retried through Badger.
 func TestDirectReadFallsBackToBadger(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)

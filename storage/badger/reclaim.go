@@ -1,10 +1,9 @@
 package badger
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"os"
-	"slices"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,74 +13,158 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
+	"github.com/troupe-mq/troupe/storage/badger/internal/vlog"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
-// Value log space is reclaimed in three steps. First, writes delete obsolete keys. Badger counts
-// their values as dead only after flush and compaction, so once enough is deleted, the writer seals
-// the memtable. Finally, a goroutine waits for the compaction and runs value log GC.
+// Each transaction releases the values that it deletes or overwrites, and a goroutine frees their
+// space (see package vlog). That goroutine never waits for the writer, which may be waiting for space.
 const (
-	// gcRatio is the minimum dead fraction of a file for GC. It rises up to maxGCRatio on a full
-	// disk.
-	gcRatio    = 0.5
-	maxGCRatio = 0.99
-	// lsmRewriteDivisor amortizes the compaction, which can rewrite the entire LSM tree: GC starts
-	// only after this fraction of the data is dead.
-	lsmRewriteDivisor      = 32
-	compactionTimeout      = 2 * time.Minute
-	compactionPollInterval = 50 * time.Millisecond
+	reclaimInterval      = time.Second
+	reclaimRetryInterval = 10 * time.Second
 )
 
-// reclaimState tracks dead bytes and reclamation progress. Fields that are not shared with the GC
-// goroutine are owned by the writer.
+// reclaimState is the state of value log reclamation and of the background goroutines.
 type reclaimState struct {
-	dead    uint64 // bytes deleted or overwritten since the last reclaim
-	sealing string // file of the memtable that the next transaction seals, or ""
+	space      *vlog.Space
+	superseded []vlog.Value // by the current transaction; owned by the writer
 
-	reclaimedBytes atomic.Uint64 // value log bytes freed
-	// retryNeeded requests GC regardless of the dead bytes, for example if the last run was
-	// incomplete.
-	retryNeeded atomic.Bool
-	// pinnedVersion, unless 0, is the last version whose deletions a compaction may drop. GC moves
-	// values that were deleted later, and reinserts their keys. Dropping such a deletion before it
-	// meets the reinserted key would resurrect the key.
-	pinnedVersion atomic.Uint64
-	// flushMoves is true if the next run must only flush the keys that the previous run reinserted.
-	// It is owned by the GC goroutine.
-	flushMoves bool
-	// rewriting is held while GC or Erase modifies sealed files. It is acquired before
-	// Store.writer.
-	rewriting sync.Mutex
-	erased    map[uint32]int64 // see erasureRecord.LiveBytes; guarded by rewriting
+	relocations       chan task    // for the writer to queue; never full
+	activeRelocations atomic.Int32 // at most maxRelocations
+
+	// corruptAtOpen lists the replicas that may have lost keys. It is constant once the index is loaded.
+	corruptAtOpen []storage.ReplicaID
 
 	mu      sync.Mutex
-	running bool
 	closing bool
-	cancel  context.CancelFunc // stops GC; nil until its first run
+	cancel  context.CancelFunc // stops the reclaimer; nil until it starts
 	wg      sync.WaitGroup
 }
 
-// isGCDue reports whether enough of the value log is dead. A busy store waits for a quarter of its
-// size, clamped to between one and two files.
-func (s *Store) isGCDue(idle bool) bool {
-	if !s.isIndexLoaded() {
-		return false
+// openValueLogSpace must be called before the first transaction.
+func (s *Store) openValueLogSpace() (err error) {
+	maxFiles := maxValueLogFiles
+	if limit := files.DescriptorLimit(); limit > 0 {
+		maxFiles = min(maxFiles, limit/4)
 	}
-	dead := int64(s.reclaim.dead)
-	live := s.sizes.inBadger
-	file := s.options.ValueLogBytes
-	threshold := min(max(live/4, file), 2*file)
-	if idle {
-		threshold = file / 2
-	}
-	return s.reclaim.retryNeeded.Load() || dead >= threshold && (dead >= live/lsmRewriteDivisor || s.spareBytes() <= 0)
+	s.reclaim.relocations = make(chan task, maxRelocations)
+	s.reclaim.space, err = vlog.Open(vlog.Options{
+		Dir:       s.options.Dir,
+		FileBytes: s.options.ValueLogBytes,
+		MaxFiles:  maxFiles,
+		Version:   s.version,
+		IO:        s.io,
+		Remove: func(file uint32) error {
+			return compat.RemoveValueLog(s.db, file, files.ValueLogPath(s.options.Dir, file))
+		},
+	})
+	return err
 }
 
-// discardCheckpoint counts the current checkpoint of replica r as dead.
-func (s *Store) discardCheckpoint(r storage.ReplicaID) {
-	if size := s.sizes.replicas[r]; size != nil {
-		s.reclaim.dead += uint64(size.checkpoint)
+// locateValue returns the value log entry of item, or the zero value if it has none.
+func locateValue(item *badger.Item) vlog.Value {
+	p, _ := compat.ValuePointerOf(item)
+	return valueAt(p, item.Version())
+}
+
+func valueAt(p compat.ValuePointer, version uint64) vlog.Value {
+	if p.File == 0 {
+		return vlog.Value{}
 	}
+	return vlog.Value{File: p.File, Range: vlog.Range{From: p.Offset, To: p.Offset + p.Length}, Version: version}
+}
+
+// releaseOnCommit frees v if the current transaction commits, which must delete or overwrite its key.
+func (s *Store) releaseOnCommit(v vlog.Value) {
+	if v.File != 0 {
+		s.reclaim.superseded = append(s.reclaim.superseded, v)
+	}
+}
+
+// replaceValue sets a key whose previous value may be in the value log. A nil value deletes the key.
+func (s *Store) replaceValue(txn *badger.Txn, key, value []byte) error {
+	if item, err := txn.Get(key); err == nil {
+		s.releaseOnCommit(locateValue(item))
+	}
+	if value == nil {
+		return txn.Delete(key)
+	}
+	return txn.Set(key, value)
+}
+
+// referencedRanges collects the value log ranges to which the index refers, by file number.
+type referencedRanges map[uint32][]vlog.Range
+
+func (r referencedRanges) add(v vlog.Value) {
+	if v.File != 0 {
+		r[v.File] = append(r[v.File], v.Range)
+	}
+}
+
+// addMetadata adds the values of all keys except packs.
+func (r referencedRanges) addMetadata(txn *badger.Txn) error {
+	for kind := range 256 {
+		if kind == 'L' {
+			continue
+		}
+		err := scanKeys(txn, []byte{byte(kind)}, nil, func(item *badger.Item) bool {
+			r.add(locateValue(item))
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// releaseUnreferencedValues releases the values that died before Open. It fails while the index may
+// lack keys, because such a value could be the only copy of a record (invariant 24).
+func (s *Store) releaseUnreferencedValues() error {
+	for _, r := range s.reclaim.corruptAtOpen {
+		if !s.IsRemoved(r) {
+			return fmt.Errorf("records deleted before the restart remain until corrupt replica %d is replaced or deleted", r)
+		}
+	}
+	s.mu.RLock()
+	hasReplicas := len(s.records)+len(s.removed) > 0
+	s.mu.RUnlock()
+	if hasReplicas { // otherwise the entire index may be lost
+		s.reclaim.space.ReleaseUnreferenced()
+	}
+	return nil
+}
+
+// startReclaimer frees value log space in the background until Close.
+func (s *Store) startReclaimer() {
+	ctx, cancel := context.WithCancel(context.Background())
+	s.reclaim.cancel = cancel
+	s.reclaim.goUnlessClosing(s.options.Fatal, func() {
+		for delay := reclaimInterval; ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(delay):
+			}
+			delay = reclaimInterval
+			err := s.freeValueLog(ctx, time.Now())
+			if err != nil && ctx.Err() == nil {
+				s.options.Logger.Warn("cannot free the space of deleted records", "error", err)
+				delay = reclaimRetryInterval
+			}
+		}
+	})
+}
+
+// freeValueLog performs the reclamation that is due at the given time.
+func (s *Store) freeValueLog(ctx context.Context, now time.Time) error {
+	if err := cmp.Or(s.awaitIndex(ctx), s.checkWritable()); err != nil {
+		return err
+	}
+	_ = s.releaseUnreferencedValues() // Erase reports the error
+	err := s.reclaim.space.Free(ctx, now, s.spaceLow.Load())
+	s.requestRelocations(now)
+	return err
 }
 
 // Reclaim implements storage.Reclaimer.
@@ -93,217 +176,19 @@ func (s *Store) Reclaim() (more bool, err error) {
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	s.startMaintenance()
-	if s.idleReclaimDue() {
-		s.sealMemtable()
+	job := s.maintenance.job
+	if job == nil {
+		return false, s.floor.sync()
 	}
-	if !s.hasPendingCleanup() {
-		if s.maintenance.job == nil {
-			return false, s.floor.sync()
-		}
+	if !job.isDone() {
 		select {
-		case <-s.maintenance.job.done:
+		case <-job.done:
 		case <-time.After(jobWaitTimeout):
 		}
 		return true, nil
 	}
 	err = s.write(Transaction{Version: s.version + 1})
 	return err == nil, err
-}
-
-// idleReclaimDue reports whether an idle store should start reclaiming space.
-func (s *Store) idleReclaimDue() bool { return s.maintenance.job == nil && s.isGCDue(true) }
-
-// hasPendingCleanup reports whether a memtable or a maintenance result awaits a transaction.
-func (s *Store) hasPendingCleanup() bool {
-	return s.reclaim.sealing != "" || s.maintenance.job.isDone()
-}
-
-// afterCommit seals the memtable or starts GC, if due, after a transaction.
-func (r *reclaimState) afterCommit(s *Store) {
-	if r.sealing != "" {
-		r.startGC(s, r.sealing)
-		r.sealing = ""
-	} else if s.isGCDue(false) {
-		s.sealMemtable()
-	}
-	s.cleanupPending.Store(r.sealing != "" || s.maintenance.job != nil)
-}
-
-// sealMemtable makes the next transaction flush the memtable and start GC.
-func (s *Store) sealMemtable() {
-	r := &s.reclaim
-	if r.sealing != "" || r.isGCRunning() || s.checkWritable() != nil {
-		return
-	}
-	r.sealing = files.Newest(s.options.Dir, "*.mem")
-	if r.sealing != "" {
-		r.dead = 0
-		if r.pinnedVersion.CompareAndSwap(0, s.version) {
-			s.db.SetDiscardTs(s.version)
-		}
-		compat.SealMemtable(s.db)
-	}
-}
-
-// isGCRunning reports whether value log GC is running. Only the writer starts it.
-func (r *reclaimState) isGCRunning() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.running
-}
-
-// startGC starts value log GC in the background, unless it is running or the store is closing.
-func (r *reclaimState) startGC(s *Store, flushing string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.running || r.closing {
-		return
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	r.running, r.cancel = true, cancel
-	r.wg.Go(panics.Guard("value log GC", s.options.Fatal, func() {
-		defer cancel()
-		s.runValueLogGC(ctx, flushing)
-		r.mu.Lock()
-		r.running = false
-		r.mu.Unlock()
-	}))
-}
-
-// runValueLogGC waits for the given memtable to be flushed and compacted, and then frees the dead
-// values.
-func (s *Store) runValueLogGC(ctx context.Context, flushing string) {
-	r := &s.reclaim
-	// Clear the flag first, so that a request that arrives during this run is not lost.
-	r.retryNeeded.Store(false)
-	switch {
-	case !s.waitForCompaction(ctx, flushing) || !s.flattenTree(ctx):
-	case r.flushMoves:
-		r.flushMoves = false
-		r.pinnedVersion.Store(0)
-	default:
-		s.freeDeadValues(ctx)
-		// Usually, one memtable holds both the later deletions and the reinserted keys.
-		r.flushMoves = files.Number(files.Newest(s.options.Dir, "*.mem")) != files.Number(flushing)+1
-		if !r.flushMoves {
-			r.pinnedVersion.Store(0)
-			return
-		}
-	}
-	r.retryNeeded.Store(true)
-}
-
-// freeDeadValues rewrites all eligible value log files. On a nearly full disk, it also punches
-// holes for the remaining dead values, which needs no free space.
-func (s *Store) freeDeadValues(ctx context.Context) {
-	s.rewriteEligibleFiles(ctx)
-	if s.spareBytes() > 0 && s.hasSpaceFor(s.options.ValueLogBytes) {
-		return
-	}
-	s.reclaim.rewriting.Lock()
-	err := s.eraseValueLog(ctx)
-	s.reclaim.rewriting.Unlock()
-	if err != nil && ctx.Err() == nil {
-		s.options.Logger.Warn("cannot free the space of deleted records", "error", err)
-	}
-	s.rewriteEligibleFiles(ctx)
-}
-
-// gcRatioFor returns a dead fraction at which the live values of a file fit in half of the free
-// space. Badger crashes if they do not fit.
-func gcRatioFor(space storage.DiskSpace, fileBytes int64) float64 {
-	if space.Total == 0 {
-		return gcRatio
-	}
-	return min(max(1-float64(space.Free/2)/float64(fileBytes), gcRatio), maxGCRatio)
-}
-
-func (s *Store) rewriteEligibleFiles(ctx context.Context) {
-	rewritten := 0
-	for ctx.Err() == nil {
-		dead := files.DiscardStats(s.options.Dir)
-		ratio := gcRatioFor(files.DiskSpace(s.options.Dir), s.options.ValueLogBytes)
-		err := s.rewriteValueLog(ratio)
-		if u, ok := errors.AsType[unsafeRewriteError](err); ok {
-			s.deferRewrite(u)
-			continue
-		}
-		if err != nil {
-			if !errors.Is(err, badger.ErrNoRewrite) {
-				s.log.Warningf("value log GC failed: %v", err)
-			}
-			break
-		}
-		s.reclaim.countReclaimed(dead, files.ValueLogs(s.options.Dir))
-		rewritten++
-	}
-	s.log.Infof("value log GC reclaimed %d files", rewritten)
-}
-
-// flattenTree compacts an LSM tree that has outgrown one level. Otherwise deletions would remain in
-// the upper level until it is full, and GC would treat their values as live. It reports whether it
-// succeeded.
-func (s *Store) flattenTree(ctx context.Context) bool {
-	levels := slices.DeleteFunc(s.db.Levels()[1:], func(l badger.LevelInfo) bool { return l.NumTables == 0 })
-	if len(levels) < 2 || ctx.Err() != nil {
-		return len(levels) < 2
-	}
-	err := s.db.Flatten(1)
-	if err != nil {
-		s.log.Warningf("compaction before value log GC failed: %v", err)
-	}
-	return err == nil
-}
-
-// waitForCompaction waits until the memtable is flushed and compacted, so that the discard
-// statistics include its deletions. It returns false on timeout or close.
-func (s *Store) waitForCompaction(ctx context.Context, flushing string) bool {
-	var w compactionTracker
-	for begin := time.Now(); time.Since(begin) < compactionTimeout; {
-		_, err := os.Stat(flushing)
-		if w.update(errors.Is(err, os.ErrNotExist), s.db.Tables()) {
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-time.After(compactionPollInterval):
-		}
-	}
-	s.log.Warningf("deletions not compacted after %s; space reclamation is delayed", compactionTimeout)
-	return false
-}
-
-// compactionTracker detects when a memtable's deletions have been compacted out of level 0. It
-// ignores newer tables, because level 0 is never empty under load.
-type compactionTracker struct {
-	flushed       bool
-	pendingTables []uint64 // level 0 tables that remain from the time of the flush
-}
-
-// update takes the memtable's flush status and the current tables, and reports whether the memtable
-// has been fully compacted.
-func (c *compactionTracker) update(flushed bool, tables []badger.TableInfo) bool {
-	if !flushed {
-		return false
-	}
-	fresh := []uint64{}
-	for _, t := range tables {
-		if t.Level == 0 && (!c.flushed || slices.Contains(c.pendingTables, t.ID)) {
-			fresh = append(fresh, t.ID)
-		}
-	}
-	c.flushed, c.pendingTables = true, fresh
-	return len(fresh) == 0
-}
-
-// countReclaimed counts the dead bytes of deleted files. Their live bytes were moved, not freed.
-func (r *reclaimState) countReclaimed(dead map[uint32]uint64, remaining map[uint32]int64) {
-	for file, n := range dead {
-		if _, ok := remaining[file]; !ok {
-			r.reclaimedBytes.Add(n)
-		}
-	}
 }
 
 // goUnlessClosing runs f in a goroutine that stop waits for. It returns false after stop.
@@ -316,7 +201,7 @@ func (r *reclaimState) goUnlessClosing(fatal func(error), f func()) bool {
 	return !r.closing
 }
 
-// stop disables GC and maintenance jobs, and waits for those that are running.
+// stop disables the reclaimer and maintenance jobs, and waits for those that are running.
 func (r *reclaimState) stop() {
 	r.mu.Lock()
 	r.closing = true

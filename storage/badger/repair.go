@@ -2,11 +2,8 @@ package badger
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
-	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 
@@ -16,14 +13,13 @@ import (
 )
 
 // repairBadgerMetadata repairs Badger metadata that contains no Troupe data: the unused encryption key
-// registry, the key ID in each log header, and the advisory discard statistics. Corruption there
-// prevents Badger from opening or makes it select a nonexistent file indefinitely. It returns a
-// description of each repair.
+// registry and the key ID in each log header. Corruption there prevents Badger from opening. It returns
+// a description of each repair.
 func repairBadgerMetadata(dir string) (repairs []string, err error) {
 	if err := removeEmptyLogs(dir); err != nil {
 		return nil, err
 	}
-	for _, f := range []func(string) ([]string, error){repairKeyRegistry, repairLogHeaders, repairDiscardStats} {
+	for _, f := range []func(string) ([]string, error){repairKeyRegistry, repairLogHeaders} {
 		m, err := f(dir)
 		if err != nil {
 			return nil, err
@@ -126,60 +122,15 @@ const (
 	discardSlotBytes = 16
 )
 
-// checkDiscardFile verifies that the DISCARD file can be opened, because Badger exits the process
-// if it cannot.
-func (o *Options) checkDiscardFile(log *failStopLogger) error {
+// resetDiscardFile verifies that the DISCARD file can be opened, because Badger exits the process if
+// it cannot. It also clears the statistics, which the store does not use and Badger never removes.
+func (o *Options) resetDiscardFile(log *failStopLogger) error {
 	d, err := badger.InitDiscardStats(o.badgerOptions(log))
 	if err != nil {
 		return err
 	}
+	if d.Len() > 0 {
+		clear(d.Data[:discardSlotBytes])
+	}
 	return d.Close(-1)
-}
-
-// repairDiscardStats corrects slots with an invalid file number, which Badger would select
-// indefinitely, or with more dead bytes than the file contains. The latter also results from normal
-// truncation on open, so only values that are impossible for any file are reported.
-func repairDiscardStats(dir string) (repairs []string, err error) {
-	f, err := os.OpenFile(filepath.Join(dir, discardName), os.O_RDWR, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	lengths, err := files.ListValueLogs(dir)
-	if err != nil {
-		return nil, err
-	}
-	slot, corrected := make([]byte, discardSlotBytes), false
-	for at := int64(0); ; at += discardSlotBytes {
-		if n, _ := f.ReadAt(slot, at); n < discardSlotBytes {
-			break
-		}
-		file, dead := binary.BigEndian.Uint64(slot), binary.BigEndian.Uint64(slot[8:])
-		if file == 0 {
-			break
-		}
-		maxDead := uint64(0)
-		if file <= math.MaxUint32 {
-			maxDead = uint64(lengths[uint32(file)]) // 0 if the file was deleted
-		}
-		if dead <= maxDead {
-			continue
-		}
-		if _, err := f.WriteAt(binary.BigEndian.AppendUint64(nil, maxDead), at+8); err != nil {
-			return nil, err
-		}
-		corrected = true
-		if dead > 2*maxValueLogBytes || file > math.MaxUint32 {
-			repairs = append(repairs,
-				fmt.Sprintf("%s had an invalid hint of %d dead bytes for file %d and was corrected",
-					discardName, dead, file))
-		}
-	}
-	if !corrected {
-		return nil, nil // skip the sync, which could report a write error of the previous process
-	}
-	return repairs, f.Sync()
 }

@@ -80,7 +80,7 @@ func (s *Store) Usage() (u storage.Usage) {
 	u.Free = s.DiskSpace().Free
 	extents := s.extents.dir.Usage()
 	u.Disk += extents.Live + extents.Dead + extents.Spare
-	u.Reclaimed = s.reclaim.reclaimedBytes.Load() + uint64(extents.Reclaimed)
+	u.Reclaimed = s.reclaim.space.Reclaimed() + uint64(extents.Reclaimed)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	u.Live = s.sizes.total
@@ -113,9 +113,7 @@ func (s *Store) DiskSpace() storage.DiskSpace {
 	if lowSpace && s.extents.dir.Usage().Dead > 0 {
 		s.extents.dir.WakeReclaimer()
 	}
-	if !s.spaceLow.Swap(lowSpace) && lowSpace {
-		s.reclaim.retryNeeded.Store(true) // GC now frees all dead values
-	}
+	s.spaceLow.Store(lowSpace)
 	low := files.DescriptorsLow()
 	if low {
 		r.Free = 0

@@ -210,7 +210,9 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.closeDB())
 	}
-	log.beforeRewrite = s.abortUnsafeRewrite
+	if err := s.openValueLogSpace(); err != nil {
+		return nil, errors.Join(err, s.closeDB())
+	}
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
 	s.extents = extentState{extents, extents.NewAppender(o.ExtentFileBytes), o.canWriteExtents()}
@@ -223,6 +225,9 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	files.ReleaseSealedMappings(db) // Badger has scanned the newest file
 	db.SetDiscardTs(s.version)
 	s.finishLoading()
+	if f != nil {
+		s.startReclaimer()
+	}
 	return s, nil
 }
 
@@ -299,17 +304,11 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
+	s.reclaim.superseded = s.reclaim.superseded[:0]
 	txn := s.db.NewTransactionAt(s.version, true)
 	defer txn.Discard()
 	if err := errors.Join(f(txn), txn.Set(versionKey, encodePrevVersion(s.version, next))); err != nil {
 		return err
-	}
-	if s.reclaim.pinnedVersion.Load() != 0 {
-		// With versionKey, this extends the next compaction over all deletions that the pin
-		// retains.
-		if err := txn.Delete([]byte{'A'}); err != nil {
-			return err
-		}
 	}
 	if err := txn.CommitAt(next, nil); err != nil {
 		return fmt.Errorf("storage/badger: commit: %w", err)
@@ -328,9 +327,10 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	s.version = next
 	publish()
 	s.mu.Unlock()
-	// Let compactions discard older versions only after publishing. readReplica reports missing data as
+	// Discard older versions and their values only after publishing. readReplica reports missing data as
 	// corruption unless it finds a newer version to retry.
-	s.db.SetDiscardTs(cmp.Or(s.reclaim.pinnedVersion.Load(), next))
+	s.db.SetDiscardTs(next)
+	s.reclaim.space.Release(s.reclaim.superseded)
 	if s.advisor.Refresh() {
 		files.ReleaseSealedMappings(s.db)
 	}
@@ -338,25 +338,20 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 }
 
 // getValue returns a copy of the key's value, or storage.ErrNotFound. Badger returns an empty value
-// if a read fails. GC may have moved the value, so getValue retries once before it reports
-// corruption.
+// if a read fails, which getValue reports as corruption.
 func getValue(txn *badger.Txn, key []byte) ([]byte, error) {
-	for try := 0; ; try++ {
-		item, err := txn.Get(key)
-		if errors.Is(err, badger.ErrKeyNotFound) {
-			return nil, storage.ErrNotFound
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%w: %v", storage.ErrCorrupt, err)
-		}
-		value, err := valueOf(item)
-		if err == nil && len(value) > 0 || errors.Is(err, storage.ErrCorrupt) {
-			return value, err
-		}
-		if try > 0 {
-			return nil, fmt.Errorf("%w: key exists but its value is missing (%v)", storage.ErrCorrupt, err)
-		}
+	item, err := txn.Get(key)
+	if errors.Is(err, badger.ErrKeyNotFound) {
+		return nil, storage.ErrNotFound
 	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %v", storage.ErrCorrupt, err)
+	}
+	value, err := valueOf(item)
+	if err == nil && len(value) > 0 || errors.Is(err, storage.ErrCorrupt) {
+		return value, err
+	}
+	return nil, fmt.Errorf("%w: key exists but its value is missing (%v)", storage.ErrCorrupt, err)
 }
 
 // notFoundAsCorrupt converts ErrNotFound to ErrCorrupt, for keys that must exist.
@@ -373,10 +368,9 @@ func (s *Store) nodeRecord() (n storage.Node, err error) {
 		return n, err
 	}
 	defer s.releaseDB()
-	s.mu.RLock()
-	version := s.version
-	s.mu.RUnlock()
-	err = s.view(version, func(txn *badger.Txn) error {
+	s.mu.RLock() // prevents the release of the value
+	defer s.mu.RUnlock()
+	err = s.view(s.version, func(txn *badger.Txn) error {
 		value, err := getValue(txn, nodeKey)
 		if err != nil {
 			return err
@@ -409,7 +403,7 @@ func (s *Store) putNode(txn *badger.Txn, n storage.Node) error {
 	if err != nil {
 		return err
 	}
-	return txn.Set(nodeKey, sealValue(append(newValueBuffer(len(body)), body...)))
+	return s.replaceValue(txn, nodeKey, sealValue(append(newValueBuffer(len(body)), body...)))
 }
 
 // Replicas implements storage.Store.

@@ -51,8 +51,7 @@ func protectNewestValueLog(dir string, closedCleanly bool) error {
 		return nil
 	}
 	if !closedCleanly {
-		// GC compares the dead bytes with the file length, so it would never select a file with its
-		// preallocated zeros. The last entry's checksum can end in zeros too.
+		// Remove the preallocated zeros. The last entry's checksum can end in zeros too.
 		if err := shrinkFile(newest, written+crc32.Size); err != nil {
 			return err
 		}

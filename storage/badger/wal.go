@@ -166,5 +166,5 @@ func (s *Store) NeedsReclaim() bool {
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	s.startMaintenance()
-	return s.hasPendingCleanup() || s.maintenance.job != nil || s.idleReclaimDue() && !s.reclaim.isGCRunning()
+	return s.maintenance.job != nil
 }

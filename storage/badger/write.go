@@ -65,17 +65,18 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 		s.trackFragments(packs[i].packRef)
 	}
 	job := s.takeResult()
+	s.mappedBytes += valueLogBytes(packs) + job.bytes
+	relocated := s.planRelocations(updates, job.relocated)
 	for _, p := range job.rewritten {
 		s.updateFor(updates, p.replica) // a pack must not be newer than its replica record
 		packs = append(packs, p)
 	}
 	err := s.commitAtVersion(number, func(txn *badger.Txn) error {
-		return errors.Join(s.putLogs(txn, updates, packs, job.obsolete), f(txn))
+		return errors.Join(s.putLogs(txn, updates, packs, job.obsolete), f(txn), s.putRelocated(txn, relocated))
 	}, func() { s.publish(updates, packs, job.obsolete) })
 	if err != nil {
 		return err
 	}
-	s.mappedBytes += valueLogBytes(packs)
 	if s.mappedBytes >= maxMappedBytes {
 		s.mappedBytes = 0
 		s.advisor.ReleaseActiveMapping(s.db)
@@ -85,7 +86,7 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 	// Deletion tasks compare packs with the published records. A job that started before the commit would
 	// find this transaction's obsolete packs still live, and skip them.
 	s.startMaintenance()
-	s.reclaim.afterCommit(s)
+	s.cleanupPending.Store(s.maintenance.job != nil)
 	return nil
 }
 
@@ -137,7 +138,8 @@ func planAppend(a *storage.Append, before replicaRecord) (p plannedAppend, err e
 // putLogs adds the replica records and the changes to their packs to txn. Deletions come first,
 // because a pack retains its key when it moves from an extent to Badger.
 func (s *Store) putLogs(txn *badger.Txn, updates replicaUpdates, packs []newPack, obsolete map[string]packRef) error {
-	for key := range obsolete {
+	for key, p := range obsolete {
+		s.releaseOnCommit(p.entry)
 		if err := txn.Delete([]byte(key)); err != nil {
 			return fmt.Errorf("storage/badger: delete obsolete entries: %w", err)
 		}
@@ -151,11 +153,21 @@ func (s *Store) putLogs(txn *badger.Txn, updates replicaUpdates, packs []newPack
 		if !u.after.Known { // removed, or suspect because its record is missing
 			continue
 		}
-		if err := txn.Set(replicaKey('H', r), encodeRecord(u.after)); err != nil {
+		if err := s.putRecord(txn, r, u); err != nil {
 			return fmt.Errorf("storage/badger: record of replica %d: %w", r, err)
 		}
 	}
 	return nil
+}
+
+// putRecord adds a replica record to txn. It avoids the lookup of the previous record if that cannot be
+// in the value log.
+func (s *Store) putRecord(txn *badger.Txn, r storage.ReplicaID, u *replicaUpdate) error {
+	key, value := replicaKey('H', r), encodeRecord(u.after)
+	if u.before.encodedBytes() < valueThreshold {
+		return txn.Set(key, value)
+	}
+	return s.replaceValue(txn, key, value)
 }
 
 // putAppend adds the checkpoint or removal in p to txn, and updates the replica's size.
@@ -172,9 +184,8 @@ func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend) error {
 	if p.chunks == nil {
 		return nil
 	}
-	s.discardCheckpoint(p.State.Replica)
 	w.checkpoint = sizeOfChunks(p.chunks)
-	return putChunks(txn, p.State.Replica, p.chunks, p.before.chunks)
+	return s.putChunks(txn, p.State.Replica, p.chunks, p.before.chunks)
 }
 
 // putRemoval replaces a replica's record and checkpoint with a tombstone, and queues its entries
@@ -184,13 +195,12 @@ func (s *Store) putRemoval(txn *badger.Txn, p *plannedAppend) error {
 	if p.before.Removed {
 		return nil
 	}
-	if err := txn.Delete(replicaKey('H', r)); err != nil {
+	if err := s.replaceValue(txn, replicaKey('H', r), nil); err != nil {
 		return err
 	}
-	if err := deleteChunks(txn, r, 0, p.before.chunks); err != nil {
+	if err := s.deleteChunks(txn, r, 0, p.before.chunks); err != nil {
 		return err
 	}
-	s.discardCheckpoint(r)
 	s.queueDeletionOfAll(r)
 	delete(s.maintenance.fragments, r)
 	return txn.Set(replicaKey('X', r), sealValue(newValueBuffer(0)))

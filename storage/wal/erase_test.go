@@ -1,7 +1,3 @@
-//go:build !race
-
-// Excluded from race builds because of value log GC; see storage/badger/reclaim_test.go.
-
 package wal
 
 import (
@@ -19,9 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
-	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/memory"
-	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -115,9 +109,6 @@ func TestEraseRemovesOnlyDeletedEntries(t *testing.T) {
 		f.check(errors.Join(f.findSecret(), compareStores(f.Store, f.model), f.Close()))
 		f.open()
 		f.check(compareStores(f.Store, f.model))
-		if end, written, err := files.ReadableUpTo(files.ValueLogPath(o.Dir, 1)); err != nil || end != written {
-			t.Errorf("the erased file is valid up to byte %d of %d: %v", end, written, err)
-		}
 	}
 }
 
@@ -129,26 +120,4 @@ func TestOverdueErasureRunsAfterRestart(t *testing.T) {
 	f.options.ErasureDeadline = 24 * time.Hour
 	f.open()
 	polltest.Eventually(t, time.Minute, "the data is erased", func(context.Context) error { return f.findSecret() })
-}
-
-// Each pass seals a file. GC must combine these files, and find the live values between the
-// fillers.
-func TestRepeatedErasureBoundsFileCount(t *testing.T) {
-	longtest.Require(t)
-	f := newErasureFixture(t, testOptions(t, t.TempDir()))
-	kept, trimmed := storage.State{RaftGroup: 1, Replica: 1}, storage.State{RaftGroup: 1, Replica: 2}
-	for range 9 {
-		f.add(&trimmed, 1500_000, secret)
-		f.add(&kept, 1600_000, "kept")
-		trimmed.Start = trimmed.Last
-		f.apply(storage.Append{State: trimmed})
-		f.check(f.Erase(t.Context()))
-	}
-	polltest.Eventually(t, time.Minute, "GC combines the files", func(context.Context) error {
-		if _, err := f.Reclaim(); err != nil || len(files.ValueLogs(f.options.Dir)) > 3 {
-			return fmt.Errorf("files %v, error %v", files.ValueLogs(f.options.Dir), err)
-		}
-		return nil
-	})
-	f.check(errors.Join(f.findSecret(), compareStores(f.Store, f.model)))
 }

@@ -2,7 +2,6 @@ package files
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
@@ -57,7 +56,7 @@ func ListValueLogs(dir string) (map[uint32]int64, error) {
 	for _, f := range files {
 		info, err := os.Stat(f)
 		if errors.Is(err, os.ErrNotExist) {
-			continue // deleted by a concurrent GC
+			continue // deleted concurrently
 		}
 		if err != nil {
 			return nil, err
@@ -71,23 +70,6 @@ func ListValueLogs(dir string) (map[uint32]int64, error) {
 func ValueLogs(dir string) map[uint32]int64 {
 	lengths, _ := ListValueLogs(dir)
 	return lengths
-}
-
-// DiscardStats returns Badger's dead-byte count for each existing value log file. It reads the
-// DISCARD file, a zero-terminated sequence of (file number, bytes) pairs.
-func DiscardStats(dir string) map[uint32]uint64 {
-	lengths, dead := ValueLogs(dir), make(map[uint32]uint64)
-	b, err := os.ReadFile(filepath.Join(dir, "DISCARD"))
-	for ; err == nil && len(b) >= 16; b = b[16:] {
-		file, n := uint32(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint64(b[8:])
-		if file == 0 {
-			break
-		}
-		if length, ok := lengths[file]; ok && n <= uint64(length) { // a higher count only requests GC
-			dead[file] = n
-		}
-	}
-	return dead
 }
 
 // Number returns N of ".../N.ext".

@@ -20,7 +20,7 @@ const maxKeyBytes = 1 << 16
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // ReadableUpTo scans a value log file. end is the offset after the last consecutive valid entry;
-// Badger ignores the rest when it truncates or rewrites the file. written, at least end, is the end
+// Badger ignores the rest when it truncates the file. written, at least end, is the end
 // of nonzero data. Entries between them may still be readable by offset.
 func ReadableUpTo(path string) (end, written int64, err error) {
 	f, err := os.Open(path)
@@ -56,25 +56,11 @@ func ReadableUpTo(path string) (end, written int64, err error) {
 // readEntry verifies the next entry and returns its length, or 0 if it is invalid or longer than
 // remaining.
 func readEntry(r *bufio.Reader, remaining int64) (int64, error) {
-	head, err := r.Peek(int(min(remaining, metaBytes+3*binary.MaxVarintLen64)))
-	if err != nil || len(head) <= metaBytes {
+	head, err := r.Peek(int(min(remaining, maxEntryHeaderBytes)))
+	_, _, n := parseEntryHeader(head, remaining)
+	if err != nil || n == 0 {
 		return 0, err
 	}
-	at := metaBytes
-	var lengths [3]uint64 // key length, value length, expiry
-	for i := range lengths {
-		v, n := binary.Uvarint(head[at:])
-		if n <= 0 {
-			return 0, nil
-		}
-		lengths[i], at = v, at+n
-	}
-	key, value := lengths[0], lengths[1]
-	if key == 0 || key > maxKeyBytes || value > uint64(remaining) ||
-		int64(at)+int64(key+value)+checksumBytes > remaining {
-		return 0, nil
-	}
-	n := int64(at) + int64(key+value)
 	sum, want := crc32.New(castagnoli), make([]byte, checksumBytes)
 	if _, err := io.CopyN(sum, r, n); err != nil {
 		return 0, err

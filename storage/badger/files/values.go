@@ -39,7 +39,7 @@ func uvarintBytes(n int) int { return (bits.Len(uint(n)|1) + 6) / 7 }
 
 // ValueLogReader reads values with pread instead of Badger's memory maps. A cache miss then
 // blocks one thread instead of a scheduler P, the pages do not count toward RSS, and reads can be
-// prefetched. Badger truncates a file before deleting it, so a concurrent read may be incomplete.
+// prefetched. A value that is freed concurrently can read as zeros.
 type ValueLogReader struct {
 	dir    string
 	number uint32

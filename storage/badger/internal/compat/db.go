@@ -4,7 +4,6 @@ import (
 	"reflect"
 	"runtime"
 	"sync"
-	"unsafe"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -32,20 +31,12 @@ func broadcast(c *sync.Cond) {
 // WAL files. db is nil if the database is still opening.
 func ExitFlushLoop(db *badger.DB) {
 	if db != nil {
-		queue := fields.flushChan.value(reflect.ValueOf(db))
-		// Recv rejects a value that was obtained from an unexported field.
-		queue = reflect.NewAt(queue.Type(), unsafe.Pointer(queue.UnsafeAddr())).Elem()
+		queue := writable(fields.flushChan.value(reflect.ValueOf(db)))
 		for open := true; open; {
 			_, open = queue.Recv()
 		}
 	}
 	runtime.Goexit()
-}
-
-// SealMemtable makes the next write start a new memtable and flush the current one. No write or
-// value log GC may be in progress.
-func SealMemtable(db *badger.DB) {
-	fields.opt.addr(fields.mt.value(reflect.ValueOf(db))).MemTableSize = 0 // the memtable's own copy
 }
 
 // SetManifestRewriteThreshold sets the number of table deletions after which Badger may rewrite the

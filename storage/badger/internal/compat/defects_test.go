@@ -5,9 +5,7 @@ package compat
 import (
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -41,39 +39,6 @@ func TestDefectManifestErrorDeletesReferencedTables(t *testing.T) {
 func TestDefectCommitIgnoresSyncError(t *testing.T) {
 	err := newFixture(t).commitWithFailedSync()
 	expectDefect(t, err == nil, err)
-}
-
-func TestDefectGCTreatsCorruptionAsEOF(t *testing.T) {
-	f := newFixture(t)
-	f.markForGC()
-	f.openWith("first", "second")
-	f.corruptEntry("000001.vlog", "first")
-	err := f.db.RunValueLogGC(0.5)
-	expectDefect(t, f.lost("second"), err)
-}
-
-func TestDefectGCDropsInFlightWrite(t *testing.T) {
-	f := newFixture(t)
-	f.markForGC()
-	f.opts.ValueLogMaxEntries = 0 // every write seals its file
-	var started atomic.Bool
-	f.onLog = func(format string) {
-		// Run GC after the write has sealed the file and before its key is in the memtable.
-		if format != "Writing to memtable" || started.Swap(true) {
-			return
-		}
-		done := make(chan error, 1)
-		go func() { done <- f.db.RunValueLogGC(0.5) }()
-		select {
-		case <-done:
-		case <-time.After(testTimeout): // a fixed GC may wait for the write
-		}
-	}
-	f.openWith("first")
-	if !started.Load() {
-		t.Fatal("Badger no longer logs the message at which this test pauses the write")
-	}
-	expectDefect(t, f.lost("first"), nil)
 }
 
 func TestDefectMemtableDeleteErrorIgnored(t *testing.T) {

@@ -19,20 +19,18 @@ var fields, errLayout = resolveLayout(
 // layout lists every private field that Troupe accesses, under Badger's name for the field.
 type layout struct {
 	// DB
-	isClosed                          field[atomic.Uint32]
-	flushCond                         field[*sync.Cond]
-	flushChan, lc, manifest, mt, vlog opaqueField
-	// memTable
-	opt field[badger.Options]
+	isClosed                      field[atomic.Uint32]
+	flushCond                     field[*sync.Cond]
+	flushChan, lc, manifest, vlog opaqueField
 	// levelsController and levelHandler
 	levels  opaqueField
 	l0stall field[*sync.Cond]
 	// manifestFile
 	deletionsRewriteThreshold field[int]
 	// valueLog
-	filesMap, discardStats opaqueField
-	numEntriesWritten      field[uint32]
-	filesLock              field[sync.RWMutex]
+	filesMap          opaqueField
+	numEntriesWritten field[uint32]
+	filesLock         field[sync.RWMutex]
 	// logFile
 	lock     field[sync.RWMutex]
 	mmapFile field[*z.MmapFile]
@@ -53,7 +51,6 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 		l.flushChan.resolve(db, "flushChan", "chan *badger.memTable"),
 		l.lc.resolve(db, "lc", "*badger.levelsController"),
 		l.manifest.resolve(db, "manifest", "*badger.manifestFile"),
-		l.mt.resolve(db, "mt", "*badger.memTable"),
 		l.vlog.resolve(db, "vlog", "badger.valueLog"),
 		l.db.resolve(txn, "db"),
 		l.meta.resolve(item, "meta"),
@@ -67,9 +64,7 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 	err = errors.Join(
 		l.levels.resolve(l.lc.typ.Elem(), "levels", "[]*badger.levelHandler"),
 		l.deletionsRewriteThreshold.resolve(l.manifest.typ.Elem(), "deletionsRewriteThreshold"),
-		l.opt.resolve(l.mt.typ.Elem(), "opt"),
 		l.filesMap.resolve(l.vlog.typ, "filesMap", "map[uint32]*badger.logFile"),
-		l.discardStats.resolve(l.vlog.typ, "discardStats", "*badger.discardStats"),
 		l.numEntriesWritten.resolve(l.vlog.typ, "numEntriesWritten"),
 		l.filesLock.resolve(l.vlog.typ, "filesLock"),
 	)
@@ -109,6 +104,11 @@ func (f *opaqueField) resolve(owner reflect.Type, name, typeName string) error {
 // value returns the field of owner, which is an addressable struct or a pointer to a struct.
 func (f *opaqueField) value(owner reflect.Value) reflect.Value {
 	return reflect.Indirect(owner).FieldByIndex(f.index)
+}
+
+// writable removes the restrictions that package reflect places on an unexported field.
+func writable(v reflect.Value) reflect.Value {
+	return reflect.NewAt(v.Type(), unsafe.Pointer(v.UnsafeAddr())).Elem()
 }
 
 // field is a private struct field of type T.

@@ -21,10 +21,9 @@ const testTimeout = 30 * time.Second
 // fixture is a Badger database without Troupe's workarounds. All values are stored in the value
 // log, two per file. Close flushes the memtable, and no compaction runs in the background.
 type fixture struct {
-	t     *testing.T
-	opts  badger.Options
-	db    *badger.DB
-	onLog func(format string) // optional; set before open
+	t    *testing.T
+	opts badger.Options
+	db   *badger.DB
 
 	mu     sync.Mutex
 	events []Event
@@ -45,9 +44,6 @@ func (f *fixture) Infof(format string, args ...any)    { f.record(slog.LevelInfo
 func (f *fixture) Debugf(format string, args ...any)   { f.record(slog.LevelDebug, format, args) }
 
 func (f *fixture) record(level slog.Level, format string, args []any) {
-	if f.onLog != nil {
-		f.onLog(format)
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.events = append(f.events, ParseMessage(level, format, args))
@@ -139,14 +135,6 @@ func (f *fixture) corruptEntry(name, key string) {
 func (f *fixture) blockCreation(name string) (unblock func()) {
 	f.must(os.Mkdir(f.path(name), 0o700))
 	return func() { f.must(os.Remove(f.path(name))) }
-}
-
-// markForGC marks the first value log file as garbage. The database must be closed.
-func (f *fixture) markForGC() {
-	stats, err := badger.InitDiscardStats(f.opts)
-	f.must(err)
-	stats.Update(1, 1<<30)
-	f.must(stats.Close(-1))
 }
 
 // openForCompaction stores a key in table 1 and reopens the database. The next Close compacts

@@ -26,18 +26,11 @@ const (
 	ManifestUpdateFailed
 	// TableStarted precedes the creation of a compaction output table with Event.Keys keys.
 	TableStarted
-	// GCRewriteStarted precedes the garbage collector's scan of value log file Event.File. The logger
-	// may abort the collection by panicking: it runs on the goroutine that called RunValueLogGC,
-	// Badger holds no lock, and all cleanup is deferred.
-	GCRewriteStarted
-	// GCDeleteStarted precedes the deletion of Event.File. The logger may panic here too.
-	GCDeleteStarted
 )
 
 // Event is a parsed log message.
 type Event struct {
 	Kind EventKind
-	File uint32 // value log file number, for GC events
 	Keys uint64 // for TableStarted
 }
 
@@ -54,8 +47,6 @@ var messages = []struct {
 	{MemtableDeleteFailed, slog.LevelError, "while deleting file"},
 	{ManifestUpdateFailed, slog.LevelWarn, "[Compactor: %d] LOG Compact FAILED"},
 	{TableStarted, slog.LevelDebug, "[%d] LOG Compact. Added %d keys."},
-	{GCRewriteStarted, slog.LevelInfo, "Rewriting fid: %d"},
-	{GCDeleteStarted, slog.LevelInfo, "Removing fid: %d"},
 }
 
 // ParseMessage converts the arguments of a badger.Logger call to an Event.
@@ -80,8 +71,6 @@ func newEvent(kind EventKind, format string, args []any) Event {
 		if e.Keys == 0 {
 			return Event{} // Badger does not write empty tables.
 		}
-	case GCRewriteStarted, GCDeleteStarted:
-		e.File = args[0].(uint32)
 	}
 	return e
 }

@@ -7,22 +7,14 @@ import "testing"
 // TestMessagesMatchBadger triggers each recognized condition in a real database, which verifies the
 // text, level and arguments of its log message.
 func TestMessagesMatchBadger(t *testing.T) {
-	runGC := func(f *fixture) {
-		f.markForGC()
-		f.openWith("first", "second")
-		f.must(f.db.RunValueLogGC(0.5))
-	}
 	cases := map[EventKind]struct {
 		trigger func(*fixture)
-		file    uint32
 		keys    uint64
 	}{
 		ValueLogSyncFailed:   {trigger: func(f *fixture) { _ = f.commitWithFailedSync() }},
 		FlushFailed:          {trigger: func(f *fixture) { _ = f.closeWithFailedFlush() }},
 		MemtableDeleteFailed: {trigger: func(f *fixture) { _ = f.closeWithFailedMemtableDelete() }},
 		ManifestUpdateFailed: {trigger: (*fixture).compactWithFailedManifestSync},
-		GCRewriteStarted:     {trigger: runGC, file: 1},
-		GCDeleteStarted:      {trigger: runGC, file: 1},
 		TableStarted: {keys: 1, trigger: func(f *fixture) {
 			f.openForCompaction("first")
 			f.must(f.db.Close())
@@ -42,7 +34,7 @@ func TestMessagesMatchBadger(t *testing.T) {
 			}
 			f := newFixture(t)
 			tc.trigger(f)
-			if want := (Event{Kind: m.kind, File: tc.file, Keys: tc.keys}); !f.logged(want) {
+			if want := (Event{Kind: m.kind, Keys: tc.keys}); !f.logged(want) {
 				t.Errorf("Badger logged no message that parses as %+v", want)
 			}
 		})

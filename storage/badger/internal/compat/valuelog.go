@@ -2,9 +2,13 @@ package compat
 
 import (
 	"encoding/binary"
+	"errors"
+	"io/fs"
+	"os"
 	"reflect"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/ristretto/v2/z"
 )
 
 const (
@@ -41,20 +45,36 @@ func DatabaseOf(item *badger.Item) *badger.DB {
 }
 
 // SealValueLog makes the next write start a new value log file when it ends, unless the active file
-// is empty. No write or value log GC may be in progress.
+// is empty. No write may be in progress.
 func SealValueLog(db *badger.DB) {
 	if entries := fields.numEntriesWritten.addr(fields.vlog.value(reflect.ValueOf(db))); *entries > 0 {
 		*entries = db.Opts().ValueLogMaxEntries + 1
 	}
 }
 
-// SetDiscardBytes replaces the dead-byte count by which GC selects a value log file. A negative
-// count means zero.
-func SetDiscardBytes(db *badger.DB, file uint32, bytes int64) {
-	v := fields.discardStats.value(fields.vlog.value(reflect.ValueOf(db)))
-	stats := reflect.NewAt(v.Type().Elem(), v.UnsafePointer()).Interface().(interface{ Update(uint32, int64) int64 })
-	stats.Update(file, -1) // resets the count
-	stats.Update(file, bytes)
+// RemoveValueLog deletes the sealed value log file at path, and makes db close it. Badger's GC would
+// read the file first. Concurrent and later reads of its values fail safely. The call may be repeated
+// after an error, and must not run concurrently with itself or DB.Close.
+func RemoveValueLog(db *badger.DB, number uint32, path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	file := valueLogFile(db, number)
+	if !file.IsValid() {
+		return nil
+	}
+	vlog := fields.vlog.value(reflect.ValueOf(db))
+	filesLock, filesMap := fields.filesLock.addr(vlog), fields.filesMap.value(vlog)
+	filesLock.Lock()
+	writable(filesMap).SetMapIndex(reflect.ValueOf(number), reflect.Value{})
+	filesLock.Unlock()
+	lock := fields.lock.addr(file)
+	lock.Lock() // waits for the readers of the mapping
+	defer lock.Unlock()
+	m := *fields.mmapFile.addr(file)
+	mapping := m.Data
+	m.Data = nil
+	return errors.Join(z.Munmap(mapping), m.Fd.Close())
 }
 
 // WithMapping calls f with the memory mapping of a value log file, unless the file does not exist.
