@@ -178,7 +178,8 @@ func (o *Options) badgerOptions(log *failStopLogger) badger.Options {
 		WithNumLevelZeroTables(1).
 		WithNumLevelZeroTablesStall(10).
 		WithBaseTableSize(max(4<<20, o.MemTableBytes/2)).
-		WithBaseLevelSize(256 << 20).
+		// Each flushed table overlaps all logs, so its compaction rewrites the entire base level.
+		WithBaseLevelSize(o.MemTableBytes).
 		WithValueLogFileSize(o.ValueLogBytes).
 		WithNumCompactors(2).
 		WithLogger(log)
