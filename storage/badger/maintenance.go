@@ -133,12 +133,17 @@ func (s *Store) takeResult() *maintenanceJob {
 // releaseSpace allows the space of the obsolete extents to be freed after their deletion is durable.
 func (s *Store) releaseSpace(j *maintenanceJob) {
 	var extents []extent.Location
+	removed := false
 	for _, p := range j.obsolete {
 		if p.isExtent() {
 			extents = append(extents, p.extent)
+			removed = removed || s.lookupRecord(p.replica).Removed
 		}
 	}
 	s.extents.dir.Release(extents)
+	if removed { // unlike after a trim, the rest of the files may never expire
+		s.extents.dir.Drain()
+	}
 	for _, f := range j.onCommit {
 		f()
 	}

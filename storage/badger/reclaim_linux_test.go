@@ -95,6 +95,18 @@ func TestRemovalFreesPartsOfFiles(t *testing.T) {
 	}
 }
 
+func TestRemovalFreesFewExtents(t *testing.T) {
+	s := openWithExtents(t, t.TempDir())
+	defer mustClose(t, s)
+	kept, removed := newLogGenerator(1, 1<<40, 0), newLogGenerator(2, 1<<40, BulkBytes)
+	mustWrite(t, s, removed.nextAppend(1))
+	want := writeDistinct(t, s, kept, 10, BulkBytes)
+	mustWrite(t, s, storage.Append{State: removed.state, Remove: true})
+	reclaimAll(t, s)
+	polltest.Until(t, "the extent is freed", func() bool { return s.Usage().Reclaimed >= BulkBytes })
+	checkLog(t, s, 1, want)
+}
+
 // The file is replaced by a hole, so any attempt to read its entries would fail.
 func TestDeadFileIsDeletedWithoutReading(t *testing.T) {
 	s := mustOpen(t, t.TempDir())

@@ -54,8 +54,9 @@ type Dir struct {
 	lastNumber uint32           // highest file number in use or referenced
 	// newest is the highest-numbered durable file. It is never deleted, so that file numbers
 	// increase across restarts.
-	newest uint32
-	usage  Usage
+	newest   uint32
+	usage    Usage
+	draining bool // see Drain
 
 	wake, quit chan struct{}
 	reclaimer  sync.WaitGroup

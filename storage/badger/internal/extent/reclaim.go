@@ -110,6 +110,14 @@ func (d *Dir) eraseFile(number uint32) error {
 	return err
 }
 
+// Drain makes the reclaimer free all dead bytes once, regardless of their amount.
+func (d *Dir) Drain() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.draining = true
+	d.WakeReclaimer()
+}
+
 // WakeReclaimer makes the reclaimer reevaluate lowSpace. It never blocks.
 func (d *Dir) WakeReclaimer() {
 	select {
@@ -161,7 +169,8 @@ func (d *Dir) nextTask(lowSpace bool, skip map[uint32]bool) (task reclaimTask, o
 			task = reclaimTask{number: number, dead: f.dead}
 		}
 	}
-	if task.dead == 0 || !lowSpace && d.usage.Dead <= d.maxDeadLocked() {
+	d.draining = d.draining && task.dead > 0
+	if task.dead == 0 || !lowSpace && !d.draining && d.usage.Dead <= d.maxDeadLocked() {
 		return task, false
 	}
 	return d.taskForLocked(task.number), true
