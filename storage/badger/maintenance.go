@@ -2,6 +2,7 @@ package badger
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"math"
 	"time"
@@ -20,12 +21,12 @@ const (
 	// MinPackBytes is the average size below which consecutive packs are merged. At this size, a
 	// cold read loads 1.5 times the data.
 	MinPackBytes = 8 << 10
-	// Small packs are merged when they reach either limit.
+	// These packs are merged as soon as they reach either limit. See merge.go for the later merge.
 	mergeBytes = 64 << 10
 	mergePacks = 64
 
 	// A job stops at these limits. Its last rewrite can exceed the counts by mergePacks.
-	maxJobBytes     = 8 << 20
+	baseJobBytes    = 8 << 20 // see jobByteLimit
 	maxJobPacks     = 128
 	maxJobDeletions = 4096
 
@@ -35,9 +36,11 @@ const (
 
 // maintenanceState is owned by the writer. Open rebuilds it.
 type maintenanceState struct {
-	queued    taskQueues
-	job       *maintenanceJob                  // nil once its result is committed
-	fragments map[storage.ReplicaID]*fragments // at the end of each log
+	queued        taskQueues
+	job           *maintenanceJob                  // nil once its result is committed
+	fragments     map[storage.ReplicaID]*fragments // at the end of each log
+	merges        mergeState
+	appendedBytes int64 // since the last job started
 }
 
 // taskQueues holds tasks in the order of their execution.
@@ -53,6 +56,9 @@ type task func(*maintenanceJob) (finished bool)
 type maintenanceJob struct {
 	done  chan struct{}
 	tasks taskQueues // the job leaves the unfinished tasks
+
+	maxBytes    int64
+	scannedKeys int // by merge tasks
 
 	obsolete  map[string]packRef // packs to delete, by key
 	rewritten []newPack
@@ -75,15 +81,15 @@ func (j *maintenanceJob) isDone() bool {
 
 func (j *maintenanceJob) isFull() bool {
 	return len(j.obsolete) >= maxJobDeletions || len(j.rewritten)+len(j.relocated) >= maxJobPacks ||
-		j.bytes >= maxJobBytes
+		j.bytes >= j.maxBytes || j.scannedKeys >= maxJobScannedKeys
 }
 
-// run executes tasks until the job is full, and returns the unfinished tasks.
-func (j *maintenanceJob) run(tasks []task) []task {
-	for len(tasks) > 0 && !j.isFull() && tasks[0](j) {
-		tasks[0], tasks = nil, tasks[1:]
+// run executes and removes tasks until the job is full. A task may append to the queue.
+func (j *maintenanceJob) run(queue *[]task) {
+	for len(*queue) > 0 && !j.isFull() && (*queue)[0](j) {
+		(*queue)[0] = nil
+		*queue = (*queue)[1:]
 	}
-	return tasks
 }
 
 // startMaintenance starts a job if work is queued and the previous result is committed.
@@ -95,15 +101,17 @@ func (s *Store) startMaintenance() {
 	for len(s.reclaim.relocations) > 0 {
 		m.queued.required = append(m.queued.required, <-s.reclaim.relocations)
 	}
-	optional := len(m.queued.optional) > 0 && s.spareBytes() > maxJobBytes
+	s.scheduleMerges()
+	optional := len(m.queued.optional) > 0 && s.spareBytes() > baseJobBytes
 	if !optional && len(m.queued.required) == 0 {
 		return
 	}
 	j := &maintenanceJob{done: make(chan struct{}), tasks: m.queued, obsolete: make(map[string]packRef)}
+	j.maxBytes, m.appendedBytes = s.jobByteLimit(), 0
 	started := s.reclaim.goUnlessClosing(s.options.Fatal, func() {
-		j.tasks.required = j.run(j.tasks.required)
+		j.run(&j.tasks.required)
 		if optional {
-			j.tasks.optional = j.run(j.tasks.optional)
+			j.run(&j.tasks.optional)
 		}
 		// Set the flag before closing done, which hands the job to the writer and lets takeResult clear the
 		// flag.
@@ -113,6 +121,12 @@ func (s *Store) startMaintenance() {
 	if started {
 		m.job, m.queued = j, taskQueues{}
 	}
+}
+
+// jobByteLimit returns the bytes that the next job may rewrite. A transaction commits at most one job,
+// so merging keeps up only if the job is larger than the appends. The write buffer size bounds its memory.
+func (s *Store) jobByteLimit() int64 {
+	return baseJobBytes + min(s.maintenance.appendedBytes, cmp.Or(s.options.WriteBufferBytes, 4*baseJobBytes))
 }
 
 // takeResult returns the finished job, whose result the caller must commit, or else an empty job.
@@ -235,11 +249,15 @@ func (f *fragments) add(p packRef) (due bool) {
 // Open.
 func (s *Store) queueRewrite(r storage.ReplicaID, entries span) {
 	s.maintenance.queued.optional = append(s.maintenance.queued.optional, func(j *maintenanceJob) bool {
-		if err := s.rewritePacks(j, r, entries); err != nil {
-			s.options.Logger.Warn("cannot read log entries for rewriting", "replica", r, "error", err)
-		}
+		s.rewriteOrWarn(j, r, entries)
 		return true
 	})
+}
+
+func (s *Store) rewriteOrWarn(j *maintenanceJob, r storage.ReplicaID, entries span) {
+	if err := s.rewritePacks(j, r, entries); err != nil {
+		s.options.Logger.Warn("cannot read log entries for rewriting", "replica", r, "error", err)
+	}
 }
 
 var errNoSpaceForRewrite = errors.New("the disk is nearly full; free some space")
@@ -267,7 +285,7 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 		if old[0].span == live && (s.extents.enabled || !old[0].isExtent()) {
 			return nil
 		}
-		if !s.hasSpaceFor(2 * maxJobBytes) {
+		if !s.hasSpaceFor(2*baseJobBytes + j.bytes) {
 			return errNoSpaceForRewrite
 		}
 		retained, err := reader.read(live.indexRange, math.MaxUint64)

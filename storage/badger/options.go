@@ -37,6 +37,9 @@ type Options struct {
 	// DisableExtents stores all entries in Badger, as on a file system without hole punching.
 	// Existing extents remain readable, and are moved to Badger in the background.
 	DisableExtents bool
+	// MergeDelay is the minimum age at which small packs are merged into full packs. It defaults to one
+	// minute.
+	MergeDelay time.Duration
 	// BallastBytes is the size of the ballast file, which is deleted if the disk is too full to
 	// open the store. Zero disables it. See RestoreBallast.
 	BallastBytes int64
@@ -112,6 +115,9 @@ func (o *Options) setDefaults() {
 	setIfZero(&o.ValueLogBytes, valueLogBytesFor(capacityOf(o.Dir)))
 	setIfZero(&o.inlineIndexKeys, defaultInlineIndexKeys)
 	setIfZero(&o.ExtentFileBytes, 128<<20)
+	if o.MergeDelay == 0 {
+		o.MergeDelay = defaultMergeDelay
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -206,6 +206,7 @@ func TestRelocationMovesOnlyIntactCurrentValues(t *testing.T) {
 
 func TestMaintenancePreservesRandomHistory(t *testing.T) {
 	o := extentOptions(t, t.TempDir())
+	o.MergeDelay = time.Millisecond
 	s, random := mustOpenWith(t, o), rand.New(rand.NewPCG(1, 2))
 	defer func() { mustClose(t, s) }()
 	var logs [4]*logGenerator

@@ -63,6 +63,7 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 	}
 	for i := range packs {
 		s.trackFragments(packs[i].packRef)
+		s.maintenance.appendedBytes += int64(packs[i].bytes)
 	}
 	job := s.takeResult()
 	s.mappedBytes += valueLogBytes(packs) + job.bytes

@@ -257,11 +257,18 @@ func BenchmarkLayout(b *testing.B) {
 		{"mixed", 2048 * mib, workload{16, 8, 250_000, 8 * mib, 4, 16_000}},
 		{"small", 512 * mib, workload{16, 128, 1100, 12 * mib, 0, 0}},
 		{"wide", 1024 * mib, workload{500, 128, 16_000, mib, 0, 0}},
+		{"merged", 2048 * mib, workload{500, 128, 16_000, mib / 2, 250, 0}},
 		{"thin", 512 * mib, workload{1000, 128, 2000, mib / 4, 0, 0}},
 	} {
 		for _, extents := range []bool{false, true} {
 			b.Run(fmt.Sprintf("%s/extents=%v", c.name, extents), func(b *testing.B) {
-				benchmarkLayout(b, newLayoutFixture(b, extents), c.workload, c.total)
+				f := newLayoutFixture(b, extents)
+				if c.name == "merged" {
+					f.check(f.Close())
+					f.options.MergeDelay = time.Second
+					f.open()
+				}
+				benchmarkLayout(b, f, c.workload, c.total)
 			})
 		}
 	}

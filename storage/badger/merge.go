@@ -1,0 +1,166 @@
+package badger
+
+import (
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Old small packs are merged into full packs, which bounds the size of the index and the I/Os of a
+// cold read (ADR 8). A round starts every Options.MergeDelay, and covers the entries that existed in
+// the previous round.
+const (
+	defaultMergeDelay = time.Minute
+	// smallPackBytes is the average size below which merging is worth a second write.
+	smallPackBytes = 128 << 10
+	// The store does not know the retention. It assumes that a log will soon lose as many entries as it
+	// has lost in the last expiryRounds to 2*expiryRounds, and does not merge those.
+	expiryRounds = 15
+	// maxJobScannedKeys limits the search of one job. The first round after Open visits all packs.
+	maxJobScannedKeys = 64 << 10
+)
+
+// mergeState is owned by the writer.
+type mergeState struct {
+	cursors   map[storage.ReplicaID]*mergeCursor
+	lastRound time.Time
+}
+
+// mergeCursor is the progress of merging in one generation of a log. The positions are entry indexes.
+type mergeCursor struct {
+	generation uint32
+	rounds     int
+	starts     [2]uint64 // log start at the last two multiples of expiryRounds, oldest first
+	end        uint64    // log end in the previous round
+
+	next    uint64 // the earlier entries are merged or skipped
+	skipped uint64 // end of the entries that were skipped because they should expire
+	checked uint64 // end of the last task's entries
+	busy    bool   // a task is unfinished
+}
+
+// startRound returns the entries of log to merge in this round.
+func (c *mergeCursor) startRound(log indexRange) indexRange {
+	c.rounds++
+	if c.rounds%expiryRounds == 0 {
+		c.starts = [2]uint64{c.starts[1], log.from}
+	}
+	due := indexRange{log.generation, 2*log.from - min(c.starts[0], log.from), min(c.end, log.to)}
+	c.end = log.to
+	if c.busy || due.count() == 0 {
+		return indexRange{}
+	}
+	if due.from < c.skipped { // the entries did not expire as predicted
+		c.next, c.checked = 0, 0
+	}
+	if due.to == c.checked {
+		return indexRange{}
+	}
+	if due.from >= c.next {
+		c.skipped = due.from
+	}
+	due.from, c.checked = max(due.from, c.next), due.to
+	return due
+}
+
+// scheduleMerges starts a round if one is due.
+func (s *Store) scheduleMerges() {
+	m := &s.maintenance.merges
+	if time.Since(m.lastRound) < s.options.MergeDelay {
+		return
+	}
+	previous := m.cursors
+	m.cursors, m.lastRound = make(map[storage.ReplicaID]*mergeCursor, len(s.records)), time.Now()
+	for r, h := range s.records {
+		log, c := h.logRange(h.State.Generation), previous[r]
+		if c == nil || c.generation != log.generation {
+			c = &mergeCursor{generation: log.generation, starts: [2]uint64{log.from, log.from}}
+		}
+		m.cursors[r] = c
+		if due := c.startRound(log); due.count() > 1 {
+			c.busy = true
+			s.maintenance.queued.optional = append(s.maintenance.queued.optional, s.mergeTask(r, c, due))
+		}
+	}
+}
+
+// mergeTask returns a task that forms at most one pack, and then yields to the other logs. The small
+// packs thus die in about the order of their writes, so that whole files can be deleted.
+func (s *Store) mergeTask(r storage.ReplicaID, c *mergeCursor, due indexRange) task {
+	return func(j *maintenanceJob) bool {
+		group, complete := s.findMergeGroup(j, r, due)
+		if !complete {
+			j.onCommit = append(j.onCommit, func() { c.next, c.busy = max(due.from, group.from), false })
+			return true
+		}
+		if group.isWorthMerging() {
+			if len(j.obsolete)+group.packs > maxJobDeletions {
+				return false
+			}
+			s.rewriteOrWarn(j, r, group.span)
+		}
+		due.from = group.to
+		j.tasks.optional = append(j.tasks.optional, s.mergeTask(r, c, due))
+		return true
+	}
+}
+
+// mergeGroup describes consecutive packs that fit in one pack.
+type mergeGroup struct {
+	span
+	packs     int
+	dataBytes uint64
+}
+
+func (g mergeGroup) isWorthMerging() bool {
+	return g.packs > 1 && g.dataBytes < uint64(g.packs)*smallPackBytes
+}
+
+// add extends g with p, and reports whether it fits.
+func (g *mergeGroup) add(p packRef) bool {
+	bytes := g.dataBytes + p.dataBytes(p.indexRange)
+	if g.packs == 0 {
+		g.span = p.span
+	} else if p.from != g.to || bytes > storage.MaxPackBytes || p.to-g.from > storage.MaxPackEntries {
+		return false
+	}
+	g.to, g.dataBytes = p.to, bytes
+	g.packs++
+	return true
+}
+
+// findMergeGroup skips the groups in due that need no merge, up to the end of a span or the limit of
+// the job, and returns the last group that it visited. complete is false if that group can still grow,
+// or if no entries remain.
+func (s *Store) findMergeGroup(j *maintenanceJob, r storage.ReplicaID, due indexRange) (g mergeGroup, complete bool) {
+	// The read fails only if the replica is removed or suspect, or after a fatal write error.
+	_ = s.readReplica(r, func(txn *badger.Txn, h replicaRecord) error {
+		due = due.intersect(h.logRange(due.generation))
+		live, ok := h.spanAt(due.generation, due.from)
+		if !ok {
+			return nil
+		}
+		seek := seekKey(r, live, due.from)
+		return scanKeys(txn, seek[:epochPrefixBytes], seek, func(item *badger.Item) bool {
+			j.scannedKeys++
+			p, err := decodePackRef(item)
+			if err != nil || p.from >= min(due.to, live.to) {
+				return false
+			}
+			if !g.add(p) {
+				complete = g.isWorthMerging() || j.isFull()
+				if complete {
+					return false
+				}
+				g = mergeGroup{}
+				g.add(p)
+			}
+			g.to = min(g.to, live.to)
+			complete = g.to == live.to && live.to < due.to
+			return !complete
+		})
+	})
+	return g, complete
+}

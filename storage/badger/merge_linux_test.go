@@ -1,0 +1,127 @@
+package badger
+
+import (
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// openForMerging opens a store in which only the first write and runMergeRounds start a round.
+func openForMerging(t *testing.T, dir string) *Store {
+	o := extentOptions(t, dir)
+	o.MergeDelay = 24 * time.Hour
+	return mustOpenWith(t, o)
+}
+
+// runMergeRounds returns the bytes that n rounds write, and the keys that they visit.
+func runMergeRounds(t *testing.T, s *Store, n int) (bytes int64, keys int) {
+	for range n {
+		reclaimAll(t, s)
+		s.maintenance.merges.lastRound = time.Time{}
+		for s.NeedsReclaim() {
+			j := s.maintenance.job
+			<-j.done
+			bytes, keys = bytes+j.bytes, keys+j.scannedKeys
+			mustWrite(t, s)
+		}
+	}
+	return bytes, keys
+}
+
+func writePacks(t *testing.T, s *Store, l *logGenerator, packs, size int) (entries []*raftpb.Entry) {
+	for range packs {
+		entries = append(entries, writeDistinct(t, s, l, 1, size)...)
+	}
+	return entries
+}
+
+func TestMergeCombinesOldSmallPacksOnce(t *testing.T) {
+	for _, size := range []int{storage.MaxPackBytes / 32, storage.MaxPackBytes / 8} { // values and extents
+		s, l := openForMerging(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+		want := writePacks(t, s, l, 3*storage.MaxPackBytes/size+2, size)
+		writePacks(t, s, newLogGenerator(2, 1<<40, 0), 10, smallPackBytes)
+		if bytes, _ := runMergeRounds(t, s, 1); bytes != 0 {
+			t.Errorf("merged %d bytes of new entries", bytes)
+		}
+		mustClose(t, s)
+		s = openForMerging(t, s.options.Dir)
+		if bytes, _ := runMergeRounds(t, s, 2); bytes > 3<<20 || countPacks(t, s, 1) != 5 || countPacks(t, s, 2) != 10 {
+			t.Errorf("wrote %d bytes, leaving %d and %d packs, want 5 and 10", bytes, countPacks(t, s, 1), countPacks(t, s, 2))
+		}
+		want = append(want, writePacks(t, s, l, 1, size)...)
+		if bytes, keys := runMergeRounds(t, s, 5); bytes != 0 || keys != 3 {
+			t.Errorf("later rounds wrote %d bytes and visited %d keys, want 0 and 3", bytes, keys)
+		}
+		checkErased(t, s)
+		mustClose(t, s)
+		s = openForMerging(t, s.options.Dir)
+		if bytes, _ := runMergeRounds(t, s, 2); bytes != 0 {
+			t.Errorf("merged %d bytes again after a restart", bytes)
+		}
+		checkLog(t, s, 1, want)
+		mustClose(t, s)
+	}
+}
+
+func TestMergeContinuesAfterTruncation(t *testing.T) {
+	s, l := openForMerging(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+	defer mustClose(t, s)
+	want := append(writePacks(t, s, l, 3, 10_000), writeDistinct(t, s, l, 3, 10_000)[0])
+	l.state.Last.Index -= 2
+	want = append(want, writePacks(t, s, l, 11, 100_000)...)
+	runMergeRounds(t, s, 2)
+	if n := countPacks(t, s, 1); n != 3 {
+		t.Errorf("got %d packs, want one per epoch and the last", n)
+	}
+	checkLog(t, s, 1, want)
+}
+
+// The log gains and loses 100 entries per round, and then becomes idle.
+func TestMergeSkipsEntriesThatExpireSoon(t *testing.T) {
+	for retainedRounds, want := range map[uint64]uint64{expiryRounds: 0, 2*expiryRounds + 2: 100} {
+		c, log := mergeCursor{}, indexRange{to: 100 * retainedRounds}
+		merged := make(map[uint64]bool)
+		for round := range 8 * expiryRounds {
+			active := round < 5*expiryRounds
+			if active {
+				log.from, log.to = log.from+100, log.to+100
+			}
+			due := c.startRound(log)
+			if active && round > expiryRounds && due.count() != want {
+				t.Fatalf("retention %d, round %d: merged %d entries, want %d", retainedRounds, round, due.count(), want)
+			}
+			for i := due.from; i < due.to; i++ {
+				merged[i], c.next = true, due.to
+			}
+		}
+		for i := log.from; i < log.to; i++ {
+			if !merged[i] {
+				t.Fatalf("retention %d: entry %d was neither trimmed nor merged", retainedRounds, i)
+			}
+		}
+	}
+}
+
+// One job commits per transaction, so it must merge more than a transaction adds.
+func TestMergeJobGrowsWithTransactions(t *testing.T) {
+	s := openForMerging(t, t.TempDir())
+	defer mustClose(t, s)
+	logs := make([]*logGenerator, 16)
+	for i := range logs {
+		logs[i] = newLogGenerator(storage.ReplicaID(i+1), 1<<40, 60_000)
+	}
+	for range 17 {
+		var appends []storage.Append
+		for _, l := range logs {
+			appends = append(appends, l.nextAppend(1))
+		}
+		mustWrite(t, s, appends...)
+	}
+	before := s.version
+	if bytes, _ := runMergeRounds(t, s, 2); bytes < 14<<20 || s.version != before+1 {
+		t.Errorf("merged %d bytes in %d transactions, want 14 MiB in one", bytes, s.version-before)
+	}
+}
