@@ -25,6 +25,8 @@ type Admin interface {
 	Create(ctx context.Context, name string, d Definition) error
 	// Update replaces the source settings or options that are set in d.
 	Update(ctx context.Context, name string, d Definition) error
+	// SetPaused pauses or resumes the mirror. This node copies no record that is written after a pause returns.
+	// Other nodes stop when they apply the change.
 	SetPaused(ctx context.Context, name string, paused bool) error
 	// Attach makes an existing topic a read-only part of the mirror.
 	Attach(ctx context.Context, name string, a Attachment) error
@@ -197,7 +199,11 @@ func (s *Service) SetPaused(ctx context.Context, name string, paused bool) error
 	if err != nil {
 		return err
 	}
-	return s.alter(ctx, m, metadata.AlterMirror{State: pausedState(paused)})
+	if err := s.alter(ctx, m, metadata.AlterMirror{State: pausedState(paused)}); err != nil {
+		return err
+	}
+	s.cancelIfReplaced(name)
+	return nil
 }
 
 // Attach implements Admin.

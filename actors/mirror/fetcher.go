@@ -76,6 +76,9 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	var outOfRange []*task
 	var commits []func()
 	results := f.client.Fetch(ctx, positions, options)
+	if f.ctx.Err() != nil {
+		return // The results can contain records that were written after a pause.
+	}
 	now := f.node.Now()
 	f.readTombstoneRetention(ctx, tasks, results, now)
 	aclErr := f.approve(ctx, tasks, results, now)

@@ -126,6 +126,15 @@ func (s *Service) reconcile(image *metadata.Image) (hasWorkers bool) {
 	return hasWorkers
 }
 
+// cancelIfReplaced cancels the run of an outdated version of a mirror, without waiting for reconcile.
+func (s *Service) cancelIfReplaced(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.runs[name]; r != nil && r.mirror != s.node.Image().Mirrors[name] {
+		r.cancel()
+	}
+}
+
 // start begins the version of a mirror that the image with the given index contains.
 func (s *Service) start(m *metadata.Mirror, index uint64, observed *observations) *run {
 	r := &run{Service: s, mirror: m, observed: observed}
