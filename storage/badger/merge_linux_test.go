@@ -21,7 +21,7 @@ func runMergeRounds(t *testing.T, s *Store, n int) (bytes int64, keys int) {
 	for range n {
 		reclaimAll(t, s)
 		s.maintenance.merges.lastRound = time.Time{}
-		for s.NeedsReclaim() {
+		for startJob(s) {
 			j := s.maintenance.job
 			<-j.done
 			bytes, keys = bytes+j.bytes, keys+j.scannedKeys
@@ -124,4 +124,12 @@ func TestMergeJobGrowsWithTransactions(t *testing.T) {
 	if bytes, _ := runMergeRounds(t, s, 2); bytes < 14<<20 || s.version != before+1 {
 		t.Errorf("merged %d bytes in %d transactions, want 14 MiB in one", bytes, s.version-before)
 	}
+}
+
+// startJob starts a maintenance job if one is due, and reports whether a job exists.
+func startJob(s *Store) bool {
+	s.writer.Lock()
+	defer s.writer.Unlock()
+	s.startMaintenance()
+	return s.maintenance.job != nil
 }

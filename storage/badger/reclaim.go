@@ -169,8 +169,18 @@ func (s *Store) freeValueLog(ctx context.Context, now time.Time) error {
 
 // Reclaim implements storage.Reclaimer.
 func (s *Store) Reclaim() (more bool, err error) {
+	commitDue, more, err := s.PrepareReclaim()
+	if commitDue {
+		err = s.Write(nil)
+	}
+	return more && err == nil, err
+}
+
+// PrepareReclaim is like Reclaim, but commits nothing. If commitDue is true, the cleanup continues
+// with the next transaction, which may be empty.
+func (s *Store) PrepareReclaim() (commitDue, more bool, err error) {
 	if err := s.acquireDB(); err != nil {
-		return false, err
+		return false, false, err
 	}
 	defer s.releaseDB()
 	s.writer.Lock()
@@ -178,17 +188,16 @@ func (s *Store) Reclaim() (more bool, err error) {
 	s.startMaintenance()
 	job := s.maintenance.job
 	if job == nil {
-		return false, s.floor.sync()
+		return false, false, s.floor.sync()
 	}
 	if !job.isDone() {
 		select {
 		case <-job.done:
 		case <-time.After(jobWaitTimeout):
 		}
-		return true, nil
+		return false, true, nil
 	}
-	err = s.write(Transaction{Version: s.version + 1})
-	return err == nil, err
+	return true, true, nil
 }
 
 // goUnlessClosing runs f in a goroutine that stop waits for. It returns false after stop.

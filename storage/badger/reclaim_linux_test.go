@@ -186,7 +186,7 @@ func TestRelocationMovesOnlyIntactCurrentValues(t *testing.T) {
 	}
 	corruptEntries(t, files.ValueLogPath(s.options.Dir, 1), want[0])
 	freeAfter(t, s, time.Minute)
-	s.NeedsReclaim()
+	startJob(s)
 	<-s.maintenance.job.done
 	writeCheckpoint(2000)
 	reclaimAll(t, s)

@@ -160,11 +160,3 @@ func (s *Store) HasCleanupBacklog() bool { return s.cleanupBacklog.Load() }
 func EqualExceptVersions(a, b storage.Node) bool {
 	return reflect.DeepEqual(withoutVersions(a), withoutVersions(b))
 }
-
-// NeedsReclaim reports whether Reclaim has work to do. It starts a maintenance job if one is due.
-func (s *Store) NeedsReclaim() bool {
-	s.writer.Lock()
-	defer s.writer.Unlock()
-	s.startMaintenance()
-	return s.maintenance.job != nil
-}

@@ -11,15 +11,15 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A record body encodes a writeBatch: bodyVersion, the length-prefixed JSON node record (empty if
-// unchanged), the number of appends, and for each append:
+// A record body encodes a writeBatch: bodyVersion, the overtaken sequence number, the
+// length-prefixed JSON node record (empty if unchanged), the number of appends, and for each append:
 //
 //	the generation, then the other state fields in stateFields order
 //	the entry count, then type, term, length and data of each entry
 //	the length of the checkpoint's ConfState (0 if absent), ConfState, index, term, length, data
 //
 // Integers are unsigned varints. Entry indexes are implicit, because entries end at State.Last.
-const bodyVersion = 1
+const bodyVersion = 2
 
 var errInvalidRecord = errors.New("invalid WAL record body")
 
@@ -27,6 +27,8 @@ var errInvalidRecord = errors.New("invalid WAL record body")
 type writeBatch struct {
 	node    *storage.Node
 	appends []storage.Append
+	// overtakes is the sequence number of an earlier direct write that was still in flight, or 0.
+	overtakes uint64
 }
 
 // estimateBytes returns a buffer size that is usually sufficient for encode.
@@ -43,6 +45,7 @@ func (w *writeBatch) encode(b []byte) ([]byte, error) {
 		}
 	}
 	b = append(b, bodyVersion)
+	b = binary.AppendUvarint(b, w.overtakes)
 	b = appendBytes(b, node)
 	b = binary.AppendUvarint(b, uint64(len(w.appends)))
 	for i := range w.appends {
@@ -138,6 +141,7 @@ func decodeBatch(body []byte) (w writeBatch, err error) {
 		return w, fmt.Errorf("%w: unsupported version", errInvalidRecord)
 	}
 	r := &decoder{b: body[1:]}
+	w.overtakes = r.readUvarint()
 	if node := r.readBytes(); node != nil {
 		w.node = &storage.Node{}
 		if err := json.Unmarshal(node, w.node); err != nil {

@@ -27,7 +27,8 @@ func sampleBatch() writeBatch {
 		},
 	}
 	return writeBatch{
-		node: &storage.Node{ClusterID: "c", NodeID: 3, Incarnation: 9},
+		overtakes: 11,
+		node:      &storage.Node{ClusterID: "c", NodeID: 3, Incarnation: 9},
 		appends: []storage.Append{
 			{State: s, Entries: []*raftpb.Entry{
 				{Type: raftpb.EntryNormal.Enum(), Index: new(uint64(300)), Term: new(uint64(3)), Data: []byte("ab")},
@@ -70,7 +71,7 @@ func TestGoldenBytes(t *testing.T) {
 	}
 }
 
-const golden = "0181017b22436c75737465724944223a2263222c224e6f64654944223a332c22496e6361726e6174696f6e223a392c22" +
+const golden = "020b81017b22436c75737465724944223a2263222c224e6f64654944223a332c22496e6361726e6174696f6e223a392c22" +
 	"426f6f7473747261704d656d62657273223a6e756c6c2c2252756e223a7b22496e6361726e6174696f6e223a302c224e" +
 	"756d626572223a302c224944223a302c2244757261626c6556657273696f6e223a307d7d020301020405060701ad0204" +
 	"08020902020003026162020400000301020405060701ad020408020902000e7b22766f74657273223a5b315d7dac0203" +

@@ -36,12 +36,7 @@ func testOptions(t testing.TB, dir string) badger.Options {
 
 // flush flushes the write buffer and waits for the result. A failure also fails the next write.
 func (s *Store) flush() {
-	s.writer.Lock()
-	defer s.writer.Unlock()
-	if !s.active.isEmpty() {
-		_ = s.startFlush()
-	}
-	_ = s.waitForFlush()
+	_ = s.commitBuffered()
 }
 
 // flushingUsage is a store whose Usage is exact, as the contract test requires.

@@ -30,4 +30,8 @@
 // Open replays the records that follow Badger's last version. If a record is missing although a
 // later record exists or the floor shows that it was acknowledged, all replicas become suspect,
 // because the extent of the loss is unknown.
+//
+// Records of other replicas can overtake a direct write, and then contain its sequence number. That
+// number may be missing if only such records follow it. An overtaken write is acknowledged after an
+// ordinary record is durable, so its loss is still detected.
 package wal

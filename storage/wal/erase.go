@@ -2,7 +2,6 @@ package wal
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -59,9 +58,9 @@ func (s *Store) Erase(ctx context.Context) error {
 	// Read the clock before flushing. The pass is recorded as covering all deletions up to this time, but
 	// Badger can erase only those that were flushed to it.
 	started := time.Now()
-	err := s.flushAndRun(s.eraseSegments)
+	err := s.withBypass(s.eraseSegments)
 	if err == nil {
-		err = s.base.Erase(ctx, started, func() error { return s.flushAndRun(func() error { return nil }) })
+		err = s.base.Erase(ctx, started, s.commitBuffered)
 	}
 	if err != nil {
 		return fmt.Errorf("storage/wal: erase: %w", err)
@@ -69,23 +68,18 @@ func (s *Store) Erase(ctx context.Context) error {
 	return nil
 }
 
-// flushAndRun commits a transaction with all buffered writes, and then calls f before the next
-// write. An error fails all later writes.
-func (s *Store) flushAndRun(f func() error) error {
-	s.writer.Lock()
-	defer s.writer.Unlock()
-	if err := errors.Join(s.writeErr, s.flushError()); err != nil {
-		return err
-	}
-	if err := s.writeThrough(nil, nil); err != nil {
-		return s.latchError(err)
-	}
-	return s.latchError(f())
+// commitBuffered commits a transaction with all buffered writes, even if there are none. An error
+// fails all later writes.
+func (s *Store) commitBuffered() error {
+	return s.withBypass(func() error { return s.writeThrough(writeBatch{}, s.releaseWAL) })
 }
 
-// eraseSegments clears the flushed WAL. The floor replaces its records as proof of the last
-// version.
+// eraseSegments flushes and clears the WAL. The floor replaces its records as proof of the last
+// version. The caller must hold s.bypass and s.writer.
 func (s *Store) eraseSegments() error {
+	if err := s.writeThrough(writeBatch{}, blockWAL); err != nil {
+		return err
+	}
 	if err := s.base.SyncFloor(); err != nil {
 		return err
 	}

@@ -114,7 +114,7 @@ func TestEraseRemovesOnlyDeletedEntries(t *testing.T) {
 
 func TestOverdueErasureRunsAfterRestart(t *testing.T) {
 	f := newErasureFixture(t, testOptions(t, t.TempDir()))
-	f.check(f.base.Erase(t.Context(), time.Now().Add(-13*time.Hour), func() error { return f.writeThrough(nil, nil) }))
+	f.check(f.base.Erase(t.Context(), time.Now().Add(-13*time.Hour), f.commitBuffered))
 	f.deleteSecrets()
 	f.check(f.Close())
 	f.options.ErasureDeadline = 24 * time.Hour

@@ -230,7 +230,7 @@ func TestLayoutBoundsWritesToManyBusyPartitions(t *testing.T) {
 		f.segments.grown = [2]int64{total, total} // exclude the zeros, which are written only once
 		io := countIO(t, func() {
 			f.run(workload{partitions: 1000, perWrite: 128, entryBytes: size, permanent: 1000}, total)
-			f.check(f.writeThrough(nil, nil))
+			f.check(f.commitBuffered())
 		})
 		if ratio, u := float64(io["write_bytes"])/total, f.Usage(); ratio > limit || u.InExtents > 0 {
 			t.Errorf("%d-byte entries: wrote %.2f times the data, want at most %.1f and no extents: %+v", size, ratio, limit, u)

@@ -72,7 +72,12 @@ func (s *Store) ReadEntries(
 	r storage.ReplicaID, lo, hi, maxBytes uint64, o storage.ReadOptions,
 ) ([]*raftpb.Entry, error) {
 	read := readRequest{s.base, r, lo, hi, maxBytes, o}
-	for range maxReadAttempts {
+	for attempt := 0; ; attempt++ {
+		if attempt == maxReadAttempts { // only the flush in flight can then cause another attempt
+			read.options.Class = iosched.Foreground // writes wait for this read
+			s.writer.Lock()
+			defer s.writer.Unlock()
+		}
 		// Copy the buffers before reading Badger. A buffer is dropped only after its flush, so entries that
 		// are missing from the copy are already in Badger.
 		v := s.snapshotBuffers(r)
@@ -80,19 +85,12 @@ func (s *Store) ReadEntries(
 			return read.readFromBadger()
 		}
 		entries, err := v.readEntries(read)
-		// Check the sequence lock after the read. If it was odd or has changed, entries may have been removed
-		// or replaced since the copy, and the result could combine two different logs.
-		if v.removalSeq%2 == 0 && s.snapshotBuffers(r).removalSeq == v.removalSeq {
+		// Check removalSeq after the read. If it has changed, entries may have been removed or replaced since
+		// the copy, and the result could combine two different logs.
+		if s.snapshotBuffers(r).removalSeq == v.removalSeq {
 			return entries, err
 		}
 	}
-	read.options.Class = iosched.Foreground // writes wait for this read
-	s.writer.Lock()
-	defer s.writer.Unlock()
-	if v := s.snapshotBuffers(r); !v.isEmpty() {
-		return v.readEntries(read)
-	}
-	return read.readFromBadger()
 }
 
 // readRequest holds the arguments of ReadEntries.

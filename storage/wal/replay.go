@@ -27,12 +27,22 @@ func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) 
 	l.salt = salt
 	slices.SortFunc(scanned, func(a, b record) int { return cmp.Compare(a.number, b.number) })
 	recovered = from
+	var missing uint64 // a direct write that did not become durable, or 0
 	for _, r := range scanned {
-		if r.number == recovered+1 {
+		maxSeen = max(maxSeen, r.number)
+		if r.number <= recovered {
+			continue
+		}
+		w, _ := decodeBatch(r.body) // replay reports the error
+		if missing == 0 && w.overtakes == recovered+1 && r.number == recovered+2 {
+			missing = w.overtakes
+			recovered++
+		}
+		// A later record that does not overtake the missing write proves that it had been durable.
+		if r.number == recovered+1 && (missing == 0 || w.overtakes == missing) {
 			l.records = append(l.records, r)
 			recovered++
 		}
-		maxSeen = max(maxSeen, r.number)
 	}
 	return recovered, maxSeen, nil
 }

@@ -56,20 +56,18 @@ func removesEntries(before storage.State, a *storage.Append) bool {
 		len(a.Entries) > 0 && a.Entries[0].GetIndex() <= before.Last.Index
 }
 
-// routeWrite reports whether w goes to the WAL and, if so, validates it and returns its effects.
-// The Badger store validates all other writes.
-func (s *Store) routeWrite(w writeBatch) (effects []appendEffect, useWAL bool, err error) {
-	if s.segments == nil || w.isLarge() ||
-		w.node != nil && (s.node == nil || !badger.EqualExceptVersions(*w.node, *s.node)) {
-		return nil, false, nil
-	}
-	return s.planAppends(w.appends)
+// planWrite validates w and returns its effects. eligible is false if w must commit directly to
+// Badger regardless of its size.
+func (s *Store) planWrite(w writeBatch) (effects []appendEffect, eligible bool, err error) {
+	effects, eligible, err = s.planAppends(w.appends)
+	changesIdentity := w.node != nil && (s.node == nil || !badger.EqualExceptVersions(*w.node, *s.node))
+	return effects, eligible && s.segments != nil && !changesIdentity, err
 }
 
 // planAppends validates appends in order and returns their effects. eligible is false if any append
 // must bypass the WAL.
 func (s *Store) planAppends(appends []storage.Append) (effects []appendEffect, eligible bool, err error) {
-	effects = make([]appendEffect, len(appends))
+	effects, eligible = make([]appendEffect, len(appends)), true
 	previous := make(map[storage.ReplicaID]int, len(appends))
 	for i := range appends {
 		a := &appends[i]
@@ -78,15 +76,13 @@ func (s *Store) planAppends(appends []storage.Append) (effects []appendEffect, e
 			before = effects[k].after
 		}
 		previous[a.State.Replica] = i
-		if !isWALEligible(before, a) {
-			return nil, false, nil
-		}
+		eligible = eligible && isWALEligible(before, a)
 		if effects[i], err = newAppendEffect(before, a); err != nil {
 			return nil, false, fmt.Errorf("storage/wal: replica %d of Raft group %d: %w",
 				a.State.Replica, a.State.RaftGroup, err)
 		}
 	}
-	return effects, true, nil
+	return effects, eligible, nil
 }
 
 // isWALEligible reports whether a affects only the current log of an existing, healthy replica.
@@ -101,11 +97,6 @@ func isWALEligible(before storage.ReplicaStatus, a *storage.Append) bool {
 func (s *Store) replicaStatus(r storage.ReplicaID) storage.ReplicaStatus {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.replicaStatusLocked(r)
-}
-
-// replicaStatusLocked is like replicaStatus. The caller must hold s.mu.
-func (s *Store) replicaStatusLocked(r storage.ReplicaID) storage.ReplicaStatus {
 	if c := s.latestChangeLocked(r); c != nil {
 		return c.status
 	}

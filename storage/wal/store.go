@@ -19,6 +19,7 @@ import (
 type Store struct {
 	base        *badger.Store  // not embedded, because its reads miss buffered writes
 	segments    *segmentWriter // nil if the WAL is disabled
+	disk        diskWrites
 	fatal       func(error)
 	bufferBytes int64 // see bufferLimit
 
@@ -26,23 +27,38 @@ type Store struct {
 	stopEraser func()                    // nil without an erasure deadline
 	erasureDue atomic.Pointer[time.Time] // deadline of the oldest deletion that may not be erased
 
-	writer    sync.Mutex // serializes writes; acquired before mu
+	// bypass serializes the writes that release writer during their I/O. It is acquired first.
+	bypass sync.Mutex
+
+	writer    sync.Mutex // serializes WAL records and guards the following fields; acquired before mu
 	closed    bool
 	writeErr  error         // permanent error of a write with unknown outcome
 	node      *storage.Node // last written node record, or nil
 	lastFlush *flushJob     // nil until the first flush
+	directSeq uint64        // sequence number of the direct write in flight, or 0
 
-	lastSeq atomic.Uint64 // sequence number of the last write
+	lastSeq atomic.Uint64 // highest sequence number of a durable write
 
 	mu       sync.RWMutex
 	active   *writeBuffer // never nil
 	flushing *writeBuffer // nil unless a flush is in flight
-	// removalSeq is a sequence lock that lets readers detect writes that remove entries. It is odd
-	// while such a write bypasses the buffers.
+	// removalSeq changes whenever a copy of the buffers may become inconsistent with Badger.
 	removalSeq uint64
 }
 
-// flushJob is a background flush of a write buffer to Badger.
+// diskWrites are the operations that make data durable. Tests delay them and make them fail.
+type diskWrites struct {
+	log    func(to *segmentWriter, number uint64, body []byte) error
+	commit func(badger.Transaction) error
+}
+
+func newStore(base *badger.Store) *Store {
+	s := &Store{base: base, active: newWriteBuffer(), disk: diskWrites{(*segmentWriter).append, base.Commit}}
+	s.lastSeq.Store(base.DurableVersion())
+	return s
+}
+
+// flushJob is a flush of a write buffer to Badger, possibly with a direct write.
 type flushJob struct {
 	done chan struct{} // closed on completion
 	err  error         // valid once done is closed
@@ -67,9 +83,9 @@ func Open(o badger.Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{base: base, active: newWriteBuffer(), fatal: o.Fatal, dir: o.Dir}
+	s := newStore(base)
+	s.fatal, s.dir = o.Fatal, o.Dir
 	s.bufferBytes = bufferLimit(o.WriteBufferBytes, base.DiskSpace().Total)
-	s.lastSeq.Store(base.DurableVersion())
 	// Flush before opening the segments. They are rewritten from the start, which destroys the only durable
 	// copy of any unflushed record.
 	if err := s.replayAndFlush(recovered); err != nil {
@@ -97,7 +113,7 @@ func (s *Store) replayAndFlush(f *recoveredLog) error {
 	if s.base.LostWrites() || len(f.records) == 0 {
 		return nil
 	}
-	flush := func() error { return s.writeThrough(nil, nil) }
+	flush := func() error { return s.writeThrough(writeBatch{}, blockWAL) }
 	if err := s.replay(f, flush); err != nil || s.active.isEmpty() {
 		return err
 	}
@@ -111,8 +127,7 @@ func Inspect(dir string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{base: base, active: newWriteBuffer()}
-	s.lastSeq.Store(base.DurableVersion())
+	s := newStore(base)
 	if !s.base.LostWrites() {
 		err = s.replay(recovered, func() error { return nil }) // never flush
 	}
@@ -129,45 +144,67 @@ func (s *Store) Write(appends []storage.Append) error { return s.write(writeBatc
 // the WAL. Any other change is written immediately to Badger and the NODE file.
 func (s *Store) WriteNode(n storage.Node) error { return s.write(writeBatch{node: &n}) }
 
-func (s *Store) write(w writeBatch) (err error) {
+func (s *Store) write(w writeBatch) error {
+	if !w.isLarge() {
+		if logged, err := s.tryAppendToWAL(w); logged || err != nil {
+			return err
+		}
+	}
+	return s.withBypass(func() error { return s.bypassWAL(w) })
+}
+
+// tryAppendToWAL writes w to the WAL and returns true if it is eligible.
+func (s *Store) tryAppendToWAL(w writeBatch) (logged bool, err error) {
+	err = s.withWriter(func() error {
+		effects, eligible, err := s.planWrite(w)
+		if err != nil || !eligible {
+			return err
+		}
+		logged = true
+		return s.appendToWAL(w, effects)
+	})
+	return logged, err
+}
+
+// withWriter calls f with s.writer held, unless the store is closed or has failed.
+func (s *Store) withWriter(f func() error) (err error) {
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	// After a panic, the buffer may be inconsistent. Close must not flush it.
 	defer panics.Recover("store write", func(cause error) { err, s.writeErr = cause, cause })
+	if err := s.checkWritable(); err != nil {
+		return err
+	}
+	return s.latchError(f())
+}
+
+// checkWritable returns an error if the store is closed or has failed. The caller must hold s.writer.
+func (s *Store) checkWritable() error {
 	if s.closed {
 		return storage.ErrClosed
 	}
-	if err := errors.Join(s.writeErr, s.flushError()); err != nil {
-		return err
-	}
-	effects, useWAL, err := s.routeWrite(w)
-	switch {
-	case err != nil:
-		return err
-	case !useWAL:
-		err = s.writeThrough(w.appends, w.node)
-	default:
-		err = s.appendToWAL(w, effects)
-	}
-	if err == nil && w.node != nil {
-		s.node = w.node
-	}
-	return s.latchError(err)
+	return cmp.Or(s.writeErr, s.flushError())
 }
 
 // latchError returns err, and blocks further writes if the failed write's outcome is unknown. The
 // next write would reuse its sequence number, and recovery would replay only one of the two.
 func (s *Store) latchError(err error) error {
-	if err != nil && !errors.Is(err, storage.ErrInvalidAppend) && !errors.Is(err, storage.ErrRemoved) &&
-		!errors.Is(err, storage.ErrCorrupt) {
+	if err != nil && !isRejection(err) {
 		s.writeErr = err
 	}
 	return err
 }
 
+// isRejection reports whether err means that a write was invalid and had no effect.
+func isRejection(err error) bool {
+	return errors.Is(err, storage.ErrInvalidAppend) || errors.Is(err, storage.ErrRemoved) ||
+		errors.Is(err, storage.ErrCorrupt)
+}
+
 // appendToWAL makes w durable in the WAL and adds it to the active buffer. The caller must hold
 // s.writer.
 func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
+	w.overtakes = s.directSeq
 	body, err := w.encode(make([]byte, 0, w.estimateBytes()))
 	if err != nil {
 		return err
@@ -179,8 +216,8 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 			return err
 		}
 	}
-	number := s.lastSeq.Load() + 1
-	if err := s.segments.append(number, body); err != nil {
+	number := max(s.lastSeq.Load(), s.directSeq) + 1
+	if err := s.disk.log(s.segments, number, body); err != nil {
 		return err
 	}
 	decoded, err := decodeBatch(body) // buffer a private copy, identical to the result of replay
@@ -197,46 +234,71 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 	}
 	s.mu.Lock()
 	if slices.ContainsFunc(effects, func(s appendEffect) bool { return s.removesEntries }) {
-		// Readers see the removal and the new value together, so the sequence lock need not become odd.
-		s.removalSeq += 2
+		s.removalSeq++
 	}
 	s.active.add(number, decoded, effects, alignToBlock(recordHeaderBytes+len(body)))
 	s.mu.Unlock()
 	s.lastSeq.Store(number)
+	s.node = cmp.Or(w.node, s.node)
 	if s.shouldFlush() {
 		return s.startFlush()
 	}
 	return nil
 }
 
-// startFlush waits for the previous flush, switches to a new buffer and segment, and flushes the
-// old buffer in the background. The caller must hold s.writer.
+// startFlush flushes the active buffer in the background. The caller must hold s.writer.
 func (s *Store) startFlush() error {
-	// The rotation below reuses the previous buffer's segment, which is its only durable copy until its flush
-	// ends.
-	if err := s.waitForFlush(); err != nil {
+	b, job, err := s.switchBuffers()
+	if err != nil {
 		return err
 	}
-	l, job := s.active, &flushJob{done: make(chan struct{})}
-	s.mu.Lock()
-	s.flushing, s.active = l, newWriteBuffer()
-	s.mu.Unlock()
-	s.segments.rotate()
-	s.lastFlush = job
 	panics.Go("WAL flush", s.fatal, func() {
 		defer close(job.done)
-		job.err = panics.Catch("WAL flush", func() error {
-			return s.base.Commit(l.transaction())
-		})
+		job.err = s.commit(b, writeBatch{}, 0)
 		if job.err != nil {
 			s.fatal(job.err)
-			return
+		}
+	})
+	return nil
+}
+
+// switchBuffers waits for the previous flush, and starts a new buffer and segment. The caller must
+// hold s.writer, commit the returned buffer and complete the job.
+func (s *Store) switchBuffers() (*writeBuffer, *flushJob, error) {
+	// The rotation below reuses the previous buffer's segment, which is its only durable copy until its flush
+	// ends. Badger must also receive the versions in order, because recovery replays only later records.
+	if err := s.waitForFlush(); err != nil {
+		return nil, nil, err
+	}
+	b := s.active
+	s.mu.Lock()
+	s.flushing, s.active = b, newWriteBuffer()
+	s.mu.Unlock()
+	if s.segments != nil {
+		s.segments.rotate()
+	}
+	s.lastFlush = &flushJob{done: make(chan struct{})}
+	return b, s.lastFlush, nil
+}
+
+// commit writes the flushing buffer b and a direct write to Badger. See transactionsWith.
+func (s *Store) commit(b *writeBuffer, direct writeBatch, number uint64) (err error) {
+	defer panics.Recover("WAL flush", func(cause error) { err = cause })
+	for _, t := range b.transactionsWith(direct, number) {
+		err := s.disk.commit(t)
+		if isRejection(err) { // not wrapped, because the caller cannot continue
+			return fmt.Errorf("storage/wal: commit a validated transaction: %v", err)
+		}
+		if err != nil {
+			return err
 		}
 		// Drop the buffer only after Badger serves its contents, or readers would find them in neither place.
+		// Drop it before the next transaction, which can delete them.
 		s.mu.Lock()
 		s.flushing = nil
+		s.removalSeq++
 		s.mu.Unlock()
-	})
+	}
 	return nil
 }
 
@@ -270,93 +332,24 @@ func (s *Store) flushError() error {
 	return s.lastFlush.err
 }
 
-// writeThrough synchronously writes the buffered data, appends and the optional node record n to
-// Badger.
-func (s *Store) writeThrough(appends []storage.Append, n *storage.Node) error {
-	// Badger must receive the versions in order. Recovery replays only the records after Badger's version, so
-	// it would skip a buffer that this transaction had overtaken.
-	if err := s.waitForFlush(); err != nil {
-		return err
-	}
-	t := s.active.transaction()
-	if !s.active.isEmpty() && !costOf(t.Appends).Plus(costOf(appends)).Fits() {
-		if err := s.base.Commit(t); err != nil {
+// Reclaim implements storage.Reclaimer. Writes to the WAL do not wait for it.
+func (s *Store) Reclaim() (more bool, err error) {
+	err = s.withBypass(func() error {
+		var commitDue bool
+		if err := s.awaitFlush(s.releaseWAL); err != nil {
 			return err
 		}
-		s.resetActiveBuffer()
-		t = badger.Transaction{}
-	}
-	t.Version = s.lastSeq.Load()
-	t.Appends = append(t.Appends, appends...)
-	t.Node = cmp.Or(n, t.Node)
-	if len(appends) > 0 || n != nil || s.active.isEmpty() {
-		t.Version++
-	}
-	// The sequence lock must be odd from before the commit until the buffer is reset. In between, readers can
-	// see the new log in Badger together with obsolete entries in the buffer.
-	removing := s.toggleRemoval(appends)
-	err := s.base.Commit(t)
-	if err == nil {
-		s.lastSeq.Store(t.Version)
-		s.resetActiveBuffer()
-	}
-	if removing {
-		s.toggleRemoval(nil)
-	}
-	return err
-}
-
-// toggleRemoval makes removalSeq odd if appends remove entries, and reports whether it changed.
-// After the write, a call with nil makes it even again.
-func (s *Store) toggleRemoval(appends []storage.Append) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	toggle := s.removalSeq%2 == 1
-	for i := range appends {
-		toggle = toggle || removesEntries(s.replicaStatusLocked(appends[i].State.Replica).State, &appends[i])
-	}
-	if toggle {
-		s.removalSeq++
-	}
-	return toggle
-}
-
-// resetActiveBuffer replaces the flushed active buffer and rotates the segment.
-func (s *Store) resetActiveBuffer() {
-	s.mu.Lock()
-	s.active = newWriteBuffer()
-	s.mu.Unlock()
-	if s.segments != nil {
-		s.segments.rotate()
-	}
-}
-
-func costOf(appends []storage.Append) (c storage.Cost) {
-	for i := range appends {
-		c = c.Plus(appends[i].Cost())
-	}
-	return c
-}
-
-// Reclaim implements storage.Reclaimer.
-func (s *Store) Reclaim() (more bool, err error) {
-	s.writer.Lock()
-	defer s.writer.Unlock()
-	if s.closed {
-		return false, storage.ErrClosed
-	}
-	if err := errors.Join(s.writeErr, s.waitForFlush()); err != nil {
-		return false, err
-	}
-	if !s.active.isEmpty() {
-		if !s.active.trims && !s.base.NeedsReclaim() {
-			return false, s.base.SyncFloor()
+		err := s.releaseWAL(func() (err error) {
+			commitDue, more, err = s.base.PrepareReclaim()
+			return err
+		})
+		if err != nil || !commitDue && !s.active.trims {
+			return err
 		}
-		return true, s.latchError(s.writeThrough(nil, nil))
-	}
-	more, err = s.base.Reclaim()
-	s.lastSeq.Store(s.base.DurableVersion())
-	return more, s.latchError(err)
+		more = true
+		return s.writeThrough(writeBatch{}, s.releaseWAL)
+	})
+	return more && err == nil, err
 }
 
 // DurableVersion implements storage.Store.
@@ -386,6 +379,8 @@ func (s *Store) Close() error {
 	if s.stopEraser != nil {
 		s.stopEraser()
 	}
+	s.bypass.Lock()
+	defer s.bypass.Unlock()
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	if s.closed {
@@ -395,7 +390,7 @@ func (s *Store) Close() error {
 	err := errors.Join(s.writeErr, s.waitForFlush())
 	if s.segments != nil {
 		if err == nil && !s.active.isEmpty() {
-			err = s.writeThrough(nil, nil)
+			err = s.writeThrough(writeBatch{}, blockWAL)
 		}
 		err = errors.Join(err, s.segments.close())
 	}

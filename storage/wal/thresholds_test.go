@@ -20,8 +20,8 @@ func TestRoutingIgnoresEarlierWrites(t *testing.T) {
 		appendToAll(t, s, states, 10)
 	}
 	for size, want := range map[int]bool{bypassBytes - 1: true, bypassBytes: false} {
-		state := states[0]
-		if _, logged, err := s.routeWrite(nextWrite(&state, size)); err != nil || logged != want {
+		err := s.write(nextWrite(&states[0], size))
+		if logged := !s.active.isEmpty(); err != nil || logged != want {
 			t.Errorf("write of %d bytes: logged = %v, want %v; error: %v", size, logged, want, err)
 		}
 	}

@@ -1,0 +1,128 @@
+package wal
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+)
+
+// withBypass is like withWriter, but also holds s.bypass, so that f may call releaseWAL.
+func (s *Store) withBypass(f func() error) error {
+	s.bypass.Lock()
+	defer s.bypass.Unlock()
+	return s.withWriter(f)
+}
+
+// ioMode runs slow I/O for a caller that holds s.writer. It is blockWAL or Store.releaseWAL.
+type ioMode func(io func() error) error
+
+// blockWAL runs io while all other writes wait.
+func blockWAL(io func() error) error { return io() }
+
+// releaseWAL runs io while other replicas write to the WAL. It also fails if one of their writes
+// does. The caller must hold s.bypass and s.writer.
+func (s *Store) releaseWAL(io func() error) (err error) {
+	s.writer.Unlock()
+	defer func() {
+		s.writer.Lock()
+		err = cmp.Or(err, s.checkWritable())
+	}()
+	return io()
+}
+
+// awaitFlush waits for the flush in flight, if any. With releaseWAL, another may start meanwhile.
+func (s *Store) awaitFlush(run ioMode) error {
+	if s.isFlushIdle() {
+		return s.flushError()
+	}
+	job := s.lastFlush
+	return run(func() error {
+		<-job.done
+		return job.err
+	})
+}
+
+// bypassWAL persists a write that is large or not eligible for the WAL. The caller must hold
+// s.bypass and s.writer.
+func (s *Store) bypassWAL(w writeBatch) error {
+	// Validate first. Once WAL records have overtaken the write, its sequence number cannot be withdrawn.
+	_, _, err := s.planWrite(w)
+	if err != nil {
+		return err
+	}
+	if cost := costOf(w.appends); !cost.Fits() {
+		return fmt.Errorf("storage/wal: %w: write of %d keys and %d inline bytes exceeds the transaction limits",
+			storage.ErrInvalidAppend, cost.Keys, cost.Bytes)
+	}
+	if w.node != nil { // a concurrent WriteNode must be compared with this record
+		s.node = w.node
+		return s.writeThrough(w, blockWAL)
+	}
+	return s.writeThrough(w, s.releaseWAL)
+}
+
+// writeThrough commits the buffered writes and the valid, possibly empty direct write w to Badger.
+func (s *Store) writeThrough(w writeBatch, run ioMode) error {
+	if err := s.awaitFlush(run); err != nil {
+		return err
+	}
+	b, job, err := s.switchBuffers()
+	if err != nil {
+		return err
+	}
+	if len(w.appends) > 0 || w.node != nil || b.isEmpty() {
+		s.directSeq = s.lastSeq.Load() + 1
+	}
+	number := s.directSeq
+	err = run(func() error {
+		// Complete the job before reacquiring s.writer, whose holder may be waiting for it.
+		defer close(job.done)
+		job.err = s.commit(b, w, number)
+		return job.err
+	})
+	s.directSeq = 0
+	switch {
+	case err != nil || number == 0:
+		return err
+	case s.lastSeq.Load() > number:
+		// Recovery accepts the overtaking records without this write, and the floor is already above it.
+		// An ordinary record must follow before the acknowledgement, or its loss would be undetectable.
+		return s.appendToWAL(writeBatch{}, nil)
+	}
+	s.lastSeq.Store(number)
+	return nil
+}
+
+// transactionsWith returns the contents of the buffer, followed by the direct write w with the given
+// sequence number. The number is 0 if there is no direct write.
+func (b *writeBuffer) transactionsWith(w writeBatch, number uint64) []badger.Transaction {
+	t := b.transaction()
+	if b.conflictsWith(w) || !costOf(t.Appends).Plus(costOf(w.appends)).Fits() {
+		return []badger.Transaction{t, {Version: number, Appends: w.appends, Node: w.node}}
+	}
+	t.Version = max(t.Version, number)
+	t.Appends = append(t.Appends, w.appends...)
+	t.Node = cmp.Or(w.node, t.Node)
+	return []badger.Transaction{t}
+}
+
+// conflictsWith reports whether the buffer must be flushed and dropped before w commits. Otherwise
+// readers could combine obsolete buffered entries with a new log in Badger.
+func (b *writeBuffer) conflictsWith(w writeBatch) bool {
+	for i := range w.appends {
+		a := &w.appends[i]
+		if c := b.changed[a.State.Replica]; c != nil && removesEntries(c.State, a) {
+			return true
+		}
+	}
+	return false
+}
+
+func costOf(appends []storage.Append) (c storage.Cost) {
+	for i := range appends {
+		c = c.Plus(appends[i].Cost())
+	}
+	return c
+}
