@@ -12,8 +12,8 @@ import (
 // Reclaimer is a Store that defers deleting trimmed entries and freeing disk space.
 type Reclaimer interface {
 	// Reclaim performs a bounded amount of cleanup, costing at most one small Write, and reports
-	// whether more is pending. The writer goroutine calls it when idle. Errors are fatal to the
-	// process.
+	// whether more is pending. The group commit writer calls it when idle, but a Write can start
+	// meanwhile. Errors are fatal to the process.
 	Reclaim() (more bool, err error)
 }
 

@@ -156,9 +156,9 @@ var ErrCorrupt = errors.New("storage: corrupt")
 // ErrOutOfRange is returned for entries outside (State.Start, State.Last].
 var ErrOutOfRange = errors.New("storage: index out of range")
 
-// Store is the durable state of one node. Calls to Write must be serialized: the node calls it
-// during startup, and the group commit writer afterwards. All other methods are safe for concurrent
-// use.
+// Store is the durable state of one node. It is safe for concurrent use, but concurrent calls to Write
+// must affect different replicas. They become durable in any order. The node calls Write during
+// startup, and the group commit writer afterwards.
 type Store interface {
 	// Node returns the node record, or ErrNotFound on a new disk.
 	Node() (Node, error)

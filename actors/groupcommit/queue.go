@@ -1,34 +1,74 @@
 package groupcommit
 
 import (
+	"cmp"
+
 	"github.com/troupe-mq/troupe/actors/internal/drr"
 	"github.com/troupe-mq/troupe/storage"
 )
 
+// Lane is a sequence of group commits. The lanes run concurrently and complete in any order.
+type Lane int
+
 const (
-	// writeOverheadBytes is the scheduling cost of a write in addition to its entry data.
+	// SmallLane commits fences, and the Raft groups that have less than Queue.BulkBytes waiting.
+	SmallLane Lane = iota
+	// BulkLane commits all other Raft groups.
+	BulkLane
+	// Lanes is the number of lanes.
+	Lanes
+)
+
+const (
+	// writeOverheadBytes is the scheduling cost of a write in addition to its data.
 	writeOverheadBytes = 128
-	// bulkBytes is the backlog at which sparse writes get their own transaction. Below it, writing
-	// the backlog is assumed to cost less than another sync.
-	bulkBytes = 1 << 20
+	// separationBytes is the backlog of the small lane at which sparse writes get their own transaction.
+	// Below it, writing the backlog is assumed to cost less than another sync.
+	separationBytes = 1 << 20
 )
 
 // Queue selects the writes of each group commit by deficit round robin among Raft groups (ADR 3).
-// The writes of one Raft group stay in order. A fence, which is a barrier or a write added by
-// PushOrdered, is not reordered with any other write.
+// The writes of one Raft group stay in order, because it changes lanes only while none is in flight.
+// A fence, which is a barrier or a write added by PushOrdered, is not reordered with any other write.
 //
 // The zero value is empty. A Queue is deterministic and not safe for concurrent use.
 type Queue struct {
-	fair       drr.Queue[Write] // writes before the first fence
-	held       []Write          // the first fence and all later writes
-	sparseOnly bool             // the previous group excluded the backlog
+	// BulkBytes is the backlog at which a Raft group uses the bulk lane. The default is drr.Quantum.
+	BulkBytes int64
+
+	fair       [Lanes]drr.Queue[Write] // writes before the first fence
+	held       []Write                 // the first fence and all later writes
+	flows      map[storage.RaftGroupID]flow
+	inFlight   [Lanes][]Write
+	fenced     bool // a fence is in flight
+	sparseOnly bool // the previous group of the small lane excluded the backlog
+	dataBytes  int64
 }
 
-// Len returns the number of queued writes.
-func (q *Queue) Len() int { return q.fair.Len() + len(q.held) }
+// flow is the state of a Raft group that has writes in a lane.
+type flow struct {
+	lane     Lane
+	backlog  int64 // scheduling cost of the waiting writes
+	inFlight bool
+}
+
+func (w *Write) schedulingCost() int64 {
+	cost := writeOverheadBytes + w.Append.DataBytes()
+	if c := w.Append.Checkpoint; c != nil {
+		cost += int64(len(c.Machine))
+	}
+	return cost
+}
+
+// Len returns the number of writes that wait for a group commit.
+func (q *Queue) Len() int { return q.fair[SmallLane].Len() + q.fair[BulkLane].Len() + len(q.held) }
+
+// isIdle reports whether no write is waiting or in flight.
+func (q *Queue) isIdle() bool { return len(q.flows) == 0 && len(q.held) == 0 && !q.fenced }
 
 // Push adds a write.
 func (q *Queue) Push(w Write) {
+	q.dataBytes += w.Append.DataBytes()
 	if w.isFence() || len(q.held) > 0 {
 		q.held = append(q.held, w)
 	} else {
@@ -43,21 +83,59 @@ func (q *Queue) PushOrdered(w Write) {
 }
 
 func (q *Queue) pushFair(w Write) {
-	q.fair.Push(w.Append.State.RaftGroup, w, writeOverheadBytes+w.Append.DataBytes())
+	if q.flows == nil {
+		q.flows = make(map[storage.RaftGroupID]flow)
+	}
+	id, cost := w.Append.State.RaftGroup, w.schedulingCost()
+	f := q.flows[id]
+	f.backlog += cost
+	q.fair[q.assignLane(id, f)].Push(id, w, cost)
+}
+
+// assignLane stores f and returns its lane. If possible, it first moves f to the lane for its backlog.
+func (q *Queue) assignLane(id storage.RaftGroupID, f flow) Lane {
+	lane := SmallLane
+	if f.backlog >= cmp.Or(q.BulkBytes, drr.Quantum) {
+		lane = BulkLane
+	}
+	if lane != f.lane && !f.inFlight {
+		q.fair[f.lane].Move(id, &q.fair[lane])
+		f.lane = lane
+	}
+	q.flows[id] = f
+	return f.lane
+}
+
+// IsReady reports whether NextGroup would return writes for l.
+func (q *Queue) IsReady(l Lane) bool { return q.inFlight[l] == nil && q.hasNext(l) }
+
+func (q *Queue) hasNext(l Lane) bool {
+	if l == BulkLane {
+		return q.fair[l].Len() > 0 && !q.fenced
+	}
+	return q.fair[l].Len() > 0 || len(q.held) > 0 && q.fair[BulkLane].Len() == 0 && q.inFlight[BulkLane] == nil
 }
 
 // NextGroup removes and returns writes that fit in one transaction and in maxBytes of entry data.
-// The first write is always included.
+// The first write is always included. It returns nil if l is not ready. The caller must not modify
+// the group, and must call Complete after its callbacks.
 //
 // All writes of a transaction complete together, so being first in a large group has no benefit.
-// Sparse writes therefore form a separate group if bulk data is waiting, but never twice in a row.
-func (q *Queue) NextGroup(maxBytes int64) (group []Write) {
+// Sparse writes therefore form a separate group if the small lane has a backlog, but never twice in a
+// row.
+func (q *Queue) NextGroup(l Lane, maxBytes int64) (group []Write) {
+	if !q.IsReady(l) {
+		return nil
+	}
 	var bytes int64
 	var cost storage.Cost
-	maySeparate := !q.sparseOnly
-	for q.sparseOnly = false; q.Len() > 0; {
-		w, sparse := q.peek()
-		if maySeparate && !sparse && bytes > 0 && bytes < bulkBytes && q.fair.Bytes() >= bulkBytes {
+	maySeparate := l == SmallLane && !q.sparseOnly
+	if l == SmallLane {
+		q.sparseOnly = false
+	}
+	for q.hasNext(l) {
+		w, sparse := q.peek(l)
+		if maySeparate && !sparse && bytes > 0 && bytes < separationBytes && q.fair[l].Bytes() >= separationBytes {
 			q.sparseOnly = true
 			break
 		}
@@ -66,22 +144,46 @@ func (q *Queue) NextGroup(maxBytes int64) (group []Write) {
 		if len(group) > 0 && (bytes > maxBytes || !cost.Fits()) {
 			break
 		}
-		group = append(group, q.pop())
+		group = append(group, q.pop(l))
 	}
+	q.dataBytes -= dataBytes(group)
+	q.inFlight[l] = group
 	return group
 }
 
-func (q *Queue) peek() (w Write, sparse bool) {
-	if q.fair.Len() > 0 {
-		return q.fair.Peek()
+// Complete ends the group commit of l. Either lane can become ready.
+func (q *Queue) Complete(l Lane) {
+	for i := range q.inFlight[l] {
+		w := &q.inFlight[l][i]
+		id := w.Append.State.RaftGroup
+		switch f := q.flows[id]; {
+		case w.isFence():
+			q.fenced = false
+		case f.backlog == 0:
+			delete(q.flows, id)
+		default:
+			f.inFlight = false
+			q.assignLane(id, f)
+		}
+	}
+	q.inFlight[l] = nil
+}
+
+func (q *Queue) peek(l Lane) (w Write, sparse bool) {
+	if q.fair[l].Len() > 0 {
+		return q.fair[l].Peek()
 	}
 	return q.held[0], false
 }
 
-func (q *Queue) pop() Write {
-	if q.fair.Len() > 0 {
-		return q.fair.Pop()
+func (q *Queue) pop(l Lane) Write {
+	if q.fair[l].Len() > 0 {
+		w := q.fair[l].Pop()
+		id := w.Append.State.RaftGroup
+		q.flows[id] = flow{lane: l, backlog: q.flows[id].backlog - w.schedulingCost(), inFlight: true}
+		return w
 	}
+	q.fenced = true
 	fence, n := q.held[0], 1
 	for ; n < len(q.held) && !q.held[n].isFence(); n++ {
 		q.pushFair(q.held[n])

@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/troupe-mq/troupe/actors/internal/drr"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -17,53 +18,53 @@ func sizedWrite(group, bytes int) Write {
 	return Write{Append: appendN(state, 1, zeros[:bytes])}
 }
 
-// countingStore discards writes and counts their entry bytes.
-type countingStore struct {
-	storage.Store
-	started, release chan struct{}
-	bytes            int64
+func TestRaftGroupChangesLanesWithItsBacklog(t *testing.T) {
+	const half = drr.Quantum/2 - writeOverheadBytes
+	var q Queue
+	expect := func(small, bulk int) {
+		t.Helper()
+		if s, b := len(q.NextGroup(SmallLane, 4<<20)), len(q.NextGroup(BulkLane, 4<<20)); s != small || b != bulk {
+			t.Fatalf("the lanes started %d and %d writes, want %d and %d", s, b, small, bulk)
+		}
+	}
+	q.Push(sizedWrite(1, half))
+	q.Push(sizedWrite(1, half-1))
+	expect(2, 0)
+	q.Push(sizedWrite(1, half))
+	q.Push(sizedWrite(1, half))
+	expect(0, 0)
+	q.Complete(SmallLane)
+	expect(0, 2)
+	q.Push(sizedWrite(1, 1))
+	expect(0, 0)
+	q.Complete(BulkLane)
+	expect(1, 0)
 }
 
-func (s *countingStore) Write(appends []storage.Append) error {
-	if s.bytes == 0 {
-		close(s.started)
-		<-s.release
+// backlogSmallLane returns a queue whose writes all use the small lane.
+func backlogSmallLane(writes, bytes int) *Queue {
+	q := &Queue{BulkBytes: 1 << 40}
+	for i := range writes {
+		q.Push(sizedWrite(1+i%16, bytes))
 	}
-	for _, a := range appends {
-		s.bytes += a.DataBytes()
-	}
-	return nil
+	return q
 }
 
-func TestSmallWriteWaitsOnlyForCurrentCommit(t *testing.T) {
-	const bulk, small = 128 << 10, 16 << 10
-	store := &countingStore{started: make(chan struct{}), release: make(chan struct{})}
-	j := New(store, Options{Fatal: noFatal(t)})
-	j.Write(sizedWrite(1, bulk))
-	<-store.started
-	for i := range 80 {
-		j.Write(sizedWrite(1+i, bulk))
-	}
-	var ahead int64
-	w := sizedWrite(99, small)
-	w.Done = func() { ahead = store.bytes - small }
-	j.Write(w)
-	close(store.release)
-	j.Close()
-	if ahead != bulk {
-		t.Errorf("%d other bytes were written before the small write completed, want %d", ahead, bulk)
+func TestSparseWriteDoesNotJoinBacklog(t *testing.T) {
+	q := backlogSmallLane(80, 128<<10)
+	q.Push(sizedWrite(99, 100))
+	if got := dataBytes(q.NextGroup(SmallLane, 4<<20)); got != 100 {
+		t.Errorf("the first group has %d bytes, want only the sparse write", got)
 	}
 }
 
 func TestSparseWritesAtMostDoubleSyncs(t *testing.T) {
 	const groups, bulk, maxBytes = 8, 128 << 10, 4<<20 + 1<<10
-	var q Queue
-	for i := range groups * (maxBytes / bulk) {
-		q.Push(sizedWrite(1+i%16, bulk))
-	}
+	q := backlogSmallLane(groups*(maxBytes/bulk), bulk)
 	for i := range 2 * groups {
 		q.Push(sizedWrite(100+i, 100))
-		q.NextGroup(maxBytes)
+		q.NextGroup(SmallLane, maxBytes)
+		q.Complete(SmallLane)
 	}
 	if q.Len() > 0 {
 		t.Errorf("%d writes remain after %d group commits", q.Len(), 2*groups)
@@ -79,20 +80,32 @@ func TestQueuePreservesRaftGroupAndFenceOrder(t *testing.T) {
 		}
 		var q Queue
 		var pending []submitted
-		commit := func() {
-			group := q.NextGroup(maxBytes)
+		var inFlight [Lanes][]Write
+		// step starts or completes a group commit in a random lane that can make progress.
+		step := func() {
+			l := Lane(rapid.IntRange(0, 1).Draw(t, "lane"))
+			if inFlight[l] == nil && !q.IsReady(l) {
+				l = 1 - l
+			}
+			if inFlight[l] != nil {
+				for _, w := range inFlight[l] {
+					w.Done()
+				}
+				inFlight[l] = nil
+				q.Complete(l)
+				return
+			}
+			group := q.NextGroup(l, maxBytes)
 			if len(group) == 0 || len(group) > 1 && dataBytes(group) > maxBytes {
 				t.Fatalf("invalid group of %d writes and %d bytes", len(group), dataBytes(group))
 			}
-			for _, w := range group {
-				w.Done()
-			}
+			inFlight[l] = group
 		}
 		for id := range 40 {
 			group := rapid.IntRange(1, 8).Draw(t, "group") % 8 // 0 is a barrier
 			ordered := rapid.IntRange(0, 15).Draw(t, "ordered") == 7
 			s := submitted{id, group, ordered || group == 0}
-			w := sizedWrite(group, rapid.SampledFrom([]int{100, 1 << 20, 0, len(zeros)}).Draw(t, "bytes"))
+			w := sizedWrite(group, rapid.SampledFrom([]int{100, 40 << 10, 1 << 20, 0, len(zeros)}).Draw(t, "bytes"))
 			w.Done = func() {
 				i := slices.Index(pending, s)
 				for _, earlier := range pending[:i] {
@@ -107,12 +120,15 @@ func TestQueuePreservesRaftGroupAndFenceOrder(t *testing.T) {
 			} else {
 				q.Push(w)
 			}
-			if rapid.IntRange(0, 7).Draw(t, "commit") == 3 {
-				commit()
+			if rapid.Bool().Draw(t, "step") {
+				step()
 			}
 		}
 		for len(pending) > 0 {
-			commit()
+			step()
+		}
+		if !q.isIdle() || q.dataBytes != 0 {
+			t.Fatalf("the drained queue retains state: %+v", q)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package groupcommit
 
 import (
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/troupe-mq/troupe/storage"
@@ -19,12 +20,15 @@ func (w Write) isLogWrite() bool { return !w.Append.Remove && !w.Append.Quaranti
 // filterRejected fails the log writes of previously rejected replicas and returns the remaining
 // writes.
 func (wr *Writer) filterRejected(g []Write) []Write {
-	if len(wr.rejected) == 0 {
+	wr.mu.Lock()
+	rejected := wr.rejected
+	wr.mu.Unlock()
+	if len(rejected) == 0 {
 		return g
 	}
 	accepted := make([]Write, 0, len(g))
 	for _, w := range g {
-		if err := wr.rejected[w.Append.State.Replica]; err != nil && w.OnRejected != nil && w.isLogWrite() {
+		if err := rejected[w.Append.State.Replica]; err != nil && w.OnRejected != nil && w.isLogWrite() {
 			w.OnRejected(err)
 			continue
 		}
@@ -80,10 +84,11 @@ func (wr *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) 
 }
 
 func (wr *Writer) markRejected(r storage.ReplicaID, err error) {
-	if wr.rejected == nil {
-		wr.rejected = make(map[storage.ReplicaID]error)
-	}
-	wr.rejected[r] = err
+	wr.mu.Lock()
+	defer wr.mu.Unlock()
+	rejected := map[storage.ReplicaID]error{r: err} // the other lane may be reading the current map
+	maps.Copy(rejected, wr.rejected)
+	wr.rejected = rejected
 }
 
 // writeMerged merges g and writes the resulting transaction.

@@ -1,102 +1,164 @@
 package groupcommit
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// run is the writer goroutine. It commits queued writes, reclaims space when idle, and exits after
-// Close or a store failure.
-func (wr *Writer) run() {
-	defer close(wr.done)
-	var pending Queue
-	for needsReclaim := true; ; {
-		closed := wr.drainQueue(&pending)
-		switch {
-		// Pending writes take precedence over closed, or Close would drop writes that were already accepted.
-		case pending.Len() > 0:
-			if !wr.commit(pending.NextGroup(wr.options.MaxGroupBytes)) {
-				return
-			}
-			needsReclaim = true
-		case closed:
-			return
-		case wr.waitForWork(needsReclaim):
-			var ok bool
-			if needsReclaim, ok = wr.reclaimSpace(); !ok {
-				return
+// laneState is shared with the goroutine of a lane.
+type laneState struct {
+	wake        chan struct{} // holds a token while work may be pending
+	done        chan struct{} // closed when the goroutine exits
+	commitStart atomic.Int64  // latency.Timestamp of the current commit; 0 if idle
+}
+
+// reclaimState is the progress of the store's deferred cleanup.
+type reclaimState int
+
+const (
+	reclaimDelayed reclaimState = iota // the small lane waits for ReclaimDelay without a write
+	reclaimDue                         // the bulk lane performs cleanup steps
+	reclaimDone                        // until the next write
+)
+
+// action is the next step of a lane.
+type action int
+
+const (
+	actionWait action = iota
+	actionCommit
+	actionDelayReclaim
+	actionReclaim
+	actionExit
+)
+
+func (wr *Writer) nextActionLocked(l Lane) action {
+	switch {
+	case wr.failed.Load():
+		return actionExit
+	case wr.queue.IsReady(l):
+		return actionCommit
+	// Pending writes take precedence over closed, or Close would drop writes that were already accepted.
+	case !wr.queue.isIdle():
+		return actionWait
+	case wr.closed:
+		return actionExit
+	case l == SmallLane && wr.reclaim == reclaimDelayed:
+		return actionDelayReclaim
+	case l == BulkLane && wr.reclaim == reclaimDue:
+		return actionReclaim
+	}
+	return actionWait
+}
+
+// update calls f with wr.mu held, and wakes the lanes that then have work.
+func (wr *Writer) update(f func()) {
+	wr.mu.Lock()
+	defer wr.mu.Unlock()
+	f()
+	for l := range Lanes {
+		if wr.nextActionLocked(l) != actionWait {
+			select {
+			case wr.lanes[l].wake <- struct{}{}:
+			default:
 			}
 		}
 	}
 }
 
-// drainQueue appends newly queued writes to pending and reports whether the Writer is closed.
-func (wr *Writer) drainQueue(pending *Queue) (closed bool) {
-	// Read both fields in one critical section. If closed were read later, a write and Close could both occur
-	// in between, and run would exit without that write.
-	wr.mu.Lock()
-	writes, closed := wr.queue, wr.closed
-	wr.queue = nil
-	wr.mu.Unlock()
-	for _, w := range writes {
-		pending.Push(w)
+// run is the goroutine of a lane. It exits after Close or a store failure.
+func (wr *Writer) run(l Lane) {
+	defer close(wr.lanes[l].done)
+	for {
+		switch next, g := wr.takeAction(l); next {
+		case actionWait:
+			<-wr.lanes[l].wake
+		case actionCommit:
+			wr.commit(l, g)
+			// Complete after the callbacks, or the other lane could acknowledge a later write first.
+			wr.update(func() { wr.queue.Complete(l) })
+		case actionDelayReclaim:
+			wr.delayReclaim()
+		case actionReclaim:
+			wr.reclaimSpace()
+		case actionExit:
+			return
+		}
 	}
-	return closed
 }
 
-// waitForWork blocks until it is signaled and returns false. If needsReclaim is set, it returns
-// true after ReclaimDelay without a signal.
-func (wr *Writer) waitForWork(needsReclaim bool) bool {
-	if !needsReclaim {
-		<-wr.wake
-		return false
+// takeAction consumes a pending wakeup, and returns the next action with the group to commit.
+func (wr *Writer) takeAction(l Lane) (action, []Write) {
+	wr.mu.Lock()
+	defer wr.mu.Unlock()
+	select {
+	case <-wr.lanes[l].wake:
+	default:
 	}
+	if next := wr.nextActionLocked(l); next != actionCommit {
+		return next, nil
+	}
+	return actionCommit, wr.queue.NextGroup(l, wr.options.GroupLimit(l))
+}
+
+// delayReclaim starts the cleanup after ReclaimDelay, unless a write arrives.
+func (wr *Writer) delayReclaim() {
 	t := time.NewTimer(wr.options.ReclaimDelay)
 	defer t.Stop()
 	select {
-	case <-wr.wake:
-		return false
+	case <-wr.lanes[SmallLane].wake:
 	case <-t.C:
-		return true
+		wr.update(func() {
+			if wr.queue.isIdle() {
+				wr.reclaim = reclaimDue
+			}
+		})
 	}
 }
 
-// reclaimSpace runs the store's deferred cleanup until it finishes or a write arrives. more reports
-// whether cleanup remains; ok is false if the store failed.
-func (wr *Writer) reclaimSpace() (more, ok bool) {
+// reclaimSpace runs one step of the store's deferred cleanup.
+func (wr *Writer) reclaimSpace() {
 	t, supported := wr.store.(storage.Reclaimer)
+	// Change the state before the step. Afterwards, it could hide the cleanup of a concurrent write.
+	wr.advanceReclaim(reclaimDue, reclaimDone)
 	if !supported {
-		return false, true
+		return
 	}
-	for {
-		wr.commitStart.Store(int64(latency.Now())) // new writes wait for this step, as for a commit
-		more, err := t.Reclaim()
-		wr.commitStart.Store(0)
-		if err != nil {
-			wr.fail(err)
-			return false, false
-		}
-		if !more || wr.hasPendingWork() {
-			return more, true
-		}
+	lane := &wr.lanes[BulkLane]
+	lane.commitStart.Store(int64(latency.Now())) // bulk writes wait for this step, as for a commit
+	more, err := t.Reclaim()
+	lane.commitStart.Store(0)
+	if err != nil {
+		wr.fail(err)
+	} else if more {
+		wr.advanceReclaim(reclaimDone, reclaimDue)
 	}
 }
 
-// hasPendingWork reports whether a wakeup is pending, without consuming it.
-func (wr *Writer) hasPendingWork() bool { return len(wr.wake) > 0 }
+// advanceReclaim changes the cleanup state, unless a write has restarted the delay.
+func (wr *Writer) advanceReclaim(from, to reclaimState) {
+	wr.update(func() {
+		if wr.reclaim == from {
+			wr.reclaim = to
+		}
+	})
+}
 
-// commit persists g and calls its callbacks. It returns false if the store failed.
-func (wr *Writer) commit(g []Write) bool {
+// commit persists g and calls its callbacks, unless either lane has failed.
+func (wr *Writer) commit(l Lane, g []Write) {
 	begin := latency.Now()
-	wr.commitStart.Store(int64(begin))
-	defer wr.commitStart.Store(0)
+	wr.lanes[l].commitStart.Store(int64(begin))
+	defer wr.lanes[l].commitStart.Store(0)
 	totalBytes := dataBytes(g)
 	g, err := wr.writeGroup(wr.filterRejected(g))
 	if err != nil {
 		wr.fail(err)
-		return false
+	}
+	if wr.failed.Load() {
+		return
 	}
 	wr.unwritten.Add(-totalBytes)
 	wr.recordMetrics(g, begin)
@@ -110,7 +172,6 @@ func (wr *Writer) commit(g []Write) bool {
 			w.Done()
 		}
 	}
-	return true
 }
 
 // recordMetrics records a completed group commit that started at begin.
@@ -132,11 +193,13 @@ func (wr *Writer) recordMetrics(g []Write, begin latency.Timestamp) {
 	}
 }
 
-// fail closes the Writer, drops the queued writes without acknowledging them, and calls Fatal.
+// fail closes the Writer and drops the queued writes without acknowledging them. The first call
+// invokes Fatal.
 func (wr *Writer) fail(err error) {
-	wr.mu.Lock()
-	wr.closed, wr.queue = true, nil
-	wr.mu.Unlock()
+	if wr.failed.Swap(true) {
+		return
+	}
+	wr.update(func() { wr.closed, wr.queue = true, Queue{} })
 	wr.options.Fatal(err)
 }
 

@@ -11,13 +11,13 @@ import (
 type Stall struct {
 	Writes      int
 	Bytes       int64 // total size of the entry data
-	QueuedBytes int64 // entry data waiting for later transactions
+	QueuedBytes int64 // unwritten entry data outside this transaction
 	Elapsed     time.Duration
 	Ended       bool // false while the transaction is in flight
 }
 
 // UnwrittenBytes returns the size of submitted entry data that is not yet durable, including the
-// current transaction.
+// transactions in flight.
 func (wr *Writer) UnwrittenBytes() int64 { return wr.unwritten.Load() }
 
 // writeTransaction writes appends to the store and calls OnStall if that is slow.

@@ -1,6 +1,7 @@
 package groupcommit
 
 import (
+	"cmp"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -15,10 +16,10 @@ import (
 // it writes nothing, and its Done is called when all earlier writes are durable.
 type Write struct {
 	Append storage.Append
-	// Done, if non-nil, is called once the append is durable. Calls run on the writer goroutine, in
+	// Done, if non-nil, is called once the append is durable. Calls run on a lane's goroutine, in
 	// submission order within a Raft group, and must not block.
 	Done func()
-	// OnRejected is called instead of Done if the store rejects the append. It runs on the writer
+	// OnRejected is called instead of Done if the store rejects the append. It runs on a lane's
 	// goroutine and must not block. The Writer then accepts only removal or quarantine for that
 	// replica. If OnRejected is nil, a rejection is fatal.
 	OnRejected func(error)
@@ -60,29 +61,36 @@ type CommitStats struct {
 
 // Options configures a Writer. Zero fields use their defaults.
 type Options struct {
-	// MaxGroupBytes limits the entry data merged into one transaction. The default is 4 MiB. A
-	// single write may exceed it.
-	MaxGroupBytes int64
+	// MaxGroupBytes and MaxBulkGroupBytes limit the entry data in one transaction of the small lane and
+	// the bulk lane. Both default to 4 MiB. A single write may exceed them.
+	MaxGroupBytes, MaxBulkGroupBytes int64
 	// ReclaimDelay is the idle time after which the store's deferred cleanup runs. The default is
-	// 100 ms. Each cleanup step takes about one sync, and new writes wait for the current step.
+	// 100 ms. Each cleanup step takes about one sync, and the bulk lane waits for the current step.
 	ReclaimDelay time.Duration
 	// Fatal is called if the store fails. If it returns, the Writer drops all further writes
 	// without calling Done. The default logs the error.
 	Fatal func(error)
-	// Observe is called on the writer goroutine after every group commit. It must not block.
+	// Observe is called after every group commit, concurrently by both lanes. It must not block.
 	Observe func(CommitStats)
 	// Stages, if non-nil, records write latencies and group sizes.
 	Stages *latency.Recorder
 	// StallThreshold is the transaction duration after which OnStall is called: first on a separate
-	// goroutine, and again on the writer goroutine when the transaction ends. Zero disables it.
+	// goroutine, and again on the lane's goroutine when the transaction ends. Zero disables it.
 	StallThreshold time.Duration
 	OnStall        func(Stall)
 }
 
-func (o *Options) setDefaults() {
-	if o.MaxGroupBytes == 0 {
-		o.MaxGroupBytes = 4 << 20
+const defaultGroupBytes = 4 << 20
+
+// GroupLimit returns the maximum bytes of entry data in a transaction of lane l.
+func (o *Options) GroupLimit(l Lane) int64 {
+	if l == BulkLane {
+		return cmp.Or(o.MaxBulkGroupBytes, defaultGroupBytes)
 	}
+	return cmp.Or(o.MaxGroupBytes, defaultGroupBytes)
+}
+
+func (o *Options) setDefaults() {
 	if o.ReclaimDelay == 0 {
 		o.ReclaimDelay = 100 * time.Millisecond
 	}
@@ -102,23 +110,27 @@ type Writer struct {
 	store     storage.Store
 	options   Options
 	unwritten atomic.Int64 // bytes of entry data
+	failed    atomic.Bool
+	lanes     [Lanes]laneState
 
-	mu     sync.Mutex
-	queue  []Write
-	closed bool
-	wake   chan struct{} // holds a token while work may be pending
-
-	commitStart atomic.Int64  // latency.Timestamp of the current commit; 0 if idle
-	done        chan struct{} // closed when the writer goroutine exits
-
-	rejected map[storage.ReplicaID]error // rejection cause by replica; owned by the writer goroutine
+	mu       sync.Mutex
+	queue    Queue
+	closed   bool
+	reclaim  reclaimState
+	rejected map[storage.ReplicaID]error // rejection cause by replica; replaced on each change
 }
 
 // New starts a Writer, which must be the only caller of store.Write until Close.
 func New(store storage.Store, o Options) *Writer {
 	o.setDefaults()
-	wr := &Writer{store: store, options: o, wake: make(chan struct{}, 1), done: make(chan struct{})}
-	panics.Go("group commit writer", o.Fatal, wr.run)
+	wr := &Writer{store: store, options: o}
+	for l := range Lanes {
+		wr.lanes[l].wake = make(chan struct{}, 1)
+		wr.lanes[l].done = make(chan struct{})
+	}
+	for l := range Lanes {
+		panics.Go("group commit writer", wr.fail, func() { wr.run(l) })
+	}
 	return wr
 }
 
@@ -126,62 +138,51 @@ func New(store storage.Store, o Options) *Writer {
 // Writes after Close are dropped.
 func (wr *Writer) Write(w Write) {
 	w.queuedAt = latency.Now()
-	wr.mu.Lock()
-	if !wr.closed {
-		wr.unwritten.Add(w.Append.DataBytes())
-		wr.queue = append(wr.queue, w)
-	}
-	wr.mu.Unlock()
-	// Signal last. Otherwise the writer goroutine could consume the signal, find an empty queue and sleep
-	// while w is pending. The same applies to WriteAll and Close.
-	wr.signal()
+	wr.update(func() { wr.pushLocked(w) })
 }
 
 // WriteAll queues the writes consecutively. They become durable in order, after all earlier writes
 // and before all later writes of any Raft group. It does not retain the slice.
 func (wr *Writer) WriteAll(all []Write) {
-	wr.mu.Lock()
-	if !wr.closed {
-		now := latency.Now()
+	now := latency.Now()
+	wr.update(func() {
 		for _, w := range all {
 			w.queuedAt, w.ordered = now, true
-			wr.unwritten.Add(w.Append.DataBytes())
-			wr.queue = append(wr.queue, w)
+			wr.pushLocked(w)
 		}
-	}
-	wr.mu.Unlock()
-	wr.signal()
+	})
 }
 
-func (wr *Writer) signal() {
-	select {
-	case wr.wake <- struct{}{}:
-	default:
+func (wr *Writer) pushLocked(w Write) {
+	if !wr.closed {
+		wr.unwritten.Add(w.Append.DataBytes())
+		wr.queue.Push(w)
+		wr.reclaim = reclaimDelayed
 	}
 }
 
-// Queued returns the number of writes not yet dequeued by the writer goroutine, and their entry
-// bytes.
+// Queued returns the number of writes that wait for a group commit, and their entry bytes.
 func (wr *Writer) Queued() (writes int, bytes int64) {
 	wr.mu.Lock()
 	defer wr.mu.Unlock()
-	return len(wr.queue), dataBytes(wr.queue)
+	return wr.queue.Len(), wr.queue.dataBytes
 }
 
-// CommitElapsed returns the elapsed time of the current commit or cleanup step, or 0 if idle.
-func (wr *Writer) CommitElapsed() time.Duration {
-	if began := latency.Timestamp(wr.commitStart.Load()); began != 0 {
-		return time.Duration(began.NanosUntil(latency.Now()))
+// CommitElapsed returns the elapsed time of the oldest commit or cleanup step in flight, or 0.
+func (wr *Writer) CommitElapsed() (elapsed time.Duration) {
+	for l := range Lanes {
+		if began := latency.Timestamp(wr.lanes[l].commitStart.Load()); began != 0 {
+			elapsed = max(elapsed, time.Duration(began.NanosUntil(latency.Now())))
+		}
 	}
-	return 0
+	return elapsed
 }
 
 // Close commits the queued writes and stops the Writer, leaving the store open. It must not be
 // called from a Done callback.
 func (wr *Writer) Close() {
-	wr.mu.Lock()
-	wr.closed = true
-	wr.mu.Unlock()
-	wr.signal()
-	<-wr.done
+	wr.update(func() { wr.closed = true })
+	for l := range Lanes {
+		<-wr.lanes[l].done
+	}
 }

@@ -193,6 +193,8 @@ func (b *builder) openStore() error {
 			"replica", r, "error", cause)
 	}
 	b.writer = b.env.Writer(store, groupcommit.Options{
+		MaxBulkGroupBytes: b.config.bulkBytes(),
+
 		Fatal:          b.config.Fatal,
 		Stages:         &b.stages,
 		StallThreshold: b.config.Disk.SlowSync,

@@ -36,7 +36,20 @@ const (
 	proposalMemoryDivisor = 32
 	// Each of the two write buffers of the store.
 	writeBufferMemoryDivisor = 32
+	// A group commit of the bulk lane, which the store may copy once.
+	bulkMemoryDivisor = 64
 )
+
+// maxBulkBytes amortizes the syncs of a group commit even on a network volume.
+const maxBulkBytes = 16 << 20
+
+// bulkBytes returns the maximum size of a group commit in the bulk lane.
+func (c *Config) bulkBytes() int64 {
+	if c.Memory == 0 {
+		return maxBulkBytes
+	}
+	return min(c.Memory/bulkMemoryDivisor, maxBulkBytes)
+}
 
 // defaultProposalBytes is the metadata proposal budget when no memory limit is set.
 const defaultProposalBytes = 256 << 20

@@ -110,6 +110,7 @@ func newSimulation(o world.Options) *simulation {
 	}
 	w := world.New(o, scenario.settings, lateResponseOneIn)
 	w.Memory, w.Racks = scenario.memory, scenario.racks
+	w.BulkLaneBytes = scenario.bulkLaneBytes
 	if scenario.registry {
 		enableRegistry(w)
 	}

@@ -29,6 +29,7 @@ type Scenario struct {
 	replicateToAll  bool        // every node has a replica
 	faults          []faultType // nil selects the default distribution
 	memory          int64       // bytes per node; 0 disables memory limits
+	bulkLaneBytes   int64       // see World.BulkLaneBytes
 	settings        map[string]string
 	topicDefaults   map[string]string   // settings of all uncompacted topics
 	topics          []clients.TopicPlan // in addition to the main topic
@@ -114,7 +115,7 @@ var Scenarios = []Scenario{
 	},
 	{
 		Name: "variable-size", Description: "one to seven nodes with replication factors from 1 to 5", minNodes: 1,
-		maxNodes: 7, maxReplicas: 5,
+		maxNodes: 7, maxReplicas: 5, bulkLaneBytes: 256,
 		workloads: defaultWorkloads,
 	},
 	{

@@ -43,6 +43,24 @@ func TestSeeds(t *testing.T) {
 		acked, commits, simulated, SimulatedHoursPerMinute(simulated, time.Since(began)))
 }
 
+func TestGroupCommitsCompleteOutOfOrder(t *testing.T) {
+	reordered := 0
+	for seed := range seedCount(3) {
+		o := world.Options{Seed: seed, Scenario: "variable-size", Nodes: 3, Duration: 30 * time.Second}
+		r := run(o, func(sim *simulation) []Fault {
+			plan := sim.runPlan()
+			reordered += sim.ReorderedCommits
+			return plan
+		})
+		for _, v := range r.Violations {
+			t.Errorf("seed %d: %v", seed, v)
+		}
+	}
+	if reordered == 0 {
+		t.Error("all group commits completed in order")
+	}
+}
+
 // TestOperations runs 100 operations per seed under load. Each must complete and leave a stable
 // cluster, which must end balanced. One seed is random.
 func TestOperations(t *testing.T) {

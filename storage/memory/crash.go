@@ -32,6 +32,33 @@ func (s *Store) Sync(n int) {
 	s.syncLocked(min(n, len(s.pending)))
 }
 
+// Postpone moves the newest unsynced write of replica r after all other unsynced writes, so that they
+// become durable first. It reports whether such a write exists, and panics if the move would reorder
+// the writes of a replica.
+func (s *Store) Postpone(r storage.ReplicaID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var later []change
+	for i, write := range slices.Backward(s.pending) {
+		if !changesReplica(write, r) {
+			later = append(later, write...)
+			continue
+		}
+		for _, c := range later {
+			if changesReplica(write, c.after.State.Replica) {
+				panic(fmt.Sprintf("storage/memory: concurrent writes to replica %d", c.after.State.Replica))
+			}
+		}
+		s.pending = append(slices.Delete(s.pending, i, i+1), write)
+		return true
+	}
+	return false
+}
+
+func changesReplica(write []change, r storage.ReplicaID) bool {
+	return slices.ContainsFunc(write, func(c change) bool { return c.after.State.Replica == r })
+}
+
 func (s *Store) syncLocked(n int) {
 	for _, changes := range s.pending[:n] {
 		for _, c := range changes {

@@ -68,12 +68,30 @@ func (q *Queue[T]) Pop() T {
 	f.deficit -= first.bytes
 	q.bytes -= first.bytes
 	q.length--
-	if q.length == 0 {
-		for len(q.flows) > 0 {
-			q.removeFlow(q.currentList().pop())
-		}
-	}
+	q.resetIfEmpty()
 	return first.value
+}
+
+// Move appends all items of a flow to the same flow of another queue, and removes them from q.
+func (q *Queue[T]) Move(id storage.RaftGroupID, to *Queue[T]) {
+	f := q.flows[id]
+	if f == nil {
+		return
+	}
+	for _, it := range f.items {
+		to.Push(id, it.value, it.bytes)
+		q.bytes -= it.bytes
+	}
+	q.length -= len(f.items)
+	clear(f.items)
+	f.items = f.items[:0]
+	q.resetIfEmpty()
+}
+
+func (q *Queue[T]) resetIfEmpty() {
+	for q.length == 0 && len(q.flows) > 0 {
+		q.removeFlow(q.currentList().pop())
+	}
 }
 
 func (q *Queue[T]) currentList() *flowList[T] {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/groupcommit"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
@@ -40,20 +41,23 @@ func (d *Disk) SetFull(full bool) {
 	}
 }
 
-// maxGroupBytes limits the size of a group commit, as in production.
-const maxGroupBytes = 4 << 20
-
 // simWriter is an event-driven group commit writer. It uses the production scheduling and merge
-// logic, and simulates sync latency.
+// logic. Each lane has its own sync latency, so the lanes complete in any order.
 type simWriter struct {
 	p             *Process
 	disk          *Disk
-	fatal         func(error)
+	options       groupcommit.Options
 	queue         groupcommit.Queue
 	unsyncedBytes int64 // bytes of entry data that are not durable
-	busy          bool
-	commitStart   Instant // valid while busy
+	lanes         [groupcommit.Lanes]simLane
 	closed        bool
+}
+
+// simLane is the group commit in flight in a lane. The zero value is idle.
+type simLane struct {
+	busy    bool
+	start   Instant
+	replica storage.ReplicaID // identifies the unsynced write; 0 if none exists
 }
 
 var _ node.GroupCommitWriter = (*simWriter)(nil)
@@ -66,8 +70,9 @@ func (s *simWriter) submit(w groupcommit.Write, push func(groupcommit.Write)) {
 		return
 	}
 	s.unsyncedBytes += w.Append.DataBytes()
+	s.queue.BulkBytes = s.p.world.BulkLaneBytes
 	push(w)
-	s.scheduleWrite()
+	s.scheduleWrites()
 }
 
 // WriteAll implements node.GroupCommitWriter.
@@ -84,35 +89,49 @@ func (s *simWriter) UnwrittenBytes() int64 { return s.unsyncedBytes }
 func (s *simWriter) Queued() (writes int, bytes int64) { return 0, 0 }
 
 // CommitElapsed implements node.GroupCommitWriter.
-func (s *simWriter) CommitElapsed() time.Duration {
-	if !s.busy {
-		return 0
+func (s *simWriter) CommitElapsed() (elapsed time.Duration) {
+	for _, lane := range s.lanes {
+		if lane.busy {
+			elapsed = max(elapsed, time.Duration(s.p.world.Now-lane.start))
+		}
 	}
-	return time.Duration(s.p.world.Now - s.commitStart)
+	return elapsed
 }
 
 // Close implements node.GroupCommitWriter.
 func (s *simWriter) Close() { s.closed = true }
 
-func (s *simWriter) scheduleWrite() {
-	if s.busy {
-		return
+func (s *simWriter) scheduleWrites() {
+	for l := range groupcommit.Lanes {
+		if !s.lanes[l].busy && s.queue.IsReady(l) {
+			s.lanes[l] = simLane{busy: true, start: s.p.world.Now}
+			s.p.After(s.p.world.RandDuration(50*time.Microsecond), func() { s.writeGroup(l) })
+		}
 	}
-	s.busy, s.commitStart = true, s.p.world.Now
-	s.p.After(s.p.world.RandDuration(50*time.Microsecond), s.writeGroup)
 }
 
-// writeGroup writes the next group. Its data is readable immediately but not durable until
+// writeGroup writes the next group of a lane. Its data is readable immediately but not durable until
 // completeGroup.
-func (s *simWriter) writeGroup() {
-	group := s.queue.NextGroup(maxGroupBytes)
+func (s *simWriter) writeGroup(l groupcommit.Lane) {
+	group := s.queue.NextGroup(l, s.options.GroupLimit(l))
+	if len(group) == 0 { // the writes have moved to the other lane
+		s.lanes[l] = simLane{}
+		return
+	}
 	if appends := groupcommit.Merge(group); len(appends) > 0 {
 		if err := s.disk.Store.Write(appends); err != nil {
-			s.fatal(err)
+			s.options.Fatal(err)
 			return
+		}
+		s.lanes[l].replica = appends[0].State.Replica
+		if other := s.lanes[1-l].replica; other != 0 && s.p.world.RandIntN(2) == 0 {
+			s.disk.Store.Postpone(other) // a crash can preserve either write without the other
 		}
 	}
 	sync := s.p.world.syncTime(s.disk)
+	if l == groupcommit.BulkLane && s.p.world.BulkLaneBytes > 0 {
+		sync += s.p.world.RandDuration(20 * time.Millisecond)
+	}
 	if s.disk.CrashOnWrite {
 		s.p.After(s.p.world.RandDuration(sync), func() {
 			if s.disk.CrashOnWrite { // cleared when the fault ends, after which nothing would restart the machine
@@ -120,26 +139,32 @@ func (s *simWriter) writeGroup() {
 			}
 		})
 	}
-	s.p.After(sync, func() { s.completeGroup(group) })
+	s.p.After(sync, func() { s.completeGroup(l, group) })
 }
 
 // completeGroup syncs the group and invokes its callbacks.
-func (s *simWriter) completeGroup(group []groupcommit.Write) {
+func (s *simWriter) completeGroup(l groupcommit.Lane, group []groupcommit.Write) {
 	if s.disk.Hung {
-		s.p.After(hungPollInterval, func() { s.completeGroup(group) })
+		s.p.After(hungPollInterval, func() { s.completeGroup(l, group) })
 		return
 	}
-	s.disk.Store.Sync(s.disk.Store.Pending())
+	durable := s.disk.Store.Pending()
+	if other := s.lanes[1-l]; other.replica != 0 && s.disk.Store.Postpone(other.replica) {
+		durable--
+		if other.start < s.lanes[l].start {
+			s.p.world.ReorderedCommits++
+		}
+	}
+	s.disk.Store.Sync(durable)
 	for _, w := range group {
 		s.unsyncedBytes -= w.Append.DataBytes()
 		if w.Done != nil {
 			w.Done()
 		}
 	}
-	s.busy = false
-	if s.queue.Len() > 0 {
-		s.scheduleWrite()
-	}
+	s.queue.Complete(l)
+	s.lanes[l] = simLane{}
+	s.scheduleWrites()
 }
 
 // hungPollInterval is the interval at which a blocked write checks whether its disk has resumed.

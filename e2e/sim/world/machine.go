@@ -82,7 +82,7 @@ func (w *World) nodeEnv(p *Process) node.Env {
 		PropagatePanics: true,
 		Store:           func(node.Config) (storage.Store, error) { return p.Machine.Disk.Store, nil },
 		Writer: func(_ storage.Store, o groupcommit.Options) node.GroupCommitWriter {
-			p.writer = &simWriter{p: p, disk: p.Machine.Disk, fatal: o.Fatal}
+			p.writer = &simWriter{p: p, disk: p.Machine.Disk, options: o}
 			return p.writer
 		},
 		ProbeDisk:  p.probeDisk,

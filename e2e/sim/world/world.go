@@ -77,6 +77,11 @@ type World struct {
 	Racks             int   // number of racks; 0 gives each node its own
 	// BatchCost is the simulated CPU time per mailbox batch. Batches queue for a node's single CPU.
 	BatchCost time.Duration
+	// BulkLaneBytes overrides groupcommit.Queue.BulkBytes, so that small workloads use both lanes.
+	// It also slows the bulk lane, as large writes would.
+	BulkLaneBytes int64
+	// ReorderedCommits counts the group commits that became durable before an earlier one.
+	ReorderedCommits int
 
 	Machines           map[metadata.NodeID]*Machine
 	NodeIDs            []metadata.NodeID // all added machines, including retired machines
