@@ -22,18 +22,22 @@ type logDownload struct {
 	lastReceived  storage.Position // last accepted entry
 	received      []*Chunk         // chunks received since the last Ready
 	pendingWrites int              // chunks submitted but not yet durable
+	maxChunkBytes int64            // entry data of the largest chunk so far; 0 before the first
 	stream        uint64
 	seq           uint64 // sequence number of the next chunk
 	grantedCredit uint64 // credit in this stream's last request
 	requestDue    bool   // send a request even without new credit
+
+	windowBytes int64 // see SetDownloadWindow
 
 	idleTicks int // ticks since the last chunk
 	retries   int // retries since the last chunk
 }
 
 const (
-	// maxInflightChunks is the maximum number of chunks requested but not yet durable.
-	maxInflightChunks = 2
+	// These bound the window, which is the number of chunks requested but not yet durable.
+	minWindowChunks = 2
+	maxWindowChunks = 32
 	// A chunk request is retried after chunkTimeoutTicks. After maxChunkRetries retries the
 	// snapshot is abandoned, and the leader later sends a new snapshot.
 	chunkTimeoutTicks = 20
@@ -44,6 +48,19 @@ const (
 // download. ok is false if no download is active.
 func (r *Replica) DownloadProgress() (received, target uint64, ok bool) {
 	return r.download.lastReceived.Index, r.download.target.Index, r.download.snapshot != nil
+}
+
+// SetDownloadWindow sets the bytes of a log download that may be requested but not yet durable. Two
+// chunks are always allowed, and credit that was already granted remains valid.
+func (r *Replica) SetDownloadWindow(bytes int64) { r.download.windowBytes = bytes }
+
+// windowChunks converts the window to chunks. A chunk with one large entry exceeds Limits.ChunkBytes,
+// so the estimate uses the received chunks.
+func (d *logDownload) windowChunks() int {
+	if d.maxChunkBytes == 0 {
+		return minWindowChunks
+	}
+	return int(min(max(d.windowBytes/max(d.maxChunkBytes, DefaultChunkBytes), minWindowChunks), maxWindowChunks))
 }
 
 // handleSnapshot starts downloading the log for a MsgSnap. It steps the message immediately if the
@@ -141,8 +158,9 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 		p.retry(r.state.Next) // a chunk was lost, or c predates a restart
 		return nil
 	}
-	last := p.lastReceived
+	last, bytes := p.lastReceived, int64(0)
 	for _, e := range c.Entries {
+		bytes += int64(len(e.Data))
 		if e.GetIndex() > p.target.Index || e.GetTerm() < last.Term {
 			return fmt.Errorf(
 				"raft: %w: downloaded entry %d at term %d is not between previous entry %v and snapshot %v",
@@ -156,6 +174,7 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 	}
 	p.received = append(p.received, c)
 	p.lastReceived = last
+	p.maxChunkBytes = max(p.maxChunkBytes, bytes)
 	p.idleTicks = 0
 	p.retries = 0
 	p.seq++
@@ -207,7 +226,7 @@ func (r *Replica) advanceDownload(fx *Effects) {
 	if p.snapshot == nil || p.lastReceived.Index >= p.target.Index {
 		return
 	}
-	credit := p.seq + uint64(max(0, maxInflightChunks-p.pendingWrites))
+	credit := p.seq + uint64(max(0, p.windowChunks()-p.pendingWrites))
 	if credit <= p.grantedCredit && !p.requestDue {
 		return
 	}

@@ -471,3 +471,33 @@ func TestSnapshotObsoleteOnArrivalIsResent(t *testing.T) {
 	}
 	t.Fatalf("replica did not catch up: %+v; leader: %+v", lagging.replica.Status(), leader.replica.Status())
 }
+
+func TestDownloadCreditFollowsWindowAndChunkSize(t *testing.T) {
+	for _, c := range []struct{ windowBytes, chunkBytes, want int64 }{
+		{0, 100, 2}, {4 << 20, 100, 16}, {8 << 20, 1 << 20, 8}, {1 << 20, 1 << 20, 2}, {1 << 30, 100, 32},
+	} {
+		_, _, lagging := newGroupWithLaggingMember(t, 40)
+		r, fx := lagging.replica, Effects{}
+		r.SetDownloadWindow(c.windowBytes)
+		r.download.startOrResume(&raftpb.Message{}, storage.Position{Index: 1000}, storage.Position{}, r.state.Next)
+		r.advanceDownload(&fx)
+		entry := &raftpb.Entry{Index: new(uint64(1)), Data: make([]byte, c.chunkBytes)}
+		if err := r.ReceiveChunk(&Chunk{Stream: r.download.stream, First: 1, Entries: []*raftpb.Entry{entry}}); err != nil {
+			t.Fatal(err)
+		}
+		r.advanceDownload(&fx)
+		first, last := fx.ChunkRequests[0].Credit, fx.ChunkRequests[len(fx.ChunkRequests)-1].Credit
+		if first != minWindowChunks || last != uint64(c.want) {
+			t.Errorf("%+v: granted %d chunks, and %d after the first", c, first, last)
+		}
+	}
+}
+
+func TestDownloadWithLargeWindow(t *testing.T) {
+	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	lagging.replica.SetDownloadWindow(1 << 30)
+	w.waitForCatchUp(leader, lagging)
+	if w.downloads != 1 {
+		t.Errorf("got %d downloads, want 1", w.downloads)
+	}
+}

@@ -317,6 +317,7 @@ func (b *builder) initManagers() (err error) {
 		Membership:   b.members,
 		Metadata:     b.meta,
 		Replica: replica.Options{
+			Downloads: &replica.DownloadBudget{Bytes: b.config.bulkBytes()},
 			Limits:    b.raftLimits(),
 			Stages:    &b.stages,
 			Producers: b.producers,

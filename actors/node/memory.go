@@ -36,14 +36,16 @@ const (
 	proposalMemoryDivisor = 32
 	// Each of the two write buffers of the store.
 	writeBufferMemoryDivisor = 32
-	// A group commit of the bulk lane, which the store may copy once.
+	// A group commit of the bulk lane, which the store may copy once. Also the total window of log
+	// downloads, whose chunks count as entries waiting for the disk.
 	bulkMemoryDivisor = 64
 )
 
 // maxBulkBytes amortizes the syncs of a group commit even on a network volume.
 const maxBulkBytes = 16 << 20
 
-// bulkBytes returns the maximum size of a group commit in the bulk lane.
+// bulkBytes returns the maximum size of a group commit in the bulk lane, and the total window of log
+// downloads.
 func (c *Config) bulkBytes() int64 {
 	if c.Memory == 0 {
 		return maxBulkBytes

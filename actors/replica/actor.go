@@ -127,6 +127,7 @@ type Actor struct {
 	stats    replicaStats
 	traces   *entryTracer
 	throttle Throttle // may be nil
+	download downloadShare
 	fatalErr error
 
 	cachedNotLeader *protocol.Error // see notLeaderError
@@ -277,6 +278,8 @@ func (a *Actor) publishAndRespond() {
 // processReady executes pending Raft effects. On error it quarantines the replica and returns
 // false.
 func (a *Actor) processReady() bool {
+	_, _, downloading := a.replica.DownloadProgress()
+	a.replica.SetDownloadWindow(a.download.update(downloading))
 	fx, err := a.replica.Ready()
 	a.executeEffects(fx)
 	if err != nil {
@@ -478,6 +481,7 @@ func (a *Actor) Stopped() {
 	a.handler.failPending(notLeader(0))
 	a.releaseCheckpointWaiters()
 	a.elections.release(a.ref)
+	a.download.update(false)
 	a.announceStepDown()
 	a.handler.onStopped()
 	a.ref.FinalCounters.Store(a.buildStatus().Counts)

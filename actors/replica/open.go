@@ -54,6 +54,8 @@ type Options struct {
 	// Throttle is shared by all partitions on the node; nil means unlimited. The metadata replica
 	// is exempt.
 	Throttle Throttle
+	// Downloads is shared by all replicas on the node; nil selects the minimum window.
+	Downloads *DownloadBudget
 
 	Topic     string           // topic to which Producers charges this replica
 	Producers *ProducerLimiter // shared by all replicas on the node; nil means unlimited
@@ -114,6 +116,7 @@ func openActor(
 		ref.startDelay.Store(int32(o.StartDelayTicks))
 	}
 	a.replica = r
+	a.download.budget = o.Downloads
 	a.stats = replicaStats{metrics: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
 	a.change.setTarget(o.Members, o.Version)
 	a.status = r.Status()
