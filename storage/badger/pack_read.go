@@ -82,12 +82,17 @@ func (r *logReader) readSpan(want span) error {
 	if err != nil {
 		return err
 	}
+	return r.readPacks(refs, want.indexRange)
+}
+
+// readPacks reads a prefix of want from the packs that cover it.
+func (r *logReader) readPacks(refs []packRef, want indexRange) error {
 	r.window.packs = refs
 	defer r.window.close()
 	first := want.from - uint64(len(r.entries))
 	for i := 0; i < len(refs) && r.budget >= 0; i++ {
 		p := refs[i]
-		err := r.readPack(p, p.intersect(want.indexRange))
+		err := r.readPack(p, p.intersect(want))
 		r.window.advance()
 		want.from = first + uint64(len(r.entries))
 		if err != nil {

@@ -100,12 +100,13 @@ func appendPacks(packs []newPack, r storage.ReplicaID, s span, entries []*raftpb
 	return packs
 }
 
-// writeExtents makes the bulk packs durable with one sync, and sets their locations.
+// writeExtents makes the bulk packs durable with one sync, and sets their locations. It skips staged
+// packs, and does not need s.writer.
 func (s *Store) writeExtents(packs []newPack) error {
 	var sources []extent.Source
 	for i := range packs {
-		if p := &packs[i]; p.bulk {
-			parts := append(make([][]byte, 0, 1+len(p.entries)), p.encodeHeader(s.scratch.alloc(p.headerBytes()), p.entries))
+		if p := &packs[i]; p.bulk && !p.isExtent() {
+			parts := append(make([][]byte, 0, 1+len(p.entries)), p.encodeHeader(make([]byte, 0, p.headerBytes()), p.entries))
 			for _, e := range p.entries {
 				parts = append(parts, e.Data)
 			}
@@ -118,7 +119,7 @@ func (s *Store) writeExtents(packs []newPack) error {
 		return fmt.Errorf("storage/badger: %w", err)
 	}
 	for i := range packs {
-		if packs[i].bulk {
+		if packs[i].bulk && !packs[i].isExtent() {
 			packs[i].extent, locations = locations[0], locations[1:]
 		}
 	}

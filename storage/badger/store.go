@@ -63,6 +63,7 @@ type Store struct {
 	cleanupBacklog           atomic.Bool  // see HasCleanupBacklog
 	spaceLow, descriptorsLow atomic.Bool  // as of the last DiskSpace call
 	repairs                  []string     // performed by Open
+	reopenDue                bool         // see MustReopen
 	onClose                  func() error // set only by Inspect
 	hasBallast               bool         // owned by the caller of RestoreBallast
 }

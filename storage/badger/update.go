@@ -13,7 +13,8 @@ type replicaUpdate struct {
 	before, after replicaRecord
 	// added holds the new entries of after's current and next generations. Each slice is a suffix of
 	// its log.
-	added [2][]*raftpb.Entry
+	added  [2][]*raftpb.Entry
+	staged []StagedPack // for the placeholders in added
 	placement
 }
 
@@ -99,7 +100,7 @@ func (s *Store) packEntries(packs []newPack, r storage.ReplicaID, u *replicaUpda
 	for i, entries := range u.added {
 		added := rangeOf(h.State.Generation+uint32(i), entries)
 		h.addSpan(added)
-		packs = appendPacks(packs, r, span{added, h.epoch}, entries, u.placement)
+		packs = u.packAdded(packs, r, span{added, h.epoch}, entries)
 	}
 	return packs
 }

@@ -19,6 +19,8 @@ type WAL interface {
 	// WAL can replay from there without a gap, and the highest version that the WAL proves was
 	// written.
 	Scan(from uint64) (recovered, maxSeen uint64, err error)
+	// StagedPacks returns the packs to which the replayable records refer, after Scan.
+	StagedPacks() []StagedPack
 }
 
 func (o *Options) walFiles() []string {
@@ -29,7 +31,7 @@ func (o *Options) walFiles() []string {
 }
 
 // checkRecoveredVersion compares the version recoverable from the store and WAL with the last
-// acknowledged version.
+// acknowledged version, and retains the extents that the WAL needs.
 func (s *Store) checkRecoveredVersion(recorded floorState) error {
 	recovered, maxSeen := s.version, uint64(0)
 	if s.options.WAL != nil {
@@ -45,7 +47,11 @@ func (s *Store) checkRecoveredVersion(recorded floorState) error {
 	if maxSeen > recorded.number {
 		recorded.number, recorded.known = maxSeen, true
 	}
-	return s.checkFloor(recovered, recorded)
+	err := s.checkFloor(recovered, recorded)
+	if err == nil && s.options.WAL != nil {
+		s.retainStaged(s.options.WAL.StagedPacks())
+	}
+	return err
 }
 
 // walWasEmpty reports whether the NODE file shows that the previous run left no unflushed writes.
@@ -118,6 +124,8 @@ type Transaction struct {
 	Appends  []storage.Append
 	Buffered int           // number of leading appends that come from the write buffer
 	Node     *storage.Node // if non-nil, replaces the node record
+	// Staged holds the packs of the placeholders in Appends. Packs that have been trimmed are freed.
+	Staged map[storage.ReplicaID][]StagedPack
 }
 
 // Commit persists t atomically. Errors are as for Write.

@@ -14,6 +14,7 @@ type plannedAppend struct {
 	*storage.Append
 	before, after replicaRecord
 	chunks        [][]byte // encoded new checkpoint, if any
+	staged        []StagedPack
 }
 
 // Write implements storage.Store.
@@ -84,6 +85,7 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 	}
 	// If extents were freed before the commit, a crash could leave index entries that refer to holes.
 	s.releaseSpace(job)
+	s.releaseTrimmedStaged(updates)
 	// Deletion tasks compare packs with the published records. A job that started before the commit would
 	// find this transaction's obsolete packs still live, and skip them.
 	s.startMaintenance()
@@ -107,6 +109,7 @@ func (s *Store) planAppends(t Transaction) ([]plannedAppend, replicaUpdates, err
 		if err != nil {
 			return nil, nil, fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", r, a.State.RaftGroup, err)
 		}
+		p.staged, u.staged = t.Staged[r], t.Staged[r]
 		steps[i] = p
 		u.merge(&p)
 		u.bulk = u.bulk || s.acceptsExtents() && isBulk(a, i < t.Buffered)
@@ -180,7 +183,14 @@ func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend) error {
 		return nil
 	}
 	w := s.sizes.forReplica(p.State.Replica, p.State.Generation)
-	w.log.addEntries(p.Entries)
+	for entries, pack := range SplitStaged(p.Entries, p.staged) {
+		if pack == nil {
+			w.log.addEntries(entries)
+		} else {
+			r := rangeOf(pack.Generation, entries)
+			w.log.addRange(r.from, r.to-1, int64(pack.ref().dataBytes(r)))
+		}
+	}
 	w.next.addEntries(p.NextEntries)
 	if p.chunks == nil {
 		return nil

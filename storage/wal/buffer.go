@@ -22,13 +22,16 @@ type writeBuffer struct {
 	writes  int          // number of WAL records
 	trims   bool         // contains a trim, which must be flushed to free space
 
-	entryBytes int64 // entry data in the WAL records
+	entryBytes  int64 // entry data in the WAL records
+	stagedBytes int64 // entry data in staged packs, which uses no memory
 }
 
 // replicaChange holds one replica's merged appends in a write buffer.
 type replicaChange struct {
 	storage.MergedAppend                       // its entries override older data
 	status               storage.ReplicaStatus // after the appends
+	staged               []badger.StagedPack   // for the placeholders among the entries
+	truncated            bool                  // the flush may start a new epoch
 }
 
 func newWriteBuffer() *writeBuffer {
@@ -37,11 +40,15 @@ func newWriteBuffer() *writeBuffer {
 
 func (b *writeBuffer) isEmpty() bool { return b.number == 0 }
 
-// addedCost returns the increase in the buffer's transaction cost from merging a.
-func (b *writeBuffer) addedCost(a *storage.Append) (cost storage.Cost) {
+// addedCost returns the increase in the buffer's transaction cost from merging append i of w.
+func (b *writeBuffer) addedCost(w *writeBatch, i int) (cost storage.Cost) {
+	a := &w.appends[i]
 	c := b.changed[a.State.Replica]
 	if c == nil {
 		cost = replicaCost
+	}
+	for range w.stagedPacks(i) {
+		cost = cost.Plus(stagedPackCost)
 	}
 	if a.Checkpoint != nil && (c == nil || c.Checkpoint == nil) {
 		cost = cost.Plus(checkpointCost)
@@ -49,13 +56,30 @@ func (b *writeBuffer) addedCost(a *storage.Append) (cost storage.Cost) {
 	return cost
 }
 
-// canAdd reports whether the buffer fits in one transaction after w is added.
-func (b *writeBuffer) canAdd(w *writeBatch) bool {
+// fits reports whether the buffer fits in one transaction after w is added.
+func (b *writeBuffer) fits(w *writeBatch) bool {
 	cost := b.cost.Plus(reservedCost)
 	for i := range w.appends {
-		cost = cost.Plus(b.addedCost(&w.appends[i]))
+		cost = cost.Plus(b.addedCost(w, i))
 	}
 	return cost.Fits()
+}
+
+// canAdd reports whether one transaction can flush the buffer and w. It cannot both truncate a log
+// and index its staged packs; see badger.StagedPack.
+func (b *writeBuffer) canAdd(w *writeBatch, effects []appendEffect) bool {
+	for i := range w.appends {
+		c := b.changed[w.appends[i].State.Replica]
+		if c != nil && (len(c.staged) > 0 && effects[i].truncates || c.truncated && len(w.stagedPacks(i)) > 0) {
+			return false
+		}
+	}
+	return b.fits(w)
+}
+
+// hasTruncated reports whether the buffer, which may be nil, truncates the log of r.
+func (b *writeBuffer) hasTruncated(r storage.ReplicaID) bool {
+	return b != nil && b.changed[r] != nil && b.changed[r].truncated
 }
 
 // add merges w, whose WAL record has the given sequence number and size, into the buffer.
@@ -68,7 +92,7 @@ func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, b
 	}
 	for i := range w.appends {
 		a := &w.appends[i]
-		b.cost = b.cost.Plus(b.addedCost(a))
+		b.cost = b.cost.Plus(b.addedCost(&w, i))
 		b.entryBytes += a.DataBytes()
 		c := b.changed[a.State.Replica]
 		switch {
@@ -79,6 +103,11 @@ func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, b
 			panic("storage/wal: cannot merge two WAL-eligible appends")
 		}
 		c.status = effects[i].after
+		c.truncated = c.truncated || effects[i].truncates
+		for _, p := range w.stagedPacks(i) {
+			c.staged = append(c.staged, p)
+			b.stagedBytes += p.DataBytes()
+		}
 		b.trims = b.trims || effects[i].trims
 	}
 }
@@ -86,10 +115,14 @@ func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, b
 // transaction returns the contents of the buffer, with one merged append per replica.
 func (b *writeBuffer) transaction() badger.Transaction {
 	all := make([]storage.Append, 0, len(b.changed))
-	for _, c := range b.changed {
+	staged := make(map[storage.ReplicaID][]badger.StagedPack)
+	for r, c := range b.changed {
 		all = append(all, c.Append)
+		if len(c.staged) > 0 {
+			staged[r] = c.staged
+		}
 	}
-	return badger.Transaction{Version: b.number, Appends: all, Buffered: len(all), Node: b.node}
+	return badger.Transaction{Version: b.number, Appends: all, Buffered: len(all), Node: b.node, Staged: staged}
 }
 
 // firstIndex returns the index from which c overrides older data.
@@ -100,25 +133,49 @@ func (c *replicaChange) firstIndex() uint64 {
 	return c.State.Last.Index + 1
 }
 
-// appendEntryCopies appends deep copies of the entries [lo, hi), which src must contain, until the
-// byte budget is exhausted. If entries is empty, the first entry is copied regardless of its size.
-func appendEntryCopies(entries, src []*raftpb.Entry, lo, hi uint64, budget *int64) []*raftpb.Entry {
-	if lo >= hi {
-		return entries
+// read appends the entries [r.lo, r.hi), which c must contain, until the byte budget is
+// negative. If entries is empty, the first entry is read regardless of its size.
+func (c *replicaChange) read(entries []*raftpb.Entry, r readRequest, budget *int64) (_ []*raftpb.Entry, err error) {
+	if r.lo >= r.hi {
+		return entries, nil
 	}
-	first := src[0].GetIndex()
-	for _, e := range src[lo-first : hi-first] {
-		*budget -= int64(len(e.Data))
-		if *budget < 0 && len(entries) > 0 {
-			return entries
+	for part, pack := range badger.SplitStaged(c.Entries[r.lo-c.firstIndex():r.hi-c.firstIndex()], c.staged) {
+		if *budget < 0 {
+			break
 		}
-		kind := e.GetType()
-		entries = append(entries, &raftpb.Entry{
-			Type:  &kind,
-			Index: new(e.GetIndex()),
-			Term:  new(e.GetTerm()),
-			Data:  bytes.Clone(e.Data),
-		})
+		lo, count := part[0].GetIndex(), len(part)
+		if pack != nil {
+			// Avoid reading a large entry only to discard it.
+			if len(entries) > 0 && pack.To == pack.From+1 && pack.DataBytes() > *budget {
+				*budget = -1
+				break
+			}
+			if part, err = r.base.ReadStaged(pack, lo, lo+uint64(count), uint64(*budget), r.options); err != nil {
+				return nil, err
+			}
+		}
+		for _, e := range part {
+			*budget -= int64(len(e.Data))
+			if *budget < 0 && len(entries) > 0 {
+				return entries, nil
+			}
+			if pack == nil {
+				e = cloneEntry(e)
+			}
+			entries = append(entries, e)
+		}
+		if len(part) < count {
+			*budget = -1
+		}
 	}
-	return entries
+	return entries, nil
+}
+
+func cloneEntry(e *raftpb.Entry) *raftpb.Entry {
+	return &raftpb.Entry{
+		Type:  new(e.GetType()),
+		Index: new(e.GetIndex()),
+		Term:  new(e.GetTerm()),
+		Data:  bytes.Clone(e.Data),
+	}
 }

@@ -3,6 +3,7 @@ package wal
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
@@ -48,7 +49,7 @@ func (s *Store) awaitFlush(run ioMode) error {
 // s.bypass and s.writer.
 func (s *Store) bypassWAL(w writeBatch) error {
 	// Validate first. Once WAL records have overtaken the write, its sequence number cannot be withdrawn.
-	_, _, err := s.planWrite(w)
+	effects, eligible, err := s.planWrite(w)
 	if err != nil {
 		return err
 	}
@@ -60,7 +61,52 @@ func (s *Store) bypassWAL(w writeBatch) error {
 		s.node = w.node
 		return s.writeThrough(w, blockWAL)
 	}
+	if eligible && !s.changesEpoch(w, effects) {
+		if bulk, rest := s.splitBulk(w); !rest.isLarge() && w.fitsWhenStaged() {
+			return s.stageAndLog(bulk, rest, effects)
+		}
+	}
 	return s.writeThrough(w, s.releaseWAL)
+}
+
+// changesEpoch reports whether w or a buffer truncates one of the logs that w affects.
+func (s *Store) changesEpoch(w writeBatch, effects []appendEffect) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for i := range w.appends {
+		if r := w.appends[i].State.Replica; effects[i].truncates || s.active.hasTruncated(r) || s.flushing.hasTruncated(r) {
+			return true
+		}
+	}
+	return false
+}
+
+// splitBulk separates the entries that can be staged. Both results have an element per append of w.
+func (s *Store) splitBulk(w writeBatch) (bulk []storage.Append, rest writeBatch) {
+	bulk, rest.appends = make([]storage.Append, len(w.appends)), slices.Clone(w.appends)
+	for i := range w.appends {
+		if s.base.CanStage(&w.appends[i]) {
+			bulk[i], rest.appends[i].Entries = w.appends[i], nil
+		}
+	}
+	return bulk, rest
+}
+
+// stageAndLog writes bulk to extents, and then appends rest with their locations to the WAL. In this
+// order, a valid record never refers to missing data. Recovery frees extents that have no record.
+func (s *Store) stageAndLog(bulk []storage.Append, rest writeBatch, effects []appendEffect) error {
+	err := s.releaseWAL(func() (err error) {
+		rest.staged, err = s.disk.stage(bulk)
+		return err
+	})
+	if err == nil && s.active.stagedBytes >= maxStagedBytes/2 {
+		// If this record fills the buffer, all writes would wait for the previous flush.
+		err = s.awaitFlush(s.releaseWAL)
+	}
+	if err != nil {
+		return err
+	}
+	return s.appendToWAL(rest, effects)
 }
 
 // writeThrough commits the buffered writes and the valid, possibly empty direct write w to Badger.
@@ -99,7 +145,8 @@ func (s *Store) writeThrough(w writeBatch, run ioMode) error {
 // sequence number. The number is 0 if there is no direct write.
 func (b *writeBuffer) transactionsWith(w writeBatch, number uint64) []badger.Transaction {
 	t := b.transaction()
-	if b.conflictsWith(w) || !costOf(t.Appends).Plus(costOf(w.appends)).Fits() {
+	fits := b.isEmpty() || len(w.appends) == 0 || b.cost.Plus(reservedCost).Plus(costOf(w.appends)).Fits()
+	if !fits || b.conflictsWith(w) {
 		return []badger.Transaction{t, {Version: number, Appends: w.appends, Node: w.node}}
 	}
 	t.Version = max(t.Version, number)
@@ -109,11 +156,12 @@ func (b *writeBuffer) transactionsWith(w writeBatch, number uint64) []badger.Tra
 }
 
 // conflictsWith reports whether the buffer must be flushed and dropped before w commits. Otherwise
-// readers could combine obsolete buffered entries with a new log in Badger.
+// readers could combine obsolete buffered entries with a new log in Badger, or w could change the
+// epoch of staged packs.
 func (b *writeBuffer) conflictsWith(w writeBatch) bool {
 	for i := range w.appends {
 		a := &w.appends[i]
-		if c := b.changed[a.State.Replica]; c != nil && removesEntries(c.State, a) {
+		if c := b.changed[a.State.Replica]; c != nil && (removesEntries(c.State, a) || len(c.staged) > 0) {
 			return true
 		}
 	}

@@ -5,17 +5,20 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
 )
 
 // A record body encodes a writeBatch: bodyVersion, the overtaken sequence number, the
 // length-prefixed JSON node record (empty if unchanged), the number of appends, and for each append:
 //
 //	the generation, then the other state fields in stateFields order
-//	the entry count, then type, term, length and data of each entry
+//	the number of staged packs, then entry count, epoch, file, block and size of each, last pack first
+//	the entry count (0 if the entries are staged), then type, term, length and data of each entry
 //	the length of the checkpoint's ConfState (0 if absent), ConfState, index, term, length, data
 //
 // Integers are unsigned varints. Entry indexes are implicit, because entries end at State.Last.
@@ -27,8 +30,18 @@ var errInvalidRecord = errors.New("invalid WAL record body")
 type writeBatch struct {
 	node    *storage.Node
 	appends []storage.Append
+	// staged is nil or has the packs of each append. The entries of an append with packs are placeholders.
+	staged [][]badger.StagedPack
 	// overtakes is the sequence number of an earlier direct write that was still in flight, or 0.
 	overtakes uint64
+}
+
+// stagedPacks returns the packs of append i.
+func (w *writeBatch) stagedPacks(i int) []badger.StagedPack {
+	if w.staged == nil {
+		return nil
+	}
+	return w.staged[i]
 }
 
 // estimateBytes returns a buffer size that is usually sufficient for encode.
@@ -50,7 +63,7 @@ func (w *writeBatch) encode(b []byte) ([]byte, error) {
 	b = binary.AppendUvarint(b, uint64(len(w.appends)))
 	for i := range w.appends {
 		var err error
-		if b, err = encodeAppend(b, &w.appends[i]); err != nil {
+		if b, err = encodeAppend(b, &w.appends[i], w.stagedPacks(i)); err != nil {
 			return nil, err
 		}
 	}
@@ -70,13 +83,29 @@ func stateFields(s *storage.State) [13]*uint64 {
 	}
 }
 
-func encodeAppend(b []byte, a *storage.Append) ([]byte, error) {
+// packFields returns pointers to the fields of p that follow its entry count, in encoding order.
+func packFields(p *badger.StagedPack) [4]*uint32 {
+	return [4]*uint32{&p.Epoch, &p.Location.File, &p.Location.Block, &p.Location.Bytes}
+}
+
+func encodeAppend(b []byte, a *storage.Append, staged []badger.StagedPack) ([]byte, error) {
 	b = binary.AppendUvarint(b, uint64(a.State.Generation))
 	for _, n := range stateFields(&a.State) {
 		b = binary.AppendUvarint(b, *n)
 	}
-	b = binary.AppendUvarint(b, uint64(len(a.Entries)))
-	for _, e := range a.Entries {
+	b = binary.AppendUvarint(b, uint64(len(staged)))
+	for _, p := range slices.Backward(staged) {
+		b = binary.AppendUvarint(b, p.To-p.From)
+		for _, n := range packFields(&p) {
+			b = binary.AppendUvarint(b, uint64(*n))
+		}
+	}
+	entries := a.Entries
+	if len(staged) > 0 {
+		entries = nil
+	}
+	b = binary.AppendUvarint(b, uint64(len(entries)))
+	for _, e := range entries {
 		b = append(b, byte(e.GetType()))
 		b = binary.AppendUvarint(b, e.GetTerm())
 		b = appendBytes(b, e.Data)
@@ -150,7 +179,7 @@ func decodeBatch(body []byte) (w writeBatch, err error) {
 	}
 	w.appends = make([]storage.Append, r.readCount())
 	for i := range w.appends {
-		if err := r.readAppend(&w.appends[i]); err != nil {
+		if err := r.readAppend(&w, i); err != nil {
 			return w, err
 		}
 	}
@@ -160,10 +189,17 @@ func decodeBatch(body []byte) (w writeBatch, err error) {
 	return w, nil
 }
 
-func (d *decoder) readAppend(a *storage.Append) error {
+func (d *decoder) readAppend(w *writeBatch, i int) error {
+	a := &w.appends[i]
 	a.State.Generation = uint32(d.readUvarint())
 	for _, n := range stateFields(&a.State) {
 		*n = d.readUvarint()
+	}
+	if packs := d.readStagedPacks(a.State); len(packs) > 0 {
+		if w.staged == nil {
+			w.staged = make([][]badger.StagedPack, len(w.appends))
+		}
+		w.staged[i], a.Entries = packs, badger.Placeholders(packs, a.State.Last.Term)
 	}
 	if n := d.readCount(); n > 0 {
 		a.Entries = d.readEntries(n, a.State.Last.Index)
@@ -180,6 +216,24 @@ func (d *decoder) readAppend(a *storage.Append) error {
 	c.Machine = d.readBytes()
 	a.Checkpoint = c
 	return nil
+}
+
+// readStagedPacks reads consecutive packs that end at s.Last.
+func (d *decoder) readStagedPacks(s storage.State) []badger.StagedPack {
+	packs, to := make([]badger.StagedPack, d.readCount()), s.Last.Index+1
+	for i := range slices.Backward(packs) {
+		count := d.readUvarint()
+		if count == 0 || count > min(storage.MaxPackEntries, to) {
+			d.b, d.failed = nil, true
+			return nil
+		}
+		packs[i] = badger.StagedPack{Replica: s.Replica, Generation: s.Generation, From: to - count, To: to}
+		for _, n := range packFields(&packs[i]) {
+			*n = uint32(d.readUvarint())
+		}
+		to -= count
+	}
+	return packs
 }
 
 // readEntries reads n consecutive entries that end at index last.

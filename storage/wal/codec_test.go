@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
 )
 
 func sampleBatch() writeBatch {
@@ -26,7 +27,14 @@ func sampleBatch() writeBatch {
 			Last:  storage.Position{Index: 9, Term: 2},
 		},
 	}
+	packs := []badger.StagedPack{
+		{Replica: 2, Generation: 3, Epoch: 1, From: 297, To: 300}, {Replica: 2, Generation: 3, Epoch: 1, From: 300, To: 302},
+	}
+	packs[1].Location.File = 7
+	packs[1].Location.Block = 8
+	packs[1].Location.Bytes = 99
 	return writeBatch{
+		staged:    [][]badger.StagedPack{nil, packs},
 		overtakes: 11,
 		node:      &storage.Node{ClusterID: "c", NodeID: 3, Incarnation: 9},
 		appends: []storage.Append{
@@ -62,7 +70,7 @@ func TestGoldenBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !reflect.DeepEqual(got.node, w.node) || !reflect.DeepEqual(got.appends[0].State, w.appends[0].State) ||
-		len(got.appends[0].Entries) != 2 {
+		len(got.appends[0].Entries) != 2 || !reflect.DeepEqual(got.staged, w.staged) {
 		t.Errorf("decoded %+v, want %+v", got, w)
 	}
 	again, err := got.encode(nil)
@@ -74,8 +82,8 @@ func TestGoldenBytes(t *testing.T) {
 const golden = "020b81017b22436c75737465724944223a2263222c224e6f64654944223a332c22496e6361726e6174696f6e223a392c22" +
 	"426f6f7473747261704d656d62657273223a6e756c6c2c2252756e223a7b22496e6361726e6174696f6e223a302c224e" +
 	"756d626572223a302c224944223a302c2244757261626c6556657273696f6e223a307d7d020301020405060701ad0204" +
-	"08020902020003026162020400000301020405060701ad020408020902000e7b22766f74657273223a5b315d7dac0203" +
-	"016d"
+	"0802090200020003026162020400000301020405060701ad0204080209020202010708630301000000000e7b22766f74" +
+	"657273223a5b315d7dac0203016d"
 
 // FuzzDecode checks that decoding never panics and that every decoded batch can be encoded.
 func FuzzDecode(f *testing.F) {

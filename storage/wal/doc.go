@@ -6,8 +6,9 @@
 // [Store] implements storage.Store. Writes have consecutive sequence numbers, whether they go to
 // the WAL or to Badger. Unflushed writes are also held in two write buffers, one active and one
 // being flushed, which reads consult first. Small writes to the current generation of existing
-// replicas go to the WAL. All other writes commit directly to Badger, together with the buffered
-// writes. thresholds.go defines the limits for routing and flushing.
+// replicas go to the WAL. If such a write is large, its bulk appends are first staged in extent files,
+// and the record holds their locations. All other writes commit directly to Badger, together with the
+// buffered writes. thresholds.go defines the limits for routing and flushing.
 //
 // The WAL consists of two segments in the store directory, one per buffer, which are reused after a
 // flush. Their first 4 MiB are zero-filled in advance, so that a sync writes no file system

@@ -82,7 +82,7 @@ func (f *erasureFixture) findSecret() (found error) {
 
 // deleteSecrets writes and deletes secrets in every way, next to retained entries.
 func (f *erasureFixture) deleteSecrets() {
-	for i, size := range []int{10, 3000, 70_000} {
+	for i, size := range []int{10, 3000, 70_000, bypassBytes} {
 		id := storage.ReplicaID(2*i + 1)
 		kept, removed := storage.State{RaftGroup: 1, Replica: id}, storage.State{RaftGroup: 1, Replica: id + 1}
 		f.add(&kept, size, secret)
@@ -95,6 +95,11 @@ func (f *erasureFixture) deleteSecrets() {
 		kept.Start.Index, kept.Last.Index = 2, 4
 		f.add(&kept, size, "replaced")
 	}
+	trimmed := storage.State{RaftGroup: 1, Replica: 99}
+	f.apply(storage.Append{State: trimmed})
+	f.add(&trimmed, bypassBytes, secret) // never indexed, if it is staged
+	trimmed.Start = trimmed.Last
+	f.apply(storage.Append{State: trimmed})
 }
 
 func TestEraseRemovesOnlyDeletedEntries(t *testing.T) {

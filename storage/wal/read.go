@@ -160,9 +160,10 @@ func (s *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, er
 			budget -= int64(len(e.Data))
 		}
 	}
-	entries = appendEntryCopies(entries, s.state[1].Entries, from[1], from[0], &budget)
-	if uint64(len(entries)) < from[0]-lo {
-		return entries, nil
+	r.lo, r.hi = from[1], from[0]
+	if entries, err = s.state[1].read(entries, r, &budget); err != nil {
+		return nil, err
 	}
-	return appendEntryCopies(entries, s.state[0].Entries, from[0], hi, &budget), nil
+	r.lo, r.hi = from[0], hi
+	return s.state[0].read(entries, r, &budget)
 }

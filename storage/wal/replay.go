@@ -6,17 +6,22 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
 )
 
 // recoveredLog holds the WAL contents read on open. It implements badger.WAL.
 type recoveredLog struct {
 	dir     string
 	salt    uint64
-	records []record // unflushed records, in order
+	records []record            // unflushed records, in order
+	staged  []badger.StagedPack // of those records
 }
 
 // Files implements badger.WAL.
 func (l *recoveredLog) Files() []string { return segmentNames }
+
+// StagedPacks implements badger.WAL.
+func (l *recoveredLog) StagedPacks() []badger.StagedPack { return l.staged }
 
 // Scan implements badger.WAL.
 func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) {
@@ -41,6 +46,7 @@ func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) 
 		// A later record that does not overtake the missing write proves that it had been durable.
 		if r.number == recovered+1 && (missing == 0 || w.overtakes == missing) {
 			l.records = append(l.records, r)
+			l.staged = append(l.staged, slices.Concat(w.staged...)...)
 			recovered++
 		}
 	}
@@ -55,8 +61,7 @@ func (s *Store) replay(f *recoveredLog, flush func() error) error {
 		if err != nil {
 			return fmt.Errorf("replay record %d: %w", r.number, err)
 		}
-		suspect := s.SuspectReplicas()
-		w.appends = slices.DeleteFunc(w.appends, func(a storage.Append) bool { return suspect[a.State.Replica] != nil })
+		w = w.without(s.SuspectReplicas())
 		effects, eligible, err := s.planAppends(w.appends)
 		if err == nil && !eligible {
 			err = fmt.Errorf("%w: record contains an append that must bypass the WAL", errInvalidRecord)
@@ -64,7 +69,7 @@ func (s *Store) replay(f *recoveredLog, flush func() error) error {
 		if err != nil {
 			return fmt.Errorf("replay record %d: %w", r.number, err)
 		}
-		if s.isFull() || !s.active.canAdd(&w) {
+		if s.isFull() || !s.active.canAdd(&w, effects) {
 			if err := flush(); err != nil {
 				return err
 			}
@@ -73,4 +78,16 @@ func (s *Store) replay(f *recoveredLog, flush func() error) error {
 		s.lastSeq.Store(r.number)
 	}
 	return nil
+}
+
+// without returns a copy of w that omits the appends of the given replicas.
+func (w *writeBatch) without(replicas map[storage.ReplicaID]error) writeBatch {
+	rest := writeBatch{node: w.node}
+	for i, a := range w.appends {
+		if replicas[a.State.Replica] == nil {
+			rest.appends = append(rest.appends, a)
+			rest.staged = append(rest.staged, w.stagedPacks(i))
+		}
+	}
+	return rest
 }

@@ -41,19 +41,28 @@ func (w *writeBatch) entryCount() (n int) {
 type appendEffect struct {
 	after          storage.ReplicaStatus
 	removesEntries bool // existing entries are removed or replaced
+	truncates      bool // entries at the end of the log are removed or replaced
 	trims          bool // the log start advances
 }
 
 func newAppendEffect(before storage.ReplicaStatus, a *storage.Append) (appendEffect, error) {
 	after, err := before.AfterAppend(a)
-	return appendEffect{after, removesEntries(before.State, a), a.State.Start != before.State.Start}, err
+	return appendEffect{
+		after:          after,
+		removesEntries: removesEntries(before.State, a),
+		truncates:      truncates(before.State, a),
+		trims:          a.State.Start != before.State.Start,
+	}, err
 }
 
 // removesEntries reports whether a removes or replaces existing entries.
 func removesEntries(before storage.State, a *storage.Append) bool {
-	return a.Remove || a.State.Generation != before.Generation || a.State.Start != before.Start ||
-		a.State.Last.Index < before.Last.Index ||
-		len(a.Entries) > 0 && a.Entries[0].GetIndex() <= before.Last.Index
+	return a.Remove || a.State.Generation != before.Generation || a.State.Start != before.Start || truncates(before, a)
+}
+
+// truncates reports whether a removes or replaces entries at the end of the log.
+func truncates(before storage.State, a *storage.Append) bool {
+	return a.State.Last.Index < before.Last.Index || len(a.Entries) > 0 && a.Entries[0].GetIndex() <= before.Last.Index
 }
 
 // planWrite validates w and returns its effects. eligible is false if w must commit directly to

@@ -50,10 +50,11 @@ type Store struct {
 type diskWrites struct {
 	log    func(to *segmentWriter, number uint64, body []byte) error
 	commit func(badger.Transaction) error
+	stage  func([]storage.Append) ([][]badger.StagedPack, error)
 }
 
 func newStore(base *badger.Store) *Store {
-	s := &Store{base: base, active: newWriteBuffer(), disk: diskWrites{(*segmentWriter).append, base.Commit}}
+	s := &Store{base: base, active: newWriteBuffer(), disk: diskWrites{(*segmentWriter).append, base.Commit, base.Stage}}
 	s.lastSeq.Store(base.DurableVersion())
 	return s
 }
@@ -90,6 +91,12 @@ func Open(o badger.Options) (*Store, error) {
 	// copy of any unflushed record.
 	if err := s.replayAndFlush(recovered); err != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: replay: %w", err), base.Close())
+	}
+	if base.MustReopen() { // at most once, because the WAL is now flushed
+		if err := base.Close(); err != nil {
+			return nil, err
+		}
+		return Open(o)
 	}
 	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if s.segments, err = openSegments(o.Dir, recovered.salt); err != nil {
@@ -211,7 +218,7 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 	}
 	// Switch buffers before appending, so that the record is in the segment of its own buffer. The old
 	// segment can be overwritten as soon as the old buffer is flushed.
-	if !s.active.canAdd(&w) {
+	if !s.active.canAdd(&w, effects) {
 		if err := s.startFlush(); err != nil {
 			return err
 		}
@@ -366,7 +373,8 @@ func (s *Store) Usage() storage.Usage {
 	defer s.mu.RUnlock()
 	for _, b := range []*writeBuffer{s.active, s.flushing} {
 		if b != nil && b.number > s.base.DurableVersion() {
-			u.Live += b.entryBytes
+			u.Live += b.entryBytes + b.stagedBytes
+			u.InExtents += b.stagedBytes
 			u.InBadger += b.entryBytes
 		}
 	}

@@ -12,14 +12,14 @@ import (
 
 // This file defines all thresholds of the write-ahead log. ADR 7 has the measurements.
 
-// Routing. A write is appended to the WAL unless it is large. A large write bypasses the WAL and
-// commits directly to Badger, so that its data is written only once.
+// Routing. A write is appended to the WAL unless it is large. The data of a large write bypasses the
+// WAL, so that it is written only once: it is staged in extents, or commits directly to Badger.
 const (
 	// bypassBytes is the total size of large entries and checkpoints at which a write bypasses the
-	// WAL.
-	bypassBytes = 128 << 10
+	// WAL. A smaller record is one I/O of a network volume, whereas a bypass needs at least four.
+	bypassBytes = 256 << 10
 	// largeEntryBytes is the minimum size of a large entry. Smaller entries are exempt because a bypass
-	// flushes the write buffer synchronously, and group commits for many small producers would
+	// can flush the write buffer, and group commits for many small producers would
 	// otherwise cause such a flush every few writes.
 	largeEntryBytes = badger.BulkBytes
 	// A write of denseWriteBytes also bypasses the WAL if its appends average denseAppendBytes,
@@ -44,6 +44,8 @@ const (
 	maxFlushBytes     = 32 << 20 // the default ballast has space for the replay of both buffers
 	// bufferDiskDivisor limits a buffer on a small file system, whose reserve must absorb a flush.
 	bufferDiskDivisor = 256
+	// maxStagedBytes limits a buffer's staged packs, which recovery verifies.
+	maxStagedBytes = 64 << 20
 	// entryMemoryBytes is the size of a buffered entry in addition to its WAL record.
 	entryMemoryBytes = 128
 
@@ -59,6 +61,7 @@ const (
 var (
 	replicaCost    = (&storage.Append{Entries: []*raftpb.Entry{{}}}).Cost()
 	checkpointCost = (&storage.Append{}).Cost()
+	stagedPackCost = replicaCost // two keys, because a staged pack also divides the other entries
 	reservedCost   = storage.Cost{Keys: 512, Bytes: 32 << 10}
 )
 
@@ -67,7 +70,14 @@ func (w *writeBatch) isLarge() bool {
 	total := w.dataBytes()
 	return total-w.smallEntryBytes() >= bypassBytes ||
 		total >= denseWriteBytes && total >= denseAppendBytes*int64(len(w.appends)) ||
-		total > maxRecordBytes || w.entryCount()*entryMemoryBytes > maxRecordBytes || !new(writeBuffer).canAdd(w)
+		total > maxRecordBytes || w.entryCount()*entryMemoryBytes > maxRecordBytes || !new(writeBuffer).fits(w)
+}
+
+// fitsWhenStaged reports whether an empty buffer can hold the placeholders and the packs of w.
+func (w *writeBatch) fitsWhenStaged() bool {
+	keys := costOf(w.appends).Keys // none costs more than stagedPackCost
+	cost := storage.Cost{Keys: keys * stagedPackCost.Keys, Bytes: keys * stagedPackCost.Bytes}
+	return cost.Plus(reservedCost).Fits() && w.entryCount()*entryMemoryBytes <= maxRecordBytes
 }
 
 // bufferLimit returns the maximum size of a write buffer. Either argument may be 0 if it is unknown.
@@ -78,7 +88,8 @@ func bufferLimit(configuredBytes, diskBytes int64) int64 {
 
 // isFull reports whether the active buffer must be flushed before it accepts another write.
 func (s *Store) isFull() bool {
-	return s.active.bytes > max(min(replicaFlushBytes*int64(len(s.active.changed)), s.bufferBytes), minFlushBytes)
+	return s.active.stagedBytes >= maxStagedBytes ||
+		s.active.bytes > max(min(replicaFlushBytes*int64(len(s.active.changed)), s.bufferBytes), minFlushBytes)
 }
 
 // shouldFlush reports whether to flush the active buffer. The caller must hold s.writer.

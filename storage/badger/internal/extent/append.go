@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
@@ -23,13 +24,14 @@ type Source struct {
 var padding [blockBytes]byte
 
 // Appender writes extents to its own sequence of files. It never extends a file after a failure or
-// a restart, because the page cache may then differ from the disk (ADR 7). It is not safe for
+// a restart, because the page cache may then differ from the disk (ADR 7). It is safe for
 // concurrent use.
 type Appender struct {
 	dir       *Dir
 	fileBytes int64
 
-	file   *os.File // nil until the next append
+	mu     sync.Mutex // guards the following fields; held during an append
+	file   *os.File   // nil until the next append
 	number uint32
 	end    uint32 // first unused block
 
@@ -46,6 +48,8 @@ func (a *Appender) Append(sources []Source) (locations []Location, err error) {
 	if len(sources) == 0 {
 		return nil, nil
 	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if a.file == nil {
 		if a.file, a.number, err = a.dir.createFile(); err != nil {
 			return nil, fmt.Errorf("create extent file: %w", err)
@@ -58,7 +62,7 @@ func (a *Appender) Append(sources []Source) (locations []Location, err error) {
 	// without live blocks to be deleted.
 	a.dir.recordAppend(a.number, blockRange{from, a.end}, err == nil)
 	if err != nil || int64(a.end)*blockBytes >= a.fileBytes {
-		a.Close()
+		a.closeLocked()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("append to extent file: %w", err)
@@ -128,6 +132,12 @@ func (a *Appender) evictCold() {
 
 // Close seals the current file. A later append starts a new file.
 func (a *Appender) Close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.closeLocked()
+}
+
+func (a *Appender) closeLocked() {
 	if a.file == nil {
 		return
 	}
@@ -147,7 +157,9 @@ func (a *Appender) Close() {
 
 // ReleaseSpare seals the current file if it contains stale data, so that the data can be freed.
 func (a *Appender) ReleaseSpare() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if a.dir.Usage().Spare > 0 {
-		a.Close()
+		a.closeLocked()
 	}
 }

@@ -1,0 +1,300 @@
+package wal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+)
+
+// ioOutcome is the result of an I/O. A crash during the I/O leaves the files of ioLost or ioUnconfirmed.
+type ioOutcome string
+
+const (
+	ioDone        ioOutcome = "done"
+	ioLost        ioOutcome = "lost"        // fails without an effect
+	ioUnconfirmed ioOutcome = "unconfirmed" // becomes durable, but fails
+)
+
+// heldIO is a blocked I/O.
+type heldIO chan ioOutcome
+
+// finish lets the I/O run, and waits for it.
+func (h heldIO) finish(o ioOutcome) {
+	h <- o
+	<-h
+}
+
+// bypassFixture is a store with two replicas, and a model of its durable contents.
+type bypassFixture struct {
+	*Store
+	t           *testing.T
+	extents     bool
+	model       *memory.Store
+	bulk, small storage.State
+	held        chan heldIO
+}
+
+func newBypassFixture(t *testing.T, extents bool) *bypassFixture {
+	f := &bypassFixture{t: t, extents: extents, model: memory.New(), held: make(chan heldIO)}
+	f.Store = f.open(t.TempDir())
+	f.bulk, f.small = storage.State{RaftGroup: 9, Replica: 1}, storage.State{RaftGroup: 9, Replica: 2}
+	c := checkpoint(storage.Position{}, 0)
+	f.apply(storage.Append{State: f.bulk, Checkpoint: c}, storage.Append{State: f.small, Checkpoint: c})
+	return f
+}
+
+func (f *bypassFixture) check(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *bypassFixture) open(dir string) *Store {
+	o := testOptions(f.t, dir)
+	o.DisableExtents = !f.extents
+	s, err := Open(o)
+	f.check(err)
+	f.t.Cleanup(func() { _ = s.Close() }) // returns injected failures
+	return s
+}
+
+func (f *bypassFixture) apply(appends ...storage.Append) {
+	f.t.Helper()
+	f.check(errors.Join(f.Write(appends), f.model.Write(appends)))
+}
+
+// holdIO blocks each later I/O and sends it to f.held, until the returned function is called.
+func (f *bypassFixture) holdIO() (stop func()) {
+	hold := func(io func() error) (err error) {
+		h := make(heldIO)
+		defer close(h)
+		f.held <- h
+		o := <-h
+		if o != ioLost {
+			err = io()
+		}
+		if o != ioDone {
+			err = errors.New("injected failure")
+		}
+		return err
+	}
+	disk := f.disk
+	f.disk = diskWrites{
+		log: func(to *segmentWriter, number uint64, body []byte) error {
+			return hold(func() error { return disk.log(to, number, body) })
+		},
+		commit: func(t badger.Transaction) error { return hold(func() error { return disk.commit(t) }) },
+		stage: func(appends []storage.Append) (packs [][]badger.StagedPack, err error) {
+			err = hold(func() (err error) {
+				packs, err = disk.stage(appends)
+				return err
+			})
+			return packs, err
+		},
+	}
+	return func() { f.disk = disk }
+}
+
+// start begins a write, and returns its first I/O and its result.
+func (f *bypassFixture) start(w writeBatch) (heldIO, chan error) {
+	result := make(chan error, 1)
+	go func() { result <- f.write(w) }()
+	return <-f.held, result
+}
+
+// ioOrder is a schedule for a bulk write and a small write that starts during its first I/O.
+type ioOrder struct {
+	extents, smallFirst bool
+	bulk, small         ioOutcome
+	record              ioOutcome // of the WAL record that completes the bulk write
+}
+
+func TestConcurrentWritesBecomeDurableOrFailInEveryOrder(t *testing.T) {
+	outcomes := []ioOutcome{ioDone, ioLost, ioUnconfirmed}
+	for n := range 2 * 2 * 3 * 3 * 3 {
+		o := ioOrder{n%2 == 0, n/2%2 == 0, outcomes[n/4%3], outcomes[n/12%3], outcomes[n/36]}
+		possible := o.bulk == ioDone && o.small == ioDone || o.record == ioLost
+		if possible && (longtest.Enabled || o.smallFirst && o.small == ioDone) {
+			t.Run(fmt.Sprintf("%+v", o), o.run)
+		}
+	}
+}
+
+func (o ioOrder) run(t *testing.T) {
+	t.Parallel()
+	f := newBypassFixture(t, o.extents)
+	f.apply(nextWrite(&f.bulk, 100).appends...)
+	stop := f.holdIO()
+	bulk, small := nextWrite(&f.bulk, bypassBytes), nextWrite(&f.small, 100)
+	bulkIO, bulkResult := f.start(bulk)
+	smallIO, smallResult := f.start(small)
+	f.check(compareStores(f.Store, f.model)) // reads neither wait nor see unsynced data
+	if !o.smallFirst {
+		bulkIO.finish(o.bulk)
+	}
+	smallIO.finish(o.small)
+	smallErr := <-smallResult
+	if o.smallFirst {
+		bulkIO.finish(o.bulk)
+	}
+	var bulkErr error
+	select {
+	case record := <-f.held:
+		record.finish(o.record)
+		bulkErr = <-bulkResult
+	case bulkErr = <-bulkResult:
+	}
+	stop()
+	if (smallErr == nil) != (o.small == ioDone) || (bulkErr == nil) != (o.record == ioDone) {
+		t.Errorf("the small write returned %v, and the bulk write returned %v", smallErr, bulkErr)
+	}
+	if bulkErr != nil && f.Write(nil) == nil {
+		t.Error("a write succeeded after a failure")
+	}
+	if o.small != ioLost {
+		f.check(f.model.Write(small.appends))
+	}
+	if o.record != ioLost || !o.extents && o.bulk != ioLost {
+		f.check(f.model.Write(bulk.appends))
+	}
+	recovered := f.open(copyDir(t, f.dir))
+	f.check(compareStores(recovered, f.model))
+	if recovered.DurableVersion() < f.DurableVersion() {
+		t.Errorf("the durable version fell from %d to %d", f.DurableVersion(), recovered.DurableVersion())
+	}
+}
+
+// Badger loses an overtaken transaction. This is data loss only after the acknowledgement.
+func TestLossOfOvertakenCopyIsDetected(t *testing.T) {
+	f := newBypassFixture(t, true)
+	early, late := crashImage(t, f.Store), crashImage(t, f.Store)
+	stop := f.holdIO()
+	chunk, next := storage.Append{State: f.bulk}, f.bulk
+	chunk.NextEntries = nextWrite(&next, bypassBytes).appends[0].Entries
+	chunk.State.Next.Last = next.Last
+	chunkIO, result := f.start(writeBatch{appends: []storage.Append{chunk}})
+	for range 3 {
+		w := nextWrite(&f.small, 100)
+		io, result := f.start(w)
+		io.finish(ioDone)
+		f.check(errors.Join(<-result, f.model.Write(w.appends)))
+	}
+	copyWAL(t, f.Store, early)
+	stop()
+	chunkIO.finish(ioDone)
+	f.check(<-result)
+	copyWAL(t, f.Store, late)
+	for range 2 {
+		s := f.open(early)
+		f.check(errors.Join(compareStores(s, f.model), s.Close()))
+	}
+	if suspect := f.open(late).SuspectReplicas(); len(suspect) != 2 {
+		t.Errorf("got suspect replicas %v, want both", suspect)
+	}
+}
+
+func TestStagedWriteNeedsNoCommitAndNoBufferMemory(t *testing.T) {
+	f := newBypassFixture(t, true)
+	version := f.base.DurableVersion()
+	for range 4 {
+		f.apply(nextWrite(&f.bulk, 1<<20).appends...)
+		f.apply(nextWrite(&f.bulk, 1000).appends...)
+	}
+	if f.base.DurableVersion() != version || f.active.bytes > 9*blockBytes {
+		t.Errorf("Badger went from version %d to %d; %d buffered bytes", version, f.base.DurableVersion(), f.active.bytes)
+	}
+	recovered := f.open(crashImage(t, f.Store))
+	f.check(recovered.Erase(t.Context())) // frees all extents that are not retained
+	f.flush()
+	for _, s := range []*Store{f.Store, recovered} {
+		f.check(compareStores(s, f.model))
+		info, err := os.Stat(filepath.Join(s.dir, "extents", "00000001.ext"))
+		f.check(err)
+		if u := s.Usage(); info.Size() != 4*(1<<20+blockBytes) || u.InExtents > 4<<20+999 || u.Live < 4<<20+4000 {
+			t.Errorf("want only the large entries in extents, once; the file has %d bytes: %+v", info.Size(), u)
+		}
+	}
+}
+
+func TestCorruptStagedPackAffectsOnlyItsReplica(t *testing.T) {
+	f := newBypassFixture(t, true)
+	f.apply(nextWrite(&f.bulk, bypassBytes).appends...)
+	f.apply(nextWrite(&f.small, 100).appends...)
+	overwrite := func(path string) error { return os.WriteFile(path, make([]byte, 2*bypassBytes), 0o600) }
+	for _, corrupt := range []func(string) error{os.Remove, overwrite} {
+		dir := crashImage(t, f.Store)
+		f.check(corrupt(filepath.Join(dir, "extents", "00000001.ext")))
+		for start := range 2 {
+			s := f.open(dir)
+			if suspect := s.SuspectReplicas(); len(suspect) != 1 || suspect[f.bulk.Replica] == nil {
+				t.Errorf("start %d: got suspect replicas %v, want only the first", start, suspect)
+			}
+			f.check(errors.Join(compareReplica(s, f.model, f.small), s.Close()))
+		}
+	}
+}
+
+// Two writers mix large appends with truncation, trimming, new generations and removal.
+func TestConcurrentRandomWritesMatchModel(t *testing.T) {
+	for _, extents := range []bool{true, false} {
+		f := newBypassFixture(t, extents)
+		for round := range uint64(3) {
+			var writers sync.WaitGroup
+			for slot := range storage.ReplicaID(2) {
+				writers.Go(func() {
+					for step := range uint64(40) {
+						if err := f.writeAndRead(slot+1, 1+40*round+step); err != nil {
+							t.Errorf("extents %v, round %d, step %d: %v", extents, round, step, err)
+							return
+						}
+					}
+				})
+			}
+			writers.Wait()
+			dir := crashImage(t, f.Store)
+			inspected, err := Inspect(dir)
+			f.check(err)
+			f.check(errors.Join(compareStores(inspected, f.model), inspected.Close()))
+			f.extents = round != 1
+			f.check(compareStores(f.open(dir), f.model))
+		}
+	}
+}
+
+// writeAndRead applies a random append, and compares a random read with the model.
+func (f *bypassFixture) writeAndRead(slot storage.ReplicaID, step uint64) error {
+	random := rand.New(rand.NewPCG(step, uint64(slot)))
+	states, _ := f.model.Replicas()
+	a := randomAppend(f.model, states, slot, step, random)
+	if len(a.Entries) > 0 && random.IntN(2) == 0 {
+		a.Entries[random.IntN(len(a.Entries))].Data = lastEntry(a.State, bypassBytes).Data
+	}
+	s := a.State
+	err := errors.Join(f.Write([]storage.Append{a}), f.model.Write([]storage.Append{a}))
+	if err != nil || a.Remove || s.Last == s.Start {
+		return err
+	}
+	lo, maxBytes := s.Last.Index-random.Uint64N(min(20, s.Last.Index-s.Start.Index)), random.Uint64N(1<<20)
+	got, err := f.Entries(s.Replica, lo, s.Last.Index+1, maxBytes)
+	want, _ := f.model.Entries(s.Replica, lo, s.Last.Index+1, maxBytes)
+	if !slices.EqualFunc(got, want, func(a, b *raftpb.Entry) bool {
+		return a.GetIndex() == b.GetIndex() && a.GetTerm() == b.GetTerm() && bytes.Equal(a.Data, b.Data)
+	}) {
+		return fmt.Errorf("read %d entries from %d, which differ from the model's %d: %v", len(got), lo, len(want), err)
+	}
+	return nil
+}
