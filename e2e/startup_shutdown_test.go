@@ -177,7 +177,7 @@ func TestStandaloneServer(t *testing.T) {
 	}
 	dir := t.TempDir()
 	insecure := startProcess(t, dir, "server")
-	insecure.waitExit(10*time.Second, 2)
+	insecure.waitExit(10*time.Second, 78)
 	insecure.waitOutput("security.insecure: true", time.Second)
 	for round, args := range [][]string{{"server", "--listeners=PLAINTEXT://localhost:9092"}, {"server"}} {
 		r := startProcess(t, dir, args...)

@@ -1,7 +1,7 @@
 // Command troupe is a Kafka-compatible broker and its CLI.
 //
 // It exits with code 0 on success or graceful shutdown, 1 on a runtime error or forced shutdown,
-// and 2 on invalid configuration or usage.
+// 2 on invalid usage, and 78 if the server's configuration or command line is invalid.
 package main
 
 import (
@@ -21,6 +21,15 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools"
 )
 
+// Exit codes.
+const (
+	exitFailure = 1
+	exitUsage   = 2
+	// exitConfig is EX_CONFIG of sysexits.h. The server uses it instead of exitUsage, which a service
+	// manager cannot distinguish from a crash of the Go runtime.
+	exitConfig = 78
+)
+
 func main() {
 	args := kafkatools.ArgsForScriptName(os.Args)
 	if args == nil {
@@ -30,15 +39,26 @@ func main() {
 	if err == nil {
 		return
 	}
+	code := exitCode(ran, err)
 	if errors.As(err, new(serveError)) {
-		time.AfterFunc(logqueue.FlushTimeout, func() { os.Exit(1) })
+		time.AfterFunc(logqueue.FlushTimeout, func() { os.Exit(code) })
 	}
 	fmt.Fprintln(os.Stderr, "troupe:", err)
-	if errors.As(err, new(runtimeError)) || errors.As(err, new(cli.Failure)) {
-		os.Exit(1)
+	if code != exitFailure {
+		fmt.Fprintf(os.Stderr, "Run '%s --help' for usage.\n", ran.CommandPath())
 	}
-	fmt.Fprintf(os.Stderr, "Run '%s --help' for usage.\n", ran.CommandPath())
-	os.Exit(2)
+	os.Exit(code)
+}
+
+// exitCode returns the exit code for an error of command c.
+func exitCode(c *cobra.Command, err error) int {
+	switch {
+	case errors.As(err, new(runtimeError)), errors.As(err, new(cli.Failure)):
+		return exitFailure
+	case c.CommandPath() == "troupe server":
+		return exitConfig
+	}
+	return exitUsage
 }
 
 // run executes a command line and returns the selected command.

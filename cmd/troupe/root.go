@@ -89,7 +89,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	c.Flags().StringVar(&file, "config", os.Getenv("TROUPE_CONFIG"),
 		"path to troupe.yaml or a Kafka server.properties file")
 	c.Flags().BoolVar(&check, "check-config", false,
-		"validate and print the effective configuration, then exit (code 2 if invalid)")
+		"validate and print the effective configuration, then exit (code 78 if invalid)")
 	c.Flags().StringArrayVar(&set, "set", nil, "broker setting, as name=value")
 	for _, s := range config.Settings {
 		c.Flags().String(s.Flag(), s.Default, s.Doc)
@@ -111,8 +111,11 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		if err == nil {
 			err = checkSecurity(cfg, warnings)
 		}
+		if err == nil {
+			err = checkObjectStoreURLs(cfg)
+		}
 		if err == nil && check {
-			err = checkBuildSupport(cfg)
+			err = checkDataFormat(cfg)
 		}
 		if err != nil {
 			return fmt.Errorf("invalid configuration:\n%w", err)
@@ -136,12 +139,17 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	return c
 }
 
-// checkBuildSupport returns an error if this build could not open the node's data directory or object
-// store. A starting node reports the same errors.
-func checkBuildSupport(c *config.Config) error {
+// checkDataFormat returns an error if this build could not open the node's data directory. A starting
+// node reports the same error.
+func checkDataFormat(c *config.Config) error {
 	if err := badger.CheckFormat(filepath.Join(c.DataDir, "store")); errors.Is(err, storage.ErrUnsupportedFormat) {
 		return fmt.Errorf("data.dir: %w", err)
 	}
+	return nil
+}
+
+// checkObjectStoreURLs returns an error if this build does not support a configured object store.
+func checkObjectStoreURLs(c *config.Config) error {
 	for _, name := range []string{"object.store.url", "backup.source.url"} {
 		if url := c.Kafka[name]; url != "" {
 			if _, err := objstore.ParseURL(url); err != nil {
