@@ -29,7 +29,7 @@ import (
 // Low-space threshold and ballast size, in MiB. A disk is full at half the threshold.
 const (
 	lowMiB     = 112
-	ballastMiB = 16
+	ballastMiB = 32
 )
 
 // mountSmallDisk mounts a tmpfs on the node's data directory, with ownMiB available and fillerMiB
@@ -90,7 +90,7 @@ func waitDisk(t *testing.T, n *cluster.Node, timeout time.Duration, levels ...st
 		})
 }
 
-// waitBallast waits for the ballast file, which a node creates in the background and deletes to
+// waitBallast waits for the ballast file, which a node creates in the background and shrinks to
 // start on a full disk.
 func waitBallast(t *testing.T, n *cluster.Node) {
 	t.Helper()

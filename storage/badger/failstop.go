@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
+	"github.com/troupe-mq/troupe/storage/badger/internal/spaceguard"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -22,6 +23,7 @@ import (
 type failStopLogger struct {
 	log          *slog.Logger
 	fatal        func(error)
+	guard        *spaceguard.Guard         // delays compactions; required with tableWatcher
 	firstErr     atomic.Pointer[error]     // first write failure
 	db           atomic.Pointer[badger.DB] // nil until the database is open
 	loaded       atomic.Bool               // the store has finished loading
@@ -100,6 +102,7 @@ func (l *failStopLogger) Debugf(format string, v ...any) {
 		l.log.Log(context.Background(), traceLevel, "badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
 	}
 	if e := compat.ParseMessage(slog.LevelDebug, format, v); e.Kind == compat.TableStarted && l.tableWatcher != nil {
+		l.guard.WaitInBackground(concurrentTables * tableBytesPerKey * int64(e.Keys))
 		l.tableWatcher.TableStarted(e.Keys)
 	}
 }

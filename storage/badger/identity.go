@@ -120,7 +120,8 @@ func (s *Store) updateIdentityFile(n storage.Node) error {
 	if reflect.DeepEqual(now, s.identityNode) && walActive == s.identityWALActive {
 		return nil
 	}
-	if err := writeIdentity(s.options.Dir, n, walActive); err != nil {
+	err := s.space.guard.Retry(0, func() error { return writeIdentity(s.options.Dir, n, walActive) })
+	if err != nil {
 		return err
 	}
 	s.identityNode, s.identityWALActive = now, walActive

@@ -40,8 +40,8 @@ type Options struct {
 	// MergeDelay is the minimum age at which small packs are merged into full packs. It defaults to one
 	// minute.
 	MergeDelay time.Duration
-	// BallastBytes is the size of the ballast file, which is deleted if the disk is too full to
-	// open the store. Zero disables it. See RestoreBallast.
+	// BallastBytes is the size of the ballast file, which shrinks if the disk is completely
+	// full. Zero disables it. See RestoreBallast.
 	BallastBytes int64
 	// Watermarks are the node's free-space limits. Below twice the limit, the store frees all
 	// obsolete extents immediately and stops merging packs.

@@ -114,7 +114,7 @@ func (s *Store) writeExtents(packs []newPack) error {
 			sources = append(sources, extent.Source{Parts: parts, Cold: cold})
 		}
 	}
-	locations, err := s.extents.appender.Append(sources)
+	locations, err := s.appendExtents(sources)
 	if err != nil {
 		return fmt.Errorf("storage/badger: %w", err)
 	}
@@ -136,7 +136,7 @@ func (s *Store) putPack(txn *badger.Txn, p *newPack) error {
 		value = append(value, e.Data...)
 	}
 	clear(value[len(value):p.bytes])
-	return txn.Set(p.key(), value[:p.bytes])
+	return s.setValue(txn, p.key(), value[:p.bytes])
 }
 
 // valueLogBytes returns the size of the packs that are written to the value log.

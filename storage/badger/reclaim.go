@@ -89,7 +89,7 @@ func (s *Store) replaceValue(txn *badger.Txn, key, value []byte) error {
 	if value == nil {
 		return txn.Delete(key)
 	}
-	return txn.Set(key, value)
+	return s.setValue(txn, key, value)
 }
 
 // referencedRanges collects the value log ranges to which the index refers, by file number.

@@ -96,7 +96,7 @@ func (s *Store) putRelocated(txn *badger.Txn, values []relocatedValue) error {
 		if item, err := txn.Get(v.Key); err != nil || locateValue(item) != v.from {
 			continue
 		}
-		if err := txn.Set(v.Key, v.Value); err != nil {
+		if err := s.setValue(txn, v.Key, v.Value); err != nil {
 			return err
 		}
 		s.releaseOnCommit(v.from)

@@ -4,74 +4,117 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
+	"github.com/troupe-mq/troupe/storage/badger/internal/spaceguard"
+	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
-// ballastName is a file that reserves disk space. Badger crashes on a full disk, and again on every
-// open. Deleting the ballast frees enough space to start and collect garbage.
+// ballastName is a file that reserves disk space for a completely full disk. See package spaceguard.
 const ballastName = "BALLAST"
 
-func (o *Options) ballastPath() string { return filepath.Join(o.Dir, ballastName) }
+const (
+	// openBytes is the disk space for the files that Open creates and for the first writes.
+	openBytes = 8 << 20
+	// txnOverheadBytes bounds the keys, framing and small values that one transaction adds to each of
+	// Badger's logs.
+	txnOverheadBytes = maxBadgerTxnBytes * 3 / 2
+	// A compaction waits until this many tables with this many bytes per key fit on the disk.
+	concurrentTables = 8
+	tableBytesPerKey = 64
+)
 
-// dropBallast deletes the ballast file if it is disabled or free space is below its size.
-func (o *Options) dropBallast() error {
-	free := files.DiskSpace(o.Dir).Free
-	if o.BallastBytes > 0 && free >= o.BallastBytes {
-		return nil
+// spaceState prevents writes to a completely full disk. Except for guard, it is owned by the writer.
+type spaceState struct {
+	guard              *spaceguard.Guard
+	memTable, valueLog files.Preallocator
+	txnValueBytes      int64 // passed to setValue in the current transaction
+}
+
+// newSpaceGuard returns a guard whose headroom holds a flushed memtable.
+func (o *Options) newSpaceGuard() *spaceguard.Guard {
+	return &spaceguard.Guard{
+		Headroom: o.MemTableBytes, BallastPath: filepath.Join(o.Dir, ballastName), Logger: o.Logger,
+		FreeBytes: func() int64 {
+			if space := files.DiskSpace(o.Dir); space.Total > 0 && !o.readOnly {
+				return space.Free
+			}
+			return math.MaxInt64
+		},
 	}
-	err := os.Remove(o.ballastPath())
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-		return nil
-	case err != nil:
-		return fmt.Errorf("storage/badger: delete ballast file: %w", err)
+}
+
+// ensureSpaceToOpen deletes a disabled ballast file, and fails if Badger cannot open safely.
+func (o *Options) ensureSpaceToOpen() error {
+	guard := o.newSpaceGuard()
+	if o.BallastBytes == 0 {
+		if err := os.Remove(guard.BallastPath); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("delete ballast file: %w", err)
+		}
 	}
-	o.Logger.Warn("deleted ballast file to free space for opening the store",
-		"free_before", free, "free", files.DiskSpace(o.Dir).Free)
-	return nil
+	return guard.Ensure(openBytes)
+}
+
+// SpaceGuard returns the guard through which all writes that allocate disk space must pass.
+func (s *Store) SpaceGuard() *spaceguard.Guard { return s.space.guard }
+
+// setValue adds a value that may be large to txn, and counts it for awaitCommitSpace.
+func (s *Store) setValue(txn *badger.Txn, key, value []byte) error {
+	s.space.txnValueBytes += int64(len(value))
+	return txn.Set(key, value)
+}
+
+// awaitCommitSpace blocks until the current transaction fits on the disk. Unless the watermarks are
+// disabled, it also allocates that space, so that no other program can take it during the commit.
+func (s *Store) awaitCommitSpace() {
+	values := s.space.txnValueBytes
+	s.space.txnValueBytes = 0
+	unallocated := values + 2*txnOverheadBytes
+	if s.options.Watermarks != (diskspace.Watermarks{}) {
+		memTable, valueLog := s.advisor.ActiveFiles()
+		err := s.space.guard.Retry(unallocated, func() error {
+			return errors.Join(s.space.memTable.Extend(memTable, txnOverheadBytes),
+				s.space.valueLog.Extend(valueLog, values+txnOverheadBytes))
+		})
+		if err == nil {
+			unallocated = 0
+		}
+	}
+	// The headroom is needed in any case, because Badger may start new files.
+	s.space.guard.Wait(unallocated)
+}
+
+// appendExtents appends to the extent files, and waits for space if the disk is completely full.
+func (s *Store) appendExtents(sources []extent.Source) (locations []extent.Location, err error) {
+	var bytes int64
+	for _, source := range sources {
+		for _, part := range source.Parts {
+			bytes += int64(len(part))
+		}
+	}
+	if bytes > 0 {
+		s.space.guard.Wait(bytes)
+	}
+	err = s.space.guard.Retry(bytes, func() (err error) {
+		locations, err = s.extents.appender.Append(sources) // starts a new file after a failure
+		return err
+	})
+	return locations, err
 }
 
 // RestoreBallast implements storage.BallastRestorer.
 func (s *Store) RestoreBallast() error {
-	want := s.options.BallastBytes
-	if want == 0 || s.hasBallast {
+	want, space := s.options.BallastBytes, files.DiskSpace(s.options.Dir)
+	if want == 0 || space.Free < 2*want+s.options.Watermarks.LowThreshold(space.Total) {
 		return nil
 	}
-	if space := files.DiskSpace(s.options.Dir); space.Free < 2*want+s.options.Watermarks.LowThreshold(space.Total) {
-		return nil
-	}
-	if info, err := os.Stat(s.options.ballastPath()); err == nil && info.Size() == want {
-		s.hasBallast = true
-		return nil
-	}
-	if err := writeBallast(s.options.ballastPath(), want); err != nil {
-		return errors.Join(err, os.Remove(s.options.ballastPath()))
-	}
-	s.hasBallast = true
-	return nil
-}
-
-// writeBallast writes n incompressible bytes to path. It syncs after each chunk, so that concurrent
-// client writes do not queue behind a large writeback.
-func writeBallast(path string, n int64) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	random := rand.NewChaCha8([32]byte{})
-	chunk := make([]byte, 1<<20)
-	for n > 0 && err == nil {
-		_, _ = random.Read(chunk) // never fails
-		_, err = f.Write(chunk[:min(n, int64(len(chunk)))])
-		err = errors.Join(err, f.Sync())
-		n -= int64(len(chunk))
-	}
-	return errors.Join(err, f.Close())
+	return s.space.guard.RestoreBallast(want)
 }
 
 // Usage implements storage.Store.
@@ -106,7 +149,7 @@ func (s *Store) hasSpaceFor(bytes int64) bool {
 }
 
 // DiskSpace implements storage.Store. It reports no free space while file descriptors are nearly
-// exhausted.
+// exhausted or a write is waiting for space.
 func (s *Store) DiskSpace() storage.DiskSpace {
 	r := files.DiskSpace(s.options.Dir)
 	lowSpace := s.options.spareBytes(r) <= 0
@@ -115,7 +158,7 @@ func (s *Store) DiskSpace() storage.DiskSpace {
 	}
 	s.spaceLow.Store(lowSpace)
 	low := files.DescriptorsLow()
-	if low {
+	if low || s.space.guard.IsBlocked() {
 		r.Free = 0
 	}
 	if s.descriptorsLow.Swap(low) != low && low {

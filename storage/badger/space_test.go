@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// The ballast is created if space permits, survives restarts, and is deleted when free space is
-// below its size.
+// The ballast is created if space permits, survives restarts, and is deleted when it is disabled.
 func TestBallast(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, ballastName)
@@ -42,10 +41,11 @@ func TestBallast(t *testing.T) {
 	if size() != 3<<20+1 {
 		t.Fatalf("unexpected ballast size %d after restart with free space", size())
 	}
-	s = start(1 << 60) // simulates free space below the ballast size
+	mustClose(t, start(0))
 	if size() != -1 {
-		t.Fatalf("unexpected ballast size %d after restart without free space", size())
+		t.Fatalf("unexpected ballast size %d after restart without ballast", size())
 	}
+	s = start(1 << 60) // simulates free space below the ballast size
 	if err := s.RestoreBallast(); err != nil || size() != -1 {
 		t.Fatalf("ballast was recreated despite insufficient space: %d bytes, %v", size(), err)
 	}

@@ -48,6 +48,7 @@ type Store struct {
 	writer      sync.Mutex
 	reclaim     reclaimState
 	advisor     *files.Advisor
+	space       spaceState
 	extents     extentState
 	maintenance maintenanceState
 	floor       *floorFile
@@ -65,7 +66,6 @@ type Store struct {
 	repairs                  []string     // performed by Open
 	reopenDue                bool         // see MustReopen
 	onClose                  func() error // set only by Inspect
-	hasBallast               bool         // owned by the caller of RestoreBallast
 }
 
 var (
@@ -114,7 +114,7 @@ func (o *Options) open() (*Store, error) {
 	if err := finishQuarantine(o.Dir); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(os.MkdirAll(o.Dir, 0o750), o.dropBallast(), writeFormatMarker(o.Dir)); err != nil {
+	if err := errors.Join(os.MkdirAll(o.Dir, 0o750), o.ensureSpaceToOpen(), writeFormatMarker(o.Dir)); err != nil {
 		return nil, err
 	}
 	if err := syncPathOfNewStore(o.Dir); err != nil {
@@ -178,7 +178,7 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 
 // load opens Badger and verifies its contents. If f is nil, the store is read-only.
 func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
-	log := &failStopLogger{log: o.Logger, fatal: o.Fatal}
+	log := &failStopLogger{log: o.Logger, fatal: o.Fatal, guard: o.newSpaceGuard()}
 	repairs, err := o.checkFiles(log, recorded.closed)
 	if err != nil {
 		return nil, err
@@ -203,6 +203,7 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 		io:                new(iosched.Scheduler),
 		version:           db.MaxVersion(),
 		repairs:           repairs,
+		space:             spaceState{guard: log.guard},
 		floor:             f,
 		maxCreatedReplica: recorded.maxCreatedReplica,
 	}
@@ -311,6 +312,7 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	if err := errors.Join(f(txn), txn.Set(versionKey, encodePrevVersion(s.version, next))); err != nil {
 		return err
 	}
+	s.awaitCommitSpace()
 	if err := txn.CommitAt(next, nil); err != nil {
 		return fmt.Errorf("storage/badger: commit: %w", err)
 	}
@@ -460,7 +462,8 @@ func (s *Store) DurableVersion() uint64 {
 // Floor implements storage.FloorReporter.
 func (s *Store) Floor() uint64 { return s.floorAtOpen }
 
-// Close implements storage.Store. It waits for active reads and background work.
+// Close implements storage.Store. It waits for active reads and background work, and for space
+// on a completely full disk.
 func (s *Store) Close() error {
 	// Stop background work before locking closeMu. It calls acquireDB, so waiting for it under the lock could
 	// deadlock.
@@ -482,6 +485,7 @@ func (s *Store) Close() error {
 
 func (s *Store) closeDB() error {
 	defer s.log.tableWatcher.Stop()
+	s.space.guard.Wait(0) // Badger flushes the memtable
 	return s.db.Close()
 }
 

@@ -169,7 +169,7 @@ func (s *Store) putLogs(txn *badger.Txn, updates replicaUpdates, packs []newPack
 func (s *Store) putRecord(txn *badger.Txn, r storage.ReplicaID, u *replicaUpdate) error {
 	key, value := replicaKey('H', r), encodeRecord(u.after)
 	if u.before.encodedBytes() < valueThreshold {
-		return txn.Set(key, value)
+		return s.setValue(txn, key, value)
 	}
 	return s.replaceValue(txn, key, value)
 }

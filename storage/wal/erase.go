@@ -2,6 +2,7 @@ package wal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -55,6 +56,10 @@ func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 // and the extent files. It must not run concurrently with Close or another call, so it is only for
 // stores without an ErasureDeadline.
 func (s *Store) Erase(ctx context.Context) error {
+	// A pass that waited for space would block the writes that still fit in the WAL.
+	if !s.base.SpaceGuard().Fits(0) {
+		return errors.New("storage/wal: erase: the disk is completely full; free some space")
+	}
 	// Read the clock before flushing. The pass is recorded as covering all deletions up to this time, but
 	// Badger can erase only those that were flushed to it.
 	started := time.Now()

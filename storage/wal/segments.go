@@ -27,7 +27,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 var segmentNames = []string{"wal-0.log", "wal-1.log"}
 
 // segmentWriter appends to the two WAL segments. It is not safe for concurrent use, and must not be
-// used after a write error.
+// used after a write error, except to repeat an append that found the disk full.
 type segmentWriter struct {
 	files   [2]*os.File
 	grown   [2]int64 // bytes that this process has written after the first segmentBytes

@@ -109,6 +109,7 @@ func Open(o badger.Options) (*Store, error) {
 		return nil, errors.Join(fmt.Errorf("storage/wal: mark WAL as active: %w", err), s.segments.close(),
 			base.Close())
 	}
+	base.SpaceGuard().FinishStartup()
 	if o.ErasureDeadline > 0 {
 		s.startEraser(o.ErasureDeadline, logger)
 	}
@@ -224,7 +225,8 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 		}
 	}
 	number := max(s.lastSeq.Load(), s.directSeq) + 1
-	if err := s.disk.log(s.segments, number, body); err != nil {
+	err = s.base.SpaceGuard().Retry(int64(len(body)), func() error { return s.disk.log(s.segments, number, body) })
+	if err != nil {
 		return err
 	}
 	decoded, err := decodeBatch(body) // buffer a private copy, identical to the result of replay

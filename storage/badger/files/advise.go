@@ -59,3 +59,9 @@ func (a *Advisor) Refresh() (rotated bool) {
 	}
 	return rotated
 }
+
+// ActiveFiles returns the paths of the files that Badger writes, as of the last Refresh. They are
+// empty if the Advisor is disabled.
+func (a *Advisor) ActiveFiles() (memTableLog, valueLogFile string) {
+	return a.current[memTable], a.current[valueLog]
+}

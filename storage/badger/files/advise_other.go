@@ -30,3 +30,9 @@ func PunchHole(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
 // IsCached returns false, because the state of the page cache is unknown on this platform.
 func IsCached(*os.File, int64, int64) bool { return false }
+
+// Preallocator has no effect on this platform.
+type Preallocator struct{}
+
+// Extend is unsupported on this platform.
+func (*Preallocator) Extend(string, int64) error { return errors.ErrUnsupported }

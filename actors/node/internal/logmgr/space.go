@@ -21,8 +21,7 @@ import (
 // both.
 type DiskConfig struct {
 	Watermarks diskspace.Watermarks
-	// BallastBytes is the size of a placeholder file that is deleted when a full disk would prevent
-	// startup.
+	// BallastBytes is the size of a placeholder file that shrinks when the disk is completely full.
 	BallastBytes int64
 	SlowSync     time.Duration // a sync that takes longer is reported
 	// DisableExtents stores all records in Badger.

@@ -146,8 +146,8 @@ var Settings = []Setting{
 		Doc: "Minimum free space as a percentage of the data.dir file system. The larger of this " +
 			"threshold and disk.free.min.bytes applies.", validate: validatePercent},
 	{Name: "disk.ballast.bytes", Group: "Disk", Default: strconv.Itoa(startup.DefaultBallastBytes),
-		Doc: "Size in bytes of a ballast file that reserves disk space. The file is deleted if the " +
-			"disk is too full for the node to start. 0 disables it.", validate: validateNonNegativeInt},
+		Doc: "Size in bytes of a ballast file that reserves disk space. The node shrinks it if the " +
+			"disk is completely full. 0 disables it.", validate: validateNonNegativeInt},
 	{
 		Name:     "disk.slow.sync.threshold",
 		Group:    "Disk",

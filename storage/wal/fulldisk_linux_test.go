@@ -1,0 +1,155 @@
+//go:build root
+
+package wal
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
+	"github.com/troupe-mq/troupe/storage/storagetest/smalldisk"
+)
+
+// smallStore is a store on a file system that the test can fill.
+type smallStore struct {
+	*Store
+	t       *testing.T
+	disk    string
+	options badger.Options
+	data    []byte // of each entry
+}
+
+func newSmallStore(t *testing.T, entryBytes int) *smallStore {
+	s := &smallStore{t: t, disk: smalldisk.Mount(t, 160<<20), data: bytes.Repeat([]byte{7}, entryBytes)}
+	s.options = testOptions(t, filepath.Join(s.disk, "store"))
+	s.options.Watermarks.FreeBytes = 1
+	return s
+}
+
+func (s *smallStore) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *smallStore) open() (err error) {
+	s.Store, err = Open(s.options)
+	return err
+}
+
+// appendEntries writes entries [first, last] of a replica, one at a time.
+func (s *smallStore) appendEntries(r storage.ReplicaID, first, last uint64) (err error) {
+	for i := first; i <= last && err == nil; i++ {
+		err = s.Write([]storage.Append{{
+			State:   storage.State{RaftGroup: 1, Replica: r, Term: 1, Last: storage.Position{Index: i, Term: 1}},
+			Entries: []*raftpb.Entry{{Index: new(i), Term: new(uint64(1)), Data: s.data}},
+		}})
+	}
+	return err
+}
+
+// expectEntries verifies entries [1, last] of replica 1.
+func (s *smallStore) expectEntries(last uint64) {
+	s.t.Helper()
+	for i := uint64(1); i <= last; i++ {
+		if got, err := s.Entries(1, i, i+1, 0); err != nil || !bytes.Equal(got[0].Data, s.data) {
+			s.t.Errorf("entry %d is missing or changed (error %v)", i, err)
+		}
+	}
+}
+
+// whileBlocked fills the disk and calls f while write waits for space. It then expects write to succeed.
+func (s *smallStore) whileBlocked(write func() error, f func()) {
+	s.t.Helper()
+	free, result := smalldisk.Fill(s.t, s.disk), make(chan error, 1)
+	go func() { result <- write() }()
+	polltest.Eventually(s.t, time.Minute, "the write waits for space", func(context.Context) error {
+		if !s.base.SpaceGuard().IsBlocked() && len(result) == 0 {
+			return errors.New("the write is running")
+		}
+		return nil
+	})
+	f()
+	if len(result) > 0 {
+		s.t.Error("the write returned on a full disk")
+	}
+	free()
+	s.must(<-result)
+}
+
+func TestFullDiskPausesWritesAndServesReads(t *testing.T) {
+	for _, c := range []struct {
+		entryBytes int
+		extents    bool
+	}{{50 << 10, false}, {1 << 20, false}, {1 << 20, true}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			s, last := newSmallStore(t, c.entryBytes), uint64(12<<20/c.entryBytes)
+			s.options.DisableExtents = !c.extents
+			s.must(s.open())
+			s.must(s.appendEntries(1, 1, 2))
+			s.whileBlocked(func() error { return s.appendEntries(1, 3, last) }, func() {
+				s.expectEntries(2)
+				if free := s.Usage().Free; free != 0 {
+					t.Errorf("%d bytes are reported as free", free)
+				}
+				if err := s.Erase(t.Context()); err == nil {
+					t.Error("erasure succeeded on a full disk")
+				}
+			})
+			s.must(s.Close())
+			s.must(s.open())
+			s.expectEntries(last)
+			s.must(s.Close())
+		})
+	}
+}
+
+func TestFullDiskServesReadsDuringRemoval(t *testing.T) {
+	s := newSmallStore(t, 100)
+	s.must(s.open())
+	s.must(errors.Join(s.appendEntries(2, 1, 1), s.appendEntries(1, 1, 2)))
+	s.whileBlocked(func() error {
+		return s.Write([]storage.Append{{State: storage.State{RaftGroup: 1, Replica: 2}, Remove: true}})
+	}, func() { s.expectEntries(2) })
+	s.must(s.Close())
+}
+
+func TestFullDiskDelaysCloseAndFailsOpen(t *testing.T) {
+	s := newSmallStore(t, 100)
+	s.must(s.open())
+	s.must(s.appendEntries(1, 1, 1))
+	s.whileBlocked(s.Close, func() {})
+	free := smalldisk.Fill(t, s.disk)
+	if err := s.open(); !errors.Is(err, syscall.ENOSPC) || errors.Is(err, storage.ErrCorrupt) {
+		t.Fatalf("Open without space or ballast: got %v, want ENOSPC", err)
+	}
+	free()
+	s.must(s.open())
+	s.expectEntries(1)
+	s.must(s.Close())
+}
+
+func TestFullDiskRestartsRepeatedlyWithBallast(t *testing.T) {
+	s := newSmallStore(t, 100)
+	s.options.BallastBytes = 64 << 20
+	s.must(s.open())
+	s.must(errors.Join(s.RestoreBallast(), s.Close()))
+	for i := uint64(1); i <= 2; i++ {
+		smalldisk.Fill(t, s.disk)
+		s.must(s.open())
+		s.must(s.appendEntries(1, i, i))
+		s.expectEntries(i)
+		s.must(s.Close())
+	}
+}
