@@ -217,6 +217,7 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	}
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
+	extents.IO = s.io
 	s.extents = extentState{extents, extents.NewAppender(o.ExtentFileBytes), o.canWriteExtents()}
 	if err := s.loadAll(recorded); err != nil {
 		return nil, errors.Join(err, s.closeDB())

@@ -21,6 +21,7 @@ import (
 	"sync"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // blockBytes is the alignment of extents. It is part of the stored format.
@@ -43,6 +44,9 @@ func blocksFor(bytes int64) uint32 { return uint32((bytes + blockBytes - 1) / bl
 
 // Dir is a directory of extent files. It is safe for concurrent use.
 type Dir struct {
+	// IO, if set before the first use, schedules reclamation and erasure.
+	IO *iosched.Scheduler
+
 	path string
 
 	// These serialize file creation and reclaim tasks, and are acquired before mu.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/iosched"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -180,7 +181,7 @@ func (d *Dir) nextTask(lowSpace bool, skip map[uint32]bool) (task reclaimTask, o
 // again.
 func (d *Dir) runTask(task reclaimTask) (err error) {
 	if task.remove {
-		err = os.Remove(d.filePath(task.number))
+		err = d.IO.Do(iosched.Maintenance, blockBytes, func() error { return os.Remove(d.filePath(task.number)) })
 	} else {
 		err = d.punchHoles(task)
 	}
@@ -218,12 +219,12 @@ func (d *Dir) punchHoles(task reclaimTask) error {
 			return nil
 		default:
 		}
-		if err := punchHole(f, hole); err != nil {
+		if err := d.IO.Do(iosched.Maintenance, blockBytes, func() error { return punchHole(f, hole) }); err != nil {
 			return &fs.PathError{Op: "punch hole in", Path: f.Name(), Err: err}
 		}
 	}
 	if task.sync {
-		return f.Sync()
+		return d.IO.Do(iosched.Maintenance, blockBytes, f.Sync)
 	}
 	return nil
 }
