@@ -38,9 +38,13 @@ func (r *logReader) admit(p packRef, offset, n int) {
 		// The grant for a header also covers the subsequent read of the entries.
 		bytes := max(n, int(min(int64(p.bytes), r.budget)))
 		w.grants = append(w.grants, r.io.Acquire(r.class, bytes))
+		// One request for a small pack costs less than separate requests for its header and entries.
+		if p.bytes <= iosched.RequestBytes {
+			r.prefetch(p)
+		}
 	}
 	for len(w.grants) < len(w.packs) {
-		grant, ok := r.prefetch(w.packs[len(w.grants)])
+		grant, ok := r.tryPrefetch(w.packs[len(w.grants)])
 		if !ok {
 			return
 		}
@@ -48,20 +52,25 @@ func (r *logReader) admit(p packRef, offset, n int) {
 	}
 }
 
-// prefetch starts reading p into the page cache. It returns false if that would have to wait.
-func (r *logReader) prefetch(p packRef) (_ iosched.Grant, ok bool) {
+// tryPrefetch prefetches p under a new grant. It returns false if that would have to wait.
+func (r *logReader) tryPrefetch(p packRef) (_ iosched.Grant, ok bool) {
 	if r.isCached(p, 0, p.bytes) {
 		return iosched.Grant{}, true
 	}
 	grant, ok := r.io.TryAcquire(r.class, p.bytes)
-	switch {
-	case !ok:
-	case p.isExtent():
-		r.extents.Prefetch(p.extent)
-	default:
-		r.values.Prefetch(p.value)
+	if ok {
+		r.prefetch(p)
 	}
 	return grant, ok
+}
+
+// prefetch starts reading p into the page cache.
+func (r *logReader) prefetch(p packRef) {
+	if p.isExtent() {
+		r.extents.Prefetch(p.extent)
+	} else {
+		r.values.Prefetch(p.value)
+	}
 }
 
 func (r *logReader) isCached(p packRef, offset, n int) bool {

@@ -12,8 +12,12 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// coldPacks is the number of packs in a cold log.
-const coldPacks = 3 * iosched.Depth
+// The size of a cold log.
+const (
+	coldPacks       = 3 * iosched.Depth
+	coldPackEntries = 2
+	coldEntries     = coldPacks * coldPackEntries
+)
 
 // coldLog is replica 1 of a store. Its entries are in one file, which is not cached.
 type coldLog struct {
@@ -28,10 +32,10 @@ func forEachColdLog(t *testing.T, f func(*testing.T, coldLog)) {
 		t.Run(fmt.Sprint("extents=", extents), func(t *testing.T) {
 			o := testOptions(t, t.TempDir())
 			o.DisableExtents = !extents
-			s, l := mustOpenWith(t, o), newLogGenerator(1, 1<<40, 200<<10)
+			s, l := mustOpenWith(t, o), newLogGenerator(1, 1<<40, 100<<10)
 			fillRandom(l.data, 1)
 			for range coldPacks {
-				mustWrite(t, s, l.nextAppend(1))
+				mustWrite(t, s, l.nextAppend(coldPackEntries))
 			}
 			path := files.Newest(o.Dir, "*.vlog")
 			if extents {
@@ -56,9 +60,9 @@ func forEachColdLog(t *testing.T, f func(*testing.T, coldLog)) {
 }
 
 func (l coldLog) read(class iosched.Class, alloc func(int) []byte) error {
-	got, err := l.store.ReadEntries(1, 11, 11+coldPacks, 1<<30, storage.ReadOptions{Class: class, Alloc: alloc})
-	if err == nil && (len(got) != coldPacks || !allHaveData(got, l.data)) {
-		return fmt.Errorf("read %d entries, want %d with the written data", len(got), coldPacks)
+	got, err := l.store.ReadEntries(1, 11, 11+coldEntries, 1<<30, storage.ReadOptions{Class: class, Alloc: alloc})
+	if err == nil && (len(got) != coldEntries || !allHaveData(got, l.data)) {
+		return fmt.Errorf("read %d entries, want %d with the written data", len(got), coldEntries)
 	}
 	return err
 }
@@ -115,7 +119,7 @@ func TestColdReadPrefetchesUpToDepth(t *testing.T) {
 	forEachColdLog(t, func(t *testing.T, l coldLog) {
 		completed, maxOutstanding := 0, 0
 		err := l.read(iosched.Upload, func(n int) []byte {
-			if loaded := cachedPages(t, l.path) << 12 / len(l.data); loaded > completed+iosched.Depth {
+			if loaded := cachedPages(t, l.path) << 12 / len(l.data) / coldPackEntries; loaded > completed+iosched.Depth {
 				t.Errorf("%d packs are loaded after %d reads", loaded, completed)
 			}
 			maxOutstanding = max(maxOutstanding, l.store.io.Stats().Outstanding)
@@ -128,6 +132,27 @@ func TestColdReadPrefetchesUpToDepth(t *testing.T) {
 		}
 		if got := l.store.io.Stats().Admitted[iosched.Upload]; got != coldPacks {
 			t.Errorf("%d requests were admitted for %d packs", got, coldPacks)
+		}
+	})
+}
+
+func TestColdReadLoadsSmallPackOnce(t *testing.T) {
+	forEachColdLog(t, func(t *testing.T, l coldLog) {
+		lookUp := func(index uint64) {
+			if _, err := l.store.ReadEntries(1, index, index+1, 0, storage.ReadOptions{Class: iosched.Fetch}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		lookUp(11)
+		polltest.Eventually(t, time.Minute, "exactly one pack is cached", func(context.Context) error {
+			if n := cachedPages(t, l.path) << 12 / len(l.data); n != coldPackEntries {
+				return fmt.Errorf("%d entries are cached", n)
+			}
+			return nil
+		})
+		lookUp(12)
+		if got := l.store.io.Stats().Admitted[iosched.Fetch]; got != 1 {
+			t.Errorf("%d requests were admitted for one pack", got)
 		}
 	})
 }
