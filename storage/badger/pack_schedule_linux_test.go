@@ -32,6 +32,7 @@ func forEachColdLog(t *testing.T, f func(*testing.T, coldLog)) {
 		t.Run(fmt.Sprint("extents=", extents), func(t *testing.T) {
 			o := testOptions(t, t.TempDir())
 			o.DisableExtents = !extents
+			o.MergeDelay = time.Hour
 			s, l := mustOpenWith(t, o), newLogGenerator(1, 1<<40, 100<<10)
 			fillRandom(l.data, 1)
 			for range coldPacks {
@@ -67,10 +68,11 @@ func (l coldLog) read(class iosched.Class, alloc func(int) []byte) error {
 	return err
 }
 
+// awaitScheduler allows additional waiting callers, because the reclaimers can run at any time.
 func awaitScheduler(t *testing.T, s *Store, outstanding, waiting int) {
 	t.Helper()
 	polltest.Eventually(t, time.Minute, "the expected scheduler state", func(context.Context) error {
-		if got := s.io.Stats(); got.Outstanding != outstanding || got.Waiting != waiting {
+		if got := s.io.Stats(); got.Outstanding != outstanding || got.Waiting < waiting {
 			return fmt.Errorf("got %+v, want %d outstanding and %d waiting", got, outstanding, waiting)
 		}
 		return nil
@@ -153,6 +155,26 @@ func TestColdReadLoadsSmallPackOnce(t *testing.T) {
 		lookUp(12)
 		if got := l.store.io.Stats().Admitted[iosched.Fetch]; got != 1 {
 			t.Errorf("%d requests were admitted for one pack", got)
+		}
+	})
+}
+
+func TestCopyAndMaintenanceCommitsWait(t *testing.T) {
+	forEachColdLog(t, func(t *testing.T, l coldLog) {
+		log := newLogGenerator(3, 1<<40, len(l.data))
+		chunk := storage.Append{State: log.state}
+		mustWrite(t, l.store, chunk)
+		chunk.NextEntries = log.nextAppend(2).Entries
+		chunk.State.Next = storage.LogRange{Start: log.state.Start, Last: log.state.Last}
+		for _, appends := range [][]storage.Append{{chunk}, nil} {
+			result := make(chan error, 1)
+			whileSaturated(l.store, func() {
+				go func() { result <- l.store.Write(appends) }()
+				awaitScheduler(t, l.store, iosched.Depth, 1)
+			})
+			if err := <-result; err != nil {
+				t.Error(err)
+			}
 		}
 	})
 }

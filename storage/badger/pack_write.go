@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // extentDirName is the subdirectory that holds the extent files.
@@ -102,7 +103,7 @@ func appendPacks(packs []newPack, r storage.ReplicaID, s span, entries []*raftpb
 
 // writeExtents makes the bulk packs durable with one sync, and sets their locations. It skips staged
 // packs, and does not need s.writer.
-func (s *Store) writeExtents(packs []newPack) error {
+func (s *Store) writeExtents(packs []newPack, class iosched.Class) error {
 	var sources []extent.Source
 	for i := range packs {
 		if p := &packs[i]; p.bulk && !p.isExtent() {
@@ -114,7 +115,7 @@ func (s *Store) writeExtents(packs []newPack) error {
 			sources = append(sources, extent.Source{Parts: parts, Cold: cold})
 		}
 	}
-	locations, err := s.appendExtents(sources)
+	locations, err := s.appendExtents(sources, class)
 	if err != nil {
 		return fmt.Errorf("storage/badger: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 	"github.com/troupe-mq/troupe/storage/badger/internal/spaceguard"
 	"github.com/troupe-mq/troupe/storage/diskspace"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // ballastName is a file that reserves disk space for a completely full disk. See package spaceguard.
@@ -74,7 +75,6 @@ func (s *Store) setValue(txn *badger.Txn, key, value []byte) error {
 // disabled, it also allocates that space, so that no other program can take it during the commit.
 func (s *Store) awaitCommitSpace() {
 	values := s.space.txnValueBytes
-	s.space.txnValueBytes = 0
 	unallocated := values + 2*txnOverheadBytes
 	if s.options.Watermarks != (diskspace.Watermarks{}) {
 		memTable, valueLog := s.advisor.ActiveFiles()
@@ -91,17 +91,20 @@ func (s *Store) awaitCommitSpace() {
 }
 
 // appendExtents appends to the extent files, and waits for space if the disk is completely full.
-func (s *Store) appendExtents(sources []extent.Source) (locations []extent.Location, err error) {
+func (s *Store) appendExtents(sources []extent.Source, class iosched.Class) (locations []extent.Location, err error) {
+	if len(sources) == 0 {
+		return nil, nil
+	}
 	var bytes int64
 	for _, source := range sources {
 		for _, part := range source.Parts {
 			bytes += int64(len(part))
 		}
 	}
-	if bytes > 0 {
-		s.space.guard.Wait(bytes)
-	}
+	s.space.guard.Wait(bytes)
 	err = s.space.guard.Retry(bytes, func() (err error) {
+		grant := s.io.Acquire(class, int(bytes))
+		defer grant.Release()
 		locations, err = s.extents.appender.Append(sources) // starts a new file after a failure
 		return err
 	})

@@ -108,7 +108,7 @@ func (s *Store) Stage(appends []storage.Append) ([][]StagedPack, error) {
 		}
 	}
 	s.mu.RUnlock()
-	if err := s.writeExtents(packs); err != nil {
+	if err := s.writeExtents(packs, iosched.Foreground); err != nil {
 		return nil, err
 	}
 	staged := make([][]StagedPack, len(appends))

@@ -59,6 +59,7 @@ type Store struct {
 	walActive         bool          // the WAL may hold unflushed writes
 	scratch           scratchBuffer // holds the values of the current Write
 	mappedBytes       int64         // see maxMappedBytes
+	txnClass          iosched.Class // of the current transaction
 
 	cleanupPending           atomic.Bool  // see HasPendingCleanup
 	cleanupBacklog           atomic.Bool  // see HasCleanupBacklog
@@ -255,9 +256,6 @@ func (s *Store) loadAll(recorded floorState) error {
 // Repairs describes the corruption that Open repaired without data loss.
 func (s *Store) Repairs() []string { return s.repairs }
 
-// Scheduler returns the scheduler of the store's background I/O.
-func (s *Store) Scheduler() *iosched.Scheduler { return s.io }
-
 // acquireDB blocks Close until releaseDB is called. It returns storage.ErrClosed if the store is
 // closed.
 func (s *Store) acquireDB() error {
@@ -308,13 +306,15 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 		return err
 	}
 	s.reclaim.superseded = s.reclaim.superseded[:0]
+	s.space.txnValueBytes = 0
 	txn := s.db.NewTransactionAt(s.version, true)
 	defer txn.Discard()
 	if err := errors.Join(f(txn), txn.Set(versionKey, encodePrevVersion(s.version, next))); err != nil {
 		return err
 	}
 	s.awaitCommitSpace()
-	if err := txn.CommitAt(next, nil); err != nil {
+	err := s.io.Do(s.txnClass, int(s.space.txnValueBytes), func() error { return txn.CommitAt(next, nil) })
+	if err != nil {
 		return fmt.Errorf("storage/badger: commit: %w", err)
 	}
 	if err := s.log.err(); err != nil {

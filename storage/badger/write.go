@@ -3,10 +3,12 @@ package badger
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // plannedAppend is a validated append with the replica record before and after it.
@@ -34,6 +36,8 @@ func (s *Store) write(t Transaction) error {
 	if err != nil {
 		return err
 	}
+	s.txnClass = t.ioClass()
+	defer func() { s.txnClass = iosched.Foreground }()
 	return s.commitUpdates(t.Version, updates, func(txn *badger.Txn) error {
 		for i := range steps {
 			if err := s.putAppend(txn, &steps[i]); err != nil {
@@ -48,6 +52,20 @@ func (s *Store) write(t Transaction) error {
 	})
 }
 
+// ioClass returns a background class if t only continues replica copies or commits maintenance. A
+// copy may include buffered appends, because they are already acknowledged.
+func (t *Transaction) ioClass() iosched.Class {
+	direct := t.Appends[t.Buffered:]
+	isForeground := func(a storage.Append) bool { return len(a.NextEntries) == 0 || len(a.Entries) > 0 }
+	switch {
+	case len(t.Appends) == 0 && t.Node == nil:
+		return iosched.Maintenance
+	case len(direct) > 0 && !slices.ContainsFunc(direct, isForeground):
+		return iosched.Copy
+	}
+	return iosched.Foreground
+}
+
 // commitUpdates commits the updates, the result of a finished maintenance job and the changes made
 // by f as version number. New extents are synced first, so the index never refers to missing data.
 func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*badger.Txn) error) error {
@@ -59,7 +77,7 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 		packs = s.packEntries(packs, r, u)
 	}
 	s.scratch.reset()
-	if err := s.writeExtents(packs); err != nil {
+	if err := s.writeExtents(packs, s.txnClass); err != nil {
 		return err
 	}
 	for i := range packs {
