@@ -1,6 +1,7 @@
 package logmgr
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"time"
@@ -89,13 +90,20 @@ func (c *compactionWorker) compactAll(now int64) {
 		if c.nodeCtx.Image().IsMirrorPaused(t) { // The source may no longer compact the topic.
 			return reasonMirrorPaused
 		}
-		// Each pass replicates all retained records, so a throttled replica might never catch up.
+		throttled := ""
 		if policy.MaxLagMS == math.MaxInt64 && c.nodeCtx.Image().IsThrottled(p) {
-			return reasonThrottledMove
+			policy.DirtyRatio = max(policy.DirtyRatio, throttledDirtyRatio)
+			throttled = reasonThrottledMove
 		}
-		return c.compactPartition(p, ref, policy, now+c.nodeCtx.Now().Sub(start).Milliseconds())
+		reason := c.compactPartition(p, ref, policy, now+c.nodeCtx.Now().Sub(start).Milliseconds())
+		return cmp.Or(reason, throttled)
 	})
 }
+
+// throttledDirtyRatio is the minimum dirty ratio during a throttled move. Each compaction replicates all retained
+// records, so frequent compactions could prevent the new replica from catching up. Without any, a slow move would
+// fill the disks of the other replicas.
+const throttledDirtyRatio = 0.75
 
 const (
 	// Lower bound for log.cleaner.backoff.ms. Each pass queries all nodes and scans all led

@@ -188,11 +188,12 @@ func TestCompactionPassRereadsPolicy(t *testing.T) {
 	c.compactAll(1)
 }
 
-func TestCompactionPausesDuringThrottledMove(t *testing.T) {
+// A throttled move postpones compaction only until the log has four times its compacted size.
+func TestCompactionDuringThrottledMove(t *testing.T) {
 	const replicas, maxLag = "leader.replication.throttled.replicas", "max.compaction.lag.ms"
 	for name, test := range map[string]struct {
-		configs        map[string]string
-		moving, paused bool
+		configs           map[string]string
+		moving, postponed bool
 	}{
 		"throttled move":         {map[string]string{replicas: "*"}, true, true},
 		"unthrottled move":       {nil, true, false},
@@ -205,11 +206,21 @@ func TestCompactionPausesDuringThrottledMove(t *testing.T) {
 		topic := image.Topics["topic 0"]
 		maps.Copy(topic.Configs, test.configs)
 		topic.Partitions[0].Replicas = []metadata.Replica{{Node: 1}, {Node: 2, Pending: test.moving}}
-		c, paused := s.newWorker(1<<30), true
+		c := s.newWorker(1 << 30)
 		c.nodeCtx.SetImage(image)
-		s[0].onSend = func(any) { paused = false }
-		if c.compactAll(1); paused != test.paused {
-			t.Errorf("%s: got paused %v, want %v", name, paused, test.paused)
+		const keys = 4
+		compactsAfter := func(records int) (compacted bool) {
+			s[0].produce(records, keys, 64<<10)
+			s[0].onSend = func(m any) {
+				_, isOutput := m.(*replica.AppendCompacted)
+				compacted = compacted || isOutput
+			}
+			c.compactAll(1)
+			return compacted
+		}
+		got := [3]bool{compactsAfter(keys), compactsAfter(3*keys - 1), compactsAfter(2)}
+		if want := [3]bool{true, !test.postponed, test.postponed}; got != want {
+			t.Errorf("%s: got compactions %v, want %v", name, got, want)
 		}
 	}
 }

@@ -14,7 +14,7 @@ const (
 	reasonClockSkew     = "the node clocks disagreed at the last check; synchronize them"
 	reasonStaleMetadata = "the metadata could not be confirmed at the last check; check the metadata leader"
 	reasonMirrorPaused  = "the topic's mirror is paused; resume it"
-	reasonThrottledMove = "a throttled move is running; raise the throttle, or set max.compaction.lag.ms"
+	reasonThrottledMove = "a throttled move makes it less frequent; raise the throttle, or set max.compaction.lag.ms"
 	reasonNoSpace       = "a replica has insufficient disk space for the output; free space or enlarge the disk"
 	reasonBackup        = "a running backup has not read the partition yet"
 	reasonSlowPass      = "the current pass has run for over an hour; " +
