@@ -99,6 +99,11 @@ func (s *planState) planRepairs(longDown map[metadata.NodeID]bool) {
 	}
 	for _, p := range s.partitions {
 		s.addMissingVoters(p)
+		for i := range p.targets {
+			if p.changed && p.isNewTarget(i) {
+				s.swapWithReader(p, i)
+			}
+		}
 	}
 }
 
@@ -119,7 +124,6 @@ type planState struct {
 	nodes      []*planNode // eligible nodes, by ID
 	byID       map[metadata.NodeID]*planNode
 	partitions []*planPartition // by Raft group ID
-	racks      int              // racks with a usable node
 
 	userTopics, internalTopics []*planTopic // by name
 }
@@ -185,7 +189,6 @@ type planPartition struct {
 func newPlanState(in planInput) *planState {
 	image, usable := in.image, in.usable
 	s := &planState{image: image, byID: make(map[metadata.NodeID]*planNode)}
-	racks := make(map[string]bool)
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		n := image.Nodes[id]
 		if image.CheckNodeEligible(id) != nil {
@@ -194,11 +197,7 @@ func newPlanState(in planInput) *planState {
 		h := &planNode{id: id, rack: n.Rack, available: usable(id), inCooldown: in.cooldown[id]}
 		h.usable = h.available && !image.IsCordoned(id)
 		s.addNode(h)
-		if h.usable {
-			racks[h.rack] = true
-		}
 	}
-	s.racks = len(racks)
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		t := image.Topics[name]
 		topic := s.addTopic(t.Internal)
@@ -312,35 +311,9 @@ func (s *planState) selectDestination(p *planPartition, i int) *planNode {
 }
 
 func (s *planState) compareDestinations(p *planPartition, i int, a, b *planNode) int {
-	return cmp.Or(cmp.Compare(s.countInRack(p, i, a.rack), s.countInRack(p, i, b.rack)),
+	return cmp.Or(s.compareRacks(p, i, a, b),
 		cmp.Compare(p.topic.replicas[a.index], p.topic.replicas[b.index]),
 		cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.leaders, b.leaders))
-}
-
-// countInRack counts the targets of p in rack, excluding target i.
-func (s *planState) countInRack(p *planPartition, i int, rack string) (n int) {
-	for j, t := range p.targets {
-		if h := s.byID[t.Node]; j != i && h != nil && h.rack == rack {
-			n++
-		}
-	}
-	return n
-}
-
-// spreadAcrossRacks moves replicas that share a rack to unused racks.
-func (s *planState) spreadAcrossRacks(p *planPartition) {
-	if !p.allowsOptionalMoves() {
-		return
-	}
-	for i, t := range slices.Backward(p.targets) { // Move followers before the leader.
-		h := s.byID[t.Node]
-		if h == nil || !h.usable || s.countInRack(p, i, h.rack) == 0 {
-			continue
-		}
-		if to := s.selectDestination(p, i); to != nil && !to.inCooldown && s.countInRack(p, i, to.rack) == 0 {
-			s.moveTarget(p, i, to, ReasonSpread)
-		}
-	}
 }
 
 // isNewTarget reports whether target i is on a node that has no current replica of p.

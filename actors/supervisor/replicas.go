@@ -51,6 +51,5 @@ func (p *planPartition) targetIndex(n metadata.NodeID) int {
 // canPlaceTarget reports whether target i can move to a node without duplicating a replica or
 // reducing rack diversity.
 func (s *planState) canPlaceTarget(p *planPartition, i int, from, to *planNode) bool {
-	return !p.hasTargetOn(to.id) &&
-		(to.rack == from.rack || s.countInRack(p, i, to.rack) <= s.countInRack(p, i, from.rack))
+	return !p.hasTargetOn(to.id) && s.compareRacks(p, i, to, from) <= 0
 }
