@@ -9,10 +9,10 @@ import (
 // redirectPendingReplicas retargets pending voters on nodes in longDown. It prefers a node that the
 // partition is leaving, which already has the log. A replica being rebuilt in place waits for its
 // node, like any existing replica. So does a replica whose node an operator chose.
-func (s *planState) redirectPendingReplicas(p *planPartition, longDown map[metadata.NodeID]bool) {
+func (s *planState) redirectPendingReplicas(p *planPartition) {
 	for i, r := range p.current.Replicas {
 		rebuilt := slices.ContainsFunc(p.current.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
-		if !longDown[r.Node] || !r.Pending || r.Reinstated || r.Role != metadata.Voter || rebuilt ||
+		if !s.longDown[r.Node] || !r.Pending || r.Reinstated || r.Role != metadata.Voter || rebuilt ||
 			p.targets[i].Node != r.Node || isOperatorTarget(p.current, r.Node) {
 			continue
 		}
@@ -20,7 +20,7 @@ func (s *planState) redirectPendingReplicas(p *planPartition, longDown map[metad
 		if to == nil {
 			to = s.selectDestination(p, i)
 		}
-		if to != nil {
+		if to != nil && !s.awaitsBetterRack(p, i, to) {
 			s.moveTarget(p, i, to, ReasonRedirect)
 		}
 	}

@@ -80,7 +80,7 @@ type planInput struct {
 // computePlan implements Plan with the supervisor's additional inputs.
 func computePlan(in planInput) []Move {
 	s := newPlanState(in)
-	s.planRepairs(in.longDown)
+	s.planRepairs()
 	if !in.image.IsRebalancingPaused() {
 		for _, p := range s.partitions {
 			s.spreadAcrossRacks(p)
@@ -92,10 +92,10 @@ func computePlan(in planInput) []Move {
 }
 
 // planRepairs plans the moves required regardless of node load.
-func (s *planState) planRepairs(longDown map[metadata.NodeID]bool) {
+func (s *planState) planRepairs() {
 	for _, p := range s.partitions {
 		s.replaceLostAndDraining(p)
-		s.redirectPendingReplicas(p, longDown)
+		s.redirectPendingReplicas(p)
 	}
 	for _, p := range s.partitions {
 		s.addMissingVoters(p)
@@ -121,6 +121,7 @@ func (s *planState) sortedMoves() (moves []Move) {
 // planState models the cluster after the moves planned so far.
 type planState struct {
 	image      *metadata.Image
+	longDown   map[metadata.NodeID]bool
 	nodes      []*planNode // eligible nodes, by ID
 	byID       map[metadata.NodeID]*planNode
 	partitions []*planPartition // by Raft group ID
@@ -188,7 +189,7 @@ type planPartition struct {
 
 func newPlanState(in planInput) *planState {
 	image, usable := in.image, in.usable
-	s := &planState{image: image, byID: make(map[metadata.NodeID]*planNode)}
+	s := &planState{image: image, longDown: in.longDown, byID: make(map[metadata.NodeID]*planNode)}
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		n := image.Nodes[id]
 		if image.CheckNodeEligible(id) != nil {
@@ -273,7 +274,7 @@ func (s *planState) replaceLostAndDraining(p *planPartition) {
 		case h != nil && h.available && s.image.IsReplicaLost(r):
 			p.markChanged(ReasonRestore)
 		case h == nil && (n == nil || n.State != metadata.Replacing):
-			if to := s.selectDestination(p, i); to != nil {
+			if to := s.selectDestination(p, i); to != nil && !s.awaitsBetterRack(p, i, to) {
 				s.moveTarget(p, i, to, ReasonDrain)
 			}
 		}

@@ -80,3 +80,16 @@ func (s *planState) swapWithReader(p *planPartition, i int) {
 		}
 	}
 }
+
+// awaitsBetterRack reports whether target i must wait for an unavailable node instead of moving to the given node.
+// Nothing would spread the voters of a pinned partition again. A partition with a failed voter does not wait.
+func (s *planState) awaitsBetterRack(p *planPartition, i int, to *planNode) bool {
+	hasFailed := func(r metadata.Replica) bool { return s.longDown[r.Node] || s.image.IsReplicaLost(r) }
+	if !p.current.Pinned || slices.ContainsFunc(p.current.CurrentVoters(), hasFailed) {
+		return false
+	}
+	return slices.ContainsFunc(s.nodes, func(n *planNode) bool {
+		isFree := n.id == p.targets[i].Node || !p.hasTargetOn(n.id)
+		return isFree && !n.available && !s.image.IsCordoned(n.id) && s.separatesVoters(p, i, n, to)
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -89,6 +90,42 @@ func TestBalancingWithReadReplicasPreservesRackTolerance(t *testing.T) {
 			h.addNodes(added)
 			h.runUntilStable()
 			h.checkSurvivesRackLoss()
+		}
+	}
+}
+
+// Node 3 is drained. Node 6, the other node in its rack, stops before or during the move.
+func TestDrainOfPinnedPartitionWaitsForItsRack(t *testing.T) {
+	for name, test := range map[string]struct {
+		endWait func(*testCluster)
+		want    metadata.NodeID
+	}{
+		"restart":      {func(h *testCluster) { h.down[6] = false }, 6},
+		"failed voter": {func(h *testCluster) { h.down[3] = true }, 4},
+		"cordon":       {func(h *testCluster) { h.mustApply(setNodeConfig(6, configdef.CordonedLogDirs, "*")) }, 4},
+		"unpin": {func(h *testCluster) {
+			h.mustApply(metadata.Command{UnpinReplicas: &metadata.UnpinReplicas{}})
+		}, 4},
+	} {
+		for _, started := range []bool{false, true} {
+			h := newRackCluster(t, 6, true, []metadata.NodeID{1, 2, 3}, nil)
+			applyPlan := func() {
+				for _, m := range computePlan(planInput{image: h.image(), usable: h.usable, longDown: h.down}) {
+					h.mustApply(m.command())
+				}
+			}
+			h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 3}})
+			if started {
+				applyPlan()
+			}
+			h.down[6] = true
+			applyPlan()
+			h.checkSurvivesRackLoss()
+			test.endWait(h)
+			applyPlan()
+			if got := h.image().Partition("t", 0).VoterNodes(); got[2] != test.want {
+				t.Errorf("%s, started %v: got voters %v, want node %d last", name, started, got, test.want)
+			}
 		}
 	}
 }

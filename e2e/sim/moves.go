@@ -171,6 +171,11 @@ func (o *operator) drainWithImpairedNode() error {
 	if err := o.submitCommand(impaired.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: source}}); err != nil {
 		return err
 	}
+	// A pinned partition would wait for the impaired node.
+	unpin := metadata.Command{UnpinReplicas: &metadata.UnpinReplicas{Topic: movedTopic}}
+	if err := o.submitCommand(impaired.ID, unpin); err != nil {
+		return err
+	}
 	// Cancel the drain as soon as the move starts, so that the node is not removed.
 	after := before
 	for end := w.Now.Plus(shortRetryTimeout); slices.Contains(after, source) && w.Now < end; {
