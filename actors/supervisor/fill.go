@@ -26,6 +26,17 @@ func (s *planState) redirectPendingReplicas(p *planPartition) {
 	}
 }
 
+// markLostOrigin resubmits the targets of p if a departing voter has lost its disk during the move. This records the
+// loss in the assignment, so that the leader replaces the voter without waiting for all new replicas.
+func (s *planState) markLostOrigin(p *planPartition) {
+	for _, r := range p.current.Leaving {
+		if r.Role == metadata.Voter && !r.Lost && s.image.IsReplicaLost(r) &&
+			s.image.CheckReplaceable(p.current, r.ID) == nil {
+			p.markChanged(ReasonRestore)
+		}
+	}
+}
+
 // isOperatorTarget reports whether an operator is moving p to node n.
 func isOperatorTarget(p *metadata.Partition, n metadata.NodeID) bool {
 	return p.HasOperatorMove() && slices.Contains(p.Move.Target, n)

@@ -64,3 +64,24 @@ func TestMissingVotersAddedWhenNodesJoin(t *testing.T) {
 		t.Errorf("got voters %s and %d fill moves, want 3 3 2 3 and 3", got, filled)
 	}
 }
+
+func TestVoterLostDuringMoveIsMarked(t *testing.T) {
+	h := newRackCluster(t, 6, true, []metadata.NodeID{1, 2, 3}, nil)
+	p := h.image().Partition("t", 0)
+	h.mustApply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{
+		RaftGroup: p.RaftGroup, Targets: p.TargetsForVoters([]metadata.NodeID{4, 5, 6}), Pin: true,
+	}})
+	move := h.image().Partition("t", 0).Move
+	h.down[3], h.down[5] = true, true
+	h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 3}})
+	h.runUntilStable()
+	p = h.image().Partition("t", 0)
+	if p.Move != move || len(p.Leaving) != 3 {
+		t.Fatalf("got %+v, want the unchanged move %+v", p, move)
+	}
+	for _, r := range p.Leaving {
+		if r.Lost != (r.Node == 3) {
+			t.Errorf("replica on node %d: got lost %v, want only node 3 to be lost", r.Node, r.Lost)
+		}
+	}
+}

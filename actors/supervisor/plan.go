@@ -88,6 +88,9 @@ func computePlan(in planInput) []Move {
 		s.balanceReplicas()
 		s.balanceLeaders()
 	}
+	for _, p := range s.partitions {
+		s.markLostOrigin(p) // last, so that it does not expose a running move to balancing
+	}
 	return s.sortedMoves()
 }
 
