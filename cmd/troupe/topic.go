@@ -103,8 +103,8 @@ func describeTopicCommand(a *adminClient) *cobra.Command {
 			fmt.Fprintln(w, "PARTITION\tNODE\tROLE\tUP\tIN-SYNC\tLAG\tLAG-TIME")
 			for _, r := range all {
 				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n",
-					r.Partition, r.Node, r.Role, ifElse(r.Pending, " (pending)", ""), ifElse(r.Up, "yes", "NO"),
-					ifElse(r.InSync, "yes", "NO"),
+					r.Partition, r.Node, r.Role, ifElse(r.Pending, " (pending)", ifElse(r.Leaving, " (leaving)", "")),
+					ifElse(r.Up, "yes", "NO"), ifElse(r.InSync, "yes", "NO"),
 					ifElse(r.LagEntries < 0, "unknown", strconv.FormatInt(r.LagEntries, 10)), r.LagMS)
 			}
 			return w.Flush()

@@ -1222,6 +1222,7 @@ components:
         up: {type: boolean}
         in_sync: {type: boolean}
         pending: {type: boolean}
+        leaving: {type: boolean}
         lag_entries: {type: integer, format: int64}
         lag_ms: {type: integer, format: int64}
     RestartCheck:

@@ -116,6 +116,7 @@ type Replica struct {
 	Up         bool   `json:"up"`
 	InSync     bool   `json:"in_sync"`
 	Pending    bool   `json:"pending"`     // has not reached its assigned role yet
+	Leaving    bool   `json:"leaving"`     // a voter that is removed when the current move finishes
 	LagEntries int64  `json:"lag_entries"` // -1 if the leader did not report it
 	LagMS      int64  `json:"lag_ms"`
 }

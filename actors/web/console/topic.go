@@ -217,5 +217,8 @@ func formatRole(m node.ReplicaStatus) string {
 	if m.Pending {
 		return strings.TrimSpace(m.Role + ", pending")
 	}
+	if m.Leaving {
+		return m.Role + ", leaving"
+	}
 	return m.Role
 }

@@ -107,7 +107,7 @@ func toConnection(c server.Client) adminapi.Connection {
 func toReplica(r node.ReplicaStatus) adminapi.Replica {
 	return adminapi.Replica{
 		Partition: r.Partition, Node: int32(r.Node), Replica: uint64(r.Replica), Role: r.Role, Up: r.Up,
-		InSync: r.InSync, Pending: r.Pending, LagEntries: r.Lag, LagMS: r.LagMS,
+		InSync: r.InSync, Pending: r.Pending, Leaving: r.Leaving, LagEntries: r.Lag, LagMS: r.LagMS,
 	}
 }
 

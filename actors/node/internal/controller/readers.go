@@ -47,11 +47,13 @@ type ReplicaStatus struct {
 	Up        bool
 	InSync    bool
 	Pending   bool  // has not reached its assigned role yet
+	Leaving   bool  // a voter that is removed when the current move finishes
 	Lag       int64 // -1 if the leader did not report it
 	LagMS     int64
 }
 
-// Topic returns the status of a topic's replicas, ordered by partition and leader preference.
+// Topic returns the status of a topic's replicas, ordered by partition and leader preference. Leaving
+// voters follow the other replicas of their partition.
 func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus, error) {
 	t := ctl.nodeCtx.Image().Topics[topic]
 	if t == nil {
@@ -61,14 +63,20 @@ func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus
 	for _, p := range t.Partitions {
 		l := ctl.Leaders.LeaderOf(p.RaftGroup)
 		s, _ := ctl.Quorums.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
-		for _, r := range p.Replicas {
+		removing := p.Reassignment().Removing
+		for at, r := range p.Members() {
+			leaving := at >= len(p.Replicas)
+			if leaving && (r.Lost || !slices.Contains(removing, r.Node)) {
+				continue
+			}
 			status := ReplicaStatus{
 				Partition: p.Index,
 				Node:      r.Node,
 				Replica:   r.ID,
 				Role:      "voter",
 				Up:        ctl.nodeCtx.Alive(r.Node),
-				Pending:   r.Pending,
+				Pending:   r.Pending && !leaving,
+				Leaving:   leaving,
 				Lag:       -1,
 			}
 			switch {
@@ -81,7 +89,8 @@ func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus
 				func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID }); i >= 0 {
 				m := s.Members[i]
 				status.Lag, status.LagMS = int64(m.Lag), m.LagTime.Milliseconds()
-				status.InSync = m.RecentActive && m.Lag <= maxInSyncLagEntries || slices.Contains(l.InSync, r.Node)
+				isNear := m.Lag == 0 || !r.Pending && m.Lag <= maxInSyncLagEntries // a new replica may be empty
+				status.InSync = m.RecentActive && isNear || slices.Contains(l.InSync, r.Node)
 			}
 			all = append(all, status)
 		}
