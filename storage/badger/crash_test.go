@@ -2,6 +2,7 @@ package badger
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"log/slog"
@@ -16,11 +17,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // crashDirEnv runs the test binary as TestKill's child process and specifies its store directory.
 const crashDirEnv = "TROUPE_STORAGE_CRASH_DIR"
+
+// crashReclaimEnv makes the child merge packs and free space without the usual delays.
+const crashReclaimEnv = "TROUPE_STORAGE_CRASH_RECLAIM"
 
 const crashReplicas = 4
 
@@ -37,12 +42,17 @@ func crashEntry(r storage.ReplicaID, index uint64) *raftpb.Entry {
 // writeUntilKilled appends to all replicas in a loop and prints the last acknowledged index after
 // each write.
 func writeUntilKilled(dir string) {
+	reclaim, mergeDelay := os.Getenv(crashReclaimEnv) != "", defaultMergeDelay
+	if reclaim {
+		mergeDelay = time.Millisecond
+	}
 	s, err := Open(Options{
 		DisableExtents:  true,
 		Dir:             dir,
 		Logger:          slog.Default(),
 		Fatal:           func(err error) { panic(err) },
 		ExtentFileBytes: 64 << 20,
+		MergeDelay:      mergeDelay,
 	})
 	if err != nil {
 		fmt.Println("open:", err)
@@ -68,6 +78,13 @@ func writeUntilKilled(dir string) {
 			os.Exit(1)
 		}
 		fmt.Println(index + crashEntriesPerWrite)
+		if reclaim && index%4 == 0 {
+			compat.SealValueLog(s.db)
+			if err := s.freeValueLog(context.Background(), time.Now().Add(time.Duration(index)*time.Minute)); err != nil {
+				fmt.Println("free:", err)
+				os.Exit(1)
+			}
+		}
 	}
 }
 
@@ -95,6 +112,9 @@ func TestKill(t *testing.T) {
 	dir := t.TempDir()
 	acked := uint64(10)
 	for round := range 4 {
+		if round == 2 {
+			t.Setenv(crashReclaimEnv, "1")
+		}
 		acked = max(acked, runAndKillWriter(t, dir, time.Duration(100+rand.IntN(300))*time.Millisecond))
 		s, err := Open(testOptions(t, dir))
 		if err != nil {

@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -132,4 +133,29 @@ func startJob(s *Store) bool {
 	defer s.writer.Unlock()
 	s.startMaintenance()
 	return s.maintenance.job != nil
+}
+
+// The packs are merged and freed after the read has located them.
+func TestMergeDuringReadIsRetried(t *testing.T) {
+	for _, packs := range []int{10, 11} { // the file is deleted, or gets a hole
+		o := testOptions(t, t.TempDir())
+		o.MergeDelay = 24 * time.Hour
+		s, l := mustOpenWith(t, o), newLogGenerator(1, 1<<40, 0)
+		want := writePacks(t, s, l, packs, 100_000)
+		sealValueLog(t, s)
+		writePacks(t, s, l, 1, 100_000)
+		merge := sync.OnceFunc(func() {
+			runMergeRounds(t, s, 2)
+			freeAfter(t, s, time.Minute)
+		})
+		alloc := func(bytes int) []byte {
+			merge()
+			return make([]byte, bytes)
+		}
+		got, err := s.ReadEntries(1, 11, 12, 1<<20, storage.ReadOptions{Alloc: alloc})
+		if len(got) != 1 || !allHaveData(got, want[0].Data) || s.Usage().Reclaimed == 0 {
+			t.Errorf("got %d entries and usage %+v, want the first entry and reclaimed space: %v", len(got), s.Usage(), err)
+		}
+		mustClose(t, s)
+	}
 }
