@@ -141,7 +141,8 @@ func TestColdReadPrefetchesUpToDepth(t *testing.T) {
 func TestColdReadLoadsSmallPackOnce(t *testing.T) {
 	forEachColdLog(t, func(t *testing.T, l coldLog) {
 		lookUp := func(index uint64) {
-			if _, err := l.store.ReadEntries(1, index, index+1, 0, storage.ReadOptions{Class: iosched.Fetch}); err != nil {
+			_, err := l.store.ReadEntries(1, index, index+1, 0, storage.ReadOptions{Class: iosched.Fetch})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
