@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/jhump/protoreflect/v2/protoprint"
 	"google.golang.org/protobuf/proto"
@@ -99,7 +102,31 @@ func (s *protobufSchema) print(d *descriptorpb.FileDescriptorProto, style printS
 	if err := printer.PrintProtoFile(file, &out); err != nil {
 		return "", err
 	}
-	return layOutSource(string(out), importStatements(d, style.sort)), nil
+	return layOutSource(respellForWire(string(out)), importStatements(d, style.sort)), nil
+}
+
+var (
+	stringsAndSigns = regexp.MustCompile(commentsAndStrings.String() + `|\+|- `)
+	escapeSequences = regexp.MustCompile(`\\(?:u\w{4}|U\w{8}|.)`)
+)
+
+// respellForWire rewrites the literals that Wire, the parser of Confluent's Java library, rejects
+// or misreads: "1e+10", "- 1" and Unicode escapes.
+func respellForWire(source string) string {
+	return stringsAndSigns.ReplaceAllStringFunc(source, func(token string) string {
+		switch token {
+		case "+":
+			return ""
+		case "- ":
+			return "-"
+		}
+		return escapeSequences.ReplaceAllStringFunc(token, func(escape string) string {
+			if r, _, _, err := strconv.UnquoteChar(escape, '"'); err == nil && r >= utf8.RuneSelf {
+				return string(r)
+			}
+			return escape
+		})
+	})
 }
 
 // checkOptionSizes bounds the cost of printing option values, which can expand like record data.

@@ -49,17 +49,29 @@ func TestProtobufText(t *testing.T) {
 	expectText(t, p.Canonical(), proto3Sample)
 	for _, text := range []string{proto3Sample, proto2Sample, mapSample, shadowSample} {
 		p := mustParse(t, "PROTOBUF", text)
-		expectText(t, mustParse(t, "PROTOBUF", mustFormat(t, p, "serialized")).Identity(), p.Identity())
+		expectText(t, mustParse(t, "PROTOBUF", mustFormat(t, p, "serialized")).Canonical(), p.Canonical())
 	}
 	expectText(t, mustParse(t, "PROTOBUF", proto3+`message M { M b = 2; bool a = 1; }`).Normalized(),
 		"syntax = \"proto3\";\n\nmessage M {\n  bool a = 1;\n  .M b = 2;\n}\n")
 	expectText(t, mustParse(t, "PROTOBUF", proto3+`message M { repeated AEntry a = 1;
-		message AEntry { option map_entry = true; optional string key = 1; bool value = 2; } }`).Identity(),
-		mustParse(t, "PROTOBUF", proto3+`message M { map<string,bool> a = 1; }`).Identity())
+		message AEntry { option map_entry = true; optional string key = 1; bool value = 2; } }`).Canonical(),
+		mustParse(t, "PROTOBUF", proto3+`message M { map<string,bool> a = 1; }`).Canonical())
 	text := mustFormat(t, mustParse(t, "PROTOBUF", proto2Sample), "ignore_extensions")
 	if strings.Contains(text, "exten") || !strings.Contains(text, "[default = A]") {
 		t.Errorf("unexpected text without extensions:\n%s", text)
 	}
+}
+
+func TestProtobufLiteralsReadableByWire(t *testing.T) {
+	const text = `syntax = "proto2";
+
+message M {
+  optional double d = 1 [default = 1e10];
+  optional string s = 2 [default = "\"1e+10 - \\u00A0` + "\u00a0" + `"];
+  optional bool b = 3 [(undefined) = { min : -1 }];
+}
+`
+	expectText(t, mustParse(t, "PROTOBUF", text+" ").Canonical(), text)
 }
 
 func TestProtobufPrintingPreservesMeaning(t *testing.T) {
