@@ -47,6 +47,7 @@ type Command struct {
 	ID        int32     `json:"id,omitzero"`   // required in Import mode
 	GUID      uuid.UUID `json:"guid,omitzero"` // optional in Import mode, and otherwise ignored
 	Normalize bool      `json:"normalize,omitzero"`
+	Client    Client    `json:"client,omitzero"`
 	Permanent bool      `json:"permanent,omitzero"`
 	Config    Config    `json:"config,omitzero"` // the fields to change
 	Mode      Mode      `json:"mode,omitzero"`

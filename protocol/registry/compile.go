@@ -24,8 +24,10 @@ type Source struct{ Name, Text string }
 type Compiled interface {
 	Canonical() string
 	Normalized() string
-	Identity() string
-	WithProducerIndexes(normalize bool) (string, error)
+	Identity() (plain, normalized [sha256.Size]byte)
+	InheritedIdentity() (plain, normalized [sha256.Size]byte)
+	MessageIndexes() (indexes [sha256.Size]byte, ambiguous bool)
+	WithProducerIndexes(countFields, countEntries bool) (string, error)
 	Format(name string) (string, error)
 	Validate(data []byte) error
 	ToJSON(data []byte) ([]byte, error)
@@ -104,11 +106,17 @@ func missingReference(r Reference) error {
 		r.Name, r.Version, r.Subject)
 }
 
-// fingerprint identifies a schema regardless of its formatting, and after normalization.
-type fingerprint struct{ identity, normalized [sha256.Size]byte }
+// fingerprint holds the Identity and MessageIndexes of a schema.
+type fingerprint struct {
+	plain, normalized, indexes [sha256.Size]byte
+	ambiguous                  bool
+}
 
 func fingerprintOf(c Compiled) *fingerprint {
-	return &fingerprint{sha256.Sum256([]byte(c.Identity())), sha256.Sum256([]byte(c.Normalized()))}
+	f := new(fingerprint)
+	f.plain, f.normalized = c.Identity()
+	f.indexes, f.ambiguous = c.MessageIndexes()
+	return f
 }
 
 // storedFingerprint returns the zero fingerprint for text that only another registry could parse.
@@ -140,7 +148,7 @@ func (s *State) CheckCompatibility(subject string, number int32, schema Schema, 
 	} else if number == Latest {
 		previous = previous[:min(1, len(previous))]
 	}
-	c, err := s.newCandidate(subject, schema, false, Live, f)
+	c, err := s.newCandidate(subject, schema, Search{}, Live, f)
 	if err != nil {
 		return nil, err
 	}

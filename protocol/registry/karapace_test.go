@@ -15,7 +15,8 @@ func TestEmptyValueDeletesPermanently(t *testing.T) {
 func TestLookupFindsTextThatWasStoredSorted(t *testing.T) {
 	l := newTestLog(t)
 	sorted := l.expect(0, registration("sorted", "a b c"))
-	if v, err := l.Lookup("sorted", Schema{Text: "c a b"}, false, Live, wordFormats{}); err != nil || v.ID != sorted.ID {
+	v, err := l.Lookup("sorted", Schema{Text: "c a b"}, Search{Filter: Live}, wordFormats{})
+	if err != nil || v.ID != sorted.ID {
 		t.Errorf("got %+v, want ID %d (error: %v)", v, sorted.ID, err)
 	}
 	l.expect(0, registration("unsorted", "b a c"))

@@ -2,6 +2,8 @@ package registry
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"errors"
 	"slices"
 	"strings"
 )
@@ -13,20 +15,18 @@ type candidate struct {
 	subject   string
 	config    Config
 	normalize bool
-	compiled  Compiled
+	submitted Compiled // the client's text
+	compiled  Compiled // submitted, with the Protobuf message indexes of its producer
 	state     *State
 	formats   Formats
-	// reprinted has the message indexes of the client's text if that may be a reprint of a stored
-	// version, and compiled has other indexes. Otherwise it is nil.
-	reprinted Compiled
 }
 
 // newCandidate validates and compiles a schema. Its direct references must match the filter.
 func (s *State) newCandidate(
-	subject string, schema Schema, normalize bool, references Filter, f Formats,
+	subject string, schema Schema, q Search, references Filter, f Formats,
 ) (_ *candidate, err error) {
 	c := &candidate{Schema: schema.withDefaults(), subject: subject, config: s.EffectiveConfig(subject), state: s, formats: f}
-	c.normalize = normalize || valueOf(c.config.Normalize)
+	c.normalize = q.Normalize || valueOf(c.config.Normalize)
 	if err := checkContract(c.Metadata, c.RuleSet); err != nil {
 		return nil, err
 	}
@@ -41,10 +41,10 @@ func (s *State) newCandidate(
 		}
 		c.References[i].Version = v.Number // replaces Latest
 	}
-	if c.compiled, err = s.Compile(subject, c.Schema, f); err != nil {
+	if c.submitted, err = s.Compile(subject, c.Schema, f); err != nil {
 		return nil, err
 	}
-	if err := c.applyProducerIndexes(normalize); err != nil {
+	if err := c.applyProducerIndexes(q); err != nil {
 		return nil, err
 	}
 	c.Text = c.compiled.Canonical()
@@ -55,17 +55,15 @@ func (s *State) newCandidate(
 }
 
 // applyProducerIndexes recompiles the candidate if its producer uses other Protobuf message indexes
-// than its text. normalize is the request's parameter, because clients ignore the subject's setting.
-func (c *candidate) applyProducerIndexes(normalize bool) error {
-	text, err := c.compiled.WithProducerIndexes(normalize)
+// than its text.
+func (c *candidate) applyProducerIndexes(q Search) error {
+	c.compiled = c.submitted
+	text, err := c.submitted.WithProducerIndexes(q.Client.countedMaps(c.Schema, q.Normalize))
 	if err != nil {
 		return Errorf(InvalidSchema, "Invalid schema: cannot assign message indexes: %v", err)
 	}
 	if text == "" {
 		return nil
-	}
-	if !normalize {
-		c.reprinted = c.compiled
 	}
 	c.Text = text
 	c.compiled, err = c.state.Compile(c.subject, c.Schema, c.formats)
@@ -78,31 +76,38 @@ func sortReferences(all []Reference) []Reference {
 	}))
 }
 
-// Lookup returns the subject's version that equals a schema, regardless of formatting. Omitted
-// metadata and rules match any. It fails with SubjectNotFound or SchemaNotFound if no version
+// Search holds the parameters of a Lookup.
+type Search struct {
+	Filter      Filter
+	Normalize   bool // the request's parameter
+	Client      Client
+	registering bool // the caller adds a version if none matches
+}
+
+// Lookup returns the subject's version that has the structure and message indexes of a schema.
+// Omitted metadata and rules match any. It fails with SubjectNotFound or SchemaNotFound if no version
 // matches.
-func (s *State) Lookup(subject string, schema Schema, normalize bool, filter Filter, f Formats) (*Version, error) {
-	if First(s.NewestFirst(subject, filter)) == nil {
+func (s *State) Lookup(subject string, schema Schema, q Search, f Formats) (*Version, error) {
+	if First(s.NewestFirst(subject, q.Filter)) == nil {
 		return nil, subjectNotFound(subject)
 	}
 	if strings.TrimSpace(schema.Text) == "" {
 		return nil, Errorf(SchemaNotFound, "Schema not found: the field \"schema\" is empty")
 	}
 	// Identical text needs no compilation, and matches even if only another registry could parse it.
-	if v := s.findIdentical(subject, schema.withDefaults(), filter); v != nil {
+	// The exception is text whose message indexes depend on the request.
+	mayRenumber := q.Normalize && schema.mayHaveMapEntries()
+	if v := s.findIdentical(subject, schema.withDefaults(), q.Filter); v != nil && !mayRenumber {
 		return v, nil
 	}
-	c, err := s.newCandidate(subject, schema, normalize, All, f)
+	c, err := s.newCandidate(subject, schema, q, All, f)
 	if err != nil {
 		return nil, err
 	}
-	v, err := c.findEquivalent(filter)
-	if v == nil && err == nil {
+	v, err := c.findEquivalent(q)
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == SchemaNotFound {
 		c.inheritContract(nil, c.config, 0)
-		v, err = c.findEquivalent(filter)
-	}
-	if v == nil && err == nil {
-		err = Errorf(SchemaNotFound, "Schema not found")
+		return c.findEquivalent(q)
 	}
 	return v, err
 }
@@ -111,34 +116,81 @@ func (s *State) findIdentical(subject string, schema Schema, filter Filter) *Ver
 	return First(Where(s.NewestFirst(subject, filter), func(v *Version) bool { return v.equal(&schema) }))
 }
 
-// findEquivalent also finds text that another registry has formatted differently.
-func (c *candidate) findEquivalent(filter Filter) (*Version, error) {
-	if v := c.state.findIdentical(c.subject, c.Schema, filter); v != nil {
+// distance orders the ways in which a version can match a candidate.
+type distance int
+
+const (
+	sameStructure distance = iota
+	movedMaps
+	sameNormalized
+	withoutOptions
+	otherIndexes   // not a match
+	otherStructure // not a match
+)
+
+// findEquivalent returns the newest of the closest matches, or fails with SchemaNotFound.
+func (c *candidate) findEquivalent(q Search) (*Version, error) {
+	if v := c.state.findIdentical(c.subject, c.Schema, q.Filter); v != nil {
 		return v, nil
 	}
-	v, err := c.findByFingerprint(fingerprintOf(c.compiled), filter)
-	if v == nil && err == nil && c.reprinted != nil {
-		return c.findByFingerprint(fingerprintOf(c.reprinted), filter)
-	}
-	return v, err
-}
-
-func (c *candidate) findByFingerprint(want *fingerprint, filter Filter) (*Version, error) {
-	references := sortReferences(c.References)
-	for v := range c.state.NewestFirst(c.subject, filter) {
-		if v.Type != c.Type || !slices.Equal(sortReferences(v.References), references) ||
-			c.Metadata != nil && !equalJSON(c.Metadata, v.Metadata) || c.RuleSet != nil && !equalJSON(c.RuleSet, v.RuleSet) {
-			continue
-		}
-		got, err := c.state.storedFingerprint(v, c.formats)
+	var closest *Version
+	minDistance := otherStructure
+	for v := range Where(c.state.NewestFirst(c.subject, q.Filter), c.matchesAttributes) {
+		stored, err := c.state.storedFingerprint(v, c.formats)
 		if err != nil {
 			return nil, err
 		}
-		// Karapace sorts JSON keys although its clients do not request normalization.
-		storedNormalized := got.identity == want.normalized
-		if got.identity == want.identity || storedNormalized || c.normalize && got.normalized == want.normalized {
-			return v, nil
+		if d := max(c.compareStructure(stored), c.compareIndexes(stored, q)); d < minDistance {
+			closest, minDistance = v, d
+		}
+		if minDistance == sameStructure {
+			break
 		}
 	}
-	return nil, nil
+	switch minDistance {
+	case otherStructure:
+		return nil, Errorf(SchemaNotFound, "Schema not found")
+	case otherIndexes:
+		return nil, Errorf(SchemaNotFound, "Schema not found: version %d has the same types, but assigns other indexes to "+
+			"nested messages; let this client register its schema, or declare nested messages before map fields",
+			closest.Number)
+	}
+	return closest, nil
+}
+
+// matchesAttributes compares everything except the text.
+func (c *candidate) matchesAttributes(v *Version) bool {
+	// Avro libraries print the definitions of referenced types, which the fingerprint covers.
+	resolved := c.Type == Avro && len(c.References) == 0
+	return v.Type == c.Type && (resolved || slices.Equal(sortReferences(v.References), sortReferences(c.References))) &&
+		(c.Metadata == nil || equalJSON(c.Metadata, v.Metadata)) && (c.RuleSet == nil || equalJSON(c.RuleSet, v.RuleSet))
+}
+
+func (c *candidate) compareStructure(stored *fingerprint) distance {
+	matches := func(plain, normalized [sha256.Size]byte) bool {
+		// Karapace sorts JSON keys although its clients do not request normalization.
+		return stored.plain == plain || stored.plain == normalized || c.normalize && stored.normalized == normalized
+	}
+	switch plain, normalized := c.submitted.Identity(); {
+	case stored.plain == plain:
+		return sameStructure
+	case matches(plain, normalized):
+		return sameNormalized
+	case matches(c.submitted.InheritedIdentity()):
+		return withoutOptions
+	}
+	return otherStructure
+}
+
+func (c *candidate) compareIndexes(stored *fingerprint, q Search) distance {
+	if producer, _ := c.compiled.MessageIndexes(); stored.indexes == producer {
+		return sameStructure
+	}
+	// Printers such as Wire move map fields before nested messages. A lookup may contain such a print of
+	// the stored text, and Confluent's registry may have stored such a print of the submitted text.
+	blocks, ambiguous := c.submitted.MessageIndexes()
+	if ambiguous && stored.indexes == blocks && (!q.registering || stored.ambiguous) {
+		return movedMaps
+	}
+	return otherIndexes
 }

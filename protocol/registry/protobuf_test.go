@@ -15,10 +15,23 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-type realFormats struct{}
+// realFormats caches compiled schemas, like the implementation of a node.
+type realFormats map[string]Compiled
 
-func (realFormats) Compile(schemaType, text string, _ []Source) (Compiled, error) {
-	return schema.Parse(schemaType, text, nil)
+func (f realFormats) Compile(schemaType, text string, references []Source) (Compiled, error) {
+	key := fmt.Sprint(schemaType, text, references)
+	if f[key] != nil {
+		return f[key], nil
+	}
+	var sources []schema.Source
+	for _, r := range references {
+		sources = append(sources, schema.Source(r))
+	}
+	p, err := schema.Parse(schemaType, text, sources)
+	if err == nil {
+		f[key] = p
+	}
+	return p, err
 }
 
 func (realFormats) Incompatibilities(reader, writer Compiled, lenient bool) ([]string, error) {
@@ -40,7 +53,7 @@ func protobufRegistration(text string, normalize bool) Command {
 	return Command{Operation: Register, Subject: "s", Normalize: normalize, Schema: Schema{Type: Protobuf, Text: text}}
 }
 
-func newProtobufLog(t *testing.T) *testLog {
+func newParsingLog(t *testing.T) *testLog {
 	l := newTestLog(t)
 	l.env.Formats = realFormats{}
 	return l
@@ -59,7 +72,9 @@ func parseProtobuf(t *testing.T, text string) *schema.Parsed {
 func compileWithProtoc(t *testing.T, text string) protoreflect.FileDescriptor {
 	t.Helper()
 	sources := protocompile.SourceAccessorFromMap(map[string]string{"f": text})
-	compiler := protocompile.Compiler{Resolver: &protocompile.SourceResolver{Accessor: sources}}
+	compiler := protocompile.Compiler{
+		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: sources}),
+	}
 	files, err := compiler.Compile(t.Context(), "f")
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +127,8 @@ func TestProtobufIndexesMatchProducer(t *testing.T) {
 		{"source", source, false, 1},
 		{"Java", java, false, 1},
 		{"descriptor", descriptorOf(t, source), false, 1},
-		{"normalized source", source, true, 0},
+		{"normalized source", source, true, 1},
+		{"map added to stored text", account(mapField + "message TroupeReservedIndex0 {}" + credited), false, 2},
 		{"normalized Java", java, true, 0},
 		{"normalized descriptor", descriptorOf(t, source), true, 1},
 		{"trailing map", account(credited + mapField), false, 0},
@@ -122,7 +138,7 @@ func TestProtobufIndexesMatchProducer(t *testing.T) {
 	} {
 		for _, subjectNormalizes := range []bool{false, true} {
 			t.Run(fmt.Sprint(c.name, "/", subjectNormalizes), func(t *testing.T) {
-				l := newProtobufLog(t)
+				l := newParsingLog(t)
 				l.append(Record{
 					Key:   []byte(`{"keytype":"CONFIG","subject":"s","magic":0}`),
 					Value: fmt.Appendf(nil, `{"compatibilityLevel":"FULL","normalize":%t}`, subjectNormalizes),
@@ -143,24 +159,59 @@ func TestProtobufIndexesMatchProducer(t *testing.T) {
 	}
 }
 
+// Two producers share an ID if and only if they use the same indexes.
 func TestProtobufIndexesDetermineID(t *testing.T) {
-	l := newProtobufLog(t)
-	for _, c := range []struct {
-		text      string
-		normalize bool
-		id        int32
-	}{
-		{account(mapField + credited), false, 1},
-		{account(explicitMap + credited), false, 1},
-		{descriptorOf(t, account(mapField+credited)), false, 1},
-		{account(mapField + "message TroupeReservedIndex0 {}" + credited), false, 1}, // Java prints fields first
-		{account(explicitMap + credited), true, 2},                                   // removes the placeholder
-		{account(credited + mapField), false, 2},
-	} {
-		if v := l.expect(0, protobufRegistration(c.text, c.normalize)); v.ID != c.id {
-			t.Errorf("got ID %d, want %d for\n%s", v.ID, c.id, c.text)
+	type producer struct {
+		Command
+		index    int // of Credited
+		isSource bool
+	}
+	from := func(client Client, text string) Command {
+		c := protobufRegistration(text, false)
+		c.Client = client
+		return c
+	}
+	var producers []producer
+	for index, layout := range []string{credited + "%s", "%s" + credited} {
+		source, java := account(fmt.Sprintf(layout, mapField)), account(fmt.Sprintf(layout, explicitMap))
+		producers = append(producers,
+			producer{protobufRegistration(source, false), index, true},
+			producer{protobufRegistration(source, true), index, true},
+			producer{protobufRegistration(descriptorOf(t, source), false), index, false},
+			producer{protobufRegistration(descriptorOf(t, source), true), index, false},
+			producer{from(JavaScriptClient, descriptorOf(t, source)), 0, false},
+			producer{from(JavaClient, source), 0, true},
+			producer{from(JavaClient, java), index, false},
+			producer{protobufRegistration(java, true), 0, false})
+	}
+	formats := realFormats{}
+	for i, first := range producers {
+		for j, second := range producers {
+			l := newTestLog(t)
+			l.env.Formats = formats
+			id := l.expect(0, first.Command).ID
+			same := first.index == second.index
+			mayBeFetched := second.isSource && first.index == 0
+			_, err := l.lookUp(second.Command)
+			if (err == nil) != (same || mayBeFetched) || err != nil && !strings.Contains(err.Error(), "other indexes") {
+				t.Errorf("producers %d and %d: lookup returned error %v", i, j, err)
+			}
+			v := l.expect(0, second.Command)
+			if (v.ID == id) != same {
+				t.Errorf("producers %d and %d: got IDs %d and %d for indexes %d and %d",
+					i, j, id, v.ID, first.index, second.index)
+			}
+			l.expectLookup(id, first.Command)
+			l.expectLookup(v.ID, second.Command)
 		}
 	}
+}
+
+func TestProtobufNormalizingJavaProducerSkipsInheritedEntries(t *testing.T) {
+	java := protobufRegistration(account(explicitMap+credited+debited), true)
+	l := newParsingLog(t)
+	l.append((&Version{Subject: "s", Number: 1, ID: 1, Schema: java.Schema}).record())
+	expectCreditedAt(t, l.expect(0, java).Text, 0)
 }
 
 func TestProtobufIndexesOfInheritedText(t *testing.T) {
@@ -168,10 +219,20 @@ func TestProtobufIndexesOfInheritedText(t *testing.T) {
 	expectCreditedAt(t, text, 0)
 	expectCreditedAt(t, account(explicitMap+credited+debited), 1)
 
-	l := newProtobufLog(t)
+	l := newParsingLog(t)
 	l.append((&Version{Subject: "s", Number: 1, ID: 1, Schema: Schema{Type: Protobuf, Text: text}}).record())
 	if v := l.expect(0, protobufRegistration(strings.ReplaceAll(text, ";", ";\n"), false)); v.ID != 1 {
 		t.Errorf("reformatted text has ID %d, want 1", v.ID)
 	}
 	expectCreditedAt(t, l.expect(0, protobufRegistration(descriptorOf(t, text), true)).Text, 1)
+}
+
+func TestProtobufContractChangeRetainsIndexes(t *testing.T) {
+	for index, text := range []string{account(mapField + credited), account(explicitMap + credited)} {
+		l := newParsingLog(t)
+		l.append((&Version{Subject: "s", Number: 1, ID: 1, Schema: Schema{Type: Protobuf, Text: text}}).record())
+		change := protobufRegistration("", index == 1)
+		change.Schema.Metadata = []byte(`{"properties":{"owner":"a"}}`)
+		expectCreditedAt(t, l.expect(0, change).Text, index)
+	}
 }

@@ -27,7 +27,7 @@ const (
 // command succeeds even in a read-only registry, because serializers register their schema at every
 // start.
 func (s *State) FindRegistered(c Command, f Formats) (*Version, error) {
-	v, err := s.Lookup(c.Subject, c.Schema, c.Normalize, Live, f)
+	v, err := s.Lookup(c.Subject, c.Schema, c.search(), f)
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == Timeout {
 		return nil, err
 	}
@@ -37,6 +37,10 @@ func (s *State) FindRegistered(c Command, f Formats) (*Version, error) {
 	return v, nil
 }
 
+func (c Command) search() Search {
+	return Search{Filter: Live, Normalize: c.Normalize, Client: c.Client, registering: true}
+}
+
 func (d *decision) register() (err error) {
 	if context, name := SplitSubject(d.Subject); name == "" || context == globalScope {
 		return Errorf(InvalidSubject, "The subject '%s' is not valid: it is empty or in a reserved context", d.Subject)
@@ -44,6 +48,8 @@ func (d *decision) register() (err error) {
 	latest := First(d.state.NewestFirst(d.Subject, Live))
 	if s := &d.Schema; s.Text == "" && latest != nil && (omitNull(s.Metadata) != nil || omitNull(s.RuleSet) != nil) {
 		s.Type, s.Text, s.References = latest.Type, latest.Text, latest.References // only the contract changes
+		// These settings retain the message indexes of any stored text.
+		d.Client, d.Normalize = JavaClient, d.Normalize && !s.mayHaveMapEntries()
 	}
 	if d.result.Version, err = d.state.FindRegistered(d.Command, d.Formats); d.result.Version != nil || err != nil {
 		return err
@@ -68,7 +74,7 @@ func (s *State) highestVersion(subject string) int32 {
 }
 
 func (d *decision) addVersion(latest *Version) error {
-	c, err := d.state.newCandidate(d.Subject, d.Schema, d.Normalize, Live, d.Formats)
+	c, err := d.state.newCandidate(d.Subject, d.Schema, d.search(), Live, d.Formats)
 	if err != nil {
 		return err
 	}
@@ -113,12 +119,12 @@ func (s *State) guidFor(schema *Schema) uuid.UUID {
 }
 
 func (d *decision) importVersion() error {
-	c, err := d.state.newCandidate(d.Subject, d.Schema, false, All, d.Formats)
+	c, err := d.state.newCandidate(d.Subject, d.Schema, Search{}, All, d.Formats)
 	if err != nil {
 		return err
 	}
 	v := &Version{Subject: d.Subject, Number: d.Version, ID: d.ID, GUID: d.GUID, Schema: c.Schema}
-	if isDescriptor := c.Type == Protobuf && !strings.ContainsAny(d.Schema.Text, ";{"); !isDescriptor {
+	if !d.Schema.isDescriptor() {
 		v.Text = d.Schema.Text
 	}
 	if !slices.ContainsFunc(d.Schema.References, func(r Reference) bool { return r.Version == Latest }) {

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,11 +22,18 @@ type wordSchema struct {
 	words []string
 }
 
-func (wordSchema) WithProducerIndexes(bool) (string, error) { return "", nil }
+func (wordSchema) WithProducerIndexes(bool, bool) (string, error) { return "", nil }
 
 func (s wordSchema) Canonical() string  { return strings.Join(s.words, " ") }
-func (s wordSchema) Identity() string   { return s.Canonical() }
 func (s wordSchema) Normalized() string { return strings.Join(sortedSet(s.words), " ") }
+
+func (s wordSchema) Identity() (plain, normalized [sha256.Size]byte) {
+	return sha256.Sum256([]byte(s.Canonical())), sha256.Sum256([]byte(s.Normalized()))
+}
+
+func (s wordSchema) InheritedIdentity() (plain, normalized [sha256.Size]byte) { return s.Identity() }
+
+func (wordSchema) MessageIndexes() (indexes [sha256.Size]byte, ambiguous bool) { return indexes, false }
 
 type wordFormats struct{}
 

@@ -44,6 +44,11 @@ func (s *avroSchema) normalized() string {
 	return avroPrinter{named: s.parser.named, define: s.isLocal, normalize: true}.print(s.root)
 }
 
+func (s *avroSchema) identity() identity {
+	text := avroPrinter{named: s.parser.named, normalize: true, byValue: true}.print(s.root)
+	return newIdentity(text, text)
+}
+
 func (s *avroSchema) format(name string) (string, error) {
 	if name != "resolved" {
 		return "", nil

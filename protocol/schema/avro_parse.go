@@ -205,7 +205,8 @@ func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*a
 
 // definitionText prints t without the definitions of other named types.
 func (p *avroParser) definitionText(t *avroType) string {
-	return avroPrinter{named: p.named, normalize: true, define: func(u *avroType) bool { return u == t }}.print(t)
+	define := func(u *avroType) bool { return u == t }
+	return avroPrinter{named: p.named, normalize: true, byValue: true, define: define}.print(t)
 }
 
 func (t *avroType) takeSymbols(o *jsonObject) error {

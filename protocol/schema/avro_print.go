@@ -1,12 +1,19 @@
 package schema
 
-import "slices"
+import (
+	"encoding/json"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
 
 // avroPrinter prints a schema in the layout of Java's Schema.toString.
 type avroPrinter struct {
 	named        map[avroName]*avroType
 	define       func(*avroType) bool // selects the named types to define at their first use; nil selects all
 	normalize    bool                 // sort properties and aliases
+	byValue      bool                 // use one spelling per number, and omit repeated aliases
 	encodingOnly bool                 // omit defaults, aliases and properties
 	defined      map[*avroType]bool
 }
@@ -79,7 +86,13 @@ func (p avroPrinter) fieldJSON(f *avroField, namespace string) jsonObject {
 		o.add("doc", *f.doc)
 	}
 	if f.hasDefault {
-		p.addValues(&o, jsonObject{{"default", f.defaultValue}})
+		value := f.defaultValue
+		if text, ok := value.(string); ok && p.byValue && (f.typ.kind == "float" || f.typ.kind == "double") {
+			if _, err := strconv.ParseFloat(text, 64); err == nil {
+				value = json.Number(text) // Java prints it without the quotes
+			}
+		}
+		p.addValues(&o, jsonObject{{"default", value}})
 	}
 	if f.order != "" {
 		o.add("order", f.order)
@@ -93,6 +106,9 @@ func (p avroPrinter) fieldJSON(f *avroField, namespace string) jsonObject {
 func (p avroPrinter) addValues(o *jsonObject, members jsonObject) {
 	if p.normalize {
 		members = sortJSONKeys(members).(jsonObject)
+	}
+	if p.byValue {
+		members = respellNumbers(members).(jsonObject)
 	}
 	if !p.encodingOnly {
 		*o = append(*o, members...)
@@ -113,5 +129,35 @@ func (p avroPrinter) addAliases(o *jsonObject, aliases []avroName, namespace str
 	if p.normalize {
 		slices.Sort(names)
 	}
+	if p.byValue {
+		names = slices.Compact(names)
+	}
 	o.add("aliases", jsonArray(names, func(s string) any { return s }))
+}
+
+// respellNumbers returns a copy of v in which equal numbers have one spelling. As in Java, integers
+// are exact and other numbers have double precision.
+func respellNumbers(v any) any {
+	switch v := v.(type) {
+	case []any:
+		return jsonArray(v, respellNumbers)
+	case jsonObject:
+		var o jsonObject
+		for _, m := range v {
+			o.add(m.key, respellNumbers(m.value))
+		}
+		return o
+	case json.Number:
+		switch f, err := v.Float64(); {
+		case f == 0: // including -0
+			return 0
+		case err != nil || !strings.ContainsAny(string(v), ".eE"):
+			return v
+		case f == math.Trunc(f) && math.Abs(f) < 1e21: // JavaScript prints these as integers
+			return json.Number(strconv.FormatFloat(f, 'f', -1, 64))
+		default:
+			return f
+		}
+	}
+	return v
 }

@@ -80,6 +80,7 @@ func (f *fileCompiler) compileText(
 	if err != nil {
 		return nil, nil, err
 	}
+	forEachDeclaration(d, renameMapEntries)
 	if path == rootSchemaPath {
 		f.rootBytes = f.bytes
 	}
@@ -215,6 +216,37 @@ func clearMapEntryLabels(_ protoreflect.FullName, m proto.Message) {
 			field.OneofIndex, field.Proto3Optional = nil, nil
 		}
 	}
+}
+
+// renameMapEntries gives explicit map entries the names that protodesc requires. For the field
+// "labels", Confluent's Java library generates "labelsEntry" instead of "LabelsEntry".
+func renameMapEntries(scope protoreflect.FullName, m proto.Message) {
+	parent, _ := m.(*descriptorpb.DescriptorProto)
+	entries := map[protoreflect.Name]*descriptorpb.DescriptorProto{}
+	for _, nested := range parent.GetNestedType() {
+		if nested.GetOptions().GetMapEntry() {
+			entries[protoreflect.Name(nested.GetName())] = nested
+		}
+	}
+	for _, field := range parent.GetField() {
+		name := protoreflect.FullName(field.GetTypeName()).Name()
+		want := camelCase("_"+field.GetName()) + "Entry"
+		if entry := entries[name]; entry != nil && strings.EqualFold(string(name), want) &&
+			strings.HasSuffix(".."+string(scope.Append(name)), "."+field.GetTypeName()) {
+			entry.Name, field.TypeName = &want, &want
+		}
+	}
+}
+
+// camelCase removes each underscore and capitalizes the letter after it, as protoc does.
+func camelCase(name string) string {
+	words := strings.Split(name, "_")
+	for i, word := range words {
+		if i > 0 && word != "" {
+			words[i] = strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return strings.Join(words, "")
 }
 
 // allowMapEntryOption accepts explicit map entry messages, which Confluent's Java library prints.

@@ -21,6 +21,7 @@ func parseJSON(text string, references []Source) (typedSchema, error) {
 
 func (s jsonSchema) canonical() string           { return s.schema.Canonical() }
 func (s jsonSchema) normalized() string          { return s.schema.Normalized() }
+func (s jsonSchema) identity() identity          { return newIdentity(s.schema.Identity()) }
 func (s jsonSchema) memoryBytes() int            { return s.schema.Bytes() }
 func (s jsonSchema) validate(data []byte) error  { return s.schema.Validate(data) }
 func (jsonSchema) format(string) (string, error) { return "", nil }

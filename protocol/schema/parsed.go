@@ -26,6 +26,7 @@ type typedSchema interface {
 	Schema
 	canonical() string
 	normalized() string
+	identity() identity
 	format(name string) (string, error)
 	// incompatibilities requires a writer of the same type.
 	incompatibilities(writer typedSchema, lenient bool) []string
@@ -39,6 +40,8 @@ type Parsed struct {
 	typed      typedSchema
 	canonical  string
 	normalized func() string
+
+	identity, inheritedIdentity func() identity
 }
 
 // Parse compiles a schema of type AVRO, PROTOBUF or JSON. references holds its transitive
@@ -78,6 +81,11 @@ func Parse(schemaType, text string, references []Source) (_ *Parsed, err error) 
 		}
 		return p.canonical
 	})
+	p.identity = sync.OnceValue(typed.identity)
+	p.inheritedIdentity = p.identity
+	if s, ok := typed.(*protobufSchema); ok && s.isDescriptor() {
+		p.inheritedIdentity = sync.OnceValue(s.inheritedIdentity)
+	}
 	return p, nil
 }
 
@@ -95,18 +103,14 @@ func (p *Parsed) Canonical() string { return p.canonical }
 // Normalized returns the text that a registry stores if normalization is enabled.
 func (p *Parsed) Normalized() string { return p.normalized() }
 
-// Identity is equal for schemas that a lookup without normalization treats as equal, such as
-// Protobuf source and its descriptor. It covers the message indexes, but not the references.
-func (p *Parsed) Identity() string { return p.canonical }
-
 // WithProducerIndexes returns a schema to register instead of p, or "" if p already has the message
-// indexes of the producer that submitted it. Parse counts the message blocks of Protobuf source,
-// but generated code also counts map fields. If a client requests normalization of source, no map
-// counts, as in Confluent's Java serializer.
-func (p *Parsed) WithProducerIndexes(normalize bool) (_ string, err error) {
+// indexes of the producer that submitted it. countFields specifies whether the producer counts the
+// map and group fields of source. countEntries does the same for explicit map entry messages,
+// including those of a descriptor. Parse counts only the latter.
+func (p *Parsed) WithProducerIndexes(countFields, countEntries bool) (_ string, err error) {
 	defer recoverError(&err)
 	if s, ok := p.typed.(*protobufSchema); ok {
-		return s.withProducerIndexes(normalize)
+		return s.withProducerIndexes(countFields, countEntries)
 	}
 	return "", nil
 }

@@ -98,6 +98,8 @@ func FuzzParse(f *testing.F) {
 		expectText(t, stored.Canonical(), p.Canonical())
 		expectText(t, mustParse(t, p.schemaType, p.Normalized()).Normalized(), p.Normalized())
 		expectIncompatibility(t, stored, p, "")
+		p.Identity() // must not panic
+		p.InheritedIdentity()
 	})
 }
 

@@ -22,6 +22,9 @@ type protobufSchema struct {
 	// messages, unlike that of file, defines the message indexes.
 	descriptor *descriptorpb.FileDescriptorProto
 	text       string // canonical
+	// See Parsed.MessageIndexes.
+	indexes   Digest
+	ambiguous bool
 }
 
 // rootSchemaPath is the file path of the schema being compiled, as in Confluent's registry.
@@ -44,7 +47,8 @@ func parseProtobuf(text string, references []Source) (typedSchema, error) {
 	files.texts = nil
 	s := &protobufSchema{file: file, files: files, types: dynamicpb.NewTypes(&files.registry), text: text}
 	s.descriptor = s.describe(d, file)
-	moveGeneratedMessages(s.descriptor, files.implicit)
+	s.ambiguous = moveGeneratedMessages(s.descriptor, files.implicit)
+	s.indexes = digestIndexes(s.descriptor)
 	// The printer shortens names even if another declaration shadows them, and source cannot express
 	// every descriptor. The submitted text is the last resort.
 	for _, qualify := range []bool{false, true} {
@@ -55,6 +59,9 @@ func parseProtobuf(text string, references []Source) (typedSchema, error) {
 	}
 	return s, nil
 }
+
+// isDescriptor reports whether s was parsed from a base64 descriptor instead of source.
+func (s *protobufSchema) isDescriptor() bool { return s.files.implicit == nil }
 
 func (s *protobufSchema) canonical() string { return s.text }
 

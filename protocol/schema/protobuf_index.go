@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,9 +14,9 @@ import (
 )
 
 // A map or group field generates a nested message. protoc counts that message in the message
-// indexes, whereas Confluent's Java library counts only the message blocks of the text. Both agree
-// if the generated messages come last, so Troupe prints them there. An empty placeholder message
-// occupies each vacated index that the producer counts. See ADR 34.
+// indexes, whereas Confluent's Java and JavaScript libraries do not. All agree if the generated
+// messages come last, so Troupe prints them there. An empty placeholder message occupies each vacated
+// index that the producer counts. See ADR 34.
 
 // placeholderPrefix starts the name of a placeholder. It is part of the stored text.
 const placeholderPrefix = "TroupeReservedIndex"
@@ -44,8 +45,9 @@ func generatedMessages(d *descriptorpb.FileDescriptorProto) messageSet {
 }
 
 // moveGeneratedMessages moves generated messages after their declared siblings. Each leaves a
-// placeholder, unless it is in uncounted or no declared message follows it.
-func moveGeneratedMessages(d *descriptorpb.FileDescriptorProto, uncounted messageSet) {
+// placeholder, unless it is in uncounted or no declared message follows it. The result reports
+// whether the index of a declared message changed.
+func moveGeneratedMessages(d *descriptorpb.FileDescriptorProto, uncounted messageSet) (changed bool) {
 	generated := generatedMessages(d)
 	forEachDeclaration(d, func(scope protoreflect.FullName, m proto.Message) {
 		parent, ok := m.(*descriptorpb.DescriptorProto)
@@ -58,9 +60,10 @@ func moveGeneratedMessages(d *descriptorpb.FileDescriptorProto, uncounted messag
 		}
 		var counted, moved []*descriptorpb.DescriptorProto
 		end := 0 // position in counted after the last declared message
-		for _, nested := range parent.NestedType {
+		for i, nested := range parent.NestedType {
 			name := scope.Append(protoreflect.Name(nested.GetName()))
 			if !generated[name] {
+				changed = changed || i != len(counted)
 				counted = append(counted, nested)
 				end = len(counted)
 				continue
@@ -72,6 +75,7 @@ func moveGeneratedMessages(d *descriptorpb.FileDescriptorProto, uncounted messag
 		}
 		parent.NestedType = slices.Concat(counted[:end], moved)
 	})
+	return changed
 }
 
 // newPlaceholder returns a placeholder whose name is not in used.
@@ -84,36 +88,45 @@ func newPlaceholder(index int, used map[string]bool) *descriptorpb.DescriptorPro
 }
 
 // withProducerIndexes implements Parsed.WithProducerIndexes.
-func (s *protobufSchema) withProducerIndexes(normalize bool) (string, error) {
-	generated := generatedMessages(s.descriptor)
-	if isDescriptor := s.files.implicit == nil; isDescriptor || len(generated) == 0 {
+func (s *protobufSchema) withProducerIndexes(countFields, countEntries bool) (string, error) {
+	uncounted := messageSet{}
+	forEachDeclaration(s.descriptor, func(name protoreflect.FullName, m proto.Message) {
+		message, _ := m.(*descriptorpb.DescriptorProto)
+		if s.files.implicit[name] {
+			uncounted[name] = !countFields
+		} else if message.GetOptions().GetMapEntry() {
+			uncounted[name] = !countEntries
+		}
+	})
+	if len(uncounted) == 0 || countEntries && !s.ambiguous {
 		return "", nil
 	}
 	d := s.describe(s.descriptor, s.file) // in the submitted order
-	if normalize {
-		moveGeneratedMessages(d, generated)
-	} else {
-		moveGeneratedMessages(d, s.reservedMessages(d))
-	}
-	if proto.Equal(d, s.descriptor) {
+	moveGeneratedMessages(d, uncounted)
+	if digestIndexes(d) == s.indexes {
 		return "", nil
 	}
 	return serializeDescriptor(d)
 }
 
-// reservedMessages returns the implicit messages whose parent already has placeholders. A client
-// that reprints stored text may move their fields, which must not reserve the indexes again.
-func (s *protobufSchema) reservedMessages(d *descriptorpb.FileDescriptorProto) messageSet {
-	parents, reserved := messageSet{}, messageSet{}
-	forEachDeclaration(d, func(name protoreflect.FullName, _ proto.Message) {
-		if isPlaceholder(string(name.Name())) {
-			parents[name.Parent()] = true
+// isRecordType reports whether a record can select m.
+func isRecordType(m *descriptorpb.DescriptorProto) bool {
+	return !isPlaceholder(m.GetName()) && !m.GetOptions().GetMapEntry()
+}
+
+// digestIndexes hashes the name and indexes of each message that a record can select.
+func digestIndexes(d *descriptorpb.FileDescriptorProto) Digest {
+	return sha256.Sum256(appendIndexes(nil, d.MessageType))
+}
+
+func appendIndexes(b []byte, messages []*descriptorpb.DescriptorProto) []byte {
+	for i, m := range messages {
+		if isRecordType(m) {
+			b = fmt.Appendf(b, "%d %s{", i, m.GetName())
+			b = append(appendIndexes(b, m.NestedType), '}')
 		}
-	})
-	for name := range s.files.implicit {
-		reserved[name] = parents[name.Parent()]
 	}
-	return reserved
+	return b
 }
 
 var errMessageIndexes = errors.New("data does not start with valid message indexes")
@@ -133,8 +146,7 @@ func (s *protobufSchema) selectMessage(data []byte) (m protoreflect.MessageDescr
 		if n <= 0 {
 			return nil, nil, errMessageIndexes
 		}
-		if i < 0 || i >= int64(len(ordered)) || isPlaceholder(ordered[i].GetName()) ||
-			ordered[i].GetOptions().GetMapEntry() {
+		if i < 0 || i >= int64(len(ordered)) || !isRecordType(ordered[i]) {
 			return nil, nil, fmt.Errorf("schema has no message at index %d", i)
 		}
 		m = linked.ByName(protoreflect.Name(ordered[i].GetName()))

@@ -67,9 +67,13 @@ func forEachOptions(
 	})
 }
 
+func uninterpretedOptions(options protoreflect.Message) protoreflect.List {
+	return options.Mutable(options.Descriptor().Fields().ByName("uninterpreted_option")).List()
+}
+
 // removeUninterpreted deletes the uninterpreted options for which remove returns true.
 func removeUninterpreted(options protoreflect.Message, remove func(*descriptorpb.UninterpretedOption) bool) {
-	list := options.Mutable(options.Descriptor().Fields().ByName("uninterpreted_option")).List()
+	list := uninterpretedOptions(options)
 	n := 0
 	for v := range elements(list) {
 		if !remove(v.Message().Interface().(*descriptorpb.UninterpretedOption)) {
@@ -160,9 +164,7 @@ func optionValueText(o *descriptorpb.UninterpretedOption) string {
 }
 
 // withoutExtensions returns a copy of d without extensions, extension ranges and custom options.
-// It retains Confluent's metadata options.
 func withoutExtensions(d *descriptorpb.FileDescriptorProto) *descriptorpb.FileDescriptorProto {
-	const confluentMetaNumber = 1088
 	d = proto.CloneOf(d)
 	d.Extension = nil
 	forEachDeclaration(d, func(_ protoreflect.FullName, m proto.Message) {
@@ -170,6 +172,13 @@ func withoutExtensions(d *descriptorpb.FileDescriptorProto) *descriptorpb.FileDe
 			m.Extension, m.ExtensionRange = nil, nil
 		}
 	})
+	removeCustomOptions(d)
+	return d
+}
+
+// removeCustomOptions removes all custom options except Confluent's metadata.
+func removeCustomOptions(d *descriptorpb.FileDescriptorProto) {
+	const confluentMetaNumber = 1088
 	forEachOptions(d, func(_ protoreflect.FullName, _ proto.Message, options protoreflect.Message) {
 		var retained []byte
 		for b := options.GetUnknown(); len(b) > 0; {
@@ -184,5 +193,4 @@ func withoutExtensions(d *descriptorpb.FileDescriptorProto) *descriptorpb.FileDe
 			return len(o.Name) == 0 || !strings.HasPrefix(o.Name[0].GetNamePart(), "confluent.")
 		})
 	})
-	return d
 }

@@ -2,13 +2,28 @@ package registryapi
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/registry"
 )
+
+// identifyClient returns the library that sent a request. Older versions of Confluent's libraries
+// send only the default User-Agent of their HTTP client.
+func identifyClient(h http.Header) registry.Client {
+	product, _, _ := strings.Cut(cmp.Or(h.Get("Confluent-Client-Version"), h.Get("User-Agent")), "/")
+	switch strings.ToLower(product) {
+	case "java":
+		return registry.JavaClient
+	case "javascript", "axios":
+		return registry.JavaScriptClient
+	}
+	return ""
+}
 
 func register(r *request) (any, error) {
 	var body struct {
@@ -27,7 +42,7 @@ func register(r *request) (any, error) {
 	}
 	c := registry.Command{
 		Operation: registry.Register, Schema: body.Schema, ID: body.ID, Version: body.Version, GUID: guid,
-		Normalize: r.flag("normalize"),
+		Normalize: r.flag("normalize"), Client: identifyClient(r.http.Header),
 	}
 	v, err := r.findWithFallback(func() (_ *registry.Version, err error) {
 		if c.Subject, err = r.subjectFor(authz.Write, c.Schema); err != nil {
@@ -56,7 +71,8 @@ func lookUp(r *request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return r.state.Lookup(subject, schema, r.flag("normalize"), r.filter(), r.formats())
+		q := registry.Search{Filter: r.filter(), Normalize: r.flag("normalize"), Client: identifyClient(r.http.Header)}
+		return r.state.Lookup(subject, schema, q, r.formats())
 	}))
 }
 

@@ -91,5 +91,14 @@ func (s *Schema) Canonical() string { return s.canonical }
 // Normalized returns the canonical text with the keys of every object sorted.
 func (s *Schema) Normalized() string { return s.normalized }
 
+// Identity returns the canonical and normalized texts with one spelling per number.
+func (s *Schema) Identity() (plain, normalized string) {
+	document, err := parseJSON([]byte(s.canonical), true)
+	if err != nil {
+		return s.canonical, s.normalized
+	}
+	return string(document.appendJSON(nil, orderedKey)), string(document.appendJSON(nil, equalityKey))
+}
+
 // Bytes returns the estimated memory that s retains.
 func (s *Schema) Bytes() int { return s.bytes }

@@ -235,13 +235,14 @@ const (
 	sourceOrder style = iota
 	sortedOrder
 	equalityKey // sorted, with one spelling per number: equal values have equal encodings
+	orderedKey  // like equalityKey, but in source order
 )
 
 func (v *value) appendJSON(out []byte, s style) []byte {
 	switch {
 	case v.kind == typeString:
 		return appendQuoted(out, v.text)
-	case v.kind&typeNumber != 0 && s == equalityKey:
+	case v.kind&typeNumber != 0 && (s == equalityKey || s == orderedKey):
 		d := parseDecimal(v.text)
 		if d.sign < 0 {
 			out = append(out, '-')
@@ -257,7 +258,7 @@ func (v *value) appendJSON(out []byte, s style) []byte {
 	brackets, children := "[]", v.children
 	if v.kind == typeObject {
 		brackets = "{}"
-		if s == sourceOrder {
+		if s == sourceOrder || s == orderedKey {
 			children = slices.SortedFunc(slices.Values(children), func(a, b value) int {
 				return int(a.position - b.position)
 			})
