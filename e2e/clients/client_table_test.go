@@ -48,7 +48,7 @@ var standaloneTests = map[string]coverage{
 var otherTests = []string{
 	"TestClients", "TestLogins", "TestScenarios", "TestExamples", "TestClientTableUpToDate",
 	"TestKafkaMigration", "TestKafkaMigrationInStages", "TestKafkaMigrationUnderLoad", "TestRecoveryMatrix",
-	"TestMigrationFromKarapace", "TestSerializers",
+	"TestMigrationFromKarapace", "TestSchemaRoundTrip", "TestSerializers",
 }
 
 // TestClientTableUpToDate compares docs/reference/compatibility.md with the test definitions. The

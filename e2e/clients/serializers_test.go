@@ -74,10 +74,14 @@ type serdeSuite struct {
 	produced int // records per topic
 }
 
-func newSerdeSuite(t *testing.T, c *cluster.Cluster, url string) *serdeSuite {
-	python := installVirtualenv(t, "serializers-python", requirePython(t),
+func installPythonSerializers(t *testing.T) (python string) {
+	return installVirtualenv(t, "serializers-python", requirePython(t),
 		strings.Replace(confluentPackage, "==", "[avro,json,protobuf]==", 1),
 		"fastavro==1.15.0", "jsonschema==4.26.0", "protobuf==7.37.1")
+}
+
+func newSerdeSuite(t *testing.T, c *cluster.Cluster, url string) *serdeSuite {
+	python := installPythonSerializers(t)
 	node, modules := installNodeModules(t, "serializers")
 	s := &serdeSuite{T: t, cluster: c, url: url}
 	s.serdes = []serde{
