@@ -1,0 +1,90 @@
+//go:build linux && root
+
+package steady
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/volume"
+)
+
+// bounds is the allowed range of a count per operation. The maximum is 25% to 50% above the
+// usual value, because CPU starvation adds up to 20%. The minimum detects a broken measurement.
+type bounds struct{ min, max float64 }
+
+var countBounds = []struct {
+	workload   string
+	operations int
+	want       map[string]bounds
+}{
+	{"idempotent", 200, map[string]bounds{ // each replica writes one block, and at least two do so immediately
+		costWrites: {2, 4}, costWrittenKiB: {8, 18}, costFlushes: {2, 4},
+		costAllocations: {100, 600}, costAllocatedKiB: {3, 52},
+	}},
+	{"store", 16, map[string]bounds{ // 2 MiB, usually in two group commits
+		costWrites: {8, 22}, costWrittenKiB: {2048, 3000}, costFlushes: {1, 9},
+		costAllocations: {100, 2300}, costAllocatedKiB: {16, 10_000},
+	}},
+	{"tail300", 200, map[string]bounds{
+		costWrites: {1, 1.25}, costFlushes: {1, 1.25},
+		costAllocations: {50, 320}, costAllocatedKiB: {1, 30},
+	}},
+	{"cold", 1, map[string]bounds{ // 32 MiB
+		costReads: {120, 300}, costReadKiB: {30_000, 42_000}, costAllocations: {100, 36_000},
+	}},
+}
+
+// Warm-up, a buffer flush or the periodic work of a starved node can raise the counts of one sample,
+// and an election can abort a cluster's run. A regression affects all samples.
+const (
+	maxCountSamples  = 4
+	maxCountClusters = 3
+)
+
+func TestOperationCountsStayWithinBounds(t *testing.T) {
+	o := &options{Volume: &volume.Model{}}
+	for _, c := range countBounds {
+		t.Run(c.workload, func(t *testing.T) {
+			measure := func(h *Host) (err error) {
+				// Buffer sizes follow the memory budget, whose default depends on the machine.
+				target := o.startFixed(t.Context(), h, findFixedWorkload(c.workload), cluster.Set("memory", "2GiB"))
+				for range maxCountSamples {
+					got := measureCosts([]*fixedTarget{target}, c.operations, 1)[0]
+					t.Log(formatCosts(got))
+					if err = checkBounds(got, c.want); err == nil {
+						break
+					}
+				}
+				target.killNodes()
+				return err
+			}
+			err := withHost(measure)
+			for i := 1; i < maxCountClusters && err != nil; i++ {
+				t.Logf("retrying on a new cluster: %v", err)
+				err = withHost(measure)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func formatCosts(c costs) (text string) {
+	for _, title := range costTitles {
+		text += fmt.Sprintf("%s: %s; ", title, formatNumber(c[title]))
+	}
+	return text
+}
+
+func checkBounds(got costs, want map[string]bounds) (err error) {
+	for title, b := range want {
+		if v := got[title]; v < b.min || v > b.max {
+			err = errors.Join(err, fmt.Errorf("%s per operation: got %.2f, want %g to %g", title, v, b.min, b.max))
+		}
+	}
+	return err
+}
