@@ -32,6 +32,7 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 		return nil, nil
 	}
 	defer unlock()
+	o.prefetchValueLogHeaders()
 	if repairs, err = repairBadgerMetadata(o.Dir); err != nil {
 		return nil, err
 	}
@@ -49,6 +50,21 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 		return nil, err
 	}
 	return repairs, checkMemTables(o.Dir, flushed)
+}
+
+// prefetchValueLogHeaders starts reading the first page of each value log file. The checks and Badger
+// would otherwise wait for thousands of consecutive reads, each with readahead. They also report any
+// error.
+func (o *Options) prefetchValueLogHeaders() {
+	paths, _ := files.List(o.Dir, "*.vlog")
+	o.progress.startStep("reading the value log headers", int64(len(paths)))
+	for _, path := range paths {
+		if f, err := os.Open(path); err == nil {
+			files.PrefetchRange(f, 0, logHeaderBytes)
+			_ = f.Close() // read-only
+		}
+		o.progress.advance(1)
+	}
 }
 
 // recoverManifest validates the manifest, resolves an interrupted last change and returns the table

@@ -36,6 +36,8 @@ func releasePages(mapped []byte) {
 // populatePages faults in a file mapping and reports whether a page was unreadable. Before Linux
 // 5.14 it has no effect.
 func populatePages(mapped []byte) (unreadable bool) {
+	// A page fault would also read the unrelated values around the range, up to several MiB.
+	_ = unix.Madvise(mapped, unix.MADV_WILLNEED)
 	err := unix.Madvise(mapped, unix.MADV_POPULATE_READ)
 	return errors.Is(err, unix.EFAULT) || errors.Is(err, unix.EHWPOISON)
 }
