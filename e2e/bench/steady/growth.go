@@ -60,10 +60,10 @@ func (s *scaling) charts() (charts []chart) {
 	return charts
 }
 
-// growthCommand returns the command that measures a node's costs against its stored data.
-func growthCommand() *cobra.Command {
+// nodeGrowthCommand returns the command that measures a node's costs against its stored data.
+func nodeGrowthCommand() *cobra.Command {
 	o, sizes, entryBytes := &options{}, []float64(nil), 0
-	c := o.newCommand("growth", "Measure startup, memory, read latency and scrub time against stored data",
+	c := o.newCommand("node", "Measure a node's startup, memory, read latency and scrub time against stored data",
 		func(ctx context.Context) error {
 			if len(sizes) == 0 || sizes[0] <= 0 || !slices.IsSorted(sizes) || entryBytes < 1 || entryBytes > 100_000 {
 				return errors.New("--gb must be positive and ascending, and --entry-bytes between 1 and 100000")
