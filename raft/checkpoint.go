@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -44,7 +45,7 @@ func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 	if start <= r.state.Start.Index || r.Restoring() {
 		return nil
 	}
-	term, err := r.log.Term(start)
+	term, err := r.termOfNewStart(start)
 	if err != nil {
 		return fmt.Errorf("raft: compact up to %d: %w", start, err)
 	}
@@ -53,6 +54,29 @@ func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 	r.state.Start = storage.Position{Index: start, Term: term}
 	w.start = r.state.Start
 	return nil
+}
+
+// termOfNewStart returns the term of an applied entry that becomes the log start.
+//
+// A group's only member must be able to delete a corrupt entry, so it substitutes the term of the
+// current start, which is a lower bound. No replica compares that term: a future member receives a
+// snapshot, and matches its log at or after the checkpoint.
+func (r *Replica) termOfNewStart(index uint64) (uint64, error) {
+	if index == r.applied.Index {
+		return r.applied.Term, nil
+	}
+	members := len(r.conf.GetVoters()) + len(r.conf.GetVotersOutgoing()) + len(r.conf.GetLearners())
+	if members > 1 || index >= r.log.firstRunIndex {
+		return r.log.Term(index)
+	}
+	entries, err := r.log.store.Entries(r.id, index, index+1, 0)
+	switch {
+	case errors.Is(err, storage.ErrCorrupt):
+		return r.state.Start.Term, nil
+	case err != nil:
+		return 0, err
+	}
+	return entries[0].GetTerm(), nil
 }
 
 // submitCheckpoint submits a checkpoint without waiting for the next append. This is required after

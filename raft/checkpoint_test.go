@@ -3,6 +3,8 @@ package raft
 import (
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
@@ -177,5 +179,31 @@ func TestReclamationResumesAfterRestart(t *testing.T) {
 	writeAll(t, r, disk)
 	if states, _ := disk.Replicas(); states[0].Start != states[0].Last {
 		t.Errorf("got state %+v, want an empty log", states[0])
+	}
+}
+
+// Deleting records is a remedy for their corruption, so it must not need to read them.
+func TestOnlyMemberReclaimsCorruptEntry(t *testing.T) {
+	a := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
+	for range 3 {
+		a.State.Last.Index++
+		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)})
+	}
+	a.Checkpoint.Position = a.State.Last
+	corrupt := a.State.Last.Index - 1
+	disk := newDisk(t, a)
+	disk.CorruptEntry(1, corrupt)
+	r, err := Open(Config{
+		State: a.State, Checkpoint: a.Checkpoint, Entries: disk, Machine: &trimmedMachine{index: corrupt},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.log.Snapshot(); err != nil { // as for a new member
+		t.Fatal(err)
+	}
+	writeAll(t, r, disk)
+	if states, _ := disk.Replicas(); states[0].Start.Index != corrupt {
+		t.Errorf("got log start %v, want index %d", states[0].Start, corrupt)
 	}
 }

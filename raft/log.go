@@ -167,13 +167,13 @@ func (l *durableLog) Snapshot() (*raftpb.Snapshot, error) {
 }
 
 // inlineEntries returns the entries up to the checkpoint if they fit in one chunk, or nil
-// otherwise.
+// otherwise. A read error does not stop the replica; the download of the log then reports it.
 func (l *durableLog) inlineEntries() []*raftpb.Entry {
 	n := l.snap.Index - l.start.Index
 	if n == 0 || n > maxChunkEntries {
 		return nil
 	}
-	entries, err := l.read(l.start.Index+1, l.snap.Index+1, l.chunkBytes)
+	entries, err := l.store.Entries(l.replica, l.start.Index+1, l.snap.Index+1, l.chunkBytes)
 	if err != nil || uint64(len(entries)) < n {
 		return nil
 	}
