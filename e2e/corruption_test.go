@@ -104,7 +104,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	})
 }
 
-// A partition's only replica cannot be rebuilt, so it returns to service once its files are restored.
+// A partition's only replica cannot be rebuilt, so it is not quarantined and restoring its files repairs it.
 func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
@@ -122,9 +122,9 @@ func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	runAdminCommand(t, n, "storage", "verify")
-	r.waitLogMatch("replica quarantined;")
+	r.waitLogMatch("the only copy of a log is corrupt")
 	polltest.Eventually(t, repairTimeout, "the status names the cause", func(context.Context) error {
-		if out, _ := runAdminCommand(t, n, "cluster", "status"); !strings.Contains(out, "1 of 1 voters are quarantined") {
+		if out, _ := runAdminCommand(t, n, "cluster", "status"); !strings.Contains(out, "troupe salvage") {
 			return errors.New(out)
 		}
 		return nil

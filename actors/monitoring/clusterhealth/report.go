@@ -112,6 +112,7 @@ const (
 	CatchingUp     Phase = "catching up"            // a member lacks entries
 	Archiving      Phase = "archiving"              // a tiered storage operation fails
 	ReadingRemote  Phase = "reading remote records" // a read from the object store fails
+	CorruptLog     Phase = "corrupt log"            // a part of the only voter's log is unreadable
 	// These conditions apply to the whole node.
 	ClaimingBucket Phase = "confirming bucket ownership"
 	PoolFilling    Phase = "resource pool nearly full"

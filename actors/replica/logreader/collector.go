@@ -26,6 +26,9 @@ type batchCollector struct {
 
 func (c *batchCollector) remainingBytes() int { return c.limits.MaxBytes - c.bytes }
 
+// hasAdvanced reports whether any batch was collected or omitted.
+func (c *batchCollector) hasAdvanced() bool { return len(c.out) > 0 || c.skippedTo > 0 }
+
 // nextReadSize returns the bytes to request from the store, or 0 if more than half of the limit is
 // used. In that case the next entry did not fit, and reading it for only a few batches would load
 // it twice.

@@ -14,22 +14,39 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// readStore fills r from the store, starting at offset, and bookmarks the end position.
+// readStore fills r from the store, starting at offset. A corrupt entry ends the read, and is an error
+// only if the read has made no progress.
 func (l *Log) readStore(offset int64, r *batchCollector) error {
-	from := readPosition{compacted: len(l.src.Cleaned.Retained)}
+	index, err := l.startIndexFor(offset)
+	if err != nil {
+		return err
+	}
+	err = l.collectFrom(index, offset, r)
+	if errors.Is(err, storage.ErrCorrupt) && !r.hasAdvanced() {
+		// A bookmark can refer to a corrupt entry without records, which a search skips.
+		if found, searchErr := l.findEntry(offset); searchErr == nil && found > index {
+			err = l.collectFrom(found, offset, r)
+		}
+	}
+	if errors.Is(err, storage.ErrCorrupt) && r.hasAdvanced() {
+		return nil
+	}
+	return err
+}
+
+// collectFrom fills r from offset, whose uncompacted records start at index, and bookmarks the end
+// position.
+func (l *Log) collectFrom(index uint64, offset int64, r *batchCollector) error {
+	from := readPosition{compacted: len(l.src.Cleaned.Retained), index: index}
 	if at := l.src.Cleaned.FindEntry(offset); at >= 0 {
 		from.compacted = at
-	}
-	var err error
-	if from.index, err = l.startIndexFor(offset); err != nil {
-		return err
 	}
 	var alloc func(int) []byte
 	if b := r.limits.Blocks; b != nil {
 		alloc, r.mark = b.Alloc, b.Mark()
 	}
 	var mark *bookmark
-	err = l.walkEntries(from, readOptions{alloc: alloc, nextReadSize: r.prepareNextRead},
+	err := l.walkEntries(from, readOptions{alloc: alloc, nextReadSize: r.prepareNextRead},
 		func(index uint64, data []byte) (bool, error) {
 			more := r.addEntry(data)
 			mark = nil
@@ -99,6 +116,7 @@ func (l *Log) walkEntries(
 			return err
 		}
 	}
+	nearCorruption := false // if set, entries are read singly, so that f receives all that precede it
 	for index := partition.SkipRetainedRun(l.src.Runs,
 		from.index); index <= l.src.LastRecordsIndex; index = partition.SkipRetainedRun(l.src.Runs, index) {
 		n := r.nextReadSize()
@@ -108,8 +126,16 @@ func (l *Log) walkEntries(
 		if err := r.waitForRead(); err != nil {
 			return err
 		}
-		entries, err := storage.ReadEntries(l.src.Store, l.src.Replica, index, l.src.LastRecordsIndex+1, n,
+		end := l.src.LastRecordsIndex + 1
+		if nearCorruption {
+			end = index + 1
+		}
+		entries, err := storage.ReadEntries(l.src.Store, l.src.Replica, index, end, n,
 			storage.ReadOptions{Alloc: r.alloc, Class: l.class})
+		if errors.Is(err, storage.ErrCorrupt) && !nearCorruption {
+			nearCorruption = true
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -227,11 +253,16 @@ func (l *Log) binarySearchEntries(lo, hi uint64, beyond func(partition.Header) b
 	return lo + uint64(max(n-1, 0)), nil
 }
 
-// headerFrom returns the header of the first record entry in [index, hi].
+// headerFrom returns the header of the first readable record entry in [index, hi]. A search for an
+// offset in a corrupt entry therefore ends before that entry, and the subsequent read fails.
 func (l *Log) headerFrom(index, hi uint64) (partition.Header, bool, error) {
 	for index = partition.SkipRetainedRun(l.src.Runs, index); index <= hi; index = partition.SkipRetainedRun(l.src.Runs,
 		index+1) {
 		data, err := l.readEntry(index)
+		if errors.Is(err, storage.ErrCorrupt) {
+			index = l.lastCorruptIndex(index, hi)
+			continue
+		}
 		if err != nil {
 			return partition.Header{}, false, err
 		}
@@ -244,4 +275,23 @@ func (l *Log) headerFrom(index, hi uint64) (partition.Header, bool, error) {
 		}
 	}
 	return partition.Header{}, false, nil
+}
+
+// lastCorruptIndex returns the end of the corrupt range that contains index, or hi. The number of reads
+// is logarithmic, because a lost file can hold millions of entries. The search can therefore skip
+// intact entries that are fewer than the corrupt entries before them.
+func (l *Log) lastCorruptIndex(index, hi uint64) uint64 {
+	for step := uint64(1); step > 0; {
+		var err error
+		if index+step <= hi {
+			_, err = l.readEntry(index + step)
+		}
+		if errors.Is(err, storage.ErrCorrupt) {
+			index += step
+			step *= 2
+		} else {
+			step /= 2
+		}
+	}
+	return index
 }

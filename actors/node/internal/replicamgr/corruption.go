@@ -12,7 +12,7 @@ import (
 )
 
 // checkedStore wraps the node's store. When any read finds corruption, it notifies the affected
-// replica, which is then quarantined.
+// replica, which is then quarantined unless it is the only voter.
 type checkedStore struct {
 	storage.Store
 	mgr *Manager
@@ -53,7 +53,7 @@ func (s checkedStore) checkReadError(r storage.ReplicaID, err error, retry func(
 	if errors.Is(err, storage.ErrCorrupt) && errors.Is(err, syscall.EIO) && !s.mgr.hasFailedRetry(r, retry) {
 		return fmt.Errorf("%w: %w", errTransient, err)
 	}
-	return s.mgr.classifyReadError(r, err)
+	return s.mgr.classifyReadError(r, err, retry)
 }
 
 // Floor implements storage.FloorReporter.
@@ -64,23 +64,27 @@ var errTransient = errors.New("replica temporarily unavailable")
 
 // classifyReadError reports corruption to the replica and wraps other unexpected errors in
 // errTransient.
-func (mgr *Manager) classifyReadError(r storage.ReplicaID, err error) error {
+func (mgr *Manager) classifyReadError(r storage.ReplicaID, err error, retry func() error) error {
 	switch {
 	case err == nil, errors.Is(err, storage.ErrNotFound), errors.Is(err, storage.ErrOutOfRange):
 		return err
 	case !errors.Is(err, storage.ErrCorrupt):
 		return fmt.Errorf("%w: %w", errTransient, err)
 	}
-	mgr.reportCorruption(r, err)
+	mgr.reportCorruption(r, err, retry)
 	return err
 }
 
 // reportCorruption notifies the replica, if it is running, and marks any pending read retry as
-// failed.
-func (mgr *Manager) reportCorruption(r storage.ReplicaID, cause error) {
+// failed. A Raft group's only voter stays in service instead. retry repeats the failed read.
+func (mgr *Manager) reportCorruption(r storage.ReplicaID, cause error, retry func() error) {
 	mgr.readRetries.markCorrupt(r, cause)
 	mgr.replicas.Each(func(ref *replica.Ref) {
-		if ref.Replica == r {
+		switch {
+		case ref.Replica != r:
+		case mgr.isOnlyVoter(ref.RaftGroup, r):
+			mgr.tolerateCorruption(ref, cause, retry)
+		default:
 			ref.Send(&replica.CorruptionDetected{Cause: cause})
 		}
 	})

@@ -28,7 +28,7 @@ func (mgr *Manager) ReportIndexCorruptions(checker storage.IndexChecker) {
 func (mgr *Manager) reportToRunningReplicas(pending map[storage.ReplicaID]error) {
 	mgr.replicas.Each(func(ref *replica.Ref) {
 		if cause := pending[ref.Replica]; cause != nil {
-			mgr.reportCorruption(ref.Replica, cause)
+			mgr.reportCorruption(ref.Replica, cause, func() error { return cause }) // The scan is not repeated.
 			delete(pending, ref.Replica)
 		}
 	})

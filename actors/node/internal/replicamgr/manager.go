@@ -101,6 +101,7 @@ type Manager struct {
 	source            actors.Address // the log source
 	tasks             taskQueue
 	readRetries       readRetries
+	corruptReads      corruptReads
 	refreshes         refreshQueue
 	// upToDate is set after the startup cleanup. From then on, images are not replayed history.
 	upToDate atomic.Bool

@@ -3,6 +3,7 @@ package replicamgr
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -156,6 +157,7 @@ func (mgr *Manager) ReplaceLost() {
 			}
 		}
 		mgr.replaceObsolete()
+		mgr.recheckCorruptReads()
 		if mgr.nodeCtx.Wait(wait, mgr.lost.added, mgr.nodeCtx.Stopping) == 1 {
 			return
 		}
@@ -208,7 +210,7 @@ func (mgr *Manager) checkReplaceable(l Loss) error {
 		return nil
 	}
 	if err := i.CheckReplaceable(p, l.Replica); err != nil {
-		return err
+		return fmt.Errorf("%w; %s", err, SalvageRemedy)
 	}
 	if len(p.CurrentVoters()) < 3 {
 		return nil

@@ -103,7 +103,7 @@ func (mgr *Manager) retryRead(r storage.ReplicaID, read func() error) {
 		return
 	}
 	mgr.readRetries.finish(r, err)
-	mgr.reportCorruption(r, err)
+	mgr.reportCorruption(r, err, read)
 }
 
 // handleTransientReadError handles a replica that suspended itself after a read error. It reopens

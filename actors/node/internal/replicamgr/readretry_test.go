@@ -143,7 +143,7 @@ func TestCorruptionDuringReadRetryQuarantines(t *testing.T) {
 	}
 	_, err := mgr.Store().Entries(r, 1, 2, 0)
 	mgr.replicas.Get(raftGroup).Send(&replica.CorruptionDetected{Cause: err})
-	_ = mgr.classifyReadError(r, fmt.Errorf("a checksum is wrong: %w", storage.ErrCorrupt))
+	_ = mgr.classifyReadError(r, fmt.Errorf("a checksum is wrong: %w", storage.ErrCorrupt), nil)
 	disk.Store = alwaysReadableStore{disk.Store}
 	clock.run()
 	if len(writer.all) == 0 || !writer.all[0].Append.Quarantine {

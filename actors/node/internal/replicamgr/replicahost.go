@@ -75,10 +75,10 @@ func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		h.persistQuarantine(s, r, cause)
 		return
 	}
-	// A partition's only replica cannot be rebuilt. It stays in the store, so that the operator can restore the
+	// A partition's only voter cannot be rebuilt. It stays in the store, so that the operator can restore the
 	// unreadable files and restart the node. Every read still verifies its data.
 	p := h.mgr.nodeCtx.Image().RaftGroup(s)
-	if p == nil || len(p.Members()) > 1 || !errors.Is(cause, storage.ErrCorrupt) {
+	if !h.mgr.isOnlyVoter(s, r) || !errors.Is(cause, storage.ErrCorrupt) {
 		h.persistQuarantine(s, r, cause)
 	}
 	if p != nil {

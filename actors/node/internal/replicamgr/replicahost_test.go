@@ -23,7 +23,7 @@ func (w *recordingWriter) Write(write groupcommit.Write) { w.all = append(w.all,
 // An outdated version or a transient disk error fails the node but leaves the replica intact.
 // Corruption quarantines it.
 func TestQuarantineSkippedForUpgradeAndTransientErrors(t *testing.T) {
-	unread := (&Manager{}).classifyReadError(1, errors.New("injected I/O error"))
+	unread := (&Manager{}).classifyReadError(1, errors.New("injected I/O error"), nil)
 	for cause, intact := range map[error]bool{
 		fmt.Errorf("raft: apply: %w", metadata.ErrUpgradeRequired): true,
 		fmt.Errorf("raft: %w", unread):                             true,

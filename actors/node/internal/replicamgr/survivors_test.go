@@ -244,7 +244,7 @@ func (s syncWriter) WriteAll(all []groupcommit.Write) {
 // Corruption first found by Survivors takes one replica out of service, and the next call succeeds.
 func TestSurvivorsSucceedsAfterQuarantine(t *testing.T) {
 	const raftGroup = 256
-	mgr := newManagerWithImage(localAssignment(raftGroup)[raftGroup], 0, corruptionOnlyHost{})
+	mgr := newManagerWithImage(replicatedAssignment(raftGroup), 0, corruptionOnlyHost{})
 	disk := mgr.Disk.(*memory.Store)
 	mgr.Writer = syncWriter{disk: disk}
 	a := bootstrapAppend(raftGroup)

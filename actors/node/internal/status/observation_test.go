@@ -40,6 +40,7 @@ func (d stubDeps) LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR { retur
 func (stubDeps) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { return true }
 func (stubDeps) Draining() bool                                          { return false }
 func (stubDeps) Lost() []replicamgr.Loss                                 { return nil }
+func (stubDeps) CorruptLogs() []clusterhealth.Stall                      { return nil }
 func (stubDeps) SnapshotsRestored() int64                                { return 0 }
 func (stubDeps) Get(storage.RaftGroupID) *replica.Ref                    { return nil }
 func (stubDeps) All() []*replica.Ref                                     { return nil }

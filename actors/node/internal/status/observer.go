@@ -49,6 +49,7 @@ type LeaderTracker interface {
 // ReplicaManager provides the state of the local replicas.
 type ReplicaManager interface {
 	Lost() []replicamgr.Loss
+	CorruptLogs() []clusterhealth.Stall
 	// SnapshotsRestored returns the number of snapshots installed since startup.
 	SnapshotsRestored() int64
 }

@@ -157,7 +157,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		Draining: o.Leaders.Draining(),
 		DiskUsed: usage.Disk,
 		DiskFree: usage.Free,
-		Stalls:   slices.Concat(o.stalls.list(), o.nodeConditions(), o.suspendedWork()),
+		Stalls:   slices.Concat(o.stalls.list(), o.nodeConditions(), o.suspendedWork(), o.ReplicaMgr.CorruptLogs()),
 	}
 	for _, e := range storage.QuarantinedStores(o.Disk) {
 		r.QuarantinedStores = append(r.QuarantinedStores, clusterhealth.QuarantinedStore{
