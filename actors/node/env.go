@@ -138,6 +138,7 @@ func openBadger(c Config) (storage.Store, error) {
 		BallastBytes: c.Disk.BallastBytes,
 		Watermarks:   c.Disk.Watermarks,
 
+		Irreplaceable:    len(c.seeds()) == 0 && len(c.Peers) < 2,
 		DisableExtents:   c.Disk.DisableExtents,
 		ErasureDeadline:  c.Disk.ErasureDeadline,
 		WriteBufferBytes: c.Memory / writeBufferMemoryDivisor,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -20,6 +21,7 @@ type loader struct {
 	files      map[uint32]int64             // lengths of the value-log files
 	versions   map[storage.ReplicaID]uint64 // version of each replica record
 	unverified unverifiedFiles
+	onlyVoters map[storage.ReplicaID]bool // according to their checkpoints
 }
 
 // load builds the in-memory state of a newly opened store. Errors affect the whole store;
@@ -174,13 +176,25 @@ func (l *loader) countCheckpointChunk(item *badger.Item) {
 // checkCheckpoints reads the checkpoint of each replica.
 func (l *loader) checkCheckpoints() {
 	l.options.progress.startStep("verifying the checkpoints", int64(len(l.records)))
+	l.onlyVoters = make(map[storage.ReplicaID]bool)
 	for r, h := range l.records {
 		l.options.progress.advance(1)
 		if !h.Known {
 			continue
 		}
-		if _, err := readCheckpoint(l.txn, h); err != nil && !errors.Is(err, storage.ErrNotFound) {
+		if c, err := readCheckpoint(l.txn, h); err == nil {
+			l.onlyVoters[r] = slices.Equal(c.Conf.GetVoters(), []uint64{uint64(r)}) && len(c.Conf.GetVotersOutgoing()) == 0
+		} else if !errors.Is(err, storage.ErrNotFound) {
 			l.markSuspect(r, fmt.Errorf("checkpoint: %w", err))
 		}
 	}
+}
+
+// requiredPart returns the entries whose corruption makes a replica suspect. A Raft group's only voter
+// cannot be rebuilt, and needs only the entries after its checkpoint to serve the rest of its log.
+func (l *loader) requiredPart(h replicaRecord, entries indexRange) indexRange {
+	if l.onlyVoters[h.State.Replica] {
+		entries.from = max(entries.from, h.Checkpoint.Index+1)
+	}
+	return entries
 }

@@ -38,6 +38,10 @@ func (s *Store) checkFloor(reached uint64, recorded floorState) error {
 	if recorded.known {
 		err = nil
 	}
+	if s.options.Irreplaceable {
+		return errors.Join(err, fmt.Errorf("%w (recovered version %d, acknowledged version %d)",
+			lostWritesError(), reached, recorded.number))
+	}
 	s.options.Logger.Error("store lost recent writes; all replicas on this node must be replaced",
 		"dir", s.options.Dir, "recovered_version", reached, "acknowledged_version", recorded.number, "error", err)
 	s.lost = true
@@ -91,4 +95,21 @@ func (l *loader) readLost() error {
 		}
 	}
 	return nil
+}
+
+// RequireVersions marks each given replica suspect if its record is older than the given transaction. It
+// must be called before the first write.
+func (s *Store) RequireVersions(versions map[storage.ReplicaID]uint64) error {
+	s.writer.Lock()
+	defer s.writer.Unlock()
+	return s.view(s.version, func(txn *badger.Txn) error {
+		for r, version := range versions {
+			if item, err := txn.Get(replicaKey('H', r)); err != nil || item.Version() < version {
+				s.mu.Lock()
+				s.markSuspect(r, fmt.Errorf("%w: an earlier startup could not replay its WAL records", storage.ErrCorrupt))
+				s.mu.Unlock()
+			}
+		}
+		return nil
+	})
 }

@@ -40,6 +40,9 @@ type Options struct {
 	// MergeDelay is the minimum age at which small packs are merged into full packs. It defaults to one
 	// minute.
 	MergeDelay time.Duration
+	// Irreplaceable is set if no other node can rebuild the store. Open then corrects single-bit errors
+	// in tables, and fails after lost writes, which leaves the store as it is for salvage.
+	Irreplaceable bool
 	// BallastBytes is the size of the ballast file, which shrinks if the disk is completely
 	// full. Zero disables it. See RestoreBallast.
 	BallastBytes int64

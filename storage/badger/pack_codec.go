@@ -90,9 +90,9 @@ func decodeLocation(value []byte) (extent.Location, error) {
 	return extent.Location{File: u32(body), Block: u32(body[4:]), Bytes: u32(body[8:])}, nil
 }
 
-// decodePackRef locates the pack of an 'L' key without reading the pack.
-func decodePackRef(item *badger.Item) (p packRef, err error) {
-	key, order := item.Key(), binary.BigEndian
+// parsePackKey returns the replica and span of an 'L' key. The span is empty if the key is invalid.
+func parsePackKey(key []byte) (p packRef) {
+	order := binary.BigEndian
 	if len(key) == packKeyBytes {
 		p.replica = parseReplica(key)
 		p.generation = order.Uint32(key[9:])
@@ -100,6 +100,13 @@ func decodePackRef(item *badger.Item) (p packRef, err error) {
 		p.to = order.Uint64(key[17:]) + 1
 		p.from = p.to - uint64(order.Uint16(key[25:]))
 	}
+	return p
+}
+
+// decodePackRef locates the pack of an 'L' key without reading the pack.
+func decodePackRef(item *badger.Item) (p packRef, err error) {
+	key := item.Key()
+	p = parsePackKey(key)
 	if at, ok := compat.ValuePointerOf(item); ok {
 		p.value, _ = files.ValueAt(at.File, at.Offset, at.Length, len(key)+versionBytes) // zero if invalid
 		p.bytes, p.entry = p.value.Bytes, valueAt(at, item.Version())

@@ -263,7 +263,7 @@ func (l *loader) checkTails() error {
 func (l *loader) checkTail(txn *badger.Txn, h replicaRecord) error {
 	reader, last := l.newLogReader(txn, h, nil), h.State.Last
 	defer reader.close()
-	tail := h.logRange(h.State.Generation)
+	tail := l.requiredPart(h, h.logRange(h.State.Generation))
 	for tail.from = tail.to - min(tail.count(), storage.TailEntries); tail.count() > 0; {
 		entries, err := reader.read(tail, storage.MaxPackBytes)
 		if err != nil {

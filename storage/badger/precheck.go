@@ -46,6 +46,14 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 		return nil, err
 	}
 	flushed, err := checkTables(o.Dir, tables, o.progress)
+	if o.Irreplaceable && errors.Is(err, storage.ErrCorrupt) {
+		corrected, writeErr := correctTables(o.Dir, tables)
+		if writeErr != nil {
+			return nil, errors.Join(err, writeErr)
+		}
+		repairs = append(repairs, corrected...)
+		flushed, err = checkTables(o.Dir, tables, o.progress)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -252,7 +260,7 @@ func readLogEntry(r *bytes.Reader, data []byte) (meta byte, key, value []byte, o
 	vlen, err4 := binary.ReadUvarint(r)
 	_, err5 := binary.ReadUvarint(r)
 	if errors.Join(err, err2, err3, err4, err5) != nil || klen == 0 || klen > maxKeyBytes ||
-		klen+vlen+crc32.Size > uint64(r.Len()) {
+		vlen > uint64(r.Len()) || klen+vlen+crc32.Size > uint64(r.Len()) {
 		return 0, nil, nil, false
 	}
 	body := len(data) - r.Len()

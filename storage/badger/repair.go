@@ -3,6 +3,7 @@ package badger
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/carve"
 )
 
 // repairBadgerMetadata repairs Badger metadata that contains no Troupe data: the unused encryption key
@@ -25,6 +27,22 @@ func repairBadgerMetadata(dir string) (repairs []string, err error) {
 			return nil, err
 		}
 		repairs = append(repairs, m...)
+	}
+	return repairs, nil
+}
+
+// correctTables rewrites the listed tables that have single-bit errors, and describes each repair.
+func correctTables(dir string, listed []uint64) (repairs []string, _ error) {
+	for _, id := range listed {
+		path := tableFile(dir, id)
+		data, err := os.ReadFile(path)
+		if err != nil || !carve.CorrectTable(data) {
+			continue // checkTables reports the remaining errors
+		}
+		if err := replaceFile(path, data); err != nil {
+			return nil, fmt.Errorf("write corrected table: %w", err)
+		}
+		repairs = append(repairs, filepath.Base(path)+" had a single-bit error and was corrected; check the hardware")
 	}
 	return repairs, nil
 }

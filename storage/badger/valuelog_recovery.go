@@ -143,6 +143,7 @@ func (l *loader) checkRanges(h replicaRecord, ranges []indexRange) error {
 	reader := l.newLogReader(l.txn, h, nil)
 	defer reader.close()
 	for _, unread := range ranges {
+		unread = l.requiredPart(h, unread)
 		for unread.count() > 0 {
 			entries, err := reader.read(unread, storage.MaxPackBytes)
 			if err != nil {

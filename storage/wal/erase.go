@@ -67,6 +67,9 @@ func (s *Store) Erase(ctx context.Context) error {
 	if err == nil {
 		err = s.base.Erase(ctx, started, s.commitBuffered)
 	}
+	if err == nil {
+		err = s.eraseUnreplayed()
+	}
 	if err != nil {
 		return fmt.Errorf("storage/wal: erase: %w", err)
 	}

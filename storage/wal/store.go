@@ -98,6 +98,9 @@ func Open(o badger.Options) (*Store, error) {
 		}
 		return Open(o)
 	}
+	if err := s.retainUnreplayed(); err != nil {
+		return nil, errors.Join(fmt.Errorf("storage/wal: retain writes of suspect replicas: %w", err), base.Close())
+	}
 	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if s.segments, err = openSegments(o.Dir, recovered.salt); err != nil {
 		logger.Warn("WAL disabled: cannot create segments; small writes are slower until the node "+
@@ -118,6 +121,9 @@ func Open(o badger.Options) (*Store, error) {
 
 // replayAndFlush writes the recovered WAL records to Badger.
 func (s *Store) replayAndFlush(f *recoveredLog) error {
+	if err := s.checkUnreplayed(); err != nil {
+		return err
+	}
 	if s.base.LostWrites() || len(f.records) == 0 {
 		return nil
 	}

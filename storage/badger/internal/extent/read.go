@@ -57,3 +57,6 @@ func (r *Reader) Close() {
 		r.file = nil
 	}
 }
+
+// BlockBytes is the alignment of extents, and the unit of Location.Block.
+const BlockBytes = blockBytes

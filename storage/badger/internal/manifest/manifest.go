@@ -13,6 +13,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4/pb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // tableSet maps each table ID to the manifest change that created it.
@@ -64,7 +66,7 @@ func readChangeSet(r io.Reader) (*pb.ManifestChangeSet, error) {
 	case len(body) < int(binary.BigEndian.Uint32(head)):
 		return nil, io.EOF
 	case crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(head[4:]):
-		return nil, errors.New("manifest record checksum mismatch")
+		return nil, fmt.Errorf("%w: manifest record checksum mismatch", storage.ErrCorrupt)
 	}
 	changes := &pb.ManifestChangeSet{}
 	return changes, proto.Unmarshal(body, changes)

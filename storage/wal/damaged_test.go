@@ -1,0 +1,120 @@
+package wal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
+)
+
+// toggleBitAfter flips a bit after the first occurrence of text in the matching files.
+func toggleBitAfter(t *testing.T, dir, pattern, text string) {
+	t.Helper()
+	paths, _ := files.List(dir, pattern)
+	for _, path := range paths {
+		f, err := os.OpenFile(path, os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		data := make([]byte, 1<<20)
+		_, _ = f.Read(data)
+		if before, after, found := bytes.Cut(data, []byte(text)); found {
+			if _, err := f.WriteAt([]byte{after[0] ^ 1}, int64(len(before)+len(text))); err != nil {
+				t.Fatal(err)
+			}
+			return
+		}
+	}
+	t.Fatalf("%s does not contain %q", pattern, text)
+}
+
+// expectSalvageable checks the indexes of the entries that OpenDamaged finds for replica 1.
+func expectSalvageable(t *testing.T, dir, want string, endUnknown bool) {
+	t.Helper()
+	d, err := OpenDamaged(dir, func(int) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	var got []uint64
+	r := d.Replicas[1]
+	err = r.Scan(0, func(e *raftpb.Entry) error {
+		if bytes.HasPrefix(e.Data, fmt.Appendf(nil, "replica 1, entry %d; ", e.GetIndex())) {
+			got = append(got, e.GetIndex())
+		}
+		return nil
+	})
+	if err != nil || fmt.Sprint(got) != want || r.EndUnknown != endUnknown {
+		t.Errorf("got entries %v, EndUnknown %t, %v; want %s, %t", got, r.EndUnknown, err, want, endUnknown)
+	}
+}
+
+func TestStartupPreservesWALAroundCorruptRecord(t *testing.T) {
+	s, states := newTestStore(t)
+	for range 3 {
+		appendToAll(t, s, states, 100)
+	}
+	for _, c := range []struct {
+		corrupt                   string
+		irreplaceable, endUnknown bool
+		want                      string
+	}{
+		{"entry 12", true, false, "[11 13]"},
+		{"entry 13", true, true, "[11 12]"},
+		{"entry 12", false, true, "[11 13]"},
+	} {
+		o := testOptions(t, crashImage(t, s))
+		o.Irreplaceable = c.irreplaceable
+		toggleBitAfter(t, o.Dir, "wal-*", c.corrupt)
+		started, err := Open(o)
+		if err == nil {
+			err = errors.Join(started.eraseSegments(), started.Close())
+		}
+		if errors.Is(err, storage.ErrCorrupt) != c.irreplaceable {
+			t.Errorf("%+v: got %v", c, err)
+		}
+		expectSalvageable(t, o.Dir, c.want, c.endUnknown)
+	}
+}
+
+func TestSkippedWALRecordsRemainUntilReplicaIsRemoved(t *testing.T) {
+	s, states := newTestStore(t)
+	appendToAll(t, s, states, 100)
+	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 8}); err != nil { // flushes the WAL
+		t.Fatal(err)
+	}
+	appendToAll(t, s, states, 100)
+	dir := crashImage(t, s)
+	restart := func(appends ...storage.Append) {
+		s, err := Open(testOptions(t, dir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if suspect := s.SuspectReplicas(); len(suspect) != 1 || suspect[1] == nil {
+			t.Errorf("got suspect replicas %v, want replica 1", suspect)
+		}
+		// Erasure cannot complete while a replica is suspect.
+		if err := errors.Join(s.Write(appends), s.Erase(t.Context())); err != nil && len(appends) > 0 {
+			t.Error(err)
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, want := range []string{"[12]", "[11 12]"} { // The second round restores the file.
+		toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 11")
+		restart()
+		expectSalvageable(t, dir, want, false)
+	}
+	restart(storage.Append{State: states[0], Remove: true})
+	if left, _ := files.List(dir, unreplayedPrefix+"*"); len(left) > 0 {
+		t.Errorf("erasure left %v", left)
+	}
+}
