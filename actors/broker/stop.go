@@ -62,6 +62,7 @@ func (b *Broker) drainAndClose(ctx context.Context, drain bool) error {
 			if err := b.node.Drain(stepCtx); err != nil {
 				log.Warn("could not transfer all leaderships before shutdown", "error", err)
 			}
+			b.node.CheckpointOnlyVoters(stepCtx)
 		})()
 		cancel()
 	}

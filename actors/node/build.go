@@ -134,6 +134,7 @@ func (b *builder) build() (*Node, error) {
 		security:  b.security,
 		backups:   b.backups,
 		mirrors:   b.mirrors,
+		replicas:  b.replicaMgr,
 		store:     b.replicaMgr.Store(),
 		stages:    &b.stages,
 		ready:     b.ready,

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authn"
@@ -35,6 +36,7 @@ type Node struct {
 	security  *authn.Security
 	backups   backup.Service
 	mirrors   mirror.Admin
+	replicas  *replicamgr.Manager
 	store     storage.Store
 	stages    *latency.Recorder
 	ready     <-chan struct{}
@@ -127,6 +129,10 @@ func (n *Node) Drain(ctx context.Context) error {
 	defer context.AfterFunc(n.local.nodeCtx.Context, cancel)() // a failed node cannot transfer leaderships
 	return n.local.leaders.Drain(ctx, n.receiver.liveness.AnnounceShutdown)
 }
+
+// CheckpointOnlyVoters prepares the unreplicated partitions for a shutdown, so that a corrupt entry cannot
+// prevent their restart. It returns early if ctx is done.
+func (n *Node) CheckpointOnlyVoters(ctx context.Context) { n.replicas.CheckpointOnlyVoters(ctx) }
 
 // Fail reports an unrecoverable error that was detected outside the node. See Config.Fatal.
 func (n *Node) Fail(err error) { n.local.nodeCtx.ReportFatal(err) }

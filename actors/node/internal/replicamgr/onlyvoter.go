@@ -1,6 +1,7 @@
 package replicamgr
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/storage"
@@ -16,8 +18,8 @@ import (
 // A Raft group's only voter cannot be rebuilt, and no election depends on its log. A corrupt entry that
 // it has applied therefore fails only the reads of that entry (ADR 10).
 
-// SalvageRemedy is the advice for corrupt data that has no other copy.
-const SalvageRemedy = "restore the files, or stop the node and recover the intact records with `troupe salvage`"
+// salvageRemedy is the advice for corrupt data that has no other copy.
+const salvageRemedy = "restore the files, or stop the node and recover the intact records with `troupe salvage`"
 
 // corruptRead is a failed read of a replica that remains in service.
 type corruptRead struct {
@@ -80,7 +82,7 @@ func (mgr *Manager) tolerateCorruption(ref *replica.Ref, cause error, retry func
 	}
 	mgr.nodeCtx.Log.Error("the only copy of a log is corrupt; serving its intact records",
 		"partition", mgr.nodeCtx.RaftGroupName(ref.RaftGroup), "raft_group", ref.RaftGroup, "replica", ref.Replica,
-		"error", cause, "remedy", SalvageRemedy, "event", "replica.corrupt")
+		"error", cause, "remedy", salvageRemedy, "event", "replica.corrupt")
 	// A restart could not replay a corrupt entry that follows the checkpoint.
 	ref.Send(&replica.Checkpoint{Done: func() {}})
 }
@@ -105,8 +107,28 @@ func (mgr *Manager) CorruptLogs() (all []clusterhealth.Stall) {
 		all = append(all, clusterhealth.Stall{
 			RaftGroup: read.ref.RaftGroup, Replica: read.ref.Replica, Phase: clusterhealth.CorruptLog,
 			MS:     mgr.nodeCtx.Now().Sub(read.since).Milliseconds(),
-			Detail: fmt.Sprintf("%v; %s", read.cause, SalvageRemedy),
+			Detail: fmt.Sprintf("%v; %s", read.cause, salvageRemedy),
 		})
 	}
 	return all
+}
+
+// CheckpointOnlyVoters checkpoints the replicas that cannot be rebuilt, so that they can restart even if
+// their latest entries become corrupt. It returns when the checkpoints are durable, ctx is done or the
+// node fails. It does nothing if disk space is low.
+func (mgr *Manager) CheckpointOnlyVoters(ctx context.Context) {
+	if !mgr.Space.HasSpace() {
+		return
+	}
+	var pending []chan struct{}
+	mgr.replicas.Each(func(ref *replica.Ref) {
+		if mgr.isOnlyVoter(ref.RaftGroup, ref.Replica) {
+			done := make(chan struct{})
+			pending = append(pending, done)
+			ref.Send(&replica.Checkpoint{Done: func() { close(done) }})
+		}
+	})
+	for _, done := range pending {
+		mgr.nodeCtx.Wait(actors.Forever, done, ctx.Done(), mgr.nodeCtx.Failed)
+	}
 }

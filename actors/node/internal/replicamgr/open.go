@@ -1,6 +1,7 @@
 package replicamgr
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -67,6 +68,9 @@ func (mgr *Manager) OpenMeta() error {
 	h := &localReplica{members: members, version: version, minImageIndex: max(state.Commit, version)}
 	h.ref, err = replica.OpenMetadata(mgr.replicaOptions(state, h), mgr.nodeCtx.Config, mgr.spawner(h),
 		mgr.onImageApplied)
+	if errors.Is(err, storage.ErrCorrupt) {
+		return fmt.Errorf("%w; %s", err, salvageRemedy)
+	}
 	if err != nil {
 		return err
 	}

@@ -210,7 +210,7 @@ func (mgr *Manager) checkReplaceable(l Loss) error {
 		return nil
 	}
 	if err := i.CheckReplaceable(p, l.Replica); err != nil {
-		return fmt.Errorf("%w; %s", err, SalvageRemedy)
+		return fmt.Errorf("%w; %s", err, salvageRemedy)
 	}
 	if len(p.CurrentVoters()) < 3 {
 		return nil
