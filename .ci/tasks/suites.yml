@@ -18,6 +18,11 @@ tasks:
     deps: [binary]
     cmds: ['go test -tags diagnosis -count=1 -timeout 15m -v ./e2e/diagnosis {{.CLI_ARGS}}']
 
+  test:salvage:
+    summary: Start and salvage a single node after each of 300 random corruptions
+    cmds:
+      - go test -tags long -count=1 -vet=off -timeout 30m ./cmd/troupe/internal/salvage -corruptions 300 {{.CLI_ARGS}}
+
   e2e:storage-modes:
     summary: Run the crash, power loss, corruption and full disk tests with other storage modes (requires root)
     deps: ['require:root', binary]

@@ -43,7 +43,7 @@ func rootCommand() *cobra.Command {
 		})
 	addToGroup(c, "run", devCommand(), serverCommand())
 	addToGroup(c, "operate", clusterCommand(), storageCommand(), tlsCommand(), selfTestCommand(), bundleCommand())
-	addToGroup(c, "operate", backupCommand(), mirrorCommand())
+	addToGroup(c, "operate", backupCommand(), mirrorCommand(), salvageCommand())
 	for _, sub := range commands.All(version()) {
 		switch sub.Name() {
 		case "topic":

@@ -161,7 +161,7 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 	if len(m.Join) == 0 && len(m.nodeCtx.ConfiguredPeers()) == 0 {
 		return joinResponse{},
 			errors.New("the data directory has no usable metadata replica and no other node is configured " +
-				"(join, peers): restore the directory")
+				"(join, peers): restore the directory, or recover its intact records with `troupe salvage`")
 	}
 	req := m.newJoinRequest(lost)
 	reported := m.nodeCtx.Now()

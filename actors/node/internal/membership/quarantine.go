@@ -45,8 +45,9 @@ func QuarantineStore(
 	replace func(initial storage.Node) (string, error),
 ) error {
 	if reason := quarantineBlocker(nodeCtx, join, u); reason != "" {
-		return fmt.Errorf("%w; the store was not quarantined: %s. Restore it, or declare it lost (troupe "+
-			"cluster replace %d) and start with an empty directory", u, reason, nodeCtx.ID)
+		return fmt.Errorf("%w; the store was not quarantined: %s. Restore it, recover its intact records "+
+			"(troupe salvage), or declare it lost (troupe cluster replace %d) and start with an empty directory",
+			u, reason, nodeCtx.ID)
 	}
 	path, err := replace(retiredNodeRecord(u.Node, newIncarnation()))
 	if err != nil {

@@ -41,7 +41,7 @@ func VerifyOffline(ctx context.Context, dir string, r *Report) error {
 	if u := (*store.UnreadableError)(nil); errors.As(err, &u) {
 		fmt.Fprintf(r.Out, "store: CORRUPT\n  %v\n", u.Cause)
 		return fmt.Errorf("%w: at its next start, the node quarantines this store and rebuilds it from its "+
-			"peers, provided that they can operate without it", ErrCorrupt)
+			"peers, provided that they can operate without it; otherwise, use `troupe salvage`", ErrCorrupt)
 	}
 	if errors.Is(err, store.ErrUnsupportedFormat) {
 		return err
@@ -138,7 +138,8 @@ func (r *Report) printSummary(e httpapi.StoreVersions) error {
 	fmt.Fprintf(r.Out, "%d replicas, %d entries, %s read and checked for length and checksum errors; %s\n",
 		r.replicas, r.entries, formatBytes(r.bytes), floor)
 	if r.corrupt > 0 {
-		return fmt.Errorf("%w: %d of %d replicas are corrupt and remain offline until they are replaced",
+		return fmt.Errorf("%w: %d of %d replicas are corrupt; they are rebuilt from their peers, "+
+			"and `troupe salvage` recovers those without another copy",
 			ErrCorrupt, r.corrupt, r.replicas)
 	}
 	return nil

@@ -1,0 +1,96 @@
+package salvage
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+func (p *Plan) addLossf(name, format string, args ...any) {
+	p.Losses = append(p.Losses, name+": "+fmt.Sprintf(format, args...))
+}
+
+func (p *Plan) addStalef(name, format string, args ...any) {
+	p.StaleState = append(p.StaleState, name+": "+fmt.Sprintf(format, args...))
+}
+
+// describeLoss reports the losses of a rewritten partition.
+func (p *Plan) describeLoss(name string, topic *metadata.Topic, loss partition.SalvageLoss) {
+	before := len(p.Losses)
+	for _, r := range loss.Lost {
+		p.addLossf(name, "offsets %d to %d", r.From, r.To-1)
+	}
+	for _, f := range loss.Withheld {
+		p.addLossf(name, "offsets %d to %d of producer %d, whose transaction may have been aborted",
+			f.From, f.To-1, f.ProducerID)
+	}
+	if loss.EndUnknown {
+		p.addLossf(name, "any records from offset %d onward; new records reuse these offsets", loss.End)
+	}
+	if loss.StartUnknown {
+		p.addStalef(name, "records that DeleteRecords or retention removed may reappear")
+	}
+	// The default cleanup policy is in the node's configuration, which is unknown here.
+	policy, explicit := topic.Configs["cleanup.policy"]
+	if len(p.Losses) > before && loss.HasKeys && (!explicit || strings.Contains(policy, "compact")) {
+		p.addStalef(name, "if the topic is compacted, keys that the lost records updated or deleted revert")
+	}
+}
+
+// Report describes the corruption and its consequences for an operator.
+func (p *Plan) Report() string {
+	count := make(map[action]int)
+	for _, r := range p.replicas {
+		count[r.action]++
+	}
+	return fmt.Sprintf("Replicas of node %d in %s: %d intact, %d to rewrite, %d unusable.\n",
+		p.store.Node.NodeID, p.storeDir, count[copyLog], count[rewriteLog], count[quarantine]) +
+		formatSection("Corrupt files", p.store.Problems()) +
+		formatSection("Not salvaged, because other nodes have copies from which to rebuild them", p.leftToPeers) +
+		cmp.Or(formatSection("Lost", p.Losses), "\nNo records are lost.\n") +
+		formatSection("Stale state", p.StaleState)
+}
+
+// formatSection returns a heading with indented lines, or "" if there are no lines.
+func formatSection(heading string, lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	return "\n" + heading + ":\n  " + strings.Join(lines, "\n  ") + "\n"
+}
+
+// progressInterval is the minimum interval between progress messages.
+const progressInterval = 2 * time.Second
+
+// progress reports the advance of the current step.
+type progress struct {
+	out             io.Writer
+	printed         time.Time
+	step            string
+	replicas, total int // total is 0 if the step does not count replicas
+	bytes           int64
+}
+
+func newProgress(out io.Writer) *progress { return &progress{out: out, printed: time.Now()} }
+
+func (p *progress) start(step string, replicas int) {
+	*p = progress{out: p.out, printed: p.printed, step: step, total: replicas}
+}
+
+func (p *progress) addBytes(n int) {
+	p.bytes += int64(n)
+	if time.Since(p.printed) < progressInterval {
+		return
+	}
+	p.printed = time.Now()
+	line := fmt.Sprintf("%s: %d MiB read", p.step, p.bytes>>20)
+	if p.total > 0 {
+		line += fmt.Sprintf(", %d of %d replicas", p.replicas, p.total)
+	}
+	fmt.Fprintln(p.out, line)
+}
