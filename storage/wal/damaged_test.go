@@ -118,3 +118,27 @@ func TestSkippedWALRecordsRemainUntilReplicaIsRemoved(t *testing.T) {
 		t.Errorf("erasure left %v", left)
 	}
 }
+
+func TestCloseReturnsAfterCorruptValueHeader(t *testing.T) {
+	s, states := newTestStore(t)
+	c := &storage.Checkpoint{Position: states[0].Last, Conf: &raftpb.ConfState{}, Machine: make([]byte, 1000)}
+	if err := errors.Join(s.Write([]storage.Append{{State: states[0], Checkpoint: c}}),
+		s.WriteNode(storage.Node{NodeID: 3, Incarnation: 8})); err != nil { // flushes the WAL
+		t.Fatal(err)
+	}
+	f, err := os.OpenFile(files.Newest(s.dir, "*.vlog"), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// At any offset, the pattern decodes to lengths above 16,000.
+	_, err = f.WriteAt(bytes.Repeat([]byte{0xff, 0x7f}, 2000), 20)
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Checkpoint(1); !errors.Is(err, storage.ErrCorrupt) {
+		t.Errorf("got %v, want ErrCorrupt", err)
+	}
+	if err := s.Close(); err != nil {
+		t.Error(err)
+	}
+}

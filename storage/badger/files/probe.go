@@ -1,6 +1,9 @@
 package files
 
 import (
+	"cmp"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -22,11 +25,30 @@ func ProbeValue(db *badger.DB, file, offset, length uint32) (err error) {
 		case populatePages(m[pageOf(from):to]): // does not block a scheduler P during disk retries
 			err = syscall.EIO
 		default:
-			err = recoverFault(func() { touchPages(m[from:to]) })
+			fault := recoverFault(func() {
+				touchPages(m[from:to])
+				err = checkEntryLengths(m[from:to])
+			})
+			err = cmp.Or(fault, err)
 		}
 	})
 	if err != nil {
 		return fmt.Errorf("read value log file %06d at byte %d: %w", file, offset, err)
+	}
+	return nil
+}
+
+// checkEntryLengths verifies that the lengths in an entry's header are within the entry. Otherwise Badger
+// panics, or fails without releasing the file's lock, which blocks Close permanently.
+func checkEntryLengths(entry []byte) error {
+	rest, total := entry[min(metaBytes, len(entry)):], uint64(0)
+	for range 3 { // key length, value length and the expiry, which is zero
+		v, n := binary.Uvarint(rest)
+		total += v
+		if n <= 0 || max(v, total) > uint64(len(rest)-n) {
+			return errors.New("invalid entry header")
+		}
+		rest = rest[n:]
 	}
 	return nil
 }
