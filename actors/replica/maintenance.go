@@ -15,6 +15,8 @@ type Maintain struct {
 	// the leader appends a clock entry when due, which expires producers. The time is shortened
 	// while the partition has too many producers.
 	Expiration int64
+	// Expired is the result of the search that an earlier MaintenanceResult requested, if any.
+	Expired partition.ExpiryRange
 	// Done is called exactly once. It must not block.
 	Done func(MaintenanceResult)
 }
@@ -26,6 +28,8 @@ type MaintenanceResult struct {
 	CompactionDue bool  // the caller should run Compaction
 	NewLogStart   int64 // offset of the staged trim, or -1
 	Epoch         int32
+	Search        partition.ExpiryRange
+	SearchDue     bool // the caller should pass Search to View.FindExpired
 }
 
 // AppendCompacted requests that the leader append an entry produced by log compaction.
@@ -72,7 +76,9 @@ func (m *Maintain) reject(cause *protocol.Error) {
 
 func (m *Maintain) stage(c *partitionHandler) {
 	t := MaintenanceResult{NewLogStart: -1, Epoch: c.epoch}
-	if to := c.machine.RetentionStartOffset(m.Policy, m.Now); m.EnforceRetention && to > c.machine.Start() {
+	t.Search, t.SearchDue = c.machine.PlanExpirySearch(m.Policy, m.Now)
+	to := c.machine.RetentionStartOffsetWith(m.Policy, m.Now, m.Expired)
+	if m.EnforceRetention && to > c.machine.Start() {
 		if _, _, err := c.machine.StageTrim(to); err == nil {
 			t.NewLogStart = to
 		}

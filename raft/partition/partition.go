@@ -51,6 +51,7 @@ type appliedState struct {
 	epochs     []Epoch
 	producers  map[int64]*producer
 	clockTime  int64 // time of the latest clock entry, Unix ms
+	untimedEnd int64 // end offset of the last entry with a batch that has no timestamp, or 0
 	segments   segmentIndex
 	compaction compactionState
 
@@ -245,6 +246,7 @@ func (p *Partition) applyRecords(e tailEntry) {
 	})
 	if untimed {
 		largest = -1
+		p.untimedEnd = e.next
 	}
 	p.segments.addEntry(e.index, e.header.BaseOffset, e.next, len(e.data)-HeaderBytes, segmentTimes{largest, largest})
 	p.segments.limitDirtySegments(p.compaction.Upto)

@@ -6,6 +6,12 @@ package partition
 //
 // While the oldest records are only in the bucket, TierPlan.RetentionStartOffset applies instead.
 func (p *Partition) RetentionStartOffset(policy Policy, now int64) int64 {
+	return p.RetentionStartOffsetWith(policy, now, ExpiryRange{})
+}
+
+// RetentionStartOffsetWith is like RetentionStartOffset, but also uses the result of a search that
+// PlanExpirySearch requested. The policy may have changed since then.
+func (p *Partition) RetentionStartOffsetWith(policy Policy, now int64, expired ExpiryRange) int64 {
 	if p.LocalStart() > p.start {
 		return p.start
 	}
@@ -13,7 +19,8 @@ func (p *Partition) RetentionStartOffset(policy Policy, now int64) int64 {
 		return p.start
 	}
 	return max(p.start, p.imports.limitRetention(policy, func(policy Policy) int64 {
-		return p.expiredOffset(policy.RetentionMS, policy.RetentionBytes, now, p.next)
+		to := p.expiredOffset(policy.RetentionMS, policy.RetentionBytes, now, p.next)
+		return expired.extend(to, now, policy.RetentionMS)
 	}))
 }
 

@@ -2,8 +2,9 @@ package partition
 
 // Tags of the optional snapshot sections. Each tag is followed by the section's fields.
 const (
-	remoteSection = 2
-	importSection = 3
+	remoteSection  = 2
+	importSection  = 3
+	untimedSection = 4
 )
 
 // writeSections writes the sections that differ from their zero state, in tag order.
@@ -16,6 +17,9 @@ func (p *Partition) writeSections(w *varintWriter) {
 		w.put(importSection)
 		p.imports.write(w)
 	}
+	if p.untimedEnd > 0 {
+		w.put(untimedSection, p.untimedEnd)
+	}
 }
 
 // readSections decodes the remainder of a snapshot.
@@ -26,6 +30,8 @@ func (p *Partition) readSections(r *varintReader) {
 			p.imports = readImportState(r)
 		case remoteSection:
 			p.remote = readRemoteState(r)
+		case untimedSection:
+			p.untimedEnd = r.next()
 		default:
 			r.bad = true
 		}

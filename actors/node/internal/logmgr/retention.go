@@ -5,10 +5,16 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
+// maintenanceTimeout limits the time for which unresponsive replicas delay a retention pass.
+const maintenanceTimeout = time.Second
+
 // RunRetention periodically instructs local leaders to apply retention and expire idle producers,
-// until the node stops. It does not wait for the replicas.
+// until the node stops.
 func (mgr *Manager) RunRetention() {
 	interval := mgr.nodeCtx.Settings().Millis("log.retention.check.interval.ms")
 	mgr.Clock.Measure() // initializes the offset used by Clock.At
@@ -30,21 +36,60 @@ func (mgr *Manager) expireState(deleteRecords bool) {
 	if !now.Confirmed {
 		expiration = 0 // prevents writing a timestamp to the log
 	}
+	pending := make(map[storage.RaftGroupID]*pendingMaintenance)
 	mgr.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
 		policy := mgr.nodeCtx.Image().RetentionPolicy(t)
 		policy.Delete = policy.Delete && deleteRecords
-		ref.Send(&replica.Maintain{
-			Policy:           policy,
-			Now:              now.MS, // 0 disables time-based retention; size-based retention still applies
-			EnforceRetention: true,
-			Expiration:       expiration,
-			Done: func(t replica.MaintenanceResult) {
-				if t.NewLogStart >= 0 {
-					mgr.nodeCtx.Log.Info("retention deleted records",
-						"topic", p.Topic, "partition", p.Index, "log_start", t.NewLogStart)
-				}
-			},
+		pending[ref.RaftGroup] = mgr.enforceRetention(p, ref, replica.Maintain{
+			Policy:     policy,
+			Now:        now.MS, // 0 disables time-based retention; size-based retention still applies
+			Expiration: expiration,
 		})
+	})
+	if deleteRecords {
+		mgr.searchExpired(pending, now.MS)
+	}
+}
+
+// pendingMaintenance receives a replica's response. The other fields are valid after done is closed.
+type pendingMaintenance struct {
+	done      chan struct{}
+	search    partition.ExpiryRange
+	searchDue bool
+}
+
+// enforceRetention sends m to the replica without waiting for the response.
+func (mgr *Manager) enforceRetention(p *metadata.Partition, ref *replica.Ref, m replica.Maintain) *pendingMaintenance {
+	pending := &pendingMaintenance{done: make(chan struct{})}
+	m.EnforceRetention = true
+	m.Done = func(t replica.MaintenanceResult) {
+		if t.NewLogStart >= 0 {
+			mgr.nodeCtx.Log.Info("retention deleted records",
+				"topic", p.Topic, "partition", p.Index, "log_start", t.NewLogStart)
+		}
+		pending.search, pending.searchDue = t.Search, t.SearchDue
+		close(pending.done)
+	}
+	ref.Send(&m)
+	return pending
+}
+
+// searchExpired runs the searches that the replicas request, one at a time, and sends them the results.
+func (mgr *Manager) searchExpired(pending map[storage.RaftGroupID]*pendingMaintenance, now int64) {
+	deadline := mgr.nodeCtx.Now().Add(maintenanceTimeout)
+	mgr.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
+		m, timeout := pending[ref.RaftGroup], max(deadline.Sub(mgr.nodeCtx.Now()), time.Millisecond)
+		if m == nil || mgr.nodeCtx.Stopped() || mgr.nodeCtx.Wait(timeout, m.done) != 0 || !m.searchDue {
+			return
+		}
+		policy := mgr.nodeCtx.Image().RetentionPolicy(t)
+		switch expired, err := ref.View().WithClass(iosched.Maintenance).FindExpired(m.search); {
+		case err != nil:
+			mgr.nodeCtx.Log.Debug("search for expired records failed; it will be retried",
+				"topic", p.Topic, "partition", p.Index, "error", err)
+		case expired.To > expired.From:
+			mgr.enforceRetention(p, ref, replica.Maintain{Policy: policy, Now: now, Expired: expired})
+		}
 	})
 }
 

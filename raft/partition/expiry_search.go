@@ -1,0 +1,36 @@
+package partition
+
+// ExpiryRange is the offset range [From, To) with a retention cutoff. In a search plan, the range contains the first
+// unexpired batch. In a search result, all batches of the range are older than the cutoff.
+type ExpiryRange struct {
+	From, To int64
+	Cutoff   int64 // oldest timestamp to retain, Unix ms
+}
+
+// PlanExpirySearch returns the range that the caller should search for expired batches, or false if the segment index
+// is sufficient. A search is due if the oldest retained segment is partly expired and may be larger than Kafka's
+// segments. A timestamp search skips batches without timestamps, so none is due while the log has such batches.
+func (p *Partition) PlanExpirySearch(policy Policy, now int64) (ExpiryRange, bool) {
+	from := p.RetentionStartOffset(policy, now)
+	i := p.segments.countBelow(from)
+	if !policy.Delete || p.LocalStart() > p.start || from < p.untimedEnd || i == len(p.segments.closed) {
+		return ExpiryRange{}, false
+	}
+	m := p.segments.closed[i]
+	if !isOlderThan(m.first, now, policy.RetentionMS) || isOlderThan(m.largest, now, policy.RetentionMS) {
+		return ExpiryRange{}, false
+	}
+	// The size of the oldest segment is unknown, so this uses the upper bound of selectMerge.
+	span, maxBytes := m.largest-m.first, max(p.segments.targetBytes, 4*p.Bytes()/(maxSegments-2))
+	due := span > maxActiveSpanMS && (span > policy.SegmentMS || maxBytes > policy.SegmentBytes)
+	return ExpiryRange{From: from, To: m.next, Cutoff: now - policy.RetentionMS}, due
+}
+
+// extend returns the end of the search result r if r continues the expired offsets below to and is itself expired
+// under the limit ms. Otherwise, it returns to.
+func (r ExpiryRange) extend(to, now, ms int64) int64 {
+	if r.From <= to && isOlderThan(r.Cutoff-1, now, ms) {
+		return max(to, r.To)
+	}
+	return to
+}
