@@ -32,7 +32,9 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 		return nil, nil
 	}
 	defer unlock()
-	o.prefetchValueLogHeaders()
+	if err := o.prefetchValueLogHeaders(); err != nil {
+		return nil, err
+	}
 	if repairs, err = repairBadgerMetadata(o.Dir); err != nil {
 		return nil, err
 	}
@@ -61,18 +63,23 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 }
 
 // prefetchValueLogHeaders starts reading the first page of each value log file. The checks and Badger
-// would otherwise wait for thousands of consecutive reads, each with readahead. They also report any
-// error.
-func (o *Options) prefetchValueLogHeaders() {
-	paths, _ := files.List(o.Dir, "*.vlog")
+// would otherwise wait for thousands of consecutive reads, each with readahead.
+func (o *Options) prefetchValueLogHeaders() error {
+	paths, err := files.List(o.Dir, "*.vlog")
+	if err != nil {
+		return err
+	}
 	o.progress.startStep("reading the value log headers", int64(len(paths)))
 	for _, path := range paths {
-		if f, err := os.Open(path); err == nil {
-			files.PrefetchRange(f, 0, logHeaderBytes)
-			_ = f.Close() // read-only
+		f, err := os.Open(path)
+		if err != nil {
+			return err
 		}
+		files.PrefetchRange(f, 0, logHeaderBytes)
+		_ = f.Close() // read-only
 		o.progress.advance(1)
 	}
+	return nil
 }
 
 // recoverManifest validates the manifest, resolves an interrupted last change and returns the table
