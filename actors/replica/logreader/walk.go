@@ -67,12 +67,16 @@ func (l *Log) collectFrom(index uint64, offset int64, r *batchCollector) error {
 }
 
 // startIndexFor returns the index of the entry that contains offset, or of the first uncompacted
-// entry if offset was compacted.
+// entry if offset was compacted. It may instead return a preceding entry without records.
 func (l *Log) startIndexFor(offset int64) (uint64, error) {
 	if l.shared != nil && offset >= l.src.Cleaned.Upto {
 		if index := l.shared.bookmarks.lookupIndex(offset); index >= l.src.First && index <= l.src.LastRecordsIndex {
 			return index, nil
 		}
+	}
+	if offset == 0 && l.src.Cleaned.Upto == 0 { // No record precedes it, so no search is necessary.
+		first, _ := l.searchBounds(func(a anchor) bool { return a.offset > 0 })
+		return first, nil
 	}
 	return l.findEntry(max(offset, l.src.Cleaned.Upto))
 }
