@@ -37,36 +37,41 @@ var countBounds = []struct {
 	}},
 }
 
-// Warm-up, a buffer flush or the periodic work of a starved node can raise the counts of one sample,
-// and an election can abort a cluster's run. A regression affects all samples.
 const (
-	maxCountSamples  = 4
-	maxCountClusters = 3
+	// Warm-up, a buffer flush or the periodic work of a starved node can only raise the counts of a sample,
+	// whereas a regression raises those of all samples. The bounds therefore apply to the minimum.
+	countSamples = 3
+	// An election aborts a run before it has a result.
+	maxCountRuns = 3
 )
 
 func TestOperationCountsStayWithinBounds(t *testing.T) {
 	o := &options{Volume: &volume.Model{}}
 	for _, c := range countBounds {
 		t.Run(c.workload, func(t *testing.T) {
-			measure := func(h *Host) (err error) {
+			var lowest costs
+			measure := func(h *Host) error {
 				// Buffer sizes follow the memory budget, whose default depends on the machine.
 				target := o.startFixed(t.Context(), h, findFixedWorkload(c.workload), cluster.Set("memory", "2GiB"))
-				for range maxCountSamples {
+				for i := range countSamples {
 					got := measureCosts([]*fixedTarget{target}, c.operations, 1)[0]
 					t.Log(formatCosts(got))
-					if err = checkBounds(got, c.want); err == nil {
-						break
+					if i == 0 {
+						lowest = got
+					}
+					for title, v := range got {
+						lowest[title] = min(lowest[title], v)
 					}
 				}
 				target.killNodes()
-				return err
+				return nil
 			}
 			err := withHost(measure)
-			for i := 1; i < maxCountClusters && err != nil; i++ {
-				t.Logf("retrying on a new cluster: %v", err)
+			for i := 1; i < maxCountRuns && err != nil; i++ {
+				t.Logf("the run was aborted: %v", err)
 				err = withHost(measure)
 			}
-			if err != nil {
+			if err := errors.Join(err, checkBounds(lowest, c.want)); err != nil {
 				t.Error(err)
 			}
 		})
