@@ -97,17 +97,17 @@ func (l *loader) readLost() error {
 	return nil
 }
 
-// RequireVersions marks each given replica suspect if its record is older than the given transaction. It
-// must be called before the first write.
-func (s *Store) RequireVersions(versions map[storage.ReplicaID]uint64) error {
-	s.writer.Lock()
-	defer s.writer.Unlock()
+// checkUnreplayed keeps the replicas suspect whose WAL records were skipped. Otherwise, restoring a corrupt
+// file would return them to service without these writes (invariant 6), and free their staged packs.
+func (s *Store) checkUnreplayed() error {
+	versions, err := s.options.WAL.RetainedVersions()
+	if err != nil {
+		return err
+	}
 	return s.view(s.version, func(txn *badger.Txn) error {
 		for r, version := range versions {
 			if item, err := txn.Get(replicaKey('H', r)); err != nil || item.Version() < version {
-				s.mu.Lock()
 				s.markSuspect(r, fmt.Errorf("%w: an earlier startup could not replay its WAL records", storage.ErrCorrupt))
-				s.mu.Unlock()
 			}
 		}
 		return nil

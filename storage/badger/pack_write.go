@@ -65,6 +65,8 @@ func (s *Store) acceptsExtents() bool { return s.extents.enabled && s.isIndexLoa
 func (s *Store) startExtentReclaimer() {
 	if len(s.suspect) == 0 && len(s.index.corrupt) == 0 && !s.lost { // otherwise the index may be incomplete
 		s.extents.dir.ReleaseUnreferenced()
+	} else {
+		s.reclaim.releaseExtents = s.extents.dir.HoldUnreferenced()
 	}
 	s.extents.dir.StartReclaimer(s.options.Logger, s.options.Fatal, func() bool {
 		return !s.extents.enabled || s.spareBytes() <= 0

@@ -34,6 +34,8 @@ type reclaimState struct {
 
 	// corruptAtOpen lists the replicas that may have lost keys. It is constant once the index is loaded.
 	corruptAtOpen []storage.ReplicaID
+	// releaseExtents, if set with corruptAtOpen, releases the unreferenced extents.
+	releaseExtents func()
 
 	mu      sync.Mutex
 	closing bool
@@ -118,7 +120,7 @@ func (r referencedRanges) addMetadata(txn *badger.Txn) error {
 	return nil
 }
 
-// releaseUnreferencedValues releases the values that died before Open. It fails while the index may
+// releaseUnreferencedValues releases the values and extents that died before Open. It fails while the index may
 // lack keys, because such a value could be the only copy of a record (invariant 24).
 func (s *Store) releaseUnreferencedValues() error {
 	for _, r := range s.reclaim.corruptAtOpen {
@@ -129,8 +131,12 @@ func (s *Store) releaseUnreferencedValues() error {
 	s.mu.RLock()
 	hasReplicas := len(s.records)+len(s.removed) > 0
 	s.mu.RUnlock()
-	if hasReplicas { // otherwise the entire index may be lost
-		s.reclaim.space.ReleaseUnreferenced()
+	if !hasReplicas { // the entire index may be lost
+		return nil
+	}
+	s.reclaim.space.ReleaseUnreferenced()
+	if release := s.reclaim.releaseExtents; release != nil {
+		release()
 	}
 	return nil
 }

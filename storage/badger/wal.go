@@ -21,6 +21,9 @@ type WAL interface {
 	Scan(from uint64) (recovered, maxSeen uint64, err error)
 	// StagedPacks returns the packs to which the replayable records refer, after Scan.
 	StagedPacks() []StagedPack
+	// RetainedVersions returns the version of each replica's last write in the segments that an earlier
+	// Open could not replay completely.
+	RetainedVersions() (map[storage.ReplicaID]uint64, error)
 }
 
 func (o *Options) walFiles() []string {
@@ -47,11 +50,14 @@ func (s *Store) checkRecoveredVersion(recorded floorState) error {
 	if maxSeen > recorded.number {
 		recorded.number, recorded.known = maxSeen, true
 	}
-	err := s.checkFloor(recovered, recorded)
-	if err == nil && s.options.WAL != nil {
-		s.retainStaged(s.options.WAL.StagedPacks())
+	if err := s.checkFloor(recovered, recorded); err != nil || s.options.WAL == nil {
+		return err
 	}
-	return err
+	if err := s.checkUnreplayed(); err != nil {
+		return err
+	}
+	s.retainStaged(s.options.WAL.StagedPacks())
+	return nil
 }
 
 // walWasEmpty reports whether the NODE file shows that the previous run left no unflushed writes.

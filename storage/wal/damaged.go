@@ -41,17 +41,16 @@ func (s *Store) retainUnreplayed() error {
 	return files.SyncDir(s.dir)
 }
 
-// checkUnreplayed keeps the replicas suspect whose writes were skipped. Otherwise, restoring a corrupt file
-// would return them to service without these writes (invariant 6).
-func (s *Store) checkUnreplayed() error {
-	records, err := readIntactRecords(s.dir, unreplayedPrefix+"*")
+// RetainedVersions implements badger.WAL.
+func (l *recoveredLog) RetainedVersions() (map[storage.ReplicaID]uint64, error) {
+	records, err := readIntactRecords(l.dir, unreplayedPrefix+"*")
 	versions := make(map[storage.ReplicaID]uint64)
 	for _, r := range records {
 		for _, a := range r.Appends {
 			versions[a.State.Replica] = r.Version
 		}
 	}
-	return errors.Join(err, s.base.RequireVersions(versions))
+	return versions, err
 }
 
 // eraseUnreplayed deletes the retained segments once no replica is suspect.

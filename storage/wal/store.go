@@ -121,9 +121,6 @@ func Open(o badger.Options) (*Store, error) {
 
 // replayAndFlush writes the recovered WAL records to Badger.
 func (s *Store) replayAndFlush(f *recoveredLog) error {
-	if err := s.checkUnreplayed(); err != nil {
-		return err
-	}
 	if s.base.LostWrites() || len(f.records) == 0 {
 		return nil
 	}

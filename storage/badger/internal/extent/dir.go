@@ -139,13 +139,36 @@ func (d *Dir) Retain(l Location) error {
 
 // ReleaseUnreferenced releases all space that was not retained, such as the appends of uncommitted
 // transactions. It may be called once, directly after the last call to Retain.
-func (d *Dir) ReleaseUnreferenced() {
+func (d *Dir) ReleaseUnreferenced() { d.HoldUnreferenced()() }
+
+// HoldUnreferenced is like ReleaseUnreferenced, but protects the space from reclamation and erasure
+// until the first call of release. Usage omits it in the meantime.
+func (d *Dir) HoldUnreferenced() (release func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	held, heldBytes := make(map[uint32]blockSet), make(map[uint32]int64)
 	for number, f := range d.files {
 		allocated := min(f.size, files.AllocatedBytes(d.filePath(number)))
-		d.addDeadLocked(number, max(0, allocated-f.live.bytes()))
+		heldBytes[number] = max(0, allocated-f.live.bytes())
+		held[number] = f.live.complement(blocksFor(f.size))
+		for _, r := range held[number] {
+			f.live.add(r)
+		}
 	}
+	return sync.OnceFunc(func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		for number, ranges := range held {
+			f := d.files[number]
+			if f == nil { // It had no unreferenced space, and has expired.
+				continue
+			}
+			for _, r := range ranges {
+				f.live.remove(r)
+			}
+			d.addDeadLocked(number, heldBytes[number])
+		}
+	})
 }
 
 // Release allows the space of the extents to be freed. Later reads of them may fail or return
