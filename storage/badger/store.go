@@ -107,7 +107,7 @@ func Open(o Options) (*Store, error) {
 }
 
 func (o *Options) open() (*Store, error) {
-	if err := CheckFormat(o.Dir); err != nil {
+	if err := cmp.Or(CheckFormat(o.Dir), checkSalvageFinished(o.Dir)); err != nil {
 		return nil, err
 	}
 	// An interrupted quarantine is recognized by the missing directory. Creating the directory first would
@@ -131,6 +131,19 @@ func (o *Options) open() (*Store, error) {
 		return nil, errors.Join(err, f.close())
 	}
 	return s, nil
+}
+
+// PartialSuffix is appended to the directory name of a store while a salvage writes it.
+const PartialSuffix = ".partial"
+
+// checkSalvageFinished prevents an empty store from taking the place of a salvaged store.
+func checkSalvageFinished(dir string) error {
+	_, storeErr := os.Stat(dir)
+	if _, err := os.Stat(dir + PartialSuffix); err == nil && storeErr != nil {
+		return fmt.Errorf("`troupe salvage` has not finished: wait for it, or delete %s and run it again",
+			dir+PartialSuffix)
+	}
+	return nil
 }
 
 // syncPathOfNewStore makes the path to dir durable, unless an earlier Open has done so and then

@@ -50,7 +50,7 @@ func (p *Plan) Write(ctx context.Context) error {
 	if err := p.checkDestination(); err != nil {
 		return err
 	}
-	partial := filepath.Join(p.to, "store.partial")
+	partial := filepath.Join(p.to, "store"+badger.PartialSuffix)
 	for _, step := range []func() error{
 		func() error { return p.writeStore(ctx, partial) },
 		func() error { return p.verifyStore(ctx, partial) },
