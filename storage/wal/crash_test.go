@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const replicas = 3
@@ -81,10 +83,32 @@ func crashImage(t *testing.T, s *Store) (dir string) {
 	if err := s.waitForFlush(); err != nil {
 		t.Fatal(err)
 	}
-	return copyDir(t, dirOf(s))
+	// Compaction and reclamation continue, and a copy that overlaps them is not the state at any one time.
+	polltest.Until(t, "no file changes during the copy", func() bool {
+		before := fileSizes(t, dirOf(s))
+		dir = copyDir(t, dirOf(s))
+		return maps.Equal(before, fileSizes(t, dirOf(s)))
+	})
+	return dir
 }
 
-// copyDir returns a sparse copy of a directory.
+// fileSizes returns the size of each file in dir, by name.
+func fileSizes(t *testing.T, dir string) map[string]int64 {
+	t.Helper()
+	all, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sizes := make(map[string]int64)
+	for _, f := range all {
+		if info, err := f.Info(); err == nil {
+			sizes[f.Name()] = info.Size()
+		}
+	}
+	return sizes
+}
+
+// copyDir returns a sparse copy of a directory. It skips files that are deleted concurrently.
 func copyDir(t *testing.T, from string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -100,6 +124,9 @@ func copyDir(t *testing.T, from string) (dir string) {
 			continue
 		}
 		src, err := os.Open(filepath.Join(from, f.Name()))
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
