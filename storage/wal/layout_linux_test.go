@@ -224,8 +224,7 @@ func TestLayoutBoundsColdReadAmplification(t *testing.T) {
 
 func TestLayoutBoundsWritesToManyBusyPartitions(t *testing.T) {
 	const total = 48 * mib
-	const limit = 2.5 // the WAL and the value log
-	for _, size := range []int{16_000, 2000} {
+	for size, limit := range map[int]float64{16_000: 2.2, 2000: 2.5} { // the WAL and the value log
 		f := newLayoutFixture(t, true)
 		f.segments.grown = [2]int64{total, total} // exclude the zeros, which are written only once
 		io := countIO(t, func() {
