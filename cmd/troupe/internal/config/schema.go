@@ -161,7 +161,7 @@ var Settings = []Setting{
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "disk.erasure.deadline", Group: "Disk", Default: formatDuration(startup.DefaultErasureDeadline),
 		Doc: "Time within which deleted records are removed from the files in data.dir; at least 10s. " +
-			"The node scans its log index twice per deadline, so large nodes need several hours.",
+			"The node runs two erasure passes per deadline, and each briefly delays writes.",
 		validate: validateErasureDeadline},
 	{Name: "disk.scrub.interval", Group: "Disk", Default: formatDuration(startup.DefaultScrubInterval),
 		Doc: "Interval between scrub passes, which read all stored data to detect corruption while " +
