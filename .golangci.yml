@@ -54,6 +54,7 @@ linters:
             - "!${base-path}/actors/node/**"
             - "!${base-path}/actors/replica/**"
             - "!${base-path}/actors/transport/**"
+            - "!${base-path}/cmd/troupe/internal/salvage/**"
             - "!${base-path}/cmd/troupe/internal/storagecmd/**"
             - "!${base-path}/e2e/**"
             - "!${base-path}/raft/**"
