@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 const (
@@ -155,7 +156,7 @@ func (v *verifier) search(b batch.Batch) {
 // scanCommitted calls visit for the committed data batches in a prefix of [from, to), and returns
 // the end of that prefix.
 func scanCommitted(l *logreader.Log, from, to int64, visit func(batch.Batch)) (int64, error) {
-	limits := logreader.Limits{MaxBytes: verifyReadBytes, MinOne: true, Upto: min(to, l.LastStable)}
+	limits := logreader.Limits{MaxBytes: verifyReadBytes, MinOne: true, Upto: min(to, l.LastStable), Class: iosched.Scrub}
 	for reads := 0; reads < verifyReads && from < limits.Upto; reads++ {
 		chunks, aborted, err := l.ReadCommitted(from, limits)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
@@ -26,6 +27,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/iosched"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
@@ -40,11 +42,27 @@ func (stubNode) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint6
 func (stubNode) RefreshMembers(*replica.Ref, uint64)                               {}
 func (stubNode) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error)  { panic(err) }
 
+// fetchCounter counts the reads in the Fetch I/O class.
+type fetchCounter struct {
+	storage.Store
+	reads atomic.Int64
+}
+
+func (c *fetchCounter) ReadEntries(
+	r storage.ReplicaID, lo, hi, maxBytes uint64, o storage.ReadOptions,
+) ([]*raftpb.Entry, error) {
+	if o.Class == iosched.Fetch {
+		c.reads.Add(1)
+	}
+	return c.Entries(r, lo, hi, maxBytes)
+}
+
 // testHost is a Host with one leader replica and an in-memory share coordinator.
 type testHost struct {
 	*testing.T
 	*Host
 	target              Target
+	store               *fetchCounter
 	coordinator         *sharestate.Coordinator
 	coordinatorLock     actors.Semaphore // guards coordinator
 	failing             atomic.Bool      // all state commands fail
@@ -71,6 +89,7 @@ func newTestHost(t *testing.T) *testHost {
 	})
 	d := &testHost{
 		T:                   t,
+		store:               &fetchCounter{Store: store},
 		coordinator:         sharestate.New(sharestate.Config{}),
 		coordinatorLock:     actors.NewSemaphore(),
 		lockMS:              time.Hour.Milliseconds(),
@@ -109,7 +128,7 @@ func newTestHost(t *testing.T) *testHost {
 		Self:      1,
 		Members:   replica.Members{{Replica: own, Node: 1}},
 		State:     found.State,
-		Store:     store,
+		Store:     d.store,
 		Node:      stubNode{log},
 		Now:       func() int64 { return time.Now().UnixMilli() },
 		Tracer:    d.spans.tracer,
@@ -712,4 +731,16 @@ func TestMemoryLimitRetainsLocks(t *testing.T) {
 	}
 	d.join("b")
 	d.checkBatches("b fetches while a holds the locks", d.fetch("b", 100))
+}
+
+func TestBacklogIsReadInFetchIOClass(t *testing.T) {
+	h := newTestHost(t)
+	for range 4 { // exceeds the replica's tail cache
+		h.append([]batch.Record{{Value: make([]byte, 768<<10)}}, func(replica.AppendResult) {})
+		h.produce(1)
+	}
+	h.join("a")
+	if acquired := h.fetch("a", 1); len(acquired) == 0 || h.store.reads.Load() == 0 {
+		t.Errorf("acquired %v with %d reads in the Fetch class, want both", acquired, h.store.reads.Load())
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 // Settings is the group configuration at the time of a request.
@@ -138,7 +139,7 @@ func (r *FetchRequest) run(now int64, p *actor) {
 func (r *FetchRequest) readAndAcquire(
 	now int64, p *actor, v *replica.View, out *FetchResult,
 ) (more bool, _ *protocol.Error) {
-	limits := logreader.Limits{MaxBytes: r.MaxBytes, MinOne: true, Upto: v.HighWatermark}
+	limits := logreader.Limits{MaxBytes: r.MaxBytes, MinOne: true, Upto: v.HighWatermark, Class: iosched.Fetch}
 	if r.ReadCommitted {
 		limits.Upto = v.LastStable
 	}
