@@ -2,6 +2,7 @@ package salvage
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -239,5 +240,23 @@ func TestCorruptionCostsOnlyDamagedRecords(t *testing.T) {
 				t.Errorf("want %d records missing at startup, %d after salvage, and %q", c.atStartup, c.afterSalvage, c.report)
 			}
 		})
+	}
+}
+
+func TestFailedWritePreventsStartupUntilRepeated(t *testing.T) {
+	f := newFixture(t, false, 2)
+	plan, err := NewPlan(Options{Dir: f.closed.write(t), To: t.TempDir(), Progress: io.Discard})
+	must(t, err)
+	defer plan.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := plan.Write(ctx); !errors.Is(err, context.Canceled) {
+		t.Fatalf("got %v, want a cancellation", err)
+	}
+	if _, err := startNode(t, plan.to, f.extents); err == nil || !strings.Contains(err.Error(), "has not finished") {
+		t.Fatalf("got %v at startup, want an error about the unfinished salvage", err)
+	}
+	if missing := f.runSalvaged(t, plan); len(missing) > 0 {
+		t.Errorf("%d records are missing after the second attempt", len(missing))
 	}
 }

@@ -21,6 +21,9 @@ import (
 // reportFileName is the copy of the report in the new data directory.
 const reportFileName = "salvage-report.txt"
 
+// partialName is the store's directory until it is complete. While it exists, a node does not start.
+const partialName = "store" + badger.PartialSuffix
+
 // checkDestination returns an error unless the new directory is unused and outside the source.
 func (p *Plan) checkDestination() error {
 	source, statErr := os.Stat(filepath.Dir(p.storeDir))
@@ -37,8 +40,9 @@ func (p *Plan) checkDestination() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+	unfinished, _ := os.ReadDir(filepath.Join(p.to, partialName)) // empty after a failed attempt
 	for _, e := range entries {
-		if e.Name() != "lost+found" {
+		if e.Name() != "lost+found" && (e.Name() != partialName || len(unfinished) > 0) {
 			return fmt.Errorf("%s is not empty: choose a new directory", p.to)
 		}
 	}
@@ -46,11 +50,12 @@ func (p *Plan) checkDestination() error {
 }
 
 // Write creates and verifies the new data directory. The store appears there only when it is complete.
+// After a failure, an empty partial store remains, so that a node cannot start there without its data.
 func (p *Plan) Write(ctx context.Context) error {
 	if err := p.checkDestination(); err != nil {
 		return err
 	}
-	partial := filepath.Join(p.to, "store"+badger.PartialSuffix)
+	partial := filepath.Join(p.to, partialName)
 	for _, step := range []func() error{
 		func() error { return p.writeStore(ctx, partial) },
 		func() error { return p.verifyStore(ctx, partial) },
@@ -60,7 +65,7 @@ func (p *Plan) Write(ctx context.Context) error {
 		func() error { return files.SyncDir(p.to) },
 	} {
 		if err := step(); err != nil {
-			return errors.Join(fmt.Errorf("write %s: %w", p.to, err), os.RemoveAll(partial))
+			return errors.Join(fmt.Errorf("write %s: %w", p.to, err), os.RemoveAll(partial), os.Mkdir(partial, 0o750))
 		}
 	}
 	return nil
