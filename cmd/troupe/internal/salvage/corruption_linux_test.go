@@ -229,7 +229,7 @@ func TestCorruptionCostsOnlyDamagedRecords(t *testing.T) {
 		{"bit in a table", f.closed, ".sst", "H", 1, 0, 0, "No records are lost"},
 		{"byte in a table", f.closed, ".sst", "H", 0xff, wholeNode, 0, ".sst: "},
 		{"bit in the metadata", f.crashed, ".vlog", "flush2", 1, wholeNode, 0, "No records are lost"},
-		{"byte in the metadata", f.crashed, ".vlog", "flush2", 0xff, wholeNode, 0, "ACLs"},
+		{"byte in the metadata", f.crashed, ".vlog", "flush2", 0xff, wholeNode, 0, "access may be restored"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

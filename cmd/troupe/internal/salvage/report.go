@@ -48,12 +48,16 @@ func (p *Plan) Report() string {
 	for _, r := range p.replicas {
 		count[r.action]++
 	}
-	return fmt.Sprintf("Replicas of node %d in %s: %d intact, %d to rewrite, %d unusable.\n",
+	report := fmt.Sprintf("Replicas of node %d in %s: %d intact, %d to rewrite, %d unusable.\n",
 		p.store.Node.NodeID, p.storeDir, count[copyLog], count[rewriteLog], count[quarantine]) +
 		formatSection("Corrupt files", p.store.Problems()) +
 		formatSection("Not salvaged, because other nodes have copies from which to rebuild them", p.leftToPeers) +
 		cmp.Or(formatSection("Lost", p.Losses), "\nNo records are lost.\n") +
 		formatSection("Stale state", p.StaleState)
+	if p.rewound { // last, because the sections can have a line for each partition
+		report += "\nWarning: revoked access may be restored. Review the ACLs, users and tokens before clients connect.\n"
+	}
+	return report
 }
 
 // formatSection returns a heading with indented lines, or "" if there are no lines.
