@@ -25,7 +25,7 @@ var (
 	firstSeed   = flag.Uint64("seed", 0, "seed of its first case")
 )
 
-// damage is a change to a range of a file.
+// damage is a change to a file range.
 type damage struct {
 	file     string
 	from, to int
@@ -46,7 +46,7 @@ func (s storeImage) withDamage(d damage) storeImage {
 func (s storeImage) randomDamage(random *rand.Rand) damage {
 	byType := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(s)) {
-		if len(s[name].data) > 20 { // more than the header of a log
+		if len(s[name].data) > 20 { // more than the log header
 			kind := filepath.Ext(strings.TrimSuffix(name, ".backup"))
 			byType[kind] = append(byType[kind], name)
 		}

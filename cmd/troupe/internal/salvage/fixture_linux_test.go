@@ -47,7 +47,7 @@ type storedFile struct {
 	size int64
 }
 
-// storeImage holds the files of a store by their path within the data directory.
+// storeImage holds the store files by their path within the data directory.
 type storeImage map[string]storedFile
 
 func readImage(dir string) (storeImage, error) {

@@ -34,7 +34,7 @@ type Options struct {
 	Progress io.Writer // receives a line every few seconds
 }
 
-// Plan describes the result of a salvage. It is not safe for concurrent use.
+// Plan describes the salvage result. It is not safe for concurrent use.
 type Plan struct {
 	// Losses describes the records that the new directory lacks or may lack.
 	Losses []string
@@ -65,7 +65,7 @@ type replicaPlan struct {
 	rewrite func(index, term uint64, put func([]byte) error) (snapshot []byte, _ error)
 }
 
-// action is the treatment of a replica.
+// action specifies how Write handles a replica.
 type action int
 
 const (
@@ -245,7 +245,7 @@ func (p *Plan) planRewrite(r *replicaPlan, part *metadata.Partition) error {
 	s, err := partition.PlanSalvage(partition.DamagedLog{
 		Snapshot: checkpoint.Machine, Applied: checkpoint.Index, Last: r.State.Last.Index,
 		EndUnknown: r.mayLackLatestEntries(part),
-		// A coordinator with stale state could complete them with the decision of an earlier transaction.
+		// A coordinator with stale state could complete them with an earlier transaction's decision.
 		DropOpen: p.txnStateLost,
 		Scan: func(from uint64, f func(index, term uint64, data []byte) error) error {
 			return r.Scan(from, func(e *raftpb.Entry) error { return f(e.GetIndex(), e.GetTerm(), raft.Payload(e)) })

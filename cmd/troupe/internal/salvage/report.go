@@ -19,7 +19,7 @@ func (p *Plan) addStalef(name, format string, args ...any) {
 	p.StaleState = append(p.StaleState, name+": "+fmt.Sprintf(format, args...))
 }
 
-// describeLoss reports the losses of a rewritten partition.
+// describeLoss reports a rewritten partition's losses.
 func (p *Plan) describeLoss(name string, topic *metadata.Topic, loss partition.SalvageLoss) {
 	before := len(p.Losses)
 	for _, r := range loss.Lost {

@@ -192,7 +192,7 @@ func (p *Plan) verifyStore(ctx context.Context, dir string) error {
 }
 
 const (
-	writeBytes         = 16 << 20 // target size of a transaction
+	writeBytes         = 16 << 20 // target transaction size
 	entryOverheadBytes = 128      // memory per entry, without its data
 	// minFreeBytes covers a transaction with the largest entry. The store would wait on a full disk.
 	minFreeBytes = 256 << 20
