@@ -13,10 +13,11 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 )
 
-// Maintenance runs in a background job, so that writes never wait for a read. The job finds
+// Maintenance runs in a background job, so that writes do not wait for reads. The job finds
 // obsolete packs and reads the packs that must be rewritten. It does not modify Badger: the writer
 // commits its result with a later transaction, and then starts the next job. A result never becomes
-// invalid, because the entries of an epoch are immutable. Losing a result loses no data.
+// invalid, because the entries of an epoch are immutable. Losing a result loses no data. Only
+// overdue merging delays a transaction; see stallForMerging.
 const (
 	// MinPackBytes is the average size below which consecutive packs are merged. At this size, a
 	// cold read loads 1.5 times the data.
@@ -41,6 +42,7 @@ type maintenanceState struct {
 	fragments     map[storage.ReplicaID]*fragments // at the end of each log
 	merges        mergeState
 	appendedBytes int64 // since the last job started
+	smallBytes    int64 // the part of appendedBytes that will need merging
 }
 
 // taskQueues holds tasks in the order of their execution.
@@ -107,7 +109,8 @@ func (s *Store) startMaintenance() {
 		return
 	}
 	j := &maintenanceJob{done: make(chan struct{}), tasks: m.queued, obsolete: make(map[string]packRef)}
-	j.maxBytes, m.appendedBytes = s.jobByteLimit(), 0
+	j.maxBytes = s.jobByteLimit()
+	m.appendedBytes, m.smallBytes = 0, 0
 	started := s.reclaim.goUnlessClosing(s.options.Fatal, func() {
 		j.run(&j.tasks.required)
 		if optional {

@@ -20,12 +20,35 @@ const (
 	expiryRounds = 15
 	// maxJobScannedKeys limits the search of one job. The first round after Open visits all packs.
 	maxJobScannedKeys = 64 << 10
+	// maxMergeStall limits the delay of one transaction, so that a slow read cannot stop the writes.
+	maxMergeStall = time.Second
 )
 
 // mergeState is owned by the writer.
 type mergeState struct {
 	cursors   map[storage.ReplicaID]*mergeCursor
 	lastRound time.Time
+	overdue   bool // an earlier round was unfinished when the last round started
+}
+
+func (m *maintenanceState) countAppendedPack(bytes int64) {
+	m.appendedBytes += bytes
+	if bytes < smallPackBytes {
+		m.smallBytes += bytes
+	}
+}
+
+// stallForMerging waits for the running job if merging is overdue and new small packs could outgrow the
+// job. On a saturated store, the next transaction starts before the job ends, so the backlog would grow
+// without limit. Writes to the WAL continue until the other write buffer is full.
+func (m *maintenanceState) stallForMerging() {
+	if m.job == nil || !m.merges.overdue || m.smallBytes < baseJobBytes {
+		return
+	}
+	select {
+	case <-m.job.done:
+	case <-time.After(maxMergeStall):
+	}
 }
 
 // mergeCursor is the progress of merging in one generation of a log. The positions are entry indexes.
@@ -73,12 +96,14 @@ func (s *Store) scheduleMerges() {
 	}
 	previous := m.cursors
 	m.cursors, m.lastRound = make(map[storage.ReplicaID]*mergeCursor, len(s.records)), time.Now()
+	m.overdue = false
 	for r, h := range s.records {
 		log, c := h.logRange(h.State.Generation), previous[r]
 		if c == nil || c.generation != log.generation {
 			c = &mergeCursor{generation: log.generation, starts: [2]uint64{log.from, log.from}}
 		}
 		m.cursors[r] = c
+		m.overdue = m.overdue || c.busy
 		if due := c.startRound(log); due.count() > 1 {
 			c.busy = true
 			s.maintenance.queued.optional = append(s.maintenance.queued.optional, s.mergeTask(r, c, due))

@@ -82,8 +82,9 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 	}
 	for i := range packs {
 		s.trackFragments(packs[i].packRef)
-		s.maintenance.appendedBytes += int64(packs[i].bytes)
+		s.maintenance.countAppendedPack(int64(packs[i].bytes))
 	}
+	s.maintenance.stallForMerging()
 	job := s.takeResult()
 	s.mappedBytes += valueLogBytes(packs) + job.bytes
 	relocated := s.planRelocations(updates, job.relocated)

@@ -1,0 +1,35 @@
+package badger
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestTransactionStallsOnlyForOverdueMerging(t *testing.T) {
+	const small, short = 32 << 10, maxMergeStall / 4
+	for name, c := range map[string]struct {
+		overdue             bool
+		packBytes, appended int64
+		job, want           time.Duration
+	}{
+		"overdue":     {true, small, baseJobBytes, short, short},
+		"slow read":   {true, small, baseJobBytes, time.Hour, maxMergeStall},
+		"on schedule": {false, small, baseJobBytes, short, 0},
+		"few appends": {true, small, baseJobBytes - small, short, 0},
+		"large packs": {true, smallPackBytes, baseJobBytes, short, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := maintenanceState{job: &maintenanceJob{done: make(chan struct{})}, merges: mergeState{overdue: c.overdue}}
+			defer time.AfterFunc(c.job, func() { close(m.job.done) }).Stop()
+			for range c.appended / c.packBytes {
+				m.countAppendedPack(c.packBytes)
+			}
+			start := time.Now()
+			m.stallForMerging()
+			if got := time.Since(start); got != c.want {
+				t.Errorf("%s: stalled for %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
