@@ -21,8 +21,12 @@ type reclaimState int
 const (
 	reclaimDelayed reclaimState = iota // the small lane waits for ReclaimDelay without a write
 	reclaimDue                         // the bulk lane performs cleanup steps
-	reclaimDone                        // until the next write
+	reclaimDone                        // until the next write or reclaimInterval
 )
+
+// reclaimInterval is the time between the cleanups of an idle store. Merging and relocation become due with
+// time, and no transaction would commit them.
+const reclaimInterval = 10 * time.Second
 
 // action is the next step of a lane.
 type action int
@@ -72,10 +76,18 @@ func (wr *Writer) update(f func()) {
 // run is the goroutine of a lane. It exits after Close or a store failure.
 func (wr *Writer) run(l Lane) {
 	defer close(wr.lanes[l].done)
+	var reclaimTicks <-chan time.Time
+	if l == BulkLane {
+		reclaimTicks = time.Tick(reclaimInterval)
+	}
 	for {
 		switch next, g := wr.takeAction(l); next {
 		case actionWait:
-			<-wr.lanes[l].wake
+			select {
+			case <-wr.lanes[l].wake:
+			case <-reclaimTicks:
+				wr.advanceReclaim(reclaimDone, reclaimDue)
+			}
 		case actionCommit:
 			wr.commit(l, g)
 			// Complete after the callbacks, or the other lane could acknowledge a later write first.

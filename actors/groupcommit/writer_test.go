@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -13,7 +14,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
-	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 var bootstrapPosition = storage.Position{Index: 10, Term: 5}
@@ -178,20 +178,28 @@ func TestCloseCommitsQueuedWrites(t *testing.T) {
 }
 
 func TestIdleWriterReclaimsSpace(t *testing.T) {
-	g := newGatedStore()
-	g.reclaimSteps.Store(5)
-	j := New(g, Options{Fatal: noFatal(t), ReclaimDelay: time.Millisecond})
-	polltest.Until(t, "space is reclaimed", func() bool {
-		return g.reclaimCalls.Load() == 5
-	}) // cleanup also runs at startup
-	g.reclaimSteps.Store(3)
-	j.Write(Write{Append: bootstrapAppend(1)})
-	g.allowWrite()
-	polltest.Until(t, "space is reclaimed", func() bool { return g.reclaimCalls.Load() == 8 })
-	j.Close()
-	if n := g.reclaimCalls.Load(); n != 8 {
-		t.Fatalf("Reclaim was called %d times, want 8", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		g := newGatedStore()
+		expectCallsAfter := func(idle time.Duration, want int) {
+			t.Helper()
+			<-time.After(idle)
+			synctest.Wait()
+			if got := int(g.reclaimCalls.Load()); got != want {
+				t.Errorf("Reclaim was called %d times, want %d", got, want)
+			}
+		}
+		g.reclaimSteps.Store(5)
+		j := New(g, Options{Fatal: noFatal(t), ReclaimDelay: time.Millisecond})
+		defer j.Close()
+		expectCallsAfter(time.Millisecond, 5) // at startup
+		g.reclaimSteps.Store(3)
+		j.Write(Write{Append: bootstrapAppend(1)})
+		g.allowWrite()
+		expectCallsAfter(time.Millisecond, 8)
+		g.reclaimSteps.Store(2) // become due without a write
+		expectCallsAfter(reclaimInterval/2, 8)
+		expectCallsAfter(reclaimInterval/2, 10)
+	})
 }
 
 // With concurrent submitters, each replica's writes are acknowledged in order and only once
