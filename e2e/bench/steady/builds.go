@@ -97,8 +97,11 @@ func (c *buildComparison) addBuild(name, arg string) (err error) {
 }
 
 func (c *buildComparison) run(ctx context.Context, o *options, args []string) error {
-	if c.rounds < 1 || c.Turns < 1 {
-		return errors.New("--rounds and --turns must be positive")
+	if c.rounds < 1 || c.Turns < 1 || len(c.only) == 0 {
+		return errors.New("--rounds and --turns must be positive, and --only must name a workload")
+	}
+	if c.controls && c.rounds < minRounds {
+		return fmt.Errorf("the controls need %d rounds: raise --rounds or pass --controls=false", minRounds)
 	}
 	err := checkNames("--only", c.only, fixedWorkloadNames()...)
 	for _, arg := range args {
@@ -117,6 +120,9 @@ func (c *buildComparison) run(ctx context.Context, o *options, args []string) er
 		for _, name := range c.only {
 			start := time.Now()
 			if err := c.runRound(ctx, o, findFixedWorkload(name)); err != nil {
+				if len(c.Builds[0].Rounds) == 0 { // An invalid setting would also fail all later rounds.
+					return fmt.Errorf("%s: %w", name, err)
+				}
 				c.Failures = append(c.Failures, fmt.Sprintf("%s: round %d failed: %v", name, round+1, err))
 			}
 			Logf("round %d, %s: %.0f s", round+1, name, time.Since(start).Seconds())

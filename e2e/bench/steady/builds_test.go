@@ -1,6 +1,7 @@
 package steady
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -54,5 +55,19 @@ func TestInjectedWorkIsNotCountedAsOperations(t *testing.T) {
 	})}
 	if operations := len(interleave([]*fixedTarget{target}, 100, 2)[0]); operations != 200 || calls != 206 {
 		t.Errorf("got %d operations with %d calls, want 200 with 206", operations, calls)
+	}
+}
+
+func TestBuildsRejectsInvalidFlagsBeforeMeasuring(t *testing.T) {
+	for flag, value := range map[string]string{"--only": "", "--rounds": "1", "--dir": "/missing"} {
+		for _, name := range []string{"E2E_BIN", "TMPDIR"} { // set by the command
+			t.Setenv(name, os.Getenv(name))
+		}
+		c := buildsCommand()
+		c.SilenceErrors = true
+		c.SetArgs([]string{"--out", t.TempDir(), flag + "=" + value, "missing-binary"})
+		if err := c.Execute(); err == nil || !strings.Contains(err.Error(), flag) {
+			t.Errorf("%s=%s: got %v, want an error that names the flag", flag, value, err)
+		}
 	}
 }

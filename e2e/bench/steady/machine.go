@@ -89,7 +89,7 @@ type Versions struct {
 func readVersions(binary string) (v Versions, err error) {
 	b, err := buildinfo.ReadFile(binary)
 	if err != nil {
-		return v, fmt.Errorf("--binary: %w", err)
+		return v, fmt.Errorf("read the troupe binary: %w", err)
 	}
 	v.Go, v.Troupe = b.GoVersion, b.Main.Version
 	for _, s := range b.Settings {

@@ -44,6 +44,9 @@ func (o *options) newCommand(name, summary string, run func(context.Context) err
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
+			if _, err := os.Stat(o.dir); err != nil {
+				return fmt.Errorf("--dir: %w", err)
+			}
 			err := errors.Join(os.Setenv("E2E_BIN", o.binary), os.Setenv("TMPDIR", o.dir), os.MkdirAll(o.out, 0o755))
 			if err != nil {
 				return err
