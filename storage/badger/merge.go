@@ -55,8 +55,9 @@ func (m *maintenanceState) stallForMerging() {
 type mergeCursor struct {
 	generation uint32
 	rounds     int
-	starts     [2]uint64 // log start at the last two multiples of expiryRounds, oldest first
-	end        uint64    // log end in the previous round
+	starts     [2]uint64  // log start at the last two multiples of expiryRounds, oldest first
+	end        uint64     // log end in the previous round
+	due        indexRange // entries that were old enough in the latest round
 
 	next    uint64 // the earlier entries are merged or skipped
 	skipped uint64 // end of the entries that were skipped because they should expire
@@ -64,14 +65,19 @@ type mergeCursor struct {
 	busy    bool   // a task is unfinished
 }
 
-// startRound returns the entries of log to merge in this round.
-func (c *mergeCursor) startRound(log indexRange) indexRange {
+// startRound determines the entries of log that are due.
+func (c *mergeCursor) startRound(log indexRange) {
 	c.rounds++
 	if c.rounds%expiryRounds == 0 {
 		c.starts = [2]uint64{c.starts[1], log.from}
 	}
-	due := indexRange{log.generation, 2*log.from - min(c.starts[0], log.from), min(c.end, log.to)}
+	c.due = indexRange{log.generation, 2*log.from - min(c.starts[0], log.from), min(c.end, log.to)}
 	c.end = log.to
+}
+
+// takeDue returns the due entries that no task has covered. It returns none while a task is unfinished.
+func (c *mergeCursor) takeDue() indexRange {
+	due := c.due
 	if c.busy || due.count() == 0 {
 		return indexRange{}
 	}
@@ -104,10 +110,16 @@ func (s *Store) scheduleMerges() {
 		}
 		m.cursors[r] = c
 		m.overdue = m.overdue || c.busy
-		if due := c.startRound(log); due.count() > 1 {
-			c.busy = true
-			s.maintenance.queued.optional = append(s.maintenance.queued.optional, s.mergeTask(r, c, due))
-		}
+		c.startRound(log)
+		s.queueMerge(r, c)
+	}
+}
+
+func (s *Store) queueMerge(r storage.ReplicaID, c *mergeCursor) {
+	due := c.takeDue()
+	if due.count() > 1 {
+		c.busy = true
+		s.maintenance.queued.optional = append(s.maintenance.queued.optional, s.mergeTask(r, c, due))
 	}
 }
 
@@ -117,7 +129,10 @@ func (s *Store) mergeTask(r storage.ReplicaID, c *mergeCursor, due indexRange) t
 	return func(j *maintenanceJob) bool {
 		group, complete := s.findMergeGroup(j, r, due)
 		if !complete {
-			j.onCommit = append(j.onCommit, func() { c.next, c.busy = max(due.from, group.from), false })
+			j.onCommit = append(j.onCommit, func() {
+				c.next, c.busy = max(due.from, group.from), false
+				s.queueMerge(r, c) // for the rounds that started during this task
+			})
 			return true
 		}
 		if group.isWorthMerging() {

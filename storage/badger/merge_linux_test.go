@@ -90,7 +90,8 @@ func TestMergeSkipsEntriesThatExpireSoon(t *testing.T) {
 			if active {
 				log.from, log.to = log.from+100, log.to+100
 			}
-			due := c.startRound(log)
+			c.startRound(log)
+			due := c.takeDue()
 			if active && round > expiryRounds && due.count() != want {
 				t.Fatalf("retention %d, round %d: merged %d entries, want %d", retainedRounds, round, due.count(), want)
 			}
@@ -158,4 +159,30 @@ func TestMergeDuringReadIsRetried(t *testing.T) {
 		}
 		mustClose(t, s)
 	}
+}
+
+func TestOverdueMergeContinuesWithMissedRounds(t *testing.T) {
+	const size = storage.MaxPackBytes / 32
+	s, l := openForMerging(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+	defer mustClose(t, s)
+	want := writePacks(t, s, l, 33, size)
+	runMergeRounds(t, s, 1)
+	want = append(want, writePacks(t, s, l, 32, size)...)
+	m := &s.maintenance.merges
+	for _, overdue := range []bool{false, true} { // no job runs between these rounds
+		m.lastRound = time.Time{}
+		s.scheduleMerges()
+		if m.overdue != overdue {
+			t.Errorf("overdue is %t, want %t", m.overdue, overdue)
+		}
+	}
+	reclaimAll(t, s)
+	if n := countPacks(t, s, 1); n != 3 {
+		t.Errorf("got %d packs without another round, want two merged packs and the last", n)
+	}
+	runMergeRounds(t, s, 1)
+	if m.overdue {
+		t.Error("merging is overdue after it has caught up")
+	}
+	checkLog(t, s, 1, want)
 }
