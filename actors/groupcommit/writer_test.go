@@ -182,7 +182,7 @@ func TestIdleWriterReclaimsSpace(t *testing.T) {
 		g := newGatedStore()
 		expectCallsAfter := func(idle time.Duration, want int) {
 			t.Helper()
-			<-time.After(idle)
+			time.Sleep(idle) //nolint:forbidigo // advances the fake clock
 			synctest.Wait()
 			if got := int(g.reclaimCalls.Load()); got != want {
 				t.Errorf("Reclaim was called %d times, want %d", got, want)
