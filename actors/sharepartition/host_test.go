@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
@@ -27,8 +26,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/iosched"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest"
 )
 
 // stubNode hosts a single-replica Raft group and discards outgoing messages.
@@ -42,27 +41,12 @@ func (stubNode) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint6
 func (stubNode) RefreshMembers(*replica.Ref, uint64)                               {}
 func (stubNode) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error)  { panic(err) }
 
-// fetchCounter counts the reads in the Fetch I/O class.
-type fetchCounter struct {
-	storage.Store
-	reads atomic.Int64
-}
-
-func (c *fetchCounter) ReadEntries(
-	r storage.ReplicaID, lo, hi, maxBytes uint64, o storage.ReadOptions,
-) ([]*raftpb.Entry, error) {
-	if o.Class == iosched.Fetch {
-		c.reads.Add(1)
-	}
-	return c.Entries(r, lo, hi, maxBytes)
-}
-
 // testHost is a Host with one leader replica and an in-memory share coordinator.
 type testHost struct {
 	*testing.T
 	*Host
 	target              Target
-	store               *fetchCounter
+	store               *storagetest.FetchCounter
 	coordinator         *sharestate.Coordinator
 	coordinatorLock     actors.Semaphore // guards coordinator
 	failing             atomic.Bool      // all state commands fail
@@ -89,7 +73,7 @@ func newTestHost(t *testing.T) *testHost {
 	})
 	d := &testHost{
 		T:                   t,
-		store:               &fetchCounter{Store: store},
+		store:               &storagetest.FetchCounter{Store: store},
 		coordinator:         sharestate.New(sharestate.Config{}),
 		coordinatorLock:     actors.NewSemaphore(),
 		lockMS:              time.Hour.Milliseconds(),
@@ -740,7 +724,7 @@ func TestBacklogIsReadInFetchIOClass(t *testing.T) {
 		h.produce(1)
 	}
 	h.join("a")
-	if acquired := h.fetch("a", 1); len(acquired) == 0 || h.store.reads.Load() == 0 {
-		t.Errorf("acquired %v with %d reads in the Fetch class, want both", acquired, h.store.reads.Load())
+	if acquired := h.fetch("a", 1); len(acquired) == 0 || h.store.Reads.Load() == 0 {
+		t.Errorf("acquired %v with %d reads in the Fetch class, want both", acquired, h.store.Reads.Load())
 	}
 }
