@@ -290,7 +290,8 @@ func TestExtentLossMakesOnlyAffectedReplicaSuspect(t *testing.T) {
 		},
 		"another pack": func(_ *testing.T, dir string, x []packRef) error {
 			path := extentPath(dir, x[0])
-			return errors.Join(os.Remove(path), os.Symlink(extent.FileName(1), path))
+			other, err := os.ReadFile(filepath.Join(filepath.Dir(path), extent.FileName(1)))
+			return errors.Join(err, os.WriteFile(path, other, 0o600))
 		},
 		"entry 21 is missing": func(t *testing.T, dir string, x []packRef) error {
 			return deleteKey(t, dir, x[1].key())
