@@ -24,8 +24,8 @@ const (
 	reclaimDone                        // until the next write or reclaimInterval
 )
 
-// reclaimInterval is the time between the cleanups of an idle store. Merging and relocation become due with
-// time, and no transaction would commit them.
+// reclaimInterval is the cleanup interval while the store is idle. Merging and relocation become
+// due with time, and no transaction would commit them.
 const reclaimInterval = 10 * time.Second
 
 // action is the next step of a lane.

@@ -12,16 +12,17 @@ import (
 // files.
 const mappedBytes = 96 << 20
 
-// The heap may grow by 1/gcHeadroomDivisor of the memory budget, up to maxGCHeadroomBytes, beyond Go's
-// default target. Otherwise, bulk writes to a node with a small live heap cause frequent collections.
+// The heap may grow by 1/gcHeadroomDivisor of the memory budget, up to maxGCHeadroomBytes, beyond
+// Go's default target. Otherwise, bulk writes to a node with a small live heap cause frequent
+// collections.
 const (
 	gcHeadroomDivisor  = 32
 	maxGCHeadroomBytes = 64 << 20
 )
 
-// limitMemory configures the garbage collector for a budget, unless GOMEMLIMIT is set. The soft limit
-// leaves room for mapped files, and 10% of bytes for other memory that Go does not track, such as kernel
-// stacks and socket buffers.
+// limitMemory configures the garbage collector for a budget, unless GOMEMLIMIT is set. The soft
+// limit leaves room for mapped files, and 10% of bytes for other memory that Go does not track,
+// such as kernel stacks and socket buffers.
 func limitMemory(bytes int64, log *slog.Logger) {
 	if bytes == 0 || os.Getenv("GOMEMLIMIT") != "" {
 		return
@@ -33,8 +34,9 @@ func limitMemory(bytes int64, log *slog.Logger) {
 	log.Info("applied memory budget", "limit_mib", bytes>>20)
 }
 
-// maintainGCHeadroom raises the heap target by about the given bytes, now and after every collection. The
-// soft memory limit takes precedence. A constant GOGC would also multiply the size of a large heap.
+// maintainGCHeadroom raises the heap target by about the given bytes, now and after every
+// collection. The soft memory limit takes precedence. A constant GOGC would also enlarge large
+// heaps proportionally.
 func maintainGCHeadroom(bytes int64) {
 	const minBaseBytes = 4 << 20 // the runtime's minimum heap size
 

@@ -38,9 +38,9 @@ func (m *maintenanceState) countAppendedPack(bytes int64) {
 	}
 }
 
-// stallForMerging waits for the running job if merging is overdue and new small packs could outgrow the
-// job. On a saturated store, the next transaction starts before the job ends, so the backlog would grow
-// without limit. Writes to the WAL continue until the other write buffer is full.
+// stallForMerging waits for the running job if merging is overdue and new small packs could outgrow
+// the job. On a saturated store, the next transaction starts before the job ends, so the backlog
+// would grow without limit. Writes to the WAL continue until the other write buffer is full.
 func (m *maintenanceState) stallForMerging() {
 	if m.job == nil || !m.merges.overdue || m.smallBytes < baseJobBytes {
 		return
@@ -75,7 +75,8 @@ func (c *mergeCursor) startRound(log indexRange) {
 	c.end = log.to
 }
 
-// takeDue returns the due entries that no task has covered. It returns none while a task is unfinished.
+// takeDue returns the due entries that no task has covered. It returns none while a task is
+// unfinished.
 func (c *mergeCursor) takeDue() indexRange {
 	due := c.due
 	if c.busy || due.count() == 0 {

@@ -9,7 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
-// FetchCounter is a Store that counts the reads in the Fetch I/O class. It is safe for concurrent use.
+// FetchCounter is a Store that counts the reads in the Fetch I/O class. It is safe for concurrent
+// use.
 type FetchCounter struct {
 	storage.Store
 	Reads atomic.Int64

@@ -21,7 +21,8 @@ import (
 // reportFileName is the copy of the report in the new data directory.
 const reportFileName = "salvage-report.txt"
 
-// partialName is the store's directory until it is complete. While it exists, a node does not start.
+// partialName is the store's directory until it is complete. While it exists, a node does not
+// start.
 const partialName = "store" + badger.PartialSuffix
 
 // checkDestination returns an error unless the new directory is unused and outside the source.
@@ -49,8 +50,9 @@ func (p *Plan) checkDestination() error {
 	return err
 }
 
-// Write creates and verifies the new data directory. The store appears there only when it is complete.
-// After a failure, an empty partial store remains, so that a node cannot start there without its data.
+// Write creates and verifies the new data directory. The store appears there only when it is
+// complete. After a failure, an empty partial store remains, so that a node cannot start there
+// without its data.
 func (p *Plan) Write(ctx context.Context) error {
 	if err := p.checkDestination(); err != nil {
 		return err
