@@ -9,6 +9,7 @@ var nodeSettings = map[string]Visibility{
 	"bulk.advertised":                      Private,
 	"bulk.listen":                          Private,
 	"console.enabled":                      Public,
+	"console.prometheus.url":               PrivateURL,
 	"control.advertised":                   Private,
 	"control.listen":                       Private,
 	"data.dir":                             Private,
