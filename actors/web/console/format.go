@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"html/template"
+	"strconv"
 	"strings"
 	"time"
 
@@ -11,7 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
-// templateFuncs are the functions available to the console templates.
+// templateFuncs are the functions available to the console templates. Their parameters are
+// typed, so that templatetest can check every call.
 var templateFuncs = template.FuncMap{
 	"duration": formatDuration, "timeLag": formatTimeLag, "printable": func(s string) string {
 		return escapeControlChars(s, false)
@@ -24,10 +26,11 @@ var templateFuncs = template.FuncMap{
 	"lagChart": lagChart, "timeLagAt": lag.Partition.TimeLag, "topicsOf": topicsOf, "editQuotaURL": editQuotaURL,
 	"setting": formatSetting, "attrs": formatAttrs, "unixMilli": time.UnixMilli,
 	"sections": func() []section { return sections },
-	"bytes":    formatBytes, "count": formatCount, "since": formatAge, "ms": func(ms int64) string {
+	"bytes":    formatBytes, "since": formatAge, "ms": func(ms int64) string {
 		return formatDuration(time.Duration(ms) * time.Millisecond)
 	},
-	"join": func(all []string) string { return strings.Join(all, ", ") }, "plural": pluralize,
+	"join":  func(all []string) string { return strings.Join(all, ", ") },
+	"count": formatCount[int], "count64": formatCount[int64], "plural": pluralize[int], "plural64": pluralize[int64],
 	"percent":   func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) },
 	"isCommand": func(s string) bool { return strings.HasPrefix(s, "troupe ") },
 	"timestamp": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") },
@@ -69,8 +72,8 @@ func formatBytes(n int64) string {
 }
 
 // formatCount formats an integer with narrow spaces as thousands separators.
-func formatCount(n any) string {
-	s := fmt.Sprint(n)
+func formatCount[T int | int64](n T) string {
+	s := strconv.FormatInt(int64(n), 10)
 	first := 0
 	if s[0] == '-' {
 		first = 1
@@ -82,11 +85,11 @@ func formatCount(n any) string {
 }
 
 // formatCountOrDash is like formatCount but returns a dash for negative (unknown) values.
-func formatCountOrDash(n any) string {
-	if s := formatCount(n); s[0] != '-' {
-		return s
+func formatCountOrDash(n int64) string {
+	if n < 0 {
+		return "–"
 	}
-	return "–"
+	return formatCount(n)
 }
 
 // formatRate formats a per-second rate, or a dash if it is negative (unknown).
@@ -101,8 +104,8 @@ func formatRate(n float64) string {
 }
 
 // pluralize formats a count with its noun, such as "1 node" or "2 nodes".
-func pluralize(n any, noun string) string {
-	if fmt.Sprint(n) != "1" {
+func pluralize[T int | int64](n T, noun string) string {
+	if n != 1 {
 		noun += "s"
 	}
 	return formatCount(n) + "\u00a0" + noun

@@ -2,8 +2,12 @@ package console
 
 import (
 	"reflect"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/web/internal/templatetest"
 )
 
@@ -35,5 +39,24 @@ func TestTemplatesTypeCheck(t *testing.T) {
 		}).Check(); err != nil {
 			t.Errorf("%s:\n%v", name, err)
 		}
+	}
+}
+
+func TestResetPreviewCells(t *testing.T) {
+	view := &resetView{group: &group{}, Rows: adminclient.ResetPlan{
+		{Target: adminclient.Target{Offset: 7}, Committed: new(int64(1234))},
+		{Target: adminclient.Target{Offset: 5000}, Committed: new(int64(0))},
+		{Target: adminclient.Target{Offset: 0}},
+	}}
+	var page strings.Builder
+	if err := templates()["reset"].Execute(&page, &pageData{Body: view}); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, cell := range regexp.MustCompile(`<td class="n">([^<]*)`).FindAllStringSubmatch(page.String(), -1) {
+		got = append(got, cell[1])
+	}
+	if want := []string{"1\u202f234", "7", "0", "5\u202f000", "–", "0"}; !slices.Equal(got, want) {
+		t.Errorf("got committed and new offsets %q, want %q", got, want)
 	}
 }

@@ -21,8 +21,9 @@ type Page struct {
 	Any       reflect.Type // dynamic type of fields declared as any, or nil
 }
 
-// Check returns an error for each unknown field or method and each function call with invalid
-// arguments. Recursive templates and methods with arguments are not supported.
+// Check returns an error for each unknown field or method, each function call with invalid or
+// untyped arguments, and each printed value that has no text form, such as a pointer or a struct.
+// Recursive templates and methods with arguments are not supported.
 func (p Page) Check() error {
 	var errs []error
 	scope{Page: p, errs: &errs}.checkTemplate(p.Template.Name(), p.Data)
@@ -74,7 +75,10 @@ func (s scope) checkList(l *parse.ListNode) {
 	for _, n := range l.Nodes {
 		switch n := n.(type) {
 		case *parse.ActionNode:
-			s.pipelineType(n.Pipe)
+			t := s.pipelineType(n.Pipe)
+			if len(n.Pipe.Decl) == 0 {
+				s.checkPrintable(n, t)
+			}
 		case *parse.TemplateNode:
 			s.checkTemplate(n.Name, s.pipelineType(n.Pipe))
 		case *parse.IfNode:
@@ -84,6 +88,16 @@ func (s scope) checkList(l *parse.ListNode) {
 		case *parse.RangeNode:
 			s.childScope().checkBranch(&n.BranchNode)
 		}
+	}
+}
+
+// checkPrintable reports a type that would be printed as an address or in Go syntax.
+func (s scope) checkPrintable(node parse.Node, t reflect.Type) {
+	if t == nil || comparisonKind(t) != reflect.Invalid {
+		return
+	}
+	if !t.Implements(reflect.TypeFor[fmt.Stringer]()) && !t.Implements(reflect.TypeFor[error]()) {
+		s.errorf(node, "cannot print %v", t)
 	}
 }
 
@@ -227,7 +241,10 @@ func (s scope) callType(name *parse.IdentifierNode, args []reflect.Type) reflect
 		return nil
 	}
 	for i, t := range args {
-		if in := f.In(i); t != nil && !t.AssignableTo(in) && t != reflect.PointerTo(in) {
+		switch in := f.In(i); {
+		case in == reflect.TypeFor[any]():
+			s.errorf(name, "%s has an untyped parameter", name)
+		case t != nil && !t.AssignableTo(in) && t != reflect.PointerTo(in):
 			s.errorf(name, "%s takes %v, not %v", name, in, t)
 		}
 	}
@@ -250,6 +267,9 @@ func (s scope) builtinType(name *parse.IdentifierNode, args []reflect.Type) refl
 	case ident == "len" && n == 1 && slices.Contains(kindsWithLen, args[0].Kind()):
 		return reflect.TypeFor[int]()
 	case ident == "print", ident == "printf":
+		for _, t := range args {
+			s.checkPrintable(name, t)
+		}
 		return reflect.TypeFor[string]()
 	}
 	s.errorf(name, "%s does not accept %v", name, args)

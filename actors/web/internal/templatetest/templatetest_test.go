@@ -18,6 +18,7 @@ type frame struct {
 	Rows   []*row
 	Err    error
 	Share  float64
+	Offset *int64
 	Titled titled
 }
 
@@ -27,7 +28,10 @@ type titled struct{ row }
 func (*titled) Name() string { return "another" }
 
 func TestCheckFindsErrorsInEveryBranch(t *testing.T) {
-	functions := template.FuncMap{"upper": strings.ToUpper, "first": func(all []*row) *row { return all[0] }}
+	functions := template.FuncMap{
+		"upper": strings.ToUpper, "first": func(all []*row) *row { return all[0] },
+		"count": func(any) string { return "" },
+	}
 	for text, want := range map[string]string{
 		`{{range $i, $r := .Rows}}{{$i}}{{upper $r.Name}}{{.Name | upper}}{{$.Body.At}}{{else}}{{len .Rows}}{{end}}`: "",
 		`{{define "x"}}{{.Name}}{{end}}{{with first .Rows}}{{template "x" .}}{{end}}{{(first .Rows).At}}`:            "",
@@ -48,7 +52,7 @@ func TestCheckFindsErrorsInEveryBranch(t *testing.T) {
 		`{{range .Body}}{{end}}`: "is not a slice",
 		`{{if false}}{{template "missing" .}}{{end}}`: "no template",
 
-		`{{if and (ge .Share 0.0) (eq (len .Rows) 1 2) (not .Err)}}{{or .Body.Name 0}}{{end}}`: "",
+		`{{if and (ge .Share 0.0) (eq (len .Rows) 1 2) (not .Err)}}{{or .Body.Name "-"}}{{end}}`: "",
 
 		`{{.Titled.Name}}`: "has a method Name",
 		`{{.Err.Name}}`:    "error has no field Name",
@@ -59,6 +63,11 @@ func TestCheckFindsErrorsInEveryBranch(t *testing.T) {
 		`{{if ge .Share 0}}{{end}}`:     "ge does not accept [float64 int]",
 		`{{if eq .Body.Name 0}}{{end}}`: "eq does not accept [string int]",
 		`{{len .Share}}`:                "len does not accept",
+
+		`{{.Err}}{{print .Share}}`: "",
+		`{{count .Offset}}`:        "count has an untyped parameter",
+		`{{print .Offset}}`:        "cannot print *int64",
+		`{{.Rows}}`:                "cannot print []*templatetest.row",
 	} {
 		page := Page{
 			template.Must(template.New("page").Funcs(functions).Parse(text)), functions, reflect.TypeFor[frame](),
