@@ -8,8 +8,6 @@ import (
 	"log"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strings"
 
 	"github.com/grafana/grafana-foundation-sdk/go/cog"
 	"github.com/grafana/grafana-foundation-sdk/go/cog/variants"
@@ -18,68 +16,41 @@ import (
 	"github.com/grafana/grafana-foundation-sdk/go/prometheus"
 	"github.com/grafana/grafana-foundation-sdk/go/stat"
 	"github.com/grafana/grafana-foundation-sdk/go/timeseries"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/dashboards"
 )
 
 func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: dashboards DIRECTORY")
 	}
-	for _, b := range boards {
-		if err := b.write(os.Args[1]); err != nil {
-			log.Fatalf("write dashboard %s: %v", b.name, err)
+	for _, b := range dashboards.All {
+		if err := writeBoard(b, os.Args[1]); err != nil {
+			log.Fatalf("write dashboard %s: %v", b.Name, err)
 		}
 	}
 }
 
-// board defines a dashboard.
-type board struct {
-	name, title, description string
-	filter                   filter  // optional
-	stats, graphs            []panel // one row of current values, then time series
-}
-
-// filter is a dashboard variable that lists the values of a metric's label.
-type filter struct{ name, metric, label string }
-
-type panel struct {
-	title, unit, description string
-	queries                  []query
-	thresholds               []dashboard.Threshold
-}
-
-// query is a PromQL expression without the cluster matcher, which selectCluster adds.
-type query struct{ legend, expr string }
-
-func newPanel(title, unit, description string, queries ...query) panel {
-	return panel{title: title, unit: unit, description: description, queries: queries}
-}
-
-// threshold colors values at or above limit. Add thresholds in ascending order.
-func (p panel) threshold(color string, limit float64) panel {
-	p.thresholds = append(p.thresholds, dashboard.Threshold{Color: color, Value: &limit})
-	return p
-}
-
 var datasource = common.DataSourceRef{Type: new("prometheus"), Uid: new("${datasource}")}
 
-func (b board) write(dir string) error {
+func writeBoard(b dashboards.Board, dir string) error {
 	// Unlike the v2 schema, the classic schema works in all supported Grafana versions.
-	d := dashboard.NewDashboardBuilder("Troupe · "+b.title).Uid("troupe-"+b.name).Description(b.description).
+	d := dashboard.NewDashboardBuilder("Troupe · "+b.Title).Uid("troupe-"+b.Name).Description(b.Description).
 		Tags([]string{"troupe"}).Time("now-1h", "now").Refresh("30s").Tooltip(dashboard.DashboardCursorSyncCrosshair).
 		Link(dashboard.NewDashboardLinkBuilder("Dashboards").Type(dashboard.DashboardLinkTypeDashboards).
 			Tags([]string{"troupe"}).AsDropdown(true).IncludeVars(true).KeepTime(true)).
 		WithVariable(dashboard.NewDatasourceVariableBuilder("datasource").Type("prometheus")).
-		WithVariable(filter{"cluster", "troupe_build_info", "cluster_id"}.variable())
-	if f := b.filter; f.name != "" {
-		f.metric = selectCluster(f.metric)
+		WithVariable(variable(dashboards.Filter{Name: "cluster", Metric: "troupe_build_info", Label: "cluster_id"}))
+	if f := b.Filter; f.Name != "" {
+		f.Metric = dashboards.SelectCluster(f.Metric)
 		// The pattern .* also matches aggregated series, which lack the label.
-		d.WithVariable(f.variable().Multi(true).IncludeAll(true).AllValue(".*"))
+		d.WithVariable(variable(f).Multi(true).IncludeAll(true).AllValue(".*"))
 	}
-	for i, p := range b.stats {
-		d.WithPanel(p.stat().Id(uint32(1 + i)).Span(uint32(24 / len(b.stats))).Height(4))
+	for i, p := range b.Stats {
+		d.WithPanel(statPanel(p).Id(uint32(1 + i)).Span(uint32(24 / len(b.Stats))).Height(4))
 	}
-	for i, p := range b.graphs {
-		d.WithPanel(p.graph().Id(uint32(1 + len(b.stats) + i)).Span(12).Height(8))
+	for i, p := range b.Graphs {
+		d.WithPanel(graphPanel(p).Id(uint32(1 + len(b.Stats) + i)).Span(12).Height(8))
 	}
 	model, err := d.Build()
 	if err != nil {
@@ -89,102 +60,56 @@ func (b board) write(dir string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, b.name+".json"), append(text, '\n'), 0o644)
+	return os.WriteFile(filepath.Join(dir, b.Name+".json"), append(text, '\n'), 0o644)
 }
 
-func (f filter) variable() *dashboard.QueryVariableBuilder {
-	return dashboard.NewQueryVariableBuilder(f.name).Datasource(datasource).
-		Query(dashboard.StringOrMap{String: new(fmt.Sprintf("label_values(%s, %s)", f.metric, f.label))}).
+func variable(f dashboards.Filter) *dashboard.QueryVariableBuilder {
+	return dashboard.NewQueryVariableBuilder(f.Name).Datasource(datasource).
+		Query(dashboard.StringOrMap{String: new(fmt.Sprintf("label_values(%s, %s)", f.Metric, f.Label))}).
 		Refresh(dashboard.VariableRefreshOnTimeRangeChanged).Sort(dashboard.VariableSortAlphabeticalAsc)
 }
 
-// stat uses an instant query, so that a stopped cluster shows "No data" instead of its last value.
-// Grafana displays missing data in the base color, so the base color is neutral.
-func (p panel) stat() *stat.PanelBuilder {
+// statPanel uses an instant query, so that a stopped cluster shows "No data" instead of its last
+// value. Grafana displays missing data in the base color, so the base color is neutral.
+func statPanel(p dashboards.Panel) *stat.PanelBuilder {
 	steps := []dashboard.Threshold{{Color: "text"}}
-	if len(p.thresholds) > 0 {
+	if len(p.Thresholds) > 0 {
 		steps = append(steps, dashboard.Threshold{Color: "green", Value: new(0.0)})
 	}
-	return stat.NewPanelBuilder().Title(p.title).Description(p.description).Unit(p.unit).Datasource(datasource).
-		Targets(p.targets((*prometheus.DataqueryBuilder).Instant)).NoValue("No data").
+	return stat.NewPanelBuilder().Title(p.Title).Description(p.Description).Unit(p.Unit).Datasource(datasource).
+		Targets(targets(p, (*prometheus.DataqueryBuilder).Instant)).NoValue("No data").
 		ReduceOptions(common.NewReduceDataOptionsBuilder().Calcs([]string{"last"})).
 		GraphMode(common.BigValueGraphModeNone).Orientation(common.VizOrientationAuto).
-		Thresholds(p.thresholdsAbove(steps...))
+		Thresholds(thresholdsAbove(p, steps...))
 }
 
-func (p panel) graph() *timeseries.PanelBuilder {
-	g := timeseries.NewPanelBuilder().Title(p.title).Description(p.description).Unit(p.unit).Datasource(datasource).
-		Targets(p.targets((*prometheus.DataqueryBuilder).Range)).Min(0).
+func graphPanel(p dashboards.Panel) *timeseries.PanelBuilder {
+	g := timeseries.NewPanelBuilder().Title(p.Title).Description(p.Description).Unit(p.Unit).Datasource(datasource).
+		Targets(targets(p, (*prometheus.DataqueryBuilder).Range)).Min(0).
 		Legend(common.NewVizLegendOptionsBuilder().ShowLegend(true).DisplayMode(common.LegendDisplayModeList).
 			Placement(common.LegendPlacementBottom)).
 		Tooltip(common.NewVizTooltipOptionsBuilder().Mode(common.TooltipDisplayModeMulti).
 			Sort(common.SortOrderDescending))
-	if len(p.thresholds) > 0 {
-		g.Thresholds(p.thresholdsAbove(dashboard.Threshold{Color: "green"})).
+	if len(p.Thresholds) > 0 {
+		g.Thresholds(thresholdsAbove(p, dashboard.Threshold{Color: "green"})).
 			ThresholdsStyle(common.NewGraphThresholdsStyleConfigBuilder().Mode(common.GraphThresholdsStyleModeDashed))
 	}
 	return g
 }
 
-func (p panel) thresholdsAbove(base ...dashboard.Threshold) *dashboard.ThresholdsConfigBuilder {
-	return dashboard.NewThresholdsConfigBuilder().Mode(dashboard.ThresholdsModeAbsolute).
-		Steps(append(base, p.thresholds...))
+func thresholdsAbove(p dashboards.Panel, steps ...dashboard.Threshold) *dashboard.ThresholdsConfigBuilder {
+	for _, t := range p.Thresholds {
+		steps = append(steps, dashboard.Threshold{Color: t.Color, Value: &t.Limit})
+	}
+	return dashboard.NewThresholdsConfigBuilder().Mode(dashboard.ThresholdsModeAbsolute).Steps(steps)
 }
 
-func (p panel) targets(
-	setType func(*prometheus.DataqueryBuilder) *prometheus.DataqueryBuilder,
+func targets(
+	p dashboards.Panel, setType func(*prometheus.DataqueryBuilder) *prometheus.DataqueryBuilder,
 ) (all []cog.Builder[variants.Dataquery]) {
-	for i, q := range p.queries {
+	for i, q := range p.Queries {
 		all = append(all, setType(prometheus.NewDataqueryBuilder()).RefId(string(rune('A'+i))).
-			Expr(selectCluster(q.expr)).LegendFormat(q.legend))
+			Expr(dashboards.SelectCluster(q.Expr)).LegendFormat(q.Legend))
 	}
 	return all
-}
-
-var selectorStart = regexp.MustCompile(`\btroupe_\w+\{?`)
-
-// selectCluster restricts every selector in expr to the selected cluster.
-func selectCluster(expr string) string {
-	return selectorStart.ReplaceAllStringFunc(expr, func(s string) string {
-		if strings.HasSuffix(s, "{") {
-			return s + `cluster_id="$cluster", `
-		}
-		return s + `{cluster_id="$cluster"}`
-	})
-}
-
-// aggregate applies an aggregation operator by the comma-separated labels, which form the legend.
-func aggregate(operator, labels, expr string) query {
-	if labels == "" {
-		return query{expr: fmt.Sprintf("%s(%s)", operator, expr)}
-	}
-	legend := "{{" + strings.ReplaceAll(labels, ", ", "}} {{") + "}}"
-	return query{legend, fmt.Sprintf("%s by (%s) (%s)", operator, labels, expr)}
-}
-
-func sumBy(labels, expr string) query { return aggregate("sum", labels, expr) }
-func maxBy(labels, expr string) query { return aggregate("max", labels, expr) }
-func rateBy(labels, counter string) query {
-	return sumBy(labels, "rate("+counter+"[$__rate_interval])")
-}
-
-func quantileBy(labels string, percentile int, buckets string) query {
-	rates := rateBy(strings.TrimSuffix("le, "+labels, ", "), buckets)
-	expr := fmt.Sprintf("histogram_quantile(%g, %s)", float64(percentile)/100, rates.expr)
-	return query{sumBy(labels, "").legend, expr}.named(fmt.Sprint("p", percentile))
-}
-
-// meanBy returns the mean of a histogram, given the selector of its _sum series.
-func meanBy(labels, sum string) query {
-	return rateBy(labels, sum).with("/", rateBy(labels, strings.Replace(sum, "_sum", "_count", 1)))
-}
-
-// with applies a binary operator.
-func (q query) with(operator string, other query) query {
-	return query{q.legend, q.expr + " " + operator + " " + other.expr}
-}
-
-// named appends name to the legend.
-func (q query) named(name string) query {
-	return query{strings.TrimSpace(q.legend + " " + name), q.expr}
 }

@@ -131,7 +131,7 @@ tasks:
       - go test -tags observe -count=1 -timeout 15m -v -run TestObserve ./e2e
 
   observe:dashboards:
-    summary: Regenerate the Grafana dashboards from .ci/dashboards
+    summary: Regenerate the Grafana dashboards from actors/monitoring/dashboards
     cmds: ['go run -C .ci/dashboards . ../../deploy/observability/dashboards']
 
   e2e:windows:

@@ -4,5 +4,6 @@
 //   - inflight, latency, logqueue and tracing: instruments that any component can use.
 //   - history and lagtrend: recent samples and events.
 //   - clusterhealth and diagnosis: the rules that turn node reports into problems and their causes.
+//   - dashboards: the panels and queries of the dashboards.
 //   - telemetry: export through OpenTelemetry. Unlike the other packages, it depends on the node.
 package monitoring

@@ -1,14 +1,15 @@
-package main
+package dashboards
 
-var boards = []board{
+// All lists the dashboards in display order. Callers must not modify it.
+var All = []Board{
 	clusterBoard, nodeBoard, topicsBoard, groupsBoard, shareGroupsBoard,
 	transactionsBoard, quotasBoard, raftBoard, storageBoard,
 }
 
-var clusterBoard = board{
-	name: "cluster", title: "cluster",
-	description: "Availability, throughput and latency of one cluster.",
-	stats: []panel{
+var clusterBoard = Board{
+	Name: "cluster", Title: "cluster",
+	Description: "Availability, throughput and latency of one cluster.",
+	Stats: []Panel{
 		newPanel("Nodes up", "short", "Nodes that the best-connected node can reach, including itself.",
 			maxBy("", `troupe_nodes_up`)),
 		newPanel("Nodes down", "short", "Registered nodes that the best-connected node cannot reach.",
@@ -22,7 +23,7 @@ var clusterBoard = board{
 		newPanel("Topics", "short", "Topics in the cluster, including internal topics.",
 			maxBy("", `troupe_topics`)),
 	},
-	graphs: []panel{
+	Graphs: []Panel{
 		newPanel("Records in", "cps", "Records committed per second.",
 			rateBy("", `troupe_produce_records_total`).named("records")),
 		newPanel("Bytes in and out", "Bps", "Record batches produced and consumed, excluding replication.",
@@ -58,11 +59,11 @@ var clusterBoard = board{
 	},
 }
 
-var nodeBoard = board{
-	name: "node", title: "node",
-	description: "Requests, connections and resource usage of the selected nodes.",
-	filter:      filter{"node", "troupe_build_info", "instance"},
-	graphs: []panel{
+var nodeBoard = Board{
+	Name: "node", Title: "node",
+	Description: "Requests, connections and resource usage of the selected nodes.",
+	Filter:      Filter{"node", "troupe_build_info", "instance"},
+	Graphs: []Panel{
 		newPanel("Mean produce latency by stage", "s", "Time in each stage. The request stage is the total.",
 			meanBy("stage", `troupe_produce_stage_duration_seconds_sum{instance=~"$node"}`)),
 		newPanel("Requests", "reqps", "Completed Kafka requests by API.",
@@ -102,11 +103,11 @@ var nodeBoard = board{
 	},
 }
 
-var topicsBoard = board{
-	name: "topics", title: "topics",
-	description: "Traffic by topic. Above 1,000 replicas per node, set metrics.partitions to topics.",
-	filter:      filter{"topic", "troupe_raft_current_term", "topic"},
-	graphs: []panel{
+var topicsBoard = Board{
+	Name: "topics", Title: "topics",
+	Description: "Traffic by topic. Above 1,000 replicas per node, set metrics.partitions to topics.",
+	Filter:      Filter{"topic", "troupe_raft_current_term", "topic"},
+	Graphs: []Panel{
 		newPanel("Records in", "cps", "Records committed per second.",
 			rateBy("topic", `troupe_produce_records_total{topic=~"$topic"}`)),
 		newPanel("Bytes in", "Bps", "Size of the committed record batches.",
@@ -117,7 +118,7 @@ var topicsBoard = board{
 			sumBy("topic", `troupe_raft_log_size_bytes{topic=~"$topic"}`)),
 		newPanel("Retained offsets", "short", "High watermark minus log start offset. Requires per-partition metrics.",
 			sumBy("topic", maxBy("topic, partition", `troupe_partition_high_watermark{topic=~"$topic"}`).
-				with("-", maxBy("topic, partition", `troupe_partition_log_start_offset{topic=~"$topic"}`)).expr)),
+				with("-", maxBy("topic, partition", `troupe_partition_log_start_offset{topic=~"$topic"}`)).Expr)),
 		newPanel("Minimum ISR size", "short", "Smallest number of in-sync replicas in any partition of the topic.",
 			aggregate("min", "topic", `troupe_raft_isr_size{topic=~"$topic"}`)),
 		newPanel("Pending requests", "short", "Requests that replicas have accepted but not completed.",
@@ -125,18 +126,18 @@ var topicsBoard = board{
 	},
 }
 
-var groupsBoard = board{
-	name: "groups", title: "consumer groups",
-	description: "Membership and lag of consumer groups.",
-	filter:      filter{"group", "troupe_group_members", "group"},
-	graphs: []panel{
+var groupsBoard = Board{
+	Name: "groups", Title: "consumer groups",
+	Description: "Membership and lag of consumer groups.",
+	Filter:      Filter{"group", "troupe_group_members", "group"},
+	Graphs: []Panel{
 		newPanel("Consumer lag (records)", "short", "High watermark minus committed offset.",
 			sumBy("group, topic", `troupe_group_lag_records{group=~"$group"}`)),
 		newPanel("Consumer lag (time)", "s", "Age of the oldest record that the group has not committed.",
 			maxBy("group, topic", `troupe_group_lag_seconds{group=~"$group"}`)).threshold("orange", 600),
 		newPanel("Partitions with the largest lag", "short",
 			"Lag in one partition suggests a hot key or a stalled consumer.",
-			query{"{{group}} {{topic}}-{{partition}}", `topk(10, troupe_group_lag_records{group=~"$group"})`}),
+			Query{"{{group}} {{topic}}-{{partition}}", `topk(10, troupe_group_lag_records{group=~"$group"})`}),
 		newPanel("Members", "short", "Members of each group.",
 			sumBy("group", `troupe_group_members{group=~"$group"}`)),
 		newPanel("Groups", "short", "All groups in the cluster, by state.",
@@ -146,11 +147,11 @@ var groupsBoard = board{
 	},
 }
 
-var shareGroupsBoard = board{
-	name: "share-groups", title: "share groups",
-	description: "Deliveries and backlog of share groups.",
-	filter:      filter{"share_group", "troupe_share_locked_records", "group"},
-	graphs: []panel{
+var shareGroupsBoard = Board{
+	Name: "share-groups", Title: "share groups",
+	Description: "Deliveries and backlog of share groups.",
+	Filter:      Filter{"share_group", "troupe_share_locked_records", "group"},
+	Graphs: []Panel{
 		newPanel("Deliveries", "cps", "All groups. Records are redelivered after a release or a lock timeout.",
 			rateBy("", `troupe_share_deliveries_total{redelivery="false"}`).named("first deliveries"),
 			rateBy("", `troupe_share_deliveries_total{redelivery="true"}`).named("redeliveries")),
@@ -164,10 +165,10 @@ var shareGroupsBoard = board{
 	},
 }
 
-var transactionsBoard = board{
-	name: "transactions", title: "transactions",
-	description: "Transaction coordinators and their effect on read_committed consumers.",
-	stats: []panel{
+var transactionsBoard = Board{
+	Name: "transactions", Title: "transactions",
+	Description: "Transaction coordinators and their effect on read_committed consumers.",
+	Stats: []Panel{
 		newPanel("Open transactions", "short", "Transactions that have started but not completed.",
 			sumBy("", `troupe_transactions_open`)),
 		newPanel("Oldest transaction", "s",
@@ -176,7 +177,7 @@ var transactionsBoard = board{
 		newPanel("Transactional IDs", "short", "Transactional IDs known to the coordinators.",
 			sumBy("", `troupe_transactional_ids`)),
 	},
-	graphs: []panel{
+	Graphs: []Panel{
 		newPanel("Completed transactions", "ops", "Transactions per second, by outcome.",
 			rateBy("outcome", `troupe_transactions_ended_total`)),
 		newPanel("Last stable offset lag", "short",
@@ -189,11 +190,11 @@ var transactionsBoard = board{
 	},
 }
 
-var quotasBoard = board{
-	name: "quotas", title: "quotas",
-	description: "The 50 most throttled entities of each quota. Empty unless client quotas are configured.",
-	filter:      filter{"quota", "troupe_quota_limit", "quota"},
-	graphs: []panel{
+var quotasBoard = Board{
+	Name: "quotas", Title: "quotas",
+	Description: "The 50 most throttled entities of each quota. Empty unless client quotas are configured.",
+	Filter:      Filter{"quota", "troupe_quota_limit", "quota"},
+	Graphs: []Panel{
 		newPanel("Quota utilization", "percentunit",
 			"Usage relative to the limit. Each node enforces quotas separately.",
 			rateBy("instance, quota, user, client_id, ip", `troupe_quota_used_total{quota=~"$quota"}`).
@@ -204,10 +205,10 @@ var quotasBoard = board{
 	},
 }
 
-var raftBoard = board{
-	name: "raft", title: "Raft",
-	description: "Replication, elections and snapshots.",
-	graphs: []panel{
+var raftBoard = Board{
+	Name: "raft", Title: "Raft",
+	Description: "Replication, elections and snapshots.",
+	Graphs: []Panel{
 		newPanel("Commit latency", "s", "Time from a proposal until it is durable on a majority.",
 			quantileBy("", 50, `troupe_raft_commit_duration_seconds_bucket`),
 			quantileBy("", 99, `troupe_raft_commit_duration_seconds_bucket`)),
@@ -224,7 +225,7 @@ var raftBoard = board{
 		newPanel("Elections", "short", "Campaigns in the last five minutes, by result.",
 			sumBy("result", `increase(troupe_raft_elections_total[5m])`)),
 		newPanel("Election latency", "s", "Duration of successful campaigns since the nodes started.",
-			query{"p99", `histogram_quantile(0.99, sum by (le) (troupe_raft_election_duration_seconds_bucket))`}),
+			Query{"p99", `histogram_quantile(0.99, sum by (le) (troupe_raft_election_duration_seconds_bucket))`}),
 		newPanel("Append messages", "cps", "A follower rejects an append if its log does not match.",
 			rateBy("", `troupe_raft_append_entries_sent_total`).named("sent"),
 			rateBy("", `troupe_raft_append_entries_received_total`).named("received"),
@@ -250,11 +251,11 @@ var raftBoard = board{
 	},
 }
 
-var storageBoard = board{
-	name: "storage", title: "storage",
-	description: "Disk space, fsync latency and caching.",
-	filter:      filter{"node", "troupe_build_info", "instance"},
-	graphs: []panel{
+var storageBoard = Board{
+	Name: "storage", Title: "storage",
+	Description: "Disk space, fsync latency and caching.",
+	Filter:      Filter{"node", "troupe_build_info", "instance"},
+	Graphs: []Panel{
 		newPanel("Disk usage and live data", "bytes", "The difference is overhead and space that is not yet reclaimed.",
 			sumBy("instance", `troupe_storage_disk_bytes{instance=~"$node"}`).named("disk"),
 			sumBy("instance", `troupe_storage_live_bytes{instance=~"$node"}`).named("live")),

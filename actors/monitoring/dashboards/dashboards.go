@@ -1,0 +1,97 @@
+// Package dashboards defines Troupe's dashboards as PromQL queries with titles and units. The
+// command in .ci/dashboards generates the Grafana files from them, so run ./task observe:dashboards
+// after a change. That command is a separate module, and this package must import only the standard
+// library.
+package dashboards
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// Board defines a dashboard. Name identifies it in URLs and file names.
+type Board struct {
+	Name, Title, Description string
+	Filter                   Filter  // optional
+	Stats, Graphs            []Panel // one row of current values, then time series
+}
+
+// Filter is a dashboard variable that lists the values of a metric's label. Queries use it as the
+// regular expression "$Name".
+type Filter struct{ Name, Metric, Label string }
+
+// Panel is a chart or a single value. Unit is a Grafana unit ID.
+type Panel struct {
+	Title, Unit, Description string
+	Queries                  []Query
+	Thresholds               []Threshold // ascending
+}
+
+// Threshold colors the values at or above Limit. Color is "orange" or "red".
+type Threshold struct {
+	Color string
+	Limit float64
+}
+
+// Query is a PromQL expression without the cluster matcher, which SelectCluster adds. In Legend,
+// {{label}} stands for the value of a label.
+type Query struct{ Legend, Expr string }
+
+func newPanel(title, unit, description string, queries ...Query) Panel {
+	return Panel{Title: title, Unit: unit, Description: description, Queries: queries}
+}
+
+// threshold adds a threshold, which must exceed the existing thresholds.
+func (p Panel) threshold(color string, limit float64) Panel {
+	p.Thresholds = append(p.Thresholds, Threshold{color, limit})
+	return p
+}
+
+var selectorStart = regexp.MustCompile(`\btroupe_\w+\{?`)
+
+// SelectCluster restricts every selector in expr to the selected cluster.
+func SelectCluster(expr string) string {
+	return selectorStart.ReplaceAllStringFunc(expr, func(s string) string {
+		if strings.HasSuffix(s, "{") {
+			return s + `cluster_id="$cluster", `
+		}
+		return s + `{cluster_id="$cluster"}`
+	})
+}
+
+// aggregate applies an aggregation operator by the comma-separated labels, which form the legend.
+func aggregate(operator, labels, expr string) Query {
+	if labels == "" {
+		return Query{Expr: fmt.Sprintf("%s(%s)", operator, expr)}
+	}
+	legend := "{{" + strings.ReplaceAll(labels, ", ", "}} {{") + "}}"
+	return Query{legend, fmt.Sprintf("%s by (%s) (%s)", operator, labels, expr)}
+}
+
+func sumBy(labels, expr string) Query { return aggregate("sum", labels, expr) }
+func maxBy(labels, expr string) Query { return aggregate("max", labels, expr) }
+func rateBy(labels, counter string) Query {
+	return sumBy(labels, "rate("+counter+"[$__rate_interval])")
+}
+
+func quantileBy(labels string, percentile int, buckets string) Query {
+	rates := rateBy(strings.TrimSuffix("le, "+labels, ", "), buckets)
+	expr := fmt.Sprintf("histogram_quantile(%g, %s)", float64(percentile)/100, rates.Expr)
+	return Query{sumBy(labels, "").Legend, expr}.named(fmt.Sprint("p", percentile))
+}
+
+// meanBy returns the mean of a histogram, given the selector of its _sum series.
+func meanBy(labels, sum string) Query {
+	return rateBy(labels, sum).with("/", rateBy(labels, strings.Replace(sum, "_sum", "_count", 1)))
+}
+
+// with applies a binary operator.
+func (q Query) with(operator string, other Query) Query {
+	return Query{q.Legend, q.Expr + " " + operator + " " + other.Expr}
+}
+
+// named appends name to the legend.
+func (q Query) named(name string) Query {
+	return Query{strings.TrimSpace(q.Legend + " " + name), q.Expr}
+}
