@@ -443,7 +443,7 @@ func checkCollectedTrace(t *testing.T, c *cluster.Cluster, log string) {
 	var got otlp.Trace
 	polltest.Eventually(t, 30*time.Second, "the collector wrote the trace", func(context.Context) error {
 		got = readTrace(t, log, trace)
-		if len(got.Named("fetch")) != 1 || len(got.Named("replicate")) != 2 || len(got.Named("produce")) != 1 {
+		if len(got.Named("replicate")) != 2 || len(got.Named("produce")) != 1 {
 			return fmt.Errorf("%d spans", len(got))
 		}
 		return nil

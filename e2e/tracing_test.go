@@ -31,8 +31,8 @@ func traceparent(sampled bool) (trace, span string, header kgo.RecordHeader) {
 	return trace, span, kgo.RecordHeader{Key: "traceparent", Value: []byte("00-" + trace + "-" + span + "-" + flags)}
 }
 
-// A single trace covers produce, replication on three nodes and fetch. Traces and metrics are
-// exported over OTLP.
+// A single trace covers produce and replication on three nodes, and the fetch links to it. Traces
+// and metrics are exported over OTLP.
 func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	receiver := otlp.Listen(t)
 	c := cluster.New(t, 3)
@@ -55,17 +55,21 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	begin := time.Now()
 	produce(t, cl, &kgo.Record{Topic: "traced", Value: []byte("sampled"), Headers: []kgo.RecordHeader{header}})
 	took := time.Since(begin)
-	consumer := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"traced": {0: kgo.NewOffset().At(2)}}))
+	consumer := c.Client(kgo.ClientID("reader"),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"traced": {0: kgo.NewOffset().At(2)}}))
 	if got := consumer.PollFetches(timeoutContext(t, 10*time.Second)).Records(); len(got) != 1 ||
 		string(got[0].Value) != "sampled" {
 		t.Fatalf("fetched %v", got)
 	}
 
-	var got otlp.Trace
+	var got, read otlp.Trace
 	polltest.Eventually(t, 20*time.Second, "the whole trace arrives", func(context.Context) error {
-		got = receiver.Trace(trace)
+		got, read = receiver.Trace(trace), receiver.Linked(trace)
+		if n := len(read.Named("fetch")); n != 1 {
+			return fmt.Errorf("%d fetch spans link to the trace, want 1", n)
+		}
 		for name, n := range map[string]int{
-			"produce": 1, "commit": 1, "replicate": 2, "sync": 3, "apply": 3, "fetch": 1,
+			"produce": 1, "commit": 1, "replicate": 2, "sync": 3, "apply": 3, "fetch": 0,
 		} {
 			if have := len(got.Named(name)); have != n {
 				return fmt.Errorf("%d spans called %s, want %d", have, name, n)
@@ -85,7 +89,11 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	if root.Parent != span || root.Node != "1" {
 		t.Errorf("produce span: got parent %s on node %s, want parent %s on node 1", root.Parent, root.Node, span)
 	}
-	checkParents(t, got)
+	if s := read.Named("fetch")[0]; s.Parent != "" || s.Attributes["messaging.client.id"] != "reader" {
+		t.Errorf("got fetch span %+v, want a root span that names the client", s)
+	}
+	all := slices.Concat(got, read)
+	checkParents(t, all)
 	if share := got.CoveredFraction(root); share < 0.95 {
 		t.Errorf("%.1f %% of the request is covered by child spans, want at least 95", 100*share)
 	}
@@ -94,16 +102,16 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	if total := got.Named("response")[0].Begin.Sub(root.Begin); total > took {
 		t.Errorf("response span starts after %s, but the client waited only %s", total, took)
 	}
-	if n := receiver.TraceCount(); n != 1 {
-		t.Errorf("got %d traces, want only the sampled trace", n)
+	if n := receiver.TraceCount(); n != 2 {
+		t.Errorf("got %d traces, want only the sampled write and its fetch", n)
 	}
 	w, counted, dropped := newPartitionMetrics(t, c, "traced"), 0.0, 0.0
 	for _, n := range c.Nodes {
 		counted, dropped =
 			counted+w.scrape(n).Value("troupe_spans_total"), dropped+w.scrape(n).Value("troupe_spans_dropped_total")
 	}
-	if counted != float64(len(got)) || dropped != 0 {
-		t.Errorf("the nodes counted %g spans and %g that were dropped, %d arrived", counted, dropped, len(got))
+	if counted != float64(len(all)) || dropped != 0 {
+		t.Errorf("the nodes counted %g spans and %g that were dropped, %d arrived", counted, dropped, len(all))
 	}
 	for name, want := range map[string]int{
 		"troupe.raft.commit.duration": 3,
@@ -132,7 +140,7 @@ func checkParents(t *testing.T, got otlp.Trace) {
 	allowedParents := map[string][]string{
 		"read": {"produce"}, "check": {"produce"}, "queue": {"produce"}, "propose": {"produce"}, "commit": {"produce"},
 		"response": {"produce", "fetch"},
-		"fetch":    {"produce"}, "find": {"fetch"}, "replicate": {"commit"}, "receive": {"replicate"},
+		"find":     {"fetch"}, "replicate": {"commit"}, "receive": {"replicate"},
 		"append": {"commit", "replicate"}, "sync": {"commit", "replicate"}, "apply": {"produce", "commit"},
 	}
 	commit := got.Named("commit")[0].Attributes
@@ -142,7 +150,7 @@ func checkParents(t *testing.T, got otlp.Trace) {
 	}
 	for _, s := range got {
 		parent := got.Find(s.Parent)
-		if s.Name == "produce" {
+		if s.Name == "produce" || s.Name == "fetch" {
 			continue
 		}
 		if !slices.Contains(allowedParents[s.Name], parent.Name) {
@@ -151,7 +159,7 @@ func checkParents(t *testing.T, got otlp.Trace) {
 		if s.Name != "replicate" && s.Name != "apply" && s.Node != parent.Node {
 			t.Errorf("span %s is on node %s, but its parent %s is on node %s", s.Name, s.Node, parent.Name, parent.Node)
 		}
-		if s.End.Before(s.Begin) || s.Name != "fetch" && s.Begin.Before(parent.Begin.Add(-time.Millisecond)) {
+		if s.End.Before(s.Begin) || s.Begin.Before(parent.Begin.Add(-time.Millisecond)) {
 			t.Errorf("%s begins %s and ends %s, its parent begins %s", s.Name, s.Begin, s.End, parent.Begin)
 		}
 		if i, ok := s.Attributes["troupe.index"]; ok && i != index {
@@ -167,7 +175,7 @@ func checkParents(t *testing.T, got otlp.Trace) {
 	}
 }
 
-// A record's trace includes every share group delivery and its outcome.
+// Every share group delivery has a trace that includes its outcome and links to the write.
 func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	longtest.Require(t)
 	receiver := otlp.Listen(t)
@@ -210,13 +218,13 @@ func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 		})
 
 	want := map[string][]string{
-		"again": {"acquire/accept 2", "acquire/release 1", "produce/acquire 1", "produce/acquire 2"},
-		"never": {"acquire/dead letter 1", "acquire/reject 1", "produce/acquire 1"},
+		"again": {"/acquire 1", "/acquire 2", "acquire/accept 2", "acquire/release 1"},
+		"never": {"/acquire 1", "acquire/dead letter 1", "acquire/reject 1"},
 	}
 	for value, want := range want {
 		var tree strings.Builder
 		polltest.Eventually(t, 30*time.Second, "complete trace for record "+value, func(context.Context) error {
-			got := receiver.Trace(traces[value])
+			got := receiver.Linked(traces[value])
 			tree.Reset()
 			got.Print(&tree)
 			if shared := shareGroupSpans(got); !slices.Equal(shared, want) {
@@ -226,8 +234,8 @@ func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 		})
 		t.Logf("trace for record %s:\n%s", value, &tree)
 	}
-	if n := receiver.TraceCount(); n != 2 {
-		t.Errorf("%d traces arrived, two were sampled", n)
+	if n := receiver.TraceCount(); n != 5 {
+		t.Errorf("got %d traces, want two writes and three deliveries", n)
 	}
 }
 

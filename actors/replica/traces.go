@@ -229,7 +229,8 @@ func (t *entryTracer) onWriteDurable() {
 			t.recordChildSpan(m, "receive", m.arrived, m.submitted)
 			t.recordSpan(m, m.span, m.parent, "replicate", m.arrived, at.Durable)
 		}
-		t.recordChildSpan(m, "append", m.submitted, at.Begin)
+		// The writer can start before onSubmitted runs.
+		t.recordChildSpan(m, "append", min(m.submitted, at.Begin), at.Begin)
 		t.recordChildSpan(m, "sync", at.Begin, at.Durable)
 	}
 }

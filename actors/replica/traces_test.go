@@ -86,7 +86,7 @@ func TestTracedBatchSpans(t *testing.T) {
 	for _, s := range seen() {
 		by[s.Span] = s
 		if s.Trace != root.Trace || s.Location.Index != 11 && s.Name != "queue" || s.Location.Offset != 0 {
-			t.Errorf("span %s has unexpected trace ID %x or location %+v", s.Name, s.Trace, s.Location)
+			t.Errorf("span %s has unexpected trace ID %s or location %+v", s.Name, s.Trace, s.Location)
 		}
 	}
 	parents := map[string]string{

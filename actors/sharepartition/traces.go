@@ -14,9 +14,11 @@ import (
 // traceTracker records spans for acquired records that carry a trace. It is owned by the actor.
 // Without traced records, it holds no memory and each method is a length check.
 //
-//	produce ─ acquire ┬ renew, accept, release, reject  acknowledgement, until durable
-//	                  ├ expire, leave                   lock timeout or member departure
-//	                  └ dead letter                     until written or dropped
+//	acquire ┬ renew, accept, release, reject  acknowledgement, until durable
+//	        ├ expire, leave                   lock timeout or member departure
+//	        └ dead letter                     until written or dropped
+//
+// Each acquire span starts a trace and links to the produce span.
 type traceTracker struct {
 	tracer    *tracing.Tracer // nil while tracing is off
 	target    Target
@@ -151,14 +153,15 @@ func (t *traceTracker) onAcquired(now int64, req *FetchRequest, v *replica.View,
 			h := tracedRange{
 				first:        max(a.First, r.Base),
 				last:         min(a.Last, r.Next-1),
-				parent:       r.Context,
+				parent:       tracing.NewRoot(),
 				member:       req.Member,
 				count:        a.Count,
 				since:        at,
 				lockDeadline: now + req.LockMS,
 			}
 			s := t.newSpan(&h, "acquire")
-			h.parent = s.Context
+			s.Context, s.Parent = h.parent, tracing.SpanID{}
+			s.Links = []tracing.Context{r.Context}
 			t.locked.add(h)
 			out.Traced = append(out.Traced, s)
 		}

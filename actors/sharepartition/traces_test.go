@@ -69,7 +69,7 @@ func (h *testHost) fetchSpans(member string) []tracing.Span {
 	return (<-got).Traced
 }
 
-// One trace links a record to each acquisition and its outcome.
+// Each acquisition has a trace that contains its outcome and links to the write.
 func TestTraceCoversDeliveryLifecycle(t *testing.T) {
 	d := newTestHost(t)
 	clock := &fakeClock{now: d.startTime}
@@ -81,7 +81,8 @@ func TestTraceCoversDeliveryLifecycle(t *testing.T) {
 		for _, s := range all {
 			parents[s.Span] = fmt.Sprint("acquire ", s.Delivery.Count)
 			got = append(got, fmt.Sprintf("%d-%d", s.Location.Offset, s.Delivery.Last))
-			if s.Parent != root.Span || s.Trace != root.Trace || s.Name != "acquire" || s.Delivery.Group != "g" ||
+			if s.Parent != (tracing.SpanID{}) || s.Trace == root.Trace ||
+				!slices.Equal(s.Links, []tracing.Context{root}) || s.Name != "acquire" || s.Delivery.Group != "g" ||
 				s.Location.Topic != "jobs" || s.Location.RaftGroup == 0 {
 				t.Errorf("unexpected acquire span %+v, %+v", s, s.Delivery)
 			}

@@ -2,7 +2,7 @@ package batch
 
 import "encoding/binary"
 
-// maxHeaderValueBytes is the maximum size of a header value that Headers reports.
+// maxHeaderValueBytes is the maximum size of a header value that Headers and Verify report.
 const maxHeaderValueBytes = 1 << 10
 
 // Headers calls f, in offset order, for each record with the named header, until f returns false.

@@ -119,6 +119,9 @@ func (s *recordScanner) readHeaders(end int64, in *Inspector) {
 			s.fail("record header has a null key")
 			return
 		}
+		if s.headers != nil {
+			s.peekHeader(key)
+		}
 		if in != nil {
 			s.inspectHeader(in, key, end)
 			continue

@@ -34,6 +34,8 @@ type recordScanner struct {
 	scratch           []byte // backing array of buf for compressed batches
 	key               []byte // key of the last record read
 	wantKeys          bool   // return keys instead of skipping them
+
+	headers *HeaderVisitor // may be nil
 }
 
 var scannerPool = sync.Pool{New: func() any { return &recordScanner{scratch: make([]byte, scanBytes)} }}

@@ -17,6 +17,7 @@ type VerifyOptions struct {
 	MaxDecompressedBytes       int // limit on the decompressed size of the records
 	// Inspector, if set, receives the records without a second decompression.
 	Inspector *Inspector
+	Headers   *HeaderVisitor // may be nil
 }
 
 // RejectReason identifies the constraint that a record violates.
@@ -51,6 +52,7 @@ type VerifyResult struct {
 func (b Batch) Verify(d VerifyOptions) (v VerifyResult, _ *protocol.Error) {
 	s := b.newScanner(d.MaxDecompressedBytes)
 	defer s.close()
+	s.headers = d.Headers
 	v.MaxTimestamp = -1
 	inspecting := d.Inspector != nil
 	for i := range b.Count() {

@@ -42,6 +42,7 @@ var nodeSettings = map[string]Visibility{
 	"schema.registry.url":                  PrivateURL,
 	"security.insecure":                    Public,
 	"shutdown.timeout":                     Public,
+	"trace.buffer.enabled":                 Public,
 	"trace.ratio":                          Public,
 }
 

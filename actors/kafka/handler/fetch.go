@@ -181,7 +181,7 @@ type fetchResult struct {
 	// which must be returned without waiting.
 	respondNow bool
 	loading    bool               // a partition is waiting for the object store
-	spans      []tracing.Span     // spans for the traced batches in the response
+	spans      []tracing.Span     // one per partition that returns traced batches
 	served     []*cachedPartition // partitions that returned records; read last by the next fetch
 }
 
@@ -367,7 +367,7 @@ func (f *fetchState) readPartition(
 	}
 	p.atEnd = g.bytes < g.maxBytes && cached.request.FetchOffset == f.readableEnd(l.view)
 	p.records = f.readRecords(l.view, cached, out, g)
-	g.addFetchSpans(l.view, l.partition, cached.request.FetchOffset, p.records)
+	g.addFetchSpan(l.view, l.partition, cached.request.FetchOffset, p.records)
 	return p
 }
 

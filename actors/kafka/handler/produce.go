@@ -224,6 +224,7 @@ func (p *produceState) appendPartition(
 	validator := newBatchValidator(p.call.Cluster, t)
 	validator.recordErrorBudget = maxRecordErrors - p.recordErrorCount
 	validator.inspector = p.beginSchemaValidation(t)
+	validator.headers = p.call.beginTraceCollection(p.call.pending.Tracer())
 	b, err = validator.validate(b)
 	p.recordErrorCount += len(validator.recordErrors)
 	if err != nil {

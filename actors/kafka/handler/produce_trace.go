@@ -9,63 +9,49 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// traceparent is the header of a record that carries its producer's trace context (W3C Trace
-// Context, OpenTelemetry's conventions for messaging).
-const traceparent = tracing.Header
-
-// traceHeaderSampler selects which compressed batches on a connection are inspected for a trace
-// context, since that requires decompressing the first record. A tracing producer adds a context to
-// every record, so connections with none in their first batches are inspected only occasionally.
-type traceHeaderSampler struct{ batches, found int }
-
-const (
-	initialTraceProbes = 8
-	traceProbeInterval = 64
-)
-
-func (s *traceHeaderSampler) shouldInspect() bool {
-	s.batches++
-	return s.found > 0 || s.batches <= initialTraceProbes || s.batches%traceProbeInterval == 0
+// traceCollector collects a batch's trace contexts during validation, which already decompresses
+// and scans every record. A connection reuses one collector for all its batches.
+type traceCollector struct {
+	parents tracing.Parents
+	visitor batch.HeaderVisitor
 }
 
-// startProduceTrace starts the span for a validated batch. It returns nil if the batch is not
-// sampled.
+// traceCollector returns the connection's collector. Only the reader goroutine may call it.
+func (c *Call) traceCollector() *traceCollector {
+	t, ok := c.Connection.Values[tracing.Header].(*traceCollector)
+	if !ok {
+		t = &traceCollector{}
+		t.visitor = batch.HeaderVisitor{Name: tracing.Header, Visit: t.parents.Add}
+		c.Connection.Values[tracing.Header] = t
+	}
+	return t
+}
+
+// beginTraceCollection returns the visitor for the next batch, or nil if tracer is nil.
+func (c *Call) beginTraceCollection(tracer *tracing.Tracer) *batch.HeaderVisitor {
+	if tracer == nil {
+		return nil
+	}
+	t := c.traceCollector()
+	t.parents = tracing.Parents{}
+	return &t.visitor
+}
+
+// startProduceTrace starts the span for the batch that was validated since beginTraceCollection. It
+// returns nil if the batch is not sampled.
 func (c *Call) startProduceTrace(p *metadata.Partition, b batch.Batch) *tracing.RequestTrace {
-	context, parent, ok := c.sampleBatch(c.pending.Tracer(), b)
+	tracer := c.pending.Tracer()
+	if tracer == nil {
+		return nil
+	}
+	s, ok := tracer.Sample(c.traceCollector().parents)
 	if !ok {
 		return nil
 	}
-	return c.pending.Trace("produce", context, parent, traceLocation(p, -1))
-}
-
-// sampleBatch decides whether to trace b. t is nil when tracing is disabled.
-func (c *Call) sampleBatch(t *tracing.Tracer, b batch.Batch) (context tracing.Context, parent tracing.SpanID, ok bool) {
-	if t == nil {
-		return context, parent, false
-	}
-	return t.Sample(c.traceParent(b))
-}
-
-// traceParent returns the traceparent header of the batch's first record, or nil if it is absent or
-// the batch was not inspected.
-func (c *Call) traceParent(b batch.Batch) []byte {
-	if b.Codec() == 0 {
-		value, _ := b.FirstHeader(traceparent)
-		return value
-	}
-	l, ok := c.Connection.Values[traceparent].(*traceHeaderSampler)
-	if !ok {
-		l = &traceHeaderSampler{}
-		c.Connection.Values[traceparent] = l
-	}
-	if !l.shouldInspect() {
-		return nil
-	}
-	value, found := b.FirstHeader(traceparent)
-	if found {
-		l.found++
-	}
-	return value
+	s.Name = "produce"
+	s.Location = traceLocation(p, -1)
+	s.Records = b.Count()
+	return c.pending.Trace(s)
 }
 
 func traceLocation(p *metadata.Partition, offset int64) tracing.Location {
@@ -80,8 +66,9 @@ func (c *Call) traceTimestamp() latency.Timestamp {
 	return latency.Now()
 }
 
-// addFetchSpans adds a fetch span for each traced batch in records.
-func (r *fetchResult) addFetchSpans(
+// addFetchSpan adds a span that links to the traced batches in records, if any. It starts a new
+// trace, because a read can follow the write by hours and cover many writes.
+func (r *fetchResult) addFetchSpan(
 	v *replica.View, p *metadata.Partition, offset int64, records protocol.RecordChunks,
 ) {
 	if len(records) == 0 || !v.HasTraces() {
@@ -95,12 +82,13 @@ func (r *fetchResult) addFetchSpans(
 		}
 		next, rest = b.NextOffset(), after
 	}
+	var links []tracing.Context
 	for _, traced := range v.TracedRanges(offset, next) {
+		links = append(links, traced.Context)
+	}
+	if len(links) > 0 {
 		r.spans = append(r.spans, tracing.Span{
-			Context:  traced.NewChild(),
-			Parent:   traced.Span,
-			Name:     "fetch",
-			Location: traceLocation(p, offset),
+			Context: tracing.NewRoot(), Name: "fetch", Location: traceLocation(p, offset), Links: links,
 		})
 	}
 }

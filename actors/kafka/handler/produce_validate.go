@@ -31,9 +31,10 @@ var compressionSlots = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
 type batchValidator struct {
 	topic             *metadata.Topic
 	settings          *metadata.TopicSettings
-	now               int64            // ms since the epoch
-	recordErrorBudget int              // maximum number of per-record errors to report
-	inspector         *batch.Inspector // nil unless schema IDs are validated
+	now               int64                // ms since the epoch
+	recordErrorBudget int                  // maximum number of per-record errors to report
+	inspector         *batch.Inspector     // nil unless schema IDs are validated
+	headers           *batch.HeaderVisitor // nil unless tracing is enabled
 
 	recordErrors []kmsg.ProduceResponseTopicPartitionErrorRecord // invalid records of the rejected batch
 	// malformed is set if the batch was rejected because its records could not be decoded.
@@ -106,6 +107,7 @@ func (bv *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *p
 func (bv *batchValidator) recordConstraints() batch.VerifyOptions {
 	constraints := batch.VerifyOptions{
 		Inspector:    bv.inspector,
+		Headers:      bv.headers,
 		RequireKey:   bv.settings.Policy.Compact,
 		MinTimestamp: math.MinInt64, MaxTimestamp: math.MaxInt64,
 		MaxDecompressedBytes: min(max(minDecompressionLimit, 4*bv.settings.MaxMessageBytes), batch.MaxDecompressed),

@@ -93,6 +93,9 @@ func (s *Server) handle(r *Request, p *Pending) {
 func (s *Server) recordSent(sent []*Pending) {
 	now := latency.Timestamp(0)
 	for _, p := range sent {
+		if p.traced != nil { // includes acks=0, which has no response
+			p.endTraces(latency.Now(), s.options.Logger)
+		}
 		if p.read == 0 || !p.encoded {
 			continue
 		}
@@ -100,9 +103,6 @@ func (s *Server) recordSent(sent []*Pending) {
 			now = latency.Now()
 		}
 		s.metrics.recordLatency(p, now)
-		if p.traced != nil {
-			p.endTraces(now, s.options.Logger)
-		}
 		if c := s.options.Stages; c != nil && p.key == kmsg.Produce.Int16() {
 			c.Response.Record(p.resolved.NanosUntil(now))
 			c.Request.Record(p.read.NanosUntil(now))

@@ -276,6 +276,7 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 		c.sequence.pacer.onNextRequest()
 	}
 	p.tracer, p.requestStart = c.server.options.Tracer, c.requestStart
+	p.clientID = h.ClientID
 	c.server.metrics.in.Add(uint64(size))
 	body, err := c.decodeWithinBudget(h, rest, p)
 	if err != nil {

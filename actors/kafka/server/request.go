@@ -94,6 +94,7 @@ type Pending struct {
 
 	tracer       *tracing.Tracer
 	requestStart latency.Timestamp // arrival of the first byte, if tracing is enabled
+	clientID     string
 	traced       []*tracing.RequestTrace
 }
 

@@ -9,27 +9,27 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
+	"github.com/troupe-mq/troupe/protocol"
 )
 
 // Tracer returns the request's tracer, or nil if tracing is disabled.
 func (p *Pending) Tracer() *tracing.Tracer { return p.tracer }
 
-// Trace starts a span in the sampled context c for the request or one of its validated batches. The
-// span ends when the response is written. Call it before p can be resolved.
-func (p *Pending) Trace(
-	name string, c tracing.Context, parent tracing.SpanID, location tracing.Location,
-) *tracing.RequestTrace {
-	t := &tracing.RequestTrace{Context: c, Parent: parent, Name: name, Tracer: p.tracer, StartTime: p.requestStart}
-	t.SetLocation(location)
+// Trace starts the span s for one of the request's validated batches. The span begins with the
+// request and ends when the response is written. Call it before p can be resolved.
+func (p *Pending) Trace(s tracing.Span) *tracing.RequestTrace {
+	s.Begin = p.requestStart
+	t := p.startTrace(s)
 	t.RecordStage("read", p.read)
 	t.RecordStage("check", latency.Now())
-	p.traced = append(p.traced, t)
 	return t
 }
 
 // TraceDelivery starts a span for a request that has just found traced records to deliver. The span
 // ends when the response is written.
-func (p *Pending) TraceDelivery(s tracing.Span) {
+func (p *Pending) TraceDelivery(s tracing.Span) { p.startTrace(s).RecordStage("find", latency.Now()) }
+
+func (p *Pending) startTrace(s tracing.Span) *tracing.RequestTrace {
 	t := &tracing.RequestTrace{
 		Context:   s.Context,
 		Parent:    s.Parent,
@@ -37,10 +37,13 @@ func (p *Pending) TraceDelivery(s tracing.Span) {
 		Tracer:    p.tracer,
 		StartTime: s.Begin,
 		Delivery:  s.Delivery,
+		Links:     s.Links,
+		Client:    protocol.SanitizeLabel(p.clientID),
+		Records:   s.Records,
 	}
 	t.SetLocation(s.Location)
-	t.RecordStage("find", latency.Now())
 	p.traced = append(p.traced, t)
+	return t
 }
 
 // slowRequestThreshold is the latency above which a traced request is logged.

@@ -97,23 +97,28 @@ func (c dropCountingExporter) ExportSpans(ctx context.Context, all []sdk.ReadOnl
 func (p *spanPipeline) exportSpan(s *tracing.Span) {
 	ctx := context.WithValue(context.Background(), spanKey{}, s)
 	if s.Parent != (tracing.SpanID{}) {
-		ctx = trace.ContextWithRemoteSpanContext(ctx, trace.NewSpanContext(trace.SpanContextConfig{
-			TraceID:    trace.TraceID(s.Trace),
-			SpanID:     trace.SpanID(s.Parent),
-			TraceFlags: trace.FlagsSampled,
-			Remote:     true,
-		}))
+		ctx = trace.ContextWithSpanContext(ctx, remoteSpanContext(tracing.Context{Trace: s.Trace, Span: s.Parent}))
 	}
 	kind := trace.SpanKindInternal
 	if s.Kind == tracing.Server {
 		kind = trace.SpanKindServer
 	}
+	links := make([]trace.Link, len(s.Links))
+	for i, c := range s.Links {
+		links[i].SpanContext = remoteSpanContext(c)
+	}
 	_, span := p.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Begin.Time()), trace.WithSpanKind(kind),
-		trace.WithAttributes(spanAttributes(s)...))
+		trace.WithAttributes(spanAttributes(s)...), trace.WithLinks(links...))
 	if s.Error != "" {
 		span.SetStatus(codes.Error, s.Error)
 	}
 	span.End(trace.WithTimestamp(s.End.Time()))
+}
+
+func remoteSpanContext(c tracing.Context) trace.SpanContext {
+	return trace.NewSpanContext(trace.SpanContextConfig{
+		TraceID: trace.TraceID(c.Trace), SpanID: trace.SpanID(c.Span), TraceFlags: trace.FlagsSampled, Remote: true,
+	})
 }
 
 // spanAttributes returns a span's attributes, using OpenTelemetry semantic conventions where they
@@ -129,6 +134,12 @@ func spanAttributes(s *tracing.Span) []attribute.KeyValue {
 	}
 	if s.Kind == tracing.Server {
 		all = append(all, attribute.String("messaging.operation.name", s.Name))
+	}
+	if s.Client != "" {
+		all = append(all, attribute.String("messaging.client.id", s.Client))
+	}
+	if s.Records > 0 {
+		all = append(all, attribute.Int("messaging.batch.message_count", int(s.Records)))
 	}
 	if p.Offset >= 0 {
 		all = append(all, attribute.Int64("messaging.kafka.offset", p.Offset))

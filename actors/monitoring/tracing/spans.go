@@ -1,9 +1,9 @@
 // Package tracing traces sampled record batches from the producer's traceparent record header
-// through the request, the log and replication to the consumer's fetch. Each Span covers one stage
-// and is exported through the Tracer's callback.
+// through the request, the log and replication. Each Span covers one stage and is passed to the
+// Tracer's callback. A read of a traced batch starts its own trace, which links to the write.
 //
-// Unsampled batches have no RequestTrace or EntryTrace. They cost one scan of the first record's
-// headers if tracing is enabled, and nothing otherwise.
+// Unsampled batches have no RequestTrace or EntryTrace. They cost one comparison per record header
+// and the parsing of each traceparent if tracing is enabled, and nothing otherwise.
 package tracing
 
 import (
@@ -12,6 +12,7 @@ import (
 	"encoding/hex"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
@@ -23,6 +24,12 @@ type (
 	SpanID  [8]byte
 )
 
+// String returns the ID in lowercase hexadecimal.
+func (id TraceID) String() string { return hex.EncodeToString(id[:]) }
+
+// String returns the ID in lowercase hexadecimal.
+func (id SpanID) String() string { return hex.EncodeToString(id[:]) }
+
 // Context identifies a span in a sampled trace. The zero value means not sampled.
 type Context struct {
 	Trace TraceID
@@ -31,6 +38,9 @@ type Context struct {
 
 // Sampled reports whether c belongs to a trace.
 func (c Context) Sampled() bool { return c.Trace != TraceID{} }
+
+// NewRoot returns the context of the first span of a new trace.
+func NewRoot() Context { return Context{newTraceID(), NewSpanID()} }
 
 // NewChild returns a context with a new span ID in the same trace.
 func (c Context) NewChild() Context { return Context{c.Trace, NewSpanID()} }
@@ -89,6 +99,11 @@ type Span struct {
 	Error    string // failure description; empty on success
 	// Delivery is set only for share group spans.
 	Delivery *Delivery
+
+	// The remaining fields are set only for request spans.
+	Links   []Context // related spans other than the parent; immutable
+	Client  string    // client ID, sanitized
+	Records int32     // number of records in a produced batch
 }
 
 // Tracer samples batches and records spans. It is safe for concurrent use. A nil *Tracer means that
@@ -111,17 +126,38 @@ func NewTracer(sampleRatio float64, record func(Span)) *Tracer {
 // Record exports a finished span.
 func (t *Tracer) Record(s Span) { t.record(s) }
 
-// Sample decides whether to trace a batch, given its traceparent header value, which may be empty.
-// A malformed header is treated as absent, as W3C Trace Context requires.
-func (t *Tracer) Sample(traceparent []byte) (c Context, parent SpanID, ok bool) {
-	from, sampled, valid := ParseTraceparent(traceparent)
-	switch {
-	case valid && sampled:
-		return Context{from.Trace, NewSpanID()}, from.Span, true
-	case valid || t.threshold == 0 || t.threshold != math.MaxUint64 && rand.Uint64()>>1 >= t.threshold:
-		return Context{}, SpanID{}, false
+// MaxLinks is the maximum number of links of a span, as in the OpenTelemetry SDK.
+const MaxLinks = 128
+
+// Parents collects the trace contexts of a batch's records. The zero value is empty.
+type Parents struct {
+	sampled []Context // distinct, in batch order
+	decided bool      // a record has a valid context, so the producer makes the sampling decision
+}
+
+// Add adds a traceparent header value. It ignores a malformed value, as W3C Trace Context requires,
+// and all values after one parent and MaxLinks links.
+func (p *Parents) Add(traceparent []byte) {
+	if len(p.sampled) > MaxLinks {
+		return
 	}
-	return Context{newTraceID(), NewSpanID()}, SpanID{}, true
+	c, sampled, valid := ParseTraceparent(traceparent)
+	p.decided = p.decided || valid
+	if sampled && !slices.Contains(p.sampled, c) {
+		p.sampled = append(p.sampled, c)
+	}
+}
+
+// Sample decides whether to trace a batch and returns the identity of its request span. The span is
+// a child of the first sampled record's span, and links to the spans of the other sampled records.
+func (t *Tracer) Sample(p Parents) (s Span, ok bool) {
+	switch {
+	case len(p.sampled) > 0:
+		return Span{Context: p.sampled[0].NewChild(), Parent: p.sampled[0].Span, Links: p.sampled[1:]}, true
+	case p.decided || t.threshold == 0 || t.threshold != math.MaxUint64 && rand.Uint64()>>1 >= t.threshold:
+		return Span{}, false
+	}
+	return Span{Context: NewRoot()}, true
 }
 
 // Header is the record header key for the producer's W3C trace context.
@@ -178,6 +214,10 @@ type RequestTrace struct {
 	StartTime latency.Timestamp // arrival of the request's first byte
 	// Delivery is set if the records are delivered to a share group member.
 	Delivery *Delivery
+	// See Span for these fields.
+	Links   []Context
+	Client  string
+	Records int32
 
 	mu           sync.Mutex
 	location     Location
@@ -239,6 +279,9 @@ func (t *RequestTrace) End(end latency.Timestamp, errorMessage string) {
 		Location: t.location,
 		Error:    errorMessage,
 		Delivery: t.Delivery,
+		Links:    t.Links,
+		Client:   t.Client,
+		Records:  t.Records,
 	})
 }
 
@@ -249,7 +292,7 @@ type EntryTrace struct {
 	Context
 }
 
-// TracedRange is the parent span for fetches that return offsets in [Base, Next).
+// TracedRange is the span that wrote the offsets in [Base, Next). Reads of them link to it.
 type TracedRange struct {
 	Base, Next int64
 	Context

@@ -2,6 +2,8 @@ package tracing
 
 import (
 	"encoding/hex"
+	"fmt"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -31,31 +33,51 @@ func TestParseTraceparent(t *testing.T) {
 			t.Errorf("%q: sampled %v, valid %v, want %v and %v", c.header, sampled, valid, c.sampled, c.valid)
 		}
 		if valid && hex.EncodeToString(got.Trace[:]) != c.header[3:35] {
-			t.Errorf("%q: trace %x", c.header, got.Trace)
+			t.Errorf("%q: trace %s", c.header, got.Trace)
 		}
+	}
+}
+
+func parentsOf(headers ...string) (p Parents) {
+	for _, h := range headers {
+		p.Add([]byte(h))
+	}
+	return p
+}
+
+func TestSamplingLinksDistinctRecordsUpToLimit(t *testing.T) {
+	p := parentsOf("malformed", parent[:54]+"0", parent, parent)
+	var want []Context
+	for range 2 * MaxLinks {
+		c := NewRoot()
+		want = append(want, c)
+		p.Add(fmt.Appendf(nil, "00-%s-%s-01", c.Trace, c.Span))
+	}
+	s, ok := NewTracer(0, nil).Sample(p)
+	if !ok || s.Trace.String() != parent[3:35] || !slices.Equal(s.Links, want[:MaxLinks]) {
+		t.Errorf("got trace %s with %d links, want %s with %d", s.Trace, len(s.Links), parent[3:35], MaxLinks)
 	}
 }
 
 func TestSampling(t *testing.T) {
 	always, never := NewTracer(1, nil), NewTracer(0, nil)
-	got, from, ok := never.Sample([]byte(parent))
-	if !ok || hex.EncodeToString(got.Trace[:]) != parent[3:35] || hex.EncodeToString(from[:]) != parent[36:52] ||
-		got.Span == from {
-		t.Errorf("sampled parent: got context %x, parent %x, sampled %v; want a child span", got, from, ok)
+	s, ok := never.Sample(parentsOf(parent))
+	if !ok || s.Trace.String() != parent[3:35] || s.Parent.String() != parent[36:52] || s.Span == s.Parent {
+		t.Errorf("sampled parent: got %+v, sampled %v; want a child span", s, ok)
 	}
-	if _, _, ok := always.Sample([]byte(parent[:54] + "0")); ok {
+	if _, ok := always.Sample(parentsOf(parent[:54] + "0")); ok {
 		t.Error("batch with an unsampled parent was sampled")
 	}
-	if got, from, ok := always.Sample(nil); !ok || !got.Sampled() || from != (SpanID{}) {
-		t.Errorf("ratio 1: got context %x, parent %x, sampled %v; want a root span", got, from, ok)
+	if s, ok := always.Sample(parentsOf("malformed")); !ok || !s.Sampled() || s.Parent != (SpanID{}) {
+		t.Errorf("ratio 1: got %+v, sampled %v; want a root span", s, ok)
 	}
-	if _, _, ok := never.Sample(nil); ok {
+	if _, ok := never.Sample(Parents{}); ok {
 		t.Error("batch without a parent was sampled at ratio 0")
 	}
 	n := 0
 	tenth := NewTracer(0.1, nil)
 	for range 20_000 {
-		if _, _, ok := tenth.Sample(nil); ok {
+		if _, ok := tenth.Sample(Parents{}); ok {
 			n++
 		}
 	}

@@ -29,6 +29,7 @@ type Span struct {
 	Begin, End        time.Time
 	Attributes        map[string]string
 	StatusMessage     string
+	Links             []string // IDs of the linked traces
 }
 
 // Receiver is an OTLP gRPC server for traces, metrics and logs.
@@ -81,6 +82,10 @@ func (r *Receiver) Export(
 		node := attributes(from.GetResource().GetAttributes())["troupe.node.id"]
 		for _, scope := range from.ScopeSpans {
 			for _, s := range scope.Spans {
+				var links []string
+				for _, l := range s.Links {
+					links = append(links, hex.EncodeToString(l.TraceId))
+				}
 				r.spans = append(r.spans, Span{
 					Trace:         hex.EncodeToString(s.TraceId),
 					ID:            hex.EncodeToString(s.SpanId),
@@ -91,6 +96,7 @@ func (r *Receiver) Export(
 					End:           time.Unix(0, int64(s.EndTimeUnixNano)),
 					Attributes:    attributes(s.Attributes),
 					StatusMessage: s.GetStatus().GetMessage(),
+					Links:         links,
 				})
 			}
 		}
@@ -204,6 +210,19 @@ func (r *Receiver) Trace(id string) Trace {
 		}
 	}
 	slices.SortFunc(all, func(a, b Span) int { return a.Begin.Compare(b.Begin) })
+	return all
+}
+
+// Linked returns the spans of all traces that link to the given trace.
+func (r *Receiver) Linked(id string) (all Trace) {
+	r.mu.Lock()
+	spans := slices.Clone(r.spans)
+	r.mu.Unlock()
+	for _, s := range spans {
+		if slices.Contains(s.Links, id) {
+			all = append(all, r.Trace(s.Trace)...)
+		}
+	}
 	return all
 }
 
