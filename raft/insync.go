@@ -103,11 +103,14 @@ type Progress struct {
 }
 
 // Progress returns the progress of all members, sorted by ID, or nil on non-leaders.
-func (r *Replica) Progress() []Progress {
+func (r *Replica) Progress() []Progress { return r.ProgressInto(nil) }
+
+// ProgressInto is like Progress, but overwrites buf instead of allocating if its capacity suffices.
+func (r *Replica) ProgressInto(buf []Progress) []Progress {
 	if r.role != Leader {
 		return nil
 	}
-	var all []Progress
+	all := buf[:0]
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		m := storage.ReplicaID(id)
 		all = append(all, Progress{m, kind == raft.ProgressTypeLearner, m == r.id || r.isRecentlyActive(m), p.Match})

@@ -184,6 +184,7 @@ func (a *Actor) HandleBatch(messages []any) {
 	a.updateStalled()
 	a.maybeEnterIdle()
 	a.node.Flush()
+	a.publishStatusIfDue()
 	a.serveStatusRequests()
 }
 
@@ -442,6 +443,7 @@ func (a *Actor) quarantine(err error) {
 	a.node.OnViewChanged(&view)
 	a.handler.failPending(errQuarantined(err))
 	a.releaseCheckpointWaiters()
+	a.publishStatus()
 	a.node.Quarantine(a.ref.RaftGroup, a.ref.Replica, err)
 }
 

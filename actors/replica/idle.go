@@ -267,8 +267,8 @@ func (a *Actor) canEnterIdle() bool {
 }
 
 // serveStatusWhileIdle handles a batch that contains only GetStatus requests without leaving the
-// idle state, and reports whether it did so. Every metrics scrape queries all replicas, and
-// becoming idle again costs each member several mailbox batches.
+// idle state, and reports whether it did so. Becoming idle again would cost each member several
+// mailbox batches.
 func (a *Actor) serveStatusWhileIdle(messages []any) bool {
 	if a.idle == nil || slices.ContainsFunc(messages, func(m any) bool {
 		_, isStatusRequest := m.(*GetStatus)

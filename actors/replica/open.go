@@ -124,6 +124,7 @@ func openActor(
 	// a non-nil view.
 	a.publishMembership(raft.ReconfigStatus{})
 	a.publishView()
+	a.publishStatus()
 	if ref.send, err = spawn(a); err != nil {
 		return nil, err
 	}

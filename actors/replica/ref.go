@@ -91,6 +91,7 @@ type Ref struct {
 	stalled       atomic.Bool
 	confirmed     atomic.Bool
 	followerReads followerReadTracker
+	published     publishedStatus
 	viewPublisher
 }
 

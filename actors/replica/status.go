@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// GetStatus requests the replica's status. The status is built on demand, so an unmonitored replica
-// only updates counters.
+// GetStatus requests the replica's current status. Ref.Status returns a recent status without
+// waiting for the actor.
 type GetStatus struct {
 	// Done is called once by the actor, unless the replica stops first. It must not block.
 	Done func(Status)
@@ -54,7 +54,7 @@ type FollowerStatus struct {
 	LagTime   time.Duration     `json:"LagTime"`   // age of the oldest unacknowledged entry
 }
 
-// replicaStats collects statistics for GetStatus. It is owned by the actor.
+// replicaStats collects statistics for Status. It is owned by the actor.
 type replicaStats struct {
 	metrics       *Metrics
 	counts        Counters
@@ -203,24 +203,32 @@ func (s *replicaStats) onRoleChange(before, after raft.Status, batchStart latenc
 
 // buildStatus returns the replica's current status.
 func (a *Actor) buildStatus() Status {
+	var s Status
+	a.overwriteStatus(&s)
+	return s
+}
+
+// overwriteStatus stores the current status in s. It reuses the array of s.Followers.
+func (a *Actor) overwriteStatus(s *Status) {
 	g := &a.stats
 	conf := a.replica.Members()
-	s := Status{
+	*s = Status{
 		RaftGroup: a.ref.RaftGroup, Replica: a.ref.Replica,
 		Status: a.status, Quarantined: a.fatalErr != nil, Start: g.start,
 		Voters: len(conf.GetVoters()), Members: len(conf.GetVoters()) + len(conf.GetLearners()),
-		Votes:         g.votes,
+		Votes: g.votes, Followers: s.Followers[:0],
 		SnapshotIndex: g.snapshot, SnapshotBytes: g.bytes, Counts: g.counts,
 	}
-	a.handler.fillStatus(&s)
+	a.handler.fillStatus(s)
 	s.Counts.FetchedBytes = a.ref.fetched.Load()
 	if a.status.Established {
 		s.InSync = len(a.inSync)
 	}
 	if a.fatalErr != nil {
-		return s
+		return
 	}
-	for _, p := range a.replica.Progress() {
+	var buf [8]raft.Progress
+	for _, p := range a.replica.ProgressInto(buf[:]) {
 		if p.Replica == a.ref.Replica {
 			continue
 		}
@@ -231,7 +239,6 @@ func (a *Actor) buildStatus() Status {
 		}
 		s.Followers = append(s.Followers, f)
 	}
-	return s
 }
 
 // serveStatusRequests responds to the GetStatus requests of the current mailbox batch.

@@ -40,6 +40,7 @@ func (a *Actor) handleTailExpiry(messages []any) []any {
 	a.handler.expireTail(&view)
 	a.nextView.DropTail()
 	a.ref.setView(&view)
+	a.publishStatus()
 	return rest
 }
 
