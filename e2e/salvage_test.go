@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +57,10 @@ func TestSalvageNeverOverridesHealthyReplica(t *testing.T) {
 	} {
 		args := append([]string{"salvage", "--dir", n.Data() + ".corrupt", "--to", n.Data()}, strings.Fields(step.flags)...)
 		out, err := exec.CommandContext(ctx, bin, args...).CombinedOutput()
-		_, statErr := os.Stat(n.Data())
+		_, statErr := os.Stat(filepath.Join(n.Data(), "store"))
+		if _, err := os.Stat(n.Data()); step.flags == "--dry-run" && err == nil {
+			t.Fatal("the dry run created the new directory")
+		}
 		if !strings.Contains(string(out), step.output) || step.succeeds != (err == nil) || step.wrote != (statErr == nil) {
 			t.Fatalf("%+v: got %v, %v:\n%s", step, err, statErr, out)
 		}

@@ -54,14 +54,16 @@ command also requires --accept-stale-state. Transactions with an unknown outcome
 }
 
 func (f *salvageFlags) run(c *cobra.Command) error {
-	plan, err := salvage.NewPlan(salvage.Options{Dir: f.dir, To: f.to, Progress: c.ErrOrStderr()})
+	plan, err := salvage.NewPlan(salvage.Options{
+		Dir: f.dir, To: f.to, DryRun: f.approval.DryRun(), Progress: c.ErrOrStderr(),
+	})
 	if err != nil {
 		return err
 	}
 	defer plan.Close()
 	fmt.Fprint(c.OutOrStdout(), plan.Report())
 	if len(plan.StaleState) > 0 && !f.acceptStale && !f.approval.DryRun() {
-		return errors.New("nothing was written, because deleted data or revoked access may be restored: " +
+		return errors.New("nothing was copied, because deleted data or revoked access may be restored: " +
 			"review the list above and rerun with --accept-stale-state")
 	}
 	f.approval.AutoApprove() // A copy without losses destroys nothing.
@@ -71,6 +73,7 @@ func (f *salvageFlags) run(c *cobra.Command) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	context.AfterFunc(ctx, stop) // A second signal ends a write that is waiting for disk space.
 	if err := plan.Write(ctx); err != nil {
 		return err
 	}

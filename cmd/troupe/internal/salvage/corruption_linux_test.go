@@ -243,11 +243,14 @@ func TestCorruptionCostsOnlyDamagedRecords(t *testing.T) {
 	}
 }
 
-func TestFailedWritePreventsStartupUntilRepeated(t *testing.T) {
+func TestUnfinishedSalvagePreventsStartup(t *testing.T) {
 	f := newFixture(t, false, 2)
 	plan, err := NewPlan(Options{Dir: f.closed.write(t), To: t.TempDir(), Progress: io.Discard})
 	must(t, err)
 	defer plan.Close()
+	if _, err := startNode(t, plan.to, f.extents); err == nil || !strings.Contains(err.Error(), "has not finished") {
+		t.Fatalf("got %v before the confirmation, want an error about the unfinished salvage", err)
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := plan.Write(ctx); !errors.Is(err, context.Canceled) {

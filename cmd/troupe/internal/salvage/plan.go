@@ -31,6 +31,7 @@ import (
 type Options struct {
 	Dir      string    // data directory or quarantined store; never modified
 	To       string    // new data directory; may be empty if Write is not called
+	DryRun   bool      // check To without creating it
 	Progress io.Writer // receives a line every few seconds
 }
 
@@ -87,6 +88,11 @@ func NewPlan(o Options) (*Plan, error) {
 	}
 	if o.To != "" {
 		if err := p.checkDestination(); err != nil {
+			return nil, err
+		}
+	}
+	if o.To != "" && !o.DryRun {
+		if err := p.reserveDestination(); err != nil {
 			return nil, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
 // reportFileName is the copy of the report in the new data directory.
@@ -41,13 +43,25 @@ func (p *Plan) checkDestination() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	unfinished, _ := os.ReadDir(filepath.Join(p.to, partialName)) // empty after a failed attempt
 	for _, e := range entries {
-		if e.Name() != "lost+found" && (e.Name() != partialName || len(unfinished) > 0) {
+		if e.Name() != "lost+found" && e.Name() != partialName {
 			return fmt.Errorf("%s is not empty: choose a new directory", p.to)
 		}
 	}
+	partial := filepath.Join(p.to, partialName)
+	if unfinished, _ := os.ReadDir(partial); len(unfinished) > 0 {
+		return fmt.Errorf("another salvage has not finished: wait for it, or delete %s and try again", partial)
+	}
 	return err
+}
+
+// reserveDestination creates the empty partial store, so that a node cannot start in the new
+// directory if the plan fails or the operator does not confirm it.
+func (p *Plan) reserveDestination() error {
+	if err := os.MkdirAll(filepath.Join(p.to, partialName), 0o750); err != nil {
+		return fmt.Errorf("create the new data directory: %w", err)
+	}
+	return nil
 }
 
 // Write creates and verifies the new data directory. The store appears there only when it is
@@ -94,8 +108,11 @@ func writeFile(path string, data []byte) error {
 
 func (p *Plan) writeStore(ctx context.Context, dir string) (err error) {
 	// The node's storage mode is unknown, and both modes accept a store without extents. After Fatal
-	// returns, all writes fail.
-	store, err := badger.Open(badger.Options{Dir: dir, DisableExtents: true, Fatal: func(error) {}})
+	// returns, all writes fail. With watermarks, a write waits if another program fills the disk.
+	store, err := badger.Open(badger.Options{
+		Dir: dir, DisableExtents: true, Fatal: func(error) {}, Watermarks: diskspace.Watermarks{FreeBytes: minFreeBytes},
+		Logger: slog.New(slog.NewTextHandler(p.progress.out, &slog.HandlerOptions{Level: slog.LevelError})),
+	})
 	if err != nil {
 		return err
 	}
