@@ -167,7 +167,7 @@ func (pm *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 	})
 	// The learner has been promoted to follower.
 	m.waitValue(added, 3, "troupe_raft_node_state", "node_id", nodeLabel(added))
-	checkEqual(t, "configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 3)
+	m.waitValue(leader, 3, "troupe_raft_config_changes_total")
 	for _, n := range []*cluster.Node{leader, added} {
 		m.waitValue(n, 2, "troupe_raft_cluster_size")
 		m.waitValue(n, 2, "troupe_raft_quorum_size")

@@ -19,6 +19,7 @@ func (pm *partitionMetrics) testNodeMetrics(t *testing.T) {
 	const size = 64 << 10
 	leader, follower := pm.c.Node(1), pm.c.Node(2)
 	offset := int64(pm.value(leader, "troupe_partition_high_watermark"))
+	pm.waitValue(leader, float64(offset), "troupe_produce_records_total")
 	before, followerBefore := pm.scrape(leader), pm.scrape(follower)
 	delta := func(name string, labels ...string) float64 {
 		return pm.scrape(leader).Value(name, labels...) - before.Value(name, labels...)
@@ -26,6 +27,7 @@ func (pm *partitionMetrics) testNodeMetrics(t *testing.T) {
 	cl := leader.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	produce(t, cl, &kgo.Record{Topic: pm.topic, Value: make([]byte, size)})
 	pm.fetchBatch(t, leader, pm.topic, offset, size)
+	pm.waitValue(leader, float64(offset+1), "troupe_produce_records_total")
 	batch := delta("troupe_produce_bytes_total", pm.labels...)
 	if batch < size || batch > size+200 {
 		t.Errorf("got %g produced bytes for a %d-byte record", batch, size)
@@ -54,17 +56,21 @@ func (pm *partitionMetrics) testNodeMetrics(t *testing.T) {
 	pm.checkGroupCommitMetrics(t, leader, before, batch)
 	pm.checkPeerMetrics(t, follower, followerBefore, before, batch)
 	checkEqual(t, "log start offset", pm.value(leader, "troupe_partition_log_start_offset"), 0)
-	empty := 0.0
 	for _, n := range pm.c.Nodes {
 		for _, name := range []string{"troupe_partitions_leaderless", "troupe_replicas_quarantined",
 			"troupe_node_draining", "troupe_request_bytes_in_flight",
 			"troupe_partition_requests_waiting", "troupe_spans_total", "troupe_spans_dropped_total"} {
 			pm.waitEqual(n, name, func(m cluster.Metrics) (got, want float64) { return m.Value(name), 0 })
 		}
-		empty += pm.scrape(n).Value("troupe_groups", "state", "Empty")
 		pm.checkProcessMetrics(t, n)
 	}
-	checkEqual(t, "groups without members", empty, 1)
+	polltest.Until(t, "one group without members", func() bool {
+		empty := 0.0
+		for _, n := range pm.c.Nodes {
+			empty += pm.scrape(n).Value("troupe_groups", "state", "Empty")
+		}
+		return empty == 1
+	})
 	pm.checkConnectionMetrics(t, leader)
 }
 

@@ -76,6 +76,14 @@ func (pm *partitionMetrics) waitValue(n *cluster.Node, want float64, name string
 		})
 }
 
+// waitPositive waits until a partition metric on n exceeds zero.
+func (pm *partitionMetrics) waitPositive(n *cluster.Node, name string, labels ...string) {
+	pm.t.Helper()
+	polltest.Until(pm.t, fmt.Sprintf("%s %v at node %d", name, labels, n.ID), func() bool {
+		return pm.value(n, name, labels...) > 0
+	})
+}
+
 // TestMetricsMatchWorkload checks metric values against a known sequence of operations.
 func TestMetricsMatchWorkload(t *testing.T) {
 	t.Parallel()
@@ -106,6 +114,9 @@ func TestMetricsMatchWorkload(t *testing.T) {
 func (pm *partitionMetrics) testProduceMetrics(t *testing.T) {
 	leader := pm.c.Node(1)
 	cl := leader.Client(manualPartitioner(), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
+	// Replicas publish their metrics once per heartbeat. The baseline must include the election.
+	pm.waitValue(leader, 3, "troupe_raft_isr_size")
+	pm.waitValue(leader, 0, "troupe_raft_follower_lag_entries")
 	before := map[int32]cluster.Metrics{}
 	for _, n := range pm.c.Nodes {
 		pm.waitSameValue(n, leader, "troupe_raft_commit_index")
@@ -118,11 +129,15 @@ func (pm *partitionMetrics) testProduceMetrics(t *testing.T) {
 	delta := func(name string, labels ...string) float64 {
 		return pm.scrape(leader).Value(name, labels...) - before[leader.ID].Value(name, labels...)
 	}
-	checkEqual(t, "records", delta("troupe_produce_records_total", pm.labels...), 10)
+	pm.waitValue(leader, 10, "troupe_produce_records_total")
 	checkEqual(t, "commits", delta("troupe_raft_commits_total", pm.labels...), 10)
 	samples := pm.scrape(leader).Count("troupe_raft_commit_duration_seconds") - before[leader.ID].Count(
 		"troupe_raft_commit_duration_seconds")
 	seconds := delta("troupe_raft_commit_duration_seconds")
+	// Both metrics are totals over all Raft groups since startup.
+	pm.waitEqual(leader, "sum of commit batch sizes", func(m cluster.Metrics) (got, want float64) {
+		return m.Value("troupe_raft_commit_batch_size"), m.Value("troupe_raft_commits_total")
+	})
 	if metadataCommits := delta("troupe_raft_commits_total", "topic", "__meta"); samples < 10 ||
 		float64(samples) > 10+metadataCommits {
 		t.Errorf("got %d commit latency samples, want 10 plus at most %g for metadata commands",
@@ -141,18 +156,17 @@ func (pm *partitionMetrics) testProduceMetrics(t *testing.T) {
 		all > took.Seconds() {
 		t.Errorf("ten requests took %g s with their commits, the client waited %s", all, took)
 	}
-	// Both metrics are totals over all Raft groups since startup.
-	pm.waitEqual(leader, "sum of commit batch sizes", func(m cluster.Metrics) (got, want float64) {
-		return m.Value("troupe_raft_commit_batch_size"), m.Value("troupe_raft_commits_total")
-	})
 	checkEqual(t, "appends rejected", delta("troupe_raft_append_entries_rejected_total", pm.labels...), 0)
 	// Each entry is sent before the next is proposed, but appends to a slow follower may be
 	// batched.
 	withEntries := float64(pm.scrape(leader).Count("troupe_raft_append_entries_size_bytes") - before[leader.ID].Count(
 		"troupe_raft_append_entries_size_bytes"))
-	if sent := delta("troupe_raft_append_entries_sent_total"); withEntries < 10 || sent < withEntries {
-		t.Errorf("%g appends were sent, %g with entries, want ten at least", sent, withEntries)
+	if withEntries < 10 {
+		t.Errorf("%g appends with entries were sent, want ten at least", withEntries)
 	}
+	polltest.Until(t, "all appends to be counted", func() bool {
+		return delta("troupe_raft_append_entries_sent_total") >= withEntries
+	})
 	// An entry is the record batch and 24 bytes; each went to two followers.
 	bytes := 2 * (delta("troupe_produce_bytes_total", pm.labels...) + 10*24)
 	polltest.Eventually(t, 30*time.Second, "all entries are sent", func(context.Context) error {
@@ -244,21 +258,21 @@ func (pm *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 	timestamp := consumer.PollFetches(ctx).Records()[0].Timestamp
 	consumer.Close() // Later subtests count fetched bytes.
 	labels := append([]string{"group", "slow"}, pm.labels...)
-	polltest.Eventually(t, 10*time.Second, "the group's coordinator shows its lag", func(ctx context.Context) error {
+	polltest.Eventually(t, time.Minute, "the group's coordinator shows its lag", func(ctx context.Context) error {
 		exporters := 0
 		for _, n := range pm.c.Nodes {
 			m, err := n.Metrics(ctx)
 			if err != nil {
 				return err
 			}
-			if !m.Has("troupe_group_lag_records", labels...) {
+			if !m.Has("troupe_group_lag_seconds", labels...) {
 				continue
 			}
 			exporters++
 			checkEqual(t, "lag in records", m.Value("troupe_group_lag_records", labels...), 6)
-			age := time.Since(timestamp).Seconds()
+			age := time.Since(timestamp).Seconds() - m.Value("troupe_group_lag_sample_age_seconds", "group", "slow")
 			if lag := m.Value("troupe_group_lag_seconds", labels...); lag > age || lag < age-5.1 {
-				t.Errorf("got lag %g s, but the oldest unconsumed record is %g s old", lag, age)
+				t.Errorf("got lag %g s, but the oldest unconsumed record was %g s old", lag, age)
 			}
 		}
 		if exporters != 1 {
@@ -313,16 +327,16 @@ func (pm *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	first := time.Now()
 	produce(t, cl, records[1:]...)
 	pm.waitValue(leader, 2, "troupe_raft_isr_size")
+	pm.waitValue(leader, 7, "troupe_raft_follower_lag_entries", "follower_id", nodeLabel(follower))
 	minLag := time.Since(first)
+	polltest.Until(t, "the follower's lag to reach "+minLag.String(), func() bool {
+		lag := pm.value(leader, "troupe_raft_follower_lag_seconds", "follower_id", nodeLabel(follower))
+		if maxLag := time.Since(begin); lag > maxLag.Seconds()+0.015 {
+			t.Errorf("the lag is %g s, but the oldest entry was appended at most %s ago", lag, maxLag)
+		}
+		return lag >= minLag.Seconds()
+	})
 	m := pm.scrape(leader)
-	maxLag := time.Since(begin)
-	labels := append([]string{"follower_id", nodeLabel(follower)}, pm.labels...)
-	checkEqual(t, "lag in entries", m.Value("troupe_raft_follower_lag_entries", labels...), 7)
-	if lag := m.Value("troupe_raft_follower_lag_seconds",
-		labels...); lag < minLag.Truncate(time.Millisecond).Seconds() ||
-		lag > maxLag.Seconds()+0.015 {
-		t.Errorf("the lag is %g s, the oldest entry was appended between %s and %s ago", lag, minLag, maxLag)
-	}
 	checkEqual(t, "under-replicated partitions", m.Value("troupe_partitions_under_replicated") >= 1, true)
 
 	term := pm.value(successor, "troupe_raft_current_term")
@@ -343,9 +357,7 @@ func (pm *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	if n := m.Count("troupe_raft_election_duration_seconds"); n <= elected {
 		t.Errorf("got %d election latency samples, want more than %d", n, elected)
 	}
-	if n := pm.value(successor, "troupe_raft_append_entries_rejected_total"); n < 1 {
-		t.Error("lagging follower rejected no appends")
-	}
+	pm.waitPositive(successor, "troupe_raft_append_entries_rejected_total")
 	for _, n := range []*cluster.Node{successor, follower} {
 		checkEqual(t, "nodes up", pm.scrape(n).Value("troupe_nodes_up"), 2)
 	}
@@ -379,9 +391,7 @@ func (pm *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 	}
 	all.Wait()
 	leader := pm.c.Controller()
-	if n := meta.value(leader, "troupe_raft_log_compactions_total"); n < 1 {
-		t.Errorf("%g compactions of __meta after 2,240 changes", n)
-	}
+	meta.waitPositive(leader, "troupe_raft_log_compactions_total")
 	entries, commit :=
 		meta.value(leader, "troupe_raft_log_size_entries"), meta.value(leader, "troupe_raft_commit_index")
 	if entries >= commit-bootstrapIndex {
@@ -389,12 +399,11 @@ func (pm *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 	}
 	offline.Restart()
 	meta.waitSameValue(offline, leader, "troupe_raft_commit_index")
-	if n := meta.value(offline, "troupe_raft_snapshot_transfers_total", "direction", "received"); n < 1 {
-		t.Error("restarted node received no snapshot")
-	}
-	if n := meta.sumOverNodes("troupe_raft_snapshot_transfers_total", "direction", "sent"); n < 1 {
-		t.Error("no node sent a snapshot")
-	}
+	meta.waitPositive(offline, "troupe_raft_snapshot_transfers_total", "direction", "received")
+	polltest.Until(t, "a node to report a sent snapshot", func() bool {
+		return meta.sumOverNodes("troupe_raft_snapshot_transfers_total", "direction", "sent") > 0
+	})
+	commit = meta.value(offline, "troupe_raft_commit_index")
 	m := meta.scrape(offline)
 	if m.Count("troupe_raft_snapshot_apply_duration_seconds") < 1 ||
 		m.Value("troupe_raft_snapshot_apply_duration_seconds") <= 0 {

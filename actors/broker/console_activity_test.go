@@ -4,13 +4,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// Lag history includes samples from metric scrapes before the first page view.
+// Lag history includes samples from before the first page view.
 func TestConsoleShowsLagHistory(t *testing.T) {
 	b, client := startConsoleBroker(t)
 	createTopic(t, client, "t", 2, nil)
@@ -33,11 +34,7 @@ func TestConsoleShowsLagHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	measured := regexp.MustCompile(`troupe_group_lag_records\{[^}]*group="shipping"[^}]*\} 2`)
-	for begin := time.Now(); !measured.MatchString(getPage(t, b, "/metrics")); {
-		if time.Since(begin) > testTimeout {
-			t.Fatal("timed out waiting for the group's lag metric")
-		}
-	}
+	polltest.Until(t, "the group's lag metric", func() bool { return measured.MatchString(getPage(t, b, "/metrics")) })
 	checkContains(t, getPage(t, b, "/console/groups"), `<a href="/console/group?name=shipping">shipping</a>`,
 		`aria-label="consumer lag in the last `, `peak 2"><polyline points="0.0,1.0 `, ` 120.0,1.0"/>`)
 	checkContains(t, getPage(t, b, "/console/group?name=shipping"), "peak 2\u00a0offsets")

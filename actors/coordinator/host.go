@@ -183,17 +183,25 @@ func (h *Host[C]) DoAtPartition(partition int32, linearizable bool, run Command[
 // DoAll runs a command on the coordinator of every partition that this node leads, and returns
 // their number. Either run or reject is called once per coordinator.
 func (h *Host[C]) DoAll(run Command[C], reject func(*protocol.Error)) (calls int) {
+	led := h.LedPartitions()
+	for _, partition := range led {
+		h.DoAtPartition(partition, false, run, reject)
+	}
+	return len(led)
+}
+
+// LedPartitions returns the indexes of the partitions that this node leads. It does not block.
+func (h *Host[C]) LedPartitions() (led []int32) {
 	t := h.options.Image().Topics[h.kind.Topic]
 	if t == nil {
-		return 0
+		return nil
 	}
-	for _, p := range t.Partitions {
+	for i, p := range t.Partitions {
 		if ref := h.options.Replica(p.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
-			calls++
-			h.routeToPartition(p, &request[C]{run, reject, false})
+			led = append(led, int32(i))
 		}
 	}
-	return calls
+	return led
 }
 
 // StartCoordinators starts the coordinators of all partitions that this node leads. A started

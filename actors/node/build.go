@@ -404,6 +404,6 @@ func (b *builder) initObserver() {
 	})
 	b.register(component{
 		name: "status", rpcs: b.observer.RegisterRPCs,
-		runAsMember: tasks{b.observer.WatchStalls, b.observer.WatchOutOfService, b.observer.RecordHistory},
+		runAsMember: tasks{b.observer.WatchStalls, b.observer.WatchOutOfService, b.observer.RunSampler},
 	})
 }

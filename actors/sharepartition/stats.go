@@ -36,10 +36,15 @@ func (c *deliveryCounts) recordDeliveries(all []sharedelivery.Batch) {
 	}
 }
 
+// Deliveries returns the delivery counters, without Groups. It does not block.
+func (h *Host) Deliveries() Stats {
+	return Stats{FirstDeliveries: h.firstDeliveries.Load(), Redeliveries: h.redeliveries.Load()}
+}
+
 // Stats returns the metrics of the loaded share partitions. After ctx is canceled, it omits ages
 // that would require a store read.
 func (h *Host) Stats(ctx context.Context) Stats {
-	r := Stats{FirstDeliveries: h.firstDeliveries.Load(), Redeliveries: h.redeliveries.Load()}
+	r := h.Deliveries()
 	h.mu.Lock()
 	running := make([]*actor, 0, len(h.running))
 	for p := range h.running {

@@ -1,8 +1,8 @@
 // Package lagtrend records the history of consumer lag and reports whether it is growing.
 //
 // A Point is a group's lag at one time, a Series is the points of one group and partition set, and
-// a History stores many series. The package measures nothing; the history sampler, console pages
-// and metric scrapes add their measurements.
+// a History stores many series. The package measures nothing; the node's sampler and console
+// pages add their measurements.
 //
 // A series covers at most the most recent hour. When it is full, every second point is dropped and
 // the spacing doubles.

@@ -30,8 +30,8 @@ type metricFamily struct {
 func allFamilies(d *spanPipeline, f *forward.Forwarder, dropped func() DroppedOutput) []metricFamily {
 	var all []metricFamily
 	for _, table := range [][]metricFamily{
-		raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, transactionFamilies,
-		mirrorFamilies, tieringFamilies, backupFamilies, registryFamilies, poolFamilies,
+		raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, lagFamilies,
+		transactionFamilies, mirrorFamilies, tieringFamilies, backupFamilies, registryFamilies, poolFamilies,
 		groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f),
 		outputFamilies(dropped),
 	} {
@@ -51,10 +51,10 @@ type scrapeData struct {
 	lagScope Scope
 }
 
-// newScrapeData resolves the scope for an observation. It counts all replicas and offsets, not only
-// those that responded before the timeout, so that the set of series does not vary with load.
+// newScrapeData resolves the scope for an observation. It counts all offsets, not only the measured
+// ones, so that the set of series does not vary with load.
 func newScrapeData(o *node.Observation, s Scope) *scrapeData {
-	replicas, groupPartitions := max(o.Status.Replicas, len(o.Replicas)), 0
+	replicas, groupPartitions := len(o.Replicas), 0
 	for _, g := range o.Groups {
 		groupPartitions += max(g.Partitions, len(g.Lags))
 	}

@@ -35,12 +35,15 @@ func limitGroups(all []node.GroupStats) []node.GroupStats {
 		if !known {
 			indexByLabel[label] = len(merged)
 			g.Group = label
+			g.Lags = slices.Clip(g.Lags) // Appending must not modify the shared sample.
 			merged = append(merged, g)
 			continue
 		}
 		merged[i].Members += g.Members
 		merged[i].Epoch, merged[i].Age = max(merged[i].Epoch, g.Epoch), max(merged[i].Age, g.Age)
-		merged[i].Lags = slices.Concat(merged[i].Lags, g.Lags)
+		merged[i].SampleAge = max(merged[i].SampleAge, g.SampleAge)
+		merged[i].Partitions += g.Partitions
+		merged[i].Lags = append(merged[i].Lags, g.Lags...)
 	}
 	return merged
 }

@@ -168,6 +168,9 @@ var groupFamilies = []metricFamily{
 		readPerShareGroup(func(g *sharepartition.GroupStats) float64 { return g.Oldest.Seconds() })},
 	{"troupe.groups", gauge, "{group}", []string{"state"}, "Number of groups that this node coordinates, by state.",
 		func(r *scrapeData, p *pointSet) {
+			if !r.GroupsComplete {
+				return
+			}
 			totals := make(map[string]int)
 			for _, g := range r.Groups {
 				totals[g.State]++
@@ -217,21 +220,14 @@ var groupFamilies = []metricFamily{
 				p.addValue(float64(g.Members), g.Group)
 			}
 		}},
-	{"troupe.group.lag_records", gauge, "{record}", []string{"group", "topic", "partition"},
-		"Consumer lag in records: the offsets that a consumer or share group has yet to process, " +
-			"reported by the coordinator. Aggregation: sum.",
-		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) { return float64(l.Records), true })},
-	{"troupe.group.lag", gauge, "s", []string{"group", "topic", "partition"},
-		"Consumer lag in seconds: the age of the group's first unprocessed record, or 0 " +
-			"if the group has caught up. Aggregation: maximum.",
-		readConsumerLag(aggregateMax, func(l *node.PartitionLag) (float64, bool) {
-			return l.TimeLag.Seconds(), l.TimeLag >= 0
-		})},
 }
 
 // sumByGroupType returns a collector that sums a value for each group type.
 func sumByGroupType(get func(*node.GroupStats) int) func(*scrapeData, *pointSet) {
 	return func(r *scrapeData, p *pointSet) {
+		if !r.GroupsComplete {
+			return
+		}
 		totals := make(map[string]int)
 		for i := range r.Groups {
 			totals[r.Groups[i].Kind] += get(&r.Groups[i])
@@ -247,27 +243,6 @@ func readPerShareGroup(get func(*sharepartition.GroupStats) float64) func(*scrap
 	return func(r *scrapeData, p *pointSet) {
 		for i := range r.reportedShareGroups {
 			p.addValue(get(&r.reportedShareGroups[i]), r.reportedShareGroups[i].Group)
-		}
-	}
-}
-
-// readConsumerLag returns a collector for each group's measured partitions. It skips
-// partitions for which get returns false.
-func readConsumerLag(f aggregateFunc, get func(*node.PartitionLag) (v float64, ok bool)) func(*scrapeData, *pointSet) {
-	return func(r *scrapeData, p *pointSet) {
-		for _, g := range r.reportedGroups {
-			agg := aggregator{combine: f, values: make(map[seriesKey]float64)}
-			for i := range g.Lags {
-				l := &g.Lags[i]
-				if v, ok := get(l); ok {
-					agg.add(r.lagScope.seriesFor(l.Topic, l.Partition, ""), v)
-				}
-			}
-			groupPoints := pointSet{labels: partitionLabels}
-			agg.emitPoints(&groupPoints)
-			for _, v := range groupPoints.values {
-				p.addValue(v.value, append([]string{g.Group}, v.labels...)...)
-			}
 		}
 	}
 }

@@ -65,6 +65,7 @@ func newObservation(partitions int) *node.Observation {
 		},
 	}
 	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, InBadger: 1000, InExtents: 2100, Reclaimed: 2000}
+	o.GroupsComplete, o.OpenTransactions.Complete = true, true
 	o.Meters.TailReads.Store(7)
 	o.Peers[0].Classes[0].Name, o.Peers[0].Classes[1].Name = "control", "bulk"
 	o.Peers[0].Snapshots = []transport.SnapshotStats{{Type: "offer", Received: 1}}
@@ -324,23 +325,6 @@ func TestConsumerLagAggregatedAboveLimit(t *testing.T) {
 	}
 	if got := seriesValue(t, f, "troupe_raft_current_term", "topic", "topic-002", "partition", "4"); got != 29 {
 		t.Errorf("got term %g, want 29 from the per-partition series", got)
-	}
-}
-
-// The Auto scope depends on the total replica count, so that a busy node's series do not change
-// when some replicas respond late.
-func TestAutoScopeCountsUnresponsiveReplicas(t *testing.T) {
-	o := newObservation(900)
-	o.Status.Replicas = 3 * AutoLimit
-	o.Groups = []node.GroupStats{{Group: "g", State: "Stable", Lags: []node.PartitionLag{{Topic: "t", Records: 1}}}}
-	f, _, _ := scrapeMetrics(t, Auto, o)
-	if n := len(f["troupe_raft_current_term"].GetMetric()); n != 1 {
-		t.Errorf("got %d series for %d replicas of which 900 responded, want 1", n, o.Status.Replicas)
-	}
-	o.Status.Replicas, o.Groups[0].Partitions = 900, 3*AutoLimit
-	f, _, _ = scrapeMetrics(t, Auto, o)
-	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "g"); got != 1 {
-		t.Errorf("got group lag %g, want 1", got)
 	}
 }
 

@@ -11,15 +11,12 @@ var abortOutcomes = [txn.NumEndCauses]string{"recovered", "aborted", "timed_out"
 
 var transactionFamilies = []metricFamily{
 	{"troupe.transactions.open", gauge, "{transaction}", nil,
-		"Number of incomplete transactions that this node coordinates.", readScalar(func(o *node.Observation) int {
-			return o.Transactions.Open
-		})},
+		"Number of incomplete transactions that this node coordinates.",
+		readOpenTransactions(func(r *scrapeData) float64 { return float64(r.OpenTransactions.Open) })},
 	{"troupe.transactions.oldest", gauge, "s", nil,
 		"Age of the oldest incomplete transaction that this node coordinates, in seconds. A " +
 			"value above transaction.max.timeout.ms indicates that its markers cannot be written.",
-		func(r *scrapeData, p *pointSet) {
-			p.addValue(r.Transactions.Age.Seconds())
-		}},
+		readOpenTransactions(func(r *scrapeData) float64 { return r.OpenTransactions.Age.Seconds() })},
 	{"troupe.transactions.ended", counter, "{transaction}", []string{"outcome"},
 		"Total number of transactions ended by this coordinator, by outcome: committed, " +
 			"aborted (by the producer), timed_out, fenced (by a newer producer) or recovered " +
@@ -45,11 +42,20 @@ var transactionFamilies = []metricFamily{
 				r.View.Role == replica.Leader
 		})},
 	{"troupe.transactional_ids", gauge, "{id}", nil, "Number of transactional IDs that this node coordinates.",
-		readScalar(func(o *node.Observation) int { return o.Transactions.IDs })},
+		readOpenTransactions(func(r *scrapeData) float64 { return float64(r.OpenTransactions.IDs) })},
 	{"troupe.transaction.bytes", gauge, "By", nil,
 		"Estimated memory used by transaction state, in bytes. Limited to 1/8 of the node's memory.",
 		readScalar(func(o *node.Observation) int64 { return o.Transactions.Bytes })},
 	{"troupe.transaction.unreadable_records", counter, "{record}", nil,
 		"Total number of __transaction_state records that could not be decoded while loading transactions.",
 		readScalar(func(o *node.Observation) int64 { return o.Transactions.CorruptRecords })},
+}
+
+// readOpenTransactions returns a collector for a value that requires all transaction coordinators.
+func readOpenTransactions(get func(*scrapeData) float64) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) {
+		if r.OpenTransactions.Complete {
+			p.addValue(get(r))
+		}
+	}
 }

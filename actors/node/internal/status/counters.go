@@ -6,10 +6,10 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// counterHistory retains replica counters, so that their sums stay monotonic when a replica stops
-// or times out. A decrease would look like a counter reset.
+// counterHistory retains replica counters, so that their sums stay monotonic when a replica stops.
+// A decrease would look like a counter reset.
 type counterHistory struct {
-	last map[*replica.FinalCounters]topicCounters // last response of each replica, until it stops
+	last map[*replica.FinalCounters]topicCounters // last reading of each replica, until it stops
 	// stopped holds the totals of stopped replicas by topic. Deleted topics use the key "".
 	stopped map[string]replica.Counters
 }
@@ -36,7 +36,9 @@ func (h *counterHistory) unlistedCounters(read []ReplicaStats, image *metadata.I
 			continue
 		}
 		if all := final.Load(); all != nil {
-			h.stopped[c.topic] = h.stopped[c.topic].Plus(*all)
+			counts := *all
+			counts.FetchedBytes = max(counts.FetchedBytes, c.counts.FetchedBytes) // A fetch can outlast the actor.
+			h.stopped[c.topic] = h.stopped[c.topic].Plus(counts)
 			delete(h.last, final)
 			continue
 		}

@@ -55,34 +55,12 @@ func (o *Observer) fetchHistory(ctx context.Context, id metadata.NodeID, q histo
 	return historyRPC.Call(ctx, o.nodeCtx.Transport, id, q)
 }
 
-// historyReading returns the inputs of a history sample and extends each group's lag history.
-// Unlike Observe, it sends no messages to replicas and reads records only near the log end.
-func (o *Observer) historyReading(ctx context.Context) history.Reading {
+// historyReading returns the inputs of a history sample, except for the lag.
+func (o *Observer) historyReading() history.Reading {
 	stats := o.Server.Stats()
 	return history.Reading{
-		At: o.nodeCtx.Now(), BytesIn: stats.BytesIn, BytesOut: stats.BytesOut,
-		ProduceLatency: o.Stages.Request.Read(), Lag: o.sampleLag(ctx),
+		At: o.nodeCtx.Now(), BytesIn: stats.BytesIn, BytesOut: stats.BytesOut, ProduceLatency: o.Stages.Request.Read(),
 	}
-}
-
-// sampleLag returns the total offset lag of the locally coordinated groups. It returns -1 if a
-// partition leader did not respond or any group may lack a coordinator, because a partial sum would
-// look like a recovery.
-func (o *Observer) sampleLag(ctx context.Context) (total int64) {
-	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
-	defer cancel()
-	groups := o.readGroups(ctx, false)
-	complete := !o.LacksLeader(metadata.ConsumerOffsets)
-	for _, g := range groups {
-		complete = complete && len(g.Lags) == g.Partitions
-		for _, l := range g.Lags {
-			total += l.Records
-		}
-	}
-	if !complete {
-		return -1
-	}
-	return total
 }
 
 // LacksLeader reports whether any partition of a topic has no known leader.
@@ -91,17 +69,4 @@ func (o *Observer) LacksLeader(topic string) bool {
 	return t != nil && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {
 		return !o.Leaders.LeaderOf(p.RaftGroup).Known
 	})
-}
-
-// RecordHistory records a sample at every multiple of history.Interval, from the time the node is
-// ready until it stops. It does nothing if the history is disabled.
-func (o *Observer) RecordHistory() {
-	if o.HistoryStore == nil || o.nodeCtx.Wait(actors.Forever, o.Ready, o.nodeCtx.Stopping) != 0 {
-		return
-	}
-	for !o.nodeCtx.Stopped() {
-		o.HistoryStore.Record(o.historyReading(o.nodeCtx.Context))
-		now := o.nodeCtx.Now()
-		o.nodeCtx.Sleep(now.Round(history.Interval).Add(history.Interval).Sub(now))
-	}
 }

@@ -2,42 +2,18 @@ package status
 
 import (
 	"context"
-	"slices"
 	"sync"
-	"time"
 
-	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/coordination/group"
-	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// GroupStats describes a consumer group coordinated by this node.
-type GroupStats struct {
-	Group      string         `json:"Group"`
-	Kind       string         `json:"Kind"` // Kafka's group type; State also uses Kafka's names
-	State      string         `json:"State"`
-	Members    int            `json:"Members"`
-	Epoch      int32          `json:"Epoch"`      // increases with every assignment change
-	Age        time.Duration  `json:"Age"`        // age of the assignment; 0 if unknown
-	Partitions int            `json:"Partitions"` // number of committed or assigned partitions
-	Lags       []PartitionLag `json:"Lags"`       // omits partitions that were not measured in time
-}
-
-// PartitionLag is a group's consumer lag in one partition, as defined by package lag.
-type PartitionLag struct {
-	Topic     string        `json:"Topic"`
-	Partition int32         `json:"Partition"`
-	Records   int64         `json:"Records"` // offset lag
-	TimeLag   time.Duration `json:"TimeLag"` // lag.Unknown if the record could not be read in time
-}
+// timestampReadTimeout bounds the disk reads for one batch of positions. Their results are cached.
+const timestampReadTimeout = observeTimeout / 2
 
 // logPosition is an offset in a partition, and logEnd is the leader's response for it. Both are
 // sent as JSON.
@@ -160,86 +136,9 @@ func (c *timestampCache) logEnds(
 ) []logEnd {
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, timestampReadTimeout)
 	defer cancel()
-	return c.logEndsContext(ctx, leaderView, positions)
-}
-
-// logEndsContext is like logEnds but reads timestamps until ctx is done.
-func (c *timestampCache) logEndsContext(
-	ctx context.Context, leaderView func(storage.RaftGroupID) *replica.View, positions []logPosition,
-) []logEnd {
 	all := make([]logEnd, len(positions))
 	for i, p := range positions {
 		all[i] = c.logEndFor(ctx, leaderView(p.RaftGroup), p)
 	}
 	return all
-}
-
-// listGroups returns the groups of the local coordinators. It waits for half of componentTimeout,
-// which leaves the rest for querying partition leaders.
-func (o *Observer) listGroups(ctx context.Context) []offsets.GroupStats {
-	ctx, cancel := o.nodeCtx.Timeout(ctx, componentTimeout/2)
-	defer cancel()
-	image := o.nodeCtx.Image()
-	topics, topicName := coordinator.TopicLookup(image), topicNameLookup(image)
-	responses := nodectx.NewCollector[offsets.GroupStats]()
-	responses.Expect(o.Groups.DoAll(
-		func(_ int64, c *group.Coordinator) { responses.Add(c.Positions(topics, topicName)...) },
-		func(*protocol.Error) { responses.Add() }))
-	return responses.Wait(ctx, o.nodeCtx)
-}
-
-// readGroups returns the state and lag of locally coordinated groups, and extends their lag history.
-// It omits partitions whose leader or share coordinator does not respond in time.
-func (o *Observer) readGroups(ctx context.Context, withTimeLag bool) []GroupStats {
-	var consumers, shares []offsets.GroupStats
-	for _, g := range o.listGroups(ctx) {
-		if g.Kind == offsets.Share {
-			shares = append(shares, g)
-		} else {
-			consumers = append(consumers, g)
-		}
-	}
-	// An unavailable share coordinator must not delay the other groups.
-	var consumerStats, shareStats []GroupStats
-	actors.RunConcurrently(o.nodeCtx,
-		func() { consumerStats = o.measureGroups(ctx, consumers, nil, withTimeLag) },
-		func() {
-			completed := o.loadShareOffsets(ctx, shares)
-			shareStats = o.measureGroups(ctx, shares, completed, withTimeLag)
-		})
-	groups := slices.Concat(consumerStats, shareStats)
-	o.recordLag(groups)
-	return groups
-}
-
-// measureGroups queries the partition leaders and returns the lag of the groups. For share groups,
-// completed is the result of loadShareOffsets.
-func (o *Observer) measureGroups(
-	ctx context.Context, surveyed []offsets.GroupStats, completed map[offsetIndex]int64, withTimeLag bool,
-) []GroupStats {
-	ends := o.collectLogEnds(ctx, surveyed, withTimeLag)
-	image, now := o.nodeCtx.Image(), o.nodeCtx.Now()
-	groups := make([]GroupStats, 0, len(surveyed))
-	for i, s := range surveyed {
-		g := GroupStats{Group: s.Group, Kind: s.Kind, State: s.State, Members: s.Members, Epoch: s.Epoch}
-		if s.AssignmentTime > 0 {
-			g.Age = time.Duration(max(now.UnixMilli()-s.AssignmentTime, 0)) * time.Millisecond
-		}
-		for j, committed := range s.Offsets {
-			p := image.Partition(committed.Topic, committed.Partition)
-			if p == nil {
-				continue
-			}
-			g.Partitions++
-			l := ends[logPosition{p.RaftGroup, committed.Offset}].lagAt(committed.Offset)
-			done, loaded := completed[offsetIndex{i, j}]
-			if l.OffsetLag() == lag.Unknown || s.Kind == offsets.Share && !loaded {
-				continue
-			}
-			l.Completed = done
-			g.Lags = append(g.Lags, PartitionLag{committed.Topic, committed.Partition, l.OffsetLag(), l.TimeLag(now)})
-		}
-		groups = append(groups, g)
-	}
-	return groups
 }

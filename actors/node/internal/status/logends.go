@@ -159,7 +159,7 @@ func (c *LeaderClient) fetchLogEnds(ctx context.Context, node metadata.NodeID, p
 		return nil
 	}
 	if node == c.nodeCtx.ID {
-		return c.timestamps.logEndsContext(ctx, c.leaderView, positions)
+		return c.timestamps.logEnds(c.nodeCtx, c.leaderView, positions)
 	}
 	all, err := logEndsRPC.Call(ctx, c.nodeCtx.Transport, node, positions)
 	if err != nil || len(all) != len(positions) {

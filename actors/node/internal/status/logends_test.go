@@ -102,7 +102,7 @@ func TestSampleLagIsUnknownWithoutCoordinator(t *testing.T) {
 		o.nodeCtx.SetImage(&metadata.Image{Topics: map[string]*metadata.Topic{
 			metadata.ConsumerOffsets: {Partitions: []*metadata.Partition{{RaftGroup: 1000}}},
 		}})
-		if got := o.sampleLag(t.Context()); got != want {
+		if got := o.sampleLag(t.Context(), false); got != want {
 			t.Errorf("leader %+v: got lag %d, want %d", leader, got, want)
 		}
 	}

@@ -25,22 +25,23 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Observation is a read-only snapshot of a node's metrics. It is collected on demand; between
-// observations, only counters are updated.
+// Observation is a read-only snapshot of a node's metrics. It consists of counters, published
+// replica state and the latest results of RunSampler.
 type Observation struct {
 	Status
 	Version  string
 	Image    *metadata.Image
 	NodesUp  int            // live registered nodes, including this node
-	Replicas []ReplicaStats // local replicas that responded in time, sorted by topic and partition
+	Replicas []ReplicaStats // all local replicas, sorted by topic and partition
 	// UnlistedCounters holds, by topic, the counters of replicas missing from Replicas because they
-	// stopped or timed out. Deleted topics use the key "".
+	// stopped. Deleted topics use the key "".
 	UnlistedCounters map[string]replica.Counters
 	Meters           *replica.Metrics
 	Stages           *latency.Recorder
 	Server           server.Stats
 	Peers            []transport.PeerStats
 	Groups           []GroupStats // coordinated here
+	GroupsComplete   bool         // Groups covers all local coordinators
 
 	RejectedPeerConns uint64 // peer connections that failed authentication
 
@@ -56,6 +57,8 @@ type Observation struct {
 	Shares       sharepartition.Stats // locally led share-partitions
 	Mirrors      []mirror.Stats       // locally led mirror partitions
 	Registry     host.Stats           // schema registry and validation
+
+	OpenTransactions txnmgr.OpenStats // zero unless a recent sample is complete
 
 	ClientMetrics clientmetrics.Stats // KIP-714 telemetry received by this node
 
@@ -86,26 +89,16 @@ type ReplicaStats struct {
 // cardinality, since clients choose their IDs.
 const MaxQuotaClients = 50
 
-// observeTimeout is the maximum time that an observation waits for actors and peers.
+// observeTimeout is the maximum time that a status query waits for actors and peers.
 const observeTimeout = 500 * time.Millisecond
 
-// componentTimeout bounds the parts of an observation that query several sources, so that partial
-// results arrive before observeTimeout.
-const componentTimeout = observeTimeout * 4 / 5
-
-// timestampReadTimeout bounds disk reads of record timestamps, so that partial results arrive in
-// time. They are cached, so the next observation continues from there.
-const timestampReadTimeout = observeTimeout / 2
-
-// Observe returns an observation whose collection started after the call. Collections run one at a
-// time, and waiting callers share the result.
+// Observe returns an observation whose collection started after the call. It does not wait for
+// actors or peers. Collections run one at a time, and concurrent callers share the result.
 func (o *Observer) Observe(context.Context) *Observation {
 	return o.observations.get(o.nodeCtx, o.observe)
 }
 
 func (o *Observer) observe() *Observation {
-	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
-	defer cancel()
 	obs := &Observation{
 		Status:            o.Status(),
 		Version:           o.Version,
@@ -135,32 +128,29 @@ func (o *Observer) observe() *Observation {
 			obs.NodesUp++
 		}
 	}
-	txns := nodectx.NewCollectorExpecting[txnmgr.Stats](1)
-	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { txns.Add(o.Transactions.Read(ctx)) })
-	shares := nodectx.NewCollectorExpecting[sharepartition.Stats](1)
-	o.collectAsync(ctx, timestampReadTimeout, func(ctx context.Context) { shares.Add(o.Shares.Stats(ctx)) })
-	groups := nodectx.NewCollectorExpecting[GroupStats](1)
-	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { groups.Add(o.readGroups(ctx, true)...) })
-	obs.Replicas = o.readReplicas(ctx, obs.Image, o.Replicas.All())
+	obs.Transactions = o.Transactions.Stats()
+	obs.Shares = o.Shares.Deliveries()
+	obs.Replicas = publishedReplicas(obs.Image, o.Replicas.All())
 	obs.UnlistedCounters = o.counters.unlistedCounters(obs.Replicas, obs.Image)
-	obs.Groups = groups.Wait(ctx, o.nodeCtx)
-	if read := txns.Wait(ctx, o.nodeCtx); len(read) > 0 {
-		obs.Transactions = read[0]
-	}
-	if read := shares.Wait(ctx, o.nodeCtx); len(read) > 0 {
-		obs.Shares = read[0]
-	}
+	o.addSamples(obs)
 	return obs
 }
 
-// collectAsync runs collect in a node task with the given timeout, which should be below
-// observeTimeout.
-func (o *Observer) collectAsync(ctx context.Context, timeout time.Duration, collect func(context.Context)) {
-	o.nodeCtx.StartTask(func() {
-		short, cancel := o.nodeCtx.Timeout(ctx, timeout)
-		defer cancel()
-		collect(short)
-	})
+// publishedReplicas returns the published state of the replicas whose partitions exist.
+func publishedReplicas(image *metadata.Image, running []*replica.Ref) []ReplicaStats {
+	all := make([]ReplicaStats, 0, len(running))
+	for _, ref := range running {
+		if r, ok := newReplicaStats(image, ref.Status()); ok {
+			r.View, r.total = ref.View(), ref.FinalCounters
+			all = append(all, r)
+		}
+	}
+	slices.SortFunc(all, compareReplicas)
+	return all
+}
+
+func compareReplicas(a, b ReplicaStats) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
 // readReplicas requests the status of each replica and returns the responses received before ctx is
@@ -183,9 +173,7 @@ func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, runn
 			all = append(all, r)
 		}
 	}
-	slices.SortFunc(all, func(a, b ReplicaStats) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(all, compareReplicas)
 	return all
 }
 

@@ -87,6 +87,7 @@ type Backups interface{ Stats() manager.Stats }
 // Shares provides share state and the statistics of share-partitions and dead-letter writes.
 type Shares interface {
 	Stats(context.Context) sharepartition.Stats
+	Deliveries() sharepartition.Stats
 	DeadLetterStats() deadletter.Stats
 	ExecuteStateCommand(sharestate.Command, sharestate.Callback)
 }
@@ -145,6 +146,7 @@ type Observer struct {
 	nodeCtx      *nodectx.Node
 	stalls       stallTracker
 	suspended    stallTracker // background work, which does not count as stalled operations
+	samples      samples
 	peerEvents   eventlog.Peers
 	trends       lagtrend.History // lag history of locally coordinated groups
 	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started
@@ -160,6 +162,7 @@ func New(nodeCtx *nodectx.Node, o Options) *Observer {
 	return &Observer{
 		Options:      o,
 		nodeCtx:      nodeCtx,
+		samples:      samples{requested: make(chan struct{}, 1)},
 		snapshots:    newCoalescer[clusterhealth.Snapshot](),
 		observations: newCoalescer[*Observation](),
 	}

@@ -17,6 +17,12 @@ const maxShareStateReads = 256
 // offsetIndex identifies groups[group].Offsets[offset] in a list of groups.
 type offsetIndex struct{ group, offset int }
 
+// groupPartition identifies a share partition.
+type groupPartition struct {
+	group, topic string
+	partition    int32
+}
+
 // shareOffset is the progress of one share partition.
 type shareOffset struct {
 	at               offsetIndex
@@ -25,17 +31,17 @@ type shareOffset struct {
 
 // loadShareOffsets stores the start offsets of share groups in groups, and returns the number of
 // completed offsets after each start offset. The result omits partitions whose share coordinator
-// does not respond within half of componentTimeout.
-func (o *Observer) loadShareOffsets(ctx context.Context, groups []offsets.GroupStats) map[offsetIndex]int64 {
+// does not respond within sampleStepTimeout.
+func (o *Observer) loadShareOffsets(ctx context.Context, groups []offsets.GroupStats) map[groupPartition]int64 {
 	var all []offsetIndex
 	for i, g := range groups {
 		for j := range g.Offsets {
 			all = append(all, offsetIndex{i, j})
 		}
 	}
-	ctx, cancel := o.nodeCtx.Timeout(ctx, componentTimeout/2)
+	ctx, cancel := o.nodeCtx.Timeout(ctx, sampleStepTimeout)
 	defer cancel()
-	completed := make(map[offsetIndex]int64, len(all))
+	completed := make(map[groupPartition]int64, len(all))
 	for chunk := range slices.Chunk(all, maxShareStateReads) {
 		if ctx.Err() != nil {
 			break
@@ -45,8 +51,10 @@ func (o *Observer) loadShareOffsets(ctx context.Context, groups []offsets.GroupS
 			o.requestShareOffset(&groups[at.group], at, responses)
 		}
 		for _, r := range responses.Wait(ctx, o.nodeCtx) {
-			groups[r.at.group].Offsets[r.at.offset].Offset = r.start
-			completed[r.at] = r.completed
+			g := &groups[r.at.group]
+			p := &g.Offsets[r.at.offset]
+			p.Offset = r.start
+			completed[groupPartition{g.Group, p.Topic, p.Partition}] = r.completed
 		}
 	}
 	return completed

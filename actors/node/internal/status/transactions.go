@@ -15,7 +15,8 @@ import (
 
 // TxnManager provides the state of locally coordinated transactions.
 type TxnManager interface {
-	Read(context.Context) txnmgr.Stats
+	Stats() txnmgr.Stats
+	Read(context.Context) txnmgr.OpenStats
 	// ProducersWithOpenTxns returns the given producers that have an incomplete transaction. It
 	// fails unless all coordinators respond.
 	ProducersWithOpenTxns(context.Context, []int64) ([]int64, error)

@@ -12,23 +12,18 @@ import (
 // trendsRPC returns the lag history of groups coordinated by the receiver.
 var trendsRPC = rpc.Method[[]lagtrend.Group, []lagtrend.Series]{Name: "trends"}
 
-// recordLag records each group's total lag on every observation. It skips partially measured
-// groups, which would appear to be catching up.
-func (o *Observer) recordLag(groups []GroupStats) {
-	now := o.nodeCtx.Now()
-	for i := range groups {
-		g := &groups[i]
-		if len(g.Lags) == 0 || len(g.Lags) < g.Partitions {
-			continue
-		}
-		var lag int64
-		partitions := make([]string, 0, len(g.Lags))
-		for _, l := range g.Lags {
-			lag += l.Records
-			partitions = append(partitions, l.Topic+"-"+strconv.Itoa(int(l.Partition)))
-		}
-		o.trends.Add(lagtrend.NewGroup(g.Group, partitions), now, lag)
+// recordLag adds the total offset lag of a completely measured group to its history, and returns it.
+func (o *Observer) recordLag(g *GroupStats) (total int64) {
+	if len(g.Lags) == 0 {
+		return 0
 	}
+	partitions := make([]string, 0, len(g.Lags))
+	for _, l := range g.Lags {
+		total += l.Records
+		partitions = append(partitions, l.Topic+"-"+strconv.Itoa(int(l.Partition)))
+	}
+	o.trends.Add(lagtrend.NewGroup(g.Group, partitions), o.nodeCtx.Now(), total)
+	return total
 }
 
 func (o *Observer) handleTrends(_ metadata.NodeID, groups []lagtrend.Group) ([]lagtrend.Series, error) {

@@ -35,13 +35,18 @@ func (c *txnCounters) recordCompletion(now int64, e *txn.PendingMarkers) {
 	c.markerLatency.Record(max(now-e.PrepareTime, 0) * 1e6)
 }
 
-// Stats describes the transactions coordinated by this node.
-type Stats struct {
-	IDs  int `json:"IDs"`  // transactional ids
-	Open int `json:"Open"` // incomplete transactions
+// OpenStats describes the current state of the local transaction coordinators.
+type OpenStats struct {
+	Complete bool `json:"Complete"` // all coordinators responded
+	IDs      int  `json:"IDs"`      // transactional ids
+	Open     int  `json:"Open"`     // incomplete transactions
 	// Oldest lists up to maxOldestTxns incomplete transactions, oldest first.
 	Oldest []txn.OpenTransaction `json:"Oldest"`
 	Age    time.Duration         `json:"Age"` // age of the oldest incomplete transaction
+}
+
+// Stats holds the transaction metrics that are available without the coordinators.
+type Stats struct {
 	// Committed and Aborted count decisions since the node started. Aborted is indexed by cause.
 	// Its takeover entry counts both commits and aborts decided by a previous coordinator.
 	Committed uint64                   `json:"Committed"`
@@ -53,12 +58,11 @@ type Stats struct {
 	CorruptRecords int64          `json:"CorruptRecords"` // records that could not be read
 }
 
-// maxOldestTxns is the maximum length of Stats.Oldest.
+// maxOldestTxns is the maximum length of OpenStats.Oldest.
 const maxOldestTxns = 100
 
-// Read returns the node's transaction statistics. It omits coordinators that do not respond before
-// ctx is done.
-func (m *Manager) Read(ctx context.Context) Stats {
+// Stats returns the node's transaction statistics. It does not block.
+func (m *Manager) Stats() Stats {
 	r := Stats{
 		Committed:      m.counts.committed.Load(),
 		MarkerLatency:  m.counts.markerLatency.Read(),
@@ -71,10 +75,18 @@ func (m *Manager) Read(ctx context.Context) Stats {
 	m.sender.mu.Lock()
 	r.Markers = m.sender.unsent
 	m.sender.mu.Unlock()
+	return r
+}
+
+// Read queries the local coordinators. It omits those that fail or do not respond before ctx is done.
+func (m *Manager) Read(ctx context.Context) OpenStats {
 	responses := nodectx.NewCollector[txn.Stats]()
-	responses.Expect(m.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Stats(maxOldestTxns)) },
-		func(*protocol.Error) { responses.Add() }))
-	for _, s := range responses.Wait(ctx, m.nodeCtx) {
+	count := m.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Stats(maxOldestTxns)) },
+		func(*protocol.Error) { responses.Add() })
+	responses.Expect(count)
+	received := responses.Wait(ctx, m.nodeCtx)
+	r := OpenStats{Complete: len(received) == count}
+	for _, s := range received {
 		r.IDs += s.IDs
 		r.Open += s.OpenCount
 		r.Oldest = append(r.Oldest, s.Open...)

@@ -1,0 +1,79 @@
+package telemetry
+
+import (
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node"
+)
+
+var lagFamilies = []metricFamily{
+	{"troupe.group.lag_records", gauge, "{record}", []string{"group", "topic", "partition"},
+		"Consumer lag in records: the offsets that a consumer or share group has yet to process, " +
+			"reported by the coordinator. Aggregation: sum.",
+		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) { return float64(l.Records), true })},
+	{"troupe.group.lag", gauge, "s", []string{"group", "topic", "partition"},
+		"Consumer lag in seconds: the age of the group's first unprocessed record, or 0 " +
+			"if the group has caught up. Aggregation: maximum.",
+		readTimeLag(func(l *node.PartitionLag) time.Duration { return l.TimeLag })},
+	{"troupe.group.confirmed_lag", gauge, "s", []string{"group", "topic"},
+		"Consumer lag in seconds, for alerting. A partition without a committed offset counts only from " +
+			"its next append, because its consumer may have started at the log end. Aggregation: maximum.",
+		readTimeLag((*node.PartitionLag).ConfirmedTimeLag)},
+	{"troupe.group.uncommitted_partitions", gauge, "{partition}", []string{"group", "topic"},
+		"Number of assigned partitions that contain records but have no committed offset. Aggregation: sum.",
+		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) {
+			return boolToFloat(l.Uncommitted && l.Records > 0), true
+		})},
+	{"troupe.group.lag_sample_age", gauge, "s", []string{"group"},
+		"Age of the oldest measurement in the group's lag, in seconds. It exceeds 20 only while a coordinator, " +
+			"partition leader or record is unavailable. The (others) series is the maximum.",
+		func(r *scrapeData, p *pointSet) {
+			for _, g := range r.reportedGroups {
+				p.addValue(g.SampleAge.Seconds(), g.Group)
+			}
+		}},
+}
+
+// readTimeLag returns a collector for the maximum time lag. It ignores records without a timestamp.
+func readTimeLag(get func(*node.PartitionLag) time.Duration) func(*scrapeData, *pointSet) {
+	return readConsumerLag(aggregateMax, func(l *node.PartitionLag) (float64, bool) {
+		return get(l).Seconds(), !l.Unread
+	})
+}
+
+// readConsumerLag returns a collector for the groups whose lag is complete. It ignores negative
+// values, and omits a series if the value of any of its partitions is not measured.
+func readConsumerLag(
+	f aggregateFunc, get func(*node.PartitionLag) (v float64, measured bool),
+) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) {
+		labels, scope := p.labels[1:], r.lagScope
+		if scope == Partitions && len(labels) < len(partitionLabels) {
+			scope = Topics
+		}
+		for _, g := range r.reportedGroups {
+			if !g.HasCompleteLag() || g.Group == otherGroups && !r.GroupsComplete {
+				continue
+			}
+			agg := aggregator{combine: f, values: make(map[seriesKey]float64)}
+			var incomplete []seriesKey
+			for i := range g.Lags {
+				l := &g.Lags[i]
+				key := scope.seriesFor(l.Topic, l.Partition, "")
+				if v, measured := get(l); !measured {
+					incomplete = append(incomplete, key)
+				} else if v >= 0 {
+					agg.add(key, v)
+				}
+			}
+			for _, key := range incomplete {
+				delete(agg.values, key)
+			}
+			groupPoints := pointSet{labels: labels}
+			agg.emitPoints(&groupPoints)
+			for _, v := range groupPoints.values {
+				p.addValue(v.value, append([]string{g.Group}, v.labels...)...)
+			}
+		}
+	}
+}

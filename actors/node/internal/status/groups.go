@@ -1,0 +1,301 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/coordinator"
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/lag"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// GroupStats describes a consumer group coordinated by this node.
+type GroupStats struct {
+	Group      string
+	Kind       string // Kafka's group type; State also uses Kafka's names
+	State      string
+	Members    int
+	Epoch      int32         // increases with every assignment change
+	Age        time.Duration // age of the assignment; 0 if unknown
+	Partitions int           // number of committed or assigned partitions
+	// Lags holds the last measurement of each partition that has one, sorted by topic and partition.
+	Lags []PartitionLag
+	// SampleAge is the age of the oldest measurement in Lags, or the time for which one is missing.
+	SampleAge time.Duration
+
+	measured time.Time // origin of SampleAge
+}
+
+// HasCompleteLag reports whether Lags covers all of the group's partitions.
+func (g *GroupStats) HasCompleteLag() bool { return len(g.Lags) >= g.Partitions }
+
+// PartitionLag is a group's consumer lag in one partition, as defined by package lag.
+type PartitionLag struct {
+	Topic       string
+	Partition   int32
+	Unread      bool          // the first pending record has not been read
+	Uncommitted bool          // the group has no committed offset
+	Records     int64         // offset lag
+	TimeLag     time.Duration // lag.Unknown if Unread is set or the record has no timestamp
+	// Overdue is the time since the log of an Uncommitted partition was first seen to grow, or 0.
+	Overdue time.Duration
+
+	measured time.Time
+	growth   *logGrowth // nil unless Uncommitted
+}
+
+// logGrowth records the first append after a group was seen without a committed offset. It is
+// immutable.
+type logGrowth struct {
+	initialEnd int64
+	at         time.Time // zero until the log has grown
+}
+
+// ConfirmedTimeLag returns the part of the time lag that applies under every offset reset policy, or
+// lag.Unknown. A consumer that starts at the log end commits nothing until a record arrives.
+func (l *PartitionLag) ConfirmedTimeLag() time.Duration {
+	if l.Uncommitted {
+		return min(l.TimeLag, l.Overdue)
+	}
+	return l.TimeLag
+}
+
+func comparePartitionLags(a, b PartitionLag) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// update replaces the previous measurement, if any. If withTimeLag is set but the first pending record
+// was not read, it retains the time lag and its measurement time.
+func (l *PartitionLag) update(p lag.Partition, now time.Time, withTimeLag bool) {
+	l.Records = p.OffsetLag()
+	if unread := p.NeedsSearch(true); !unread || !withTimeLag || l.measured.IsZero() {
+		l.TimeLag, l.Unread = p.TimeLag(now), unread
+		l.measured = now
+	}
+	l.Uncommitted = p.Committed < 0
+	switch {
+	case !l.Uncommitted:
+		l.growth, l.Overdue = nil, 0
+	case l.growth == nil:
+		l.growth = &logGrowth{initialEnd: p.End}
+	case !l.growth.at.IsZero():
+		l.Overdue = now.Sub(l.growth.at)
+	case p.End > l.growth.initialEnd:
+		l.growth = &logGrowth{l.growth.initialEnd, now}
+	}
+}
+
+// groupsByCoordinator maps a partition of the offsets topic to its groups, sorted by name.
+type groupsByCoordinator map[int32][]GroupStats
+
+// find returns a group's sample, which is empty if none exists.
+func (m groupsByCoordinator) find(coordinator int32, name string) GroupStats {
+	groups := m[coordinator]
+	i, found := slices.BinarySearchFunc(groups, GroupStats{Group: name}, compareGroups)
+	if !found {
+		return GroupStats{}
+	}
+	return groups[i]
+}
+
+func compareGroups(a, b GroupStats) int { return cmp.Compare(a.Group, b.Group) }
+
+// sampledGroups returns the last sample of the groups that this node currently coordinates, and
+// whether it covers all local coordinators.
+func (o *Observer) sampledGroups(now time.Time) (all []GroupStats, complete bool) {
+	sample, _ := o.samples.groups.load(now)
+	complete = true
+	for _, partition := range o.Groups.LedPartitions() {
+		groups, sampled := sample[partition]
+		complete = complete && sampled
+		for _, g := range groups {
+			g.SampleAge = now.Sub(g.measured)
+			all = append(all, g)
+		}
+	}
+	return all, complete
+}
+
+// groupListing is the response of one group coordinator.
+type groupListing struct {
+	partition int32
+	groups    []offsets.GroupStats
+}
+
+// queryCoordinators returns the listings of the given local coordinators that respond in time.
+func (o *Observer) queryCoordinators(ctx context.Context, partitions []int32, timeout time.Duration) []groupListing {
+	ctx, cancel := o.nodeCtx.Timeout(ctx, timeout)
+	defer cancel()
+	image := o.nodeCtx.Image()
+	topics, topicName := coordinator.TopicLookup(image), topicNameLookup(image)
+	responses := nodectx.NewCollectorExpecting[groupListing](len(partitions))
+	for _, p := range partitions {
+		o.Groups.DoAtPartition(p, false,
+			func(_ int64, c *group.Coordinator) { responses.Add(groupListing{p, c.Positions(topics, topicName)}) },
+			func(*protocol.Error) { responses.Add() })
+	}
+	return responses.Wait(ctx, o.nodeCtx)
+}
+
+// listGroups returns the groups of the local coordinators. It waits for half of observeTimeout, which
+// leaves the rest for querying partition leaders.
+func (o *Observer) listGroups(ctx context.Context) (all []offsets.GroupStats) {
+	for _, l := range o.queryCoordinators(ctx, o.Groups.LedPartitions(), observeTimeout/2) {
+		all = append(all, l.groups...)
+	}
+	return all
+}
+
+// sampleLag publishes a new sample of the locally coordinated groups and returns their total offset
+// lag. It returns -1 if a partition was not measured or any group may lack a coordinator, because a
+// partial sum would look like a recovery. Calls must not overlap.
+func (o *Observer) sampleLag(ctx context.Context, withTimeLag bool) int64 {
+	led := o.Groups.LedPartitions()
+	listings := o.queryCoordinators(ctx, led, sampleStepTimeout)
+	total, complete := o.publishGroups(ctx, led, listings, withTimeLag)
+	if !complete || o.LacksLeader(metadata.ConsumerOffsets) {
+		return -1
+	}
+	return total
+}
+
+// publishGroups measures the listed groups, extends their lag history and publishes the sample.
+// Coordinators in led that have no listing retain their previous sample.
+func (o *Observer) publishGroups(
+	ctx context.Context, led []int32, listings []groupListing, withTimeLag bool,
+) (totalLag int64, complete bool) {
+	positions := o.measurePositions(ctx, listings, withTimeLag)
+	now := o.nodeCtx.Now()
+	previous, _ := o.samples.groups.load(now)
+	next := make(groupsByCoordinator, len(led))
+	for _, partition := range led {
+		if groups, sampled := previous[partition]; sampled {
+			next[partition] = groups
+		}
+	}
+	complete = len(listings) == len(led)
+	for _, l := range listings {
+		groups := make([]GroupStats, len(l.groups))
+		for i, listed := range l.groups {
+			g, measured := positions.updateGroup(previous.find(l.partition, listed.Group), listed, now)
+			if measured {
+				totalLag += o.recordLag(&g)
+			}
+			complete = complete && measured
+			groups[i] = g
+		}
+		slices.SortFunc(groups, compareGroups)
+		next[l.partition] = groups
+	}
+	o.samples.groups.store(next, now)
+	return totalLag, complete
+}
+
+// measuredPositions holds the responses of partition leaders and share coordinators for one sample.
+type measuredPositions struct {
+	image                   *metadata.Image
+	withTimeLag             bool
+	consumerEnds, shareEnds map[logPosition]logEnd
+	completed               map[groupPartition]int64 // see loadShareOffsets
+}
+
+// measurePositions queries the positions of the listed groups. It reorders their offsets and sets
+// those of share groups.
+func (o *Observer) measurePositions(ctx context.Context, listings []groupListing, withTimeLag bool) measuredPositions {
+	var consumers, shares []offsets.GroupStats
+	// Vary the order, so that a timeout does not omit the same positions from every sample.
+	shift := actors.Random()
+	for _, l := range listings {
+		for _, g := range l.groups {
+			rotate(g.Offsets, shift)
+			if g.Kind == offsets.Share {
+				shares = append(shares, g)
+			} else {
+				consumers = append(consumers, g)
+			}
+		}
+	}
+	rotate(consumers, actors.Random())
+	rotate(shares, actors.Random())
+	logEnds := func(groups []offsets.GroupStats) map[logPosition]logEnd {
+		ctx, cancel := o.nodeCtx.Timeout(ctx, sampleStepTimeout)
+		defer cancel()
+		return o.collectLogEnds(ctx, groups, withTimeLag)
+	}
+	m := measuredPositions{image: o.nodeCtx.Image(), withTimeLag: withTimeLag}
+	// An unavailable share coordinator must not use up the timeout of the other groups.
+	actors.RunConcurrently(o.nodeCtx,
+		func() { m.consumerEnds = logEnds(consumers) },
+		func() {
+			m.completed = o.loadShareOffsets(ctx, shares)
+			m.shareEnds = logEnds(shares)
+		})
+	return m
+}
+
+// rotate moves the first n elements of s, modulo its length, to the end.
+func rotate[T any](s []T, n uint64) {
+	n %= uint64(max(len(s), 1))
+	slices.Reverse(s[:n])
+	slices.Reverse(s[n:])
+	slices.Reverse(s)
+}
+
+// lagOf returns the input for a group's lag at an offset in p, and whether it was measured.
+func (m *measuredPositions) lagOf(g *offsets.GroupStats, p *metadata.Partition, offset int64) (lag.Partition, bool) {
+	at := logPosition{p.RaftGroup, offset}
+	if g.Kind != offsets.Share {
+		return m.consumerEnds[at].lagAt(offset), m.consumerEnds[at].Known
+	}
+	completed, loaded := m.completed[groupPartition{g.Group, p.Topic, p.Index}]
+	l := m.shareEnds[at].lagAt(offset)
+	l.Completed = completed
+	return l, loaded && m.shareEnds[at].Known
+}
+
+// updateGroup returns a group's next sample, and whether all offset lags in it are new. A partition
+// that was not measured retains its previous lag.
+func (m *measuredPositions) updateGroup(
+	previous GroupStats, s offsets.GroupStats, now time.Time,
+) (g GroupStats, allMeasured bool) {
+	g = GroupStats{
+		Group: s.Group, Kind: s.Kind, State: s.State, Members: s.Members, Epoch: s.Epoch,
+		Lags: make([]PartitionLag, 0, len(s.Offsets)), measured: now,
+	}
+	if s.AssignmentTime > 0 {
+		g.Age = time.Duration(max(now.UnixMilli()-s.AssignmentTime, 0)) * time.Millisecond
+	}
+	allMeasured = true
+	for _, committed := range s.Offsets {
+		p := m.image.Partition(committed.Topic, committed.Partition)
+		if p == nil {
+			continue
+		}
+		g.Partitions++
+		l := PartitionLag{Topic: p.Topic, Partition: p.Index}
+		i, retained := slices.BinarySearchFunc(previous.Lags, l, comparePartitionLags)
+		if retained {
+			l = previous.Lags[i]
+		}
+		input, measured := m.lagOf(&s, p, committed.Offset)
+		if measured {
+			l.update(input, now, m.withTimeLag)
+		}
+		if measured || retained {
+			g.Lags = append(g.Lags, l)
+		}
+		if at := cmp.Or(l.measured, previous.measured, now); at.Before(g.measured) {
+			g.measured = at
+		}
+		allMeasured = allMeasured && measured
+	}
+	slices.SortFunc(g.Lags, comparePartitionLags)
+	return g, allMeasured
+}

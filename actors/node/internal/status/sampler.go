@@ -1,0 +1,118 @@
+package status
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
+	"github.com/troupe-mq/troupe/actors/sharepartition"
+)
+
+const (
+	// sampleStepTimeout bounds each of the three consecutive steps of a lag sample: listing the
+	// groups, reading share offsets and querying the partition leaders.
+	sampleStepTimeout = history.Interval / 4
+	// minSamplePause is the minimum time between samples, regardless of the scrape rate.
+	minSamplePause = time.Second
+	// maxSampleAge limits the use of a sample whose age is not exported.
+	maxSampleAge = time.Minute
+)
+
+// samples holds the measurements that require actors, peers or the disk. RunSampler publishes them,
+// and Observe reads them.
+type samples struct {
+	requested    chan struct{} // capacity 1; requests a sample before the next interval
+	observed     atomic.Bool   // set by the first observation
+	groups       latest[groupsByCoordinator]
+	transactions latest[txnmgr.OpenStats]
+	shareGroups  latest[[]sharepartition.GroupStats]
+}
+
+// latest holds the most recent value of a measurement. It is safe for concurrent use.
+type latest[T any] struct{ sample atomic.Pointer[timedValue[T]] }
+
+type timedValue[T any] struct {
+	value T
+	at    time.Time
+}
+
+func (l *latest[T]) store(value T, at time.Time) { l.sample.Store(&timedValue[T]{value, at}) }
+
+// load returns the read-only value, and whether it exists and is at most maxSampleAge old.
+func (l *latest[T]) load(now time.Time) (value T, recent bool) {
+	s := l.sample.Load()
+	if s == nil {
+		return value, false
+	}
+	return s.value, now.Sub(s.at) <= maxSampleAge
+}
+
+// RunSampler takes a sample at every multiple of history.Interval, from the time the node is ready
+// until it stops. If the history is disabled, sampling begins with the first observation.
+func (o *Observer) RunSampler() {
+	if o.nodeCtx.Wait(actors.Forever, o.Ready, o.nodeCtx.Stopping) != 0 {
+		return
+	}
+	if o.HistoryStore == nil {
+		o.nodeCtx.Wait(actors.Forever, o.samples.requested, o.nodeCtx.Stopping)
+	}
+	for due := o.nodeCtx.Now(); !o.nodeCtx.Stopped(); {
+		reading := o.historyReading()
+		reading.Lag = o.takeSample(o.nodeCtx.Context)
+		if now := reading.At; !now.Before(due) {
+			// Round discards the monotonic clock, which due needs if the wall clock is stepped.
+			due = now.Add(now.Round(history.Interval).Add(history.Interval).Sub(now))
+			if o.HistoryStore != nil {
+				o.HistoryStore.Record(reading)
+			}
+		}
+		o.nodeCtx.Sleep(minSamplePause)
+		o.nodeCtx.Wait(max(due.Sub(o.nodeCtx.Now()), 0), o.samples.requested, o.nodeCtx.Stopping)
+	}
+}
+
+// takeSample publishes new samples and returns the result of sampleLag. Until the first observation,
+// it measures only the offset lag, which the history needs.
+func (o *Observer) takeSample(ctx context.Context) (totalLag int64) {
+	if !o.samples.observed.Load() {
+		return o.sampleLag(ctx, false)
+	}
+	step, cancel := o.nodeCtx.Timeout(ctx, sampleStepTimeout)
+	defer cancel()
+	actors.RunConcurrently(o.nodeCtx,
+		func() { totalLag = o.sampleLag(ctx, true) },
+		func() {
+			if open := o.Transactions.Read(step); open.Complete {
+				o.samples.transactions.store(open, o.nodeCtx.Now())
+			}
+		},
+		func() {
+			if shares := o.Shares.Stats(step); step.Err() == nil {
+				o.samples.shareGroups.store(shares.Groups, o.nodeCtx.Now())
+			}
+		})
+	return totalLag
+}
+
+// addSamples copies the latest samples to obs. It requests an early sample for the first observation
+// and for a new group coordinator.
+func (o *Observer) addSamples(obs *Observation) {
+	now := o.nodeCtx.Now()
+	obs.Groups, obs.GroupsComplete = o.sampledGroups(now)
+	if open, recent := o.samples.transactions.load(now); recent {
+		obs.OpenTransactions = open
+	}
+	if groups, recent := o.samples.shareGroups.load(now); recent {
+		obs.Shares.Groups = groups
+	}
+	wasObserved := o.samples.observed.Swap(true)
+	if !wasObserved || !obs.GroupsComplete {
+		select {
+		case o.samples.requested <- struct{}{}:
+		default:
+		}
+	}
+}

@@ -1,0 +1,165 @@
+package status
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/lag"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// stallingTxnManager reports two open transactions until it is stalled.
+type stallingTxnManager struct {
+	slowTxnManager
+	stalled atomic.Bool
+	reads   atomic.Int64
+}
+
+func (m *stallingTxnManager) Read(ctx context.Context) txnmgr.OpenStats {
+	m.reads.Add(1)
+	if m.stalled.Load() {
+		return m.slowTxnManager.Read(ctx)
+	}
+	return txnmgr.OpenStats{Complete: true, Open: 2}
+}
+
+func TestObserveUsesLastCompleteSample(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newTestObserver(actors.Goroutines{}, funcTransport{}, stubDeps{})
+		txns, ready := &stallingTxnManager{}, make(chan struct{})
+		close(ready)
+		o.Transactions, o.Ready = txns, ready
+		o.Stages = &latency.Recorder{}
+		go o.RunSampler()
+		defer o.nodeCtx.Stop()
+		check := func(after time.Duration, open int) {
+			t.Helper()
+			o.nodeCtx.Sleep(after)
+			synctest.Wait()
+			begin := time.Now()
+			obs := o.Observe(t.Context())
+			if got := obs.OpenTransactions; got.Open != open || got.Complete != (open > 0) {
+				t.Errorf("got %+v, want %d open transactions", got, open)
+			}
+			if waited := time.Since(begin); waited != 0 || obs.Transactions.Committed != 7 {
+				t.Errorf("got %d commits after %s, want 7 immediately", obs.Transactions.Committed, waited)
+			}
+		}
+		check(time.Hour, 0)
+		for range 100 {
+			check(history.Interval/100, 2)
+		}
+		if n := txns.reads.Load(); n != 2 {
+			t.Errorf("100 observations in one interval caused %d samples, want 2", n)
+		}
+		txns.stalled.Store(true)
+		check(maxSampleAge, 2)
+		check(time.Second, 0)
+		txns.stalled.Store(false)
+		check(history.Interval, 2)
+	})
+}
+
+func twoPartitionImage() *metadata.Image {
+	return &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{
+		{Topic: "t", RaftGroup: 10}, {Topic: "t", Index: 1, RaftGroup: 11},
+	}}}}
+}
+
+func twoPartitionGroup() offsets.GroupStats {
+	return offsets.GroupStats{Group: "g", Offsets: []offsets.PartitionOffset{{Topic: "t", Partition: 1}, {Topic: "t"}}}
+}
+
+func TestLagSampleRetainsUnmeasuredPartitions(t *testing.T) {
+	var g GroupStats
+	for second, step := range []struct {
+		ends          [2]int64 // 0 if the leader does not respond
+		complete      bool
+		total, origin int64
+	}{
+		{[2]int64{1, 0}, false, 1, 0},
+		{[2]int64{2, 0}, false, 2, 0},
+		{[2]int64{3, 30}, true, 33, 2},
+		{[2]int64{0, 0}, true, 33, 2},
+		{[2]int64{5, 0}, true, 35, 2},
+		{[2]int64{0, 60}, true, 65, 4},
+		{[2]int64{7, 70}, true, 77, 6},
+	} {
+		end := func(n int64) logEnd { return logEnd{Known: n > 0, End: n, Next: lag.Next{Outcome: lag.Found}} }
+		m := measuredPositions{image: twoPartitionImage(), consumerEnds: map[logPosition]logEnd{
+			{10, 0}: end(step.ends[0]), {11, 0}: end(step.ends[1]),
+		}}
+		var allMeasured bool
+		g, allMeasured = m.updateGroup(g, twoPartitionGroup(), time.Unix(int64(second), 0))
+		var total int64
+		for _, l := range g.Lags {
+			total += l.Records
+		}
+		if g.HasCompleteLag() != step.complete || total != step.total || g.measured.Unix() != step.origin ||
+			allMeasured != (min(step.ends[0], step.ends[1]) > 0) {
+			t.Errorf("second %d: got %+v (all measured: %t), want %+v", second, g, allMeasured, step)
+		}
+	}
+}
+
+func TestLagSampleRetainsUnresponsiveCoordinator(t *testing.T) {
+	o := newTestObserver(scaledTimeoutRuntime{scale: func(time.Duration) time.Duration { return time.Hour }},
+		leaderTransport(100), stubDeps{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
+	o.nodeCtx.SetImage(twoPartitionImage())
+	listed := []groupListing{{4, []offsets.GroupStats{twoPartitionGroup()}}}
+	for _, step := range []struct {
+		name     string
+		led      []int32
+		listings []groupListing
+		complete bool
+		lags     int
+	}{
+		{"listed", []int32{4}, listed, true, 2},
+		{"no response", []int32{4}, nil, false, 2},
+		{"coordinator moved", nil, nil, true, 0},
+		{"coordinator returned", []int32{4}, listed, true, 2},
+		{"group deleted", []int32{4}, []groupListing{{partition: 4}}, true, 0},
+	} {
+		_, complete := o.publishGroups(t.Context(), step.led, step.listings, true)
+		sample, _ := o.samples.groups.load(time.Now())
+		if n := len(sample.find(4, "g").Lags); n != step.lags || complete != step.complete {
+			t.Errorf("%s: got %d lags and complete = %t, want %d and %t", step.name, n, complete, step.lags, step.complete)
+		}
+		if groups, _ := o.sampledGroups(time.Now()); len(groups) != 0 {
+			t.Errorf("%s: a node that has lost the leadership reports %+v", step.name, groups)
+		}
+	}
+}
+
+func TestPartitionLagUpdate(t *testing.T) {
+	found, none := lag.Next{Outcome: lag.Found}, lag.Next{Outcome: lag.NoRecord}
+	var l PartitionLag
+	for hour, step := range []struct {
+		name               string
+		input              lag.Partition
+		timeLag, confirmed time.Duration
+	}{
+		{"never read", lag.Partition{Committed: -1, End: 5}, lag.Unknown, lag.Unknown},
+		{"started at the end", lag.Partition{Committed: -1, End: 5, Next: found}, time.Hour, 0},
+		{"idle log", lag.Partition{Committed: -1, End: 5, Next: found}, 2 * time.Hour, 0},
+		{"first append", lag.Partition{Committed: -1, End: 6, Next: found}, 3 * time.Hour, 0},
+		{"still no commit", lag.Partition{Committed: -1, End: 7, Next: found}, 4 * time.Hour, time.Hour},
+		{"committed", lag.Partition{Committed: 1, End: 7, Next: found}, 5 * time.Hour, 5 * time.Hour},
+		{"read timed out", lag.Partition{Committed: 2, End: 7}, 5 * time.Hour, 5 * time.Hour},
+		{"only a transaction marker remains", lag.Partition{Committed: 6, End: 7, Next: none}, 0, 0},
+	} {
+		l.update(step.input, time.Unix(int64(hour)*3600, 0), true)
+		if l.TimeLag != step.timeLag || l.ConfirmedTimeLag() != step.confirmed || l.Unread != (hour == 0) {
+			t.Errorf("%s: got %+v, want time lag %s, of which %s is confirmed", step.name, l, step.timeLag, step.confirmed)
+		}
+	}
+}
