@@ -74,16 +74,12 @@ var raftFamilies = []metricFamily{
 		"Total number of snapshots that the replica created.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.Snapshots })},
 	{"troupe.raft.snapshot.size", gauge, "By", partitionLabels,
-		"Size of the latest snapshot created or received since the replica started, in bytes. " +
+		"Size of the latest snapshot created or received since the replica started, in bytes, or 0. " +
 			"Aggregation: sum.",
-		readPerReplica(aggregateSum, func(r *node.ReplicaStats) (float64, bool) {
-			return float64(r.Status.SnapshotBytes), r.Status.SnapshotIndex > 0
-		})},
+		readReplicaStatus(aggregateSum, func(s *replica.Status) float64 { return float64(s.SnapshotBytes) })},
 	{"troupe.raft.snapshot.last_index", gauge, "{entry}", partitionLabels,
-		"Last Raft index in the replica's latest snapshot. Aggregation: sum.",
-		readPerReplica(aggregateSum, func(r *node.ReplicaStats) (float64, bool) {
-			return float64(r.Status.SnapshotIndex), r.Status.SnapshotIndex > 0
-		})},
+		"Last Raft index in the latest snapshot since the replica started, or 0. Aggregation: sum.",
+		readReplicaStatus(aggregateSum, func(s *replica.Status) float64 { return float64(s.SnapshotIndex) })},
 	{"troupe.raft.snapshot.create.duration", histogram, "s", nil,
 		"Time to create and persist a snapshot, in seconds.",
 		readHistogram(secondBuckets, func(o *node.Observation) *latency.Histogram { return &o.Meters.SnapshotCreate })},

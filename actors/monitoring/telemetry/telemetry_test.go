@@ -278,6 +278,15 @@ func TestAggregatedScopeSeries(t *testing.T) {
 	}
 }
 
+func TestSnapshotGaugesExistBeforeFirstSnapshot(t *testing.T) {
+	f, _, _ := scrapeMetrics(t, Auto, newObservation(1))
+	for _, name := range []string{"troupe_raft_snapshot_size_bytes", "troupe_raft_snapshot_last_index"} {
+		if got := seriesValue(t, f, name, "topic", "topic-000", "partition", "0"); got != 0 {
+			t.Errorf("%s is %g, want 0", name, got)
+		}
+	}
+}
+
 func TestRejectedPeerConnectionsMetric(t *testing.T) {
 	o := newObservation(0)
 	o.RejectedPeerConns = 3
