@@ -155,12 +155,12 @@ func countReplicas(matches func(*replica.Status) bool) func(*scrapeData, *pointS
 // readReplicaRoles emits each replica's role. Roles cannot be aggregated, so it requires
 // per-partition scope.
 func readReplicaRoles(r *scrapeData, p *pointSet) {
-	if r.scope != Partitions {
-		return
-	}
 	states := map[raft.Role]float64{raft.Leader: 1, raft.Candidate: 2, raft.Follower: 3, raft.Learner: 4}
 	id := strconv.Itoa(int(r.Node))
 	for _, stats := range r.Replicas {
+		if r.scope.forGauges(&stats) != Partitions {
+			continue
+		}
 		v := states[stats.Status.Role]
 		if stats.Status.Quarantined {
 			v = 0

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 )
 
 // Scope is the granularity of per-partition metrics.
@@ -38,6 +39,24 @@ func (s Scope) resolveAuto(n int) Scope {
 	return Partitions
 }
 
+// forCounters returns the scope of a topic's counters. All partitions of an internal topic share a
+// series. A sum of only the idle partitions would decrease when one of them becomes active.
+func (s Scope) forCounters(topic string) Scope {
+	if s == Partitions && topicadmin.IsInternal(topic) {
+		return Topics
+	}
+	return s
+}
+
+// forGauges returns the scope of a replica's gauges. The partitions of an internal topic share a
+// series until they receive their first record.
+func (s Scope) forGauges(r *node.ReplicaStats) Scope {
+	if r.View.HighWatermark == 0 {
+		return s.forCounters(r.Topic)
+	}
+	return s
+}
+
 // aggregateFunc combines the values of two partitions that share a series.
 type aggregateFunc func(a, b float64) float64
 
@@ -64,7 +83,7 @@ func readPerReplicaLabeled(
 		for i := range r.Replicas {
 			stats := &r.Replicas[i]
 			get(stats, func(v float64, extra string) {
-				agg.add(r.scope.seriesFor(stats.Topic, stats.Partition, extra), v)
+				agg.add(r.scope.forGauges(stats).seriesFor(stats.Topic, stats.Partition, extra), v)
 			})
 		}
 		agg.emitPoints(p)
@@ -84,13 +103,14 @@ func readReplicaCountersLabeled(
 	return func(r *scrapeData, p *pointSet) {
 		agg := aggregator{combine: aggregateSum, values: make(map[seriesKey]float64)}
 		add := func(topic string, partition int32, c replica.Counters) {
-			get(c, func(v uint64, extra string) { agg.add(r.scope.seriesFor(topic, partition, extra), float64(v)) })
+			scope := r.scope.forCounters(topic)
+			get(c, func(v uint64, extra string) { agg.add(scope.seriesFor(topic, partition, extra), float64(v)) })
 		}
 		for i := range r.Replicas {
 			add(r.Replicas[i].Topic, r.Replicas[i].Partition, r.Replicas[i].Status.Counts)
 		}
 		for topic, c := range r.UnlistedCounters {
-			if r.scope == Off || r.scope == Topics && topic != "" {
+			if scope := r.scope.forCounters(topic); scope == Off || scope == Topics && topic != "" {
 				add(topic, -1, c)
 			}
 		}

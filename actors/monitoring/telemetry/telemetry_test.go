@@ -287,6 +287,35 @@ func TestSnapshotGaugesExistBeforeFirstSnapshot(t *testing.T) {
 	}
 }
 
+func TestIdleInternalPartitionsShareSeries(t *testing.T) {
+	const topic = metadata.ConsumerOffsets
+	o := newObservation(10)
+	for i := range o.Replicas {
+		o.Replicas[i].Topic, o.Replicas[i].View.HighWatermark = topic, 0
+	}
+	check := func(when string, idle, active int) {
+		t.Helper()
+		f, _, _ := scrapeMetrics(t, Auto, o)
+		if got := seriesValue(t, f, "troupe_raft_commits_total", "topic", topic); got != 100 {
+			t.Errorf("%s: got %g commits, want 100", when, got)
+		}
+		if got := seriesValue(t, f, "troupe_raft_commit_index", "topic", topic); got != float64(20*idle) {
+			t.Errorf("%s: the idle partitions have %g entries, want %d", when, got, 20*idle)
+		}
+		for name, want := range map[string]int{"commits_total": 1, "commit_index": 1 + active, "node_state": active} {
+			if n := len(f["troupe_raft_"+name].GetMetric()); n != want {
+				t.Errorf("%s: %s has %d series, want %d", when, name, n, want)
+			}
+		}
+	}
+	check("all idle", 10, 0)
+	o.Replicas[9].View.HighWatermark = 1
+	check("one active", 9, 1)
+	o.UnlistedCounters[topic] = o.Replicas[0].Status.Counts
+	o.Replicas = o.Replicas[1:]
+	check("one moved", 8, 1)
+}
+
 func TestRejectedPeerConnectionsMetric(t *testing.T) {
 	o := newObservation(0)
 	o.RejectedPeerConns = 3
